@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-#define PRINTF_BYTES 32 /* room for most of what is printed: what needs more is printed twice */
+#define PRINTF_BYTES 512 /* room for most of what is printed: what needs more is printed twice, the first time slowly */
 
 void buf_reserve(struct buf *b, size_t more)
 {
@@ -25,9 +25,6 @@ void buf_append(struct buf *b, const void *bytes, size_t size)
     b->data[b->size] = '\0';
 }
 
-void buf_append_slice(struct buf *b, struct slice s) { buf_append(b, s.data, s.size); }
-void buf_append_str(struct buf *b, const char *text) { buf_append(b, text, strlen(text)); }
-
 void buf_append_char(struct buf *b, char c)
 {
     buf_reserve(b, 1);
@@ -40,17 +37,37 @@ void buf_printf(struct buf *b, const char *format, ...)
     va_list args, again;
     va_start(args, format);
     va_copy(again, args);
-    buf_reserve(b, PRINTF_BYTES);
-    const size_t room = b->capacity - b->size;
-    int n = vsnprintf(b->data + b->size, room, format, args);
+    char text[PRINTF_BYTES];
+    int n = vsnprintf(text, sizeof text, format, args);
     va_end(args);
     ASSERT(n >= 0);
-    if ((size_t)n >= room) {
-        buf_reserve(b, (size_t)n);
+    buf_reserve(b, (size_t)n);
+    if ((size_t)n < sizeof text)
+        memcpy(b->data + b->size, text, (size_t)n + 1);
+    else
         vsnprintf(b->data + b->size, (size_t)n + 1, format, again);
-    }
     va_end(again);
     b->size += (size_t)n;
+}
+
+struct slice decimal_text(int64_t v, char room[DECIMAL_TEXT_SIZE])
+{
+    char *const end = room + DECIMAL_TEXT_SIZE - 1, *at = end;
+    uint64_t left = v < 0 ? -(uint64_t)v : (uint64_t)v;
+    *at = '\0';
+    do {
+        *--at = (char)('0' + left % 10);
+        left /= 10;
+    } while (left > 0);
+    if (v < 0)
+        *--at = '-';
+    return slice_of(at, (size_t)(end - at));
+}
+
+void buf_append_int(struct buf *b, int64_t v)
+{
+    char room[DECIMAL_TEXT_SIZE];
+    buf_append_slice(b, decimal_text(v, room));
 }
 
 static void append_be(struct buf *b, uint64_t v, int bytes)
@@ -83,7 +100,8 @@ void buf_reset(struct buf *b)
 
 void buf_release(struct buf *b)
 {
-    mem_free(b->data);
+    if (b->data != NULL) /* most were never used */
+        mem_free(b->data);
     *b = (struct buf){0};
 }
 

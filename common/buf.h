@@ -12,8 +12,9 @@ struct buf {
 
 void buf_reserve(struct buf *b, size_t more); /* room for `more` bytes beyond size, and a terminator */
 void buf_append(struct buf *b, const void *bytes, size_t size);
-void buf_append_slice(struct buf *b, struct slice s);
-void buf_append_str(struct buf *b, const char *text);
+static inline void buf_append_slice(struct buf *b, struct slice s) { buf_append(b, s.data, s.size); }
+static inline void buf_append_str(struct buf *b, const char *text) { buf_append(b, text, strlen(text)); }
+void buf_append_int(struct buf *b, int64_t v); /* in decimal */
 void buf_append_char(struct buf *b, char c);
 void buf_printf(struct buf *b, const char *format, ...) PRINTF_ARGS(2, 3);
 void buf_append_be32(struct buf *b, uint32_t v);
@@ -22,6 +23,10 @@ void buf_consume(struct buf *b, size_t size); /* drops the first `size` bytes; a
 void buf_reset(struct buf *b);                /* empty, memory kept */
 void buf_release(struct buf *b);              /* empty, memory freed */
 static inline struct slice buf_slice(const struct buf *b) { return (struct slice){b->data, b->size}; }
+
+/* A number in decimal, terminated, somewhere in `room`: a tenth of the work of a format. */
+#define DECIMAL_TEXT_SIZE 21
+struct slice decimal_text(int64_t v, char room[DECIMAL_TEXT_SIZE]);
 
 /* Immutable bytes with a reference count; not shared between threads. */
 struct bytes {

@@ -280,16 +280,11 @@ int json_parse_paths(struct json_doc *d, struct slice text, const char *const *p
 
 enum json_type json_type(const struct json *v)
 {
-    switch (yyjson_mut_get_type(val(v))) {
-    case YYJSON_TYPE_NULL: return JSON_NULL;
-    case YYJSON_TYPE_BOOL: return JSON_BOOL;
-    case YYJSON_TYPE_RAW:
-    case YYJSON_TYPE_NUM: return JSON_NUMBER;
-    case YYJSON_TYPE_STR: return JSON_STRING;
-    case YYJSON_TYPE_ARR: return JSON_ARRAY;
-    case YYJSON_TYPE_OBJ: return JSON_OBJECT;
-    default: return JSON_NONE;
-    }
+    static const uint8_t types[YYJSON_TYPE_MASK + 1] = {
+        [YYJSON_TYPE_NONE] = JSON_NONE,  [YYJSON_TYPE_NULL] = JSON_NULL,  [YYJSON_TYPE_BOOL] = JSON_BOOL,
+        [YYJSON_TYPE_RAW] = JSON_NUMBER, [YYJSON_TYPE_NUM] = JSON_NUMBER, [YYJSON_TYPE_STR] = JSON_STRING,
+        [YYJSON_TYPE_ARR] = JSON_ARRAY,  [YYJSON_TYPE_OBJ] = JSON_OBJECT};
+    return (enum json_type)types[yyjson_mut_get_type(val(v))];
 }
 
 bool json_bool(const struct json *v, bool fallback)
@@ -364,10 +359,25 @@ static bool number_to_int(struct slice text, int64_t *ret)
     return true;
 }
 
+/* Nearly every number is a few digits and nothing else. */
+static bool digits_to_int(struct slice text, int64_t *ret)
+{
+    int64_t v = 0;
+    if (text.size > 18)
+        return false;
+    for (size_t i = 0; i < text.size; i++) {
+        if (text.data[i] < '0' || text.data[i] > '9')
+            return false;
+        v = v * 10 + (text.data[i] - '0');
+    }
+    *ret = v;
+    return true;
+}
+
 bool json_int(const struct json *v, int64_t *ret)
 {
     struct slice text = json_number_text(v);
-    return text.data != NULL && number_to_int(text, ret);
+    return text.data != NULL && (digits_to_int(text, ret) || number_to_int(text, ret));
 }
 
 int64_t json_int_or(const struct json *v, int64_t fallback)
@@ -378,9 +388,7 @@ int64_t json_int_or(const struct json *v, int64_t fallback)
 
 size_t json_size(const struct json *v)
 {
-    return json_type(v) == JSON_ARRAY    ? yyjson_mut_arr_size(val(v))
-           : json_type(v) == JSON_OBJECT ? yyjson_mut_obj_size(val(v))
-                                         : 0;
+    return yyjson_mut_is_ctn(val(v)) ? yyjson_mut_get_len(val(v)) : 0;
 }
 
 struct json *json_get_slice(const struct json *object, struct slice key)
@@ -390,11 +398,12 @@ struct json *json_get_slice(const struct json *object, struct slice key)
 
 struct json *json_at(const struct json *v, const char *path)
 {
-    struct slice rest = slice_str(path);
-    const struct json *at = v;
-    while (rest.data != NULL && at != NULL)
-        at = json_get_slice(at, slice_cut(&rest, '.'));
-    return json(val(at));
+    while (path != NULL && v != NULL) {
+        const char *end = strchrnul(path, '.');
+        v = json_get_slice(v, slice_of(path, (size_t)(end - path)));
+        path = *end == '.' ? end + 1 : NULL;
+    }
+    return json(val(v));
 }
 
 struct slice json_string_at(const struct json *v, const char *path) { return json_string(json_at(v, path)); }
@@ -420,7 +429,7 @@ bool json_next(struct json_iterator *i)
     if (i->position >= i->limit)
         return false;
     i->position++;
-    if (json_type(i->container) == JSON_ARRAY) {
+    if (yyjson_mut_is_arr(val(i->container))) {
         yyjson_mut_arr_iter it = {i->position - 1, i->limit, i->current, i->previous, val(i->container)};
         i->value = json(yyjson_mut_arr_iter_next(&it));
         i->current = it.cur;
@@ -473,9 +482,8 @@ struct json *json_new_number(struct json_doc *d, struct slice text)
 
 struct json *json_new_int(struct json_doc *d, int64_t v)
 {
-    char text[24];
-    int n = snprintf(text, sizeof text, "%lld", (long long)v);
-    return json_new_number(d, slice_of(text, (size_t)n));
+    char room[DECIMAL_TEXT_SIZE];
+    return json_new_number(d, decimal_text(v, room));
 }
 
 /* Length of the UTF-8 sequence at the front of `s`, 0 when it is none (RFC 3629: no overlong forms, no surrogates). */
@@ -507,24 +515,22 @@ bool json_utf8(struct slice s)
     return true;
 }
 
-/* How many bytes at the front are ASCII for sure. */
-static size_t ascii_length(struct slice s)
+static bool is_ascii(struct slice s)
 {
-    size_t at = 0;
-    for (uint64_t word; s.size - at >= sizeof word; at += sizeof word) {
-        memcpy(&word, s.data + at, sizeof word);
-        if ((word & 0x8080808080808080u) != 0)
-            return at;
+    uint64_t bits = 0, word;
+    for (size_t at = 0; s.size < sizeof word && at < s.size; at++)
+        bits |= (unsigned char)s.data[at];
+    for (size_t at = 0; s.size >= sizeof word && at < s.size; at += sizeof word) {
+        memcpy(&word, s.data + MIN(at, s.size - sizeof word), sizeof word); /* the last one overlaps */
+        bits |= word;
     }
-    while (at < s.size && (unsigned char)s.data[at] < 0x80)
-        at++;
-    return at;
+    return (bits & 0x8080808080808080u) == 0;
 }
 
 /* Appends `s` with every invalid byte replaced by U+FFFD; false (and nothing appended) when it is valid as it is. */
 static bool utf8_repair(struct slice s, struct buf *out)
 {
-    size_t at = ascii_length(s), n;
+    size_t at = 0, n;
     while (at < s.size && (n = utf8_length(slice_from(s, at))) != 0)
         at += n;
     if (at >= s.size)
@@ -544,9 +550,11 @@ static bool utf8_repair(struct slice s, struct buf *out)
 struct json *json_new_string(struct json_doc *d, struct slice v)
 {
     struct buf repaired = {0};
-    if (v.size > 0 && utf8_repair(v, &repaired))
+    if (is_ascii(v))
+        return made(yyjson_mut_strncpy(doc(d), v.size == 0 ? "" : v.data, v.size));
+    if (utf8_repair(v, &repaired))
         v = buf_slice(&repaired);
-    struct json *made_string = made(yyjson_mut_strncpy(doc(d), v.size == 0 ? "" : v.data, v.size));
+    struct json *made_string = made(yyjson_mut_strncpy(doc(d), v.data, v.size));
     buf_release(&repaired);
     return made_string;
 }
@@ -1010,20 +1018,22 @@ void json_print_pretty(const struct json *v, struct buf *out) { print_deep(v, 0,
 void json_print_string(struct slice s, struct buf *out)
 {
     struct buf repaired = {0};
-    if (s.size > 0 && utf8_repair(s, &repaired))
+    if (!is_ascii(s) && utf8_repair(s, &repaired))
         s = buf_slice(&repaired);
+    size_t done = 0;
     buf_append_char(out, '"');
     for (size_t i = 0; i < s.size; i++) {
         unsigned char c = (unsigned char)s.data[i];
-        if (c == '"' || c == '\\')
-            buf_printf(out, "\\%c", c);
-        else if (c == '\n')
+        if (c != '"' && c != '\\' && c >= 0x20)
+            continue;
+        buf_append(out, s.data + done, i - done);
+        done = i + 1;
+        if (c == '\n')
             buf_append_str(out, "\\n");
-        else if (c < 0x20)
-            buf_printf(out, "\\u%04x", c);
         else
-            buf_append_char(out, (char)c);
+            buf_printf(out, c < 0x20 ? "\\u%04x" : "\\%c", c);
     }
+    buf_append_slice(out, slice_from(s, done));
     buf_append_char(out, '"');
     buf_release(&repaired);
 }

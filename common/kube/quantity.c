@@ -45,8 +45,9 @@ static bool exponent_parse(struct slice s, int *ret)
 
 static bool suffix_parse(struct slice s, struct suffix *ret)
 {
+    const char first = s.size > 0 ? s.data[0] : '\0';
     for (size_t i = 0; i < ARRAY_LEN(suffixes); i++) {
-        if (slice_is(s, suffixes[i].text)) {
+        if (suffixes[i].text[0] == first && slice_is(s, suffixes[i].text)) {
             *ret = suffixes[i];
             return true;
         }
@@ -130,9 +131,10 @@ int quantity_parse(struct slice text, struct quantity *ret, struct err *reterr)
     }
     struct suffix suffix;
     size_t number = at - (text.size > 0 && (text.data[0] == '-' || text.data[0] == '+') ? 1 : 0) - (dot ? 1 : 0);
-    if (number == 0 || !looks_like_suffix(slice_from(text, at)))
+    const bool known = suffix_parse(slice_from(text, at), &suffix);
+    if (number == 0 || (!known && !looks_like_suffix(slice_from(text, at))))
         return err_set(reterr, ERR_INVALID, "%s", suffix_error);
-    if (!suffix_parse(slice_from(text, at), &suffix))
+    if (!known)
         return err_set(reterr, ERR_INVALID, "unable to parse quantity's suffix");
     bool binary = suffix.format == QUANTITY_BINARY;
     __int128 v = n == 0 ? 0 : scaled(digits, n, scale + (binary ? 0 : suffix.power), binary ? suffix.power : 0);

@@ -2,6 +2,10 @@
 
 #include "common/wire/frame.h"
 
+#ifdef __x86_64__
+#include <wmmintrin.h>
+#endif
+
 size_t frame_begin(struct buf *out)
 {
     size_t mark = out->size;
@@ -61,14 +65,40 @@ static uint32_t crc32c_portable(uint32_t crc, const uint8_t *p, size_t size)
 }
 
 #ifdef __x86_64__
-__attribute__((target("sse4.2"))) static uint32_t crc32c_sse42(uint32_t crc, const uint8_t *p, size_t size)
+#define CRC_HARDWARE __attribute__((target("sse4.2,pclmul")))
+#define LANE_BYTES ((size_t)256)
+#define PAST_ONE_LANE 0xb9e02b86u  /* x^(8 * 256 - 33) modulo the polynomial, reflected */
+#define PAST_TWO_LANES 0xdd7e3b0cu /* x^(8 * 512 - 33) */
+
+CRC_HARDWARE static uint64_t crc_word(uint64_t crc, const uint8_t *p)
+{
+    uint64_t word;
+    memcpy(&word, p, sizeof word);
+    return __builtin_ia32_crc32di(crc, word);
+}
+
+/* What a sum becomes when so many zeros follow as `past` stands for. */
+CRC_HARDWARE static uint64_t crc_moved(uint64_t crc, uint32_t past)
+{
+    const __m128i product = _mm_clmulepi64_si128(_mm_cvtsi64_si128((long long)crc), _mm_cvtsi64_si128(past), 0);
+    return __builtin_ia32_crc32di(0, (uint64_t)_mm_cvtsi128_si64(product));
+}
+
+/* A step takes three cycles and one can begin in each: three lanes are summed side by side, and joined. */
+CRC_HARDWARE static uint32_t crc32c_sse42(uint32_t crc, const uint8_t *p, size_t size)
 {
     uint64_t c = crc;
-    for (; size >= 8; p += 8, size -= 8) {
-        uint64_t word;
-        memcpy(&word, p, sizeof word);
-        c = __builtin_ia32_crc32di(c, word);
+    for (; size >= 3 * LANE_BYTES; p += 3 * LANE_BYTES, size -= 3 * LANE_BYTES) {
+        uint64_t second = 0, third = 0;
+        for (size_t at = 0; at < LANE_BYTES; at += 8) {
+            c = crc_word(c, p + at);
+            second = crc_word(second, p + LANE_BYTES + at);
+            third = crc_word(third, p + 2 * LANE_BYTES + at);
+        }
+        c = crc_moved(c, PAST_TWO_LANES) ^ crc_moved(second, PAST_ONE_LANE) ^ third;
     }
+    for (; size >= 8; p += 8, size -= 8)
+        c = crc_word(c, p);
     crc = (uint32_t)c;
     for (; size > 0; p++, size--)
         crc = __builtin_ia32_crc32qi(crc, *p);
@@ -83,7 +113,7 @@ uint32_t crc32c(uint32_t crc, const void *bytes, size_t size)
     return 0;
 #endif
 #ifdef __x86_64__
-    if (__builtin_cpu_supports("sse4.2"))
+    if (__builtin_cpu_supports("sse4.2") && __builtin_cpu_supports("pclmul"))
         return ~crc32c_sse42(~crc, bytes, size);
 #endif
     return ~crc32c_portable(~crc, bytes, size);
