@@ -454,9 +454,11 @@ static void answer_object(struct api_request *r, int status, const struct kind *
         failure_from(&r->failure, &why);
         request_fail(r);
     } else {
-        format_object(k, r->accept.format, buf_slice(&json), clock_wall_ms(&r->api->env->clock), true, &out);
-        buf_append_char(&out, '\n');
-        request_answer(r, status, "application/json", buf_slice(&out));
+        struct buf *shown = r->accept.format == EVENT_JSON ? &json : &out;
+        if (shown == &out)
+            format_object(k, r->accept.format, buf_slice(&json), clock_wall_ms(&r->api->env->clock), true, &out);
+        buf_append_char(shown, '\n');
+        request_answer(r, status, "application/json", buf_slice(shown));
     }
     buf_release(&json);
     buf_release(&out);
@@ -713,9 +715,13 @@ void request_wait_fresh(struct api_request *r, struct watch_cache *c, void (*aft
 void store_key(const struct kind *k, struct slice namespace, struct slice name, struct buf *out)
 {
     buf_reset(out);
-    buf_printf(out, "/registry/%s/", k->storage_prefix);
-    if (k->namespaced)
-        buf_printf(out, "%.*s/", SLICE_ARGS(namespace));
+    buf_append_str(out, "/registry/");
+    buf_append_str(out, k->storage_prefix);
+    buf_append_char(out, '/');
+    if (k->namespaced) {
+        buf_append_slice(out, namespace);
+        buf_append_char(out, '/');
+    }
     buf_append_slice(out, name);
 }
 

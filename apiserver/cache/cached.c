@@ -7,9 +7,6 @@
 #include "common/json_scan.h"
 #include "common/mem.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-
 struct cached *cached_ref(struct cached *o)
 {
     o->references++;
@@ -63,7 +60,9 @@ static int revision_text(struct slice stored, int64_t revision, char text[64], s
     if (!find_metadata(stored, ret_at))
         return err_set(reterr, ERR_CORRUPT, "a stored object has no metadata");
     bool empty = *ret_at < stored.size && stored.data[*ret_at] == '}';
-    *ret_size = (size_t)snprintf(text, 64, REVISION_HEAD "%" PRId64 "\"%s", revision, empty ? "" : ","); /* fits */
+    char room[DECIMAL_TEXT_SIZE];
+    char *end = stpcpy(stpcpy(stpcpy(text, REVISION_HEAD), decimal_text(revision, room).data), empty ? "\"" : "\",");
+    *ret_size = (size_t)(end - text);
     return 0;
 }
 
@@ -74,7 +73,7 @@ int splice_revision(struct slice stored, int64_t revision, struct buf *out, stru
     int code = revision_text(stored, revision, text, &size, &at, reterr);
     if (code != 0)
         return code;
-    buf_reserve(out, stored.size + size);
+    buf_reserve(out, stored.size + size + 1); /* an answer ends its line */
     buf_append(out, stored.data, at);
     buf_append(out, text, size);
     buf_append_slice(out, slice_from(stored, at));
@@ -123,7 +122,7 @@ void restamp_revision(struct slice json, int64_t revision, struct buf *out)
     size_t from = (size_t)(digits.data - json.data);
     buf_reserve(out, json.size + 16);
     buf_append(out, json.data, from);
-    buf_printf(out, "%" PRId64, revision);
+    buf_append_int(out, revision);
     buf_append_slice(out, slice_from(json, from + digits.size));
 }
 

@@ -142,7 +142,11 @@ struct registry_entry *registry_find(const struct registry *r, struct slice grou
                                      struct slice plural)
 {
     struct buf path = {0};
-    buf_printf(&path, "%.*s/%.*s/%.*s", SLICE_ARGS(group), SLICE_ARGS(version), SLICE_ARGS(plural));
+    buf_append_slice(&path, group);
+    buf_append_char(&path, '/');
+    buf_append_slice(&path, version);
+    buf_append_char(&path, '/');
+    buf_append_slice(&path, plural);
     struct registry_entry *e = map_get(&r->by_path, buf_slice(&path));
     buf_release(&path);
     return e;

@@ -4,6 +4,8 @@
 
 #include <stdlib.h>
 
+#define INSERTION_SORT_MAX 16
+
 /* Fields come before keys, values and indices, as SMD sorts them. */
 static size_t rank(struct slice element)
 {
@@ -87,7 +89,7 @@ void field_value_print(const struct json *v, struct buf *out)
         break;
     case JSON_NUMBER:
         if (json_int(v, &number)) {
-            buf_printf(out, "%lld", (long long)number);
+            buf_append_int(out, number);
             break;
         }
         json_print(v, out);
@@ -122,7 +124,8 @@ static int by_name(const void *a, const void *b)
 struct slice field_element_keys(struct arena *a, struct field_key *keys, size_t n)
 {
     struct buf text = {0};
-    qsort(keys, n, sizeof *keys, by_name);
+    if (n > 1)
+        qsort(keys, n, sizeof *keys, by_name);
     buf_append_str(&text, "k:{");
     for (size_t i = 0; i < n; i++) {
         buf_append_str(&text, i > 0 ? "," : "");
@@ -159,6 +162,22 @@ static int by_element(const void *a, const void *b)
     return field_element_order(((const struct field_node *)a)->element, ((const struct field_node *)b)->element);
 }
 
+/* A level has few, and many of them in order. */
+static void sort_nodes(struct field_node *list, size_t n)
+{
+    if (n > INSERTION_SORT_MAX) {
+        qsort(list, n, sizeof *list, by_element);
+        return;
+    }
+    for (size_t i = 1; i < n; i++) {
+        const struct field_node next = list[i];
+        size_t at = i;
+        for (; at > 0 && by_element(&list[at - 1], &next) > 0; at--)
+            list[at] = list[at - 1];
+        list[at] = next;
+    }
+}
+
 static struct field_set *set_alloc(struct arena *a, size_t count)
 {
     struct field_set *s = arena_alloc(a, sizeof *s + count * sizeof s->nodes[0]);
@@ -168,22 +187,17 @@ static struct field_set *set_alloc(struct arena *a, size_t count)
 
 const struct field_set *field_nodes_set(struct field_nodes *n, struct arena *a)
 {
-    struct field_set *s = NULL;
-    bool ordered = true;
-    for (size_t i = 1; i < n->count && ordered; i++)
-        ordered = by_element(&n->list[i - 1], &n->list[i]) < 0;
-    if (n->count > 0) {
-        if (!ordered)
-            qsort(n->list, n->count, sizeof *n->list, by_element);
-        s = set_alloc(a, n->count);
-        for (size_t i = 0; i < n->count; i++) {
-            struct field_node *last = s->count == 0 ? NULL : &s->nodes[s->count - 1];
-            if (last != NULL && slice_equal(last->element, n->list[i].element)) {
-                last->member |= n->list[i].member;
-                last->children = field_set_union(a, last->children, n->list[i].children);
-            } else {
-                s->nodes[s->count++] = n->list[i];
-            }
+    if (n->count == 0)
+        return NULL;
+    struct field_set *s = set_alloc(a, n->count);
+    sort_nodes(n->list, n->count);
+    for (size_t i = 0; i < n->count; i++) {
+        struct field_node *last = s->count == 0 ? NULL : &s->nodes[s->count - 1];
+        if (last != NULL && slice_equal(last->element, n->list[i].element)) {
+            last->member |= n->list[i].member;
+            last->children = field_set_union(a, last->children, n->list[i].children);
+        } else {
+            s->nodes[s->count++] = n->list[i];
         }
     }
     mem_free(n->list);
@@ -416,7 +430,7 @@ static void print_level(struct json_doc *d, struct json *out, const struct field
         const struct field_node *n = &s->nodes[i];
         struct json *inner = json_new_object(d);
         if (n->member && n->children != NULL)
-            json_set(d, inner, ".", json_new_object(d));
+            json_add_named(d, inner, ".", 1, json_new_object(d));
         print_level(d, inner, n->children);
         json_add_slice(d, out, n->element, inner);
     }

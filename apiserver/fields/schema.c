@@ -134,8 +134,8 @@ static size_t field_count(const struct type *t)
 /* What was decoded has the table's own names: mostly they are the same bytes. */
 static bool is_named(const struct field *f, struct slice name)
 {
-    return name.size > 0 && f->name[0] == name.data[0] &&
-           (f->name == name.data || strncmp(f->name, name.data, name.size) == 0) && f->name[name.size] == '\0';
+    return f->name[0] == name.data[0] && (f->name == name.data || strncmp(f->name, name.data, name.size) == 0) &&
+           f->name[name.size] == '\0';
 }
 
 /* A search that goes on where the last one ended: members mostly come in the order of the table, or nearly so. */
@@ -157,6 +157,9 @@ static const struct field *found(struct finder *w, const struct field *f, size_t
 static const struct field *finder_find(struct finder *w, struct slice name, size_t *ret_slot)
 {
     size_t slot = w->slot, inner = 0;
+    *ret_slot = 0;
+    if (name.size == 0)
+        return NULL;
     for (const struct field *f = w->next; f != NULL && f->name != NULL && !(f->flags & FIELD_INLINE); f++, slot++)
         if (is_named(f, name))
             return found(w, f, slot, ret_slot);
@@ -170,12 +173,12 @@ static const struct field *finder_find(struct finder *w, struct slice name, size
         }
         struct finder inside = {.type = f->object};
         const struct field *inlined = finder_find(&inside, name, &inner);
-        *ret_slot = slot + inner;
-        if (inlined != NULL)
+        if (inlined != NULL) {
+            *ret_slot = slot + inner;
             return inlined;
+        }
         slot += field_count(f->object);
     }
-    *ret_slot = 0;
     return NULL;
 }
 
@@ -193,7 +196,8 @@ static void members_find(const struct type *t, const struct json *v, struct json
     size_t slot;
     memset(members, 0, FIELDS_MAX * sizeof members[0]); /* cheaper than to count them */
     struct json_iterator i = json_iterate(v);
-    while (json_type(v) == JSON_OBJECT && json_next(&i))
+    const bool is_object = json_type(v) == JSON_OBJECT;
+    while (is_object && json_next(&i))
         if (finder_find(&w, i.key, &slot) != NULL)
             members[slot] = i.value;
 }
@@ -545,7 +549,7 @@ static int decode_members(struct decoder *x, const struct place *at, const struc
         }
         if (seen[slot])
             note_duplicate(x, &p, made[slot], i.value);
-        if (json_type(i.value) == JSON_NULL && (f->shape != FIELD_ONE || (f->flags & FIELD_POINTER)))
+        if (seen[slot] && json_type(i.value) == JSON_NULL && (f->shape != FIELD_ONE || (f->flags & FIELD_POINTER)))
             made[slot] = NULL; /* what Go sets to nil; all else a null leaves as it was */
         seen[slot] = true;
         const struct json *old = before == NULL ? NULL : json_get_slice(before, i.key);
@@ -579,6 +583,8 @@ static int emit(struct decoder *x, const struct place *at, const struct type *t,
         } else {
             ASSERT(*slot < FIELDS_MAX);
             struct json *v = made[(*slot)++];
+            if (v == NULL && !(f->flags & FIELD_ALWAYS))
+                continue;
             if (v == NULL && (f->flags & FIELD_ALWAYS) && f->type == FIELD_OBJECT && f->shape == FIELD_ONE)
                 code = decode_object(x, at, f->object, json_new_object(x->d), &v);
             else if ((f->flags & FIELD_ALWAYS) && (v == NULL || (f->shape != FIELD_ONE && json_size(v) == 0)))
@@ -668,6 +674,8 @@ static struct json *fallback_of(struct json_doc *d, const struct field *f)
     struct json *made = NULL;
     if (text.data[0] == '"' && memchr(text.data, '\\', text.size) == NULL)
         return json_new_string(d, slice_of(text.data + 1, text.size - 2));
+    if (plain_digits(text))
+        return json_new_number(d, text);
     int code = json_parse(d, text, &made, NULL);
     ASSERT(code == 0); /* a table's own text */
     return made;
@@ -700,7 +708,7 @@ static void default_members(struct json_doc *d, const struct type *t, struct jso
         struct json *value = members[(*slot)++];
         if (f->fallback != NULL || (f->flags & FIELD_ALWAYS))
             value = default_missing(d, f, v, value);
-        if (value != NULL && json_type(value) != JSON_NULL)
+        if (value != NULL && f->type == FIELD_OBJECT && json_type(value) != JSON_NULL)
             default_children(d, f, value);
     }
 }
@@ -835,6 +843,14 @@ static void check_duplicates(struct check *c, const struct field *f, const struc
 
 static void check_field(struct check *c, const struct field *f, const struct json *v);
 
+/* Most fields are absent, or may be anything of their type: their path need not be written. */
+static bool is_unjudged(const struct field *f, const struct json *v)
+{
+    if (f->flags & (FIELD_REQUIRED | FIELD_JUDGED))
+        return false;
+    return v == NULL || (f->type != FIELD_OBJECT && f->check == NULL && f->each == NULL && f->one_of == NULL);
+}
+
 /* With a path of its own for the errors. */
 static void check_elsewhere(struct check *c, const struct field *f, const struct json *v)
 {
@@ -850,12 +866,12 @@ static void check_elsewhere(struct check *c, const struct field *f, const struct
 
 static void check_field(struct check *c, const struct field *f, const struct json *v)
 {
+    if (is_unjudged(f, v))
+        return;
     if (f->told_at != NULL) {
         check_elsewhere(c, f, v);
         return;
     }
-    if (v == NULL && !(f->flags & (FIELD_REQUIRED | FIELD_JUDGED)))
-        return;
     size_t mark = check_enter(c, f->name);
     if ((f->flags & FIELD_JUDGED) && is_missing(v)) {
         check_one_of(c, f, NULL);
@@ -879,7 +895,9 @@ static void check_all(struct check *c, const struct type *t, struct json *const 
 {
     for (const struct field *f = type_fields(t); f->name != NULL; f++) {
         if (!(f->flags & FIELD_INLINE)) {
-            check_field(c, f, members[(*slot)++]);
+            const struct json *member = members[(*slot)++];
+            if (!is_unjudged(f, member))
+                check_field(c, f, member);
             continue;
         }
         check_all(c, f->object, members, slot, v);

@@ -3,6 +3,7 @@
 
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/lookup.h"
+#include "apiserver/fields/schema.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/kinds/pod_rules.h"
 #include "apiserver/kinds/types.h"
@@ -185,19 +186,28 @@ void check_handler(struct check *c, const struct json *v)
         check_fail_at(c, "exec.command", CHECK_REQUIRED, NULL, "%s", "");
 }
 
+static size_t count_sources(const struct json *volume)
+{
+    struct json_iterator i = json_iterate(volume);
+    size_t n = 0;
+    while (json_next(&i))
+        n += !slice_is(i.key, "name") && schema_field(&type_volume_source, i.key) != NULL;
+    return n;
+}
+
 /* A volume that says no source is an empty folder. */
 void fill_volume(struct json_doc *d, struct json *v)
 {
-    for (const struct field *f = type_volume_source.fields; f->name != NULL; f++)
-        if (json_get(v, f->name) != NULL)
-            return;
-    json_set(d, v, "emptyDir", json_new_object(d));
+    if (count_sources(v) == 0)
+        json_set(d, v, "emptyDir", json_new_object(d));
 }
 
 void check_volume_source(struct check *c, const struct json *v)
 {
     const char *members[VOLUME_SOURCES_MAX + 2] = {"emptyDir"}; /* looked at before all others */
     size_t n = 1;
+    if (count_sources(v) == 1)
+        return;
     for (const struct field *f = type_volume_source.fields; f->name != NULL && n <= VOLUME_SOURCES_MAX; f++)
         if (strcmp(f->name, members[0]) != 0)
             members[n++] = f->name;

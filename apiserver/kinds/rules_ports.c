@@ -124,12 +124,14 @@ static void check_host_ports(struct check *c, const struct json *container, stru
     struct buf text = {0};
     while (json_next(&i)) {
         int64_t port = json_int_at(i.value, "hostPort", 0);
+        if (port == 0)
+            continue;
         size_t mark = check_enter(c, "ports");
         (void)check_enter_index(c, i.position - 1); /* left with `mark` */
         buf_reset(&text);
         buf_printf(&text, "%.*s/%.*s/%lld", SLICE_ARGS(json_string_at(i.value, "protocol")),
                    SLICE_ARGS(json_string_at(i.value, "hostIP")), (long long)port);
-        if (port != 0 && seen_text_before(seen, buf_slice(&text)))
+        if (seen_text_before(seen, buf_slice(&text)))
             check_fail_text_at(c, "hostPort", CHECK_DUPLICATE, buf_slice(&text), "%s", "");
         check_leave(c, mark);
     }

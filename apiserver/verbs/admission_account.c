@@ -7,6 +7,11 @@
 #include "common/buf.h"
 
 #define TOKEN_MOUNT "/var/run/secrets/kubernetes.io/serviceaccount"
+#define TOKEN_VOLUME                                                                                                   \
+    "{\"name\":\"\",\"projected\":{\"sources\":[{\"serviceAccountToken\":{\"expirationSeconds\":3607,"                 \
+    "\"path\":\"token\"}},{\"configMap\":{\"name\":\"kube-root-ca.crt\",\"items\":[{\"key\":\"ca.crt\","               \
+    "\"path\":\"ca.crt\"}]}},{\"downwardAPI\":{\"items\":[{\"path\":\"namespace\",\"fieldRef\":"                       \
+    "{\"apiVersion\":\"v1\",\"fieldPath\":\"metadata.namespace\"}}]}}],\"defaultMode\":420}}"
 #define TOLERATION_SECONDS 300
 #define MIRROR_ANNOTATION "kubernetes.io/config.mirror"
 
@@ -61,30 +66,25 @@ static bool has_volume(const struct json *spec, const char *name)
 /* It is there already when a webhook has put further containers in. */
 static void add_volume(const struct verb_facts *v, struct json_doc *d, struct json *spec)
 {
-    struct buf name = {0}, text = {0};
+    struct buf name = {0};
     struct json *volume = NULL;
-    buf_printf(&name, "kube-api-access-%s", v->suffix);
+    buf_append_str(&name, "kube-api-access-");
+    buf_append_str(&name, v->suffix);
     if (has_volume(spec, name.data)) {
         mount_token(d, json_get(spec, "initContainers"), name.data);
         mount_token(d, json_get(spec, "containers"), name.data);
         buf_release(&name);
         return;
     }
-    buf_printf(&text,
-               "{\"name\":\"%s\",\"projected\":{\"sources\":[{\"serviceAccountToken\":{\"expirationSeconds\":3607,"
-               "\"path\":\"token\"}},{\"configMap\":{\"name\":\"kube-root-ca.crt\",\"items\":[{\"key\":\"ca.crt\","
-               "\"path\":\"ca.crt\"}]}},{\"downwardAPI\":{\"items\":[{\"path\":\"namespace\",\"fieldRef\":"
-               "{\"apiVersion\":\"v1\",\"fieldPath\":\"metadata.namespace\"}}]}}],\"defaultMode\":420}}",
-               name.data);
-    int code = json_parse(d, buf_slice(&text), &volume, NULL);
+    int code = json_parse(d, SLICE(TOKEN_VOLUME), &volume, NULL);
     ASSERT(code == 0); /* written here */
+    json_set_str(d, volume, "name", name.data);
     if (json_get(spec, "volumes") == NULL)
         json_set(d, spec, "volumes", json_new_array(d));
     json_append(json_get(spec, "volumes"), volume);
     mount_token(d, json_get(spec, "initContainers"), name.data);
     mount_token(d, json_get(spec, "containers"), name.data);
     buf_release(&name);
-    buf_release(&text);
 }
 
 static bool wants_token(const struct verb_facts *v, const struct json *spec)

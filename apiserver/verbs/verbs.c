@@ -148,13 +148,24 @@ void verb_default_added(const struct verb_facts *v, struct json_doc *d, struct j
     schema_default(d, verb_stored_kind(v)->type, o);
 }
 
+UNUSED static bool has_defaults(struct json_doc *d, const struct type *t, const struct json *o)
+{
+    struct json *filled = json_share(d, o);
+    schema_default(d, t, filled);
+    return json_equal(filled, o);
+}
+
+/* What our own plugins add to a pod comes with its defaults: only what follows from resources is left to do. */
 static int admit(const struct verb_facts *v, struct json_doc *d, struct json *o, const struct json *old,
                  struct failure *f)
 {
     int code = admission_change(&(struct admission){v, d, o, old}, f);
-    if (code == 0 && v->kind == &kind_pod && old == NULL)
-        verb_default_added(v, d, o, old);
-    return code;
+    if (code != 0 || v->kind != &kind_pod || old != NULL)
+        return code;
+    (void)json_remove(json_get(o, "status"), "qosClass"); /* absent is as good */
+    kind_pod.type->fill(d, o);
+    ASSERT_SLOW(has_defaults(d, kind_pod.type, o));
+    return 0;
 }
 
 int verb_finish(const struct verb_facts *v, struct json_doc *d, const struct json *old, struct verb_result *ret,

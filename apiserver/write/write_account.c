@@ -9,7 +9,9 @@
 static struct cached *namespace_object(const struct api_request *r, const struct kind *k, struct slice name)
 {
     struct buf key = {0};
-    buf_printf(&key, "%.*s/%.*s", SLICE_ARGS(r->route.namespace), SLICE_ARGS(name));
+    buf_append_slice(&key, r->route.namespace);
+    buf_append_char(&key, '/');
+    buf_append_slice(&key, name);
     struct cached *o = watch_cache_get(r->api->caches[kinds_index(k)], buf_slice(&key));
     buf_release(&key);
     return o;
