@@ -223,6 +223,8 @@ void driver_snapshot_consider(struct driver *d)
 {
     if (!d->closing && !d->failed)
         free_replaced(d); /* what was still being read when it was replaced */
+    if (d->applied < d->replay_last) /* clients wait for that, and the snapshot would be outdated at once */
+        return;
     if (!d->options.witness) /* which may drop nothing before it is told so */
         consider(d, d->applied, d->applied_term);
 }

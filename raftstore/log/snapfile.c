@@ -324,18 +324,16 @@ static int read_piece(struct snapfile_reader *r, const char at[PIECE_HEADER_BYTE
     uint32_t raw = be32_at(at + 4), stored = be32_at(at + 8);
     if (be32_at(at) != PIECE_MAGIC || raw > SNAPFILE_PIECE_BYTES_MAX || stored > raw || stored == 0)
         return err_set(reterr, ERR_CORRUPT, "piece %llu is damaged", (unsigned long long)r->pieces + 1);
-    buf_reset(&r->stored);
-    buf_reserve(&r->stored, stored);
-    int rv = read_exact(r, r->offset + PIECE_HEADER_BYTES, r->stored.data, stored, reterr);
-    if (rv != 0)
-        return rv;
-    if (crc32c(0, r->stored.data, stored) != be32_at(at + 12))
-        return err_set(reterr, ERR_CORRUPT, "the checksum of piece %llu is wrong", (unsigned long long)r->pieces + 1);
+    struct buf *into = stored == raw ? &r->piece : &r->stored;
     buf_reset(&r->piece);
     buf_reserve(&r->piece, raw);
-    if (stored == raw)
-        memcpy(r->piece.data, r->stored.data, raw);
-    else if (LZ4_decompress_safe(r->stored.data, r->piece.data, (int)stored, (int)raw) != (int)raw)
+    buf_reserve(into, stored);
+    int rv = read_exact(r, r->offset + PIECE_HEADER_BYTES, into->data, stored, reterr);
+    if (rv != 0)
+        return rv;
+    if (crc32c(0, into->data, stored) != be32_at(at + 12))
+        return err_set(reterr, ERR_CORRUPT, "the checksum of piece %llu is wrong", (unsigned long long)r->pieces + 1);
+    if (stored < raw && LZ4_decompress_safe(r->stored.data, r->piece.data, (int)stored, (int)raw) != (int)raw)
         return err_set(reterr, ERR_CORRUPT, "piece %llu does not decompress", (unsigned long long)r->pieces + 1);
     r->piece.size = raw;
     r->crc = crc32c(r->crc, at, PIECE_HEADER_BYTES);

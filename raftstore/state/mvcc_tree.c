@@ -87,12 +87,11 @@ uint64_t tree_live(const struct tree_node *n)
     return live;
 }
 
-/* Index of the first entry of a leaf that is >= key. */
+/* Index of the first entry of a leaf that is >= key. Both searches look at the end first: a snapshot's keys come in order. */
 static uint32_t leaf_lower(const struct tree_node *n, struct slice key)
 {
     uint32_t low = 0, high = n->count;
-    while (low < high) {
-        uint32_t mid = (low + high) / 2;
+    for (uint32_t mid = high - 1; low < high; mid = (low + high) / 2) {
         if (slice_compare(version_key(n->entries[mid]), key) < 0)
             low = mid + 1;
         else
@@ -105,8 +104,7 @@ static uint32_t leaf_lower(const struct tree_node *n, struct slice key)
 static uint32_t child_index(const struct tree_node *n, struct slice key)
 {
     uint32_t low = 1, high = n->count;
-    while (low < high) {
-        uint32_t mid = (low + high) / 2;
+    for (uint32_t mid = high - 1; low < high; mid = (low + high) / 2) {
         if (slice_compare(version_key(n->children[mid].min), key) <= 0)
             low = mid + 1;
         else

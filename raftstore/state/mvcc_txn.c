@@ -153,7 +153,7 @@ static int check_conflicts(struct check *k, struct err *reterr)
 
 int mvcc_check(const struct kv_txn *txn, struct err *reterr)
 {
-    struct check *k = mem_alloc(sizeof *k);
+    struct check all, *k = &all; /* 100 KB, of which little is touched: the heap would be tidied for each write */
     k->write_count = k->branch_count = k->total = k->bytes = 0;
     int status = check_txn(txn, KV_TXN_OPS_MAX, NULL, k, reterr);
     if (status == 0)
@@ -161,7 +161,6 @@ int mvcc_check(const struct kv_txn *txn, struct err *reterr)
     if (status == 0 && k->bytes > KV_REQUEST_BYTES_MAX)
         status = store_err(reterr, STORE_REQUEST_TOO_LARGE, "%zu bytes of keys and values, but at most %u are allowed", k->bytes,
                            KV_REQUEST_BYTES_MAX);
-    mem_free(k);
     return status;
 }
 
