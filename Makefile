@@ -171,6 +171,8 @@ $(B)/bin/ingress: $(B)/ingress/main.o $(B)/libingress.a $(B)/libcommon.a
 $(B)/bin/rsctl: $(call objects,$(wildcard tools/rsctl/*.c)) $(B)/libapiserver.a $(B)/libraftstore.a $(B)/libcommon.a
 $(B)/bin/keelson: $(call objects,$(wildcard tools/keelson/*.c)) $(B)/libraftstore.a $(B)/libcommon.a
 $(B)/bin/bench: $(call objects,$(wildcard tools/bench/*.c)) $(B)/libraftstore.a $(B)/libcommon.a
+# Requests come and go between objects that stay, which costs libc's allocator a seventh of a write. Sanitizers bring their own.
+$(B)/bin/apiserver: private LDLIBS += $(if $(filter release,$(CONFIG)),-ljemalloc)
 $(BINARIES) $(TOOLS):
 	@mkdir -p $(@D)
 	$(if $(V),,@echo "  LD $@";) $(LINK)

@@ -11,7 +11,6 @@
 #include "common/tls.h"
 
 #define PROBE_MS 2000
-#define GIVE_BACK_PROBES 10
 #define STORE_SILENCE_MS 10000
 
 bool apiserver_ready(const struct apiserver *a)
@@ -67,8 +66,6 @@ static void probe_fire(struct timer *t)
 {
     struct apiserver *a = container_of(t, struct apiserver, probe);
     loop_timer_start(&a->env->loop, &a->probe, PROBE_MS);
-    if (++a->probes % GIVE_BACK_PROBES == 0)
-        mem_give_back(); /* watches and long lists leave much behind */
     if (a->probe_call != NULL)
         return;
     struct probe *p = NEW(struct probe);

@@ -15,6 +15,10 @@
 #define FINISH_LOOK_MS 20
 #define FINISH_LOOKS_MAX 250 /* five seconds */
 
+/* Settings of jemalloc (see the Makefile). The loop is the only thread that matters; what watches and long lists leave behind goes
+ * back to the system also when nothing else happens. */
+const char *malloc_conf = "narenas:1,background_thread:true,dirty_decay_ms:5000";
+
 struct process {
     struct uv_env *uv;
     struct http_server *http;

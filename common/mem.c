@@ -200,9 +200,6 @@ void mem_touch(struct slice fresh)
             return; /* an older kernel: whoever uses it touches it */
 }
 
-#define GIVE_BACK_BYTES (16 * 1024 * 1024) /* less is kept for what comes next */
-#define GIVE_BACK_MAX (160 * 1024 * 1024)
-
 size_t mem_resident(void)
 {
     FILE *f = fopen("/proc/self/statm", "re");
@@ -213,14 +210,4 @@ size_t mem_resident(void)
         resident = 0;
     (void)fclose(f); /* only read from */
     return (size_t)resident * (size_t)sysconf(_SC_PAGESIZE);
-}
-
-void mem_give_back(void)
-{
-    static size_t least; /* after the last time */
-    size_t resident = mem_resident();
-    if (resident < least + least / 4 + GIVE_BACK_BYTES || resident > GIVE_BACK_MAX)
-        return;
-    (void)malloc_trim(0); /* whether there was any */
-    least = mem_resident();
 }

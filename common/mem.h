@@ -13,9 +13,6 @@ char *mem_strdup(const char *text);            /* NULL stays NULL */
 char *mem_slice_dup(struct slice s);           /* a terminated copy */
 char *mem_printf(const char *format, ...) PRINTF_ARGS(1, 2); /* terminated; free with mem_free */
 void mem_free(void *memory);                   /* NULL is fine */
-/* The system gets what was freed and holds nothing, once the process has grown by a quarter since the last time. It takes
- * milliseconds then; of a large process, of which that would be a small part, it would take a hundred and is not done. */
-void mem_give_back(void);
 /* For whoever builds something large out of small pieces: from the first call on the heap grows by large steps, and what it has grown by
  * since the last call comes in big pages. Ends with `more` false. Of the main thread only. Returns that new memory, if there is some:
  * most of the time goes into its first touch, which mem_touch can do ahead on another thread. */

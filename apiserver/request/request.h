@@ -81,7 +81,6 @@ struct apiserver {
     uint64_t store_seen_ms;
     int64_t store_revision; /* the newest that it told then */
     struct probe *probe_call; /* under way, or NULL */
-    unsigned probes;
     bool closing, leaving;
     struct list usage_readers; /* usage.c: who still has agents to ask; they take turns */
     size_t usage_asks;         /* under way for all of them */
