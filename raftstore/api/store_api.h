@@ -97,6 +97,7 @@ struct caller {
     uint64_t user_since;
     uint64_t member_id;          /* a member that passes on what others ask; 0: a client */
     bool closing;                /* the front sends no more */
+    bool wants_leader;           /* caller_require_leader */
     struct list link;            /* in server->callers */
     struct list reads, writes, watches, member_calls;
     size_t call_count, watch_count;
@@ -112,6 +113,9 @@ bool caller_may(const struct caller *c, unsigned right, const struct kv_span *sp
 struct kv_header caller_header(const struct caller *c); /* of the state as it is */
 void caller_error(struct caller *c, uint64_t id, int status, const char *message); /* answers through the front */
 bool caller_root(struct caller *c, uint64_t id); /* false: users are judged, it is not root's, and has been refused */
+/* For who would rather ask another member than wait at one that may be cut off: `refuse` ends it now, if this one has known no leader
+ * for LEADERLESS_MS, or later, after LEADERLESS_STREAM_MS. */
+void caller_require_leader(struct caller *c);
 
 /* --- requests --- */
 
@@ -121,6 +125,8 @@ void serve_write(struct caller *c, uint64_t id, const struct store_command *comm
 void serve_status(struct caller *c, uint64_t id);
 void serve_hash(struct caller *c, uint64_t id);
 void serve_leases(struct caller *c, uint64_t id, int64_t lease, bool with_keys); /* lease 0: all of them, without keys */
+/* The same, not older than anything acknowledged by now: a member that lags would call a new lease gone. */
+void serve_lease(struct caller *c, uint64_t id, int64_t lease, bool with_keys);
 void serve_members(struct caller *c, uint64_t id, bool serializable);            /* serializable: as this member has heard of them */
 void serve_member(struct caller *c, uint64_t id, const struct member_request *m);
 /* Users (state/auth.h). `token` answers, which is for callers elsewhere, too; this one is the user's from then on. */

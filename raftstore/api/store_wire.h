@@ -99,6 +99,7 @@ struct member_request {
     uint64_t replaces;       /* add: the id that this member had before; 0 */
     bool automatic, force;   /* add: promote when in sync; remove: also when too few voters that answer are left */
     bool witness;            /* add: it keeps the log and no state */
+    bool new_address;        /* add: it is to take no silent member's place; judged by the member that is asked, and not encoded */
     struct slice name, peer_address, client_address; /* add, update; borrowed */
 };
 void member_request_encode(struct buf *out, const struct member_request *m);

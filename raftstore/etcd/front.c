@@ -153,9 +153,12 @@ static void on_called(struct grpc_serving *g)
         buf_printf(&why, "unknown method %s", g->method);
         grpc_finish(g, GRPC_UNIMPLEMENTED, buf_slice(&why));
         buf_release(&why);
-    } else if (g->timeout_ms > 0) {
-        loop_timer_start(&etcd_of(c)->env->loop, &c->deadline, g->timeout_ms);
+        return;
     }
+    if (g->timeout_ms > 0)
+        loop_timer_start(&etcd_of(c)->env->loop, &c->deadline, g->timeout_ms);
+    if (g->wants_leader)
+        caller_require_leader(&c->caller);
 }
 
 static void on_message(struct grpc_serving *g, struct slice message)

@@ -4,7 +4,7 @@
  *   asked ──▶ under way ──(answered, cut, or the client left)──▶ over ──(the turn's end)──▶ freed */
 #include "common/base.h"
 #include "common/mem.h"
-#include "raftstore/etcd/parts.h"
+#include "raftstore/etcd/methods.h"
 #include "raftstore/etcd/routes.h"
 
 #include <stdio.h>
@@ -199,6 +199,7 @@ static void ask(struct etcd_front *f, struct http_exchange *x, const struct etcd
     const struct slice token = http_header_get(r->headers, r->header_count, "Authorization");
     struct etcd_json *j = begin(f, r->peer, route->method);
     struct grpc_serving *g = &j->call->grpc;
+    const struct etcd_method *method = etcd_method(route->method);
     const bool is_said = r->body.size > 0;
     j->x = x;
     j->route = route;
@@ -206,8 +207,9 @@ static void ask(struct etcd_front *f, struct http_exchange *x, const struct etcd
     x->gone = client_left;
     x->drained = client_took;
     g->token = token.size == 0 ? NULL : mem_slice_dup(token);
+    g->wants_leader = slice_is(http_header_get(r->headers, r->header_count, "Grpc-Metadata-Hasleader"), "true");
+    j->streams = method != NULL && method->said_all != NULL;
     g->ops->called(g);
-    j->streams = j->call->method != NULL && j->call->method->said_all != NULL;
     if (!g->over && (!j->streams || is_said))
         g->ops->message(g, message);
     if (!g->over)

@@ -135,7 +135,7 @@ void etcd_lease_time_to_live(struct etcd_call *c, struct slice message)
     }
     c->asked = (int64_t)fields.number[1];
     c->asks_one = true;
-    serve_leases(&c->caller, 0, c->asked == 0 ? -1 : c->asked, fields.number[2] != 0); /* 0 is none, and would be all */
+    serve_lease(&c->caller, 0, c->asked == 0 ? -1 : c->asked, fields.number[2] != 0); /* 0 is none, and would be all */
 }
 
 void etcd_lease_list(struct etcd_call *c, struct slice message)

@@ -35,6 +35,7 @@ void etcd_member_add(struct etcd_call *c, struct slice message)
                                               .peer_address = address_of(fields.text[1]),
                                               .name = SLICE(""),
                                               .client_address = SLICE(""),
+                                              .new_address = true,
                                               .automatic = fields.number[2] == 0});
 }
 

@@ -26,10 +26,9 @@ void server_note_leader(struct server *s)
         s->leaderless_ms = MAX(server_now_ms(s), (uint64_t)1);
 }
 
-bool server_leaderless(struct server *s)
-{
-    return s->leaderless_ms != 0 && server_now_ms(s) - s->leaderless_ms >= LEADERLESS_MS;
-}
+static bool leaderless_for(struct server *s, uint64_t ms) { return s->leaderless_ms != 0 && server_now_ms(s) - s->leaderless_ms >= ms; }
+
+bool server_leaderless(struct server *s) { return leaderless_for(s, LEADERLESS_MS); }
 
 const struct configuration *server_configuration(struct server *s, bool newest)
 {
@@ -132,6 +131,31 @@ bool caller_served(struct caller *c, uint64_t id)
     return false;
 }
 
+static void refuse_leaderless(struct caller *c)
+{
+    c->wants_leader = false; /* it hears so once */
+    c->front->refuse(c, ERR_UNAVAILABLE, store_error_row(STORE_NO_LEADER)->text);
+}
+
+void caller_require_leader(struct caller *c)
+{
+    c->wants_leader = true;
+    if (server_leaderless(c->server))
+        refuse_leaderless(c);
+}
+
+/* A watch on a member that is cut off is as quiet as one whose keys do not change. */
+static void callers_tick(struct server *s)
+{
+    if (!leaderless_for(s, LEADERLESS_STREAM_MS))
+        return;
+    LIST_FOR_EACH(node, &s->callers) {
+        struct caller *c = container_of(node, struct caller, link);
+        if (c->wants_leader && !c->closing)
+            refuse_leaderless(c);
+    }
+}
+
 /* --- life --- */
 
 static void run_pump(struct deferred *d)
@@ -168,6 +192,7 @@ static void run_tick(struct timer *t)
     compact_tick(s);
     reads_tick(s);
     watches_tick(s);
+    callers_tick(s);
     if (!timer_armed(&s->tidy))
         run_tidy(&s->tidy);
 }

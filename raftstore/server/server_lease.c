@@ -24,13 +24,11 @@ void leases_tick(struct server *s)
     buf_release(&command);
 }
 
-void serve_leases(struct caller *c, uint64_t id, int64_t wanted, bool with_keys)
+static void answer(struct caller *c, uint64_t id, int64_t wanted, bool with_keys)
 {
     struct server *s = c->server;
     const struct leases *leases = apply_leases(s->options.apply);
     struct err why;
-    if (!caller_served(c, id) || !caller_admits(c, id, ROLES_ANY))
-        return;
     int status = caller_reads_lease(c, with_keys ? wanted : 0, &why);
     if (status != 0) {
         caller_error(c, id, status, why.message);
@@ -46,4 +44,31 @@ void serve_leases(struct caller *c, uint64_t id, int64_t wanted, bool with_keys)
     struct kv_header h = server_header(s);
     c->front->leases(c, id, &h, &(struct lease_list){list, n, server_cluster_time_ms(s), wanted != 0 && with_keys});
     arena_clear(&s->arena);
+}
+
+void serve_leases(struct caller *c, uint64_t id, int64_t wanted, bool with_keys)
+{
+    if (caller_served(c, id) && caller_admits(c, id, ROLES_ANY))
+        answer(c, id, wanted, with_keys);
+}
+
+struct lease_question {
+    int64_t lease;
+    bool with_keys;
+};
+
+static void proved(struct read *r)
+{
+    const struct lease_question *q = r->data;
+    answer(r->caller, r->id, q->lease, q->with_keys);
+}
+
+void serve_lease(struct caller *c, uint64_t id, int64_t lease, bool with_keys)
+{
+    const struct lease_question q = {lease, with_keys};
+    if (!caller_served(c, id) || !caller_admits(c, id, ROLES_ANY))
+        return;
+    struct read *r = read_new(c, id, proved);
+    r->data = arena_dup(&r->arena, &q, sizeof q);
+    read_start(r);
 }

@@ -368,6 +368,15 @@ static bool may_change(struct caller *c, uint64_t id, const struct member_reques
     return false;
 }
 
+static bool address_taken(const struct member_call *k)
+{
+    const struct configuration *c = server_configuration(k->server, true);
+    for (size_t i = 0; i < c->count; i++)
+        if (strcmp(c->members[i].peer_address, k->member.peer_address) == 0)
+            return true;
+    return false;
+}
+
 void serve_member(struct caller *c, uint64_t id, const struct member_request *m)
 {
     struct err why;
@@ -378,6 +387,8 @@ void serve_member(struct caller *c, uint64_t id, const struct member_request *m)
         call_fail(k, ERR_BUSY, "too many changes of membership are waiting on this member");
     else if (!take_texts(k))
         call_fail(k, (member_refuse(MEMBER_BAD_ADDRESS, &why)), why.message);
+    else if (m->new_address && address_taken(k))
+        call_fail(k, ERR_EXISTS, store_error_row(STORE_MEMBER_URL_EXISTS)->text);
     else
         drive(k);
 }
