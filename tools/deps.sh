@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs what is needed, from Debian; only the JavaScript client of tests/clients comes from npm, and Helm from conda-forge.
+# Installs what is needed, from Debian; only the JavaScript client of tests/clients comes from npm, and Helm and CoreDNS from conda-forge.
 # Idempotent; with everything present it needs neither network nor root.
 #   deps.sh          the build, the product, and its tests, whose clients' libraries lie beside the system (deps_clients.sh)
 #   deps.sh run      the build and the product: `make up`
@@ -25,7 +25,7 @@ libyaml-dev zlib1g-dev libnftables-dev libldns-dev libnghttp2-dev libraft-dev li
 libre2-dev libsystemd-dev"
 run="crun skopeo umoci containernetworking-plugins haproxy iproute2 iptables nftables busybox-static \
 util-linux procps curl ca-certificates jq openssl tar gzip zstd tzdata"
-tests="ccache libgnutls28-dev etcd-client etcd-server chromium chromium-driver libcmocka-dev clang clang-format clang-tidy libclang-rt-dev shellcheck git e2fsprogs xz-utils zsh dpkg-dev \
+tests="ccache libgnutls28-dev etcd-client etcd-server python3-etcd3 chromium chromium-driver libcmocka-dev clang clang-format clang-tidy libclang-rt-dev shellcheck git e2fsprogs xz-utils zsh dpkg-dev \
 debootstrap man-db wireguard-tools wireguard-go dbus-daemon systemd \
 libmicrohttpd-dev libcurl4-openssl-dev" # the last two: for the released version, which tests/e2e/mixed_versions.sh builds
 
@@ -38,7 +38,7 @@ peer="golang-etcd-server-dev golang-go iperf3"
 want="$build $run"
 [ "$what" = run ] || want="$want $tests"
 [ "$what" != bench ] || want="$want $peer"
-[ "$what" != long ] || want="$want user-mode-linux nfs-ganesha-vfs nfs-common kmod qemu-system-x86 cpio ipvsadm"
+[ "$what" != long ] || want="$want user-mode-linux nfs-ganesha-vfs nfs-common kmod qemu-system-x86 cpio ipvsadm bind9-dnsutils"
 command -v kubectl >/dev/null || want="$want kubernetes-client"
 [ "$what" = run ] || command -v containerd >/dev/null || want="$want containerd runc" # not in place of another maker's
 if [ "$what" != run ]; then
@@ -63,6 +63,7 @@ report() {
 clients() {
     [ "$what" != run ] || return 0
     "$here/deps_clients.sh" && "$here/deps_kube.sh" "$([ "$what" = long ] && echo long || echo all)" && "$here/deps_etcd.sh" && "$here/deps_prometheus.sh" &&
+        { [ "$what" != long ] || "$here/deps_etcd_clients.sh"; } &&
         (cd "$here/.." && . tests/clients/build.sh && clients_go >/dev/null) &&
         { "$here/../tests/released/build.sh" >/dev/null || [ $? = 77 ]; } # no history, nothing to build
 }

@@ -2,56 +2,19 @@
 # etcd's own client on the store, unmodified: each command goes to a member and to a real etcd beside it, and both must print the same.
 # Then what only a story can show: watches that come back, leases that end, long answers, mutual TLS, a cluster of three whose leader is
 # killed. Ports 25301-25349.
-. tests/e2e/lib.sh
-export ETCDCTL_API=3
-command -v etcd >/dev/null && command -v etcdctl >/dev/null || fail "etcd is missing: run make deps"
+base=25300
+. tests/e2e/etcd.bash
 
-ids=(0 00000000000000e1 00000000000000e2 00000000000000e3)
-member() { # number, members, more flags…; its ports are 2530N, 2531N and 2532N
-    local i=$1 all="" clients="" n
-    for n in $2; do
-        all+=,${ids[n]}=127.0.0.1:2530$n
-        clients+=,${ids[n]}=127.0.0.1:2531$n
-    done
-    "$bin/raftstore" --data "$work/data-$i" --member-id "${ids[i]}" --cluster-id 0123456789abcdef0123456789abcdef --name "m$i" --members "${all:1}" \
-        --clients "${clients:1}" --listen-peer "127.0.0.1:2530$i" --listen-client "127.0.0.1:2531$i" --listen-http "127.0.0.1:2532$i" "${@:3}" \
-        >>"$work/log-$i" 2>&1 &
-    pids[i]=$!
-    helpers+=("$!")
-}
-ready() { curl -fs "http://127.0.0.1:2532$1/readyz"; }
 ours() { timeout 20 etcdctl --endpoints http://127.0.0.1:25311 "$@" 2>&1; }
 theirs() { timeout 20 etcdctl --endpoints http://127.0.0.1:25331 "$@" 2>&1; }
 
 member 1 1
-etcd --data-dir "$work/etcd" --name m1 --listen-client-urls http://127.0.0.1:25331 --advertise-client-urls http://127.0.0.1:25331 \
-    --listen-peer-urls http://127.0.0.1:25332 --initial-advertise-peer-urls http://127.0.0.1:25332 --initial-cluster m1=http://127.0.0.1:25332 \
-    >"$work/etcd.log" 2>&1 &
-helpers+=("$!")
+real_etcd etcd 1 1
 until_true 20 "the member" ready 1
 until_true 20 "etcd" theirs endpoint health
 
 step "each command, and what etcd says to it"
-# What differs by nature: addresses, ids, times, and the client's own log of what it tried again.
-plain() { grep -v retry_interceptor | sed -E '
-    s/2533[12]|25301|25311/PORT/g
-    s/"(ID|cluster_id|member_id|raft_term)":[0-9]+/"\1":N/g
-    s/"(ClusterID|MemberID|RaftTerm)" : [0-9]+/"\1" : N/
-    s/[0-9a-f]{15,16}/ID/g
-    s/(took = ).*/\1/'; }
-count=0
-while IFS= read -r line; do
-    [[ $line != "#"* && -n $line ]] || continue
-    eval "words=($line)"
-    a=$(ours "${words[@]}" </dev/null) code_a=$?
-    b=$(theirs "${words[@]}" </dev/null) code_b=$?
-    [ "$(plain <<<"$a")" = "$(plain <<<"$b")" ] && [ "$code_a" = "$code_b" ] ||
-        printf 'etcdctl %s\nours (%s): %s\netcd (%s): %s\n' "$line" "$code_a" "$a" "$code_b" "$b" >>"$work/differ"
-    count=$((count + 1))
-done <tests/e2e/etcd_commands.txt
-[ ! -e "$work/differ" ] || fail "other answers: $(cat "$work/differ")"
-echo "  $count commands, the same answers"
-[ "$count" -gt 60 ] || fail "there are too few"
+same_commands
 
 both() { # what, input for etcdctl txn
     local a b
@@ -207,3 +170,16 @@ until_true 20 "member $i" ready "$i"
 as_reader() { in_json --cert "$work/cert" --key "$work/key" "https://127.0.0.1:2531$i/v3/kv/$1" -d "$2"; }
 expect "a read" '"value":"a2lsbA=="' "$(as_reader range '{"key":"YmVmb3Jl"}')"
 expect "a write" 'etcdserver: permission denied.*"code":7' "$(as_reader put '{"key":"YmVmb3Jl"}')"
+
+step "a member that is left alone sends away who wants a leader"
+etcdctl --endpoints "https://127.0.0.1:2531$i" --cacert "$work/cert" --cert "$work/cert" --key "$work/key" watch quiet >"$work/alone" 2>&1 &
+helpers+=("$!")
+watching() { curl -s "http://127.0.0.1:2532$i/metrics" | grep -q '^raftstore_watches 1$'; }
+until_true 10 "a watch" watching
+crash "${pids[i % 3 + 1]}"
+until_true 20 "etcdctl's watch ends" grep -q 'etcdserver: no leader' "$work/alone"
+from_memory() { in_json --cert "$work/cert" --key "$work/key" "https://127.0.0.1:2531$i/v3/kv/range" -d '{"key":"YmVmb3Jl","serializable":true}' "$@"; }
+expect "a read that needs none" '"value":"a2lsbA=="' "$(from_memory)"
+expect "and wants one" 'etcdserver: no leader.*"code":14' "$(from_memory -H 'Grpc-Metadata-hasleader: true')"
+expect "it does not say that a lease is gone" 'etcdserver: no leader' \
+    "$(in_json --cert "$work/cert" --key "$work/key" "https://127.0.0.1:2531$i/v3/lease/timetolive" -d '{"ID":1}')"

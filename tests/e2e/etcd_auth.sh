@@ -3,40 +3,17 @@
 # real etcd beside it, and all must say the same: to Debian 12's 3.4 and, where tools/deps_etcd.sh has loaded it, to a 3.5. Then what only a
 # story can show: the same in JSON, tokens after a restart, a leader that is killed, a snapshot, a user by his certificate, rsctl and the view
 # of keys. Ports 21301-21349.
-newer=$(tools/deps_etcd.sh folder)/etcd # before the home becomes another
-. tests/e2e/lib.sh
-export ETCDCTL_API=3
-command -v etcd >/dev/null && command -v etcdctl >/dev/null || fail "etcd is missing: run make deps"
+base=21300
+. tests/e2e/etcd.bash
 
-cluster=0123456789abcdef0123456789abcdef ids=(0 00000000000000e1 00000000000000e2 00000000000000e3)
-member() { # number, members, more flags…; its ports are 2130N, 2131N and 2132N
-    local i=$1 all="" clients="" n
-    for n in $2; do
-        all+=,${ids[n]}=127.0.0.1:2130$n
-        clients+=,${ids[n]}=127.0.0.1:2131$n
-    done
-    "$bin/raftstore" --data "$work/data-$i" --member-id "${ids[i]}" --cluster-id $cluster --name "m$i" --members "${all:1}" \
-        --clients "${clients:1}" --listen-peer "127.0.0.1:2130$i" --listen-client "127.0.0.1:2131$i" --listen-http "127.0.0.1:2132$i" "${@:3}" \
-        >>"$work/log-$i" 2>&1 &
-    pids[i]=$!
-    helpers+=("$!")
-}
-ready() { curl -fs "http://127.0.0.1:2132$1/readyz"; }
 ctl() { timeout 60 etcdctl --dial-timeout 20s --command-timeout 30s --endpoints "$@" 2>&1; }
 ours() { ctl http://127.0.0.1:21311 "$@"; }
 
-peer() { # program, port of clients; the next one is its members'
-    "$1" --data-dir "$work/etcd-$2" --name m1 --listen-client-urls "http://127.0.0.1:$2" --advertise-client-urls "http://127.0.0.1:$2" \
-        --listen-peer-urls "http://127.0.0.1:$(($2 + 1))" --initial-advertise-peer-urls "http://127.0.0.1:$(($2 + 1))" \
-        --initial-cluster "m1=http://127.0.0.1:$(($2 + 1))" >"$work/etcd-$2.log" 2>&1 &
-    helpers+=("$!")
-}
-
 member 1 1 --http-plain-keys
-peer etcd 21331
+real_etcd etcd 1 1
 peers=(21331) newer_peers=()
-if [ -x "$newer" ]; then
-    peer "$newer" 21333
+if [ "$newest_etcd" != etcd ]; then
+    real_etcd "$newest_etcd" 2 2
     peers+=(21333) newer_peers=(21333)
 elif [[ $(etcd --version) == *" 3.5."* ]]; then
     newer_peers=(21331)
@@ -52,10 +29,6 @@ ours auth disable >/dev/null
 [ "$(formats)" = 1 ] || fail "formats $(formats)"
 
 step "each command, and what etcd says to it"
-plain() { grep -av retry_interceptor | sed -E '
-    s/"(ID|cluster_id|member_id|raft_term)":[0-9]+/"\1":N/g
-    s/"(ClusterID|MemberID|RaftTerm)" : [0-9]+/"\1" : N/
-    s/[0-9a-f]{15,16}/ID/g'; }
 count=0
 while IFS= read -r line; do
     [[ $line != "#"* && -n $line ]] || continue
