@@ -46,6 +46,15 @@ plain() { grep -av retry_interceptor | sed -E '
     s/"(ClusterID|MemberID|RaftTerm)" : [0-9]+/"\1" : N/
     s/[0-9a-f]{12,16}/ID/g
     s/(took = ).*/\1/'; }
+# Ours is the JSON of 3.4. Debian's 3.5 has spaces in it, errors without the field `error`, and other statuses of HTTP for some of them.
+[[ $(etcd --version) == *" 3.4."* ]] && json_of_3_4=1 || json_of_3_4=""
+as_of_3_5() {
+    sed -zE 's/^\{"error":".*",("message":.*),("code":[0-9]+)\}/{\2,\1}/; s/ 412\n/ 400\n/
+        s/^(Not Found)\n 404/{"code":5,"message":"\1"} 404/; s/^(Method Not Allowed)\n 405/{"code":12,"message":"\1"} 501/'
+}
+same_json() { # ours, etcd's; each with its status behind it
+    [ "$1" = "$2" ] || { [ -z "$json_of_3_4" ] && [ "$(as_of_3_5 <<<"$1")" = "$(sed -E 's/, +(["{])/,\1/g' <<<"$2")" ]; }
+}
 # Each line of the table goes to the story's functions `ours` and `theirs`.
 same_commands() {
     local count=0 line words a b code_a code_b

@@ -34,7 +34,7 @@ count=0
 while read -r path body; do
     [[ $path != "#"* && -n $path ]] || continue
     a=$(asked 25311 "$path" "$body") b=$(asked 25331 "$path" "$body")
-    [ "$a" = "$b" ] || printf '%s %s\nours: %s\netcd: %s\n' "$path" "$body" "$a" "$b" >>"$work/differ"
+    same_json "$a" "$b" || printf '%s %s\nours: %s\netcd: %s\n' "$path" "$body" "$a" "$b" >>"$work/differ"
     count=$((count + 1))
 done <tests/e2e/etcd_requests.txt
 [ ! -e "$work/differ" ] || fail "other answers: $(cat "$work/differ")"

@@ -64,7 +64,7 @@ key() { printf %s "$1" | base64; }
 both() { # whose, path, body
     local a b
     a=$(asked 21311 "${tokens[ours-$1]}" "$2" "$3") b=$(asked 21331 "${tokens[etcd-$1]}" "$2" "$3")
-    [ "$a" = "$b" ] || printf '%s: %s %s\nours: %s\netcd: %s\n' "$1" "$2" "$3" "$a" "$b" >>"$work/differ"
+    same_json "$a" "$b" || printf '%s: %s %s\nours: %s\netcd: %s\n' "$1" "$2" "$3" "$a" "$b" >>"$work/differ"
 }
 declare -A tokens
 tokens=([ours-]="" [etcd-]="" [ours-false]=false [etcd-false]=false)

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The whole of etcdctl, 3.4 and 3.5, each beside the etcd of its version: the table of commands with 3.5 (etcd_api.sh has it with the system's),
 # and with both the commands that need more than a line of it. At the end no command of `etcdctl --help` may be left that is neither run
-# here nor in a table. FULL=1 adds `check perf` and `check datascale`, which make load for over a minute. Ports 26301-26349.
+# here nor in a table. FULL=1 adds `check perf` and `check datascale`, which make load for some minutes. Ports 26301-26349.
 base=26300
 . tests/e2e/etcd.bash
 
