@@ -140,13 +140,16 @@ static void close_cache(void *arg, struct registry_entry *e)
 
 void api_front_limit(struct apiserver *a, enum http_server_limit which)
 {
-    static const enum limit limits[HTTP_LIMIT_COUNT] = {
+    static const enum limit limits[HTTP_LIMIT_HTTP2] = {
         [HTTP_LIMIT_BODY_BYTES] = LIMIT_BODY_BYTES, [HTTP_LIMIT_HEADER_BYTES] = LIMIT_HEADER_BYTES,
         [HTTP_LIMIT_HEADERS] = LIMIT_HEADERS,       [HTTP_LIMIT_CONNECTIONS] = LIMIT_CONNECTIONS,
         [HTTP_LIMIT_TUNNELS] = LIMIT_TUNNELS,       [HTTP_LIMIT_SLOW_HEAD] = LIMIT_SLOW_HEAD,
         [HTTP_LIMIT_SLOW_BODY] = LIMIT_SLOW_BODY,   [HTTP_LIMIT_SLOW_READER] = LIMIT_SLOW_READER,
     };
-    limit_hit(&a->count.limits, limits[which]);
+    if (which < HTTP_LIMIT_HTTP2)
+        limit_hit(&a->count.limits, limits[which]);
+    else
+        limit_hit_http2(&a->count.limits, (enum http2_limit)(which - HTTP_LIMIT_HTTP2));
 }
 
 static void metrics_make(struct apiserver *a)

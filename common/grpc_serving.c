@@ -38,7 +38,7 @@ static void take_method(struct grpc_serving *g, struct slice path)
 static void take_token(struct grpc_serving *g, struct slice value)
 {
     mem_free(g->token);
-    g->token = mem_slice_dup(value);
+    g->token = mem_slice_dup(slice_of(value.data, MIN(value.size, (size_t)GRPC_TOKEN_MAX)));
 }
 
 static void on_header(struct http2_exchange *x, struct slice name, struct slice value)
@@ -72,15 +72,14 @@ static void on_headers_end(struct http2_exchange *x)
 static void refuse(struct grpc_serving *g, enum grpc_status status, const char *why)
 {
     buf_release(&g->in);
+    if (g->ops->refused != NULL)
+        g->ops->refused(g, status);
     grpc_finish(g, status, slice_str(why));
 }
 
 /* Messages are passed on where they lie; only one that comes in pieces is gathered. */
-static void on_data(struct http2_exchange *x, struct slice bytes)
+static void take_messages(struct grpc_serving *g, struct slice bytes)
 {
-    struct grpc_serving *g = of(x);
-    if (g->over)
-        return;
     const bool gathers = g->in.size > 0;
     if (gathers)
         buf_append_slice(&g->in, bytes);
@@ -100,12 +99,33 @@ static void on_data(struct http2_exchange *x, struct slice bytes)
         g->ops->message(g, slice_of(rest.data + PREFIX_BYTES, size));
         rest = slice_from(rest, PREFIX_BYTES + size);
     }
-    if (g->over)
-        buf_release(&g->in);
-    else if (gathers)
+    if (gathers)
         buf_consume(&g->in, g->in.size - rest.size);
     else
         buf_append_slice(&g->in, rest);
+}
+
+/* The window counts bytes, so the room of a long message must not stay with the beginning of the next. */
+static void shrink(struct buf *b)
+{
+    struct buf small = {0};
+    if (b->size > 0)
+        buf_append_slice(&small, buf_slice(b));
+    buf_release(b);
+    *b = small;
+}
+
+static void on_data(struct http2_exchange *x, struct slice bytes)
+{
+    struct grpc_serving *g = of(x);
+    if (!g->over)
+        take_messages(g, bytes);
+    if (g->over)
+        buf_release(&g->in);
+    else if (g->in.capacity > HTTP2_STREAM_WINDOW && g->in.size < g->in.capacity / 4)
+        shrink(&g->in);
+    const size_t whole = PREFIX_BYTES + (g->in.size < PREFIX_BYTES ? 0 : be32_at(g->in.data + 1));
+    http2_exchange_gathers(x, (uint32_t)g->in.size, (uint32_t)(whole - g->in.size));
 }
 
 static void on_said_all(struct http2_exchange *x)
@@ -216,6 +236,11 @@ void grpc_flush(struct grpc_serving *g)
 size_t grpc_unsent(const struct grpc_serving *g)
 {
     return g->carrier != NULL ? g->carrier->unsent(g) : http2_exchange_unsent(&g->exchange);
+}
+
+bool grpc_is_crowded(const struct grpc_serving *g)
+{
+    return g->carrier == NULL && http2_serving_is_crowded(g->exchange.serving);
 }
 
 void grpc_cut(struct grpc_serving *g)

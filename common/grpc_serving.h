@@ -9,6 +9,7 @@
 #include "common/http2/serving.h"
 
 #define GRPC_METHOD_MAX 128
+#define GRPC_TOKEN_MAX 8192 /* a longer one is cut, and so is nobody's */
 
 struct grpc_serving;
 
@@ -17,6 +18,9 @@ struct grpc_serving_ops {
     void (*message)(struct grpc_serving *g, struct slice message);
     void (*said_all)(struct grpc_serving *g);
     void (*gone)(struct grpc_serving *g); /* memory is the caller's again */
+    /* The call ends with this status for a message that is too long, compressed or cut off: for counting; may be NULL.
+     */
+    void (*refused)(struct grpc_serving *g, enum grpc_status status);
 };
 
 /* Brings calls here, and their answers back, in another way than HTTP/2. It calls `ops` itself, and `gone` by
@@ -59,6 +63,7 @@ struct buf *grpc_message_of(struct grpc_serving *g, size_t size);
 struct buf *grpc_out(struct grpc_serving *g); /* the buffer, within a message */
 void grpc_flush(struct grpc_serving *g);
 size_t grpc_unsent(const struct grpc_serving *g);
+bool grpc_is_crowded(const struct grpc_serving *g); /* its connection: http2_serving_is_crowded */
 void grpc_finish(struct grpc_serving *g, enum grpc_status status, struct slice message); /* the first counts */
 void grpc_cut(struct grpc_serving *g); /* instead: the client hears that something failed */
 

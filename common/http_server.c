@@ -28,7 +28,7 @@ void http_server_hit(const struct http_server *s, enum http_server_limit which)
 
 /* --- clients --- */
 
-static void judge(const struct http_server *s, const struct slice *der, size_t n, struct identity *who)
+static void judge(const struct http_server *s, const struct slice *der, size_t n, struct http_identity *who)
 {
     struct net_peer proxy = {.common_name = ""};
     who->status = tls_verify_client(s->tls, der, n, &who->peer, NULL);
@@ -39,7 +39,7 @@ static void judge(const struct http_server *s, const struct slice *der, size_t n
     who->peer.proxy = who->proxy;
 }
 
-const struct identity *http_connection_who(struct connection *c)
+const struct http_identity *http_connection_who(struct connection *c)
 {
     struct buf text = {0};
     struct slice der[CERTIFICATES_MAX];
@@ -48,7 +48,7 @@ const struct identity *http_connection_who(struct connection *c)
     c->judged = true;
     const size_t n = uv_net_shown(&c->net, &text, der, ARRAY_LEN(der));
     if (n > 0) {
-        c->who = NEW(struct identity);
+        c->who = NEW(struct http_identity);
         judge(c->server, der, n, c->who);
     }
     buf_release(&text);
@@ -106,7 +106,7 @@ static const char *refuse_head(struct http_server *s, bool line, char text[256],
     return text;
 }
 
-const char *http_server_refusal(struct http_server *s, const struct http_asked *asked, const struct identity *who,
+const char *http_server_refusal(struct http_server *s, const struct http_asked *asked, const struct http_identity *who,
                                 struct buf *path, struct slice *ret_query, char text[256], int *ret_status)
 {
     if (asked->line_bytes + asked->header_bytes > HTTP_SERVER_HEAD_BYTES_MAX)

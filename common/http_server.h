@@ -6,6 +6,7 @@
 #include "common/base.h"
 #include "common/err.h"
 #include "common/http.h"
+#include "common/http2/limits.h"
 
 struct http_server;
 struct net_conn;
@@ -15,7 +16,7 @@ struct tls;
 /* Bounds that callers can meet. What is refused gets a Status object. */
 #define HTTP_SERVER_HEADERS_MAX 128            /* 431 */
 #define HTTP_SERVER_HEAD_BYTES_MAX (16 * 1024) /* request line and headers: 431, 414 when it is the path and query */
-#define HTTP_SERVER_IDLE_S 120                 /* nothing moves on a connection: closed; no bound that is counted */
+#define HTTP_SERVER_IDLE_S 120                 /* nothing moves on a connection: closed; counted of HTTP/2 only */
 #define HTTP_SERVER_HEAD_S 32                  /* from its first line to the end of a request's headers: cut */
 #define HTTP_SERVER_BODY_S 60                  /* from there to the end of its body: cut */
 #define HTTP_SERVER_STALL_S 60                 /* a client takes nothing of what waits for it: cut */
@@ -31,7 +32,8 @@ enum http_server_limit {
     HTTP_LIMIT_SLOW_HEAD,
     HTTP_LIMIT_SLOW_BODY,
     HTTP_LIMIT_SLOW_READER,
-    HTTP_LIMIT_COUNT
+    HTTP_LIMIT_HTTP2, /* plus an enum http2_limit */
+    HTTP_LIMIT_COUNT = HTTP_LIMIT_HTTP2 + HTTP2_LIMIT_COUNT
 };
 
 struct http_server_options {

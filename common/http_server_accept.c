@@ -88,7 +88,7 @@ int http_server_join(struct http_server *s, const struct net_peer *peer, struct 
         return err_set_errno(reterr, errno, "cannot make a pair of sockets");
     struct connection *ours = connection_new(s);
     ours->judged = true;
-    ours->who = NEW(struct identity);
+    ours->who = NEW(struct http_identity);
     ours->who->peer = *peer;
     int rv = uv_net_adopt(uv_env_net(s->uv), ends[1], NULL, &ours->net, reterr);
     if (rv != 0) {

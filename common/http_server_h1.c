@@ -357,7 +357,7 @@ static void judge_head(struct h1 *h)
 {
     struct http_server *s = server_of(h);
     const struct http1_request *q = &h->in.request;
-    const struct identity *who = http_connection_who(h->connection);
+    const struct http_identity *who = http_connection_who(h->connection);
     const struct http_asked a = asked(h);
     const bool expects = http_header_get(q->headers, q->header_count, "Expect").size > 0;
     char text[256];

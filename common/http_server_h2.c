@@ -181,6 +181,8 @@ static void add_header(struct stream *s, struct slice name, struct slice value)
 static void on_header(struct http2_exchange *x, struct slice name, struct slice value)
 {
     struct stream *s = of_http2(x);
+    if (x->header_bytes > HTTP_SERVER_HEAD_BYTES_MAX) /* it will be refused for that */
+        return;
     if (slice_is(name, ":method"))
         s->method = arena_slice(&s->texts, value);
     else if (slice_is(name, ":path"))
@@ -207,6 +209,7 @@ static void on_data(struct http2_exchange *x, struct slice bytes)
         buf_release(&s->body);
     else
         buf_append_slice(&s->body, bytes);
+    http2_exchange_gathers(x, (uint32_t)s->body.size, UINT32_MAX);
 }
 
 static void on_said_all(struct http2_exchange *x)
@@ -218,7 +221,7 @@ static void on_said_all(struct http2_exchange *x)
     int status = 0;
     if (s->state != STREAM_READING)
         return;
-    const struct identity *who = http_connection_who(c);
+    const struct http_identity *who = http_connection_who(c);
     s->asked.header_bytes = x->header_bytes;
     const char *why = http_server_refusal(s->server, &s->asked, who, &s->path, &query, text, &status);
     s->deadline_ms = 0;
@@ -293,6 +296,12 @@ static void on_over(struct http2_serving *serving)
     net_close(&c->server->env->net, &c->net, true);
 }
 
+static void on_limit(struct http2_serving *serving, enum http2_limit which)
+{
+    const struct connection *c = container_of(serving, struct h2, serving)->connection;
+    http_server_hit(c->server, (enum http_server_limit)(HTTP_LIMIT_HTTP2 + which));
+}
+
 static void on_read(struct net_conn *net, struct slice bytes)
 {
     http2_serving_read(&((struct h2 *)net->data)->serving, bytes);
@@ -315,7 +324,8 @@ static void h2_begin(struct connection *c)
     struct env *env = c->server->env;
     struct h2 *h = NEW(struct h2);
     h->connection = c;
-    h->serving = (struct http2_serving){.begin = on_begin, .over = on_over};
+    h->serving = (struct http2_serving){
+        .begin = on_begin, .over = on_over, .limit = on_limit, .silent_ms = HTTP_SERVER_IDLE_S * 1000 / 2};
     h->retire_ms = clock_monotonic_ms(&env->clock) + LIFE_MIN_MS + random_below(&env->random, LIFE_MORE_MS);
     list_init(&h->streams);
     c->speaker = h;
@@ -343,6 +353,7 @@ static void h2_look(struct connection *c, uint64_t now_ms)
     struct h2 *h = c->speaker;
     LIST_FOR_EACH(at, &h->streams)
     look_at(container_of(at, struct stream, link), now_ms);
+    http2_serving_look(&h->serving, now_ms);
     if (h->retire_ms > now_ms)
         return;
     h->retire_ms = h->retires ? UINT64_MAX : now_ms + RETIRE_AFTER_MS;

@@ -37,7 +37,7 @@ struct http_server {
 };
 
 /* Who is at the other end, by the certificate that it has shown. */
-struct identity {
+struct http_identity {
     int status; /* of its check; 0: `peer` is who it says */
     struct net_peer peer;
     char proxy[NET_PEER_NAME_MAX]; /* of peer.proxy */
@@ -62,7 +62,7 @@ struct connection {
     void *speaker;                        /* of the protocol */
     struct list link, unused;
     bool judged;
-    struct identity *who; /* large; NULL: no certificate was shown */
+    struct http_identity *who; /* large; NULL: no certificate was shown */
 };
 
 /* http_server_accept.c: connections are accepted from now on, if they were not since one could not be. */
@@ -71,7 +71,7 @@ void http_connection_over(struct connection *c); /* `net` has closed: frees it *
 
 /* http_server.c */
 void http_server_hit(const struct http_server *s, enum http_server_limit which);
-const struct identity *http_connection_who(struct connection *c);
+const struct http_identity *http_connection_who(struct connection *c);
 /* It waits for its next request, or begins one. The one that waits for longest ends when there is no room for another. */
 void http_connection_unused(struct connection *c);
 void http_connection_used(struct connection *c);
@@ -84,7 +84,7 @@ struct http_asked {
     bool body_too_large, too_many_headers;
     size_t line_bytes, header_bytes; /* of the head */
 };
-const char *http_server_refusal(struct http_server *s, const struct http_asked *asked, const struct identity *who,
+const char *http_server_refusal(struct http_server *s, const struct http_asked *asked, const struct http_identity *who,
                                 struct buf *path, struct slice *ret_query, char text[256], int *ret_status);
 void http_server_settle(struct http_server *s); /* the last part of one that closes frees it */
 

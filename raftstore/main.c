@@ -52,7 +52,7 @@ static int join_http(void *arg, const struct net_peer *peer, struct net_conn *c,
     int status = p->closing ? err_set(reterr, ERR_CANCELED, "this member stops") : 0;
     if (status == 0 && p->client_http == NULL)
         status = http_server_new(p->uv, &(struct http_server_options){.body_bytes_max = CLIENT_BODY_BYTES_MAX,
-            .on_request = raftstore_client_http, .core = p->store}, &p->client_http, reterr);
+            .on_request = raftstore_client_http, .on_limit = raftstore_client_http_limit, .core = p->store}, &p->client_http, reterr);
     return status == 0 ? http_server_join(p->client_http, peer, c, reterr) : status;
 }
 
@@ -174,6 +174,7 @@ int main(int argc, char **argv)
         {"listen-http", FLAG_TEXT, &p.http_address, "HOST:PORT for health and metrics, plain: keep it on loopback", 0, NULL},
         {"http-tls", FLAG_BOOL, &p.options.http_tls, "serve --listen-http with --cert; /v2/keys then wants a client's certificate", 0, NULL},
         {"http-plain-keys", FLAG_BOOL, &p.options.http_plain_keys, "serve /v2/keys without TLS; loopback only", 0, NULL},
+        {"plain-etcd-clients", FLAG_BOOL, &p.options.plain_etcd_clients, "without --cert, serve clients of etcd from any address and not only from loopback", 0, NULL},
         {"data", FLAG_TEXT, &p.data, "folder of log and snapshots, made when missing", 0, NULL},
         {"formats", FLAG_BOOL, &p.formats, "print the newest generation of formats that this program reads, and end", 0, NULL},
         {"unsafe-no-fsync", FLAG_BOOL, &p.unsynced, "sync nothing to the disk: for tests; a machine that stops may lose what was acknowledged", 0, NULL},

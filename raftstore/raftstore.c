@@ -424,7 +424,7 @@ static int start_server(struct raftstore *r, struct err *reterr)
                                              .in_sync = in_sync, .can_lose = can_lose, .live = live, .settled = settled, .transfer = transfer,
                                              .transferring = transferring, .pass = pass, .formats = formats, .formats_logged = formats_logged, .impl = r}};
     memcpy(o.cluster_id, r->options.cluster_id, sizeof o.cluster_id);
-    r->etcd = etcd_front_new(r->env, r->options.tls != NULL, &r->options.client_http);
+    r->etcd = etcd_front_new(r->env, r->options.tls != NULL, r->options.plain_etcd_clients, &r->options.client_http);
     o.guests = etcd_front_guests(r->etcd);
     int status = server_new(r->env, &o, &r->server, reterr);
     if (status == 0)
@@ -674,6 +674,7 @@ static void put_metrics(struct raftstore *r, const struct driver_status *d, stru
         buf_printf(out, "# TYPE %s %s\n%s %llu\n", rows[i].name, rows[i].type, rows[i].name, (unsigned long long)rows[i].value);
     metrics_print(r->metrics, out);
     put_peers(r, out);
+    etcd_limits_print(etcd_front_limits(r->etcd), out);
     health_process_metrics(out);
 }
 
@@ -767,6 +768,23 @@ void raftstore_http(void *core, struct http_exchange *x)
     buf_release(&out);
 }
 
+void raftstore_client_http_limit(void *core, enum http_server_limit which)
+{
+    struct raftstore *r = core;
+    etcd_front_limits(r->etcd)->http[which]++; /* its connections come through that front */
+}
+
+static void serve_json(struct raftstore *r, struct http_exchange *x)
+{
+    static const struct http_header json = {SLICE("Content-Type"), SLICE("application/json")};
+    if (x->request.peer == NULL || etcd_front_admits(r->etcd, x->request.peer)) { /* the gateway refuses who has no peer */
+        etcd_front_json(r->etcd, x);
+        return;
+    }
+    etcd_front_limits(r->etcd)->own[ETCD_LIMIT_PLAIN_CLIENT]++;
+    http_respond(x, 403, &json, 1, SLICE("{\"error\":\"" ETCD_PLAIN_REFUSAL "\",\"message\":\"" ETCD_PLAIN_REFUSAL "\",\"code\":7}"), NULL);
+}
+
 void raftstore_client_http(void *core, struct http_exchange *x)
 {
     static const struct http_header json = {SLICE("Content-Type"), SLICE("application/json")};
@@ -774,7 +792,7 @@ void raftstore_client_http(void *core, struct http_exchange *x)
     struct raftstore *r = core;
     const struct slice path = x->request.path;
     if (slice_has_prefix(path, SLICE("/v3/")) && r->etcd != NULL)
-        etcd_front_json(r->etcd, x);
+        serve_json(r, x);
     else if (slice_is(path, "/version"))
         http_respond(x, 200, &json, 1, SLICE("{\"etcdserver\":\"" ETCD_API_VERSION "\",\"etcdcluster\":\"" ETCD_API_VERSION "\"}"), NULL);
     else if (slice_is(path, "/health") || slice_is(path, "/metrics"))

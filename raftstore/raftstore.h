@@ -37,6 +37,7 @@ struct raftstore_options {
     unsigned compact_age_ms;
     bool http_tls;                /* raftstore_http is served over mutual TLS */
     bool http_plain_keys;         /* it is not, and shows keys all the same: loopback only */
+    bool plain_etcd_clients;      /* without `tls`, clients of etcd are served from anywhere and not only from loopback */
     int64_t compact_revisions;
     struct etcd_http client_http; /* for clients of etcd that speak HTTP/1.1: its requests go to raftstore_client_http */
     /* The process must stop and acknowledge nothing more: the log failed, or (ERR_IDENTITY) this member was removed. */
@@ -102,5 +103,6 @@ bool raftstore_ready(const struct raftstore *r); /* there is a leader, which can
 void raftstore_http(void *core, struct http_exchange *x);
 /* The client port's: /v3/ (docs/etcd.md), /version, /health and /metrics. */
 void raftstore_client_http(void *core, struct http_exchange *x);
+void raftstore_client_http_limit(void *core, enum http_server_limit which); /* its server met a bound: counts it */
 
 #endif

@@ -3,6 +3,8 @@
 #ifndef APISERVER_LIMITS_H
 #define APISERVER_LIMITS_H
 
+#include "common/http2/limits.h"
+
 #define BODY_BYTES_MAX (3 * 1024 * 1024)
 #define OBJECT_BYTES_MAX (1536 * 1024)    /* stored */
 #define REQUESTS_MAX 65536                /* open at once, watches included */
@@ -90,9 +92,11 @@ struct metrics;
 struct metric;
 struct limit_metrics {
     struct metric *hits[LIMIT_COUNT];
+    struct metric *http2_hits[HTTP2_LIMIT_COUNT]; /* under the same name */
 };
 
 void limits_register(struct limit_metrics *l, struct metrics *m); /* all of them, at zero */
 void limit_hit(const struct limit_metrics *l, enum limit which);  /* LIMIT_NONE: nothing */
+void limit_hit_http2(const struct limit_metrics *l, enum http2_limit which);
 
 #endif

@@ -43,6 +43,7 @@ void etcd_fail(struct etcd_call *c, int status, const char *message)
 
 void etcd_malformed(struct etcd_call *c)
 {
+    etcd_of(c)->limits.own[ETCD_LIMIT_BROKEN_MESSAGE]++;
     grpc_finish(&c->grpc, GRPC_INTERNAL, SLICE("grpc: error unmarshalling request: it is no message of this method"));
 }
 
@@ -108,7 +109,8 @@ static void on_written(struct caller *caller, uint64_t id, const struct kv_heade
 
 static bool is_full(const struct caller *caller)
 {
-    return grpc_unsent(&container_of(caller, struct etcd_call, caller)->grpc) > CONNECTION_PART_WINDOW;
+    const struct grpc_serving *g = &container_of(caller, struct etcd_call, caller)->grpc;
+    return grpc_unsent(g) > CONNECTION_PART_WINDOW || grpc_is_crowded(g);
 }
 
 static void on_refuse(struct caller *caller, int status, const char *message)
@@ -192,10 +194,17 @@ static void on_gone(struct grpc_serving *g)
     mem_free(c);
 }
 
+static void on_refused(struct grpc_serving *g, enum grpc_status status)
+{
+    const enum etcd_limit which =
+        status == GRPC_RESOURCE_EXHAUSTED ? ETCD_LIMIT_MESSAGE_BYTES : ETCD_LIMIT_BROKEN_MESSAGE;
+    etcd_of(of_grpc(g))->limits.own[which]++;
+}
+
 struct etcd_call *etcd_call_new(struct etcd_front *f, const struct net_peer *peer)
 {
     static const struct grpc_serving_ops ops = {
-        .called = on_called, .message = on_message, .said_all = on_said_all, .gone = on_gone};
+        .called = on_called, .message = on_message, .said_all = on_said_all, .gone = on_gone, .refused = on_refused};
     struct etcd_call *c = NEW(struct etcd_call);
     c->front = f;
     c->grpc.ops = &ops;
@@ -206,10 +215,35 @@ struct etcd_call *etcd_call_new(struct etcd_front *f, const struct net_peer *pee
     return c;
 }
 
+/* Each call is refused, not the connection: clients show a call's status to their user, and dial again in silence.
+ * Probes are answered, as they are under /health. */
+static void on_called_plain(struct grpc_serving *g)
+{
+    if (strcmp(g->method, "/grpc.health.v1.Health/Check") == 0) {
+        on_called(g);
+        return;
+    }
+    etcd_of(of_grpc(g))->limits.own[ETCD_LIMIT_PLAIN_CLIENT]++;
+    grpc_finish(g, GRPC_PERMISSION_DENIED, SLICE(ETCD_PLAIN_REFUSAL));
+}
+
 static struct http2_exchange *on_begin(struct http2_serving *s)
 {
+    static const struct grpc_serving_ops plain = {.called = on_called_plain,
+                                                  .message = on_message,
+                                                  .said_all = on_said_all,
+                                                  .gone = on_gone,
+                                                  .refused = on_refused};
     const struct etcd_connection *connection = of_serving(s);
-    return grpc_serving_begin(&etcd_call_new(connection->front, &connection->net->peer)->grpc);
+    struct etcd_call *c = etcd_call_new(connection->front, &connection->net->peer);
+    if (!connection->admitted)
+        c->grpc.ops = &plain;
+    return grpc_serving_begin(&c->grpc);
+}
+
+static void on_limit(struct http2_serving *s, enum http2_limit which)
+{
+    of_serving(s)->front->limits.http[HTTP_LIMIT_HTTP2 + which]++;
 }
 
 /* Whoever waits for room: the server looks through them all. */
@@ -222,7 +256,8 @@ static void *guest_begin(void *arg, struct net_conn *net)
     struct etcd_connection *c = NEW(struct etcd_connection);
     c->front = arg;
     c->net = net;
-    c->heard_ms = clock_monotonic_ms(&c->front->env->clock);
+    c->began_ms = clock_monotonic_ms(&c->front->env->clock);
+    c->admitted = etcd_front_admits(c->front, &net->peer);
     return c;
 }
 
@@ -233,8 +268,12 @@ static void tell_apart(struct etcd_connection *c)
         return;
     if (memcmp(c->first.data, "PRI", 3) == 0) {
         c->state = CONNECTION_HTTP2;
-        c->serving =
-            (struct http2_serving){.begin = on_begin, .room = on_room, .over = on_over, .takes_any_header = true};
+        c->serving = (struct http2_serving){.begin = on_begin,
+                                            .room = on_room,
+                                            .over = on_over,
+                                            .limit = on_limit,
+                                            .silent_ms = SILENT_MS,
+                                            .takes_any_header = true};
         http2_serving_begin(&c->serving, c->front->env, c->net);
         return;
     }
@@ -248,8 +287,6 @@ static void guest_read(void *guest, struct slice bytes)
 {
     struct etcd_connection *c = guest;
     struct buf first = {0};
-    c->heard_ms = clock_monotonic_ms(&c->front->env->clock);
-    c->asked = false;
     if (c->state == CONNECTION_NEW) {
         buf_append_slice(&c->first, bytes);
         tell_apart(c);
@@ -279,12 +316,10 @@ static void guest_drained(void *guest)
 static bool guest_tick(void *guest)
 {
     struct etcd_connection *c = guest;
-    uint64_t silent_ms = clock_monotonic_ms(&c->front->env->clock) - c->heard_ms;
-    if (c->state == CONNECTION_HTTP2 && silent_ms > SILENT_MS && !c->asked) {
-        c->asked = true;
-        http2_serving_ping(&c->serving);
-    }
-    return c->state == CONNECTION_PASSED || silent_ms <= (uint64_t)2 * SILENT_MS;
+    const uint64_t now_ms = clock_monotonic_ms(&c->front->env->clock);
+    if (c->state == CONNECTION_HTTP2)
+        http2_serving_look(&c->serving, now_ms);
+    return c->state != CONNECTION_NEW || now_ms - c->began_ms <= (uint64_t)2 * SILENT_MS;
 }
 
 static void guest_farewell(void *guest)
@@ -325,15 +360,26 @@ struct frames_guests etcd_front_guests(struct etcd_front *f)
                                   .arg = f};
 }
 
-struct etcd_front *etcd_front_new(struct env *env, bool tls, const struct etcd_http *http)
+struct etcd_front *etcd_front_new(struct env *env, bool tls, bool plain_clients, const struct etcd_http *http)
 {
     struct etcd_front *f = NEW(struct etcd_front);
     f->env = env;
     f->tls = tls;
+    f->plain_clients = plain_clients;
     f->http = *http;
     list_init(&f->json);
     return f;
 }
+
+/* A listener on [::] sees clients of IPv4 under the last of these. */
+bool etcd_front_admits(const struct etcd_front *f, const struct net_peer *peer)
+{
+    const struct slice from = slice_str(peer->address);
+    return f->tls || f->plain_clients || slice_has_prefix(from, SLICE("127.")) ||
+           slice_has_prefix(from, SLICE("[::1]:")) || slice_has_prefix(from, SLICE("[::ffff:127."));
+}
+
+struct etcd_limits *etcd_front_limits(struct etcd_front *f) { return &f->limits; }
 
 void etcd_front_serve(struct etcd_front *f, struct server *s)
 {

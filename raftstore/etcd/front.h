@@ -7,9 +7,13 @@
 #include "common/base.h"
 #include "common/env.h"
 #include "common/http.h"
+#include "raftstore/etcd/limits.h"
 #include "raftstore/server/frames.h"
 
 #define ETCD_API_VERSION "3.5.16" /* whose behaviour this is */
+#define ETCD_PLAIN_REFUSAL                                                                                             \
+    "raftstore: clients without TLS are served on loopback only: start the member with --ca, --cert and --key, or "    \
+    "with --plain-etcd-clients"
 
 struct etcd_front;
 struct server;
@@ -21,7 +25,10 @@ struct etcd_http {
     void *arg;
 };
 
-struct etcd_front *etcd_front_new(struct env *env, bool tls, const struct etcd_http *http);
+struct etcd_front *etcd_front_new(struct env *env, bool tls, bool plain_clients, const struct etcd_http *http);
+/* Without `tls` and `plain_clients`, only who comes from loopback. The others are to hear ETCD_PLAIN_REFUSAL. */
+bool etcd_front_admits(const struct etcd_front *f, const struct net_peer *peer);
+struct etcd_limits *etcd_front_limits(struct etcd_front *f);
 /* For frames_options: connections that begin as HTTP/2 does are served here. */
 struct frames_guests etcd_front_guests(struct etcd_front *f);
 /* The server whose connections these are; before the first of them. */

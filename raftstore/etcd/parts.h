@@ -37,6 +37,8 @@ struct etcd_front {
     struct server *server;
     struct etcd_http http;
     bool tls;
+    bool plain_clients; /* from anywhere */
+    struct etcd_limits limits;
     struct etcd_identity identity;
     struct list json; /* calls in JSON, gateway.c */
     struct buf body;  /* of the write at hand */
@@ -48,8 +50,8 @@ struct etcd_connection {
     struct http2_serving serving;
     struct etcd_front *front;
     struct net_conn *net;
-    uint64_t heard_ms;
-    bool asked; /* whether it is there */
+    uint64_t began_ms;
+    bool admitted; /* etcd_front_admits */
     enum { CONNECTION_NEW, CONNECTION_HTTP2, CONNECTION_PASSED } state;
     struct buf first; /* of a new one: less than tells what it speaks */
     struct etcd_passed *passed;

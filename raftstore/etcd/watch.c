@@ -53,6 +53,7 @@ static void end(struct etcd_call *c, size_t mark)
     log_warn(etcd_of(c)->env->log, "closed a watch of a client that does not read", "address=%s unsent_bytes=%zu",
              c->caller.peer->address, grpc_unsent(&c->grpc));
     c->caller.closing = true;
+    etcd_of(c)->limits.own[ETCD_LIMIT_SLOW_WATCH]++;
     grpc_cut(&c->grpc);
 }
 

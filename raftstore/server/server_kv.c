@@ -216,10 +216,12 @@ static void read_answer(struct read *r)
     arena_clear(&s->arena);
 }
 
-/* Many may be proved at once. Late in a turn those of ranges, which can be long, wait for the next ones. */
+/* Many may be proved at once. Late in a turn those of ranges, which can be long, wait for the next ones. So do those of gRPC
+ * whose connection has no room: each call is a caller of its own there, and thousands share one. */
 static void read_answer_soon(struct read *r)
 {
-    if (r->range.span.end.size != 0 && env_turn_is_late(r->server->env))
+    const struct caller_front *front = r->caller->front;
+    if ((r->range.span.end.size != 0 && env_turn_is_late(r->server->env)) || (front->format == CALLER_GRPC && front->full(r->caller)))
         read_page_on(r);
     else
         read_answer(r);

@@ -328,7 +328,7 @@ static void write_op(struct net_conn *c, const struct slice *parts, size_t n)
         return;
     for (size_t i = 0; i < n; i++)
         buf_append_slice(&all, parts[i]);
-    size_t first = all.size > 1 && sim_chance(e->stream->sim, 150) ? 1 + sim_below(e->stream->sim, all.size - 1) : all.size;
+    size_t first = all.size > 1 && !e->stream->sim->net.whole && sim_chance(e->stream->sim, 150) ? 1 + sim_below(e->stream->sim, all.size - 1) : all.size;
     if (first > 0)
         post(other(e), SEGMENT_DATA, bytes_new(slice_of(all.data, first)), 0);
     if (first < all.size)

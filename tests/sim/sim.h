@@ -55,6 +55,7 @@ struct fake_net {
     bool blocked[SIM_HOSTS_MAX][SIM_HOSTS_MAX]; /* from, to */
     unsigned loss_permille, copy_permille;
     uint64_t delay_min_us, delay_max_us;
+    bool whole; /* what is written to a stream together arrives together */
 };
 struct transport fake_net_transport(struct sim_node *n);
 

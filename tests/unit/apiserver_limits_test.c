@@ -17,21 +17,22 @@ static const char *const names[LIMIT_COUNT] = {
 static bool asserted[LIMIT_COUNT]; /* by any test */
 
 /* As a client sees it. */
-static int64_t hits(struct fixture *f, enum limit which)
+static int64_t hits_named(struct fixture *f, const char *name)
 {
     struct client c = {.status = 0};
     char line[96];
     client_send(f, &c, "GET /metrics", NULL, NULL, SLICE(""));
     assert_int_equal(c.status, 200);
-    (void)snprintf(line, sizeof line, "\napiserver_limit_hits_total{limit=\"%s\"} ",
-                   names[which]); /* names are short */
+    (void)snprintf(line, sizeof line, "\napiserver_limit_hits_total{limit=\"%s\"} ", name); /* names are short */
     const char *found = strstr(c.answer.data, line);
     if (found == NULL)
-        fail_msg("/metrics does not show %s", names[which]);
+        fail_msg("/metrics does not show %s", name);
     int64_t n = strtoll(found + strlen(line), NULL, 10);
     client_release(&c);
     return n;
 }
+
+static int64_t hits(struct fixture *f, enum limit which) { return hits_named(f, names[which]); }
 
 /* `times` since the start, and no other bound with it. */
 static void assert_hits(struct fixture *f, enum limit which, int64_t times)
@@ -98,15 +99,23 @@ static int setup_small(void **state)
 
 static void front(void **state)
 {
-    static const enum limit limits[HTTP_LIMIT_COUNT] = {LIMIT_BODY_BYTES,  LIMIT_HEADER_BYTES, LIMIT_HEADERS,
+    static const enum limit limits[HTTP_LIMIT_HTTP2] = {LIMIT_BODY_BYTES,  LIMIT_HEADER_BYTES, LIMIT_HEADERS,
                                                         LIMIT_CONNECTIONS, LIMIT_TUNNELS,      LIMIT_SLOW_HEAD,
                                                         LIMIT_SLOW_BODY,   LIMIT_SLOW_READER};
     struct fixture *f = *state;
-    for (size_t i = 0; i < HTTP_LIMIT_COUNT; i++) {
+    for (size_t i = 0; i < HTTP_LIMIT_HTTP2; i++) {
         api_front_limit(f->api, (enum http_server_limit)i);
-        for (size_t k = 0; k < HTTP_LIMIT_COUNT; k++)
+        for (size_t k = 0; k < HTTP_LIMIT_HTTP2; k++)
             assert_int_equal(hits(f, limits[k]), k <= i);
         asserted[limits[i]] = true;
+    }
+#define X(limit, name) name,
+    static const char *const http2[] = {HTTP2_LIMITS(X)};
+#undef X
+    for (size_t i = 0; i < HTTP2_LIMIT_COUNT; i++) {
+        assert_int_equal(hits_named(f, http2[i]), 0);
+        api_front_limit(f->api, (enum http_server_limit)(HTTP_LIMIT_HTTP2 + i));
+        assert_int_equal(hits_named(f, http2[i]), 1);
     }
 }
 

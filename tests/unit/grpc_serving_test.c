@@ -74,7 +74,7 @@ static void gone(struct grpc_serving *g)
 
 static struct http2_exchange *begin(struct http2_serving *s)
 {
-    static const struct grpc_serving_ops ops = {called, message, said_all, gone};
+    static const struct grpc_serving_ops ops = {called, message, said_all, gone, NULL};
     struct echo *e = NEW(struct echo);
     e->fixture = container_of(s, struct fixture, serving);
     e->grpc.ops = &ops;

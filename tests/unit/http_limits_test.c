@@ -446,7 +446,7 @@ static void all_descriptors_that_may_be(void **state)
 static void every_bound_is_met(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < HTTP_LIMIT_COUNT; i++) {
+    for (size_t i = 0; i < HTTP_LIMIT_HTTP2; i++) { /* the rest: http2_limits_test.c */
         if (!asserted[i])
             fail_msg("no test asserts the bound number %zu of enum http_server_limit", i);
     }
