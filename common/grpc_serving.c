@@ -204,7 +204,9 @@ struct buf *grpc_message_begin(struct grpc_serving *g, size_t *ret_mark)
 
 void grpc_message_end(struct grpc_serving *g, size_t mark)
 {
-    struct buf *out = g->over || g->carrier != NULL ? &g->out : &g->exchange.out;
+    if (g->over) /* grpc_out may have dropped what the mark stood in */
+        return;
+    struct buf *out = g->carrier != NULL ? &g->out : &g->exchange.out;
     const size_t size = out->size - mark;
     ASSERT(size <= UINT32_MAX);
     for (size_t i = 0; i < 4; i++)

@@ -57,7 +57,8 @@ static void message(struct grpc_serving *g, struct slice m)
     }
     if (strcmp(g->method, "/test.Echo/Late") == 0)
         grpc_finish(g, GRPC_NOT_FOUND, SLICE("late"));
-    buf_append_slice(grpc_message_begin(g, &mark), m);
+    (void)grpc_message_begin(g, &mark);
+    buf_append_slice(grpc_out(g), m);
     grpc_message_end(g, mark);
     buf_append_slice(grpc_message_of(g, m.size), m);
     grpc_flush(g);
