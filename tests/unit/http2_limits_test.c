@@ -5,6 +5,7 @@
 #include "common/http2/serving.h"
 #include "common/http_server_parts.h"
 #include "common/mem.h"
+#include "raftstore/api/store_limits.h"
 #include "raftstore/etcd/messages.h"
 #include "tests/sim/raw_http2.h"
 #include "tests/sim/whole_store.h"
@@ -605,6 +606,20 @@ static void the_store_resets_what_is_never_read(void **state)
     expect_counted(f, HTTP2_LIMIT_UNREAD_BYTES);
 }
 
+static void a_watch_that_is_not_read_is_cut(void **state)
+{
+    struct fixture *f = *state;
+    struct raw_http2 *c = &f->client;
+    const size_t puts = CONNECTION_PENDING_BYTES_MAX / LARGE_BYTES / 2 + 1; /* an event has the value before it, too */
+    raw_setting(&c->out, NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, 0);
+    raw_message(&c->out, raw_http2_begin(c, WATCH), SLICE("\x0a\x09\x0a\x05large\x30\1"), false);
+    send_all(f, c);
+    assert_int_equal(upload(f, PUT, puts, LARGE_BYTES, NULL), puts);
+    assert_int_equal(c->resets[NGHTTP2_INTERNAL_ERROR], 1);
+    assert_int_equal(store_hits(f, "slow_watch"), 1);
+    expect_answered(f, &f->neighbour);
+}
+
 static void the_server_resets_what_it_cannot_hold(void **state)
 {
     struct fixture *f = *state;
@@ -851,6 +866,7 @@ int main(void)
         ON_SERVER(unanswered_requests_are_bounded),
         ON_STORE(the_store_waits_for_a_slow_reader),
         ON_STORE(the_store_resets_what_is_never_read),
+        ON_STORE(a_watch_that_is_not_read_is_cut),
         ON_SERVER(the_server_resets_what_it_cannot_hold),
         ON_SERVER(the_server_refuses_who_leaves_shared_bytes),
         ON_SERVER(pings_of_who_reads_nothing),
