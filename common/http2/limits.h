@@ -9,8 +9,7 @@
 #define HTTP2_STREAM_WINDOW (32 * 1024)
 #define HTTP2_LONG_REQUESTS_MAX 16                /* that have a turn */
 #define HTTP2_LONG_WINDOW (1024 * 1024)           /* of each of them, on its way to us */
-#define HTTP2_LONG_BYTES_MAX (32 * 1024 * 1024)   /* of those that are whole and not answered: then nobody gets a turn \
-                                                   */
+#define HTTP2_LONG_BYTES_MAX (32 * 1024 * 1024)   /* of whole ones not answered: then no new turns */
 #define HTTP2_CONNECTION_WINDOW (8 * 1024 * 1024) /* of all streams, on its way to us */
 
 /* Of answers. */
