@@ -311,7 +311,8 @@ static void draw(struct picture *p, const struct rule *r)
     endpoint_elements(p, r, where);
 }
 
-/* Sets and maps come first: chains refer to them, elements refer to chains. */
+/* Sets and maps come first: chains refer to them, elements refer to chains. A set of intervals is asked with `ct protocol`: for
+ * `meta l4proto` libnftables 1.0.6 has two bytes swapped where there is one, and newer kernels refuse the whole table for that. */
 static void table(struct buf *out)
 {
     buf_append_str(
@@ -347,7 +348,7 @@ static void table(struct buf *out)
              "  }\n"
              "  chain restrict {\n"
              "    ct state new $ip daddr . meta l4proto . th dport @restricted\\\n"
-             "      $ip daddr . meta l4proto . th dport . $ip saddr != @clients drop\n"
+             "      $ip daddr . ct protocol . th dport . $ip saddr != @clients drop\n"
              "  }\n"
              "  chain raw-prerouting { type filter hook prerouting priority -110; jump restrict; }\n"
              "  chain nat-prerouting { type nat hook prerouting priority dstnat; jump services; }\n"
