@@ -216,7 +216,7 @@ static void start_node(struct cluster *k, int at)
     o.scrub_every_ms = k->scrub_every_ms;
     o.pending_bytes_max = k->pending_bytes_max;
     struct err err = {0};
-    node->etcd = k->etcd ? etcd_front_new(k->env, false, &(struct etcd_http){.join = NULL}) : NULL;
+    node->etcd = k->etcd ? etcd_front_new(k->env, false, false, &(struct etcd_http){.join = NULL}) : NULL;
     if (k->etcd)
         o.guests = etcd_front_guests(node->etcd);
     apply_up(node);
