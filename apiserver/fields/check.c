@@ -101,15 +101,9 @@ size_t check_enter(struct check *c, const char *field)
 size_t check_enter_index(struct check *c, size_t index)
 {
     size_t mark = c->path.size;
-    char text[24];
-    char *at = text + sizeof text;
-    *--at = ']'; /* of every item of every list of every object: not worth a format */
-    do {
-        *--at = (char)('0' + index % 10);
-        index /= 10;
-    } while (index > 0);
-    *--at = '[';
-    buf_append(&c->path, at, (size_t)(text + sizeof text - at));
+    buf_append_char(&c->path, '[');
+    buf_append_int(&c->path, (int64_t)index);
+    buf_append_char(&c->path, ']');
     return mark;
 }
 

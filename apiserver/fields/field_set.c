@@ -165,11 +165,14 @@ static int by_element(const void *a, const void *b)
 /* A level has few, and many of them in order. */
 static void sort_nodes(struct field_node *list, size_t n)
 {
-    if (n > INSERTION_SORT_MAX) {
+    size_t ordered = 1;
+    while (ordered < n && by_element(&list[ordered - 1], &list[ordered]) <= 0)
+        ordered++;
+    if (ordered < n && n > INSERTION_SORT_MAX) {
         qsort(list, n, sizeof *list, by_element);
         return;
     }
-    for (size_t i = 1; i < n; i++) {
+    for (size_t i = ordered; i < n; i++) {
         const struct field_node next = list[i];
         size_t at = i;
         for (; at > 0 && by_element(&list[at - 1], &next) > 0; at--)

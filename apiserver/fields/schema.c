@@ -585,7 +585,7 @@ static int emit(struct decoder *x, const struct place *at, const struct type *t,
             struct json *v = made[(*slot)++];
             if (v == NULL && !(f->flags & FIELD_ALWAYS))
                 continue;
-            if (v == NULL && (f->flags & FIELD_ALWAYS) && f->type == FIELD_OBJECT && f->shape == FIELD_ONE)
+            if (v == NULL && f->type == FIELD_OBJECT && f->shape == FIELD_ONE)
                 code = decode_object(x, at, f->object, json_new_object(x->d), &v);
             else if ((f->flags & FIELD_ALWAYS) && (v == NULL || (f->shape != FIELD_ONE && json_size(v) == 0)))
                 v = zero_always(x->d, f);
