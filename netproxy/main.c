@@ -17,6 +17,8 @@
 struct process {
     struct netproxy *proxy;
     const char *node_name, *cluster_cidr, *cluster_domain, *dns_address, *resolv_conf, *dns_upstream, *mode, *pod_network, *node_ip, *ipvs_scheduler;
+    const char *master_ip;
+    bool masquerade;
     int64_t dns_port, dns_metrics_port;
     struct kube_process *process;
     struct health *dns_health; /* the port "metrics" of the Service kube-dns */
@@ -57,7 +59,9 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
 {
     struct process *me = component;
     struct buf resolv_conf = {0};
-    if (me->node_name == NULL)
+    if (me->master_ip != NULL && (me->node_name != NULL || me->masquerade))
+        return err_set(reterr, ERR_BAD_REQUEST, "--master-ip is for a host without pods: omit --node-name and --masquerade-pods");
+    if (me->node_name == NULL && me->master_ip == NULL)
         return err_set(reterr, ERR_BAD_REQUEST, "--node-name is needed: which endpoints are of this node");
     me->process = p;
     if (me->dns_metrics_port < 0 || me->dns_metrics_port > UINT16_MAX)
@@ -65,7 +69,7 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
     if (me->dns_port < 1 || me->dns_port > UINT16_MAX)
         return err_set(reterr, ERR_BAD_REQUEST, "--dns-port: 1 to 65535");
     uv_env_add_proc(p->uv);
-    int rv = me->resolv_conf[0] == '\0' ? 0 : read_resolv_conf(me->resolv_conf, &resolv_conf, reterr);
+    int rv = me->resolv_conf[0] == '\0' || me->master_ip != NULL ? 0 : read_resolv_conf(me->resolv_conf, &resolv_conf, reterr);
     struct netproxy_options o = {
         .client = p->client,
         .uv = p->uv,
@@ -80,6 +84,8 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
         .node_ip = me->node_ip,
         .ipvs_scheduler = me->ipvs_scheduler,
         .pod_network = me->pod_network,
+        .master_ip = me->master_ip,
+        .masquerade = me->masquerade,
         .serving = serving,
         .arg = me,
     };
@@ -148,6 +154,10 @@ int main(int argc, char **argv)
         {"ipvs-scheduler", FLAG_TEXT, &me.ipvs_scheduler, "how ipvs chooses an endpoint: rr, lc, sh …", 0, NULL},
         {"pod-network", FLAG_TEXT, &me.pod_network,
          "how pods of other nodes are reached: auto (by routes on one link, by VXLAN elsewhere), routes, vxlan, wireguard; none: somebody else cares for it", 0, NULL},
+        {"masquerade-pods", FLAG_BOOL, &me.masquerade,
+         "give the node's address to packets that pods send out of --cluster-cidr; --pod-network implies it", 0, NULL},
+        {"master-ip", FLAG_TEXT, &me.master_ip,
+         "address of this host if it is a master without pods: keep only the routes of --pod-network, and no Service rules or DNS", 0, NULL},
         {"cleanup", FLAG_BOOL, &cleanup, "given alone: take away the rules, routes and addresses that it has left on this machine, and end", 0, NULL},
         {0},
     };

@@ -78,6 +78,9 @@ struct netproxy {
     struct health_ports *health_ports;
     struct uv_env *uv;
     enum ways_mode ways;
+    bool masquerades;
+    bool routes_only; /* a master without pods */
+    char *cluster_cidr;
     struct routes *routes; /* NULL: somebody else keeps them */
     bool applied;
     struct err last; /* why the kernel refused, or the machine could not be prepared */
@@ -368,9 +371,9 @@ static void watch_api(struct netproxy *n)
         log_warn(n->env->log, "network policies take clients of Services for their node: this mode works so", "node=%s", n->node_name);
     if (n->node_ip != NULL && n->ipvs_scheduler == NULL)
         n->relays = relays_new(&(struct relays_options){
-            .env = n->env, .uv = n->uv, .cidr = n->cidr, .node_ip = n->node_ip, .hides_pods = n->ways != WAYS_NONE});
+            .env = n->env, .uv = n->uv, .cidr = n->cidr, .node_ip = n->node_ip, .hides_pods = n->masquerades});
     n->iptables = iptables_new(&(struct iptables_options){
-        .env = n->env, .cidr = n->cidr, .hides_pods = n->ways != WAYS_NONE, .relays = n->relays, .node_ip = n->node_ip, .scheduler = n->ipvs_scheduler, .committed = iptables_committed, .arg = n});
+        .env = n->env, .cidr = n->cidr, .hides_pods = n->masquerades, .relays = n->relays, .node_ip = n->node_ip, .scheduler = n->ipvs_scheduler, .committed = iptables_committed, .arg = n});
     n->health_ports = health_ports_new(&(struct health_ports_options){
         .env = n->env, .uv = n->uv, .node_name = n->node_name, .healthy = is_applied, .arg = n, .ipv6 = n->cidr6 != NULL});
     struct backend *backends[IP_FAMILIES];
@@ -381,7 +384,8 @@ static void watch_api(struct netproxy *n)
     n->guard = guard_new(n->env, n->client, backends, n->stack_count, n->node_name);
     n->announcer = announcer_new(n->env, n->node_name, arp_announce);
     if (n->ways != WAYS_NONE) {
-        n->routes = routes_new(n->env, n->client, n->node_name, n->ways, n->cidr != NULL ? n->cidr : n->cidr6);
+        n->routes = routes_new(&(struct routes_options){
+            .env = n->env, .client = n->client, .mode = n->ways, .cluster_cidr = n->cluster_cidr, .node_name = n->node_name});
         n->open++;
     }
     n->services = informer_new(n->client, &(struct informer_options){.path = "/api/v1/services",
@@ -511,6 +515,7 @@ static void free_all(struct netproxy *n)
     mem_pool_release(&n->pool);
     mem_free(n->node_name);
     mem_free(n->node_zone);
+    mem_free(n->cluster_cidr);
     mem_free(n->cidr);
     mem_free(n->cidr6);
     mem_free(n->node_ip);
@@ -593,8 +598,44 @@ static int check_families(const struct netproxy_options *o, struct err *reterr)
     return rv;
 }
 
+/* A master without pods needs no packet rule and no DNS: its apiserver connects to pods' own addresses. */
+static int routes_only_new(struct env *env, const struct netproxy_options *o, struct netproxy **ret, struct err *reterr)
+{
+    struct ip address;
+    struct ip_range network;
+    char text[IP_TEXT_MAX];
+    enum ways_mode ways;
+    int rv = ways_mode_parse(o->pod_network, &ways, reterr);
+    if (rv != 0)
+        return rv;
+    if (!ip_read(slice_str(o->master_ip), &address))
+        return err_set(reterr, ERR_BAD_REQUEST, "--master-ip '%s' is not an IP address", o->master_ip);
+    if (ways == WAYS_NONE)
+        return err_set(reterr, ERR_BAD_REQUEST, "--master-ip needs --pod-network");
+    if (ip_family(&address) == IP_V6 && ways != WAYS_ROUTES)
+        return err_set(reterr, ERR_BAD_REQUEST, "--pod-network %s needs an IPv4 --master-ip: use routes", o->pod_network);
+    struct slice rest = slice_str(o->cluster_cidr);
+    do {
+        if (!ip_network_read(slice_trim(slice_cut(&rest, ',')), &network))
+            return err_set(reterr, ERR_BAD_REQUEST, "--cluster-cidr '%s' is no network such as 10.244.0.0/16", o->cluster_cidr);
+    } while (rest.size > 0);
+    ip_print(&address, text);
+    struct netproxy *n = NEW(struct netproxy);
+    *n = (struct netproxy){.env = env, .state = NETPROXY_SERVING, .routes_only = true, .open = 1};
+    dns_zone_init(&n->zone, o->cluster_domain);
+    timer_init(&n->settle, update);
+    timer_init(&n->forget, forget);
+    timer_init(&n->again, prepare_again);
+    n->routes = routes_new(&(struct routes_options){
+        .env = env, .client = o->client, .mode = ways, .cluster_cidr = o->cluster_cidr, .master_address = text});
+    *ret = n;
+    return 0;
+}
+
 int netproxy_new(struct env *env, const struct netproxy_options *o, struct netproxy **ret, struct err *reterr)
 {
+    if (o->master_ip != NULL)
+        return routes_only_new(env, o, ret, reterr);
     const bool ipvs = strcmp(o->mode, "ipvs") == 0, relays = strcmp(o->mode, "userspace") == 0;
     if (!relays && !ipvs && strcmp(o->mode, "nftables") != 0 && strcmp(o->mode, "iptables") != 0)
         return err_set(reterr, ERR_BAD_REQUEST, "--proxy-mode '%s': there are nftables, iptables, ipvs and userspace", o->mode);
@@ -639,7 +680,9 @@ int netproxy_new(struct env *env, const struct netproxy_options *o, struct netpr
     if (upstream_count == 0)
         n->upstream_count = dns_upstreams_read(o->resolv_conf, n->upstreams);
     n->ways = ways;
-    for (size_t i = 0; i < stack_count && ways != WAYS_NONE; i++) /* as only nodes know them */
+    n->cluster_cidr = mem_strdup(o->cluster_cidr);
+    n->masquerades = o->masquerade || ways != WAYS_NONE;
+    for (size_t i = 0; i < stack_count && n->masquerades; i++) /* as only nodes know them */
         backend_hide_pods(stacks[i].backend);
     n->retry_ms = NETPROXY_RETRY_MIN_MS;
     timer_init(&n->settle, update);
@@ -650,11 +693,13 @@ int netproxy_new(struct env *env, const struct netproxy_options *o, struct netpr
     return 0;
 }
 
-bool netproxy_ready(const struct netproxy *n) { return n->applied; }
+bool netproxy_ready(const struct netproxy *n) { return n->routes_only ? routes_ready(n->routes, NULL) : n->applied; }
 
 void netproxy_waits(const struct netproxy *n, struct buf *out)
 {
-    if (n->state == NETPROXY_PREPARING)
+    if (n->routes_only)
+        (void)routes_ready(n->routes, out);
+    else if (n->state == NETPROXY_PREPARING)
         buf_printf(out, "it prepares this machine%s%s", n->last.code == 0 ? "" : ", which fails: ",
                    n->last.code == 0 ? "" : n->last.message);
     else if (n->unsynced > 0)
@@ -724,9 +769,9 @@ void netproxy_close(struct netproxy *n, void (*closed)(void *arg), void *arg)
         guard_close(n->guard, part_closed, n);
         health_ports_close(n->health_ports, part_closed, n);
         iptables_close(n->iptables, part_closed, n);
-        if (n->routes != NULL)
-            routes_close(n->routes, part_closed, n);
     }
+    if (n->routes != NULL)
+        routes_close(n->routes, part_closed, n);
     if (n->dns != NULL) {
         dns_close(n->dns, part_closed, n);
         n->dns = NULL;

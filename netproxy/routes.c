@@ -16,6 +16,7 @@
 
 #define COMMAND_WAIT_MS 30000
 #define SETTLE_MS 100 /* nodes come in groups */
+#define EARLY_MS 500
 #define RETRY_MS 5000
 #define LOOK_MS 5000
 #define CHANGES_MAX 5 /* without news of nodes: somebody else changes them back, or we misread what is there */
@@ -23,12 +24,20 @@
 /* Of nodes that do not do as most. All have to do the same. */
 #define MODE_ANNOTATION "keelson.io/pod-network"
 
+/* Masters without pods have no Node. Each publishes "auto", "vxlan" or "wireguard KEY" here, under its address. */
+#define MASTERS_NAME "keelson-masters"
+#define CONFIG_MAPS "/api/v1/namespaces/kube-system/configmaps"
+
 enum routes_state { ROUTES_NEW, ROUTES_LISTING, ROUTES_IDLE, ROUTES_CHANGING };
 
 struct routes {
     struct env *env;
-    char *node_name;
+    char *node_name, *all_pods; /* node_name: "" on a master without pods */
     struct informer *nodes;
+    struct informer *masters;
+    bool masters_overdue; /* an older apiserver forbids that watch */
+    bool settled;         /* nothing differed, at least once */
+    struct err last;      /* of the last command that failed */
     struct ways_self self;
     struct ways has;
     struct kube_client *client;
@@ -104,13 +113,15 @@ static const char *own_mode(const struct routes *r) /* as it is published; "": i
 /* False: its Node has no address, or none for pods, yet. True when it is another one than before, too. */
 static bool know_self(struct routes *r)
 {
+    if (r->self.master)
+        return true;
     const struct object *o = informer_get(r->nodes, slice_str(r->node_name));
     struct json_doc *d = json_doc_new();
     const struct json *node = o == NULL ? NULL : object_tree(o, d);
     struct slice pods = json_string_at(node, "spec.podCIDR"), address = internal_address(node);
     const bool known = has_way(address, pods) && pods.size < sizeof r->self.pods;
     if (known) {
-        struct ways_self now = {.mode = r->self.mode, .all_pods = r->self.all_pods};
+        struct ways_self now = {.mode = r->self.mode, .all_pods = r->all_pods, .dual_stack = r->self.dual_stack};
         (void)snprintf(now.address, sizeof now.address, "%.*s", SLICE_ARGS(address));
         (void)snprintf(now.pods, sizeof now.pods, "%.*s", SLICE_ARGS(pods));
         const bool same = strcmp(now.address, r->self.address) == 0 && strcmp(now.pods, r->self.pods) == 0;
@@ -138,15 +149,38 @@ static void compare_modes(struct routes *r, const char *odd, struct slice mode)
     }
 }
 
+static const struct json *masters_data(const struct routes *r, struct json_doc *d)
+{
+    const struct object *o = informer_get(r->masters, SLICE("kube-system/" MASTERS_NAME));
+    return o == NULL ? NULL : json_get(object_tree(o, d), "data");
+}
+
+/* `nodes`: their addresses. The entry of a former master must not compete with the node that has its address now. */
+static void collect_masters(struct routes *r, const struct map *nodes, struct ways *ret)
+{
+    struct json_doc *d = json_doc_new();
+    for (struct json_iterator i = json_iterate(masters_data(r, d)); json_next(&i);) {
+        struct slice key = json_string(i.value);
+        (void)slice_cut(&key, ' '); /* the mode */
+        if (model_ipv4(i.key) && map_get(nodes, i.key) == NULL)
+            ways_want_master(&r->self, &r->has, i.key, key, ret);
+    }
+    json_doc_free(d);
+}
+
 static void collect(struct routes *r, struct ways *ret)
 {
+    struct map addresses = {.entries = NULL};
     char odd[256] = "", its[16] = "";
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(informer_objects(r->nodes), &at)) != NULL;) {
         struct json_doc *d = json_doc_new();
         const struct json *node = object_tree(e->value, d);
         struct slice pods = json_string_at(node, "spec.podCIDR"), address = internal_address(node);
-        if (!slice_is(json_string_at(node, "metadata.name"), r->node_name) && has_way(address, pods)) {
+        if (address.size > 0)
+            map_put(&addresses, address, r);
+        if (!slice_is(json_string_at(node, "metadata.name"), r->node_name) && !slice_is(address, r->self.address) &&
+            has_way(address, pods)) {
             const struct slice key = annotation(node, WIREGUARD_ANNOTATION);
             const struct slice second = json_string(json_element(json_at(node, "spec.podCIDRs"), 1));
             ways_want(&r->self, &r->has, &(struct ways_node){pods, address, key}, ret);
@@ -160,6 +194,9 @@ static void collect(struct routes *r, struct ways *ret)
         }
         json_doc_free(d);
     }
+    if (!r->self.master)
+        collect_masters(r, &addresses, ret);
+    map_release(&addresses);
     compare_modes(r, odd, its[0] == '\0' ? SLICE("auto") : slice_str(its));
 }
 
@@ -171,6 +208,7 @@ static void end(struct deferred *d)
     ways_release(&r->has);
     buf_release(&r->input);
     mem_free(r->node_name);
+    mem_free(r->all_pods);
     mem_free(r);
     closed(arg);
 }
@@ -193,13 +231,14 @@ static void commanded(struct proc_run *run, int status, const struct proc_exit *
     const bool good = status == 0 && exit->code == 0 && exit->signal == 0;
     if (good && r->state == ROUTES_LISTING)
         ways_read(&r->self, buf_slice(&run->output), &r->has);
-    if (!good && r->closed == NULL)
-        log_error(r->env->log, "routes to the pods of other nodes", "reason=\"%.*s\" retry_ms=%d",
-                  status != 0 ? (int)strlen(run->err.message) : (int)MIN(run->errors.size, (size_t)200),
-                  status != 0             ? run->err.message
-                  : run->errors.size == 0 ? ""
-                                          : run->errors.data,
+    if (!good && r->closed == NULL) {
+        (void)err_set(&r->last, ERR_IO, "%.200s",
+                      status != 0             ? run->err.message
+                      : run->errors.size == 0 ? ""
+                                              : run->errors.data);
+        log_error(r->env->log, "routes to the pods of other nodes", "reason=\"%s\" retry_ms=%d", r->last.message,
                   RETRY_MS);
+    }
     buf_release(&run->output);
     buf_release(&run->errors);
     /* After a change the machine is asked what it has: some of it may have failed, or somebody else's hand. */
@@ -245,6 +284,7 @@ static void change(struct routes *r)
     buf_release(&lines);
     r->agreed = r->input.size == 0 && (r->odd_since_ms == 0 || r->warned);
     r->agreed_sum = r->has.sum;
+    r->settled = r->settled || r->input.size == 0;
     if (r->input.size > 0 && ++r->changes > CHANGES_MAX) {
         log_error(r->env->log, "ways to the pods of other nodes do not stay as they are made", "retry_ms=%d", LOOK_MS);
     } else if (r->input.size > 0) {
@@ -259,7 +299,11 @@ static void published(struct kube_call *call, int status, struct slice body, con
 {
     struct routes *r = call->data;
     (void)body;
-    if (status != 0 && r->closed == NULL) /* it is looked at again soon */
+    /* Another master has just created the ConfigMap, or a new cluster has no kube-system yet. */
+    const bool early = r->self.master && (status == ERR_EXISTS || status == ERR_NOT_FOUND);
+    if (early)
+        settle_in(r, EARLY_MS);
+    if (status != 0 && !early && r->closed == NULL) /* it is looked at again soon */
         log_error(r->env->log, "publishing how this node reaches others", "reason=\"%s\"", why->message);
     r->agreed = r->agreed && status == 0;
     r->publishes = false;
@@ -298,14 +342,46 @@ static void publish(struct routes *r)
     json_doc_free(d);
 }
 
+/* Two masters may create the ConfigMap at once. The loser sees it arrive, and patches it. */
+static void publish_master(struct routes *r)
+{
+    char entry[16 + WAYS_KEY_SIZE] = ""; /* plain routes need no return route, so no entry */
+    if (r->self.mode == WAYS_WIREGUARD)
+        (void)snprintf(entry, sizeof entry, "wireguard %s", r->has.key);
+    else if (r->self.mode != WAYS_ROUTES)
+        (void)snprintf(entry, sizeof entry, "%s", ways_mode_name(r->self.mode));
+    struct json_doc *d = json_doc_new();
+    if (!r->publishes && !slice_is(json_string(json_get(masters_data(r, d), r->self.address)), entry)) {
+        struct buf body = {0};
+        buf_append_str(&body, "{\"metadata\":{\"name\":\"" MASTERS_NAME "\"},\"data\":{");
+        put_annotation(r->self.address, entry, &body);
+        buf_append_str(&body, "}}");
+        r->publish = (struct kube_call){.done = published, .data = r};
+        r->publishes = true;
+        r->open++;
+        if (informer_objects(r->masters)->size == 0)
+            kube_create(r->client, &r->publish, CONFIG_MAPS, buf_slice(&body));
+        else
+            kube_patch(r->client, &r->publish, CONFIG_MAPS "/" MASTERS_NAME, KUBE_PATCH_MERGE, buf_slice(&body));
+        buf_release(&body);
+    }
+    json_doc_free(d);
+}
+
+/* Without the masters' entries a restart would remove their routes for a moment, and their WireGuard sessions. */
+static bool is_synced(const struct routes *r)
+{
+    return informer_synced(r->nodes) && (informer_synced(r->masters) || r->masters_overdue);
+}
+
 static void settle(struct timer *t)
 {
     struct routes *r = container_of(t, struct routes, settle);
-    if (r->state == ROUTES_LISTING || r->state == ROUTES_CHANGING || !informer_synced(r->nodes) || !know_self(r))
+    if (r->state == ROUTES_LISTING || r->state == ROUTES_CHANGING || !is_synced(r) || !know_self(r))
         return; /* what is awaited comes here again */
     buf_reset(&r->input);
     if (r->state == ROUTES_IDLE) {
-        publish(r);
+        (r->self.master ? publish_master : publish)(r);
         change(r);
         return;
     }
@@ -324,10 +400,11 @@ static void look(struct timer *t)
 {
     struct routes *r = container_of(t, struct routes, look);
     r->changes = 0;
-    if (r->state == ROUTES_IDLE) {
+    r->masters_overdue = informer_synced(r->nodes);
+    if (r->state == ROUTES_IDLE)
         r->state = ROUTES_NEW;
+    if (r->state == ROUTES_NEW)
         settle_in(r, 0);
-    }
     loop_timer_start(&r->env->loop, &r->look, LOOK_MS);
 }
 
@@ -351,30 +428,68 @@ static void changed(void *arg, struct object *old, struct object *new)
     settle_in(r, SETTLE_MS);
 }
 
+static void masters_changed(void *arg, struct object *old, struct object *new)
+{
+    (void)old, (void)new;
+    changed(arg, NULL, NULL);
+}
+
 static void synced(void *arg) { settle_in(arg, 0); }
 
 /* --- life --- */
 
 static void informer_closed(void *arg) { part_over(arg); }
 
-struct routes *routes_new(struct env *env, struct kube_client *client, const char *node_name, enum ways_mode mode,
-                          const char *all_pods)
+/* The IPv4 network, where there is one. */
+static char *first_network(const char *cluster_cidr)
 {
+    struct slice rest = slice_str(cluster_cidr), first = slice_trim(slice_cut(&rest, ','));
+    return mem_slice_dup(ways_is_six(first) && rest.size > 0 ? slice_trim(rest) : first);
+}
+
+struct routes *routes_new(const struct routes_options *o)
+{
+    ASSERT((o->node_name == NULL) != (o->master_address == NULL));
     struct routes *r = NEW(struct routes);
-    r->env = env;
-    r->node_name = mem_strdup(node_name);
-    r->self.mode = mode;
-    r->self.all_pods = all_pods;
-    r->client = client;
+    r->env = o->env;
+    r->node_name = mem_strdup(o->node_name == NULL ? "" : o->node_name);
+    r->all_pods = first_network(o->cluster_cidr);
+    r->self = (struct ways_self){.mode = o->mode,
+                                 .all_pods = r->all_pods,
+                                 .master = o->master_address != NULL,
+                                 .dual_stack = strchr(o->cluster_cidr, ',') != NULL};
+    if (r->self.master)
+        (void)snprintf(r->self.address, sizeof r->self.address, "%s", o->master_address);
+    if (r->self.master && model_ipv4(slice_str(o->master_address))) {
+        char tunnel_address[IP_TEXT_MAX];
+        ways_master_address(slice_str(o->master_address), IP_V4, tunnel_address);
+        (void)snprintf(r->self.pods, sizeof r->self.pods, "%.15s/32", tunnel_address);
+    }
+    r->client = o->client;
     timer_init(&r->settle, settle);
     timer_init(&r->look, look);
     deferred_init(&r->end, end);
-    r->open = 1;
+    r->open = 2;
+    r->masters = informer_new(o->client, &(struct informer_options){.path = CONFIG_MAPS,
+                                                                    .field_selector = "metadata.name=" MASTERS_NAME,
+                                                                    .changed = masters_changed,
+                                                                    .synced = synced,
+                                                                    .arg = r});
     r->nodes = informer_new(
-        client, &(struct informer_options){
-                    .path = "/api/v1/nodes", .digest = digest_node, .changed = changed, .synced = synced, .arg = r});
-    loop_timer_start(&env->loop, &r->look, LOOK_MS);
+        o->client, &(struct informer_options){
+                       .path = "/api/v1/nodes", .digest = digest_node, .changed = changed, .synced = synced, .arg = r});
+    loop_timer_start(&r->env->loop, &r->look, LOOK_MS);
     return r;
+}
+
+bool routes_ready(const struct routes *r, struct buf *why)
+{
+    if (!r->settled && why != NULL && !is_synced(r))
+        buf_append_str(why, "the apiservers have not sent the list of Nodes yet");
+    else if (!r->settled && why != NULL)
+        buf_printf(why, "the routes to pods are not in the kernel yet%s%s", r->last.code == 0 ? "" : ": ",
+                   r->last.message);
+    return r->settled;
 }
 
 size_t routes_held(const struct routes *r) { return r->has.nodes.size; }
@@ -391,4 +506,5 @@ void routes_close(struct routes *r, void (*closed)(void *arg), void *arg)
     if (r->state == ROUTES_LISTING || r->state == ROUTES_CHANGING)
         proc_run_kill(&r->env->proc, &r->command);
     informer_close(r->nodes, informer_closed, r);
+    informer_close(r->masters, informer_closed, r);
 }

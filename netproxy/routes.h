@@ -10,9 +10,19 @@
 
 struct routes;
 
-/* The name is copied. `all_pods`: "10.244.0.0/16", borrowed for good. */
-struct routes *routes_new(struct env *env, struct kube_client *client, const char *node_name, enum ways_mode mode,
-                          const char *all_pods);
+struct routes_options {
+    struct env *env;
+    struct kube_client *client;
+    enum ways_mode mode;
+    const char *cluster_cidr;   /* "10.244.0.0/16", or one network per family with ',' */
+    const char *node_name;      /* of a node; else NULL */
+    const char *master_address; /* of a master without pods, which has no Node; else NULL */
+};
+
+/* Texts are copied. */
+struct routes *routes_new(const struct routes_options *o);
+/* False until the kernel's routes have matched the Nodes once; appends the reason to `why`, which may be NULL. */
+bool routes_ready(const struct routes *r, struct buf *why);
 size_t routes_held(const struct routes *r);
 size_t routes_tunnels(const struct routes *r); /* how many of them */
 /* The routes stay, as the rules do. */

@@ -89,6 +89,28 @@ static struct slice node_of(struct slice hop, char text[IP_TEXT_MAX])
     return slice_str(text);
 }
 
+/* 240.0.0.0/4 is reserved, so no LAN, pod or Service has such an address. Linux routes it like any other. */
+void ways_master_address(struct slice address, enum ip_family family, char ret[IP_TEXT_MAX])
+{
+    struct ip four = {.size = 4}, six = {16, {0xfd, 0, 0, 0x4b}};
+    (void)ip_read(address, &four); /* the caller has checked it */
+    memcpy(six.bytes + 12, four.bytes, 4);
+    four.bytes[0] |= 0xf0;
+    ip_print(family == IP_V4 ? &four : &six, ret);
+}
+
+/* `ip` prints a route to one address without a prefix length. */
+static bool leads_to_master(struct slice destination) { return slice_find(destination, '/') == destination.size; }
+
+void ways_add_master_address6(const struct ways_self *self, const char *prefix, const char *device, struct buf *out)
+{
+    char address[IP_TEXT_MAX];
+    if (!self->master || !self->dual_stack)
+        return;
+    ways_master_address(slice_str(self->address), IP_V6, address);
+    buf_printf(out, "%saddr add %s/128 dev %s nodad\n", prefix, address, device);
+}
+
 /* --- what the machine has --- */
 
 void ways_ask(const struct ways_self *self, struct buf *out)
@@ -175,10 +197,14 @@ static void read_key(struct slice line, struct ways *ret)
         return;
     }
     map_put(&ret->peers, key, ret);
-    while ((one = next_word(&rest)).size > 0)
-        if (slice_has_suffix(one, SLICE("/32")))
-            address = slice_cut(&one, '/');
+    while ((one = next_word(&rest)).size > 0) {
+        const struct slice number = slice_cut(&one, '/');
+        if (slice_is(one, "32") && map_get(&ret->nodes, number) == NULL) /* not a master's tunnel address */
+            address = number;
+    }
     while ((one = next_word(&all)).size > 0) {
+        if (slice_has_suffix(one, SLICE("/32")) || slice_has_suffix(one, SLICE("/128")))
+            one.size = slice_find(one, '/');
         const char *way = map_get(&ret->nodes, one);
         if (way != NULL && tunnel_of(way) == TUNNEL_WIREGUARD && slice_equal(address_of(way), address))
             put(ret, one, address, TUNNEL_WIREGUARD, key);
@@ -259,9 +285,25 @@ void ways_want(const struct ways_self *self, const struct ways *has, const struc
         want_device(self, has, t, wanted);
 }
 
+void ways_want_master(const struct ways_self *self, const struct ways *has, struct slice address, struct slice key,
+                      struct ways *wanted)
+{
+    char tunnel_address[IP_TEXT_MAX];
+    if (self->mode == WAYS_ROUTES)
+        return;
+    if (self->mode != WAYS_AUTO || !shares_link(has, address)) { /* a neighbour uses its host address */
+        ways_master_address(address, IP_V4, tunnel_address);
+        ways_want(self, has, &(struct ways_node){slice_str(tunnel_address), address, key}, wanted);
+    }
+    if (self->dual_stack) {
+        ways_master_address(address, IP_V6, tunnel_address);
+        ways_want(self, has, &(struct ways_node){slice_str(tunnel_address), address, key}, wanted);
+    }
+}
+
 /* --- from one to the other --- */
 
-static void make_device(const char *text, struct buf *out)
+static void make_device(const struct ways_self *self, const char *text, struct buf *out)
 {
     struct slice rest = slice_str(text), hardware = slice_cut(&rest, ' '), mtu = slice_cut(&rest, ' ');
     buf_printf(out,
@@ -271,6 +313,7 @@ static void make_device(const char *text, struct buf *out)
                "addr add %.*s dev " WAYS_VXLAN_DEVICE "\n"
                "link set " WAYS_VXLAN_DEVICE " up\n",
                SLICE_ARGS(hardware), SLICE_ARGS(mtu), SLICE_ARGS(rest));
+    ways_add_master_address6(self, "", WAYS_VXLAN_DEVICE, out);
 }
 
 static void make_way(const struct ways_self *self, struct slice pods, const char *way, struct buf *out)
@@ -282,7 +325,7 @@ static void make_way(const struct ways_self *self, struct slice pods, const char
     if (t == TUNNELS) {
         buf_printf(out, "route replace %.*s via %.*s proto " WAYS_PROTOCOL "\n", SLICE_ARGS(pods), SLICE_ARGS(to));
     } else if (t == TUNNEL_WIREGUARD) {
-        if (!ways_is_six(pods)) /* the node itself, once */
+        if (!ways_is_six(pods) && !leads_to_master(pods)) /* the node itself, once */
             buf_printf(
                 out, "route replace %.*s dev " WAYS_WIREGUARD_DEVICE " table " WAYS_TABLE " proto " WAYS_PROTOCOL "\n",
                 SLICE_ARGS(to));
@@ -306,7 +349,7 @@ static void end_way(struct slice pods, const char *way, struct buf *out)
     hop_of(pods, to, hop);
     if (tunnel_of(way) == TUNNEL_VXLAN)
         buf_printf(out, "neigh del %s dev " WAYS_VXLAN_DEVICE "\n", hop);
-    else if (tunnel_of(way) == TUNNEL_WIREGUARD && !ways_is_six(pods))
+    else if (tunnel_of(way) == TUNNEL_WIREGUARD && !ways_is_six(pods) && !leads_to_master(pods))
         buf_printf(out, "route del %.*s table " WAYS_TABLE " proto " WAYS_PROTOCOL "\n", SLICE_ARGS(to));
 }
 
@@ -332,7 +375,7 @@ void ways_difference(const struct ways_self *self, const struct ways *has, const
     if (other[TUNNEL_VXLAN] && has->devices[TUNNEL_VXLAN][0] != '\0')
         buf_append_str(out, "link del " WAYS_VXLAN_DEVICE "\n");
     if (other[TUNNEL_VXLAN] && wanted->devices[TUNNEL_VXLAN][0] != '\0')
-        make_device(wanted->devices[TUNNEL_VXLAN], out);
+        make_device(self, wanted->devices[TUNNEL_VXLAN], out);
     for (size_t at = 0; (e = map_next(&wanted->nodes, &at)) != NULL;) {
         const char *before = map_get(&has->nodes, map_key(e));
         if (before == NULL || strcmp(before, e->value) != 0 || other[tunnel_of(e->value)])

@@ -12,7 +12,11 @@
  * too.
  *
  * With WireGuard all nodes are reached by another such device (wireguard.h). Other nodes themselves are, too, where
- * pods ask: a table of their own has routes to them. */
+ * pods ask: a table of their own has routes to them.
+ *
+ * A master without pods has no pod network to take a tunnel address from. Its tunnel address is derived from its host
+ * address instead (250.0.0.11 and fd00:4b::a00:b for 10.0.0.11), and nodes route that one address like a pod network.
+ * So only replies to the master's own connections use the tunnel, and requests to the API do not depend on it. */
 #ifndef NETPROXY_WAYS_H
 #define NETPROXY_WAYS_H
 
@@ -40,6 +44,8 @@ struct ways_self {
     enum ways_mode mode;
     char address[IP_TEXT_MAX], pods[IP_NETWORK_TEXT_MAX]; /* of this Node: "10.0.0.11", "10.244.1.0/24" */
     const char *all_pods;                                 /* "10.244.0.0/16" */
+    bool master; /* without pods; `pods` is its tunnel address, "250.0.0.11/32" */
+    bool dual_stack;
 };
 
 struct ways {
@@ -71,6 +77,14 @@ struct ways_node {
     struct slice pods, address, key;
 };
 void ways_want(const struct ways_self *self, const struct ways *has, const struct ways_node *node, struct ways *wanted);
+
+/* The return route to a master without pods. `address` is its IPv4 host address. */
+void ways_want_master(const struct ways_self *self, const struct ways *has, struct slice address, struct slice key,
+                      struct ways *wanted);
+/* The tunnel address of such a master, without a prefix length. */
+void ways_master_address(struct slice address, enum ip_family family, char ret[IP_TEXT_MAX]);
+/* The line for `ip` that gives a dual-stack master its IPv6 tunnel address, after `prefix`. Nothing on other hosts. */
+void ways_add_master_address6(const struct ways_self *self, const char *prefix, const char *device, struct buf *out);
 
 /* Lines for `ip -batch` that make `has` into `wanted`; WireGuard's device is not made by them. */
 void ways_difference(const struct ways_self *self, const struct ways *has, const struct ways *wanted, struct buf *out);

@@ -36,6 +36,7 @@ static void make_device(const struct ways_self *self, const char *text, struct b
                "ip rule add from %s lookup " WAYS_TABLE "\n"
                "ip route replace unreachable %s proto " WAYS_PROTOCOL "\n",
                SLICE_ARGS(mtu), SLICE_ARGS(rest), self->pods, self->all_pods);
+    ways_add_master_address6(self, "ip ", DEVICE, out);
 }
 
 struct peer {

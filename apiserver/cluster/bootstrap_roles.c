@@ -478,45 +478,64 @@ static const struct local_role {
     const char *name, *binding; /* binding NULL: of the same name */
     struct rule rules[4];
     const char *users, *accounts; /* words; accounts of kube-system */
+    const char *groups;
 } system_roles[] =
     {
         {"extension-apiserver-authentication-reader",
          "system::extension-apiserver-authentication-reader",
          {{"core", "configmaps", READ, NULL, "extension-apiserver-authentication"}},
          "system:kube-controller-manager system:kube-scheduler",
+         NULL,
          NULL},
-        {"system:controller:bootstrap-signer", NULL, {{"core", "secrets", READ, NULL, NULL}}, NULL, "bootstrap-signer"},
+        {"system:controller:bootstrap-signer",
+         NULL,
+         {{"core", "secrets", READ, NULL, NULL}},
+         NULL,
+         "bootstrap-signer",
+         NULL},
         {"system:controller:cloud-provider",
          NULL,
          {{"core", "configmaps", "create get list watch", NULL, NULL}},
          NULL,
-         "cloud-provider"},
+         "cloud-provider",
+         NULL},
         {"system:controller:token-cleaner",
          NULL,
          {{"core", "secrets", "delete get list watch", NULL, NULL}, EVENTS},
          NULL,
-         "token-cleaner"},
+         "token-cleaner",
+         NULL},
         {"system::leader-locking-kube-controller-manager",
          NULL,
          {{"core", "configmaps", "watch", NULL, NULL},
           {"core", "configmaps", "get update", NULL, "kube-controller-manager"},
           {"coordination.k8s.io", "leases leasecandidates", "create get list update watch", NULL, NULL}},
          "system:kube-controller-manager",
-         "kube-controller-manager"},
+         "kube-controller-manager",
+         NULL},
         {"system::leader-locking-kube-scheduler",
          NULL,
          {{"core", "configmaps", "watch", NULL, NULL},
           {"core", "configmaps", "get update", NULL, "kube-scheduler"},
           {"coordination.k8s.io", "leases leasecandidates", "create get list update watch", NULL, NULL}},
          "system:kube-scheduler",
-         "kube-scheduler"},
+         "kube-scheduler",
+         NULL},
+        /* netproxy reads the masters' tunnel keys and the DNS configuration. */
+        {"keelson:netproxy",
+         NULL,
+         {{"core", "configmaps", READ, NULL, "keelson-masters kube-dns"}},
+         "system:kube-proxy",
+         NULL,
+         "system:nodes"},
 },
   public_roles[] = {
       {"system:controller:bootstrap-signer",
        NULL,
        {{"core", "configmaps", READ, NULL, NULL}, {"core", "configmaps", "update", NULL, "cluster-info"}, EVENTS},
        NULL,
-       "bootstrap-signer"},
+       "bootstrap-signer",
+       NULL},
 };
 
 /* --- printing --- */
@@ -664,7 +683,7 @@ static void put_local_binding(struct buf *out, const struct local_role *r)
 {
     put_head(out, "RoleBinding", binding_of(r), NULL);
     put_role_ref(out, "Role", r->name);
-    put_subjects(out, NULL, r->users, r->accounts);
+    put_subjects(out, r->groups, r->users, r->accounts);
     buf_append_char(out, '}');
 }
 

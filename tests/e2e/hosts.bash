@@ -4,6 +4,7 @@
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 export KEELSON_IMAGES=$PWD/build/images
 name=kh$(printf %05d "$((RANDOM))")
+mounts=() # by host: the process that holds its mount namespace
 leave() {
     local i status=$?
     for ((i = hosts; i > 0; i--)); do
@@ -19,6 +20,7 @@ trap 'leave; cleanup' EXIT
 on() { # host, command: in its network, and with the files of the machine as they are
     local host=$1
     shift
+    [ -z "${mounts[host]:-}" ] || set -- --mount="/proc/${mounts[host]}/ns/mnt" --wdns="$PWD" "$@"
     nsenter --net="/run/netns/$name-$host" "$@"
 }
 host() { on "$1" "$bin/keelson" "${@:2}" --dir "$work/$1"; }
@@ -43,6 +45,32 @@ take_lines() { # what init has printed: `master` and `node`, the words that othe
     read -ra master <<<"$(grep -oE 'join https.* --master$' <<<"$1")"
     read -ra node <<<"$(grep -E 'join https.*[^r]$' <<<"$1" | grep -oE 'join .*')"
     [ "${#master[@]}" = 7 ] && [ "${#node[@]}" -ge 6 ] || fail "the lines for other hosts: $1"
+}
+
+# Gives each host a mount namespace, with a directory of its own for the sockets of wireguard-go.
+private_mounts() { # hosts
+    local i
+    for i in "$@"; do
+        unshare -m --propagation slave sh -c 'mkdir -p /run/wireguard && mount -t tmpfs none /run/wireguard && exec sleep 7200' &
+        mounts[i]=$!
+        helpers+=("$!")
+        until_true 5 "host $i has mounts of its own" grep -x sleep "/proc/$!/comm"
+    done
+}
+# Moves host 3 to the subnet $far, behind host 4: a router that drops packets with pod addresses (table `strict`).
+second_subnet() {
+    far=${network/172.29/172.28}
+    { ip link set "$name.3" netns "$name-4" && on 4 ip addr add "$far.254/24" dev "$name.3" && on 4 ip link set "$name.3" up &&
+        on 3 ip addr flush dev eth0 && on 3 ip addr add "$far.3/24" dev eth0 && on 3 ip route add default via "$far.254" &&
+        on 1 ip route add "$far.0/24" via "$network.4" && on 2 ip route add "$far.0/24" via "$network.4" &&
+        on 4 nft "add table ip strict; add chain ip strict pass { type filter hook forward priority 0; }
+            add rule ip strict pass ip saddr 10.244.0.0/16 counter drop; add rule ip strict pass ip daddr 10.244.0.0/16 counter drop"; } ||
+        fail "a second subnet"
+}
+# A process in the network namespace of a pod, for programs that the demo image lacks: nsenter -n -t "$(pod_pid NAME)".
+pod_pid() {
+    local namespace
+    namespace=$(kubectl exec "$1" -- readlink /proc/self/ns/net) && lsns -t net -n -r -o NS,PID | awk -v n="${namespace//[^0-9]/}" '$1 == n { print $2 }'
 }
 
 # The subnet's last number is this story's own among those that run beside it.

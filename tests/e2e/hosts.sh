@@ -65,7 +65,6 @@ reaches_all() { # from a host
 for i in 3 4 5; do until_true 20 "every pod answers host $i" reaches_all "$i"; done
 pod=$(kubectl get pods -l app=web -o 'jsonpath={.items[0].metadata.name}')
 expect "exec" "^$pod$" "$(kubectl exec "$pod" -- hostname 2>&1)"
-# Masters without pods have no routes to them.
 expect "from pod to the API" "^ok$" "$(kubectl exec "$pod" -- curl -sS -m 5 --cacert /var/run/secrets/kubernetes.io/serviceaccount/ca.crt https://kubernetes.default.svc/readyz 2>&1)"
 expect "from pod to Service by name" "$pod|web-" "$(kubectl exec "$pod" -- curl -sf -m 5 http://web.default.svc.cluster.local 2>&1)"
 

@@ -97,8 +97,9 @@ until_true 5 "the node's own" on_node curl -sf -m 1 127.0.0.1:8099
 from_neighbour curl -s -m 1 127.0.0.1:8099 && fail "a neighbour reached 127.0.0.1"
 
 step "from a pod"
-from_pod client "$(asks "$address" 60)"
+from_pod client "$(asks "$address" 60); curl -sSk -m 3 https://$network.254:6443/readyz 2>&1; true"
 balanced "from a pod" "$seen"
+expect "a host without a route to pods responds, because pods are masqueraded" '^ok$' "$seen"
 
 step "a client stays with its endpoint"
 from_pod loyal "$(asks "$sticky" 20)"

@@ -4,27 +4,8 @@
 . "$(dirname "$0")/lib.sh"
 hosts=4 # the last one is the router
 . tests/e2e/hosts.bash
-far=${network/172.29/172.28}
-# Each has the sockets of a WireGuard that is no part of the kernel to itself.
-for i in 1 2 3; do
-    unshare -m --propagation slave sh -c 'mkdir -p /run/wireguard && mount -t tmpfs none /run/wireguard && exec sleep 600' &
-    mounts[i]=$!
-    own_mounts() { grep ' /run/wireguard ' "/proc/${mounts[i]}/mounts" && [ "$(cat "/proc/${mounts[i]}/comm")" = sleep ]; }
-    until_true 5 "host $i has mounts of its own" own_mounts
-done
-on() {
-    local host=$1
-    shift
-    [ "$host" = 4 ] || set -- --mount="/proc/${mounts[host]}/ns/mnt" --wdns="$PWD" "$@"
-    nsenter --net="/run/netns/$name-$host" "$@"
-}
-trap 'leave; kill "${mounts[@]}"; cleanup' EXIT
-{ ip link set "$name.3" netns "$name-4" && on 4 ip addr add "$far.254/24" dev "$name.3" && on 4 ip link set "$name.3" up &&
-    on 3 ip addr flush dev eth0 && on 3 ip addr add "$far.3/24" dev eth0 && on 3 ip route add default via "$far.254" &&
-    on 1 ip route add "$far.0/24" via "$network.4" && on 2 ip route add "$far.0/24" via "$network.4" &&
-    on 4 nft "add table ip strict; add chain ip strict pass { type filter hook forward priority 0; }
-        add rule ip strict pass ip saddr 10.244.0.0/16 counter drop; add rule ip strict pass ip daddr 10.244.0.0/16 counter drop"; } ||
-    fail "a second subnet"
+private_mounts 1 2 3
+second_subnet
 
 step "two hosts in one subnet, the third in the other"
 expect "a way that there is not" "there are auto, routes, vxlan and wireguard" "$(host 1 init --pod-network bgp 2>&1)"

@@ -58,7 +58,10 @@ static void check_on(struct ways_self self, const struct expected *c)
     ways_begin(&self, &has, &wanted);
     for (struct slice rest = slice_str(c->nodes); rest.size > 0;) {
         struct slice key = slice_cut(&rest, ','), pods = slice_cut(&key, ' '), address = slice_cut(&key, ' ');
-        ways_want(&self, &has, &(struct ways_node){pods, address, key}, &wanted);
+        if (slice_is(pods, "master"))
+            ways_want_master(&self, &has, address, key, &wanted);
+        else
+            ways_want(&self, &has, &(struct ways_node){pods, address, key}, &wanted);
     }
     buf_append(&out, "", 0);
     ways_difference(&self, &has, &wanted, &out);
@@ -222,6 +225,29 @@ static void encrypted(void **state)
         check(&cases[i]);
 }
 
+static void masters_without_pods(void **state)
+{
+    (void)state;
+    static const struct expected cases[] = {
+        {"auto", LINK, "master 10.0.0.12", ""},
+        {"routes", LINK, "master 10.9.0.13", ""},
+        {"auto", LINK TUNNEL, "master 10.9.0.13",
+         "neigh replace 10.9.0.13 lladdr 02:4b:0a:09:00:0d dev keelson-vxlan nud permanent\n"
+         "route replace 250.9.0.13 encap ip id 77 src 10.0.0.11 dst 10.9.0.13 via 10.9.0.13 dev keelson-vxlan onlink "
+         "proto 77\n"},
+        /* No route in table 77: pods' requests to the API stay outside the tunnel. */
+        {"wireguard", LINK WG KEY_1 "\n", "master 10.0.0.12 " KEY_2,
+         "set -e\nwg addconf keelson-wg /dev/stdin <<'END'\n[Peer]\nPublicKey = " KEY_2
+         "\nEndpoint = 10.0.0.12:51820\nAllowedIPs = 250.0.0.12, 10.0.0.12/32\nEND\n"
+         "ip -force -batch - <<'END'\nroute replace 250.0.0.12 via 10.0.0.12 dev keelson-wg onlink proto 77\nEND\n"},
+        {"wireguard",
+         LINK WG "250.0.0.12 via 10.0.0.12 dev keelson-wg onlink \n" KEY_1 "\n" KEY_2 "\t10.0.0.12/32 250.0.0.12/32\n",
+         "master 10.0.0.12 " KEY_2, ""},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++)
+        check(&cases[i]);
+}
+
 static void modes(void **state)
 {
     (void)state;
@@ -236,9 +262,13 @@ static void modes(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(who_gets_what),  cmocka_unit_test(only_what_differs),
-        cmocka_unit_test(another_device), cmocka_unit_test(encrypted),
-        cmocka_unit_test(modes),          cmocka_unit_test(without_ipv4),
+        cmocka_unit_test(who_gets_what),
+        cmocka_unit_test(only_what_differs),
+        cmocka_unit_test(another_device),
+        cmocka_unit_test(encrypted),
+        cmocka_unit_test(modes),
+        cmocka_unit_test(without_ipv4),
+        cmocka_unit_test(masters_without_pods),
     };
     return RUN_TESTS(tests);
 }

@@ -17,7 +17,7 @@ struct tls;
 #define KEELSON_MEMBERS_MAX (KEELSON_MASTERS_MAX + KEELSON_NODES_MAX + 1)
 #define KEELSON_DNS_ADDRESS "10.96.0.10"     /* the Service kube-system/kube-dns, answered by every node's netproxy */
 #define KEELSON_DNS_ADDRESS6 "fd00:10:96::a" /* the same where there is IPv6 alone */
-#define KEELSON_PROCESSES_MAX 4              /* of one member */
+#define KEELSON_PROCESSES_MAX 5              /* of one member */
 #define KEELSON_ARGS_MAX 64
 #define KEELSON_PORTS 6 /* of a master without an address of its own, from its port_base on */
 
@@ -116,7 +116,9 @@ void plan_release(struct process_plan *p);
 /* What a master consists of, whoever runs it. */
 size_t plan_master(const struct cluster *c, const struct member *m, struct process_plan ret[KEELSON_PROCESSES_MAX]);
 bool plan_has_node(const struct cluster *c, const struct member *m); /* does it run pods? */
-unsigned plan_pod_subnet(const struct member *m);                    /* x of 10.244.x.0/24, which they are in */
+/* Is this an installed master without pods, whose netproxy keeps only the routes to pods? */
+bool plan_routes_only(const struct cluster *c);
+unsigned plan_pod_subnet(const struct member *m); /* x of 10.244.x.0/24, which they are in */
 void plan_netns(const struct cluster *c, const struct member *m, char *text, size_t size);
 void plan_veth(const struct cluster *c, const struct member *m, char *text, size_t size);
 void plan_bridge(const struct cluster *c, char *text, size_t size);

@@ -25,7 +25,8 @@
 #define SYNC_MS_MAX 20.0 /* the store waits for each write of a majority */
 #define DAYS_LEFT_MIN 30
 #define BEHIND_MAX 10000 /* entries */
-#define NAMED_MAX 5      /* of many alike */
+#define UNREACHED "webhooks, aggregated API servers and proxied requests may fail on this master"
+#define NAMED_MAX 5 /* of many alike */
 
 struct doctor {
     const struct cluster *c;
@@ -71,8 +72,8 @@ static void programs(struct doctor *d)
                  "%s is missing, which nodes need", needed[i].name);
     if (d->c->ingress && access(KEELSON_HAPROXY, X_OK) != 0)
         tell(d, "apt install haproxy", KEELSON_HAPROXY " is missing, which takes requests for Ingresses");
-    if (d->c->nodes > 0 && strcmp(d->c->pod_network, "wireguard") == 0 && !on_path("wg"))
-        tell(d, "apt install wireguard-tools", "wg is missing: pods reach no other host");
+    if ((d->c->nodes > 0 || plan_routes_only(d->c)) && strcmp(d->c->pod_network, "wireguard") == 0 && !on_path("wg"))
+        tell(d, "apt install wireguard-tools", "wg is missing: this host reaches no pod of another host");
     if (d->c->nodes > 0 && access("/usr/lib/cni/bridge", X_OK) != 0)
         tell(d, "apt install containernetworking-plugins",
              "the CNI plugins are missing in /usr/lib/cni: pods get no network");
@@ -216,16 +217,29 @@ static void proxies(struct doctor *d)
         struct err err;
         char address[80];
         ip_host_port(slice_str(m->address), rows[i % ARRAY_LEN(rows)].port, address, sizeof address);
-        if (m->kind == MEMBER_NODE && process_state(d->c, m, name, NULL) == PROCESS_RUNNING) {
+        if (process_state(d->c, m, name, NULL) == PROCESS_RUNNING) {
             struct api *a = api_open(&(struct api_options){.address = address, .plain = true});
             if (api_ask(a, "GET", "/readyz", NULL, doc, &answer, &err) != 200)
                 tell(d, "keelson logs and its name say more; it goes on trying by itself",
-                     "%s of %s is not ready, so %s: %s", name, plan_title(d->c, m), rows[i % ARRAY_LEN(rows)].effect,
-                     err.message);
+                     "%s of %s is not ready, so %s: %s", name, plan_title(d->c, m),
+                     plan_has_node(d->c, m) ? rows[i % ARRAY_LEN(rows)].effect : UNREACHED, err.message);
             api_close(a);
         }
         json_doc_free(doc);
     }
+}
+
+static void master_routes(struct doctor *d)
+{
+    const struct member *m = &d->c->members[0];
+    if (!d->c->installed || d->c->masters == 0 || d->c->nodes > 0 ||
+        process_state(d->c, m, "apiserver", NULL) != PROCESS_RUNNING)
+        return;
+    if (!plan_routes_only(d->c))
+        tell(d, "route the pod network to this host, or join it again with --pods so that the network plugin runs here",
+             "with --pod-network none a master without pods has no routes to pods, so " UNREACHED);
+    else if (process_state(d->c, m, "netproxy", NULL) == PROCESS_STOPPED)
+        tell(d, "keelson upgrade starts it", "netproxy does not run, so " UNREACHED);
 }
 
 static void virtual_address(struct doctor *d)
@@ -305,10 +319,11 @@ static void nodes(struct doctor *d)
                  SLICE_ARGS(json_string_at(ready, "message")));
         const struct slice mode =
             json_string(json_get(json_at(i.value, "metadata.annotations"), "keelson.io/pod-network"));
-        if (d->c->installed && d->c->nodes > 0 && !slice_is(mode, d->c->pod_network) &&
+        if (d->c->installed && (d->c->nodes > 0 || plan_routes_only(d->c)) && !slice_is(mode, d->c->pod_network) &&
             (mode.size > 0 || strcmp(d->c->pod_network, POD_NETWORK_USUAL) != 0))
             tell(d,
-                 "set the same podNetwork in cluster.json of all hosts; then keelson stop node and keelson start node",
+                 "set the same podNetwork in cluster.json of all hosts; then keelson stop node and keelson start node "
+                 "(master, on a master without pods)",
                  "pods of this host and of %.*s do not reach each other: their hosts differ in --pod-network",
                  SLICE_ARGS(json_string_at(i.value, "metadata.name")));
     }
@@ -334,8 +349,8 @@ static void pods(struct doctor *d)
 }
 
 static void (*const questions[])(struct doctor *d) = {
-    programs,  forwarding, space,           syncs,   time_set, files, certificates,
-    processes, proxies,    virtual_address, masters, api,      nodes, pods,
+    programs, forwarding,    space,           syncs,   time_set, files, certificates, processes,
+    proxies,  master_routes, virtual_address, masters, api,      nodes, pods,
 };
 
 int keelson_doctor(struct keelson_args a)

@@ -346,10 +346,10 @@ static void host_mounts_leave(const struct cluster *c)
 void network_remove(const struct cluster *c)
 {
     char name[64];
-    if (c->installed && c->nodes > 0) {
+    if (c->installed && c->nodes > 0)
         host_mounts_leave(c);
+    if ((c->installed && c->nodes > 0) || plan_routes_only(c))
         host_network_leave(c);
-    }
     if (!c->networked)
         return;
     for (size_t i = 0; i < c->member_count; i++) {

@@ -149,7 +149,7 @@ static int ports_check(const struct cluster *c, const char *address, struct err 
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(rows); i++)
         if (rows[i].master ? c->masters > 0 || (c->witness && rows[i].port / 10 == 238) : c->nodes > 0)
             rv = port_check(rows[i].loopback ? "127.0.0.1" : address, rows[i].port, reterr);
-    return rv;
+    return rv == 0 && plan_routes_only(c) ? port_check(address, 10256, reterr) : rv;
 }
 
 /* --- the plan --- */
@@ -168,7 +168,7 @@ static int plan_new(const struct install_options *o, struct cluster *c, struct e
     if (strchr(address, ':') != NULL && o->pod_network != NULL && strcmp(o->pod_network, POD_NETWORK_IPV6) != 0)
         return err_set(reterr, ERR_BAD_REQUEST, "--pod-network %s: hosts of IPv6 alone (%s) have " POD_NETWORK_IPV6,
                        o->pod_network, address);
-    if (o->node && o->pod_network != NULL && strcmp(o->pod_network, "wireguard") == 0 &&
+    if (o->pod_network != NULL && strcmp(o->pod_network, "wireguard") == 0 &&
         host_run(NULL, "wg", "--version", NULL) != 0)
         return err_set(reterr, ERR_NOT_FOUND, "--pod-network wireguard: wg is missing: apt install wireguard-tools");
     c->units = units_wanted(c->folder);

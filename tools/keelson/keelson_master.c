@@ -1,8 +1,11 @@
 /* master: who they are, and one who leaves for good. */
 #include "common/base.h"
+#include "tools/keelson/keelson_install.h"
 #include "tools/keelson/keelson_members.h"
 
 #include <stdio.h>
+
+#include "common/tls.h"
 
 const char *member_role(const struct member_state *m)
 {
@@ -47,6 +50,30 @@ static const struct member_state *find(const struct members_state *s, const char
     return NULL;
 }
 
+/* Nodes keep a tunnel to each master in this ConfigMap (netproxy/routes.c). The keys are IPv4 addresses. */
+static void remove_tunnel(const struct cluster *c, const struct member_state *m)
+{
+    char address[sizeof m->address];
+    struct tls *tls;
+    struct err err;
+    struct api *a = install_admin(c, &tls, &err);
+    struct json_doc *d = json_doc_new();
+    struct json *patch = json_new_object(d), *answer;
+    (void)snprintf(address, sizeof address, "%.*s", (int)strcspn(m->address, ":"), m->address);
+    json_set(d, json_ensure_object(d, patch, "data"), address, json_new_null(d));
+    const int status = a == NULL ? ERR_TLS
+                                 : api_ask(a, "PATCH", "/api/v1/namespaces/kube-system/configmaps/keelson-masters",
+                                           patch, d, &answer, &err);
+    if (status != 200 && status != 404)
+        (void)fprintf(stderr,
+                      "keelson: cannot remove %s from the ConfigMap kube-system/keelson-masters, so nodes keep their "
+                      "tunnel to it: %s\n",
+                      address, err.message);
+    json_doc_free(d);
+    api_close(a);
+    tls_unref(tls);
+}
+
 static int remove_one(const struct cluster *c, const struct members_state *s, const char *name)
 {
     const struct member_state *m = find(s, name);
@@ -62,6 +89,8 @@ static int remove_one(const struct cluster *c, const struct members_state *s, co
     }
     if (members_remove(c, m->id, &err) != 0)
         return complain(&err);
+    if (c->installed && !c->ipv6 && !m->witness)
+        remove_tunnel(c, m);
     (void)printf("%s is no master any more%s\n", name, m->answers ? ": run keelson down there" : "");
     return 0;
 }

@@ -441,6 +441,29 @@ static void plan_netproxy(const struct cluster *c, const struct member *m, struc
         arg(p, "--pod-network");
         arg(p, "%s", c->pod_network);
     }
+    if (!c->installed) /* the launcher makes the routes, but only between its own hosts */
+        arg(p, "--masquerade-pods");
+}
+
+bool plan_routes_only(const struct cluster *c)
+{
+    return c->installed && c->masters > 0 && c->nodes == 0 && strcmp(c->pod_network, "none") != 0;
+}
+
+/* Every master of every release has the controllers' certificate, and it may write the ConfigMap keelson-masters. */
+static void plan_master_netproxy(const struct cluster *c, const struct member *m, struct process_plan *p)
+{
+    arg(p, "--master-ip");
+    arg(p, "%s", m->address);
+    flag_apiservers(p, c);
+    flag_file(p, "ca", c, "ca.crt");
+    flag_file(p, "cert", c, "controller-manager.crt");
+    flag_file(p, "key", c, "controller-manager.key");
+    flag_address(p, "listen-http", m->address, 10256);
+    arg(p, "--cluster-cidr");
+    arg(p, c->ipv6 ? KEELSON_POD_NETWORK6 : c->dual_stack ? KEELSON_POD_NETWORKS : KEELSON_POD_NETWORK);
+    arg(p, "--pod-network");
+    arg(p, "%s", c->pod_network);
 }
 
 static void plan_ingress(const struct cluster *c, const struct member *m, struct process_plan *p)
@@ -550,7 +573,9 @@ size_t plan_processes(const struct cluster *c, const struct member *m, struct pr
     } else if (m->kind == MEMBER_WITNESS) {
         plan_raftstore(c, m, begin(c, ret, &n, "raftstore", "raftstore"));
     } else {
-        return plan_master(c, m, ret);
+        n = plan_master(c, m, ret);
+        if (plan_routes_only(c))
+            plan_master_netproxy(c, m, begin(c, ret, &n, "netproxy", "netproxy"));
     }
     return n;
 }

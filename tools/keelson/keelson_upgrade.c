@@ -217,6 +217,15 @@ static int upgrade_witness(struct cluster *c, const struct member *m, struct err
     return rv == 0 ? restart(c, m, reterr) : rv;
 }
 
+/* Older releases ran no netproxy on a master without pods. After a reboot with the new programs nothing is old, but
+ * its unit has never been enabled. */
+static bool lacks_netproxy(const struct cluster *c)
+{
+    const struct member *m = &c->members[0];
+    return plan_routes_only(c) && process_state(c, m, "apiserver", NULL) == PROCESS_RUNNING &&
+           process_state(c, m, "netproxy", NULL) != PROCESS_RUNNING;
+}
+
 static int upgrade_host(struct cluster *c, struct err *reterr)
 {
     bool any = false;
@@ -231,6 +240,11 @@ static int upgrade_host(struct cluster *c, struct err *reterr)
              : m->kind == MEMBER_BALANCE && !c->units && !c->witness
                  ? relay_replace(c, m, reterr) /* a unit is one process at a time */
                  : restart(c, m, reterr);
+    }
+    if (rv == 0 && lacks_netproxy(c)) {
+        any = true;
+        (void)printf("starting netproxy, which routes this master to pods\n");
+        rv = member_start(c, &c->members[0], reterr);
     }
     if (rv == 0)
         (void)printf(any ? "this host runs what is installed\n" : "this host runs what is installed: nothing to do\n");
