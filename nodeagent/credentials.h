@@ -1,15 +1,29 @@
-/* What a pod's images may be pulled with: its imagePullSecrets, then the node's own file, as one file in the form of
- * Docker's config.json. Pure. */
+/* What a pod's images may be pulled with: its imagePullSecrets, then the node's own file. Entries are matched and
+ * ordered as a kubelet does it. Pure. */
 #ifndef NODEAGENT_CREDENTIALS_H
 #define NODEAGENT_CREDENTIALS_H
 
 #include "common/base.h"
 #include "common/buf.h"
+#include "nodeagent/image_ref.h"
 #include "nodeagent/pod_data.h"
 
-/* Nothing is appended where there are none. What cannot be read is passed over: the pull tells. */
+#define CREDENTIALS_TRIED_MAX 16 /* for one image, of the pod and of the node each */
+
+/* The keyring that the functions below take. Nothing is appended where there are none. What cannot be read is passed
+ * over: the pull tells. `fetched` NULL: only the node's. */
 void credentials_build(const struct pod *p, const struct pod_data *fetched, struct slice node_file, struct buf *out);
 /* The first of them that is not there; NULL: all are. */
 const char *credentials_missing(const struct pod *p, const struct pod_data *fetched);
+
+/* The logins to try for an image, in order: an array of CRI AuthConfig in `d`, empty where none matches. */
+struct json *credentials_lookup(struct json_doc *d, struct slice keyring, const struct image_ref *ref);
+/* Docker's config.json with `login` (may be NULL) for this image, and the entries of other registries, which may be
+ * its mirrors. Nothing is appended where there are none. */
+void credentials_authfile(struct slice keyring, const struct image_ref *ref, const struct json *login, struct buf *out);
+void credentials_basic(const struct json *login, struct buf *out); /* base64 of USER:PASSWORD */
+
+/* A sentence about the settings of the node's file that have no effect, a literal; NULL: it has none. */
+const char *credentials_warning(struct slice keyring);
 
 #endif

@@ -37,6 +37,9 @@ int host_read_file(const char *path, uint64_t offset, size_t bytes_max, struct b
 int host_give_group(const char *path, int64_t gid, bool tree, struct err *reterr);
 int host_symlink(const char *to, const char *path, struct err *reterr); /* takes the place of what is at `path` in one step */
 int host_read_link(const char *path, struct buf *out);                  /* 0 or ERR_NOT_FOUND; appends */
+/* Waits for an exclusive lock on the directory. Returns a descriptor for host_unlock, or an error. */
+int host_lock(const char *directory, struct err *reterr);
+void host_unlock(int fd); /* an error is fine */
 int host_rename(const char *from, const char *to, struct err *reterr);
 int host_remove_tree(const char *path, struct err *reterr); /* absent is fine; never leaves the file system it starts on */
 int host_remove_empty(const char *path, struct err *reterr); /* a file, or a folder with nothing in it; absent is fine */
@@ -153,7 +156,10 @@ int host_shim_main(int argc, char **argv);
  *   remove [--cgroup PATH] [--unmount PATH] PATH…
  *                                 host_cgroup_remove, host_unmount_below, host_remove_tree
  *   stage FOLDER                  host_memory_volumes_mount, host_subpaths_mount, for containers of another runtime
- *   unpack FILE FOLDER            an image layer, FOLDER made anew; what it deletes is marked as overlayfs wants it.
+ *   unpack FILE FOLDER LAYERS LOWER
+ *                                 an image layer, FOLDER made anew; what it deletes is marked as overlayfs wants it.
+ *                                 LOWER names the layers below it in the directory LAYERS, topmost first, with ':'.
+ *                                 Prints HOST_UNPACK_INHERITS if the result depends on them.
  *                                 FOLDER is gone if it fails, not if the agent ends, with which this ends, too
  *   with-agent PROGRAM …          that program, which ends with the agent
  *   reclaim FOLDER NAME           host_volume_remove
@@ -167,6 +173,8 @@ int host_shim_main(int argc, char **argv);
  * Returns the exit code of the process, -1: the arguments are none of these. */
 int host_helper_main(int argc, char **argv);
 #define HOST_HELPER_INVALID 40 /* its exit code where a pod asks for what cannot be had; 1: anything else */
+#define HOST_UNPACK_INHERITS "inherits"
+int host_unpack_main(int argc, char **argv);
 int host_forward_main(int argc, char **argv);
 int host_reclaim_main(int argc, char **argv);
 int host_own_main(int argc, char **argv);

@@ -11,6 +11,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/resource.h>
@@ -198,6 +199,25 @@ int host_read_link(const char *path, struct buf *out)
         return ERR_NOT_FOUND;
     buf_append(out, target, (size_t)n);
     return 0;
+}
+
+int host_lock(const char *directory, struct err *reterr)
+{
+    const int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int rv = fd < 0 ? -1 : flock(fd, LOCK_EX);
+    while (rv != 0 && errno == EINTR)
+        rv = flock(fd, LOCK_EX);
+    if (rv == 0)
+        return fd;
+    rv = err_set_errno(reterr, errno, "lock %s", directory);
+    host_unlock(fd);
+    return rv;
+}
+
+void host_unlock(int fd)
+{
+    if (fd >= 0)
+        (void)close(fd); /* nothing was written */
 }
 
 int host_rename(const char *from, const char *to, struct err *reterr)

@@ -4,30 +4,43 @@
  *   begin ──────────────▶ UNPACKING, layer by layer ──▶ over     ◀──▶ LAYER_WAIT
  *     └─(absent)─▶ PULL_WAIT ─▶ PULLING ──▶ begin
  *
- * Whoever waits for an image that is being pulled gets what that pull brings, an error too. */
+ * A job that waits for an image that is being pulled shares the result, an error too, if it has the same credentials.
+ * With others it pulls by itself afterwards: the registry decides for each pod whether it may have the image. */
 #include "common/base.h"
 #include "nodeagent/image.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/map.h"
 #include "common/mem.h"
+#include "common/tls.h"
 #include "nodeagent/host.h"
 #include "nodeagent/image_layout.h"
-#include "nodeagent/image_ref.h"
+#include "nodeagent/image_pull.h"
 
 #define FRESH ".new" /* behind the name of a layer: it is being unpacked */
+#define URLS_MAX 1024
+#define CHAIN_HEX 32
 
 struct image_store {
     struct env *env;
-    char *root, *own, *preloaded, *layers, *self;
+    char *root, *own, *imported, *preloaded, *layers, *self;
+    char architecture[32];
     bool insecure_registry;
+    unsigned pull_stall_ms;
+    struct map urls; /* canonical name → URL of its manifest at the last pull */
     struct list jobs;
     uint64_t pull_count;           /* names their folders */
     struct image_collect *collect; /* NULL: nobody asked for it */
 };
 
 enum job_state { JOB_PULL_WAIT, JOB_PULLING, JOB_LAYER_WAIT, JOB_UNPACKING, JOB_OVER };
+
+struct layer {
+    char digest[IMAGE_DIGEST_HEX + 1];
+    const char *directory; /* its name, once it is unpacked */
+};
 
 struct job {
     struct image_store *store;
@@ -36,12 +49,12 @@ struct job {
     enum job_state state;
     struct image_ref ref;
     struct proc_run run;
-    const char *argv[16];
-    struct arena arena;                   /* of its texts */
-    char *folder;                         /* of a pull: the layout that skopeo writes */
-    int secret;                           /* the file with its credentials; -1: none */
-    const char *layout;                   /* where the image was found */
-    char (*layers)[IMAGE_DIGEST_HEX + 1]; /* bottom first */
+    const char *argv[8];
+    struct arena arena; /* of its texts */
+    struct image_pull *pull;
+    const char *layout;             /* where the image was found */
+    char source[IMAGE_DIGEST_SIZE]; /* its digest in the registry, if it was pulled; else "" */
+    struct layer *layers;           /* bottom first */
     size_t layer_count, layer_next;
     bool canceled;
     struct deferred deferred;
@@ -73,27 +86,12 @@ static void finish(struct job *j, int status)
     loop_defer(&j->store->env->loop, &j->deferred);
 }
 
-/* What a process said on its standard error; nothing of its buffers is needed afterwards. */
-static void run_end(struct job *j)
-{
-    buf_release(&j->run.output);
-    buf_release(&j->run.errors);
-}
-
-static void run_start(struct job *j, unsigned timeout_ms,
-                      void (*done)(struct proc_run *run, int status, const struct proc_exit *exit))
-{
-    j->run = (struct proc_run){
-        .argv = j->argv, .stdout_fd = -1, .stderr_fd = -1, .timeout_ms = timeout_ms, .done = done, .data = j};
-    proc_run(&j->store->env->proc, &j->run);
-}
-
 /* --- find --- */
 
 static int manifest_take(struct job *j, const struct json *manifest, struct err *reterr)
 {
     const struct json *layers = json_get(manifest, "layers");
-    j->layers = arena_alloc(&j->arena, IMAGE_LAYERS_MAX * sizeof *j->layers);
+    j->layers = arena_alloc(&j->arena, MIN(json_size(layers), (size_t)IMAGE_LAYERS_MAX) * sizeof *j->layers);
     j->layer_count = j->layer_next = 0;
     struct json_iterator at = json_iterate(layers);
     while (json_next(&at)) {
@@ -101,17 +99,16 @@ static int manifest_take(struct job *j, const struct json *manifest, struct err 
         if (!image_digest_valid(digest) || j->layer_count == IMAGE_LAYERS_MAX)
             return err_set(reterr, ERR_CORRUPT, "image %s: at most %d layers with sha256 digests can be used",
                            j->ref.name, IMAGE_LAYERS_MAX);
-        memcpy(j->layers[j->layer_count], digest.data + 7, IMAGE_DIGEST_HEX);
-        j->layers[j->layer_count++][IMAGE_DIGEST_HEX] = '\0';
+        memcpy(j->layers[j->layer_count++].digest, digest.data + 7, IMAGE_DIGEST_HEX);
     }
     return j->layer_count > 0 ? 0 : err_set(reterr, ERR_CORRUPT, "image %s has no layers", j->ref.name);
 }
 
-static int take(struct job *j, struct slice digest, struct json_doc *d)
+static int take(struct job *j, const struct json *entry, struct json_doc *d)
 {
     struct image_request *r = j->request;
     struct json *manifest, *config;
-    int rv = image_layout_blob(j->layout, digest, d, &manifest, &j->err);
+    int rv = image_layout_manifest(j->layout, image_layout_digest(entry), j->store->architecture, d, &manifest, &j->err);
     if (rv == 0)
         rv = manifest_take(j, manifest, &j->err);
     struct slice id = rv == 0 ? json_string_at(manifest, "config.digest") : (struct slice){0};
@@ -122,25 +119,39 @@ static int take(struct job *j, struct slice digest, struct json_doc *d)
     r->doc = d;
     r->config = config;
     (void)snprintf(r->id, sizeof r->id, "%.*s", SLICE_ARGS(id));
+    const struct slice source = image_layout_source(entry);
+    if (j->layout == j->store->own && source.size > 0)
+        (void)snprintf(j->source, sizeof j->source, "%.*s", SLICE_ARGS(source));
+    const char *digest = j->ref.digest[0] != '\0' ? j->ref.digest : j->source;
+    if (digest[0] != '\0')
+        (void)snprintf(r->digest_ref, sizeof r->digest_ref, "%s@%s", j->ref.repository, digest);
     return 0;
 }
 
-/* 0 and the request filled in, ERR_NOT_FOUND, or what is wrong with the image. */
+/* 0 and the request filled in, ERR_NOT_FOUND, or what is wrong with the image. The latest pull or import wins. */
 static int find(struct job *j)
 {
-    const char *layouts[] = {j->store->own, j->store->preloaded};
-    for (size_t i = 0; i < ARRAY_LEN(layouts); i++) {
-        struct json_doc *d = json_doc_new();
-        struct slice digest = image_layout_find(layouts[i], &j->ref, d);
-        j->layout = layouts[i];
-        int rv = digest.size == 0 ? ERR_NOT_FOUND : take(j, digest, d);
-        if (rv == 0)
-            return 0;
-        json_doc_free(d);
-        if (rv != ERR_NOT_FOUND)
-            return rv;
+    const char *layouts[] = {j->store->own, j->store->imported, j->store->preloaded};
+    const struct json *found = NULL;
+    struct json_doc *d = json_doc_new();
+    struct image_request *r = j->request;
+    json_doc_free(r->doc);
+    r->doc = NULL;
+    r->config = NULL;
+    r->digest_ref[0] = j->source[0] = '\0';
+    for (size_t i = 0; i < (r->pull == POD_PULL_ALWAYS ? 1 : ARRAY_LEN(layouts)); i++) {
+        const struct json *entry = image_layout_find(layouts[i], &j->ref, d);
+        if (entry != NULL && (found == NULL || image_layout_added_ms(entry) > image_layout_added_ms(found))) {
+            found = entry;
+            j->layout = layouts[i];
+        }
     }
-    return ERR_NOT_FOUND;
+    struct json_doc *kept = json_doc_new(); /* without the indexes */
+    const int rv = found == NULL ? ERR_NOT_FOUND : take(j, found, kept);
+    if (rv < 0)
+        json_doc_free(kept);
+    json_doc_free(d);
+    return rv;
 }
 
 /* --- unpack --- */
@@ -152,7 +163,7 @@ static bool is_being_unpacked(const struct image_store *s, const char *layer)
     LIST_FOR_EACH(at, (struct list *)&s->jobs)
     {
         const struct job *other = container_of(at, struct job, link);
-        if (other->state == JOB_UNPACKING && strcmp(other->layers[other->layer_next], layer) == 0)
+        if (other->state == JOB_UNPACKING && strcmp(other->layers[other->layer_next].digest, layer) == 0)
             return true;
     }
     return false;
@@ -173,7 +184,7 @@ static void image_forget(struct job *j, const char *layer)
 {
     struct json_doc *d = json_doc_new();
     char *blob = mem_printf("%s/blobs/sha256/%s", j->layout, layer);
-    struct slice digest = image_layout_find(j->layout, &j->ref, d);
+    struct slice digest = image_layout_digest(image_layout_find(j->layout, &j->ref, d));
     if (digest.size > 0)
         (void)image_layout_drop(j->layout, digest, NULL); /* then it fails again, and says so */
     (void)host_remove_tree(blob, NULL);
@@ -192,11 +203,34 @@ static int layer_discard(struct image_store *s, const char *layer)
     return rv;
 }
 
-/* tar tells the kernel's words, or that it wrote less than it had. */
 static bool is_full(const struct buf *errors)
 {
-    return errors->size > 0 &&
-           (strstr(errors->data, "No space left on device") != NULL || strstr(errors->data, ": Wrote only ") != NULL);
+    return errors->size > 0 && strstr(errors->data, "No space left on device") != NULL;
+}
+
+/* The name of the next layer's directory if it inherits from the layers below. */
+static const char *chained_name(struct job *j)
+{
+    struct buf chain = {0};
+    char hex[TLS_SHA256_TEXT];
+    for (size_t i = 0; i <= j->layer_next; i++)
+        buf_append_str(&chain, j->layers[i].digest);
+    tls_sha256_text(buf_slice(&chain), hex);
+    buf_release(&chain);
+    return arena_printf(&j->arena, "%s-%.*s", j->layers[j->layer_next].digest, CHAIN_HEX, hex);
+}
+
+/* The layers that are unpacked so far, topmost first. Overlayfs refuses a directory that is named twice; the upper
+ * occurrence covers all that the lower one has. */
+static void layers_print(const struct job *j, struct buf *out)
+{
+    for (size_t i = j->layer_next; i > 0; i--) {
+        bool is_repeated = false;
+        for (size_t above = i; above < j->layer_next; above++)
+            is_repeated |= strcmp(j->layers[above].directory, j->layers[i - 1].directory) == 0;
+        if (!is_repeated)
+            buf_printf(out, "%s%s", out->size == 0 ? "" : ":", j->layers[i - 1].directory);
+    }
 }
 
 /* Who fails for want of room tries again: then there may be more. */
@@ -210,8 +244,10 @@ static void on_unpacked(struct proc_run *run, int status, const struct proc_exit
 {
     struct job *j = run->data;
     struct image_store *s = j->store;
-    const char *layer = j->layers[j->layer_next];
-    char *fresh = mem_printf("%s/%s" FRESH, s->layers, layer), *final = mem_printf("%s/%s", s->layers, layer);
+    const char *layer = j->layers[j->layer_next].digest;
+    const bool inherits = slice_has_prefix(buf_slice(&run->output), SLICE(HOST_UNPACK_INHERITS));
+    char *fresh = mem_printf("%s/%s" FRESH, s->layers, layer);
+    char *final = mem_printf("%s/%s", s->layers, inherits ? chained_name(j) : layer);
     int rv = status;
     if (status < 0)
         j->err = run->err;
@@ -230,7 +266,8 @@ static void on_unpacked(struct proc_run *run, int status, const struct proc_exit
     make_room_for(j, rv);
     mem_free(fresh);
     mem_free(final);
-    run_end(j);
+    buf_release(&run->output);
+    buf_release(&run->errors);
     if (rv < 0)
         finish(j, rv);
     else
@@ -241,11 +278,25 @@ static void on_unpacked(struct proc_run *run, int status, const struct proc_exit
 static void unpack_start(struct job *j, const char *layer)
 {
     struct image_store *s = j->store;
+    struct buf lower = {0};
+    layers_print(j, &lower);
     const char *argv[] = {s->self, "unpack", arena_printf(&j->arena, "%s/blobs/sha256/%s", j->layout, layer),
-                          arena_printf(&j->arena, "%s/%s" FRESH, s->layers, layer), NULL};
+                          arena_printf(&j->arena, "%s/%s" FRESH, s->layers, layer), s->layers,
+                          arena_strdup(&j->arena, buf_slice(&lower)), NULL};
+    buf_release(&lower);
     memcpy(j->argv, argv, sizeof argv);
     j->state = JOB_UNPACKING;
-    run_start(j, IMAGE_UNPACK_TIMEOUT_MS, on_unpacked);
+    j->run = (struct proc_run){.argv = j->argv, .stdout_fd = -1, .stderr_fd = -1, .timeout_ms = IMAGE_UNPACK_TIMEOUT_MS, .done = on_unpacked, .data = j};
+    proc_run(&s->env->proc, &j->run);
+}
+
+static bool is_unpacked(const struct image_store *s, const char *name)
+{
+    struct host_stat st;
+    char *path = mem_printf("%s/%s", s->layers, name);
+    const bool there = host_stat(path, &st) == 0;
+    mem_free(path);
+    return there;
 }
 
 static void unpack_next(struct job *j)
@@ -253,53 +304,50 @@ static void unpack_next(struct job *j)
     struct image_store *s = j->store;
     j->state = JOB_LAYER_WAIT;
     for (; j->layer_next < j->layer_count; j->layer_next++) {
-        struct host_stat st;
-        const char *layer = j->layers[j->layer_next];
-        char *path = mem_printf("%s/%s", s->layers, layer);
-        bool there = host_stat(path, &st) == 0;
-        mem_free(path);
-        if (there)
+        struct layer *layer = &j->layers[j->layer_next];
+        layer->directory = layer->digest;
+        if (is_unpacked(s, layer->directory))
             continue;
-        if (!is_being_unpacked(s, layer))
-            unpack_start(j, layer);
+        layer->directory = chained_name(j);
+        if (is_unpacked(s, layer->directory))
+            continue;
+        if (!is_being_unpacked(s, layer->digest))
+            unpack_start(j, layer->digest);
         return;
     }
-    for (size_t i = j->layer_count; i > 0; i--)
-        buf_printf(&j->request->layers, "%s%s", i == j->layer_count ? "" : ":", j->layers[i - 1]);
+    layers_print(j, &j->request->layers);
     finish(j, 0);
 }
 
 /* --- pull --- */
 
-/* skopeo says what is wrong in its last line, after msg=. */
-static struct slice last_words(const struct buf *errors)
+static void urls_release(struct image_store *s)
 {
-    struct slice text = buf_slice(errors);
-    while (text.size > 0 && text.data[text.size - 1] == '\n')
-        text.size--;
-    const char *line = text.size == 0 ? NULL : memrchr(text.data, '\n', text.size);
-    if (line != NULL)
-        text = slice_from(text, (size_t)(line + 1 - text.data));
-    const char *words = text.size == 0 ? NULL : memmem(text.data, text.size, "msg=", 4);
-    return words == NULL ? text : slice_from(text, (size_t)(words + 4 - text.data));
+    struct map_entry *e;
+    for (size_t i = 0; (e = map_next(&s->urls, &i)) != NULL;)
+        mem_free(e->value);
+    map_release(&s->urls);
 }
 
-static int pull_result(struct job *j, int status, const struct proc_exit *exit)
+/* An unchanged image is added again only to win over one that was imported meanwhile. */
+static int pull_store(struct job *j)
 {
-    struct slice words = last_words(&j->run.errors);
-    if (j->canceled)
-        return err_set(&j->err, ERR_CANCELED, "the pull of image \"%s\" was canceled", j->ref.name);
-    if (status < 0) {
-        j->err = j->run.err;
-        return status;
-    }
-    if (exit->signal != 0)
-        return err_set(&j->err, ERR_TIMEOUT, "failed to pull image \"%s\": no end within %d minutes", j->ref.name,
-                       IMAGE_PULL_TIMEOUT_MS / 60000);
-    if (exit->code != 0)
-        return err_set(&j->err, ERR_UNAVAILABLE, "failed to pull image \"%s\": %.*s", j->ref.name,
-                       (int)MIN(words.size, (size_t)350), words.data == NULL ? "" : words.data);
-    return image_layout_add(j->store->own, j->folder, j->ref.name, &j->err);
+    struct image_store *s = j->store;
+    const struct image_pull *p = j->pull;
+    struct json_doc *d = json_doc_new();
+    struct json *index = NULL;
+    struct image_layout_addition a = {.name = j->ref.digest[0] == '\0' ? j->ref.name : j->ref.canonical,
+                                      .source = p->digest,
+                                      .now_ms = clock_wall_ms(&s->env->clock)};
+    int rv = p->unchanged ? 0 : image_layout_index(p->layout, d, &index, &j->err);
+    a.entry = p->unchanged ? image_layout_find(s->own, &j->ref, d) : json_element(json_get(index, "manifests"), 0);
+    if (rv == 0 && (!p->unchanged || image_layout_find(s->imported, &j->ref, d) != NULL))
+        rv = image_layout_add(s->own, &a, &j->err);
+    if (s->urls.size >= URLS_MAX)
+        urls_release(s);
+    mem_free(map_put(&s->urls, slice_str(j->ref.canonical), mem_strdup(p->url)));
+    json_doc_free(d);
+    return rv;
 }
 
 /* The image that `j` waited for has come, or not. */
@@ -312,20 +360,20 @@ static void pull_over(struct job *j, int status)
         begin(j);
 }
 
-static void on_pulled(struct proc_run *run, int status, const struct proc_exit *exit)
+static void on_pulled(struct image_pull *p, int status)
 {
-    struct job *j = run->data;
+    struct job *j = p->data;
     struct image_store *s = j->store;
-    int rv = pull_result(j, status, exit);
-    run_end(j);
-    host_secret_file_close(j->secret);
-    (void)host_remove_tree(j->folder, NULL); /* an index: the next start of the agent clears it away else */
+    j->err = p->err;
+    const int rv = status < 0 ? status : pull_store(j);
+    (void)host_remove_tree(p->layout, NULL); /* an index: the next start of the agent clears it away else */
     make_room_for(j, rv);
     LIST_FOR_EACH(at, &s->jobs)
     {
         struct job *other = container_of(at, struct job, link);
-        if (j->canceled || other->state != JOB_PULL_WAIT || strcmp(other->ref.name, j->ref.name) != 0)
-            continue; /* with a canceled one, the next in the row pulls */
+        if (j->canceled || other->state != JOB_PULL_WAIT || strcmp(other->ref.canonical, j->ref.canonical) != 0 ||
+            !slice_equal(other->request->credentials, j->request->credentials))
+            continue; /* the next in the row pulls */
         other->err = j->err;
         pull_over(other, rv);
     }
@@ -336,35 +384,24 @@ static void on_pulled(struct proc_run *run, int status, const struct proc_exit *
 static void pull_start(struct job *j)
 {
     struct image_store *s = j->store;
-    size_t n = 0;
+    const char *url = map_get(&s->urls, slice_str(j->ref.canonical));
+    (void)find(j); /* what is there by now need not be downloaded; what is damaged is replaced */
+    j->pull = arena_alloc(&j->arena, sizeof *j->pull);
     /* An index of its own for each: skopeo does not share one with another skopeo. Blobs are the store's. */
-    j->folder = arena_printf(&j->arena, "%s/pulls/%llu", s->own, (unsigned long long)s->pull_count++);
-    j->argv[n++] = s->self;
-    j->argv[n++] = "with-agent"; /* else a later agent would pull beside it */
-    j->argv[n++] = "skopeo";
-    j->argv[n++] = "--insecure-policy";
-    j->argv[n++] = "copy";
-    j->argv[n++] = "--quiet";
-    if (s->insecure_registry)
-        j->argv[n++] = "--src-tls-verify=false";
-    int rv = host_mkdirs(j->folder, 0700, &j->err);
-    j->secret = -1;
-    if (rv == 0 && j->request->credentials.size > 0) {
-        char path[64];
-        rv = host_secret_file(j->request->credentials, path, &j->secret, &j->err);
-        j->argv[n++] = "--src-authfile";
-        j->argv[n++] = arena_strdup(&j->arena, slice_str(path));
-    }
-    j->argv[n++] = "--dest-shared-blob-dir";
-    j->argv[n++] = arena_printf(&j->arena, "%s/blobs", s->own);
-    j->argv[n++] = arena_printf(&j->arena, "docker://%s", j->ref.name);
-    j->argv[n++] = arena_printf(&j->arena, "oci:%s:image", j->folder);
-    j->argv[n] = NULL;
+    *j->pull = (struct image_pull){.env = s->env,
+                                   .self = s->self,
+                                   .blobs = arena_printf(&j->arena, "%s/blobs", s->own),
+                                   .layout = arena_printf(&j->arena, "%s/pulls/%llu", s->own, (unsigned long long)s->pull_count++),
+                                   .insecure = s->insecure_registry,
+                                   .stall_ms = s->pull_stall_ms,
+                                   .ref = &j->ref,
+                                   .credentials = j->request->credentials,
+                                   .known_digest = j->source,
+                                   .done = on_pulled,
+                                   .data = j};
+    (void)snprintf(j->pull->url, sizeof j->pull->url, "%s", url == NULL ? "" : url);
     j->state = JOB_PULLING;
-    if (rv < 0)
-        pull_over(j, rv);
-    else
-        run_start(j, IMAGE_PULL_TIMEOUT_MS, on_pulled);
+    image_pull_start(j->pull);
 }
 
 /* Has this image, or its registry, as many pulls as it may have? */
@@ -376,7 +413,7 @@ static bool must_wait(const struct job *j)
         const struct job *other = container_of(at, struct job, link);
         if (other->state != JOB_PULLING)
             continue;
-        if (strcmp(other->ref.name, j->ref.name) == 0)
+        if (strcmp(other->ref.canonical, j->ref.canonical) == 0)
             return true;
         all++;
         same_registry += strcmp(other->ref.registry, j->ref.registry) == 0;
@@ -443,7 +480,7 @@ void image_cancel(struct image_store *s, struct image_request *r)
         if (j->state == JOB_PULL_WAIT || j->state == JOB_LAYER_WAIT)
             finish(j, err_set(&j->err, ERR_CANCELED, "canceled"));
         else if (j->state == JOB_PULLING)
-            proc_run_kill(&s->env->proc, &j->run);
+            image_pull_cancel(j->pull);
     }
 }
 
@@ -468,7 +505,7 @@ static bool job_has_layer(void *arg, const char *name)
     {
         const struct job *j = container_of(at, struct job, link);
         for (size_t i = 0; i < j->layer_count; i++)
-            if (strncmp(j->layers[i], name, IMAGE_DIGEST_HEX) == 0)
+            if (strncmp(j->layers[i].digest, name, IMAGE_DIGEST_HEX) == 0)
                 return true;
     }
     return false;
@@ -512,34 +549,36 @@ void image_store_collect_now(struct image_store *s, void (*done)(void *arg), voi
 
 const char *image_store_layers(const struct image_store *s) { return s->layers; }
 
-static uint64_t size_of(const char *layout, struct slice digest, struct json_doc *d)
+static struct json *image_describe(const struct image_store *s, const char *layout, const struct json *entry, struct json_doc *d)
 {
-    struct json *manifest;
-    uint64_t size = 0;
-    if (image_layout_blob(layout, digest, d, &manifest, NULL) < 0)
-        return 0;
-    struct json_iterator at = json_iterate(json_get(manifest, "layers"));
-    while (json_next(&at))
-        size += (uint64_t)MAX(json_int_at(at.value, "size", 0), 0);
-    return size;
+    struct json_doc *scratch = json_doc_new();
+    struct json *image = json_new_object(d), *names = json_new_array(d), *manifest = NULL;
+    const struct slice name = image_layout_name(entry), source = image_layout_source(entry);
+    struct image_ref ref;
+    if (layout == s->own && source.size > 0 && image_ref_parse(name.data, &ref, NULL) == 0 && ref.digest[0] == '\0') {
+        char *by_digest = mem_printf("%s@%.*s", ref.repository, SLICE_ARGS(source));
+        json_append(names, json_new_str(d, by_digest));
+        mem_free(by_digest);
+    }
+    json_append(names, json_new_string(d, name));
+    (void)image_layout_manifest(layout, image_layout_digest(entry), s->architecture, scratch, &manifest, NULL); /* size 0 */
+    json_set(d, image, "names", names);
+    json_set_int(d, image, "sizeBytes", image_manifest_size(manifest));
+    json_doc_free(scratch);
+    return image;
 }
 
 struct json *image_store_list(struct image_store *s, struct json_doc *d, size_t max)
 {
-    const char *layouts[] = {s->own, s->preloaded};
+    const char *layouts[] = {s->own, s->imported, s->preloaded};
     struct json *images = json_new_array(d), *index;
     for (size_t i = 0; i < ARRAY_LEN(layouts); i++) {
         if (layouts[i] == NULL || image_layout_index(layouts[i], d, &index, NULL) < 0)
             continue; /* as in image_layout_find */
         struct json_iterator at = json_iterate(json_get(index, "manifests"));
-        while (json_next(&at) && json_size(images) < max) {
-            struct json *image = json_new_object(d), *names = json_new_array(d);
-            json_append(names, json_new_string(d, image_layout_name(at.value)));
-            json_set(d, image, "names", names);
-            json_set_int(d, image, "sizeBytes",
-                         (int64_t)size_of(layouts[i], json_string(json_get(at.value, "digest")), d));
-            json_append(images, image);
-        }
+        while (json_next(&at) && json_size(images) < max)
+            if (image_layout_name(at.value).size > 0)
+                json_append(images, image_describe(s, layouts[i], at.value, d));
     }
     return images;
 }
@@ -561,17 +600,23 @@ int image_store_new(struct env *env, const struct image_store_options *o, struct
     s->env = env;
     s->root = mem_strdup(o->root);
     s->own = mem_printf("%s/images", o->root);
+    s->imported = mem_printf("%s/" IMAGE_IMPORTED, o->root);
     s->layers = mem_printf("%s/layers", o->root);
     s->preloaded = mem_strdup(o->preloaded);
     s->self = mem_strdup(o->self);
     s->insecure_registry = o->insecure_registry;
+    s->pull_stall_ms = o->pull_stall_ms == 0 ? IMAGE_PULL_STALL_MS : o->pull_stall_ms;
     list_init(&s->jobs);
+    struct host_facts facts = {0};
     char *pulls = mem_printf("%s/pulls", s->own);
     int rv = host_mkdirs(s->layers, 0700, reterr);
     if (rv == 0)
         rv = host_remove_tree(pulls, reterr); /* indices of pulls that an earlier agent began */
     if (rv == 0)
         rv = host_list(s->layers, on_layer_left, s, reterr);
+    if (rv == 0)
+        rv = host_facts(s->root, &facts, reterr);
+    (void)snprintf(s->architecture, sizeof s->architecture, "%s", facts.architecture);
     mem_free(pulls);
     if (rv == 0 && s->preloaded != NULL) {
         struct json_doc *d = json_doc_new();
@@ -595,7 +640,9 @@ void image_store_free(struct image_store *s)
     ASSERT(list_empty(&s->jobs));
     image_collect_free(s->collect);
     mem_free(s->root);
+    urls_release(s);
     mem_free(s->own);
+    mem_free(s->imported);
     mem_free(s->layers);
     mem_free(s->preloaded);
     mem_free(s->self);

@@ -1,6 +1,8 @@
-/* Images of the node. Two OCI layouts are looked into: the preloaded one (read only) and the node's own, into which
- * skopeo pulls. Layers are unpacked once, by digest, with overlayfs marks for what they delete; a rename publishes
- * them.
+/* Images of the node. Three OCI layouts are searched: the node's own, into which skopeo pulls; the one that
+ * `nodeagent image import` writes; and the preloaded one. The agent only reads the last two.
+ *
+ * Layers are unpacked once, with overlayfs marks for what they delete; a rename publishes them. A layer's directory is
+ * named DIGEST, or DIGEST-HASH if the layer inherits attributes from those below it, HASH being of their digests.
  *
  * Requests go beside each other: one whose image and layers are there waits for nobody. Pulls are bounded, for each
  * registry too, so that one that accepts and says nothing leaves room for the others. */
@@ -13,11 +15,13 @@
 #include "common/json.h"
 #include "common/list.h"
 #include "nodeagent/image_collect.h"
+#include "nodeagent/image_ref.h"
 #include "nodeagent/pod_spec.h"
 
 #define IMAGE_LAYERS_MAX 128
-#define IMAGE_PULL_TIMEOUT_MS (15 * 60 * 1000)
-#define IMAGE_UNPACK_TIMEOUT_MS (10 * 60 * 1000)
+#define IMAGE_PULL_STALL_MS (5 * 60 * 1000) /* without progress, as containerd's image_pull_progress_timeout */
+#define IMAGE_UNPACK_TIMEOUT_MS (60 * 60 * 1000)
+#define IMAGE_IMPORTED "imported" /* a layout in the node's directory */
 #define IMAGE_PULLS_MAX 8
 #define IMAGE_PULLS_OF_REGISTRY_MAX 3
 
@@ -28,6 +32,7 @@ struct image_store_options {
     const char *preloaded;  /* an OCI layout, or NULL */
     const char *self;       /* this program, for its helpers (host.h) */
     bool insecure_registry; /* pull over plain HTTP or with any certificate */
+    unsigned pull_stall_ms; /* 0: IMAGE_PULL_STALL_MS */
 };
 
 /* ERR_NOT_FOUND or ERR_CORRUPT about the preloaded layout; the message names it. */
@@ -45,6 +50,7 @@ struct image_request {
 
     bool pulled;          /* from a registry, as against: was there already */
     char id[80];          /* "sha256:…" of the configuration */
+    char digest_ref[IMAGE_DIGEST_REF_SIZE]; /* by which a registry serves it; "": not known */
     struct buf layers;    /* folder names, topmost first, separated by ':'; released by the caller */
     struct json_doc *doc; /* owns config; freed by the caller */
     const struct json *config;

@@ -124,6 +124,7 @@ static void remove_layer(struct image_collect *c, const char *name)
 struct sweep {
     struct image_collect *c;
     const struct map *needed;
+    const struct map *only; /* the layers that are looked at; NULL: all */
 };
 
 static void sweep_blob(void *arg, const char *name)
@@ -137,8 +138,9 @@ static void sweep_blob(void *arg, const char *name)
 static void sweep_layer(void *arg, const char *name)
 {
     struct sweep *s = arg;
-    char *digest = arena_printf(&s->c->arena, "sha256:%s", name);
-    if (image_digest_valid(slice_str(digest)) && map_get(s->needed, slice_str(digest)) == NULL)
+    const struct slice digest = slice_str(arena_printf(&s->c->arena, "sha256:%.*s", IMAGE_DIGEST_HEX, name));
+    const bool is_published = image_digest_valid(digest) && strchr(name, '.') == NULL; /* DIGEST or DIGEST-HASH */
+    if (is_published && map_get(s->needed, digest) == NULL && (s->only == NULL || map_get(s->only, digest) != NULL))
         remove_layer(s->c, name);
 }
 
@@ -167,12 +169,12 @@ static void round_plan(struct image_collect *c)
             log_warn(c->o.env->log, "an image cannot be removed", "why=%s", err.message);
         } else {
             log_info(c->o.env->log, "image removed to make room", "digest=%.*s", SLICE_ARGS(image));
+            struct map own = {0};
             struct json_iterator at = json_iterate(json_get(manifest, "layers"));
-            while (json_next(&at)) {
-                struct slice digest = json_string(json_get(at.value, "digest"));
-                if (image_digest_valid(digest) && map_get(&needed, digest) == NULL)
-                    remove_layer(c, digest.data + 7);
-            }
+            while (json_next(&at))
+                (void)map_put(&own, json_string(json_get(at.value, "digest")), c);
+            (void)host_list(c->o.layers, sweep_layer, &(struct sweep){c, &needed, &own}, NULL);
+            map_release(&own);
         }
     } else {
         (void)host_list(c->o.layers, sweep_layer, &s, NULL);

@@ -1,11 +1,17 @@
 #include "common/base.h"
 #include "nodeagent/image_layout.h"
 
+#include <stdlib.h>
+
 #include "common/mem.h"
 #include "nodeagent/host.h"
 
 #define FILE_BYTES_MAX (4 * 1024 * 1024)
 #define NAME_KEY "org.opencontainers.image.ref.name"
+#define FULL_NAME_KEY "io.containerd.image.name" /* where it is set, NAME_KEY is only the tag */
+#define SOURCE_KEY "io.keelson.image.source-digest"
+#define ADDED_KEY "io.keelson.image.added-ms"
+#define INDEX_DEPTH_MAX 4
 
 bool image_digest_valid(struct slice digest)
 {
@@ -47,25 +53,98 @@ int image_layout_index(const char *layout, struct json_doc *d, struct json **ret
     return rv;
 }
 
-struct slice image_layout_name(const struct json *manifest)
+static const struct json *platform_find(const struct json *index, const char *architecture)
 {
-    return json_string(json_get(json_get(manifest, "annotations"), NAME_KEY));
-}
-
-struct slice image_layout_find(const char *layout, const struct image_ref *ref, struct json_doc *d)
-{
-    struct json *index = NULL;
-    struct slice full = slice_of(ref->name, strlen(ref->name));
-    struct slice brief = slice_of(ref->short_name, strlen(ref->short_name));
-    if (layout == NULL || image_layout_index(layout, d, &index, NULL) < 0)
-        return (struct slice){0}; /* no own layout before the first pull */
+    const struct json *any = NULL;
     struct json_iterator at = json_iterate(json_get(index, "manifests"));
     while (json_next(&at)) {
-        struct slice name = image_layout_name(at.value);
-        if (slice_equal(name, full) || slice_equal(name, brief))
-            return json_string(json_get(at.value, "digest"));
+        if (slice_is(json_string_at(at.value, "platform.os"), "linux") &&
+            slice_is(json_string_at(at.value, "platform.architecture"), architecture))
+            return at.value;
+        if (any == NULL && json_get(at.value, "platform") == NULL)
+            any = at.value;
     }
-    return (struct slice){0};
+    return any;
+}
+
+int image_layout_manifest(const char *layout, struct slice digest, const char *architecture, struct json_doc *d,
+                          struct json **ret, struct err *reterr)
+{
+    for (int depth = 0; depth < INDEX_DEPTH_MAX; depth++) {
+        int rv = image_layout_blob(layout, digest, d, ret, reterr);
+        if (rv < 0 || json_get(*ret, "manifests") == NULL)
+            return rv;
+        const struct json *entry = platform_find(*ret, architecture);
+        if (entry == NULL)
+            return err_set(reterr, ERR_FORMAT, "no match for platform linux/%s in the image's index", architecture);
+        digest = image_layout_digest(entry);
+    }
+    return err_set(reterr, ERR_CORRUPT, "image indexes are nested deeper than %d levels", INDEX_DEPTH_MAX);
+}
+
+int64_t image_manifest_size(const struct json *manifest)
+{
+    int64_t size = 0;
+    struct json_iterator at = json_iterate(json_get(manifest, "layers"));
+    while (json_next(&at))
+        size += MIN(MAX(json_int_at(at.value, "size", 0), 0), INT64_MAX / (int64_t)FILE_BYTES_MAX);
+    return size;
+}
+
+static struct slice annotation(const struct json *entry, const char *key)
+{
+    return json_string(json_get(json_get(entry, "annotations"), key));
+}
+
+struct slice image_layout_name(const struct json *entry)
+{
+    return annotation(entry, annotation(entry, FULL_NAME_KEY).size > 0 ? FULL_NAME_KEY : NAME_KEY);
+}
+
+struct slice image_layout_digest(const struct json *entry) { return json_string(json_get(entry, "digest")); }
+
+struct slice image_layout_source(const struct json *entry)
+{
+    struct slice source = annotation(entry, SOURCE_KEY);
+    if (source.size == 0) { /* older agents noted it only in the names of images that were pulled by digest */
+        source = image_layout_name(entry);
+        (void)slice_cut(&source, '@');
+    }
+    return image_digest_valid(source) ? source : (struct slice){0};
+}
+
+int64_t image_layout_added_ms(const struct json *entry)
+{
+    const struct slice text = annotation(entry, ADDED_KEY);
+    return text.size == 0 ? 0 : strtoll(text.data, NULL, 10);
+}
+
+static bool ref_of(const struct json *entry, struct image_ref *ret)
+{
+    return image_layout_name(entry).size > 0 && image_ref_parse(image_layout_name(entry).data, ret, NULL) == 0;
+}
+
+bool image_layout_matches(const struct json *entry, const struct image_ref *ref)
+{
+    struct image_ref own;
+    if (!ref_of(entry, &own))
+        return false;
+    if (ref->digest[0] == '\0')
+        return strcmp(own.canonical, ref->canonical) == 0;
+    return strcmp(own.repository, ref->repository) == 0 &&
+           (slice_is(image_layout_source(entry), ref->digest) || slice_is(image_layout_digest(entry), ref->digest));
+}
+
+const struct json *image_layout_find(const char *layout, const struct image_ref *ref, struct json_doc *d)
+{
+    struct json *index = NULL, *newest = NULL;
+    if (layout == NULL || image_layout_index(layout, d, &index, NULL) < 0)
+        return NULL; /* no own layout before the first pull */
+    struct json_iterator at = json_iterate(json_get(index, "manifests"));
+    while (json_next(&at))
+        if (image_layout_matches(at.value, ref))
+            newest = at.value;
+    return newest;
 }
 
 static int index_write(const char *layout, const struct json *index, struct err *reterr)
@@ -79,66 +158,76 @@ static int index_write(const char *layout, const struct json *index, struct err 
     return rv;
 }
 
-/* The index without the entries that `is_gone` names; a new one where there is none. */
-static int index_without(const char *layout, struct json_doc *d,
-                         bool (*is_gone)(const struct json *entry, struct slice what), struct slice what,
-                         struct json **ret, struct err *reterr)
-{
-    struct json *index = NULL, *kept = json_new_array(d);
-    int rv = image_layout_index(layout, d, &index, reterr);
-    if (rv == ERR_NOT_FOUND) {
-        index = json_new_object(d);
-        json_set_int(d, index, "schemaVersion", 2);
-    } else if (rv < 0) {
-        return rv;
-    }
-    struct json_iterator at = json_iterate(json_get(index, "manifests"));
-    while (json_next(&at))
-        if (!is_gone(at.value, what))
-            json_append(kept, json_copy(d, at.value));
-    json_set(d, index, "manifests", kept);
-    *ret = index;
-    return 0;
-}
-
-static bool has_name(const struct json *entry, struct slice name)
-{
-    return slice_equal(image_layout_name(entry), name);
-}
-
-static bool has_digest(const struct json *entry, struct slice digest)
-{
-    return slice_equal(json_string(json_get(entry, "digest")), digest);
-}
-
-int image_layout_add(const char *layout, const char *from, const char *name, struct err *reterr)
+/* Removes the entries that `is_gone` names and appends `added`, if not NULL. Creates the index where there is none. */
+static int index_change(const char *layout, bool (*is_gone)(const struct json *entry, const void *what),
+                        const void *what, const struct json *added, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
-    struct json *pulled = NULL, *index = NULL;
-    int rv = image_layout_index(from, d, &pulled, reterr);
-    struct json *entry = rv < 0 ? NULL : json_copy(d, json_element(json_get(pulled, "manifests"), 0));
-    if (rv == 0 && !image_digest_valid(json_string(json_get(entry, "digest"))))
-        rv = err_set(reterr, ERR_CORRUPT, "%s/index.json holds no image", from);
-    if (rv == 0)
-        rv = index_without(layout, d, has_name, slice_str(name), &index, reterr);
+    struct json *index = NULL, *kept = json_new_array(d);
+    const int lock = host_lock(layout, reterr);
+    int rv = lock < 0 ? lock : image_layout_index(layout, d, &index, reterr);
+    if (rv == ERR_NOT_FOUND && lock >= 0) {
+        index = json_new_object(d);
+        json_set_int(d, index, "schemaVersion", 2);
+        rv = 0;
+    }
+    if (rv == 0 && json_type(index) != JSON_OBJECT)
+        rv = err_set(reterr, ERR_CORRUPT, "%s/index.json is not an image index", layout);
     if (rv == 0) {
-        struct json *annotations = json_new_object(d); /* a key with dots in it */
-        json_set_str(d, annotations, NAME_KEY, name);
-        json_set(d, entry, "annotations", annotations);
-        json_append(json_get(index, "manifests"), entry);
+        struct json_iterator at = json_iterate(json_get(index, "manifests"));
+        while (json_next(&at))
+            if (!is_gone(at.value, what))
+                json_append(kept, json_copy(d, at.value));
+        if (added != NULL)
+            json_append(kept, json_copy(d, added));
+        json_set(d, index, "manifests", kept);
         rv = index_write(layout, index, reterr);
     }
+    host_unlock(lock);
+    json_doc_free(d);
+    return rv;
+}
+
+static bool has_name(const struct json *entry, const void *ref)
+{
+    struct image_ref own;
+    return ref_of(entry, &own) && strcmp(own.canonical, ((const struct image_ref *)ref)->canonical) == 0;
+}
+
+static bool has_digest(const struct json *entry, const void *digest)
+{
+    return slice_equal(image_layout_digest(entry), *(const struct slice *)digest);
+}
+
+static bool is_match(const struct json *entry, const void *ref) { return image_layout_matches(entry, ref); }
+
+int image_layout_add(const char *layout, const struct image_layout_addition *a, struct err *reterr)
+{
+    struct image_ref ref;
+    char now[DECIMAL_TEXT_SIZE];
+    if (!image_digest_valid(image_layout_digest(a->entry)))
+        return err_set(reterr, ERR_CORRUPT, "image %s has no manifest", a->name);
+    int rv = image_ref_parse(a->name, &ref, reterr);
+    if (rv < 0)
+        return rv;
+    struct json_doc *d = json_doc_new();
+    struct json *entry = json_copy(d, a->entry), *annotations = json_new_object(d); /* keys with dots in them */
+    json_set_str(d, annotations, NAME_KEY, a->name);
+    json_set_string(d, annotations, ADDED_KEY, decimal_text(a->now_ms, now));
+    if (a->source[0] != '\0')
+        json_set_str(d, annotations, SOURCE_KEY, a->source);
+    json_set(d, entry, "annotations", annotations);
+    rv = index_change(layout, has_name, &ref, entry, reterr);
     json_doc_free(d);
     return rv;
 }
 
 int image_layout_drop(const char *layout, struct slice digest, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *index = NULL;
-    int rv = index_without(layout, d, has_digest, digest, &index, reterr);
-    if (rv == 0)
-        rv = index_write(layout, index, reterr);
-    json_doc_free(d);
-    return rv;
+    return index_change(layout, has_digest, &digest, NULL, reterr);
+}
+
+int image_layout_untag(const char *layout, const struct image_ref *ref, struct err *reterr)
+{
+    return index_change(layout, is_match, ref, NULL, reterr);
 }

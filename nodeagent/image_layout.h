@@ -16,13 +16,32 @@ int image_layout_blob(const char *layout, struct slice digest, struct json_doc *
                       struct err *reterr);
 bool image_digest_valid(struct slice digest);
 
-struct slice image_layout_name(const struct json *manifest); /* of an entry of the index */
-/* The digest of the manifest that has this name; empty: none, or no layout. */
-struct slice image_layout_find(const char *layout, const struct image_ref *ref, struct json_doc *d);
+/* The manifest that `digest` names, or the one for Linux on `architecture` if it names an index of platforms.
+ * ERR_NOT_FOUND: a blob is missing. ERR_FORMAT: the index has no such platform. */
+int image_layout_manifest(const char *layout, struct slice digest, const char *architecture, struct json_doc *d,
+                          struct json **ret, struct err *reterr);
+int64_t image_manifest_size(const struct json *manifest); /* bytes of its layers, as they are stored */
 
-/* The one image of the layout `from` gets the name `name` in `layout`, which is made where it is missing; blobs are not
- * looked at. */
-int image_layout_add(const char *layout, const char *from, const char *name, struct err *reterr);
+/* Of an entry of the index. */
+struct slice image_layout_name(const struct json *entry);
+struct slice image_layout_digest(const struct json *entry); /* of its blob */
+struct slice
+image_layout_source(const struct json *entry);           /* its digest in the registry or archive; empty: not known */
+int64_t image_layout_added_ms(const struct json *entry); /* wall; 0: not known */
+bool image_layout_matches(const struct json *entry, const struct image_ref *ref);
+/* The entry, in `d`; NULL: none, or no layout. */
+const struct json *image_layout_find(const char *layout, const struct image_ref *ref, struct json_doc *d);
+
+/* Changes of the index take a lock, because `nodeagent image` makes some while the agent runs. */
+struct image_layout_addition {
+    const struct json *entry; /* of another index; blobs are not looked at */
+    const char *name;         /* replaces the entries that mean the same */
+    const char *source;       /* "": not known */
+    int64_t now_ms;
+};
+int image_layout_add(const char *layout, const struct image_layout_addition *a, struct err *reterr);
 int image_layout_drop(const char *layout, struct slice digest, struct err *reterr); /* every name of that manifest */
+int image_layout_untag(const char *layout, const struct image_ref *ref,
+                       struct err *reterr); /* the entries that match */
 
 #endif

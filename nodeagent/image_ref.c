@@ -78,17 +78,23 @@ int image_ref_parse(const char *text, struct image_ref *ret, struct err *reterr)
     }
     if (strlen(text) > IMAGE_REF_MAX - 8 || !is_path(rest) || (tagged && !is_tag(tag)) || (digest.data != NULL && !is_digest(digest)))
         return err_set(reterr, ERR_INVALID, "couldn't parse image name \"%s\": invalid reference format", text);
-    struct image_ref ref = {.by_digest = digest.data != NULL};
-    (void)snprintf(ref.name, sizeof ref.name, "%s%s", text, tagged || ref.by_digest ? "" : ":latest");
-    const char *name = ref.name;
-    if (strncmp(name, "docker.io/", 10) == 0)
-        name += 10;
-    if (name != ref.name && strncmp(name, "library/", 8) == 0)
-        name += 8;
-    memcpy(ref.short_name, name, strlen(name) + 1);
-    struct slice path = slice_str(text), first = slice_cut(&path, '/');
-    bool has_host = path.data != NULL && is_host(first);
-    (void)snprintf(ref.registry, sizeof ref.registry, "%.*s", has_host ? (int)first.size : 9, has_host ? first.data : "docker.io");
+    struct image_ref ref = {0};
+    struct slice path = rest, host = slice_cut(&path, '/');
+    if (path.data == NULL || !is_host(host)) {
+        path = rest;
+        host = SLICE("docker.io");
+    } else if (slice_is(host, "index.docker.io")) {
+        host = SLICE("docker.io");
+    }
+    const bool is_official = slice_is(host, "docker.io") && slice_find(path, '/') == path.size;
+    if (snprintf(ref.repository, sizeof ref.repository, "%.*s/%s%.*s", SLICE_ARGS(host), is_official ? "library/" : "", SLICE_ARGS(path)) > IMAGE_REPOSITORY_MAX)
+        return err_set(reterr, ERR_INVALID, "couldn't parse image name \"%.100s…\": repository name must not be more than %d characters", text, IMAGE_REPOSITORY_MAX);
+    const struct slice version = digest.size > 0 ? digest : tagged ? tag : SLICE("latest");
+    (void)snprintf(ref.name, sizeof ref.name, "%s%s", text, tagged || digest.size > 0 ? "" : ":latest");
+    (void)snprintf(ref.canonical, sizeof ref.canonical, "%s%c%.*s", ref.repository, digest.size > 0 ? '@' : ':', SLICE_ARGS(version));
+    memcpy(ref.registry, host.data, host.size);
+    if (digest.size > 0)
+        memcpy(ref.digest, digest.data, digest.size);
     *ret = ref;
     return 0;
 }

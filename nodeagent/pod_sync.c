@@ -36,7 +36,7 @@ void pod_observe_start(const struct pod_container *spec, struct pod_observed_con
     c->started_ms = call->started_ms;
     c->reason[0] = c->message[0] = '\0';
     (void)snprintf(c->container_id, sizeof c->container_id, "%s", call->container_id);
-    (void)snprintf(c->image_id, sizeof c->image_id, "%s", call->image_id);
+    (void)snprintf(c->image_id, sizeof c->image_id, "%s", call->image_ref[0] != '\0' ? call->image_ref : call->image_id);
 }
 
 void pod_observe_end(struct pod_observed_container *c, const struct runtime_exit *exit, uint64_t now_ms)

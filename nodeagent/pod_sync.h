@@ -60,7 +60,7 @@ struct pod_observed_container {
     uint64_t started_at_ms;                  /* monotonic, 0 when it was found running */
     struct pod_backoff start_backoff, image_backoff;
     char reason[64], message[ERR_MESSAGE_MAX]; /* why it waits; "" when nothing special */
-    char container_id[160], image_id[80];
+    char container_id[160], image_id[IMAGE_DIGEST_REF_SIZE];
     int64_t started_ms; /* wall */
     struct runtime_exit *exit; /* of the last attempt that ended; NULL: none has */
     struct pod_attempt *last;  /* the one before the current one; NULL: there was none */

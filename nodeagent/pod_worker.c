@@ -983,7 +983,7 @@ void pod_worker_found(struct pod_worker *w, const struct runtime_found *f)
     if (!f->running)
         pod_observe_exit(c, &f->exit);
     (void)snprintf(c->container_id, sizeof c->container_id, "%s", f->container_id);
-    (void)snprintf(c->image_id, sizeof c->image_id, "%s", f->image_id);
+    (void)snprintf(c->image_id, sizeof c->image_id, "%s", f->image_ref != NULL ? f->image_ref : f->image_id);
 }
 
 /* What its probes had found is what the API was told last; a ready container does not go unready because we restarted. */

@@ -8,6 +8,7 @@
 #include "common/base.h"
 #include "common/err.h"
 #include "nodeagent/addresses.h"
+#include "nodeagent/image_ref.h"
 #include "nodeagent/pod_data.h"
 #include "nodeagent/pod_spec.h"
 
@@ -54,6 +55,7 @@ struct runtime_call {
 
     char address[ADDRESSES_TEXT_MAX];
     char container_id[160], image_id[80];
+    char image_ref[IMAGE_DIGEST_REF_SIZE]; /* by which a registry serves the image; "": not known */
     int64_t started_ms;
     bool pulled;
     const char *notice;       /* of SANDBOX_START: what of its DNS settings could not be done, a literal; or NULL */
@@ -91,6 +93,7 @@ struct runtime_found {
     enum pod_qos qos;
     const char *address;   /* of the sandbox */
     const char *container, *container_id, *image_id;
+    const char *image_ref; /* as of runtime_call; NULL: not known */
     const char *image; /* as the container named it; NULL: not known */
     unsigned attempt;
     bool running;

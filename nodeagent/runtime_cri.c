@@ -8,14 +8,15 @@
 
 #include "common/base64.h"
 #include "nodeagent/cgroup.h"
-#include "nodeagent/image.h"
+#include "nodeagent/credentials.h"
 #include "nodeagent/image_ref.h"
 #include "nodeagent/runtime_cri_config.h"
 #include "nodeagent/runtime_cri_parts.h"
 #include "nodeagent/runtime_left.h"
 
 #define STOP_TIMEOUT_MS 15000
-#define EXEC_ANSWER_MS 10000 /* from the end of a command to the runtime's answer */
+#define PULL_TIMEOUT_MS (24 * 60 * 60 * 1000) /* the runtime knows whether a pull makes progress */
+#define EXEC_ANSWER_MS 10000                  /* from the end of a command to the runtime's answer */
 
 struct call {
     struct runtime_work w;
@@ -28,8 +29,8 @@ struct call {
     void (*then)(struct call *c, int status); /* with the answer in ask.answer */
     void (*got)(struct call *c, int status);  /* the image */
     struct json_doc *doc;                     /* of what is kept from step to step */
-    struct json *image, *sandboxes, *config;
-    size_t next;
+    struct json *image, *sandboxes, *config, *logins;
+    size_t next, login_index;
     char *folder, *id, *log_folder;
     struct buf output;
     int status;
@@ -110,11 +111,18 @@ static struct json *image_request(struct call *c)
 
 static void on_image_status(struct call *c, int status);
 
+static void image_pull(struct call *c);
+
 static void on_pulled(struct call *c, int status)
 {
     const char *image = runtime_work_container(&c->w)->image;
+    if (status < 0 && status != ERR_CANCELED && ++c->login_index < json_size(c->logins)) {
+        image_pull(c);
+        return;
+    }
     if (status < 0) {
         (void)err_wrap(&c->w.err, ERR_UNAVAILABLE, "failed to pull image \"%s\"", image);
+        runtime_work_pull_failed(&c->w);
         c->got(c, status == ERR_CANCELED ? status : ERR_UNAVAILABLE);
         return;
     }
@@ -126,11 +134,12 @@ static void on_pulled(struct call *c, int status)
 static void image_pull(struct call *c)
 {
     struct json *request = image_request(c);
-    struct json *auth =
-        cri_config_credentials(c->doc, runtime_work_credentials(&c->w), runtime_work_container(&c->w)->image);
-    if (auth != NULL)
-        json_set(c->doc, request, "auth", auth);
-    ask(c, &cri_image_pull, request, IMAGE_PULL_TIMEOUT_MS, on_pulled);
+    struct image_ref ref;
+    if (c->logins == NULL && image_ref_parse(runtime_work_container(&c->w)->image, &ref, NULL) == 0)
+        c->logins = credentials_lookup(c->doc, runtime_work_credentials(&c->w), &ref);
+    if (c->login_index < json_size(c->logins))
+        json_set(c->doc, request, "auth", json_copy(c->doc, json_element(c->logins, c->login_index)));
+    ask(c, &cri_image_pull, request, PULL_TIMEOUT_MS, on_pulled);
 }
 
 static void on_image_status(struct call *c, int status)
@@ -143,6 +152,7 @@ static void on_image_status(struct call *c, int status)
     } else if (id.size > 0) {
         c->image = json_copy(c->doc, image);
         (void)snprintf(c->w.request->image_id, sizeof c->w.request->image_id, "%.*s", SLICE_ARGS(id));
+        cri_image_digest_ref(image, container->image, c->w.request->image_ref);
         cri_images_used(c->rt->images, c->w.request->image_id);
         c->got(c, 0);
     } else if (container->pull == POD_PULL_NEVER || c->w.request->pulled) {

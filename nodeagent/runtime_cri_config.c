@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "nodeagent/host.h"
-#include "nodeagent/image_ref.h"
 #include "nodeagent/runtime_cri_messages.h"
 
 int cri_config_check(const struct pod *p, struct err *reterr)
@@ -334,57 +333,4 @@ int cri_config_container(struct json_doc *d, const struct cri_config_options *o,
 out:
     environment_release(&e);
     return rv;
-}
-
-/* --- credentials --- */
-
-/* How much of "registry.example.org/team/image" an entry names; 0: it is of another one. */
-static size_t match(struct slice entry, const char *registry, struct slice name)
-{
-    static const struct slice schemes[] = {SLICE("https://"), SLICE("http://")};
-    for (size_t i = 0; i < ARRAY_LEN(schemes); i++)
-        if (slice_has_prefix(entry, schemes[i]))
-            entry = slice_from(entry, schemes[i].size);
-    const bool has_path = slice_find(entry, '/') < entry.size;
-    struct slice rest = entry, host = slice_cut(&rest, '/');
-    if (strcmp(registry, "docker.io") == 0 && slice_is(host, "index.docker.io"))
-        return 1; /* Docker's own name for it, with a path that is none of images */
-    if (!slice_is(host, registry))
-        return 0;
-    if (!has_path || rest.size == 0 || slice_is(rest, "v1/") || slice_is(rest, "v2/"))
-        return host.size;
-    const bool is_whole = name.size > entry.size && (name.data[entry.size] == '/' || entry.data[entry.size - 1] == '/');
-    return slice_has_prefix(name, entry) && is_whole ? entry.size : 0;
-}
-
-struct json *cri_config_credentials(struct json_doc *d, struct slice credentials, const char *image)
-{
-    struct image_ref ref;
-    struct json *file = NULL, *best = NULL;
-    char whole[IMAGE_REF_MAX * 2];
-    size_t most = 0;
-    if (credentials.size == 0 || json_parse(d, credentials, &file, NULL) < 0 || image_ref_parse(image, &ref, NULL) < 0)
-        return NULL;
-    const bool has_host = slice_has_prefix(slice_str(ref.name), slice_str(ref.registry));
-    (void)snprintf(whole, sizeof whole, "%s%s%s", has_host ? "" : ref.registry, has_host ? "" : "/", ref.name);
-    struct json_iterator at = json_iterate(json_get(file, "auths"));
-    while (json_next(&at)) {
-        const size_t common = match(at.key, ref.registry, slice_str(whole));
-        if (common > most) {
-            most = common;
-            best = at.value;
-        }
-    }
-    if (best == NULL)
-        return NULL;
-    struct json *auth = json_new_object(d);
-    static const char *const keys[][2] = {{"username", "username"},
-                                          {"password", "password"},
-                                          {"auth", "auth"},
-                                          {"identitytoken", "identity_token"},
-                                          {"registrytoken", "registry_token"}};
-    for (size_t i = 0; i < ARRAY_LEN(keys); i++)
-        if (json_string(json_get(best, keys[i][0])).size > 0)
-            json_set_string(d, auth, keys[i][1], json_string(json_get(best, keys[i][0])));
-    return auth;
 }

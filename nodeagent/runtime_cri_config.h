@@ -46,8 +46,4 @@ int cri_config_container(struct json_doc *d, const struct cri_config_options *o,
 struct json *cri_config_resources(struct json_doc *d, const struct pod *p, const struct pod_container *c,
                                   const struct host_facts *host);
 
-/* What a registry wants to know, of credentials as credentials.h has them: the entry whose name has most in common with
- * `image`; NULL: there is none. */
-struct json *cri_config_credentials(struct json_doc *d, struct slice credentials, const char *image);
-
 #endif

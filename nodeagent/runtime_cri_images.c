@@ -6,6 +6,8 @@
 #include "common/base.h"
 #include "nodeagent/runtime_cri_parts.h"
 
+#include <stdio.h>
+
 #include "common/map.h"
 #include "nodeagent/image_collect.h"
 
@@ -30,6 +32,23 @@ void cri_images_used(struct cri_images *i, const char *id)
         (void)map_put(&i->used, slice_str(id), at);
     }
     *at = clock_monotonic_ms(&i->rt->env->clock);
+}
+
+/* One image may have come from several repositories: the container's own is preferred. */
+void cri_image_digest_ref(const struct json *image, const char *name, char ret[IMAGE_DIGEST_REF_SIZE])
+{
+    struct image_ref wanted, ref;
+    ret[0] = '\0';
+    struct json_iterator at = json_iterate(json_get(image, "repo_digests"));
+    while (image_ref_parse(name, &wanted, NULL) == 0 && json_next(&at)) {
+        if (json_string(at.value).size == 0 || image_ref_parse(json_string(at.value).data, &ref, NULL) < 0)
+            continue;
+        const bool is_wanted = strcmp(ref.repository, wanted.repository) == 0;
+        if (ret[0] == '\0' || is_wanted)
+            (void)snprintf(ret, IMAGE_DIGEST_REF_SIZE, "%s@%s", ref.repository, ref.digest);
+        if (is_wanted && (wanted.digest[0] == '\0' || strcmp(ref.digest, wanted.digest) == 0))
+            return;
+    }
 }
 
 static void rest(struct cri_images *i)

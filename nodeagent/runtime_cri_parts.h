@@ -90,7 +90,9 @@ struct json *cri_by_id(struct json_doc *d, const char *id); /* {"id": id, "verbo
 struct cri_images *cri_images_new(struct runtime_cri *rt, unsigned high_percent, unsigned low_percent);
 void cri_images_free(struct cri_images *i);
 void cri_images_used(struct cri_images *i, const char *id); /* somebody needs this image now */
-void cri_images_changed(struct cri_images *i);              /* there may be others: the list is made anew soon */
+/* "REPOSITORY@sha256:…" of an image of ImageStatus that a container calls `name`; "": it was not pulled. */
+void cri_image_digest_ref(const struct json *image, const char *name, char ret[IMAGE_DIGEST_REF_SIZE]);
+void cri_images_changed(struct cri_images *i); /* there may be others: the list is made anew soon */
 
 /* runtime_cri_stream.c */
 void runtime_cri_stream_start(void *impl, struct runtime_stream *s);

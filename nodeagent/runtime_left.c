@@ -189,6 +189,7 @@ static void find_attempt(struct search *s, const char *container, unsigned attem
         f.container = container;
         f.container_id = container_id;
         f.image_id = image.data == NULL ? "" : image.data;
+        f.image_ref = json_string_at(meta, "imageRef").data;
         f.image = json_string_at(meta, "name").data;
         f.attempt = attempt;
         find_one(s, &f, folder, id.data == NULL ? "" : id.data);

@@ -433,6 +433,8 @@ static void on_image(struct image_request *r, int status, const struct err *why)
     c->w.request->pulled = r->pulled;
     (void)snprintf(c->w.request->image_id, sizeof c->w.request->image_id, "%s", r->id);
     finish_errno(c, status, why);
+    if (status == ERR_UNAVAILABLE)
+        runtime_work_pull_failed(&c->w);
 }
 
 /* --- RUNTIME_CONTAINER_START --- */
@@ -525,6 +527,7 @@ static void on_container_image(struct image_request *r, int status, const struct
     }
     struct oci_spec_options o = {0};
     char *log_file;
+    memcpy(c->w.request->image_ref, r->digest_ref, sizeof r->digest_ref);
     int rv = container_prepare(c, &o, &log_file);
     if (rv == 0)
         rv = spec_write(c, &o, &c->w.err);
@@ -549,6 +552,7 @@ static void on_begun_image(struct image_request *r, int status, const struct err
 {
     (void)status; /* it runs, whatever has become of its image */
     (void)why;
+    memcpy(((struct call *)r->data)->w.request->image_ref, r->digest_ref, sizeof r->digest_ref);
     container_runs(r->data);
 }
 

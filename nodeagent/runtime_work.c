@@ -11,8 +11,15 @@
 
 #define HELPER_TIMEOUT_MS 600000
 #define ATTEMPTS_KEPT 2
+#define CREDENTIALS_FILE_BYTES_MAX (1024 * 1024)
 
 /* --- the node --- */
+
+static void node_credentials_read(struct buf *out)
+{
+    (void)host_read_file(HOST_KUBELET "/config.json", 0, CREDENTIALS_FILE_BYTES_MAX, out,
+                         NULL); /* mostly there is none */
+}
 
 int runtime_place_init(struct runtime_place *p, struct env *env, const struct runtime_place_options *o,
                        struct err *reterr)
@@ -23,6 +30,14 @@ int runtime_place_init(struct runtime_place *p, struct env *env, const struct ru
     p->node_ip = mem_strdup(o->node_ip);
     p->cluster_dns = mem_strdup(o->cluster_dns);
     p->cluster_domain = mem_strdup(o->cluster_domain == NULL ? "cluster.local" : o->cluster_domain);
+    struct buf file = {0}, keyring = {0};
+    node_credentials_read(&file);
+    credentials_build(NULL, NULL, buf_slice(&file), &keyring);
+    const char *warning = credentials_warning(buf_slice(&keyring));
+    if (warning != NULL)
+        log_warn(env->log, "credentials of the node have no effect", "why=%s", warning);
+    buf_release(&file);
+    buf_release(&keyring);
     return host_facts(p->root, &p->facts, reterr);
 }
 
@@ -214,8 +229,7 @@ struct environment_facts runtime_work_facts(const struct runtime_work *w)
 struct slice runtime_work_credentials(struct runtime_work *w)
 {
     struct buf own = {0}, all = {0};
-    (void)host_read_file(HOST_KUBELET "/config.json", 0, RUNTIME_STATE_BYTES_MAX, &own,
-                         NULL); /* mostly there is none */
+    node_credentials_read(&own);
     credentials_build(w->request->pod, w->request->fetched, buf_slice(&own), &all);
     struct slice copy = arena_slice(&w->arena, buf_slice(&all));
     buf_release(&own);
@@ -323,6 +337,8 @@ int runtime_work_attempt_note(struct runtime_work *w, const struct runtime_attem
     struct json *object = json_new_object(d);
     json_set_str(d, object, "id", a->id);
     json_set_str(d, object, "image", a->image_id);
+    if (w->request->image_ref[0] != '\0')
+        json_set_str(d, object, "imageRef", w->request->image_ref);
     json_set_str(d, object, "name", runtime_work_container(w)->image);
     if (a->runtime != NULL)
         json_set_str(d, object, "runtime", a->runtime);
@@ -344,4 +360,14 @@ int runtime_work_attempt_unstarted(struct runtime_work *w, const char *folder)
         rv = runtime_left_exit_write(folder, &exit, NULL);
     (void)snprintf(text, sizeof text, "%lld", (long long)now_ms);
     return rv == 0 ? host_write_file(arena_printf(&w->arena, "%s/started", folder), slice_str(text), 0640, NULL) : rv;
+}
+
+void runtime_work_pull_failed(struct runtime_work *w)
+{
+    const char *warning = credentials_warning(runtime_work_credentials(w));
+    const size_t size = strlen(w->err.message);
+    if (warning == NULL)
+        return;
+    const size_t at = MIN(size, sizeof w->err.message - strlen(warning) - sizeof " ()");
+    (void)snprintf(w->err.message + at, sizeof w->err.message - at, " (%s)", warning);
 }

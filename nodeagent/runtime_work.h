@@ -65,6 +65,7 @@ char *runtime_memory_of(const struct runtime_place *p, const char *uid, struct a
 
 struct environment_facts runtime_work_facts(const struct runtime_work *w);
 struct slice runtime_work_credentials(struct runtime_work *w); /* what the pod's images may be pulled with */
+void runtime_work_pull_failed(struct runtime_work *w); /* adds to w->err which credentials of the node were ignored */
 
 /* Errors are in w->err. */
 int runtime_work_pod_write(struct runtime_work *w, const char *address); /* pod.json */

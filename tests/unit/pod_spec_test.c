@@ -86,7 +86,7 @@ static void image_references(void **state)
     assert_ok(image_ref_parse("nginx", &r, NULL));
     assert_string_equal(r.name, "nginx:latest");
     assert_ok(image_ref_parse("docker.io/library/nginx:1.2", &r, NULL));
-    assert_string_equal(r.short_name, "nginx:1.2");
+    assert_string_equal(r.canonical, "docker.io/library/nginx:1.2");
     assert_ok(image_ref_parse("localhost:5000/a/b", &r, NULL));
     assert_string_equal(r.name, "localhost:5000/a/b:latest");
     assert_ok(image_ref_parse("10.0.0.1:5000/a:v1", &r, NULL));

@@ -202,42 +202,13 @@ static void what_cannot_be_done_is_refused(void **state)
         pod_free(pods[i]);
 }
 
-static void credentials(void **state)
-{
-    (void)state;
-    static const char file[] =
-        "{\"auths\":{\"https://index.docker.io/v1/\":{\"username\":\"hub\"},\"r.io\":{\"username\":\"all\"},"
-        "\"r.io/team\":{\"username\":\"team\"},\"r.io:5000\":{\"auth\":\"eDp5\"}}}";
-    static const struct {
-        const char *image, *wanted;
-    } rows[] = {
-        {"nginx", "{\"username\":\"hub\"}"},
-        {"docker.io/a/b:1", "{\"username\":\"hub\"}"},
-        {"r.io/x", "{\"username\":\"all\"}"},
-        {"r.io/team/x:1", "{\"username\":\"team\"}"},
-        {"r.io/teams/x", "{\"username\":\"all\"}"},
-        {"r.io:5000/x", "{\"auth\":\"eDp5\"}"},
-        {"other.io/x", NULL},
-    };
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct json_doc *d = json_doc_new();
-        struct buf text = {0};
-        struct json *auth = cri_config_credentials(d, slice_str(file), rows[i].image);
-        if (auth != NULL)
-            json_print(auth, &text);
-        if ((auth == NULL) != (rows[i].wanted == NULL) || (auth != NULL && strcmp(text.data, rows[i].wanted) != 0))
-            fail_msg("%s: %s", rows[i].image, auth == NULL ? "none" : text.data);
-        buf_release(&text);
-        json_doc_free(d);
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(sandboxes),         cmocka_unit_test(containers),
-        cmocka_unit_test(users_are_checked), cmocka_unit_test(what_cannot_be_done_is_refused),
-        cmocka_unit_test(credentials),
+        cmocka_unit_test(sandboxes),
+        cmocka_unit_test(containers),
+        cmocka_unit_test(users_are_checked),
+        cmocka_unit_test(what_cannot_be_done_is_refused),
     };
     return RUN_TESTS(tests);
 }

@@ -1,0 +1,366 @@
+/* References, credentials, layouts and layers of images; pulls with the real skopeo and curl from a registry on the
+ * loopback interface of a network namespace of the test's own. Needs root. The test binary is its own helper. */
+#include "tests/test.h"
+
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+
+#include "common/base64.h"
+#include "common/mem.h"
+#include "common/uv_env.h"
+#include "nodeagent/credentials.h"
+#include "nodeagent/host.h"
+#include "nodeagent/image.h"
+#include "nodeagent/image_layout.h"
+
+#define IMAGES "build/test-images"
+#define DIGEST "sha256:0123456789012345678901234567890123456789012345678901234567890123"
+
+static void references(void **state)
+{
+    (void)state;
+    static const char *const rows[][2] = {
+        {"nginx", "docker.io/library/nginx:latest"},
+        {"index.docker.io/nginx:1", "docker.io/library/nginx:1"},
+        {"a/b", "docker.io/a/b:latest"},
+        {"localhost/b:1", "localhost/b:1"},
+        {"r.io:5000/a/b:1@" DIGEST, "r.io:5000/a/b@" DIGEST},
+    };
+    struct image_ref ref;
+    char too_long[300] = {0};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        assert_ok(image_ref_parse(rows[i][0], &ref, NULL));
+        assert_string_equal(ref.canonical, rows[i][1]);
+    }
+    memset(too_long, 'a', 256);
+    assert_int_equal(image_ref_parse(too_long, &ref, NULL), ERR_INVALID);
+}
+
+/* --- credentials --- */
+
+static void keyring_of(const char *const files[2], const char *node_file, struct buf *out)
+{
+    struct pod *p;
+    struct pod_data *data;
+    assert_ok(pod_parse(
+        SLICE("{\"metadata\":{\"namespace\":\"n\",\"name\":\"p\",\"uid\":\"11111111-2222-3333-4444-555555555555\"},"
+              "\"spec\":{\"imagePullSecrets\":[{\"name\":\"0\"},{\"name\":\"1\"}],"
+              "\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}"),
+        &p, NULL));
+    assert_ok(pod_data_new(p, &data, NULL));
+    for (size_t i = 0; i < 2; i++) {
+        struct pod_ref *r = pod_data_find(data, POD_REF_SECRET, p->pull_secrets[i]);
+        struct buf coded = {0};
+        base64_append(&coded, slice_str(files[i]));
+        r->doc = json_doc_new();
+        r->tree = json_new_object(r->doc);
+        json_set_str(r->doc, json_ensure_object(r->doc, r->tree, "data"), i == 0 ? ".dockerconfigjson" : ".dockercfg",
+                     coded.data);
+        buf_release(&coded);
+    }
+    credentials_build(p, data, slice_str(node_file), out);
+    pod_data_free(data);
+    pod_free(p);
+}
+
+/* The order is that of BasicDockerKeyring.Lookup in Kubernetes 1.34. */
+static void logins_are_tried_in_a_kubelets_order(void **state)
+{
+    (void)state;
+    static const char *const files[] = {
+        "{\"auths\":{\"https://index.docker.io/v1/\":{\"username\":\"hub\"},\"r.io/\":{\"username\":\"old\"},"
+        "\"*.r.io\":{\"username\":\"any\"},\"r.io:5000\":{\"username\":\"no\",\"auth\":\"eDp5\\nOno=\\n\"}}}",
+        "{\"https://r.io/v2/\":{\"username\":\"new\"},\"r.io/team\":{\"username\":\"team\"},"
+        "\"eu.r.io\":{\"username\":\"eu\"},\"docker.io/own\":{\"username\":\"own\"}}"};
+    static const char *const rows[][2] = {
+        {"nginx", "hub: "},
+        {"own/x", "own: "},
+        {"r.io/x", "old: new: node: "},
+        {"r.io/team/x:1@" DIGEST, "team: old: new: node: "},
+        {"eu.r.io/x", "eu: any: "},
+        {"a.eu.r.io/x", ""},
+        {"eu.r.io:5000/x", ""},
+        {"r.io:5000/x", "x:y:z "},
+        {"other.io/x", ""},
+    };
+    struct buf keyring = {0};
+    keyring_of(files, "{\"auths\":{\"r.io\":{\"username\":\"node\"}},\"credsStore\":\"pass\"}", &keyring);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct json_doc *d = json_doc_new();
+        struct image_ref ref;
+        struct buf text = {0};
+        assert_ok(image_ref_parse(rows[i][0], &ref, NULL));
+        for (struct json_iterator at = json_iterate(credentials_lookup(d, buf_slice(&keyring), &ref));
+             json_next(&at);) {
+            const char *password = json_string_at(at.value, "password").data;
+            buf_printf(&text, "%s:%s ", json_string_at(at.value, "username").data, password == NULL ? "" : password);
+        }
+        assert_slice_equal(buf_slice(&text), rows[i][1]);
+        buf_release(&text);
+        json_doc_free(d);
+    }
+    assert_non_null(strstr(credentials_warning(buf_slice(&keyring)), "credsStore"));
+    buf_reset(&keyring);
+    keyring_of(files, "", &keyring);
+    assert_null(credentials_warning(buf_slice(&keyring)));
+    buf_release(&keyring);
+}
+
+/* --- a store --- */
+
+struct fixture {
+    struct uv_env *uv;
+    struct env *env;
+    char root[64], self[512];
+    struct image_store *images;
+    struct proc_run registry;
+    struct buf address;
+    int open, status;
+};
+
+static void on_run(struct proc_run *run, int status, const struct proc_exit *exit)
+{
+    struct fixture *f = run->data;
+    f->open--;
+    f->status = status < 0 ? status : exit->code;
+    if (f->status != 0)
+        print_message("%.*s\n", (int)run->errors.size, run->errors.data == NULL ? "" : run->errors.data);
+    buf_release(&run->errors);
+    uv_env_stop(f->uv);
+}
+
+static void await(struct fixture *f)
+{
+    while (f->open > 0)
+        uv_env_run(f->uv, NULL, NULL);
+}
+
+/* $1 is the store's directory, $2 this program. */
+static void shell(struct fixture *f, const char *script, struct buf *out)
+{
+    const char *argv[] = {"bash", "-ec", script, "bash", f->root, f->self, NULL};
+    struct proc_run run = {
+        .argv = argv, .stdout_fd = -1, .stderr_fd = -1, .done = on_run, .data = f, .timeout_ms = 120000};
+    f->open++;
+    proc_run(&f->env->proc, &run);
+    await(f);
+    assert_int_equal(f->status, 0);
+    if (out != NULL)
+        buf_append_slice(out, buf_slice(&run.output));
+    buf_release(&run.output);
+}
+
+static int setup(void **state)
+{
+    struct fixture *f = NEW(struct fixture);
+    f->uv = uv_env_new("test", LOG_WARN);
+    uv_env_add_proc(f->uv);
+    f->env = uv_env_env(f->uv);
+    (void)snprintf(f->root, sizeof f->root, "/tmp/keelson-image-XXXXXX");
+    assert_non_null(mkdtemp(f->root));
+    assert_ok(host_self_program(f->self, sizeof f->self, NULL));
+    shell(f, "ip link set lo up; tools/images.sh " IMAGES "; cp -r " IMAGES " $1/layout", NULL);
+    *state = f;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct fixture *f = *state;
+    if (f->registry.pid > 0) {
+        f->open++;
+        proc_run_kill(&f->env->proc, &f->registry);
+        await(f);
+    }
+    image_store_free(f->images);
+    uv_env_free(f->uv);
+    assert_ok(host_remove_tree(f->root, NULL));
+    buf_release(&f->registry.output);
+    buf_release(&f->address);
+    mem_free(f);
+    return 0;
+}
+
+static void store_open(struct fixture *f, bool preloaded, unsigned stall_ms)
+{
+    char *layout = mem_printf("%s/layout", f->root);
+    const struct image_store_options o = {.root = f->root,
+                                          .preloaded = preloaded ? layout : NULL,
+                                          .self = f->self,
+                                          .insecure_registry = true,
+                                          .pull_stall_ms = stall_ms};
+    image_store_free(f->images);
+    assert_ok(image_store_new(f->env, &o, &f->images, NULL));
+    mem_free(layout);
+}
+
+/* It hands out tokens for the login ann:sesame. */
+static void registry_start(struct fixture *f)
+{
+    static const char *argv[] = {
+        "bash", "-c", "exec python3 tests/support/registry.py $0/layout 127.0.0.1 $0/port ann:sesame $0/requests", NULL,
+        NULL};
+    argv[3] = f->root;
+    f->registry = (struct proc_run){.argv = argv, .stdout_fd = -1, .stderr_fd = -1, .done = on_run, .data = f};
+    proc_run(&f->env->proc, &f->registry);
+    shell(f, "until [ -s $1/port ]; do sleep 0.02; done; printf 127.0.0.1:%s $(cat $1/port)", &f->address);
+}
+
+struct get {
+    struct image_request request;
+    struct fixture *f;
+    char name[IMAGE_REF_MAX];
+    struct buf keyring;
+    int status;
+    struct err err;
+};
+
+static void on_got(struct image_request *r, int status, const struct err *why)
+{
+    struct get *g = r->data;
+    g->status = status;
+    if (why != NULL)
+        g->err = *why;
+    buf_release(&r->layers);
+    buf_release(&g->keyring);
+    json_doc_free(r->doc);
+    g->f->open--;
+    uv_env_stop(g->f->uv);
+}
+
+/* From the registry, if there is one. `password` NULL: without credentials. */
+static void get_start(struct fixture *f, struct get *g, const char *name, const char *password)
+{
+    const bool pulls = f->address.size > 0;
+    *g = (struct get){.f = f};
+    (void)snprintf(g->name, sizeof g->name, "%s%s%s", pulls ? f->address.data : "", pulls ? "/" : "", name);
+    if (password != NULL) {
+        char *file =
+            mem_printf("{\"auths\":{\"%s\":{\"username\":\"ann\",\"password\":\"%s\"}}}", f->address.data, password);
+        credentials_build(NULL, NULL, slice_str(file), &g->keyring);
+        mem_free(file);
+    }
+    g->request = (struct image_request){.image = g->name,
+                                        .credentials = buf_slice(&g->keyring),
+                                        .pull = pulls ? POD_PULL_ALWAYS : POD_PULL_NEVER,
+                                        .done = on_got,
+                                        .data = g};
+    f->open++;
+    image_ensure(f->images, &g->request);
+}
+
+static int get(struct fixture *f, struct get *g, const char *name, const char *password)
+{
+    get_start(f, g, name, password);
+    await(f);
+    if (g->status < 0)
+        print_message("%s\n", g->err.message);
+    return g->status;
+}
+
+static void layers_in_every_format(void **state) { shell(*state, "bash tests/support/unpack_formats.sh $2 $1", NULL); }
+
+static void preloaded_images_by_any_name(void **state)
+{
+    struct fixture *f = *state;
+    struct buf digest = {0};
+    struct get plain, g;
+    shell(f,
+          "cd $1/layout; jq -c --arg here $(dpkg --print-architecture) '.manifests[0] | {manifests: [{digest: \"" DIGEST
+          "\", "
+          "platform: {os: \"linux\", architecture: \"none\"}}, {digest, platform: {os: \"linux\", architecture: "
+          "$here}}]}' index.json >all;"
+          "sum=$(sha256sum <all | cut -c-64); mv all blobs/sha256/$sum; printf team/multi:7@sha256:$sum;"
+          "jq --arg d sha256:$sum '.manifests[0].annotations[] = \"plain\" | .manifests += [{digest: $d, annotations: "
+          "{\"io.containerd.image.name\": \"docker.io/team/multi:1\", \"org.opencontainers.image.ref.name\": \"1\"}}]' "
+          "index.json >new;"
+          "mv new index.json",
+          &digest);
+    store_open(f, true, 0);
+    assert_ok(get(f, &plain, "docker.io/library/plain:latest", NULL));
+    const char *names[] = {"team/multi:1", "index.docker.io/team/multi:1", digest.data};
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        assert_ok(get(f, &g, names[i], NULL));
+        assert_string_equal(g.request.id, plain.request.id);
+    }
+    assert_int_equal(get(f, &g, "team/multi:1@" DIGEST, NULL), ERR_NOT_FOUND);
+    buf_release(&digest);
+}
+
+static void each_request_shows_its_own_credentials(void **state)
+{
+    struct fixture *f = *state;
+    struct get owner, colleague, stranger;
+    registry_start(f);
+    store_open(f, false, 0);
+    get_start(f, &owner, "keelson/pause:1", "sesame");
+    get_start(f, &stranger, "keelson/pause:1", NULL);
+    get_start(f, &colleague, "keelson/pause:1", "sesame");
+    await(f);
+    assert_ok(owner.status);
+    assert_ok(colleague.status);
+    assert_int_equal(stranger.status, ERR_UNAVAILABLE);
+    get_start(f, &stranger, "keelson/pause:1", "wrong");
+    get_start(f, &owner, "keelson/pause:1", "sesame");
+    await(f);
+    assert_ok(owner.status);
+    assert_int_equal(stranger.status, ERR_UNAVAILABLE);
+}
+
+static void an_unchanged_image_costs_no_download(void **state)
+{
+    struct fixture *f = *state;
+    struct get first, g;
+    struct buf requests = {0};
+    registry_start(f);
+    store_open(f, false, 0);
+    assert_ok(get(f, &first, "keelson/demo:1", "sesame"));
+    shell(f, ": >$1/requests", NULL);
+    assert_ok(get(f, &g, "keelson/demo:1", "sesame"));
+    shell(f, "cat $1/requests", &requests);
+    assert_string_equal(
+        requests.data,
+        "HEAD /v2/keelson/demo/manifests/1 401\nGET /token 200\nHEAD /v2/keelson/demo/manifests/1 200\n");
+    assert_string_equal(g.request.digest_ref, first.request.digest_ref);
+    shell(f, "sed -i 's/demo:1/demo:0/; s/demo:2/demo:1/' $1/layout/index.json", NULL);
+    assert_ok(get(f, &g, "keelson/demo:1", "sesame"));
+    assert_string_not_equal(g.request.id, first.request.id);
+    assert_string_not_equal(g.request.digest_ref, first.request.digest_ref);
+    buf_release(&requests);
+}
+
+/* The layer of slow/… takes four seconds. */
+static void a_pull_ends_only_without_progress(void **state)
+{
+    struct fixture *f = *state;
+    struct get slow, stuck;
+    shell(f, "sed -i 's,keelson/pause,slow/pause,; s,keelson/demo,stuck/demo,' $1/layout/index.json", NULL);
+    registry_start(f);
+    store_open(f, false, 3000);
+    get_start(f, &stuck, "stuck/demo:1", "sesame");
+    assert_ok(get(f, &slow, "slow/pause:1", "sesame"));
+    assert_int_equal(stuck.status, ERR_TIMEOUT);
+    assert_non_null(strstr(stuck.err.message, "no progress for 3 s"));
+}
+
+int main(int argc, char **argv)
+{
+    const int helper = host_helper_main(argc, argv);
+    if (helper >= 0)
+        return helper;
+    if (unshare(CLONE_NEWNET) != 0) {
+        printf("not ok 1 - image needs root\n");
+        return 1;
+    }
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(references),
+        cmocka_unit_test(logins_are_tried_in_a_kubelets_order),
+        cmocka_unit_test_setup_teardown(layers_in_every_format, setup, teardown),
+        cmocka_unit_test_setup_teardown(preloaded_images_by_any_name, setup, teardown),
+        cmocka_unit_test_setup_teardown(each_request_shows_its_own_credentials, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_unchanged_image_costs_no_download, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_pull_ends_only_without_progress, setup, teardown),
+    };
+    return RUN_TESTS(tests);
+}
