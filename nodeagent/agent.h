@@ -5,6 +5,7 @@
 #include "common/kube/informer.h"
 #include "common/list.h"
 #include "common/map.h"
+#include "nodeagent/cgroup_node.h"
 #include "nodeagent/events.h"
 #include "nodeagent/evictor.h"
 #include "nodeagent/health.h"
@@ -38,6 +39,7 @@ struct nodeagent {
     struct static_pods *static_pods;
     struct volume_reclaim *reclaim;
     struct health health;
+    struct cgroup_node *cgroups;
     struct stats *stats;        /* what its containers use */
     struct evictor *evictor;    /* NULL once it is closed */
     struct shutdown *shutdown;  /* NULL: nobody waits for pods then */

@@ -84,7 +84,10 @@ static int bind_volume(struct binds *b, const struct volumes *volumes, const str
     if (rv < 0)
         return rv;
     bool read_only = m->read_only || real.read_only || real.kind == POD_VOLUME_FILES;
-    b->binds[b->count++] = (struct oci_bind){source, m->path, read_only, m->propagation, real.kind == POD_VOLUME_IMAGE};
+    const bool is_image = real.kind == POD_VOLUME_IMAGE;
+    b->binds[b->count++] = (struct oci_bind){source, m->path, read_only, m->propagation, is_image, is_image};
+    if (!is_image && real.kind != POD_VOLUME_FILES)
+        b->written[b->written_count++] = source;
     return 0;
 }
 
@@ -101,22 +104,70 @@ static int add_device(struct binds *b, const struct volumes *volumes, const stru
     if (rv == 0 && !disk.is_block) /* a driver may say so and do otherwise */
         rv = err_set(reterr, ERR_UNAVAILABLE, "%s is no disk", source);
     if (rv == 0)
-        b->devices[b->device_count++] =
-            (struct oci_device){d->path, disk.major, disk.minor, disk.mode, disk.uid, disk.gid, real.read_only, source};
+        b->devices[b->device_count++] = (struct oci_device){d->path,  disk.major,     disk.minor, disk.mode, disk.uid,
+                                                            disk.gid, real.read_only, source,     false};
     return rv;
 }
 
+static const struct oci_bind *bind_at(const struct binds *b, const char *target)
+{
+    for (size_t i = 0; i < b->count; i++)
+        if (strcmp(b->binds[i].target, target) == 0)
+            return &b->binds[i];
+    return NULL;
+}
+
+/* In a read-only volume at /etc the runtime cannot create a mount point, so only files that exist there are covered. */
 static void bind_etc(struct binds *b)
 {
-    static const char *const files[] = {"/etc/hosts", "/etc/hostname", "/etc/resolv.conf"};
-    for (size_t i = 0; i < ARRAY_LEN(files); i++) {
-        bool mounted = false;
-        for (size_t j = 0; j < b->container->mount_count; j++)
-            mounted |= strcmp(b->container->mounts[j].path, files[i]) == 0 ||
-                       strcmp(b->container->mounts[j].path, "/etc") == 0;
-        if (!mounted)
-            b->binds[b->count++] = (struct oci_bind){.source = arena_printf(b->arena, "%s%s", b->pod_folder, files[i]),
-                                                     .target = files[i]};
+    static const char *const names[] = {"hosts", "hostname", "resolv.conf"};
+    const struct oci_bind *etc = bind_at(b, "/etc");
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        struct host_stat st;
+        const char *target = arena_printf(b->arena, "/etc/%s", names[i]);
+        const bool has_place = etc == NULL || !etc->read_only ||
+                               host_stat(arena_printf(b->arena, "%s/%s", etc->source, names[i]), &st) == 0;
+        if (has_place && bind_at(b, target) == NULL)
+            b->binds[b->count++] = (struct oci_bind){.source = arena_printf(b->arena, "%s%s", b->pod_folder, target),
+                                                     .target = target,
+                                                     .read_only = i > 0 && b->container->read_only_root};
+    }
+}
+
+static void bind_image_volumes(struct binds *b, const struct json *volumes)
+{
+    for (struct json_iterator at = json_iterate(volumes); json_next(&at);) {
+        const char *target = pod_path_clean(b->arena, at.key);
+        if (bind_at(b, target) != NULL || strcmp(target, "/") == 0)
+            continue;
+        const char *source = arena_printf(b->arena, "%s/image-volumes/%zu", b->folder, b->image_volume_count);
+        b->binds[b->count] = (struct oci_bind){.source = source, .target = target, .has_pod_owners = true};
+        b->image_volumes[b->image_volume_count++] = b->binds[b->count++];
+    }
+}
+
+static size_t depth_of(const char *path)
+{
+    size_t depth = 0;
+    for (; *path != '\0'; path++)
+        depth += *path == '/' && path[1] != '\0';
+    return depth;
+}
+
+/* The runtime mounts in the order of the list, and a later mount would hide those nested in it. The sort is stable. */
+static void binds_sort(struct binds *b)
+{
+    size_t *depths = arena_alloc(b->arena, b->count * sizeof *depths);
+    for (size_t i = 0; i < b->count; i++) {
+        const struct oci_bind bind = b->binds[i];
+        const size_t depth = depth_of(bind.target);
+        size_t at = i;
+        for (; at > 0 && depths[at - 1] > depth; at--) {
+            b->binds[at] = b->binds[at - 1];
+            depths[at] = depths[at - 1];
+        }
+        b->binds[at] = bind;
+        depths[at] = depth;
     }
 }
 
@@ -157,9 +208,6 @@ static int volumes_bind(struct binds *b, struct err *reterr)
     return rv;
 }
 
-/* What is made of layers already has the pod's owners. */
-static bool is_mapped(const struct binds *b, const struct oci_bind *bind) { return b->own_users && !bind->no_exec; }
-
 static int stage(struct binds *b, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
@@ -167,7 +215,7 @@ static int stage(struct binds *b, struct err *reterr)
     for (size_t i = 0; i < b->count; i++) {
         struct json *entry = json_new_object(d);
         json_set_str(d, entry, "source", b->binds[i].source);
-        json_set_bool(d, entry, "mapped", is_mapped(b, &b->binds[i]));
+        json_set_bool(d, entry, "mapped", !b->binds[i].has_pod_owners);
         json_append(list, entry);
         b->binds[i].source = arena_printf(b->arena, HOST_STAGE "/%zu", i);
     }
@@ -179,19 +227,26 @@ static int stage(struct binds *b, struct err *reterr)
 int binds_build(struct binds *b, struct err *reterr)
 {
     enum { OWN = 5 }; /* below /etc, /dev/shm, and the file for last words */
-    if (b->container->mount_count + OWN > BINDS_MAX)
-        return err_set(reterr, ERR_INVALID, "container %s has more than %d volume mounts", b->container->name,
-                       BINDS_MAX - OWN);
-    b->binds = arena_alloc(b->arena, BINDS_MAX * sizeof *b->binds);
+    const struct json *image_volumes = json_at(b->image, "config.Volumes");
+    const size_t count = b->container->mount_count + json_size(image_volumes);
+    if (count > BINDS_MAX)
+        return err_set(reterr, ERR_INVALID, "container %s has more than %d volume mounts and image VOLUMEs",
+                       b->container->name, BINDS_MAX);
+    b->binds = arena_alloc(b->arena, (count + OWN) * sizeof *b->binds);
+    b->image_volumes = arena_alloc(b->arena, json_size(image_volumes) * sizeof *b->image_volumes);
+    b->written = arena_alloc(b->arena, b->container->mount_count * sizeof *b->written);
     b->devices = arena_alloc(b->arena, (b->container->device_count + 1) * sizeof *b->devices);
-    if (b->shm != NULL)
-        b->binds[b->count++] = (struct oci_bind){.source = b->shm, .target = "/dev/shm"};
-    bind_etc(b);
     int rv = volumes_bind(b, reterr);
     if (rv < 0)
         return rv;
+    bind_image_volumes(b, image_volumes);
+    bind_etc(b);
+    if (b->shm != NULL && bind_at(b, "/dev/shm") == NULL)
+        b->binds[b->count++] = (struct oci_bind){.source = b->shm, .target = "/dev/shm"};
     char *message = arena_printf(b->arena, "%s/" RUNTIME_MESSAGE_FILE, b->folder);
-    b->binds[b->count++] = (struct oci_bind){.source = message, .target = b->container->message_path};
+    b->binds[b->count++] =
+        (struct oci_bind){.source = message, .target = pod_path_clean(b->arena, slice_str(b->container->message_path))};
+    binds_sort(b);
     rv = host_write_file(message, (struct slice){0}, 0666, reterr);
     return rv == 0 && b->own_users ? stage(b, reterr) : rv;
 }

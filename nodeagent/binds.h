@@ -10,7 +10,7 @@
 #include "nodeagent/oci_spec.h"
 #include "nodeagent/pod_spec.h"
 
-#define BINDS_MAX 128
+#define BINDS_MAX 1024 /* volume mounts of a container, and VOLUMEs of its image */
 
 struct binds {
     const struct pod *pod;
@@ -18,17 +18,22 @@ struct binds {
     const char *root; /* the agent's folder */
     const char *pod_folder;
     const char *folder;       /* of this attempt */
-    const struct json *image; /* with these, for subPathExpr: the container's environment */
+    const struct json *image; /* its configuration; NULL: another runtime makes its VOLUMEs */
     const struct pod_data *fetched;
     struct environment_facts facts;
     bool own_users;      /* all of it is mounted by the shim first, see HOST_STAGE */
     const char *shm;     /* of /dev/shm; NULL: each container has its own, in a pod of an older agent */
     struct arena *arena; /* of the results */
 
-    struct oci_bind *binds;
+    struct oci_bind *binds; /* each after those that it is nested in */
     size_t count;
     struct oci_device *devices;
     size_t device_count;
+    struct oci_bind *image_volumes; /* the image's VOLUMEs that no volume covers; the shim creates their sources */
+    size_t image_volume_count;
+    const char *
+        *written; /* sources of the volumes whose files containers own: not those made from API objects or images */
+    size_t written_count;
 
     struct json_doc *doc; /* private from here: of the lists */
     struct json *subpaths, *memory;

@@ -14,31 +14,28 @@ char *cgroup_path_of(const char *root, const struct pod *p, const char *containe
                       container == NULL ? "" : container);
 }
 
-struct sums {
-    int64_t cpu_request, cpu_limit, memory_limit; /* -1: at least one container has none */
-};
+static int64_t limit_sum(int64_t a, int64_t b) { return a < 0 || b <= 0 ? -1 : a + b; }
+static int64_t limit_max(int64_t a, int64_t b) { return a < 0 || b < 0 ? -1 : MAX(a, b); }
 
-static struct sums sums_of(const struct pod *p)
+static struct cgroup_limits limits_add(struct cgroup_limits s, const struct pod_resources *r)
 {
-    struct sums s = {0};
+    return (struct cgroup_limits){s.cpu_request_milli + MAX(r->cpu_request_milli < 0 ? r->cpu_limit_milli : r->cpu_request_milli, 0),
+                                  limit_sum(s.cpu_limit_milli, r->cpu_limit_milli), limit_sum(s.memory_limit_bytes, r->memory_limit_bytes)};
+}
+
+/* Init containers come first in the list. Each runs beside the sidecars before it, and the busiest moment counts. */
+struct cgroup_limits cgroup_pod_limits(const struct pod *p)
+{
+    struct cgroup_limits lasting = {0}, most = {0};
     for (size_t i = 0; i < p->own_count; i++) {
         const struct pod_container *c = &p->containers[i];
-        if (c->init && !c->sidecar)
-            continue;
-        s.cpu_request += MAX(c->has.cpu_request_milli < 0 ? c->has.cpu_limit_milli : c->has.cpu_request_milli, 0);
-        s.cpu_limit = s.cpu_limit < 0 || c->has.cpu_limit_milli <= 0 ? -1 : s.cpu_limit + c->has.cpu_limit_milli;
-        s.memory_limit = s.memory_limit < 0 || c->has.memory_limit_bytes <= 0 ? -1 : s.memory_limit + c->has.memory_limit_bytes;
+        const struct cgroup_limits now = limits_add(lasting, &c->has);
+        if (!c->init || c->sidecar)
+            lasting = now;
+        most = (struct cgroup_limits){MAX(most.cpu_request_milli, now.cpu_request_milli), limit_max(most.cpu_limit_milli, now.cpu_limit_milli),
+                                      limit_max(most.memory_limit_bytes, now.memory_limit_bytes)};
     }
-    /* Init containers run one at a time, before the others: the larger of the two counts. */
-    for (size_t i = 0; i < p->init_count; i++) {
-        const struct pod_container *c = &p->containers[i];
-        if (c->sidecar)
-            continue;
-        s.cpu_request = MAX(s.cpu_request, c->has.cpu_request_milli);
-        s.cpu_limit = c->has.cpu_limit_milli <= 0 ? -1 : s.cpu_limit < 0 ? -1 : MAX(s.cpu_limit, c->has.cpu_limit_milli);
-        s.memory_limit = c->has.memory_limit_bytes <= 0 || s.memory_limit < 0 ? -1 : MAX(s.memory_limit, c->has.memory_limit_bytes);
-    }
-    return s;
+    return most;
 }
 
 static int put(const char *controller, const char *path, const char *file, int64_t value, struct err *reterr)
@@ -49,27 +46,27 @@ static int put(const char *controller, const char *path, const char *file, int64
     return rv;
 }
 
-static int limits_v1(const char *path, const struct sums *s, struct err *reterr)
+static int limits_v1(const char *path, const struct cgroup_limits *s, struct err *reterr)
 {
-    int rv = put("cpu", path, "cpu.shares", oci_cpu_shares(s->cpu_request), reterr);
-    if (rv == 0 && s->cpu_limit > 0)
-        rv = put("cpu", path, "cpu.cfs_quota_us", oci_cpu_quota_us(s->cpu_limit), reterr);
-    if (rv == 0 && s->memory_limit > 0)
-        rv = put("memory", path, "memory.limit_in_bytes", s->memory_limit, reterr);
+    int rv = put("cpu", path, "cpu.shares", oci_cpu_shares(s->cpu_request_milli), reterr);
+    if (rv == 0 && s->cpu_limit_milli > 0)
+        rv = put("cpu", path, "cpu.cfs_quota_us", oci_cpu_quota_us(s->cpu_limit_milli), reterr);
+    if (rv == 0 && s->memory_limit_bytes > 0)
+        rv = put("memory", path, "memory.limit_in_bytes", s->memory_limit_bytes, reterr);
     return rv;
 }
 
 /* cpu.weight from shares as the runtimes convert: 2…262144 to 1…10000. */
-static int limits_v2(const char *path, const struct sums *s, struct err *reterr)
+static int limits_v2(const char *path, const struct cgroup_limits *s, struct err *reterr)
 {
-    int rv = put("cpu", path, "cpu.weight", 1 + (oci_cpu_shares(s->cpu_request) - 2) * 9999 / 262142, reterr);
-    if (rv == 0 && s->cpu_limit > 0) {
-        char *text = mem_printf("%lld %d", (long long)oci_cpu_quota_us(s->cpu_limit), CPU_PERIOD_US);
+    int rv = put("cpu", path, "cpu.weight", 1 + (oci_cpu_shares(s->cpu_request_milli) - 2) * 9999 / 262142, reterr);
+    if (rv == 0 && s->cpu_limit_milli > 0) {
+        char *text = mem_printf("%lld %d", (long long)oci_cpu_quota_us(s->cpu_limit_milli), CPU_PERIOD_US);
         rv = host_cgroup_write("cpu", path, "cpu.max", text, reterr);
         mem_free(text);
     }
-    if (rv == 0 && s->memory_limit > 0)
-        rv = put("memory", path, "memory.max", s->memory_limit, reterr);
+    if (rv == 0 && s->memory_limit_bytes > 0)
+        rv = put("memory", path, "memory.max", s->memory_limit_bytes, reterr);
     return rv;
 }
 
@@ -83,7 +80,7 @@ static int limits_lift(const char *path, struct err *reterr)
 int cgroup_pod_limit(const char *root, const struct pod *p, bool unlimited, struct err *reterr)
 {
     char *path = cgroup_path_of(root, p, NULL);
-    struct sums sums = sums_of(p);
+    struct cgroup_limits sums = cgroup_pod_limits(p);
     int rv = unlimited                     ? limits_lift(path, reterr)
              : host_cgroup_version() == 2 ? limits_v2(path, &sums, reterr)
                                           : limits_v1(path, &sums, reterr);
@@ -93,10 +90,19 @@ int cgroup_pod_limit(const char *root, const struct pod *p, bool unlimited, stru
     return rv;
 }
 
-int cgroup_pod_make(const char *root, const struct pod *p, struct err *reterr)
+int cgroup_group_set(const char *path, int64_t cpu_milli, int64_t memory_bytes, struct err *reterr)
+{
+    const struct cgroup_limits limits = {cpu_milli, -1, memory_bytes};
+    int rv = host_cgroup_make(path, reterr);
+    return rv < 0 ? rv : host_cgroup_version() == 2 ? limits_v2(path, &limits, reterr) : limits_v1(path, &limits, reterr);
+}
+
+int cgroup_pod_make(const char *root, const struct pod *p, int64_t pids_max, struct err *reterr)
 {
     char *path = cgroup_path_of(root, p, NULL);
     int rv = host_cgroup_make(path, reterr);
+    if (rv == 0 && pids_max > 0)
+        rv = put("pids", path, "pids.max", pids_max, reterr);
     mem_free(path);
     return rv < 0 ? err_wrap(reterr, rv, "cgroup of pod %s/%s", p->namespace, p->name) : cgroup_pod_limit(root, p, false, reterr);
 }

@@ -58,6 +58,9 @@ struct host_stat {
 };
 int host_stat(const char *path, struct host_stat *ret); /* 0, ERR_NOT_FOUND, ERR_PERMISSION or ERR_IO */
 
+/* Calls `each` for every device node below /dev that a privileged container gets. */
+void host_devices(void (*each)(void *arg, const char *path, const struct host_stat *st), void *arg);
+
 /* Does the process run (zombies do not) with `marker` among its arguments? Guards against a reused pid. */
 bool host_process_is(int pid, const char *marker);
 
@@ -79,6 +82,10 @@ struct host_facts {
     uint64_t memory_bytes, disk_bytes, open_files_max;
     bool selinux;          /* is on: containers need labels */
     bool apparmor;         /* is on */
+    bool cgroup_v2;
+    bool swap_accounting;  /* cgroups can limit swap */
+    bool thermal_throttle; /* the CPUs have such a directory in /sys */
+    char hostname[65];
     uint64_t capabilities; /* what this process may hand on (CapBnd and CapPrm) */
     char kernel[64], os_image[128], machine_id[64], boot_id[64], system_uuid[64], architecture[32];
 };
@@ -126,6 +133,22 @@ int host_list_read(const char *folder, const char *name, size_t bytes_max, struc
 /* Volumes that are images, for the shim of a sandbox: FOLDER/images.json lists them as {"name", "path", "image", "layers"}. */
 #define HOST_IMAGES "images"
 int host_images_mount(const char *folder, const char *layers_folder, struct err *reterr);
+
+/* For the shim of a container, once its root is mounted: see host_linux_rootfs.c. DIRECTORY/rootfs.json has
+ *   "user", "group", "strict", "groups"   an oci_user_query, whose result replaces process.user in config.json
+ *   "volumes": [{"path", "source"}]       the image's VOLUMEs; each `source` is created as a copy of `path` in the root
+ *   "former": {"gid", "untilMs", "volumes"}
+ *                                         the group that earlier releases gave. If one of `volumes` needs it, it becomes a
+ *                                         supplementary group, and the file DIRECTORY/HOST_GROUP_KEPT says so. */
+#define HOST_ROOTFS "rootfs"
+#define HOST_GROUP_KEPT "group-kept"
+int host_rootfs_prepare(const char *directory, struct err *reterr);
+
+/* Was the volume at `path` created before `before_ms`, and has it a file that gives `uid` some access only through `gid`? */
+struct host_group_need {
+    int64_t uid, gid, before_ms;
+};
+bool host_volume_needs_group(const char *path, const struct host_group_need *need);
 
 /* Pods with users of their own: see host_linux_users.c. `base` is the machine's user that is their user 0. */
 #define HOST_USERS 65536     /* so many each */

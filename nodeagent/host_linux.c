@@ -313,12 +313,9 @@ void host_socket_path_close(int fd)
         (void)close(fd); /* it only named a folder */
 }
 
-int host_stat(const char *path, struct host_stat *ret)
+static struct host_stat stat_convert(struct stat st)
 {
-    struct stat st;
-    if (stat(path, &st) != 0)
-        return errno == ENOENT || errno == ENOTDIR ? ERR_NOT_FOUND : errno == EACCES ? ERR_PERMISSION : ERR_IO;
-    *ret = (struct host_stat){
+    return (struct host_stat){
         .size_bytes = (uint64_t)st.st_size,
         .inode = (uint64_t)st.st_ino,
         .is_folder = S_ISDIR(st.st_mode),
@@ -331,7 +328,41 @@ int host_stat(const char *path, struct host_stat *ret)
         .major = major(st.st_rdev),
         .minor = minor(st.st_rdev),
     };
+}
+
+int host_stat(const char *path, struct host_stat *ret)
+{
+    struct stat st;
+    if (stat(path, &st) != 0)
+        return errno == ENOENT || errno == ENOTDIR ? ERR_NOT_FOUND : errno == EACCES ? ERR_PERMISSION : ERR_IO;
+    *ret = stat_convert(st);
     return 0;
+}
+
+/* Containers have terminals, shared memory and message queues of their own. */
+static bool is_private_device(const char *name)
+{
+    static const char *const names[] = {"console", "ptmx", "pts", "shm", "fd", "mqueue", ".lxc", ".lxd-mounts", ".udev"};
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        if (strcmp(name, names[i]) == 0)
+            return true;
+    return false;
+}
+
+void host_devices(void (*each)(void *arg, const char *path, const struct host_stat *st), void *arg)
+{
+    char *roots[] = {"/dev", NULL};
+    FTS *walk = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+    for (FTSENT *at; walk != NULL && (at = fts_read(walk)) != NULL;) {
+        if (is_private_device(at->fts_name)) {
+            (void)fts_set(walk, at, FTS_SKIP);
+        } else if (at->fts_info == FTS_DEFAULT && (S_ISCHR(at->fts_statp->st_mode) || S_ISBLK(at->fts_statp->st_mode))) {
+            const struct host_stat st = stat_convert(*at->fts_statp);
+            each(arg, at->fts_path, &st);
+        }
+    }
+    if (walk != NULL)
+        (void)fts_close(walk);
 }
 
 /* --- processes --- */
@@ -539,6 +570,18 @@ static uint64_t capabilities_of_self(void)
     return strtoull(permitted, NULL, 16) & strtoull(bounding, NULL, 16);
 }
 
+/* The root cgroup of version 2 has no memory.swap.max. Since Linux 6.1 every kernel that can swap has it in the others. */
+static bool has_swap_accounting(void)
+{
+    char own[1024];
+    if (host_cgroup_version() == 1)
+        return access(CGROUP_ROOT "/memory/memory.memsw.limit_in_bytes", F_OK) == 0;
+    if (!line_value("/proc/self/cgroup", "0::", own, sizeof own))
+        return false;
+    char *limit HOST_SCRATCH = cgroup_path("", own, "memory.max"), *swap HOST_SCRATCH = cgroup_path("", own, "memory.swap.max");
+    return access(access(limit, F_OK) == 0 ? swap : "/proc/swaps", F_OK) == 0;
+}
+
 int host_facts(const char *folder, struct host_facts *ret, struct err *reterr)
 {
     struct host_facts facts = {.os_image = "Linux"};
@@ -558,6 +601,10 @@ int host_facts(const char *folder, struct host_facts *ret, struct err *reterr)
     facts.capabilities = capabilities_of_self();
     facts.apparmor = access("/sys/kernel/security/apparmor/profiles", F_OK) == 0;
     facts.selinux = access("/sys/fs/selinux/enforce", F_OK) == 0;
+    facts.cgroup_v2 = host_cgroup_version() == 2;
+    facts.swap_accounting = has_swap_accounting();
+    facts.thermal_throttle = access("/sys/devices/system/cpu/cpu0/thermal_throttle", F_OK) == 0;
+    (void)snprintf(facts.hostname, sizeof facts.hostname, "%.64s", name.nodename);
     (void)snprintf(facts.kernel, sizeof facts.kernel, "%.63s", name.release);
     (void)snprintf(facts.architecture, sizeof facts.architecture, "%s",
                    strcmp(name.machine, "x86_64") == 0 ? "amd64" : strcmp(name.machine, "aarch64") == 0 ? "arm64" : "");

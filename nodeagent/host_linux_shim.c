@@ -517,6 +517,10 @@ static int keeper_main(struct shim *s)
         report(s, "%s%s", rv == ERR_INVALID ? faults[0].prefix : "", err.message);
         return 1;
     }
+    if (host_rootfs_prepare(s->folder, &err) < 0) {
+        report(s, "%s", err.message);
+        return 1;
+    }
     if (s->users > 0 && (rv = host_users_stage(s->folder, s->users_fd, &err)) < 0) {
         report(s, "%s%s", rv == ERR_INVALID ? faults[0].prefix : "", err.message);
         return 1;

@@ -16,7 +16,8 @@
 
 #define REMOVE_DEPTH_MAX 64 /* what lies deeper is moved up first */
 #define LIFT_NAMES_MAX 1000
-#define OWN_DEPTH_MAX 400 /* two descriptors each, of the 1024 that a process has */
+#define NEED_FILES_MAX 10000 /* a container's start waits for this search */
+#define OWN_DEPTH_MAX 400    /* two descriptors each, of the 1024 that a process has */
 
 static void fd_close(const int *fd)
 {
@@ -188,6 +189,40 @@ int host_own_main(int argc, char **argv)
     (void)err_set_errno(&err, rv, "give %s to the group %s", argv[3], argv[1]);
     (void)fprintf(stderr, "%s\n", err.message);
     return 1;
+}
+
+/* --- which files depend on a group --- */
+
+static bool needs_group(int place, const struct host_group_need *need, unsigned depth, size_t *files_left)
+{
+    struct stat st;
+    if (fstat(place, &st) != 0 || S_ISLNK(st.st_mode))
+        return false;
+    const bool only_group = (st.st_mode >> 3 & ~st.st_mode & 07) != 0;
+    if (st.st_gid == need->gid && st.st_uid != need->uid && only_group)
+        return true;
+    if (*files_left == 0 || depth == OWN_DEPTH_MAX)
+        return true; /* what was not looked at may need it */
+    --*files_left;
+    DIR *folder TREE_FOLDER = S_ISDIR(st.st_mode) ? folder_open(place, ".") : NULL;
+    for (const char *next; folder != NULL && (next = folder_next(folder)) != NULL;) {
+        int below TREE_FD = open_in(dirfd(folder), next, O_PATH | O_NOFOLLOW);
+        if (below >= 0 && needs_group(below, need, depth + 1, files_left))
+            return true;
+    }
+    return false;
+}
+
+bool host_volume_needs_group(const char *path, const struct host_group_need *need)
+{
+    struct statx st;
+    size_t files_left = NEED_FILES_MAX;
+    int place TREE_FD = open(path, O_PATH | O_CLOEXEC);
+    if (place < 0 || statx(place, "", AT_EMPTY_PATH, STATX_BTIME, &st) != 0)
+        return false;
+    const bool is_newer = (st.stx_mask & STATX_BTIME) != 0 &&
+                          st.stx_btime.tv_sec * 1000 + st.stx_btime.tv_nsec / 1000000 >= need->before_ms;
+    return !is_newer && needs_group(place, need, 0, &files_left);
 }
 
 /* --- measuring --- */

@@ -25,7 +25,6 @@
 #include "common/mem.h"
 
 #define LIST_BYTES_MAX (1024 * 1024)
-#define STAGED_MAX 256
 
 static int map_write(int pid, const char *file, const char *map)
 {
@@ -124,13 +123,11 @@ int host_users_stage(const char *folder, int users, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *list = NULL;
-    int trees[STAGED_MAX];
     size_t count = 0;
     char *file = mem_printf("%s/" HOST_STAGED ".json", folder), *root = mem_printf("%s/rootfs", folder);
     int rv = host_list_read(folder, HOST_STAGED, LIST_BYTES_MAX, d, &list, reterr);
-    if (rv == 0 && (json_size(list) >= STAGED_MAX || (rv = tree_get(root, -1, reterr)) < 0))
-        rv = rv < 0 ? rv : err_set(reterr, ERR_INVALID, "a container has too many mounts");
-    else if (rv >= 0)
+    int *trees = mem_alloc((json_size(list) + 1) * sizeof *trees);
+    if (rv == 0 && (rv = tree_get(root, -1, reterr)) >= 0)
         trees[count++] = rv;
     for (struct json_iterator at = json_iterate(list); rv >= 0 && json_next(&at);) {
         const char *source = json_string(json_get(at.value, "source")).data;
@@ -152,6 +149,7 @@ int host_users_stage(const char *folder, int users, struct err *reterr)
             (void)close(trees[i]);
         mem_free(target);
     }
+    mem_free(trees);
     mem_free(file);
     mem_free(root);
     json_doc_free(d);

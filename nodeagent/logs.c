@@ -36,7 +36,7 @@ void logs_frame(struct logs_framer *f, struct slice bytes, int64_t wall_ns, stru
 void logs_frame_end(struct logs_framer *f, int64_t wall_ns, struct buf *out)
 {
     if (f->line.size > 0)
-        entry_append(f, buf_slice(&f->line), 'F', wall_ns, out);
+        entry_append(f, buf_slice(&f->line), 'P', wall_ns, out); /* the container wrote no newline */
     buf_reset(&f->line);
 }
 

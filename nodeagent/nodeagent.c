@@ -51,6 +51,7 @@ static void on_forgotten(void *arg, struct pod_worker *w)
     if (p != NULL && !has_pods(a, p->namespace))
         mem_free(map_remove(&a->services, slice_str(p->namespace)));
     pod_worker_free(w);
+    cgroup_node_changed(a->cgroups);
     static_pods_ended(a->static_pods, uid);
     mem_free(uid);
 }
@@ -66,6 +67,7 @@ void agent_run(struct nodeagent *a, const char *uid, struct pod *p)
     }
     const bool is_new = pod_worker_pod(w) == NULL;
     pod_worker_update(w, p);
+    cgroup_node_changed(a->cgroups); /* a pod's end and its resize come back here as its new status */
     if (is_new)
         shutdown_pod_came(a->shutdown, w);
 }
@@ -299,6 +301,7 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
                                               .folder_every_ms = o->manifests_every_ms,
                                               .url_every_ms = o->manifest_url_every_ms};
     a->static_pods = static_pods_new(&static_pods);
+    a->cgroups = cgroup_node_new(a, o->cgroup_root);
     a->stats = stats_new(a, o->cgroup_root);
     struct evictor_options evictor = {.agent = a, .rules = o->eviction, .soft_grace_ms = o->eviction_grace_ms, .self = o->self};
     a->evictor = evictor_new(&evictor);
@@ -325,6 +328,7 @@ static void agent_free(struct nodeagent *a)
     for (size_t i = 0; (e = map_next(&a->services, &i)) != NULL;)
         mem_free(e->value);
     map_release(&a->services);
+    cgroup_node_free(a->cgroups);
     static_pods_free(a->static_pods);
     events_free(a->events);
     agent_runtime_free(a);

@@ -24,6 +24,8 @@ struct nodeagent_options {
     const char *volumes_folder;   /* of volumes that are made for claims, absolute; NULL: `volumes` below root */
     const char *pod_cidr, *images, *runtime, *cgroup_root, *pause_image, *cni_plugins, *cni_conf_dir, *self;
     const char *cluster_dns, *cluster_domain; /* NULL: none, "cluster.local" */
+    const char *resolv_conf; /* the file that pods inherit DNS settings from; "": none; NULL: the machine's */
+    int64_t pod_pids_max;    /* processes and threads of one pod; 0 or less: unlimited */
     const char *runtime_endpoint, *image_endpoint; /* sockets of a CRI runtime that the machine has; NULL: the agent runs
                                                       containers itself; the same one */
     unsigned runtime_request_ms; /* the longest that a runtime may take for one step, pulls and commands left out */

@@ -3,11 +3,14 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #include "common/json.h"
 #include "nodeagent/host.h"
+#include "nodeagent/oci_image.h"
 #include "nodeagent/oci_seccomp.h"
 
+#define NOBODY 65534
 #define CAP_SYS_RESOURCE_BIT 24 /* places in capability_names */
 
 static const char *const capability_names[] = {
@@ -28,12 +31,12 @@ int64_t oci_cpu_quota_us(int64_t milli) { return MAX(milli * OCI_CPU_PERIOD_US /
 
 static uint64_t capability_bit(const char *name)
 {
-    if (strncmp(name, "CAP_", 4) == 0)
+    if (strncasecmp(name, "CAP_", 4) == 0)
         name += 4;
     for (size_t i = 0; i < ARRAY_LEN(capability_names); i++)
-        if (strcmp(name, capability_names[i]) == 0)
+        if (strcasecmp(name, capability_names[i]) == 0)
             return (uint64_t)1 << i;
-    return strcmp(name, "ALL") == 0 ? ~(uint64_t)0 : 0;
+    return 0;
 }
 
 static uint64_t capability_set(const char *const *names)
@@ -44,15 +47,26 @@ static uint64_t capability_set(const char *const *names)
     return set;
 }
 
+static bool names_all(const char *const *names)
+{
+    for (; names != NULL && *names != NULL; names++)
+        if (strcasecmp(*names, "ALL") == 0 || strcasecmp(*names, "CAP_ALL") == 0)
+            return true;
+    return false;
+}
+
+/* In containerd's order: add ALL, drop ALL, add single ones, drop single ones. Privileged overrides all of it. */
 static uint64_t capabilities_of(const struct oci_spec_options *o)
 {
     const struct pod_container *c = o->container;
     if (c == NULL)
         return 0;
-    uint64_t set = c->privileged ? ~(uint64_t)0 : capability_set(capabilities_default);
-    set &= ~capability_set(c->capabilities_drop);
-    set |= capability_set(c->capabilities_add);
-    return set & o->capabilities;
+    if (c->privileged)
+        return o->host->capabilities;
+    uint64_t set = names_all(c->capabilities_add) ? ~(uint64_t)0 : capability_set(capabilities_default);
+    if (names_all(c->capabilities_drop))
+        set = 0;
+    return (set | capability_set(c->capabilities_add)) & ~capability_set(c->capabilities_drop) & o->host->capabilities;
 }
 
 static struct json *strings(struct json_doc *d, const char *const *texts)
@@ -109,11 +123,12 @@ static int put_args(struct json_doc *d, struct json *process, const struct oci_s
                     struct err *reterr)
 {
     const struct pod_container *c = o->container;
+    const struct json *entrypoint = json_at(o->image, "config.Entrypoint");
     struct json *args = json_new_array(d);
     if (c != NULL && c->command != NULL)
         append_texts(d, args, c->command, e);
-    else
-        append_json(d, args, json_at(o->image, "config.Entrypoint"));
+    else if (json_size(entrypoint) != 1 || json_string(json_element(entrypoint, 0)).size > 0) /* ENTRYPOINT [""] clears it */
+        append_json(d, args, entrypoint);
     if (c != NULL && c->args != NULL)
         append_texts(d, args, c->args, e);
     else if (c == NULL || c->command == NULL)
@@ -124,13 +139,22 @@ static int put_args(struct json_doc *d, struct json *process, const struct oci_s
     return 0;
 }
 
-int oci_user_check(const struct pod *p, const struct pod_container *c, int64_t uid, struct err *reterr)
+int oci_user_check(const struct pod *p, const struct pod_container *c, struct slice image_user, struct err *reterr)
 {
-    return !c->non_root || uid != 0
-               ? 0
-               : err_set(reterr, ERR_INVALID,
-                         "container has runAsNonRoot and %s will run as root (pod: \"%s_%s(%s)\", container: %s)",
-                         c->run_as_user == 0 ? "its user" : "image", p->name, p->namespace, p->uid, c->name);
+    int64_t uid = 0;
+    if (!c->non_root || c->run_as_user > 0)
+        return 0;
+    if (c->run_as_user == 0)
+        return err_set(reterr, ERR_INVALID, "container's runAsUser breaks non-root policy (pod: \"%s_%s(%s)\", container: %s)",
+                       p->name, p->namespace, p->uid, c->name);
+    if (image_user.size > 0 && !oci_id_parse(image_user, &uid))
+        return err_set(reterr, ERR_INVALID,
+                       "container has runAsNonRoot and image has non-numeric user (%.*s), cannot verify user is non-root "
+                       "(pod: \"%s_%s(%s)\", container: %s)",
+                       SLICE_ARGS(image_user), p->name, p->namespace, p->uid, c->name);
+    return uid != 0 ? 0
+                    : err_set(reterr, ERR_INVALID, "container has runAsNonRoot and image will run as root (pod: \"%s_%s(%s)\", container: %s)",
+                              p->name, p->namespace, p->uid, c->name);
 }
 
 int oci_apparmor_check(const struct pod_container *c, bool apparmor, struct err *reterr)
@@ -149,39 +173,43 @@ int oci_labels_check(const struct pod_container *c, bool selinux, struct err *re
                          c->name);
 }
 
-/* "UID", "UID:GID" or root; other names would have to be looked up inside the image. */
+/* The group of the image's USER belongs to that user: runAsUser replaces both. */
+struct json *oci_user_wanted(struct json_doc *d, const struct pod *p, const struct pod_container *c, const struct json *image)
+{
+    char room[DECIMAL_TEXT_SIZE];
+    struct slice group = c->run_as_user >= 0 ? SLICE("") : json_string_at(image, "config.User"), user = slice_cut(&group, ':');
+    struct json *wanted = json_new_object(d), *groups = json_size(c->groups) == 0 ? json_new_array(d) : json_copy(d, c->groups);
+    json_set_string(d, wanted, "user", c->run_as_user >= 0 || user.size == 0 ? decimal_text(MAX(c->run_as_user, 0), room) : user);
+    if (c->run_as_group >= 0 || group.size > 0)
+        json_set_string(d, wanted, "group", c->run_as_group >= 0 ? decimal_text(c->run_as_group, room) : group);
+    json_set_bool(d, wanted, "strict", p->strict_groups);
+    if (p->fs_group >= 0)
+        json_append(groups, json_new_int(d, p->fs_group));
+    json_set(d, wanted, "groups", groups);
+    return wanted;
+}
+
+int64_t oci_former_group(const struct pod_container *c, const struct json *image)
+{
+    struct slice group = json_string_at(image, "config.User"), user = slice_cut(&group, ':');
+    int64_t id;
+    if (c->run_as_user < 0 && user.size > 0 && !slice_is(user, "root") && !oci_id_parse(user, &id))
+        return -1;
+    return c->run_as_group >= 0 ? c->run_as_group : oci_id_parse(group, &id) ? id : 0;
+}
+
+/* A container's user is a placeholder without privileges until the shim has read the image's /etc/passwd. */
 static int put_user(struct json_doc *d, struct json *process, const struct oci_spec_options *o, struct err *reterr)
 {
-    struct slice user = json_string(json_at(o->image, "config.User"));
-    int64_t uid = o->container == NULL ? -1 : o->container->run_as_user;
-    int64_t gid = o->container == NULL ? -1 : o->container->run_as_group;
-    struct slice rest = user, first = slice_cut(&rest, ':');
-    char *end = NULL;
-    int64_t image_uid = user.size == 0 ? 0 : strtoll(user.data, &end, 10);
-    bool numeric = user.size == 0 || slice_is(first, "root") || (end == first.data + first.size && first.size > 0);
-    if (uid < 0 && !numeric)
-        return err_set(reterr, ERR_INVALID, "the image wants user %.*s by name: set securityContext.runAsUser to its number",
-                       SLICE_ARGS(user));
-    if (uid < 0)
-        uid = image_uid;
-    if (gid < 0)
-        gid = rest.size > 0 ? strtoll(rest.data, NULL, 10) : 0;
-    int rv = o->container == NULL ? 0 : oci_user_check(o->pod, o->container, uid, reterr);
-    if (rv < 0)
-        return rv;
-    struct json *json = json_ensure_object(d, process, "user");
-    struct json *groups = json_new_array(d);
-    struct json_iterator at = json_iterate(o->container == NULL ? NULL : o->container->groups);
-    while (json_next(&at))
-        if (json_int_or(at.value, -1) >= 0)
-            json_append(groups, json_new_int(d, json_int_or(at.value, 0)));
-    if (o->container != NULL && o->pod->fs_group >= 0)
-        json_append(groups, json_new_int(d, o->pod->fs_group));
-    if (json_size(groups) > 0)
-        json_set(d, json, "additionalGids", groups);
-    json_set_int(d, json, "uid", uid);
-    json_set_int(d, json, "gid", gid);
-    return 0;
+    struct slice group = json_string_at(o->image, "config.User"), user = slice_cut(&group, ':');
+    int64_t uid = o->container == NULL ? 0 : NOBODY, gid = uid;
+    if (o->container == NULL) {
+        (void)oci_id_parse(user, &uid); /* the pause process needs no particular user */
+        (void)oci_id_parse(group, &gid);
+    }
+    json_set_int(d, json_ensure_object(d, process, "user"), "uid", uid);
+    json_set_int(d, json_ensure_object(d, process, "user"), "gid", gid);
+    return o->container == NULL ? 0 : oci_user_check(o->pod, o->container, user, reterr);
 }
 
 int64_t oci_oom_score(const struct pod *p, const struct pod_container *c, uint64_t memory_capacity_bytes, bool may_lower)
@@ -231,14 +259,14 @@ static int put_process(struct json_doc *d, struct json *spec, const struct oci_s
     if (o->container != NULL && o->container->tty)
         oci_set_terminal(d, process);
     put_capabilities(d, process, capabilities_of(o));
-    json_set_int(d, process, "oomScoreAdj", oci_oom_score(o->pod, o->container, o->memory_capacity_bytes, o->users == 0 && oci_may_lower_oom(o->capabilities)));
+    json_set_int(d, process, "oomScoreAdj", oci_oom_score(o->pod, o->container, o->host->memory_bytes, o->users == 0 && oci_may_lower_oom(o->host->capabilities)));
     json_set_bool(d, process, "noNewPrivileges", o->container == NULL || o->container->no_new_privileges);
     if (o->container != NULL && o->container->apparmor != NULL)
         json_set_str(d, process, "apparmorProfile", *o->container->apparmor == '\0' ? HOST_APPARMOR_DEFAULT : o->container->apparmor);
     struct json *limits = json_new_array(d), *files = json_new_object(d);
     json_set_str(d, files, "type", "RLIMIT_NOFILE");
-    json_set_int(d, files, "hard", (int64_t)MIN(o->open_files_max, (uint64_t)1048576));
-    json_set_int(d, files, "soft", (int64_t)MIN(o->open_files_max, (uint64_t)1048576));
+    json_set_int(d, files, "hard", (int64_t)MIN(o->host->open_files_max, (uint64_t)1048576));
+    json_set_int(d, files, "soft", (int64_t)MIN(o->host->open_files_max, (uint64_t)1048576));
     json_append(limits, files);
     json_set(d, process, "rlimits", limits);
     return 0;
@@ -260,17 +288,40 @@ static void put_mount(struct json_doc *d, struct json *mounts, const char *type,
     json_append(mounts, mount);
 }
 
+/* A volume replaces the standard mount at its path, and one at /dev also those below it. */
+static bool is_replaced(const struct oci_spec_options *o, const char *target)
+{
+    for (size_t i = 0; i < o->bind_count; i++)
+        if (strcmp(o->binds[i].target, target) == 0 || (strcmp(o->binds[i].target, "/dev") == 0 && strncmp(target, "/dev/", 5) == 0))
+            return true;
+    return false;
+}
+
+static void put_standard_mounts(struct json_doc *d, struct json *mounts, const struct oci_spec_options *o)
+{
+    const bool writable = o->container != NULL && o->container->privileged;
+    const struct {
+        const char *type, *source, *target, *options;
+    } standard[] = {
+        {"proc", "proc", "/proc", "nosuid,noexec,nodev"},
+        {"tmpfs", "tmpfs", "/dev", "nosuid,strictatime,mode=755,size=65536k"},
+        {"devpts", "devpts", "/dev/pts", "nosuid,noexec,newinstance,ptmxmode=0666,mode=0620,gid=5"},
+        {"tmpfs", "shm", "/dev/shm", "nosuid,noexec,nodev,mode=1777,size=65536k"},
+        {"mqueue", "mqueue", "/dev/mqueue", "nosuid,noexec,nodev"},
+        {"sysfs", "sysfs", "/sys", writable ? "nosuid,noexec,nodev" : "nosuid,noexec,nodev,ro"},
+        /* Language runtimes size their heaps and thread pools by it. The last row: the sandbox does without. */
+        {"cgroup", "cgroup", "/sys/fs/cgroup", writable ? "nosuid,noexec,nodev,relatime,rw" : "nosuid,noexec,nodev,relatime,ro"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(standard) - (o->container == NULL ? 1 : 0); i++)
+        if (!is_replaced(o, standard[i].target))
+            put_mount(d, mounts, standard[i].type, standard[i].source, standard[i].target, standard[i].options);
+}
+
 static void put_mounts(struct json_doc *d, struct json *spec, const struct oci_spec_options *o)
 {
     enum pod_propagation most = POD_MOUNTS_PRIVATE;
     struct json *mounts = json_new_array(d);
-    bool writable = o->container != NULL && o->container->privileged;
-    put_mount(d, mounts, "proc", "proc", "/proc", "nosuid,noexec,nodev");
-    put_mount(d, mounts, "tmpfs", "tmpfs", "/dev", "nosuid,strictatime,mode=755,size=65536k");
-    put_mount(d, mounts, "devpts", "devpts", "/dev/pts", "nosuid,noexec,newinstance,ptmxmode=0666,mode=0620,gid=5");
-    put_mount(d, mounts, "tmpfs", "shm", "/dev/shm", "nosuid,noexec,nodev,mode=1777,size=65536k");
-    put_mount(d, mounts, "mqueue", "mqueue", "/dev/mqueue", "nosuid,noexec,nodev");
-    put_mount(d, mounts, "sysfs", "sysfs", "/sys", writable ? "nosuid,noexec,nodev" : "nosuid,noexec,nodev,ro");
+    put_standard_mounts(d, mounts, o);
     for (size_t i = 0; i < o->bind_count; i++) {
         static const char *const words[] = {"rprivate", "rslave", "rshared"}; /* enum pod_propagation */
         char options[64];
@@ -285,7 +336,7 @@ static void put_mounts(struct json_doc *d, struct json *spec, const struct oci_s
     json_set(d, spec, "mounts", mounts);
 }
 
-/* Whether the container has the device, and whether its cgroup lets it through. */
+/* Whether the container has the device, and whether its cgroup lets it through; `rules` NULL: it lets all through. */
 static void put_device(struct json_doc *d, struct json *platform, struct json *rules, const struct oci_device *disk)
 {
     struct json *device = json_new_object(d), *rule = json_new_object(d);
@@ -297,14 +348,15 @@ static void put_device(struct json_doc *d, struct json *platform, struct json *r
     json_set_str(d, rule, "access", disk->read_only ? "rm" : "rwm");
     struct json *const both[] = {device, rule};
     for (size_t i = 0; i < ARRAY_LEN(both); i++) {
-        json_set_str(d, both[i], "type", "b");
+        json_set_str(d, both[i], "type", disk->is_char ? "c" : "b");
         json_set_int(d, both[i], "major", disk->major);
         json_set_int(d, both[i], "minor", disk->minor);
     }
     if (json_get(platform, "devices") == NULL)
         json_set(d, platform, "devices", json_new_array(d));
     json_append(json_get(platform, "devices"), device);
-    json_append(rules, rule);
+    if (rules != NULL)
+        json_append(rules, rule);
 }
 
 static void put_namespace(struct json_doc *d, struct json *namespaces, const char *type, int pid, const char *file)
@@ -342,16 +394,35 @@ static void put_namespaces(struct json_doc *d, struct json *platform, const stru
         put_namespace(d, namespaces, "pid", o->pod->share_pid ? shared : o->target_pid, "pid");
     if (!o->pod->host_ipc)
         put_namespace(d, namespaces, "ipc", shared, "ipc");
-    put_namespace(d, namespaces, "uts", shared, "uts");
-    if (!o->pod->host_network)
+    if (!o->pod->host_network) {
+        put_namespace(d, namespaces, "uts", shared, "uts");
         put_namespace(d, namespaces, "network", shared, "net");
+    }
+    if (o->host->cgroup_v2 && o->container != NULL && !o->container->privileged) /* /sys/fs/cgroup is then its own cgroup */
+        put_namespace(d, namespaces, "cgroup", 0, "cgroup");
     if (o->users > 0)
         put_users(d, platform, namespaces, o->users, shared);
     json_set(d, platform, "namespaces", namespaces);
 }
 
+/* With memory.oom.group the OOM killer ends the whole container, not one worker of it. */
+struct json *oci_unified(struct json_doc *d, const struct host_facts *host)
+{
+    struct json *files = host->cgroup_v2 ? json_new_object(d) : NULL;
+    if (host->cgroup_v2)
+        json_set_str(d, files, "memory.oom.group", "1");
+    if (host->cgroup_v2 && host->swap_accounting)
+        json_set_str(d, files, "memory.swap.max", "0");
+    return files;
+}
+
+int64_t oci_swap_limit(const struct pod_container *c, const struct host_facts *host)
+{
+    return host->swap_accounting && !host->cgroup_v2 ? MAX(c->has.memory_limit_bytes, 0) : 0;
+}
+
 /* Of the container's own cgroup; c NULL: the sandbox. */
-static void put_limits(struct json_doc *d, struct json *resources, const struct pod_container *c)
+static void put_limits(struct json_doc *d, struct json *resources, const struct pod_container *c, const struct host_facts *host)
 {
     struct json *cpu = json_ensure_object(d, resources, "cpu");
     json_set_int(d, cpu, "shares", c == NULL ? 2 : oci_cpu_shares(c->has.cpu_request_milli < 0 ? c->has.cpu_limit_milli : c->has.cpu_request_milli));
@@ -361,13 +432,17 @@ static void put_limits(struct json_doc *d, struct json *resources, const struct 
     }
     if (c != NULL && c->has.memory_limit_bytes > 0)
         json_set_int(d, json_ensure_object(d, resources, "memory"), "limit", c->has.memory_limit_bytes);
+    if (c != NULL && oci_swap_limit(c, host) > 0)
+        json_set_int(d, json_ensure_object(d, resources, "memory"), "swap", oci_swap_limit(c, host));
+    if (c != NULL && host->cgroup_v2)
+        json_set(d, resources, "unified", oci_unified(d, host));
 }
 
-void oci_limits_build(const struct pod_container *c, struct buf *out)
+void oci_limits_build(const struct pod_container *c, const struct host_facts *host, struct buf *out)
 {
     struct json_doc *d = json_doc_new();
     struct json *resources = json_new_object(d);
-    put_limits(d, resources, c);
+    put_limits(d, resources, c, host);
     json_print(resources, out);
     json_doc_free(d);
 }
@@ -381,38 +456,59 @@ static void put_resources(struct json_doc *d, struct json *platform, const struc
     json_set_str(d, rule, "access", "rwm");
     json_append(devices, rule);
     for (size_t i = 0; i < o->device_count; i++)
-        put_device(d, platform, devices, &o->devices[i]);
+        put_device(d, platform, c != NULL && c->privileged ? NULL : devices, &o->devices[i]);
     json_set(d, resources, "devices", devices);
-    json_set_int(d, json_ensure_object(d, resources, "pids"), "limit", OCI_PIDS_MAX);
-    put_limits(d, resources, c);
+    put_limits(d, resources, c, o->host);
 }
 
-const char *const oci_masked[] = {"/proc/acpi", "/proc/asound", "/proc/kcore", "/proc/keys", "/proc/latency_stats",
-                                  "/proc/timer_list", "/proc/sched_debug", "/proc/scsi", "/sys/firmware", NULL};
-const char *const oci_read_only[] = {"/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger", NULL};
+/* The kubelet's list. Interrupt counts and power and temperature readings are side channels between containers. */
+struct json *oci_masked_paths(struct json_doc *d, const struct host_facts *host)
+{
+    static const char *const paths[] = {"/proc/asound", "/proc/acpi", "/proc/interrupts", "/proc/kcore", "/proc/keys",
+                                        "/proc/latency_stats", "/proc/timer_list", "/proc/timer_stats", "/proc/sched_debug",
+                                        "/proc/scsi", "/sys/firmware", "/sys/devices/virtual/powercap", NULL};
+    struct json *list = strings(d, paths);
+    for (unsigned cpu = 0; host->thermal_throttle && cpu < host->cpu_count; cpu++) {
+        char path[64];
+        (void)snprintf(path, sizeof path, "/sys/devices/system/cpu/cpu%u/thermal_throttle", cpu);
+        json_append(list, json_new_str(d, path));
+    }
+    return list;
+}
+
+struct json *oci_read_only_paths(struct json_doc *d)
+{
+    static const char *const paths[] = {"/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger", NULL};
+    return strings(d, paths);
+}
 
 static void put_paths(struct json_doc *d, struct json *platform, const struct oci_spec_options *o)
 {
     if (o->container != NULL && o->container->privileged)
         return;
-    json_set(d, platform, "maskedPaths", strings(d, oci_masked));
-    json_set(d, platform, "readonlyPaths", strings(d, oci_read_only));
+    json_set(d, platform, "maskedPaths", oci_masked_paths(d, o->host));
+    json_set(d, platform, "readonlyPaths", oci_read_only_paths(d));
 }
 
 /* They are of the namespaces that the sandbox makes and its containers join. */
 static void put_sysctls(struct json_doc *d, struct json *platform, const struct oci_spec_options *o)
 {
-    struct json_iterator at = json_iterate(o->container == NULL ? o->pod->sysctls : NULL);
-    while (json_next(&at))
-        json_set_string(d, json_ensure_object(d, platform, "sysctl"), json_string(json_get(at.value, "name")).data,
-                        json_string(json_get(at.value, "value")));
+    if (o->container != NULL)
+        return;
+    struct json *sysctls = json_ensure_object(d, platform, "sysctl");
+    if (!o->pod->host_network) /* as containerd 2: every user may listen on low ports, and ping */
+        json_set_str(d, sysctls, "net.ipv4.ip_unprivileged_port_start", "0");
+    if (!o->pod->host_network && o->users == 0)
+        json_set_str(d, sysctls, "net.ipv4.ping_group_range", "0 2147483647");
+    for (size_t i = 0; i < o->pod->sysctl_count; i++)
+        json_set_str(d, sysctls, o->pod->sysctls[i].name, o->pod->sysctls[i].value);
 }
 
 int oci_spec_build(const struct oci_spec_options *o, struct buf *out, struct err *reterr)
 {
-    int rv = o->container == NULL ? 0 : oci_labels_check(o->container, o->selinux, reterr);
+    int rv = o->container == NULL ? 0 : oci_labels_check(o->container, o->host->selinux, reterr);
     if (rv == 0 && o->container != NULL)
-        rv = oci_apparmor_check(o->container, o->apparmor, reterr);
+        rv = oci_apparmor_check(o->container, o->host->apparmor, reterr);
     if (rv < 0)
         return rv;
     struct environment e = {0};

@@ -7,13 +7,15 @@
 #include "common/err.h"
 #include "common/json.h"
 #include "nodeagent/environment.h"
+#include "nodeagent/host.h"
 #include "nodeagent/pod_spec.h"
 
 struct oci_bind {
     const char *source, *target;
     bool read_only;
     enum pod_propagation propagation;
-    bool no_exec; /* nothing in it is run */
+    bool no_exec;        /* nothing in it is run */
+    bool has_pod_owners; /* made of the image's layers: with hostUsers false its owners are mapped already */
 };
 
 struct oci_device {
@@ -21,6 +23,7 @@ struct oci_device {
     unsigned major, minor, mode, uid, gid;
     bool read_only;
     const char *source; /* on the node */
+    bool is_char;
 };
 
 struct oci_spec_options {
@@ -37,13 +40,9 @@ struct oci_spec_options {
     int target_pid;                        /* whose processes an ephemeral one sees; 0: its own */
     const struct oci_bind *binds;
     size_t bind_count;
-    const struct oci_device *devices; /* disks */
+    const struct oci_device *devices; /* disks; of a privileged container also the node's */
     size_t device_count;
-    uint64_t capabilities;                 /* what the agent may hand on, as a bit set */
-    uint64_t open_files_max;
-    uint64_t memory_capacity_bytes;        /* of the node, for the OOM score */
-    bool apparmor;                         /* is on */
-    bool selinux;                          /* is on; without it labels have no effect */
+    const struct host_facts *host;
     struct slice seccomp;                  /* the text of the container's seccomp_file */
 };
 
@@ -52,10 +51,19 @@ struct oci_spec_options {
 int oci_spec_build(const struct oci_spec_options *o, struct buf *out, struct err *reterr);
 
 /* Appends the limits of a container alone, as the runtime's `update` takes them. */
-void oci_limits_build(const struct pod_container *c, struct buf *out);
+void oci_limits_build(const struct pod_container *c, const struct host_facts *host, struct buf *out);
+/* The files of cgroup v2 that a kubelet sets in every container, as an object; NULL on cgroup v1. */
+struct json *oci_unified(struct json_doc *d, const struct host_facts *host);
+/* The limit of memory and swap together on cgroup v1, which keeps a container from swapping; 0: none. */
+int64_t oci_swap_limit(const struct pod_container *c, const struct host_facts *host);
 
-/* What a container may not be given: ERR_INVALID in the kubelet's words. `uid`: whom it would run as. */
-int oci_user_check(const struct pod *p, const struct pod_container *c, int64_t uid, struct err *reterr);
+/* The container's user as the shim looks it up: the members "user", "group", "strict" and "groups" of HOST_ROOTFS. */
+struct json *oci_user_wanted(struct json_doc *d, const struct pod *p, const struct pod_container *c, const struct json *image);
+/* The group that releases without that lookup gave the container; -1: they did not run it. */
+int64_t oci_former_group(const struct pod_container *c, const struct json *image);
+
+/* What a container may not be given: ERR_INVALID in the kubelet's words. `image_user`: a name or UID; empty: root. */
+int oci_user_check(const struct pod *p, const struct pod_container *c, struct slice image_user, struct err *reterr);
 int oci_apparmor_check(const struct pod_container *c, bool apparmor, struct err *reterr);
 int oci_labels_check(const struct pod_container *c, bool selinux, struct err *reterr);
 
@@ -63,10 +71,10 @@ int oci_labels_check(const struct pod_container *c, bool selinux, struct err *re
 int64_t oci_oom_score(const struct pod *p, const struct pod_container *c, uint64_t memory_capacity_bytes, bool may_lower);
 bool oci_may_lower_oom(uint64_t capabilities);
 
-/* What of /proc and /sys containers do not see, or may not write; lists end with NULL. */
-extern const char *const oci_masked[], *const oci_read_only[];
+/* What of /proc and /sys containers do not see, or may not write: arrays of paths. */
+struct json *oci_masked_paths(struct json_doc *d, const struct host_facts *host);
+struct json *oci_read_only_paths(struct json_doc *d);
 
-#define OCI_PIDS_MAX 4096 /* processes and threads of a container */
 #define OCI_CPU_PERIOD_US 100000
 /* cpu.shares and cpu.cfs_quota_us of requests and limits, as the kubelet computes them. */
 int64_t oci_cpu_shares(int64_t milli); /* -1 (no request): 2 */

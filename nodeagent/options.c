@@ -16,6 +16,7 @@
 #define PLUGINS_DEFAULT "/usr/lib/cni:/opt/cni/bin"
 #define SOCKET_PATH_MAX 100 /* the kernel takes little more */
 
+#define PIDS_MAX_MAX 4194304 /* the kernel's PID_MAX_LIMIT */
 #define PODS_MAX_MAX 10000 /* more than any network of a node has addresses for */
 
 /* One, or one of each family. */
@@ -74,6 +75,10 @@ static int check(const struct options *o, struct err *reterr)
         return err_set(reterr, ERR_BAD_REQUEST, "--tunnel-bytes %lld: 0 to 200", (long long)o->tunnel_bytes);
     if (o->pods_max < 1 || o->pods_max > PODS_MAX_MAX)
         return err_set(reterr, ERR_BAD_REQUEST, "--max-pods %lld: 1 to %d", (long long)o->pods_max, PODS_MAX_MAX);
+    if (o->pod_pids_max < -1 || o->pod_pids_max > PIDS_MAX_MAX)
+        return err_set(reterr, ERR_BAD_REQUEST, "--pod-max-pids %lld: -1 (unlimited) to %d", (long long)o->pod_pids_max, PIDS_MAX_MAX);
+    if (o->resolv_conf != NULL && *o->resolv_conf != '\0' && *o->resolv_conf != '/')
+        return err_set(reterr, ERR_BAD_REQUEST, "--resolv-conf %s must be an absolute path", o->resolv_conf);
     if (strchr(o->listen, ':') == NULL)
         return err_set(reterr, ERR_BAD_REQUEST, "--listen %s: HOST:PORT is needed", o->listen);
     return 0;
@@ -142,7 +147,7 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
                             .cluster_domain = "cluster.local", .gc_high_percent = 85, .gc_low_percent = 80, .pods_max = REPORT_PODS_MAX,
                             .manifests_every_ms = 20000, .manifest_url_every_ms = 20000, .runtime_request_ms = 120000,
                             .eviction_hard = EVICTION_HARD_DEFAULT, .eviction_soft = "", .eviction_soft_grace = "", .eviction_transition_ms = 300000,
-                            .system_reserved = "", .kube_reserved = "", .shutdown_by_priority = ""};
+                            .system_reserved = "", .kube_reserved = "", .pod_pids_max = -1, .shutdown_by_priority = ""};
     const struct flag flags[] = {
         {.name = "name", .type = FLAG_TEXT, .target = &ret->name, .help = "name of the Node"},
         {.name = "node-ip", .type = FLAG_TEXT, .target = &ret->node_ip, .help = "its address; of both families: with ','"},
@@ -175,6 +180,10 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
         {.name = "tunnel-bytes", .type = FLAG_INT, .target = &ret->tunnel_bytes, .help = "pods' packets are so much smaller than the node's, for what brings them to other nodes"},
         {.name = "cluster-dns", .type = FLAG_TEXT, .target = &ret->cluster_dns, .help = "address of the cluster's DNS; none: pods ask the node's"},
         {.name = "cluster-domain", .type = FLAG_TEXT, .target = &ret->cluster_domain, .help = "domain of services"},
+        {.name = "resolv-conf", .type = FLAG_TEXT, .target = &ret->resolv_conf, .environment = "KEELSON_RESOLV_CONF",
+         .help = "file that pods inherit DNS settings from; default: /etc/resolv.conf, or the upstream file of systemd-resolved"},
+        {.name = "pod-max-pids", .type = FLAG_INT, .target = &ret->pod_pids_max, .environment = "KEELSON_POD_MAX_PIDS",
+         .help = "maximum number of processes and threads in one pod; -1: unlimited"},
         {.name = "insecure-registry", .type = FLAG_BOOL, .target = &ret->insecure_registry, .help = "pull without checking certificates, or over HTTP"},
         {.name = "image-gc-high-threshold", .type = FLAG_INT, .target = &ret->gc_high_percent, .help = "percent of the disk in use from which on unused images are removed"},
         {.name = "image-gc-low-threshold", .type = FLAG_INT, .target = &ret->gc_low_percent, .help = "and down to which"},
@@ -262,6 +271,8 @@ struct nodeagent_options agent_options_component(const struct options *o, struct
         .tunnel_bytes = (unsigned)o->tunnel_bytes,
         .cluster_dns = o->cluster_dns,
         .cluster_domain = o->cluster_domain,
+        .resolv_conf = o->resolv_conf,
+        .pod_pids_max = o->pod_pids_max,
         .self = self,
         .eviction = o->eviction,
         .shutdown = o->shutdown,

@@ -14,6 +14,8 @@ struct options {
     const char *volumes_folder, *labels, *taints;
     const char *manifests, *config, *manifest_url;
     const char *eviction_hard, *eviction_soft, *eviction_soft_grace;
+    const char *resolv_conf;
+    int64_t pod_pids_max;
     int64_t eviction_grace_s, tunnel_bytes, pods_max;
     unsigned eviction_transition_ms;
     struct eviction eviction; /* what these say */

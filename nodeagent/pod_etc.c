@@ -63,19 +63,36 @@ static struct slice next_word(struct slice *line)
     return word;
 }
 
+bool pod_resolver_is_stub(struct slice file)
+{
+    bool has_stub = false;
+    while (file.size > 0) {
+        struct slice line = slice_cut(&file, '\n'), key = next_word(&line), server = next_word(&line);
+        if (!slice_is(key, "nameserver"))
+            continue;
+        if (!slice_is(server, "127.0.0.53") && !slice_is(server, "127.0.0.54"))
+            return false;
+        has_stub = true;
+    }
+    return has_stub;
+}
+
+/* Of several search lines the last one counts (resolv.conf(5)). The domain "." stands for none, and musl fails on it. */
 static void read_node_file(struct resolver *r, struct slice file, bool searches_only)
 {
+    struct slice searches = {0}, word;
     while (file.size > 0) {
-        struct slice line = slice_cut(&file, '\n'), key = next_word(&line), word;
-        while ((word = next_word(&line)).size > 0) {
-            if (slice_is(key, "search"))
-                add(&r->searches, word);
-            else if (slice_is(key, "nameserver") && !searches_only)
-                add(&r->servers, word);
-            else if (slice_is(key, "options") && !searches_only)
+        struct slice line = slice_cut(&file, '\n'), key = next_word(&line);
+        if (slice_is(key, "search"))
+            searches = line;
+        else if (slice_is(key, "nameserver") && !searches_only)
+            add(&r->servers, next_word(&line));
+        else if (slice_is(key, "options") && !searches_only)
+            while ((word = next_word(&line)).size > 0)
                 add_option(r, word);
-        }
     }
+    while ((word = next_word(&searches)).size > 0)
+        add(&r->searches, slice_of(word.data, word.size - (slice_has_suffix(word, SLICE(".")) ? 1 : 0)));
 }
 
 static void read_config(struct resolver *r, const struct json *config)
@@ -106,10 +123,10 @@ static void use_cluster(struct resolver *r, const struct pod_etc_options *o)
 
 static void print(const struct resolver *r, struct buf *out)
 {
-    for (size_t i = 0; i < r->servers.count; i++)
-        buf_printf(out, "nameserver %.*s\n", SLICE_ARGS(r->servers.words[i]));
     for (size_t i = 0; i < r->searches.count; i++)
         buf_printf(out, "%s%.*s%s", i == 0 ? "search " : " ", SLICE_ARGS(r->searches.words[i]), i + 1 == r->searches.count ? "\n" : "");
+    for (size_t i = 0; i < r->servers.count; i++)
+        buf_printf(out, "nameserver %.*s\n", SLICE_ARGS(r->servers.words[i]));
     for (size_t i = 0; i < r->options.count; i++)
         buf_printf(out, "%s%.*s%s", i == 0 ? "options " : " ", SLICE_ARGS(r->options.words[i]), i + 1 == r->options.count ? "\n" : "");
 }
@@ -132,6 +149,14 @@ const char *pod_resolver_build(const struct pod_etc_options *o, struct buf *out)
     return cut ? "Nameserver, search path or option limits were exceeded, some have been omitted" : NULL;
 }
 
+const char *pod_hostname(const struct pod *p, const char *cluster_domain, struct arena *arena)
+{
+    const struct slice subdomain = json_string_at(p->tree, "spec.subdomain");
+    if (!is_word(subdomain) || !json_bool_at(p->tree, "spec.setHostnameAsFQDN", false))
+        return p->hostname;
+    return arena_printf(arena, "%s.%.*s.%s.svc.%s", p->hostname, SLICE_ARGS(subdomain), p->namespace, cluster_domain);
+}
+
 void pod_hosts_build(const struct pod_etc_options *o, struct buf *out)
 {
     const struct pod *p = o->pod;
@@ -140,7 +165,8 @@ void pod_hosts_build(const struct pod_etc_options *o, struct buf *out)
         buf_append_str(out, "# Kubernetes-managed hosts file (host network).\n");
         buf_append_slice(out, o->node_file);
     } else {
-        buf_append_str(out, "# Kubernetes-managed hosts file.\n127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n");
+        buf_append_str(out, "# Kubernetes-managed hosts file.\n127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n"
+                            "fe00::0\tip6-localnet\nfe00::0\tip6-mcastprefix\nfe00::1\tip6-allnodes\nfe00::2\tip6-allrouters\n");
         for (struct slice rest = slice_str(o->address); rest.size > 0;) {
             const struct slice address = slice_cut(&rest, ',');
             buf_printf(out, "%.*s\t", SLICE_ARGS(address));

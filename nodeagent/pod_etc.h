@@ -18,6 +18,10 @@ struct pod_etc_options {
     struct slice node_file;                  /* the node's own /etc/hosts or /etc/resolv.conf */
 };
 
+/* With setHostnameAsFQDN and a subdomain the full name, in `arena`; else the short one. */
+const char *pod_hostname(const struct pod *p, const char *cluster_domain, struct arena *arena);
+/* Are all name servers of this resolv.conf the stub listeners of systemd-resolved? */
+bool pod_resolver_is_stub(struct slice file);
 /* By dnsPolicy and dnsConfig. Returns what could not be done as asked, for an event (a literal), or NULL. */
 const char *pod_resolver_build(const struct pod_etc_options *o, struct buf *out);
 void pod_hosts_build(const struct pod_etc_options *o, struct buf *out);

@@ -187,6 +187,25 @@ bool pod_path_descends(const char *path)
     return true;
 }
 
+const char *pod_path_clean(struct arena *arena, struct slice path)
+{
+    char *clean = arena_alloc(arena, path.size + 2);
+    size_t size = 0;
+    while (path.size > 0) {
+        const struct slice part = slice_cut(&path, '/');
+        if (slice_is(part, "..")) {
+            while (size > 0 && clean[--size] != '/')
+                ;
+        } else if (part.size > 0 && !slice_is(part, ".")) {
+            clean[size++] = '/';
+            memcpy(clean + size, part.data, part.size);
+            size += part.size;
+        }
+    }
+    clean[size] = '\0';
+    return size == 0 ? "/" : clean;
+}
+
 static void parse_mounts(struct pod *p, struct pod_container *c, const struct json *container)
 {
     const struct json *mounts = json_get(container, "volumeMounts");
@@ -195,7 +214,7 @@ static void parse_mounts(struct pod *p, struct pod_container *c, const struct js
     while (json_next(&at)) {
         struct pod_mount *m = &c->mounts[c->mount_count++];
         m->volume = text_or(p, json_get(at.value, "name"), "");
-        m->path = text_or(p, json_get(at.value, "mountPath"), "/");
+        m->path = pod_path_clean(&p->arena, json_string(json_get(at.value, "mountPath")));
         m->sub_path = text_of(p, json_get(at.value, "subPath"));
         m->read_only = json_bool(json_get(at.value, "readOnly"), false);
         struct slice propagation = json_string(json_get(at.value, "mountPropagation"));
@@ -597,6 +616,19 @@ static const char *hostname_of(struct pod *p, const char *name)
     return arena_strdup(&p->arena, host);
 }
 
+/* sysctl.d(5): where the first separator is a slash, slashes and dots change places. */
+static void parse_sysctls(struct pod *p, const struct json *sysctls)
+{
+    p->sysctls = arena_alloc(&p->arena, json_size(sysctls) * sizeof *p->sysctls);
+    for (struct json_iterator at = json_iterate(sysctls); json_next(&at);) {
+        char *name = arena_strdup(&p->arena, json_string(json_get(at.value, "name")));
+        const bool has_slashes = name[strcspn(name, "./")] == '/';
+        for (char *c = name; has_slashes && *c != '\0'; c++)
+            *c = (char)(*c == '/' ? '.' : *c == '.' ? '/' : *c);
+        p->sysctls[p->sysctl_count++] = (struct pod_sysctl){name, text_or(p, json_get(at.value, "value"), "")};
+    }
+}
+
 static void parse_meta(struct pod *p)
 {
     const struct json *meta = json_get(p->tree, "metadata"), *spec = json_get(p->tree, "spec");
@@ -624,7 +656,8 @@ static void parse_meta(struct pod *p)
     p->own_users = !json_bool(json_get(spec, "hostUsers"), true);
     p->share_pid = json_bool(json_get(spec, "shareProcessNamespace"), false);
     p->fs_group = json_int_or(json_at(spec, "securityContext.fsGroup"), -1);
-    p->sysctls = json_at(spec, "securityContext.sysctls");
+    p->strict_groups = slice_is(json_string_at(spec, "securityContext.supplementalGroupsPolicy"), "Strict");
+    parse_sysctls(p, json_at(spec, "securityContext.sysctls"));
     p->gates = json_get(spec, "readinessGates");
     const struct json *secrets = json_get(spec, "imagePullSecrets");
     p->pull_secrets = arena_alloc(&p->arena, (json_size(secrets) + 1) * sizeof *p->pull_secrets);

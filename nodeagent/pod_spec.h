@@ -107,7 +107,7 @@ struct pod_volume {
 enum pod_propagation { POD_MOUNTS_PRIVATE, POD_MOUNTS_FROM_NODE, POD_MOUNTS_SHARED };
 
 struct pod_mount {
-    const char *volume, *path, *sub_path;
+    const char *volume, *path, *sub_path; /* path: as pod_path_clean gives it */
     bool read_only, expand; /* expand: sub_path is a subPathExpr */
     enum pod_propagation propagation;
 };
@@ -120,6 +120,10 @@ struct pod_device {
 struct pod_host_port {
     int host_port, container_port;
     const char *protocol, *host_ip; /* "tcp"; "" is every address */
+};
+
+struct pod_sysctl {
+    const char *name, *value; /* the name with dots, however the pod writes it */
 };
 
 /* What a container asks for and may use. */
@@ -174,7 +178,9 @@ struct pod {
     bool deleting, host_network, host_pid, host_ipc, share_pid, service_links;
     bool own_users;                /* hostUsers: false */
     int64_t fs_group;              /* owns the pod's own volumes, and is a group of its processes; -1: none */
-    const struct json *sysctls;    /* as the API has them */
+    bool strict_groups;            /* supplementalGroupsPolicy Strict */
+    struct pod_sysctl *sysctls;
+    size_t sysctl_count;
     const struct json *gates;      /* readinessGates */
     struct pod_host_port *ports;
     size_t port_count;
@@ -206,6 +212,8 @@ bool pod_volume_source(const struct json *from, struct arena *arena, struct pod_
 struct pod_resources pod_resources_read(const struct json *resources);
 
 bool pod_path_descends(const char *path); /* relative, and no part of it is ".." */
+/* The absolute path without ".", ".." and repeated or trailing slashes. A relative one begins at the root. */
+const char *pod_path_clean(struct arena *arena, struct slice path);
 const char *pod_qos_text(enum pod_qos qos);
 const char *pod_probe_text(enum pod_probe_kind kind); /* "Liveness" */
 

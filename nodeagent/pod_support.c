@@ -3,7 +3,6 @@
 
 enum allowed {
     ABSENT,  /* or empty */
-    NO,      /* or false */
     ONE_OF,  /* or absent */
 };
 
@@ -19,7 +18,6 @@ static const struct setting of_pod[] = {
     {.path = "resourceClaims"},
     {.path = "resources"},
     {.path = "hostnameOverride"},
-    {"setHostnameAsFQDN", NO, NULL, false},
     {"os.name", ONE_OF, "linux", false},
     {.path = "securityContext.windowsOptions"},
 };
@@ -56,7 +54,6 @@ static bool is_empty(const struct json *v)
 static bool is_allowed(const struct setting *s, const struct json *v)
 {
     switch (s->allowed) {
-    case NO: return !json_bool(v, false);
     case ONE_OF: return is_empty(v) || is_listed(s->values, json_string(v));
     default: return is_empty(v);
     }
@@ -107,15 +104,15 @@ bool pod_sysctl_is_safe(struct slice name)
 {
     return is_listed("kernel.shm_rmid_forced,net.ipv4.ip_local_port_range,net.ipv4.tcp_syncookies,net.ipv4.ping_group_range,"
                      "net.ipv4.ip_unprivileged_port_start,net.ipv4.ip_local_reserved_ports,net.ipv4.tcp_keepalive_time,"
-                     "net.ipv4.tcp_fin_timeout,net.ipv4.tcp_keepalive_intvl,net.ipv4.tcp_keepalive_probes",
+                     "net.ipv4.tcp_fin_timeout,net.ipv4.tcp_keepalive_intvl,net.ipv4.tcp_keepalive_probes,net.ipv4.tcp_rmem,"
+                     "net.ipv4.tcp_wmem",
                      name);
 }
 
-static void check_sysctls(struct pod *p, const struct json *sysctls)
+static void check_sysctls(struct pod *p)
 {
-    struct json_iterator at = json_iterate(sysctls);
-    while (json_next(&at)) {
-        struct slice name = json_string(json_get(at.value, "name"));
+    for (size_t i = 0; i < p->sysctl_count; i++) {
+        struct slice name = slice_str(p->sysctls[i].name);
         bool fits = pod_sysctl_is_safe(name) && !(p->host_network && slice_has_prefix(name, SLICE("net."))) &&
                     !(p->host_ipc && slice_has_prefix(name, SLICE("kernel.shm")));
         if (!fits && p->unsupported == NULL)
@@ -145,7 +142,7 @@ void pod_support_check(struct pod *p)
     check_containers(p, json_get(spec, "initContainers"), "Always");
     check_containers(p, json_get(spec, "containers"), "");
     check_each(p, of_volume, ARRAY_LEN(of_volume), json_get(spec, "volumes"), "volume");
-    check_sysctls(p, json_at(spec, "securityContext.sysctls"));
+    check_sysctls(p);
     if (p->own_users && (p->host_network || p->host_pid || p->host_ipc) && p->unsupported == NULL) /* of a static pod: the API refuses it */
         p->unsupported = "hostUsers false is not supported with hostNetwork, hostPID or hostIPC";
     check_ephemeral(p, json_get(spec, "ephemeralContainers"));

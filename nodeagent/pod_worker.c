@@ -418,6 +418,8 @@ static void container_started(struct pod_worker *w, int status, const struct err
         c->post_starting = spec->post_start.kind != POD_HANDLER_NONE;
         tell(w, spec->name, false, "Created", "Created container: %s", spec->name);
         tell(w, spec->name, false, "Started", "Started container %s", spec->name);
+        if (w->call.notice != NULL)
+            tell(w, spec->name, true, "ImageSettingChanged", "%s", w->call.notice);
         if (w->call.skipped_variables > 0)
             tell(w, spec->name, true, "InvalidEnvironmentVariableNames",
                  "%zu keys from envFrom were skipped since they are considered invalid environment variable names",

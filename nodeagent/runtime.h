@@ -33,7 +33,7 @@ enum runtime_verb {
     RUNTIME_CONTAINER_START, /* attempt `attempt` of container `index` → container_id, started_ms */
     RUNTIME_CONTAINER_RESIZE, /* its cgroup gets what the container has by now */
     RUNTIME_POD_LIMITS,       /* what all of them may use together: nothing binds them when `unlimited` */
-    RUNTIME_CONTAINER_SIGNAL, /* `signal` to its first process; gone already is fine; ERR_TIMEOUT: it may not have got it */
+    RUNTIME_CONTAINER_SIGNAL, /* `signal` to its first process, for SIGTERM its image's stop signal; gone already is fine; ERR_TIMEOUT: it may not have got it */
     RUNTIME_CONTAINER_EXEC,   /* `command` beside it → exit_code, output; ERR_TIMEOUT: it was killed after timeout_ms;
                                  ERR_CONNECT: the runtime is down, and nobody knows how it went */
 };
@@ -58,7 +58,8 @@ struct runtime_call {
     char image_ref[IMAGE_DIGEST_REF_SIZE]; /* by which a registry serves the image; "": not known */
     int64_t started_ms;
     bool pulled;
-    const char *notice;       /* of SANDBOX_START: what of its DNS settings could not be done, a literal; or NULL */
+    const char *notice;       /* a literal for a warning event, or NULL. Of SANDBOX_START: what of its DNS settings could not be
+                                 done; of CONTAINER_START: what it got unlike its image says */
     bool unstarted;           /* of a failed CONTAINER_START: it is the container's own fault, and the attempt is over */
     size_t skipped_variables; /* of CONTAINER_START: keys of envFrom that cannot be names */
     int exit_code;

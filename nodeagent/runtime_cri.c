@@ -207,6 +207,7 @@ static struct json *sandbox_config(struct call *c)
                                          .cgroup = arena_printf(&c->w.arena, "/%s", cgroup),
                                          .logs = logs,
                                          .host = &c->rt->place.facts,
+                                         .hostname = runtime_work_hostname(&c->w),
                                          .resolver = buf_slice(&resolver)};
     struct json *config = cri_config_sandbox(c->doc, &o);
     mem_free(cgroup);
@@ -267,16 +268,6 @@ static void on_sandbox_runs(struct call *c, int status)
         ask(c, &cri_sandbox_status, cri_by_id(c->doc, c->id), c->rt->request_ms, on_sandbox_status);
 }
 
-/* CRI has no limit for the processes of one container: those of a pod share what its containers would have. */
-static int processes_limit(struct call *c)
-{
-    char text[32], *path = cgroup_path_of(c->rt->cgroup_root, c->w.request->pod, NULL);
-    (void)snprintf(text, sizeof text, "%zu", OCI_PIDS_MAX * c->w.request->pod->container_count);
-    int rv = host_cgroup_write("pids", path, "pids.max", text, &c->w.err);
-    mem_free(path);
-    return rv;
-}
-
 /* After a failure the worker asks for SANDBOX_STOP before it tries again. */
 static void sandbox_start(struct call *c)
 {
@@ -297,9 +288,7 @@ static void sandbox_start(struct call *c)
     if (rv == 0)
         rv = runtime_work_etc_write(&c->w); /* the sandbox's name servers; addresses follow */
     if (rv == 0)
-        rv = cgroup_pod_make(c->rt->cgroup_root, p, &c->w.err);
-    if (rv == 0)
-        rv = processes_limit(c);
+        rv = cgroup_pod_make(c->rt->cgroup_root, p, c->rt->place.pod_pids_max, &c->w.err);
     if (rv == 0)
         rv = host_memory_open(runtime_work_pod_folder(&c->w, "/" HOST_MEMORY), &c->w.err);
     if (rv < 0) {
@@ -837,7 +826,8 @@ int runtime_cri_new(struct env *env, const struct runtime_cri_options *o, struct
                     struct runtime_cri **ret_cri, struct err *reterr)
 {
     struct runtime_cri *rt = NEW(struct runtime_cri);
-    const struct runtime_place_options place = {o->root, o->self, o->node_ip, o->cluster_dns, o->cluster_domain};
+    const struct runtime_place_options place = {o->root,           o->self,        o->node_ip,     o->cluster_dns,
+                                                o->cluster_domain, o->resolv_conf, o->pod_pids_max};
     rt->env = env;
     rt->events = o->events;
     rt->changed = o->changed;

@@ -2,6 +2,7 @@
 #include "nodeagent/runtime_cri_config.h"
 
 #include <stdio.h>
+#include <strings.h>
 
 #include "nodeagent/host.h"
 #include "nodeagent/runtime_cri_messages.h"
@@ -22,14 +23,6 @@ int cri_config_check_volumes(const struct pod *p, struct err *reterr)
                 "MountVolume.SetUp failed for volume \"%s\" : only the node agent's own runtime mounts images",
                 p->volumes[i].name);
     return 0;
-}
-
-static struct json *texts(struct json_doc *d, const char *const *from)
-{
-    struct json *list = json_new_array(d);
-    for (; from != NULL && *from != NULL; from++)
-        json_append(list, json_new_str(d, *from));
-    return list;
 }
 
 static struct json *number(struct json_doc *d, int64_t value)
@@ -122,7 +115,7 @@ struct json *cri_config_sandbox(struct json_doc *d, const struct cri_config_opti
     json_set_str(d, meta, "namespace", p->namespace);
     json_set_str(d, meta, "uid", p->uid);
     if (!p->host_network)
-        json_set_str(d, config, "hostname", p->hostname);
+        json_set_str(d, config, "hostname", o->hostname);
     json_set_str(d, config, "log_directory", o->logs);
     put_resolver(d, config, o->resolver);
     put_ports(d, config, p);
@@ -131,10 +124,8 @@ struct json *cri_config_sandbox(struct json_doc *d, const struct cri_config_opti
         json_set(d, config, "annotations", json_copy(d, annotations));
     struct json *platform = json_ensure_object(d, config, "linux");
     json_set_str(d, platform, "cgroup_parent", o->cgroup);
-    struct json_iterator at = json_iterate(p->sysctls);
-    while (json_next(&at))
-        json_set_string(d, json_ensure_object(d, platform, "sysctls"), json_string(json_get(at.value, "name")).data,
-                        json_string(json_get(at.value, "value")));
+    for (size_t i = 0; i < p->sysctl_count; i++)
+        json_set_str(d, json_ensure_object(d, platform, "sysctls"), p->sysctls[i].name, p->sysctls[i].value);
     struct json *security = json_ensure_object(d, platform, "security_context");
     json_set(d, security, "namespace_options", namespaces(d, o));
     json_set_bool(d, security, "privileged", has_privileged(p));
@@ -198,7 +189,7 @@ static struct json *capabilities(struct json_doc *d, const char *const *names)
 {
     struct json *list = json_new_array(d);
     for (; names != NULL && *names != NULL; names++)
-        json_append(list, json_new_str(d, strncmp(*names, "CAP_", 4) == 0 ? *names + 4 : *names));
+        json_append(list, json_new_str(d, strncasecmp(*names, "CAP_", 4) == 0 ? *names + 4 : *names));
     return list;
 }
 
@@ -209,13 +200,8 @@ static int put_user(struct json_doc *d, struct json *security, const struct cri_
     const struct slice name = json_string(json_get(o->image, "username"));
     const bool by_name = c->run_as_user < 0 && json_get(o->image, "uid") == NULL && name.size > 0;
     const int64_t uid = c->run_as_user >= 0 ? c->run_as_user : json_int_at(o->image, "uid.value", 0);
-    if (by_name && c->non_root)
-        return err_set(
-            reterr, ERR_INVALID,
-            "container has runAsNonRoot and image has non-numeric user (%.*s), cannot verify user is non-root "
-            "(pod: \"%s_%s(%s)\", container: %s)",
-            SLICE_ARGS(name), o->pod->name, o->pod->namespace, o->pod->uid, c->name);
-    int rv = by_name ? 0 : oci_user_check(o->pod, c, uid, reterr);
+    char room[DECIMAL_TEXT_SIZE];
+    int rv = oci_user_check(o->pod, c, by_name ? name : decimal_text(uid, room), reterr);
     if (by_name)
         json_set_string(d, security, "run_as_username", name);
     else
@@ -229,6 +215,7 @@ static int put_user(struct json_doc *d, struct json *security, const struct cri_
     if (o->pod->fs_group >= 0)
         json_append(groups, json_new_int(d, o->pod->fs_group));
     json_set(d, security, "supplemental_groups", groups);
+    json_set_int(d, security, "supplemental_groups_policy", o->pod->strict_groups);
     return rv;
 }
 
@@ -276,8 +263,8 @@ static int put_security(struct json_doc *d, struct json *security, const struct 
     json_set_bool(d, security, "readonly_rootfs", c->read_only_root);
     json_set_bool(d, security, "no_new_privs", c->no_new_privileges);
     if (!c->privileged) {
-        json_set(d, security, "masked_paths", texts(d, oci_masked));
-        json_set(d, security, "readonly_paths", texts(d, oci_read_only));
+        json_set(d, security, "masked_paths", oci_masked_paths(d, o->host));
+        json_set(d, security, "readonly_paths", oci_read_only_paths(d));
     }
     int rv = oci_labels_check(c, o->host->selinux, reterr);
     if (rv == 0)
@@ -298,6 +285,10 @@ struct json *cri_config_resources(struct json_doc *d, const struct pod *p, const
         json_set_int(d, r, "cpu_quota", oci_cpu_quota_us(c->has.cpu_limit_milli));
     if (c->has.memory_limit_bytes > 0)
         json_set_int(d, r, "memory_limit_in_bytes", c->has.memory_limit_bytes);
+    if (oci_swap_limit(c, host) > 0)
+        json_set_int(d, r, "memory_swap_limit_in_bytes", oci_swap_limit(c, host));
+    if (host->cgroup_v2)
+        json_set(d, r, "unified", oci_unified(d, host));
     json_set_int(d, r, "oom_score_adj", oci_oom_score(p, c, host->memory_bytes, oci_may_lower_oom(host->capabilities)));
     return r;
 }

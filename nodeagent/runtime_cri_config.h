@@ -22,6 +22,7 @@ struct cri_config_options {
     const char *logs;                      /* folder of the pod's logs */
     const struct host_facts *host;
 
+    const char *hostname;  /* of the sandbox */
     struct slice resolver; /* of the sandbox: its /etc/resolv.conf */
 
     unsigned attempt;         /* this and what follows is of a container */

@@ -214,6 +214,8 @@ static const struct protobuf_field resources_fields[] = {
     {.number = 3, .name = "cpu_shares", .type = PROTOBUF_INT},
     {.number = 4, .name = "memory_limit_in_bytes", .type = PROTOBUF_INT},
     {.number = 5, .name = "oom_score_adj", .type = PROTOBUF_INT},
+    {.number = 9, .name = "unified", .type = PROTOBUF_MAP},
+    {.number = 10, .name = "memory_swap_limit_in_bytes", .type = PROTOBUF_INT},
     {0},
 };
 static const struct protobuf_message resources = {"LinuxContainerResources", resources_fields};
@@ -232,6 +234,7 @@ static const struct protobuf_field container_security_fields[] = {
     {.number = 6, .name = "run_as_username"},
     {.number = 7, .name = "readonly_rootfs", .type = PROTOBUF_BOOL},
     {.number = 8, .name = "supplemental_groups", .type = PROTOBUF_INT, .repeated = true},
+    {.number = 17, .name = "supplemental_groups_policy", .type = PROTOBUF_INT},
     {.number = 11, .name = "no_new_privs", .type = PROTOBUF_BOOL},
     {.number = 13, .name = "masked_paths", .repeated = true},
     {.number = 14, .name = "readonly_paths", .repeated = true},

@@ -11,6 +11,7 @@
 #include "common/mem.h"
 #include "nodeagent/cgroup.h"
 #include "nodeagent/host.h"
+#include "nodeagent/oci_image.h"
 #include "nodeagent/oci_spec.h"
 #include "nodeagent/runtime_left.h"
 #include "nodeagent/runtime_oci_parts.h"
@@ -179,13 +180,9 @@ static int spec_write(struct call *c, struct oci_spec_options *o, struct err *re
     o->data = c->w.request->fetched;
     o->facts = runtime_work_facts(&c->w);
     o->ret_skipped = &c->w.request->skipped_variables;
-    o->hostname = o->pod->hostname;
+    o->hostname = runtime_work_hostname(&c->w);
     o->users = c->users;
-    o->capabilities = c->rt->place.facts.capabilities;
-    o->apparmor = c->rt->place.facts.apparmor;
-    o->selinux = c->rt->place.facts.selinux;
-    o->open_files_max = c->rt->place.facts.open_files_max;
-    o->memory_capacity_bytes = c->rt->place.facts.memory_bytes;
+    o->host = &c->rt->place.facts;
     if (o->container != NULL && o->container->seccomp_file != NULL)
         rv = seccomp_read(o->container, &seccomp, reterr);
     o->seccomp = buf_slice(&seccomp);
@@ -351,7 +348,7 @@ static void sandbox_start(struct call *c)
     if (rv == 0)
         rv = runtime_work_pod_write(&c->w, "");
     if (rv == 0)
-        rv = cgroup_pod_make(c->rt->cgroup_root, c->w.request->pod, &c->w.err);
+        rv = cgroup_pod_make(c->rt->cgroup_root, c->w.request->pod, c->rt->place.pod_pids_max, &c->w.err);
     if (rv < 0)
         finish(c, rv);
     else if (volume_images_wanted(c->w.request->pod))
@@ -447,9 +444,23 @@ static void started_tell(struct call *c)
     (void)snprintf(r->image_id, sizeof r->image_id, "%s", c->image.id);
 }
 
+static struct slice stop_signal_of(const struct call *c) { return json_string_at(c->image.config, "config.StopSignal"); }
+
+static const char *notice_of(struct call *c)
+{
+    struct host_stat st;
+    if (host_stat(arena_printf(&c->w.arena, "%s/" HOST_GROUP_KEPT, c->folder), &st) == 0)
+        return "The container keeps the group that it had before the node's upgrade as a supplementary group, "
+               "because files on one of its volumes are accessible only through that group";
+    if (stop_signal_of(c).size > 0 && oci_signal_parse(stop_signal_of(c)) == 0)
+        return "The image's STOPSIGNAL is not a signal: the container is stopped with SIGTERM";
+    return NULL;
+}
+
 static void container_runs(struct call *c)
 {
     started_tell(c);
+    c->w.request->notice = notice_of(c);
     runtime_oci_shim_watch(c->rt, runtime_oci_pid(c->folder, "shim.pid"), c->w.request->pod->uid, runtime_work_container(&c->w)->name,
                            c->w.request->attempt, c->id, c->folder, c->image.id);
     finish(c, 0);
@@ -511,6 +522,10 @@ static int container_prepare(struct call *c, struct oci_spec_options *o, char **
         rv = target_find(c, container->target, &o->target_pid, &c->w.err);
     if (rv == 0)
         rv = runtime_work_binds(&c->w, &b);
+    if (rv == 0)
+        rv = runtime_oci_rootfs_write(c->rt, &b, &c->w.err);
+    if (rv == 0)
+        runtime_oci_devices_add(&b);
     o->binds = b.binds;
     o->bind_count = b.count;
     o->devices = b.devices;
@@ -532,7 +547,8 @@ static void on_container_image(struct image_request *r, int status, const struct
     if (rv == 0)
         rv = spec_write(c, &o, &c->w.err);
     if (rv == 0)
-        rv = runtime_work_attempt_note(&c->w, &(struct runtime_attempt){.folder = c->folder, .id = c->id, .image_id = c->image.id, .log_file = log_file});
+        rv = runtime_work_attempt_note(&c->w, &(struct runtime_attempt){.folder = c->folder, .id = c->id, .image_id = c->image.id, .log_file = log_file,
+                                                                        .stop_signal = oci_signal_parse(stop_signal_of(c))});
     if (rv < 0)
         finish(c, rv);
     else
@@ -593,7 +609,9 @@ static void container_signal(struct call *c)
     size_t n = runtime_oci_argv(c->rt, c->w.request->pod->uid, c->id, c->w.argv, &c->w.arena);
     c->w.argv[n++] = "kill";
     c->w.argv[n++] = c->id;
-    c->w.argv[n++] = arena_printf(&c->w.arena, "%d", c->w.request->signal);
+    const int signal = c->w.request->signal != SIGTERM ? c->w.request->signal
+                                                       : runtime_work_stop_signal(runtime_work_attempt_folder(&c->w, c->w.request->attempt));
+    c->w.argv[n++] = arena_printf(&c->w.arena, "%d", signal);
     c->w.argv[n] = NULL;
     c->w.run = (struct proc_run){.argv = c->w.argv, .stdout_fd = -1, .stderr_fd = -1, .timeout_ms = c->rt->request_ms,
                                .done = on_signalled, .data = c};
@@ -618,7 +636,7 @@ static void container_resize(struct call *c)
 {
     struct buf text = {0};
     const char *file = arena_printf(&c->w.arena, "%s/resources.json", runtime_work_attempt_folder(&c->w, c->w.request->attempt));
-    oci_limits_build(runtime_work_container(&c->w), &text);
+    oci_limits_build(runtime_work_container(&c->w), &c->rt->place.facts, &text);
     int rv = host_write_file(file, buf_slice(&text), 0600, &c->w.err);
     buf_release(&text);
     if (rv < 0) {
@@ -854,7 +872,7 @@ int runtime_oci_new(struct env *env, const struct runtime_oci_options *o, struct
     rt->program = mem_strdup(o->program);
     rt->cgroup_root = mem_strdup(o->cgroup_root);
     rt->pause_image = mem_strdup(o->pause_image);
-    const struct runtime_place_options place = {o->root, o->self, o->node_ip, o->cluster_dns, o->cluster_domain};
+    const struct runtime_place_options place = {o->root, o->self, o->node_ip, o->cluster_dns, o->cluster_domain, o->resolv_conf, o->pod_pids_max};
     rt->place.mounts_of = runtime_oci_sandbox_shim;
     int rv = runtime_place_init(&rt->place, env, &place, reterr);
     rt->network = (struct netns_options){
@@ -864,6 +882,8 @@ int runtime_oci_new(struct env *env, const struct runtime_oci_options *o, struct
         .conf_dir = o->network.conf_dir == NULL ? NULL : mem_strdup(o->network.conf_dir),
         .mtu = o->network.mtu,
     };
+    if (rv == 0)
+        rv = runtime_oci_upgrade_note(rt, reterr);
     if (rv == 0)
         rv = host_mkdirs(rt->state, 0700, reterr);
     if (rv < 0) {

@@ -33,6 +33,7 @@ struct runtime_oci {
     struct runtime_events events;
     int machine_mounts;
     unsigned request_ms;
+    int64_t upgraded_ms; /* when this node last ran a release that gave users the group 0; 0: it never did */
     struct list shims, calls, streams;
     struct runtime_counts counts;
     uint64_t exec_count; /* names their folders */
@@ -62,6 +63,13 @@ void runtime_oci_shims_give_up(struct runtime_oci *rt, const char *uid);
 int runtime_oci_recover(void *impl, void (*found)(void *arg, const struct runtime_found *f), void *arg, struct err *reterr);
 /* runtime_oci.c: a shim of this pod has ended: whoever stops the pod may have waited for it. */
 void runtime_oci_stop_waits_check(struct runtime_oci *rt, const char *uid);
+
+/* runtime_oci_rootfs.c: sets upgraded_ms, before the state directory is created. */
+int runtime_oci_upgrade_note(struct runtime_oci *rt, struct err *reterr);
+/* runtime_oci_rootfs.c: writes HOST_ROOTFS for the shim of this container. */
+int runtime_oci_rootfs_write(const struct runtime_oci *rt, const struct binds *b, struct err *reterr);
+/* runtime_oci_rootfs.c: adds the node's devices to those of `b`, if the container is privileged. */
+void runtime_oci_devices_add(struct binds *b);
 
 /* runtime_stream.c */
 void runtime_oci_stream_start(void *impl, struct runtime_stream *s);

@@ -1,6 +1,7 @@
 #include "common/base.h"
 #include "nodeagent/runtime_work.h"
 
+#include <signal.h>
 #include <stdio.h>
 
 #include "common/json.h"
@@ -12,6 +13,7 @@
 #define HELPER_TIMEOUT_MS 600000
 #define ATTEMPTS_KEPT 2
 #define CREDENTIALS_FILE_BYTES_MAX (1024 * 1024)
+#define RESOLVED_UPSTREAMS "/run/systemd/resolve/resolv.conf"
 
 /* --- the node --- */
 
@@ -38,6 +40,8 @@ int runtime_place_init(struct runtime_place *p, struct env *env, const struct ru
         log_warn(env->log, "credentials of the node have no effect", "why=%s", warning);
     buf_release(&file);
     buf_release(&keyring);
+    p->resolv_conf = mem_strdup(o->resolv_conf);
+    p->pod_pids_max = o->pod_pids_max;
     return host_facts(p->root, &p->facts, reterr);
 }
 
@@ -48,6 +52,7 @@ void runtime_place_release(struct runtime_place *p)
     mem_free(p->node_ip);
     mem_free(p->cluster_dns);
     mem_free(p->cluster_domain);
+    mem_free(p->resolv_conf);
 }
 
 void runtime_work_release(struct runtime_work *w)
@@ -119,17 +124,36 @@ int runtime_work_pod_write(struct runtime_work *w, const char *address)
     return rv;
 }
 
+const char *runtime_work_hostname(struct runtime_work *w)
+{
+    const struct pod *p = w->request->pod;
+    return p->host_network ? w->place->facts.hostname : pod_hostname(p, w->place->cluster_domain, &w->arena);
+}
+
+/* A pod cannot reach systemd-resolved's stub on the node's loopback, so it gets the servers behind the stub. */
+static int node_resolver_read(const char *configured, struct buf *out, struct err *reterr)
+{
+    struct host_stat st;
+    if (configured != NULL)
+        return *configured == '\0' ? 0 : host_read_file(configured, 0, RUNTIME_STATE_BYTES_MAX, out, reterr);
+    (void)host_read_file("/etc/resolv.conf", 0, RUNTIME_STATE_BYTES_MAX, out, NULL); /* it may be missing */
+    if (!pod_resolver_is_stub(buf_slice(out)) || host_stat(RESOLVED_UPSTREAMS, &st) < 0)
+        return 0;
+    buf_reset(out);
+    return host_read_file(RESOLVED_UPSTREAMS, 0, RUNTIME_STATE_BYTES_MAX, out, reterr);
+}
+
 /* A node without such files of its own adds nothing to them. */
 int runtime_work_etc_write(struct runtime_work *w)
 {
     struct buf hosts = {0}, resolver = {0}, node_hosts = {0}, node_resolver = {0};
-    char *hostname = arena_printf(&w->arena, "%s\n", w->request->pod->hostname);
+    char *hostname = arena_printf(&w->arena, "%s\n", runtime_work_hostname(w));
     struct pod_etc_options o = {.pod = w->request->pod,
                                 .address = w->request->address,
                                 .cluster_dns = w->place->cluster_dns,
                                 .cluster_domain = w->place->cluster_domain};
     (void)host_read_file("/etc/hosts", 0, RUNTIME_STATE_BYTES_MAX, &node_hosts, NULL);
-    (void)host_read_file("/etc/resolv.conf", 0, RUNTIME_STATE_BYTES_MAX, &node_resolver, NULL);
+    int rv = node_resolver_read(w->place->resolv_conf, &node_resolver, &w->err);
     o.node_file = buf_slice(&node_hosts);
     pod_hosts_build(&o, &hosts);
     o.node_file = buf_slice(&node_resolver);
@@ -140,7 +164,8 @@ int runtime_work_etc_write(struct runtime_work *w)
     } files[] = {{"/etc/hosts", buf_slice(&hosts)},
                  {"/etc/hostname", slice_str(hostname)},
                  {"/etc/resolv.conf", buf_slice(&resolver)}};
-    int rv = host_mkdirs(runtime_work_pod_folder(w, "/etc"), 0755, &w->err);
+    if (rv == 0)
+        rv = host_mkdirs(runtime_work_pod_folder(w, "/etc"), 0755, &w->err);
     for (size_t i = 0; i < ARRAY_LEN(files) && rv == 0; i++)
         rv = host_write_file(runtime_work_pod_folder(w, files[i].path), files[i].content, 0644, &w->err);
     buf_release(&hosts);
@@ -342,11 +367,23 @@ int runtime_work_attempt_note(struct runtime_work *w, const struct runtime_attem
     json_set_str(d, object, "name", runtime_work_container(w)->image);
     if (a->runtime != NULL)
         json_set_str(d, object, "runtime", a->runtime);
+    if (a->stop_signal > 0)
+        json_set_int(d, object, "stopSignal", a->stop_signal);
     if (runtime_work_container(w)->message_from_log)
         json_set_str(d, object, "messageLog", a->log_file);
     int rv = runtime_json_write(arena_printf(&w->arena, "%s/meta.json", a->folder), object, &w->err);
     json_doc_free(d);
     return rv;
+}
+
+int runtime_work_stop_signal(const char *folder)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *meta = NULL;
+    (void)host_list_read(folder, "meta", RUNTIME_STATE_BYTES_MAX, d, &meta, NULL); /* unreadable: the default */
+    const int signal = (int)json_int_at(meta, "stopSignal", SIGTERM);
+    json_doc_free(d);
+    return signal;
 }
 
 int runtime_work_attempt_unstarted(struct runtime_work *w, const char *folder)

@@ -22,14 +22,16 @@
 /* The node as a runtime knows it. Texts are its own. */
 struct runtime_place {
     struct env *env;
-    char *root, *self, *node_ip, *cluster_dns, *cluster_domain;
+    char *root, *self, *node_ip, *cluster_dns, *cluster_domain, *resolv_conf;
+    int64_t pod_pids_max;
     struct host_facts facts;
     /* A process that has the mounts of the pod: its memory, and what is mounted for it alone. 0: there are none yet. */
     int (*mounts_of)(const struct runtime_place *p, const char *uid);
 };
 
 struct runtime_place_options {
-    const char *root, *self, *node_ip, *cluster_dns, *cluster_domain;
+    const char *root, *self, *node_ip, *cluster_dns, *cluster_domain, *resolv_conf;
+    int64_t pod_pids_max;
 };
 int runtime_place_init(struct runtime_place *p, struct env *env, const struct runtime_place_options *o,
                        struct err *reterr);
@@ -67,6 +69,9 @@ struct environment_facts runtime_work_facts(const struct runtime_work *w);
 struct slice runtime_work_credentials(struct runtime_work *w); /* what the pod's images may be pulled with */
 void runtime_work_pull_failed(struct runtime_work *w); /* adds to w->err which credentials of the node were ignored */
 
+/* The host name that the pod's containers see: in the node's network, the node's. */
+const char *runtime_work_hostname(struct runtime_work *w);
+
 /* Errors are in w->err. */
 int runtime_work_pod_write(struct runtime_work *w, const char *address); /* pod.json */
 int runtime_work_etc_write(
@@ -94,8 +99,11 @@ int runtime_work_binds(struct runtime_work *w, struct binds *b);
 struct runtime_attempt {
     const char *folder, *id, *image_id, *log_file;
     const char *runtime; /* whose id it is; NULL: the runtime program's */
+    int stop_signal;     /* of its image; 0: SIGTERM, or the runtime knows it */
 };
 int runtime_work_attempt_note(struct runtime_work *w, const struct runtime_attempt *a);
+/* The signal that asks the attempt in `folder` to stop. */
+int runtime_work_stop_signal(const char *folder);
 /* One that could not be started is kept like one that has ended: w->err says why. */
 int runtime_work_attempt_unstarted(struct runtime_work *w, const char *folder);
 

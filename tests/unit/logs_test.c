@@ -21,7 +21,7 @@ static void frames_lines(void **state)
     assert_slice_equal(buf_slice(&out), "2023-11-14T22:13:20.123456789Z stdout F one\n"
                                         "2023-11-14T22:13:20.123456789Z stdout F two\n"
                                         "2023-11-14T22:13:20.123456789Z stdout F \n"
-                                        "2023-11-14T22:13:20.123456789Z stdout F three\n");
+                                        "2023-11-14T22:13:20.123456789Z stdout P three\n");
     buf_release(&out);
     logs_framer_release(&f);
 }

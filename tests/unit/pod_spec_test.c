@@ -107,7 +107,7 @@ static void runtime_configuration(void **state)
     struct json *image, *spec;
     assert_ok(json_parse(d, SLICE("{\"config\":{\"Entrypoint\":[\"/run\"],\"Cmd\":[\"ignored\"],\"User\":\"1000:1001\",\"Env\":[\"P=/b\"]}}"), &image, NULL));
     struct oci_spec_options o = {.pod = p, .container = &p->containers[0], .image = image, .cgroup = "/x", .facts = {.pod_ip = "9.9.9.9"},
-                                 .hostname = "p", .sandbox_pid = 7, .capabilities = 0xffffffff, .open_files_max = 20000};
+                                 .hostname = "p", .sandbox_pid = 7, .host = &(struct host_facts){.capabilities = 0xffffffff, .open_files_max = 20000}};
     struct buf out = {0};
     assert_ok(oci_spec_build(&o, &out, &err));
     assert_ok(json_parse(d, buf_slice(&out), &spec, NULL));
@@ -115,10 +115,10 @@ static void runtime_configuration(void **state)
     assert_slice_equal(json_string(json_element(json_at(spec, "process.args"), 1)), "1");
     assert_slice_equal(json_string(json_element(json_at(spec, "process.args"), 2)), "$(Y)");
     assert_int_equal(json_size(json_at(spec, "process.args")), 3);
-    assert_int_equal(json_int_at(spec, "process.user.uid", 0), 1000);
+    assert_slice_equal(json_string_at(oci_user_wanted(d, p, o.container, image), "user"), "1000");
     assert_int_equal(json_int_at(spec, "linux.resources.cpu.quota", 0), 25000);
     assert_int_equal(json_int_at(spec, "linux.resources.memory.limit", 0), 64 << 20);
-    assert_int_equal(json_size(json_at(spec, "linux.namespaces")), 4); /* the node's network */
+    assert_int_equal(json_size(json_at(spec, "linux.namespaces")), 3); /* the node's network and host name */
     assert_non_null(strstr(out.data, "\"IP=9.9.9.9\""));
     buf_release(&out);
     p->containers[0].non_root = true;
@@ -126,7 +126,7 @@ static void runtime_configuration(void **state)
     buf_release(&out);
     p->containers[0].run_as_user = 0;
     assert_int_equal(oci_spec_build(&o, &out, &err), ERR_INVALID);
-    assert_non_null(strstr(err.message, "runAsNonRoot"));
+    assert_non_null(strstr(err.message, "breaks non-root policy"));
     p->containers[0].non_root = false;
     assert_ok(json_parse(d, SLICE("{\"config\":{}}"), &image, NULL));
     p->containers[0].args = NULL;
@@ -145,7 +145,7 @@ static void resolver_is(const char *spec, const char *dns, const char *wanted, b
     (void)snprintf(text, sizeof text, "{" META ",\"spec\":{%s\"containers\":[{\"name\":\"a\",\"image\":\"i\"}]}}", spec);
     assert_ok(parse(text, &p, &err));
     struct pod_etc_options o = {.pod = p, .address = "1.1.1.1", .cluster_dns = dns, .cluster_domain = "d.l",
-                                .node_file = SLICE("# node\nsearch  home\tlan\nnameserver 9.9.9.9\noptions ndots:2 rotate\n")};
+                                .node_file = SLICE("# node\nsearch replaced\nsearch  home.\tlan .\nnameserver 9.9.9.9\noptions ndots:2 rotate\n")};
     assert_int_equal(pod_resolver_build(&o, &out) != NULL, cut);
     assert_slice_equal(buf_slice(&out), wanted);
     buf_release(&out);
@@ -155,16 +155,18 @@ static void resolver_is(const char *spec, const char *dns, const char *wanted, b
 static void resolvers(void **state)
 {
     (void)state;
-    resolver_is("", "10.96.0.10", "nameserver 10.96.0.10\nsearch n.svc.d.l svc.d.l d.l home lan\noptions ndots:5\n", false);
-    static const char node[] = "nameserver 9.9.9.9\nsearch home lan\noptions ndots:2 rotate\n";
+    resolver_is("", "10.96.0.10", "search n.svc.d.l svc.d.l d.l home lan\nnameserver 10.96.0.10\noptions ndots:5\n", false);
+    assert_true(pod_resolver_is_stub(SLICE("# resolved\nnameserver 127.0.0.53\noptions edns0 trust-ad\nsearch .\n")));
+    assert_false(pod_resolver_is_stub(SLICE("nameserver 127.0.0.53\nnameserver 9.9.9.9\n")) || pod_resolver_is_stub(SLICE("")));
+    static const char node[] = "search home lan\nnameserver 9.9.9.9\noptions ndots:2 rotate\n";
     resolver_is("", NULL, node, false);
     resolver_is("\"dnsPolicy\":\"Default\",", "10.96.0.10", node, false);
     resolver_is("\"hostNetwork\":true,\"dnsPolicy\":\"ClusterFirst\",", "10.96.0.10", node, false);
     resolver_is("\"dnsPolicy\":\"None\",\"dnsConfig\":{\"nameservers\":[\"1.1.1.1\",\"2.2.2.2\",\"3.3.3.3\",\"4.4.4.4\"],"
                 "\"searches\":[\"a.b\",\"evil\\nnameserver\"],\"options\":[{\"name\":\"ndots\",\"value\":\"3\"},{\"name\":\"edns0\"}]},",
-                "10.96.0.10", "nameserver 1.1.1.1\nnameserver 2.2.2.2\nnameserver 3.3.3.3\nsearch a.b\noptions ndots:3 edns0\n", true);
+                "10.96.0.10", "search a.b\nnameserver 1.1.1.1\nnameserver 2.2.2.2\nnameserver 3.3.3.3\noptions ndots:3 edns0\n", true);
     resolver_is("\"dnsConfig\":{\"options\":[{\"name\":\"ndots\",\"value\":\"1\"}]},", NULL,
-                "nameserver 9.9.9.9\nsearch home lan\noptions ndots:1 rotate\n", false);
+                "search home lan\nnameserver 9.9.9.9\noptions ndots:1 rotate\n", false);
 }
 
 static void hosts(void **state)

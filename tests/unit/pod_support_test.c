@@ -75,7 +75,7 @@ static struct json *built(struct pod *p, bool sandbox, uint64_t capabilities, st
     struct json *spec, *image;
     assert_ok(json_parse(d, SLICE("{\"config\":{\"Cmd\":[\"x\"]}}"), &image, NULL));
     struct oci_spec_options o = {.pod = p, .container = sandbox ? NULL : &p->containers[0], .image = image, .cgroup = "/c",
-                                 .hostname = "h", .sandbox_pid = 42, .capabilities = capabilities, .open_files_max = 1024};
+                                 .hostname = "h", .sandbox_pid = 42, .host = &(struct host_facts){.capabilities = capabilities, .open_files_max = 1024}};
     o.facts.pod_ip = o.facts.host_ip = "10.0.0.1";
     if (oci_spec_build(&o, &out, &err) < 0)
         fail_msg("%s", err.message);
@@ -109,11 +109,12 @@ static void selinux_labels(void **state)
     assert_ok(json_parse(d, SLICE("{\"config\":{\"Cmd\":[\"x\"]}}"), &image, NULL));
     for (size_t i = 0; i < ARRAY_LEN(specs); i++) {
         struct pod *p = parsed(specs[i]);
-        struct oci_spec_options o = {.pod = p, .container = &p->containers[0], .image = image, .cgroup = "/c", .hostname = "h"};
+        struct host_facts host = {0};
+        struct oci_spec_options o = {.pod = p, .container = &p->containers[0], .image = image, .cgroup = "/c", .hostname = "h", .host = &host};
         o.facts.pod_ip = o.facts.host_ip = "10.0.0.1";
         assert_null(p->unsupported);
         assert_ok(oci_spec_build(&o, &out, &err));
-        o.selinux = true;
+        host.selinux = true;
         assert_int_equal(oci_spec_build(&o, &out, &err), ERR_INVALID);
         assert_non_null(strstr(err.message, "seLinuxOptions of container a"));
         pod_free(p);
@@ -172,7 +173,7 @@ static void seccomp_and_groups(void **state)
     struct json *spec = built(p, false, ALL_CAPABILITIES, d);
     assert_true(bans(spec, "mount") && bans(spec, "clone") && bans(spec, "clone3") && bans(spec, "keyctl"));
     assert_false(bans(spec, "chroot") || bans(spec, "read")); /* SYS_CHROOT is among the default capabilities */
-    assert_int_equal(json_int_or(json_element(json_at(spec, "process.user.additionalGids"), 0), 0), 99);
+    assert_int_equal(json_int_or(json_element(json_get(oci_user_wanted(d, p, &p->containers[0], NULL), "groups"), 0), 0), 99);
     assert_null(json_at(spec, "linux.sysctl"));
     assert_slice_equal(json_string(json_get(json_at(built(p, true, 0, d), "linux.sysctl"), "net.ipv4.tcp_syncookies")), "0");
     pod_free(p);

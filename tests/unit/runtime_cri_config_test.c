@@ -78,6 +78,7 @@ static void sandboxes(void **state)
                                              .cgroup = "/c",
                                              .logs = "/l",
                                              .host = &host,
+                                             .hostname = p->hostname,
                                              .resolver = SLICE("nameserver 10.0.0.1\nsearch a.b b\noptions ndots:5\n")};
         json_set(d, request, "config", cri_config_sandbox(d, &o));
         check(&rows[i], cri_sandbox_run.request, request);
@@ -169,7 +170,7 @@ static void users_are_checked(void **state)
         {"\"securityContext\":{\"runAsNonRoot\":true},", "{\"id\":\"sha256:1\",\"uid\":{}}",
          "container has runAsNonRoot and image will run as root"},
         {"\"securityContext\":{\"runAsNonRoot\":true,\"runAsUser\":0},", IMAGE,
-         "container has runAsNonRoot and its user will run as root"},
+         "container's runAsUser breaks non-root policy"},
         {"\"securityContext\":{\"runAsNonRoot\":true},", NAMED, "image has non-numeric user (www)"},
         {"", NAMED, NULL},
     };

@@ -149,7 +149,7 @@ static int setup_with(void **state, const char *layout, int disk_mb)
     (void)snprintf(outside, sizeof outside, "%s/outside", f->root);
     if (layout != NULL) {
         (void)snprintf(folder, sizeof folder, "%s/%s", f->root, layout);
-        const char *layers[] = {"bash", "tests/support/layers.sh", IMAGES, folder, outside, NULL};
+        const char *layers[] = {"bash", strcmp(layout, "configured") == 0 ? "tests/support/configured.sh" : "tests/support/layers.sh", IMAGES, folder, outside, NULL};
         assert_int_equal(run_it(f, layers, NULL), 0);
     }
     struct image_store_options images = {.root = f->root, .preloaded = folder, .self = f->self};
@@ -162,6 +162,7 @@ static int setup_with(void **state, const char *layout, int disk_mb)
 
 static int setup(void **state) { return setup_with(state, NULL, 0); }
 static int setup_layers(void **state) { return setup_with(state, "layout", 0); }
+static int setup_configured(void **state) { return setup_with(state, "configured", 0); }
 static int setup_small(void **state) { return setup_with(state, NULL, 250); }
 
 static int teardown(void **state)
@@ -551,6 +552,43 @@ static void dev_shm_is_shared(void **state)
 
 /* The words of a secret are in no file of the node's folder, neither while its pod runs nor later; and another agent goes on
  * with what the first one put into memory. */
+static void image_settings_and_limits_are_seen(void **state)
+{
+    struct fixture *f = *state;
+    pod_use(f, "{\"volumes\":[{\"name\":\"in\",\"emptyDir\":{\"medium\":\"Memory\"}},{\"name\":\"out\",\"emptyDir\":{}}],\"containers\":["
+               "{\"name\":\"named\",\"image\":\"test/named:1\",\"command\":[\"sh\",\"-c\",\"trap 'exit 42' INT; touch /data/up; sleep 1000 & wait\"],"
+               "\"resources\":{\"limits\":{\"memory\":\"64Mi\"}},\"securityContext\":{\"readOnlyRootFilesystem\":true},"
+               "\"volumeMounts\":[{\"name\":\"in\",\"mountPath\":\"/app/conf\"},{\"name\":\"out\",\"mountPath\":\"/app/\"}]},"
+               "{\"name\":\"privileged\",\"image\":\"keelson/demo:1\",\"command\":[\"test\",\"-c\",\"/dev/kmsg\"],\"securityContext\":{\"privileged\":true}},"
+               "{\"name\":\"unknown\",\"image\":\"test/unknown:1\"},{\"name\":\"fifo\",\"image\":\"test/fifo:1\"},{\"name\":\"huge\",\"image\":\"test/huge:1\"}]}");
+    struct runtime_call sandbox = {.verb = RUNTIME_SANDBOX_START}, term = {.verb = RUNTIME_CONTAINER_SIGNAL, .signal = 15};
+    assert_ok(call_it(f, &sandbox));
+    start(f, 0, 0, sandbox.address);
+    assert_ok(exec_in(f, "test \"$(id -u) $(id -G)\" = '999 998 50' && grep -E '^Uid:.999.999' /proc/1/status"));
+    assert_ok(exec_in(f, "cd /sys/fs/cgroup; cat memory.max memory/memory.limit_in_bytes | grep -x 67108864"));
+    assert_ok(exec_in(f, "cd /sys/fs/cgroup; cat pids.max pids/pids.max | grep -x max"));
+    assert_ok(exec_in(f, "test $(stat -fc %T /app/conf) = tmpfs"));
+    assert_ok(exec_in(f, "grep -x 0 /proc/sys/net/ipv4/ip_unprivileged_port_start"));
+    assert_ok(exec_in(f, "grep seed /data/seed && touch /data/new && until test -e /data/up; do sleep 0.01; done"));
+    runtime_oci_free(f->oci); /* the next agent knows the stop signal, too */
+    runtime_open(f);
+    assert_ok(runtime_recover(&f->runtime, on_found, &(struct counts){0}, NULL));
+    assert_ok(call_it(f, &term));
+    wait_end(f);
+    assert_int_equal(f->exit.code, 42);
+    f->ended = 0;
+    start(f, 1, 0, sandbox.address);
+    wait_end(f);
+    assert_int_equal(f->exit.code, 0);
+    static const char *const refusals[] = {"no user \"ghost\" in the image's /etc/passwd", "the image's /etc/group is not a regular file",
+                                           "the image's /etc/group is larger than 10 MiB"};
+    for (size_t i = 0; i < ARRAY_LEN(refusals); i++) {
+        assert_int_equal(start_status(f, 2 + i), ERR_UNAVAILABLE);
+        assert_string_equal(f->err.message, refusals[i]);
+    }
+    stop_and_remove(f);
+}
+
 static void secrets_are_in_memory_only(void **state)
 {
     struct fixture *f = *state;
@@ -830,6 +868,7 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(a_silent_registry_holds_up_nobody, setup, teardown),
         cmocka_unit_test_setup_teardown(unused_images_make_room, setup_small, teardown),
         cmocka_unit_test_setup_teardown(the_log_is_the_message, setup, teardown),
+        cmocka_unit_test_setup_teardown(image_settings_and_limits_are_seen, setup_configured, teardown),
         cmocka_unit_test_setup_teardown(dev_shm_is_shared, setup, teardown),
         cmocka_unit_test_setup_teardown(secrets_are_in_memory_only, setup, teardown),
         cmocka_unit_test_setup_teardown(claims_outlive_their_pods, setup, teardown),
