@@ -4,7 +4,8 @@
  *   idle ──timer──▶ beating (own key put, all keys read) ──▶ service ──▶ endpoints ──▶ slice ──▶ idle
  *
  * Each replica puts /registry/masterleases/ADDRESS every MASTER_BEAT_MS. One whose key has not changed for
- * MASTER_SILENCE_MS of this replica's own clock counts as gone, so no two clocks are compared. */
+ * MASTER_SILENCE_MS of this replica's own clock counts as gone, so no two clocks are compared. Its key is then deleted:
+ * a replica that starts later would take it for a live one. */
 #include "common/base.h"
 
 #include "apiserver/cluster/bootstrap_objects.h"
@@ -12,6 +13,7 @@
 #include "common/mem.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #define MASTERS_MAX 32
@@ -26,6 +28,7 @@ struct master {
     int64_t revision; /* of its key when it last changed */
     uint64_t changed_ms;
     bool alive; /* one that fell silent is remembered: its old key must not look like news */
+    bool stored; /* its key was in the last response */
 };
 
 /* A call of the store; outlives masters when the apiserver closes meanwhile. */
@@ -95,12 +98,13 @@ static void note(struct masters *m, struct slice address, int64_t revision, uint
         if (seen->revision != revision)
             seen->changed_ms = now;
         seen->revision = revision;
+        seen->stored = true;
         return;
     }
     if (m->seen_count == MASTERS_MAX || address.size >= MASTER_ADDRESS_MAX)
         return; /* more than the bound: the others are endpoints already */
     struct master *made = &m->seen[m->seen_count++];
-    *made = (struct master){.revision = revision, .changed_ms = now};
+    *made = (struct master){.revision = revision, .changed_ms = now, .stored = true};
     memcpy(made->address, address.data, address.size);
 }
 
@@ -267,6 +271,8 @@ static void beat_done(struct store_call *call, int status, const struct err *why
         return;
     }
     const struct kv_range_result *all = &call->txn.results[1].range;
+    for (size_t i = 0; i < m->seen_count; i++)
+        m->seen[i].stored = false;
     for (size_t i = 0; i < all->kv_count; i++)
         note(m, slice_from(all->kvs[i].key, strlen(LEASE_PREFIX)), all->kvs[i].mod_revision, now);
     judge_silence(m, now);
@@ -289,12 +295,17 @@ static void masters_beat(struct timer *t)
     m->step = MASTERS_BEATING;
     buf_printf(&key, LEASE_PREFIX "%s", m->address);
     buf_printf(&value, "{\"address\":\"%s\",\"port\":%d,\"beat\":%" PRIu64 "}", m->address, m->port, ++m->beats);
-    struct kv_op ops[2] = {
+    char silent[sizeof LEASE_PREFIX + MASTER_ADDRESS_MAX] = "";
+    for (size_t i = 0; i < m->seen_count; i++) /* one in each beat */
+        if (m->seen[i].stored && !m->seen[i].alive)
+            (void)snprintf(silent, sizeof silent, LEASE_PREFIX "%s", m->seen[i].address);
+    struct kv_op ops[3] = {
         {.kind = KV_OP_PUT, .put = {.key = buf_slice(&key), .value = buf_slice(&value)}},
         {.kind = KV_OP_RANGE,
          .range = {.span = {SLICE(LEASE_PREFIX), SLICE("/registry/masterleases0")}, .keys_only = true, .limit = 128}},
+        {.kind = KV_OP_DELETE, .delete = {.span = {.key = slice_str(silent)}}},
     };
-    struct kv_txn txn = {.success = ops, .success_count = 2};
+    struct kv_txn txn = {.success = ops, .success_count = silent[0] == '\0' ? 2 : 3};
     store_txn(a->store, &b->call, &txn, STORE_TIMEOUT_MS);
     buf_release(&key);
     buf_release(&value);

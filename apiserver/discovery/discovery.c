@@ -362,7 +362,9 @@ static void answer_health(struct api_request *r, struct slice path)
     bool ready = slice_has_prefix(path, SLICE("/readyz")), begun = slice_has_prefix(path, SLICE("/livez")) || r->api->bootstrapped,
          good = ready ? apiserver_ready(r->api) : begun;
     bool verbose = request_query(r, "verbose", &scratch);
-    if (good && !verbose) {
+    if (request_query(r, "store-id", &scratch)) { /* load balancers must not mix a recovered cluster with its origin */
+        store_client_print_cluster(r->api->store, &out);
+    } else if (good && !verbose) {
         buf_append_str(&out, "ok");
     } else {
         buf_append_str(&out, "[+]ping ok\n");

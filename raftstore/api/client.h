@@ -46,6 +46,8 @@ struct store_client_options {
 struct store_client *store_client_new(struct env *env, const struct store_client_options *o);
 /* Every open call ends with ERR_CANCELED and every watch closes, then `closed` is called and the memory is gone. */
 void store_client_close(struct store_client *c, void (*closed)(void *arg), void *arg);
+/* Appends the store's cluster ID in hex digits. They are zeros until a member has responded. */
+void store_client_print_cluster(const struct store_client *c, struct buf *out);
 
 /* One member's view; the answers of store_status, store_hashkv and store_member_list. */
 struct store_status_result {

@@ -259,6 +259,12 @@ void client_finish_close(struct store_client *c)
     closed(arg);
 }
 
+void store_client_print_cluster(const struct store_client *c, struct buf *out)
+{
+    for (size_t i = 0; i < STORE_ID_BYTES; i++)
+        buf_printf(out, "%02x", c->cluster_id[i]);
+}
+
 void store_client_close(struct store_client *c, void (*closed)(void *arg), void *arg)
 {
     ASSERT(!c->closing);

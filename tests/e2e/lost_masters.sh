@@ -2,13 +2,14 @@
 # Two of three installed masters are lost for good: the third goes on alone with everything, also when the command was cut short, and
 # others join again. What came back of the old ones cannot. Needs root.
 . "$(dirname "$0")/lib.sh"
-hosts=3
+hosts=4
 . tests/e2e/hosts.bash
 
 step "three masters, and an object"
 out=$(host 1 init --host alpha 2>&1) || fail "init: $out"
 take_lines "$out"
 for i in 2 3; do out=$(host "$i" "${master[@]}" --host "host-$i" 2>&1) || fail "join: $out"; done
+out=$(host 4 "${node[@]}" --host worker 2>&1) || fail "join: $out"
 at=3 KUBECONFIG=$work/3/admin.kubeconfig
 kubectl create configmap kept --from-literal=a=b >/dev/null || fail "create"
 refused() { # what, wanted
@@ -35,7 +36,7 @@ host 2 start master >/dev/null && host 2 stop master >/dev/null || fail "start a
 step "the third goes on alone, at the second try"
 store=$work/3/data/master/store
 host 3 stop master >/dev/null || fail "stop"
-id=$(printf '%032x' "$RANDOM") # as far as a recovery gets that is killed then
+id=$(printf '%012x%012x0e90c4ed' "$(date +%s%3N)" "$RANDOM") # as far as a recovery gets that is killed then
 jq --arg id "$id" '.id = $id | .stores = ""' "$work/3/cluster.json" >"$work/json" && cp "$work/json" "$work/3/cluster.json" || fail "cluster.json"
 "$bin/rsctl" recover --data-dir "$store" --cluster-id "$id" >/dev/null || fail "rsctl recover"
 out=$(host 3 recover 2>&1) || fail "recover: $out"
@@ -47,7 +48,17 @@ writes >/dev/null || fail "it takes no write"
 expect "who is left" "^host-3 +$network.3:2379 +leader" "$(host 3 master list | tail -n +2)"
 
 step "old masters cannot come back, new ones can"
-host 1 start master >/dev/null || fail "start"
+stale_leases() { (. "$work/3/rsctl.env" && on 3 "$bin/rsctl" get --prefix --keys-only /registry/masterleases/) | grep -v "$network.3$" | grep .; }
+until_true 20 "the old masters' leases are deleted" eval '! stale_leases'
+for i in 1 2; do host "$i" start master >/dev/null || fail "start"; done
+old_quorum() { sed "s/127.0.0.1/$network.1/" "$KUBECONFIG" >"$work/old" && KUBECONFIG=$work/old request /api/v1/namespaces/default/configmaps/kept -X DELETE; }
+until_true 30 "the old masters take writes at their own addresses" old_quorum
+host 4 stop balance >/dev/null && host 4 start balance >/dev/null || fail "restart the node's load balancer"
+# Only the recovered cluster has that ConfigMap now. Each request opens a new connection.
+for at in 1 4 3; do
+    until_true 10 "host $at reaches the recovered cluster" request /api/v1/namespaces/default/configmaps/kept
+    for i in {1..9}; do request /api/v1/namespaces/default/configmaps/kept || fail "host $at sent request $i to an old master"; done
+done
 told() { host 3 logs raftstore | grep "refused a peer connection.*another cluster"; }
 until_true 20 "an old master is refused" told
 for i in 1 2; do

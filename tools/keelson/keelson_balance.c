@@ -1,8 +1,9 @@
 /* balance: one address in front of the masters. A TCP relay that knows nothing of what it carries: it asks each replica
  * for /readyz every 200 ms, gives new connections to ready ones in turn, and cuts the connections of one that does not
- * answer, so that clients come back to a living one at once. */
+ * answer, so that clients come back to a living one at once. It never uses a replica of an older epoch than the newest
+ * that it has seen (keelson_epoch.h). */
 #include "common/base.h"
-#include "tools/keelson/keelson.h"
+#include "tools/keelson/keelson_epoch.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -31,13 +32,13 @@
 #define PENDING_BYTES_MAX (256 * 1024)
 #define CONNECT_TIMEOUT_MS 1000
 
-enum target_state { TARGET_UNKNOWN, TARGET_READY, TARGET_UNREADY, TARGET_DEAD };
+enum target_state { TARGET_UNKNOWN, TARGET_READY, TARGET_UNREADY, TARGET_DEAD, TARGET_OBSOLETE };
 
 struct balance;
 
 struct target {
     struct balance *balance;
-    char address[64], url[96];
+    char address[64], url[112];
     enum target_state state;
     unsigned failures;
     struct timer timer;
@@ -53,14 +54,15 @@ struct pair {
     struct target *target;
     uint64_t answered_ms; /* when the server said something last; 0: the client has spoken since */
     unsigned turns;       /* so many times the client has spoken after an answer */
-    unsigned tried;  /* bit set of targets */
-    struct buf held; /* from the client, before the server is there */
+    unsigned tried;       /* bit set of targets */
+    struct buf held;      /* from the client, before the server is there */
     struct list link;
 };
 
 struct balance {
     const char *resting; /* file that names the target that is about to leave; NULL: none ever does */
     const char *learned; /* file of the masters that the API named last; NULL: the targets stay as they are */
+    uint64_t epoch;      /* the newest that any target has had */
     struct timer learn, drain;
     unsigned learn_ms; /* until it is asked again: longer and longer while nothing changes */
     struct http_call asking;
@@ -191,13 +193,16 @@ static const struct net_conn_callbacks client_callbacks = {
 static const struct net_conn_callbacks server_callbacks = {
     .on_open = on_server_open, .on_read = on_server_read, .on_close = on_server_close, .on_drain = on_server_drain};
 
-/* Ready ones in turn, then any that is not known to be dead, then the dead. */
+/* Ready ones in turn, then any that is not known to be dead, then the dead. After a recovery, one that has not
+ * responded may be an old master that has just booted. */
 static struct target *target_choose(struct balance *b, unsigned tried)
 {
     static const enum target_state order[] = {TARGET_READY, TARGET_UNKNOWN, TARGET_UNREADY, TARGET_DEAD};
     unsigned turn = b->turn++;
     for (size_t o = 0; o < ARRAY_LEN(order); o++)
         for (size_t i = 0; i < b->target_count; i++) {
+            if (b->epoch > 0 && (order[o] == TARGET_UNKNOWN || order[o] == TARGET_DEAD))
+                break;
             size_t at = (turn + i) % b->target_count;
             if (b->targets[at].state == order[o] && (tried >> at & 1) == 0)
                 return &b->targets[at];
@@ -243,7 +248,8 @@ static struct net_conn *on_accept(struct net_listener *l)
 
 static void cut(struct target *t)
 {
-    LIST_FOR_EACH (at, &t->pairs) {
+    LIST_FOR_EACH(at, &t->pairs)
+    {
         struct pair *p = container_of(at, struct pair, link);
         if (p->server_connected)
             other_close(p, false);
@@ -264,22 +270,22 @@ static bool rests(const struct target *t)
 static void let_go(struct target *t)
 {
     const uint64_t now_ms = clock_monotonic_ms(&t->balance->env->clock);
-    LIST_FOR_EACH (at, &t->pairs) {
+    LIST_FOR_EACH(at, &t->pairs)
+    {
         struct pair *p = container_of(at, struct pair, link);
-        if (p->server_connected && p->turns >= TURNS_MIN && p->answered_ms != 0 &&
-            now_ms - p->answered_ms >= QUIET_MS)
+        if (p->server_connected && p->turns >= TURNS_MIN && p->answered_ms != 0 && now_ms - p->answered_ms >= QUIET_MS)
             other_close(p, true);
     }
 }
 
 static void state_set(struct target *t, enum target_state state)
 {
-    static const char *const texts[] = {"unknown", "ready", "not ready", "dead"};
+    static const char *const texts[] = {"unknown", "ready", "not ready", "dead", "obsolete"};
     if (t->state == state)
         return;
     t->state = state;
     log_info(t->balance->env->log, "apiserver", "address=%s state=%s", t->address, texts[state]);
-    if (state == TARGET_DEAD)
+    if (state == TARGET_DEAD || state == TARGET_OBSOLETE)
         cut(t);
     if (t->balance->learned != NULL && !t->balance->asks) {
         t->balance->learn_ms = LEARN_MIN_MS;
@@ -296,22 +302,41 @@ static void close_check(struct balance *b)
         uv_env_stop(b->uv);
 }
 
+/* A newer epoch makes all other targets obsolete at once, not only at their next probe. */
+static void epoch_take(struct target *t, uint64_t epoch)
+{
+    struct balance *b = t->balance;
+    struct err err;
+    if (epoch <= b->epoch)
+        return;
+    b->epoch = epoch;
+    if (b->learned != NULL && epoch_save(b->learned, b->epoch, &err) != 0)
+        log_warn(b->env->log, "cannot save the cluster's epoch", "why=\"%s\"", err.message);
+    for (size_t i = 0; i < b->target_count; i++)
+        if (&b->targets[i] != t && b->targets[i].state != TARGET_DEAD)
+            state_set(&b->targets[i], TARGET_OBSOLETE);
+}
+
 static void on_probed(struct http_call *call, int status, const struct err *why)
 {
     (void)why;
     struct target *t = call->data;
     t->calling = false;
+    const uint64_t epoch = status == 0 ? epoch_of(buf_slice(&call->response)) : 0;
     buf_release(&call->response);
     buf_release(&call->content_type);
     if (t->balance->closing) {
         close_check(t->balance);
         return;
     }
+    epoch_take(t, epoch);
     t->failures = status < 0 ? t->failures + 1 : 0;
     const bool resting = rests(t);
     if (resting)
         let_go(t);
-    if (status == 0)
+    if (status == 0 && epoch < t->balance->epoch)
+        state_set(t, TARGET_OBSOLETE);
+    else if (status == 0)
         state_set(t, call->http_status == 200 && !resting ? TARGET_READY : TARGET_UNREADY);
     else if (status == ERR_CONNECT || t->failures >= FAILURES_UNTIL_DEAD)
         state_set(t, TARGET_DEAD);
@@ -322,8 +347,13 @@ static void on_probe(struct timer *timer)
 {
     struct target *t = container_of(timer, struct target, timer);
     t->calling = true;
-    t->call = (struct http_call){.method = "GET", .url = t->url, .tls = t->balance->tls, .timeout_ms = PROBE_TIMEOUT_MS,
-                                 .shares = true, .done = on_probed, .data = t};
+    t->call = (struct http_call){.method = "GET",
+                                 .url = t->url,
+                                 .tls = t->balance->tls,
+                                 .timeout_ms = PROBE_TIMEOUT_MS,
+                                 .shares = true,
+                                 .done = on_probed,
+                                 .data = t};
     http_call_start(&t->balance->env->http, &t->call);
 }
 
@@ -337,7 +367,7 @@ static int target_add(struct balance *b, struct slice address, struct err *reter
     t->balance = b;
     list_init(&t->pairs);
     (void)snprintf(t->address, sizeof t->address, "%.*s", SLICE_ARGS(address));
-    (void)snprintf(t->url, sizeof t->url, "https://%.*s/readyz", SLICE_ARGS(address));
+    (void)snprintf(t->url, sizeof t->url, "https://%.*s/readyz?store-id", SLICE_ARGS(address));
     timer_init(&t->timer, on_probe);
     loop_timer_start(&b->env->loop, &t->timer, 0);
     return 0;
@@ -394,9 +424,15 @@ static void on_learn(struct timer *timer)
         loop_timer_start(&b->env->loop, timer, PROBE_MS);
         return;
     }
-    (void)snprintf(b->learn_url, sizeof b->learn_url, "https://%s/api/v1/namespaces/default/endpoints/kubernetes", t->address);
+    (void)snprintf(b->learn_url, sizeof b->learn_url, "https://%s/api/v1/namespaces/default/endpoints/kubernetes",
+                   t->address);
     b->asks = true;
-    b->asking = (struct http_call){.method = "GET", .url = b->learn_url, .tls = b->tls, .timeout_ms = PROBE_TIMEOUT_MS, .done = on_learned, .data = b};
+    b->asking = (struct http_call){.method = "GET",
+                                   .url = b->learn_url,
+                                   .tls = b->tls,
+                                   .timeout_ms = PROBE_TIMEOUT_MS,
+                                   .done = on_learned,
+                                   .data = b};
     http_call_start(&b->env->http, &b->asking);
 }
 
@@ -455,10 +491,10 @@ static int listen_all(struct balance *b, const char *addresses, struct err *rete
         struct net_listener *l = &b->listeners[b->listening];
         char *address = mem_slice_dup(one);
         *l = (struct net_listener){.on_accept = on_accept, .on_close = on_listener_closed, .data = b};
-        rv = net_listen(
-            &b->env->net, l,
-            &(struct net_listen_options){.address = address, .patient = true, .shared = true, .absent = b->listening > 0},
-            reterr);
+        rv = net_listen(&b->env->net, l,
+                        &(struct net_listen_options){
+                            .address = address, .patient = true, .shared = true, .absent = b->listening > 0},
+                        reterr);
         b->listening += rv == 0;
         mem_free(address);
     }
@@ -469,12 +505,17 @@ static bool is_listening(void *arg) { return ((struct balance *)arg)->listening 
 
 int keelson_balance(struct keelson_args a)
 {
-    const char *listen = NULL, *targets = "", *ca = NULL, *cert = NULL, *key = NULL, *learned = NULL,
-               *resting = NULL;
+    const char *listen = NULL, *targets = "", *ca = NULL, *cert = NULL, *key = NULL, *learned = NULL, *resting = NULL;
     const struct flag flags[] = {
-        {.name = "listen", .type = FLAG_TEXT, .target = &listen, .help = "HOST:PORT to serve; behind a ',' one that this machine may get later"},
+        {.name = "listen",
+         .type = FLAG_TEXT,
+         .target = &listen,
+         .help = "HOST:PORT to serve; behind a ',' one that this machine may get later"},
         {.name = "targets", .type = FLAG_TEXT, .target = &targets, .help = "HOST:PORT of the apiservers, with ','"},
-        {.name = "learned", .type = FLAG_TEXT, .target = &learned, .help = "file of masters that the API names: read at the start, and kept up to date"},
+        {.name = "learned",
+         .type = FLAG_TEXT,
+         .target = &learned,
+         .help = "file of masters that the API names: read at the start, and kept up to date"},
         {.name = "resting",
          .type = FLAG_TEXT,
          .target = &resting,
@@ -514,6 +555,7 @@ int keelson_balance(struct keelson_args a)
             rv = targets_add(b, known.data, &err);
         buf_release(&known);
         b->learned = learned;
+        b->epoch = epoch_load(learned);
         b->learn_ms = LEARN_MIN_MS;
         timer_init(&b->learn, on_learn);
         loop_timer_start(&b->env->loop, &b->learn, PROBE_MS);

@@ -1,5 +1,6 @@
 #include "common/base.h"
 #include "tools/keelson/keelson_install.h"
+#include "tools/keelson/keelson_epoch.h"
 #include "tools/keelson/keelson_members.h"
 #include "tools/keelson/keelson_settings.h"
 
@@ -8,6 +9,7 @@
 #include <errno.h>
 #include <ifaddrs.h>
 #include <net/if.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -311,7 +313,7 @@ static bool names_one_master(const struct json *endpoints)
     return json_size(json_get(json_element(json_get(endpoints, "subsets"), 0), "addresses")) == 1;
 }
 
-int install_forget_masters(const struct cluster *c, struct err *reterr)
+static int forget_masters(const struct cluster *c, struct err *reterr)
 {
     struct tls *tls = NULL;
     struct api *a = install_admin(c, &tls, reterr);
@@ -330,6 +332,20 @@ int install_forget_masters(const struct cluster *c, struct err *reterr)
     api_close(a);
     tls_unref(tls);
     return rv;
+}
+
+int install_start_alone(struct cluster *c, struct err *reterr)
+{
+    char *masters = mem_printf("%s/apiservers", c->folder);
+    /* The load balancer reads both files only when it starts. */
+    int rv = member_end(c, plan_find(c, "balance"), SIGTERM, false, reterr);
+    if (rv == 0)
+        rv = epoch_save(masters, epoch_of(slice_str(c->id)), reterr);
+    (void)unlink(masters); /* a restored host has none */
+    mem_free(masters);
+    if (rv == 0)
+        rv = install_start(c, reterr);
+    return rv == 0 ? forget_masters(c, reterr) : rv;
 }
 
 /* Before it votes the cluster is no safer than without it. */

@@ -25,9 +25,9 @@ int install_claim_pods(struct api *a, struct cluster *c, struct err *reterr);
 /* Starts all processes of the host and waits until the master serves, the node is Ready, the witness votes. */
 int install_start(struct cluster *c, struct err *reterr);
 
-/* After the other masters were lost: removes what hosts that join are told of them, and waits until the API names this
- * master alone. */
-int install_forget_masters(const struct cluster *c, struct err *reterr);
+/* After the other masters were lost: starts this host so that it never uses them again, removes what joining hosts
+ * learn of them, and waits until the API names only this master. */
+int install_start_alone(struct cluster *c, struct err *reterr);
 
 /* rsctl, when it only works on files here, must not look for the certificates of another cluster. */
 void install_clear_rsctl_env(void);

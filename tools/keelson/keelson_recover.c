@@ -5,6 +5,7 @@
  * Cut short, it goes on when it is run again: the store's folder of before keeps the name that rsctl gave it until all
  * is done. */
 #include "common/base.h"
+#include "tools/keelson/keelson_epoch.h"
 #include "tools/keelson/keelson_install.h"
 #include "tools/keelson/keelson_members.h"
 #include "tools/keelson/keelson_settings.h"
@@ -62,14 +63,12 @@ static int plan(struct recovering *r, struct err *reterr)
 {
     struct cluster *c = r->c;
     char stored[sizeof c->id];
-    uint64_t id[2];
     int rv = read_id(r, stored, sizeof stored, reterr);
     if (rv != 0 || strcmp(stored, c->id) != 0)
         return rv;
-    rv = random_bytes(id, sizeof id, reterr);
+    rv = epoch_advance(c, reterr);
     if (rv != 0)
         return rv;
-    (void)snprintf(c->id, sizeof c->id, "%016llx%016llx", (unsigned long long)id[0], (unsigned long long)id[1]);
     (void)snprintf(c->apiservers, sizeof c->apiservers, "%.63s:6443", c->members[0].address);
     c->stores[0] = '\0'; /* nobody is left to join */
     return cluster_save(c, reterr);
@@ -90,7 +89,7 @@ static int make_alone(struct recovering *r, struct err *reterr)
 /* Out of the way of the next recovery, and still there for who misses something. */
 static int put_aside(struct recovering *r, struct err *reterr)
 {
-    char *aside = mem_printf("%s.%.8s", r->kept, r->c->id);
+    char *aside = mem_printf("%s.%.12s", r->kept, r->c->id);
     int rv = rename(r->kept, aside) == 0 ? 0 : err_set_errno(reterr, errno, "rename %s", r->kept);
     if (rv == 0)
         (void)printf("the store as it was: %s (remove it when nothing is missing)\n", aside);
@@ -112,9 +111,7 @@ static int recover(struct recovering *r, struct err *reterr)
         rv = make_alone(r, reterr);
     }
     if (rv == 0)
-        rv = install_start(c, reterr);
-    if (rv == 0)
-        rv = install_forget_masters(c, reterr);
+        rv = install_start_alone(c, reterr);
     return rv == 0 ? put_aside(r, reterr) : rv;
 }
 

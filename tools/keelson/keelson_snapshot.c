@@ -8,6 +8,7 @@
 #include "common/base.h"
 #include "tools/keelson/keelson_backup.h"
 #include "tools/keelson/keelson_handover.h"
+#include "tools/keelson/keelson_epoch.h"
 #include "tools/keelson/keelson_install.h"
 
 #include <errno.h>
@@ -78,10 +79,9 @@ static int restore_store(struct restoring *r, struct err *reterr)
 static int make_master(struct restoring *r, const struct json *all, struct err *reterr)
 {
     struct cluster *c = r->c;
-    char id[sizeof c->id];
-    memcpy(id, c->id, sizeof id);
     int rv = handover_take(all, c, reterr);
-    memcpy(c->id, id, sizeof id);
+    if (rv == 0)
+        rv = epoch_advance(c, reterr);
     ip_host_port(slice_str(c->members[0].address), 6443, c->apiservers, sizeof c->apiservers);
     if (rv == 0)
         rv = certificates_issue(c, reterr);
@@ -116,11 +116,7 @@ static int restore(struct restoring *r, struct err *reterr)
         rv = restore_store(r, reterr);
     else
         rv = 0;
-    if (rv == 0)
-        rv = install_start(c, reterr);
-    if (rv == 0)
-        rv = install_forget_masters(c, reterr);
-    return rv;
+    return rv == 0 ? install_start_alone(c, reterr) : rv;
 }
 
 /* --- the verb --- */

@@ -48,7 +48,7 @@ int cluster_args(struct keelson_args a, const char *usage, struct cluster *ret, 
 /* What was made by this program; the folder itself only when nothing else is in it. */
 static void files_remove(const struct cluster *c)
 {
-    static const char *const names[] = {"pki", "data", "pids", "logs", "apiservers", "admin.kubeconfig", "rsctl.env", "nemesis", ".lock", "cluster.json"};
+    static const char *const names[] = {"pki", "data", "pids", "logs", "apiservers", "apiservers.epoch", "admin.kubeconfig", "rsctl.env", "nemesis", ".lock", "cluster.json"};
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         char *path = mem_printf("%s/%s", c->folder, names[i]);
         folder_remove(path);
