@@ -150,9 +150,31 @@ read -ra master <<<"$(host 1 token --master | grep -oE 'join .*')"
 host 2 "${master[@]}" --host bravo || fail "join again"
 until_true 30 "three stores are healthy" stores
 
+step "a node that leaves keeps its volumes, and its pod finds them again"
+kubectl apply -f - >/dev/null <<'YAML' || fail "a pod with a claim"
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: db}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: db, labels: {app: db}}
+spec:
+  nodeSelector: {kubernetes.io/hostname: echo}
+  volumes: [{name: data, persistentVolumeClaim: {claimName: db}}]
+  containers: [{name: db, image: keelson/demo:1, volumeMounts: [{name: data, mountPath: /data}]}]
+YAML
+until_true 30 "the pod writes" kubectl exec db -- sh -c 'echo precious >/data/f'
+expect "down" "persistent volumes kept in $work/5/data/node/volumes: 1" "$(host 5 down 2>&1)"
+expect "what is left" "^volumes volumes-made $" "$(ls -A "$work/5/data/node" | tr '\n' ' ')"
+read -ra node <<<"$(host 1 token | grep -oE 'join .*')"
+out=$(host 5 "${node[@]}" --host echo 2>&1) || fail "join again: $out"
+until_true 30 "the pod has its file" kubectl exec db -- grep precious /data/f
+
 step "hosts leave nothing"
 for i in 5 4 3 2 1; do
-    out=$(host "$i" down 2>&1) || fail "down: $out"
-    [ ! -e "$work/$i/cluster.json" ] || fail "host $i: a cluster is left"
+    out=$(host "$i" down --delete-volumes 2>&1) || fail "down: $out"
+    [ ! -e "$work/$i/data" ] && [ ! -e "$work/$i/cluster.json" ] || fail "host $i: a cluster is left"
 done
 [ -z "$(pgrep -f "$work/[1-6]/")" ] || fail "processes are left: $(pgrep -af "$work/[1-6]/")"

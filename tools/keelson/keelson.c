@@ -53,8 +53,8 @@ const struct keelson_verb keelson_verbs[] = {
      "Services of that type get addresses, with --dual-stack there is IPv6, too; --ephemeral: a control plane for a "
      "test, gone when this process ends",
      "keelson up --masters 1 --nodes 1"},
-    {"down", keelson_down, "down [--dir .cluster]",
-     "end it and leave nothing behind; on an installed host: take it out of its cluster", "keelson down"},
+    {"down", keelson_down, KEELSON_DOWN_USAGE,
+     "stop the cluster and delete it; on an installed host, remove its part of the cluster but keep volumes and backups", "keelson down"},
     {"balance", keelson_balance, "balance --listen A:P --targets A:P,… --ca F --cert F --key F",
      "the relay in front of the masters",
      "keelson balance --listen 127.0.0.1:6443 --targets 10.0.0.11:6443 --ca ca.crt --cert a.crt --key a.key"},

@@ -257,6 +257,7 @@ void verb_tell(const struct keelson_verb *v, struct keelson_told *ret); /* help 
 /* Each verb reads its flags by this, before it does anything. */
 int take_flags(struct keelson_args a, const struct flag *flags, struct flags_result *ret, struct err *reterr);
 int keelson_up(struct keelson_args a);
+#define KEELSON_DOWN_USAGE "down [--delete-volumes] [--dir .cluster]"
 int keelson_down(struct keelson_args a);
 int keelson_status(struct keelson_args a);
 int keelson_start(struct keelson_args a);

@@ -3,12 +3,15 @@
 #include "tools/keelson/keelson_backup.h"
 #include "tools/keelson/keelson_certificates.h"
 
+#include <dirent.h>
 #include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #include "common/flags.h"
 #include "common/mem.h"
+
+#define VOLUMES "data/node/volumes" /* of an installed host, below its directory */
 
 const char *cluster_folder(void)
 {
@@ -45,10 +48,50 @@ int cluster_args(struct keelson_args a, const char *usage, struct cluster *ret, 
     return cluster_open(a, flags, usage, &folder, ret, ret_argument);
 }
 
-/* What was made by this program; the folder itself only when nothing else is in it. */
-static void files_remove(const struct cluster *c)
+/* How many persistent volumes are in the directory of an installed host. */
+static size_t volumes_count(const struct cluster *c)
 {
-    static const char *const names[] = {"pki", "data", "pids", "logs", "apiservers", "apiservers.epoch", "admin.kubeconfig", "rsctl.env", "nemesis", ".lock", "cluster.json"};
+    char *path = mem_printf("%s/" VOLUMES, c->folder);
+    DIR *directory = c->installed ? opendir(path) : NULL;
+    size_t count = 0;
+    for (const struct dirent *e; directory != NULL && (e = readdir(directory)) != NULL;)
+        count += strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0;
+    if (directory != NULL)
+        (void)closedir(directory);
+    mem_free(path);
+    return count;
+}
+
+/* Empties `path` except for what leads to or starts with `kept`, which includes the node's volumes-made. */
+static void remove_except(const char *path, const char *kept)
+{
+    DIR *directory = opendir(path);
+    for (const struct dirent *e; directory != NULL && (e = readdir(directory)) != NULL;) {
+        if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0)
+            continue;
+        char *entry = mem_printf("%s/%s", path, e->d_name);
+        const size_t size = strlen(entry);
+        if (strncmp(kept, entry, size) == 0 && kept[size] == '/')
+            remove_except(entry, kept);
+        else if (!slice_has_prefix(slice_str(entry), slice_str(kept)))
+            folder_remove(entry);
+        mem_free(entry);
+    }
+    if (directory != NULL)
+        (void)closedir(directory);
+}
+
+/* What was made by this program; the folder itself only when nothing else is in it. */
+static void files_remove(const struct cluster *c, bool keep_volumes)
+{
+    char *data = mem_printf("%s/data", c->folder), *volumes = mem_printf("%s/" VOLUMES, c->folder);
+    if (keep_volumes)
+        remove_except(data, volumes);
+    else
+        folder_remove(data);
+    mem_free(data);
+    mem_free(volumes);
+    static const char *const names[] = {"pki", "pids", "logs", "apiservers", "apiservers.epoch", "admin.kubeconfig", "rsctl.env", "nemesis", ".lock", "cluster.json"};
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         char *path = mem_printf("%s/%s", c->folder, names[i]);
         folder_remove(path);
@@ -67,7 +110,16 @@ int keelson_down(struct keelson_args a)
     struct cluster c = {0};
     struct err err;
     struct buf left = {0};
-    int rv = cluster_args(a, "down [--dir .cluster]", &c, NULL);
+    const char *folder = cluster_folder();
+    bool delete_volumes = false;
+    const struct flag flags[] = {
+        {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "directory of the cluster"},
+        {.name = "delete-volumes",
+         .type = FLAG_BOOL,
+         .target = &delete_volumes,
+         .help = "also delete the persistent volumes of an installed host; those of keelson up are always deleted"},
+        {0}};
+    int rv = cluster_open(a, flags, KEELSON_DOWN_USAGE, &folder, &c, NULL);
     if (rv >= 0)
         return rv;
     if (c.networked && geteuid() != 0) {
@@ -90,12 +142,16 @@ int keelson_down(struct keelson_args a)
         buf_release(&left);
         return 1;
     }
-    files_remove(&c);
+    const size_t volumes = delete_volumes ? 0 : volumes_count(&c);
+    files_remove(&c, volumes > 0);
     char *backups = mem_printf("%s/backups", c.folder);
     if (access(backups, F_OK) == 0)
         (void)printf("cluster in %s is down; its backups, and the key that opens them, stay there\n", c.folder);
     else
-        (void)printf("cluster in %s is down; nothing is left\n", c.folder);
+        (void)printf("cluster in %s is down%s\n", c.folder, volumes > 0 ? "" : "; nothing is left");
+    if (volumes > 0)
+        (void)printf("persistent volumes kept in %s/" VOLUMES ": %zu. Pods use them again if this host rejoins under the same "
+                     "name; otherwise delete that directory\n", c.folder, volumes);
     mem_free(backups);
     return 0;
 }
