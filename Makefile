@@ -12,7 +12,10 @@ PREFIX ?= /usr/local
 VERSION ?= 0.$(or $(shell git rev-list --count HEAD 2>/dev/null),0)
 
 B := build/$(CONFIG)
-WARN := -Wall -Wextra -Wconversion -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla -Werror
+WARN := -Wall -Wextra -Wconversion -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla
+# A newer compiler's warnings must not stop a user's build. Tests set WERROR=1, and sanitized builds are only for tests.
+WERROR ?= 1
+WARN += $(if $(WERROR),-Werror)
 CFLAGS_release := -O2 -g
 # Lines are enough for what a sanitizer says, and compile faster than variables; EXTRA_CFLAGS=-g for a debugger.
 CFLAGS_san := -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer -DKEELSON_SLOW_CHECKS
@@ -21,7 +24,7 @@ CFLAGS_fuzz := -O1 -g -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-
 CFLAGS := -std=gnu17 -D_GNU_SOURCE -I. $(WARN) $(CFLAGS_$(CONFIG)) $(EXTRA_CFLAGS)
 # Without what only C knows. Nothing throws, and sanitizers need no types at run time.
 CXXFLAGS := -std=c++17 -D_GNU_SOURCE -I. -fno-exceptions -fno-rtti $(filter-out -Wstrict-prototypes -Wmissing-prototypes,$(WARN)) $(CFLAGS_$(CONFIG)) $(EXTRA_CFLAGS)
-MSGPACK := $(shell pkg-config --exists msgpack-c && echo msgpack-c || echo msgpackc)
+MSGPACK := $(shell pkg-config --exists msgpack-c 2>/dev/null && echo msgpack-c || echo msgpackc)
 LDLIBS := -Wl,--as-needed -luv -lssl -lcrypto -llz4 -lxxhash -l$(MSGPACK) -lllhttp -lyyjson -lyaml -lz -lraft -lnftables -lldns -lnghttp2 -lre2 -lcrypt -lstdc++ -lpthread -lm
 
 COMPONENTS := raftstore apiserver controllers scheduler nodeagent netproxy ingress
@@ -68,7 +71,7 @@ all: ## build everything into build/bin
 
 build: $(BINARIES) $(TOOLS) $(MANUAL) $(ENVTEST) $(JEPSEN) $(B)/run_cases $(B)/csi-driver $(FAULTS)
 
-test: ## lint, units and simulation under sanitizers, end-to-end stories; T=name runs the cases that match
+test: deps ## install what is missing; lint, unit tests, simulation, end-to-end tests; T=name runs the cases that match
 	@tests/run $(if $(T),"$(T)")
 
 unit: $(UNITS)
@@ -77,7 +80,8 @@ sim: ## SEED=n: one simulated cluster history; prints its trace hash
 	@$(MAKE) --no-print-directory CONFIG=san build/san/sim
 	@build/san/sim --seed $(SEED)
 
-up: deps-run all demo-images ## MASTERS=3 NODES=2 INGRESS=1 STATIC=1: start a cluster under .cluster and wait until it is Ready
+up: deps-run ## MASTERS=3 NODES=2 INGRESS=1 STATIC=1: start a cluster under .cluster and wait until it is Ready
+	@$(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc)) demo-images
 	@$(if $(STATIC),tools/images_master.sh $(B)/bin build/images)
 	@build/bin/keelson up $(if $(STATIC),--static-masters) --masters $(or $(MASTERS),3) --nodes $(or $(NODES),2) $(if $(INGRESS),--ingress) $(if $(CLUSTER_DIR),--dir $(CLUSTER_DIR))
 
@@ -124,10 +128,10 @@ deb: all ## VERSION=0.N: a package for Debian 12 and 13, in build
 	@tools/deb.sh $(B)/bin build/deb-images $(VERSION) build
 
 jepsen: all ## a selection of campaigns with checked histories, 20 minutes; SEED=n
-	@SEED=$(SEED) jepsen/campaign selection
+	@SEED=$(SEED) tests/isolated jepsen/campaign selection
 
 jepsen-full: all ## every workload under every nemesis, hours; SEED=n HOURS=n
-	@SEED=$(SEED) HOURS=$(or $(HOURS),0) jepsen/campaign full
+	@SEED=$(SEED) HOURS=$(or $(HOURS),0) tests/isolated jepsen/campaign full
 
 lint: ## include direction, banned functions, names of hosts and paths
 	@tools/lint.sh
@@ -135,8 +139,8 @@ lint: ## include direction, banned functions, names of hosts and paths
 fmt: ## clang-format every source
 	@git ls-files '*.c' '*.cc' '*.h' | xargs clang-format -i
 
-check-all: ## clang, thread sanitizer, more seeds (long)
-	@tests/check-all
+check-all: ## the long checks; PART=name runs one part of at most 30 minutes, PART=list names the parts
+	@tests/check-all $(PART)
 
 clean: ## remove build/
 	rm -rf build

@@ -7,6 +7,8 @@ set -euo pipefail
 [ $# = 1 ] || { echo "usage: tools/images_postgres.sh DIR" >&2; exit 2; }
 here=$(cd "$(dirname "$0")" && pwd)
 dir=$(cd "$1" && pwd)
+exec 9>"$dir.lock"
+flock 9 # tests of a new clone come here at the same time
 stamp=$(cat "$dir/.stamp" "$here/images_postgres.sh" | sha256sum | cut -d' ' -f1)
 [ "$(cat "$dir/.stamp-postgres" 2>/dev/null)" = "$stamp" ] && exit 0
 work=$(mktemp -d)

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # CoreDNS, unmodified, serves a zone from keys by its plugin `etcd`: one server on three members and one on a real etcd must answer the same,
 # also when the store's leader is killed. Needs `tools/deps.sh long`. Ports 26251-26299.
+# check-all: etcd
 base=26250
 . tests/e2e/etcd.bash
 [ -x "$etcd_clients/coredns/coredns" ] && command -v dig >/dev/null || { echo "CoreDNS or dig is missing: run tools/deps.sh long, with micromamba"; exit 77; }

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Every command of README.md and docs/operations.md is run by a test. README's are run here, word for word; for the other page, the table
 # below names the test and a line of it. A command that is new in the pages fails here until it stands in one of the two. Needs root.
+{ tools/images.sh build/images && tools/images_postgres.sh build/images; } >/dev/null || exit 1 # downloads, so before lib.sh
 . "$(dirname "$0")/lib.sh"
 [ "$(id -u)" = 0 ] || fail "this story needs root (network namespaces, containers)"
 

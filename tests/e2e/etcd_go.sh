@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # etcd's Go client with its leases, watches and the package concurrency (tests/clients/etcd_go), on three members that are killed as it asks.
 # Then the same on three of etcd, which shows that it expects the right things. Needs `tools/deps.sh long`. Ports 26151-26199.
+# check-all: etcd
 base=26150 cache=$(tools/deps_clients.sh folder)
 . tests/e2e/etcd.bash
 [ -e "$etcd_clients/go/stamp" ] || { echo "etcd's Go client is missing: run tools/deps.sh long"; exit 77; }

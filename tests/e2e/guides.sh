@@ -12,6 +12,7 @@
 #   chart RELEASE NAMESPACE PATH ARGUMENT…   helm install --wait
 #   refused PATH REGEX          a webhook of the project is asked, and is not there; all webhooks are deleted then
 #   objects TAKEN REFUSED PATH… kubectl apply of examples: so many objects the server takes, so many it refuses
+# check-all: api
 programs=$(tools/deps_kube.sh folder) # before the home becomes another
 . "$(dirname "$0")/lib.sh"
 [ -n "${KEELSON_GUIDES:-}" ] || { echo "no clones: KEELSON_GUIDES is not set"; exit 77; }

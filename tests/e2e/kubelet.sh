@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Kubernetes' own kubelet as a node of our masters, with its usual way to know who calls: a Deployment with files and probes, what kubectl
 # does with it, a rollout, its end. Part of `make check-all`; needs root, containerd and the kubelet of tools/deps_kube.sh.
+# check-all: node
 KUBELET=$(tools/deps_kube.sh folder)/kubelet-1.34.3 # before the home becomes another
 export KUBELET
 [ -x "$KUBELET" ] || { echo "SKIPPED: $KUBELET is missing: tools/deps.sh long loads it"; exit 77; }

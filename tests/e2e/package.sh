@@ -2,6 +2,8 @@
 # The package on new hosts: bare roots of Debian 12 and 13, each booted in namespaces of its own, first without an init system and
 # then with systemd. Run by tests/check-all: it loads some hundred packages. Needs root and a Debian mirror.
 #   tests/e2e/package.sh [bookworm] [trixie]
+# check-all: package
+online=1
 . "$(dirname "$0")/lib.sh"
 . tests/e2e/roots.bash
 name=kp$(printf %05d "$RANDOM")

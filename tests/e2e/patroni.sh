@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Patroni, unmodified, keeps two real PostgreSQL servers by three members (its store `etcd3`, which speaks JSON): a store that loses members
 # causes no failover, a switchover by patronictl, a primary that dies. Needs `tools/deps.sh long`. Ports 26101-26149.
+# check-all: etcd
 base=26100
 . tests/e2e/etcd.bash
 [ -e "$etcd_clients/patroni/stamp" ] || { echo "Patroni is missing: run tools/deps.sh long"; exit 77; }

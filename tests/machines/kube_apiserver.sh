@@ -3,6 +3,7 @@
 # made and a watch looks on: whatever was acknowledged is there, and the watch has seen each once. Ports 25401-25439.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
+BASH_ARGV0=tests/machines/kube_apiserver.sh # lib.sh starts it again from here
 peer=$(tests/support/kube_apiserver.sh) || { echo "$peer"; exit 77; }
 . tests/e2e/lib.sh
 ids=(0 00000000000000f1 00000000000000f2 00000000000000f3)

@@ -3,6 +3,7 @@
 # its uid and resourceVersion. Ports 25751-25799.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
+BASH_ARGV0=tests/machines/kubernetes_move.sh # lib.sh starts it again from here
 peer=$(tests/support/kube_apiserver.sh) || { echo "$peer"; exit 77; }
 . tests/e2e/lib.sh
 id=00000000000000f1
