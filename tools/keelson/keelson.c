@@ -54,7 +54,9 @@ const struct keelson_verb keelson_verbs[] = {
      "test, gone when this process ends",
      "keelson up --masters 1 --nodes 1"},
     {"down", keelson_down, KEELSON_DOWN_USAGE,
-     "stop the cluster and delete it; on an installed host, remove its part of the cluster but keep volumes and backups", "keelson down"},
+     "stop the cluster and delete it; on an installed host, remove its part of the cluster but keep volumes and "
+     "backups",
+     "keelson down"},
     {"balance", keelson_balance, "balance --listen A:P --targets A:P,… --ca F --cert F --key F",
      "the relay in front of the masters",
      "keelson balance --listen 127.0.0.1:6443 --targets 10.0.0.11:6443 --ca ca.crt --cert a.crt --key a.key"},

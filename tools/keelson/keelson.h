@@ -54,6 +54,7 @@ struct cluster {
     bool kept;           /* what ends by itself is started again */
     bool balances;       /* Services of type LoadBalancer get addresses of its network */
     bool static_masters; /* their programs run in pods of the masters' own node agents (keelson_static.c) */
+    bool dns_relay;      /* the machine's DNS server is on loopback, and members reach it through a relay */
     bool ingress;        /* its nodes take requests for Ingresses */
     bool exists;         /* it has run before: a store whose folder is empty has lost it. Only an installed host's is in
                             cluster.json */
@@ -90,6 +91,8 @@ struct cluster {
 #define KEELSON_MASTER_ROLE                                                                                            \
     "node-role.kubernetes.io/control-plane" /* label and taint of masters that run pods of theirs */
 #define KEELSON_HAPROXY "/usr/sbin/haproxy"
+#define KEELSON_DNSMASQ "/usr/sbin/dnsmasq"
+#define KEELSON_DNS_RELAY_PORT 10053         /* not 53, which a resolver of the machine may hold on all addresses */
 #define KEELSON_STATE_DIR "/var/lib/keelson" /* of an installed host */
 
 struct process_plan {

@@ -23,6 +23,7 @@
 #include <unistd.h>
 
 #include "common/mem.h"
+#include "tools/keelson/keelson_uplink.h"
 
 #define OUTPUT_MAX (1024 * 1024)
 #define END_WAIT_MS 10000
@@ -305,6 +306,8 @@ int network_make(const struct cluster *c, struct err *reterr)
     for (size_t i = 0; rv == 0 && i < c->member_count; i++)
         if (c->members[i].kind != MEMBER_BALANCE)
             rv = netns_make(c, &c->members[i], reterr);
+    if (rv == 0)
+        uplink_open(c);
     return rv;
 }
 
@@ -360,8 +363,7 @@ void network_remove(const struct cluster *c)
             (void)host_run(NULL, "ip", "link", "del", name, NULL);
         }
     }
-    plan_bridge(c, name, sizeof name);
-    (void)host_run(NULL, "ip", "link", "del", name, NULL);
+    uplink_close(c);
 }
 
 /* --- cgroups --- */

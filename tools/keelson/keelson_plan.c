@@ -514,6 +514,19 @@ static void plan_balance(const struct cluster *c, const struct member *m, struct
     flag_file(p, "key", c, joined ? "node.key" : "balance.key");
 }
 
+/* Forwards the members' queries to the servers of the machine's resolv.conf (keelson_uplink.c). */
+static void plan_dns_relay(const struct member *m, struct process_plan *p)
+{
+    static const char *const words[] = {KEELSON_DNSMASQ,     "--keep-in-foreground", "--conf-file=/dev/null",
+                                        "--pid-file=",       "--log-facility=-",     "--no-hosts",
+                                        "--bind-interfaces", "--cache-size=0"};
+    *p = (struct process_plan){.name = "dns-relay"};
+    for (size_t i = 0; i < ARRAY_LEN(words); i++)
+        arg(p, "%s", words[i]);
+    arg(p, "--listen-address=%s", m->address);
+    arg(p, "--port=%d", KEELSON_DNS_RELAY_PORT);
+}
+
 static struct process_plan *begin(const struct cluster *c, struct process_plan *all, size_t *count, const char *name,
                                   const char *program)
 {
@@ -564,6 +577,8 @@ size_t plan_processes(const struct cluster *c, const struct member *m, struct pr
     } else if (m->kind == MEMBER_BALANCE) {
         if (!c->witness)
             plan_balance(c, m, begin(c, ret, &n, "balance", "keelson"));
+        if (c->dns_relay)
+            plan_dns_relay(m, &ret[n++]);
         if (c->kept || c->installed) { /* it renews certificates, too */
             struct process_plan *keeper = begin(c, ret, &n, "keeper", "keelson");
             arg(keeper, "keep");
@@ -627,6 +642,8 @@ void plan_print(const struct cluster *c, struct buf *out)
     json_set_bool(d, object, "kept", c->kept);
     if (c->balances)
         json_set_bool(d, object, "loadBalancer", true);
+    if (c->dns_relay)
+        json_set_bool(d, object, "dnsRelay", true);
     if (c->static_masters)
         json_set_bool(d, object, "staticMasters", true);
     if (c->dual_stack)
@@ -722,6 +739,7 @@ int plan_parse(struct slice text, struct cluster *c, struct err *reterr)
         c->networked = json_bool_at(object, "networked", false);
         c->kept = json_bool_at(object, "kept", false); /* one that the released version made has no such process */
         c->balances = json_bool_at(object, "loadBalancer", false);
+        c->dns_relay = json_bool_at(object, "dnsRelay", false);
         c->static_masters = json_bool_at(object, "staticMasters", false);
         c->dual_stack = json_bool_at(object, "dualStack", false);
         c->ipv6 = json_bool_at(object, "ipv6", false);

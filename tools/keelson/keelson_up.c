@@ -13,6 +13,7 @@
 
 #include "common/flags.h"
 #include "common/mem.h"
+#include "tools/keelson/keelson_uplink.h"
 
 #define PORT_BASE_FIRST 16400
 #define PORTS_PER_MEMBER 10
@@ -133,6 +134,7 @@ static int plan_make(struct cluster *c, unsigned masters, unsigned nodes, struct
         (void)printf("no root: masters only, on loopback ports\n");
     if (!c->networked)
         nodes = 0;
+    c->dns_relay = c->networked && !c->ipv6 && uplink_wants_dns_relay();
     plan_tag(c->folder, c->tag);
     int rv = random_bytes(ids, sizeof ids, reterr);
     if (rv != 0)
@@ -428,6 +430,8 @@ int keelson_up(struct keelson_args a)
         return complain(&err);
     rv = cluster_load(c.folder, &old, &err);
     if (rv == 0 && anything_runs(&old)) {
+        if (old.networked)
+            uplink_open(&old); /* a firewall may have been flushed or installed since */
         (void)printf("the cluster in %s is running: nothing changed (keelson status shows it, keelson down ends it)\n",
                      c.folder);
         return 0;

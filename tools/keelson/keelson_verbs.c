@@ -44,7 +44,8 @@ int cluster_open(struct keelson_args a, const struct flag *flags, const char *us
 int cluster_args(struct keelson_args a, const char *usage, struct cluster *ret, const char **ret_argument)
 {
     const char *folder = cluster_folder();
-    const struct flag flags[] = {{.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "folder of the cluster"}, {0}};
+    const struct flag flags[] = {{.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "folder of the cluster"},
+                                 {0}};
     return cluster_open(a, flags, usage, &folder, ret, ret_argument);
 }
 
@@ -91,7 +92,9 @@ static void files_remove(const struct cluster *c, bool keep_volumes)
         folder_remove(data);
     mem_free(data);
     mem_free(volumes);
-    static const char *const names[] = {"pki", "pids", "logs", "apiservers", "apiservers.epoch", "admin.kubeconfig", "rsctl.env", "nemesis", ".lock", "cluster.json"};
+    static const char *const names[] = {
+        "pki",       "pids",    "logs",  "apiservers",  "apiservers.epoch", "admin.kubeconfig",
+        "rsctl.env", "nemesis", ".lock", "cluster.json"};
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         char *path = mem_printf("%s/%s", c->folder, names[i]);
         folder_remove(path);
@@ -150,8 +153,10 @@ int keelson_down(struct keelson_args a)
     else
         (void)printf("cluster in %s is down%s\n", c.folder, volumes > 0 ? "" : "; nothing is left");
     if (volumes > 0)
-        (void)printf("persistent volumes kept in %s/" VOLUMES ": %zu. Pods use them again if this host rejoins under the same "
-                     "name; otherwise delete that directory\n", c.folder, volumes);
+        (void)printf("persistent volumes kept in %s/" VOLUMES
+                     ": %zu. Pods use them again if this host rejoins under the same "
+                     "name; otherwise delete that directory\n",
+                     c.folder, volumes);
     mem_free(backups);
     return 0;
 }
@@ -165,8 +170,9 @@ static int with_member(struct keelson_args a, const char *usage, struct cluster 
         return rv;
     *ret = plan_find(c, name);
     if (*ret == NULL) {
-        (void)fprintf(stderr, "keelson: the cluster has no %s: it has master-1 to master-%u, node-1 to node-%u, balance\n", name,
-                      c->masters, c->nodes);
+        (void)fprintf(stderr,
+                      "keelson: the cluster has no %s: it has master-1 to master-%u, node-1 to node-%u, balance\n",
+                      name, c->masters, c->nodes);
         return 1;
     }
     if (c->networked && geteuid() != 0) {
