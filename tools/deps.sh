@@ -5,10 +5,6 @@
 #   deps.sh run      the build and the product: `make up`
 #   deps.sh bench    all, the peer that `make bench-store` compares with, and what tests/bench/throughput sends by
 #   deps.sh long     all, and what only `make check-all` uses; it skips the steps that lack something
-#
-# On Debian 12 three libraries and (where there is none) kubectl come from newer suites. They are
-# pinned by name, so nothing else is ever taken from there. The mirror is the machine's own:
-# the added source repeats its URI and key and changes only the suite.
 set -euo pipefail
 
 die() { echo "deps: $*" >&2; exit 1; }
@@ -24,9 +20,9 @@ build="gcc g++ make pkg-config libc6-dev libuv1-dev libssl-dev liblz4-dev libxxh
 libyaml-dev zlib1g-dev libnftables-dev libldns-dev libnghttp2-dev libraft-dev libyyjson-dev \
 libre2-dev libsystemd-dev libjemalloc-dev"
 run="crun skopeo umoci containernetworking-plugins haproxy iproute2 iptables nftables busybox-static \
-util-linux procps curl ca-certificates jq openssl tar gzip zstd tzdata"
+util-linux procps curl ca-certificates jq openssl tar gzip zstd tzdata dnsmasq-base"
 tests="ccache libgnutls28-dev etcd-client etcd-server python3-etcd3 chromium chromium-driver libcmocka-dev clang clang-format clang-tidy libclang-rt-dev shellcheck git e2fsprogs xz-utils zsh dpkg-dev \
-debootstrap man-db wireguard-tools wireguard-go dbus-daemon systemd \
+debootstrap man-db wireguard-tools wireguard-go dbus-daemon systemd python3 docker-registry \
 libmicrohttpd-dev libcurl4-openssl-dev" # the last two: for the released version, which tests/e2e/mixed_versions.sh builds
 
 case "${VERSION_ID:-}" in
@@ -77,47 +73,8 @@ if [ "$(id -u)" != 0 ]; then
     command -v sudo >/dev/null || die "root or sudo is needed to install:$missing"
     sudo=sudo
 fi
-as_root() { if [ -n "$sudo" ]; then sudo "$@"; else "$@"; fi; }
-
-add_suites() {
-    local uri key
-    uri=$(grep -rhsE '^(URIs:|deb )' /etc/apt/sources.list /etc/apt/sources.list.d/*.sources /etc/apt/sources.list.d/*.list |
-        grep -oE 'https?://[^ ]+/debian/?( |$)' | head -n 1 | tr -d ' ') || true
-    [ -n "$uri" ] || die "found no Debian mirror in the apt configuration of this machine"
-    key=/usr/share/keyrings/debian-archive-keyring.gpg
-    [ -e "$key" ] || key=$(grep -rhsE '^Signed-By:' /etc/apt/sources.list.d/*.sources | head -n 1 | cut -d' ' -f2)
-    as_root tee /etc/apt/sources.list.d/keelson.sources >/dev/null <<SOURCES
-Types: deb
-URIs: $uri
-Suites: bookworm-backports trixie
-Components: main
-Signed-By: $key
-SOURCES
-    as_root tee /etc/apt/preferences.d/keelson >/dev/null <<PINS
-Package: *
-Pin: release n=trixie
-Pin-Priority: 50
-
-Package: libyyjson0 libyyjson-dev libllhttp* kubernetes-client
-Pin: release n=trixie
-Pin-Priority: 900
-
-Package: libraft-dev libraft0
-Pin: release n=bookworm-backports
-Pin-Priority: 900
-PINS
-}
-
-[ "$VERSION_ID" = 13 ] || add_suites
-as_root apt-get -q update
 # shellcheck disable=SC2086
-[ -z "$missing" ] || as_root env DEBIAN_FRONTEND=noninteractive apt-get -q -y --no-install-recommends install $missing
-# The package has the machine start it from then on; tests start their own.
-case " $missing " in *" containerd "*)
-    as_root systemctl disable containerd >/dev/null 2>&1 || true
-    [ ! -d /run/systemd/system ] || as_root systemctl stop containerd
-    ;;
-esac
+$sudo "$here/deps_apt.sh" $missing
 hash -r
 case "$(installed libraft-dev)" in
 0.22.1*) ;;

@@ -2,7 +2,7 @@
 # Debian mirror. A root is booted under a name, which is also that of its network namespace and of its control groups.
 [ "$(id -u)" = 0 ] || fail "this needs root"
 command -v debootstrap >/dev/null || fail "debootstrap is missing: run make deps"
-mirror=$(grep -rhsE '^(URIs:|deb )' /etc/apt/sources.list /etc/apt/sources.list.d/ | grep -oE 'https?://[^ ]+/debian/?( |$)' | head -n 1 | tr -d ' ')
+mirror=$(tools/debian_mirror.sh url)
 [ -n "$mirror" ] || { echo "apt knows no Debian mirror here" && exit 77; }
 v2=$([ "$(stat -f -c %T /sys/fs/cgroup)" = cgroup2fs ] && echo yes)
 

@@ -10,7 +10,7 @@ for program in linux.uml debootstrap mkfs.ext4 depmod kubectl; do
     command -v "$program" >/dev/null || { echo "$program is missing: tools/deps.sh long installs it"; exit 77; }
 done
 [ "$(id -u)" = 0 ] || { echo "this needs root"; exit 77; }
-mirror=$(grep -rhsE '^(URIs:|deb )' /etc/apt/sources.list /etc/apt/sources.list.d/ | grep -oE 'https?://[^ ]+/debian/?( |$)' | head -n 1 | tr -d ' ')
+mirror=$(tools/debian_mirror.sh url)
 [ -n "$mirror" ] || { echo "apt knows no Debian mirror here"; exit 77; }
 work=$(mktemp -d /var/tmp/keelson-boot-XXXXXX)
 root=$work/root

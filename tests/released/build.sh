@@ -14,7 +14,7 @@ if [ ! -x "$old/keelson" ]; then
     trap 'rm -rf "$tree"' EXIT
     trap 'exit 130' INT TERM
     mkdir -p "$old" "$tree/source"
-    git archive "$full" | tar -x -C "$tree/source" && make -C "$tree/source" -j"$(nproc)" "${programs[@]/#/build/release/bin/}" >"$tree/log" 2>&1 8>&- &&
+    git archive "$full" | tar -x -C "$tree/source" && make -C "$tree/source" -j"$(nproc)" WARN=-w "${programs[@]/#/build/release/bin/}" >"$tree/log" 2>&1 8>&- &&
         (cd "$tree/source/build/release/bin" && cp "${programs[@]}" "$old/") # keelson last
     [ -x "$old/keelson" ] || { tail -n 20 "$tree/log" >&2; echo "the programs of $commit cannot be built" >&2; exit 1; }
 fi
