@@ -103,6 +103,27 @@ static void a_secret_goes_with_its_account(void **state)
     }
 }
 
+static void an_annotation_stays_one_path_segment(void **state)
+{
+    struct fake_view *v = *state;
+    static const struct {
+        const char *name, *segment;
+    } cases[] = {{"default?x HTTP/1.1\\r\\nUser-Agent: M", "default%3Fx%20HTTP%252F1.1%0D%0AUser-Agent:%20M"},
+                 {"default/token", "default%252Ftoken"},
+                 {"default%2Ftoken#", "default%252Ftoken%23"}};
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        char *annotation = mem_printf("\"kubernetes.io/service-account.name\":\"%s\"", cases[i].name);
+        char *path = mem_printf("/api/v1/namespaces/ns/serviceaccounts/%s", cases[i].segment);
+        add_secret(v, annotation, WHOLE, "");
+        struct plan *p = fake_view_reconcile(v, &controller_service_account_token, "ns/s");
+        assert_int_equal(p->count, 1);
+        assert_string_equal(p->actions[0].owners[0].path, path);
+        plan_free(p);
+        mem_free(annotation);
+        mem_free(path);
+    }
+}
+
 static void an_account_leads_to_its_secrets(void **state)
 {
     struct fake_view *v = *state;
@@ -125,6 +146,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_secret_is_made_whole, setup, teardown),
         cmocka_unit_test_setup_teardown(a_secret_goes_with_its_account, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_annotation_stays_one_path_segment, setup, teardown),
         cmocka_unit_test_setup_teardown(an_account_leads_to_its_secrets, setup, teardown),
     };
     return RUN_TESTS(tests);
