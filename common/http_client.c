@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "common/http2/calls.h"
+#include "common/http_target.h"
 #include "common/mem.h"
 #include "common/uv_env.h"
 #include "common/uv_links.h"
@@ -18,7 +19,9 @@ static void start_alone(void *arg, struct http_call *c) { uv_links_start(((struc
 static void start(void *impl, struct http_call *c)
 {
     struct uv_http *h = impl;
-    if (!c->shares || !uv_links_is_number(c) || !http2_calls_start(h->shared, c))
+    /* An invalid request goes to the HTTP/1.1 client, which refuses it. */
+    if (!c->shares || !http_request_is_sendable(slice_str(c->url), c->headers, c->header_count) ||
+        !uv_links_is_number(c) || !http2_calls_start(h->shared, c))
         uv_links_start(h->links, c);
 }
 

@@ -3,6 +3,7 @@
 #include "common/base.h"
 
 #include "common/http_dial.h"
+#include "common/http_target.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -228,6 +229,10 @@ static void on_open(struct net_conn *c)
     struct http_dial *d = c->data;
     struct buf head = {0};
     struct slice host = d->host.size > 0 ? d->host : slice_str(d->address);
+    if (!http_request_is_sendable(d->target, d->headers, d->header_count)) {
+        finish(d, ERR_BAD_REQUEST, "invalid space or control character in the URL or a header");
+        return;
+    }
     if (d->patient)
         loop_timer_stop(&d->env->loop, &d->timer);
     buf_printf(&head, "%s %.*s HTTP/1.1\r\nHost: %.*s\r\n", d->method, SLICE_ARGS(d->target), SLICE_ARGS(host));

@@ -39,3 +39,21 @@ bool http_target_parse(const char *url, struct http_target *ret)
     ret->host[size] = '\0';
     return port_parse(slice_from(authority, size + 2 * brackets), ret->secure ? 443 : 80, &ret->port);
 }
+
+static bool is_printable(struct slice text, bool spaces)
+{
+    for (size_t i = 0; i < text.size; i++) {
+        const unsigned char c = (unsigned char)text.data[i];
+        if ((c <= ' ' || c == 0x7f) && !(spaces && (c == ' ' || c == '\t')))
+            return false;
+    }
+    return true;
+}
+
+bool http_request_is_sendable(struct slice target, const struct http_header *headers, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (!is_printable(headers[i].name, false) || !is_printable(headers[i].value, true))
+            return false;
+    return is_printable(target, false);
+}

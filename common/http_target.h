@@ -3,6 +3,7 @@
 #define COMMON_HTTP_TARGET_H
 
 #include "common/base.h"
+#include "common/http.h"
 
 #define HTTP_HOST_MAX 256 /* a name of DNS has 253 */
 
@@ -17,5 +18,9 @@ struct http_target {
 
 /* False: it is none of http or https, or has no host, or no port that there can be. `ret` borrows of it. */
 bool http_target_parse(const char *url, struct http_target *ret);
+
+/* False if the target or a header name has a space or a control character, or a header value has a control character
+ * other than a tab. Such text could add headers or a second request, so no client sends it. */
+bool http_request_is_sendable(struct slice target, const struct http_header *headers, size_t count);
 
 #endif

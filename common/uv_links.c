@@ -159,8 +159,11 @@ static int server_of(struct uv_links *all, const struct http_call *c, struct ser
 {
     struct http_target t;
     struct sockaddr_storage where;
+    if (!http_request_is_sendable(slice_str(c->url), c->headers, c->header_count))
+        return err_set(reterr, ERR_BAD_REQUEST, "%s: invalid space or control character in the URL or a header",
+                       c->method);
     if (!http_target_parse(c->url, &t) || (c->address != NULL && uv_net_address(c->address, &where, NULL) != 0))
-        return err_set(reterr, ERR_BAD_REQUEST, "%s %s: that leads nowhere", c->method, c->url);
+        return err_set(reterr, ERR_BAD_REQUEST, "%s %s: invalid URL or address", c->method, c->url);
     const struct slice key = key_of(all, c, &t);
     *ret = map_get(&all->servers, key);
     if (*ret != NULL)

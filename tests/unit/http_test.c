@@ -479,6 +479,23 @@ static void strangers_are_found_and_judged(void **state)
     buf_release(&other);
 }
 
+static void text_cannot_end_a_line_of_the_request(void **state)
+{
+    struct fixture *f = *state;
+    static const char *const paths[] = {"/echo?x HTTP/1.1\r\nX-Test: injected\r\nX-Rest:", "/echo?a b", "/echo?\x7f"};
+    const struct http_header headers[] = {{SLICE("X-Test"), SLICE("a\r\nX-More: b")}, {SLICE("X-Test: a\nX"), SLICE("b")}};
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
+        call(f, "POST", paths[i], SLICE(""));
+        assert_int_equal(f->status, ERR_BAD_REQUEST);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(headers); i++) {
+        f->call.headers = &headers[i];
+        f->call.header_count = 1;
+        call(f, "POST", "/echo", SLICE(""));
+        assert_int_equal(f->status, ERR_BAD_REQUEST);
+    }
+}
+
 static void a_url_may_name_a_user(void **state)
 {
     struct fixture *f = *state;
@@ -627,6 +644,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(asks_before_it_reads, setup_tls, teardown),
         cmocka_unit_test_setup_teardown(nobody_there, setup_plain, teardown),
         cmocka_unit_test_setup_teardown(strangers_are_found_and_judged, setup_tls, teardown),
+        cmocka_unit_test_setup_teardown(text_cannot_end_a_line_of_the_request, setup_plain, teardown),
         cmocka_unit_test_setup_teardown(a_url_may_name_a_user, setup_plain, teardown),
         cmocka_unit_test_setup_teardown(a_taken_address_is_named, setup_plain, teardown),
     };
