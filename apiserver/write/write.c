@@ -338,6 +338,17 @@ static bool makes(const struct api_request *r)
            (r->route.sub == NULL && w->kind == WRITE_PATCH && w->patch == PATCH_TYPE_APPLY);
 }
 
+/* An apply or a PUT was authorized as patch or update, which does not include creating the object. */
+static int authorize_create(struct api_request *r)
+{
+    struct route route = r->route;
+    struct ruling ruling = {.brief = true};
+    route.verb = "create";
+    int code = authorize(&r->api->authorizer, &r->user, &route, &r->x->request, &ruling, &r->failure);
+    ruling_release(&ruling);
+    return code;
+}
+
 /* The object is not there, and is not to be made. */
 static enum stage_end miss(struct api_request *r)
 {
@@ -363,6 +374,8 @@ static enum stage_end change(struct api_request *r)
     w->creating = is_new(w);
     if (is_new(w) && !makes(r))
         return miss(r);
+    if (is_new(w) && w->kind != WRITE_CREATE && authorize_create(r) != 0)
+        return refuse(r);
     /* Of a claim that is there, classes say whether it may grow. */
     if (is_new(w) || (r->route.kind == &kind_persistentvolumeclaim && r->route.sub == NULL && w->kind != WRITE_DELETE))
         classes_find(r, &w->facts);

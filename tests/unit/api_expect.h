@@ -18,8 +18,18 @@ static UNUSED void expect(struct fixture *f, const char *line, const char *body,
 {
     struct client c = {.status = 0};
     char *sent = quoted(body), *wanted = quoted(text);
-    client_send(f, &c, line, "application/json", strncmp(line, "PATCH", 5) == 0 ? "application/merge-patch+json" : NULL,
-                slice_str(sent));
+    struct slice rest = slice_str(line), word = slice_cut(&rest, ' ');
+    if (line[0] >= 'a') { /* a user's name precedes the method */
+        memcpy(c.peer.common_name, word.data, word.size);
+        word = slice_cut(&rest, ' ');
+    }
+    const bool applies = slice_is(word, "APPLY");
+    const char *type = applies                   ? "application/apply-patch+yaml"
+                       : slice_is(word, "PATCH") ? "application/merge-patch+json"
+                                                 : NULL;
+    char *request = mem_printf("%.*s %s", SLICE_ARGS(applies ? SLICE("PATCH") : word), rest.data);
+    client_send(f, &c, request, "application/json", type, slice_str(sent));
+    mem_free(request);
     const char *warning = strstr(wanted, "Warning: ");
     const char *seen = warning == NULL ? c.answer.data : c.warnings.size == 0 ? "" : c.warnings.data;
     if (c.status != status || strstr(seen, warning == NULL ? wanted : warning + strlen("Warning: ")) == NULL)
