@@ -5,6 +5,8 @@
 #include "common/json.h"
 #include "common/yaml.h"
 
+#include <time.h>
+
 static void expect_json(const char *yaml, const char *json)
 {
     struct buf out = {0};
@@ -31,6 +33,7 @@ static void structure_and_aliases(void **state)
     (void)state;
     expect_json("- a\n- [b, {c: d}]\n- |\n  two\n  lines\n", "[\"a\",[\"b\",{\"c\":\"d\"}],\"two\\nlines\\n\"]");
     expect_json("x: &x {a: 1}\ny: *x\n1: z\n", "{\"x\":{\"a\":1},\"y\":{\"a\":1},\"1\":\"z\"}");
+    expect_json("[&a x, &a 1, *a, {*a : &b [*a]}, *b]", "[\"x\",1,1,{\"1\":[1]},[1]]"); /* the latest anchor counts */
 }
 
 static void complaints_name_the_line(void **state)
@@ -60,6 +63,35 @@ static void laughter_is_bounded(void **state)
     buf_release(&out);
 }
 
+/* With libyaml's loader each of these took more than ten seconds. */
+static void time_is_linear(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *head, *before, *after, *tail; /* before and after a number; after NULL: no number */
+        int status;
+    } cases[] = {{"", "[", NULL, "", ERR_TOO_LARGE},
+                 {"[", "&anchor", " x,", "]", 0},
+                 {"", "%TAG !handle", "! a\n", "--- x", ERR_TOO_LARGE}};
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct buf text = {0}, out = {0};
+        struct err err;
+        buf_append_str(&text, cases[i].head);
+        for (int n = 0; n < 80000; n++) {
+            buf_append_str(&text, cases[i].before);
+            if (cases[i].after != NULL)
+                buf_printf(&text, "%d%s", n, cases[i].after);
+        }
+        buf_append_str(&text, cases[i].tail);
+        const clock_t began = clock();
+        const int status = yaml_to_json(buf_slice(&text), &out, &err);
+        assert_in_range(clock() - began, 0, 2 * CLOCKS_PER_SEC);
+        assert_int_equal(status, cases[i].status);
+        buf_release(&text);
+        buf_release(&out);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -67,6 +99,7 @@ int main(void)
         cmocka_unit_test(structure_and_aliases),
         cmocka_unit_test(complaints_name_the_line),
         cmocka_unit_test(laughter_is_bounded),
+        cmocka_unit_test(time_is_linear),
     };
     return RUN_TESTS(tests);
 }
