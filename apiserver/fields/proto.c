@@ -101,6 +101,9 @@ static void base64(struct slice s, struct buf *out)
 struct walker {
     struct json_doc *d;
     unsigned depth;
+    const struct json *last_map; /* that got the latest entry, with this key */
+    struct slice last_key;
+    bool unordered; /* a map's keys were not ascending, so one may occur twice */
     struct err *reterr;
 };
 
@@ -257,7 +260,10 @@ static int map_entry(struct walker *w, const struct field *f, struct slice in, s
         return malformed(w, f->name);
     if (value == NULL)
         value = f->type == FIELD_QUANTITY ? json_new_str(w->d, "0") : json_new_str(w->d, "");
-    json_set_slice(w->d, map, key, value);
+    w->unordered |= json_size(map) > 0 && (map != w->last_map || slice_compare(key, w->last_key) <= 0);
+    w->last_map = map;
+    w->last_key = key;
+    json_add_slice(w->d, map, key, value);
     return 0;
 }
 
@@ -333,7 +339,7 @@ int proto_decode(struct json_doc *d, const struct type *t, struct slice message,
     struct json *out = json_new_object(d);
     int code = walk(&w, t, message, out);
     if (code == 0)
-        *ret = out;
+        *ret = w.unordered ? json_last_of_each(d, out, false) : out;
     return code;
 }
 

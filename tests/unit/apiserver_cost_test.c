@@ -2,6 +2,7 @@
  * times as much. A loop in a loop costs 64 times as much, and held a replica for seconds. */
 #include "tests/unit/api_fixture.h"
 
+#include "apiserver/fields/proto.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/verbs.h"
 
@@ -138,6 +139,37 @@ static void test_size(void **state)
     }
 }
 
+/* A ConfigMap's data in protobuf, in descending order. The first key comes again at the end, with another value. */
+static double protobuf_map_cost(int n)
+{
+    struct buf message = {0};
+    double best = 1e9;
+    for (int i = 0; i <= n; i++)
+        buf_printf(&message, "\x12\x0b\x0a\x06k%05d\x12\x01%c", i < n ? n - i : n, i < n ? 'a' : 'b');
+    for (int i = 0; i < TRIES; i++) {
+        struct json_doc *d = json_doc_new();
+        struct json *v = NULL;
+        const double began = cpu_ms();
+        assert_ok(proto_decode(d, kind_configmap.type, buf_slice(&message), &v, NULL));
+        best = MIN(best, cpu_ms() - began);
+        struct json_iterator first = json_iterate(json_get(v, "data"));
+        assert_int_equal(json_size(json_get(v, "data")), n);
+        assert_true(json_next(&first));
+        assert_slice_equal(json_string(first.value), "b");
+        json_doc_free(d);
+    }
+    buf_release(&message);
+    return best;
+}
+
+static void test_protobuf_map(void **state)
+{
+    (void)state;
+    const double few = protobuf_map_cost(FEW), many = protobuf_map_cost(MANY);
+    if (many > RATIO_MAX * few)
+        fail_msg("%.1f ms for %d entries, %.1f ms for %d", few, FEW, many, MANY);
+}
+
 #define LARGE 3000
 
 /* Ten thousand operations on a large object or list: each finds its place without a walk, and what comes out is what
@@ -176,6 +208,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_size),
+        cmocka_unit_test(test_protobuf_map),
         cmocka_unit_test_setup_teardown(test_json_patch, setup, teardown),
     };
     return RUN_TESTS(tests);
