@@ -163,7 +163,7 @@ static struct json *field_schema(struct openapi *o, const struct field *f)
 
 static void add_properties(struct openapi *o, const struct type *t, struct json *properties, struct json *required)
 {
-    for (const struct field *f = t->fields; f->name != NULL; f++) {
+    for (const struct field *f = type_fields(t); f->name != NULL; f++) {
         if (f->flags & FIELD_INLINE) {
             add_properties(o, f->object, properties, required);
             continue;

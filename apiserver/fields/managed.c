@@ -251,7 +251,7 @@ static const struct field_set *not_written(struct arena *a, const struct managed
     struct field_nodes n = {0};
     bool has_status = kinds_subresource(w->kind, SLICE("status")) != NULL;
     bool writes_status = w->subresource != NULL && strcmp(w->subresource, "status") == 0;
-    for (const struct field *f = managed_type(w)->fields; has_status && f->name != NULL; f++) {
+    for (const struct field *f = type_fields(managed_type(w)); has_status && f->name != NULL; f++) {
         bool is_status = strcmp(f->name, "status") == 0;
         if (strcmp(f->name, "metadata") != 0 && is_status != writes_status)
             field_nodes_add(&n, field_element_name(a, slice_str(f->name)), true, NULL);

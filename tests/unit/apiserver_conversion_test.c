@@ -118,6 +118,23 @@ static void both_versions(void **state)
     expect(f, "PATCH " V1 "/a", "{'one':'last'}", 200, "");
 }
 
+static void scale_is_the_first_request_in_a_version(void **state)
+{
+#define SCALED(name, storage)                                                                                          \
+    "{'name':'" name "','served':true,'storage':" storage                                                              \
+    ",'subresources':{'status':{},'scale':{'specReplicasPath':'.spec.n','statusReplicasPath':'.status.n'}},'schema':{" \
+    "'openAPIV3Schema':{'type':'object','x-kubernetes-preserve-unknown-fields':true}}}"
+    struct fixture *f = *state;
+    expect(f, "POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions",
+           "{'metadata':{'name':'tabs.example.com'},'spec':{'group':'example.com','scope':'Namespaced','names':{'"
+           "plural':'tabs','kind':'Tab'},'versions':[" SCALED("v1", "true") "," SCALED("v2", "false") "]}}",
+           201, "");
+    direct_run_ms(&f->d, 1000);
+    expect(f, "POST " V1, "{'apiVersion':'example.com/v1','kind':'Tab','metadata':{'name':'a'},'spec':{'n':1}}", 201,
+           "");
+    expect(f, "PATCH " V2 "/a/scale", "{'spec':{'replicas':3}}", 200, "'replicas':3");
+}
+
 static void wrong_answers(void **state)
 {
     (void)state;
@@ -183,6 +200,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(both_versions, setup, teardown),
+        cmocka_unit_test_setup_teardown(scale_is_the_first_request_in_a_version, setup, teardown),
         cmocka_unit_test(wrong_answers),
     };
     return RUN_TESTS(tests);
