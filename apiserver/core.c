@@ -18,7 +18,7 @@
 struct watch_cache *api_cache(struct apiserver *a, struct registry_entry *e)
 {
     if (e->cache == NULL && !e->kind->never_stored && !a->closing) {
-        e->cache = watch_cache_new_foreign(a->env, a->store, e->kind, kind_is_foreign(e->kind) ? &a->converter : NULL);
+        e->cache = watch_cache_new_foreign(a->env, a->store, e->kind, e->kind->webhook != NULL ? &a->converter : NULL);
         a->caches_open++;
     }
     return e->cache;
@@ -369,12 +369,11 @@ void request_fail_too_new(struct api_request *r, int64_t wanted, int64_t have)
                       have);
 }
 
-/* An answer that waits until its object is converted. */
+/* A request that waits until the webhook has converted a stored object. */
 struct shown {
     struct conversion conversion;
     struct api_request *request;
-    const struct kind *kind;
-    int status;
+    request_converted_fn *then;
     int64_t revision;
     struct buf own, converted;
     struct slice text;
@@ -388,7 +387,7 @@ static void shown_converted(struct conversion *c, int status, const struct err *
     struct shown *s = c->data;
     struct api_request *r = s->request;
     if (r->x != NULL && status == 0)
-        answer_object(r, s->status, s->kind, buf_slice(&s->converted), s->revision);
+        s->then(r, buf_slice(&s->converted), s->revision);
     else if (r->x != NULL)
         request_fail_with(r, status, "%s", why->message);
     buf_release(&s->own);
@@ -397,22 +396,27 @@ static void shown_converted(struct conversion *c, int status, const struct err *
     request_let_go(r);
 }
 
-static void answer_foreign(struct api_request *r, int status, const struct kind *k, struct slice stored, int64_t revision)
+void request_convert(struct api_request *r, const struct kind *k, struct slice stored, int64_t revision,
+                     request_converted_fn *then)
 {
-    struct shown *s = NEW(struct shown);
+    const struct kind *from;
     struct err why;
-    if (convert_bytes(k->stored_as, stored, &s->own, &why) != 0) {
+    if (stored.data == NULL || !convert_needs_webhook(k, stored)) {
+        then(r, stored, revision);
+        return;
+    }
+    struct shown *s = NEW(struct shown);
+    if (convert_for_webhook(k, stored, &s->own, &from, &why) != 0) {
         mem_free(s);
         failure_from(&r->failure, &why);
         request_fail(r);
         return;
     }
     s->request = r;
-    s->kind = k;
-    s->status = status;
+    s->then = then;
     s->revision = revision;
     s->text = buf_slice(&s->own);
-    s->conversion = (struct conversion){.from = k->stored_as,
+    s->conversion = (struct conversion){.from = from,
                                         .to = k,
                                         .objects = &s->text,
                                         .count = 1,
@@ -423,13 +427,20 @@ static void answer_foreign(struct api_request *r, int status, const struct kind 
     conversion_start(r->api, &s->conversion);
 }
 
+static void answer_converted(struct api_request *r, struct slice object, int64_t revision)
+{
+    answer_object(r, r->converted_status, r->route.kind, object, revision);
+}
+
 void request_answer_object(struct api_request *r, int status, const struct kind *k, struct slice stored,
                            int64_t revision)
 {
     struct buf own = {0};
     struct err why;
-    if (kind_is_foreign(k)) {
-        answer_foreign(r, status, k, stored, revision);
+    if (convert_needs_webhook(k, stored)) {
+        ASSERT(k == r->route.kind);
+        r->converted_status = status;
+        request_convert(r, k, stored, revision, answer_converted);
     } else if (!convert_reads(k)) {
         answer_object(r, status, k, stored, revision);
     } else if (convert_bytes(k, stored, &own, &why) == 0) {

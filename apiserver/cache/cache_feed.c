@@ -16,10 +16,10 @@ static void batch_free(struct cache_feed *f, struct feed_batch *b)
 
 static void texts_free(struct cache_feed *f)
 {
-    for (size_t i = 0; i < f->conversion.count; i++) {
+    for (size_t i = 0; i < f->original_count; i++)
         buf_release(&f->originals[i]);
+    for (size_t i = 0; i < f->conversion.count; i++)
         buf_release(&f->converted[i]);
-    }
     mem_free(f->texts);
     mem_free(f->originals);
     mem_free(f->converted);
@@ -31,16 +31,27 @@ static void texts_free(struct cache_feed *f)
  * what is damaged. */
 static void put_in(struct cache_feed *f, struct feed_batch *b)
 {
-    size_t n = 0, at = 0;
+    size_t n = 0, at = 0, asked = 0;
     for (size_t i = 0; i < b->count; i++) {
         struct kv_event e = b->events[i];
         if (!e.is_delete && e.kv.value.size == 0)
             continue;
-        if (!e.is_delete)
-            e.kv.value = buf_slice(&f->converted[at++]);
+        if (!e.is_delete) {
+            e.kv.value = buf_slice(&f->originals[at++]);
+            if (asked < f->conversion.count && f->texts[asked].data == e.kv.value.data)
+                e.kv.value = buf_slice(&f->converted[asked++]);
+        }
         b->events[n++] = e;
     }
     b->count = n;
+}
+
+static void deliver(struct cache_feed *f, struct feed_batch *b)
+{
+    put_in(f, b);
+    f->take(f->arg, b);
+    texts_free(f);
+    batch_free(f, b);
 }
 
 static void converted(struct conversion *c, int status, const struct err *why)
@@ -65,16 +76,15 @@ static void converted(struct conversion *c, int status, const struct err *why)
         f->trouble(f->arg, why);
         return;
     }
-    put_in(f, b);
-    f->take(f->arg, b);
-    texts_free(f);
-    batch_free(f, b);
+    deliver(f, b);
     run(f);
 }
 
 static void begin(struct cache_feed *f, struct feed_batch *b)
 {
+    const struct kind *from = NULL, *own;
     size_t n = 0;
+    f->original_count = 0;
     f->texts = mem_alloc((b->count + 1) * sizeof *f->texts);
     f->originals = mem_zalloc((b->count + 1) * sizeof *f->originals);
     f->converted = mem_zalloc((b->count + 1) * sizeof *f->converted);
@@ -82,16 +92,20 @@ static void begin(struct cache_feed *f, struct feed_batch *b)
         struct kv *kv = &b->events[i].kv;
         if (b->events[i].is_delete || kv->value.size == 0)
             continue;
-        if (convert_bytes(f->kind->stored_as, kv->value, &f->originals[n], NULL) == 0) {
-            f->texts[n] = buf_slice(&f->originals[n]);
-            n++;
-        } else {
+        struct buf *original = &f->originals[f->original_count];
+        if (convert_for_webhook(f->kind, kv->value, original, &own, NULL) != 0) {
             log_error(f->env->log, "unreadable object in the store", "key=%.*s", SLICE_ARGS(kv->key));
-            buf_reset(&f->originals[n]);
+            buf_release(original);
             kv->value.size = 0;
+            continue;
+        }
+        f->original_count++;
+        if (convert_needs_webhook(f->kind, kv->value)) {
+            f->texts[n++] = buf_slice(original);
+            from = own;
         }
     }
-    f->conversion = (struct conversion){.from = f->kind->stored_as,
+    f->conversion = (struct conversion){.from = from,
                                         .to = f->kind,
                                         .objects = f->texts,
                                         .count = n,
@@ -99,16 +113,17 @@ static void begin(struct cache_feed *f, struct feed_batch *b)
                                         .done = converted,
                                         .data = f};
     list_remove(&b->link);
+    if (n == 0) {
+        deliver(f, b);
+        return;
+    }
     f->current = b;
-    if (n > 0)
-        f->by.start(f->by.impl, &f->conversion);
-    else
-        converted(&f->conversion, 0, NULL);
+    f->by.start(f->by.impl, &f->conversion);
 }
 
 static void run(struct cache_feed *f)
 {
-    if (f->current == NULL && !timer_armed(&f->retry) && !list_empty(&f->batches))
+    while (f->current == NULL && !timer_armed(&f->retry) && !list_empty(&f->batches))
         begin(f, LIST_FIRST(&f->batches, struct feed_batch, link));
 }
 

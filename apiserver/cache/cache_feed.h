@@ -35,6 +35,7 @@ struct cache_feed {
     struct conversion conversion;
     struct slice *texts;
     struct buf *originals, *converted;
+    size_t original_count; /* `texts` has only those that are stored in another version */
     struct timer retry;
 };
 

@@ -3,6 +3,7 @@
 #include "apiserver/fields/convert.h"
 #include "apiserver/fields/schema.h"
 #include "apiserver/kinds/kinds.h"
+#include "common/json_scan.h"
 
 static void set_version(const struct kind *k, struct json_doc *d, struct json *object)
 {
@@ -11,8 +12,44 @@ static void set_version(const struct kind *k, struct json_doc *d, struct json *o
     json_set_str(d, object, "apiVersion", kinds_api_version(k, version));
 }
 
-/* A schema may have changed since the object was stored: it shows the defaults of today, and no more than is known today. */
-static int read_again(const struct kind *stored, struct json_doc *d, const struct json *object, struct json **ret, struct err *reterr)
+static const struct kind *version_named(const struct kind *k, struct slice api_version)
+{
+    char version[API_VERSION_MAX];
+    for (const struct kind *const *v = k->versions; v != NULL && *v != NULL; v++)
+        if (slice_is(api_version, kinds_api_version(*v, version)))
+            return *v;
+    return NULL;
+}
+
+const struct kind *convert_written_as(const struct kind *k, struct slice stored)
+{
+    static const char *const paths[] = {"apiVersion"};
+    struct slice quoted = {0};
+    if (k->versions == NULL || json_pick(stored, paths, 1, &quoted, NULL) != 0 || quoted.size < 2)
+        return kinds_stored(k);
+    return version_named(k, slice_of(quoted.data + 1, quoted.size - 2));
+}
+
+bool convert_needs_webhook(const struct kind *k, struct slice stored)
+{
+    return k->webhook != NULL && convert_written_as(k, stored) != k;
+}
+
+int convert_for_webhook(const struct kind *k, struct slice stored, struct buf *out, const struct kind **ret_from,
+                        struct err *reterr)
+{
+    const struct kind *own = convert_written_as(k, stored);
+    *ret_from = own != NULL ? own : kinds_stored(k);
+    if (own != NULL)
+        return convert_bytes(own, stored, out, reterr);
+    buf_append_slice(out, stored); /* its schema is gone, but the webhook may still know the version */
+    return 0;
+}
+
+/* A schema may have changed since the object was stored: it shows the defaults of today, and no more than is known
+ * today. */
+static int read_again(const struct kind *stored, struct json_doc *d, const struct json *object, struct json **ret,
+                      struct err *reterr)
 {
     struct json *made = NULL;
     int code = schema_decode(d, stored->type, object, NULL, &made, reterr);
@@ -27,8 +64,12 @@ int convert_from_stored(const struct kind *k, struct json_doc *d, const struct j
                         struct err *reterr)
 {
     ASSERT(convert_reads(k));
+    const struct kind *own = version_named(k, json_string_at(stored, "apiVersion"));
+    if (k->webhook != NULL && own != k)
+        return err_set(reterr, ERR_EXPIRED, "the %s is stored in a version that only the conversion webhook reads",
+                       k->name);
     struct json *object = json_copy(d, stored);
-    int code = k->type->rules == NULL ? 0 : read_again(k->stored_as == NULL ? k : k->stored_as, d, object, &object, reterr);
+    int code = k->type->rules == NULL ? 0 : read_again(own != NULL ? own : kinds_stored(k), d, object, &object, reterr);
     if (code != 0)
         return code;
     if (k->stored_as != NULL)

@@ -186,6 +186,7 @@ struct kind {
     void (*from_stored)(struct json_doc *d, struct json *object);
     void (*to_stored)(struct json_doc *d, struct json *object);
     const struct json *webhook; /* clientConfig of the one server that can do that instead (kind_is_foreign); NULL: the hooks do */
+    const struct kind *const *versions;  /* of a custom resource: all that its CRD has, NULL-terminated; else NULL */
     const struct renamed_field *renamed; /* whose owners are noted by its name here; ends with a NULL `own`; NULL: none */
     const char *deprecated; /* Warning of every answer: "batch/v1beta1 CronJob is deprecated in …"; NULL: none */
     uint64_t definition;    /* hash of the definition that makes it; 0: it is built in */

@@ -159,6 +159,7 @@ struct custom_kinds *custom_kinds_new(const struct json *definition)
     struct custom_kinds *k = mem_zalloc(sizeof *k + json_size(versions) * sizeof k->list[0]);
     struct json_iterator i = json_iterate(versions);
     uint64_t hash = hash_of(spec);
+    const struct kind **all = arena_alloc(&k->arena, (json_size(versions) + 1) * sizeof(struct kind *));
     k->references = 1;
     if (slice_is(json_string_at(spec, "conversion.strategy"), "Webhook")) {
         k->doc = json_doc_new();
@@ -166,13 +167,15 @@ struct custom_kinds *custom_kinds_new(const struct json *definition)
     }
     while (json_next(&i)) {
         bool served = json_bool_at(i.value, "served", false), stored = json_bool_at(i.value, "storage", false);
-        if (!stored && !served)
+        if (!stored && !served && webhook == NULL) /* with a webhook, objects may still be stored in it */
             continue;
         if (stored)
             k->stored = k->count;
         found = found || stored;
         k->list[k->count].served = served;
         kind_make(&k->arena, spec, i.value, hash, &k->list[k->count].kind);
+        all[k->count] = &k->list[k->count].kind;
+        k->list[k->count].kind.versions = all;
         k->list[k->count++].kind.webhook = webhook;
     }
     for (size_t v = 0; found && v < k->count; v++) {

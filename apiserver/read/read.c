@@ -5,6 +5,7 @@
 #include "apiserver/cache/continue_token.h"
 #include "apiserver/encryption/vault.h"
 #include "apiserver/fields/columns.h"
+#include "apiserver/fields/convert.h"
 #include "apiserver/flow/flow.h"
 #include "apiserver/request/request.h"
 #include "common/mem.h"
@@ -16,27 +17,31 @@
  * all that wait for it, and is answered with the cache's bytes; alone, it is answered sooner by the store. */
 #define GETS_TOGETHER 4
 
+static void answer_scale(struct api_request *r, struct slice object, int64_t revision)
+{
+    struct json *tree, *scale;
+    struct err bad;
+    struct buf text = {0};
+    if (json_parse(r->doc, object, &tree, &bad) != 0) {
+        failure_from(&r->failure, &bad);
+        request_fail(r);
+        return;
+    }
+    scale_of(tree, kind_at_hand(r->route.kind), revision, r->doc, &scale);
+    json_print(scale, &text);
+    request_answer(r, 200, "application/json", buf_slice(&text));
+    buf_release(&text);
+}
+
 static void get_done(struct api_request *r, struct store_call *call, int status, const struct err *why)
 {
     if (!request_found(r, call, status, why, r->route.name))
         return;
-    if (r->route.sub != NULL && strcmp(r->route.sub->name, "scale") == 0) {
-        struct json *tree, *scale;
-        struct err bad;
-        struct buf text = {0};
-        const struct kv *kv = &call->range.kvs[0];
-        if (json_parse(r->doc, kv->value, &tree, &bad) != 0) {
-            failure_from(&r->failure, &bad);
-            request_fail(r);
-            return;
-        }
-        scale_of(tree, kind_at_hand(r->route.kind), kv->mod_revision, r->doc, &scale);
-        json_print(scale, &text);
-        request_answer(r, 200, "application/json", buf_slice(&text));
-        buf_release(&text);
-    } else {
-        request_answer_object(r, 200, r->route.kind, call->range.kvs[0].value, call->range.kvs[0].mod_revision);
-    }
+    const struct kv *kv = &call->range.kvs[0];
+    if (r->route.sub != NULL && strcmp(r->route.sub->name, "scale") == 0)
+        request_convert(r, kind_at_hand(r->route.kind), kv->value, kv->mod_revision, answer_scale);
+    else
+        request_answer_object(r, 200, r->route.kind, kv->value, kv->mod_revision);
 }
 
 static void get_from_store(struct api_request *r)
@@ -353,6 +358,9 @@ static void page_done(struct api_request *r, struct store_call *call, int status
 {
     struct list_stream *l = r->list;
     l->fetching = false;
+    for (size_t i = 0; status == 0 && i < call->range.kv_count; i++)
+        if (convert_needs_webhook(r->route.kind, call->range.kvs[i].value))
+            status = ERR_COMPACTED; /* the history is not converted */
     if (status != 0 && l->begun) { /* the answer's beginning is out: all that is left is not to end it well */
         request_end_stream(r, false);
         return;
@@ -534,7 +542,7 @@ void read_list(struct api_request *r)
     /* A namespaced list's key range ends with the namespace; one over all ends with the resource. */
     if (list_parameters(r, l) != 0)
         request_fail(r);
-    else if (l->exact && l->wanted == CONTINUE_LATEST && !kind_is_foreign(r->route.kind))
+    else if (l->exact && l->wanted == CONTINUE_LATEST && r->route.kind->webhook == NULL)
         list_exact_more(r);
     else if (l->exact && l->wanted == CONTINUE_LATEST)
         request_wait_fresh(r, request_cache(r), list_cached);

@@ -152,6 +152,7 @@ struct api_request {
     void (*after_wait)(struct api_request *r, int status);
     struct deferred over;
     uint64_t began_ms;
+    int converted_status; /* of the response that waits for the conversion webhook */
     struct write *write;
     struct list_stream *list;
     struct watch_stream *watch;
@@ -197,6 +198,11 @@ void request_fail_too_new(struct api_request *r, int64_t wanted, int64_t have);
 /* Stored bytes without resourceVersion, in the version of `k` and the format asked for. */
 void request_answer_object(struct api_request *r, int status, const struct kind *k, struct slice stored,
                            int64_t revision);
+/* Calls `then` with the stored object, at once unless the conversion webhook first has to turn it into version `k`.
+ * If that fails, the request fails instead. */
+typedef void request_converted_fn(struct api_request *r, struct slice object, int64_t revision);
+void request_convert(struct api_request *r, const struct kind *k, struct slice stored, int64_t revision,
+                     request_converted_fn *then);
 void request_begin_stream(struct api_request *r, const char *content_type);
 /* Another server's answer begins: its status and headers as they are given. Ended with request_end_stream. */
 void request_begin_relay(struct api_request *r, int status, const struct http_header *headers, size_t n);

@@ -502,7 +502,7 @@ void write_decide_again(struct api_request *r)
     run_stages(r);
 }
 
-void write_decide(struct api_request *r, struct slice old, int64_t revision)
+static void decide_on(struct api_request *r, struct slice old, int64_t revision)
 {
     struct write *w = r->write;
     struct json *tree = NULL;
@@ -519,6 +519,14 @@ void write_decide(struct api_request *r, struct slice old, int64_t revision)
     w->tree = tree;
     w->revision = revision;
     write_decide_again(r);
+}
+
+void write_decide(struct api_request *r, struct slice old, int64_t revision)
+{
+    const struct kind *stored = kinds_stored(r->route.kind);
+    /* Storage migration relies on an update without changes rewriting the object in the current version. */
+    r->write->outdated |= old.data != NULL && convert_written_as(stored, old) != stored;
+    request_convert(r, stored, old, revision, decide_on);
 }
 
 /* POST /bindings is the older spelling of POST /pods/NAME/binding. */

@@ -118,6 +118,63 @@ static void both_versions(void **state)
     expect(f, "PATCH " V1 "/a", "{'one':'last'}", 200, "");
 }
 
+#define CRD "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+#define TAB(version, name, rest)                                                                                       \
+    "{'apiVersion':'example.com/" version "','kind':'Tab','metadata':{'name':'" name "'}" rest "}"
+
+static void store_in_v2(struct fixture *f, const char *v1_served)
+{
+    struct client c = {.status = 0};
+    char *text = mem_printf("[{'op':'replace','path':'/spec/versions/0/storage','value':false},"
+                            "{'op':'replace','path':'/spec/versions/0/served','value':%s},"
+                            "{'op':'replace','path':'/spec/versions/1/storage','value':true}]",
+                            v1_served),
+         *patch = quoted(text);
+    client_send(f, &c, "PATCH " CRD "/tabs.example.com", NULL, "application/json-patch+json", slice_str(patch));
+    assert_int_equal(c.status, 200);
+    direct_run_ms(&f->d, 1000);
+    client_release(&c);
+    mem_free(text);
+    mem_free(patch);
+}
+
+static void the_storage_version_changes(void **state)
+{
+    static const struct expectation moved[] = {
+        {"GET " V1 "/a", "", 200, "'one':'x'"},
+        {"GET " V2 "/a", "", 200, "'two':'x'"},
+        {"GET " V1, "", 200, "'one':'y'"},
+        {"GET " V2, "", 200, "'two':'y'"},
+        {"PATCH " V2 "/a", "{'metadata':{'labels':{'a':'b'}}}", 200, "'two':'x'"},
+        {"PATCH " V1 "/b", "{'metadata':{'labels':{'a':'b'}}}", 200, "'one':'y'"},
+        {"PATCH " V2 "/c", "{}", 200, "'two':'z'"}, /* storage migration: no change, but it is rewritten */
+    };
+    static const struct expectation away[] = {
+        {"GET " V2 "/a", "", 200, "'two':'x'"},
+        {"GET " V2 "/c", "", 200, "'two':'z'"},
+        {"GET " V2 "/d", "", 500, FAILED},
+        {"PATCH " V2 "/d", "{}", 500, FAILED},
+    };
+    struct fixture *f = *state;
+    struct webhook w = {.away = false};
+    struct fake_http http = {.loop = &f->d.env.loop, .answer = convert, .arg = &w};
+    f->d.env.http = (struct http_client){&fake_http_ops, &http};
+    expect(f, "POST " CRD, DEFINITION, 201, "");
+    direct_run_ms(&f->d, 1000);
+    expect(f, "POST " V1, TAB("v1", "a", ",'one':'x'"), 201, "");
+    expect(f, "POST " V1, TAB("v1", "b", ",'one':'y'"), 201, "");
+    expect(f, "POST " V1, TAB("v1", "c", ",'one':'z'"), 201, "");
+    expect(f, "POST " V1, TAB("v1", "d", ",'one':'w'"), 201, "");
+    store_in_v2(f, "true");
+    expect_all(f, moved, ARRAY_LEN(moved));
+    w.away = true;
+    expect_all(f, away, ARRAY_LEN(away));
+    w.away = false;
+    store_in_v2(f, "false");
+    expect(f, "GET " V2, "", 200, "'two':'w'");
+    expect(f, "DELETE " V2 "/d", "", 200, "'status':'Success'");
+}
+
 static void scale_is_the_first_request_in_a_version(void **state)
 {
 #define SCALED(name, storage)                                                                                          \
@@ -200,6 +257,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(both_versions, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_storage_version_changes, setup, teardown),
         cmocka_unit_test_setup_teardown(scale_is_the_first_request_in_a_version, setup, teardown),
         cmocka_unit_test(wrong_answers),
     };
