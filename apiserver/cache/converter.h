@@ -12,7 +12,6 @@ struct conversion {
     const struct kind *from, *to;
     const struct slice *objects; /* JSON, borrowed until done */
     size_t count;                /* one at least */
-    bool partial;                /* not an object but a configuration to apply: it gets no defaults */
     struct buf *converted;       /* as many, of the caller: filled in canonical form when the status is 0 */
     void (*done)(struct conversion *c, int status, const struct err *why);
     void *data;

@@ -266,3 +266,24 @@ int apply_config(const struct apply_options *o, struct json_doc *d, const struct
     managed_release(&x.managed);
     return code;
 }
+
+int apply_converted(const struct apply_options *o, const struct kind *applied_as, struct json_doc *d,
+                    const struct json *live, struct json *object, struct failure *f)
+{
+    struct applying x = {.o = o, .d = d, .type = managed_type(&o->writer), .live = live};
+    struct managed_writer applier = o->writer;
+    struct json *metadata = json_ensure_object(d, object, "metadata");
+    struct err why;
+    if (managed_read(&x.managed, json_get(metadata, "managedFields"), &why) != 0)
+        return failure_set(f, ERR_UNEXPLAINED, "failed to decode managed fields: %s", why.message);
+    applier.kind = applied_as;
+    x.own = managed_entry_of(&x.managed, &applier, true);
+    const int code = take_over(&x, object, f);
+    struct json *list = managed_json(&x.managed, d);
+    if (list != NULL)
+        json_set(d, metadata, "managedFields", list);
+    else
+        (void)json_remove(metadata, "managedFields"); /* absent is as good */
+    managed_release(&x.managed);
+    return code;
+}

@@ -21,4 +21,10 @@ struct apply_options {
 int apply_config(const struct apply_options *o, struct json_doc *d, const struct json *live, const struct json *config,
                  struct json **ret, struct failure *f);
 
+/* The second half of an apply in a version that a webhook converts. `object` is the result of apply_config in version
+ * `applied_as`, converted to the stored version that `o` names. Finds the conflicts with managers whose fields are
+ * recorded in the stored version, and updates the object's managedFields. */
+int apply_converted(const struct apply_options *o, const struct kind *applied_as, struct json_doc *d,
+                    const struct json *live, struct json *object, struct failure *f);
+
 #endif

@@ -96,7 +96,7 @@ static int keep_metadata(struct json_doc *d, const struct json *in, struct json 
 
 /* One of them, in canonical form. */
 static int take(const struct kind *to, struct json_doc *d, struct slice object, const struct json *converted,
-                bool whole, struct buf *ret, struct err *why)
+                struct buf *ret, struct err *why)
 {
     char version[API_VERSION_MAX];
     struct json *in = NULL, *out = json_copy(d, converted), *made = NULL;
@@ -110,7 +110,7 @@ static int take(const struct kind *to, struct json_doc *d, struct slice object, 
         code = keep_metadata(d, in, out, why);
     if (code == 0)
         code = schema_decode(d, to->type, out, NULL, &made, why);
-    if (code == 0 && whole) {
+    if (code == 0) {
         schema_default(d, to->type, made);
         code = schema_decode(d, to->type, made, NULL, &made, why); /* defaults have their place, too */
     }
@@ -120,7 +120,7 @@ static int take(const struct kind *to, struct json_doc *d, struct slice object, 
 }
 
 int conversion_answer(const struct kind *from, const struct kind *to, const char *uid, const struct slice *objects,
-                      size_t n, int http_status, struct slice answer, bool whole, struct buf *ret, struct err *reterr)
+                      size_t n, int http_status, struct slice answer, struct buf *ret, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *review = NULL;
@@ -140,7 +140,7 @@ int conversion_answer(const struct kind *from, const struct kind *to, const char
                     from->group, from->version, from->name, json_size(list), n);
     struct json_iterator i = json_iterate(list);
     for (size_t at = 0; code == 0 && json_next(&i); at++)
-        if (take(to, d, objects[at], i.value, whole, &ret[at], &why) != 0)
+        if (take(to, d, objects[at], i.value, &ret[at], &why) != 0)
             code = err_set(reterr, ERR_UNEXPLAINED,
                            "conversion webhook for %s/%s, Kind=%s returned invalid converted object at index %zu: %s",
                            from->group, from->version, from->name, at, why.message);

@@ -12,10 +12,9 @@ void conversion_question(const struct kind *to, const char *uid, const struct sl
                          struct buf *out);
 
 /* Its answer: each object as `to` has it, in canonical form, into ret[i]. Of the metadata only labels and annotations
- * are the webhook's. ERR_UNEXPLAINED with Kubernetes' text. `whole`: it is an object that could be stored, so it gets
- * defaults. */
+ * are the webhook's. ERR_UNEXPLAINED with Kubernetes' text. */
 int conversion_answer(const struct kind *from, const struct kind *to, const char *uid, const struct slice *objects,
-                      size_t n, int http_status, struct slice answer, bool whole, struct buf *ret, struct err *reterr);
+                      size_t n, int http_status, struct slice answer, struct buf *ret, struct err *reterr);
 
 /* "conversion webhook for example.com/v1, Kind=Widget failed: …" */
 int conversion_failed(const struct kind *from, const char *why, struct err *reterr);

@@ -70,7 +70,7 @@ static void answered(struct http_call *http, int status, const struct err *why)
         status = failed(t, why);
     else
         status = conversion_answer(c->from, c->to, t->uid, c->objects + t->at, t->asked, http->http_status,
-                                   buf_slice(&http->response), !c->partial, c->converted + t->at, &t->why);
+                                   buf_slice(&http->response), c->converted + t->at, &t->why);
     buf_release(&http->response);
     buf_release(&http->content_type);
     t->at += t->asked;

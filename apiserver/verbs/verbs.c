@@ -326,19 +326,33 @@ int verb_patch(const struct verb_facts *v, struct json_doc *d, const struct json
     return code != 0 ? code : verb_replace(v, d, old, old_revision, o, false, ret, f);
 }
 
-int verb_apply(const struct verb_facts *v, struct json_doc *d, const struct json *old, int64_t old_revision,
-               const struct json *config, bool force, struct verb_result *ret, struct failure *f)
+static int write_applied(const struct verb_facts *v, struct json_doc *d, const struct json *old, int64_t old_revision,
+                         struct json *o, struct verb_result *ret, struct failure *f)
 {
-    struct apply_options options = {.writer = writer_of(v), .namespace = v->namespace, .name = v->name, .force = force};
-    struct slice uid = json_string_at(config, "metadata.uid");
-    struct json *o = NULL;
-    int code = apply_config(&options, d, old, strict_once(v->strict, d, config), &o, f);
-    if (code != 0)
-        return code;
+    struct slice uid = json_string_at(o, "metadata.uid");
     if (old == NULL && uid.size > 0)
         return failure_conflict_with(
             f, v->kind, v->name,
             ": uid mismatch: the provided object specified uid %.*s, and no existing object was found",
             SLICE_ARGS(uid));
     return old == NULL ? create_object(v, d, o, true, ret, f) : verb_replace(v, d, old, old_revision, o, true, ret, f);
+}
+
+int verb_apply(const struct verb_facts *v, struct json_doc *d, const struct json *old, int64_t old_revision,
+               const struct json *config, bool force, struct verb_result *ret, struct failure *f)
+{
+    struct apply_options options = {.writer = writer_of(v), .namespace = v->namespace, .name = v->name, .force = force};
+    struct json *o = NULL;
+    int code = apply_config(&options, d, old, strict_once(v->strict, d, config), &o, f);
+    return code != 0 ? code : write_applied(v, d, old, old_revision, o, ret, f);
+}
+
+int verb_apply_converted(const struct verb_facts *v, const struct kind *applied_as, struct json_doc *d,
+                         const struct json *old, int64_t old_revision, const struct json *merged, bool force,
+                         struct verb_result *ret, struct failure *f)
+{
+    struct apply_options options = {.writer = writer_of(v), .namespace = v->namespace, .name = v->name, .force = force};
+    struct json *o = json_copy(d, merged);
+    int code = old == NULL ? 0 : apply_converted(&options, applied_as, d, old, o, f);
+    return code != 0 ? code : write_applied(v, d, old, old_revision, o, ret, f);
 }

@@ -73,6 +73,11 @@ int verb_patch(const struct verb_facts *v, struct json_doc *d, const struct json
 int verb_apply(const struct verb_facts *v, struct json_doc *d, const struct json *old, int64_t old_revision,
                const struct json *config, bool force, struct verb_result *ret, struct failure *f);
 
+/* The same for `merged`, an object that was merged in version `applied_as` and then converted by a webhook. */
+int verb_apply_converted(const struct verb_facts *v, const struct kind *applied_as, struct json_doc *d,
+                         const struct json *old, int64_t old_revision, const struct json *merged, bool force,
+                         struct verb_result *ret, struct failure *f);
+
 struct delete_options {
     int64_t grace_seconds; /* -1: not said */
     struct slice uid, resource_version;

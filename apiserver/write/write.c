@@ -384,6 +384,8 @@ static enum stage_end change(struct api_request *r)
         if (account_waits(r, &w->facts))
             return STAGE_WAITS;
     }
+    if (w->foreign != NULL && w->kind == WRITE_PATCH) /* other patches have become updates */
+        return refused(r, foreign_apply(r)) ? refuse(r) : STAGE_DONE;
     return refused(r, is_new(w) ? change_nothing(r) : change_old(r)) ? refuse(r) : STAGE_DONE;
 }
 

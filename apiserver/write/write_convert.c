@@ -1,12 +1,13 @@
 /* Writes of a custom resource in a version that only a webhook can turn into what is stored. What the client sends is
  * read and judged in its version, converted, and from then on the write is one of the stored version; its answer is
  * converted back (request_answer_object). A patch is made on the object as the version's cache shows it, and is an
- * update from then on.
+ * update from then on. A server-side apply is merged into that object, too, so the webhook gets only whole objects.
  *
  *   parsed ──(a patch: object from the cache)──▶ judged ──▶ converted ──▶ write_start … ──lost the race of a patch──▶
  * parsed */
 #include "common/base.h"
 
+#include "apiserver/fields/apply.h"
 #include "apiserver/write/write_parts.h"
 #include "common/mem.h"
 
@@ -27,7 +28,7 @@ static void converted(struct conversion *c, int status, const struct err *why)
     request_let_go(r);
 }
 
-static void convert(struct api_request *r, struct json *o, bool partial)
+static void convert(struct api_request *r, struct json *o)
 {
     struct foreign_write *f = r->write->foreign;
     const struct kind *k = r->route.kind;
@@ -42,7 +43,6 @@ static void convert(struct api_request *r, struct json *o, bool partial)
                                         .to = k->stored_as,
                                         .objects = &f->text,
                                         .count = 1,
-                                        .partial = partial,
                                         .converted = &f->after,
                                         .done = converted,
                                         .data = r};
@@ -59,6 +59,7 @@ static const struct json *shown_now(struct api_request *r)
         buf_printf(&key, "%.*s/", SLICE_ARGS(r->route.namespace));
     buf_append_slice(&key, r->route.name);
     const struct cached *o = r->route.name.size == 0 ? NULL : watch_cache_get(request_cache(r), buf_slice(&key));
+    r->write->foreign->revision = o == NULL ? 0 : o->revision;
     if (o != NULL)
         (void)json_parse(r->doc, bytes_slice(o->json), &tree, NULL); /* the cache has judged it */
     buf_release(&key);
@@ -88,7 +89,34 @@ static void judge_and_convert(struct api_request *r, const struct json *body, co
         request_fail(r);
         return;
     }
-    convert(r, o, false);
+    convert(r, o);
+}
+
+static void apply(struct api_request *r, const struct json *old)
+{
+    const struct write *w = r->write;
+    const struct kind *k = r->route.kind;
+    const struct apply_options options = {.writer = {k, k, w->manager.data,
+                                                     r->route.sub == NULL ? NULL : r->route.sub->name,
+                                                     clock_wall_ms(&r->api->env->clock) * 1000},
+                                          .namespace = r->route.namespace,
+                                          .name = r->route.name,
+                                          .force = w->force};
+    struct json *merged = NULL;
+    if (apply_config(&options, r->doc, old, strict_once(NULL, r->doc, w->foreign->patch), &merged, &r->failure) != 0)
+        request_fail(r);
+    else
+        judge_and_convert(r, merged, old, true);
+}
+
+int foreign_apply(struct api_request *r)
+{
+    struct write *w = r->write;
+    w->foreign->retries = w->revision != w->foreign->revision;
+    if (w->foreign->retries)
+        return failure_conflict(&r->failure, r->route.kind, r->route.name);
+    return verb_apply_converted(&w->facts, r->route.kind, r->doc, w->tree, w->revision, w->body, w->force, &w->result,
+                                &r->failure);
 }
 
 static void patch(struct api_request *r, int status)
@@ -101,7 +129,9 @@ static void patch(struct api_request *r, int status)
         return;
     }
     const struct json *old = shown_now(r);
-    if (old == NULL) {
+    if (w->patch == PATCH_TYPE_APPLY && (old != NULL || r->route.sub == NULL)) {
+        apply(r, old);
+    } else if (old == NULL) {
         failure_not_found(&r->failure, r->route.kind, r->route.name);
         request_fail(r);
     } else if (patch_tree(r->doc, w->patch, r->route.kind->type, old, f->patch, &patched, &r->failure) != 0) {
@@ -117,14 +147,11 @@ static void patch(struct api_request *r, int status)
 bool foreign_begins(struct api_request *r)
 {
     struct write *w = r->write;
-    bool applies = w->kind == WRITE_PATCH && w->patch == PATCH_TYPE_APPLY;
     if (!kind_is_foreign(r->route.kind) ||
         (w->kind != WRITE_CREATE && w->kind != WRITE_UPDATE && w->kind != WRITE_PATCH))
         return false;
     w->foreign = NEW(struct foreign_write);
-    if (applies) {
-        convert(r, json_copy(r->doc, w->body), true);
-    } else if (w->kind == WRITE_PATCH) {
+    if (w->kind == WRITE_PATCH) {
         w->foreign->patch = w->body;
         request_wait_fresh(r, request_cache(r), patch);
     } else {

@@ -61,6 +61,7 @@ struct foreign_write {
     struct slice text;
     struct strict unread;     /* what could not be read of what the client sent */
     const struct json *patch; /* NULL: it is none */
+    int64_t revision;         /* of the object that an apply was merged into; 0: there was none */
     bool retries;             /* it does not say which version it is for */
     int attempts;
 };
@@ -149,6 +150,7 @@ void write_start(struct api_request *r);
 
 /* write_convert.c. True: its body is converted first, and write_start follows. */
 bool foreign_begins(struct api_request *r);
+int foreign_apply(struct api_request *r);        /* the verb of an apply, once the merged object is converted */
 void foreign_note(struct api_request *r);        /* into r->strict, what was wrong with it as it came */
 bool foreign_tries_again(struct api_request *r); /* a patch that lost a race is made anew */
 void foreign_free(struct foreign_write *f);

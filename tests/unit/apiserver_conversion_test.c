@@ -17,6 +17,7 @@
 /* What a v1 calls `one`, a v2 calls `two`. */
 struct webhook {
     bool away;
+    bool typed; /* writes a missing field as its zero value, like a webhook in Go */
     size_t objects;
 };
 
@@ -33,8 +34,8 @@ static int convert(void *arg, const struct http_call *c, struct buf *out)
         struct json *o = json_copy(d, i.value);
         struct slice text = json_string_at(o, second ? "one" : "two");
         assert_false(slice_equal(json_string_at(o, "apiVersion"), version));
-        if (text.size > 0)
-            json_set_string(d, o, second ? "two" : "one", text);
+        if (text.size > 0 || w->typed)
+            json_set_string(d, o, second ? "two" : "one", text.size > 0 ? text : SLICE(""));
         (void)json_remove(o, second ? "one" : "two");
         json_set_string(d, o, "apiVersion", version);
         json_append(list, o);
@@ -175,6 +176,33 @@ static void the_storage_version_changes(void **state)
     expect(f, "DELETE " V2 "/d", "", 200, "'status':'Success'");
 }
 
+/* The responses are those of kube-apiserver 1.32. */
+static void apply_in_a_version_that_is_not_stored(void **state)
+{
+    static const struct expectation rows[] = {
+        {"POST " V1 "?fieldManager=maker", TAB("v1", "a", ",'one':'x'"), 201, ""},
+        {"APPLY " V2 "/a?fieldManager=m",
+         "{'apiVersion':'example.com/v2','kind':'Tab','metadata':{'name':'a','labels':{'a':'b'}}}", 200,
+         "'n':1,'two':'x'"},
+        {"APPLY " V2 "/a?fieldManager=m&force=true", TAB("v2", "a", ",'n':2"), 200, "'n':2,'two':'x'"},
+        {"APPLY " V2 "/a?fieldManager=m", TAB("v2", "a", ",'two':'y'"), 409,
+         "Apply failed with 1 conflict: conflict with \\'maker\\' using example.com/v1: .one"},
+        {"APPLY " V2 "/a?fieldManager=m&force=true", TAB("v2", "a", ",'two':'y'"), 200,
+         "'fieldsV1':{'f:two':{}}}]},'n':1,'two':'y'"},
+        {"APPLY " V2 "/a?fieldManager=o", TAB("v2", "a", ",'two':'z'"), 409, "conflict with \\'m\\': .two"},
+        {"APPLY " V2 "/a?fieldManager=m", TAB("v2", "a", ",'n':3"), 200, "'n':3,'two':''"},
+        {"APPLY " V2 "/b?fieldManager=m", TAB("v2", "b", ",'two':'w'"), 201, "'n':1,'two':'w'"},
+        {"APPLY " V2 "/b?fieldManager=m", TAB("v2", "b", ",'one':'w'"), 500, ".one: field not declared in schema"},
+    };
+    struct fixture *f = *state;
+    struct webhook w = {.typed = true};
+    struct fake_http http = {.loop = &f->d.env.loop, .answer = convert, .arg = &w};
+    f->d.env.http = (struct http_client){&fake_http_ops, &http};
+    expect(f, "POST " CRD, DEFINITION, 201, "");
+    direct_run_ms(&f->d, 1000);
+    expect_all(f, rows, ARRAY_LEN(rows));
+}
+
 static void scale_is_the_first_request_in_a_version(void **state)
 {
 #define SCALED(name, storage)                                                                                          \
@@ -235,7 +263,7 @@ static void wrong_answers(void **state)
         struct buf out = {0};
         struct err why;
         int code = conversion_answer(&kinds->list[0].kind, &kinds->list[1].kind, "u", objects, 1, 200,
-                                     slice_str(answer), true, &out, &why);
+                                     slice_str(answer), &out, &why);
         assert_int_equal(code, rows[i].text == NULL ? 0 : ERR_UNEXPLAINED);
         if (code != 0)
             assert_string_equal(why.message, rows[i].text);
@@ -258,6 +286,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(both_versions, setup, teardown),
         cmocka_unit_test_setup_teardown(the_storage_version_changes, setup, teardown),
+        cmocka_unit_test_setup_teardown(apply_in_a_version_that_is_not_stored, setup, teardown),
         cmocka_unit_test_setup_teardown(scale_is_the_first_request_in_a_version, setup, teardown),
         cmocka_unit_test(wrong_answers),
     };
