@@ -3,12 +3,20 @@
 
 #include "apiserver/custom/parts.h"
 
-static const struct type *object_type(struct arena *a, const struct json *schema, const struct type *metadata)
+/* What a schema inherits from the schemas around it. */
+struct context {
+    const struct type *metadata;
+    bool keeps; /* x-kubernetes-preserve-unknown-fields: an apply may name unknown fields anywhere below it */
+};
+
+static const struct field *table_of(struct arena *arena, const struct json *schema, struct context outer, bool root);
+
+static const struct type *object_type(struct arena *a, const struct json *schema, struct context outer)
 {
     struct type *t = arena_alloc(a, sizeof *t);
     t->name = "";
-    t->fields = custom_table(a, schema, metadata, custom_embeds(schema));
-    t->rest = custom_keeps(schema) ? type_free.rest : NULL;
+    t->fields = table_of(a, schema, outer, custom_embeds(schema));
+    t->rest = outer.keeps || json_size(json_get(schema, "properties")) == 0 ? type_free.rest : NULL;
     t->atomic = slice_is(json_string_at(schema, "x-kubernetes-map-type"), "atomic");
     return t;
 }
@@ -25,11 +33,11 @@ static enum field_type scalar_type(const struct json *schema)
     return custom_int_or_string(schema) ? FIELD_INT_OR_STRING : FIELD_FREE;
 }
 
-static struct field field_of(struct arena *a, const struct json *schema, const struct type *metadata);
+static struct field field_of(struct arena *a, const struct json *schema, struct context outer);
 
-static const struct field *element_of(struct arena *a, const struct json *schema, const struct type *metadata)
+static const struct field *element_of(struct arena *a, const struct json *schema, struct context outer)
 {
-    struct field f = field_of(a, schema, metadata);
+    struct field f = field_of(a, schema, outer);
     return arena_dup(a, &f, sizeof f);
 }
 
@@ -44,11 +52,11 @@ static const char *keys_of(struct arena *a, const struct json *schema)
     return text;
 }
 
-static void shape_list(struct arena *a, const struct json *schema, const struct type *metadata, struct field *f)
+static void shape_list(struct arena *a, const struct json *schema, struct context outer, struct field *f)
 {
     struct slice kind = json_string_at(schema, "x-kubernetes-list-type");
     f->shape = FIELD_LIST;
-    f->element = element_of(a, json_get(schema, "items"), metadata);
+    f->element = element_of(a, json_get(schema, "items"), outer);
     f->type = f->element->type;
     f->object = f->element->object;
     f->list_keys = keys_of(a, schema);
@@ -58,22 +66,23 @@ static void shape_list(struct arena *a, const struct json *schema, const struct 
         f->list = LIST_MAP;
 }
 
-static struct field field_of(struct arena *a, const struct json *schema, const struct type *metadata)
+static struct field field_of(struct arena *a, const struct json *schema, struct context outer)
 {
     struct field f = {.name = "", .type = scalar_type(schema)};
     const struct json *rest = custom_rest(schema);
     struct slice type = json_string_at(schema, "type");
+    outer.keeps |= custom_keeps(schema);
     if (slice_is(type, "array")) {
-        shape_list(a, schema, metadata, &f);
+        shape_list(a, schema, outer, &f);
     } else if (slice_is(type, "object") && rest != NULL) {
         f.shape = FIELD_MAP;
-        f.element = element_of(a, rest, metadata);
+        f.element = element_of(a, rest, outer);
         f.type = f.element->type;
         f.object = f.element->object;
         f.flags = slice_is(json_string_at(schema, "x-kubernetes-map-type"), "atomic") ? FIELD_ATOMIC : 0;
     } else if (slice_is(type, "object")) {
         f.type = FIELD_OBJECT;
-        f.object = object_type(a, schema, metadata);
+        f.object = object_type(a, schema, outer);
     }
     if (f.type == FIELD_FREE)
         f.object = &type_free;
@@ -86,7 +95,7 @@ static struct field field_of(struct arena *a, const struct json *schema, const s
     return f;
 }
 
-const struct field *custom_table(struct arena *arena, const struct json *schema, const struct type *metadata, bool root)
+static const struct field *table_of(struct arena *arena, const struct json *schema, struct context outer, bool root)
 {
     const struct json *properties = json_get(schema, "properties");
     struct field *fields = arena_alloc(arena, (json_size(properties) + 4) * sizeof *fields), *f = fields;
@@ -94,13 +103,19 @@ const struct field *custom_table(struct arena *arena, const struct json *schema,
     if (root) {
         *f++ = (struct field){.name = "apiVersion", .type = FIELD_STRING};
         *f++ = (struct field){.name = "kind", .type = FIELD_STRING};
-        *f++ = (struct field){.name = "metadata", .type = FIELD_OBJECT, .object = metadata, .flags = FIELD_ALWAYS};
+        *f++ =
+            (struct field){.name = "metadata", .type = FIELD_OBJECT, .object = outer.metadata, .flags = FIELD_ALWAYS};
     }
     while (json_next(&i)) {
         if (root && custom_is_meta(i.key))
             continue;
-        *f = field_of(arena, i.value, metadata);
+        *f = field_of(arena, i.value, outer);
         (f++)->name = arena_strdup(arena, i.key);
     }
     return fields; /* the arena's memory is zeroed: the last row has no name */
+}
+
+const struct field *custom_table(struct arena *arena, const struct json *schema, const struct type *metadata, bool root)
+{
+    return table_of(arena, schema, (struct context){metadata, custom_keeps(schema)}, root);
 }

@@ -45,7 +45,7 @@ static bool is_whole(struct spot s, const struct json *v)
 /* The spot of a member; false: the table does not know it. */
 static bool spot_member(struct spot s, struct slice name, struct spot *ret)
 {
-    if (spot_kind(s) == SPOT_MAP) {
+    if (s.field != NULL && !s.element && s.field->shape == FIELD_MAP) { /* atomic or not */
         *ret = spot_element(s);
         return true;
     }
@@ -95,6 +95,8 @@ static bool item_element(struct arena *a, struct spot list, const struct json *i
 
 /* ---- complaints ---- */
 
+#define COMPLAINTS_BYTES_MAX (64 * 1024) /* each repeats its path, which may be long */
+
 struct complaints {
     struct buf path, *out;
     struct arena arena;
@@ -102,6 +104,8 @@ struct complaints {
 
 static void complain(struct complaints *c, const struct buf *what)
 {
+    if (c->out->size > COMPLAINTS_BYTES_MAX)
+        return;
     if (c->out->size > 0)
         buf_append_char(c->out, '\n');
     buf_printf(c->out, "%s%s", c->path.data, c->path.size == 0 ? "" : ": ");
@@ -138,6 +142,22 @@ static void complain_type(struct complaints *c, const char *wanted, const struct
     buf_release(&text);
 }
 
+static void complain_value(struct complaints *c, struct spot s, const struct json *v);
+static void complain_members(struct complaints *c, struct spot s, const struct json *v);
+
+static void complain_elements(struct complaints *c, struct spot list, const struct json *v)
+{
+    const size_t mark = c->path.size;
+    struct json_iterator i = json_iterate(v);
+    while (json_next(&i)) {
+        buf_printf(&c->path, "[%zu]", i.position - 1);
+        complain_value(c, spot_element(list), i.value);
+        c->path.size = mark;
+        c->path.data[mark] = '\0';
+    }
+}
+
+/* An atomic value has one owner, but its contents must still fit the schema: decoding would drop what does not. */
 static void complain_leaf(struct complaints *c, struct spot s, const struct json *v)
 {
     const struct field *f = s.field;
@@ -146,6 +166,10 @@ static void complain_leaf(struct complaints *c, struct spot s, const struct json
     if (list || map || f->type == FIELD_OBJECT) {
         if (type != (list ? JSON_ARRAY : JSON_OBJECT))
             complain_type(c, list ? "list" : "map", v);
+        else if (list)
+            complain_elements(c, s, v);
+        else
+            complain_members(c, s, v);
         return;
     }
     switch (f->type) {
@@ -171,8 +195,6 @@ static void complain_leaf(struct complaints *c, struct spot s, const struct json
             complain_type(c, "string", v);
     }
 }
-
-static void complain_value(struct complaints *c, struct spot s, const struct json *v);
 
 static void complain_below(struct complaints *c, struct slice element, struct spot s, const struct json *v)
 {

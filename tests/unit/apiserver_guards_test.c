@@ -30,10 +30,53 @@ static void patch_and_update_do_not_create(void **state)
     expect_all(*state, rows, ARRAY_LEN(rows));
 }
 
+static void apply_refuses_unknown_fields_in_atomic_values(void **state)
+{
+    static const struct expectation rows[] = {
+        {"APPLY /apis/networking.k8s.io/v1/namespaces/default/networkpolicies/u?fieldManager=m",
+         "{'apiVersion':'networking.k8s.io/"
+         "v1','kind':'NetworkPolicy','metadata':{'name':'u'},'spec':{'podSelector':{},'ingress':[{'form':[{'"
+         "podSelector':{}}]}]}}",
+         500, ".spec.ingress[0].form: field not declared in schema"},
+        {"APPLY /apis/networking.k8s.io/v1/namespaces/default/networkpolicies/u?fieldManager=m",
+         "{'apiVersion':'networking.k8s.io/"
+         "v1','kind':'NetworkPolicy','metadata':{'name':'u'},'spec':{'podSelector':{'zork':1}}}",
+         500, ".spec.podSelector.zork: field not declared in schema"},
+        {"APPLY /apis/networking.k8s.io/v1/namespaces/default/networkpolicies/u?fieldManager=m",
+         "{'apiVersion':'networking.k8s.io/"
+         "v1','kind':'NetworkPolicy','metadata':{'name':'u'},'spec':{'podSelector':{},'ingress':[{},{'from':[{'"
+         "podSelector':{'matchLabels':{'a':1}}}]}]}}",
+         500, ".spec.ingress[1].from[0].podSelector.matchLabels.a: expected string"},
+        {"APPLY /apis/rbac.authorization.k8s.io/v1/namespaces/default/roles/u?fieldManager=m",
+         "{'apiVersion':'rbac.authorization.k8s.io/"
+         "v1','kind':'Role','metadata':{'name':'u'},'rules':[{'apiGroups':[''],'resources':['secrets'],'verbs':['get'],"
+         "'resourceName':['a']}]}",
+         500, ".rules[0].resourceName: field not declared in schema"},
+        {"APPLY /apis/example.com/v1/atoms/a?fieldManager=m",
+         "{'apiVersion':'example.com/v1','kind':'Atom','metadata':{'name':'a'},'list':[{'b':'x'}]}", 500,
+         ".list[0].b: field not declared in schema"},
+        {"APPLY /apis/example.com/v1/atoms/a?fieldManager=m",
+         "{'apiVersion':'example.com/"
+         "v1','kind':'Atom','metadata':{'name':'a'},'list':[{'bare':{'b':'x'}}],'kept':[{'b':'x'}]}",
+         201, "'kept':[{'b':'x'}],'kind':'Atom','list':[{'bare':{}}]"},
+    };
+    struct fixture *f = *state;
+    expect(f, "POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions",
+           "{'metadata':{'name':'atoms.example.com'},'spec':{'group':'example.com','scope':'Cluster','names':{'plural':"
+           "'atoms','kind':'Atom'},'versions':[{'name':'v1','served':true,'storage':true,'schema':{'openAPIV3Schema':{'"
+           "type':'object','properties':{'list':{'type':'array','items':{'type':'object','properties':{'a':{'type':'"
+           "string'},'bare':{'type':'object'}}}},'kept':{'type':'array','x-kubernetes-preserve-unknown-fields':true,'"
+           "items':{'type':'object','properties':{'a':{'type':'string'}}}}}}}}]}}",
+           201, "");
+    direct_run_ms(&f->d, 1000);
+    expect_all(f, rows, ARRAY_LEN(rows));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(patch_and_update_do_not_create, setup, teardown),
+        cmocka_unit_test_setup_teardown(apply_refuses_unknown_fields_in_atomic_values, setup, teardown),
     };
     return RUN_TESTS(tests);
 }
