@@ -10,7 +10,7 @@
 #include "nodeagent/forward.h"
 #include "nodeagent/streams.h"
 
-#define AGENT_VERSION "v1.32.5-keelson"
+#define AGENT_VERSION "v1.32.5+keelson"
 #define VOLUMES_MODE 0711 /* whoever may write into a volume does so from a pod */
 
 /* --- pods --- */

@@ -4,6 +4,6 @@
 
 #define SERVER_MAJOR "1"
 #define SERVER_MINOR "32"
-#define SERVER_VERSION "v1.32.5-keelson"
+#define SERVER_VERSION "v1.32.5+keelson"
 
 #endif

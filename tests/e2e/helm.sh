@@ -18,7 +18,7 @@ apiVersion: v2
 name: web
 version: 0.1.0
 appVersion: "1"
-kubeVersion: ">=1.30.0-0"
+kubeVersion: ">=1.30.0" # without "-0", which would admit pre-releases
 END
 cat >"$chart/values.yaml" <<'END'
 tag: "1"

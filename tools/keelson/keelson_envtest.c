@@ -356,7 +356,7 @@ int keelson_envtest(struct keelson_args a)
         return complain_usage(KEELSON_ENVTEST_USAGE);
     int rv = flags_take(a.argc - 1, a.argv + 1, &f, &err);
     if (rv == 0 && f.version) { /* both are asked in this way which they are */
-        (void)printf(strcmp(s->name, "etcd") == 0 ? "etcd Version: 3.5.0 (keelson)\n" : "Kubernetes v1.32.5-keelson\n");
+        (void)printf(strcmp(s->name, "etcd") == 0 ? "etcd Version: 3.5.0 (keelson)\n" : "Kubernetes v1.32.5+keelson\n");
         return 0;
     }
     if (rv == 0 && f.help) {
