@@ -7,6 +7,7 @@
 #include "common/clock.h"
 #include "common/err.h"
 #include "common/http.h"
+#include "common/kube/query.h"
 
 static void entry_append(struct logs_framer *f, struct slice text, char tag, int64_t wall_ns, struct buf *out)
 {
@@ -74,15 +75,6 @@ static int query_int(struct slice query, const char *name, int64_t *target, stru
     }
     buf_release(&scratch);
     return rv;
-}
-
-static bool query_bool(struct slice query, const char *name)
-{
-    struct buf scratch = {0};
-    struct slice text;
-    bool value = http_query_get(query, name, &scratch, &text) && (slice_is(text, "true") || slice_is(text, "1"));
-    buf_release(&scratch);
-    return value;
 }
 
 int logs_options_parse(struct slice query, int64_t now_us, struct logs_options *ret, struct err *reterr)

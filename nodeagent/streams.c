@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "common/json.h"
+#include "common/kube/query.h"
 #include "common/mem.h"
 #include "nodeagent/session.h"
 
@@ -29,17 +30,15 @@ static void answer(struct http_exchange *x, int status, const char *text)
     http_respond(x, status, &type, 1, slice_str(text), NULL);
 }
 
-static void flag_set(struct wanted *w, struct slice key, struct slice value)
+static void flags_read(struct wanted *w, struct slice query)
 {
-    bool on = slice_is(value, "1") || slice_is(value, "true");
     const struct {
         const char *name;
         bool *flag;
     } flags[] = {{"stdin", &w->input},   {"stdout", &w->output}, {"stderr", &w->errors}, {"tty", &w->terminal},
                  {"input", &w->input}, {"output", &w->output}, {"error", &w->errors}}; /* the last as kube-apiserver has them */
     for (size_t i = 0; i < ARRAY_LEN(flags); i++)
-        if (slice_is(key, flags[i].name))
-            *flags[i].flag = on;
+        *flags[i].flag |= query_bool(query, flags[i].name);
 }
 
 static int wanted_parse(struct slice query, struct wanted *w, struct err *reterr)
@@ -47,6 +46,7 @@ static int wanted_parse(struct slice query, struct wanted *w, struct err *reterr
     struct buf text = {0};
     int rv = 0;
     w->command = arena_alloc(&w->arena, (STREAM_COMMANDS_MAX + 1) * sizeof *w->command);
+    flags_read(w, query);
     while (rv == 0 && query.size > 0) {
         struct slice value = slice_cut(&query, '&'), key = slice_cut(&value, '=');
         buf_reset(&text);
@@ -54,7 +54,7 @@ static int wanted_parse(struct slice query, struct wanted *w, struct err *reterr
         if (rv < 0)
             err_set(reterr, rv, "malformed query");
         else if (!slice_is(key, "command"))
-            flag_set(w, key, buf_slice(&text));
+            continue;
         else if (w->command_size == STREAM_COMMANDS_MAX)
             rv = err_set(reterr, ERR_BAD_REQUEST, "a command has at most %d words", STREAM_COMMANDS_MAX);
         else

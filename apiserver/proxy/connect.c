@@ -10,6 +10,7 @@
 #include "apiserver/proxy/splice.h"
 #include "apiserver/request/request.h"
 #include "common/http_dial.h"
+#include "common/kube/query.h"
 #include "common/mem.h"
 
 #include <stdio.h>
@@ -143,13 +144,13 @@ static void copy_query(struct connection *c, struct slice query)
         bool is_flag;
     } passed[] = {{"command", NULL, false},  {"stdin", "input", true}, {"stdout", "output", true},
                   {"stderr", "error", true}, {"tty", NULL, true},      {"ports", "port", false}};
-    while (query.size > 0) {
-        struct slice value = slice_cut(&query, '&'), key = slice_cut(&value, '='); /* encoded, and passed on so */
+    for (struct slice rest = query; rest.size > 0;) {
+        struct slice value = slice_cut(&rest, '&'), key = slice_cut(&value, '='); /* encoded, and passed on so */
         for (size_t i = 0; i < ARRAY_LEN(passed); i++) {
             if (!slice_is(key, passed[i].name))
                 continue;
             if (passed[i].is_flag)
-                value = slice_is(value, "true") || slice_is(value, "1") ? SLICE("1") : SLICE("0");
+                value = query_bool(query, passed[i].name) ? SLICE("1") : SLICE("0");
             query_add(c, passed[i].name, value);
             if (passed[i].kubelet != NULL)
                 query_add(c, passed[i].kubelet, value);

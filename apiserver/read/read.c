@@ -506,7 +506,7 @@ static int list_parameters(struct api_request *r, struct list_stream *l)
 {
     struct buf text = {0};
     int code = request_selection(r, &l->selection);
-    if (code == 0 && request_query(r, "sendInitialEvents", &text) && text.size > 0)
+    if (code == 0 && request_query(r, "sendInitialEvents", &text))
         code = list_options_invalid(r, "sendInitialEvents", "sendInitialEvents is forbidden for list");
     if (code == 0)
         code = request_query_int(r, "limit", 0, &l->limit);

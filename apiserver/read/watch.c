@@ -8,6 +8,7 @@
 #include "apiserver/flow/flow.h"
 #include "apiserver/request/watch_socket.h"
 #include "common/base64.h"
+#include "common/kube/query.h"
 #include "common/mem.h"
 
 #include <inttypes.h>
@@ -394,20 +395,12 @@ static void begin(struct api_request *r, int status)
         flow_work(r, pump_piece);
 }
 
-static bool query_true(const struct api_request *r, const char *name)
-{
-    struct buf text = {0};
-    bool is = request_query(r, name, &text) && (strcmp(text.data, "true") == 0 || strcmp(text.data, "1") == 0);
-    buf_release(&text);
-    return is;
-}
-
 /* sendInitialEvents and resourceVersionMatch, which go together only. */
 static int initial_parameters(struct api_request *r, struct watch_stream *w, bool *ret_given, bool *ret_sends)
 {
     struct buf text = {0};
-    *ret_given = request_query(r, "sendInitialEvents", &text) && text.size > 0;
-    *ret_sends = *ret_given && (strcmp(text.data, "true") == 0 || strcmp(text.data, "1") == 0);
+    *ret_given = request_query(r, "sendInitialEvents", &text);
+    *ret_sends = query_bool(r->x->request.query, "sendInitialEvents");
     bool has_match = request_query(r, "resourceVersionMatch", &text) && text.size > 0;
     bool not_older = has_match && strcmp(text.data, "NotOlderThan") == 0;
     buf_release(&text);
@@ -417,7 +410,7 @@ static int initial_parameters(struct api_request *r, struct watch_stream *w, boo
     if (!*ret_given && has_match)
         return list_options_invalid(r, "resourceVersionMatch",
                                     "resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided");
-    w->tells_end = *ret_sends && query_true(r, "allowWatchBookmarks");
+    w->tells_end = *ret_sends && query_bool(r->x->request.query, "allowWatchBookmarks");
     return 0;
 }
 
@@ -433,7 +426,7 @@ static int parameters(struct api_request *r, struct watch_stream *w)
         code = request_query_watch_timeout(r, &w->timeout_ms);
     w->from_now = w->revision == 0 || sends;
     w->initial_events = given ? sends : w->revision == 0;
-    w->bookmarks = query_true(r, "allowWatchBookmarks");
+    w->bookmarks = query_bool(r->x->request.query, "allowWatchBookmarks");
     return code;
 }
 

@@ -2,6 +2,7 @@
 
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/request/route.h"
+#include "common/kube/query.h"
 
 static const char *method_word(struct slice method)
 {
@@ -16,22 +17,12 @@ static const char *method_word(struct slice method)
     return "unknown";
 }
 
-static bool query_is_true(struct slice query, const char *name)
-{
-    struct buf scratch = {0};
-    struct slice value;
-    bool found = http_query_get(query, name, &scratch, &value) &&
-                 (slice_is(value, "true") || slice_is(value, "1") || value.size == 0);
-    buf_release(&scratch);
-    return found;
-}
-
 static const char *resource_verb(const struct http_request *request, const struct route *r)
 {
     const char *word = method_word(request->method);
     bool collection = r->name.size == 0;
     if (strcmp(word, "get") == 0)
-        return !collection ? "get" : query_is_true(request->query, "watch") ? "watch" : "list";
+        return !collection ? "get" : query_bool(request->query, "watch") ? "watch" : "list";
     if (strcmp(word, "post") == 0)
         return "create";
     if (strcmp(word, "put") == 0)

@@ -3,6 +3,7 @@
 #include "common/base.h"
 
 #include "apiserver/write/write_parts.h"
+#include "common/kube/query.h"
 
 /* The query as the kind of options that Kubernetes has for it. */
 static struct json *options_of(struct api_request *r, const char *kind)
@@ -17,7 +18,7 @@ static struct json *options_of(struct api_request *r, const char *kind)
         return o;
     }
     for (size_t i = 0; i < ARRAY_LEN(flags); i++)
-        if (request_query(r, flags[i], &text) && (strcmp(text.data, "true") == 0 || strcmp(text.data, "1") == 0))
+        if (query_bool(r->x->request.query, flags[i]))
             json_set_bool(r->doc, o, flags[i], true);
     if (request_query(r, "container", &text) && text.size > 0)
         json_set_string(r->doc, o, "container", buf_slice(&text));

@@ -6,6 +6,7 @@
 #include "apiserver/fields/managed.h"
 #include "apiserver/cache/continue_token.h"
 #include "apiserver/write/write_parts.h"
+#include "common/kube/query.h"
 #include "common/yaml.h"
 
 static const struct kind *body_kind(const struct api_request *r)
@@ -39,8 +40,7 @@ static int parse_apply(struct api_request *r)
         buf_release(&text);
         return failure_options(&r->failure, "PatchOptions");
     }
-    r->write->force =
-        request_query(r, "force", &text) && (slice_is(buf_slice(&text), "true") || slice_is(buf_slice(&text), "1"));
+    r->write->force = query_bool(r->x->request.query, "force");
     buf_reset(&text);
     int code = yaml_to_json(r->x->request.body, &text, &why);
     if (code == 0)
@@ -173,8 +173,7 @@ static int parse_delete(struct api_request *r)
         if (request_query(r, "propagationPolicy", &text))
             json_set_string(r->doc, options, "propagationPolicy", buf_slice(&text));
         if (request_query(r, "orphanDependents", &text))
-            json_set_bool(r->doc, options, "orphanDependents",
-                          strcmp(text.data, "false") != 0 && strcmp(text.data, "0") != 0);
+            json_set_bool(r->doc, options, "orphanDependents", query_bool(r->x->request.query, "orphanDependents"));
         if (request_query(r, "dryRun", &text)) {
             json_set(r->doc, options, "dryRun", json_new_array(r->doc));
             json_append(json_get(options, "dryRun"), json_new_string(r->doc, buf_slice(&text)));

@@ -1,5 +1,5 @@
-/* Requests that must be refused because they would grant or open more than the user asked for or may have. The statuses
- * and messages are those of kube-apiserver 1.32. */
+/* Requests that must be refused, or must not be misread in silence. The statuses and messages are those of
+ * kube-apiserver 1.32. */
 #include "tests/unit/api_expect.h"
 
 #define CORE "/api/v1/namespaces/default/"
@@ -72,11 +72,37 @@ static void apply_refuses_unknown_fields_in_atomic_values(void **state)
     expect_all(f, rows, ARRAY_LEN(rows));
 }
 
+static void query_booleans(void **state)
+{
+    static const char *const yes[] = {"true", "True", "1", "", "no", "f", "00"}, *const no[] = {"false", "False",
+                                                                                                "FALSE", "0"};
+    struct fixture *f = *state;
+    for (size_t i = 0; i < ARRAY_LEN(yes) + ARRAY_LEN(no); i++) {
+        const bool on = i < ARRAY_LEN(yes);
+        const char *word = on ? yes[i] : no[i - ARRAY_LEN(yes)];
+        char *watch = mem_printf("GET /api/v1/namespaces?timeoutSeconds=1&watch=%s", word);
+        char *apply = mem_printf("APPLY " CORE "configmaps/n?fieldManager=second&force=%s", word);
+        struct client c = {.status = 0};
+        client_send(f, &c, watch, NULL, NULL, SLICE(""));
+        direct_run_ms(&f->d, 1500);
+        assert_non_null(strstr(c.answer.data, on ? "{\"type\":\"ADDED\"" : "NamespaceList"));
+        expect(f, "APPLY " CORE "configmaps/n?fieldManager=first&force=true",
+               "{'apiVersion':'v1','kind':'ConfigMap','metadata':{'name':'n'},'data':{'a':'1'}}", i == 0 ? 201 : 200,
+               "");
+        expect(f, apply, "{'apiVersion':'v1','kind':'ConfigMap','metadata':{'name':'n'},'data':{'a':'2'}}",
+               on ? 200 : 409, "");
+        client_release(&c);
+        mem_free(watch);
+        mem_free(apply);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(patch_and_update_do_not_create, setup, teardown),
         cmocka_unit_test_setup_teardown(apply_refuses_unknown_fields_in_atomic_values, setup, teardown),
+        cmocka_unit_test_setup_teardown(query_booleans, setup, teardown),
     };
     return RUN_TESTS(tests);
 }
