@@ -181,6 +181,60 @@ static int choose_protocol(SSL *ssl, const unsigned char **ret, unsigned char *r
     return SSL_TLSEXT_ERR_OK;
 }
 
+static bool has_issued(X509 *ca, X509 *leaf)
+{
+    int security_bits = 0;
+    NAME_CONSTRAINTS *names = X509_get_ext_d2i(ca, NID_name_constraints, NULL, NULL);
+    const bool good = X509_check_ca(ca) == 1 && X509_check_purpose(ca, X509_PURPOSE_SSL_SERVER, 1) == 1 &&
+                      (X509_get_extension_flags(ca) & (EXFLAG_INVALID | EXFLAG_CRITICAL)) == 0 &&
+                      X509_cmp_current_time(X509_get0_notBefore(ca)) < 0 &&
+                      X509_cmp_current_time(X509_get0_notAfter(ca)) > 0 &&
+                      (names == NULL || NAME_CONSTRAINTS_check(leaf, names) == X509_V_OK) &&
+                      X509_get_signature_info(leaf, NULL, NULL, &security_bits, NULL) == 1 && security_bits >= 112 &&
+                      X509_verify(leaf, X509_get0_pubkey(ca)) == 1;
+    NAME_CONSTRAINTS_free(names);
+    return good;
+}
+
+/* Checks name, validity and key usage of the leaf, with the leaf as its own trust anchor. */
+static int verify_leaf_alone(X509_STORE_CTX *outer, X509 *leaf)
+{
+    X509_STORE_CTX *alone = X509_STORE_CTX_new();
+    STACK_OF(X509) *trusted = sk_X509_new_null();
+    if (alone == NULL || sk_X509_push(trusted, leaf) <= 0 || X509_STORE_CTX_init(alone, NULL, leaf, NULL) != 1 ||
+        X509_VERIFY_PARAM_set1(X509_STORE_CTX_get0_param(alone), X509_STORE_CTX_get0_param(outer)) != 1)
+        PANIC("out of memory for a certificate check");
+    X509_STORE_CTX_set0_trusted_stack(alone, trusted);
+    const int verified = X509_verify_cert(alone);
+    X509_STORE_CTX_set_error(outer, verified == 1 ? X509_V_OK : X509_STORE_CTX_get_error(alone));
+    X509_STORE_CTX_free(alone);
+    sk_X509_free(trusted);
+    return verified == 1;
+}
+
+/* Verifies a server as Go does. Any trusted certificate is an anchor, an intermediate or the leaf too. A leaf may have the
+ * subject of its CA and no authority key identifier, as the webhooks of Knative and Tekton do; OpenSSL takes such a leaf
+ * for self-signed and never looks at the CA. */
+static int verify_peer(X509_STORE_CTX *store, void *arg)
+{
+    (void)arg;
+    if (SSL_is_server(X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx())))
+        return X509_verify_cert(store) == 1;
+    X509_STORE_CTX_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
+    if (X509_verify_cert(store) == 1)
+        return 1;
+    if (X509_STORE_CTX_get_error(store) != X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT)
+        return 0;
+    X509 *leaf = X509_STORE_CTX_get0_cert(store);
+    STACK_OF(X509) *candidates = X509_STORE_CTX_get1_certs(store, X509_get_issuer_name(leaf));
+    bool issued = false;
+    for (int i = 0; !issued && i < sk_X509_num(candidates); i++)
+        issued = has_issued(sk_X509_value(candidates, i), leaf);
+    sk_X509_pop_free(candidates, X509_free);
+    ERR_clear_error(); /* of signatures that did not match */
+    return issued && verify_leaf_alone(store, leaf);
+}
+
 static int load(const struct tls_options *o, SSL_CTX **ret, struct own *ret_own, struct err *reterr)
 {
     SSL_CTX *context = SSL_CTX_new(TLS_method());
@@ -191,6 +245,7 @@ static int load(const struct tls_options *o, SSL_CTX **ret, struct own *ret_own,
     SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
     SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_num_tickets(context, 0);
+    SSL_CTX_set_cert_verify_callback(context, verify_peer, NULL);
     /* The cheapest cipher of those that a client offers: all are as good as any. */
     if (o->certificate_file != NULL)
         SSL_CTX_set_options(context, SSL_OP_CIPHER_SERVER_PREFERENCE);
