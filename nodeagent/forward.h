@@ -1,5 +1,6 @@
 /* kubectl port-forward: for each connection that it accepts, the client opens a pair of SPDY streams, one for the bytes
- * and one on which it hears why it did not work. The other end is a port of the pod, on the pod's own localhost. */
+ * and one on which it hears why it did not work. The other end is a port of the pod, on the pod's own localhost.
+ * The Python and JavaScript clients use a pair of WebSocket channels for each port of the query instead. */
 #ifndef NODEAGENT_FORWARD_H
 #define NODEAGENT_FORWARD_H
 

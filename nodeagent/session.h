@@ -8,8 +8,8 @@
 #ifndef NODEAGENT_SESSION_H
 #define NODEAGENT_SESSION_H
 
-#include "common/websocket.h"
 #include "nodeagent/agent.h"
+#include "nodeagent/channel_link.h"
 #include "nodeagent/spdy_link.h"
 
 #define SESSION_WINDOW_BYTES (256 * 1024) /* on its way in either direction before the sender is held back */
@@ -45,9 +45,8 @@ struct session {
     struct timer timer;
 
     struct { /* of session_websocket */
-        struct http_tunnel tunnel;
-        struct websocket_decoder decoder;
-        bool version5, base64;
+        struct channel_link link;
+        bool version5;
     } web;
     struct { /* of session_spdy */
         struct spdy_link link;
