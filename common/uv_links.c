@@ -3,17 +3,19 @@
 #include "common/base64.h"
 #include "common/http_body.h"
 #include "common/http_dial.h"
+#include "common/http_route.h"
 #include "common/http_target.h"
+#include "common/ip.h"
 #include "common/map.h"
 #include "common/mem.h"
 #include "common/tls.h"
 #include "common/uv_links.h"
-#include "common/uv_net.h"
 
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -53,9 +55,11 @@ struct server {
     struct uv_links *all;
     char *key;
     size_t key_size;
-    char *host; /* that its certificate has to carry */
-    uint16_t port;
-    bool is_named; /* `host` is no number: its addresses are looked up, and again after a while */
+    char *host;         /* that its certificate has to carry */
+    char *dialed;       /* the host, its proxy, or the call's `address` */
+    uint16_t port;      /* of `dialed` */
+    struct buf connect; /* the CONNECT request for the proxy; empty: there is no proxy */
+    bool is_named;      /* `dialed` is no number: its addresses are looked up, and again after a while */
     struct sockaddr_storage addresses[ADDRESSES_MAX];
     size_t address_count, address; /* address: the one to go to; those before it lead nowhere */
     uint64_t looked_up_ms;
@@ -97,7 +101,7 @@ struct link {
     uv_poll_t poll;
     int fd;
     size_t address; /* of its server's */
-    enum link_state { LINK_CONNECTING, LINK_SHAKING, LINK_OPEN, LINK_CLOSED } state;
+    enum link_state { LINK_CONNECTING, LINK_TUNNELING, LINK_SHAKING, LINK_OPEN, LINK_CLOSED } state;
     struct tls_session *session; /* NULL: plain */
     unsigned tls_changes;        /* of its credentials, when it was opened */
     struct timer opening;
@@ -135,7 +139,7 @@ static struct slice key_of(struct uv_links *all, const struct http_call *c, cons
 {
     buf_reset(&all->key);
     buf_append(&all->key, (const char *)&c->tls, sizeof c->tls);
-    buf_append_char(&all->key, (char)('0' + t->secure + 2 * c->unverified));
+    buf_append_char(&all->key, (char)('0' + t->secure + 2 * c->unverified + 4 * c->external));
     buf_append_slice(&all->key, t->authority);
     if (c->address != NULL)
         buf_printf(&all->key, " %s", c->address);
@@ -155,36 +159,77 @@ static int credentials_take(struct server *s, const struct http_call *c, struct 
     return 0;
 }
 
+static const char *variable(const char *name, const char *other)
+{
+    const char *value = getenv(name);
+    value = value != NULL && *value != '\0' ? value : getenv(other);
+    return value != NULL ? value : "";
+}
+
+static void print_user(const char *header, struct slice user, struct buf *out);
+
+/* Decides where the connections of a new server go. */
+static int route_take(struct server *s, const struct http_call *c, const struct http_target *t, struct err *reterr)
+{
+    const char *proxy = c->external && c->address == NULL && t->secure ? variable("HTTPS_PROXY", "https_proxy") : "";
+    const bool proxied = *proxy != '\0' && !http_route_is_direct(t, slice_str(variable("NO_PROXY", "no_proxy")));
+    const char *via = proxied ? proxy : c->address;
+    char *url = via == NULL ? NULL : mem_printf("%s%s", strstr(via, "://") == NULL ? "http://" : "", via);
+    struct http_target dialed = *t;
+    if (url != NULL && (!http_target_parse(url, &dialed) || dialed.secure)) {
+        mem_free(url);
+        return err_set(reterr, ERR_BAD_REQUEST, "%s",
+                       proxied ? "HTTPS_PROXY must be an http:// URL" : "invalid address");
+    }
+    if (proxied) {
+        char to[HTTP_HOST_MAX + 8];
+        ip_host_port(slice_str(t->host), t->port, to, sizeof to);
+        buf_printf(&s->connect, "CONNECT %s HTTP/1.1\r\nHost: %s\r\n", to, to);
+        if (dialed.user.size > 0)
+            print_user("Proxy-Authorization", dialed.user, &s->connect);
+        buf_append_str(&s->connect, "\r\n");
+    }
+    s->dialed = mem_strdup(dialed.host);
+    s->port = dialed.port;
+    s->is_named = !address_take(s, s->dialed, s->port);
+    mem_free(url);
+    return 0;
+}
+
+static void server_free(struct server *s)
+{
+    tls_unref(s->tls);
+    buf_release(&s->connect);
+    mem_free(s->key);
+    mem_free(s->host);
+    mem_free(s->dialed);
+    mem_free(s);
+}
+
 static int server_of(struct uv_links *all, const struct http_call *c, struct server **ret, struct err *reterr)
 {
     struct http_target t;
-    struct sockaddr_storage where;
     if (!http_request_is_sendable(slice_str(c->url), c->headers, c->header_count))
         return err_set(reterr, ERR_BAD_REQUEST, "%s: invalid space or control character in the URL or a header",
                        c->method);
-    if (!http_target_parse(c->url, &t) || (c->address != NULL && uv_net_address(c->address, &where, NULL) != 0))
-        return err_set(reterr, ERR_BAD_REQUEST, "%s %s: invalid URL or address", c->method, c->url);
+    if (!http_target_parse(c->url, &t))
+        return err_set(reterr, ERR_BAD_REQUEST, "%s %s: invalid URL", c->method, c->url);
     const struct slice key = key_of(all, c, &t);
     *ret = map_get(&all->servers, key);
     if (*ret != NULL)
         return 0;
     struct server *s = NEW(struct server);
-    const int rv = t.secure ? credentials_take(s, c, reterr) : 0;
+    int rv = t.secure ? credentials_take(s, c, reterr) : 0;
+    if (rv == 0)
+        rv = route_take(s, c, &t, reterr);
     if (rv != 0) {
-        mem_free(s);
+        server_free(s);
         return err_wrap(reterr, rv, "%s %s", c->method, c->url);
     }
     s->all = all;
     s->key = mem_slice_dup(key);
     s->key_size = key.size;
     s->host = mem_strdup(t.host);
-    s->port = t.port;
-    if (c->address != NULL) {
-        s->addresses[0] = where;
-        s->address_count = 1;
-    } else {
-        s->is_named = !address_take(s, t.host, t.port);
-    }
     list_init(&s->idle);
     list_init(&s->waiting);
     list_init(&s->crowded);
@@ -198,10 +243,7 @@ static void server_leave(struct server *s)
     if (s->users > 0 || s->waiting_count > 0)
         return;
     map_remove(&s->all->servers, slice_of(s->key, s->key_size));
-    tls_unref(s->tls);
-    mem_free(s->key);
-    mem_free(s->host);
-    mem_free(s);
+    server_free(s);
 }
 
 /* --- rides --- */
@@ -382,11 +424,11 @@ static bool has_header(const struct http_call *c, const char *name)
     return http_header_get(c->headers, c->header_count, name).data != NULL;
 }
 
-static void print_user(struct slice user, struct buf *out)
+static void print_user(const char *header, struct slice user, struct buf *out)
 {
     struct buf plain = {0};
     if (http_percent_decode(user, false, &plain) == 0) { /* else it names nobody */
-        buf_append_str(out, "Authorization: Basic ");
+        buf_printf(out, "%s: Basic ", header);
         base64_append(out, buf_slice(&plain));
         buf_append_str(out, "\r\n");
     }
@@ -407,7 +449,7 @@ static void print_request(const struct http_call *c, const struct http_target *t
         buf_append_str(out, "\r\n");
     }
     if (t->user.size > 0 && !has_header(c, "Authorization"))
-        print_user(t->user, out);
+        print_user("Authorization", t->user, out);
     for (size_t i = 0; i < c->header_count; i++) {
         buf_append_slice(out, c->headers[i].name);
         buf_append_str(out, ": ");
@@ -522,9 +564,38 @@ static void opened(struct link *l)
     link_rests(l);
 }
 
-static void connected(struct link *l)
+static void handshake_begin(struct link *l)
 {
     struct err why;
+    l->state = LINK_SHAKING;
+    l->tls_changes = tls_own(l->server->tls).changes;
+    l->session = tls_session_new(l->server->tls, TLS_CLIENT, l->server->host);
+    if (tls_session_start(l->session, &l->wire, &why) != 0)
+        opening_failed(l, ERR_TLS, why.message);
+    else
+        push(l);
+}
+
+/* Takes the proxy's response to CONNECT. Nothing follows it, because a TLS client speaks first. */
+static void take_tunnel(struct link *l, struct slice bytes)
+{
+    struct http_header headers[HTTP_DIAL_HEADERS_MAX];
+    char reason[REASON_MAX];
+    size_t count;
+    int status = 0;
+    buf_append_slice(&l->head, bytes);
+    const int size = http_head_parse(buf_slice(&l->head), &status, headers, ARRAY_LEN(headers), &count);
+    if (size > 0 && status == 200) {
+        buf_release(&l->head);
+        handshake_begin(l);
+    } else if (size != 0) {
+        (void)snprintf(reason, sizeof reason, "proxyconnect: the proxy responded with status %d", status); /* fits */
+        opening_failed(l, ERR_CONNECT, size < 0 ? "proxyconnect: the response is not HTTP" : reason);
+    }
+}
+
+static void connected(struct link *l)
+{
     char reason[REASON_MAX];
     int number = 0;
     socklen_t size = sizeof number;
@@ -538,15 +609,13 @@ static void connected(struct link *l)
     wait_for(l, UV_READABLE);
     if (l->server->tls == NULL) {
         opened(l);
-        return;
-    }
-    l->state = LINK_SHAKING;
-    l->tls_changes = tls_own(l->server->tls).changes;
-    l->session = tls_session_new(l->server->tls, TLS_CLIENT, l->server->host);
-    if (tls_session_start(l->session, &l->wire, &why) != 0)
-        opening_failed(l, ERR_TLS, why.message);
-    else
+    } else if (l->server->connect.size == 0) {
+        handshake_begin(l);
+    } else {
+        l->state = LINK_TUNNELING;
+        buf_append_slice(&l->wire, buf_slice(&l->server->connect));
         push(l);
+    }
 }
 
 static void opening_takes_long(struct timer *t)
@@ -619,7 +688,7 @@ static void looked_up(uv_getaddrinfo_t *request, int status, struct addrinfo *fo
         loop_defer(&s->all->env->loop, &s->all->open);
     } else {
         char reason[HTTP_HOST_MAX + REASON_MAX];
-        (void)snprintf(reason, sizeof reason, "lookup %s: %s", s->host,
+        (void)snprintf(reason, sizeof reason, "lookup %s: %s", s->dialed,
                        status == UV_EAI_NONAME ? "no such host" : uv_strerror(status)); /* fits */
         fail_waiting(s, ++s->all->sequence, ERR_CONNECT, reason);
     }
@@ -641,7 +710,7 @@ static bool is_found(struct server *s)
     s->lookup->server = s;
     s->users++;
     (void)snprintf(port, sizeof port, "%u", s->port); /* fits */
-    const int rv = uv_getaddrinfo(s->all->uv, &s->lookup->request, looked_up, s->host, port, &hints);
+    const int rv = uv_getaddrinfo(s->all->uv, &s->lookup->request, looked_up, s->dialed, port, &hints);
     if (rv != 0) /* a name that nobody can have */
         looked_up(&s->lookup->request, rv, NULL);
     return false;
@@ -750,6 +819,10 @@ static bool take_head(struct link *l, struct slice *bytes)
     c->http_status = status;
     buf_reset(&c->content_type);
     buf_append_slice(&c->content_type, http_header_get(headers, count, "Content-Type"));
+    if (c->location != NULL) {
+        buf_reset(c->location);
+        buf_append_slice(c->location, http_header_get(headers, count, "Location"));
+    }
     return true;
 }
 
@@ -824,7 +897,9 @@ static void take_tls(struct link *l, struct slice bytes)
 static bool receive(struct link *l)
 {
     const ssize_t n = recv(l->fd, l->all->received, sizeof l->all->received, 0);
-    if (n > 0 && l->session != NULL)
+    if (n > 0 && l->state == LINK_TUNNELING)
+        take_tunnel(l, slice_of(l->all->received, (size_t)n));
+    else if (n > 0 && l->session != NULL)
         take_tls(l, slice_of(l->all->received, (size_t)n));
     else if (n > 0)
         take(l, slice_of(l->all->received, (size_t)n));

@@ -153,6 +153,7 @@ static void ask(struct oidc *o)
     o->http = (struct http_call){.method = "GET",
                                  .url = o->keys_url != NULL ? o->keys_url : o->configuration_url,
                                  .tls = o->issuer->tls,
+                                 .external = true,
                                  .timeout_ms = OIDC_CALL_MS,
                                  .body_bytes_max = OIDC_ANSWER_BYTES_MAX,
                                  .done = answered};

@@ -179,6 +179,7 @@ static void ask(struct webhook *w, struct kept *k, struct slice review)
                                  .body = buf_slice(&q->body),
                                  .tls = e->tls,
                                  .unverified = e->unverified,
+                                 .external = true,
                                  .timeout_ms = WEBHOOK_CALL_MS,
                                  .body_bytes_max = WEBHOOK_ANSWER_BYTES_MAX,
                                  .done = answered};

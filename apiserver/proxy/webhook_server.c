@@ -21,12 +21,17 @@ static int find_endpoint(struct apiserver *a, const struct json *where, struct w
     (void)snprintf(wanted, sizeof wanted, "%d", (int)json_int_at(where, "port", 443)); /* fits */
     if (o == NULL || json_parse(d, bytes_slice(o->json), &service, NULL) != 0)
         code = err_set(reterr, ERR_NOT_FOUND, "service \"%.*s\" not found", SLICE_ARGS(name));
-    else
+    const bool named = slice_is(json_string_at(service, "spec.type"), "ExternalName");
+    if (named) /* its certificate must still be for the Service's name */
+        (void)snprintf(s->address, sizeof s->address, "%.*s:%s",
+                       (int)MIN(json_string_at(service, "spec.externalName").size, (size_t)254),
+                       json_string_at(service, "spec.externalName").data, wanted); /* fits */
+    else if (code == 0)
         code = proxy_service_port(service, slice_str(wanted), &port, reterr);
-    size_t n = code != 0 ? 0 : service_slices(a, d, namespace, name, &slices);
-    if (code == 0 && service_choose(&a->env->random, slices, n, port, &ip, &number) == 0)
+    size_t n = code != 0 || named ? 0 : service_slices(a, d, namespace, name, &slices);
+    if (code == 0 && !named && service_choose(&a->env->random, slices, n, port, &ip, &number) == 0)
         code = err_set(reterr, ERR_UNAVAILABLE, "no endpoints available for service \"%.*s\"", SLICE_ARGS(name));
-    if (code == 0)
+    if (code == 0 && !named)
         (void)snprintf(s->address, sizeof s->address, memchr(ip.data, ':', ip.size) ? "[%.*s]:%d" : "%.*s:%d",
                        SLICE_ARGS(ip), number); /* an address fits */
     mem_free(slices);
@@ -75,6 +80,7 @@ void webhook_server_call(struct webhook_server *s, struct slice body, unsigned t
                               .body = body,
                               .authorities = buf_slice(&s->authorities),
                               .address = s->address[0] == '\0' ? NULL : s->address,
+                              .external = true,
                               .timeout_ms = timeout_s * 1000};
 }
 

@@ -7,7 +7,7 @@
 
 struct webhook_server {
     struct buf url, authorities;
-    char address[64]; /* of an endpoint; empty: the url says where it is */
+    char address[272]; /* of an endpoint, or an ExternalName with the port; empty: the url says where it is */
     struct http_header headers[2];
 };
 

@@ -1,5 +1,6 @@
 #include "tests/test.h"
 
+#include "common/http_route.h"
 #include "common/http_target.h"
 
 static void urls_lead_to_targets(void **state)
@@ -41,8 +42,64 @@ static void urls_lead_to_targets(void **state)
     }
 }
 
+/* The expected values of both tables are those of Go 1.23. */
+static void no_proxy_is_read_as_in_go(void **state)
+{
+    static const struct {
+        const char *url, *no_proxy;
+        bool direct;
+    } cases[] = {
+        {"https://a.example.com", "", false},
+        {"https://localhost", "", true},
+        {"https://127.0.0.2", "", true},
+        {"https://[::1]", "", true},
+        {"https://a.example.com", "*", true},
+        {"https://a.example.com", "x, Example.com", true},
+        {"https://example.com", "example.com", true},
+        {"https://example.com", ".example.com", false},
+        {"https://a.example.com", "*.example.com", true},
+        {"https://badexample.com", "example.com", false},
+        {"https://example.com", "example.com:443", true},
+        {"https://example.com:8443", "example.com:443", false},
+        {"https://10.1.2.3", "10.0.0.0/8", true},
+        {"https://11.1.2.3", "10.0.0.0/8,2.3", false},
+        {"https://10.1.2.3", "10.1.2.3:443", true},
+        {"https://[fd00::1]", "fd00:0::1", true},
+        {"https://[fd00::1]", "[fd00::1]:443", true},
+        {"https://[fd00::1]", "10.0.0.0/8,,", false},
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct http_target t;
+        assert_true(http_target_parse(cases[i].url, &t));
+        if (http_route_is_direct(&t, slice_str(cases[i].no_proxy)) != cases[i].direct)
+            fail_msg("%s with %s", cases[i].url, cases[i].no_proxy);
+    }
+}
+
+static void locations_are_resolved(void **state)
+{
+    static const char *const cases[][2] = {
+        {"g", "https://a/b/c/g"},     {"/g?y", "https://a/g?y"},   {"//g/h", "https://g/h"},
+        {"?y", "https://a/b/c/d?y"},  {"../g#s", "https://a/b/g"}, {"../../../g", "https://a/g"},
+        {"./", "https://a/b/c/"},     {"..", "https://a/b/"},      {"g?x=a:b", "https://a/b/c/g?x=a:b"},
+        {"http://o/p", "http://o/p"},
+    };
+    struct http_target from;
+    (void)state;
+    assert_true(http_target_parse("https://a/b/c/d?q", &from));
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct buf url = {0};
+        http_route_resolve(&from, slice_str(cases[i][0]), &url);
+        assert_string_equal(url.data, cases[i][1]);
+        buf_release(&url);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(urls_lead_to_targets)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(urls_lead_to_targets),
+                                       cmocka_unit_test(no_proxy_is_read_as_in_go),
+                                       cmocka_unit_test(locations_are_resolved)};
     return RUN_TESTS(tests);
 }

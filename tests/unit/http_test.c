@@ -109,6 +109,9 @@ static void on_request(void *core, struct http_exchange *x)
         buf_append_slice(&text, x->request.body);
         http_respond(x, 201, headers, 1, buf_slice(&text), NULL);
         buf_release(&scratch);
+    } else if (slice_has_prefix(path, SLICE("/30"))) { /* redirects to its query */
+        const struct http_header location = {SLICE("Location"), x->request.query.size > 0 ? x->request.query : path};
+        http_respond(x, 300 + path.data[3] - '0', &location, 1, SLICE("moved"), NULL);
     } else if (slice_is(path, "/ten")) {
         f->tens++;
         buf_reserve(&text, PIPELINED_BYTES);
@@ -479,6 +482,23 @@ static void strangers_are_found_and_judged(void **state)
     buf_release(&other);
 }
 
+static void external_calls_follow_redirects(void **state)
+{
+    static const struct {
+        const char *path, *response; /* NULL: the call fails */
+    } cases[] = {{"/307?/308?echo", "POST|||body"}, {"/302?/echo?q=1", "GET|1||"}, {"/307", NULL}, {"/307?http://127.0.0.1:1/", NULL}};
+    struct fixture *f = *state;
+    call(f, "POST", "/307?/echo", SLICE("body"));
+    assert_int_equal(f->call.http_status, 307);
+    f->call.external = true;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        call(f, "POST", cases[i].path, SLICE("body"));
+        assert_int_equal(f->status, cases[i].response == NULL ? ERR_IO : 0);
+        if (cases[i].response != NULL)
+            assert_string_equal(f->call.response.data, cases[i].response);
+    }
+}
+
 static void text_cannot_end_a_line_of_the_request(void **state)
 {
     struct fixture *f = *state;
@@ -644,6 +664,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(asks_before_it_reads, setup_tls, teardown),
         cmocka_unit_test_setup_teardown(nobody_there, setup_plain, teardown),
         cmocka_unit_test_setup_teardown(strangers_are_found_and_judged, setup_tls, teardown),
+        cmocka_unit_test_setup_teardown(external_calls_follow_redirects, setup_tls, teardown),
         cmocka_unit_test_setup_teardown(text_cannot_end_a_line_of_the_request, setup_plain, teardown),
         cmocka_unit_test_setup_teardown(a_url_may_name_a_user, setup_plain, teardown),
         cmocka_unit_test_setup_teardown(a_taken_address_is_named, setup_plain, teardown),
