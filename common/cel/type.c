@@ -135,10 +135,17 @@ const struct cel_type *cel_type_parse(struct arena *arena, struct slice *text, s
     return parse(arena, text, letters, 0);
 }
 
+/* A field that is named like a keyword is declared as "__namespace__", and may also be selected as "namespace". */
+static bool is_escaped_keyword(const struct cel_field *f, struct slice name)
+{
+    return f->name[0] == '_' && f->key != NULL && slice_is(name, f->key) && strlen(f->name) == name.size + 4 &&
+           memcmp(f->name + 2, name.data, name.size) == 0;
+}
+
 const struct cel_field *cel_type_field(const struct cel_type *object, struct slice name)
 {
     for (size_t i = 0; i < object->fields_count; i++)
-        if (slice_is(name, object->fields[i].name))
+        if (slice_is(name, object->fields[i].name) || is_escaped_keyword(&object->fields[i], name))
             return &object->fields[i];
     return NULL;
 }

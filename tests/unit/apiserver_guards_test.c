@@ -97,12 +97,32 @@ static void query_booleans(void **state)
     }
 }
 
+static void rules_select_fields_that_are_keywords(void **state)
+{
+    struct fixture *f = *state;
+    expect(f, "POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions",
+           "{'metadata':{'name':'words.example.com'},'spec':{'group':'example.com','scope':'Cluster','names':{'plural':"
+           "'words','kind':'Word'},'versions':[{'name':'v1','served':true,'storage':true,'schema':{'openAPIV3Schema':{'"
+           "type':'object','properties':{'spec':{'type':'object','properties':{'namespace':{'type':'string'},'if':{'"
+           "type':'integer'}},'x-kubernetes-validations':[{'rule':'size(self.namespace) == size(self.__namespace__) && "
+           "has(self.if) && self.?if.orValue(0) > 1','message':'too small'}]}}}}}]}}",
+           201, "");
+    direct_run_ms(&f->d, 1000);
+    expect(f, "POST /apis/example.com/v1/words",
+           "{'apiVersion':'example.com/v1','kind':'Word','metadata':{'name':'a'},'spec':{'namespace':'x','if':1}}", 422,
+           "too small");
+    expect(f, "POST /apis/example.com/v1/words",
+           "{'apiVersion':'example.com/v1','kind':'Word','metadata':{'name':'a'},'spec':{'namespace':'x','if':2}}", 201,
+           "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(patch_and_update_do_not_create, setup, teardown),
         cmocka_unit_test_setup_teardown(apply_refuses_unknown_fields_in_atomic_values, setup, teardown),
         cmocka_unit_test_setup_teardown(query_booleans, setup, teardown),
+        cmocka_unit_test_setup_teardown(rules_select_fields_that_are_keywords, setup, teardown),
     };
     return RUN_TESTS(tests);
 }
