@@ -39,6 +39,9 @@ enum field_flags {
     FIELD_OPTIONAL = 256, /* with FIELD_REQUIRED or FIELD_ZERO: published as optional all the same */
     FIELD_REPEATS = 512, /* of a keyed list: Kubernetes takes elements with one key, and warns */
     FIELD_JUDGED = 1024, /* `one_of` and `check` see a missing one too, as what Go has then: they get NULL */
+    /* Of FIELD_RAW in a JSON schema: in protobuf a message with a schema or a list of schemas, or with a boolean or a schema. */
+    FIELD_SCHEMA_OR_LIST = 2048,
+    FIELD_SCHEMA_OR_BOOL = 4096,
     FIELD_ATOMIC = 128, /* of an object or a map: one owner has all of it (x-kubernetes-map-type: atomic) */
 };
 

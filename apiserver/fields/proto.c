@@ -3,6 +3,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/proto.h"
+#include "apiserver/fields/schema.h"
 #include "common/clock.h"
 
 #include <inttypes.h>
@@ -292,6 +293,44 @@ static int packed(struct walker *w, const struct field *f, struct slice in, stru
     return 0;
 }
 
+/* A schema inside a raw value. Nothing decodes it later, so the zero values that Go writes are dropped here. */
+static int inner_schema(struct walker *w, const struct type *t, struct slice in, struct json **ret)
+{
+    struct json *schema = json_new_object(w->d);
+    const int code = walk(w, t, in, schema);
+    return code != 0 ? code : schema_decode(w->d, t, schema, NULL, ret, w->reterr);
+}
+
+/* {1: schema, 2: repeated schema} or {1: bool, 2: schema}; `t` is the type of a schema. */
+static int store_schema_union(struct walker *w, const struct type *t, const struct field *f, struct slice in, struct json *out)
+{
+    const bool or_list = (f->flags & FIELD_SCHEMA_OR_LIST) != 0;
+    struct json *schema = NULL, *list = json_new_array(w->d);
+    bool allows = false;
+    while (in.size > 0) {
+        struct token k;
+        if (next_token(&in, &k) != 0)
+            return malformed(w, f->name);
+        if (k.wire == WIRE_VARINT && k.number == 1)
+            allows = k.value != 0;
+        if (k.wire != WIRE_BYTES || k.number > 2)
+            continue;
+        struct json *one = NULL;
+        const int code = inner_schema(w, t, k.bytes, &one);
+        if (code != 0)
+            return code;
+        if (or_list && k.number == 2)
+            json_append(list, one);
+        else
+            schema = one;
+    }
+    if (json_size(list) > 0 || schema != NULL)
+        json_set(w->d, out, f->name, json_size(list) > 0 ? list : schema);
+    else if (!or_list)
+        json_set_bool(w->d, out, f->name, allows);
+    return 0;
+}
+
 static int store_token(struct walker *w, const struct field *f, const struct token *k, struct json *out)
 {
     if (f->flags & FIELD_INLINE)
@@ -323,7 +362,8 @@ static int walk(struct walker *w, const struct type *t, struct slice in, struct 
         for (const struct field *f = type_fields(t); f->name != NULL; f++) {
             if (f->proto != k.number)
                 continue;
-            int code = store_token(w, f, &k, out);
+            const bool is_union = (f->flags & (FIELD_SCHEMA_OR_LIST | FIELD_SCHEMA_OR_BOOL)) != 0 && k.wire == WIRE_BYTES;
+            int code = is_union ? store_schema_union(w, t, f, k.bytes, out) : store_token(w, f, &k, out);
             if (code != 0)
                 return code;
             break;

@@ -2,6 +2,8 @@
  * kube-apiserver 1.32. */
 #include "tests/unit/api_expect.h"
 
+#include "common/base64.h"
+
 #define CORE "/api/v1/namespaces/default/"
 #define RBAC "/apis/rbac.authorization.k8s.io/v1/namespaces/default/"
 
@@ -116,6 +118,27 @@ static void rules_select_fields_that_are_keywords(void **state)
            "");
 }
 
+/* Each schema in the message has the empty strings that Go writes. */
+static void a_crd_with_a_list_and_a_map_in_protobuf(void **state)
+{
+    struct client c = {.status = 0};
+    struct buf body = {0};
+    char *wanted = quoted("'properties':{'a':{'type':'array','items':{'type':'object','additionalProperties':{'type':'"
+                          "string'}}},'b':{'type':'object','additionalProperties':true}}");
+    assert_ok(base64_decode(SLICE("azhzAAozChdhcGlleHRlbnNpb25zLms4cy5pby92MRIYQ3VzdG9tUmVzb3VyY2VEZWZpbml0aW9uErsBCgkK"
+                                  "B2FzLmIuaW8SrQEKBGIuaW8aBwoCYXMiAUEiB0NsdXN0ZXI6kgEKAnYxEAEYASKHAQqEAQoAEgAiACoGb2Jq"
+                                  "ZWN0MgA6AFAA6gFMCgFhEkcKABIAIgAqBWFycmF5MgA6AFAAwgExCi8KABIAIgAqBm9iamVjdDIAOgBQAPIB"
+                                  "GAgBEhQKABIAIgAqBnN0cmluZzIAOgBQAOoBHgoBYhIZCgASACIAKgZvYmplY3QyADoAUADyAQIIAQ=="),
+                            &body));
+    client_send(*state, &c, "POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions", "application/json",
+                "application/vnd.kubernetes.protobuf", buf_slice(&body));
+    if (c.status != 201 || strstr(c.answer.data, wanted) == NULL)
+        fail_msg("%d %s", c.status, c.answer.data);
+    client_release(&c);
+    buf_release(&body);
+    mem_free(wanted);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -123,6 +146,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(apply_refuses_unknown_fields_in_atomic_values, setup, teardown),
         cmocka_unit_test_setup_teardown(query_booleans, setup, teardown),
         cmocka_unit_test_setup_teardown(rules_select_fields_that_are_keywords, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_crd_with_a_list_and_a_map_in_protobuf, setup, teardown),
     };
     return RUN_TESTS(tests);
 }
