@@ -1018,6 +1018,7 @@ static void may_at_last(struct api_request *r, int status)
 static void decide(struct api_request *r)
 {
     bool unsure = false;
+    r->excused_ms = clock_monotonic_ms(&r->api->env->clock) - r->began_ms;
     if (may(r, &unsure) == 0) {
         serve(r);
     } else if (unsure) {

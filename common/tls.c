@@ -649,6 +649,8 @@ static void names_of(X509 *certificate, struct net_peer *ret)
     int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
     if (at >= 0)
         copy_entry(subject, at, ret->common_name);
+    struct tm end;
+    ret->expires_s = ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) == 1 ? timegm(&end) : 0;
     ret->organization_count = 0;
     for (at = -1; (at = X509_NAME_get_index_by_NID(subject, NID_organizationName, at)) >= 0;)
         if (ret->organization_count < NET_PEER_GROUPS_MAX)
@@ -688,6 +690,7 @@ static void copy_names(const struct net_peer *from, struct net_peer *to)
     memcpy(to->common_name, from->common_name, sizeof to->common_name);
     memcpy(to->organizations, from->organizations, sizeof to->organizations);
     to->organization_count = from->organization_count;
+    to->expires_s = from->expires_s;
 }
 
 static bool is_client(const struct known_client *k, const struct slice *der, size_t n)

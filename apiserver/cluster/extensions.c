@@ -37,6 +37,7 @@ struct tended {
     uint64_t round;         /* the look that saw it */
     bool gone;              /* and the question under way is waited for */
     struct verdict verdict; /* no reason: none yet */
+    bool counted_down;      /* the latest change to unavailable is counted */
     uint64_t due_ms;        /* when it is asked again; 0: at once */
     enum asking asking;
     enum asking next; /* at the next look */
@@ -354,6 +355,32 @@ static void written(struct self_call *call, int http_status, struct slice body)
     /* The next look sees what has become of it. */
 }
 
+/* --- metrics --- */
+
+static void count_outage(struct tended *t)
+{
+    const bool down = t->verdict.reason != NULL && !t->verdict.available;
+    if (down && !t->counted_down) {
+        char *name = mem_printf("aggregator_unavailable_apiservice_total{name=\"%s\",reason=\"%s\"}", t->e.name,
+                                t->verdict.reason);
+        metric_add(metrics_counter(t->all->api->metrics, name, "Times that an APIService became unavailable."), 1);
+        mem_free(name);
+    }
+    t->counted_down = down;
+}
+
+void extensions_print_metrics(const struct apiserver *a, struct buf *out)
+{
+    const struct extensions *s = a->extensions;
+    buf_append_str(out,
+                   "# HELP aggregator_unavailable_apiservice 1 if the APIService's server is unavailable, else 0.\n"
+                   "# TYPE aggregator_unavailable_apiservice gauge\n");
+    for (size_t i = 0; i < s->count; i++)
+        if (!s->list[i]->gone && s->list[i]->verdict.reason != NULL)
+            buf_printf(out, "aggregator_unavailable_apiservice{name=\"%s\"} %d\n", s->list[i]->e.name,
+                       !s->list[i]->verdict.available);
+}
+
 /* --- looks --- */
 
 static void look(struct deferred *deferred)
@@ -366,6 +393,7 @@ static void look(struct deferred *deferred)
         if (s->list[i]->gone)
             continue;
         judge(s->list[i]);
+        count_outage(s->list[i]);
         tell(s->list[i]);
     }
     if (s->count > 0 || !joined) /* else the watcher wakes us */

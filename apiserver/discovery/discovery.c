@@ -403,6 +403,8 @@ static void answer_metrics(struct api_request *r)
     metrics_print(r->api->metrics, &out);
     counts_print_open(r->api, &out);
     flow_metrics(r->api->flow, &out);
+    extensions_print_metrics(r->api, &out);
+    buf_append_str(&out, KUBE_BUILD_INFO_METRIC);
     health_process_metrics(&out);
     health_loop_metrics("apiserver", &r->api->env->loop, &out);
     request_answer(r, 200, "text/plain; version=0.0.4", buf_slice(&out));

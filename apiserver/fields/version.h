@@ -2,8 +2,10 @@
 #ifndef APISERVER_VERSION_H
 #define APISERVER_VERSION_H
 
-#define SERVER_MAJOR "1"
-#define SERVER_MINOR "32"
-#define SERVER_VERSION "v1.32.5+keelson"
+#include "common/kube/version.h"
+
+#define SERVER_MAJOR KUBE_MAJOR
+#define SERVER_MINOR KUBE_MINOR
+#define SERVER_VERSION KUBE_VERSION
 
 #endif

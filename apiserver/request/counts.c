@@ -11,8 +11,12 @@
 #define MUTATING "create update patch delete deletecollection post put"
 
 struct counted {
-    struct metric *requests, *by_verb, *seconds;
+    struct metric *requests, *by_verb, *seconds, *sli_seconds, *terminated;
 };
+
+/* The buckets of kube-apiserver, in seconds: up to a year. */
+static const int64_t certificate_bounds[COUNTS_CERTIFICATE_BUCKETS] = {
+    0, 1800, 3600, 7200, 21600, 43200, 86400, 172800, 345600, 604800, 2592000, 7776000, 15552000, 31104000};
 
 /* A request as the labels have it. */
 struct labels {
@@ -90,9 +94,48 @@ static struct counted *count_new(struct metrics *m, const struct route *route, c
     buf_printf(&name, "apiserver_request_duration_seconds{%s}", labels.data);
     c->seconds = metrics_histogram_of(m, name.data, "Time from request to answer, watches left out.", bounds_ms,
                                       ARRAY_LEN(bounds_ms));
+    buf_reset(&name);
+    buf_printf(&name, "apiserver_request_sli_duration_seconds{%s}", labels.data);
+    c->sli_seconds =
+        metrics_histogram_of(m, name.data, "Request duration without time in priority queues and admission webhooks.",
+                             bounds_ms + 2, ARRAY_LEN(bounds_ms) - 2); /* from 50 ms, as in Kubernetes */
+    if (status == 429) {
+        buf_reset(&name);
+        buf_printf(&name, "apiserver_request_terminations_total{code=\"429\",%s}", labels.data);
+        c->terminated = metrics_counter(m, name.data, "Requests that were rejected because of overload.");
+    }
     buf_release(&labels);
     buf_release(&name);
     return c;
+}
+
+static void count_certificate(struct api_request *r)
+{
+    struct request_counts *c = &r->api->request_counts;
+    const struct net_peer *peer = r->x == NULL ? NULL : r->x->request.peer;
+    size_t i = 0;
+    if (peer == NULL || peer->expires_s == 0)
+        return;
+    const int64_t left_s = peer->expires_s - clock_wall_ms(&r->api->env->clock) / 1000;
+    while (i < COUNTS_CERTIFICATE_BUCKETS && left_s > certificate_bounds[i])
+        i++;
+    c->certificates[i]++;
+    c->certificate_seconds += (double)left_s;
+}
+
+static void print_certificates(const struct request_counts *c, struct buf *out)
+{
+    static const char name[] = "apiserver_client_certificate_expiration_seconds";
+    uint64_t count = 0;
+    buf_printf(out, "# HELP %s Remaining lifetime of the client certificates of requests.\n# TYPE %s histogram\n", name,
+               name);
+    for (size_t i = 0; i < COUNTS_CERTIFICATE_BUCKETS; i++) {
+        count += c->certificates[i];
+        buf_printf(out, "%s_bucket{le=\"%" PRId64 "\"} %" PRIu64 "\n", name, certificate_bounds[i], count);
+    }
+    count += c->certificates[COUNTS_CERTIFICATE_BUCKETS];
+    buf_printf(out, "%s_bucket{le=\"+Inf\"} %" PRIu64 "\n%s_sum %.0f\n%s_count %" PRIu64 "\n", name, count, name,
+               c->certificate_seconds, name, count);
 }
 
 void counts_answered(struct api_request *r, int status)
@@ -112,10 +155,13 @@ void counts_answered(struct api_request *r, int status)
     }
     metric_add(c->requests, 1);
     metric_add(c->by_verb, 1);
+    metric_add(c->terminated, r->failure.limit != LIMIT_NONE); /* not the 429 of a disruption budget */
+    count_certificate(r);
     if (r->watch == NULL && r->metadata == NULL) {
         const uint64_t ms = clock_monotonic_ms(&a->env->clock) - r->began_ms;
         metric_observe_ms(a->count.seconds, ms);
         metric_observe_ms(c->seconds, ms);
+        metric_observe_ms(c->sli_seconds, ms - MIN(ms, r->excused_ms));
     }
 }
 
@@ -174,6 +220,7 @@ void counts_print_open(const struct apiserver *a, struct buf *out)
     for (size_t i = 0; (e = map_next(&lasting, &i)) != NULL;)
         buf_printf(out, "apiserver_longrunning_requests{%s} %zu\n", e->key, (size_t)(uintptr_t)e->value);
     print_objects(a, out);
+    print_certificates(&a->request_counts, out);
     map_release(&lasting);
     buf_release(&text);
 }

@@ -11,9 +11,14 @@
 struct api_request;
 struct apiserver;
 
+#define COUNTS_CERTIFICATE_BUCKETS 14
+
 /* Zero-initialised. */
 struct request_counts {
     struct map found; /* struct counted, by group, version, resource, subresource, verb, scope and status */
+    uint64_t certificates[COUNTS_CERTIFICATE_BUCKETS +
+                          1];   /* requests, by the remaining lifetime of the client certificate */
+    double certificate_seconds; /* the sum of these lifetimes */
 };
 
 void counts_answered(struct api_request *r, int status);

@@ -152,6 +152,7 @@ struct api_request {
     void (*after_wait)(struct api_request *r, int status);
     struct deferred over;
     uint64_t began_ms;
+    uint64_t excused_ms;  /* in its priority queue and in webhooks, which the SLI duration leaves out */
     int converted_status; /* of the response that waits for the conversion webhook */
     struct write *write;
     struct list_stream *list;
@@ -265,6 +266,7 @@ void proxy_begin(struct api_request *r);      /* proxy.c */
 /* The same, for a path that an aggregated server is in charge of (proxy/extension.h). */
 struct extension;
 struct extensions;
+void extensions_print_metrics(const struct apiserver *a, struct buf *out); /* their availability */
 void extension_begin(struct api_request *r, const struct extension *e);
 void review_begin(struct api_request *r);     /* bodies that are answered and never stored */
 /* Questions about an object (route.about): blockers.c, changes.c. */

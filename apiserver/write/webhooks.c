@@ -38,6 +38,7 @@ struct hook_call {
     char uid[UUID_TEXT_SIZE];
     struct webhook_server server;
     struct buf body;
+    uint64_t began_ms;
 };
 
 static struct slice name_of(const struct hook *h) { return json_string_at(h->config, "name"); }
@@ -122,9 +123,12 @@ static void answered(struct http_call *http, int status, const struct err *why)
             note_failure(r, c->hook, text.data);
         buf_release(&text);
     }
+    const uint64_t waited_ms = clock_monotonic_ms(&r->api->env->clock) - c->began_ms;
     call_over(c);
-    if (r->x != NULL && r->write->hooks->pending == 0)
+    if (r->x != NULL && r->write->hooks->pending == 0) {
+        r->excused_ms += waited_ms; /* of calls that run together, the last one to end */
         write_repeat(r);
+    }
     request_let_go(r);
 }
 
@@ -156,6 +160,7 @@ static bool call(struct api_request *r, const struct review *q, struct hook *h, 
     webhook_server_call(&c->server, buf_slice(&c->body), timeout_s, &c->http);
     c->http.body_bytes_max = WEBHOOK_ANSWER_MAX;
     c->http.done = answered;
+    c->began_ms = clock_monotonic_ms(&r->api->env->clock);
     r->ops++;
     r->write->hooks->pending++;
     metric_add(r->api->count.webhooks, 1);

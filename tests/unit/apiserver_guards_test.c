@@ -139,6 +139,30 @@ static void a_crd_with_a_list_and_a_map_in_protobuf(void **state)
     mem_free(wanted);
 }
 
+static void metrics_for_alerts(void **state)
+{
+    static const char *const wanted[] = {
+        "apiserver_client_certificate_expiration_seconds_bucket{le='3600'} 0\n",
+        "apiserver_client_certificate_expiration_seconds_bucket{le='7200'} 1\n",
+        ("apiserver_request_sli_duration_seconds_bucket{component='apiserver',group='',resource='secrets',scope='"
+        "namespace',subresource='',verb='LIST',version='v1',le='5'} 1\n"),
+        "aggregator_unavailable_apiservice{name='v1.example.com'} 1\n",
+        "aggregator_unavailable_apiservice_total{name='v1.example.com',reason='ServiceNotFound'} 1\n",
+        "kubernetes_build_info{git_version='v1.32.5+keelson',major='1',minor='32'} 1\n",
+    };
+    struct fixture *f = *state;
+    struct client c = {.peer.expires_s = clock_wall_ms(&f->d.env.clock) / 1000 + 5000};
+    client_send(f, &c, "GET " CORE "secrets", NULL, NULL, SLICE(""));
+    expect(f, "POST /apis/apiregistration.k8s.io/v1/apiservices",
+           "{'metadata':{'name':'v1.example.com'},'spec':{'group':'example.com','version':'v1','groupPriorityMinimum':"
+           "1,'versionPriority':1,'insecureSkipTLSVerify':true,'service':{'namespace':'default','name':'absent'}}}",
+           201, "");
+    direct_run_ms(&f->d, 3000);
+    for (size_t i = 0; i < ARRAY_LEN(wanted); i++)
+        expect(f, "GET /metrics", "", 200, wanted[i]);
+    client_release(&c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -147,6 +171,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(query_booleans, setup, teardown),
         cmocka_unit_test_setup_teardown(rules_select_fields_that_are_keywords, setup, teardown),
         cmocka_unit_test_setup_teardown(a_crd_with_a_list_and_a_map_in_protobuf, setup, teardown),
+        cmocka_unit_test_setup_teardown(metrics_for_alerts, setup, teardown),
     };
     return RUN_TESTS(tests);
 }

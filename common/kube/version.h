@@ -1,0 +1,15 @@
+/* The Kubernetes version that the apiserver and the node agent report. The suffix is build metadata: after a hyphen,
+ * Helm would take it for a pre-release. */
+#ifndef COMMON_KUBE_VERSION_H
+#define COMMON_KUBE_VERSION_H
+
+#define KUBE_MAJOR "1"
+#define KUBE_MINOR "32"
+#define KUBE_VERSION "v" KUBE_MAJOR "." KUBE_MINOR ".5+keelson"
+
+#define KUBE_BUILD_INFO_METRIC                                                                                         \
+    "# HELP kubernetes_build_info The Kubernetes version of the process. The value is always 1.\n"                     \
+    "# TYPE kubernetes_build_info gauge\n"                                                                             \
+    "kubernetes_build_info{git_version=\"" KUBE_VERSION "\",major=\"" KUBE_MAJOR "\",minor=\"" KUBE_MINOR "\"} 1\n"
+
+#endif
