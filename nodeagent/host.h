@@ -15,13 +15,22 @@ int host_private_mounts(struct err *reterr);
 /* Before that: a descriptor of the machine's mounts, which shims need where a container shares some (mountPropagation). */
 int host_machine_mounts(struct err *reterr);
 
-/* The same for the agent of the node whose folder is `root`: it finds the mounts that an earlier one had. In them, HOST_KUBELET is
- * `root`/kubelet, with plugins, plugins_registry and pods; what is mounted below it is shared with whoever shares it. */
+/* The same for the agent of the node whose folder is `root`: it finds the mounts that an earlier one had. In them, HOST_KUBELET
+ * and HOST_LOGS are this node's (host_linux_directories.c); what is mounted below the former is shared with whoever shares it. */
+#define HOST_LOGS "/var/log"
 #define HOST_KUBELET "/var/lib/kubelet"
 int host_mounts_enter(const char *root, struct err *reterr);
 /* Instead, where another runtime starts containers: the agent stays among the machine's mounts, which that one has, too, and
  * HOST_KUBELET is this node's there. */
 int host_mounts_share(const char *root, struct err *reterr);
+
+/* For those two. `has_machine`: no other node runs on it. */
+int host_directories_kubelet(const char *root, bool has_machine, struct err *reterr);
+int host_directories_logs(const char *root, bool has_machine, struct err *reterr);
+bool host_namespace_is_machines(const char *kind); /* "net", "mnt": this process has that of process 1 */
+bool host_mount_is_shared(const char *path);
+/* The path of an administrator's file, such as "config.json": in `root`/kubelet, else in the machine's HOST_KUBELET. The caller's. */
+char *host_kubelet_file(const char *root, const char *name);
 
 /* Takes away what is mounted at `path` and below it, among this process's mounts. */
 int host_unmount_below(const char *path, struct err *reterr);
@@ -192,6 +201,7 @@ int host_shim_main(int argc, char **argv);
  *   measure PATH…                 tells on a line each how many bytes of disk the files in these folders take
  *   forward PID PORT              see host_linux_forward.c
  *   mounts-of ROOT                see host_linux_mounts.c
+ *   leave ROOT                    unmounts what the node has mounted at HOST_KUBELET and HOST_LOGS of the machine
  *   inhibit MS                    see host_linux_logind.c
  * Returns the exit code of the process, -1: the arguments are none of these. */
 int host_helper_main(int argc, char **argv);
@@ -202,6 +212,7 @@ int host_forward_main(int argc, char **argv);
 int host_reclaim_main(int argc, char **argv);
 int host_own_main(int argc, char **argv);
 int host_mount_main(int argc, char **argv);
+int host_leave_main(int argc, char **argv);
 int host_mounts_main(int argc, char **argv);
 int host_inhibit_main(int argc, char **argv);
 /* What `inhibit` says, each on a line, and what it is told; any other line says why the machine will not wait long enough. */

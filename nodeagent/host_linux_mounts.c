@@ -1,6 +1,6 @@
-/* The mounts of this node. They are a namespace of their own, so that nothing is left on the machine when the node
- * ends, and outlive the agent by a process that does nothing else: what storage drivers have mounted is there for the
- * next one.
+/* The mounts of this node. They are a namespace of their own, so that no mount of a pod is left on the machine when
+ * the node ends, and outlive the agent by a process that does nothing else: what storage drivers have mounted is there
+ * for the next one.
  *
  *   agent ─ joins ─▶ holder's namespace ◀─ shares /var/lib/kubelet ─ drivers' containers
  *                            └─ slaves: the shims of pods */
@@ -126,50 +126,52 @@ static int join(int pid, struct err *reterr)
     return rv;
 }
 
-/* What pods and drivers know as the kubelet's folder is this node's own, whatever other nodes run on the machine. */
-static int kubelet_mount(const char *root, struct err *reterr)
+/* Unlike the rest of the node's mounts, HOST_KUBELET stays a peer of the machine's: what a driver mounts there is also
+ * seen by one that enters the machine's mounts. */
+static int private_mounts_on_machine(const char *root, struct err *reterr)
 {
-    static const char *const folders[] = {"plugins", "plugins_registry", "pods"};
-    int rv = host_mkdirs(HOST_KUBELET, 0755, reterr);
-    for (size_t i = 0; i < ARRAY_LEN(folders) && rv == 0; i++) {
-        char *path = mem_printf("%s/kubelet/%s", root, folders[i]);
-        rv = host_mkdirs(path, 0750, reterr);
-        mem_free(path);
-    }
+    int rv = host_directories_kubelet(root, true, reterr);
     if (rv < 0)
         return rv;
-    char *own = mem_printf("%s/kubelet", root);
-    if (mount(own, HOST_KUBELET, NULL, MS_BIND, NULL) != 0 ||
-        mount("none", HOST_KUBELET, NULL, MS_PRIVATE, NULL) != 0 ||
-        mount("none", HOST_KUBELET, NULL, MS_SHARED, NULL) != 0)
-        rv = err_set_errno(reterr, errno, "mount %s at %s", own, HOST_KUBELET);
-    mem_free(own);
+    const int tree = open_tree(AT_FDCWD, HOST_KUBELET, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_RECURSIVE);
+    if (tree < 0)
+        return err_set_errno(reterr, errno, "clone the mounts at %s", HOST_KUBELET);
+    rv = host_private_mounts(reterr);
+    if (rv == 0 && move_mount(tree, "", AT_FDCWD, HOST_KUBELET, MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_SYMLINKS) != 0)
+        rv = err_set_errno(reterr, errno, "mount %s", HOST_KUBELET);
+    (void)close(tree);
     return rv;
 }
+
+static int private_mounts_beside_others(const char *root, struct err *reterr)
+{
+    const int rv = host_private_mounts(reterr);
+    return rv < 0 ? rv : host_directories_kubelet(root, false, reterr);
+}
+
+/* Nodes that share a machine need network namespaces of their own. */
+static bool has_machine(void) { return host_namespace_is_machines("net"); }
 
 int host_mounts_enter(const char *root, struct err *reterr)
 {
     char *file = mem_printf("%s/mounts.pid", root);
-    int pid = holder_find(file, root), rv;
-    if (pid > 0) {
+    const int pid = holder_find(file, root);
+    int rv = has_machine() ? host_directories_logs(root, true, reterr) : 0;
+    if (rv == 0 && pid > 0)
         rv = join(pid, reterr);
-    } else {
-        rv = host_private_mounts(reterr);
-        if (rv == 0)
-            rv = kubelet_mount(root, reterr);
-        if (rv == 0)
-            rv = holder_start(file, root, reterr);
-    }
+    else if (rv == 0)
+        rv = has_machine() ? private_mounts_on_machine(root, reterr) : private_mounts_beside_others(root, reterr);
+    if (rv == 0) /* also in the mounts of an older agent, which the machine's may not reach */
+        rv = host_directories_logs(root, has_machine(), reterr);
+    if (rv == 0 && pid == 0)
+        rv = holder_start(file, root, reterr);
     mem_free(file);
     return rv;
 }
 
 int host_mounts_share(const char *root, struct err *reterr)
 {
-    struct stat own, there;
-    char *folder = mem_printf("%s/kubelet", root);
-    const bool is_there = stat(folder, &own) == 0 && stat(HOST_KUBELET, &there) == 0 && own.st_dev == there.st_dev &&
-                          own.st_ino == there.st_ino;
-    mem_free(folder);
-    return is_there ? 0 : kubelet_mount(root, reterr);
+    const bool on_machine = has_machine() || host_namespace_is_machines("mnt"); /* whose /var/log is never covered */
+    const int rv = host_directories_kubelet(root, on_machine, reterr);
+    return rv < 0 ? rv : host_directories_logs(root, on_machine, reterr);
 }

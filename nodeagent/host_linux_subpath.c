@@ -131,7 +131,7 @@ static int machine_mount_get(int machine, const char *root, const char *path, st
 }
 
 /* Whether what is mounted at `path` has peers: "36 35 98:0 / /mnt rw shared:1 - ext4 …" in mountinfo. */
-static bool is_shared(const char *path)
+bool host_mount_is_shared(const char *path)
 {
     struct statx st;
     struct buf text = {0};
@@ -152,7 +152,7 @@ static int bind_below(const char *root, const char *path, int machine, const cha
 {
     int tree PLACE_FD = machine >= 0 ? machine_mount_get(machine, root, path, reterr) : mount_get(root, path, reterr);
     int rv = tree < 0 ? tree : mount_put(tree, target, reterr);
-    if (rv == 0 && machine >= 0 && !is_shared(target))
+    if (rv == 0 && machine >= 0 && !host_mount_is_shared(target))
         return err_set(reterr, ERR_INVALID, "%s is on no shared mount, as mountPropagation Bidirectional needs it",
                        root);
     return rv;

@@ -50,15 +50,15 @@ static int open_all(struct process *p, const struct options *o, struct err *rete
     struct tls_options server_files = {
         .certificate_file = o->server_cert, .key_file = o->server_key, .ca_file = o->ca, .verify = TLS_VERIFY_IF_GIVEN};
     int machine_mounts = host_machine_mounts(reterr);
-    int rv = machine_mounts < 0             ? machine_mounts
-             : o->runtime_endpoint != NULL ? host_mounts_share(o->root, reterr)
-                                           : host_mounts_enter(o->root, reterr);
+    int rv = MIN(machine_mounts, 0);
     if (rv == 0)
         rv = host_self_program(self, sizeof self, reterr);
     if (rv == 0)
         rv = tls_new(&files, &client, reterr);
     if (rv == 0)
         rv = tls_new(&server_files, &server, reterr);
+    if (rv == 0) /* last: an agent with wrong files leaves no mounts on the machine */
+        rv = o->runtime_endpoint != NULL ? host_mounts_share(o->root, reterr) : host_mounts_enter(o->root, reterr);
     if (rv < 0)
         goto out;
     p->uv = uv_env_new("nodeagent", o->level);

@@ -532,7 +532,9 @@ static int container_config(struct call *c)
         container->target == NULL ? NULL : cri_watch_find(c->rt, c->w.request->pod->uid, container->target);
     if (rv == 0 && container->target != NULL && target == NULL)
         rv = err_set(&c->w.err, ERR_UNAVAILABLE, "target container \"%s\" does not run", container->target);
+    char *seccomp_path = runtime_seccomp_path(c->rt->place.root, container);
     const struct cri_config_options o = {.pod = c->w.request->pod,
+                                         .seccomp_path = seccomp_path,
                                          .container = container,
                                          .node = c->rt->node,
                                          .host = &c->rt->place.facts,
@@ -546,7 +548,10 @@ static int container_config(struct call *c)
                                          .devices = b.devices,
                                          .device_count = b.device_count,
                                          .ret_skipped = &c->w.request->skipped_variables};
-    return rv < 0 ? rv : cri_config_container(c->doc, &o, &c->config, &c->w.err);
+    if (rv == 0)
+        rv = cri_config_container(c->doc, &o, &c->config, &c->w.err);
+    mem_free(seccomp_path);
+    return rv;
 }
 
 static void on_container_image(struct call *c, int status)

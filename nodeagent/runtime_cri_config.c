@@ -219,8 +219,10 @@ static int put_user(struct json_doc *d, struct json *security, const struct cri_
     return rv;
 }
 
-static int put_seccomp(struct json_doc *d, struct json *security, const struct pod_container *c, struct err *reterr)
+static int put_seccomp(struct json_doc *d, struct json *security, const struct cri_config_options *o,
+                       struct err *reterr)
 {
+    const struct pod_container *c = o->container;
     struct json *profile = json_ensure_object(d, security, "seccomp");
     json_set_int(d, profile, "profile_type",
                  c->seccomp_file != NULL ? CRI_PROFILE_LOCAL
@@ -230,9 +232,7 @@ static int put_seccomp(struct json_doc *d, struct json *security, const struct p
         return 0;
     if (!pod_path_descends(c->seccomp_file))
         return err_set(reterr, ERR_INVALID, "seccomp profile \"%s\" is none of the node's", c->seccomp_file);
-    char path[4096];
-    (void)snprintf(path, sizeof path, HOST_KUBELET "/seccomp/%s", c->seccomp_file);
-    json_set_str(d, profile, "localhost_ref", path);
+    json_set_str(d, profile, "localhost_ref", o->seccomp_path);
     return 0;
 }
 
@@ -271,7 +271,7 @@ static int put_security(struct json_doc *d, struct json *security, const struct 
         rv = put_user(d, security, o, reterr);
     if (rv == 0)
         rv = put_apparmor(d, security, o, reterr);
-    return rv < 0 ? rv : put_seccomp(d, security, c, reterr);
+    return rv < 0 ? rv : put_seccomp(d, security, o, reterr);
 }
 
 struct json *cri_config_resources(struct json_doc *d, const struct pod *p, const struct pod_container *c,

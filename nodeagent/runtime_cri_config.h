@@ -28,6 +28,7 @@ struct cri_config_options {
     unsigned attempt;         /* this and what follows is of a container */
     const struct json *image; /* as ImageStatus tells of it */
     const char *target;       /* id of the container whose processes it sees; NULL: it is none such */
+    const char *seccomp_path; /* of the file that it names as its profile */
     const struct pod_data *data;
     struct environment_facts facts;
     const struct oci_bind *binds;

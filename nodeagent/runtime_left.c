@@ -7,6 +7,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "nodeagent/host.h"
+#include "nodeagent/log_links.h"
 #include "nodeagent/logs.h"
 #include "nodeagent/runtime_work.h"
 
@@ -193,6 +194,9 @@ static void find_attempt(struct search *s, const char *container, unsigned attem
         f.image = json_string_at(meta, "name").data;
         f.attempt = attempt;
         find_one(s, &f, folder, id.data == NULL ? "" : id.data);
+        const struct log_link link = {s->o->root, f.namespace, f.name, f.uid, container, attempt};
+        if (f.namespace != NULL && f.name != NULL && id.size > 0)
+            (void)log_links_add(&link, id.data, NULL); /* older agents made none; it fails where the logs are gone */
         mem_free(container_id);
     }
     buf_release(&text);
@@ -249,6 +253,7 @@ int runtime_left_find(const struct runtime_left_options *o, struct err *reterr)
 {
     struct search s = {.o = o};
     char *folder = mem_printf("%s/run", o->root);
+    log_links_sweep(o->root);
     int rv = host_mkdirs(folder, 0700, reterr);
     if (rv == 0)
         rv = host_list(folder, on_pod, &s, reterr);

@@ -159,11 +159,11 @@ static int config_write(struct call *c, struct slice text, struct err *reterr)
 }
 
 /* As the kubelet has it, below its folder. The file is the administrator's, its name is the pod's. */
-static int seccomp_read(const struct pod_container *container, struct buf *out, struct err *reterr)
+static int seccomp_read(const char *root, const struct pod_container *container, struct buf *out, struct err *reterr)
 {
     if (!pod_path_descends(container->seccomp_file))
         return err_set(reterr, ERR_INVALID, "seccomp profile \"%s\" is none of the node's", container->seccomp_file);
-    char *path = mem_printf("%s/seccomp/%s", HOST_KUBELET, container->seccomp_file);
+    char *path = runtime_seccomp_path(root, container);
     int rv = host_read_file(path, 0, SECCOMP_BYTES_MAX, out, reterr);
     if (rv != 0)
         rv = err_wrap(reterr, ERR_INVALID, "cannot load seccomp profile \"%s\"", path);
@@ -184,7 +184,7 @@ static int spec_write(struct call *c, struct oci_spec_options *o, struct err *re
     o->users = c->users;
     o->host = &c->rt->place.facts;
     if (o->container != NULL && o->container->seccomp_file != NULL)
-        rv = seccomp_read(o->container, &seccomp, reterr);
+        rv = seccomp_read(c->rt->place.root, o->container, &seccomp, reterr);
     o->seccomp = buf_slice(&seccomp);
     if (rv == 0)
         rv = oci_spec_build(o, &text, reterr);

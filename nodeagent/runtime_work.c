@@ -6,6 +6,7 @@
 
 #include "common/json.h"
 #include "nodeagent/credentials.h"
+#include "nodeagent/log_links.h"
 #include "nodeagent/logs.h"
 #include "nodeagent/pod_etc.h"
 #include "nodeagent/runtime_left.h"
@@ -17,10 +18,11 @@
 
 /* --- the node --- */
 
-static void node_credentials_read(struct buf *out)
+static void node_credentials_read(const struct runtime_place *p, struct buf *out)
 {
-    (void)host_read_file(HOST_KUBELET "/config.json", 0, CREDENTIALS_FILE_BYTES_MAX, out,
-                         NULL); /* mostly there is none */
+    char *path = host_kubelet_file(p->root, "config.json");
+    (void)host_read_file(path, 0, CREDENTIALS_FILE_BYTES_MAX, out, NULL); /* mostly there is none */
+    mem_free(path);
 }
 
 int runtime_place_init(struct runtime_place *p, struct env *env, const struct runtime_place_options *o,
@@ -33,7 +35,7 @@ int runtime_place_init(struct runtime_place *p, struct env *env, const struct ru
     p->cluster_dns = mem_strdup(o->cluster_dns);
     p->cluster_domain = mem_strdup(o->cluster_domain == NULL ? "cluster.local" : o->cluster_domain);
     struct buf file = {0}, keyring = {0};
-    node_credentials_read(&file);
+    node_credentials_read(p, &file);
     credentials_build(NULL, NULL, buf_slice(&file), &keyring);
     const char *warning = credentials_warning(buf_slice(&keyring));
     if (warning != NULL)
@@ -85,6 +87,21 @@ char *runtime_log_folder(const char *root, const char *namespace, const char *na
 {
     return mem_printf("%s/logs/pods/%s_%s_%s%s%s", root, namespace, name, uid, *container == '\0' ? "" : "/",
                       container);
+}
+
+char *runtime_seccomp_path(const char *root, const struct pod_container *c)
+{
+    if (c->seccomp_file == NULL)
+        return NULL;
+    char *name = mem_printf("seccomp/%s", c->seccomp_file), *path = host_kubelet_file(root, name);
+    mem_free(name);
+    return path;
+}
+
+static struct log_link log_link_of(const struct runtime_work *w, const char *container, unsigned attempt)
+{
+    const struct pod *p = w->request->pod;
+    return (struct log_link){w->place->root, p->namespace, p->name, p->uid, container, attempt};
 }
 
 char *runtime_memory_of(const struct runtime_place *p, const char *uid, struct arena *arena)
@@ -235,7 +252,9 @@ void runtime_work_pod_remove(struct runtime_work *w, void (*then)(struct runtime
     const struct pod *p = w->request->pod;
     char *logs = runtime_log_folder(w->place->root, p->namespace, p->name, p->uid, "");
     const char *paths[] = {runtime_work_pod_folder(w, ""), arena_strdup(&w->arena, slice_str(logs)), NULL};
+    const struct log_link links = log_link_of(w, NULL, 0);
     mem_free(logs);
+    log_links_remove(&links);
     runtime_work_remove(w, paths, NULL, then);
 }
 
@@ -254,7 +273,7 @@ struct environment_facts runtime_work_facts(const struct runtime_work *w)
 struct slice runtime_work_credentials(struct runtime_work *w)
 {
     struct buf own = {0}, all = {0};
-    node_credentials_read(&own);
+    node_credentials_read(w->place, &own);
     credentials_build(w->request->pod, w->request->fetched, buf_slice(&own), &all);
     struct slice copy = arena_slice(&w->arena, buf_slice(&all));
     buf_release(&own);
@@ -319,11 +338,16 @@ void runtime_work_attempt_begin(struct runtime_work *w, void (*then)(struct runt
     unsigned attempt = w->request->attempt;
     struct host_stat st;
     size_t n = 0;
-    if (host_stat(folder, &st) == 0)
+    if (host_stat(folder, &st) == 0) {
+        const struct log_link link = log_link_of(w, name, attempt); /* the container gets another id */
+        log_links_remove(&link);
         paths[n++] = folder;
+    }
     if (attempt >= ATTEMPTS_KEPT) {
         char *logs = runtime_log_folder(w->place->root, p->namespace, p->name, p->uid, name);
         char *log = arena_printf(&w->arena, "%s/%u.log", logs, attempt - ATTEMPTS_KEPT);
+        const struct log_link link = log_link_of(w, name, attempt - ATTEMPTS_KEPT);
+        log_links_remove(&link);
         paths[n++] = runtime_work_attempt_folder(w, attempt - ATTEMPTS_KEPT);
         paths[n++] = log;
         for (int i = 1; i < LOGS_FILES_MAX; i++)
@@ -373,7 +397,8 @@ int runtime_work_attempt_note(struct runtime_work *w, const struct runtime_attem
         json_set_str(d, object, "messageLog", a->log_file);
     int rv = runtime_json_write(arena_printf(&w->arena, "%s/meta.json", a->folder), object, &w->err);
     json_doc_free(d);
-    return rv;
+    const struct log_link link = log_link_of(w, runtime_work_container(w)->name, w->request->attempt);
+    return rv < 0 ? rv : log_links_add(&link, a->id, &w->err);
 }
 
 int runtime_work_stop_signal(const char *folder)

@@ -58,7 +58,8 @@ char *runtime_work_attempt_folder(struct runtime_work *w, unsigned attempt);
 /* ROOT/logs/pods/NS_POD_UID/NAME, terminated, of the caller. */
 char *runtime_log_folder(const char *root, const char *namespace, const char *name, const char *uid,
                          const char *container);
-struct slice runtime_words(const struct buf *text); /* without what is blank at its end */
+char *runtime_seccomp_path(const char *root, const struct pod_container *c); /* NULL: it names no file; the caller's */
+struct slice runtime_words(const struct buf *text);                          /* without what is blank at its end */
 int runtime_json_write(const char *path, struct json *object, struct err *reterr);
 
 /* The folder that a pod has in memory (host_linux_memory.c), as this process reaches it while the pod has mounts. What

@@ -101,6 +101,7 @@ static int container_of_row(const struct row *r, struct json_doc *d, const char 
                                          .node = "node-1",
                                          .host = &host,
                                          .attempt = 3,
+                                         .seccomp_path = "/var/lib/kubelet/seccomp/x.json",
                                          .image = told,
                                          .facts = {.pod_ip = "9.9.9.9"},
                                          .binds = &bind,

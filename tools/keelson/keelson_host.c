@@ -31,7 +31,6 @@
 #define LOCK_TRIES 60 /* of another keelson that works on the cluster */
 #define LOCK_TRY_MS 50
 #define CGROUP2_MAGIC 0x63677270
-#define KUBELET_FOLDER "/var/lib/kubelet"
 
 static uint64_t now_ms(void)
 {
@@ -327,21 +326,17 @@ static void host_network_leave(const struct cluster *c)
     mem_free(first);
 }
 
-/* Where the machine's own container runtime has run the pods, their mounts are the machine's, and so is what they know as the
- * kubelet's folder. */
+/* A node that had the machine to itself has mounts at /var/lib/kubelet and /var/log. Where the machine's own container
+ * runtime has run the pods, their mounts are the machine's, too. */
 static void host_mounts_leave(const struct cluster *c)
 {
     char *agent = mem_printf("%s/nodeagent", c->programs);
     for (size_t i = 0; i < c->member_count; i++) {
-        struct stat own, there;
-        char *node = mem_printf("%s/data/%s", c->folder, c->members[i].name);
-        char *run = mem_printf("%s/run", node), *kubelet = mem_printf("%s/kubelet", node);
+        char *node = mem_printf("%s/data/%s", c->folder, c->members[i].name), *run = mem_printf("%s/run", node);
         (void)host_run(NULL, agent, "remove", "--unmount", run, NULL); /* none are as good */
-        if (stat(kubelet, &own) == 0 && stat(KUBELET_FOLDER, &there) == 0 && own.st_dev == there.st_dev && own.st_ino == there.st_ino)
-            (void)host_run(NULL, agent, "remove", "--unmount", KUBELET_FOLDER, NULL);
+        (void)host_run(NULL, agent, "leave", node, NULL);
         mem_free(node);
         mem_free(run);
-        mem_free(kubelet);
     }
     mem_free(agent);
 }
