@@ -11,6 +11,7 @@
 #include "nodeagent/health.h"
 #include "nodeagent/image.h"
 #include "nodeagent/nodeagent.h"
+#include "nodeagent/pod_admission.h"
 #include "nodeagent/pod_worker.h"
 #include "nodeagent/report.h"
 #include "nodeagent/runtime_cri.h"
@@ -36,6 +37,7 @@ struct nodeagent {
     bool runtime_was_down;
     char *runtime_program, *runtime_version; /* of its own */
     struct informer *pods;
+    struct pod_admission *admission; /* NULL once it is closed */
     struct static_pods *static_pods;
     struct volume_reclaim *reclaim;
     struct health health;

@@ -59,6 +59,8 @@ static void on_forgotten(void *arg, struct pod_worker *w)
 void agent_run(struct nodeagent *a, const char *uid, struct pod *p)
 {
     struct pod_worker *w = worker_get(a, uid);
+    if (w == NULL && p->is_static)
+        pod_admission_static(a->admission, p);
     if (w == NULL)
         w = worker_make(a, uid);
     if (w == NULL) {
@@ -137,7 +139,14 @@ void agent_retry(struct nodeagent *a)
         pod_worker_retry(e->value);
 }
 
-static void on_pod_ended(void *arg) { shutdown_pod_ended(((struct nodeagent *)arg)->shutdown); }
+static void on_pod_ended(void *arg)
+{
+    struct nodeagent *a = arg;
+    shutdown_pod_ended(a->shutdown);
+    pod_admission_wake(a->admission);
+}
+
+static struct json *node_of(void *arg, struct json_doc *d) { return pod_admission_node_object(((struct nodeagent *)arg)->admission, d); }
 static bool machine_ends(void *arg) { return shutdown_is_near(((struct nodeagent *)arg)->shutdown); }
 
 static void on_found(void *arg, const struct runtime_found *f)
@@ -184,6 +193,7 @@ static void on_changed(void *arg, struct object *old, struct object *new)
         struct pod_worker *w = worker_get(a, old->uid);
         if (w != NULL)
             pod_worker_gone(w);
+        pod_admission_gone(a->admission, old->uid);
     }
     if (new == NULL || is_mirror)
         return;
@@ -191,7 +201,7 @@ static void on_changed(void *arg, struct object *old, struct object *new)
         pod_refused(a, new, &err);
         return;
     }
-    agent_run(a, new->uid, p);
+    pod_admission_update(a->admission, new, p);
 }
 
 /* A pod that had volumes and did not get as far as a sandbox: nothing tells its name any more. */
@@ -223,6 +233,7 @@ static void on_synced(void *arg)
 {
     struct nodeagent *a = arg;
     static_pods_seen_all(a->static_pods);
+    pod_admission_wake(a->admission);
     agent_pods_known(a);
 }
 
@@ -280,7 +291,7 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
 {
     struct report_options *report = &a->report_options;
     *report = (struct report_options){.env = a->env, .client = a->client, .images = agent_runtime_images,
-                                      .volumes_in_use = volumes_in_use,
+                                      .volumes_in_use = volumes_in_use, .node = node_of,
                                       .trouble = trouble_of, .ends = machine_ends, .pressure = pressure_of, .arg = a};
     report->facts = (struct report_facts){.name = a->name, .node_ip = a->node_ip, .pod_cidr = a->pod_cidr, .volumes_folder = a->volumes_folder,
                                           .labels = o->labels, .taints = o->taints, .pods_max = o->pods_max,
@@ -293,6 +304,7 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
     char *selector = mem_printf("spec.nodeName=%s", a->name);
     struct informer_options pods = {.path = "/api/v1/pods", .field_selector = selector, .changed = on_changed,
                                     .synced = on_synced, .arg = a};
+    a->admission = pod_admission_new(a);
     a->pods = informer_new(a->client, &pods);
     mem_free(selector);
     struct static_pods_options static_pods = {.agent = a,
@@ -413,10 +425,18 @@ static void on_reclaim_closed(void *arg)
     /* else the version that is being asked for goes on */
 }
 
-static void on_informer_closed(void *arg)
+static void on_admission_closed(void *arg)
 {
     struct nodeagent *a = arg;
     volume_reclaim_close(a->reclaim, on_reclaim_closed, a);
+}
+
+static void on_informer_closed(void *arg)
+{
+    struct nodeagent *a = arg;
+    struct pod_admission *admission = a->admission;
+    a->admission = NULL;
+    pod_admission_close(admission, on_admission_closed, a);
 }
 
 static void on_forwards_closed(struct nodeagent *a)

@@ -271,7 +271,9 @@ static void put_conditions(struct builder *b, struct json *status, const char *p
     put_condition(b, conditions, "PodScheduled", true, "", "");
     const bool ends = b->observed->evicted[0] != '\0' && strcmp(b->observed->evicted_reason, "NodeShutdown") != 0; /* that one never ran */
     if (ends)
-        put_condition(b, conditions, "DisruptionTarget", true, "TerminationByKubelet", b->observed->evicted);
+        put_condition(b, conditions, "DisruptionTarget", true, "TerminationByKubelet",
+                      strcmp(b->observed->evicted_reason, POD_STATUS_PREEMPTING) == 0 ? "Pod was preempted by Kubelet to accommodate a critical pod."
+                                                                                     : b->observed->evicted);
     put_resize(b, status, conditions);
     struct json_iterator at = json_iterate(foreign_conditions(b));
     while (json_next(&at))

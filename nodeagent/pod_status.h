@@ -6,6 +6,8 @@
 #include "common/json.h"
 #include "nodeagent/pod_sync.h"
 
+#define POD_STATUS_PREEMPTING "Preempting" /* the reason of a pod that made way for a critical one */
+
 struct pod_status_options {
     const struct pod *pod;
     const struct pod_observed *observed;

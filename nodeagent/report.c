@@ -156,6 +156,27 @@ static void put_resources(struct json_doc *d, struct json *status, const char *k
     json_set_str(d, r, "pods", text);
 }
 
+static unsigned pods_max_of(const struct report_facts *f) { return f->pods_max > 0 ? f->pods_max : REPORT_PODS_MAX; }
+
+void report_put_allocatable(struct json_doc *d, struct json *status, const struct report_facts *f)
+{
+    const struct report_amounts allocatable = report_allocatable(f);
+    put_resources(d, status, "allocatable", &allocatable, pods_max_of(f));
+}
+
+bool report_put_extended(struct json_doc *d, struct json *allocatable, const struct json *node)
+{
+    const struct json *capacity = json_at(node, "status.capacity"), *stored = json_at(node, "status.allocatable");
+    const size_t before = json_size(allocatable);
+    for (struct json_iterator at = json_iterate(capacity); json_next(&at);)
+        if (slice_find(at.key, '/') < at.key.size && !json_same(at.value, json_get_slice(stored, at.key)))
+            json_add_slice(d, allocatable, at.key, json_copy(d, at.value));
+    for (struct json_iterator at = json_iterate(stored); json_next(&at);)
+        if (slice_find(at.key, '/') < at.key.size && json_get_slice(capacity, at.key) == NULL)
+            json_add_slice(d, allocatable, at.key, json_new_null(d));
+    return json_size(allocatable) > before;
+}
+
 static const struct json *condition_of(const struct json *previous, const char *type)
 {
     struct json_iterator at = json_iterate(json_get(previous, "conditions"));
@@ -237,10 +258,9 @@ struct json *report_status(struct json_doc *d, const struct report_facts *f, int
                            const struct json *previous)
 {
     struct json *status = json_new_object(d), *addresses = json_new_array(d);
-    const struct report_amounts capacity = capacity_of(f), allocatable = report_allocatable(f);
-    const unsigned pods_max = f->pods_max > 0 ? f->pods_max : REPORT_PODS_MAX;
-    put_resources(d, status, "capacity", &capacity, pods_max);
-    put_resources(d, status, "allocatable", &allocatable, pods_max);
+    const struct report_amounts capacity = capacity_of(f);
+    put_resources(d, status, "capacity", &capacity, pods_max_of(f));
+    report_put_allocatable(d, status, f);
     put_conditions(d, status, f, now_ms, previous);
     for (struct slice rest = slice_str(f->node_ip); rest.size > 0;)
         put_address(d, addresses, "InternalIP", slice_cut(&rest, ','));
@@ -365,6 +385,11 @@ static void send(struct report *r, const char *method, const char *path, struct 
         kube_patch(r->o.client, &r->call, path, KUBE_PATCH_MERGE, buf_slice(&r->sending));
 }
 
+static bool extended_follow(struct report *r, struct json_doc *d, struct json *allocatable)
+{
+    return r->o.node != NULL && report_put_extended(d, allocatable, r->o.node(r->o.arg, d));
+}
+
 static struct json *status_body(struct report *r, struct json_doc *d)
 {
     struct json *before = NULL, *body = json_new_object(d);
@@ -378,6 +403,7 @@ static struct json *status_body(struct report *r, struct json_doc *d)
         r->o.facts.trouble = r->o.trouble(r->o.arg);
     json_set(d, body, "status", report_status(d, &r->o.facts, clock_wall_ms(&r->o.env->clock),
                                               r->o.images(r->o.arg, d, REPORT_IMAGES_MAX), json_get(before, "status")));
+    (void)extended_follow(r, d, json_at(body, "status.allocatable"));
     struct json *volumes = r->o.volumes_in_use == NULL ? NULL : r->o.volumes_in_use(r->o.arg, d);
     if (r->o.volumes_in_use != NULL)
         json_set(d, json_get(body, "status"), "volumesInUse", json_size(volumes) > 0 ? volumes : json_new_null(d));
@@ -397,7 +423,8 @@ static bool status_changed(struct report *r)
         const struct json *old = condition_of(json_get(before, "status"), type.data);
         changed = !slice_equal(json_string(json_get(old, "status")), json_string(json_get(at.value, "status")));
     }
-    changed = changed || !json_equal(json_at(body, "status.images"), json_at(before, "status.images")) ||
+    changed = changed || extended_follow(r, d, json_new_object(d)) ||
+              !json_equal(json_at(body, "status.images"), json_at(before, "status.images")) ||
               !json_equal(json_at(body, "status.volumesInUse"), json_at(before, "status.volumesInUse"));
     json_doc_free(d);
     return changed;

@@ -42,6 +42,11 @@ int report_mark(struct json_doc *d, struct json *node, const char *labels, const
 /* What is left for pods. */
 struct report_amounts report_allocatable(const struct report_facts *f);
 
+void report_put_allocatable(struct json_doc *d, struct json *status, const struct report_facts *f); /* the same, into a status */
+/* Extended resources that somebody has added to the Node's capacity, changed or removed: sets in a merge patch of
+ * status.allocatable what makes it follow. False: nothing differs. `node` may be NULL. */
+bool report_put_extended(struct json_doc *d, struct json *allocatable, const struct json *node);
+
 /* Fresh objects in `d`. `images` is taken; `previous` gives the transition times, NULL: none. */
 struct json *report_node(struct json_doc *d, const struct report_facts *f);
 struct json *report_status(struct json_doc *d, const struct report_facts *f, int64_t now_ms, struct json *images,
@@ -59,6 +64,7 @@ struct report_options {
     const char *as_node; /* see struct kube_call; NULL: the client is the node */
     struct json *(*images)(void *arg, struct json_doc *d, size_t max);
     struct json *(*volumes_in_use)(void *arg, struct json_doc *d); /* a list of names; NULL: none */
+    struct json *(*node)(void *arg, struct json_doc *d); /* as the API has it, or NULL; may be NULL */
     const char *(*trouble)(void *arg); /* as of report_facts; may be NULL */
     bool (*ends)(void *arg);          /* the same */
     bool (*pressure)(void *arg, enum eviction_resource r); /* may be NULL */

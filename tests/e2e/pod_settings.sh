@@ -229,13 +229,13 @@ refused() { # name, message
 }
 kubectl create -f - >/dev/null <<'JSON' || fail "create"
 {"apiVersion": "v1", "kind": "List", "items": [
-{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "no-name"}, "spec": {"securityContext": {"sysctls": [{"name": "kernel.msgmax", "value": "1"}]}, "containers": [{"name": "main", "image": "keelson/demo:1"}]}},
+{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "no-name"}, "spec": {"volumes": [{"name": "v", "emptyDir": {"medium": "HugePages-2Mi"}}], "containers": [{"name": "main", "image": "keelson/demo:1"}]}},
 {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "no-armor"}, "spec": {"containers": [{"name": "main", "image": "keelson/demo:1",
  "securityContext": {"appArmorProfile": {"type": "RuntimeDefault"}}}]}}]}
 JSON
-until_true 10 "in its status" refused no-name "securityContext.sysctls kernel.msgmax is not supported"
-until_true 10 "in an event" told_event 'Warning +Unsupported +pod/no-name +securityContext.sysctls kernel.msgmax'
-unarmed() { kubectl get pod no-armor -o 'jsonpath={.status.containerStatuses[0].state.waiting.message}' | grep -F "Cannot enforce AppArmor: AppArmor is not enabled on the host"; }
+until_true 10 "in its status" refused no-name "emptyDir.medium HugePages-2Mi of volume v is not supported"
+until_true 10 "in an event" told_event 'Warning +Unsupported +pod/no-name +emptyDir.medium'
+unarmed() { kubectl get pod no-armor -o 'jsonpath={.status.phase} {.status.message}' | grep -F "Failed Pod was rejected: Cannot enforce AppArmor: AppArmor is not enabled on the host"; }
 [ -e /sys/kernel/security/apparmor/profiles ] || until_true 20 "no AppArmor where the kernel has none" unarmed
 
 step "the machine ends: first the ordinary pods, then the critical ones"
