@@ -5,7 +5,10 @@
 
 #include "common/base.h"
 #include "common/err.h"
+#include "common/uv_netfilter.h"
 #include "netproxy/model.h"
+
+#define BACKEND_MASQUERADE "0x4000" /* the bit of the connection mark that asks for masquerading */
 
 struct backend;
 
@@ -45,6 +48,15 @@ void backend_flows_noted(struct backend *b);
 /* To be called before route_localnet is set, which node ports on 127.0.0.1 and CNI's portmap need: without it
  * neighbours would reach what listens on loopback addresses only (CVE-2020-8558). */
 int backend_guard_loopback(struct backend *b, struct err *reterr);
+
+/* Sends what comes to port `from` of a local address to its port `to`. Equal ports remove the redirection. */
+int backend_redirect_dns(struct backend *b, const char *address, unsigned from, unsigned to, struct err *reterr);
+
+/* Has another program removed or changed rules of a table that this backend has written? */
+enum backend_table { BACKEND_SERVICES, BACKEND_LOOPBACK, BACKEND_DNS, BACKEND_TABLES };
+bool backend_is_damaged(struct backend *b, enum backend_table t);
+void backend_unload(struct backend *b); /* the next commit needs all rules again */
+struct netfilter *backend_kernel(struct backend *b);
 
 struct backend_figures {
     uint64_t transactions, failures;

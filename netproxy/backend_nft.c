@@ -1,6 +1,7 @@
 /* nftables, by maps. A packet is looked up in `service-ips` or `service-nodeports`; the verdict names a chain that says
  * how to choose (at random or by the client's address, masqueraded or not) and among how many. The chain puts a slot
- * number into the mark, and the endpoint is the element (address, protocol, port, slot) of one large map.
+ * number into `meta priority`, and the endpoint is the element (address, protocol, port, slot) of one large map. That
+ * field is scratch space for the first packet of a connection. The packet mark is not: VPNs and CNI's portmap act on it.
  *
  * So a service is elements only, and a change of it is a handful of elements in one transaction, whatever the number of
  * services. Chains exist per way of choosing and number of endpoints, not per service; they are made when first needed.
@@ -9,6 +10,7 @@
 
 #include "common/buf.h"
 #include "common/map.h"
+#include "common/net.h"
 #include "netproxy/backend.h"
 #include "netproxy/conntrack.h"
 #include "netproxy/nft_batch.h"
@@ -18,8 +20,10 @@
 
 #define TABLE_NAME "kube-proxy"
 #define TABLE "$ip " TABLE_NAME /* of the backend's family: backend_run */
-#define GUARD "ip kube-proxy-localnet" /* a table of its own: there before the rules, and while they are replaced */
-#define MASQUERADE "0x4000"
+#define GUARD_NAME "kube-proxy-localnet"
+#define GUARD "ip " GUARD_NAME /* a table of its own: there before the rules, and while they are replaced */
+#define REDIRECT "kube-proxy-dns"
+#define MASQUERADE BACKEND_MASQUERADE
 #define AFFINITY_CLIENTS_MAX "262144" /* remembered at a time; beyond it new ones are balanced, not remembered */
 #define STICKY_LOCAL 0x80000000u /* in the mark of an endpoint chosen among this node's */
 #define LOCAL_SLOTS MODEL_ENDPOINTS_MAX /* slots of this node's endpoints begin here */
@@ -38,6 +42,9 @@ struct backend {
     struct map hairpins; /* address → struct hairpin * */
     bool loaded;         /* the kernel holds what was committed */
     bool hides_pods;
+    struct netfilter *kernel;
+    uint64_t sums[BACKEND_TABLES]; /* of each table's rules as we left them; 0: we keep no such table */
+    struct ip_range pods;
     /* Of the next commit: */
     struct buf made;    /* definitions of chains; before them the table, when it is not loaded */
     struct map pending; /* "map key" → what happens to the element, owned: "-", "+VALUE" or "-+VALUE" */
@@ -100,7 +107,7 @@ static const struct kind *kind_of(const struct rule *r) { return r->address[0] =
 
 static void choose_slot(struct buf *out, size_t count, unsigned first_slot)
 {
-    buf_printf(out, "meta mark set numgen random mod %zu", count);
+    buf_printf(out, "meta priority set numgen random mod %zu", count);
     if (first_slot > 0)
         buf_printf(out, " offset %u", first_slot);
     buf_append_char(out, '\n');
@@ -108,7 +115,7 @@ static void choose_slot(struct buf *out, size_t count, unsigned first_slot)
 
 static void translate(struct buf *out, const struct kind *k, const char *map)
 {
-    buf_printf(out, "meta l4proto { tcp, udp, sctp } dnat $ip to %s . meta mark map @%s\n", k->where, map);
+    buf_printf(out, "meta l4proto { tcp, udp, sctp } dnat $ip to %s . meta priority map @%s\n", k->where, map);
 }
 
 /* What a client of a service is remembered by. Of IPv6 it is a hash, as libnftables 1.0 ends where a rule updates a map whose
@@ -119,12 +126,12 @@ static void put_client(struct buf *out, enum ip_family family, const struct kind
     buf_printf(out, family == IP_V6 ? "jhash $ip saddr . %s mod 4294967295 seed 0x6b6e" : "$ip saddr . %s", k->where);
 }
 
-/* Puts into the mark where the client went; 0: it is new. */
+/* Puts into `meta priority` where the client went; 0: it is new. */
 static void recall(struct picture *p, struct buf *out, const struct kind *k)
 {
     struct buf rules = {0};
     char chain[32];
-    buf_append_str(out, p->backend->family == IP_V6 ? "meta mark set " : "meta mark set 0\nmeta mark set ");
+    buf_append_str(out, p->backend->family == IP_V6 ? "meta priority set " : "meta priority set 0\nmeta priority set ");
     put_client(out, p->backend->family, k);
     if (p->backend->family == IP_V4) {
         buf_printf(out, " map @%s\n", k->affinity);
@@ -134,7 +141,7 @@ static void recall(struct picture *p, struct buf *out, const struct kind *k)
     buf_printf(out, "\njump %s\n", chain);
     if (!chain_wanted(p, chain))
         return;
-    buf_printf(&rules, "meta mark set meta mark map @%s return\nmeta mark set 0\n", k->affinity);
+    buf_printf(&rules, "meta priority set meta priority map @%s return\nmeta priority set 0\n", k->affinity);
     make_chain(p, chain, &rules);
 }
 
@@ -142,7 +149,7 @@ static void remember(struct picture *p, struct buf *out, const struct kind *k, u
 {
     buf_printf(out, "update @%s { ", k->affinity);
     put_client(out, p->backend->family, k);
-    buf_printf(out, " timeout %us : meta mark }\n", seconds);
+    buf_printf(out, " timeout %us : meta priority }\n", seconds);
 }
 
 /* A client that is known goes where it went, and is known for another `seconds`. The map of clients holds no slot, which
@@ -152,14 +159,14 @@ static void choose_sticky(struct picture *p, struct buf *out, const struct kind 
                           unsigned first_slot)
 {
     recall(p, out, k);
-    buf_append_str(out, "meta mark != 0 ");
+    buf_append_str(out, "meta priority != 0 ");
     remember(p, out, k, seconds);
     translate(out, k, k->sticky_endpoints);
     buf_printf(out, "delete @%s { ", k->affinity);
     put_client(out, p->backend->family, k);
-    buf_append_str(out, " : meta mark }\n");
+    buf_append_str(out, " : meta priority }\n");
     choose_slot(out, count, first_slot);
-    buf_printf(out, "meta mark set %s . meta mark map @%s\n", k->where, k->sticky_slots);
+    buf_printf(out, "meta priority set %s . meta priority map @%s\n", k->where, k->sticky_slots);
     remember(p, out, k, seconds);
     translate(out, k, k->sticky_endpoints);
 }
@@ -322,15 +329,15 @@ static void table(struct buf *out)
              "  map service-nodeports { type inet_proto . inet_service : verdict; }\n"
              "  map no-endpoint-services { type $addr . inet_proto . inet_service : verdict; }\n"
              "  map no-endpoint-nodeports { type inet_proto . inet_service : verdict; }\n"
-             "  map endpoints { type $addr . inet_proto . inet_service . mark : $addr . inet_service; }\n"
-             "  map nodeport-endpoints { type inet_proto . inet_service . mark : $addr . inet_service; }\n"
-             "  map sticky-slots { type $addr . inet_proto . inet_service . mark : mark; }\n"
-             "  map sticky-nodeport-slots { type inet_proto . inet_service . mark : mark; }\n"
-             "  map sticky-endpoints { type $addr . inet_proto . inet_service . mark : $addr . inet_service; }\n"
-             "  map sticky-nodeport-endpoints { type inet_proto . inet_service . mark : $addr . inet_service; }\n"
-             "  map affinity { type $client-ip : mark;\n"
+             "  map endpoints { type $addr . inet_proto . inet_service . classid : $addr . inet_service; }\n"
+             "  map nodeport-endpoints { type inet_proto . inet_service . classid : $addr . inet_service; }\n"
+             "  map sticky-slots { type $addr . inet_proto . inet_service . classid : classid; }\n"
+             "  map sticky-nodeport-slots { type inet_proto . inet_service . classid : classid; }\n"
+             "  map sticky-endpoints { type $addr . inet_proto . inet_service . classid : $addr . inet_service; }\n"
+             "  map sticky-nodeport-endpoints { type inet_proto . inet_service . classid : $addr . inet_service; }\n"
+             "  map affinity { type $client-ip : classid;\n"
              "    flags dynamic, timeout; size " AFFINITY_CLIENTS_MAX "; }\n"
-             "  map nodeport-affinity { type $client-port : mark;\n"
+             "  map nodeport-affinity { type $client-port : classid;\n"
              "    flags dynamic, timeout; size " AFFINITY_CLIENTS_MAX "; }\n"
              "  set hairpin { type $addr . $addr; }\n"
              "  set restricted { type $addr . inet_proto . inet_service; }\n"
@@ -354,6 +361,7 @@ static void table(struct buf *out)
              "  chain nat-prerouting { type nat hook prerouting priority dstnat; jump services; }\n"
              "  chain nat-output { type nat hook output priority -100; jump services; }\n"
              "  chain nat-postrouting { type nat hook postrouting priority srcnat;\n"
+             "    ct status dnat meta priority set none\n"
              "    ct mark and " MASQUERADE " == " MASQUERADE " masquerade fully-random\n"
              "    $ip saddr . $ip daddr @hairpin masquerade fully-random\n"
              "  }\n"
@@ -467,7 +475,7 @@ static void write_changes(struct backend *b, bool removals, struct nft_batch *ou
 static void use_hairpins(struct backend *b, const struct rule *r, bool more)
 {
     for (size_t i = 0; r != NULL && i < r->endpoint_count; i++) {
-        if (!r->endpoints[i].local)
+        if (!model_may_be_own_pod(&r->endpoints[i], &b->pods))
             continue;
         struct slice address = slice_str(r->endpoints[i].address);
         struct hairpin *h = map_get(&b->hairpins, address);
@@ -479,7 +487,7 @@ static void use_hairpins(struct backend *b, const struct rule *r, bool more)
     }
 }
 
-/* There are as many as the node has pods. */
+/* There are as many as the node has pods, and endpoints in the pod network that name no node. */
 static void settle_hairpins(struct backend *b)
 {
     struct map_entry *e;
@@ -572,8 +580,8 @@ static int run(struct backend *b, const char *commands)
         const char *is[IP_FAMILIES];
     } words[] = {{SLICE("$ip"), {"ip", "ip6"}},
                  {SLICE("$addr"), {"ipv4_addr", "ipv6_addr"}},
-                 {SLICE("$client-ip"), {"ipv4_addr . ipv4_addr . inet_proto . inet_service", "mark"}},
-                 {SLICE("$client-port"), {"ipv4_addr . inet_proto . inet_service", "mark"}},
+                 {SLICE("$client-ip"), {"ipv4_addr . ipv4_addr . inet_proto . inet_service", "classid"}},
+                 {SLICE("$client-port"), {"ipv4_addr . inet_proto . inet_service", "classid"}},
                  {SLICE("$icmp"), {"icmp", "ipv6-icmp"}},
                  /* No setting lets ::1 lead elsewhere. */
                  {SLICE("$local"), {"fib daddr type local", "ip6 daddr != ::1 fib daddr type local"}}};
@@ -666,6 +674,28 @@ static int send_changes(struct backend *b, struct err *reterr)
     return rv;
 }
 
+static const char *const table_names[BACKEND_TABLES] = {
+    [BACKEND_SERVICES] = TABLE_NAME, [BACKEND_LOOPBACK] = GUARD_NAME, [BACKEND_DNS] = REDIRECT};
+
+/* A table that was flushed in this very moment gets a sum that no kernel state matches. */
+static void note_sum(struct backend *b, enum backend_table t)
+{
+    b->sums[t] = MAX(netfilter_rules(b->kernel, b->family, table_names[t], NULL), (uint64_t)1);
+}
+
+bool backend_is_damaged(struct backend *b, enum backend_table t)
+{
+    return b->sums[t] != 0 && netfilter_rules(b->kernel, b->family, table_names[t], NULL) != b->sums[t];
+}
+
+void backend_unload(struct backend *b)
+{
+    forget_all(b);
+    b->sums[BACKEND_SERVICES] = 0;
+}
+
+struct netfilter *backend_kernel(struct backend *b) { return b->kernel; }
+
 /* A table is replaced in one transaction. Later new chains come first, and lead to nothing yet. Those that no element
  * names any more stay: there are few of them, and they cost nothing until a restart. */
 int backend_commit(struct backend *b, struct err *reterr)
@@ -674,8 +704,12 @@ int backend_commit(struct backend *b, struct err *reterr)
     settle_hairpins(b);
     if (!b->loaded)
         write_commands(b, &b->made);
-    if (b->made.size > 0)
+    if (b->made.size > 0) {
+        const bool damaged = b->loaded && backend_is_damaged(b, BACKEND_SERVICES); /* a new sum would hide that */
         rv = backend_run(b, b->made.data, reterr);
+        if (rv == 0 && !damaged)
+            note_sum(b, BACKEND_SERVICES);
+    }
     if (rv == 0 && b->loaded && b->pending.size > 0)
         rv = send_changes(b, reterr);
     if (rv != 0) {
@@ -704,7 +738,7 @@ bool backend_forget(struct backend *b)
 /* Answers to the node's own connections come to 127.0.0.1 from outside, and so does what a rule has sent there. */
 int backend_guard_loopback(struct backend *b, struct err *reterr)
 {
-    return backend_run(b,
+    int rv = backend_run(b,
                "add table " GUARD "\ndelete table " GUARD "\ntable " GUARD " {\n"
                "  comment \"route_localnet is set: what listens on 127.0.0.0/8 is still this machine's alone\"\n"
                "  chain input { type filter hook input priority filter;\n"
@@ -713,6 +747,34 @@ int backend_guard_loopback(struct backend *b, struct err *reterr)
                "  }\n"
                "}\n",
                reterr);
+    if (rv == 0)
+        note_sum(b, BACKEND_LOOPBACK);
+    return rv;
+}
+
+/* Only the port changes, so responses have the right source address, also those to the node itself. */
+int backend_redirect_dns(struct backend *b, const char *address, unsigned from, unsigned to, struct err *reterr)
+{
+    struct buf text = {0};
+    char target[NET_ADDRESS_MAX];
+    if (from == to && netfilter_table(b->kernel, b->family, REDIRECT) == 0)
+        return 0;
+    ip_host_port(slice_str(address), to, target, sizeof target);
+    buf_append_str(&text, "add table $ip " REDIRECT "\ndelete table $ip " REDIRECT "\n");
+    if (from != to)
+        buf_printf(&text,
+                   "table $ip " REDIRECT " {\n"
+                   "  comment \"another program has the port of the cluster DNS\"\n"
+                   "  chain redirect-dns { $ip daddr %s meta l4proto { tcp, udp } th dport %u dnat to %s; }\n"
+                   "  chain nat-prerouting { type nat hook prerouting priority dstnat; jump redirect-dns; }\n"
+                   "  chain nat-output { type nat hook output priority -100; jump redirect-dns; }\n"
+                   "}\n",
+                   address, from, target);
+    int rv = backend_run(b, text.data, reterr);
+    if (rv == 0 && from != to)
+        note_sum(b, BACKEND_DNS);
+    buf_release(&text);
+    return rv;
 }
 
 struct backend_figures backend_figures(const struct backend *b) { return b->figures; }
@@ -724,6 +786,8 @@ int backend_new(const char *cluster_cidr, struct backend **ret, struct err *rete
         return err_set(reterr, ERR_BAD_REQUEST, "--cluster-cidr '%s' is no network such as 10.244.0.0/16", cluster_cidr);
     struct backend *b = NEW(struct backend);
     b->cidr = mem_strdup(cluster_cidr);
+    b->pods = network;
+    b->kernel = netfilter_new();
     b->family = b->stale.family = ip_family(&network.first);
     b->nft = nft_ctx_new(NFT_CTX_DEFAULT);
     if (b->nft == NULL || nft_ctx_buffer_error(b->nft) != 0 || nft_ctx_buffer_output(b->nft) != 0) {
@@ -742,6 +806,7 @@ void backend_free(struct backend *b)
         nft_ctx_free(b->nft);
     forget_all(b);
     conntrack_work_release(&b->stale);
+    netfilter_free(b->kernel);
     mem_free(b->cidr);
     mem_free(b);
 }

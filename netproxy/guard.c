@@ -12,8 +12,9 @@
 #include "netproxy/policy_book.h"
 #include "netproxy/policy_nft.h"
 
-#define SETTLE_MS 20 /* pods come in groups */
-#define RETRY_MS 5000
+#define SETTLE_MS 20     /* pods come in groups */
+#define RETRY_MIN_MS 100 /* a firewall that is being reloaded flushes more than once */
+#define RETRY_MAX_MS 5000
 #define WAITING_BYTES_MAX (1024 * 1024) /* no more policies are looked at before the kernel has those */
 
 /* One IP family's. */
@@ -34,7 +35,7 @@ struct guard {
     size_t count;
     struct timer settle;
     uint64_t sent_ms, failures, unread;
-    unsigned open;
+    unsigned open, retry_ms;
     struct deferred end;
     void (*closed)(void *arg); /* NULL: it is not closing */
     void *closed_arg;
@@ -186,8 +187,9 @@ static void failed(struct guard *g, struct side *s, const struct err *why)
 {
     g->failures++;
     s->begun = false;
-    log_error(g->env->log, "network policies were not applied", "reason=\"%s\" retry_ms=%d", why->message, RETRY_MS);
-    wake(g, RETRY_MS);
+    g->retry_ms = MIN(MAX(g->retry_ms * 2, (unsigned)RETRY_MIN_MS), (unsigned)RETRY_MAX_MS);
+    log_error(g->env->log, "network policies were not applied", "reason=\"%s\" retry_ms=%u", why->message, g->retry_ms);
+    wake(g, g->retry_ms);
 }
 
 static void clear(struct guard *g, struct side *s)
@@ -248,6 +250,8 @@ static void guard_pods(struct guard *g)
         failed(g, s, &why);
         good = false;
     }
+    if (good && !more_policies(g) && !any_waits(g))
+        g->retry_ms = 0;
     if (good && (more_policies(g) || any_waits(g) || informer_objects(g->policies)->size == 0))
         wake(g, 0);
 }
@@ -266,6 +270,21 @@ static void settle(struct timer *t)
     } else if (informer_synced(g->namespaces) && informer_synced(g->pods)) {
         guard_pods(g);
     }
+}
+
+bool guard_repair(struct guard *g)
+{
+    bool any = false;
+    for (size_t i = 0; i < g->count; i++) {
+        struct side *s = &g->sides[i];
+        if ((s->begun || s->cleared) && policy_nft_is_damaged(&s->nft)) {
+            s->begun = s->cleared = false;
+            any = true;
+        }
+    }
+    if (any)
+        wake(g, 0);
+    return any;
 }
 
 /* --- life --- */

@@ -13,6 +13,8 @@ struct guard;
 /* `backends`: one of each family that pods have; they outlive it. The name is copied. */
 struct guard *guard_new(struct env *env, struct kube_client *client, struct backend *const *backends, size_t count,
                         const char *node_name);
+/* Writes its tables again if another program has damaged them; true then. */
+bool guard_repair(struct guard *g);
 void guard_metrics(const struct guard *g, struct buf *out);
 /* The rules stay, as those of services do. */
 void guard_close(struct guard *g, void (*closed)(void *arg), void *arg);

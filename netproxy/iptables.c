@@ -11,6 +11,7 @@
 
 #define COMMAND_WAIT_MS 60000
 #define WHY_BYTES 300
+#define CHECK_FAILED 3 /* exit code of the script in iptables_check */
 
 enum iptables_state { IPTABLES_IDLE, IPTABLES_PREPARING, IPTABLES_WRITING, IPTABLES_REMOVING };
 
@@ -24,6 +25,10 @@ struct iptables {
     const struct book *book; /* of the transaction under way */
     struct proc_run command;
     struct buf input;
+    struct proc_run check;
+    bool checks, is_lost; /* is_lost: found while a commit was in progress */
+    uint64_t checked_sum;
+    struct netfilter *kernel;
     struct deferred end;
     void (*closed)(void *arg); /* NULL: it is not closing */
     void *closed_arg;
@@ -122,6 +127,12 @@ static void end(struct deferred *d)
     closed(arg);
 }
 
+static void end_if_idle(struct iptables *t)
+{
+    if (t->state == IPTABLES_IDLE && !t->checks)
+        loop_defer(&t->options.env->loop, &t->end);
+}
+
 static void commanded(struct proc_run *run, int status, const struct proc_exit *exit);
 
 static void command(struct iptables *t, enum iptables_state state, const char *const *argv)
@@ -154,6 +165,12 @@ static void write_rules(struct iptables *t)
     command(t, IPTABLES_WRITING, argv);
 }
 
+static void report_lost(struct iptables *t)
+{
+    t->is_lost = t->loaded = false;
+    t->options.lost(t->options.arg);
+}
+
 static void commanded(struct proc_run *run, int status, const struct proc_exit *exit)
 {
     struct iptables *t = run->data;
@@ -171,7 +188,7 @@ static void commanded(struct proc_run *run, int status, const struct proc_exit *
     buf_release(&run->errors);
     t->state = IPTABLES_IDLE;
     if (t->closed != NULL) {
-        loop_defer(&t->options.env->loop, &t->end);
+        end_if_idle(t);
         return;
     }
     if (good && was == IPTABLES_PREPARING) {
@@ -186,6 +203,56 @@ static void commanded(struct proc_run *run, int status, const struct proc_exit *
     }
     t->loaded = good && was == IPTABLES_WRITING;
     t->options.committed(t->options.arg, good ? 0 : why.code, &why);
+    if (t->is_lost)
+        report_lost(t);
+    else if (t->kernel != NULL) /* what changed while it was not loaded has not been checked */
+        iptables_check(t, t->kernel);
+}
+
+static void checked(struct proc_run *run, int status, const struct proc_exit *exit)
+{
+    struct iptables *t = run->data;
+    buf_release(&run->output);
+    buf_release(&run->errors);
+    t->checks = false;
+    if (t->closed != NULL) {
+        end_if_idle(t);
+        return;
+    }
+    t->is_lost = t->loaded && status == 0 && exit->code == CHECK_FAILED;
+    if (t->is_lost && t->state == IPTABLES_IDLE)
+        report_lost(t);
+    else if (!t->is_lost)
+        iptables_check(t, t->kernel);
+}
+
+/* The mode's own preparation lists the jumps: it runs with an `iptables` that carries out only its -C commands. */
+void iptables_check(struct iptables *t, struct netfilter *kernel)
+{
+    static const char only_check[] =
+        "iptables() { case \" $* \" in *' -C '*) command iptables \"$@\" || exit 3;; esac; }\n"
+        "alias iptables-save=: ipvsadm=:\n"
+        "eval \"$0\"";
+    static const char *const by_rules[] = {"sh", "-c", only_check, prepare_script, NULL};
+    static const char *const by_servers[] = {"sh", "-c", only_check, prepare_ipvs_script, NULL};
+    static const char *const by_relays[] = {"sh", "-c", only_check, prepare_userspace_script, NULL};
+    t->kernel = kernel;
+    if (t->checks || !t->loaded)
+        return;
+    const uint64_t sum = netfilter_iptables(kernel, IP_V4, "nat") * 31 + netfilter_iptables(kernel, IP_V4, "filter");
+    if (sum == t->checked_sum)
+        return;
+    t->checked_sum = sum;
+    t->checks = true;
+    t->check = (struct proc_run){.argv = t->options.relays != NULL      ? by_relays
+                                         : t->options.scheduler != NULL ? by_servers
+                                                                        : by_rules,
+                                 .stdout_fd = -1,
+                                 .stderr_fd = -1,
+                                 .timeout_ms = COMMAND_WAIT_MS,
+                                 .done = checked,
+                                 .data = t};
+    proc_run(&t->options.env->proc, &t->check);
 }
 
 void iptables_commit(struct iptables *t, const struct book *b)
@@ -249,8 +316,9 @@ void iptables_close(struct iptables *t, void (*closed)(void *arg), void *arg)
 {
     t->closed = closed;
     t->closed_arg = arg;
-    if (t->state == IPTABLES_IDLE)
-        loop_defer(&t->options.env->loop, &t->end);
-    else
+    end_if_idle(t);
+    if (t->state != IPTABLES_IDLE)
         proc_run_kill(&t->options.env->proc, &t->command);
+    if (t->checks)
+        proc_run_kill(&t->options.env->proc, &t->check);
 }

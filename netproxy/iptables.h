@@ -7,6 +7,7 @@
 #include "common/base.h"
 #include "common/env.h"
 #include "common/err.h"
+#include "common/uv_netfilter.h"
 #include "netproxy/book.h"
 
 struct iptables;
@@ -20,6 +21,7 @@ struct iptables_options {
     struct relays *relays;           /* of the userspace mode, which then have the connections; NULL: rules alone */
     const char *scheduler, *node_ip; /* of the ipvs mode (ipvs_rules.h); copied. NULL: rules alone */
     void (*committed)(void *arg, int status, const struct err *why);
+    void (*lost)(void *arg); /* iptables_check has found rules missing: it is no longer loaded */
     void *arg;
 };
 
@@ -29,6 +31,9 @@ bool iptables_loaded(const struct iptables *t);
 void iptables_change(void *iptables, const struct rule *before, const struct rule *after);
 /* `committed` follows; until then the book stays as it is. */
 void iptables_commit(struct iptables *t, const struct book *b);
+/* Checks in the background that the built-in chains still lead to ours, if they have changed since the last check. A
+ * commit may begin meanwhile. */
+void iptables_check(struct iptables *t, struct netfilter *kernel);
 /* Takes away what a proxy of this mode has left. `committed` follows. */
 void iptables_remove(struct iptables *t);
 /* The rules stay. */

@@ -166,10 +166,13 @@ static void write_nat(const struct ipvs_rules *r, const struct book *b, struct b
 {
     struct map pods = {0};
     struct map_entry *e;
+    struct ip_range network = {.first.size = 0};
+    (void)ip_network_read(slice_str(r->cidr), &network); /* checked at the start */
     for (size_t at = 0; (e = map_next(&b->claims, &at)) != NULL;) {
         const struct rule *rule = e->value;
         for (size_t i = 0; i < rule->endpoint_count; i++)
-            if (rule->endpoints[i].local && map_put(&pods, slice_str(rule->endpoints[i].address), &pods) == NULL)
+            if (model_may_be_own_pod(&rule->endpoints[i], &network) &&
+                map_put(&pods, slice_str(rule->endpoints[i].address), &pods) == NULL)
                 buf_printf(out, "-A KUBE-POSTROUTING -s %s/32 -d %s/32 -m ipvs --ipvs -j MASQUERADE\n",
                            rule->endpoints[i].address, rule->endpoints[i].address);
         if (rule->verdict == RULE_FORWARD && rule->external_local)

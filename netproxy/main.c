@@ -18,7 +18,7 @@ struct process {
     struct netproxy *proxy;
     const char *node_name, *cluster_cidr, *cluster_domain, *dns_address, *resolv_conf, *dns_upstream, *mode, *pod_network, *node_ip, *ipvs_scheduler;
     const char *master_ip;
-    bool masquerade;
+    bool masquerade, open_firewall;
     int64_t dns_port, dns_metrics_port;
     struct kube_process *process;
     struct health *dns_health; /* the port "metrics" of the Service kube-dns */
@@ -86,6 +86,7 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
         .pod_network = me->pod_network,
         .master_ip = me->master_ip,
         .masquerade = me->masquerade,
+        .open_firewall = me->open_firewall,
         .serving = serving,
         .arg = me,
     };
@@ -135,6 +136,7 @@ int main(int argc, char **argv)
         .mode = "nftables",
         .ipvs_scheduler = "rr",
         .pod_network = "",
+        .open_firewall = true,
     };
     bool cleanup = false; /* it asks for nothing else, so it is not among the others' */
     const struct flag flags[] = {
@@ -156,6 +158,8 @@ int main(int argc, char **argv)
          "how pods of other nodes are reached: auto (by routes on one link, by VXLAN elsewhere), routes, vxlan, wireguard; none: somebody else cares for it", 0, NULL},
         {"masquerade-pods", FLAG_BOOL, &me.masquerade,
          "give the node's address to packets that pods send out of --cluster-cidr; --pod-network implies it", 0, NULL},
+        {"open-firewall", FLAG_BOOL, &me.open_firewall,
+         "accept pod traffic before the default DROP of an iptables firewall, such as Docker's or ufw's", 0, "KEELSON_OPEN_FIREWALL"},
         {"master-ip", FLAG_TEXT, &me.master_ip,
          "address of this host if it is a master without pods: keep only the routes of --pod-network, and no Service rules or DNS", 0, NULL},
         {"cleanup", FLAG_BOOL, &cleanup, "given alone: take away the rules, routes and addresses that it has left on this machine, and end", 0, NULL},

@@ -185,7 +185,14 @@ static void take_endpoint(struct work *w, const struct json *endpoint, uint16_t 
     *e = (struct rule_endpoint){.port = port};
     memcpy(e->address, address, sizeof address);
     e->local = slice_is(json_string_at(endpoint, "nodeName"), w->in->node_name);
+    e->nodeless = json_string_at(endpoint, "nodeName").size == 0;
     e->hint = hint_of(endpoint, w->in->zone);
+}
+
+bool model_may_be_own_pod(const struct rule_endpoint *e, const struct ip_range *pods)
+{
+    struct ip address;
+    return e->local || (e->nodeless && ip_read(slice_str(e->address), &address) && ip_range_has(pods, &address));
 }
 
 static void take_slice(struct work *w, const struct json *slice, struct slice port_name, enum rule_protocol protocol,

@@ -27,7 +27,11 @@ struct rule_endpoint {
     uint16_t port;
     bool local; /* on this node */
     enum model_hint hint; /* whose zone it should serve */
+    bool nodeless;        /* it names no node, as Endpoints written by hand usually do not */
 };
+
+/* Such an endpoint needs a hairpin rule. `pods`: the network of all pods. */
+bool model_may_be_own_pod(const struct rule_endpoint *e, const struct ip_range *pods);
 
 /* One virtual address and port, or one node port (address empty), and where it leads. */
 struct rule {

@@ -5,8 +5,10 @@
  *   (the machine's settings, one command after the other; a failed one is tried again)
  *
  * The cluster's DNS address is made a local address of every node, so a query never leaves the node, needs no rule, and
- * is answered also while the rules are being replaced. (A redirect to a local port would depend on the rules, and
- * answers to the node's own queries would carry a source address that the redirect cannot undo.) */
+ * is answered also while the rules are being replaced. Only where another program has port 53 does a rule lead to a
+ * spare port of that address.
+ *
+ * Other programs flush the kernel's rules, so `inspect` polls a counter of changes and restores what is missing. */
 #include "common/base.h"
 
 #include "common/ip.h"
@@ -19,6 +21,7 @@
 #include "netproxy/book.h"
 #include "netproxy/digest.h"
 #include "netproxy/dns.h"
+#include "netproxy/firewall.h"
 #include "netproxy/guard.h"
 #include "netproxy/health_ports.h"
 #include "netproxy/iptables.h"
@@ -32,6 +35,7 @@
 
 #define COMMAND_WAIT_MS 10000
 #define COMMAND_WORDS_MAX 8
+#define DNS_SPARE_PORT 10253 /* for when a resolver of the host listens on port 53 of all addresses */
 #define TRANSACTION_ELEMENTS 256 /* no more services are added to one that has so many */
 
 enum netproxy_state { NETPROXY_PREPARING, NETPROXY_SERVING, NETPROXY_CLOSING };
@@ -72,7 +76,14 @@ struct netproxy {
     bool by_iptables, committing, others_removed;
     char *node_ip, *ipvs_scheduler; /* of the userspace and the ipvs mode; of the latter. NULL elsewhere */
     struct relays *relays; /* NULL: it is not the userspace mode */
-    struct dns *dns;
+    struct dns *dns;               /* NULL: none, or it cannot listen yet */
+    unsigned dns_port, dns_served; /* the port that clients use; the one that it listens on */
+    struct err dns_trouble;
+    struct firewall *firewall; /* NULL: the host's firewall is left alone */
+    bool opens_firewall;
+    struct timer inspect; /* have other programs changed the kernel's rules? */
+    bool inspects_again;  /* a repair has failed */
+    uint64_t repairs;
     struct announcer *announcer;
     struct guard *guard;
     struct health_ports *health_ports;
@@ -223,7 +234,7 @@ static void iptables_committed(void *arg, int status, const struct err *why)
     } else if (status != 0) {
         log_warn(n->env->log, "rules of the other mode are left", "reason=\"%s\"", why->message);
     }
-    if (watched_any(&n->watched) && !timer_armed(&n->settle))
+    if ((watched_any(&n->watched) || !are_loaded(n)) && !timer_armed(&n->settle))
         loop_timer_start(&n->env->loop, &n->settle, 0);
 }
 
@@ -361,7 +372,90 @@ static void synced(void *arg)
         loop_timer_start(&n->env->loop, &n->settle, 0);
 }
 
-static bool is_applied(void *arg) { return netproxy_ready(arg); }
+static bool is_applied(void *arg) { return ((const struct netproxy *)arg)->applied; }
+
+/* --- rules that another program has removed --- */
+
+static void note_repair(struct netproxy *n, const char *what)
+{
+    n->repairs++;
+    log_warn(n->env->log, "another program has removed or changed rules: restoring them", "rules=\"%s\"", what);
+}
+
+static void reload_services(void *arg)
+{
+    struct netproxy *n = arg;
+    note_repair(n, "Services");
+    n->applied = false;
+    loop_timer_start(&n->env->loop, &n->settle, 0);
+}
+
+/* Tables that are gone are filled as on a new node, a time slice at a time. One that is still there is replaced whole. */
+static void repair_services(struct netproxy *n)
+{
+    bool any = false, all_gone = !n->by_iptables;
+    for (size_t i = 0; i < n->stack_count; i++) {
+        struct backend *b = n->stacks[i].backend;
+        const bool damaged = backend_is_damaged(b, BACKEND_SERVICES);
+        if (damaged)
+            backend_unload(b);
+        any = any || damaged;
+        all_gone = all_gone && damaged && !backend_is_there(b);
+    }
+    for (size_t i = 0; all_gone && i < n->stack_count; i++)
+        book_release(&n->stacks[i].book);
+    if (all_gone)
+        watched_all(&n->watched);
+    if (any)
+        reload_services(n);
+}
+
+static struct backend *dns_backend(const struct netproxy *n)
+{
+    return n->stacks[n->stacks[0].family == family_of(n->dns_address) ? 0 : n->stack_count - 1].backend;
+}
+
+static void inspect(struct timer *t)
+{
+    struct netproxy *n = container_of(t, struct netproxy, inspect);
+    struct backend *first = n->stacks[0].backend;
+    struct err why;
+    int rv = 0;
+    if (netfilter_changed(backend_kernel(first)) || n->inspects_again) {
+        if (backend_is_damaged(first, BACKEND_LOOPBACK)) {
+            note_repair(n, "loopback guard");
+            rv = backend_guard_loopback(first, &why);
+        }
+        if (rv == 0 && backend_is_damaged(dns_backend(n), BACKEND_DNS)) {
+            note_repair(n, "DNS port");
+            rv = backend_redirect_dns(dns_backend(n), n->dns_address, n->dns_port, n->dns_served, &why);
+        }
+        if (guard_repair(n->guard))
+            note_repair(n, "network policies");
+        repair_services(n);
+        if (n->by_iptables)
+            iptables_check(n->iptables, backend_kernel(first));
+        if (n->firewall != NULL)
+            firewall_check(n->firewall);
+    }
+    if (rv != 0)
+        log_error(n->env->log, "rules were not restored", "reason=\"%s\" retry_ms=%d", why.message, NETPROXY_RETRY_MIN_MS);
+    n->inspects_again = rv != 0;
+    loop_timer_start(&n->env->loop, &n->inspect, rv != 0 ? NETPROXY_RETRY_MIN_MS : NETFILTER_POLL_MS);
+}
+
+static void open_firewall(struct netproxy *n)
+{
+    struct firewall_needs needs[IP_FAMILIES] = {[IP_V4] = {.cidr = n->cidr}, [IP_V6] = {.cidr = n->cidr6}};
+    if (n->dns_address[0] != '\0') {
+        needs[family_of(n->dns_address)].dns_address = n->dns_address;
+        needs[family_of(n->dns_address)].dns_port = n->dns_served;
+    }
+    n->firewall = firewall_new(n->env, backend_kernel(n->stacks[0].backend), needs);
+    n->open++;
+}
+
+/* --- watching the API --- */
 
 static void watch_api(struct netproxy *n)
 {
@@ -373,7 +467,7 @@ static void watch_api(struct netproxy *n)
         n->relays = relays_new(&(struct relays_options){
             .env = n->env, .uv = n->uv, .cidr = n->cidr, .node_ip = n->node_ip, .hides_pods = n->masquerades});
     n->iptables = iptables_new(&(struct iptables_options){
-        .env = n->env, .cidr = n->cidr, .hides_pods = n->masquerades, .relays = n->relays, .node_ip = n->node_ip, .scheduler = n->ipvs_scheduler, .committed = iptables_committed, .arg = n});
+        .env = n->env, .cidr = n->cidr, .hides_pods = n->masquerades, .relays = n->relays, .node_ip = n->node_ip, .scheduler = n->ipvs_scheduler, .committed = iptables_committed, .lost = reload_services, .arg = n});
     n->health_ports = health_ports_new(&(struct health_ports_options){
         .env = n->env, .uv = n->uv, .node_name = n->node_name, .healthy = is_applied, .arg = n, .ipv6 = n->cidr6 != NULL});
     struct backend *backends[IP_FAMILIES];
@@ -383,6 +477,9 @@ static void watch_api(struct netproxy *n)
         log_warn(n->env->log, "Services have their rules of IPv6 in nftables: this mode is for IPv4", "table=\"ip6 kube-proxy\"");
     n->guard = guard_new(n->env, n->client, backends, n->stack_count, n->node_name);
     n->announcer = announcer_new(n->env, n->node_name, arp_announce);
+    if (n->opens_firewall)
+        open_firewall(n);
+    loop_timer_start(&n->env->loop, &n->inspect, 0);
     if (n->ways != WAYS_NONE) {
         n->routes = routes_new(&(struct routes_options){
             .env = n->env, .client = n->client, .mode = n->ways, .cluster_cidr = n->cluster_cidr, .node_name = n->node_name});
@@ -405,14 +502,35 @@ static void watch_api(struct netproxy *n)
 static void next_step(struct netproxy *n);
 static void end_if_closed(struct netproxy *n);
 
-static int serve_dns(struct netproxy *n, struct err *reterr)
+static int listen_dns(struct netproxy *n, unsigned port, struct err *reterr)
 {
     struct dns_options o = {.listen = n->dns_listen, .domain = n->domain};
+    ip_host_port(slice_str(n->dns_address), port, n->dns_listen, sizeof n->dns_listen);
     for (size_t i = 0; i < n->upstream_count; i++)
         o.upstreams[i] = n->upstreams[i];
-    int rv = dns_new(n->env, &o, &n->dns, reterr);
+    n->dns_served = port;
+    int rv = backend_redirect_dns(dns_backend(n), n->dns_address, n->dns_port, port, reterr);
+    if (rv == 0)
+        rv = dns_new(n->env, &o, &n->dns, reterr);
     n->open += rv == 0;
     return rv;
+}
+
+/* A DNS server that cannot listen is retried, and does not hold up the rules of Services. */
+static void serve_dns(struct netproxy *n)
+{
+    int rv = n->dns_served == DNS_SPARE_PORT ? ERR_ADDRESS_IN_USE : listen_dns(n, n->dns_port, &n->dns_trouble);
+    if (rv == ERR_ADDRESS_IN_USE)
+        rv = listen_dns(n, DNS_SPARE_PORT, &n->dns_trouble);
+    if (rv != 0) {
+        log_error(n->env->log, "the cluster DNS cannot listen", "reason=\"%s\" retry_ms=%d", n->dns_trouble.message, NETPROXY_RETRY_MIN_MS);
+        loop_timer_start(&n->env->loop, &n->again, NETPROXY_RETRY_MIN_MS);
+        return;
+    }
+    if (n->dns_served != n->dns_port)
+        log_warn(n->env->log, "another program has the DNS port: queries to the cluster DNS are redirected", "listen=%s", n->dns_listen);
+    if (n->applied)
+        dns_set_zone(n->dns, &n->zone);
 }
 
 static void try_again(struct netproxy *n, const char *what, const char *why)
@@ -471,10 +589,8 @@ static void next_step(struct netproxy *n)
         return;
     }
     if (n->step == STEP_COUNT || (n->step == STEP_ADDRESS && n->dns_address[0] == '\0')) {
-        if (n->dns_address[0] != '\0' && serve_dns(n, &why) != 0) {
-            try_again(n, "dns", why.message);
-            return;
-        }
+        if (n->dns_address[0] != '\0')
+            serve_dns(n);
         n->state = NETPROXY_SERVING;
         n->last = (struct err){0};
         log_info(n->env->log, "serving", "dns=%s upstreams=%zu", n->dns_address[0] == '\0' ? "none" : n->dns_listen,
@@ -499,7 +615,14 @@ static void next_step(struct netproxy *n)
     proc_run(&n->env->proc, &n->command);
 }
 
-static void prepare_again(struct timer *t) { next_step(container_of(t, struct netproxy, again)); }
+static void prepare_again(struct timer *t)
+{
+    struct netproxy *n = container_of(t, struct netproxy, again);
+    if (n->state == NETPROXY_PREPARING)
+        next_step(n);
+    else
+        serve_dns(n);
+}
 
 /* --- the component --- */
 
@@ -626,6 +749,7 @@ static int routes_only_new(struct env *env, const struct netproxy_options *o, st
     timer_init(&n->settle, update);
     timer_init(&n->forget, forget);
     timer_init(&n->again, prepare_again);
+    timer_init(&n->inspect, inspect);
     n->routes = routes_new(&(struct routes_options){
         .env = env, .client = o->client, .mode = ways, .cluster_cidr = o->cluster_cidr, .master_address = text});
     *ret = n;
@@ -674,7 +798,8 @@ int netproxy_new(struct env *env, const struct netproxy_options *o, struct netpr
     n->domain = mem_strdup(o->cluster_domain);
     dns_zone_init(&n->zone, n->domain);
     n->dns_address = mem_strdup(o->dns_address);
-    ip_host_port(slice_str(o->dns_address), o->dns_port, n->dns_listen, sizeof n->dns_listen);
+    n->dns_port = o->dns_port;
+    n->opens_firewall = o->open_firewall;
     n->upstream_count = upstream_count;
     memcpy(n->upstreams, upstreams, sizeof upstreams);
     if (upstream_count == 0)
@@ -688,12 +813,18 @@ int netproxy_new(struct env *env, const struct netproxy_options *o, struct netpr
     timer_init(&n->settle, update);
     timer_init(&n->forget, forget);
     timer_init(&n->again, prepare_again);
+    timer_init(&n->inspect, inspect);
     next_step(n);
     *ret = n;
     return 0;
 }
 
-bool netproxy_ready(const struct netproxy *n) { return n->routes_only ? routes_ready(n->routes, NULL) : n->applied; }
+static bool lacks_dns(const struct netproxy *n) { return n->dns_address[0] != '\0' && n->dns == NULL; }
+
+bool netproxy_ready(const struct netproxy *n)
+{
+    return n->routes_only ? routes_ready(n->routes, NULL) : n->applied && !lacks_dns(n);
+}
 
 void netproxy_waits(const struct netproxy *n, struct buf *out)
 {
@@ -702,6 +833,8 @@ void netproxy_waits(const struct netproxy *n, struct buf *out)
     else if (n->state == NETPROXY_PREPARING)
         buf_printf(out, "it prepares this machine%s%s", n->last.code == 0 ? "" : ", which fails: ",
                    n->last.code == 0 ? "" : n->last.message);
+    else if (lacks_dns(n))
+        buf_printf(out, "the cluster DNS cannot listen: %s", n->dns_trouble.message);
     else if (n->unsynced > 0)
         buf_append_str(out, "the apiservers have not told it all Services and EndpointSlices yet");
     else
@@ -738,6 +871,7 @@ void netproxy_metrics(const struct netproxy *n, struct buf *out)
         (unsigned long long)f.transactions, (unsigned long long)f.failures, (unsigned long long)f.flows_forgotten,
         n->announcer == NULL ? 0 : announcer_held(n->announcer), n->routes == NULL ? 0 : routes_held(n->routes),
         n->routes == NULL ? 0 : routes_tunnels(n->routes));
+    buf_printf(out, "# TYPE keelson_netproxy_repairs_total counter\nkeelson_netproxy_repairs_total %llu\n", (unsigned long long)n->repairs);
     if (n->guard != NULL)
         guard_metrics(n->guard, out);
     if (n->dns != NULL)
@@ -760,6 +894,9 @@ void netproxy_close(struct netproxy *n, void (*closed)(void *arg), void *arg)
     loop_timer_stop(&n->env->loop, &n->settle);
     loop_timer_stop(&n->env->loop, &n->again);
     loop_timer_stop(&n->env->loop, &n->forget);
+    loop_timer_stop(&n->env->loop, &n->inspect);
+    if (n->firewall != NULL)
+        firewall_close(n->firewall, part_closed, n);
     if (n->services != NULL) {
         informer_close(n->services, part_closed, n);
         informer_close(n->slices, part_closed, n);

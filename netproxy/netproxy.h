@@ -29,6 +29,7 @@ struct netproxy_options {
     const char *pod_network;    /* "auto", "routes", "vxlan" or "wireguard": how pods of other nodes are reached; "": not its task */
     const char *master_ip;      /* of a master without pods: only the routes to pods are kept. NULL on a node */
     bool masquerade;            /* what pods send out of the pod network gets the node's address; pod_network implies it */
+    bool open_firewall;         /* let pod traffic through the host's iptables firewall (firewall.h) */
     void (*serving)(void *arg); /* once: the DNS address is there and answers; NULL: nobody asks */
     void *arg;
 };

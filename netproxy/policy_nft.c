@@ -114,7 +114,24 @@ static int take_over(struct policy_nft *n, struct err *reterr)
     int rv = backend_run(n->backend, text.data, reterr);
     buf_release(&text);
     n->guards = rv == 0;
+    n->table = netfilter_table(backend_kernel(n->backend), n->batch.family, n->name);
     return rv;
+}
+
+/* The chains of single policies are not listed: there may be thousands, and an emptied one allows less, not more. */
+bool policy_nft_is_damaged(const struct policy_nft *n)
+{
+    static const char *const chains[] = {"ingress-guard", "ingress", "ingress-asked",
+                                         "egress-guard",  "egress",  "egress-asked"};
+    struct netfilter *kernel = backend_kernel(n->backend);
+    const enum ip_family family = n->batch.family;
+    if (n->name == NULL)
+        return netfilter_table(kernel, family, "kube-policies-1") != 0 ||
+               netfilter_table(kernel, family, "kube-policies-2") != 0;
+    bool damaged = n->guards && netfilter_table(kernel, family, n->name) != n->table;
+    for (size_t i = 0; n->guards && !damaged && i < ARRAY_LEN(chains); i++)
+        damaged = netfilter_rules(kernel, family, n->name, chains[i]) == 0;
+    return damaged;
 }
 
 bool policy_nft_waits(const struct policy_nft *n)

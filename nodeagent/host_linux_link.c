@@ -46,5 +46,5 @@ unsigned host_pod_mtu(const char *node_ip, unsigned tunnel_bytes)
         if (has_address(i, &wanted))
             mtu = mtu_of(i->ifa_name);
     freeifaddrs(all);
-    return mtu > tunnel_bytes ? mtu - tunnel_bytes : 0;
+    return mtu > tunnel_bytes && mtu <= UINT16_MAX /* no bridge takes that of lo */ ? mtu - tunnel_bytes : 0;
 }

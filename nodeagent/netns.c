@@ -7,11 +7,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/ip.h"
 #include "common/json.h"
+#include "common/kube/quantity.h"
 #include "common/mem.h"
 #include "nodeagent/host.h"
 
 #define RECORD_BYTES_MAX (1024 * 1024)
+#define RATE_MIN 1000 /* bits per second; both limits are Kubernetes' */
+#define RATE_MAX 1000000000000000
+#define BURST_BITS_MIN (8 * 128 * 1024) /* more than one offloaded TCP segment */
 
 /* --- the network: a name and its plugins --- */
 
@@ -46,11 +51,14 @@ static struct json *bridge_of(const struct netns_options *o, struct json_doc *d)
 
 static struct json *own_network(const struct netns_options *o, struct json_doc *d)
 {
-    struct json *list = json_new_object(d), *plugins = json_new_array(d), *ports = json_new_object(d);
+    struct json *list = json_new_object(d), *plugins = json_new_array(d), *ports = json_new_object(d), *bandwidth = json_new_object(d);
+    json_set_str(d, bandwidth, "type", "bandwidth");
+    json_set_bool(d, json_ensure_object(d, bandwidth, "capabilities"), "bandwidth", true);
     json_set_str(d, ports, "type", "portmap");
     json_set_bool(d, json_ensure_object(d, ports, "capabilities"), "portMappings", true);
     json_append(plugins, bridge_of(o, d));
     json_append(plugins, ports);
+    json_append(plugins, bandwidth);
     json_set_str(d, list, "cniVersion", "0.4.0");
     json_set_str(d, list, "name", "keelson");
     json_set(d, list, "plugins", plugins);
@@ -109,7 +117,7 @@ static int chosen_network(struct netns_call *c)
 
 /* --- what is kept until the pod is gone, so that also a later agent can take it away --- */
 
-/* ports-ID: host ports in the agent's own network. network-ID: the network that was chosen, with all that it was told. */
+/* ports-ID, bandwidth-ID: host ports and rate limits in the agent's own network. network-ID: the network that was chosen, with all that it was told. */
 static char *record_file(const struct netns_call *c, const char *what) { return mem_printf("%s/cni/%s-%s", c->o->root, what, c->id); }
 
 static int record_write(struct netns_call *c)
@@ -124,9 +132,19 @@ static int record_write(struct netns_call *c)
         json_set(c->doc, record, "ports", json_copy(c->doc, c->ports));
     if (c->result != NULL)
         json_set(c->doc, record, "result", json_copy(c->doc, c->result));
-    json_print(c->own ? c->ports : record, &text);
-    if (rv == 0)
+    if (c->bandwidth != NULL)
+        json_set(c->doc, record, "bandwidth", json_copy(c->doc, c->bandwidth));
+    if (rv == 0 && c->own && c->bandwidth != NULL) {
+        char *limits = record_file(c, "bandwidth");
+        json_print(c->bandwidth, &text);
+        rv = host_write_file(limits, buf_slice(&text), 0600, &c->err);
+        buf_reset(&text);
+        mem_free(limits);
+    }
+    if (rv == 0 && (!c->own || c->ports != NULL)) {
+        json_print(c->own ? c->ports : record, &text);
         rv = host_write_file(file, buf_slice(&text), 0600, &c->err);
+    }
     mem_free(file);
     mem_free(folder);
     buf_release(&text);
@@ -147,10 +165,39 @@ static struct json *record_read(struct netns_call *c, const char *what)
 
 static int record_remove(struct netns_call *c)
 {
-    char *file = record_file(c, c->own ? "ports" : "network");
+    char *file = record_file(c, c->own ? "ports" : "network"), *limits = record_file(c, "bandwidth");
     int rv = host_remove_tree(file, &c->err);
+    if (rv == 0)
+        rv = host_remove_tree(limits, &c->err);
     mem_free(file);
+    mem_free(limits);
     return rv;
+}
+
+static bool has_record(const struct netns_call *c) { return !c->own || c->ports != NULL || c->bandwidth != NULL; }
+
+/* The burst is a tenth of a second. containerd passes 4 Gbit, within which no limit applies. */
+static int bandwidth_read(struct netns_call *c, const struct json *annotations)
+{
+    static const struct {
+        const char *annotation, *rate, *burst;
+    } rows[] = {{"kubernetes.io/ingress-bandwidth", "ingressRate", "ingressBurst"},
+                {"kubernetes.io/egress-bandwidth", "egressRate", "egressBurst"}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const struct json *text = json_get(annotations, rows[i].annotation);
+        struct quantity q;
+        if (text == NULL)
+            continue;
+        const int64_t rate = quantity_parse(json_string(text), &q, NULL) == 0 ? quantity_value(q) : 0;
+        if (rate < RATE_MIN || rate > RATE_MAX)
+            return err_set(&c->err, ERR_BAD_REQUEST, "annotation %s: a rate from 1k to 1P bits per second is needed, such as 10M",
+                           rows[i].annotation);
+        if (c->bandwidth == NULL)
+            c->bandwidth = json_new_object(c->doc);
+        json_set_int(c->doc, c->bandwidth, rows[i].rate, rate);
+        json_set_int(c->doc, c->bandwidth, rows[i].burst, MIN(MAX(rate / 10, (int64_t)BURST_BITS_MIN), (int64_t)UINT32_MAX));
+    }
+    return 0;
 }
 
 static struct json *ports_of(const struct pod *p, struct json_doc *d)
@@ -182,9 +229,9 @@ static void run_release(struct netns_call *c)
 
 static void finish(struct netns_call *c, int status)
 {
-    if (status == 0 && c->adding && !c->own)
+    if (status == 0 && !c->portmap_only && c->adding && !c->own)
         status = record_write(c);
-    else if (status == 0 && !c->adding && (c->ports != NULL || !c->own))
+    else if (status == 0 && !c->portmap_only && !c->adding && has_record(c))
         status = record_remove(c);
     json_doc_free(c->doc);
     mem_free(c->id);
@@ -232,8 +279,13 @@ static void put_conf(const struct netns_call *c, const struct json *plugin, stru
     json_set_string(c->doc, conf, "name", json_string_at(c->network, "name"));
     if (c->result != NULL)
         json_set(c->doc, conf, "prevResult", json_copy(c->doc, c->result));
-    if (c->ports != NULL && json_bool_at(plugin, "capabilities.portMappings", false))
-        json_set(c->doc, json_ensure_object(c->doc, conf, "runtimeConfig"), "portMappings", json_copy(c->doc, c->ports));
+    const struct {
+        const char *name;
+        const struct json *value;
+    } capabilities[] = {{"portMappings", c->ports}, {"bandwidth", c->bandwidth}, {"io.kubernetes.cri.pod-annotations", c->annotations}};
+    for (size_t i = 0; i < ARRAY_LEN(capabilities); i++)
+        if (capabilities[i].value != NULL && json_bool(json_get(json_get(plugin, "capabilities"), capabilities[i].name), false))
+            json_set(c->doc, json_ensure_object(c->doc, conf, "runtimeConfig"), capabilities[i].name, json_copy(c->doc, capabilities[i].value));
     json_print(conf, out);
 }
 
@@ -267,7 +319,8 @@ static void run_plugin(struct netns_call *c, const struct json *plugin)
     bool alive = c->pid > 0 && host_stat(namespace, &st) == 0;
     c->environment[0] = mem_printf("CNI_COMMAND=%s", c->adding ? "ADD" : "DEL");
     c->environment[1] = mem_printf("CNI_CONTAINERID=%s", c->id);
-    c->environment[2] = mem_printf("CNI_NETNS=%s", alive ? namespace : "");
+    /* portmap enters no namespace, but an ADD has to name one. */
+    c->environment[2] = mem_printf("CNI_NETNS=%s", alive || c->portmap_only ? namespace : "");
     c->environment[3] = mem_strdup("CNI_IFNAME=eth0");
     c->environment[4] = mem_printf("CNI_PATH=%s", c->o->plugins);
     c->environment[5] = mem_printf("CNI_ARGS=%s", c->args);
@@ -283,7 +336,15 @@ static void run_plugin(struct netns_call *c, const struct json *plugin)
     proc_run(&c->env->proc, &c->run);
 }
 
-/* The next one, or the end. Nobody in the agent's own network calls portmap for nothing. */
+/* In the agent's own network a plugin is not called for nothing. */
+static bool is_skipped(const struct netns_call *c, struct slice type)
+{
+    if (c->portmap_only)
+        return !slice_is(type, "portmap");
+    return c->own && ((c->ports == NULL && slice_is(type, "portmap")) || (c->bandwidth == NULL && slice_is(type, "bandwidth")));
+}
+
+/* The next one, or the end. */
 static void go_on(struct netns_call *c)
 {
     const struct json *plugins = json_get(c->network, "plugins"), *plugin = NULL;
@@ -291,7 +352,7 @@ static void go_on(struct netns_call *c)
     while (plugin == NULL && c->called < count) {
         plugin = json_element(plugins, c->adding ? c->called : count - 1 - c->called);
         c->called++;
-        if (c->own && c->ports == NULL && slice_is(json_string_at(plugin, "type"), "portmap"))
+        if (is_skipped(c, json_string_at(plugin, "type")))
             plugin = NULL;
     }
     if (plugin != NULL)
@@ -322,7 +383,8 @@ static void begin(struct env *env, const struct netns_options *o, const char *id
     c->o = o;
     c->id = mem_strdup(id);
     c->doc = json_doc_new();
-    c->network = c->result = c->ports = NULL;
+    c->network = c->result = c->ports = c->bandwidth = c->annotations = NULL;
+    c->portmap_only = false;
     c->args = NULL;
     c->called = 0;
     c->pid = 0;
@@ -338,12 +400,15 @@ void netns_add(struct env *env, const struct netns_options *o, const char *id, i
                          p->namespace, p->name, id, p->uid);
     if (p->port_count > 0)
         c->ports = ports_of(p, c->doc);
-    int rv = 0;
+    const struct json *annotations = json_at(p->tree, "metadata.annotations");
+    int rv = bandwidth_read(c, annotations);
+    if (annotations != NULL && !c->own)
+        c->annotations = json_copy(c->doc, annotations);
     if (c->own)
         c->network = own_network(o, c->doc);
-    else
+    else if (rv == 0)
         rv = chosen_network(c);
-    if (rv == 0 && (c->ports != NULL || !c->own)) /* before the first rule is made */
+    if (rv == 0 && has_record(c)) /* before the first rule is made */
         rv = record_write(c);
     if (rv == 0)
         go_on(c);
@@ -360,6 +425,93 @@ void netns_remove(struct env *env, const struct netns_options *o, const char *id
     c->args = mem_slice_dup(json_string_at(record, "args"));
     c->network = c->own ? own_network(o, c->doc) : json_get(record, "network");
     c->ports = c->own ? record_read(c, "ports") : json_get(record, "ports");
+    c->bandwidth = c->own ? record_read(c, "bandwidth") : json_get(record, "bandwidth");
     c->result = json_get(record, "result");
+    go_on(c);
+}
+
+/* --- for netns_repair.c --- */
+
+struct finding {
+    const struct netns_options *o;
+    struct json_doc *doc;
+    struct json *pods;
+};
+
+static void on_record(void *arg, const char *name)
+{
+    struct finding *f = arg;
+    const bool own = slice_has_prefix(slice_str(name), SLICE("ports-"));
+    if (!own && !slice_has_prefix(slice_str(name), SLICE("network-")))
+        return;
+    struct netns_call c = {.o = f->o, .doc = f->doc, .id = mem_strdup(strchr(name, '-') + 1)};
+    struct json *record = record_read(&c, own ? "ports" : "network"), *pod = own ? json_new_object(f->doc) : record;
+    if (own && record != NULL) {
+        json_set(f->doc, pod, "network", own_network(f->o, f->doc));
+        json_set(f->doc, pod, "ports", record);
+    }
+    if (json_get(pod, "ports") != NULL) {
+        char *file = record_file(&c, own ? "ports" : "network");
+        json_set_str(f->doc, pod, "id", c.id);
+        json_set_str(f->doc, pod, "file", file);
+        json_append(f->pods, pod);
+        mem_free(file);
+    }
+    mem_free(c.id);
+}
+
+/* The record of the own network has no addresses. host-local has a file for each one, which begins with the pod's id. */
+static void on_lease(void *arg, const char *name)
+{
+    struct finding *f = arg;
+    struct buf text = {0};
+    struct ip address;
+    char *file = mem_printf("%s/cni/keelson/%s", f->o->root, name);
+    const bool is_lease = ip_read(slice_str(name), &address) && host_read_file(file, 0, RECORD_BYTES_MAX, &text, NULL) == 0;
+    struct slice rest = buf_slice(&text), id = slice_trim(slice_cut(&rest, '\r')), cidrs = slice_str(f->o->pod_cidr);
+    struct slice length = slice_cut(&cidrs, ',');
+    if (is_lease && (slice_find(length, ':') < length.size) != (ip_family(&address) == IP_V6))
+        length = cidrs;
+    (void)slice_cut(&length, '/');
+    for (size_t i = 0; is_lease && i < json_size(f->pods); i++) {
+        struct json *pod = json_element(f->pods, i);
+        if (!slice_equal(json_string_at(pod, "id"), id))
+            continue;
+        struct json *result = json_ensure_object(f->doc, pod, "result"), *ip = json_new_object(f->doc);
+        char *with_length = mem_printf("%s/%.*s", name, SLICE_ARGS(length));
+        if (json_get(result, "ips") == NULL)
+            json_set(f->doc, result, "ips", json_new_array(f->doc));
+        json_set_string(f->doc, result, "cniVersion", json_string_at(pod, "network.cniVersion"));
+        json_set_str(f->doc, ip, "version", ip_family(&address) == IP_V6 ? "6" : "4");
+        json_set_str(f->doc, ip, "address", with_length);
+        json_append(json_get(result, "ips"), ip);
+        mem_free(with_length);
+    }
+    mem_free(file);
+    buf_release(&text);
+}
+
+struct json *netns_host_ports(const struct netns_options *o, struct json_doc *d)
+{
+    struct finding f = {o, d, json_new_array(d)};
+    char *records = mem_printf("%s/cni", o->root), *leases = mem_printf("%s/cni/keelson", o->root);
+    (void)host_list(records, on_record, &f, NULL); /* absent before the first pod */
+    if (json_size(f.pods) > 0)
+        (void)host_list(leases, on_lease, &f, NULL); /* absent in another network */
+    mem_free(records);
+    mem_free(leases);
+    return f.pods;
+}
+
+void netns_call_portmap(struct env *env, const struct netns_options *o, const struct json *pod, bool adding, struct netns_call *c)
+{
+    begin(env, o, json_string_at(pod, "id").data, c);
+    c->adding = adding;
+    c->own = false;
+    c->portmap_only = true;
+    c->args = mem_slice_dup(json_string_at(pod, "args"));
+    c->network = json_copy(c->doc, json_get(pod, "network"));
+    c->ports = json_copy(c->doc, json_get(pod, "ports"));
+    c->result = json_copy(c->doc, json_get(pod, "result"));
     go_on(c);
 }

@@ -32,6 +32,7 @@ struct netns_call {
     struct proc_run run;
     struct json_doc *doc;                 /* of the next three */
     struct json *network, *ports, *result; /* result: what the last plugin of an add has answered; NULL: nobody has */
+    struct json *bandwidth, *annotations;  /* for plugins with these capabilities; NULL: none */
     size_t called;                        /* plugins so far */
     struct buf conf;
     const char *argv[2];
@@ -39,6 +40,7 @@ struct netns_call {
     int pid;
     struct err err;
     bool adding, own; /* own: the network is the agent's */
+    bool portmap_only;
 };
 
 /* `id` names the sandbox; `pid` its first process; `p` is needed during the call only. */
@@ -49,5 +51,11 @@ void netns_conf_find(const char *folder, struct buf *ret);
 void netns_conflist_print(const struct netns_options *o, struct buf *out);
 /* Gives address and ports back. Harmless when there are none. */
 void netns_remove(struct env *env, const struct netns_options *o, const char *id, struct netns_call *c);
+
+/* The pods that have host ports, from the agent's records: an array of {id, file, network, ports, result}. `file` exists
+ * until the pod is removed. */
+struct json *netns_host_ports(const struct netns_options *o, struct json_doc *d);
+/* Calls portmap alone for one of those. Changes no record. */
+void netns_call_portmap(struct env *env, const struct netns_options *o, const struct json *pod, bool adding, struct netns_call *c);
 
 #endif

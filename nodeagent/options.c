@@ -14,6 +14,7 @@
 #define RUNTIME_DEFAULT "crun"
 #define PAUSE_DEFAULT "keelson/pause:1"
 #define PLUGINS_DEFAULT "/usr/lib/cni:/opt/cni/bin"
+#define PLUGINS_OF_NETWORKS "/opt/cni/bin:/usr/lib/cni" /* a network installs the versions that it needs there */
 #define SOCKET_PATH_MAX 100 /* the kernel takes little more */
 
 #define PIDS_MAX_MAX 4194304 /* the kernel's PID_MAX_LIMIT */
@@ -266,7 +267,7 @@ struct nodeagent_options agent_options_component(const struct options *o, struct
         .image_endpoint = o->image_endpoint,
         .cgroup_root = o->cgroup_root,
         .pause_image = o->pause_image,
-        .cni_plugins = o->cni_plugins,
+        .cni_plugins = o->cni_conf_dir != NULL && strcmp(o->cni_plugins, PLUGINS_DEFAULT) == 0 ? PLUGINS_OF_NETWORKS : o->cni_plugins,
         .cni_conf_dir = o->cni_conf_dir,
         .tunnel_bytes = (unsigned)o->tunnel_bytes,
         .cluster_dns = o->cluster_dns,

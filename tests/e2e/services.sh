@@ -17,7 +17,7 @@ leads_to() { # service, its address, how many endpoints
     elif [ "$mode" = iptables ]; then
         [ "$(on_node iptables -t nat -S | grep -cE -- "^-A KUBE-SVC-.* \"default/$1:http -> .*KUBE-SEP")" = "$3" ]
     else
-        [ "$(on_node nft list map ip kube-proxy endpoints | grep -oF "$2 . tcp . 80 . 0x" | wc -l)" = "$3" ]
+        [ "$(on_node nft list map ip kube-proxy endpoints | grep -oF "$2 . tcp . 80 . " | wc -l)" = "$3" ]
     fi
 }
 phase_is() { [ "$(kubectl get pod "$1" -o 'jsonpath={.status.phase}')" = "$2" ]; }
@@ -28,10 +28,11 @@ from_pod() { # name, shell commands: runs them in a pod, prints what they say
     seen=$(kubectl logs "$1")
 }
 slice() { # service, port, "address@node"…
-    local service=$1 port=$2 list="" one
+    local service=$1 port=$2 list="" one node
     shift 2
     for one in "$@"; do
-        list+="${list:+,}{\"addresses\": [\"${one%@*}\"], \"nodeName\": \"${one#*@}\", \"conditions\": {\"ready\": true}}"
+        node=${one#*@}
+        list+="${list:+,}{\"addresses\": [\"${one%@*}\"], ${node:+\"nodeName\": \"$node\",} \"conditions\": {\"ready\": true}}"
     done
     kubectl apply -f - >/dev/null <<SLICE || fail "apply slice of $service"
 {"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "metadata": {"name": "$service-1",
@@ -100,6 +101,18 @@ step "from a pod"
 from_pod client "$(asks "$address" 60); curl -sSk -m 3 https://$network.254:6443/readyz 2>&1; true"
 balanced "from a pod" "$seen"
 expect "a host without a route to pods responds, because pods are masqueraded" '^ok$' "$seen"
+
+step "a pod reaches itself through an endpoint that names no node"
+kubectl create service clusterip itself --clusterip=10.96.200.9 --tcp=80 --dry-run=client -o json | jq 'del(.spec.selector) | .spec.ports[0].name = "http"' |
+    kubectl create -f - >/dev/null || fail "create"
+own=$(kubectl get pods -l app=web -o 'jsonpath={.items[0].metadata.name}')
+slice itself 8080 "${pods[0]%@*}@"
+until_true 5 "it does" kubectl exec "$own" -- curl -sf -m 1 10.96.200.9
+
+step "the rules are back after nft flush ruleset"
+on_node nft flush ruleset || fail "flush"
+until_true 2 "the Service responds" on_node curl -sf -m 0.2 "$address"
+until_true 2 "127.0.0.1 is guarded" on_node nft list table ip kube-proxy-localnet
 
 step "a client stays with its endpoint"
 from_pod loyal "$(asks "$sticky" 20)"

@@ -1,0 +1,269 @@
+/*   idle ──▶ listing ──▶ writing ──▶ idle        one variant of iptables at a time
+ *               └───────────────────▲
+ * The checksum of a variant is taken before it is listed. So any later change, our own included, causes one more
+ * listing. */
+#include "common/base.h"
+
+#include "common/mem.h"
+#include "netproxy/backend.h"
+#include "netproxy/firewall.h"
+
+#include <stdio.h>
+
+#define COMMAND_WAIT_MS 30000
+#define RETRY_MIN_MS 200
+#define RETRY_MAX_MS 60000
+
+/* Docker may use one variant and ufw the other one. A packet has to pass both. */
+static const struct variant {
+    const char *list, *restore;
+    enum ip_family family;
+    bool legacy;
+} variants[] = {
+    {"iptables-nft", "iptables-nft-restore", IP_V4, false},
+    {"iptables-legacy", "iptables-legacy-restore", IP_V4, true},
+    {"ip6tables-nft", "ip6tables-nft-restore", IP_V6, false},
+    {"ip6tables-legacy", "ip6tables-legacy-restore", IP_V6, true},
+};
+
+const char firewall_remove_script[] = "for t in iptables-nft iptables-legacy ip6tables-nft ip6tables-legacy; do\n"
+                                      "    $t-save | grep -q '^:KEELSON-FORWARD ' || continue\n"
+                                      "    for c in FORWARD INPUT; do\n"
+                                      "        while $t -w 10 -D $c -j KEELSON-$c; do :; done\n"
+                                      "        $t -w 10 -F KEELSON-$c && $t -w 10 -X KEELSON-$c\n"
+                                      "    done\n"
+                                      "done\n";
+
+enum firewall_state { FIREWALL_IDLE, FIREWALL_LISTING, FIREWALL_WRITING };
+
+struct firewall {
+    struct env *env;
+    struct netfilter *kernel;
+    struct firewall_needs needs[IP_FAMILIES];
+    struct {
+        uint64_t sum;      /* when it was last listed */
+        bool written;      /* by this process, whose options may differ from those of the last one */
+        unsigned retry_ms; /* 0: the last command succeeded */
+        uint64_t retry_at_ms;
+    } known[ARRAY_LEN(variants)];
+    enum firewall_state state;
+    size_t current;
+    struct proc_run command;
+    const char *words[5];
+    struct buf input;
+    struct timer retry;
+    struct deferred end;
+    void (*closed)(void *arg); /* NULL: it is not closing */
+    void *closed_arg;
+};
+
+/* --- what to change --- */
+
+/* A rule that ends the chain for every packet, or after which ufw logs every packet as blocked. */
+static bool is_default(struct slice rule)
+{
+    return slice_is(rule, "-j DROP") || slice_has_prefix(rule, SLICE("-j REJECT")) ||
+           slice_has_prefix(rule, SLICE("-j ufw-after-logging-")) ||
+           slice_has_prefix(rule, SLICE("-j ufw6-after-logging-"));
+}
+
+struct chain_state {
+    unsigned rules;        /* of our chain */
+    unsigned jumps, place; /* to our chain; the number of the last such rule */
+    unsigned before;       /* others' rules before the default */
+};
+
+static struct chain_state read_chain(struct slice listing, const char *hook)
+{
+    struct chain_state s = {.rules = 0};
+    char own[32], jump[40];
+    unsigned number = 0;
+    bool ended = false;
+    (void)snprintf(own, sizeof own, "KEELSON-%s", hook);
+    (void)snprintf(jump, sizeof jump, "-j %s", own);
+    while (listing.size > 0) {
+        struct slice rule = slice_cut(&listing, '\n');
+        if (!slice_is(slice_cut(&rule, ' '), "-A"))
+            continue;
+        const struct slice chain = slice_cut(&rule, ' ');
+        s.rules += slice_is(chain, own);
+        if (!slice_is(chain, hook))
+            continue;
+        number++;
+        ended = ended || is_default(rule);
+        if (slice_is(rule, jump)) {
+            s.jumps++;
+            s.place = number;
+        } else if (!ended) {
+            s.before++;
+        }
+    }
+    return s;
+}
+
+static void change_chain(struct slice listing, const char *hook, struct slice rules, bool rewrite, struct buf *out)
+{
+    const struct chain_state s = read_chain(listing, hook);
+    unsigned count = 0;
+    for (size_t i = 0; i < rules.size; i++)
+        count += rules.data[i] == '\n';
+    if (!rewrite && s.rules == count && s.jumps == 1 && s.place == s.before + 1)
+        return;
+    buf_printf(out, ":KEELSON-%s - [0:0]\n", hook);
+    buf_append_slice(out, rules);
+    for (unsigned i = 0; i < s.jumps; i++)
+        buf_printf(out, "-D %s -j KEELSON-%s\n", hook, hook);
+    buf_printf(out, "-I %s %u -j KEELSON-%s\n", hook, s.before + 1, hook);
+}
+
+/* The mark covers connections to a Service where neither end is a pod, such as from a node port to another host. */
+void firewall_changes(const struct firewall_needs *needs, struct slice listing, bool rewrite, struct buf *out)
+{
+    static const char *const protocols[] = {"udp", "tcp"};
+    struct buf rules = {0}, changes = {0};
+    buf_printf(&rules,
+               "-A KEELSON-FORWARD -s %s -j ACCEPT\n-A KEELSON-FORWARD -d %s -j ACCEPT\n"
+               "-A KEELSON-FORWARD -m connmark --mark " BACKEND_MASQUERADE "/" BACKEND_MASQUERADE " -j ACCEPT\n",
+               needs->cidr, needs->cidr);
+    change_chain(listing, "FORWARD", buf_slice(&rules), rewrite, &changes);
+    buf_reset(&rules);
+    for (size_t i = 0; needs->dns_address != NULL && i < ARRAY_LEN(protocols); i++)
+        buf_printf(&rules, "-A KEELSON-INPUT -s %s -d %s -p %s --dport %u -j ACCEPT\n", needs->cidr, needs->dns_address,
+                   protocols[i], needs->dns_port);
+    change_chain(listing, "INPUT", buf_slice(&rules), rewrite, &changes);
+    if (changes.size > 0)
+        buf_printf(out, "*filter\n%sCOMMIT\n", changes.data);
+    buf_release(&rules);
+    buf_release(&changes);
+}
+
+/* --- carrying it out --- */
+
+/* 0: this variant holds no firewall. */
+static uint64_t sum_of(struct firewall *f, const struct variant *v)
+{
+    static const char *const chains[] = {"FORWARD", "INPUT", "KEELSON-FORWARD", "KEELSON-INPUT"};
+    if (f->needs[v->family].cidr == NULL)
+        return 0;
+    if (v->legacy)
+        return netfilter_legacy(v->family, "filter");
+    if (!netfilter_has_chain(f->kernel, v->family, "filter", "FORWARD") &&
+        !netfilter_has_chain(f->kernel, v->family, "filter", "INPUT"))
+        return 0;
+    uint64_t sum = netfilter_table(f->kernel, v->family, "filter");
+    for (size_t i = 0; i < ARRAY_LEN(chains); i++)
+        sum = sum * 31 + netfilter_rules(f->kernel, v->family, "filter", chains[i]);
+    return sum;
+}
+
+static void commanded(struct proc_run *run, int status, const struct proc_exit *exit);
+
+static void command(struct firewall *f, enum firewall_state state)
+{
+    const struct variant *v = &variants[f->current];
+    const bool lists = state == FIREWALL_LISTING;
+    const char *const words[] = {lists ? v->list : v->restore, "-w", "10", lists ? "-S" : "--noflush", NULL};
+    memcpy(f->words, words, sizeof words);
+    f->state = state;
+    f->command = (struct proc_run){.argv = f->words,
+                                   .input = buf_slice(&f->input),
+                                   .stdout_fd = -1,
+                                   .stderr_fd = -1,
+                                   .timeout_ms = COMMAND_WAIT_MS,
+                                   .done = commanded,
+                                   .data = f};
+    proc_run(&f->env->proc, &f->command);
+}
+
+void firewall_check(struct firewall *f)
+{
+    const uint64_t now_ms = clock_monotonic_ms(&f->env->clock);
+    for (size_t i = 0; f->state == FIREWALL_IDLE && i < ARRAY_LEN(variants); i++) {
+        const uint64_t sum = sum_of(f, &variants[i]);
+        const bool failed = f->known[i].retry_ms > 0;
+        if (sum == 0 || (sum == f->known[i].sum && !failed))
+            continue;
+        if (sum == f->known[i].sum && now_ms < f->known[i].retry_at_ms) {
+            loop_timer_start(&f->env->loop, &f->retry, RETRY_MIN_MS);
+            continue;
+        }
+        f->known[i].sum = sum;
+        f->current = i;
+        buf_reset(&f->input);
+        command(f, FIREWALL_LISTING);
+    }
+}
+
+/* The first failure is usually a firewall that was being reloaded. */
+static void note_failure(struct firewall *f, const char *why)
+{
+    unsigned *retry_ms = &f->known[f->current].retry_ms;
+    *retry_ms = MIN(MAX(*retry_ms * 2, (unsigned)RETRY_MIN_MS), (unsigned)RETRY_MAX_MS);
+    f->known[f->current].retry_at_ms = clock_monotonic_ms(&f->env->clock) + *retry_ms;
+    if (*retry_ms > RETRY_MIN_MS)
+        log_error(f->env->log, "cannot let pod traffic through the host's firewall",
+                  "program=%s reason=\"%.200s\" retry_ms=%u", f->words[0], why, *retry_ms);
+}
+
+static void commanded(struct proc_run *run, int status, const struct proc_exit *exit)
+{
+    struct firewall *f = run->data;
+    const struct variant *v = &variants[f->current];
+    const bool good = status == 0 && exit->code == 0 && exit->signal == 0, listed = f->state == FIREWALL_LISTING;
+    f->state = FIREWALL_IDLE;
+    if (good && listed)
+        firewall_changes(&f->needs[v->family], buf_slice(&run->output), !f->known[f->current].written, &f->input);
+    if (!good && f->closed == NULL)
+        note_failure(f, status != 0 ? run->err.message : run->errors.size == 0 ? "" : run->errors.data);
+    buf_release(&run->output);
+    buf_release(&run->errors);
+    if (f->closed != NULL) {
+        loop_defer(&f->env->loop, &f->end);
+        return;
+    }
+    if (good && listed && f->input.size > 0) {
+        command(f, FIREWALL_WRITING);
+        return;
+    }
+    if (good)
+        f->known[f->current].retry_ms = 0;
+    if (good && !listed) {
+        f->known[f->current].written = true;
+        log_info(f->env->log, "the host's firewall lets pod traffic through", "program=%s", v->list);
+    }
+    firewall_check(f);
+}
+
+static void retry(struct timer *t) { firewall_check(container_of(t, struct firewall, retry)); }
+
+static void end(struct deferred *d)
+{
+    struct firewall *f = container_of(d, struct firewall, end);
+    void (*closed)(void *arg) = f->closed;
+    void *arg = f->closed_arg;
+    buf_release(&f->input);
+    mem_free(f);
+    closed(arg);
+}
+
+struct firewall *firewall_new(struct env *env, struct netfilter *kernel, const struct firewall_needs needs[IP_FAMILIES])
+{
+    struct firewall *f = NEW(struct firewall);
+    f->env = env;
+    f->kernel = kernel;
+    memcpy(f->needs, needs, sizeof f->needs);
+    timer_init(&f->retry, retry);
+    deferred_init(&f->end, end);
+    return f;
+}
+
+void firewall_close(struct firewall *f, void (*closed)(void *arg), void *arg)
+{
+    f->closed = closed;
+    f->closed_arg = arg;
+    loop_timer_stop(&f->env->loop, &f->retry);
+    if (f->state == FIREWALL_IDLE)
+        loop_defer(&f->env->loop, &f->end);
+    else
+        proc_run_kill(&f->env->proc, &f->command);
+}

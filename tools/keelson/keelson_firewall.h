@@ -1,0 +1,12 @@
+/* Pure: what a host firewall blocks of the cluster's traffic, judged from its listing, for keelson doctor. It follows
+ * no jumps. A port counts as open when any rule could accept it, so a firewall that works is not reported. */
+#ifndef TOOLS_KEELSON_FIREWALL_H
+#define TOOLS_KEELSON_FIREWALL_H
+
+#include "common/base.h"
+
+/* `listing` is the output of `iptables-save -t filter`, or of `nft list table`. `pods` is the network of all pods. */
+bool firewall_blocks_port(struct slice listing, const char *pods, const char *protocol, unsigned port, bool from_pods);
+bool firewall_blocks_forwarding(struct slice listing, const char *pods);
+
+#endif
