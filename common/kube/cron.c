@@ -1,6 +1,8 @@
 #include "common/base.h"
 
 #include "common/kube/cron.h"
+#include "common/clock.h"
+#include "common/json.h"
 #include "common/zone.h"
 
 #include <ctype.h>
@@ -220,4 +222,15 @@ int64_t cron_next(const struct cron *c, struct slice zone, int64_t seconds)
         at = MAX(at, before + 60);
     }
     return 0;
+}
+
+int64_t cron_job_first_due(const struct json *cron_job)
+{
+    const struct slice zone = json_string_at(cron_job, "spec.timeZone");
+    struct cron schedule;
+    int64_t created_us;
+    if (time_parse(json_string_at(cron_job, "metadata.creationTimestamp"), &created_us) != 0 ||
+        cron_parse(json_string_at(cron_job, "spec.schedule"), &schedule, NULL) != 0 || (zone.size > 0 && !zone_exists(zone)))
+        return 0;
+    return cron_next(&schedule, zone, created_us / 1000000);
 }

@@ -19,4 +19,8 @@ int cron_parse(struct slice text, struct cron *ret, struct err *reterr);
  * years, such as 30 February. */
 int64_t cron_next(const struct cron *c, struct slice zone, int64_t seconds);
 
+/* When a CronJob is first due after its creation, in seconds since 1970; 0: never, or its schedule or zone is invalid. */
+struct json;
+int64_t cron_job_first_due(const struct json *cron_job);
+
 #endif

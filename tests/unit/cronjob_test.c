@@ -210,10 +210,25 @@ static void keeps_a_history(void **state)
     plan_free(p);
 }
 
+/* `keelson status` calls a CronJob idle only after this time. */
+static void first_due(void **state)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *o;
+    (void)state;
+    assert_ok(json_parse(d, SLICE("{\"metadata\":{\"creationTimestamp\":\"2026-01-01T12:00:00Z\"},"
+                                  "\"spec\":{\"schedule\":\"0 3 * * *\",\"timeZone\":\"Europe/Berlin\"}}"), &o, NULL));
+    assert_int_equal(cron_job_first_due(o), us_of("2026-01-02T02:00:00Z") / 1000000);
+    json_set_str(d, json_get(o, "spec"), "timeZone", "Nowhere");
+    assert_int_equal(cron_job_first_due(o), 0);
+    json_doc_free(d);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(next_times),
+        cmocka_unit_test(first_due),
         cmocka_unit_test_setup_teardown(one_for_each_time, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(makes_up_the_last_one_only, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(its_first_time_counts, fake_view_setup, fake_view_teardown),

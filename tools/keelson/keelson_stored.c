@@ -6,6 +6,7 @@
 #include "common/http.h"
 #include "common/json.h"
 #include "common/kube/client.h"
+#include "common/kube/cron.h"
 #include "common/map.h"
 #include "common/mem.h"
 #include "common/tls.h"
@@ -64,11 +65,11 @@ static int64_t cron_job(const struct look *l, const struct json *o)
 {
     const struct json *since = json_get(json_at(o, "metadata.annotations"), "keelson.io/scheduled-since");
     int64_t us = -1;
-    (void)l;
     if (time_parse(json_string(since), &us) == 0 || json_bool_at(o, "spec.suspend", false) ||
         json_at(o, "status.lastScheduleTime") != NULL)
         return us;
-    return 0;
+    const int64_t due_s = cron_job_first_due(o); /* until then its controller leaves no trace */
+    return due_s > 0 && due_s < (l->now_us - NEW_US) / 1000000 ? 0 : -1;
 }
 
 /* Its conditions say that its controller looked at it, and not when it did so first. */
