@@ -226,6 +226,17 @@ int host_measure_main(int argc, char **argv);
  * mounts. */
 int host_volume_remove(const char *folder, const char *name, struct err *reterr);
 
+/* For `nodeagent image`; they wait. */
+struct host_blob {
+    char digest[72]; /* "sha256:…" */
+    uint64_t size_bytes;
+    const char *compression; /* "gzip" or "zstd"; NULL: neither */
+};
+/* Stores the regular file DIRECTORY/PATH in an OCI layout under its digest. `is_own`: it is linked instead of copied, and
+ * `path` must stay within `directory`. */
+int host_blob_store(const char *directory, const char *path, bool is_own, const char *layout, struct host_blob *ret, struct err *reterr);
+int host_program_run(const char *const *argv, struct buf *out, struct err *reterr); /* ERR_IO with its last line; `out` may be NULL */
+
 #define HOST_APPARMOR_DEFAULT "keelson-default"
 int host_apparmor_load(struct err *reterr); /* that profile, unless the kernel has it; waits, and is for shims */
 

@@ -1,8 +1,8 @@
 /* `nodeagent unpack`: extracts one image layer into a directory that overlayfs can stack. image.c starts it.
  *
- * It follows containerd in two points that tar(1) has no option for. Symbolic links in a path are resolved within the
- * layer. A parent directory that has no entry gets its owner and mode from the layers below.
- * The process is chrooted into the layer while it extracts, so no entry can name a file outside it. */
+ * It follows containerd in two points that tar(1) and libarchive have no option for. Symbolic links in a path are
+ * resolved within the layer. A parent directory that has no entry gets its owner and mode from the layers below. The
+ * process is chrooted into the layer while it extracts, so no entry can name a file outside it. */
 #include "common/base.h"
 #include "nodeagent/host.h"
 
@@ -15,7 +15,6 @@
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
-#include <sys/wait.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -34,16 +33,14 @@ struct directory_time {
 };
 
 struct unpack {
-    FILE *input;
-    pid_t decompressor; /* 0: none */
-    struct image_tar tar;
+    int input;
+    struct image_tar *tar;
     int lowers[LOWERS_MAX]; /* topmost first */
     size_t lower_count;
     bool inherits;
     char parent_name[PATH_MAX], parent[PATH_MAX]; /* of the last entry: as named, and resolved */
     const struct directory_time *times;
     struct arena arena;
-    int file;
     const char *path; /* of the entry that is being created */
     struct err err;
 };
@@ -178,28 +175,29 @@ static int parent_make(struct unpack *u, const char *name)
 
 /* --- entries --- */
 
-static int on_contents(void *arg, int64_t offset, struct slice bytes)
+static int contents_write(struct unpack *u, int fd, int64_t size_bytes)
 {
-    struct unpack *u = arg;
-    while (bytes.size > 0) {
-        const ssize_t n = pwrite(u->file, bytes.data, bytes.size, offset);
-        if (n < 0)
-            return failed(u, "write", u->path);
-        bytes = slice_from(bytes, (size_t)n);
-        offset += n;
-    }
-    return 0;
+    struct slice piece;
+    int64_t offset = 0;
+    int rv;
+    while ((rv = image_tar_piece(u->tar, &offset, &piece, &u->err)) > 0)
+        while (piece.size > 0) {
+            const ssize_t n = pwrite(fd, piece.data, piece.size, offset);
+            if (n < 0)
+                return failed(u, "write", u->path);
+            piece = slice_from(piece, (size_t)n);
+            offset += n;
+        }
+    return rv == 0 && ftruncate(fd, size_bytes) != 0 ? failed(u, "write", u->path) : rv; /* it may end with a hole */
 }
 
 static int file_create(struct unpack *u, const struct image_tar_entry *e)
 {
-    u->file = open(u->path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (u->file < 0)
+    const int fd = open(u->path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (fd < 0)
         return failed(u, "create", u->path);
-    int rv = image_tar_contents(&u->tar, on_contents, u, &u->err);
-    if (rv == 0 && u->tar.sparse && ftruncate(u->file, e->size_bytes) != 0)
-        rv = failed(u, "write", u->path);
-    return close(u->file) != 0 && rv == 0 ? failed(u, "write", u->path) : rv;
+    const int rv = contents_write(u, fd, e->size_bytes);
+    return close(fd) != 0 && rv == 0 ? failed(u, "write", u->path) : rv;
 }
 
 static bool hard_link_create(const char *name, const char *path)
@@ -213,14 +211,13 @@ static bool hard_link_create(const char *name, const char *path)
 
 static int node_create(struct unpack *u, const struct image_tar_entry *e)
 {
-    const dev_t device = makedev((unsigned)e->major, (unsigned)e->minor);
     bool done = false;
     switch (e->type) {
     case IMAGE_TAR_FILE: return file_create(u, e);
     case IMAGE_TAR_HARD_LINK: done = hard_link_create(e->link, u->path); break;
     case IMAGE_TAR_SYMLINK: done = symlink(e->link, u->path) == 0; break;
-    case IMAGE_TAR_CHAR: done = mknod(u->path, S_IFCHR | 0600, device) == 0; break;
-    case IMAGE_TAR_BLOCK: done = mknod(u->path, S_IFBLK | 0600, device) == 0; break;
+    case IMAGE_TAR_CHAR: done = mknod(u->path, S_IFCHR | 0600, e->device) == 0; break;
+    case IMAGE_TAR_BLOCK: done = mknod(u->path, S_IFBLK | 0600, e->device) == 0; break;
     case IMAGE_TAR_DIRECTORY: done = mkdir(u->path, 0700) == 0 || errno == EEXIST; break;
     case IMAGE_TAR_FIFO: done = mkfifo(u->path, 0600) == 0; break;
     }
@@ -239,8 +236,9 @@ static int attributes_set(struct unpack *u, const struct image_tar_entry *e)
     struct stat st;
     if (lchown(u->path, (uid_t)e->uid, (gid_t)e->gid) != 0 || lstat(u->path, &st) != 0)
         return failed(u, "set the owner of", u->path);
-    for (const struct image_tar_xattr *a = e->xattrs; a != NULL; a = a->next)
-        if (xattr_is_allowed(a->name) && lsetxattr(u->path, a->name, a->value.data, a->value.size, 0) != 0 &&
+    const char *name;
+    for (struct slice value; image_tar_xattr(u->tar, &name, &value);)
+        if (xattr_is_allowed(name) && lsetxattr(u->path, name, value.data, value.size, 0) != 0 &&
             (errno == ENOSPC || errno == EIO)) /* others are labels of another system, or of a link */
             return failed(u, "set an attribute of", u->path);
     if (!S_ISLNK(st.st_mode) && chmod(u->path, (mode_t)(e->mode & 07777)) != 0)
@@ -315,7 +313,7 @@ static int extract(struct unpack *u)
 {
     struct image_tar_entry e;
     int rv;
-    while ((rv = image_tar_next(&u->tar, &e, &u->err)) > 0)
+    while ((rv = image_tar_next(u->tar, &e, &u->err)) > 0)
         if ((rv = entry_apply(u, &e)) < 0)
             break;
     if (rv < 0)
@@ -341,64 +339,19 @@ static int extract_within(struct unpack *u, const char *directory)
 
 /* --- input --- */
 
-static size_t input_read(void *arg, void *into, size_t size) { return fread(into, 1, size, arg); }
-
-/* NULL: the file is not compressed. */
-static const char *decompressor_of(int fd)
-{
-    static const struct {
-        const char *magic, *program;
-    } formats[] = {{"\x1f\x8b\x08", "gzip"},
-                   {"\x28\xb5\x2f\xfd", "zstd"},
-                   {"\x50\x2a\x4d\x18", "zstd"},
-                   {"\xfd"
-                    "7zXZ",
-                    "xz"},
-                   {"BZh91AY&SY", "bzip2"}};
-    char head[16] = {0};
-    if (pread(fd, head, sizeof head, 0) < 0)
-        return NULL; /* the first read fails, too */
-    for (size_t i = 0; i < ARRAY_LEN(formats); i++)
-        if (memcmp(head, formats[i].magic, strlen(formats[i].magic)) == 0)
-            return formats[i].program;
-    return NULL;
-}
-
 static int input_open(struct unpack *u, const char *file)
 {
-    int fd = open(file, O_RDONLY | O_CLOEXEC), ends[2];
-    if (fd < 0)
-        return failed(u, "open", file);
-    const char *program = decompressor_of(fd);
-    if (program != NULL) {
-        if (pipe2(ends, O_CLOEXEC) != 0 || (u->decompressor = fork()) < 0)
-            return failed(u, "start", program);
-        if (u->decompressor == 0) {
-            (void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
-            if (dup2(fd, STDIN_FILENO) >= 0 && dup2(ends[1], STDOUT_FILENO) >= 0)
-                (void)execlp(program, program, "-dc", NULL);
-            (void)fprintf(stderr, "cannot run %s: %s\n", program, strerror(errno));
-            _exit(127);
-        }
-        (void)close(ends[1]);
-        (void)close(fd);
-        fd = ends[0];
-    }
-    u->input = fdopen(fd, "r");
-    u->tar = (struct image_tar){.read = input_read, .arg = u->input};
-    return u->input == NULL ? failed(u, "open", file) : 0;
+    u->input = strcmp(file, "-") == 0 ? STDIN_FILENO : open(file, O_RDONLY | O_CLOEXEC);
+    return u->input < 0 ? failed(u, "open", file) : image_tar_open(u->input, &u->tar, &u->err);
 }
 
-/* The checksum of a compressed stream is at its end, behind the end of the archive. */
-static int input_finish(struct unpack *u)
+/* The writer of a pipe would fail at the padding behind the end of the archive. */
+static void input_drain(const struct unpack *u)
 {
     char rest[BUFSIZ];
-    int status = 0;
-    while (!feof(u->input) && !ferror(u->input))
-        (void)fread(rest, 1, sizeof rest, u->input);
-    if (ferror(u->input) || (u->decompressor > 0 && (waitpid(u->decompressor, &status, 0) < 0 || status != 0)))
-        return err_set(&u->err, ERR_CORRUPT, "the layer cannot be read to its end");
-    return 0;
+    struct stat st;
+    while (fstat(u->input, &st) == 0 && S_ISFIFO(st.st_mode) && read(u->input, rest, sizeof rest) > 0)
+        ;
 }
 
 static int lowers_open(struct unpack *u, const char *layers_directory, const char *names)
@@ -430,14 +383,14 @@ int host_unpack_main(int argc, char **argv)
     if (rv == 0)
         rv = extract_within(&u, directory);
     if (rv == 0)
-        rv = input_finish(&u);
+        input_drain(&u);
     if (rv < 0) {
         (void)fprintf(stderr, "%s\n", u.err.message);
         (void)host_remove_tree(directory, NULL); /* a disk that was too small must not stay full */
     } else if (u.inherits) {
         (void)puts(HOST_UNPACK_INHERITS);
     }
-    image_tar_release(&u.tar);
+    image_tar_free(u.tar);
     arena_clear(&u.arena);
     return rv < 0;
 }

@@ -66,24 +66,6 @@ void image_collect_used(struct image_collect *c, const char *id)
 
 /* --- a round --- */
 
-/* Every blob that the images of the index need, but those of `without`. */
-static void needed_blobs(struct image_collect *c, const struct json *index, struct slice without, struct json_doc *d,
-                         struct map *ret)
-{
-    struct json_iterator at = json_iterate(json_get(index, "manifests"));
-    while (json_next(&at)) {
-        struct slice digest = json_string(json_get(at.value, "digest"));
-        struct json *manifest;
-        if (slice_equal(digest, without) || image_layout_blob(c->o.layout, digest, d, &manifest, NULL) < 0)
-            continue; /* unreadable: nobody can use it */
-        (void)map_put(ret, digest, c);
-        (void)map_put(ret, json_string_at(manifest, "config.digest"), c);
-        struct json_iterator layer = json_iterate(json_get(manifest, "layers"));
-        while (json_next(&layer))
-            (void)map_put(ret, json_string(json_get(layer.value, "digest")), c);
-    }
-}
-
 /* The image that was needed last the longest ago, and that may go; empty: none. */
 static struct slice victim(const struct image_collect *c, const struct json *index, struct json_doc *d)
 {
@@ -152,14 +134,14 @@ static void sweep_gone(void *arg, const char *name)
 }
 
 /* An image, with what only it needs; without one, layers that no image of the node's own layout needs. */
-static void round_plan(struct image_collect *c)
+static void round_plan(struct image_collect *c, bool removes_image)
 {
     struct json_doc *d = json_doc_new();
     struct json *index = NULL;
     struct map needed = {0};
     (void)image_layout_index(c->o.layout, d, &index, NULL); /* none before the first pull */
-    struct slice image = victim(c, index, d);
-    needed_blobs(c, index, image, d, &needed);
+    struct slice image = removes_image ? victim(c, index, d) : (struct slice){0};
+    image_layout_needs(c->o.layout, index, image, d, &needed);
     struct sweep s = {.c = c, .needed = &needed};
     if (image.size > 0) {
         struct json *manifest = NULL;
@@ -238,6 +220,14 @@ static void on_removed(struct proc_run *run, int status, const struct proc_exit 
         round_begin(c);
 }
 
+/* True once for each request. Blobs cannot be swept during a pull. */
+static bool sweep_is_wanted(struct image_collect *c)
+{
+    struct host_stat st;
+    const char *path = arena_printf(&c->arena, "%s/" IMAGE_COLLECT_WANTED, c->o.root);
+    return !c->o.pulls(c->o.users[0].arg) && host_stat(path, &st) == 0 && host_remove_empty(path, NULL) == 0;
+}
+
 static void round_begin(struct image_collect *c)
 {
     unsigned percent = percent_used(c);
@@ -248,8 +238,8 @@ static void round_begin(struct image_collect *c)
     remove_path(c, c->o.self);
     remove_path(c, "remove");
     (void)host_list(c->o.layers, sweep_gone, c, NULL); /* the store's own: it is there */
-    if (wants_room)
-        round_plan(c);
+    if (wants_room || sweep_is_wanted(c))
+        round_plan(c, wants_room);
     if (c->argc == 2) {
         if (wants_room && !c->told)
             log_warn(c->o.env->log, "room is wanted on the disk, and no image is unused", "used_percent=%u folder=%s",

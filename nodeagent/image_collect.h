@@ -1,6 +1,6 @@
 /* Makes room on the node's disk: from `high_percent` in use on, images go that no container uses, the one first that
- * was needed last the longest ago, until `low_percent` is reached. Then unpacked layers go that only preloaded images
- * need, and what pulls have left that failed. */
+ * was needed last the longest ago, until `low_percent` is reached. Then unpacked layers go that only preloaded or
+ * imported images need, and what pulls have left that failed. */
 #ifndef NODEAGENT_IMAGE_COLLECT_H
 #define NODEAGENT_IMAGE_COLLECT_H
 
@@ -10,6 +10,9 @@
 #define IMAGE_COLLECT_MS 60000 /* between two looks at the disk */
 #define IMAGE_COLLECT_AGE_MS                                                                                           \
     600000 /* an image that was asked for less long ago stays: a container may be about to restart */
+
+/* A file in `root`: `nodeagent image` has removed or replaced an image, and the next look removes what that leaves. */
+#define IMAGE_COLLECT_WANTED "sweep-images"
 
 /* Whoever has containers. */
 struct image_users {

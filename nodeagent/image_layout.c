@@ -8,10 +8,8 @@
 
 #define FILE_BYTES_MAX (4 * 1024 * 1024)
 #define NAME_KEY "org.opencontainers.image.ref.name"
-#define FULL_NAME_KEY "io.containerd.image.name" /* where it is set, NAME_KEY is only the tag */
 #define SOURCE_KEY "io.keelson.image.source-digest"
 #define ADDED_KEY "io.keelson.image.added-ms"
-#define INDEX_DEPTH_MAX 4
 
 bool image_digest_valid(struct slice digest)
 {
@@ -53,13 +51,18 @@ int image_layout_index(const char *layout, struct json_doc *d, struct json **ret
     return rv;
 }
 
-static const struct json *platform_find(const struct json *index, const char *architecture)
+bool image_entry_is_for(const struct json *entry, const char *architecture)
+{
+    return slice_is(json_string_at(entry, "platform.os"), "linux") &&
+           slice_is(json_string_at(entry, "platform.architecture"), architecture);
+}
+
+const struct json *image_index_platform(const struct json *index, const char *architecture)
 {
     const struct json *any = NULL;
     struct json_iterator at = json_iterate(json_get(index, "manifests"));
     while (json_next(&at)) {
-        if (slice_is(json_string_at(at.value, "platform.os"), "linux") &&
-            slice_is(json_string_at(at.value, "platform.architecture"), architecture))
+        if (image_entry_is_for(at.value, architecture))
             return at.value;
         if (any == NULL && json_get(at.value, "platform") == NULL)
             any = at.value;
@@ -70,16 +73,34 @@ static const struct json *platform_find(const struct json *index, const char *ar
 int image_layout_manifest(const char *layout, struct slice digest, const char *architecture, struct json_doc *d,
                           struct json **ret, struct err *reterr)
 {
-    for (int depth = 0; depth < INDEX_DEPTH_MAX; depth++) {
+    for (int depth = 0; depth < IMAGE_INDEX_DEPTH_MAX; depth++) {
         int rv = image_layout_blob(layout, digest, d, ret, reterr);
         if (rv < 0 || json_get(*ret, "manifests") == NULL)
             return rv;
-        const struct json *entry = platform_find(*ret, architecture);
+        const struct json *entry = image_index_platform(*ret, architecture);
         if (entry == NULL)
             return err_set(reterr, ERR_FORMAT, "no match for platform linux/%s in the image's index", architecture);
         digest = image_layout_digest(entry);
     }
-    return err_set(reterr, ERR_CORRUPT, "image indexes are nested deeper than %d levels", INDEX_DEPTH_MAX);
+    return err_set(reterr, ERR_CORRUPT, "image indexes are nested deeper than %d levels", IMAGE_INDEX_DEPTH_MAX);
+}
+
+void image_layout_needs(const char *layout, const struct json *index, struct slice without, struct json_doc *d,
+                        struct map *ret)
+{
+    struct json_iterator at = json_iterate(json_get(index, "manifests"));
+    while (json_next(&at)) {
+        struct slice digest = image_layout_digest(at.value);
+        struct json *manifest;
+        if (slice_equal(digest, without) || map_get(ret, digest) != NULL ||
+            image_layout_blob(layout, digest, d, &manifest, NULL) < 0)
+            continue; /* unreadable: nobody can use it */
+        (void)map_put(ret, digest, manifest);
+        (void)map_put(ret, json_string_at(manifest, "config.digest"), manifest);
+        struct json_iterator layer = json_iterate(json_get(manifest, "layers"));
+        while (json_next(&layer))
+            (void)map_put(ret, image_layout_digest(layer.value), manifest);
+    }
 }
 
 int64_t image_manifest_size(const struct json *manifest)
@@ -98,7 +119,7 @@ static struct slice annotation(const struct json *entry, const char *key)
 
 struct slice image_layout_name(const struct json *entry)
 {
-    return annotation(entry, annotation(entry, FULL_NAME_KEY).size > 0 ? FULL_NAME_KEY : NAME_KEY);
+    return annotation(entry, annotation(entry, IMAGE_FULL_NAME_KEY).size > 0 ? IMAGE_FULL_NAME_KEY : NAME_KEY);
 }
 
 struct slice image_layout_digest(const struct json *entry) { return json_string(json_get(entry, "digest")); }

@@ -5,9 +5,13 @@
 #include "common/base.h"
 #include "common/err.h"
 #include "common/json.h"
+#include "common/map.h"
 #include "nodeagent/image_ref.h"
 
 #define IMAGE_DIGEST_HEX 64
+#define IMAGE_INDEX_DEPTH_MAX 4
+#define IMAGE_FULL_NAME_KEY                                                                                            \
+    "io.containerd.image.name" /* an annotation; where it is set, the OCI name is only the tag */
 
 /* The index, in `d`. ERR_NOT_FOUND: there is no layout; ERR_CORRUPT names the file. */
 int image_layout_index(const char *layout, struct json_doc *d, struct json **ret, struct err *reterr);
@@ -20,6 +24,11 @@ bool image_digest_valid(struct slice digest);
  * ERR_NOT_FOUND: a blob is missing. ERR_FORMAT: the index has no such platform. */
 int image_layout_manifest(const char *layout, struct slice digest, const char *architecture, struct json_doc *d,
                           struct json **ret, struct err *reterr);
+const struct json *image_index_platform(const struct json *index, const char *architecture); /* its entry; NULL: none */
+bool image_entry_is_for(const struct json *entry, const char *architecture); /* it names that platform */
+/* Adds the digest of every blob that the images of the index need, but for the manifest `without`. */
+void image_layout_needs(const char *layout, const struct json *index, struct slice without, struct json_doc *d,
+                        struct map *ret);
 int64_t image_manifest_size(const struct json *manifest); /* bytes of its layers, as they are stored */
 
 /* Of an entry of the index. */

@@ -14,6 +14,7 @@
 #include "common/uv_notify.h"
 #include "nodeagent/hollow.h"
 #include "nodeagent/host.h"
+#include "nodeagent/image_command.h"
 #include "nodeagent/options.h"
 
 struct process {
@@ -90,6 +91,8 @@ int main(int argc, char **argv)
     int rv = host_helper_main(argc, argv);
     if (rv >= 0)
         return rv;
+    if (argc > 1 && strcmp(argv[1], "image") == 0)
+        return image_command_main(argc - 1, argv + 1);
     if (hollow_wanted(argc, argv))
         return hollow_main(argc, argv);
     rv = agent_options_parse(argc, argv, getenv, &o, &err);

@@ -8,6 +8,7 @@
 #include "nodeagent/agent.h"
 #include "nodeagent/agent_runtime.h"
 #include "nodeagent/forward.h"
+#include "nodeagent/image_node.h"
 #include "nodeagent/streams.h"
 
 #define AGENT_VERSION "v1.32.5+keelson"
@@ -256,6 +257,8 @@ static int parts_open(struct nodeagent *a, const struct nodeagent_options *o, st
     int rv = host_mkdirs(a->root, 0755, reterr);
     if (rv == 0)
         rv = host_mkdirs(a->volumes_folder, VOLUMES_MODE, reterr);
+    if (rv == 0)
+        rv = image_node_describe(a->root, o->image_endpoint != NULL ? o->image_endpoint : o->runtime_endpoint, o->images, reterr);
     return rv < 0 ? rv : agent_runtime_open(a, o, &events, reterr);
 }
 

@@ -10,6 +10,8 @@
 
 #include "common/map.h"
 #include "nodeagent/image_collect.h"
+#include "nodeagent/image_layout.h"
+#include "nodeagent/image_node.h"
 
 #define SOON_MS 1000
 
@@ -87,9 +89,34 @@ static bool is_of_sandboxes(const struct cri_images *i, const struct json *image
     return json_bool_at(image, "pinned", false);
 }
 
-/* The image that was needed last the longest ago, and that may go; empty: none. */
-static struct slice victim(const struct cri_images *i, const struct json *containers)
+/* No registry could bring it back. */
+static bool is_imported(const struct map *imported, const struct json *image)
 {
+    static const char *const keys[] = {"repo_tags", "repo_digests"};
+    for (size_t k = 0; k < ARRAY_LEN(keys); k++)
+        for (struct json_iterator at = json_iterate(json_get(image, keys[k])); json_next(&at);)
+            if (map_get(imported, json_string(at.value)) != NULL)
+                return true;
+    return false;
+}
+
+static void imported_read(struct cri_images *i, struct map *ret)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *index = NULL;
+    char *layout = mem_printf("%s/" IMAGE_PINNED, i->rt->place.root);
+    (void)image_layout_index(layout, d, &index, NULL); /* nothing was imported */
+    for (struct json_iterator at = json_iterate(json_get(index, "manifests")); json_next(&at);)
+        (void)map_put(ret, image_layout_name(at.value), i);
+    mem_free(layout);
+    json_doc_free(d);
+}
+
+/* The image that was needed last the longest ago, and that may go; empty: none. */
+static struct slice victim(struct cri_images *i, const struct json *containers)
+{
+    struct map imported = {0};
+    imported_read(i, &imported);
     struct slice oldest = {0};
     const uint64_t now = clock_monotonic_ms(&i->rt->env->clock);
     uint64_t oldest_ms = UINT64_MAX;
@@ -98,11 +125,13 @@ static struct slice victim(const struct cri_images *i, const struct json *contai
         const struct slice id = json_string(json_get(at.value, "id"));
         const uint64_t *known = map_get(&i->used, id), when = known == NULL ? 0 : *known;
         const bool is_fresh = when > 0 && now - when < IMAGE_COLLECT_AGE_MS;
-        if (id.size == 0 || when >= oldest_ms || is_fresh || is_used(containers, id) || is_of_sandboxes(i, at.value))
+        if (id.size == 0 || when >= oldest_ms || is_fresh || is_used(containers, id) || is_of_sandboxes(i, at.value) ||
+            is_imported(&imported, at.value))
             continue;
         oldest = id;
         oldest_ms = when;
     }
+    map_release(&imported);
     return oldest;
 }
 

@@ -10,7 +10,7 @@ for program in dpkg-deb dpkg-shlibdeps; do
     command -v "$program" >/dev/null || { echo "deb: $program is missing: install dpkg-dev" >&2; exit 1; }
 done
 # What programs call: containers, images, pods' networks and host ports, addresses and routes, sysctl.
-runs="crun, skopeo, curl, zstd, containernetworking-plugins, iptables, iproute2, procps, ca-certificates"
+runs="crun, skopeo, curl, libarchive13 | libarchive13t64, zstd, containernetworking-plugins, iptables, iproute2, procps, ca-certificates"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 root=$work/root lib=$work/root/usr/lib/keelson doc=$work/root/usr/share/doc/keelson

@@ -18,7 +18,7 @@ case "$what" in run | tests | bench | long) ;; *) die "deps.sh $what: run, tests
 
 build="gcc g++ make pkg-config libc6-dev libuv1-dev libssl-dev liblz4-dev libxxhash-dev libllhttp-dev \
 libyaml-dev zlib1g-dev libnftables-dev libldns-dev libnghttp2-dev libraft-dev libyyjson-dev \
-libre2-dev libsystemd-dev libjemalloc-dev"
+libre2-dev libarchive-dev libsystemd-dev libjemalloc-dev"
 run="crun skopeo umoci containernetworking-plugins haproxy iproute2 iptables nftables busybox-static \
 util-linux procps curl ca-certificates jq openssl tar gzip zstd tzdata dnsmasq-base"
 tests="ccache libgnutls28-dev etcd-client etcd-server python3-etcd3 chromium chromium-driver libcmocka-dev clang clang-format clang-tidy libclang-rt-dev shellcheck git e2fsprogs xz-utils zsh dpkg-dev \

@@ -151,6 +151,8 @@ mounts=$(grep -F "$CLUSTER_DIR/data/node-1/run/" "/proc/$(cat "$CLUSTER_DIR/data
 [ -z "$mounts" ] || fail "mounts are left: $mounts"
 
 step "images go when the disk is full"
+skopeo copy --quiet oci:build/images:keelson/demo:2 "oci:$work/kept:1" && umoci config --image "$work/kept:1" --config.env KEPT=1 &&
+    keelson image import "$work/kept" --name kept --node node-1 >/dev/null || fail "import"
 kubectl run user --image=keelson/demo:1 >/dev/null && until_true 20 "one is in use" phase_is user Running
 read -r agent _ <"$CLUSTER_DIR/pids/node-1.nodeagent"
 mapfile -d '' -t command <"/proc/$agent/cmdline"
@@ -159,8 +161,8 @@ until_true 10 "the agent's end" ended
 nsenter -t "$(cat "$CLUSTER_DIR/data/node-1/containerd/mounts.pid")" -m -n "${command[@]}" --image-gc-high-threshold 1 --image-gc-low-threshold 0 2>"$work/agent.log" &
 helpers+=("$!")
 images() { containerd_ask node-1 images ls -q | grep -v sha256 | sort | xargs; }
-others_gone() { [ "$(images)" = "docker.io/keelson/demo:1 docker.io/keelson/pause:1" ]; }
-until_true 10 "the other one" others_gone
+others_gone() { [ "$(images)" = "docker.io/keelson/demo:1 docker.io/keelson/pause:1 docker.io/library/kept:1" ]; }
+until_true 10 "the other one, but not one that was imported" others_gone
 node_tells() { ! kubectl get node node-1 -o 'jsonpath={.status.images}' | grep "demo:2"; }
 until_true 20 "the node tells" node_tells
 echo "containerd: all of it holds"

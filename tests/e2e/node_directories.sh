@@ -72,6 +72,7 @@ for propagation in private shared; do # the latter is what systemd sets
     expect "the machine's own logs are there, too" "of the machine" "$(kubectl exec shipper -- cat /var/log/syslog)"
     expect "a shipper on the machine" "stdout F hello" "$(cat /var/log/containers/web_*)"
     files_are_seen solo
+    expect "an import" "^solo: imported docker.io/keelson/demo:1$" "$(keelson image import build/images 2>&1)"
     volume=/var/lib/kubelet/pods/some/volume
     pod driver "nodeName: solo, volumes: [{name: v, hostPath: {path: /var/lib/kubelet}}]" \
         "securityContext: {privileged: true}, volumeMounts: [{name: v, mountPath: /var/lib/kubelet, mountPropagation: Bidirectional}]" \

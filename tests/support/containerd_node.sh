@@ -3,6 +3,7 @@
 # where none runs, among mounts that only this node has, and becomes the agent, which is told of it.
 set -euo pipefail
 real=@REAL@ images=@IMAGES@
+[[ $1 == --* ]] || exec "$real" "$@" # one of its commands, such as `image`
 arguments=("$@")
 for ((i = 0; i < $#; i++)); do [ "${arguments[i]}" != --root ] || root=${arguments[i + 1]}; done
 folder=$root/containerd

@@ -13,6 +13,8 @@ chmod 4755 in/setuid
 ln in/setuid in/hard
 ln -s "/$long/$long" in/link
 mkfifo in/fifo
+touch in/$'composed-\xc3\xa9' in/$'decomposed-e\xcc\x81' in/$'latin-\xe9'
+ln -s $'decomposed-e\xcc\x81' in/accent
 mknod in/null c 1 3
 truncate -s 3M in/sparse
 echo middle >>in/sparse
@@ -21,13 +23,15 @@ chmod 500 in/closed
 python3 -c 'import os; os.setxattr("in/setuid", "user.kept", b"a\n\0=b"); os.setxattr("in/closed", "trusted.overlay.redirect", b"/etc")'
 find in -exec touch -h -d @1600000000 {} +
 tree() { (cd "$1" && find . -mindepth 1 -printf '%p %y %m %U:%G %n %T@ %l\n' | sort && find . -type f -exec cksum {} + | sort && stat -c %t:%T null); }
-for flags in "--format=gnu --gzip" "--format=pax --zstd" "--format=pax --sparse --xattrs --xattrs-include=*"; do
+for flags in "--format=gnu --sparse --gzip" "--format=pax --zstd" "--format=pax --sparse --xattrs --xattrs-include=*"; do
     read -ra words <<<"$flags"
     tar -C in --numeric-owner "${words[@]}" -cf layer .
     [ -z "$("$program" unpack layer out . "")" ] # it inherits nothing
     diff <(tree in) <(tree out) >&2
 done
 python3 -c 'import os; assert os.getxattr("out/setuid", "user.kept") == b"a\n\0=b" and not os.listxattr("out/closed")'
+tar -cf empty --files-from /dev/null
+"$program" unpack empty out . ""
 tar -C in --format=ustar -cf ustar "$long/$long/file"
 [ "$("$program" unpack ustar out . "")" = inherits ]
 cmp {in,out}/"$long/$long/file"
@@ -35,13 +39,13 @@ cmp {in,out}/"$long/$long/file"
 refused() { # reason; the archive on standard input
     cat >damaged
     if "$program" unpack damaged out . "" 2>errors; then echo "accepted, though: $1" >&2 && exit 1; fi
-    grep -q "$1" errors || { cat errors >&2 && exit 1; }
+    grep -qi "$1" errors || { cat errors >&2 && exit 1; }
     [ ! -e out ]
 }
 head -c 9000 ustar | refused truncated
 seq 1000 | refused "not a tar archive"
-gzip <ustar | head -c -4 | refused "cannot be read to its end"
-tar -C in --format=gnu --sparse -c sparse | refused "sparse files"
+gzip -k ustar
+head -c 9000 ustar.gz | refused truncated
 ln -s loop in/loop
 tar -C in -c loop setuid --transform 's,^setuid,loop/x,' | refused "Too many levels"
 tar -C in -cPf climbs setuid --transform 's,^,../,'

@@ -12,7 +12,8 @@
 #include "nodeagent/credentials.h"
 #include "nodeagent/host.h"
 #include "nodeagent/image.h"
-#include "nodeagent/image_layout.h"
+#include "nodeagent/image_command.h"
+#include "nodeagent/image_node.h"
 
 #define IMAGES "build/test-images"
 #define DIGEST "sha256:0123456789012345678901234567890123456789012345678901234567890123"
@@ -344,11 +345,51 @@ static void a_pull_ends_only_without_progress(void **state)
     assert_non_null(strstr(stuck.err.message, "no progress for 3 s"));
 }
 
+static void on_collected(void *arg)
+{
+    struct fixture *f = arg;
+    f->open--;
+    uv_env_stop(f->uv);
+}
+
+static void collect(struct fixture *f)
+{
+    f->open++;
+    image_store_collect_now(f->images, on_collected, f);
+    await(f);
+}
+
+/* One that was pulled goes when it is removed, however empty the disk is. One that was imported stays, however full. */
+static void only_commands_remove_imported_images(void **state)
+{
+    struct fixture *f = *state;
+    struct get g;
+    registry_start(f);
+    store_open(f, false, 0);
+    image_store_collect(f->images, &(struct image_users){0}, 100, 99);
+    assert_ok(image_node_describe(f->root, NULL, NULL, NULL));
+    assert_ok(get(f, &g, "keelson/pause:1", "sesame"));
+    collect(f);
+    shell(f, "ls $1/layers | grep -q .; $2 image remove 127.0.0.1:$(cat $1/port)/keelson/pause:1 '' node $1", NULL);
+    collect(f);
+    shell(f, "[ -z \"$(find $1/layers $1/images/blobs/sha256 -mindepth 1)\" ]; $2 image import $1/layout '' node $1",
+          NULL);
+    buf_reset(&f->address);
+    store_open(f, false, 0);
+    image_store_collect(f->images, &(struct image_users){0}, 0, 0);
+    assert_ok(get(f, &g, "keelson/pause:1", NULL));
+    collect(f);
+    shell(f, "[ -z \"$(ls $1/layers)\" ]", NULL);
+    assert_ok(get(f, &g, "keelson/pause:1", NULL));
+}
+
 int main(int argc, char **argv)
 {
     const int helper = host_helper_main(argc, argv);
     if (helper >= 0)
         return helper;
+    if (argc > 1 && strcmp(argv[1], "image") == 0)
+        return image_command_main(argc - 1, argv + 1);
     if (unshare(CLONE_NEWNET) != 0) {
         printf("not ok 1 - image needs root\n");
         return 1;
@@ -361,6 +402,7 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(each_request_shows_its_own_credentials, setup, teardown),
         cmocka_unit_test_setup_teardown(an_unchanged_image_costs_no_download, setup, teardown),
         cmocka_unit_test_setup_teardown(a_pull_ends_only_without_progress, setup, teardown),
+        cmocka_unit_test_setup_teardown(only_commands_remove_imported_images, setup, teardown),
     };
     return RUN_TESTS(tests);
 }

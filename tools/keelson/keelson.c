@@ -73,6 +73,10 @@ const struct keelson_verb keelson_verbs[] = {
      "name what is wrong with this machine and the cluster, each with its remedy; exit code 3 if anything is",
      "keelson doctor"},
     {"logs", keelson_logs, KEELSON_LOGS_USAGE, "what a process of this host wrote", "keelson logs apiserver -f"},
+    {"image", keelson_image, KEELSON_IMAGE_USAGE,
+     "import, list or remove the images of the nodes on this machine; FILE is an archive of docker save, an OCI "
+     "layout, or - for standard input",
+     "docker save shop:1 | keelson image import -"},
     {"why", keelson_why, KEELSON_WHY_USAGE, "why the pod is on its node, or on none, and what would help",
      "keelson why pod/web-0 -n shop"},
     {"start", keelson_start, "start MEMBER [--dir .cluster]",

@@ -285,6 +285,8 @@ int keelson_ingress(struct keelson_args a);
 int keelson_doctor(struct keelson_args a);
 #define KEELSON_LOGS_USAGE "logs PROCESS [-f] [-n 100]"
 int keelson_logs(struct keelson_args a);
+#define KEELSON_IMAGE_USAGE "image import FILE | list | remove IMAGE"
+int keelson_image(struct keelson_args a);
 #define KEELSON_UPGRADE_USAGE "upgrade [--to FOLDER]"
 int keelson_upgrade(struct keelson_args a);
 #define KEELSON_RUN_USAGE "run PROCESS [--dir DIR]"
