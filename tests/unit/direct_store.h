@@ -415,6 +415,13 @@ void store_status(struct store_client *client, struct store_call *call, unsigned
     c->fails = c->d->silent != NULL && strcmp(c->d->silent, c->d->dialled) == 0;
 }
 
+/* The in-process store belongs to no cluster. */
+void store_client_print_cluster(const struct store_client *client, struct buf *out)
+{
+    (void)client;
+    buf_printf(out, "%0*d", 2 * STORE_ID_BYTES, 0);
+}
+
 void store_cancel(struct store_client *client, struct store_call *call)
 {
     (void)client;
