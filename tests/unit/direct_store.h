@@ -419,7 +419,7 @@ void store_status(struct store_client *client, struct store_call *call, unsigned
 void store_client_print_cluster(const struct store_client *client, struct buf *out)
 {
     (void)client;
-    buf_printf(out, "%0*d", 2 * STORE_ID_BYTES, 0);
+    buf_printf(out, "%032d", 0);
 }
 
 void store_cancel(struct store_client *client, struct store_call *call)
