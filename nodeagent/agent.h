@@ -35,6 +35,8 @@ struct nodeagent {
     struct runtime_oci *oci; /* its own; NULL: `cri` is there, and `images` NULL */
     struct runtime_cri *cri;
     bool runtime_was_down;
+    struct netns_repair *netns_repair;
+    void (*runtime_closed)(void *arg);
     char *runtime_program, *runtime_version; /* of its own */
     struct informer *pods;
     struct pod_admission *admission; /* NULL once it is closed */

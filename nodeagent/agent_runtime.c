@@ -5,6 +5,7 @@
 
 #include "common/mem.h"
 #include "nodeagent/cgroup.h"
+#include "nodeagent/netns_repair.h"
 
 #define VERSION_TIMEOUT_MS 10000
 #define VERSION_AGAIN_MS 10000
@@ -117,11 +118,12 @@ int agent_runtime_open(struct nodeagent *a, const struct nodeagent_options *o, c
                     .pod_cidr = o->pod_cidr,
                     .plugins = o->cni_plugins,
                     .conf_dir = o->cni_conf_dir,
-                    .mtu = o->tunnel_bytes == 0 ? 0 : host_pod_mtu(o->node_ip, o->tunnel_bytes)},
+                    .mtu = host_pod_mtu(o->node_ip, o->tunnel_bytes)},
         .events = *events,
         .request_ms = o->runtime_request_ms,
         .machine_mounts = o->machine_mounts,
     };
+    a->netns_repair = netns_repair_new(a->env, &oci.network, o->runtime_endpoint != NULL);
     if (o->runtime_endpoint == NULL)
         return own_open(a, o, &oci, reterr);
     const struct runtime_cri_options cri = {
@@ -146,19 +148,27 @@ int agent_runtime_open(struct nodeagent *a, const struct nodeagent_options *o, c
     return runtime_cri_new(a->env, &cri, &a->runtime, &a->cri, reterr);
 }
 
-void agent_runtime_close(struct nodeagent *a, void (*closed)(void *arg))
+static void on_repair_stopped(void *arg)
 {
+    struct nodeagent *a = arg;
     struct runtime_cri *cri = a->cri;
-    loop_timer_stop(&a->env->loop, &a->version_timer);
     a->cri = NULL;
     if (cri != NULL)
-        runtime_cri_close(cri, closed, a);
+        runtime_cri_close(cri, a->runtime_closed, a);
     else
-        closed(a);
+        a->runtime_closed(a);
+}
+
+void agent_runtime_close(struct nodeagent *a, void (*closed)(void *arg))
+{
+    loop_timer_stop(&a->env->loop, &a->version_timer);
+    a->runtime_closed = closed;
+    netns_repair_stop(a->netns_repair, on_repair_stopped, a);
 }
 
 void agent_runtime_free(struct nodeagent *a)
 {
+    netns_repair_free(a->netns_repair);
     runtime_oci_free(a->oci);
     image_store_free(a->images);
     mem_free(a->runtime_program);

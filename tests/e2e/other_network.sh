@@ -49,6 +49,8 @@ YAML
 until_true 40 "the pod runs" phase_is web Running
 expect "its address" "^10\.99\.7\." "$(kubectl get pod web -o 'jsonpath={.status.podIP}')"
 expect "its host port" "keelson demo 1 on web" "$(curl -sf -m 5 "$network.101:8085")"
+ip netns exec "$(tag)-node-1" nft flush ruleset || fail "flush"
+until_true 2 "it is back after nft flush ruleset" curl -sf -m 0.2 "$network.101:8085"
 kubectl expose pod web --port 80 --target-port 8080 >/dev/null || fail "expose"
 service=$(kubectl get service web -o 'jsonpath={.spec.clusterIP}')
 kubectl run client --image=keelson/demo:1 --restart=Never --command -- sh -c "until curl -sf -m 1 $service; do sleep 0.1; done" >/dev/null || fail "run"
