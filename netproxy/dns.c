@@ -2,7 +2,7 @@
  *
  *   received ──▶ in the zone ────────────────▶ answered
  *        └─────▶ foreign, or an alias that leads out ──▶ forward: asked upstream ──▶ answered
- *                                                          │ no answer in time: the next server; none left: failed
+ *                                                          │ no answer yet: the next server, too; none in time: failed
  * A forward has a socket of its own, so that neither its port nor its number can be guessed from outside. Questions
  * over TCP are forwarded over TCP: their answers may be larger than a datagram. */
 #include "common/base.h"
@@ -17,8 +17,9 @@
 
 #define QUESTION_BYTES_MAX 4096 /* of a client, over TCP as well */
 #define ALIASES_MAX 8
-#define SILENT_QUESTIONS 3 /* unanswered in a row: the server is silent, and nobody waits for it … */
-#define SILENT_MS 5000     /* … but whoever asks first after this time */
+#define SILENT_QUESTIONS 3 /* late in a row: the server is no longer asked first … */
+#define SILENT_MS 5000     /* … except once in this time */
+#define LOST_QUESTIONS 3   /* failed in a row: clients do not wait long for these servers */
 
 struct client {
     struct dns *dns;
@@ -29,8 +30,25 @@ struct client {
     bool open;
 };
 
+struct upstream {
+    char address[NET_ADDRESS_MAX];
+    unsigned unanswered; /* questions in a row, within DNS_UPSTREAM_WAIT_MS */
+    uint64_t asked_ms;
+};
+
+/* The servers of one domain, or of all other names. Shared with the forwards in flight. */
+struct group {
+    struct upstream upstreams[DNS_UPSTREAMS_MAX];
+    size_t count;
+    unsigned lost; /* questions in a row to which none has responded at all */
+    unsigned references;
+};
+
 struct forward {
     struct dns *dns;
+    struct group *group;
+    uint64_t configuration; /* the number of the one that chose the group */
+    uint64_t began_ms;
     struct list link;
     struct net_datagram sockets[IP_FAMILIES]; /* a datagram's: one for the servers of each family that were asked */
     struct net_conn conn;       /* a TCP client's */
@@ -45,14 +63,8 @@ struct forward {
     struct dns_record alias_copies[ALIASES_MAX];
     size_t alias_count;
     size_t answer_bytes;
-    size_t upstream;
-    bool tcp, socket_open[IP_FAMILIES], conn_open, done;
-};
-
-struct upstream {
-    char address[NET_ADDRESS_MAX];
-    unsigned unanswered; /* questions in a row */
-    uint64_t asked_ms;
+    size_t upstream, attempts; /* the last one that was asked; how often one was */
+    bool tcp, socket_open[IP_FAMILIES], conn_open, replied, done;
 };
 
 struct dns {
@@ -61,8 +73,9 @@ struct dns {
     struct net_listener tcp;
     struct list clients, forwards;
     size_t client_count, forward_count;
-    struct upstream upstreams[DNS_UPSTREAMS_MAX];
-    size_t upstream_count;
+    struct group *own, *configured; /* of the node; of the cluster's configuration, or NULL */
+    struct map stubs;               /* domain → struct group * */
+    uint64_t configuration;
     const char *domain;
     struct dns_zone *zone; /* NULL: not known yet */
     bool udp_open, tcp_open, closing;
@@ -72,6 +85,64 @@ struct dns {
     void *closed_arg;
 };
 
+/* --- which servers are asked --- */
+
+static struct group *group_new(const struct dns_servers *servers)
+{
+    struct group *g = NEW(struct group);
+    g->references = 1;
+    for (; g->count < servers->count; g->count++)
+        (void)snprintf(g->upstreams[g->count].address, NET_ADDRESS_MAX, "%s", servers->addresses[g->count]);
+    return g;
+}
+
+static void group_unref(struct group *g)
+{
+    if (g != NULL && --g->references == 0)
+        mem_free(g);
+}
+
+static struct group *group_of(const struct dns *d, const char *name)
+{
+    for (struct slice rest = slice_str(name); rest.size > 0 && d->stubs.size > 0; (void)slice_cut(&rest, '.')) {
+        struct group *g = map_get(&d->stubs, rest);
+        if (g != NULL)
+            return g;
+    }
+    return d->configured != NULL ? d->configured : d->own;
+}
+
+static void forget_forwarding(struct dns *d)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&d->stubs, &at)) != NULL;)
+        group_unref(e->value);
+    map_release(&d->stubs);
+    group_unref(d->configured);
+    d->configured = NULL;
+}
+
+void dns_set_forwarding(struct dns *d, const struct dns_forwarding *forwarding)
+{
+    struct map_entry *e;
+    forget_forwarding(d);
+    for (size_t at = 0; (e = map_next(&forwarding->stubs, &at)) != NULL;)
+        map_put(&d->stubs, map_key(e), group_new(e->value));
+    if (forwarding->upstreams.count > 0)
+        d->configured = group_new(&forwarding->upstreams);
+    d->configuration++;
+    dns_cache_release(&d->cache);
+}
+
+void dns_forwarding_release(struct dns_forwarding *f)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&f->stubs, &at)) != NULL;)
+        mem_free(e->value);
+    map_release(&f->stubs);
+    f->upstreams.count = 0;
+}
+
 static void end_if_closed(struct dns *d)
 {
     if (!d->closing || d->udp_open || d->tcp_open || !list_empty(&d->clients) || !list_empty(&d->forwards))
@@ -79,6 +150,8 @@ static void end_if_closed(struct dns *d)
     void (*closed)(void *arg) = d->closed;
     void *arg = d->closed_arg;
     dns_cache_release(&d->cache);
+    forget_forwarding(d);
+    group_unref(d->own);
     mem_free(d);
     if (closed != NULL)
         closed(arg);
@@ -135,6 +208,7 @@ static void forward_free(struct forward *f)
         return;
     list_remove(&f->link);
     d->forward_count--;
+    group_unref(f->group);
     buf_release(&f->asked);
     buf_release(&f->original);
     buf_release(&f->alias_text);
@@ -157,10 +231,18 @@ static void forward_end(struct forward *f)
     forward_free(f); /* as soon as all are closed */
 }
 
+static bool client_waits(const struct forward *f) { return !f->replied && (!f->tcp || f->client != NULL); }
+
+static void reply_failure(struct forward *f)
+{
+    if (client_waits(f))
+        reply_aliases(f->dns, f->client, f->from, buf_slice(&f->original), f->aliases, f->alias_count, f->answer_bytes);
+    f->replied = true;
+}
+
 static void forward_fail(struct forward *f)
 {
-    if (!f->tcp || f->client != NULL)
-        reply_aliases(f->dns, f->client, f->from, buf_slice(&f->original), f->aliases, f->alias_count, f->answer_bytes);
+    reply_failure(f);
     forward_end(f);
 }
 
@@ -178,17 +260,19 @@ static void forward_answer(struct forward *f, struct slice message)
         buf_append_slice(&out, message);
         memcpy(out.data, f->original.data, 2);
     }
-    if (!f->tcp || f->client != NULL)
+    if (client_waits(f))
         reply(f->dns, f->client, f->from, buf_slice(&out));
     buf_release(&out);
     forward_end(f);
 }
 
-static void heard(struct forward *f, struct slice message)
+static void heard(struct forward *f, size_t upstream, struct slice message)
 {
     struct dns *d = f->dns;
-    d->upstreams[f->upstream].unanswered = 0;
-    dns_cache_put(&d->cache, f->tcp, buf_slice(&f->asked), message, clock_monotonic_ms(&d->env->clock));
+    f->group->upstreams[upstream].unanswered = 0;
+    f->group->lost = 0;
+    if (f->configuration == d->configuration)
+        dns_cache_put(&d->cache, f->tcp, buf_slice(&f->asked), message, clock_monotonic_ms(&d->env->clock));
     forward_answer(f, message);
 }
 
@@ -201,9 +285,11 @@ static bool is_answer(const struct forward *f, struct slice message)
 static void on_datagram(struct net_datagram *socket, const char *from, struct slice bytes)
 {
     struct forward *f = socket->data;
-    if (!f->done && f->upstream < f->dns->upstream_count && strcmp(from, f->dns->upstreams[f->upstream].address) == 0 &&
-        is_answer(f, bytes))
-        heard(f, bytes);
+    for (size_t i = 0; i < f->group->count; i++)
+        if (!f->done && strcmp(from, f->group->upstreams[i].address) == 0 && is_answer(f, bytes)) {
+            heard(f, i, bytes);
+            return;
+        }
 }
 
 static void on_socket_closed(struct net_datagram *socket)
@@ -217,8 +303,9 @@ static void forward_ask(struct forward *f);
 
 static void next_upstream(struct forward *f)
 {
-    f->dns->upstreams[f->upstream++].unanswered++;
+    f->group->upstreams[f->upstream].unanswered++;
     f->dns->unanswered++;
+    f->upstream = (f->upstream + 1) % f->group->count;
     forward_ask(f);
 }
 
@@ -238,7 +325,7 @@ static void upstream_read(struct net_conn *c, struct slice bytes)
         return;
     struct slice message = slice_of(f->in.data + 2, be16_at(f->in.data));
     if (is_answer(f, message))
-        heard(f, message);
+        heard(f, f->upstream, message);
     else
         net_close(&f->dns->env->net, c, false); /* the next server, or the end */
 }
@@ -257,10 +344,13 @@ static void upstream_closed(struct net_conn *c, const struct err *why)
 
 static const struct net_conn_callbacks upstream_callbacks = {upstream_opened, upstream_read, upstream_closed, NULL, NULL};
 
-/* Clients give up after five seconds: they are told of dead servers sooner, and at once when that is known already. */
-static bool is_silent(const struct upstream *u, uint64_t now_ms)
+/* The first one that is not known to be silent; the very first if all are. */
+static size_t first_upstream(const struct group *g, uint64_t now_ms)
 {
-    return u->unanswered >= SILENT_QUESTIONS && now_ms - u->asked_ms < SILENT_MS;
+    for (size_t i = 0; i < g->count; i++)
+        if (g->upstreams[i].unanswered < SILENT_QUESTIONS || now_ms - g->upstreams[i].asked_ms >= SILENT_MS)
+            return i;
+    return 0;
 }
 
 static bool send_datagram(struct forward *f, const char *to)
@@ -277,28 +367,36 @@ static bool send_datagram(struct forward *f, const char *to)
     return f->socket_open[family];
 }
 
+/* Datagrams go to the servers in turn until the time is over. Over TCP each server has one attempt. Servers that seem
+ * dead are asked all the same, because a few names that they cannot resolve look no different. Only the client does
+ * not wait for them for long: a late response still fills the cache, and shows that they are alive. */
 static void forward_ask(struct forward *f)
 {
     struct dns *d = f->dns;
-    uint64_t now_ms = clock_monotonic_ms(&d->env->clock);
-    while (f->upstream < d->upstream_count && is_silent(&d->upstreams[f->upstream], now_ms))
-        f->upstream++;
-    if (f->upstream >= d->upstream_count || d->closing) {
+    struct group *g = f->group;
+    const uint64_t now_ms = clock_monotonic_ms(&d->env->clock), waited_ms = now_ms - f->began_ms;
+    if (waited_ms >= DNS_FORWARD_WAIT_MS || (f->tcp && f->attempts == g->count) || d->closing) {
+        g->lost += g->lost < LOST_QUESTIONS && waited_ms >= DNS_FORWARD_WAIT_MS;
         forward_fail(f);
         return;
     }
-    struct upstream *u = &d->upstreams[f->upstream];
+    if (g->lost >= LOST_QUESTIONS && waited_ms >= DNS_UPSTREAM_WAIT_MS / 2)
+        reply_failure(f);
+    struct upstream *u = &g->upstreams[f->upstream];
+    const unsigned left_ms = (unsigned)(DNS_FORWARD_WAIT_MS - waited_ms);
+    const unsigned wait_ms = f->tcp ? left_ms / (unsigned)(g->count - f->attempts) : MIN(left_ms, (unsigned)DNS_UPSTREAM_WAIT_MS);
     u->asked_ms = now_ms;
-    loop_timer_start(&d->env->loop, &f->wait, DNS_UPSTREAM_WAIT_MS);
+    f->attempts++;
+    loop_timer_start(&d->env->loop, &f->wait, wait_ms);
     if (!f->tcp) {
-        if (!send_datagram(f, u->address))
-            next_upstream(f);
+        if (!send_datagram(f, u->address)) /* this machine lacks its family */
+            loop_timer_start(&d->env->loop, &f->wait, f->attempts < g->count ? 0 : wait_ms);
         return;
     }
     buf_reset(&f->in);
     f->conn = (struct net_conn){.callbacks = &upstream_callbacks};
     f->conn_open = true;
-    struct net_connect_options o = {.address = u->address, .timeout_ms = DNS_UPSTREAM_WAIT_MS};
+    struct net_connect_options o = {.address = u->address, .timeout_ms = MAX(wait_ms, 1u)};
     net_connect(&d->env->net, &f->conn, &o);
 }
 
@@ -335,12 +433,18 @@ static void forward_start(struct dns *d, struct client *client, const char *from
                           const struct dns_question *q, const struct dns_record *const *aliases, size_t alias_count)
 {
     size_t answer_bytes = client != NULL ? NET_DATAGRAM_MAX : q->answer_bytes;
-    if (d->forward_count >= DNS_FORWARDS_MAX || d->upstream_count == 0) {
+    struct group *group = group_of(d, alias_count > 0 ? aliases[alias_count - 1]->data : q->name);
+    if (group->count == 0) {
         reply_aliases(d, client, from, packet, aliases, alias_count, answer_bytes);
         return;
     }
     struct forward *f = NEW(struct forward);
     f->dns = d;
+    f->group = group;
+    group->references++;
+    f->configuration = d->configuration;
+    f->began_ms = clock_monotonic_ms(&d->env->clock);
+    f->upstream = first_upstream(group, f->began_ms);
     f->client = client;
     f->tcp = client != NULL;
     f->answer_bytes = answer_bytes;
@@ -363,7 +467,7 @@ static void forward_start(struct dns *d, struct client *client, const char *from
         return;
     }
     d->forwarded++;
-    if (rv == 0) {
+    if (rv == 0 && d->forward_count <= DNS_FORWARDS_MAX && group->references <= DNS_GROUP_FORWARDS_MAX) {
         random_fill(&d->env->random, f->asked.data, 2);
         forward_ask(f);
     } else {
@@ -373,12 +477,20 @@ static void forward_start(struct dns *d, struct client *client, const char *from
 
 /* --- questions --- */
 
-static const struct dns_record *authority(struct dns *d)
+/* Most clients take the first address, so each gets another order. Aliases stay in front. */
+static void shuffle(struct dns *d, const struct dns_record **records, size_t count)
 {
-    const struct dns_record *found = NULL;
-    size_t count = 0;
-    (void)dns_zone_find(d->zone, d->domain, DNS_SOA, &found, 1, &count);
-    return count == 1 ? found : NULL;
+    size_t first = 0;
+    while (first < count && records[first]->type == DNS_CNAME)
+        first++;
+    uint64_t state = count > first + 1 ? random_u64(&d->env->random) : 0;
+    for (size_t end = count; end > first + 1; end--) {
+        state = state * 6364136223846793005u + 1442695040888963407u; /* one call of the kernel is enough */
+        const size_t other = first + (size_t)(state >> 33) % (end - first);
+        const struct dns_record *last = records[end - 1];
+        records[end - 1] = records[other];
+        records[other] = last;
+    }
 }
 
 static bool leads_out(const struct dns *d, const struct dns_question *q, const struct dns_record *const *found,
@@ -413,6 +525,7 @@ static void question(struct dns *d, struct client *client, const char *from, str
     enum dns_outcome outcome = DNS_FOREIGN;
     if (d->zone != NULL)
         outcome = dns_zone_find(d->zone, q.name, q.type, found, ARRAY_LEN(found), &count);
+    shuffle(d, found, count);
     if (outcome == DNS_FOREIGN || (outcome == DNS_FOUND && leads_out(d, &q, found, count))) {
         forward_start(d, client, from, packet, &q, found, count);
         return;
@@ -420,8 +533,13 @@ static void question(struct dns *d, struct client *client, const char *from, str
     struct buf out = {0};
     d->answered++;
     d->missing += outcome == DNS_NO_NAME;
+    const bool is_negative = count == 0 || (found[count - 1]->type == DNS_CNAME && q.type != DNS_CNAME && q.type != DNS_ANY);
+    const size_t bytes_max = client != NULL ? NET_DATAGRAM_MAX : q.answer_bytes;
     rv = dns_wire_answer(packet, outcome == DNS_NO_NAME ? DNS_NXDOMAIN : DNS_OK, found, count,
-                         count == 0 ? authority(d) : NULL, client != NULL ? NET_DATAGRAM_MAX : q.answer_bytes, &out);
+                         is_negative ? &d->zone->soa : NULL, bytes_max, &out);
+    const struct dns_record *const *additional = dns_zone_additional(d->zone, &count);
+    if (rv == 0)
+        dns_wire_add(additional, count, bytes_max, &out);
     if (rv == 0)
         reply(d, client, from, buf_slice(&out));
     else
@@ -527,8 +645,10 @@ int dns_new(struct env *env, const struct dns_options *o, struct dns **ret, stru
     list_init(&d->clients);
     list_init(&d->forwards);
     dns_cache_init(&d->cache);
+    struct dns_servers own = {.count = 0};
     for (size_t i = 0; i < DNS_UPSTREAMS_MAX && o->upstreams[i] != NULL; i++)
-        (void)snprintf(d->upstreams[d->upstream_count++].address, NET_ADDRESS_MAX, "%s", o->upstreams[i]);
+        (void)snprintf(own.addresses[own.count++], sizeof own.addresses[0], "%s", o->upstreams[i]);
+    d->own = group_new(&own);
     d->udp = (struct net_datagram){.on_receive = on_question, .on_close = udp_closed};
     d->tcp = (struct net_listener){.on_accept = on_accept, .on_close = tcp_closed};
     int rv = net_datagram_open(&env->net, &d->udp, o->listen, reterr);
@@ -606,7 +726,7 @@ size_t dns_upstreams_read(struct slice text, char ret[DNS_UPSTREAMS_MAX][64])
     return count;
 }
 
-static int upstream_read_one(struct slice one, char ret[64], struct err *reterr)
+bool dns_server_parse(struct slice one, char ret[64])
 {
     struct slice port = one, address;
     bool good = true;
@@ -625,10 +745,7 @@ static int upstream_read_one(struct slice one, char ret[64], struct err *reterr)
     unsigned number = port.size == 0 ? 53 : 0;
     for (size_t i = 0; i < port.size && port.size <= 5; i++)
         number = port.data[i] >= '0' && port.data[i] <= '9' ? number * 10 + (unsigned)(port.data[i] - '0') : UINT16_MAX + 1;
-    if (!good || number < 1 || number > UINT16_MAX || !upstream_print(address, number, ret))
-        return err_set(reterr, ERR_BAD_REQUEST, "--dns-upstream: '%.*s' is no address such as 10.0.0.2, 10.0.0.2:5353 or [fd00::2]:5353",
-                       SLICE_ARGS(one));
-    return 0;
+    return good && number >= 1 && number <= UINT16_MAX && upstream_print(address, number, ret);
 }
 
 int dns_upstreams_parse(struct slice list, char ret[DNS_UPSTREAMS_MAX][64], size_t *ret_count, struct err *reterr)
@@ -637,9 +754,10 @@ int dns_upstreams_parse(struct slice list, char ret[DNS_UPSTREAMS_MAX][64], size
     while (list.size > 0) {
         if (count == DNS_UPSTREAMS_MAX)
             return err_set(reterr, ERR_BAD_REQUEST, "--dns-upstream: at most %d servers", DNS_UPSTREAMS_MAX);
-        int rv = upstream_read_one(slice_cut(&list, ','), ret[count++], reterr);
-        if (rv != 0)
-            return rv;
+        const struct slice one = slice_cut(&list, ',');
+        if (!dns_server_parse(one, ret[count++]))
+            return err_set(reterr, ERR_BAD_REQUEST, "--dns-upstream: '%.*s' is no address such as 10.0.0.2, 10.0.0.2:5353 or [fd00::2]:5353",
+                           SLICE_ARGS(one));
     }
     *ret_count = count;
     return 0;

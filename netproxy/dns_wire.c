@@ -263,6 +263,31 @@ int dns_wire_answer(struct slice packet, enum dns_code code, const struct dns_re
     return 0;
 }
 
+void dns_wire_add(const struct dns_record *const *records, size_t count, size_t bytes_max, struct buf *answer)
+{
+    struct answer a = {.out = answer};
+    char edns[EDNS_RECORD_BYTES];
+    size_t end, added = be16_at(answer->data + DNS_HEADER_BYTES - 2);
+    if (count == 0 || ((uint8_t)answer->data[2] & FLAG_CUT) != 0 || !read_name(buf_slice(answer), a.question, &end))
+        return;
+    if (strchr(a.question, '\\') != NULL)
+        a.question[0] = '\0';
+    const size_t edns_bytes = added * sizeof edns; /* it stays last */
+    ASSERT(added <= 1);
+    answer->size -= edns_bytes;
+    memcpy(edns, answer->data + answer->size, edns_bytes);
+    for (size_t i = 0; i < count; i++, added++) {
+        const size_t before = answer->size;
+        if (!put_record(&a, records[i]) || answer->size + edns_bytes > MIN(bytes_max, (size_t)ANSWER_BYTES_MAX)) {
+            answer->size = before;
+            break;
+        }
+    }
+    buf_append(answer, edns, edns_bytes);
+    answer->data[DNS_HEADER_BYTES - 2] = (char)(added >> 8);
+    answer->data[DNS_HEADER_BYTES - 1] = (char)added;
+}
+
 /* --- answers of others --- */
 
 #define SECTIONS 3 /* answers, whose zone it is, and what else may help */

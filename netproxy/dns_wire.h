@@ -34,6 +34,10 @@ int dns_wire_parse(struct slice packet, struct dns_question *ret, enum dns_code 
 int dns_wire_answer(struct slice packet, enum dns_code code, const struct dns_record *const *answers, size_t count,
                     const struct dns_record *authority, size_t bytes_max, struct buf *out);
 
+/* Adds to the additional section of what dns_wire_answer has written as many of the first records as fit. A client can
+ * ask for the others, so the response is not marked as truncated (RFC 2181, 9). */
+void dns_wire_add(const struct dns_record *const *records, size_t count, size_t bytes_max, struct buf *answer);
+
 /* For how many seconds an answer of somebody else may be kept: the least that its records say, or where there is nothing
  * what the zone says of that (RFC 2308). 0: not at all. */
 unsigned dns_wire_lifetime(struct slice answer);

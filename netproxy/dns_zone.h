@@ -5,6 +5,7 @@
 #define NETPROXY_DNS_ZONE_H
 
 #include "common/base.h"
+#include "common/buf.h"
 #include "common/ip.h"
 #include "common/json.h"
 #include "common/map.h"
@@ -14,7 +15,6 @@
 #define DNS_NAME_MAX 254
 
 enum dns_type {
-    DNS_NOTHING = 0, /* the name exists, no more */
     DNS_A = 1,
     DNS_NS = 2,
     DNS_CNAME = 5,
@@ -32,15 +32,18 @@ struct dns_record {
     const char *data; /* an address; a name; "priority weight port name" */
 };
 
-struct dns_part;
-
 struct dns_zone {
-    const char *domain;    /* "cluster.local" */
-    struct map names;      /* name → struct dns_node * */
-    struct map services;   /* "namespace/name" → struct dns_part * */
-    struct dns_part *apex; /* what is there without services */
-    struct dns_record pod; /* the one that was asked for last: no list has them */
-    char pod_name[DNS_NAME_MAX], pod_address[IP_TEXT_MAX];
+    const char *domain;       /* "cluster.local" */
+    struct ip server_address; /* of this DNS, for the NS record; its owner sets it. Size 0: unknown */
+    struct dns_record soa;
+    const char *server;    /* "ns.dns.cluster.local" */
+    struct map services;   /* "namespace/name" → struct dns_service * */
+    struct map names;      /* "name.namespace" → the same */
+    struct map namespaces; /* those with Services → size_t *: how many */
+    struct map addresses;  /* bytes of an address → the first cluster address or endpoint that has it */
+    struct arena texts;
+    struct arena made;     /* the records of the last question */
+    struct buf additional; /* const struct dns_record *, of it too */
 };
 
 enum dns_outcome {
@@ -59,11 +62,14 @@ void dns_zone_put(struct dns_zone *z, struct slice key, const struct json *servi
 
 #define DNS_ANSWERS_MAX 4096 /* more addresses do not fit into a message, over TCP either */
 
+bool dns_name_valid(struct slice name); /* lower-case, without the last dot */
 bool dns_name_within(const char *name, const char *domain); /* is it the domain or a name below it? */
 
 /* What a question has as answer: at most `max` records, borrowed from the zone until the next question or change. An
  * alias is followed within the cluster. */
 enum dns_outcome dns_zone_find(struct dns_zone *z, const char *name, unsigned type, const struct dns_record **ret,
                                size_t max, size_t *ret_count);
+/* For the additional section of the last question: the addresses of the targets of its SRV or NS records. */
+const struct dns_record *const *dns_zone_additional(const struct dns_zone *z, size_t *ret_count);
 
 #endif

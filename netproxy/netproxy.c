@@ -21,6 +21,7 @@
 #include "netproxy/book.h"
 #include "netproxy/digest.h"
 #include "netproxy/dns.h"
+#include "netproxy/dns_config.h"
 #include "netproxy/firewall.h"
 #include "netproxy/guard.h"
 #include "netproxy/health_ports.h"
@@ -53,7 +54,7 @@ struct netproxy {
     struct env *env;
     struct kube_client *client;
     char *node_name, *cidr, *cidr6, *domain, *dns_address; /* cidr, cidr6: of a family that pods have, else NULL */
-    char dns_listen[NET_ADDRESS_MAX];
+    char dns_own[NET_ADDRESS_MAX], dns_listen[NET_ADDRESS_MAX]; /* what clients use; where it listens */
     char upstreams[DNS_UPSTREAMS_MAX][64];
     size_t upstream_count;
     enum netproxy_state state;
@@ -79,6 +80,7 @@ struct netproxy {
     struct dns *dns;               /* NULL: none, or it cannot listen yet */
     unsigned dns_port, dns_served; /* the port that clients use; the one that it listens on */
     struct err dns_trouble;
+    struct dns_config *dns_config; /* with `dns` */
     struct firewall *firewall; /* NULL: the host's firewall is left alone */
     bool opens_firewall;
     struct timer inspect; /* have other programs changed the kernel's rules? */
@@ -506,8 +508,9 @@ static int listen_dns(struct netproxy *n, unsigned port, struct err *reterr)
 {
     struct dns_options o = {.listen = n->dns_listen, .domain = n->domain};
     ip_host_port(slice_str(n->dns_address), port, n->dns_listen, sizeof n->dns_listen);
-    for (size_t i = 0; i < n->upstream_count; i++)
-        o.upstreams[i] = n->upstreams[i];
+    for (size_t i = 0, count = 0; i < n->upstream_count; i++)
+        if (strcmp(n->upstreams[i], n->dns_own) != 0) /* a host's resolv.conf may name it, to resolve Services */
+            o.upstreams[count++] = n->upstreams[i];
     n->dns_served = port;
     int rv = backend_redirect_dns(dns_backend(n), n->dns_address, n->dns_port, port, reterr);
     if (rv == 0)
@@ -529,6 +532,8 @@ static void serve_dns(struct netproxy *n)
     }
     if (n->dns_served != n->dns_port)
         log_warn(n->env->log, "another program has the DNS port: queries to the cluster DNS are redirected", "listen=%s", n->dns_listen);
+    n->dns_config = dns_config_new(n->client, n->dns, n->domain, n->dns_own);
+    n->open++;
     if (n->applied)
         dns_set_zone(n->dns, &n->zone);
 }
@@ -799,6 +804,11 @@ int netproxy_new(struct env *env, const struct netproxy_options *o, struct netpr
     dns_zone_init(&n->zone, n->domain);
     n->dns_address = mem_strdup(o->dns_address);
     n->dns_port = o->dns_port;
+    if (ip_read(slice_str(o->dns_address), &n->zone.server_address)) {
+        char usual[IP_TEXT_MAX];
+        ip_print(&n->zone.server_address, usual);
+        ip_host_port(slice_str(usual), o->dns_port, n->dns_own, sizeof n->dns_own);
+    }
     n->opens_firewall = o->open_firewall;
     n->upstream_count = upstream_count;
     memcpy(n->upstreams, upstreams, sizeof upstreams);
@@ -874,8 +884,10 @@ void netproxy_metrics(const struct netproxy *n, struct buf *out)
     buf_printf(out, "# TYPE keelson_netproxy_repairs_total counter\nkeelson_netproxy_repairs_total %llu\n", (unsigned long long)n->repairs);
     if (n->guard != NULL)
         guard_metrics(n->guard, out);
-    if (n->dns != NULL)
+    if (n->dns != NULL) {
         dns_metrics(n->dns, out);
+        dns_config_metrics(n->dns_config, out);
+    }
 }
 
 static void part_closed(void *arg)
@@ -910,6 +922,7 @@ void netproxy_close(struct netproxy *n, void (*closed)(void *arg), void *arg)
     if (n->routes != NULL)
         routes_close(n->routes, part_closed, n);
     if (n->dns != NULL) {
+        dns_config_close(n->dns_config, part_closed, n);
         dns_close(n->dns, part_closed, n);
         n->dns = NULL;
     }

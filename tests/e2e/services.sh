@@ -263,8 +263,8 @@ look_up() { on_node busybox nslookup -type=a "$@" 2>&1; }
 elsewhere() { look_up "$@" | grep 'Address: *192\.0\.2\.53'; }
 until_true 10 "it answers" elsewhere any.name "$udp"
 
-if [ "$mode" != userspace ]; then # two proofs of that are enough
-    step "names of outside: the servers that are configured; dead ones cost seconds once, then nothing"
+if [ "$mode" = nftables ]; then # DNS is the same in every mode
+    step "names of outside: the servers that are configured; dead ones cost five seconds at first, then one"
     took() { # what, most seconds: the last command's time
         [ "$(awk "BEGIN{print ($EPOCHREALTIME - $begin < $2 * $patience)}")" = 1 ] || fail "$1 took longer than $2 s"
     }
@@ -286,15 +286,31 @@ if [ "$mode" != userspace ]; then # two proofs of that are enough
     kubectl create service externalname away --external-name=www.example.org >/dev/null || fail "create service externalname"
     until_true 5 "an alias that leads out" elsewhere "away.$zone" 10.96.0.10
     restart_proxy "$network.102:5399,$network.102:5398" # nobody is there
+    for i in 1 2 3; do
+        look_up "www$i.example.org" 10.96.0.10 >/dev/null &
+        asking[i]=$!
+    done
+    wait "${asking[@]}"
     begin=$EPOCHREALTIME
-    expect "dead servers" "SERVFAIL" "$(look_up www.example.org 10.96.0.10)"
-    took "a failure" 4.8 # busybox asks twice
-    look_up www.example.org 10.96.0.10 >/dev/null
-    look_up www.example.org 10.96.0.10 >/dev/null
-    begin=$EPOCHREALTIME
-    expect "servers known as dead" "SERVFAIL" "$(look_up www.example.org 10.96.0.10)"
-    took "a failure that was foreseen" 1
+    # One query, where nslookup would repeat it. The fourth byte of the response is RA and the code 2, SERVFAIL.
+    expect "servers known as dead" " 82$" "$(on_node bash -c 'exec 3<>/dev/udp/10.96.0.10/53
+        printf "\x12\x34\x01\0\0\x01\0\0\0\0\0\0\x01x\0\0\x01\0\x01" >&3; timeout 10 head -c 4 <&3 | od -An -tx1')"
+    took "a failure that was foreseen" 2
     expect "an alias is answered all the same" "canonical name = www.example.org" "$(look_up "away.$zone" 10.96.0.10)"
+
+    step "the ConfigMap kube-dns forwards a domain, or all names; an invalid one is reported and changes nothing"
+    configure() { kubectl create configmap -n kube-system kube-dns --from-literal="$1" --dry-run=client -o json | kubectl apply -f - >/dev/null || fail "apply"; }
+    configure "stubDomains={\"corp.example\": [\"$network.102:5353\"]}"
+    until_true 5 "the domain is forwarded" elsewhere db.corp.example 10.96.0.10
+    configure 'stubDomains={"corp.example": ["10.0.0.256"]}'
+    has_event() { kubectl describe configmap -n kube-system kube-dns | grep "InvalidDNSConfig.*stubDomains: 'corp.example': '10.0.0.256' is not an address"; }
+    until_true 5 "an Event names the mistake" has_event
+    is_counted() { curl -sf "http://$network.101:10256/metrics" | grep -x 'keelson_dns_config_invalid 1'; }
+    until_true 5 "so does a metric" is_counted
+    elsewhere other.corp.example 10.96.0.10 >/dev/null || fail "the last valid configuration is not in effect"
+    configure "upstreamNameservers=[\"$network.102:5353\"]"
+    until_true 5 "all names are forwarded" elsewhere www.example.org 10.96.0.10
+    kubectl delete configmap -n kube-system kube-dns >/dev/null || fail "delete"
 fi
 
 step "kubectl expose: a selector finds its pods, a rollout moves it to the new ones"

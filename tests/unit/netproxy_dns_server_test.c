@@ -23,6 +23,9 @@ struct fixture {
     bool by_ipv6;   /* the server outside is at ::1; before it one of IPv4 is asked, which says nothing */
     unsigned asked; /* the server outside */
     unsigned again; /* so many more times the client asks */
+    struct timer delay;
+    struct buf late[4]; /* responses that the server outside holds back */
+    char late_to[4][NET_ADDRESS_MAX];
     struct buf answer;
     struct buf *metrics; /* as they are in the end; NULL: nobody asks */
 };
@@ -221,12 +224,58 @@ static void servers_of_both_families(void **state)
     ask_for_nothing(true);
 }
 
+/* --- a slow server --- */
+
+static void send_late(struct timer *t)
+{
+    struct fixture *f = container_of(t, struct fixture, delay);
+    for (size_t i = 0; i < ARRAY_LEN(f->late); i++) {
+        net_datagram_send(&f->env->net, &f->outside, f->late_to[i], buf_slice(&f->late[i]));
+        buf_release(&f->late[i]);
+    }
+}
+
+/* It responds to the first copy of each query after 1.3 s, and never to a repeated one. */
+static void asked_slowly(struct net_datagram *d, const char *from, struct slice bytes)
+{
+    struct fixture *f = container_of(d, struct fixture, outside);
+    if (f->asked == ARRAY_LEN(f->late))
+        return;
+    dns_wire_refuse(bytes, DNS_NXDOMAIN, &f->late[f->asked]);
+    snprintf(f->late_to[f->asked++], NET_ADDRESS_MAX, "%s", from);
+    if (f->asked == ARRAY_LEN(f->late))
+        loop_timer_start(&f->env->loop, &f->delay, 1300);
+}
+
+static void answered_slowly(struct net_datagram *d, const char *from, struct slice bytes)
+{
+    struct fixture *f = container_of(d, struct fixture, client);
+    (void)from;
+    assert_int_equal(bytes.data[3] & 0x0f, DNS_NXDOMAIN);
+    if (--f->again == 0)
+        finish(f);
+}
+
+static void late_responses_count(void **state)
+{
+    (void)state;
+    struct fixture f = {.again = ARRAY_LEN(f.late)};
+    begin(&f, true, answered_slowly, asked_slowly);
+    timer_init(&f.delay, send_late);
+    for (size_t i = 0; i < ARRAY_LEN(f.late); i++)
+        net_datagram_send(&f.env->net, &f.client, f.listen, SLICE(ASK_OUTSIDE));
+    uv_env_run(f.uv, NULL, NULL);
+    assert_int_equal(f.again, 0);
+    uv_env_free(f.uv);
+    dns_zone_release(&f.zone);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(alias_without_servers),    cmocka_unit_test(alias_that_fails_outside),
         cmocka_unit_test(alias_to_no_name),         cmocka_unit_test(nothing_is_remembered),
-        cmocka_unit_test(servers_of_both_families),
+        cmocka_unit_test(servers_of_both_families), cmocka_unit_test(late_responses_count),
     };
     return RUN_TESTS(tests);
 }

@@ -3,6 +3,7 @@
 #include "common/err.h"
 #include "netproxy/dns.h"
 #include "netproxy/dns_cache.h"
+#include "netproxy/dns_config.h"
 #include "netproxy/dns_wire.h"
 #include "netproxy/dns_zone.h"
 
@@ -100,7 +101,7 @@ static void headless(void **state)
     assert_int_equal(f->count, 1);
     assert_int_equal(ask(f, "_sql._tcp.db.ns.svc.cluster.local", DNS_SRV), DNS_FOUND);
     assert_int_equal(f->count, 2);
-    assert_string_equal(f->found[0]->data, "0 100 5432 db-0.db.ns.svc.cluster.local");
+    assert_string_equal(f->found[0]->data, "0 50 5432 db-0.db.ns.svc.cluster.local");
 }
 
 static void what_is_not_there(void **state)
@@ -127,7 +128,7 @@ static void pod_names(void **state)
 {
     struct fixture *f = *state;
     static const char *const wrong[] = {"10-244-1.ns.pod.cluster.local", "10-244-1-256.ns.pod.cluster.local",
-                                        "web.ns.pod.cluster.local", "x.10-244-1-2.ns.pod.cluster.local",
+                                        "web.ns.pod.cluster.local", "x.y.z.10-244-1-2.ns.pod.cluster.local",
                                         "10-244-1-2.pod.cluster.local"};
     assert_int_equal(ask(f, "10-244-1-2.ns.pod.cluster.local", DNS_A), DNS_FOUND);
     assert_int_equal(f->count, 1);
@@ -161,7 +162,7 @@ static void both_families(void **state)
     } rows[] = {
         {"both.ns.svc.cluster.local", DNS_A, "10.96.0.7"},
         {"both.ns.svc.cluster.local", DNS_AAAA, "fd00:10:96::7"},
-        {"_http._tcp.both.ns.svc.cluster.local", DNS_SRV, "0 100 80 both.ns.svc.cluster.local"},
+        {"_http._tcp.both.ns.svc.cluster.local", DNS_SRV, "0 50 80 both.ns.svc.cluster.local"},
         {"7.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.6.9.0.0.0.1.0.0.0.0.d.f.ip6.arpa", DNS_PTR, "both.ns.svc.cluster.local"},
         {"pods.ns.svc.cluster.local", DNS_AAAA, "fd00:10:244:1::2"},
         {"pods.ns.svc.cluster.local", DNS_A, NULL},
@@ -176,6 +177,38 @@ static void both_families(void **state)
     }
 }
 
+/* What CoreDNS has beyond the specification. The values are those of tests/differential/dns. */
+static void beyond_the_specification(void **state)
+{
+    struct fixture *f = *state;
+    struct json *slices, *services;
+    size_t count;
+    assert_ok(json_parse(f->doc, slice_str(slices_text), &slices, NULL));
+    assert_ok(json_parse(f->doc, slice_str(services_text), &services, NULL));
+    const struct json *twice[] = {json_element(slices, 0), json_element(slices, 0)};
+    assert_int_equal(ask(f, "db.ns.svc.cluster.local", DNS_SRV), DNS_FOUND);
+    assert_int_equal(f->count, 2);
+    assert_string_equal(f->found[1]->data, "0 50 5432 10-244-2-3.db.ns.svc.cluster.local");
+    const struct dns_record *const *additional = dns_zone_additional(&f->zone, &count);
+    assert_int_equal(count, 2);
+    assert_string_equal(additional[0]->name, "db-0.db.ns.svc.cluster.local");
+    assert_string_equal(additional[0]->data, "10.244.1.2");
+    assert_int_equal(ask(f, "web.ns.svc.cluster.local", DNS_SRV), DNS_FOUND);
+    assert_string_equal(f->found[0]->data, "0 100 80 web.ns.svc.cluster.local");
+
+    dns_zone_put(&f->zone, SLICE("0"), json_element(services, 0), twice, ARRAY_LEN(twice)); /* web gets db's pods */
+    assert_int_equal(ask(f, "db-0.web.ns.svc.cluster.local", DNS_A), DNS_FOUND);
+    assert_int_equal(f->count, 1);
+    assert_int_equal(ask(f, "10-244-2-3.web.ns.svc.cluster.local", DNS_A), DNS_FOUND);
+    assert_string_equal(f->found[0]->data, "10.244.2.3");
+    assert_int_equal(ask(f, "3.2.244.10.in-addr.arpa", DNS_PTR), DNS_FOUND);
+    assert_int_equal(f->count, 2);
+    dns_zone_put(&f->zone, SLICE("1"), NULL, NULL, 0);
+    assert_int_equal(ask(f, "3.2.244.10.in-addr.arpa", DNS_PTR), DNS_FOUND);
+    assert_int_equal(f->count, 1);
+    assert_string_equal(f->found[0]->data, "10-244-2-3.web.ns.svc.cluster.local");
+}
+
 static void aliases(void **state)
 {
     struct fixture *f = *state;
@@ -188,15 +221,10 @@ static void aliases(void **state)
     assert_string_equal(f->found[1]->data, "10.96.0.5");
 }
 
-/* What a service had is gone with it, and only that; a zone without services has the names that it began with. */
+/* What a service had is gone with it, and only that; a zone without services keeps nothing. */
 static void services_come_and_go(void **state)
 {
     struct fixture *f = *state;
-    size_t begun;
-    struct dns_zone empty;
-    dns_zone_init(&empty, "cluster.local");
-    begun = empty.names.size;
-    dns_zone_release(&empty);
     dns_zone_put(&f->zone, SLICE("0"), NULL, NULL, 0);
     assert_int_equal(ask(f, "web.ns.svc.cluster.local", DNS_A), DNS_NO_NAME);
     assert_int_equal(ask(f, "5.0.96.10.in-addr.arpa", DNS_PTR), DNS_FOREIGN);
@@ -206,7 +234,7 @@ static void services_come_and_go(void **state)
         dns_zone_put(&f->zone, slice_str(key), NULL, NULL, 0);
     assert_int_equal(ask(f, "ns.svc.cluster.local", DNS_A), DNS_NO_NAME);
     assert_int_equal(ask(f, "svc.cluster.local", DNS_A), DNS_FOUND);
-    assert_int_equal(f->zone.names.size, begun);
+    assert_int_equal(f->zone.names.size + f->zone.namespaces.size + f->zone.addresses.size, 0);
 }
 
 /* --- messages --- */
@@ -399,9 +427,7 @@ static void ask_bytes(struct fixture *f, const char *name, unsigned type, struct
     buf_append(&query, (char[]){0, 0, (char)type, 0, 1}, 5);
     assert_ok(dns_wire_parse(buf_slice(&query), &q, &code));
     const enum dns_outcome outcome = ask(f, q.name, q.type);
-    const struct dns_record *soa = NULL;
-    size_t one;
-    (void)dns_zone_find(&f->zone, "cluster.local", DNS_SOA, &soa, 1, &one);
+    const struct dns_record *soa = &f->zone.soa;
     assert_ok(dns_wire_answer(buf_slice(&query), outcome == DNS_NO_NAME ? DNS_NXDOMAIN : DNS_OK, f->found, f->count,
                               f->count == 0 ? soa : NULL, 512, &answer));
     buf_append_str(out, (answer.data[3] & 15) == DNS_NXDOMAIN ? "NXDOMAIN\n" : "");
@@ -547,6 +573,51 @@ static void upstream_flag(void **state)
         assert_int_equal(dns_upstreams_parse(slice_str(wrong[i]), found, &count, &err), ERR_BAD_REQUEST);
 }
 
+static int configure(const char *key, const char *value, struct dns_forwarding *ret, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *data = json_new_object(d);
+    json_set_str(d, data, key, value);
+    int rv = dns_config_parse(data, "cluster.local", "10.96.0.10:53", ret, reterr);
+    json_doc_free(d);
+    return rv;
+}
+
+static void configuration(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *key, *value, *message;
+    } wrong[] = {
+        {"stubdomains", "{}", "stubdomains: unknown key"},
+        {"stubDomains", "corp.example: 10.0.0.2", "stubDomains: "},
+        {"stubDomains", "[\"10.0.0.2\"]", "a map of at most"},
+        {"stubDomains", "{\"corp.example\": \"10.0.0.2\"}", "'corp.example': a list of at most 3"},
+        {"stubDomains", "{\"corp.example\": []}", "it has no server"},
+        {"stubDomains", "{\"corp.example\": [\"ns.corp.example\"]}", "'ns.corp.example' is not an address"},
+        {"stubDomains", "{\"corp.example\": [5]}", "is not an address"},
+        {"stubDomains", "{\"*.corp.example\": [\"10.0.0.2\"]}", "not a domain name"},
+        {"stubDomains", "{\".\": [\"10.0.0.2\"]}", "not a domain name"},
+        {"stubDomains", "{\"a.b\": [\"10.0.0.2\"], \"A.b.\": [\"10.0.0.3\"]}", "listed twice"},
+        {"stubDomains", "{\"svc.cluster.local\": [\"10.0.0.2\"]}", "never forwarded"},
+        {"upstreamNameservers", "[\"10.96.0.10\"]", "the cluster DNS itself"},
+        {"upstreamNameservers", "[\"10.0.0.1\", \"10.0.0.2\", \"10.0.0.3\", \"10.0.0.4\"]", "at most 3"},
+    };
+    struct dns_forwarding forwarding;
+    struct err why;
+    assert_ok(configure("stubDomains", "{\"Corp.Example.\": [\"10.0.0.2\", \"[fd00::2]:5353\"]}\n", &forwarding, &why));
+    const struct dns_servers *servers = map_get(&forwarding.stubs, SLICE("corp.example"));
+    assert_non_null(servers);
+    assert_int_equal(servers->count, 2);
+    assert_string_equal(servers->addresses[0], "10.0.0.2:53");
+    dns_forwarding_release(&forwarding);
+    for (size_t i = 0; i < ARRAY_LEN(wrong); i++) {
+        assert_int_equal(configure(wrong[i].key, wrong[i].value, &forwarding, &why), ERR_BAD_REQUEST);
+        if (strstr(why.message, wrong[i].message) == NULL)
+            fail_msg("%s: %s", wrong[i].value, why.message);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -558,6 +629,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(both_families, setup, teardown),
         cmocka_unit_test_setup_teardown(aliases, setup, teardown),
         cmocka_unit_test_setup_teardown(services_come_and_go, setup, teardown),
+        cmocka_unit_test_setup_teardown(beyond_the_specification, setup, teardown),
+        cmocka_unit_test(configuration),
         cmocka_unit_test(messages),
         cmocka_unit_test(large_answers),
         cmocka_unit_test(damaged_messages),
