@@ -13,11 +13,11 @@
 #include "nodeagent/log_reader.h"
 #include "nodeagent/logs.h"
 #include "nodeagent/runtime_work.h"
+#include "nodeagent/server_auth.h"
 #include "nodeagent/streams.h"
 
 #define READ_BYTES (256 * 1024)
 #define FOLLOW_MS 200
-#define APISERVER_NAME "kube-apiserver-kubelet-client"
 
 struct log_stream {
     struct nodeagent *agent;
@@ -36,19 +36,6 @@ static void answer(struct http_exchange *x, int status, const char *text)
 {
     struct http_header type = {SLICE("Content-Type"), SLICE("text/plain; charset=utf-8")};
     http_respond(x, status, &type, 1, slice_str(text), NULL);
-}
-
-/* Only the apiservers, and people with all rights: both come with certificates of the cluster's CA. */
-static bool may_ask(const struct net_peer *peer)
-{
-    if (peer == NULL)
-        return false;
-    if (strcmp(peer->common_name, APISERVER_NAME) == 0)
-        return true;
-    for (size_t i = 0; i < peer->organization_count; i++)
-        if (strcmp(peer->organizations[i], "system:masters") == 0)
-            return true;
-    return false;
 }
 
 /* --- log streams --- */
@@ -145,6 +132,8 @@ static void stream_begin(struct nodeagent *a, struct http_exchange *x, const str
 
 void agent_server_close(struct nodeagent *a)
 {
+    server_auth_free(a->auth);
+    a->auth = NULL;
     while (!list_empty(&a->log_streams)) {
         struct log_stream *s = LIST_FIRST(&a->log_streams, struct log_stream, link);
         http_end(s->exchange, true);
@@ -254,38 +243,60 @@ static void serve_static_pod(struct nodeagent *a, struct http_exchange *x, struc
     answer(x, rv == 0 ? (key.size == 0 ? 201 : 200) : rv == ERR_NOT_FOUND ? 404 : 400, line);
 }
 
+static bool is_request(const struct http_exchange *x, const char *method, const char *prefix)
+{
+    return slice_is(x->request.method, method) && slice_has_prefix(x->request.path, slice_str(prefix));
+}
+
+static void serve_allowed(void *agent, struct http_exchange *x)
+{
+    struct nodeagent *a = agent;
+    const struct slice path = x->request.path, logs = SLICE("/containerLogs/"), exec = SLICE("/exec/"), attach = SLICE("/attach/");
+    const struct slice forward = SLICE("/portForward/");
+    if (is_request(x, "DELETE", "/pods/"))
+        serve_static_pod(a, x, slice_from(path, strlen("/pods/")));
+    else if (is_request(x, "POST", "/pods"))
+        serve_static_pod(a, x, (struct slice){NULL, 0});
+    else if (slice_is(path, "/pods"))
+        serve_pods(a, x);
+    else if (slice_is(path, "/metrics"))
+        serve_metrics(a, x);
+    else if (slice_is(path, "/metrics/cadvisor"))
+        serve_cadvisor(a, x);
+    else if (slice_is(path, "/metrics/resource") || slice_is(path, "/stats/summary"))
+        serve_usage(a, x, slice_is(path, "/stats/summary"));
+    else if (slice_has_prefix(path, logs))
+        serve_logs(a, x, slice_from(path, logs.size));
+    else if (slice_has_prefix(path, forward))
+        forward_serve(a, x, slice_from(path, forward.size));
+    else if (slice_has_prefix(path, exec) || slice_has_prefix(path, attach))
+        streams_serve(a, x, slice_from(path, slice_has_prefix(path, attach) ? attach.size : exec.size), slice_has_prefix(path, attach));
+    else
+        answer(x, 404, "404 page not found\n");
+}
+
+static struct server_auth *auth_of(struct nodeagent *a)
+{
+    const struct server_auth_options o = {.env = a->env, .client = a->client, .node = a->name, .allowed = serve_allowed, .arg = a};
+    if (a->auth == NULL)
+        a->auth = server_auth_new(&o);
+    return a->auth;
+}
+
 void nodeagent_handle(void *agent, struct http_exchange *x)
 {
     struct nodeagent *a = agent;
-    struct slice path = x->request.path, logs = SLICE("/containerLogs/"), exec = SLICE("/exec/"), attach = SLICE("/attach/");
-    struct slice forward = SLICE("/portForward/");
-    bool streams = slice_has_prefix(path, exec) || slice_has_prefix(path, attach), forwards = slice_has_prefix(path, forward);
+    const struct slice path = x->request.path;
+    const bool connects = is_request(x, "POST", "/exec/") || is_request(x, "POST", "/attach/") || is_request(x, "POST", "/portForward/");
     const bool sends = slice_is(x->request.method, "POST") && slice_is(path, "/pods");
-    const bool takes_back = slice_is(x->request.method, "DELETE") && slice_has_prefix(path, SLICE("/pods/"));
-    if (!slice_is(x->request.method, "GET") && !sends && !takes_back && !((streams || forwards) && slice_is(x->request.method, "POST")))
+    if (!slice_is(x->request.method, "GET") && !connects && !sends && !is_request(x, "DELETE", "/pods/"))
         answer(x, 405, "only GET is served here\n");
     else if (slice_is(path, "/healthz") || slice_is(path, "/livez"))
         answer(x, 200, "ok");
     else if (slice_is(path, "/readyz"))
         answer(x, nodeagent_ready(a) ? 200 : 503, nodeagent_ready(a) ? "ok" : "pods of this node are not known yet");
-    else if (!may_ask(x->request.peer))
-        answer(x, 401, "Unauthorized");
-    else if ((sends || takes_back) && !a->closing)
-        serve_static_pod(a, x, sends ? (struct slice){NULL, 0} : slice_from(path, strlen("/pods/")));
-    else if (slice_is(path, "/pods"))
-        serve_pods(a, x);
-    else if (slice_is(path, "/metrics") && !a->closing)
-        serve_metrics(a, x);
-    else if (slice_is(path, "/metrics/cadvisor") && !a->closing)
-        serve_cadvisor(a, x);
-    else if ((slice_is(path, "/metrics/resource") || slice_is(path, "/stats/summary")) && !a->closing)
-        serve_usage(a, x, slice_is(path, "/stats/summary"));
-    else if (slice_has_prefix(path, logs) && !a->closing)
-        serve_logs(a, x, slice_from(path, logs.size));
-    else if (forwards && !a->closing)
-        forward_serve(a, x, slice_from(path, forward.size));
-    else if (streams && !a->closing)
-        streams_serve(a, x, slice_from(path, slice_has_prefix(path, attach) ? attach.size : exec.size), slice_has_prefix(path, attach));
+    else if (a->closing)
+        answer(x, 503, "the node agent is shutting down\n");
     else
-        answer(x, 404, "404 page not found\n");
+        server_auth_check(auth_of(a), x);
 }
