@@ -24,6 +24,23 @@ for line in 'apiserver_request_total\{code="201",component="apiserver",group="ap
 done
 [ -z "$(grep '^# TYPE' <<<"$out" | sort | uniq -d)" ] || fail "a name has two places: $(grep '^# TYPE' <<<"$out" | sort | uniq -d)"
 
+step "the node's port takes ServiceAccount tokens"
+node=https://$(kubectl get node node-1 -o 'jsonpath={.status.addresses[?(@.type=="InternalIP")].address}'):10250
+kubectl create serviceaccount scraper >/dev/null && kubectl create clusterrole scraper --verb=get --resource=nodes/metrics,nodes/proxy >/dev/null &&
+    kubectl create clusterrolebinding scraper --clusterrole=scraper --serviceaccount=default:scraper >/dev/null || fail "a role"
+scraper=$(kubectl create token scraper) || fail "token"
+scrape() { curl -sS --cacert "$CLUSTER_DIR/pki/ca.crt" -w ' %{http_code}' -H "Authorization: Bearer $1" "$node$2" "${@:3}" | tr '\n' ' '; } # token, path
+reviews() { kubectl get --raw /metrics | awk '/^apiserver_request_total.*resource="(token|subjectaccess)reviews"/ {n += $2} END {print n}'; }
+expect "nodes/metrics" 'node_cpu_usage_seconds_total.* 200$' "$(scrape "$scraper" /metrics/resource)"
+expect "cAdvisor" ' 200$' "$(scrape "$scraper" /metrics/cadvisor)"
+expect "both reviews are cached" '^2$' "$(reviews)"
+expect "nodes/proxy includes pods" 'PodList.* 200$' "$(scrape "$scraper" /pods)"
+expect "nodes/stats" '^Forbidden \(user=system:serviceaccount:default:scraper, verb=get, resource=nodes, subresource\(s\)=\[stats\]\)  403$' "$(scrape "$scraper" /stats/summary)"
+expect "exec needs create" 'verb=create.* 403$' "$(scrape "$scraper" '/exec/default/a/b?command=id')"
+expect "static pods" ' 403$' "$(scrape "$scraper" /pods -d x)"
+expect "an account without the role" ' 403$' "$(scrape "$(kubectl create token default)" /metrics)"
+expect "a wrong token" '^Unauthorized 401$' "$(scrape "${scraper}x" /metrics)"
+
 step "Prometheus"
 mkdir "$work/prometheus"
 kubectl apply -f examples/monitoring/access.yaml >/dev/null || fail "access.yaml"
