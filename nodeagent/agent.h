@@ -55,6 +55,7 @@ struct nodeagent {
     struct pod_worker_options worker_options;
     struct map workers; /* uid → struct pod_worker */
     struct map services; /* see pod_data.h; of namespaces that have pods here */
+    struct metrics *metrics;  /* those that have no other owner */
     struct server_auth *auth; /* of its port; NULL until the first request */
     struct list log_streams;
     size_t log_stream_count;

@@ -9,8 +9,8 @@
 #include "nodeagent/agent.h"
 #include "nodeagent/agent_runtime.h"
 #include "nodeagent/cgroup.h"
+#include "nodeagent/disk_stats.h"
 #include "nodeagent/host.h"
-#include "nodeagent/runtime_oci_parts.h"
 
 enum figure {
     CPU_NS,
@@ -33,9 +33,19 @@ enum figure {
     SENT_PACKETS,
     SEND_ERRORS,
     SEND_DROPPED,
+    MEMORY_SWAP,
+    FS_USED,
+    FS_LIMIT,
+    FS_INODES_FREE,
+    FS_INODES,
+    FS_READ_BYTES,
+    FS_WRITTEN_BYTES,
+    FS_READS,
+    FS_WRITES,
     FIGURES
 };
 
+#define DEVICES_MAX 16   /* of one container */
 #define PERIOD_US 100000 /* what the runtime's configuration has (oci_spec.c) */
 
 static const struct {
@@ -72,6 +82,15 @@ static const struct {
      1, "interface=\"eth0\""},
     {"container_network_transmit_packets_dropped_total", "counter",
      "Cumulative count of packets dropped while transmitting", 1, "interface=\"eth0\""},
+    {"container_memory_swap", "gauge", "Bytes of swap in use", 1, NULL},
+    {"container_fs_usage_bytes", "gauge", "Bytes in the container's writable layer", 1, NULL},
+    {"container_fs_limit_bytes", "gauge", "Size of the filesystem of the agent's directory", 1, NULL},
+    {"container_fs_inodes_free", "gauge", "Free inodes of that filesystem", 1, NULL},
+    {"container_fs_inodes_total", "gauge", "Inodes of that filesystem", 1, NULL},
+    {"container_fs_reads_bytes_total", "counter", "Bytes read from the device", 1, NULL},
+    {"container_fs_writes_bytes_total", "counter", "Bytes written to the device", 1, NULL},
+    {"container_fs_reads_total", "counter", "Completed reads of the device", 1, NULL},
+    {"container_fs_writes_total", "counter", "Completed writes to the device", 1, NULL},
 };
 
 struct row {
@@ -82,7 +101,8 @@ struct row {
 
 struct rows {
     struct row *list;
-    size_t count;
+    size_t count, capacity;
+    struct map devices; /* paths in /dev, by their files in /sys */
 };
 
 static void set(struct row *r, enum figure f, uint64_t value)
@@ -130,38 +150,98 @@ static void read_memory(struct row *r, const char *path, struct buf *text)
             set(r, MEMORY_WORKING_SET, n);
         read_line(r, MEMORY_RSS, text, version == 2 ? "anon" : "total_rss", 1);
         read_line(r, MEMORY_CACHE, text, version == 2 ? "file" : "total_cache", 1);
+        read_line(r, MEMORY_SWAP, text, "total_swap", 1);
     }
+    if (version == 2 && read_file("memory", path, "memory.swap.current", text))
+        set(r, MEMORY_SWAP, strtoull(text->data, NULL, 10));
     buf_release(&charged);
 }
 
-/* "  eth0: BYTES PACKETS ERRORS DROPPED fifo frame compressed multicast BYTES PACKETS ERRORS DROPPED …" */
-static void read_network(struct row *r, int pid, struct buf *text)
+static void read_network(struct row *r, struct slice text)
 {
-    char path[64];
-    (void)snprintf(path, sizeof path, "/proc/%d/net/dev", pid);
-    buf_reset(text);
-    if (pid <= 0 || host_read_file(path, 0, 65536, text, NULL) != 0)
-        return;
-    char *at = text->size == 0 ? NULL : strstr(text->data, "eth0:");
-    if (at == NULL)
-        return;
-    at += strlen("eth0:");
-    for (int i = 0; i < 12; i++) {
-        const uint64_t n = strtoull(at, &at, 10);
-        if (i < 4 || i >= 8)
-            set(r, (enum figure)(i < 4 ? RECEIVED_BYTES + i : SENT_BYTES + i - 8), n);
+    struct usage_interface one;
+    while (usage_next_interface(&text, &one))
+        for (int i = 0; slice_is(one.name, "eth0") && i < 4; i++) {
+            set(r, (enum figure)(RECEIVED_BYTES + i), one.received[i]);
+            set(r, (enum figure)(SENT_BYTES + i), one.sent[i]);
+        }
+}
+
+/* Takes `labels`. Earlier rows may move. */
+static struct row *add_row(struct rows *all, char *labels)
+{
+    if (all->count == all->capacity) {
+        all->capacity = MAX((size_t)16, 2 * all->capacity);
+        all->list = mem_realloc(all->list, all->capacity * sizeof *all->list);
     }
+    all->list[all->count] = (struct row){.labels = labels};
+    return &all->list[all->count++];
 }
 
 static struct row *add(struct rows *all, const struct pod *p, const char *path, const char *container, const char *id,
                        const char *image)
 {
-    all->list = mem_realloc(all->list, (all->count + 1) * sizeof *all->list);
-    struct row *r = &all->list[all->count++];
-    *r = (struct row){.labels =
-                          mem_printf("container=\"%s\",id=\"/%s\",image=\"%s\",name=\"%s\",namespace=\"%s\",pod=\"%s\"",
-                                     container, path, image, id, p->namespace, p->name)};
-    return r;
+    struct buf labels = {0};
+    buf_printf(&labels, "container=\"%s\",id=\"/%s\",image=\"", container, path);
+    for (const char *c = image; *c != '\0'; c++) { /* the API takes any text as an image */
+        if (*c == '"' || *c == '\\' || *c == '\n')
+            buf_append_char(&labels, '\\');
+        buf_append_char(&labels, *c == '\n' ? (char)'n' : *c);
+    }
+    buf_printf(&labels, "\",name=\"%s\",namespace=\"%s\",pod=\"%s\"", id, p->namespace, p->name);
+    return add_row(all, labels.data);
+}
+
+/* "/dev/sda", or the numbers where the kernel has no name. */
+static const char *device_name(struct rows *all, const struct usage_io *io)
+{
+    char file[64];
+    (void)snprintf(file, sizeof file, "/sys/dev/block/%u:%u/uevent", io->major, io->minor); /* fits */
+    char *name = map_get(&all->devices, slice_str(file));
+    if (name != NULL)
+        return name;
+    struct buf text = {0};
+    const char *at =
+        host_read_file(file, 0, 4096, &text, NULL) == 0 && text.size > 0 ? strstr(text.data, "DEVNAME=") : NULL;
+    if (at != NULL)
+        at += strlen("DEVNAME=");
+    name = at == NULL ? mem_printf("%u:%u", io->major, io->minor)
+                      : mem_printf("/dev/%.*s", (int)strcspn(at, "\n\"\\"), at);
+    (void)map_put(&all->devices, slice_str(file), name);
+    buf_release(&text);
+    return name;
+}
+
+/* Adds a row for each device that the cgroup has used. */
+static void add_devices(struct rows *all, const char *labels, const char *path, struct buf *text)
+{
+    const int version = host_cgroup_version();
+    struct usage_io io[DEVICES_MAX];
+    struct buf operations = {0};
+    if (!read_file("blkio", path, version == 2 ? "io.stat" : "blkio.throttle.io_service_bytes_recursive", text))
+        return;
+    if (version != 2 && strchr(text->data, ':') != NULL) /* else it names no device */
+        (void)read_file("blkio", path, "blkio.throttle.io_serviced_recursive",
+                        &operations); /* else the cgroup is gone */
+    const size_t count = usage_read_io(version, buf_slice(text), buf_slice(&operations), io, DEVICES_MAX);
+    for (size_t i = 0; i < count; i++) {
+        struct row *r = add_row(all, mem_printf("%s,device=\"%s\"", labels, device_name(all, &io[i])));
+        set(r, FS_READ_BYTES, io[i].read_bytes);
+        set(r, FS_WRITTEN_BYTES, io[i].written_bytes);
+        set(r, FS_READS, io[i].reads);
+        set(r, FS_WRITES, io[i].writes);
+    }
+    buf_release(&operations);
+}
+
+static void set_filesystem(struct row *r, const struct usage_filesystem *u)
+{
+    if (u == NULL)
+        return;
+    set(r, FS_USED, u->bytes.used);
+    set(r, FS_LIMIT, u->bytes.total);
+    set(r, FS_INODES_FREE, u->inodes.free);
+    set(r, FS_INODES, u->inodes.total);
 }
 
 static void measure(struct rows *all, const struct nodeagent *a, const char *cgroup_root, const struct pod_worker *w,
@@ -183,19 +263,20 @@ static void measure(struct rows *all, const struct nodeagent *a, const char *cgr
         if (c->has.cpu_limit_milli > 0)
             set(r, CPU_QUOTA, (uint64_t)c->has.cpu_limit_milli * PERIOD_US / 1000);
         set(r, START_MS, (uint64_t)pod_worker_started_ms(w, c->name));
+        set_filesystem(r, disk_stats_get(stats_disks(a->stats), p->uid, DISK_ROOTFS, c->name));
+        add_devices(all, r->labels, path, text);
         mem_free(id);
         mem_free(path);
         runs = true;
     }
     if (!runs)
         return;
-    char *path = cgroup_path_of(cgroup_root, p, NULL), *sandbox = mem_printf("%s/run/%s/sandbox", a->root, p->uid);
+    char *path = cgroup_path_of(cgroup_root, p, NULL);
     struct row *r = add(all, p, path, "", "", "");
     read_cpu(r, path, text);
     read_memory(r, path, text);
-    if (!p->host_network) /* else it would be the node's */
-        read_network(r, runtime_oci_pid(sandbox, "pid"), text);
-    mem_free(sandbox);
+    if (stats_read_network(a, p, text))
+        read_network(r, buf_slice(text));
     mem_free(path);
 }
 
@@ -225,6 +306,7 @@ void cadvisor_print(const struct nodeagent *a, const char *cgroup_root, struct b
     struct rows all = {0};
     struct buf text = {0};
     struct map_entry *e;
+    disk_stats_refresh(stats_disks(a->stats));
     for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;)
         measure(&all, a, cgroup_root, e->value, &text);
     for (size_t f = 0; f < FIGURES; f++)
@@ -238,5 +320,8 @@ void cadvisor_print(const struct nodeagent *a, const char *cgroup_root, struct b
     for (size_t i = 0; i < all.count; i++)
         mem_free(all.list[i].labels);
     mem_free(all.list);
+    for (size_t i = 0; (e = map_next(&all.devices, &i)) != NULL;)
+        mem_free(e->value);
+    map_release(&all.devices);
     buf_release(&text);
 }

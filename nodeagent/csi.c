@@ -14,6 +14,8 @@
 #include "nodeagent/host.h"
 #include "nodeagent/volumes.h"
 
+#define STATS_TIMEOUT_MS 30000
+
 static void go_on(struct csi_task *t);
 
 /* --- ends --- */
@@ -362,4 +364,27 @@ void csi_close(struct csi *s, void (*closed)(void *arg), void *arg)
     s->closed = closed;
     s->closed_arg = arg;
     csi_node_close(s->tells, on_tells_closed, s);
+}
+
+bool csi_ask_stats(struct csi *s, struct grpc_ask *ask, const char *uid, const char *volume)
+{
+    LIST_FOR_EACH(node, &s->records.all)
+    {
+        const struct csi_record *r = container_of(node, struct csi_record, link);
+        if (strcmp(r->uid, uid) != 0 || strcmp(r->volume, volume) != 0)
+            continue;
+        const struct csi_driver *driver = csi_drivers_find(s->drivers, slice_str(r->driver));
+        if (driver == NULL || !csi_driver_can(driver, CSI_HAS_STATS))
+            return false;
+        struct arena arena = {0};
+        struct json_doc *d = json_doc_new();
+        struct json *request = json_new_object(d);
+        json_set_str(d, request, "volume_id", r->handle);
+        json_set_str(d, request, "volume_path", csi_records_target(&arena, s->records.folder, uid, volume));
+        grpc_ask_start(s->env, ask, driver->socket, &csi_volume_stats, request, STATS_TIMEOUT_MS);
+        json_doc_free(d);
+        arena_clear(&arena);
+        return true;
+    }
+    return false;
 }

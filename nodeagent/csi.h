@@ -47,6 +47,11 @@ bool csi_holds(const struct csi *s, const char *uid); /* are there any mounted, 
 /* The uids of pods that have some, some of them several times; begin at 0; NULL: no more. */
 const char *csi_next_holder(const struct csi *s, size_t *index);
 
+/* Starts NodeGetVolumeStats for a pod's mounted PersistentVolume. False: it is not mounted, or its driver has no such
+ * call. */
+struct grpc_ask;
+bool csi_ask_stats(struct csi *s, struct grpc_ask *ask, const char *uid, const char *volume);
+
 /* Node.status.volumesInUse: what must not be detached. */
 struct json *csi_in_use(const struct csi *s, struct json_doc *d);
 

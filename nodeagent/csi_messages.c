@@ -111,6 +111,25 @@ static const struct protobuf_field expanded_fields[] = {
     {0},
 };
 static const struct protobuf_message expanded = {"NodeExpandVolumeResponse", expanded_fields};
+static const struct protobuf_field stats_fields[] = {
+    {.number = 1, .name = "volume_id"},
+    {.number = 2, .name = "volume_path"},
+    {0},
+};
+static const struct protobuf_message stats = {"NodeGetVolumeStatsRequest", stats_fields};
+static const struct protobuf_field usage_fields[] = {
+    {.number = 1, .name = "available", .type = PROTOBUF_INT},
+    {.number = 2, .name = "total", .type = PROTOBUF_INT},
+    {.number = 3, .name = "used", .type = PROTOBUF_INT},
+    {.number = 4, .name = "unit", .type = PROTOBUF_INT},
+    {0},
+};
+static const struct protobuf_message usage = {"VolumeUsage", usage_fields};
+static const struct protobuf_field usages_fields[] = {
+    {.number = 1, .name = "usage", .type = PROTOBUF_MESSAGE, .repeated = true, .message = &usage},
+    {0},
+};
+static const struct protobuf_message usages = {"NodeGetVolumeStatsResponse", usages_fields};
 static const struct protobuf_field registration_fields[] = {
     {.number = 1, .name = "type"},
     {.number = 2, .name = "name"},
@@ -138,6 +157,7 @@ METHOD(csi_unstage, "/csi.v1.Node/NodeUnstageVolume", unstage, nothing);
 METHOD(csi_publish, "/csi.v1.Node/NodePublishVolume", publish, nothing);
 METHOD(csi_unpublish, "/csi.v1.Node/NodeUnpublishVolume", unpublish, nothing);
 METHOD(csi_expand, "/csi.v1.Node/NodeExpandVolume", expand, expanded);
+METHOD(csi_volume_stats, "/csi.v1.Node/NodeGetVolumeStats", stats, usages);
 METHOD(csi_registration_info, "/pluginregistration.Registration/GetInfo", nothing, registration);
 METHOD(csi_registration_status, "/pluginregistration.Registration/NotifyRegistrationStatus", registration_status,
        nothing);

@@ -9,6 +9,7 @@
 /* NodeServiceCapability.RPC.Type: what a driver can do on a node. */
 enum csi_ability {
     CSI_STAGES = 1,
+    CSI_HAS_STATS = 2,
     CSI_EXPANDS = 3,
     CSI_KNOWS_SINGLE_WRITERS = 5,
     CSI_GIVES_TO_GROUP = 6,
@@ -24,7 +25,10 @@ enum csi_access {
     CSI_SINGLE_NODE_MULTI_WRITER = 7,
 };
 
+/* VolumeUsage.Unit */
+enum csi_unit { CSI_BYTES = 1, CSI_INODES = 2 };
+
 extern const struct grpc_method csi_node_info, csi_node_capabilities, csi_stage, csi_unstage, csi_publish,
-    csi_unpublish, csi_expand, csi_registration_info, csi_registration_status;
+    csi_unpublish, csi_expand, csi_volume_stats, csi_registration_info, csi_registration_status;
 
 #endif

@@ -20,6 +20,7 @@ struct portion {
     uint64_t limit; /* 0: none, it is only compared with others */
     char *over;     /* what is said when there is more */
     uint64_t used;
+    const char *signal; /* of its limit, as a kubelet's metrics name it */
 };
 
 struct evictor {
@@ -40,6 +41,7 @@ struct evictor {
     void *closed_arg;
 };
 
+static const char *const limit_signals[] = {"emptydirfs.limit", "ephemeralcontainerfs.limit", "ephemeralpodfs.limit"};
 static const char *const resource_names[] = {"memory", "ephemeral-storage", "inodes", "pids"};
 
 static bool is_candidate(const struct pod_worker *w)
@@ -48,12 +50,21 @@ static bool is_candidate(const struct pod_worker *w)
     return p != NULL && !p->deleting && !eviction_spares(p) && !pod_worker_is_over(w);
 }
 
-static void evict(struct evictor *e, const char *uid, const char *why, int64_t grace_ms)
+static struct metric *evictions(const struct evictor *e, const char *signal)
+{
+    char *name = mem_printf("kubelet_evictions{eviction_signal=\"%s\"}", signal);
+    struct metric *m = metrics_counter(e->a->metrics, name, "Pods evicted by the node.");
+    mem_free(name);
+    return m;
+}
+
+static void evict(struct evictor *e, const char *uid, const char *signal, const char *why, int64_t grace_ms)
 {
     struct pod_worker *w = map_get(&e->a->workers, slice_str(uid));
     if (!is_candidate(w))
         return;
     log_warn(e->a->env->log, "a pod is evicted", "uid=%s why=%s", uid, why);
+    metric_add(evictions(e, signal), 1);
     pod_worker_end(w, "Evicted", why, grace_ms);
 }
 
@@ -79,7 +90,7 @@ static void evict_for(struct evictor *e, const struct eviction_threshold *t, con
         mem_printf("The node was low on resource: %s. Threshold quantity: %s, available: %s. The pod was using %s, "
                    "request is %s. ",
                    resource_names[t->resource], wanted.data, left.data, used.data, requested.data);
-    evict(e, uid, why, t->soft ? e->soft_grace_ms : 0);
+    evict(e, uid, t->signal, why, t->soft ? e->soft_grace_ms : 0);
     mem_free(why);
     buf_release(&wanted);
     buf_release(&left);
@@ -140,10 +151,11 @@ static void portions_free(struct evictor *e)
 }
 
 /* Takes the texts. */
-static void add(struct evictor *e, const struct pod *p, char *folder, char *other, uint64_t limit, char *over)
+static void add(struct evictor *e, const struct pod *p, const char *signal, char *folder, char *other, uint64_t limit,
+                char *over)
 {
     e->portions = mem_realloc(e->portions, (e->count + 1) * sizeof *e->portions);
-    e->portions[e->count++] = (struct portion){mem_strdup(p->uid), {folder, other}, limit, over, 0};
+    e->portions[e->count++] = (struct portion){mem_strdup(p->uid), {folder, other}, limit, over, 0, signal};
 }
 
 /* The portion that was added last has also these. */
@@ -165,7 +177,8 @@ static void add_volumes(struct evictor *e, const struct pod *p)
         const struct json *empty = json_get(i.value, "emptyDir"), *size = json_get(empty, "sizeLimit");
         const struct slice name = json_string(json_get(i.value, "name"));
         if (limit_of(size) > 0 && json_string(json_get(empty, "medium")).size == 0)
-            add(e, p, mem_printf("%s/run/%s/volumes/%.*s", e->a->root, p->uid, SLICE_ARGS(name)), NULL, limit_of(size),
+            add(e, p, limit_signals[0], mem_printf("%s/run/%s/volumes/%.*s", e->a->root, p->uid, SLICE_ARGS(name)),
+                NULL, limit_of(size),
                 mem_printf("Usage of EmptyDir volume \"%.*s\" exceeds the limit \"%.*s\". ", SLICE_ARGS(name),
                            SLICE_ARGS(json_string(size))));
     }
@@ -181,7 +194,7 @@ static void add_pod(struct evictor *e, const struct pod *p, bool whole)
         const struct json *size = json_at(i.value, limits);
         char *name = mem_slice_dup(json_string(json_get(i.value, "name")));
         if (limit_of(size) > 0) {
-            add(e, p, mem_printf("%s/run/%s/containers/%s", e->a->root, p->uid, name),
+            add(e, p, limit_signals[1], mem_printf("%s/run/%s/containers/%s", e->a->root, p->uid, name),
                 runtime_log_folder(e->a->root, p->namespace, p->name, p->uid, name), limit_of(size),
                 mem_printf("Container %s exceeded its local ephemeral storage limit \"%.*s\". ", name,
                            SLICE_ARGS(json_string(size))));
@@ -191,7 +204,7 @@ static void add_pod(struct evictor *e, const struct pod *p, bool whole)
         mem_free(name);
     }
     if (sum > 0 || whole) {
-        add(e, p, mem_printf("%s/run/%s", e->a->root, p->uid),
+        add(e, p, limit_signals[2], mem_printf("%s/run/%s", e->a->root, p->uid),
             mem_printf("%s/logs/pods/%s_%s_%s", e->a->root, p->namespace, p->name, p->uid), sum,
             sum == 0 ? NULL
                      : mem_printf("Pod ephemeral local storage usage exceeds the total limit of containers %llu. ",
@@ -244,7 +257,7 @@ static void on_counted(struct proc_run *run, int status, const struct proc_exit 
     e->running = false;
     for (size_t i = 0; good && e->closed == NULL && i < e->count; i++)
         if (e->portions[i].limit > 0 && e->portions[i].used > e->portions[i].limit)
-            evict(e, e->portions[i].uid, e->portions[i].over, 0);
+            evict(e, e->portions[i].uid, e->portions[i].signal, e->portions[i].over, 0);
     if (good && e->closed == NULL && e->due != NULL)
         evict_by_files(e);
     else if (!good && e->closed == NULL)
@@ -352,6 +365,10 @@ struct evictor *evictor_new(const struct evictor_options *o)
     e->rules = o->rules;
     e->soft_grace_ms = o->soft_grace_ms;
     e->self = mem_strdup(o->self);
+    for (size_t i = 0; i < e->rules.count; i++) /* rate() sees the first eviction only if a 0 precedes it */
+        (void)evictions(e, e->rules.list[i].signal);
+    for (size_t i = 0; i < ARRAY_LEN(limit_signals); i++)
+        (void)evictions(e, limit_signals[i]);
     timer_init(&e->timer, look);
     loop_timer_start(&e->a->env->loop, &e->timer, 0); /* the Node's first conditions are of it */
     return e;

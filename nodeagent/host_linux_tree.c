@@ -7,10 +7,12 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <linux/openat2.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -227,29 +229,55 @@ bool host_volume_needs_group(const char *path, const struct host_group_need *nee
 
 /* --- measuring --- */
 
-static uint64_t measure(int place, unsigned depth)
+static uint64_t measure(int place, unsigned depth, uint64_t *inodes)
 {
     struct stat st;
     uint64_t bytes = 0;
     if (fstat(place, &st) != 0)
         return 0; /* gone meanwhile */
+    ++*inodes;
     if (S_ISDIR(st.st_mode) && depth < OWN_DEPTH_MAX) {
         DIR *folder TREE_FOLDER = folder_open(place, ".");
         for (const char *next; folder != NULL && (next = folder_next(folder)) != NULL;) {
             int below TREE_FD = open_in(dirfd(folder), next, O_PATH | O_NOFOLLOW);
-            bytes += below < 0 ? 0 : measure(below, depth + 1);
+            bytes += below < 0 ? 0 : measure(below, depth + 1, inodes);
         }
     }
     /* A file with several names is found several times. */
     return bytes + (S_ISDIR(st.st_mode) || st.st_nlink == 0 ? 0 : (uint64_t)st.st_blocks * 512 / st.st_nlink);
 }
 
-/* measure PATH…: a line for each with the bytes of disk that its files take */
+/* Prints "CAPACITY AVAILABLE USED INODES INODES_FREE INODES_USED", or "-". What is used is that of the directory's tree
+ * or of its whole filesystem. The line is flushed, because the next path may block until the process is killed. */
+static void print_stats(const char *path, bool tree)
+{
+    struct statvfs fs;
+    int place TREE_FD = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (place < 0 || fstatvfs(place, &fs) != 0) {
+        (void)puts("-");
+    } else {
+        uint64_t inodes = tree ? 0 : fs.f_files - fs.f_ffree;
+        const uint64_t used = tree ? measure(place, 0, &inodes) : (fs.f_blocks - fs.f_bfree) * fs.f_frsize;
+        (void)printf("%" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 "\n",
+                     (uint64_t)fs.f_blocks * fs.f_frsize, (uint64_t)fs.f_bavail * fs.f_frsize, used,
+                     (uint64_t)fs.f_files, (uint64_t)fs.f_ffree, inodes);
+    }
+    (void)fflush(stdout);
+}
+
+/* measure PATH…: a line for each with the bytes of disk that its files take. After --tree or --filesystem, a
+ * path gets the line of print_stats. */
 int host_measure_main(int argc, char **argv)
 {
     for (int i = 1; i < argc; i++) {
+        const bool tree = strcmp(argv[i], "--tree") == 0;
+        uint64_t inodes = 0;
+        if ((tree || strcmp(argv[i], "--filesystem") == 0) && i + 1 < argc) {
+            print_stats(argv[++i], tree);
+            continue;
+        }
         int place TREE_FD = open(argv[i], O_PATH | O_DIRECTORY | O_CLOEXEC);
-        (void)printf("%llu\n", (unsigned long long)(place < 0 ? 0 : measure(place, 0)));
+        (void)printf("%llu\n", (unsigned long long)(place < 0 ? 0 : measure(place, 0, &inodes)));
     }
     return 0;
 }

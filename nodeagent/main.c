@@ -67,6 +67,7 @@ static int open_all(struct process *p, const struct options *o, struct err *rete
     uv_env_add_proc(p->uv);
     struct nodeagent_options agent = agent_options_component(o, client, self);
     agent.machine_mounts = machine_mounts;
+    agent.server_tls = server;
     rv = nodeagent_new(uv_env_env(p->uv), &agent, &p->agent, reterr);
     if (rv < 0)
         goto out;

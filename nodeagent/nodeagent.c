@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "common/kube/version.h"
 #include "common/mem.h"
 #include "nodeagent/agent.h"
 #include "nodeagent/agent_runtime.h"
@@ -11,7 +12,6 @@
 #include "nodeagent/image_node.h"
 #include "nodeagent/streams.h"
 
-#define AGENT_VERSION "v1.32.5+keelson"
 #define VOLUMES_MODE 0711 /* whoever may write into a volume does so from a pod */
 
 /* --- pods --- */
@@ -288,6 +288,9 @@ static void client_open(struct nodeagent *a, const struct nodeagent_options *o)
     a->worker_options = (struct pod_worker_options){.env = a->env, .runtime = &a->runtime, .client = a->client,
                                                     .events = a->events, .csi = a->csi, .services = &a->services, .host_ip = a->node_ip,
                                                     .forgotten = on_forgotten, .claim_used = claim_used, .resize_judge = resize_judge, .sandbox_tried = on_sandbox_tried, .ended = on_pod_ended, .arg = a};
+    static const uint32_t bounds_ms[] = {5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000, 30000, 60000, 120000, 300000};
+    a->worker_options.action_seconds = metrics_histogram_of(a->metrics, "kubelet_pod_worker_duration_seconds{operation_type=\"sync\"}",
+                                                            "Duration of one action of a pod's worker.", bounds_ms, ARRAY_LEN(bounds_ms));
 }
 
 static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, struct err *reterr)
@@ -298,7 +301,7 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
                                       .trouble = trouble_of, .ends = machine_ends, .pressure = pressure_of, .arg = a};
     report->facts = (struct report_facts){.name = a->name, .node_ip = a->node_ip, .pod_cidr = a->pod_cidr, .volumes_folder = a->volumes_folder,
                                           .labels = o->labels, .taints = o->taints, .pods_max = o->pods_max,
-                                          .agent_version = AGENT_VERSION, .port = o->port, .reserved = o->reserved};
+                                          .agent_version = KUBE_VERSION, .port = o->port, .reserved = o->reserved};
     int rv = host_facts(a->root, &report->facts.host, reterr);
     if (rv == 0)
         rv = runtime_recover(&a->runtime, on_found, a, reterr);
@@ -317,7 +320,7 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
                                               .url_every_ms = o->manifest_url_every_ms};
     a->static_pods = static_pods_new(&static_pods);
     a->cgroups = cgroup_node_new(a, o->cgroup_root);
-    a->stats = stats_new(a, o->cgroup_root);
+    a->stats = stats_new(a, o);
     struct evictor_options evictor = {.agent = a, .rules = o->eviction, .soft_grace_ms = o->eviction_grace_ms, .self = o->self};
     a->evictor = evictor_new(&evictor);
     struct shutdown_options shutdown = {.agent = a, .plan = o->shutdown, .self = o->self};
@@ -346,6 +349,7 @@ static void agent_free(struct nodeagent *a)
     cgroup_node_free(a->cgroups);
     static_pods_free(a->static_pods);
     events_free(a->events);
+    metrics_free(a->metrics);
     agent_runtime_free(a);
     mem_free(a->name);
     mem_free(a->node_ip);
@@ -364,6 +368,7 @@ int nodeagent_new(struct env *env, const struct nodeagent_options *o, struct nod
     a->root = mem_strdup(o->root);
     a->volumes_folder = o->volumes_folder == NULL ? mem_printf("%s/volumes", o->root) : mem_strdup(o->volumes_folder);
     a->pod_cidr = mem_strdup(o->pod_cidr);
+    a->metrics = metrics_new();
     list_init(&a->log_streams);
     list_init(&a->sessions);
     list_init(&a->forwards);
@@ -464,11 +469,18 @@ static void on_static_pods_closed(void *arg)
         on_sessions_closed(a);
 }
 
+static void on_stats_closed(void *arg)
+{
+    struct nodeagent *a = arg;
+    static_pods_close(a->static_pods, on_static_pods_closed, a);
+}
+
 static void on_evictor_closed(void *arg)
 {
     struct nodeagent *a = arg;
     a->evictor = NULL;
-    static_pods_close(a->static_pods, on_static_pods_closed, a);
+    stats_close(a->stats, on_stats_closed, a);
+    a->stats = NULL;
 }
 
 static void on_shutdown_closed(void *arg)
@@ -485,7 +497,5 @@ void nodeagent_close(struct nodeagent *a, void (*closed)(void *arg), void *arg)
     a->closed = closed;
     a->closed_arg = arg;
     agent_server_close(a);
-    stats_free(a->stats);
-    a->stats = NULL;
     shutdown_close(a->shutdown, on_shutdown_closed, a);
 }

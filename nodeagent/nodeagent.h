@@ -18,6 +18,7 @@ struct nodeagent_options {
     const char *const *endpoints; /* of the apiservers */
     size_t endpoint_count;
     struct tls *tls;              /* towards them; a reference is taken */
+    struct tls *server_tls;       /* of its own port, for metrics; a reference is taken; may be NULL */
     const char *root;             /* absolute; made when missing */
     unsigned pods_max;
     const char *labels, *taints;  /* of a new Node, as report_mark takes them; NULL: none */

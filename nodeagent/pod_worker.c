@@ -66,6 +66,7 @@ struct pod_worker {
     char *found_namespace, *found_name;
     struct pod_action action;
     struct runtime_call call;
+    uint64_t called_ms;
     struct kube_call confirm, write;
     bool writing;
     char *written; /* the status last accepted */
@@ -525,6 +526,7 @@ static void on_refresh(struct timer *t)
 static void on_called(struct runtime_call *call, int status, const struct err *why)
 {
     struct pod_worker *w = call->data;
+    metric_observe_ms(w->o->action_seconds, clock_monotonic_ms(&w->o->env->clock) - w->called_ms);
     move(w, WORKER_IDLE);
     switch (w->action.kind) {
     case POD_WRITE_VOLUMES: volumes_written(w, status, why); break;
@@ -625,6 +627,7 @@ static void act(struct pod_worker *w)
         tell_killing(w, w->action.index);
     if (w->action.kind == POD_GET_IMAGE && spec->pull == POD_PULL_ALWAYS)
         tell(w, spec->name, false, "Pulling", "Pulling image \"%s\"", spec->image);
+    w->called_ms = clock_monotonic_ms(&w->o->env->clock);
     runtime_call(w->o->runtime, &w->call);
 }
 
@@ -1290,6 +1293,14 @@ int64_t pod_worker_started_ms(const struct pod_worker *w, const char *container)
 {
     struct pod_observed_container *c = observed_named((struct pod_worker *)w, container);
     return c == NULL ? 0 : c->started_ms;
+}
+
+const struct pod_data *pod_worker_data(const struct pod_worker *w) { return w->fetched; }
+
+void pod_worker_print_probes(const struct pod_worker *w, struct buf *out)
+{
+    if (w->pod != NULL)
+        probes_print_counts(w->probes, w->pod, out);
 }
 
 bool pod_worker_uses(const struct pod_worker *w, const char *namespace, const char *claim)

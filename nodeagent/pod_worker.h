@@ -5,6 +5,7 @@
 #include "common/base.h"
 #include "common/env.h"
 #include "common/kube/client.h"
+#include "common/metrics.h"
 #include "nodeagent/csi.h"
 #include "nodeagent/events.h"
 #include "nodeagent/pod_sync.h"
@@ -19,6 +20,7 @@ struct pod_worker_options {
     struct events *events;
     struct csi *csi; /* NULL: no storage drivers */
     struct map *services; /* see pod_data.h */
+    struct metric *action_seconds; /* of each runtime action of a pod; may be NULL */
     const char *host_ip;
     void (*forgotten)(void *arg, struct pod_worker *w); /* nothing is left: free it, in this call or later */
     bool (*claim_used)(void *arg, const struct pod *p, const char *claim); /* by another pod that runs here */
@@ -52,6 +54,8 @@ void pod_worker_free(struct pod_worker *w); /* forgotten or closed */
 
 /* For the log server: the current pod, NULL before the first update; attempts of a container, 0 when unknown. */
 const struct pod *pod_worker_pod(const struct pod_worker *w);
+const struct pod_data *pod_worker_data(const struct pod_worker *w); /* NULL before the first fetch */
+void pod_worker_print_probes(const struct pod_worker *w, struct buf *out); /* as probes_print_counts */
 unsigned pod_worker_attempts(const struct pod_worker *w, const char *container);
 bool pod_worker_runs(const struct pod_worker *w, const char *container);
 const char *pod_worker_container_id(const struct pod_worker *w, const char *container); /* "": it has not started yet */

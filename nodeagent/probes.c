@@ -40,6 +40,7 @@ struct probe {
     unsigned attempts;
     uint64_t begun_ms;
     struct probe_tally tally;
+    unsigned outcomes[3]; /* failed, successful, unknown */
     struct timer timer;
     struct handler handler;
 };
@@ -95,6 +96,7 @@ static void on_outcome(struct handler *h, bool ok, const char *message)
         return;
     }
     again(p);
+    p->outcomes[h->unknown ? 2 : ok]++;
     /* A container is not to blame for a runtime that is down: it is told, and does not count. */
     const enum probe_result result = h->unknown ? PROBE_UNDECIDED : probe_tally_add(&p->tally, spec_of(p), ok);
     s->o.outcome(s->o.arg, p->index, p->kind, result, ok ? NULL : message);
@@ -154,6 +156,16 @@ void probes_sync(struct probes *s, const struct pod *pod, const struct pod_obser
         if (wanted && !p->on)
             turn_on(p);
     }
+}
+
+void probes_print_counts(const struct probes *s, const struct pod *pod, struct buf *out)
+{
+    static const char *const results[] = {"failed", "successful", "unknown"};
+    for (const struct probe *p = s->probes; s->count > 0 && p < s->probes + s->count; p++)
+        for (size_t i = 0; i < ARRAY_LEN(results); i++)
+            if (p->outcomes[i] > 0)
+                buf_printf(out, "prober_probe_total{container=\"%s\",namespace=\"%s\",pod=\"%s\",pod_uid=\"%s\",probe_type=\"%s\",result=\"%s\"} %u\n",
+                           pod->containers[p->index].name, pod->namespace, pod->name, pod->uid, pod_probe_text(p->kind), results[i], p->outcomes[i]);
 }
 
 void probes_stop(struct probes *s)

@@ -36,6 +36,7 @@ struct probes *probes_new(const struct probes_options *o);
 /* Starts and ends what should run; call it after every change of either. `p` and `o` must stay, in content also changed,
  * until the next call. */
 void probes_sync(struct probes *s, const struct pod *p, const struct pod_observed *o);
+void probes_print_counts(const struct probes *s, const struct pod *p, struct buf *out); /* samples of prober_probe_total */
 void probes_stop(struct probes *s);           /* for good */
 bool probes_idle(const struct probes *s);
 void probes_free(struct probes *s);           /* idle; NULL is fine */

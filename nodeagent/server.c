@@ -9,6 +9,8 @@
 #include <stdio.h>
 
 #include "common/health.h"
+#include "common/kube/query.h"
+#include "common/kube/version.h"
 #include "common/mem.h"
 #include "nodeagent/log_reader.h"
 #include "nodeagent/logs.h"
@@ -211,6 +213,8 @@ static void serve_usage(struct nodeagent *a, struct http_exchange *x, bool summa
     if (summary)
         type.value = SLICE("application/json");
     stats_report(a->stats, &r);
+    if (summary && !query_bool(x->request.query, "only_cpu_and_memory"))
+        stats_add_details(a->stats, &r);
     (summary ? usage_print_summary : usage_print_metrics)(&r, &out);
     usage_report_release(&r);
     http_respond(x, 200, &type, 1, buf_slice(&out), NULL);
@@ -225,9 +229,24 @@ static void serve_metrics(struct nodeagent *a, struct http_exchange *x)
     const struct http_header type = {SLICE("Content-Type"), SLICE("text/plain; version=0.0.4; charset=utf-8")};
     buf_printf(&out, "# HELP kubelet_node_name The node's name. The count is always 1.\n# TYPE kubelet_node_name gauge\n"
                      "kubelet_node_name{node=\"%s\"} 1\n", a->name);
+    buf_append_str(&out, KUBE_BUILD_INFO_METRIC);
     agent_runtime_metrics(a, &out);
+    metrics_print(a->metrics, &out);
+    stats_print_metrics(a->stats, &out);
     health_process_metrics(&out);
     health_loop_metrics("nodeagent", &a->env->loop, &out);
+    http_respond(x, 200, &type, 1, buf_slice(&out), NULL);
+    buf_release(&out);
+}
+
+static void serve_probes(struct nodeagent *a, struct http_exchange *x)
+{
+    struct buf out = {0};
+    struct map_entry *e;
+    const struct http_header type = {SLICE("Content-Type"), SLICE("text/plain; version=0.0.4; charset=utf-8")};
+    buf_append_str(&out, "# HELP prober_probe_total Probes of a container, by result.\n# TYPE prober_probe_total counter\n");
+    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;)
+        pod_worker_print_probes(e->value, &out);
     http_respond(x, 200, &type, 1, buf_slice(&out), NULL);
     buf_release(&out);
 }
@@ -261,6 +280,8 @@ static void serve_allowed(void *agent, struct http_exchange *x)
         serve_pods(a, x);
     else if (slice_is(path, "/metrics"))
         serve_metrics(a, x);
+    else if (slice_is(path, "/metrics/probes"))
+        serve_probes(a, x);
     else if (slice_is(path, "/metrics/cadvisor"))
         serve_cadvisor(a, x);
     else if (slice_is(path, "/metrics/resource") || slice_is(path, "/stats/summary"))

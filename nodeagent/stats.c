@@ -2,16 +2,26 @@
 #include "nodeagent/stats.h"
 
 #include "common/mem.h"
+#include "common/pki_csr.h"
+#include "common/tls.h"
 #include "nodeagent/agent.h"
 #include "nodeagent/agent_runtime.h"
 #include "nodeagent/cgroup.h"
+#include "nodeagent/disk_stats.h"
 #include "nodeagent/host.h"
+#include "nodeagent/runtime_oci_parts.h"
+
+#include <inttypes.h>
+
+#define NETWORK_BYTES_MAX (256 * 1024)
 
 struct stats {
     struct nodeagent *agent;
     char *cgroup_root;
     struct map meters; /* path of a cgroup, and which attempt of its container → struct meter * */
     uint64_t looks;
+    struct disk_stats *disks;
+    struct tls *client_tls, *server_tls;
     struct timer timer;
 };
 
@@ -155,11 +165,133 @@ void stats_report(struct stats *s, struct usage_report *ret)
     measure_all(s, ret);
 }
 
-struct stats *stats_new(struct nodeagent *a, const char *cgroup_root)
+/* --- disks and networks --- */
+
+bool stats_read_network(const struct nodeagent *a, const struct pod *p, struct buf *text)
+{
+    char *sandbox = mem_printf("%s/run/%s/sandbox", a->root, p->uid);
+    const int pid = p->host_network ? 0 : runtime_oci_pid(sandbox, "pid");
+    char *path = mem_printf("/proc/%d/net/dev", pid);
+    buf_reset(text);
+    const bool read = pid > 0 && host_read_file(path, 0, NETWORK_BYTES_MAX, text, NULL) == 0;
+    mem_free(sandbox);
+    mem_free(path);
+    return read;
+}
+
+static void print_filesystem(const char *name, const struct usage_filesystem *u, struct buf *out)
+{
+    if (u == NULL)
+        return;
+    buf_printf(out, ",\"%s\":{", name);
+    usage_print_filesystem(u, out);
+    buf_append_char(out, '}');
+}
+
+static void print_node(const struct stats *s, const struct usage_entry *e, struct buf *text, struct buf *out)
+{
+    struct host_usage u;
+    buf_reset(text);
+    if (host_read_file("/proc/self/net/dev", 0, NETWORK_BYTES_MAX, text, NULL) == 0)
+        usage_print_network(buf_slice(text), e->at_ms, out);
+    if (host_usage(s->agent->root, &u, NULL) != 0)
+        return;
+    const struct usage_filesystem fs = {e->at_ms,
+                                        {u.disk_total_bytes, u.disk_free_bytes, u.disk_total_bytes - u.disk_free_bytes},
+                                        {u.inodes_total, u.inodes_free, u.inodes_total - u.inodes_free}};
+    print_filesystem("fs", &fs, out);
+}
+
+/* The parts of a pod's ephemeral storage are all on the filesystem of the agent's directory. */
+static void add_ephemeral(struct usage_filesystem *sum, const struct usage_filesystem *part)
+{
+    const struct usage_filesystem before = *sum;
+    if (part == NULL)
+        return;
+    *sum = *part;
+    sum->bytes.used += before.bytes.used;
+    sum->inodes.used += before.inodes.used;
+}
+
+static void print_pod(const struct stats *s, const struct usage_entry *e, struct buf *text, struct buf *out)
+{
+    const struct pod *p = pod_worker_pod(map_get(&s->agent->workers, slice_str(e->uid)));
+    struct usage_filesystem ephemeral = {0};
+    size_t count = 0;
+    if (stats_read_network(s->agent, p, text))
+        usage_print_network(buf_slice(text), e->at_ms, out);
+    for (size_t i = 0; i < p->volume_count; i++) {
+        const struct pod_volume *v = &p->volumes[i];
+        const struct usage_filesystem *u = disk_stats_get(s->disks, p->uid, DISK_VOLUME, v->name);
+        if (u == NULL)
+            continue;
+        buf_printf(out, "%s{\"name\":\"%s\",", count++ == 0 ? ",\"volume\":[" : ",", v->name);
+        if (v->kind == POD_VOLUME_CLAIM)
+            buf_printf(out, "\"pvcRef\":{\"name\":\"%s\",\"namespace\":\"%s\"},", v->claim, p->namespace);
+        else
+            add_ephemeral(&ephemeral, u);
+        usage_print_filesystem(u, out);
+        buf_append_char(out, '}');
+    }
+    buf_append_str(out, count > 0 ? "]" : "");
+    for (size_t i = 0; i < p->container_count; i++) {
+        add_ephemeral(&ephemeral, disk_stats_get(s->disks, p->uid, DISK_ROOTFS, p->containers[i].name));
+        add_ephemeral(&ephemeral, disk_stats_get(s->disks, p->uid, DISK_LOGS, p->containers[i].name));
+    }
+    print_filesystem("ephemeral-storage", ephemeral.at_ms == 0 ? NULL : &ephemeral, out);
+}
+
+void stats_add_details(struct stats *s, struct usage_report *r)
+{
+    struct buf text = {0};
+    disk_stats_refresh(s->disks);
+    for (size_t i = 0; i < r->count; i++) {
+        struct usage_entry *e = &r->entries[i];
+        struct buf more = {0};
+        if (e->pod == NULL) {
+            print_node(s, e, &text, &more);
+        } else if (e->container == NULL) {
+            print_pod(s, e, &text, &more);
+        } else {
+            print_filesystem("rootfs", disk_stats_get(s->disks, e->uid, DISK_ROOTFS, e->container), &more);
+            print_filesystem("logs", disk_stats_get(s->disks, e->uid, DISK_LOGS, e->container), &more);
+        }
+        e->more = more.data;
+    }
+    buf_release(&text);
+}
+
+static void print_lifetime(const struct stats *s, const char *side, const struct tls *tls, struct buf *out)
+{
+    int64_t until_s;
+    if (tls == NULL || pki_certificate_until(tls_own(tls).certificate, &until_s, NULL) != 0)
+        return;
+    buf_printf(
+        out,
+        "# HELP kubelet_certificate_manager_%s_ttl_seconds Time until the certificate in use expires.\n"
+        "# TYPE kubelet_certificate_manager_%s_ttl_seconds gauge\nkubelet_certificate_manager_%s_ttl_seconds %" PRId64
+        "\n",
+        side, side, side, until_s - clock_wall_ms(&s->agent->env->clock) / 1000);
+}
+
+void stats_print_metrics(struct stats *s, struct buf *out)
+{
+    disk_stats_refresh(s->disks);
+    disk_stats_print_claims(s->disks, out);
+    print_lifetime(s, "client", s->client_tls, out);
+    print_lifetime(s, "server", s->server_tls, out);
+}
+
+/* --- life cycle --- */
+
+struct stats *stats_new(struct nodeagent *a, const struct nodeagent_options *o)
 {
     struct stats *s = NEW(struct stats);
     s->agent = a;
-    s->cgroup_root = mem_strdup(cgroup_root);
+    s->cgroup_root = mem_strdup(o->cgroup_root);
+    s->disks = disk_stats_new(a, o->self);
+    s->client_tls = o->tls == NULL ? NULL : tls_ref(o->tls);
+    s->server_tls = o->server_tls == NULL ? NULL : tls_ref(o->server_tls);
     timer_init(&s->timer, look);
     loop_timer_start(&a->env->loop, &s->timer, 0);
     return s;
@@ -167,11 +299,14 @@ struct stats *stats_new(struct nodeagent *a, const char *cgroup_root)
 
 const char *stats_cgroup_root(const struct stats *s) { return s->cgroup_root; }
 
-void stats_free(struct stats *s)
+struct disk_stats *stats_disks(const struct stats *s) { return s->disks; }
+
+void stats_close(struct stats *s, void (*closed)(void *arg), void *arg)
 {
     struct map_entry *e;
-    if (s == NULL)
-        return;
+    disk_stats_close(s->disks, closed, arg);
+    tls_unref(s->client_tls);
+    tls_unref(s->server_tls);
     loop_timer_stop(&s->agent->env->loop, &s->timer);
     for (size_t i = 0; (e = map_next(&s->meters, &i)) != NULL;)
         mem_free(e->value);

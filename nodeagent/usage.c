@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "common/clock.h"
+#include "common/json.h"
 #include "common/mem.h"
 
 /* --- files of cgroups --- */
@@ -52,6 +53,122 @@ bool usage_read_memory(int cgroup_version, struct slice charged, struct slice st
     return true;
 }
 
+/* --- disks and networks --- */
+
+static struct slice next_word(struct slice *rest)
+{
+    *rest = slice_trim(*rest);
+    return slice_cut(rest, ' ');
+}
+
+bool usage_read_filesystem(struct slice line, struct usage_filesystem *ret)
+{
+    uint64_t *const places[] = {&ret->bytes.total,  &ret->bytes.free,  &ret->bytes.used,
+                                &ret->inodes.total, &ret->inodes.free, &ret->inodes.used};
+    for (size_t i = 0; i < ARRAY_LEN(places); i++)
+        if (!number_of(next_word(&line), places[i]))
+            return false;
+    return true;
+}
+
+void usage_print_filesystem(const struct usage_filesystem *u, struct buf *out)
+{
+    char time[TIME_TEXT_MAX];
+    time_format(u->at_ms * 1000, 0, time);
+    buf_printf(out,
+               "\"time\":\"%s\",\"availableBytes\":%" PRIu64 ",\"capacityBytes\":%" PRIu64 ",\"usedBytes\":%" PRIu64
+               ",\"inodesFree\":%" PRIu64 ",\"inodes\":%" PRIu64 ",\"inodesUsed\":%" PRIu64,
+               time, u->bytes.free, u->bytes.total, u->bytes.used, u->inodes.free, u->inodes.total, u->inodes.used);
+}
+
+/* "  eth0: BYTES PACKETS ERRORS DROPPED fifo frame compressed multicast BYTES PACKETS ERRORS DROPPED …" */
+bool usage_next_interface(struct slice *rest, struct usage_interface *ret)
+{
+    while (rest->size > 0) {
+        struct slice line = slice_cut(rest, '\n');
+        uint64_t n[12];
+        size_t count = 0;
+        ret->name = slice_trim(slice_cut(&line, ':'));
+        while (count < ARRAY_LEN(n) && number_of(next_word(&line), &n[count]))
+            count++;
+        if (count < ARRAY_LEN(n))
+            continue;
+        memcpy(ret->received, n, sizeof ret->received);
+        memcpy(ret->sent, n + 8, sizeof ret->sent);
+        return true;
+    }
+    return false;
+}
+
+static void print_interface(const struct usage_interface *i, struct buf *out)
+{
+    buf_append_str(out, "\"name\":");
+    json_print_string(i->name, out);
+    buf_printf(out, ",\"rxBytes\":%" PRIu64 ",\"rxErrors\":%" PRIu64 ",\"txBytes\":%" PRIu64 ",\"txErrors\":%" PRIu64,
+               i->received[0], i->received[2], i->sent[0], i->sent[2]);
+}
+
+void usage_print_network(struct slice text, int64_t at_ms, struct buf *out)
+{
+    struct usage_interface i, usual = {.name = {0}};
+    char time[TIME_TEXT_MAX];
+    const char *comma = "";
+    time_format(at_ms * 1000, 0, time);
+    buf_printf(out, ",\"network\":{\"time\":\"%s\",\"interfaces\":[", time);
+    while (usage_next_interface(&text, &i)) {
+        if (slice_is(i.name, "lo") || slice_has_prefix(i.name, SLICE("veth")) || !json_utf8(i.name))
+            continue;
+        if (slice_is(i.name, "eth0"))
+            usual = i;
+        buf_printf(out, "%s{", comma);
+        print_interface(&i, out);
+        buf_append_char(out, '}');
+        comma = ",";
+    }
+    buf_append_str(out, usual.name.size > 0 ? "]," : "]");
+    if (usual.name.size > 0)
+        print_interface(&usual, out);
+    buf_append_char(out, '}');
+}
+
+/* The entry of the device "MAJOR:MINOR", added if there is space; NULL: there is none, or the word is no device. */
+static struct usage_io *device_of(struct slice word, struct usage_io *all, size_t *count, size_t max)
+{
+    uint64_t major, minor;
+    if (!number_of(slice_cut(&word, ':'), &major) || !number_of(word, &minor))
+        return NULL;
+    for (size_t i = 0; i < *count; i++)
+        if (all[i].major == major && all[i].minor == minor)
+            return &all[i];
+    if (*count == max)
+        return NULL;
+    all[*count] = (struct usage_io){.major = (unsigned)major, .minor = (unsigned)minor};
+    return &all[(*count)++];
+}
+
+/* Version 2: "8:0 rbytes=1 wbytes=2 rios=3 wios=4 …". Version 1: "8:0 Read 1", and a line for Write. */
+size_t usage_read_io(int cgroup_version, struct slice text, struct slice operations, struct usage_io *ret, size_t max)
+{
+    size_t count = 0;
+    while (text.size > 0 || operations.size > 0) {
+        const bool bytes = text.size > 0;
+        struct slice line = slice_cut(bytes ? &text : &operations, '\n');
+        struct usage_io *io = device_of(next_word(&line), ret, &count, max);
+        while (io != NULL && line.size > 0) {
+            struct slice value = next_word(&line);
+            const struct slice key = slice_cut(&value, '=');
+            uint64_t *place = slice_is(key, "rbytes") || (bytes && slice_is(key, "Read"))    ? &io->read_bytes
+                              : slice_is(key, "wbytes") || (bytes && slice_is(key, "Write")) ? &io->written_bytes
+                              : slice_is(key, "rios") || slice_is(key, "Read")               ? &io->reads
+                              : slice_is(key, "wios") || slice_is(key, "Write")              ? &io->writes
+                                                                                             : NULL;
+            if (place != NULL)
+                (void)number_of(cgroup_version == 2 ? value : next_word(&line), place); /* else it stays 0 */
+        }
+    }
+    return count;
+}
+
 /* --- rates --- */
 
 void usage_meter_look(struct usage_meter *m, const struct usage_reading *now, uint64_t age_ms)
@@ -84,6 +201,8 @@ void usage_report_add(struct usage_report *r, const struct usage_entry *e)
 
 void usage_report_release(struct usage_report *r)
 {
+    for (size_t i = 0; i < r->count; i++)
+        mem_free(r->entries[i].more);
     mem_free(r->entries);
     *r = (struct usage_report){0};
 }
@@ -154,6 +273,7 @@ static void print_usage(const struct usage_entry *e, struct buf *out)
     buf_printf(out,
                "\"usageCoreNanoSeconds\":%" PRIu64 "},\"memory\":{\"time\":\"%s\",\"workingSetBytes\":%" PRIu64 "}",
                e->reading.cpu_ns, time, e->reading.memory_bytes);
+    buf_append_slice(out, slice_str(e->more));
 }
 
 static void print_entry(const struct usage_entry *e, struct buf *out)

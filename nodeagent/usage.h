@@ -20,6 +20,32 @@ bool usage_read_cpu(int cgroup_version, struct slice text, uint64_t *ret_ns);
 bool usage_line(struct slice text, const char *name, uint64_t *ret); /* "name 123" on a line of its own */
 bool usage_read_memory(int cgroup_version, struct slice charged, struct slice stat, uint64_t *ret_bytes);
 
+struct usage_amounts {
+    uint64_t total, free, used;
+};
+
+struct usage_filesystem {
+    int64_t at_ms; /* wall */
+    struct usage_amounts bytes, inodes;
+};
+bool usage_read_filesystem(struct slice line,
+                           struct usage_filesystem *ret); /* of `nodeagent measure --tree`; not `at_ms` */
+void usage_print_filesystem(const struct usage_filesystem *u, struct buf *out); /* the members of a summary's FsStats */
+
+struct usage_interface {
+    struct slice name;
+    uint64_t received[4], sent[4]; /* bytes, packets, errors, dropped */
+};
+bool usage_next_interface(struct slice *rest, struct usage_interface *ret);  /* of the text of /proc/PID/net/dev */
+void usage_print_network(struct slice text, int64_t at_ms, struct buf *out); /* ,"network":{…} from that text */
+
+struct usage_io {
+    unsigned major, minor;
+    uint64_t read_bytes, written_bytes, reads, writes;
+};
+/* The devices of io.stat; in version 1 of blkio.throttle.io_service_bytes (`text`) and io_serviced (`operations`). */
+size_t usage_read_io(int cgroup_version, struct slice text, struct slice operations, struct usage_io *ret, size_t max);
+
 /* The last two looks at one cgroup. Zero-initialised has seen nothing. */
 struct usage_meter {
     struct usage_reading older, newer;
@@ -36,6 +62,7 @@ struct usage_entry {
     int64_t at_ms, started_ms;         /* wall; started_ms of containers */
     struct usage_reading reading;
     uint64_t nanocores, window_ms;
+    char *more; /* further members of its summary, each after a comma; owned by the report; NULL: none */
 };
 
 /* The node first, then each pod before its containers. */

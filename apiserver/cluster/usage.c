@@ -273,7 +273,8 @@ static void ask_agent(struct usages *u, struct map_entry *node, const char *addr
     ask->owner = u;
     ask->node = map_key(node);
     memcpy(ask->address, address, sizeof ask->address);
-    ask->url = mem_printf("%s://%s/stats/summary", a->kubelet_tls != NULL ? "https" : "http", address);
+    ask->url = mem_printf("%s://%s/stats/summary?only_cpu_and_memory=true", a->kubelet_tls != NULL ? "https" : "http",
+                          address);
     ask->call = (struct http_call){.method = "GET",
                                    .url = ask->url,
                                    .tls = a->kubelet_tls,

@@ -16,6 +16,7 @@
 #include <stdio.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 
 #define INTERNAL "13"
 #define UNIMPLEMENTED "12"
@@ -124,6 +125,18 @@ static int do_unstage(const struct json *r, struct buf *answer)
     return umount(json_string_at(r, "path").data) == 0 || errno == EINVAL || errno == ENOENT ? 0 : errno;
 }
 
+/* Fixed amounts, so that a test can tell them from those of the filesystem. */
+static int do_stats(const struct json *r, struct buf *answer)
+{
+    struct statvfs fs;
+    if (statvfs(json_string_at(r, "path").data, &fs) != 0)
+        return errno;
+    /* available 2^33, total 2^34, used 3, BYTES; available 4, total 9, used 5, INODES */
+    buf_append_slice(answer, SLICE("\x0a\x10\x08\x80\x80\x80\x80\x20\x10\x80\x80\x80\x80\x40\x18\x03\x20\x01"));
+    buf_append_slice(answer, SLICE("\x0a\x08\x08\x04\x10\x09\x18\x05\x20\x02"));
+    return 0;
+}
+
 static int do_node_info(const struct json *r, struct buf *answer)
 {
     (void)r;
@@ -139,6 +152,7 @@ static int do_capabilities(const struct json *r, struct buf *answer)
 {
     (void)r;
     buf_append_slice(answer, SLICE("\x0a\x04\x0a\x02\x08\x01")); /* STAGE_UNSTAGE_VOLUME */
+    buf_append_slice(answer, SLICE("\x0a\x04\x0a\x02\x08\x02")); /* GET_VOLUME_STATS */
     buf_append_slice(answer, SLICE("\x0a\x04\x0a\x02\x08\x03")); /* EXPAND_VOLUME */
     return 0;
 }
@@ -170,6 +184,7 @@ static const struct {
     {"/csi.v1.Node/NodePublishVolume", &publish, do_publish},
     {"/csi.v1.Node/NodeUnpublishVolume", &unmount, do_unpublish},
     {"/csi.v1.Node/NodeExpandVolume", &unmount, do_nothing},
+    {"/csi.v1.Node/NodeGetVolumeStats", &unmount, do_stats},
     {"/csi.v1.Node/NodeGetInfo", &none, do_node_info},
     {"/csi.v1.Node/NodeGetCapabilities", &none, do_capabilities},
     {"/pluginregistration.Registration/GetInfo", &none, do_registration_info},

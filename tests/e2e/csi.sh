@@ -99,6 +99,12 @@ expect "the secret of the volume" 'NodeStageVolume handle-shelf .*"word":"sesame
 expect "who it is for" "NodePublishVolume handle-shelf .*\"csi.storage.k8s.io/pod.name\":\"first\"" "$(cat "$work/data/calls")"
 expect "the token that the driver wants" 'NodePublishVolume handle-shelf .*serviceAccount.tokens":"\{\\"shelves\\":\{\\"token\\":\\"ey' "$(cat "$work/data/calls")"
 
+claim_stats() { # one series for both pods
+    [ "$(kubectl get --raw /api/v1/nodes/node-1/proxy/metrics | sed -n 's/^kubelet_volume_stats_\(.*\){namespace="default",persistentvolumeclaim="shelf"}/\1/p' | xargs)" = \
+        "capacity_bytes 17179869184 available_bytes 8589934592 used_bytes 3 inodes 9 inodes_free 4 inodes_used 5" ]
+}
+until_true 10 "the driver's statistics" claim_stats
+
 step "the agent is killed, and a pod ends while nobody looks"
 kill -9 "$(cut -d' ' -f1 "$CLUSTER_DIR/pids/node-1.nodeagent")" || fail "kill the agent"
 kubectl delete pod first --wait=false >/dev/null || fail "delete"

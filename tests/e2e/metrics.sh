@@ -11,7 +11,27 @@ step "up"
 out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"
 until_true 20 "the default account" kubectl get serviceaccount default
 kubectl create deployment web --image=keelson/demo:1 >/dev/null || fail "a deployment"
+kubectl apply -f - >/dev/null <<'YAML' || fail "a pod with volumes"
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: writer, labels: {app: writer}}
+spec:
+  terminationGracePeriodSeconds: 0
+  volumes: [{name: data, persistentVolumeClaim: {claimName: data}}, {name: scratch, emptyDir: {}}]
+  containers:
+  - name: main
+    image: keelson/demo:1
+    command: [sh, -c, "head -c 2097152 /dev/urandom >/layer; head -c 1048576 /layer >/scratch/file; sync /layer; echo written; touch /ready; exec sleep 1000"]
+    volumeMounts: [{name: data, mountPath: /data}, {name: scratch, mountPath: /scratch}]
+    readinessProbe: {exec: {command: [test, -e, /ready]}, periodSeconds: 1}
+YAML
 until_true 30 "a pod" running app=web 1
+until_true 30 "a pod with volumes" running app=writer 1
 
 step "what dashboards ask for has the apiserver"
 out=$(kubectl get --raw /metrics) || fail "metrics"
@@ -69,6 +89,22 @@ for name in container_memory_working_set_bytes container_memory_rss container_st
 done
 until_true 20 "by container" has_value 'sum(container_cpu_usage_seconds_total{container!=""}) / sum(machine_cpu_cores)'
 
+step "what kube-prometheus' alerts select"
+capacity=$(df -B1 --output=size "$CLUSTER_DIR" | tail -n 1)
+for query in "kubelet_volume_stats_capacity_bytes{namespace=\"default\",persistentvolumeclaim=\"data\"} == $capacity" \
+    'kubelet_volume_stats_available_bytes / kubelet_volume_stats_capacity_bytes <= 1' 'container_fs_usage_bytes{pod="writer"} >= 2097152' \
+    'kubelet_certificate_manager_client_ttl_seconds' 'kubelet_certificate_manager_server_ttl_seconds' 'kubelet_pod_worker_duration_seconds_count' \
+    'count(kubelet_evictions == 0)' 'count(kubernetes_build_info{git_version=~"v1.32.*"}) == 2' 'apiserver_client_certificate_expiration_seconds_count' \
+    'sum(apiserver_request_sli_duration_seconds_bucket{verb=~"LIST|GET",scope="cluster",le=~"30(\\.0)?"})'; do
+    until_true 20 "${query%%[\{ ]*}" has_value "$query"
+done
+expect "probes" '^prober_probe_total\{container="main",namespace="default",pod="writer",pod_uid="[^"]+",probe_type="Readiness",result="successful"\} [1-9]' \
+    "$(kubectl get --raw /api/v1/nodes/node-1/proxy/metrics/probes)"
+out=$(kubectl get --raw /api/v1/nodes/node-1/proxy/stats/summary)
+jq -e --argjson capacity "$capacity" '.node.fs.capacityBytes == $capacity and (.node.network.interfaces | length > 0) and (.pods[] | select(.podRef.name == "writer") |
+    .network.name == "eth0" and .volume[0].pvcRef.name == "data" and .volume[1].usedBytes >= 1048576 and .volume[1].usedBytes < 2097152 and
+    .containers[0].rootfs.usedBytes >= 2097152 and .containers[0].logs.usedBytes > 0 and ."ephemeral-storage".usedBytes >= 3145728)' <<<"$out" >/dev/null || fail "the summary: $out"
+
 step "the dashboard"
 has_data() { ask query --data-urlencode "query=$1" | jq -e '[.data.result[] | select(.value[1] != "NaN")] | length > 0' >/dev/null; }
 count=0
@@ -77,4 +113,4 @@ while IFS=$'\t' read -r title query; do
     count=$((count + 1))
 done < <(jq -r '.panels[] | .title as $t | .targets[] | [$t, .expr] | join("\t")' examples/monitoring/dashboard.json)
 [ "$count" -ge 20 ] || fail "only $count panels were asked for"
-[ "$(ask query --data-urlencode 'query=sum(kubelet_running_pods)' | jq -r '.data.result[0].value[1]')" = 1 ] || fail "one pod runs"
+[ "$(ask query --data-urlencode 'query=sum(kubelet_running_pods)' | jq -r '.data.result[0].value[1]')" = 2 ] || fail "two pods run"

@@ -99,6 +99,36 @@ static void prints_prometheus_text(void **state)
     usage_report_release(&r);
 }
 
+static void reads_block_devices(void **state)
+{
+    static const char *const texts[][2] = {
+        {"8:0 Read 1\n8:0 Write 2\n8:0 Sync 9\n8:0 Total 3\n7:1 Read 5\nTotal 8\n",
+         "8:0 Read 3\n8:0 Write 4\n8:0 Total 7\nTotal 7\n"},
+        {"8:0 rbytes=1 wbytes=2 rios=3 wios=4 dbytes=9 dios=9\n7:1 rbytes=5 wbytes=0 rios=0 wios=0\n", ""}};
+    const struct usage_io wanted[] = {{8, 0, 1, 2, 3, 4}, {7, 1, 5, 0, 0, 0}};
+    (void)state;
+    for (int i = 0; i < 2; i++) {
+        struct usage_io io[3];
+        assert_int_equal(usage_read_io(i + 1, slice_str(texts[i][0]), slice_str(texts[i][1]), io, 3), 2);
+        assert_memory_equal(io, wanted, sizeof wanted);
+        assert_int_equal(usage_read_io(i + 1, slice_str(texts[i][0]), slice_str(texts[i][1]), io, 1), 1);
+    }
+}
+
+static void prints_a_network(void **state)
+{
+    struct buf out = {0};
+    (void)state;
+    usage_print_network(SLICE("Inter-|   Receive\n face |bytes    packets\n    lo:  9 9 0 0 0 0 0 0 9 9 0 0 0 0 0 0\n"
+                              "  eth0:    1000      10    1    2    0     0    0     0     3000      30    3    4    0 "
+                              "    0    0    0\n"),
+                        0, &out);
+#define ETH0 "\"name\":\"eth0\",\"rxBytes\":1000,\"rxErrors\":1,\"txBytes\":3000,\"txErrors\":3"
+    assert_string_equal(out.data,
+                        ",\"network\":{\"time\":\"1970-01-01T00:00:00Z\",\"interfaces\":[{" ETH0 "}]," ETH0 "}");
+    buf_release(&out);
+}
+
 static void prints_a_summary(void **state)
 {
     struct usage_report r = report(), none = {.node = "n2"};
@@ -132,6 +162,8 @@ int main(void)
         cmocka_unit_test(rates_are_over_one_to_two_windows),
         cmocka_unit_test(prints_prometheus_text),
         cmocka_unit_test(prints_a_summary),
+        cmocka_unit_test(reads_block_devices),
+        cmocka_unit_test(prints_a_network),
     };
     return RUN_TESTS(tests);
 }
