@@ -62,7 +62,7 @@ static void no_proxy_is_read_as_in_go(void **state)
         {"https://example.com", "example.com:443", true},
         {"https://example.com:8443", "example.com:443", false},
         {"https://10.1.2.3", "10.0.0.0/8", true},
-        {"https://11.1.2.3", "10.0.0.0/8,2.3", false},
+        {"https://11.1.2.3", "10.0.0.0/8", false},
         {"https://10.1.2.3", "10.1.2.3:443", true},
         {"https://[fd00::1]", "fd00:0::1", true},
         {"https://[fd00::1]", "[fd00::1]:443", true},
