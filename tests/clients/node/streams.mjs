@@ -25,7 +25,8 @@ const check = (what, got, wanted) => {
 }
 
 const execute = async (command, input) => {
-  const [stdout, stderr, stdin] = [new PassThrough(), new PassThrough(), input ? new PassThrough().end(input) : null]
+  const [stdout, stderr, stdin] = [new PassThrough(), new PassThrough(), input ? new PassThrough() : null]
+  stdin?.write(input) // it stays open: before protocol v5 the client closes the connection at its end
   const status = await new Promise((resolve, reject) =>
     new k8s.Exec(config).exec(namespace, name, 'main', ['sh', '-c', command], stdout, stderr, stdin, false, resolve).catch(reject))
   return [String(stdout.read() ?? ''), String(stderr.read() ?? ''), status.details?.causes[0].message ?? '0']
