@@ -55,6 +55,23 @@ struct netns_repair {
 
 /* --- which pods have host ports --- */
 
+/* The cache outlives a reboot, and other runtimes write to it. A pod is alive here while the host's ends of its links
+ * exist. /proc/sys/net shows this network namespace, which /sys need not. */
+static bool is_alive(const struct json *result)
+{
+    struct host_stat st;
+    bool any = false, all = true;
+    for (struct json_iterator i = json_iterate(json_get(result, "interfaces")); json_next(&i);) {
+        if (json_string_at(i.value, "sandbox").size > 0)
+            continue;
+        char *path = mem_printf("/proc/sys/net/ipv4/conf/%.*s/forwarding", SLICE_ARGS(json_string_at(i.value, "name")));
+        any = true;
+        all = all && host_stat(path, &st) == 0;
+        mem_free(path);
+    }
+    return any && all;
+}
+
 /* A cache entry of libcni has the network as base64, and the arguments and the result of the ADD. */
 static void add_cached(void *arg, const char *name)
 {
@@ -65,7 +82,7 @@ static void add_cached(void *arg, const char *name)
     char *file = mem_printf(CRI_CACHE "/%s", name);
     if (host_read_file(file, 0, CACHE_BYTES_MAX, &text, NULL) == 0 &&
         json_parse(scratch, buf_slice(&text), &entry, NULL) == 0 &&
-        json_size(json_at(entry, "capabilityArgs.portMappings")) > 0 && json_get(entry, "result") != NULL &&
+        json_size(json_at(entry, "capabilityArgs.portMappings")) > 0 && is_alive(json_get(entry, "result")) &&
         base64_decode(json_string_at(entry, "config"), &config) == 0 &&
         json_parse(scratch, buf_slice(&config), &network, NULL) == 0) {
         struct json *pod = json_new_object(d);

@@ -27,6 +27,8 @@ for port in 8088 8089; do
     until_true 5 "from the other node" asks "$node_2" "$network.101:$port"
     until_true 5 "on the node" asks "$node_1" "$network.101:$port"
 done
+ip netns exec "$node_1" nft flush ruleset || fail "flush"
+until_true 2 "it is back after nft flush ruleset" ip netns exec "$node_2" curl -sf -m 0.2 "$network.101:8089"
 kubectl run asker --image=keelson/demo:1 --restart=Never --command -- curl -sf -m 3 "$network.101:8088" >/dev/null || fail "run"
 until_true 20 "it has asked" phase_is asker Succeeded
 expect "from a pod" "on ported" "$(kubectl logs asker)"

@@ -250,7 +250,9 @@ static void proxies(struct doctor *d)
         struct err err;
         char address[80];
         ip_host_port(slice_str(m->address), rows[i % ARRAY_LEN(rows)].port, address, sizeof address);
-        if (process_state(d->c, m, name, NULL) == PROCESS_RUNNING) {
+        const bool is_its = m->kind == MEMBER_NODE || (m->kind == MEMBER_MASTER && plan_routes_only(d->c));
+        if (is_its &&
+            process_state(d->c, m, name, NULL) == PROCESS_RUNNING) { /* a unit's state is that of any member */
             struct api *a = api_open(&(struct api_options){.address = address, .plain = true});
             if (api_ask(a, "GET", "/readyz", NULL, doc, &answer, &err) != 200)
                 doctor_report(d, "keelson logs and its name say more; it goes on trying by itself",
