@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/kube/quantity.h"
+#include "common/kube/amounts.h"
 #include "common/mem.h"
 #include "nodeagent/agent.h"
 #include "nodeagent/agent_runtime.h"
@@ -16,7 +16,8 @@
 /* Folders whose files are counted together. */
 struct portion {
     char *uid;
-    char *folders[2];
+    char **folders;
+    size_t folder_count;
     uint64_t limit; /* 0: none, it is only compared with others */
     char *over;     /* what is said when there is more */
     uint64_t used;
@@ -139,8 +140,9 @@ static void portions_free(struct evictor *e)
 {
     for (size_t i = 0; i < e->count; i++) {
         mem_free(e->portions[i].uid);
-        mem_free(e->portions[i].folders[0]);
-        mem_free(e->portions[i].folders[1]);
+        for (size_t k = 0; k < e->portions[i].folder_count; k++)
+            mem_free(e->portions[i].folders[k]);
+        mem_free((void *)e->portions[i].folders);
         mem_free(e->portions[i].over);
     }
     mem_free(e->portions);
@@ -150,18 +152,22 @@ static void portions_free(struct evictor *e)
     e->count = 0;
 }
 
-/* Takes the texts. */
-static void add(struct evictor *e, const struct pod *p, const char *signal, char *folder, char *other, uint64_t limit,
-                char *over)
+/* Takes `over`. The result is valid until the next call. */
+static struct portion *add(struct evictor *e, const struct pod *p, const char *signal, uint64_t limit, char *over)
 {
     e->portions = mem_realloc(e->portions, (e->count + 1) * sizeof *e->portions);
-    e->portions[e->count++] = (struct portion){mem_strdup(p->uid), {folder, other}, limit, over, 0, signal};
+    e->portions[e->count] = (struct portion){.uid = mem_strdup(p->uid), .limit = limit, .signal = signal};
+    e->portions[e->count].over = over;
+    return &e->portions[e->count++];
 }
 
-/* The portion that was added last has also these. */
-static void add_layers(struct evictor *e, const struct pod *p, const char *container)
+/* Takes `path`, which may be NULL. */
+static void add_directory(struct portion *to, char *path)
 {
-    e->portions[e->count - 1].used = agent_runtime_layers(e->a, p->uid, container);
+    if (path == NULL)
+        return;
+    to->folders = (char **)mem_realloc((void *)to->folders, (to->folder_count + 1) * sizeof *to->folders);
+    to->folders[to->folder_count++] = path;
 }
 
 static uint64_t limit_of(const struct json *v)
@@ -177,40 +183,73 @@ static void add_volumes(struct evictor *e, const struct pod *p)
         const struct json *empty = json_get(i.value, "emptyDir"), *size = json_get(empty, "sizeLimit");
         const struct slice name = json_string(json_get(i.value, "name"));
         if (limit_of(size) > 0 && json_string(json_get(empty, "medium")).size == 0)
-            add(e, p, limit_signals[0], mem_printf("%s/run/%s/volumes/%.*s", e->a->root, p->uid, SLICE_ARGS(name)),
-                NULL, limit_of(size),
-                mem_printf("Usage of EmptyDir volume \"%.*s\" exceeds the limit \"%.*s\". ", SLICE_ARGS(name),
-                           SLICE_ARGS(json_string(size))));
+            add_directory(add(e, p, limit_signals[0], limit_of(size),
+                              mem_printf("Usage of EmptyDir volume \"%.*s\" exceeds the limit \"%.*s\". ",
+                                         SLICE_ARGS(name), SLICE_ARGS(json_string(size)))),
+                          mem_printf("%s/run/%s/volumes/%.*s", e->a->root, p->uid, SLICE_ARGS(name)));
     }
 }
 
-static void add_pod(struct evictor *e, const struct pod *p, bool whole)
+/* What a container has written besides its log. As under a kubelet, attempts that have ended do not count. NULL: it
+ * does not run. */
+static char *attempt_directory(const struct evictor *e, const struct pod_worker *w, const char *container)
 {
-    static const char limits[] = "resources.limits.ephemeral-storage";
-    uint64_t sum = 0;
+    if (!pod_worker_runs(w, container))
+        return NULL;
+    return mem_printf("%s/run/%s/containers/%s/%u", e->a->root, pod_worker_uid(w), container,
+                      pod_worker_attempts(w, container) - 1);
+}
+
+static void add_containers(struct evictor *e, const struct pod_worker *w)
+{
+    const struct pod *p = pod_worker_pod(w);
     struct json_iterator i = json_iterate(json_at(p->tree, "spec.containers"));
-    add_volumes(e, p);
     while (json_next(&i)) {
-        const struct json *size = json_at(i.value, limits);
-        char *name = mem_slice_dup(json_string(json_get(i.value, "name")));
-        if (limit_of(size) > 0) {
-            add(e, p, limit_signals[1], mem_printf("%s/run/%s/containers/%s", e->a->root, p->uid, name),
-                runtime_log_folder(e->a->root, p->namespace, p->name, p->uid, name), limit_of(size),
-                mem_printf("Container %s exceeded its local ephemeral storage limit \"%.*s\". ", name,
-                           SLICE_ARGS(json_string(size))));
-            add_layers(e, p, name);
-        }
-        sum += limit_of(size);
-        mem_free(name);
+        const struct json *size = json_at(i.value, "resources.limits.ephemeral-storage");
+        const char *name = json_string(json_get(i.value, "name")).data;
+        if (limit_of(size) == 0 || name == NULL || !pod_worker_runs(w, name))
+            continue;
+        struct portion *one = add(e, p, limit_signals[1], limit_of(size),
+                                  mem_printf("Container %s exceeded its local ephemeral storage limit \"%.*s\". ", name,
+                                             SLICE_ARGS(json_string(size))));
+        add_directory(one, attempt_directory(e, w, name));
+        add_directory(one, runtime_log_folder(e->a->root, p->namespace, p->name, p->uid, name));
+        one->used = agent_runtime_layers(e->a, p->uid, name);
     }
-    if (sum > 0 || whole) {
-        add(e, p, limit_signals[2], mem_printf("%s/run/%s", e->a->root, p->uid),
-            mem_printf("%s/logs/pods/%s_%s_%s", e->a->root, p->namespace, p->name, p->uid), sum,
-            sum == 0 ? NULL
-                     : mem_printf("Pod ephemeral local storage usage exceeds the total limit of containers %llu. ",
-                                  (unsigned long long)sum));
-        add_layers(e, p, NULL);
-    }
+}
+
+/* The pod's limit is that of its containers and sidecars together, or of an init container if that is more. */
+static void add_whole(struct evictor *e, const struct pod_worker *w, bool in_any_case)
+{
+    const struct pod *p = pod_worker_pod(w);
+    struct arena arena = {0};
+    struct buf text = {0};
+    const struct amounts limits = pod_amounts(&arena, json_get(p->tree, "spec"), "limits", true);
+    const struct quantity *limit = amounts_get(&limits, SLICE("ephemeral-storage"));
+    const uint64_t bytes = limit == NULL || limit->nano < 0 ? 0 : (uint64_t)quantity_value(*limit);
+    if (bytes > 0)
+        quantity_print(*limit, &text);
+    arena_clear(&arena);
+    if (bytes == 0 && !in_any_case)
+        return;
+    struct portion *all =
+        add(e, p, limit_signals[2], bytes,
+            bytes == 0 ? NULL
+                       : mem_printf("Pod ephemeral local storage usage exceeds the total limit of containers %s. ",
+                                    text.data));
+    add_directory(all, mem_printf("%s/run/%s/volumes", e->a->root, p->uid));
+    add_directory(all, runtime_log_folder(e->a->root, p->namespace, p->name, p->uid, ""));
+    for (size_t i = 0; i < p->container_count; i++)
+        add_directory(all, attempt_directory(e, w, p->containers[i].name));
+    all->used = agent_runtime_layers(e->a, p->uid, NULL);
+    buf_release(&text);
+}
+
+static void add_pod(struct evictor *e, const struct pod_worker *w, bool whole)
+{
+    add_volumes(e, pod_worker_pod(w));
+    add_containers(e, w);
+    add_whole(e, w, whole);
 }
 
 /* The disk is low: whose files take most, since hardly any pod asks for some. */
@@ -251,9 +290,8 @@ static void on_counted(struct proc_run *run, int status, const struct proc_exit 
     struct slice rest = buf_slice(&run->output);
     const bool good = status == 0 && exit->code == 0 && exit->signal == 0;
     for (size_t i = 0; good && i < e->count; i++)
-        for (size_t k = 0; k < ARRAY_LEN(e->portions[i].folders); k++)
-            if (e->portions[i].folders[k] != NULL)
-                e->portions[i].used += strtoull(slice_cut(&rest, '\n').data, NULL, 10);
+        for (size_t k = 0; k < e->portions[i].folder_count; k++)
+            e->portions[i].used += strtoull(slice_cut(&rest, '\n').data, NULL, 10);
     e->running = false;
     for (size_t i = 0; good && e->closed == NULL && i < e->count; i++)
         if (e->portions[i].limit > 0 && e->portions[i].used > e->portions[i].limit)
@@ -281,16 +319,18 @@ static void count_files(struct evictor *e, const struct eviction_threshold *due)
     e->due = due;
     for (size_t i = 0; (entry = map_next(&e->a->workers, &i)) != NULL;)
         if (is_candidate(entry->value))
-            add_pod(e, pod_worker_pod(entry->value), due != NULL);
+            add_pod(e, entry->value, due != NULL);
     if (e->count == 0)
         return;
-    e->argv = mem_alloc((2 * e->count + 3) * sizeof *e->argv);
+    size_t folder_count = 0;
+    for (size_t i = 0; i < e->count; i++)
+        folder_count += e->portions[i].folder_count;
+    e->argv = mem_alloc((folder_count + 3) * sizeof *e->argv);
     e->argv[n++] = e->self;
     e->argv[n++] = "measure";
     for (size_t i = 0; i < e->count; i++)
-        for (size_t k = 0; k < ARRAY_LEN(e->portions[i].folders); k++)
-            if (e->portions[i].folders[k] != NULL)
-                e->argv[n++] = e->portions[i].folders[k];
+        for (size_t k = 0; k < e->portions[i].folder_count; k++)
+            e->argv[n++] = e->portions[i].folders[k];
     e->argv[n] = NULL;
     e->running = true;
     e->run = (struct proc_run){.argv = e->argv,

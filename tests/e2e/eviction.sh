@@ -18,6 +18,16 @@ kubectl create -f - >/dev/null <<'JSON' || fail "create"
   "command": ["sh", "-c", "head -c 3000000 /dev/zero >/heap/f; exec sleep 1000"]}]}},
 {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "writer"}, "spec": {"containers": [{"name": "main", "image": "keelson/demo:1",
   "resources": {"limits": {"ephemeral-storage": "1Mi"}}, "command": ["sh", "-c", "head -c 3000000 /dev/zero >/f; exec sleep 1000"]}]}},
+{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "sidecar"}, "spec": {"terminationGracePeriodSeconds": 0, "initContainers": [{"name": "side", "image": "keelson/demo:1",
+  "restartPolicy": "Always", "resources": {"limits": {"ephemeral-storage": "100Mi"}}, "command": ["sh", "-c", "head -c 12000000 /dev/zero >/f; exec sleep 1000"]}],
+ "containers": [{"name": "main", "image": "keelson/demo:1", "resources": {"limits": {"ephemeral-storage": "5Mi"}}, "command": ["sleep", "1000"]}]}},
+{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "prepared"}, "spec": {"terminationGracePeriodSeconds": 0, "volumes": [{"name": "v", "emptyDir": {}}],
+ "initContainers": [{"name": "fill", "image": "keelson/demo:1", "volumeMounts": [{"name": "v", "mountPath": "/v"}],
+  "resources": {"limits": {"ephemeral-storage": "100Mi"}}, "command": ["sh", "-c", "head -c 12000000 /dev/zero >/v/f"]}],
+ "containers": [{"name": "main", "image": "keelson/demo:1", "resources": {"limits": {"ephemeral-storage": "5Mi"}}, "command": ["sleep", "1000"]}]}},
+{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "restarted"}, "spec": {"terminationGracePeriodSeconds": 0, "volumes": [{"name": "v", "emptyDir": {}}],
+ "containers": [{"name": "main", "image": "keelson/demo:1", "volumeMounts": [{"name": "v", "mountPath": "/v"}], "resources": {"limits": {"ephemeral-storage": "5Mi"}},
+  "command": ["sh", "-c", "head -c 3500000 /dev/zero >/f; mkdir /v/once && exit 1; touch /v/twice; exec sleep 1000"]}]}},
 {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "frugal"}, "spec": {"containers": [{"name": "main", "image": "keelson/demo:1",
   "resources": {"limits": {"ephemeral-storage": "10Mi"}}, "command": ["sleep", "1000"]}]}}]}
 JSON
@@ -27,6 +37,18 @@ expect "the condition" "DisruptionTarget=True" "$(kubectl get pod writer -o 'jso
 expect "an event" "Warning +Evicted +pod/hoarder" "$(kubectl get events)"
 expect "the metric" '^kubelet_evictions.*\.limit"\} [1-9]' "$(kubectl get --raw /api/v1/nodes/node-1/proxy/metrics)"
 kubectl wait pod/frugal --for=condition=Ready --timeout=10s >/dev/null || fail "who keeps to his limit does not run"
+
+step "limits of sidecars and init containers count, and attempts that have ended do not"
+until_true 30 "the second attempt" kubectl exec restarted -- test -e /v/twice
+kubectl create -f - >/dev/null <<'JSON' || fail "create"
+{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "witness"}, "spec": {"volumes": [{"name": "v", "emptyDir": {}}],
+ "containers": [{"name": "main", "image": "keelson/demo:1", "volumeMounts": [{"name": "v", "mountPath": "/v"}], "resources": {"limits": {"ephemeral-storage": "1Mi"}},
+  "command": ["sh", "-c", "head -c 3000000 /dev/zero >/v/f; exec sleep 1000"]}]}}
+JSON
+until_true 40 "the files were counted once more" evicted witness "exceeds the total limit of containers 1Mi"
+expect "the others" "^Running Running Running$" "$(kubectl get pod sidecar prepared restarted -o 'jsonpath={.items[*].status.phase}')"
+refuse "their events" "Evicted +pod/(sidecar|prepared|restarted)" "$(kubectl get events)"
+kubectl delete pod sidecar prepared restarted >/dev/null || fail "delete"
 
 step "too little memory"
 kubectl create -f - >/dev/null <<'JSON' || fail "create"
