@@ -102,6 +102,7 @@ struct json *csi_expand_request(struct json_doc *d, const struct csi_volume *v, 
     json_set_str(d, r, "volume_id", v->handle);
     json_set_str(d, r, "volume_path", v->target);
     json_set_int(d, json_ensure_object(d, r, "capacity_range"), "required_bytes", bytes);
+    put_copy(d, r, "secrets", v->secrets);
     json_set(d, r, "volume_capability", capability_of(d, v));
     if (v->staging != NULL)
         json_set_str(d, r, "staging_target_path", v->staging);

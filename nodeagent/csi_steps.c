@@ -38,7 +38,11 @@ static void ask_for_attachment(struct csi_task *t)
 
 static const struct json *secret_ref(const struct csi_task *t, enum csi_object which)
 {
-    return json_at(t->v.spec, which == CSI_OBJECT_STAGE_SECRET ? "csi.nodeStageSecretRef" : "csi.nodePublishSecretRef");
+    static const char *const paths[CSI_OBJECT_COUNT] = {[CSI_OBJECT_STAGE_SECRET] = "csi.nodeStageSecretRef",
+                                                        [CSI_OBJECT_PUBLISH_SECRET] = "csi.nodePublishSecretRef",
+                                                        [CSI_OBJECT_EXPAND_SECRET] = "csi.nodeExpandSecretRef"};
+    ASSERT(paths[which] != NULL);
+    return json_at(t->v.spec, paths[which]);
 }
 
 static void ask_for_secret(struct csi_task *t, enum csi_object which)
@@ -56,6 +60,7 @@ static void ask_for_secret(struct csi_task *t, enum csi_object which)
 
 static void ask_for_stage_secret(struct csi_task *t) { ask_for_secret(t, CSI_OBJECT_STAGE_SECRET); }
 static void ask_for_publish_secret(struct csi_task *t) { ask_for_secret(t, CSI_OBJECT_PUBLISH_SECRET); }
+static void ask_for_expand_secret(struct csi_task *t) { ask_for_secret(t, CSI_OBJECT_EXPAND_SECRET); }
 
 /* Drivers get a Secret's values as texts. */
 static const struct json *secrets_of(struct csi_task *t, enum csi_object which)
@@ -248,6 +253,7 @@ static void expand(struct csi_task *t)
 {
     struct quantity size;
     (void)size_at(t->v.spec, "capacity.storage", &size); /* has_grown has read it */
+    t->v.secrets = secrets_of(t, CSI_OBJECT_EXPAND_SECRET);
     driver_ask(t, &csi_expand, csi_expand_request(t->doc, &t->v, quantity_value(size)));
 }
 
@@ -347,6 +353,10 @@ static bool has_stage_secret(const struct csi_task *t)
     return is_first_user(t) && secret_ref(t, CSI_OBJECT_STAGE_SECRET) != NULL;
 }
 static bool has_publish_secret(const struct csi_task *t) { return secret_ref(t, CSI_OBJECT_PUBLISH_SECRET) != NULL; }
+static bool has_expand_secret(const struct csi_task *t)
+{
+    return has_grown(t) && secret_ref(t, CSI_OBJECT_EXPAND_SECRET) != NULL;
+}
 static bool has_tokens(const struct csi_task *t) { return token_wish(t) != NULL; }
 static bool has_group(const struct csi_task *t) { return csi_wants_group(&t->v); }
 static bool is_last_user(const struct csi_task *t)
@@ -373,6 +383,7 @@ const struct csi_step csi_mount_steps[] = {
     {is_first_user, stage},
     {always, publish},
     {has_group, give_to_group},
+    {has_expand_secret, ask_for_expand_secret},
     {has_grown, expand},
     {has_grown, tell_size},
     {NULL, NULL},
@@ -383,6 +394,7 @@ const struct csi_step csi_refresh_steps[] = {
     {is_repeated_with_secret, ask_for_publish_secret},
     {is_repeated_with_tokens, ask_for_token},
     {is_repeated, publish},
+    {has_expand_secret, ask_for_expand_secret},
     {has_grown, expand},
     {has_grown, tell_size},
     {NULL, NULL},

@@ -55,6 +55,13 @@ static const struct protobuf_field unmount_fields[] = {
     {.number = 2, .name = "path"},
     {0},
 };
+static const struct protobuf_field expand_fields[] = {
+    {.number = 1, .name = "volume_id"},
+    {.number = 2, .name = "path"},
+    {.number = 6, .name = "secrets", .type = PROTOBUF_MAP},
+    {0},
+};
+static const struct protobuf_message expand = {"NodeExpandVolumeRequest", expand_fields};
 static const struct protobuf_message stage = {"NodeStageVolumeRequest", stage_fields},
     publish = {"NodePublishVolumeRequest", publish_fields}, unmount = {"a request", unmount_fields};
 /* clang-format on */
@@ -183,7 +190,7 @@ static const struct {
     {"/csi.v1.Node/NodeUnstageVolume", &unmount, do_unstage},
     {"/csi.v1.Node/NodePublishVolume", &publish, do_publish},
     {"/csi.v1.Node/NodeUnpublishVolume", &unmount, do_unpublish},
-    {"/csi.v1.Node/NodeExpandVolume", &unmount, do_nothing},
+    {"/csi.v1.Node/NodeExpandVolume", &expand, do_nothing},
     {"/csi.v1.Node/NodeGetVolumeStats", &unmount, do_stats},
     {"/csi.v1.Node/NodeGetInfo", &none, do_node_info},
     {"/csi.v1.Node/NodeGetCapabilities", &none, do_capabilities},

@@ -159,7 +159,8 @@ kind: CSIDriver
 metadata: {name: $driver}
 spec: {attachRequired: true, fsGroupPolicy: File}
 YAML
-volume far
+kubectl create secret generic growth --from-literal=word=larger >/dev/null || fail "secret"
+volume far "nodeExpandSecretRef: {name: growth, namespace: default}"
 until_true 10 "the claim is bound" phase_is pvc/far Bound
 kubectl patch pv far -p '{"spec":{"capacity":{"storage":"2Gi"}}}' >/dev/null || fail "patch" # as who makes volumes larger does
 pod patient "persistentVolumeClaim: {claimName: far}" "sleep 1000"
@@ -171,6 +172,7 @@ name=$(attachment | cut -d' ' -f1)
 kubectl patch volumeattachment "$name" --subresource=status -p '{"status":{"attached":true}}' >/dev/null || fail "attach, as an attacher does"
 until_true 20 "the pod runs" phase_is pod/patient Running
 called "NodeExpandVolume handle-far" || fail "the driver was not told that the volume has grown: $(calls)"
+expect "the Secret for that" 'NodeExpandVolume handle-far .*"secrets":\{"word":"larger"\}' "$(cat "$work/data/calls")"
 [ "$(kubectl get pvc far -o 'jsonpath={.status.capacity.storage}')" = 2Gi ] || fail "the claim does not say so"
 lists() { [ "$(kubectl get node node-1 -o "jsonpath={.status.$1}" | grep -c "kubernetes.io/csi/$driver^handle-far")" = 1 ]; }
 until_true 10 "the node tells that it is in use" lists volumesInUse
