@@ -110,8 +110,8 @@ until_true 30 "they count for a new pod" told late OutOfpods "used: 6, capacity:
 step "NoExecute taints"
 kubectl delete pods --all --now >/dev/null || fail "delete"
 kubectl taint node "${nodes[@]}" a=b:NoSchedule c=d:NoExecute >/dev/null || fail "taint"
+read -r controllers _ <"$CLUSTER_DIR/pids/master-1.controllers"
+kill "$controllers" || fail "no controllers" # the taint controller could delete the pod before the node sees it
+until_true 10 "the controllers have stopped" test ! -e "/proc/$controllers"
 runs tolerant "tolerations: [{key: c, operator: Exists}]"
-create intolerant # the taint controller deletes it, too: only the event lasts
-for pod in intolerant-1 intolerant-2; do
-    until_true 30 "$pod" told "$pod" TaintToleration "^Predicate TaintToleration failed: node.s. had taints that the pod didn't tolerate$"
-done
+rejected TaintToleration "Predicate TaintToleration failed: node.s. had taints that the pod didn't tolerate" intolerant
