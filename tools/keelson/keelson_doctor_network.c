@@ -90,8 +90,7 @@ static void check_pods(struct doctor *d, const struct firewall *f)
         buf_append_str(&remedy, "netproxy adds these rules itself unless KEELSON_OPEN_FIREWALL=false: keelson logs "
                                 "netproxy says why it has not");
     if (no_forwarding)
-        doctor_report(d, remedy.data,
-                      "%s drops forwarded packets: pods reach neither each other, nor Services, nor the outside",
+        doctor_report(d, remedy.data, "%s drops forwarded packets: pods reach neither each other nor the outside",
                       f->name);
     if (no_dns)
         doctor_report(d, remedy.data, "%s blocks port 53 from pods: they have no DNS", f->name);
