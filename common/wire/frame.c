@@ -4,6 +4,9 @@
 
 #ifdef __x86_64__
 #include <wmmintrin.h>
+#elif defined(__aarch64__) && defined(__AARCH64EL__)
+#define CRC_ARM64
+#include <sys/auxv.h>
 #endif
 
 size_t frame_begin(struct buf *out)
@@ -106,6 +109,18 @@ CRC_HARDWARE static uint32_t crc32c_sse42(uint32_t crc, const uint8_t *p, size_t
 }
 #endif
 
+#ifdef CRC_ARM64
+/* Assembly, because gcc and clang enable the intrinsics for a single function in different ways. */
+static uint32_t crc32c_arm64(uint32_t crc, const uint8_t *p, size_t size)
+{
+    for (uint64_t word; size >= sizeof word; p += sizeof word, size -= sizeof word) {
+        memcpy(&word, p, sizeof word);
+        __asm__(".arch_extension crc\n\tcrc32cx %w0, %w0, %x1" : "+r"(crc) : "r"(word));
+    }
+    return crc32c_portable(crc, p, size);
+}
+#endif
+
 uint32_t crc32c(uint32_t crc, const void *bytes, size_t size)
 {
 #ifdef FUZZING_BUILD_MODE_UNSAFE_FOR_PRODUCTION /* every checksum is right: what lies behind them is to be reached */
@@ -115,6 +130,9 @@ uint32_t crc32c(uint32_t crc, const void *bytes, size_t size)
 #ifdef __x86_64__
     if (__builtin_cpu_supports("sse4.2") && __builtin_cpu_supports("pclmul"))
         return ~crc32c_sse42(~crc, bytes, size);
+#elif defined(CRC_ARM64)
+    if ((getauxval(AT_HWCAP) & HWCAP_CRC32) != 0)
+        return ~crc32c_arm64(~crc, bytes, size);
 #endif
     return ~crc32c_portable(~crc, bytes, size);
 }
