@@ -59,7 +59,7 @@ report() {
 clients() {
     [ "$what" != run ] || return 0
     "$here/deps_clients.sh" && "$here/deps_kube.sh" "$([ "$what" = long ] && echo long || echo all)" && "$here/deps_etcd.sh" && "$here/deps_prometheus.sh" &&
-        { [ "$what" != long ] || "$here/deps_etcd_clients.sh"; } &&
+        { [ "$what" != long ] || { "$here/deps_etcd_clients.sh" && "$here/deps_python_client.sh"; }; } &&
         (cd "$here/.." && . tests/clients/build.sh && clients_go >/dev/null) &&
         { "$here/../tests/released/build.sh" >/dev/null || [ $? = 77 ]; } # no history, nothing to build
 }

@@ -224,7 +224,7 @@ static int ports_take(struct handed *h, unsigned *ret_base, struct err *reterr)
 
 void sockets_hand(const int *fds, size_t count)
 {
-    char text[16];
+    char text[24];
     for (size_t i = 0; i < count; i++) /* first out of the way: the numbers wanted may be in use among them */
         (void)dup2(fds[i], ASIDE_FD + (int)i);
     for (size_t i = 0; i < count; i++) {
