@@ -105,7 +105,7 @@ until_true() { # seconds, what, command…
             fail "$what: not within $limit s"
         fi
         [ "$tries" != 3 ] || pause=0.3
-        read -rt "$pause" <> <(:) || true
+        sleep "$pause"
     done
     awk "BEGIN{printf \"  %s after %.1f s\n\", \"$what\", $EPOCHREALTIME - $begin}"
 }
