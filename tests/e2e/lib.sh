@@ -3,6 +3,11 @@
 set -uo pipefail
 # The test starts again in a network namespace without a way out. One that downloads packages sets `online` first.
 [ -n "${KEELSON_ISOLATED:-}${online:-}" ] || [ "$(id -u)" != 0 ] || exec tests/isolated bash "$0" "$@"
+# A test that covers files of the machine, such as /etc/hosts, sets `own_mounts` first. Its named network namespaces would look broken to others.
+if [ -n "${own_mounts:-}" ]; then
+    [ -n "${KEELSON_OWN_MOUNTS:-}" ] || KEELSON_OWN_MOUNTS=1 exec unshare --mount --propagation slave bash "$0" "$@"
+    mkdir -p /run/netns && mount -t tmpfs netns /run/netns || exit
+fi
 bin=${KEELSON_BIN:-$PWD/build/release/bin} # or another configuration's
 work=$(mktemp -d "${TMPDIR:-/tmp}/keelson-e2e-XXXXXX")
 export HOME=$work/home CLUSTER_DIR=$work/cluster KUBECONFIG=$work/cluster/admin.kubeconfig

@@ -2,7 +2,7 @@
 # A cluster of `keelson up` reaches what its machine reaches, and `keelson down` takes back every rule and setting. The test's own network
 # namespace is the machine. It has Docker's FORWARD DROP, a small MTU and a resolver on loopback. A second namespace is its LAN, with a
 # registry, a DNS server and no route to the cluster. Needs root.
-[ -n "${OWN_MOUNTS:-}" ] || OWN_MOUNTS=1 exec unshare --mount --propagation slave bash "$0" # for the machine's resolv.conf
+own_mounts=1
 . "$(dirname "$0")/lib.sh"
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 second=$work/second
