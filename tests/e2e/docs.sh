@@ -39,6 +39,8 @@ keelson balance | tests/e2e/hosts.sh | host 1 start balance
 keelson upgrade | tests/e2e/hosts.sh | host "\$i" upgrade
 build/bin/keelson upgrade | tests/e2e/mixed_versions.sh | keelson upgrade
 build/bin/keelson upgrade --to ../older/build/release/bin | tests/e2e/mixed_versions.sh | upgrade --to
+make up | tests/machines/bare.sh | make up &&
+make down | tests/machines/bare.sh | "make down"
 keelson up | tests/e2e/story.sh | keelson up
 keelson pki rotate-ca | tests/e2e/authorities.sh | host 3 pki rotate-ca >
 keelson pki rotate-ca --finish | tests/e2e/authorities.sh | pki rotate-ca --finish
