@@ -34,7 +34,7 @@ peer="golang-etcd-server-dev golang-go iperf3"
 want="$build $run"
 [ "$what" = run ] || want="$want $tests"
 [ "$what" != bench ] || want="$want $peer"
-[ "$what" != long ] || want="$want user-mode-linux nfs-ganesha-vfs nfs-common kmod qemu-system-x86 cpio ipvsadm bind9-dnsutils"
+[ "$what" != long ] || want="$want user-mode-linux nfs-ganesha-vfs nfs-common kmod qemu-system-x86 cpio python3-dnspython ipvsadm bind9-dnsutils"
 command -v kubectl >/dev/null || want="$want kubernetes-client"
 [ "$what" = run ] || command -v containerd >/dev/null || want="$want containerd runc" # not in place of another maker's
 if [ "$what" != run ]; then
@@ -59,7 +59,7 @@ report() {
 clients() {
     [ "$what" != run ] || return 0
     "$here/deps_clients.sh" && "$here/deps_kube.sh" "$([ "$what" = long ] && echo long || echo all)" && "$here/deps_etcd.sh" && "$here/deps_prometheus.sh" &&
-        { [ "$what" != long ] || { "$here/deps_etcd_clients.sh" && "$here/deps_python_client.sh"; }; } &&
+        { [ "$what" != long ] || { "$here/deps_etcd_clients.sh" && "$here/deps_python_client.sh" && "$here/deps_hosts.sh"; }; } &&
         (cd "$here/.." && . tests/clients/build.sh && clients_go >/dev/null) &&
         { "$here/../tests/released/build.sh" >/dev/null || [ $? = 77 ]; } # no history, nothing to build
 }
