@@ -8,7 +8,7 @@ private_mounts 1 2 3
 second_subnet
 
 step "two hosts in one subnet, the third in the other"
-expect "a way that there is not" "there are auto, routes, vxlan and wireguard" "$(host 1 init --pod-network bgp 2>&1)"
+expect "a way that there is not" "there are auto, routes, vxlan, wireguard and none" "$(host 1 init --pod-network bgp 2>&1)"
 out=$(host 1 init --host alpha --pods --dual-stack 2>&1) || fail "init: $out"
 take_lines "$out"
 export KUBECONFIG=$work/1/admin.kubeconfig

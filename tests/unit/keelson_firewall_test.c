@@ -1,7 +1,8 @@
 /* What keelson doctor concludes from a firewall's listing. tests/e2e/host_networks.sh has the real ufw and nft. */
 #include "tests/test.h"
 
-#include "tools/keelson/keelson_firewall.c" /* keelson is a program, not a library */
+/* keelson is a program, not a library. NOLINTNEXTLINE(bugprone-suspicious-include) */
+#include "tools/keelson/keelson_firewall.c"
 
 #define PODS "10.244.0.0/16"
 #define CLOSED                                                                                                         \
