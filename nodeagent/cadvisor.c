@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/kube/share.h"
 #include "common/mem.h"
 #include "nodeagent/agent.h"
 #include "nodeagent/agent_runtime.h"
@@ -300,28 +301,90 @@ static void print_family(const struct rows *all, size_t f, struct buf *out)
     }
 }
 
-void cadvisor_print(const struct nodeagent *a, const char *cgroup_root, struct buf *out)
+/* --- one scrape: a full node takes longer than one event-loop iteration may --- */
+
+struct scrape {
+    struct nodeagent *agent;
+    struct http_exchange *x;
+    struct timer timer;
+    struct buf uids; /* of the pods at its start, each followed by a newline */
+    struct slice unmeasured;
+    size_t printed; /* families */
+    struct rows all;
+    struct buf text, out;
+};
+
+static void scrape_free(struct scrape *s)
 {
-    const struct host_facts *node = &a->report_options.facts.host;
-    struct rows all = {0};
-    struct buf text = {0};
     struct map_entry *e;
-    disk_stats_refresh(stats_disks(a->stats));
-    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;)
-        measure(&all, a, cgroup_root, e->value, &text);
-    for (size_t f = 0; f < FIGURES; f++)
-        print_family(&all, f, out);
+    loop_timer_stop(&s->agent->env->loop, &s->timer);
+    for (size_t i = 0; i < s->all.count; i++)
+        mem_free(s->all.list[i].labels);
+    mem_free(s->all.list);
+    for (size_t i = 0; (e = map_next(&s->all.devices, &i)) != NULL;)
+        mem_free(e->value);
+    map_release(&s->all.devices);
+    buf_release(&s->uids);
+    buf_release(&s->text);
+    buf_release(&s->out);
+    mem_free(s);
+}
+
+static void scrape_respond(struct scrape *s)
+{
+    const struct host_facts *node = &s->agent->report_options.facts.host;
+    const struct http_header type = {SLICE("Content-Type"), SLICE("text/plain; version=0.0.4; charset=utf-8")};
     buf_printf(
-        out,
+        &s->out,
         "# HELP machine_cpu_cores Number of logical CPU cores\n# TYPE machine_cpu_cores gauge\nmachine_cpu_cores %u\n"
         "# HELP machine_memory_bytes Amount of memory installed on the machine\n# TYPE machine_memory_bytes gauge\n"
         "machine_memory_bytes %" PRIu64 "\n",
         node->cpu_count, node->memory_bytes);
-    for (size_t i = 0; i < all.count; i++)
-        mem_free(all.list[i].labels);
-    mem_free(all.list);
-    for (size_t i = 0; (e = map_next(&all.devices, &i)) != NULL;)
-        mem_free(e->value);
-    map_release(&all.devices);
-    buf_release(&text);
+    http_respond(s->x, 200, &type, 1, buf_slice(&s->out), NULL);
+    scrape_free(s);
+}
+
+/* Measures one pod or prints one family. */
+static void scrape_step(struct scrape *s)
+{
+    const struct nodeagent *a = s->agent;
+    if (s->unmeasured.size == 0) {
+        print_family(&s->all, s->printed++, &s->out);
+        return;
+    }
+    const struct pod_worker *w = map_get(&a->workers, slice_cut(&s->unmeasured, '\n'));
+    if (w != NULL)
+        measure(&s->all, a, stats_cgroup_root(a->stats), w, &s->text);
+}
+
+static void scrape_run(struct timer *t)
+{
+    struct scrape *s = container_of(t, struct scrape, timer);
+    const struct share share = share_begin(s->agent->env);
+    if (s->printed == FIGURES) {
+        scrape_respond(s);
+        return;
+    }
+    do
+        scrape_step(s);
+    while (s->printed < FIGURES && !share_is_over(&share));
+    loop_timer_start(&s->agent->env->loop, t, 0);
+}
+
+static void on_gone(struct http_exchange *x) { scrape_free(x->data); }
+
+void cadvisor_serve(struct nodeagent *a, struct http_exchange *x)
+{
+    struct scrape *s = NEW(struct scrape);
+    struct map_entry *e;
+    s->agent = a;
+    s->x = x;
+    x->data = s;
+    x->gone = on_gone;
+    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;)
+        buf_printf(&s->uids, "%s\n", e->key);
+    s->unmeasured = buf_slice(&s->uids);
+    disk_stats_refresh(stats_disks(a->stats));
+    timer_init(&s->timer, scrape_run);
+    loop_timer_start(&a->env->loop, &s->timer, 0);
 }

@@ -3,11 +3,12 @@
 #ifndef NODEAGENT_CADVISOR_H
 #define NODEAGENT_CADVISOR_H
 
-#include "common/buf.h"
+#include "common/http.h"
 
 struct nodeagent;
 
-/* Reads a few files of each cgroup of a running container, now. */
-void cadvisor_print(const struct nodeagent *a, const char *cgroup_root, struct buf *out);
+/* Reads a few files of each running container's cgroup, in time slices, and responds. The HTTP server must be closed
+ * before the agent, which ends a scrape in progress. */
+void cadvisor_serve(struct nodeagent *a, struct http_exchange *x);
 
 #endif

@@ -196,15 +196,6 @@ static void serve_pods(struct nodeagent *a, struct http_exchange *x)
     buf_release(&out);
 }
 
-static void serve_cadvisor(struct nodeagent *a, struct http_exchange *x)
-{
-    struct buf out = {0};
-    const struct http_header type = {SLICE("Content-Type"), SLICE("text/plain; version=0.0.4; charset=utf-8")};
-    cadvisor_print(a, stats_cgroup_root(a->stats), &out);
-    http_respond(x, 200, &type, 1, buf_slice(&out), NULL);
-    buf_release(&out);
-}
-
 static void serve_usage(struct nodeagent *a, struct http_exchange *x, bool summary)
 {
     struct buf out = {0};
@@ -283,7 +274,7 @@ static void serve_allowed(void *agent, struct http_exchange *x)
     else if (slice_is(path, "/metrics/probes"))
         serve_probes(a, x);
     else if (slice_is(path, "/metrics/cadvisor"))
-        serve_cadvisor(a, x);
+        cadvisor_serve(a, x);
     else if (slice_is(path, "/metrics/resource") || slice_is(path, "/stats/summary"))
         serve_usage(a, x, slice_is(path, "/stats/summary"));
     else if (slice_has_prefix(path, logs))
