@@ -74,6 +74,15 @@ static int bind_volume(struct binds *b, const struct volumes *volumes, const str
     int rv = volume_get(volumes, m->volume, false, &real, reterr);
     if (rv == 0)
         rv = volumes_source(volumes, &real, &source, reterr);
+    /* crun would mount it without the options that the administrator gave the file system. */
+    const bool is_of_node =
+        rv == 0 && (real.kind == POD_VOLUME_HOST_PATH || real.kind == POD_VOLUME_LOCAL || real.kind == POD_VOLUME_CSI);
+    const unsigned restrictions = is_of_node ? host_restrictions(source) : 0;
+    if (rv == 0 && m->recursive == POD_RECURSIVE_ALWAYS && !b->can_recurse)
+        rv = err_set(
+            reterr, ERR_INVALID,
+            "volume \"%s\" requested recursive read-only mode, but it is not supported by the container runtime",
+            m->volume);
     if (rv == 0 && m->propagation == POD_MOUNTS_SHARED && real.kind != POD_VOLUME_HOST_PATH &&
         real.kind != POD_VOLUME_LOCAL)
         rv = err_set(reterr, ERR_INVALID,
@@ -83,9 +92,15 @@ static int bind_volume(struct binds *b, const struct volumes *volumes, const str
         rv = sub_path_list(b, m, &source, reterr);
     if (rv < 0)
         return rv;
-    bool read_only = m->read_only || real.read_only || real.kind == POD_VOLUME_FILES;
     const bool is_image = real.kind == POD_VOLUME_IMAGE;
-    b->binds[b->count++] = (struct oci_bind){source, m->path, read_only, m->propagation, is_image, is_image};
+    b->binds[b->count++] =
+        (struct oci_bind){.source = source,
+                          .target = m->path,
+                          .read_only = m->read_only || real.read_only || real.kind == POD_VOLUME_FILES,
+                          .propagation = m->propagation,
+                          .recursive = m->recursive != POD_RECURSIVE_NEVER && b->can_recurse,
+                          .restrictions = is_image ? HOST_NO_EXEC : restrictions,
+                          .has_pod_owners = is_image};
     if (!is_image && real.kind != POD_VOLUME_FILES)
         b->written[b->written_count++] = source;
     return 0;
@@ -242,7 +257,11 @@ int binds_build(struct binds *b, struct err *reterr)
     bind_image_volumes(b, image_volumes);
     bind_etc(b);
     if (b->shm != NULL && bind_at(b, "/dev/shm") == NULL)
-        b->binds[b->count++] = (struct oci_bind){.source = b->shm, .target = "/dev/shm"};
+        b->binds[b->count++] =
+            (struct oci_bind){.source = b->shm,
+                              .target = "/dev/shm",
+                              .restrictions = b->pod->host_ipc ? host_restrictions(b->shm)
+                                                               : HOST_NO_EXEC | HOST_NO_SUID | HOST_NO_DEVICES};
     char *message = arena_printf(b->arena, "%s/" RUNTIME_MESSAGE_FILE, b->folder);
     b->binds[b->count++] =
         (struct oci_bind){.source = message, .target = pod_path_clean(b->arena, slice_str(b->container->message_path))};

@@ -22,6 +22,7 @@ struct binds {
     const struct pod_data *fetched;
     struct environment_facts facts;
     bool own_users;      /* all of it is mounted by the shim first, see HOST_STAGE */
+    bool can_recurse;    /* the runtime can make mounts recursively read-only */
     const char *shm;     /* of /dev/shm; NULL: each container has its own, in a pod of an older agent */
     struct arena *arena; /* of the results */
 

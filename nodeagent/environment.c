@@ -4,11 +4,61 @@
 
 #include <ctype.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "common/buf.h"
 #include "common/kube/quantity.h"
 
 /* --- the downward API --- */
+
+/* Go's %q, with which a kubelet writes values: control characters and invisible spaces are escaped. `text` is UTF-8. */
+static void quoted_print(struct slice text, struct buf *out)
+{
+    static const char special[] = "\a\b\f\n\r\t\v\"\\", letters[] = "abfnrtv\"\\";
+    buf_append_char(out, '"');
+    for (size_t i = 0, size; i < text.size; i += size) {
+        const unsigned char first = (unsigned char)text.data[i];
+        size = MIN((size_t)(first < 0xc0 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4), text.size - i);
+        unsigned code = size == 1 ? first : first & (0x7fU >> size);
+        for (size_t k = 1; k < size; k++)
+            code = code << 6 | ((unsigned char)text.data[i + k] & 0x3f);
+        const char *escape = code == 0 || code > 0x7f ? NULL : strchr(special, (int)code);
+        const bool is_invisible = (code >= 0x80 && code <= 0xa0) || code == 0xad || (code >= 0x2000 && code <= 0x200f) ||
+                                  (code >= 0x2028 && code <= 0x202f) || (code >= 0x205f && code <= 0x206f) || code == 0x3000 || code == 0xfeff;
+        if (escape != NULL)
+            buf_printf(out, "\\%c", letters[escape - special]);
+        else if (code < ' ' || code == 0x7f)
+            buf_printf(out, "\\x%02x", code);
+        else if (is_invisible)
+            buf_printf(out, "\\u%04x", code);
+        else
+            buf_append(out, text.data + i, size);
+    }
+    buf_append_char(out, '"');
+}
+
+struct member {
+    struct slice key, value;
+};
+
+static int order_members(const void *a, const void *b) { return slice_compare(((const struct member *)a)->key, ((const struct member *)b)->key); }
+
+static const char *map_print(const struct json *map, struct arena *arena)
+{
+    struct buf text = {0};
+    struct member *members = arena_alloc(arena, (json_size(map) + 1) * sizeof *members);
+    size_t count = 0;
+    for (struct json_iterator at = json_iterate(map); json_next(&at);)
+        members[count++] = (struct member){at.key, json_string(at.value)};
+    qsort(members, count, sizeof *members, order_members);
+    for (size_t i = 0; i < count; i++) {
+        buf_printf(&text, "%s%.*s=", i == 0 ? "" : "\n", SLICE_ARGS(members[i].key));
+        quoted_print(members[i].value, &text);
+    }
+    const char *whole = arena_strdup(arena, buf_slice(&text));
+    buf_release(&text);
+    return whole;
+}
 
 /* metadata.labels['KEY'] and metadata.annotations['KEY']; whole: one KEY="VALUE" per line. */
 static const char *field_of_map(const struct pod *p, const char *field, struct arena *arena)
@@ -28,15 +78,7 @@ static const char *field_of_map(const struct pod *p, const char *field, struct a
         }
         if (key.size > 0)
             return NULL;
-        struct buf text = {0};
-        struct json_iterator at = json_iterate(map);
-        while (json_next(&at)) {
-            buf_printf(&text, "%s%.*s=", text.size == 0 ? "" : "\n", SLICE_ARGS(at.key));
-            json_print_string(json_string(at.value), &text);
-        }
-        const char *whole = arena_strdup(arena, buf_slice(&text));
-        buf_release(&text);
-        return whole;
+        return map_print(map, arena);
     }
     return NULL;
 }
@@ -80,12 +122,12 @@ static bool resource_milli(const struct pod_container *c, const struct environme
         {"requests.cpu", c->has.cpu_request_milli < 0 ? c->has.cpu_limit_milli : c->has.cpu_request_milli, 0, 1},
         {"limits.memory", c->has.memory_limit_bytes, facts->memory_bytes, 1000},
         {"requests.memory", c->has.memory_request_bytes < 0 ? c->has.memory_limit_bytes : c->has.memory_request_bytes, 0, 1000},
-        {"limits.ephemeral-storage", -1, facts->disk_bytes, 1000},
-        {"requests.ephemeral-storage", -1, 0, 1000},
+        {"limits.ephemeral-storage", pod_resources_storage(&c->wanted, "limits"), facts->disk_bytes, 1000},
+        {"requests.ephemeral-storage", pod_resources_storage(&c->wanted, "requests"), 0, 1000},
     };
     for (size_t i = 0; i < ARRAY_LEN(known); i++)
         if (strcmp(resource, known[i].name) == 0) {
-            *ret = (__int128)(known[i].value < 0 ? known[i].fallback : known[i].value) * known[i].unit;
+            *ret = (__int128)(known[i].value <= 0 ? known[i].fallback : known[i].value) * known[i].unit;
             return true;
         }
     return false;
@@ -169,7 +211,7 @@ static void put_port(struct environment *e, const char *service, const char *ip,
     for (char *at = lower; *at != '\0'; at++)
         *at = (char)tolower((unsigned char)*at);
     const char *number = arena_printf(&e->arena, "%lld", (long long)json_int_at(port, "port", 0));
-    const char *url = arena_printf(&e->arena, "%s://%s:%s", lower, ip, number);
+    const char *url = arena_printf(&e->arena, strchr(ip, ':') == NULL ? "%s://%s:%s" : "%s://[%s]:%s", lower, ip, number);
     const char *prefix = arena_printf(&e->arena, "%s_PORT_%s_%s", service, number, upper);
     struct slice name = json_string(json_get(port, "name"));
     if (first) {
@@ -215,12 +257,12 @@ static int put_services(struct environment *e, const struct environment_options 
     return 0;
 }
 
-/* What a shell can name, and '-' and '.' as the API allows them. */
+/* Printable ASCII without '=', as the API allows it in `env`. */
 static bool is_name(struct slice name)
 {
-    bool good = name.size > 0 && !isdigit((unsigned char)name.data[0]);
+    bool good = name.size > 0;
     for (size_t i = 0; i < name.size && good; i++)
-        good = isalnum((unsigned char)name.data[i]) || strchr("_-.", name.data[i]) != NULL;
+        good = name.data[i] >= ' ' && name.data[i] <= '~' && name.data[i] != '=';
     return good;
 }
 
@@ -255,7 +297,8 @@ static int value_of_key(struct environment *e, const struct environment_options 
     if (rv < 0)
         return rv;
     struct slice value;
-    if (pod_data_value(pod_data_find(o->data, kind, env->object), slice_str(env->key), &e->arena, &value))
+    const struct pod_ref *r = pod_data_find(o->data, kind, env->object);
+    if (json_get(json_get(r->tree, "data"), env->key) != NULL && pod_data_value(r, slice_str(env->key), &e->arena, &value)) /* no binaryData */
         *ret = arena_strdup(&e->arena, value);
     else if (!env->optional)
         return err_set(reterr, ERR_INVALID, "couldn't find key %s in %s %s/%s", env->key,

@@ -9,7 +9,7 @@
 
 struct environment_facts {
     const char *pod_ip, *host_ip;
-    int64_t cpu_milli, memory_bytes, disk_bytes; /* of the node: what a container without limits may use */
+    int64_t cpu_milli, memory_bytes, disk_bytes; /* allocatable on the node: what a container without limits may use */
 };
 
 struct environment_options {

@@ -2,11 +2,14 @@
 #include "nodeagent/addresses.h"
 #include "nodeagent/handler.h"
 
+#include "common/http_route.h"
 #include "common/wire/protobuf_flat.h"
 
 #include <stdio.h>
 
 #define USER_AGENT "kube-probe/1.32"
+#define HOOK_USER_AGENT "kube-lifecycle/1.32"
+#define REQUESTS_MAX 10 /* of one run: Go's limit for redirects */
 
 static void on_finished(struct deferred *d)
 {
@@ -53,16 +56,64 @@ static void on_body(struct http_call *call, struct slice bytes)
     (void)bytes;
 }
 
+/* A space or a byte beyond ASCII cannot stand in a request line. */
+static char *url_escaped(struct handler *h, struct slice url)
+{
+    struct buf text = {0};
+    for (size_t i = 0; i < url.size; i++) {
+        const unsigned char c = (unsigned char)url.data[i];
+        buf_printf(&text, c == ' ' || c > '~' ? "%%%02X" : "%c", c);
+    }
+    char *escaped = arena_strdup(&h->arena, buf_slice(&text));
+    buf_release(&text);
+    return escaped;
+}
+
+/* As a kubelet, it follows redirects on the same host only. Any other redirect counts as a success. NULL: none to follow. */
+static const char *redirect_of(struct handler *h)
+{
+    struct http_target from, to;
+    struct buf text = {0};
+    const int status = h->http.http_status;
+    const bool redirects = status == 301 || status == 302 || status == 303 || status == 307 || status == 308;
+    if (!redirects || h->location.size == 0 || h->canceled || !http_target_parse(h->http.url, &from))
+        return NULL;
+    http_route_resolve(&from, buf_slice(&h->location), &text);
+    const char *url = url_escaped(h, buf_slice(&text));
+    buf_release(&text);
+    return http_target_parse(url, &to) && strcmp(to.host, from.host) == 0 ? url : NULL;
+}
+
+static void on_answer(struct http_call *call, int status, const struct err *why);
+
+static void request_start(struct handler *h, const char *url, size_t header_count)
+{
+    const uint64_t now_ms = clock_monotonic_ms(&h->env->clock);
+    h->requests++;
+    h->http = (struct http_call){.method = "GET", .url = url, .headers = h->headers, .header_count = header_count, .unverified = true,
+                                 .timeout_ms = h->deadline_ms > now_ms ? (unsigned)(h->deadline_ms - now_ms) : 1,
+                                 .location = &h->location, .on_data = on_body, .done = on_answer, .data = h};
+    http_call_start(&h->env->http, &h->http);
+}
+
 static void on_answer(struct http_call *call, int status, const struct err *why)
 {
     struct handler *h = call->data;
+    const char *next = redirect_of(h);
     buf_release(&call->response);
     buf_release(&call->content_type);
-    if (status < 0 && call->http_status == 0)
+    buf_release(&h->location);
+    if (next != NULL && h->requests < REQUESTS_MAX) {
+        request_start(h, next, call->header_count);
+        return;
+    }
+    if (next != NULL)
+        (void)snprintf(h->message, sizeof h->message, "Get \"%.500s\": stopped after %d redirects", next, REQUESTS_MAX);
+    else if (status < 0 && call->http_status == 0)
         (void)snprintf(h->message, sizeof h->message, "Get \"%s\": %s", call->url, why->message);
     else if (call->http_status < 200 || call->http_status >= 400)
         (void)snprintf(h->message, sizeof h->message, "HTTP probe failed with statuscode: %d", call->http_status);
-    finish(h, call->http_status >= 200 && call->http_status < 400);
+    finish(h, next == NULL && call->http_status >= 200 && call->http_status < 400);
 }
 
 static bool is_plain(struct slice text)
@@ -74,10 +125,10 @@ static bool is_plain(struct slice text)
 }
 
 /* The asked-for headers stand before ours, which stand only where none of that name was asked for. */
-static bool headers_fill(struct handler *h, const struct json *asked)
+static bool headers_fill(struct handler *h, const struct json *asked, bool is_hook)
 {
-    static const struct http_header own[] = {
-        {{"User-Agent", 10}, {USER_AGENT, sizeof USER_AGENT - 1}}, {{"Accept", 6}, {"*/*", 3}}, {{"Connection", 10}, {"close", 5}}};
+    const struct http_header own[] = {{SLICE("User-Agent"), slice_str(is_hook ? HOOK_USER_AGENT : USER_AGENT)},
+                                      {SLICE("Accept"), SLICE("*/*")}, {SLICE("Connection"), SLICE("close")}};
     struct json_iterator at = json_iterate(asked);
     size_t n = 0;
     while (json_next(&at)) {
@@ -90,7 +141,10 @@ static bool headers_fill(struct handler *h, const struct json *asked)
     for (size_t i = 0; i < ARRAY_LEN(own); i++)
         if (http_header_get(h->headers, asked_count, own[i].name.data).data == NULL)
             h->headers[n++] = own[i];
-    h->http.header_count = n;
+    h->http.header_count = 0;
+    for (size_t i = 0; i < n; i++) /* an empty one of ours is how a pod asks for none */
+        if (h->headers[i].value.size > 0 || http_header_get(own, ARRAY_LEN(own), h->headers[i].name.data).data == NULL)
+            h->headers[h->http.header_count++] = h->headers[i];
     return true;
 }
 
@@ -98,16 +152,16 @@ static void http_start(struct handler *h, const struct handler_options *o)
 {
     const struct pod_handler *what = o->what;
     const char *host = what->host == NULL ? o->address : what->host;
-    h->http = (struct http_call){.method = "GET", .headers = h->headers, .unverified = true, .timeout_ms = o->timeout_ms,
-                                 .on_data = on_body, .done = on_answer, .data = h};
-    h->http.url = arena_printf(&h->arena, "%s://%s%s%s", what->https ? "https" : "http", addresses_port(&h->arena, host, what->port),
-                               what->path[0] == '/' ? "" : "/", what->path);
-    if (what->port == 0 || !is_plain(slice_str(h->http.url)) || !headers_fill(h, what->headers)) {
+    const char *url = arena_printf(&h->arena, "%s://%s%s%s", what->https ? "https" : "http", addresses_port(&h->arena, host, what->port),
+                                   what->path[0] == '/' ? "" : "/", url_escaped(h, slice_str(what->path)));
+    if (what->port == 0 || !is_plain(slice_str(url)) || !headers_fill(h, what->headers, o->is_hook)) {
         (void)snprintf(h->message, sizeof h->message, "httpGet names no usable port, path or headers");
         finish(h, false);
         return;
     }
-    http_call_start(&h->env->http, &h->http);
+    h->requests = 0;
+    h->deadline_ms = clock_monotonic_ms(&h->env->clock) + o->timeout_ms;
+    request_start(h, url, h->http.header_count);
 }
 
 /* --- a connection --- */

@@ -21,6 +21,7 @@ struct handler_options {
     const char *address;   /* of the pod */
     const struct pod_handler *what;
     unsigned timeout_ms;
+    bool is_hook; /* else a probe */
 };
 
 struct handler {
@@ -38,6 +39,9 @@ struct handler {
     struct runtime_call exec;
     struct http_call http;
     struct http_header headers[HANDLER_HEADERS_MAX];
+    struct buf location;  /* of the last response */
+    unsigned requests;    /* so far, with those after redirects */
+    uint64_t deadline_ms; /* monotonic, for all of them */
     struct net_conn conn;
     struct grpc_call grpc;
     struct timer timer;

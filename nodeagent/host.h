@@ -44,6 +44,7 @@ int host_read_file(const char *path, uint64_t offset, size_t bytes_max, struct b
 /* `path` belongs to the group and what is made in it will, too; with `tree` also what is there, for reading. Only trees that
  * no container can write: their names are walked. */
 int host_give_group(const char *path, int64_t gid, bool tree, struct err *reterr);
+int host_give_user(const char *path, int64_t uid, struct err *reterr); /* not through a link */
 int host_symlink(const char *to, const char *path, struct err *reterr); /* takes the place of what is at `path` in one step */
 int host_read_link(const char *path, struct buf *out);                  /* 0 or ERR_NOT_FOUND; appends */
 /* Waits for an exclusive lock on the directory. Returns a descriptor for host_unlock, or an error. */
@@ -66,6 +67,10 @@ struct host_stat {
     unsigned major, minor; /* of a device */
 };
 int host_stat(const char *path, struct host_stat *ret); /* 0, ERR_NOT_FOUND, ERR_PERMISSION or ERR_IO */
+
+/* The options of the mount that `path` is on which restrict its files. */
+enum { HOST_NO_EXEC = 1, HOST_NO_SUID = 2, HOST_NO_DEVICES = 4 };
+unsigned host_restrictions(const char *path);
 
 /* Calls `each` for every device node below /dev that a privileged container gets. */
 void host_devices(void (*each)(void *arg, const char *path, const struct host_stat *st), void *arg);
@@ -150,6 +155,7 @@ int host_images_mount(const char *folder, const char *layers_folder, struct err 
  *                                         the group that earlier releases gave. If one of `volumes` needs it, it becomes a
  *                                         supplementary group, and the file DIRECTORY/HOST_GROUP_KEPT says so. */
 #define HOST_ROOTFS "rootfs"
+#define HOST_USER "user" /* in DIRECTORY: the result, as a container's status has it */
 #define HOST_GROUP_KEPT "group-kept"
 int host_rootfs_prepare(const char *directory, struct err *reterr);
 

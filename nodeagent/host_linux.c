@@ -275,6 +275,11 @@ int host_give_group(const char *path, int64_t gid, bool tree, struct err *reterr
     return tree ? give_group_tree(path, gid, reterr) : give_group(path, gid, 02770, reterr);
 }
 
+int host_give_user(const char *path, int64_t uid, struct err *reterr)
+{
+    return lchown(path, (uid_t)uid, (gid_t)-1) == 0 ? 0 : err_set_errno(reterr, errno, "give %s to user %lld", path, (long long)uid);
+}
+
 int host_remove_empty(const char *path, struct err *reterr)
 {
     if (remove(path) == 0 || errno == ENOENT)
@@ -337,6 +342,15 @@ int host_stat(const char *path, struct host_stat *ret)
         return errno == ENOENT || errno == ENOTDIR ? ERR_NOT_FOUND : errno == EACCES ? ERR_PERMISSION : ERR_IO;
     *ret = stat_convert(st);
     return 0;
+}
+
+unsigned host_restrictions(const char *path)
+{
+    struct statvfs fs;
+    if (statvfs(path, &fs) != 0)
+        return 0; /* then it cannot be mounted either */
+    return ((fs.f_flag & ST_NOEXEC) != 0 ? HOST_NO_EXEC : 0U) | ((fs.f_flag & ST_NOSUID) != 0 ? HOST_NO_SUID : 0U) |
+           ((fs.f_flag & ST_NODEV) != 0 ? HOST_NO_DEVICES : 0U);
 }
 
 /* Containers have terminals, shared memory and message queues of their own. */

@@ -18,11 +18,20 @@
 #define LIST_BYTES_MAX (1024 * 1024)
 #define TMPFS_MAGIC 0x01021994
 
-static int memory_mount(const char *path, const char *options, struct err *reterr)
+static int memory_mount(const char *path, unsigned long flags, const char *options, struct err *reterr)
 {
-    if (mount("tmpfs", path, "tmpfs", MS_NOSUID | MS_NODEV, options) != 0)
+    if (mount("tmpfs", path, "tmpfs", flags, options) != 0)
         return err_set_errno(reterr, errno, "mount memory at %s", path);
     return 0;
+}
+
+/* Swap would put secrets on disk. Kernels before 6.4 do not know the option. */
+static int unswappable_mount(const char *path, unsigned long flags, const char *options, struct err *reterr)
+{
+    char *with = mem_printf("%s,noswap", options);
+    const int rv = memory_mount(path, flags, with, NULL);
+    mem_free(with);
+    return rv == 0 ? 0 : memory_mount(path, flags, options, reterr);
 }
 
 int host_memory_open(const char *folder, struct err *reterr)
@@ -30,11 +39,11 @@ int host_memory_open(const char *folder, struct err *reterr)
     char *shm = mem_printf("%s/" HOST_MEMORY_SHM, folder);
     int rv = host_mkdirs(folder, 0700, reterr);
     if (rv == 0)
-        rv = memory_mount(folder, "mode=0700", reterr);
+        rv = unswappable_mount(folder, MS_NOSUID | MS_NODEV, "mode=0700", reterr);
     if (rv == 0)
         rv = host_mkdirs(shm, 01777, reterr);
     if (rv == 0)
-        rv = memory_mount(shm, "mode=1777,size=64m", reterr);
+        rv = memory_mount(shm, MS_NOSUID | MS_NODEV | MS_NOEXEC, "mode=1777,size=64m", reterr);
     mem_free(shm);
     return rv;
 }
@@ -74,11 +83,11 @@ static int volume_mount(const struct json *volume, struct err *reterr)
         return err_set(reterr, ERR_CORRUPT, HOST_MEMORY ".json is not the agent's");
     if (is_memory(path))
         return 0;
-    int n = gid < 0 ? snprintf(options, sizeof options, "mode=0777")
-                    : snprintf(options, sizeof options, "mode=02777,gid=%lld", (long long)gid);
+    int n = gid < 0 ? snprintf(options, sizeof options, "mode=01777")
+                    : snprintf(options, sizeof options, "mode=03777,gid=%lld", (long long)gid);
     if (size >= 0)
         (void)snprintf(options + n, sizeof options - (size_t)n, ",size=%lld", (long long)size);
-    return memory_mount(path, options, reterr);
+    return unswappable_mount(path, 0, options, reterr);
 }
 
 int host_memory_volumes_mount(const char *folder, struct err *reterr)

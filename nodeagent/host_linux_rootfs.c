@@ -99,8 +99,25 @@ static int former_group_keep(struct rootfs *r, struct json *user, struct err *re
     return 0;
 }
 
+/* For a user who is not in /etc/passwd runc sets HOME to "/" and crun sets none. A volume may bring another
+ * /etc/passwd. */
+static void home_default(struct rootfs *r, struct json *config)
+{
+    struct json *environment = json_at(config, "process.env");
+    for (struct json_iterator at = json_iterate(environment); json_next(&at);)
+        if (slice_has_prefix(json_string(at.value), SLICE("HOME=")))
+            return;
+    for (struct json_iterator at = json_iterate(json_get(config, "mounts")); json_next(&at);) {
+        const struct slice target = json_string_at(at.value, "destination");
+        if (slice_is(target, "/etc") || slice_is(target, "/etc/passwd"))
+            return;
+    }
+    if (environment != NULL)
+        json_append(environment, json_new_str(r->doc, "HOME=/"));
+}
+
 /* config.json is a link into the pod's memory, because it has the environment: the link stays. */
-static int user_store(struct rootfs *r, struct json *user, struct err *reterr)
+static int user_store(struct rootfs *r, struct json *user, bool is_listed, struct err *reterr)
 {
     struct buf target = {0}, text = {0};
     struct json *config = NULL;
@@ -112,11 +129,25 @@ static int user_store(struct rootfs *r, struct json *user, struct err *reterr)
         rv = json_parse(r->doc, buf_slice(&text), &config, reterr);
     if (rv == 0) {
         json_set(r->doc, json_ensure_object(r->doc, config, "process"), "user", user);
+        if (!is_listed)
+            home_default(r, config);
         buf_reset(&text);
         json_print(config, &text);
         rv = host_write_file(target.data, buf_slice(&text), 0600, reterr);
     }
     buf_release(&target);
+    buf_release(&text);
+    return rv;
+}
+
+static int user_tell(struct rootfs *r, const struct json *user, struct err *reterr)
+{
+    struct buf text = {0};
+    buf_printf(&text, "{\"uid\":%lld,\"gid\":%lld,\"supplementalGroups\":", (long long)json_int_at(user, "uid", 0),
+               (long long)json_int_at(user, "gid", 0));
+    json_print(json_get(user, "additionalGids"), &text);
+    buf_append_char(&text, '}');
+    int rv = host_write_file(arena_printf(&r->arena, "%s/" HOST_USER, r->directory), buf_slice(&text), 0640, reterr);
     buf_release(&text);
     return rv;
 }
@@ -136,11 +167,14 @@ static int user_set(struct rootfs *r, struct err *reterr)
                                          .group_file = buf_slice(&group)};
     if (rv == 0)
         rv = oci_user_resolve(&query, r->doc, &user, reterr);
+    const bool is_listed = oci_user_is_listed(&query);
     buf_release(&passwd);
     buf_release(&group);
     if (rv == 0)
         rv = former_group_keep(r, user, reterr);
-    return rv < 0 ? rv : user_store(r, user, reterr);
+    if (rv == 0)
+        rv = user_tell(r, user, reterr);
+    return rv < 0 ? rv : user_store(r, user, is_listed, reterr);
 }
 
 /* --- the image's VOLUMEs --- */

@@ -20,7 +20,6 @@
 #define LIST_BYTES_MAX (1024 * 1024)
 #define MOUNTS_BYTES_MAX (16 * 1024 * 1024)
 #define RACES_MAX 64 /* names that changed while they were looked up, before it is given up */
-#define MADE_MODE 0777
 
 static void fd_close(const int *fd)
 {
@@ -45,16 +44,16 @@ static int open_below(int root, const char *path, int flags)
 }
 
 /* A new folder `name` in `parent`, whose group it keeps; or -errno. */
-static int make_folder(int parent, const char *name)
+static int make_folder(int parent, const char *name, mode_t mode)
 {
     struct stat st;
-    bool is_ours = mkdirat(parent, name, MADE_MODE) == 0;
+    bool is_ours = mkdirat(parent, name, mode) == 0;
     if (!is_ours && errno != EEXIST)
         return -errno;
     int made PLACE_FD = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (made < 0 || fstat(made, &st) != 0)
         return -errno;
-    if (is_ours && fchmod(made, (st.st_mode & 07000) | MADE_MODE) != 0) /* the umask has no say */
+    if (is_ours && fchmod(made, (st.st_mode & 07000) | mode) != 0) /* the umask has no say */
         return -errno;
     return fcntl(made, F_DUPFD_CLOEXEC, 0);
 }
@@ -63,6 +62,9 @@ static int make_folder(int parent, const char *name)
  */
 static int reach(int root, const char *path)
 {
+    struct stat volume; /* as under a kubelet, what is made is no more open than the volume itself */
+    if (fstat(root, &volume) != 0)
+        return -errno;
     char *copy = mem_strdup(path);
     int at = open_below(root, ".", O_DIRECTORY);
     for (char *part = copy, *end; at >= 0 && *part != '\0'; part = end) {
@@ -71,7 +73,7 @@ static int reach(int root, const char *path)
         *end = '\0';
         int next = open_below(root, copy, 0);
         if (next == -ENOENT && *part != '\0')
-            next = make_folder(at, part);
+            next = make_folder(at, part, volume.st_mode & 07777);
         (void)close(at);
         at = next;
         *end = after;

@@ -29,6 +29,8 @@ void logs_frame(struct logs_framer *f, struct slice bytes, int64_t wall_ns, stru
         bytes = slice_from(bytes, take + (whole ? 1 : 0));
         if (!whole && f->line.size < LOGS_LINE_MAX)
             return;
+        if (whole && slice_has_suffix(buf_slice(&f->line), SLICE("\r"))) /* as containerd: a terminal ends lines with both */
+            f->line.size--;
         entry_append(f, buf_slice(&f->line), whole ? 'F' : 'P', wall_ns, out);
         buf_reset(&f->line);
     }
@@ -147,9 +149,10 @@ void logs_render(struct slice *rest, struct logs_options *o, struct buf *out)
         if (rv < 0 || !is_wanted(&entry, o))
             continue;
         size_t from = out->size;
-        if (o->timestamps)
+        if (o->timestamps && !o->in_line)
             buf_printf(out, "%.*s ", SLICE_ARGS(entry.time));
         buf_append_slice(out, entry.text);
+        o->in_line = entry.partial;
         if (!entry.partial)
             buf_append_char(out, '\n');
         if (o->limit_bytes < 0)

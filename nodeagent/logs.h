@@ -21,7 +21,7 @@ struct logs_framer {
 
 /* Appends the finished lines of `bytes` to `out`, stamped `wall_ns`. */
 void logs_frame(struct logs_framer *f, struct slice bytes, int64_t wall_ns, struct buf *out);
-void logs_frame_end(struct logs_framer *f, int64_t wall_ns, struct buf *out); /* what is left, as a whole line */
+void logs_frame_end(struct logs_framer *f, int64_t wall_ns, struct buf *out); /* what is left, as a partial entry */
 void logs_framer_release(struct logs_framer *f);
 
 struct logs_entry {
@@ -38,6 +38,7 @@ struct logs_options {
     int64_t since_us;      /* wall; entries before it are left out; 0: none */
     int64_t limit_bytes;   /* -1: none */
     bool timestamps, follow, previous;
+    bool in_line;          /* logs_render's: the last entry that it gave out was a partial one */
     struct slice stream;   /* "stdout", "stderr", "All" or empty */
 };
 

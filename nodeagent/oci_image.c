@@ -66,14 +66,15 @@ static bool entry_find(struct slice file, struct slice wanted, struct entry *ret
 }
 
 /* An ID needs no entry. Neither does "root", so that it works in images without these files. */
-static int entry_get(struct slice file, struct slice wanted, const char *what, const char *path, struct entry *ret,
-                     struct err *reterr)
+static bool entry_get(struct slice file, struct slice wanted, struct entry *ret)
 {
     *ret = (struct entry){0};
-    if (entry_find(file, wanted, ret) || oci_id_parse(wanted, &ret->id) || slice_is(wanted, "root"))
-        return 0;
-    return err_set(reterr, ERR_NOT_FOUND, "no %s \"%.*s\" in the image's %s", what,
-                   (int)MIN(wanted.size, (size_t)NAME_SHOWN_MAX), wanted.size == 0 ? "" : wanted.data, path);
+    return entry_find(file, wanted, ret) || oci_id_parse(wanted, &ret->id) || slice_is(wanted, "root");
+}
+
+bool oci_user_is_listed(const struct oci_user_query *q)
+{
+    return entry_find(q->passwd_file, q->user, &(struct entry){0});
 }
 
 static bool has_member(const struct entry *group, struct slice user)
@@ -123,14 +124,12 @@ static struct json *groups_build(const struct oci_user_query *q, const struct en
 
 int oci_user_resolve(const struct oci_user_query *q, struct json_doc *d, struct json **ret, struct err *reterr)
 {
-    struct entry user, group = {0};
-    int rv = entry_get(q->passwd_file, q->user, "user", "/etc/passwd", &user, reterr);
-    if (rv == 0 && q->group.size > 0)
-        rv = entry_get(q->group_file, q->group, "group", "/etc/group", &group, reterr);
-    else if (rv == 0)
-        (void)oci_id_parse(user.fourth, &group.id); /* a user without an entry has the group 0 */
-    if (rv < 0)
-        return rv;
+    struct entry user, group;
+    if (!entry_get(q->passwd_file, q->user, &user))
+        return err_set(reterr, ERR_NOT_FOUND, "no user \"%.*s\" in the image's /etc/passwd",
+                       (int)MIN(q->user.size, (size_t)NAME_SHOWN_MAX), q->user.size == 0 ? "" : q->user.data);
+    if (!entry_get(q->group_file, q->group, &group)) /* containerd runs an image with an unknown group, too */
+        (void)oci_id_parse(user.fourth, &group.id);  /* a user without an entry has the group 0 */
     struct json *groups = groups_build(q, &user, group.id, d);
     if (json_size(groups) > OCI_GROUPS_MAX)
         return err_set(reterr, ERR_INVALID, "the user is in more than %d groups", OCI_GROUPS_MAX);

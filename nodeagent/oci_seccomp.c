@@ -3,34 +3,47 @@
 
 #include <errno.h>
 #include <linux/capability.h>
+#include <linux/personality.h>
 #include <linux/sched.h>
 
-#define NONE (-1) /* no capability lifts it */
+#define WITH(capability) ((uint64_t)1 << CAP_##capability)
+#define FAMILY_VSOCK 40
 
-/* What container runtimes' default profiles keep back, by the capability that gives it again. What a kernel does not know
- * is passed over by the runtime. */
+/* What container runtimes' default profiles keep back, by the capabilities of which one gives it again. What a kernel does not
+ * know is passed over by the runtime. */
 static const struct {
-    int capability;
-    const char *calls[24];
+    uint64_t capabilities;
+    const char *calls[28];
 } banned[] = {
-    {CAP_SYS_ADMIN, {"bpf", "clone3", "fanotify_init", "fsconfig", "fsmount", "fsopen", "fspick", "lookup_dcookie", "mount",
-                     "mount_setattr", "move_mount", "open_tree", "perf_event_open", "quotactl", "quotactl_fd", "setdomainname",
-                     "sethostname", "setns", "umount", "umount2", "unshare"}},
-    {CAP_SYS_BOOT, {"reboot", "kexec_load", "kexec_file_load"}},
-    {CAP_SYS_CHROOT, {"chroot"}},
-    {CAP_SYS_MODULE, {"create_module", "delete_module", "finit_module", "init_module", "query_module"}},
-    {CAP_SYS_PACCT, {"acct"}},
-    {CAP_SYS_PTRACE, {"kcmp", "pidfd_getfd", "process_madvise", "process_vm_readv", "process_vm_writev"}},
-    {CAP_SYS_RAWIO, {"iopl", "ioperm"}},
-    {CAP_SYS_TIME, {"settimeofday", "stime", "clock_settime", "clock_settime64", "clock_adjtime", "clock_adjtime64"}},
-    {CAP_SYS_TTY_CONFIG, {"vhangup"}},
-    {CAP_SYS_NICE, {"get_mempolicy", "mbind", "set_mempolicy", "move_pages", "migrate_pages"}},
-    {CAP_SYSLOG, {"syslog"}},
-    {CAP_DAC_READ_SEARCH, {"open_by_handle_at"}},
-    {NONE, {"_sysctl", "add_key", "get_kernel_syms", "io_uring_enter", "io_uring_register", "io_uring_setup", "keyctl",
-            "nfsservctl", "pivot_root", "request_key", "swapoff", "swapon", "sysfs", "uselib", "userfaultfd", "ustat", "vm86",
-            "vm86old"}},
+    {WITH(SYS_ADMIN), {"clone3", "fanotify_init", "fsconfig", "fsmount", "fsopen", "fspick", "lookup_dcookie", "mount",
+                       "mount_setattr", "move_mount", "open_tree", "open_tree_attr", "quotactl", "quotactl_fd", "setdomainname",
+                       "sethostname", "setns", "umount", "umount2", "unshare"}},
+    {WITH(SYS_ADMIN) | WITH(BPF), {"bpf"}},
+    {WITH(SYS_ADMIN) | WITH(PERFMON), {"perf_event_open"}},
+    {WITH(SYS_ADMIN) | WITH(SYSLOG), {"syslog"}},
+    {WITH(SYS_BOOT), {"reboot"}},
+    {WITH(SYS_CHROOT), {"chroot"}},
+    {WITH(SYS_MODULE), {"delete_module", "finit_module", "init_module"}},
+    {WITH(SYS_PACCT), {"acct"}},
+    {WITH(SYS_PTRACE), {"kcmp", "pidfd_getfd", "process_madvise"}},
+    {WITH(SYS_RAWIO), {"iopl", "ioperm"}},
+    {WITH(SYS_TIME), {"settimeofday", "stime", "clock_settime", "clock_settime64"}},
+    {WITH(SYS_TTY_CONFIG), {"vhangup"}},
+    {WITH(SYS_NICE), {"get_mempolicy", "mbind", "set_mempolicy", "set_mempolicy_home_node"}},
+    {WITH(DAC_READ_SEARCH), {"open_by_handle_at"}},
+    {0, {"_sysctl", "add_key", "create_module", "get_kernel_syms", "io_uring_enter", "io_uring_register", "io_uring_setup",
+         "kexec_file_load", "kexec_load", "keyctl", "migrate_pages", "move_pages", "nfsservctl", "pivot_root", "query_module",
+         "request_key", "swapoff", "swapon", "sysfs", "uselib", "userfaultfd", "ustat", "vm86", "vm86old"}},
 };
+
+/* A filter kills a process whose architecture it does not list. */
+#if defined(__x86_64__)
+static const char *const architectures[] = {"SCMP_ARCH_X86_64", "SCMP_ARCH_X86", "SCMP_ARCH_X32", NULL};
+#elif defined(__aarch64__)
+static const char *const architectures[] = {"SCMP_ARCH_AARCH64", "SCMP_ARCH_ARM", NULL};
+#else
+static const char *const architectures[] = {NULL};
+#endif
 
 static bool is_clone3(const char *call) { return strcmp(call, "clone3") == 0; }
 
@@ -49,36 +62,53 @@ static void put_rule(struct json_doc *d, struct json *rules, const char *const *
     json_append(rules, rule);
 }
 
+/* Refuses `call` where its first argument, under `mask`, is `value`. */
+static void put_masked(struct json_doc *d, struct json *rules, const char *call, int64_t mask, int64_t value)
+{
+    struct json *args = json_new_array(d), *arg = json_new_object(d);
+    json_set_int(d, arg, "index", 0);
+    json_set_int(d, arg, "value", mask);
+    json_set_int(d, arg, "valueTwo", value);
+    json_set_str(d, arg, "op", "SCMP_CMP_MASKED_EQ");
+    json_append(args, arg);
+    put_rule(d, rules, (const char *const[]){call, NULL}, false);
+    json_set(d, json_element(rules, json_size(rules) - 1), "args", args);
+}
+
 /* clone that makes a namespace: one rule for each flag, because a filter can compare under a mask, not ask for "any of". */
 static void put_clone(struct json_doc *d, struct json *rules)
 {
     static const int64_t flags[] = {CLONE_NEWNS,  CLONE_NEWCGROUP, CLONE_NEWUTS, CLONE_NEWIPC,
                                     CLONE_NEWUSER, CLONE_NEWPID,   CLONE_NEWNET};
-    static const char *const clone[] = {"clone", NULL};
-    for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
-        struct json *args = json_new_array(d), *arg = json_new_object(d);
-        json_set_int(d, arg, "index", 0);
-        json_set_int(d, arg, "value", flags[i]);
-        json_set_int(d, arg, "valueTwo", flags[i]);
-        json_set_str(d, arg, "op", "SCMP_CMP_MASKED_EQ");
-        json_append(args, arg);
-        put_rule(d, rules, clone, false);
-        json_set(d, json_element(rules, json_size(rules) - 1), "args", args);
-    }
+    for (size_t i = 0; i < ARRAY_LEN(flags); i++)
+        put_masked(d, rules, "clone", flags[i], flags[i]);
+}
+
+/* The personalities that make exploits easier. The mask has the top bit, so that the query, which is all ones, passes. */
+static void put_personality(struct json_doc *d, struct json *rules)
+{
+    static const int64_t flags[] = {ADDR_NO_RANDOMIZE, MMAP_PAGE_ZERO, ADDR_COMPAT_LAYOUT, READ_IMPLIES_EXEC};
+    for (size_t i = 0; i < ARRAY_LEN(flags); i++)
+        put_masked(d, rules, "personality", flags[i] | 0x80000000, flags[i]);
 }
 
 void oci_seccomp_put(struct json_doc *d, struct json *platform, uint64_t capabilities)
 {
-    struct json *seccomp = json_ensure_object(d, platform, "seccomp"), *rules = json_new_array(d);
+    struct json *seccomp = json_ensure_object(d, platform, "seccomp"), *rules = json_new_array(d), *names = json_new_array(d);
     json_set_str(d, seccomp, "defaultAction", "SCMP_ACT_ALLOW");
+    for (const char *const *at = architectures; *at != NULL; at++)
+        json_append(names, json_new_str(d, *at));
+    json_set(d, seccomp, "architectures", names);
     for (size_t i = 0; i < ARRAY_LEN(banned); i++) {
-        if (banned[i].capability != NONE && (capabilities >> banned[i].capability & 1) != 0)
+        if ((capabilities & banned[i].capabilities) != 0)
             continue;
         put_rule(d, rules, banned[i].calls, false);
         put_rule(d, rules, banned[i].calls, true);
     }
-    if ((capabilities >> CAP_SYS_ADMIN & 1) == 0)
+    if ((capabilities & WITH(SYS_ADMIN)) == 0)
         put_clone(d, rules);
+    put_personality(d, rules);
+    put_masked(d, rules, "socket", UINT32_MAX, FAMILY_VSOCK); /* network namespaces do not isolate it */
     json_set(d, seccomp, "syscalls", rules);
 }
 

@@ -134,7 +134,7 @@ static int put_args(struct json_doc *d, struct json *process, const struct oci_s
     else if (c == NULL || c->command == NULL)
         append_json(d, args, json_at(o->image, "config.Cmd"));
     if (json_size(args) == 0)
-        return err_set(reterr, ERR_INVALID, "no command specified: neither the container nor its image names one");
+        return err_set(reterr, ERR_NOT_FOUND, "no command specified: neither the container nor its image names one");
     json_set(d, process, "args", args);
     return 0;
 }
@@ -212,17 +212,22 @@ static int put_user(struct json_doc *d, struct json *process, const struct oci_s
     return o->container == NULL ? 0 : oci_user_check(o->pod, o->container, user, reterr);
 }
 
+/* A sidecar counts as requesting at least what the smallest main container does, so that it is not ended before that one. */
+static int64_t oom_request(const struct pod *p, const struct pod_container *c)
+{
+    int64_t least = INT64_MAX;
+    for (size_t i = p->init_count; i < p->own_count; i++)
+        least = MIN(least, p->containers[i].has.memory_request_bytes);
+    return MAX(c->has.memory_request_bytes, c->sidecar ? MAX(least, 0) : 0);
+}
+
 int64_t oci_oom_score(const struct pod *p, const struct pod_container *c, uint64_t memory_capacity_bytes, bool may_lower)
 {
-    int64_t score = -998;
-    if (c != NULL && p->qos == POD_QOS_GUARANTEED)
-        score = -997;
-    if (c != NULL && p->qos == POD_QOS_BEST_EFFORT)
-        score = 1000;
-    if (c != NULL && p->qos == POD_QOS_BURSTABLE) {
-        int64_t request = MAX(c->has.memory_request_bytes, 0);
-        int64_t share = memory_capacity_bytes == 0 ? 0 : request / (int64_t)MAX(memory_capacity_bytes / 1000, (uint64_t)1);
-        score = MIN(MAX(1000 - share, 2), 999);
+    const bool is_critical = slice_is(json_string_at(p->tree, "spec.priorityClassName"), "system-node-critical");
+    int64_t score = c == NULL ? -998 : is_critical || p->qos == POD_QOS_GUARANTEED ? -997 : 1000;
+    if (score > 0 && p->qos == POD_QOS_BURSTABLE) {
+        int64_t share = memory_capacity_bytes == 0 ? 0 : oom_request(p, c) / (int64_t)MAX(memory_capacity_bytes / 1000, (uint64_t)1);
+        score = MIN(MAX(1000 - share, 3), 999);
     }
     return may_lower ? score : MAX(score, 0);
 }
@@ -248,7 +253,7 @@ static int put_process(struct json_doc *d, struct json *spec, const struct oci_s
     struct slice image_folder = json_string(json_at(o->image, "config.WorkingDir"));
     const char *folder = image_folder.size > 0 ? image_folder.data : "/";
     if (o->container != NULL && o->container->working_dir != NULL)
-        folder = pod_expand(&e->arena, o->container->working_dir, environment_get, e);
+        folder = o->container->working_dir;
     int rv = put_args(d, process, o, e, reterr);
     if (rv == 0)
         rv = put_user(d, process, o, reterr);
@@ -326,8 +331,9 @@ static void put_mounts(struct json_doc *d, struct json *spec, const struct oci_s
         static const char *const words[] = {"rprivate", "rslave", "rshared"}; /* enum pod_propagation */
         char options[64];
         const struct oci_bind *b = &o->binds[i];
-        (void)snprintf(options, sizeof options, "rbind,%s,%s%s", words[b->propagation], b->read_only ? "ro" : "rw",
-                       b->no_exec ? ",noexec" : "");
+        (void)snprintf(options, sizeof options, "rbind,%s,%s%s%s%s", words[b->propagation],
+                       b->recursive ? "ro,rro" : b->read_only ? "ro" : "rw", (b->restrictions & HOST_NO_EXEC) != 0 ? ",noexec" : "",
+                       (b->restrictions & HOST_NO_SUID) != 0 ? ",nosuid" : "", (b->restrictions & HOST_NO_DEVICES) != 0 ? ",nodev" : "");
         put_mount(d, mounts, "bind", b->source, b->target, options);
         most = MAX(most, b->propagation);
         if (b->propagation == most && most > POD_MOUNTS_PRIVATE) /* else the runtime cuts off all mounts of the container */
@@ -447,6 +453,18 @@ void oci_limits_build(const struct pod_container *c, const struct host_facts *ho
     json_doc_free(d);
 }
 
+/* VPNs make /dev/net/tun themselves or mount it, because runc allows that device. Using it takes CAP_NET_ADMIN. */
+static struct json *tun_rule(struct json_doc *d)
+{
+    struct json *rule = json_new_object(d);
+    json_set_bool(d, rule, "allow", true);
+    json_set_str(d, rule, "type", "c");
+    json_set_int(d, rule, "major", 10);
+    json_set_int(d, rule, "minor", 200);
+    json_set_str(d, rule, "access", "rwm");
+    return rule;
+}
+
 static void put_resources(struct json_doc *d, struct json *platform, const struct oci_spec_options *o)
 {
     struct json *resources = json_ensure_object(d, platform, "resources");
@@ -455,6 +473,8 @@ static void put_resources(struct json_doc *d, struct json *platform, const struc
     json_set_bool(d, rule, "allow", c != NULL && c->privileged);
     json_set_str(d, rule, "access", "rwm");
     json_append(devices, rule);
+    if (c != NULL && !c->privileged)
+        json_append(devices, tun_rule(d));
     for (size_t i = 0; i < o->device_count; i++)
         put_device(d, platform, c != NULL && c->privileged ? NULL : devices, &o->devices[i]);
     json_set(d, resources, "devices", devices);

@@ -14,7 +14,8 @@ struct oci_bind {
     const char *source, *target;
     bool read_only;
     enum pod_propagation propagation;
-    bool no_exec;        /* nothing in it is run */
+    bool recursive;        /* the mounts below it are read-only, too */
+    unsigned restrictions; /* HOST_NO_EXEC and the like */
     bool has_pod_owners; /* made of the image's layers: with hostUsers false its owners are mapped already */
 };
 
@@ -47,7 +48,7 @@ struct oci_spec_options {
 };
 
 /* Appends config.json. ERR_INVALID where the container cannot be configured; the message says why, for
- * CreateContainerConfigError. */
+ * CreateContainerConfigError. ERR_NOT_FOUND: it has no command. */
 int oci_spec_build(const struct oci_spec_options *o, struct buf *out, struct err *reterr);
 
 /* Appends the limits of a container alone, as the runtime's `update` takes them. */

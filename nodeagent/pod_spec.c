@@ -90,6 +90,8 @@ struct pod_resources pod_resources_read(const struct json *resources)
     };
 }
 
+int64_t pod_resources_storage(const struct pod_resources *r, const char *kind) { return resource(r->tree, kind, "ephemeral-storage", 1000); }
+
 /* --- pieces --- */
 
 static const char *text_of(struct pod *p, const struct json *v)
@@ -214,9 +216,12 @@ static void parse_mounts(struct pod *p, struct pod_container *c, const struct js
     while (json_next(&at)) {
         struct pod_mount *m = &c->mounts[c->mount_count++];
         m->volume = text_or(p, json_get(at.value, "name"), "");
-        m->path = pod_path_clean(&p->arena, json_string(json_get(at.value, "mountPath")));
+        m->given_path = text_or(p, json_get(at.value, "mountPath"), "/");
+        m->path = pod_path_clean(&p->arena, slice_str(m->given_path));
         m->sub_path = text_of(p, json_get(at.value, "subPath"));
         m->read_only = json_bool(json_get(at.value, "readOnly"), false);
+        const struct slice recursive = json_string(json_get(at.value, "recursiveReadOnly"));
+        m->recursive = slice_is(recursive, "Enabled") ? POD_RECURSIVE_ALWAYS : slice_is(recursive, "IfPossible") ? POD_RECURSIVE_IF_POSSIBLE : POD_RECURSIVE_NEVER;
         struct slice propagation = json_string(json_get(at.value, "mountPropagation"));
         m->propagation = slice_is(propagation, "HostToContainer") ? POD_MOUNTS_FROM_NODE
                          : slice_is(propagation, "Bidirectional") ? POD_MOUNTS_SHARED
@@ -308,6 +313,16 @@ static unsigned seconds_of(const struct json *probe, const char *key, int64_t fa
     return (unsigned)MIN(MAX(json_int_at(probe, key, fallback), least), SECONDS_MAX);
 }
 
+/* As under a kubelet, a probe knows only the literal values of `env`, and the other names in it as empty. */
+static const char *literal_value(void *arg, struct slice name)
+{
+    const struct pod_container *c = arg;
+    for (size_t i = c->env_count; i > 0; i--)
+        if (slice_is(name, c->env[i - 1].name))
+            return c->env[i - 1].value;
+    return NULL;
+}
+
 static void parse_probes(struct pod *p, struct pod_container *c, const struct json *container)
 {
     static const char *const keys[] = {"startupProbe", "livenessProbe", "readinessProbe"};
@@ -325,6 +340,8 @@ static void parse_probes(struct pod *p, struct pod_container *c, const struct js
             .failure_threshold = seconds_of(from, "failureThreshold", 3, 1),
             .grace_ms = grace < 0 ? -1 : MIN(grace, SECONDS_MAX) * 1000,
         };
+        for (const char **word = c->probes[i].handler.command; word != NULL && *word != NULL; word++)
+            *word = pod_expand(&p->arena, *word, literal_value, c);
         if (c->probes[i].handler.kind == POD_HANDLER_NONE || c->probes[i].handler.kind == POD_HANDLER_SLEEP) {
             c->probes[i].handler.kind = POD_HANDLER_NONE;
             mark(p, &p->unserved, "%s of container %s is of a kind that is not carried out", keys[i], c->name);
@@ -465,6 +482,7 @@ static bool parse_files(struct pod *p, struct pod_volume *v, const struct json *
     if (own == NULL)
         return false;
     v->kind = POD_VOLUME_FILES;
+    v->is_config_map = json_get(volume, "configMap") != NULL;
     v->default_mode = (unsigned)(json_int_at(own, "defaultMode", FILE_MODE_DEFAULT) & 0777);
     v->sources = arena_alloc(&p->arena, (json_size(sources) + 1) * sizeof *v->sources);
     if (projected == NULL)
@@ -799,6 +817,9 @@ char *pod_expand(struct arena *arena, const char *text, const char *(*lookup)(vo
             at += 2;
         } else if (value != NULL) {
             buf_append_str(&out, value);
+            at = close + 1;
+        } else if (close != NULL) { /* an unknown reference stays whole, with any "$(" inside it */
+            buf_append(&out, at, (size_t)(close + 1 - at));
             at = close + 1;
         } else {
             buf_append_char(&out, *at++);

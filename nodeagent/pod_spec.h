@@ -95,6 +95,7 @@ struct pod_volume {
     const char *claim;     /* name of the PersistentVolumeClaim */
     bool ephemeral;        /* the claim is made for this pod */
     bool read_only;        /* for every container */
+    bool is_config_map;    /* of the type configMap, not projected */
     bool in_memory;        /* emptyDir with medium Memory */
     int64_t size_limit_bytes; /* of an emptyDir in memory; -1: none */
     struct pod_source *sources;
@@ -106,10 +107,15 @@ struct pod_volume {
 /* mountPropagation: what is mounted later is seen by nobody else, by the container, or by both. */
 enum pod_propagation { POD_MOUNTS_PRIVATE, POD_MOUNTS_FROM_NODE, POD_MOUNTS_SHARED };
 
+/* recursiveReadOnly: whether mounts below a read-only one are read-only, too. */
+enum pod_recursive { POD_RECURSIVE_NEVER, POD_RECURSIVE_IF_POSSIBLE, POD_RECURSIVE_ALWAYS };
+
 struct pod_mount {
     const char *volume, *path, *sub_path; /* path: as pod_path_clean gives it */
+    const char *given_path;
     bool read_only, expand; /* expand: sub_path is a subPathExpr */
     enum pod_propagation propagation;
+    enum pod_recursive recursive;
 };
 
 struct pod_device {
@@ -210,6 +216,9 @@ bool pod_volume_source(const struct json *from, struct arena *arena, struct pod_
 
 /* From an object with `requests` and `limits`, which has to outlive it. */
 struct pod_resources pod_resources_read(const struct json *resources);
+
+/* The ephemeral-storage of its "requests" or "limits", in bytes; -1: none. */
+int64_t pod_resources_storage(const struct pod_resources *r, const char *kind);
 
 bool pod_path_descends(const char *path); /* relative, and no part of it is ".." */
 /* The absolute path without ".", ".." and repeated or trailing slashes. A relative one begins at the root. */

@@ -6,6 +6,8 @@
 #include "common/buf.h"
 #include "common/clock.h"
 
+#define POD_MESSAGES_MAX 12288 /* bytes of termination messages */
+
 struct builder {
     const struct pod_status_options *o;
     const struct pod *pod;
@@ -29,6 +31,15 @@ static const char *end_reason(const struct runtime_exit *exit)
     return exit->unknown ? "ContainerStatusUnknown" : exit->unstarted ? "StartError" : exit->oom_killed ? "OOMKilled" : exit->code == 0 ? "Completed" : "Error";
 }
 
+/* The containers of a pod share POD_MESSAGES_MAX equally. The cut does not split a character. */
+static struct slice message_share(const struct pod *p, const char *message)
+{
+    size_t size = MIN(strlen(message), POD_MESSAGES_MAX / p->container_count);
+    while (size > 0 && ((unsigned char)message[size] & 0xc0) == 0x80)
+        size--;
+    return slice_of(message, size);
+}
+
 static void put_terminated(struct builder *b, struct json *state, const struct runtime_exit *exit, int64_t started_ms,
                            const char *container_id)
 {
@@ -36,7 +47,7 @@ static void put_terminated(struct builder *b, struct json *state, const struct r
     json_set_int(b->d, terminated, "exitCode", exit->code);
     json_set_str(b->d, terminated, "reason", end_reason(exit));
     if (exit->message[0] != '\0')
-        json_set_str(b->d, terminated, "message", exit->message);
+        json_set_string(b->d, terminated, "message", message_share(b->pod, exit->message));
     put_time(b->d, terminated, "startedAt", started_ms);
     put_time(b->d, terminated, "finishedAt", exit->finished_ms);
     if (*container_id != '\0')
@@ -55,7 +66,7 @@ static void put_waiting(struct builder *b, size_t index, struct json *state)
         message = unsupported;
     }
     if (*reason == '\0')
-        reason = b->pod->init_count > 0 && !pod_init_done(b->pod, b->observed) ? "PodInitializing" : "ContainerCreating";
+        reason = b->pod->init_count > 0 ? "PodInitializing" : "ContainerCreating";
     json_set_str(b->d, waiting, "reason", reason);
     if (*message != '\0')
         json_set_str(b->d, waiting, "message", message);
@@ -67,6 +78,17 @@ static bool is_waiting(const struct builder *b, size_t index)
     if (c->state == POD_CONTAINER_ENDED)
         return !b->pod->deleting && !b->observed->terminal && c->reason[0] != '\0' && pod_may_restart(b->pod, index, c);
     return c->state == POD_CONTAINER_NEW;
+}
+
+static const struct runtime_exit lost = {.code = 137, .unknown = true, .message = "The container could not be located when the pod was terminated"};
+
+/* A container that was due to start when its pod ended. Those of a pod that got no further than its init containers stay waiting. */
+static bool is_lost(const struct builder *b, size_t index)
+{
+    bool is_initialized = b->pod->init_count == 0;
+    for (size_t i = b->pod->init_count; i < b->pod->own_count; i++)
+        is_initialized |= b->observed->containers[i].attempts > 0;
+    return is_initialized && pod_is_abandoned(b->pod, b->observed) && !b->pod->containers[index].ephemeral;
 }
 
 static bool is_ready(const struct builder *b, size_t index)
@@ -101,13 +123,34 @@ static void put_resources(struct builder *b, size_t index, struct json *status)
     json_set(b->d, status, "resources", now == NULL ? json_new_object(b->d) : json_copy(b->d, now));
 }
 
+static void put_mounts(struct builder *b, const struct pod_container *c, struct json *status)
+{
+    const bool can_recurse = b->o->features != NULL && b->o->features->recursive_read_only;
+    struct json *mounts = json_new_array(b->d);
+    for (size_t i = 0; i < c->mount_count; i++) {
+        const struct pod_mount *m = &c->mounts[i];
+        struct json *mount = json_new_object(b->d);
+        json_set_str(b->d, mount, "name", m->volume);
+        json_set_str(b->d, mount, "mountPath", m->given_path);
+        if (m->read_only)
+            json_set_bool(b->d, mount, "readOnly", true);
+        if (m->read_only && (can_recurse || m->recursive != POD_RECURSIVE_ALWAYS))
+            json_set_str(b->d, mount, "recursiveReadOnly", can_recurse && m->recursive != POD_RECURSIVE_NEVER ? "Enabled" : "Disabled");
+        json_append(mounts, mount);
+    }
+    if (c->mount_count > 0)
+        json_set(b->d, status, "volumeMounts", mounts);
+}
+
 static struct json *container_status(struct builder *b, size_t index)
 {
     const struct pod_observed_container *c = &b->observed->containers[index];
     struct json *status = json_new_object(b->d), *state = json_ensure_object(b->d, status, "state");
     struct json *last = json_ensure_object(b->d, status, "lastState");
     bool waiting = is_waiting(b, index);
-    if (waiting)
+    if (waiting && is_lost(b, index))
+        put_terminated(b, state, &lost, 0, "");
+    else if (waiting)
         put_waiting(b, index, state);
     else if (c->state == POD_CONTAINER_RUNNING)
         put_time(b->d, json_ensure_object(b->d, state, "running"), "startedAt", c->started_ms);
@@ -119,12 +162,17 @@ static struct json *container_status(struct builder *b, size_t index)
         put_terminated(b, last, &c->last->exit, c->last->started_ms, c->last->container_id);
     json_set_str(b->d, status, "name", b->pod->containers[index].name);
     json_set_bool(b->d, status, "ready", is_ready(b, index));
-    json_set_bool(b->d, status, "started", c->state == POD_CONTAINER_RUNNING && c->started && !c->post_starting);
+    if (!b->pod->containers[index].ephemeral)
+        json_set_bool(b->d, status, "started", c->state == POD_CONTAINER_RUNNING && c->started && !c->post_starting);
     json_set_int(b->d, status, "restartCount", c->attempts > 0 ? (int64_t)c->attempts - 1 : 0);
     json_set_str(b->d, status, "image", b->pod->containers[index].image);
     json_set_str(b->d, status, "imageID", c->image_id);
     if (c->container_id[0] != '\0')
         json_set_str(b->d, status, "containerID", c->container_id);
+    struct json *user;
+    if (c->user[0] != '\0' && json_parse(b->d, slice_str(c->user), &user, NULL) == 0)
+        json_set(b->d, json_ensure_object(b->d, status, "user"), "linux", user);
+    put_mounts(b, &b->pod->containers[index], status);
     if (!b->pod->containers[index].ephemeral)
         put_resources(b, index, status);
     return status;
@@ -209,15 +257,26 @@ static void unmet_gates(const struct builder *b, struct buf *out)
                 status = json_string(json_get(at.value, "status"));
         if (slice_is(status, "True"))
             continue;
-        buf_printf(out, "%s%s of pod readiness gate \"%.*s\" %s", out->size > 0 ? ", " : "", "the status",
-                   SLICE_ARGS(type), status.size == 0 ? "does not exist" : "is not \"True\"");
+        buf_append_str(out, out->size > 0 ? ", " : "");
+        if (status.size == 0)
+            buf_printf(out, "corresponding condition of pod readiness gate \"%.*s\" does not exist.", SLICE_ARGS(type));
+        else
+            buf_printf(out, "the status of pod readiness gate \"%.*s\" is not \"True\", but %.*s", SLICE_ARGS(type), SLICE_ARGS(status));
     }
+}
+
+/* It is Failed only because it was deleted before all of its containers had started. */
+static bool is_cut_short(const struct builder *b)
+{
+    struct pod alive = *b->pod;
+    alive.deleting = false;
+    return strcmp(pod_phase(&alive, b->observed), "Pending") == 0;
 }
 
 static void put_ready_conditions(struct builder *b, struct json *conditions, const char *phase)
 {
     struct buf message = {0}, gates = {0};
-    bool over = strcmp(phase, "Succeeded") == 0, failed = strcmp(phase, "Failed") == 0;
+    bool over = strcmp(phase, "Succeeded") == 0, failed = strcmp(phase, "Failed") == 0 && !is_cut_short(b);
     unready(b, false, "unready", &message);
     bool ready = message.size == 0 && pod_init_done(b->pod, b->observed) && !failed && !over;
     const char *reason = ready ? "" : over ? "PodCompleted" : failed ? "PodFailed" : "ContainersNotReady";

@@ -11,6 +11,7 @@
 struct pod_status_options {
     const struct pod *pod;
     const struct pod_observed *observed;
+    const struct runtime_features *features; /* NULL: none */
     const char *host_ip;
     int64_t now_ms;              /* wall */
     int64_t accepted_ms;         /* wall: when this node first saw it */

@@ -28,9 +28,6 @@ static const struct setting of_container[] = {
     {.path = "securityContext.windowsOptions"},
     {"securityContext.procMount", ONE_OF, "Default", false},
 };
-static const struct setting of_mount[] = {
-    {"recursiveReadOnly", ONE_OF, "Disabled,IfPossible", false},
-};
 static const struct setting of_volume[] = {
     {"emptyDir.medium", ONE_OF, "Memory", false},
 };
@@ -96,7 +93,6 @@ static void check_containers(struct pod *p, const struct json *containers, const
     while (json_next(&at)) {
         check(p, of_container, ARRAY_LEN(of_container), at.value, "container", name_of(p, at.value));
         check(p, &policy, 1, at.value, "container", name_of(p, at.value));
-        check_each(p, of_mount, ARRAY_LEN(of_mount), json_get(at.value, "volumeMounts"), "volume mount");
     }
 }
 
@@ -129,7 +125,6 @@ static void check_ephemeral(struct pod *p, const struct json *containers)
         const struct json *container = json_element(containers, i - p->own_count);
         p->unsupported = p->containers[i].unsupported;
         check(p, of_container, ARRAY_LEN(of_container), container, "container", p->containers[i].name);
-        check_each(p, of_mount, ARRAY_LEN(of_mount), json_get(container, "volumeMounts"), "volume mount");
         p->containers[i].unsupported = p->unsupported;
     }
     p->unsupported = the_pods;

@@ -36,6 +36,7 @@ void pod_observe_start(const struct pod_container *spec, struct pod_observed_con
     c->started_ms = call->started_ms;
     c->reason[0] = c->message[0] = '\0';
     (void)snprintf(c->container_id, sizeof c->container_id, "%s", call->container_id);
+    memcpy(c->user, call->user, sizeof c->user);
     (void)snprintf(c->image_id, sizeof c->image_id, "%s", call->image_ref[0] != '\0' ? call->image_ref : call->image_id);
 }
 
@@ -131,19 +132,30 @@ static bool init_failed(const struct pod *p, const struct pod_observed *o)
     return false;
 }
 
+bool pod_is_abandoned(const struct pod *p, const struct pod_observed *o)
+{
+    for (size_t i = 0; i < p->container_count; i++)
+        if (o->containers[i].state == POD_CONTAINER_RUNNING)
+            return false;
+    return (p->deleting || o->expired) && o->sandbox == POD_SANDBOX_NONE;
+}
+
 const char *pod_phase(const struct pod *p, const struct pod_observed *o)
 {
+    const bool never = pod_is_abandoned(p, o); /* what has not started never will, and a Job waits for a final phase */
     bool waiting = false, active = false, failed = false;
     if (o->expired || init_failed(p, o))
         return "Failed";
     if (!pod_init_done(p, o))
-        return "Pending";
+        return never ? "Failed" : "Pending";
     for (size_t i = p->init_count; i < p->own_count; i++) {
         const struct pod_observed_container *c = &o->containers[i];
         waiting |= c->state == POD_CONTAINER_NEW && c->attempts == 0;
         active |= c->state != POD_CONTAINER_ENDED || (!p->deleting && pod_may_restart(p, i, c));
         failed |= has_failed(c);
     }
+    if (never && (waiting || active))
+        return "Failed";
     return waiting ? "Pending" : active ? "Running" : failed ? "Failed" : "Succeeded";
 }
 

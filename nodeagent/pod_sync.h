@@ -61,6 +61,7 @@ struct pod_observed_container {
     struct pod_backoff start_backoff, image_backoff;
     char reason[64], message[ERR_MESSAGE_MAX]; /* why it waits; "" when nothing special */
     char container_id[160], image_id[IMAGE_DIGEST_REF_SIZE];
+    char user[RUNTIME_USER_MAX];
     int64_t started_ms; /* wall */
     struct runtime_exit *exit; /* of the last attempt that ended; NULL: none has */
     struct pod_attempt *last;  /* the one before the current one; NULL: there was none */
@@ -132,6 +133,7 @@ bool pod_init_done(const struct pod *p, const struct pod_observed *o);
 bool pod_may_restart(const struct pod *p, size_t index, const struct pod_observed_container *c);
 bool pod_container_is_sized(const struct pod_container *spec, const struct pod_observed_container *c);
 bool pod_is_sized(const struct pod *p, const struct pod_observed *o); /* all that run have the limits they were granted */
+bool pod_is_abandoned(const struct pod *p, const struct pod_observed *o); /* it was deleted or expired, and nothing of it runs */
 const char *pod_phase(const struct pod *p, const struct pod_observed *o);
 bool pod_is_over(const struct pod *p, const struct pod_observed *o); /* Succeeded or Failed */
 

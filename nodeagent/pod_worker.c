@@ -23,6 +23,7 @@
 #include "nodeagent/volume_claim.h"
 
 #define API_RETRY_MS 1000
+#define LAST_STATUS_TRIES 10 /* then a pod is deleted without its final status */
 #define POST_START_MAX_MS 600000 /* a postStart hook that takes longer has failed */
 #define CONFIG_RETRY_MS 5000  /* a container that cannot be configured: whoever makes the missing object is waited for */
 #define RESIZE_RETRY_MS 5000  /* others may have made room, or the kernel takes it now */
@@ -69,6 +70,7 @@ struct pod_worker {
     uint64_t called_ms;
     struct kube_call confirm, write;
     bool writing;
+    unsigned last_tries; /* failed writes of the status of a deleted pod */
     char *written; /* the status last accepted */
     struct buf sending;
     int64_t accepted_ms;
@@ -128,7 +130,13 @@ static struct events_subject subject_of(struct pod_worker *w, const char *contai
 
 /* --- status --- */
 
-static void on_write_timer(struct timer *t) { status_write(container_of(t, struct pod_worker, write_timer)); }
+static void on_write_timer(struct timer *t)
+{
+    struct pod_worker *w = container_of(t, struct pod_worker, write_timer);
+    status_write(w);
+    if (w->action.kind == POD_CONFIRM) /* there may be nothing left to write */
+        wake(w);
+}
 
 static bool handlers_idle(const struct pod_worker *w)
 {
@@ -167,6 +175,8 @@ static void on_written(struct kube_call *call, int status, struct slice body, co
     (void)body;
     struct pod_worker *w = call->data;
     w->writing = false;
+    if (status < 0 && w->action.kind == POD_CONFIRM)
+        w->last_tries++;
     if (status == 0) {
         mem_free(w->written);
         w->written = mem_slice_dup(buf_slice(&w->sending));
@@ -177,7 +187,7 @@ static void on_written(struct kube_call *call, int status, struct slice body, co
                  w->pod->name, why->message);
         loop_timer_start(&w->o->env->loop, &w->write_timer, API_RETRY_MS);
     }
-    if (w->state == WORKER_OVER && !w->closing)
+    if ((w->state == WORKER_OVER || w->action.kind == POD_CONFIRM) && !w->closing)
         wake(w);
     told_or_ended(w);
     check_closed(w);
@@ -198,6 +208,7 @@ static void status_build(struct pod_worker *w, struct buf *out)
     struct pod_status_options o = {
         .pod = w->pod,
         .observed = &w->observed,
+        .features = w->o->runtime->features,
         .host_ip = w->o->host_ip,
         .now_ms = clock_wall_ms(&w->o->env->clock),
         .accepted_ms = w->accepted_ms,
@@ -279,6 +290,7 @@ static void hook_run(struct hook *h)
         .index = h->index,
         .attempt = w->observed.containers[h->index].attempts - 1,
         .address = w->observed.address,
+        .is_hook = true,
         .what = h->stopping ? &spec->pre_stop : &spec->post_start,
         .timeout_ms = h->stopping ? (unsigned)MIN(MAX(w->pod->grace_ms, 1000), POST_START_MAX_MS) : POST_START_MAX_MS,
     };
@@ -914,6 +926,8 @@ static void step(struct pod_worker *w)
             wake(w);
             return;
         }
+        if ((w->writing || timer_armed(&w->write_timer)) && w->last_tries < LAST_STATUS_TRIES)
+            return; /* a finalizer may keep the object, which must then have its final phase; on_written goes on */
         move(w, WORKER_ACTING);
         confirm(w);
         return;
@@ -988,6 +1002,7 @@ void pod_worker_found(struct pod_worker *w, const struct runtime_found *f)
     if (!f->running)
         pod_observe_exit(c, &f->exit);
     (void)snprintf(c->container_id, sizeof c->container_id, "%s", f->container_id);
+    memcpy(c->user, f->user, sizeof c->user);
     (void)snprintf(c->image_id, sizeof c->image_id, "%s", f->image_ref != NULL ? f->image_ref : f->image_id);
 }
 

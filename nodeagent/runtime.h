@@ -13,6 +13,8 @@
 #include "nodeagent/pod_spec.h"
 
 #define RUNTIME_UNSTARTED_CODE 128
+/* A container's user is told as its status has it, {"uid", "gid", "supplementalGroups"}; "": unknown, or longer than this. */
+#define RUNTIME_USER_MAX 256
 #define RUNTIME_MESSAGE_MAX 4096 /* bytes of a container's last words that are kept */
 
 struct runtime_exit {
@@ -56,6 +58,7 @@ struct runtime_call {
     char address[ADDRESSES_TEXT_MAX];
     char container_id[160], image_id[80];
     char image_ref[IMAGE_DIGEST_REF_SIZE]; /* by which a registry serves the image; "": not known */
+    char user[RUNTIME_USER_MAX]; /* of CONTAINER_START */
     int64_t started_ms;
     bool pulled;
     const char *notice;       /* a literal for a warning event, or NULL. Of SANDBOX_START: what of its DNS settings could not be
@@ -96,6 +99,7 @@ struct runtime_found {
     const char *container, *container_id, *image_id;
     const char *image_ref; /* as of runtime_call; NULL: not known */
     const char *image; /* as the container named it; NULL: not known */
+    char user[RUNTIME_USER_MAX];
     unsigned attempt;
     bool running;
     int64_t started_ms;
@@ -122,9 +126,15 @@ struct runtime_ops {
     int (*recover)(void *impl, void (*found)(void *arg, const struct runtime_found *f), void *arg, struct err *reterr);
 };
 
+struct runtime_features {
+    bool recursive_read_only; /* mounts can be that */
+    bool strict_groups;       /* supplementalGroupsPolicy Strict */
+};
+
 struct runtime {
     const struct runtime_ops *ops;
     void *impl;
+    const struct runtime_features *features; /* as far as it has told by now; NULL: none */
 };
 
 static inline void runtime_call(struct runtime *r, struct runtime_call *c) { r->ops->call(r->impl, c); }

@@ -277,6 +277,8 @@ static void sandbox_start(struct call *c)
     c->folder = runtime_work_pod_folder(&c->w, "/sandbox");
     int rv = cri_config_check(p, &c->w.err);
     if (rv == 0)
+        rv = runtime_work_hostname_check(&c->w);
+    if (rv == 0)
         rv = host_remove_tree(c->folder, &c->w.err);
     if (rv == 0)
         rv = host_mkdirs(c->folder, 0700, &c->w.err);
@@ -411,6 +413,16 @@ static void pod_remove(struct call *c) { runtime_work_pod_remove(&c->w, finish_w
 
 /* --- RUNTIME_CONTAINER_START --- */
 
+/* A container's status has the runtime's own message, without "rpc error: code = Unknown desc = " before it. */
+static void refusal_unwrap(struct call *c)
+{
+    static const char mark[] = " desc = ";
+    char *message = c->w.err.message;
+    const char *at = strncmp(message, "rpc error: ", strlen("rpc error: ")) == 0 ? strstr(message, mark) : NULL;
+    if (at != NULL)
+        memmove(message, at + strlen(mark), strlen(at + strlen(mark)) + 1);
+}
+
 /* A container that the runtime refuses to start is the container's own fault, and was an attempt. */
 static void on_refused(struct call *c, int status)
 {
@@ -422,6 +434,7 @@ static void started_tell(struct call *c, const char *runtime)
 {
     struct runtime_call *r = c->w.request;
     r->started_ms = runtime_left_number(c->folder, "started");
+    runtime_left_user(c->folder, r->user);
     (void)snprintf(r->container_id, sizeof r->container_id, "%s://%s", runtime, c->id);
 }
 
@@ -429,6 +442,17 @@ static const char *runtime_name(struct call *c)
 {
     struct slice version = slice_str(runtime_cri_version(c->rt));
     return arena_strdup(&c->w.arena, slice_cut(&version, ':'));
+}
+
+/* containerd reports the user from version 2 on. The answer leaves out a UID or GID of 0. */
+static int user_note(struct call *c, const struct json *said)
+{
+    struct json *user = json_copy(c->doc, json_at(said, "user.linux"));
+    if (user == NULL)
+        return 0;
+    json_set_int(c->doc, user, "uid", json_int_at(user, "uid", 0));
+    json_set_int(c->doc, user, "gid", json_int_at(user, "gid", 0));
+    return runtime_json_write(arena_printf(&c->w.arena, "%s/" HOST_USER, c->folder), user, &c->w.err);
 }
 
 static void on_container_status(struct call *c, int status)
@@ -442,7 +466,9 @@ static void on_container_status(struct call *c, int status)
     }
     (void)snprintf(text, sizeof text, "%lld",
                    (long long)(started_ms > 0 ? started_ms : clock_wall_ms(&c->rt->env->clock)));
-    int rv = host_write_file(arena_printf(&c->w.arena, "%s/started", c->folder), slice_str(text), 0640, &c->w.err);
+    int rv = user_note(c, said);
+    if (rv == 0)
+        rv = host_write_file(arena_printf(&c->w.arena, "%s/started", c->folder), slice_str(text), 0640, &c->w.err);
     if (rv < 0) {
         finish(c, rv);
         return;
@@ -467,6 +493,7 @@ static void on_container_started(struct call *c, int status)
         answered(c, status); /* the runtime is down, and nobody knows */
         return;
     }
+    refusal_unwrap(c);
     struct err why = c->w.err;
     if (runtime_work_attempt_unstarted(&c->w, c->folder) < 0)
         log_warn(c->rt->env->log, "an attempt to start a container cannot be noted", "id=%s folder=%s", c->id,
@@ -480,6 +507,7 @@ static void on_container_started(struct call *c, int status)
 static void on_container_created(struct call *c, int status)
 {
     if (status < 0) {
+        refusal_unwrap(c);
         answered(c, status);
         return;
     }
@@ -528,6 +556,9 @@ static int container_config(struct call *c)
     const struct pod_container *container = runtime_work_container(&c->w);
     struct binds b = {.folder = c->folder};
     int rv = runtime_work_binds(&c->w, &b);
+    if (rv == 0 && c->w.request->pod->strict_groups && !c->rt->place.features.strict_groups)
+        rv = err_set(&c->w.err, ERR_INVALID,
+                     "supplementalGroupsPolicy Strict is not supported by the container runtime");
     const struct cri_watch *target =
         container->target == NULL ? NULL : cri_watch_find(c->rt, c->w.request->pod->uid, container->target);
     if (rv == 0 && container->target != NULL && target == NULL)
@@ -831,8 +862,8 @@ int runtime_cri_new(struct env *env, const struct runtime_cri_options *o, struct
                     struct runtime_cri **ret_cri, struct err *reterr)
 {
     struct runtime_cri *rt = NEW(struct runtime_cri);
-    const struct runtime_place_options place = {o->root,           o->self,        o->node_ip,     o->cluster_dns,
-                                                o->cluster_domain, o->resolv_conf, o->pod_pids_max};
+    const struct runtime_place_options place = {o->root,           o->self,        o->node_ip,      o->cluster_dns,
+                                                o->cluster_domain, o->resolv_conf, o->pod_pids_max, o->reserved};
     rt->env = env;
     rt->events = o->events;
     rt->changed = o->changed;
@@ -855,7 +886,7 @@ int runtime_cri_new(struct env *env, const struct runtime_cri_options *o, struct
     }
     rt->monitor = cri_monitor_new(rt, o->network);
     rt->images = cri_images_new(rt, o->gc_high_percent, o->gc_low_percent);
-    *ret = (struct runtime){&cri_ops, rt};
+    *ret = (struct runtime){&cri_ops, rt, &rt->place.features};
     *ret_cri = rt;
     return 0;
 }

@@ -11,6 +11,7 @@
 #include "common/base.h"
 #include "common/env.h"
 #include "nodeagent/netns.h"
+#include "nodeagent/report.h"
 #include "nodeagent/runtime.h"
 
 struct runtime_cri;
@@ -22,8 +23,9 @@ struct runtime_cri_options {
     const char *cgroup_root;               /* "keelson-1a2b/node-1" */
     const char *node, *node_ip;
     const char *cluster_dns, *cluster_domain; /* NULL: none, "cluster.local" */
-    const char *resolv_conf;                  /* this and the next as in nodeagent_options */
+    const char *resolv_conf;                  /* this and the next two as in nodeagent_options */
     int64_t pod_pids_max;
+    struct report_amounts reserved;
     const struct netns_options *network;      /* of pods, where the runtime has no network of its own */
     unsigned gc_high_percent, gc_low_percent; /* of the images' disk (image_collect.h) */
     unsigned request_ms;                      /* how long it may take to answer; pulls and commands may take longer */

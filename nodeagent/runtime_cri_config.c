@@ -147,7 +147,7 @@ static void put_process(struct json_doc *d, struct json *config, const struct po
         json_set(d, config, keys[i], list);
     }
     if (c->working_dir != NULL)
-        json_set_str(d, config, "working_dir", pod_expand(&e->arena, c->working_dir, environment_get, e));
+        json_set_str(d, config, "working_dir", c->working_dir);
     for (size_t i = 0; i < e->count; i++) {
         struct json *variable = json_new_object(d);
         json_set_str(d, variable, "key", e->names[i]);
@@ -170,6 +170,7 @@ static void put_mounts(struct json_doc *d, struct json *config, const struct cri
         json_set_str(d, mount, "container_path", o->binds[i].target);
         json_set_str(d, mount, "host_path", o->binds[i].source);
         json_set_bool(d, mount, "readonly", o->binds[i].read_only);
+        json_set_bool(d, mount, "recursive_read_only", o->binds[i].recursive);
         json_set_int(d, mount, "propagation", propagation[o->binds[i].propagation]);
         json_append(mounts, mount);
     }

@@ -43,9 +43,27 @@ static const struct protobuf_field verbose_fields[] = {
     {0},
 };
 static const struct protobuf_message verbose = {"StatusRequest", verbose_fields};
+static const struct protobuf_field handler_features_fields[] = {
+    {.number = 1, .name = "recursive_read_only_mounts", .type = PROTOBUF_BOOL},
+    {0},
+};
+static const struct protobuf_message handler_features = {"RuntimeHandlerFeatures", handler_features_fields};
+static const struct protobuf_field handler_fields[] = {
+    {.number = 1, .name = "name"},
+    {.number = 2, .name = "features", .type = PROTOBUF_MESSAGE, .message = &handler_features},
+    {0},
+};
+static const struct protobuf_message handler = {"RuntimeHandler", handler_fields};
+static const struct protobuf_field features_fields[] = {
+    {.number = 1, .name = "supplemental_groups_policy", .type = PROTOBUF_BOOL},
+    {0},
+};
+static const struct protobuf_message features = {"RuntimeFeatures", features_fields};
 static const struct protobuf_field status_fields[] = {
     {.number = 1, .name = "status", .type = PROTOBUF_MESSAGE, .message = &runtime_status},
     {.number = 2, .name = "info", .type = PROTOBUF_MAP},
+    {.number = 3, .name = "runtime_handlers", .type = PROTOBUF_MESSAGE, .repeated = true, .message = &handler},
+    {.number = 4, .name = "features", .type = PROTOBUF_MESSAGE, .message = &features},
     {0},
 };
 static const struct protobuf_message status = {"StatusResponse", status_fields};
@@ -198,6 +216,7 @@ static const struct protobuf_field mount_fields[] = {
     {.number = 2, .name = "host_path"},
     {.number = 3, .name = "readonly", .type = PROTOBUF_BOOL},
     {.number = 5, .name = "propagation", .type = PROTOBUF_INT},
+    {.number = 8, .name = "recursive_read_only", .type = PROTOBUF_BOOL},
     {0},
 };
 static const struct protobuf_message mount = {"Mount", mount_fields};
@@ -281,6 +300,18 @@ static const struct protobuf_field container_stop_fields[] = {
     {0},
 };
 static const struct protobuf_message container_stop = {"StopContainerRequest", container_stop_fields};
+static const struct protobuf_field linux_user_fields[] = {
+    {.number = 1, .name = "uid", .type = PROTOBUF_INT},
+    {.number = 2, .name = "gid", .type = PROTOBUF_INT},
+    {.number = 3, .name = "supplementalGroups", .type = PROTOBUF_INT, .repeated = true}, /* as a pod's status calls it */
+    {0},
+};
+static const struct protobuf_message linux_user = {"LinuxContainerUser", linux_user_fields};
+static const struct protobuf_field user_fields[] = {
+    {.number = 1, .name = "linux", .type = PROTOBUF_MESSAGE, .message = &linux_user},
+    {0},
+};
+static const struct protobuf_message user = {"ContainerUser", user_fields};
 static const struct protobuf_field container_status_fields[] = {
     {.number = 1, .name = "id"},
     {.number = 3, .name = "state", .type = PROTOBUF_INT},
@@ -289,6 +320,7 @@ static const struct protobuf_field container_status_fields[] = {
     {.number = 7, .name = "exit_code", .type = PROTOBUF_INT},
     {.number = 10, .name = "reason"},
     {.number = 11, .name = "message"},
+    {.number = 18, .name = "user", .type = PROTOBUF_MESSAGE, .message = &user},
     {0},
 };
 static const struct protobuf_message container_status = {"ContainerStatus", container_status_fields};

@@ -254,11 +254,23 @@ static void sandboxes_ask(struct cri_monitor *m)
 
 static unsigned silent_ms(const struct cri_monitor *m) { return MIN(m->rt->request_ms, (unsigned)SILENT_MS); }
 
+/* Pods run on the default handler, which has no name. */
+static struct runtime_features features_read(const struct json *answer)
+{
+    struct runtime_features f = {.strict_groups = json_bool_at(answer, "features.supplemental_groups_policy", false)};
+    for (struct json_iterator at = json_iterate(json_get(answer, "runtime_handlers")); json_next(&at);)
+        if (json_string_at(at.value, "name").size == 0)
+            f.recursive_read_only = json_bool_at(at.value, "features.recursive_read_only_mounts", false);
+    return f;
+}
+
 static void on_status(struct cri_question *q, int status, const struct err *why)
 {
     struct cri_monitor *m = container_of(q, struct cri_monitor, question);
-    if (status == 0)
+    if (status == 0) {
         m->heard_ms = clock_monotonic_ms(&m->rt->env->clock);
+        m->rt->place.features = features_read(q->ask.answer);
+    }
     if (status < 0) {
         char text[ERR_MESSAGE_MAX + 32];
         (void)snprintf(text, sizeof text, "container runtime is down: %s", why->message);

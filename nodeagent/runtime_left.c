@@ -25,6 +25,16 @@ int64_t runtime_left_number(const char *folder, const char *name)
     return value;
 }
 
+void runtime_left_user(const char *folder, char ret[RUNTIME_USER_MAX])
+{
+    struct buf text = {0};
+    char *path = mem_printf("%s/" HOST_USER, folder);
+    (void)host_read_file(path, 0, RUNTIME_USER_MAX, &text, NULL); /* older agents and containerd 1 leave none */
+    (void)snprintf(ret, RUNTIME_USER_MAX, "%s", text.size > 0 && text.size < RUNTIME_USER_MAX ? text.data : "");
+    buf_release(&text);
+    mem_free(path);
+}
+
 /* --- how it ended --- */
 
 /* How long the UTF-8 character at `at` is; 0 when it is none. */
@@ -79,7 +89,10 @@ static void message_read(const char *folder, bool failed, char message[RUNTIME_M
     struct json_doc *d = json_doc_new();
     struct json *meta = NULL;
     char *path = mem_printf("%s/" RUNTIME_MESSAGE_FILE, folder), *meta_path = mem_printf("%s/meta.json", folder);
-    (void)host_read_file(path, 0, RUNTIME_MESSAGE_MAX, &text, NULL); /* the sandbox has none */
+    struct host_stat st = {0};
+    if (host_stat(path, &st) == 0) /* the sandbox has none; of a long one the end counts */
+        (void)host_read_file(path, st.size_bytes - MIN(st.size_bytes, (uint64_t)RUNTIME_MESSAGE_MAX),
+                             RUNTIME_MESSAGE_MAX, &text, NULL);
     if (text.size == 0 && failed && host_read_file(meta_path, 0, RUNTIME_STATE_BYTES_MAX, &meta_text, NULL) == 0 &&
         json_parse(d, buf_slice(&meta_text), &meta, NULL) == 0 && json_string(json_get(meta, "messageLog")).size > 0)
         log_end_read(json_string(json_get(meta, "messageLog")).data, &text);
@@ -143,6 +156,7 @@ struct search {
 static void find_one(struct search *s, struct runtime_found *f, const char *folder, const char *id)
 {
     f->started_ms = runtime_left_number(folder, "started");
+    runtime_left_user(folder, f->user);
     f->running = s->o->adopt(s->o->adopt_arg, f, id, folder);
     if (!f->running && !runtime_left_exit(folder, &f->exit))
         f->exit = (struct runtime_exit){.code = 137, .unknown = true, .finished_ms = clock_wall_ms(&s->o->env->clock)};

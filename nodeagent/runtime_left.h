@@ -10,6 +10,9 @@
 bool runtime_left_exit(const char *folder, struct runtime_exit *ret);
 int runtime_left_exit_write(const char *folder, const struct runtime_exit *exit, struct err *reterr);
 
+/* The user of the attempt in `folder`, as runtime_call has it. */
+void runtime_left_user(const char *folder, char ret[RUNTIME_USER_MAX]);
+
 /* The number in FOLDER/NAME; 0: none there. */
 int64_t runtime_left_number(const char *folder, const char *name);
 

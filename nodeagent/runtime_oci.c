@@ -339,7 +339,9 @@ static void sandbox_start(struct call *c)
     c->folder = runtime_work_pod_folder(&c->w, "/sandbox");
     c->id = arena_strdup(&c->w.arena, slice_str(c->w.request->pod->uid));
     c->users = c->w.request->pod->own_users ? users_pick(c) : 0;
-    int rv = host_remove_tree(c->folder, &c->w.err);
+    int rv = runtime_work_hostname_check(&c->w);
+    if (rv == 0)
+        rv = host_remove_tree(c->folder, &c->w.err);
     if (rv == 0)
         rv = host_mkdirs(c->folder, 0700, &c->w.err);
     for (size_t i = 0; i < c->w.request->pod->volume_count && rv == 0; i++) /* older agents left them on disk */
@@ -440,6 +442,7 @@ static void started_tell(struct call *c)
 {
     struct runtime_call *r = c->w.request;
     r->started_ms = runtime_left_number(c->folder, "started");
+    runtime_left_user(c->folder, r->user);
     (void)snprintf(r->container_id, sizeof r->container_id, "%s://%s", c->rt->program, c->id);
     (void)snprintf(r->image_id, sizeof r->image_id, "%s", c->image.id);
 }
@@ -712,7 +715,7 @@ static void oci_cancel(void *impl, struct runtime_call *request)
 }
 
 int runtime_oci_process_write(const char *config, const char *exec_folder, const char *const *command,
-                              bool terminal, struct err *reterr)
+                              bool terminal, int64_t *ret_oom_score, struct err *reterr)
 {
     struct buf text = {0};
     struct json *spec = NULL;
@@ -726,6 +729,7 @@ int runtime_oci_process_write(const char *config, const char *exec_folder, const
         for (const char *const *at = command; *at != NULL; at++)
             json_append(args, json_new_str(d, *at));
         json_set(d, process, "args", args);
+        *ret_oom_score = json_int_at(process, "oomScoreAdj", 0);
         json_set_bool(d, process, "terminal", false); /* the container's own may have one */
         if (terminal)
             oci_set_terminal(d, process);
@@ -737,6 +741,15 @@ int runtime_oci_process_write(const char *config, const char *exec_folder, const
     return rv;
 }
 
+/* crun leaves a command the OOM score that it has itself. With the agent's, the OOM killer would spare the command and end
+ * the container instead. */
+size_t runtime_oci_exec_argv(int64_t oom_score, const char **argv, struct arena *arena)
+{
+    const char *words[] = {"choom", "-n", arena_printf(arena, "%lld", (long long)oom_score), "--"};
+    memcpy(argv, words, sizeof words);
+    return ARRAY_LEN(words);
+}
+
 static void container_exec(struct call *c)
 {
     const char *uid = c->w.request->pod->uid, *config;
@@ -744,18 +757,20 @@ static void container_exec(struct call *c)
     c->folder = arena_printf(&c->w.arena, "%s/exec-%llu", runtime_memory_of(&c->rt->place, uid, &c->w.arena),
                              (unsigned long long)c->rt->exec_count++);
     config = runtime_oci_config(c->rt, uid, runtime_work_container(&c->w)->name, c->w.request->attempt, &c->w.arena);
+    int64_t oom_score = 0;
     int rv = c->w.request->command == NULL ? err_set(&c->w.err, ERR_INVALID, "no command to run") : 0;
     if (rv == 0)
         rv = host_remove_tree(c->folder, &c->w.err); /* of an earlier agent: its pid file names some other process by now */
     if (rv == 0)
         rv = host_mkdirs(c->folder, 0700, &c->w.err);
     if (rv == 0)
-        rv = runtime_oci_process_write(config, c->folder, c->w.request->command, false, &c->w.err);
+        rv = runtime_oci_process_write(config, c->folder, c->w.request->command, false, &oom_score, &c->w.err);
     if (rv < 0) {
         finish(c, rv);
         return;
     }
-    size_t n = runtime_oci_argv(c->rt, c->w.request->pod->uid, c->id, c->w.argv, &c->w.arena);
+    size_t n = runtime_oci_exec_argv(oom_score, c->w.argv, &c->w.arena);
+    n += runtime_oci_argv(c->rt, c->w.request->pod->uid, c->id, c->w.argv + n, &c->w.arena);
     c->w.argv[n++] = "exec";
     c->w.argv[n++] = "--process";
     c->w.argv[n++] = arena_printf(&c->w.arena, "%s/process.json", c->folder);
@@ -872,8 +887,9 @@ int runtime_oci_new(struct env *env, const struct runtime_oci_options *o, struct
     rt->program = mem_strdup(o->program);
     rt->cgroup_root = mem_strdup(o->cgroup_root);
     rt->pause_image = mem_strdup(o->pause_image);
-    const struct runtime_place_options place = {o->root, o->self, o->node_ip, o->cluster_dns, o->cluster_domain, o->resolv_conf, o->pod_pids_max};
+    const struct runtime_place_options place = {o->root, o->self, o->node_ip, o->cluster_dns, o->cluster_domain, o->resolv_conf, o->pod_pids_max, o->reserved};
     rt->place.mounts_of = runtime_oci_sandbox_shim;
+    rt->place.features = (struct runtime_features){.recursive_read_only = true, .strict_groups = true};
     int rv = runtime_place_init(&rt->place, env, &place, reterr);
     rt->network = (struct netns_options){
         .root = rt->place.root,
@@ -890,7 +906,7 @@ int runtime_oci_new(struct env *env, const struct runtime_oci_options *o, struct
         runtime_oci_free(rt);
         return rv;
     }
-    *ret = (struct runtime){&oci_ops, rt};
+    *ret = (struct runtime){&oci_ops, rt, &rt->place.features};
     *ret_oci = rt;
     return 0;
 }

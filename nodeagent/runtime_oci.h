@@ -12,6 +12,7 @@
 #include "common/env.h"
 #include "nodeagent/image.h"
 #include "nodeagent/netns.h"
+#include "nodeagent/report.h"
 #include "nodeagent/runtime.h"
 
 struct runtime_oci;
@@ -24,8 +25,9 @@ struct runtime_oci_options {
     const char *node_ip;
     const char *pause_image;
     const char *cluster_dns, *cluster_domain; /* NULL: none, "cluster.local" */
-    const char *resolv_conf; /* this and the next as in nodeagent_options */
+    const char *resolv_conf; /* this and the next two as in nodeagent_options */
     int64_t pod_pids_max;
+    struct report_amounts reserved;
     struct netns_options network;
     struct image_store *images;
     unsigned request_ms; /* how long the program may take to start a container, or for anything else but commands */

@@ -47,7 +47,9 @@ size_t runtime_oci_argv(const struct runtime_oci *rt, const char *uid, const cha
 int runtime_oci_pid(const char *folder, const char *name);
 /* EXEC_FOLDER/process.json: the container's own process with other arguments; same user, environment, folder and rights. */
 int runtime_oci_process_write(const char *config, const char *exec_folder, const char *const *command, bool terminal,
-                              struct err *reterr);
+                              int64_t *ret_oom_score, struct err *reterr);
+/* The 4 words that come before the runtime program when it runs that process. */
+size_t runtime_oci_exec_argv(int64_t oom_score, const char **argv, struct arena *arena);
 
 /* runtime_oci_shims.c: the shim of a pod's sandbox; 0: none lives. */
 int runtime_oci_sandbox_shim(const struct runtime_place *place, const char *uid);

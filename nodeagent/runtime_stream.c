@@ -123,27 +123,29 @@ static void on_session_done(struct proc_session *session, int status, const stru
     finish(s, s->status);
 }
 
-static int exec_prepare(struct stream *s, const char *config)
+static int exec_prepare(struct stream *s, const char *config, int64_t *ret_oom_score)
 {
     int rv = host_remove_tree(s->folder, &s->err); /* of an earlier agent */
     if (rv == 0)
         rv = host_mkdirs(s->folder, 0700, &s->err);
     if (rv == 0)
-        rv = runtime_oci_process_write(config, s->folder, s->request->command, s->request->terminal, &s->err);
+        rv = runtime_oci_process_write(config, s->folder, s->request->command, s->request->terminal, ret_oom_score, &s->err);
     return rv;
 }
 
 static void exec_start(struct stream *s, const char *uid, const char *container)
 {
     char *id = arena_printf(&s->arena, "%s.%s.%u", uid, container, s->request->attempt);
-    size_t n = runtime_oci_argv(s->rt, uid, id, s->argv, &s->arena);
+    int64_t oom_score = 0;
     s->folder = arena_printf(&s->arena, "%s/exec-%llu", runtime_memory_of(&s->rt->place, uid, &s->arena),
                              (unsigned long long)s->rt->exec_count++);
-    int rv = exec_prepare(s, runtime_oci_config(s->rt, uid, container, s->request->attempt, &s->arena));
+    int rv = exec_prepare(s, runtime_oci_config(s->rt, uid, container, s->request->attempt, &s->arena), &oom_score);
     if (rv < 0) {
         finish(s, rv);
         return;
     }
+    size_t n = runtime_oci_exec_argv(oom_score, s->argv, &s->arena);
+    n += runtime_oci_argv(s->rt, uid, id, s->argv + n, &s->arena);
     s->argv[n++] = "--log";
     s->argv[n++] = arena_printf(&s->arena, "%s/log", s->folder);
     s->argv[n++] = "exec";

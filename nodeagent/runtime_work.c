@@ -13,6 +13,7 @@
 
 #define HELPER_TIMEOUT_MS 600000
 #define ATTEMPTS_KEPT 2
+#define HOSTNAME_BYTES_MAX 64 /* the kernel's limit */
 #define CREDENTIALS_FILE_BYTES_MAX (1024 * 1024)
 #define RESOLVED_UPSTREAMS "/run/systemd/resolve/resolv.conf"
 
@@ -44,6 +45,7 @@ int runtime_place_init(struct runtime_place *p, struct env *env, const struct ru
     buf_release(&keyring);
     p->resolv_conf = mem_strdup(o->resolv_conf);
     p->pod_pids_max = o->pod_pids_max;
+    p->reserved = o->reserved;
     return host_facts(p->root, &p->facts, reterr);
 }
 
@@ -145,6 +147,17 @@ const char *runtime_work_hostname(struct runtime_work *w)
 {
     const struct pod *p = w->request->pod;
     return p->host_network ? w->place->facts.hostname : pod_hostname(p, w->place->cluster_domain, &w->arena);
+}
+
+int runtime_work_hostname_check(struct runtime_work *w)
+{
+    const char *name = runtime_work_hostname(w);
+    return strlen(name) <= HOSTNAME_BYTES_MAX
+               ? 0
+               : err_set(&w->err, ERR_INVALID,
+                         "failed to construct FQDN from pod hostname and cluster domain, FQDN %s is too long (%d "
+                         "characters is the max, %zu characters requested)",
+                         name, HOSTNAME_BYTES_MAX, strlen(name));
 }
 
 /* A pod cannot reach systemd-resolved's stub on the node's loopback, so it gets the servers behind the stub. */
@@ -262,12 +275,13 @@ void runtime_work_pod_remove(struct runtime_work *w, void (*then)(struct runtime
 
 struct environment_facts runtime_work_facts(const struct runtime_work *w)
 {
-    const struct host_facts *host = &w->place->facts;
+    const struct report_amounts allocatable =
+        report_allocatable(&(struct report_facts){.host = w->place->facts, .reserved = w->place->reserved});
     return (struct environment_facts){.pod_ip = w->request->address,
                                       .host_ip = w->place->node_ip,
-                                      .cpu_milli = (int64_t)host->cpu_count * 1000,
-                                      .memory_bytes = (int64_t)host->memory_bytes,
-                                      .disk_bytes = (int64_t)host->disk_bytes};
+                                      .cpu_milli = (int64_t)allocatable.cpu_milli,
+                                      .memory_bytes = (int64_t)allocatable.memory_bytes,
+                                      .disk_bytes = (int64_t)allocatable.disk_bytes};
 }
 
 struct slice runtime_work_credentials(struct runtime_work *w)
@@ -372,6 +386,7 @@ int runtime_work_binds(struct runtime_work *w, struct binds *b)
     b->arena = &w->arena;
     b->fetched = w->request->fetched;
     b->facts = runtime_work_facts(w);
+    b->can_recurse = w->place->features.recursive_read_only;
     if (p->host_ipc)
         b->shm = "/dev/shm";
     else if (host_stat(arena_printf(&w->arena, "%s/" HOST_MEMORY_SHM, runtime_memory_of(w->place, p->uid, &w->arena)),

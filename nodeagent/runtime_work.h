@@ -13,6 +13,7 @@
 #include "common/mem.h"
 #include "nodeagent/binds.h"
 #include "nodeagent/host.h"
+#include "nodeagent/report.h"
 #include "nodeagent/runtime.h"
 #include "nodeagent/volumes.h"
 
@@ -25,6 +26,8 @@ struct runtime_place {
     char *root, *self, *node_ip, *cluster_dns, *cluster_domain, *resolv_conf;
     int64_t pod_pids_max;
     struct host_facts facts;
+    struct runtime_features features;
+    struct report_amounts reserved; /* of the node, not for pods */
     /* A process that has the mounts of the pod: its memory, and what is mounted for it alone. 0: there are none yet. */
     int (*mounts_of)(const struct runtime_place *p, const char *uid);
 };
@@ -32,6 +35,7 @@ struct runtime_place {
 struct runtime_place_options {
     const char *root, *self, *node_ip, *cluster_dns, *cluster_domain, *resolv_conf;
     int64_t pod_pids_max;
+    struct report_amounts reserved;
 };
 int runtime_place_init(struct runtime_place *p, struct env *env, const struct runtime_place_options *o,
                        struct err *reterr);
@@ -74,6 +78,7 @@ void runtime_work_pull_failed(struct runtime_work *w); /* adds to w->err which c
 const char *runtime_work_hostname(struct runtime_work *w);
 
 /* Errors are in w->err. */
+int runtime_work_hostname_check(struct runtime_work *w);
 int runtime_work_pod_write(struct runtime_work *w, const char *address); /* pod.json */
 int runtime_work_etc_write(
     struct runtime_work *w); /* what every container sees under /etc; the request has the address */

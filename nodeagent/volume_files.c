@@ -32,7 +32,7 @@ static int put(struct volume_files *v, const char *path, struct slice content, u
         at++;
     if (at == VOLUME_FILES_MAX)
         return err_set(reterr, ERR_TOO_LARGE, "more than %d files", VOLUME_FILES_MAX);
-    v->files[at] = (struct volume_file){path, content, mode};
+    v->files[at] = (struct volume_file){path, content, mode | (v->gid < 0 ? 0 : 0440), 0};
     v->count = MAX(v->count, at + 1);
     return 0;
 }
@@ -76,8 +76,8 @@ static int put_object(struct volume_files *v, const struct pod_volume *volume, c
         if (pod_data_value(r, key, &v->arena, &content))
             rv = put(v, arena_strdup(&v->arena, json_string(json_get(at.value, "path"))), content, mode_of(at.value, volume), reterr);
         else if (!s->optional)
-            rv = err_set(reterr, ERR_INVALID, "references non-existent %s key: %.*s",
-                         kind == POD_REF_SECRET ? "secret" : "config", SLICE_ARGS(key));
+            rv = err_set(reterr, ERR_INVALID, "%s key: %.*s",
+                         kind == POD_REF_SECRET ? "references non-existent secret" : "configmap references non-existent config", SLICE_ARGS(key));
     }
     return rv;
 }
@@ -112,7 +112,17 @@ static int put_downward(struct volume_files *v, const struct pod *p, const struc
     return rv;
 }
 
-static int put_token(struct volume_files *v, const struct pod_volume *volume, const struct pod_source *s,
+/* The runAsUser that all containers have; -1: there is none. */
+static int64_t common_user(const struct pod *p)
+{
+    for (size_t i = 1; i < p->own_count; i++)
+        if (p->containers[i].run_as_user != p->containers[0].run_as_user)
+            return -1;
+    return p->containers[0].run_as_user;
+}
+
+/* Where the pod says who reads the token, no one else can. */
+static int put_token(struct volume_files *v, const struct pod *p, const struct pod_volume *volume, const struct pod_source *s,
                      const struct pod_data *data, struct err *reterr)
 {
     const char *audience = s->audience == NULL ? "" : s->audience;
@@ -122,20 +132,46 @@ static int put_token(struct volume_files *v, const struct pod_volume *volume, co
     struct slice token = json_string_at(pod_data_find(data, POD_REF_TOKEN, audience)->tree, "status.token");
     if (token.size == 0)
         return err_set(reterr, ERR_INVALID, "failed to fetch token: the answer holds none");
-    return put(v, s->path, arena_slice(&v->arena, token), volume->default_mode, reterr);
+    const int64_t uid = common_user(p);
+    rv = put(v, s->path, arena_slice(&v->arena, token), uid >= 0 || v->gid >= 0 ? 0600 : volume->default_mode, reterr);
+    for (size_t i = 0; i < v->count && rv == 0; i++)
+        if (v->files[i].path == s->path)
+            v->files[i].uid = MAX(uid, 0);
+    return rv;
+}
+
+/* The volume is mounted read-only, so the runtime cannot create them. A subPath may be a file, which needs no directory. */
+static void find_mount_points(struct volume_files *v, const struct pod *p, const struct pod_volume *volume)
+{
+    struct buf found = {0};
+    for (const struct pod_container *c = p->containers; c < p->containers + p->own_count; c++)
+        for (const struct pod_mount *outer = c->mounts; outer < c->mounts + c->mount_count; outer++) {
+            const size_t size = strlen(outer->path);
+            if (strcmp(outer->volume, volume->name) != 0 || (outer->sub_path != NULL && *outer->sub_path != '\0'))
+                continue;
+            for (const struct pod_mount *m = c->mounts; m < c->mounts + c->mount_count; m++)
+                if (strncmp(m->path, outer->path, size) == 0 && m->path[size] == '/' && m->sub_path == NULL)
+                    buf_append(&found, &(const char *){m->path + size + 1}, sizeof(const char *));
+        }
+    v->mount_point_count = found.size / sizeof *v->mount_points;
+    v->mount_points = found.size == 0 ? NULL : arena_dup(&v->arena, found.data, found.size);
+    buf_release(&found);
 }
 
 int volume_files_build(struct volume_files *v, const struct pod *p, const struct pod_volume *volume, const struct pod_data *data,
                        const struct environment_facts *facts, struct err *reterr)
 {
     int rv = 0;
+    v->mode = volume->is_config_map ? 0777 : 01777; /* a kubelet keeps the one on disk, the others in a tmpfs each */
+    v->gid = p->fs_group;
+    find_mount_points(v, p, volume);
     v->files = arena_alloc(&v->arena, VOLUME_FILES_MAX * sizeof *v->files);
     for (size_t i = 0; i < volume->source_count && rv == 0; i++) {
         const struct pod_source *s = &volume->sources[i];
         if (s->kind == POD_SOURCE_DOWNWARD)
             rv = put_downward(v, p, volume, s, facts, reterr);
         else if (s->kind == POD_SOURCE_TOKEN)
-            rv = put_token(v, volume, s, data, reterr);
+            rv = put_token(v, p, volume, s, data, reterr);
         else
             rv = put_object(v, volume, s, data, reterr);
     }
@@ -168,6 +204,8 @@ static int write_below(const struct volume_files *v, const char *folder, struct 
         *slash = '/';
         if (rv == 0)
             rv = host_write_file(path, v->files[i].content, v->files[i].mode, reterr);
+        if (rv == 0 && v->files[i].uid > 0)
+            rv = host_give_user(path, v->files[i].uid, reterr);
         mem_free(path);
     }
     return rv;
@@ -193,8 +231,12 @@ static bool is_head(const struct volume_files *v, const char *name)
 static void sweep_one(void *arg, const char *name)
 {
     struct sweep *s = arg;
-    bool keep = strcmp(name, "..data") == 0 || strcmp(name, s->current) == 0 || is_head(s->v, name);
+    struct buf target = {0};
     char *path = mem_printf("%s/%s", s->folder, name);
+    /* Anything but our links and directories is a mount point. Removing it would unmount a volume of a running container. */
+    const bool is_ours = strncmp(name, "..", 2) == 0 || host_read_link(path, &target) == 0;
+    const bool keep = !is_ours || strcmp(name, "..data") == 0 || strcmp(name, s->current) == 0 || is_head(s->v, name);
+    buf_release(&target);
     if (!keep && s->status == 0)
         s->status = host_remove_tree(path, s->reterr);
     mem_free(path);
@@ -221,10 +263,14 @@ int volume_files_write(const struct volume_files *v, const char *folder, const c
     (void)snprintf(suffix, sizeof suffix, ".%016llx", (unsigned long long)digest_of(v));
     char *data = mem_printf("%s/..data", folder), *name = mem_printf("..%s%s", stamp, suffix);
     char *fresh = mem_printf("%s/%s", folder, name);
-    int rv = host_mkdirs(folder, 0755, reterr);
+    int rv = host_mkdirs(folder, v->mode, reterr);
+    if (rv == 0 && v->gid >= 0) /* first, so that the links inherit it */
+        rv = host_give_group(folder, v->gid, false, reterr);
     bool same = rv == 0 && host_read_link(data, &now) == 0 && slice_has_suffix(buf_slice(&now), slice_str(suffix));
     if (rv == 0 && !same) {
         rv = write_below(v, fresh, reterr);
+        if (rv == 0 && v->gid >= 0)
+            rv = host_give_group(fresh, v->gid, true, reterr);
         if (rv == 0)
             rv = host_symlink(name, data, reterr);
         if (rv == 0)
@@ -234,6 +280,11 @@ int volume_files_write(const struct volume_files *v, const char *folder, const c
             rv = host_list(folder, sweep_one, &sweep, reterr);
         if (rv == 0)
             rv = sweep.status;
+    }
+    for (size_t i = 0; i < v->mount_point_count && rv == 0; i++) {
+        char *path = mem_printf("%s/%s", folder, v->mount_points[i]);
+        (void)host_mkdirs(path, 0755, NULL); /* a file may be there, for a volume that is a file */
+        mem_free(path);
     }
     buf_release(&now);
     mem_free(data);

@@ -12,12 +12,17 @@ struct volume_file {
     const char *path; /* relative, without ".." */
     struct slice content;
     unsigned mode;
+    int64_t uid; /* its owner */
 };
 
 struct volume_files {
     struct arena arena; /* of all content */
     struct volume_file *files;
     size_t count;
+    unsigned mode;             /* of the volume's directory */
+    int64_t gid;               /* the pod's fsGroup; -1: none */
+    const char **mount_points; /* relative: where containers mount other volumes inside this one */
+    size_t mount_point_count;
 };
 
 /* ERR_NOT_FOUND and others with the kubelet's words where a source or a key is missing and not optional. Release also

@@ -1,6 +1,7 @@
 #include "common/base.h"
 #include "nodeagent/volumes.h"
 
+#include "nodeagent/cgroup.h"
 #include "nodeagent/csi_records.h"
 #include "nodeagent/host.h"
 #include "nodeagent/volume_claim.h"
@@ -19,8 +20,12 @@ static void memory_list(const struct volumes *v, const struct pod_volume *volume
 {
     struct json *entry = json_new_object(v->doc);
     json_set_str(v->doc, entry, "path", path);
-    if (volume->size_limit_bytes >= 0)
-        json_set_int(v->doc, entry, "size", volume->size_limit_bytes);
+    /* Its pages count as the pod's memory, so it is no larger than that. */
+    const int64_t limits[] = {volume->size_limit_bytes, cgroup_pod_limits(v->pod).memory_limit_bytes,
+                              v->facts.memory_bytes};
+    for (size_t i = 0; i < ARRAY_LEN(limits); i++)
+        if (limits[i] > 0)
+            json_set_int(v->doc, entry, "size", MIN(limits[i], json_int_at(entry, "size", INT64_MAX)));
     if (v->pod->fs_group >= 0)
         json_set_int(v->doc, entry, "gid", v->pod->fs_group);
     json_append(v->in_memory, entry);
@@ -55,6 +60,19 @@ static int provisioned_prepare(const struct volumes *v, const struct pod_volume 
     return rv == 0 && !was_made ? host_write_file(mark, (struct slice){0}, 0600, reterr) : rv;
 }
 
+static const char *type_text(const char *type)
+{
+    static const char *const texts[][2] = {{"Directory", "directory"},
+                                           {"File", "file"},
+                                           {"Socket", "socket file"},
+                                           {"CharDevice", "character device"},
+                                           {"BlockDevice", "block device"}};
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++)
+        if (strncmp(type, texts[i][0], strlen(texts[i][0])) == 0)
+            return texts[i][1];
+    return type;
+}
+
 /* The API's hostPath types: what must be there, and what is made when it is not. */
 static int host_path_prepare(const struct volumes *v, const struct pod_volume *volume, struct err *reterr)
 {
@@ -78,7 +96,7 @@ static int host_path_prepare(const struct volumes *v, const struct pod_volume *v
     if (there < 0 && (there != ERR_NOT_FOUND || volume->kind == POD_VOLUME_LOCAL))
         return err_set(reterr, there, "%s %s", path, there == ERR_NOT_FOUND ? "does not exist" : "cannot be read");
     if (there < 0 || !fits)
-        return err_set(reterr, ERR_INVALID, "hostPath type check failed: %s is not a %s", path, type);
+        return err_set(reterr, ERR_INVALID, "hostPath type check failed: %s is not a %s", path, type_text(type));
     return 0;
 }
 
@@ -152,8 +170,6 @@ static int files_put(const struct volumes *v, const struct pod_volume *volume, c
     int rv = volume_files_build(&files, v->pod, volume, v->fetched, &v->facts, reterr);
     if (rv == 0 && folder != NULL)
         rv = volume_files_write(&files, folder, v->stamp, reterr);
-    if (rv == 0 && folder != NULL && v->pod->fs_group >= 0)
-        rv = host_give_group(folder, v->pod->fs_group, true, reterr);
     volume_files_release(&files);
     return rv;
 }

@@ -247,6 +247,14 @@ static int read_field(struct json_doc *d, const struct protobuf_field *f, const 
     struct json *v = NULL;
     bool is_number = f->type != PROTOBUF_STRING && f->type != PROTOBUF_BYTES && f->type != PROTOBUF_MESSAGE &&
                      f->type != PROTOBUF_MAP;
+    if (is_number && f->repeated && t->wire == PROTO_BYTES) { /* packed, as proto3 writes them */
+        struct proto_reader r = proto_reader(t->bytes);
+        struct proto_field one = {.number = t->number, .wire = PROTO_VARINT};
+        int rv = 0;
+        while (rv == 0 && proto_next_packed(&r, &one.value))
+            rv = read_field(d, f, &one, depth, object, reterr);
+        return r.bad ? err_set(reterr, ERR_BAD_REQUEST, "%s is cut off", f->name) : rv;
+    }
     if (t->wire != (is_number ? PROTO_VARINT : PROTO_BYTES))
         return err_set(reterr, ERR_BAD_REQUEST, "%s is of another type", f->name);
     if (f->type == PROTOBUF_MAP)

@@ -42,6 +42,14 @@ static bool take_field(struct slice *in, struct proto_field *ret)
     }
 }
 
+bool proto_next_packed(struct proto_reader *r, uint64_t *ret)
+{
+    if (r->bad || r->in.size == 0)
+        return false;
+    r->bad = !take_varint(&r->in, ret);
+    return !r->bad;
+}
+
 bool proto_next(struct proto_reader *r, struct proto_field *ret)
 {
     if (r->bad || r->in.size == 0)

@@ -21,6 +21,7 @@ struct proto_reader {
 };
 
 static inline struct proto_reader proto_reader(struct slice in) { return (struct proto_reader){in, false}; }
+bool proto_next_packed(struct proto_reader *r, uint64_t *ret); /* the same, in the bytes of a packed repeated field */
 bool proto_next(struct proto_reader *r, struct proto_field *ret); /* false: all is read, or bad */
 
 void proto_varint(struct buf *out, uint64_t v);

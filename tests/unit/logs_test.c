@@ -26,6 +26,23 @@ static void frames_lines(void **state)
     logs_framer_release(&f);
 }
 
+static void a_line_in_parts_has_one_timestamp_and_no_return(void **state)
+{
+    (void)state;
+    struct logs_framer f = {.stream = "stdout"};
+    struct logs_options o = {.tail_lines = -1, .limit_bytes = -1, .timestamps = true};
+    struct buf file = {0}, out = {0};
+    logs_frame(&f, SLICE("a"), 0, &file);
+    logs_frame_end(&f, 0, &file);
+    logs_frame(&f, SLICE("b\rc\r\n"), 0, &file);
+    struct slice rest = buf_slice(&file);
+    logs_render(&rest, &o, &out);
+    assert_string_equal(out.data, "1970-01-01T00:00:00.000000000Z ab\rc\n");
+    buf_release(&file);
+    buf_release(&out);
+    logs_framer_release(&f);
+}
+
 static void long_lines_come_whole(void **state)
 {
     (void)state;
@@ -174,6 +191,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(frames_lines),
         cmocka_unit_test(long_lines_come_whole),
+        cmocka_unit_test(a_line_in_parts_has_one_timestamp_and_no_return),
         cmocka_unit_test(renders),
         cmocka_unit_test(rotation_loses_nothing),
         cmocka_unit_test(refuses_bad_queries),

@@ -48,7 +48,7 @@ static void users_are_looked_up(void **state)
         {"app", "\"supplementalGroupsPolicy\":\"Strict\",\"fsGroup\":4", "999:998 [4,998]", -1},
         {"broken", "", "no user \"broken\" in the image's /etc/passwd", -1},
         {"4294967296", "", "no user \"4294967296\" in the image's /etc/passwd", -1},
-        {"999:ghosts", "", "no group \"ghosts\" in the image's /etc/group", 0},
+        {"999:ghosts", "", "999:998 [50,998]", 0},
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct arena arena = {0};

@@ -85,7 +85,8 @@ static void environment_of_everything(void **state)
         assert_non_null(environment_get(&e, slice_str(wanted[i][0])));
         assert_string_equal(environment_get(&e, slice_str(wanted[i][0])), wanted[i][1]);
     }
-    assert_int_equal(e.skipped, 1);
+    assert_int_equal(e.skipped, 0);
+    assert_string_equal(environment_get(&e, SLICE("P_1 2")), "x");
     assert_null(environment_get(&e, SLICE("H_SERVICE_HOST")));
     environment_release(&e);
     close_pod(f);
@@ -146,8 +147,25 @@ static void files_of_volumes(void **state)
     assert_slice_equal(v.files[0].content, "abc");
     assert_slice_equal(v.files[1].content, "hello");
     assert_slice_equal(v.files[2].content, "a=\"b\"");
+    assert_int_equal(v.files[0].mode, 0644);
+    volume_files_release(&v);
+    v = (struct volume_files){0};
+    f->pod->containers[0].run_as_user = 999;
+    assert_ok(files(f, 2, &v, &err));
+    assert_true(v.files[0].mode == 0600 && v.files[0].uid == 999); /* the token */
+    assert_true(v.files[1].mode == 0644 && v.files[1].uid == 0);
     volume_files_release(&v);
     close_pod(f);
+}
+
+static void annotations_are_sorted_and_quoted_as_by_go(void **state)
+{
+    (void)state;
+    struct pod *p;
+    assert_ok(pod_parse(SLICE("{\"metadata\":{\"name\":\"p\",\"uid\":\"u\",\"annotations\":{\"b\":\"\\n\\\"\\u00e9\\u0001\\u00a0\",\"a\":\"\"}},"
+                              "\"spec\":{\"containers\":[{\"name\":\"a\"}]}}"), &p, NULL));
+    assert_string_equal(downward_field(p, &facts, "metadata.annotations", &p->arena), "a=\"\"\nb=\"\\n\\\"\xc3\xa9\\x01\\u00a0\"");
+    pod_free(p);
 }
 
 static void bad_items(void **state)
@@ -176,8 +194,8 @@ static void files_are_swapped(void **state)
     (void)state;
     char folder[] = "/tmp/keelson-volume-XXXXXX", path[128];
     assert_non_null(mkdtemp(folder));
-    struct volume_file one[] = {{"a", SLICE("1"), 0600}, {"d/b", SLICE("2"), 0644}}, two[] = {{"d/b", SLICE("3"), 0644}};
-    struct volume_files v = {.files = one, .count = 2};
+    struct volume_file one[] = {{"a", SLICE("1"), 0600, 0}, {"d/b", SLICE("2"), 0644, 0}}, two[] = {{"d/b", SLICE("3"), 0644, 0}};
+    struct volume_files v = {.files = one, .count = 2, .gid = -1, .mount_points = (const char *[]){"inner"}, .mount_point_count = 1};
     struct err err;
     struct buf link = {0}, again = {0}, text = {0};
     (void)snprintf(path, sizeof path, "%s/..data", folder);
@@ -186,14 +204,14 @@ static void files_are_swapped(void **state)
     assert_ok(volume_files_write(&v, folder, "t2", &err));
     assert_ok(host_read_link(path, &again));
     assert_true(slice_equal(buf_slice(&link), buf_slice(&again))); /* the same content: nothing moves */
-    v = (struct volume_files){.files = two, .count = 1};
+    v = (struct volume_files){.files = two, .count = 1, .gid = -1};
     assert_ok(volume_files_write(&v, folder, "t3", &err));
     (void)snprintf(path, sizeof path, "%s/d/b", folder);
     assert_ok(host_read_file(path, 0, 10, &text, &err));
     assert_slice_equal(buf_slice(&text), "3");
     int count = 0;
     assert_ok(host_list(folder, count_one, &count, &err));
-    assert_int_equal(count, 3); /* d, ..data and what it names */
+    assert_int_equal(count, 4); /* d, ..data and what it names, and the mount point, on which a container may have a volume */
     assert_ok(host_remove_tree(folder, &err));
     buf_release(&link);
     buf_release(&again);
@@ -225,6 +243,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(services_are_dropped), cmocka_unit_test(environment_of_everything), cmocka_unit_test(missing_keys_are_named), cmocka_unit_test(files_of_volumes),
+        cmocka_unit_test(annotations_are_sorted_and_quoted_as_by_go),
         cmocka_unit_test(bad_items),                 cmocka_unit_test(files_are_swapped),
     };
     return RUN_TESTS(tests);

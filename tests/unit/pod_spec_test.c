@@ -131,7 +131,7 @@ static void runtime_configuration(void **state)
     assert_ok(json_parse(d, SLICE("{\"config\":{}}"), &image, NULL));
     p->containers[0].args = NULL;
     o.image = image;
-    assert_int_equal(oci_spec_build(&o, &out, &err), ERR_INVALID);
+    assert_int_equal(oci_spec_build(&o, &out, &err), ERR_NOT_FOUND);
     json_doc_free(d);
     pod_free(p);
 }

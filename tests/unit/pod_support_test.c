@@ -172,6 +172,10 @@ static void seccomp_and_groups(void **state)
                    "\"sysctls\":[{\"name\":\"net.ipv4.tcp_syncookies\",\"value\":\"0\"}]}");
     struct json *spec = built(p, false, ALL_CAPABILITIES, d);
     assert_true(bans(spec, "mount") && bans(spec, "clone") && bans(spec, "clone3") && bans(spec, "keyctl"));
+    assert_false(bans(spec, "clock_adjtime") || bans(spec, "process_vm_readv"));
+#ifdef __x86_64__
+    assert_slice_equal(json_string(json_element(json_at(spec, "linux.seccomp.architectures"), 1)), "SCMP_ARCH_X86");
+#endif
     assert_false(bans(spec, "chroot") || bans(spec, "read")); /* SYS_CHROOT is among the default capabilities */
     assert_int_equal(json_int_or(json_element(json_get(oci_user_wanted(d, p, &p->containers[0], NULL), "groups"), 0), 0), 99);
     assert_null(json_at(spec, "linux.sysctl"));

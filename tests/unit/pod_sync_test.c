@@ -216,6 +216,24 @@ static void deletion_takes_term_then_kill(void **state)
     close_pod(f);
 }
 
+/* A Job waits for the final phase of its pods. */
+static void deleted_before_its_start_it_fails(void **state)
+{
+    (void)state;
+    struct json_doc *d = json_doc_new();
+    struct fixture *f = open_pod(",\"deletionTimestamp\":\"2026-01-01T00:00:00Z\"", "{\"containers\":[{\"name\":\"a\",\"image\":\"a:1\"}]}");
+    f->observed.sandbox = POD_SANDBOX_READY;
+    assert_string_equal(pod_phase(f->pod, &f->observed), "Pending");
+    f->observed.sandbox = POD_SANDBOX_NONE;
+    struct pod_status_options o = {.pod = f->pod, .observed = &f->observed, .host_ip = "1.2.3.4", .now_ms = 1, .accepted_ms = 1};
+    const struct json *status = pod_status_build(&o, d), *container = json_element(json_get(status, "containerStatuses"), 0);
+    assert_slice_equal(json_string_at(status, "phase"), "Failed");
+    assert_slice_equal(json_string_at(container, "state.terminated.reason"), "ContainerStatusUnknown");
+    assert_int_equal(json_int_at(container, "state.terminated.exitCode", 0), 137);
+    json_doc_free(d);
+    close_pod(f);
+}
+
 static void lost_sandbox_is_made_anew(void **state)
 {
     (void)state;
@@ -427,6 +445,7 @@ int main(void)
         cmocka_unit_test(what_cannot_start_has_ended),
         cmocka_unit_test(ephemeral_containers),
         cmocka_unit_test(deletion_takes_term_then_kill),
+        cmocka_unit_test(deleted_before_its_start_it_fails),
         cmocka_unit_test(lost_sandbox_is_made_anew),
         cmocka_unit_test(unsupported_is_said),
         cmocka_unit_test(status_tells_it_all),

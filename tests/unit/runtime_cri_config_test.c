@@ -204,9 +204,23 @@ static void what_cannot_be_done_is_refused(void **state)
         pod_free(pods[i]);
 }
 
+/* containerd 2 sends the groups as a packed field. */
+static void the_user_of_a_container_is_read(void **state)
+{
+    (void)state;
+    struct json *answer, *wanted;
+    struct json_doc *d = json_doc_new();
+    const struct slice bytes = SLICE("\x0a\x0d\x92\x01\x0a\x0a\x08\x08\xe7\x07\x1a\x03\x32\xe6\x07");
+    assert_ok(protobuf_read(d, cri_container_status.response, bytes, &answer, NULL));
+    assert_ok(json_parse(d, SLICE("{\"uid\":999,\"supplementalGroups\":[50,998]}"), &wanted, NULL));
+    assert_true(json_equal(json_at(answer, "status.user.linux"), wanted));
+    json_doc_free(d);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_user_of_a_container_is_read),
         cmocka_unit_test(sandboxes),
         cmocka_unit_test(containers),
         cmocka_unit_test(users_are_checked),

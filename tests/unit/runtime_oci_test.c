@@ -567,6 +567,7 @@ static void image_settings_and_limits_are_seen(void **state)
     assert_ok(exec_in(f, "test \"$(id -u) $(id -G)\" = '999 998 50' && grep -E '^Uid:.999.999' /proc/1/status"));
     assert_ok(exec_in(f, "cd /sys/fs/cgroup; cat memory.max memory/memory.limit_in_bytes | grep -x 67108864"));
     assert_ok(exec_in(f, "cd /sys/fs/cgroup; cat pids.max pids/pids.max | grep -x max"));
+    assert_ok(exec_in(f, "test $(cat /proc/self/oom_score_adj) = $(cat /proc/1/oom_score_adj)"));
     assert_ok(exec_in(f, "test $(stat -fc %T /app/conf) = tmpfs"));
     assert_ok(exec_in(f, "grep -x 0 /proc/sys/net/ipv4/ip_unprivileged_port_start"));
     assert_ok(exec_in(f, "grep seed /data/seed && touch /data/new && until test -e /data/up; do sleep 0.01; done"));
