@@ -1,6 +1,6 @@
 # Stories on containerd: with E2E_RUNTIME=containerd (tests/e2e/lib.sh), each node of a cluster has one of its own. Programs are
 # taken from a folder in which `nodeagent` starts it first, with files, mounts and network of the node. Sourced.
-containerd_bin() { # folder for the programs; theirs is $bin; another agent than ours
+containerd_bin() { # folder for the programs; theirs is $bin; another agent than ours; other images than build/images
     local program
     for program in containerd ctr runc jq; do
         command -v "$program" >/dev/null || fail "$program is missing: run make deps"
@@ -9,7 +9,7 @@ containerd_bin() { # folder for the programs; theirs is $bin; another agent than
     for program in "$bin"/*; do ln -s "$(readlink -f "$program")" "$1"; done
     rm "$1/keelson" "$1/nodeagent"
     cp "$(readlink -f "$bin/keelson")" "$1/keelson" # which finds the others beside itself
-    sed "s|@REAL@|$(readlink -f "${2:-$bin/nodeagent}")|; s|@IMAGES@|$PWD/build/images|" tests/support/containerd_node.sh >"$1/nodeagent"
+    sed "s|@REAL@|$(readlink -f "${2:-$bin/nodeagent}")|; s|@IMAGES@|${3:-$PWD/build/images}|" tests/support/containerd_node.sh >"$1/nodeagent"
     chmod +x "$1/nodeagent"
     export KEELSON_IMAGES=$PWD/build/images
     cp "$(readlink -f "$bin/..")/csi-driver" "$1/.." # which containers get with the folder that it is in

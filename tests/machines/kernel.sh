@@ -2,6 +2,7 @@
 # Runs a command in Debian's own kernel, for what the machine's kernel may lack: ipvs, SCTP, AppArmor. QEMU emulates the machine, slowly;
 # its files are this one's, and what it writes is gone with it. Ends as the command did. Needs root and, the first time, a Debian mirror.
 #   tests/machines/kernel.sh env TEST_FILTER=ipvs build/san/unit/netproxy_listing_test
+# With SYSTEMD=1 systemd is the first process, and the command is its only service. QEMU_ARGUMENTS adds devices.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
 [ $# -gt 0 ] || { sed -n '2,4s/^# //p' "$0" >&2; exit 2; }
@@ -54,6 +55,13 @@ ln -s "$kernel/lib/modules/$release" /lib/modules/
 ln -s /proc/self/fd /dev/fd # for <(…)
 ip link set lo up
 ulimit -n 20000
+sed '1,/^# the command/d' /.begin >/run/command
+[ -n "${SYSTEMD:-}" ] || exec bash /run/command
+mkdir -p /run/systemd/system && rm -f /.dockerenv # else systemd takes the machine for a container
+printf '%s\n' [Unit] DefaultDependencies=no [Service] 'ExecStart=/bin/bash /run/command' "Environment=PATH=\$PATH HOME=/root TERM=dumb" \\
+    StandardOutput=tty TasksMax=infinity LimitNOFILE=20000 OOMPolicy=continue >/run/systemd/system/command.service
+exec /lib/systemd/systemd --unit=command.service --show-status=no
+# the command
 cd "$PWD" && $command
 echo "ended: \$?"
 sync
@@ -62,8 +70,9 @@ until false; do :; done
 BEGIN
 chmod +x "$work/init"
 (cd "$work" && find init begin order bin modules proc dev lower upper new | cpio -o -H newc --quiet | gzip -1 >"$work/initrd") || exit 1
+read -ra devices <<<"${QEMU_ARGUMENTS:-}"
 timeout "${AT_MOST:-3000}" qemu-system-x86_64 -machine q35 -cpu max -smp 2 -m "${MEMORY:-6G}" -nographic -no-reboot -kernel "$kernel"/boot/vmlinuz-* -initrd "$work/initrd" \
-    -append "console=ttyS0 quiet panic=-1" -nic none -device virtio-rng-pci \
+    -append "console=ttyS0 quiet panic=-1" -nic none -device virtio-rng-pci "${devices[@]}" \
     -fsdev local,id=root,path=/,security_model=none,readonly=on,multidevs=remap -device virtio-9p-pci,fsdev=root,mount_tag=root </dev/null 2>&1 |
     stdbuf -oL tr -d '\r' | sed -un '1,/^Booting from ROM/!p' | tee "$work/said" | grep -av --line-buffered '^ended: '
 status=$(sed -n 's/^ended: //p' "$work/said")

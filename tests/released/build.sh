@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Builds the programs of the released version from the history, once, into the user's cache, and prints their folder. Ends with 77
 # where the history does not have them.
-#   tests/released/build.sh
+#   tests/released/build.sh [COMMIT]     by default the first release
 set -uo pipefail
-commit=eeaf75a
+commit=${1:-eeaf75a}
 programs=(raftstore apiserver controllers scheduler nodeagent netproxy rsctl keelson)
 cd "$(dirname "$0")/../.." || exit 1
 full=$(git rev-parse -q --verify "$commit^{commit}" 2>/dev/null) || { echo "the history does not have the released commit $commit" >&2; exit 77; }
