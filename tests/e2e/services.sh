@@ -111,7 +111,7 @@ until_true 5 "it does" kubectl exec "$own" -- curl -sf -m 1 10.96.200.9
 
 step "the rules are back after nft flush ruleset"
 on_node nft flush ruleset || fail "flush"
-until_true 2 "the Service responds" on_node curl -sf -m 0.2 "$address"
+until_true 2 "the Service responds" on_node curl -sf -m "$((patience * 2))e-1" "$address"
 until_true 2 "127.0.0.1 is guarded" on_node nft list table ip kube-proxy-localnet
 
 step "a client stays with its endpoint"

@@ -48,7 +48,7 @@ static int take_host(const char *given, struct cluster *c, struct err *reterr)
             reterr, ERR_BAD_REQUEST,
             "\"%s\" cannot be the name of a Node (letters, digits, '-' and '.', at most %zu): choose one with --host",
             name, sizeof c->host - 1);
-    (void)snprintf(c->host, sizeof c->host, "%s", name);
+    memcpy(c->host, name, size + 1);
     return 0;
 }
 
