@@ -56,6 +56,7 @@ inside bash -c 'trap "make down" EXIT; make up && export KUBECONFIG=$PWD/.cluste
     kubectl create deployment web --image=keelson/demo:1 && kubectl rollout status deployment/web --timeout=60s' >"$work/log" 2>&1 ||
     fail "make up: $(tail -n 40 "$work/log")"
 grep -q "nothing is left" "$work/log" || fail "make down: $(tail "$work/log")"
+! grep -F -A 5 '[-W' "$work/log" || fail "the compiler warns" # make test does not compile these files again
 echo "  after $SECONDS s"
 
 echo "• make test"
