@@ -137,7 +137,7 @@ lint: ## include direction, banned functions, names of hosts and paths
 	@tools/lint.sh
 
 fmt: ## clang-format every source
-	@git ls-files '*.c' '*.cc' '*.h' | xargs clang-format -i
+	@git ls-files '*.c' '*.cc' '*.h' | xargs clang-format-19 -i
 
 check-all: ## the long checks; PART=name runs one part of at most 30 minutes, PART=list names the parts
 	@tests/check-all $(PART)

@@ -9,7 +9,7 @@
 
 /* For what reads PEM: without a password OpenSSL would ask for one at the terminal, and wait. What is encrypted fails.
  */
-#define PKI_NO_PASSWORD ((void *)(uintptr_t) "")
+#define PKI_NO_PASSWORD ((void *)(uintptr_t)"")
 #define PKI_BACKDATED_S 300 /* clocks of those who judge a certificate may be so late */
 
 /* ERR_TLS: `what`, and the reason that OpenSSL gives. */

@@ -27,7 +27,7 @@ struct cron_jobs {
     struct finished {
         const struct object *object;
         const struct json *tree;
-    } * finished;
+    } *finished;
     size_t finished_count, capacity;
     struct json *active; /* references, as the status lists them */
     int64_t now_s;

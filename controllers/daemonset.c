@@ -170,7 +170,7 @@ static void create(struct daemons *s, struct slice node)
     s->moved = true;
 }
 
-static void delete (struct daemons *s, const struct object *pod, const char *reason, const char *text)
+static void delete(struct daemons *s, const struct object *pod, const char *reason, const char *text)
 {
     s->moved = true;
     if (pod->deleting || !has_room(s))

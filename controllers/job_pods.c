@@ -90,7 +90,7 @@ static bool has_room(struct job *j)
     return !j->plan->cut;
 }
 
-static void delete (struct job *j, const struct object *o)
+static void delete(struct job *j, const struct object *o)
 {
     plan_delete(j->plan, "pods", o->namespace, o->name, o->uid);
     char *message = arena_printf(&j->plan->arena, "Deleted pod: %.*s", SLICE_ARGS(o->name));

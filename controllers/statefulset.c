@@ -122,7 +122,7 @@ static void create(struct stateful *s, int64_t ordinal)
                                            "FailedCreate", failed});
 }
 
-static void delete (struct stateful *s, const struct object *pod, const char *reason)
+static void delete(struct stateful *s, const struct object *pod, const char *reason)
 {
     struct slice set = json_string_at(s->set, "metadata.name");
     if (pod->deleting || !has_room(s))

@@ -358,7 +358,7 @@ static bool check_preemption(struct review *r)
 struct pod_admission_verdict pod_admission_judge(const struct pod *p, const struct pod_admission_node *node,
                                                  struct arena *arena)
 {
-    static bool (*const checks[])(struct review * r) = {
+    static bool (*const checks[])(struct review *r) = {
         check_pressure, check_sysctls, check_os,         check_resources, check_affinity,
         check_ports,    check_taints,  check_preemption, check_apparmor,
     };

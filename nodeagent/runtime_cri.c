@@ -773,7 +773,7 @@ static void cri_cancel(void *impl, struct runtime_call *request)
 
 static void cri_call(void *impl, struct runtime_call *request)
 {
-    static void (*const verbs[])(struct call * c) = {
+    static void (*const verbs[])(struct call *c) = {
         [RUNTIME_SANDBOX_START] = sandbox_start,
         [RUNTIME_SANDBOX_STOP] = sandbox_stop,
         [RUNTIME_POD_REMOVE] = pod_remove,

@@ -477,7 +477,7 @@ bool static_pods_known(const struct static_pods *s) { return s->places[URL] == N
 
 struct static_pods *static_pods_new(const struct static_pods_options *o)
 {
-    static void (*const fires[SOURCES])(struct timer * t) = {read_manifests, read_sent, fetch};
+    static void (*const fires[SOURCES])(struct timer *t) = {read_manifests, read_sent, fetch};
     struct static_pods *s = NEW(struct static_pods);
     s->a = o->agent;
     s->places[FOLDER] = o->folder == NULL ? mem_printf("%s/manifests", s->a->root) : mem_strdup(o->folder);

@@ -26,7 +26,7 @@ struct volume_reclaim_options {
     const char *root;   /* the agent's folder */
     const char *folder; /* of this node's volumes: nothing else is removed */
     const char *self;   /* this program, for its helpers (host.h) */
-};                      /* texts are copied */
+}; /* texts are copied */
 
 struct volume_reclaim *volume_reclaim_new(const struct volume_reclaim_options *o);
 void volume_reclaim_close(struct volume_reclaim *r, void (*closed)(void *arg),

@@ -42,7 +42,7 @@ struct group_list {
     struct listed {
         const struct pod_group *group;
         const struct pod_term *term; /* in lists of terms */
-    } * all;
+    } *all;
     size_t count, capacity;
 };
 

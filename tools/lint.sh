@@ -100,7 +100,7 @@ if git cat-file -e "$released^{commit}" 2>/dev/null; then
     new=$(sources | grep -vxFf <(git diff -M --diff-filter=RMT --name-only "$released"; git ls-tree -r --name-only "$released"))
     of() { grep -E "$1" <<<"$new"; } # a pattern of names
     [ "${LINT_FORMAT:-0}" = 1 ] && formatted=$code || formatted=$(of '\.(c|cc|h)$')
-    xargs -r clang-format --dry-run --Werror <<<"$formatted" 2>&1 | grep 'error:' | complain "formatting: run clang-format -i"
+    xargs -r clang-format-19 --dry-run --Werror <<<"$formatted" 2>&1 | grep 'error:' | complain "formatting: run clang-format-19 -i"
     of '\.c$' | xargs -r -P "$(nproc)" -n 8 sh -c 'clang-tidy --quiet "$@" -- -std=gnu17 -D_GNU_SOURCE -I. 2>/dev/null' _ |
         grep -E 'error:' | sort -u | complain "clang-tidy"
     of '\.cc$' | xargs -r -I{} clang-tidy --quiet {} -- -std=c++17 -I. 2>/dev/null | grep 'error:' | sort -u | complain "clang-tidy"

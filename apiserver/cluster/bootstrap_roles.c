@@ -142,10 +142,7 @@ static const struct rule node_client[] = {
 static const struct rule self_node_client[] = {
     {"certificates.k8s.io", "certificatesigningrequests/selfnodeclient", "create", NULL, NULL}, {0}};
 
-#define EVENTS                                                                                                         \
-    {                                                                                                                  \
-        "core events.k8s.io", "events", "create patch update", NULL, NULL                                              \
-    }
+#define EVENTS {"core events.k8s.io", "events", "create patch update", NULL, NULL}
 #define REVIEWS                                                                                                        \
     {"authentication.k8s.io", "tokenreviews", "create", NULL, NULL},                                                   \
     {                                                                                                                  \
@@ -232,10 +229,7 @@ static const struct rule node[] = {
     {0},
 };
 
-#define SIGNER(name)                                                                                                   \
-    {                                                                                                                  \
-        {"certificates.k8s.io", "signers", "approve", NULL, "kubernetes.io/" name}, { 0 }                              \
-    }
+#define SIGNER(name) {{"certificates.k8s.io", "signers", "approve", NULL, "kubernetes.io/" name}, {0}}
 static const struct rule approve_client[] = SIGNER("kube-apiserver-client"),
                          approve_kubelet[] = SIGNER("kube-apiserver-client-kubelet"),
                          approve_serving[] = SIGNER("kubelet-serving"), approve_legacy[] = SIGNER("legacy-unknown");

@@ -268,9 +268,9 @@ static void judge_choices(const struct judge *j, const struct json *schema, cons
     if (ones != 1)
         fail_choice(j->c, "must validate one and only one schema (oneOf). ", found);
     struct check own;
-    if (not != NULL && complaints(j, not, v, &own) == 0)
+    if (not!= NULL && complaints(j, not, v, &own) == 0)
         fail_choice(j->c, "must not validate the schema (not)", "");
-    if (not != NULL)
+    if (not!= NULL)
         check_clear(&own);
 }
 

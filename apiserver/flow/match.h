@@ -25,10 +25,10 @@ struct flow_rule {
     const struct flow_resources {
         struct flow_words verbs, groups, resources, namespaces;
         bool cluster; /* requests without a namespace too */
-    } * resources;
+    } *resources;
     const struct flow_paths {
         struct flow_words verbs, paths;
-    } * paths;
+    } *paths;
     size_t subject_count, resource_count, path_count;
 };
 

@@ -19,10 +19,11 @@
          .proto = 2,                                                                                                   \
          .flags = FIELD_REQUIRED,                                                                                      \
          .doc = "When it was measured."},                                                                              \
-    {                                                                                                                  \
-        .name = "window", .type = FIELD_DURATION, .proto = 3, .flags = FIELD_REQUIRED,                                 \
-        .doc = "How long until then the use of processors is counted over."                                            \
-    }
+        {.name = "window",                                                                                             \
+         .type = FIELD_DURATION,                                                                                       \
+         .proto = 3,                                                                                                   \
+         .flags = FIELD_REQUIRED,                                                                                      \
+         .doc = "How long until then the use of processors is counted over."}
 
 static const struct column metrics_columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of what was measured."},

@@ -138,7 +138,7 @@ struct store_call {
         struct store_members_result members;
         struct store_leases_result leases;
         struct store_snapshot_part snapshot;
-    };                  /* valid in done, borrowed from `arena` */
+    }; /* valid in done, borrowed from `arena` */
     struct arena arena; /* released by the library after done; copy what must stay */
     void *impl;         /* of the library */
 };

@@ -223,7 +223,7 @@ static void put_names(struct etcd_call *c, struct buf *out, const struct auth *a
 void etcd_users(struct caller *caller, uint64_t id, const struct kv_header *h, const struct auth *a, struct slice name)
 {
     struct etcd_call *c = of_caller(caller);
-    void (*const method)(struct etcd_call * c, struct slice message) = c->method->message;
+    void (*const method)(struct etcd_call *c, struct slice message) = c->method->message;
     const struct auth_user *user = method == etcd_user_get ? auth_user(a, name) : NULL;
     const struct auth_role *role = method == etcd_role_get ? auth_role(a, name) : NULL;
     size_t mark;

@@ -2,10 +2,7 @@
 
 #include "raftstore/etcd/auth_messages.h"
 
-#define FIELD(n, text, kind, ...)                                                                                      \
-    {                                                                                                                  \
-        .number = (n), .name = (text), .type = PROTOBUF_##kind, __VA_ARGS__                                            \
-    }
+#define FIELD(n, text, kind, ...) {.number = (n), .name = (text), .type = PROTOBUF_##kind, __VA_ARGS__}
 
 static const char *const rights[] = {"READ", "WRITE", "READWRITE", NULL};
 static const struct protobuf_field nothing[] = {{0}};

@@ -3,10 +3,7 @@
 #include "raftstore/etcd/auth_messages.h"
 #include "raftstore/etcd/routes.h"
 
-#define FIELD(n, text, kind, ...)                                                                                      \
-    {                                                                                                                  \
-        .number = (n), .name = (text), .type = PROTOBUF_##kind, __VA_ARGS__                                            \
-    }
+#define FIELD(n, text, kind, ...) {.number = (n), .name = (text), .type = PROTOBUF_##kind, __VA_ARGS__}
 
 static const char *const sort_order[] = {"NONE", "ASCEND", "DESCEND", NULL};
 static const char *const sort_target[] = {"KEY", "VERSION", "CREATE", "MOD", "VALUE", NULL};

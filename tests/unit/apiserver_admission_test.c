@@ -8,14 +8,8 @@
 #define DRY "POST " NS "/pods?dryRun=All"
 #define NO "pods \\'p\\' is forbidden: "
 #define RANGE(limits) "{'metadata':{'name':'r'},'spec':{'limits':[" limits "]}}"
-#define MAKE_RANGE(limits)                                                                                             \
-    {                                                                                                                  \
-        "POST " NS "/limitranges", RANGE(limits), 201, ""                                                              \
-    }
-#define DROP_RANGE                                                                                                     \
-    {                                                                                                                  \
-        "DELETE " NS "/limitranges/r", "", 200, ""                                                                     \
-    }
+#define MAKE_RANGE(limits) {"POST " NS "/limitranges", RANGE(limits), 201, ""}
+#define DROP_RANGE {"DELETE " NS "/limitranges/r", "", 200, ""}
 
 /* A pod on its node's network has its ports there; a template says what it says. */
 static void host_ports(void **state)
@@ -166,10 +160,7 @@ static void runtime_classes(void **state)
     expect_all(*state, rows, ARRAY_LEN(rows));
 }
 
-#define LABEL(labels)                                                                                                  \
-    {                                                                                                                  \
-        "PATCH /api/v1/namespaces/default", "{'metadata':{'labels':{" labels "}}}", 200, ""                            \
-    }
+#define LABEL(labels) {"PATCH /api/v1/namespaces/default", "{'metadata':{'labels':{" labels "}}}", 200, ""}
 #define PS "pod-security.kubernetes.io/"
 #define CONTEXT(c) POD(",'securityContext':{" c "}")
 #define GOOD                                                                                                           \

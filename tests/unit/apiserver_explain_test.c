@@ -53,10 +53,9 @@ static void foreign_finalizers_name_their_manager(void **state)
     struct fixture *f = *state;
     expect(f, "POST " NS "/configmaps?fieldManager=operator",
            "{'metadata':{'name':'a','finalizers':['example.com/hold']}}", 201, "");
-    deletes(
-        f, NS "/configmaps/a", "",
-        "finalizer example.com/hold: set by operator at |what still holds it up is told by: kubectl get --raw " BLOCKERS
-            NS "/configmaps/a");
+    deletes(f, NS "/configmaps/a", "",
+            "finalizer example.com/hold: set by operator at |what still holds it up is told by: kubectl get "
+            "--raw " BLOCKERS NS "/configmaps/a");
     expect(f, "GET " BLOCKERS NS "/configmaps/a", "", 200, "\"finalizer\": \"example.com/hold\"");
     expect(f, "GET " BLOCKERS NS "/configmaps/a?pretty=false", "", 200,
            "'needsAction':true,'finalizer':'example.com/hold','removedBy':'operator'");

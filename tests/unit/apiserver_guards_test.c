@@ -145,7 +145,7 @@ static void metrics_for_alerts(void **state)
         "apiserver_client_certificate_expiration_seconds_bucket{le='3600'} 0\n",
         "apiserver_client_certificate_expiration_seconds_bucket{le='7200'} 1\n",
         ("apiserver_request_sli_duration_seconds_bucket{component='apiserver',group='',resource='secrets',scope='"
-        "namespace',subresource='',verb='LIST',version='v1',le='5'} 1\n"),
+         "namespace',subresource='',verb='LIST',version='v1',le='5'} 1\n"),
         "aggregator_unavailable_apiservice{name='v1.example.com'} 1\n",
         "aggregator_unavailable_apiservice_total{name='v1.example.com',reason='ServiceNotFound'} 1\n",
         "kubernetes_build_info{git_version='v1.32.5+keelson',major='1',minor='32'} 1\n",

@@ -14,17 +14,11 @@
     "'resourceRules':[{'apiGroups':[''],'apiVersions':['v1'],'operations':[" operations "],'resources':['" resource    \
     "']}]"
 #define MAPS_RULE "'matchConstraints':{" RULE("'CREATE','UPDATE'", "configmaps") "}"
-#define MAKE(spec)                                                                                                     \
-    {                                                                                                                  \
-        "POST " POLICIES, "{'metadata':{'name':'p'},'spec':{" spec "}}", 201, ""                                       \
-    }
+#define MAKE(spec) {"POST " POLICIES, "{'metadata':{'name':'p'},'spec':{" spec "}}", 201, ""}
 #define BIND(spec)                                                                                                     \
-    {                                                                                                                  \
-        "POST " BINDINGS, "{'metadata':{'name':'b'},'spec':{'policyName':'p','validationActions':['Deny']" spec "}}",  \
-            201, ""                                                                                                    \
-    }
-#define DROP                                                                                                           \
-    {"DELETE " POLICIES "/p", "", 200, ""}, { "DELETE " BINDINGS "/b", "", 200, "" }
+    {"POST " BINDINGS, "{'metadata':{'name':'b'},'spec':{'policyName':'p','validationActions':['Deny']" spec "}}",     \
+     201, ""}
+#define DROP {"DELETE " POLICIES "/p", "", 200, ""}, {"DELETE " BINDINGS "/b", "", 200, ""}
 #define DRY "POST " MAPS "?dryRun=All"
 #define DENIED "configmaps \\'m\\' is forbidden: ValidatingAdmissionPolicy ~p~ with binding ~b~ denied request: "
 
@@ -283,22 +277,10 @@ static void cancel(void *impl, struct http_call *c) { (void)impl, (void)c; }
 
 #define JUDGES REG "/validatingwebhookconfigurations"
 #define CHANGERS REG "/mutatingwebhookconfigurations"
-#define MAKE_JUDGES(hooks)                                                                                             \
-    {                                                                                                                  \
-        "POST " JUDGES, "{'metadata':{'name':'w'},'webhooks':[" hooks "]}", 201, ""                                    \
-    }
-#define MAKE_CHANGERS(hooks)                                                                                           \
-    {                                                                                                                  \
-        "POST " CHANGERS, "{'metadata':{'name':'w'},'webhooks':[" hooks "]}", 201, ""                                  \
-    }
-#define DROP_JUDGES                                                                                                    \
-    {                                                                                                                  \
-        "DELETE " JUDGES "/w", "", 200, ""                                                                             \
-    }
-#define DROP_CHANGERS                                                                                                  \
-    {                                                                                                                  \
-        "DELETE " CHANGERS "/w", "", 200, ""                                                                           \
-    }
+#define MAKE_JUDGES(hooks) {"POST " JUDGES, "{'metadata':{'name':'w'},'webhooks':[" hooks "]}", 201, ""}
+#define MAKE_CHANGERS(hooks) {"POST " CHANGERS, "{'metadata':{'name':'w'},'webhooks':[" hooks "]}", 201, ""}
+#define DROP_JUDGES {"DELETE " JUDGES "/w", "", 200, ""}
+#define DROP_CHANGERS {"DELETE " CHANGERS "/w", "", 200, ""}
 
 static void webhooks(void **state)
 {

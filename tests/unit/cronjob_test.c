@@ -216,8 +216,10 @@ static void first_due(void **state)
     struct json_doc *d = json_doc_new();
     struct json *o;
     (void)state;
-    assert_ok(json_parse(d, SLICE("{\"metadata\":{\"creationTimestamp\":\"2026-01-01T12:00:00Z\"},"
-                                  "\"spec\":{\"schedule\":\"0 3 * * *\",\"timeZone\":\"Europe/Berlin\"}}"), &o, NULL));
+    assert_ok(json_parse(d,
+                         SLICE("{\"metadata\":{\"creationTimestamp\":\"2026-01-01T12:00:00Z\"},"
+                               "\"spec\":{\"schedule\":\"0 3 * * *\",\"timeZone\":\"Europe/Berlin\"}}"),
+                         &o, NULL));
     assert_int_equal(cron_job_first_due(o), us_of("2026-01-02T02:00:00Z") / 1000000);
     json_set_str(d, json_get(o, "spec"), "timeZone", "Nowhere");
     assert_int_equal(cron_job_first_due(o), 0);

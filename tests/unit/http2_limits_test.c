@@ -329,10 +329,7 @@ static const struct offence {
     enum http2_limit limit;
     size_t memory_mib; /* the simulated network's copy of what was sent included */
 } offences[] = {
-#define ROW(commit, ...)                                                                                               \
-    {                                                                                                                  \
-#commit, commit, __VA_ARGS__                                                                                   \
-    }
+#define ROW(commit, ...) {#commit, commit, __VA_ARGS__}
     ROW(many_streams, GREETS, STREAM, NGHTTP2_REFUSED_STREAM, HTTP2_LIMIT_STREAMS, 16),
     ROW(many_streams, KNOWS_SETTINGS, CONNECTION, NGHTTP2_PROTOCOL_ERROR, HTTP2_LIMIT_STREAMS, 16),
     ROW(begun_and_reset, KNOWS_SETTINGS, CONNECTION, CALM, HTTP2_LIMIT_RESETS, 8),
@@ -845,14 +842,8 @@ static void every_bound_is_met(void **state)
             fail_msg("no test meets %s on both fronts", names[i]);
 }
 
-#define ON_STORE(test)                                                                                                 \
-    {                                                                                                                  \
-#test " (store)", test, setup_store, teardown, NULL                                                            \
-    }
-#define ON_SERVER(test)                                                                                                \
-    {                                                                                                                  \
-#test " (server)", test, setup_server, teardown, NULL                                                          \
-    }
+#define ON_STORE(test) {#test " (store)", test, setup_store, teardown, NULL}
+#define ON_SERVER(test) {#test " (server)", test, setup_server, teardown, NULL}
 #define ON_BOTH(test) ON_STORE(test), ON_SERVER(test)
 
 int main(void)

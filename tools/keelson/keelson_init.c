@@ -19,10 +19,8 @@
 #define ROLE_OF "\"roleRef\":{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":\"ClusterRole\",\"name\":"
 #define GROUP "\"subjects\":[{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":\"Group\",\"name\":"
 #define BINDING(name, role, group)                                                                                     \
-    {                                                                                                                  \
-        RBAC "clusterrolebindings",                                                                                    \
-            "{\"metadata\":{\"name\":\"" name "\"}," ROLE_OF "\"" role "\"}," GROUP "\"" group "\"}]}"                 \
-    }
+    {RBAC "clusterrolebindings",                                                                                       \
+     "{\"metadata\":{\"name\":\"" name "\"}," ROLE_OF "\"" role "\"}," GROUP "\"" group "\"}]}"}
 
 /* What hosts may do who join, and nodes afterwards. */
 static const struct {
