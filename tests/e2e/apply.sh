@@ -93,7 +93,8 @@ Y
 folder=$(dirname "$(readlink -f "$found")")
 for release in 1.27 1.30 1.32 1.33; do
     program=$folder/kubectl.$release
-    [ -x "$program" ] || fail "kubectl $release is missing beside $found"
+    [ "$release" != 1.32 ] || program=$kubectl_program
+    [ -x "$program" ] || { echo "  kubectl $release is not installed beside $found: left out" && continue; }
     step "kubectl $release"
     name=web-${release/./-} key=deployments/$ns/web-${release/./-}
     sed "s/name: web,/name: $name,/" "$work/web.yaml" >"$work/$name.yaml"

@@ -11,7 +11,7 @@ pki=$work/pki
 mkdir "$pki"
 cp "$CLUSTER_DIR"/pki/{ca.crt,ca.key,admin.crt,admin.key,service-account.key} "$pki"
 
-certificate() { # name, authority, subject, days (negative: over since then)
+certificate() { # name, authority, subject, days (0: expired at once)
     openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj "$3" -keyout "$pki/$1.key" -out "$pki/$1.csr" 2>/dev/null &&
         openssl x509 -req -in "$pki/$1.csr" -CA "$pki/$2.crt" -CAkey "$pki/$2.key" -CAcreateserial -days "$4" -out "$pki/$1.crt" \
             -extfile <(printf 'extendedKeyUsage=clientAuth\n') 2>/dev/null || fail "certificate $1"
@@ -20,7 +20,7 @@ openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -su
     -keyout "$pki/other-ca.key" -out "$pki/other-ca.crt" 2>/dev/null || fail "another authority"
 certificate jane ca /CN=jane 2
 certificate foreign other-ca /O=system:masters/CN=kubernetes-admin 2
-certificate expired ca /O=system:masters/CN=kubernetes-admin -1
+certificate expired ca /O=system:masters/CN=kubernetes-admin 0
 
 base64_url() { openssl base64 -A | tr '+/' '-_' | tr -d '='; }
 # An ECDSA signature as JSON Web Signatures have it (RFC 7518, section 3.4): both numbers with 32 bytes, not DER.

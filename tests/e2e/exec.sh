@@ -4,6 +4,7 @@
 . "$(dirname "$0")/lib.sh"
 [ "$(id -u)" = 0 ] || fail "this story needs root (network namespaces, containers)"
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
+unset KUBECTL_REMOTE_COMMAND_WEBSOCKETS
 clients=()
 for version in 27 29 31 33; do # SPDY up to 1.30; from 1.29 on v5 is offered first
     client=$(dirname "$kubectl_program")/kubectl.1.$version

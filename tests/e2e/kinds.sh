@@ -4,7 +4,9 @@
 . "$(dirname "$0")/lib.sh"
 step "up"
 one_master
-old_kubectl() { "$(dirname "$kubectl_program")/kubectl.1.27" "$@"; }
+old_program=$(dirname "$kubectl_program")/kubectl.1.27
+[ -x "$old_program" ] || { echo "  kubectl 1.27 is not installed beside $found: $kubectl_program runs in its place" && old_program=$kubectl_program; }
+old_kubectl() { "$old_program" "$@"; }
 
 step "created by name"
 for program in kubectl old_kubectl; do

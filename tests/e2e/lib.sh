@@ -17,6 +17,8 @@ found=$(command -v kubectl) || { echo "FAILED: kubectl is missing: run make deps
 kubectl_program=$(dirname "$(readlink -f "$found")")/kubectl.1.32
 [ -x "$kubectl_program" ] || kubectl_program=$found
 kubectl() { GOMAXPROCS=1 GOGC=400 "$kubectl_program" "$@"; } # a story calls it hundreds of times, each for less than a tenth of a second
+# kubectl before 1.34 starts to read a WebSocket before it has created its streams, and on a busy machine loses a quick command's output.
+export KUBECTL_REMOTE_COMMAND_WEBSOCKETS=false
 patience=${E2E_PATIENCE:-1} # 20: the stories wait twenty times as long, on a machine that is emulated
 keelson() { # what a story kills stays dead until it starts it again
     local verb=$1 tries=$patience status

@@ -8,7 +8,7 @@ port=24100
 authority ca
 authority other
 for name in member root reader nobody; do certificate $name ca 2; done
-certificate late ca -1
+certificate late ca 0
 certificate stranger other 2
 tls=(--ca "$dir/ca.crt" --cert "$dir/member.crt" --key "$dir/member.key" --roles "cn:root=all,cn:member=member,cn:reader=read:pub/")
 plan 3
