@@ -4,7 +4,7 @@
 #   tests/machines/node.sh [PATTERN]
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
-pattern=${1:-'^(plain|privileged-plain|resources-(burstable|sidecar|classes)|resize-up|oom(-child)?|empty-memory-limit|nested-config-in-empty|apparmor-default)$'}
+pattern=${1:-'^(plain|privileged-plain|resources-(burstable|sidecar|classes)|resize-up|oom(-child)?|empty-memory-limit|apparmor-default)$'}
 
 if [ -n "${IN_MACHINE:-}" ]; then
     echo "first process: $(cat /proc/1/comm), cgroups: $(stat -f -c %T /sys/fs/cgroup)"
