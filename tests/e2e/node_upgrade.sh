@@ -23,7 +23,7 @@ spec:
   - name: main
     image: test/named:1
     command: [sh, -c, "until rm /scratch/stop 2>/dev/null; do sleep 0.2; done"]
-    resources: {limits: {cpu: 500m, memory: 32Mi}}
+    resources: {limits: {cpu: 200m, memory: 32Mi}}
     volumeMounts: [{name: host, mountPath: /host}, {name: scratch, mountPath: /scratch}, {name: conf, mountPath: /conf}]
 YAML
     until_true 30 "$1 runs" running "name=$1" 1
@@ -48,7 +48,7 @@ cp --remove-destination "$ours/nodeagent" "$bin/nodeagent"
 kill_agent
 until_true 30 "exec works" kubectl exec reader -- true
 expect "a command has its container's group" "^0$" "$(inside reader 'id -G')"
-kubectl patch pod reader --subresource resize -p '{"spec": {"containers": [{"name": "main", "resources": {"limits": {"cpu": "600m", "memory": "64Mi"}, "requests": {"cpu": "600m", "memory": "64Mi"}}}]}}' >/dev/null ||
+kubectl patch pod reader --subresource resize -p '{"spec": {"containers": [{"name": "main", "resources": {"limits": {"cpu": "300m", "memory": "64Mi"}, "requests": {"cpu": "300m", "memory": "64Mi"}}}]}}' >/dev/null ||
     fail "resize"
 cgroup=$(tag | sed 's/^kn/keelson-/')/node-1/kubepods/pod$(kubectl get pod reader -o 'jsonpath={.metadata.uid}')/main
 until_true 20 "the kernel has the new limit" grep -qsx 67108864 "/sys/fs/cgroup/memory/$cgroup/memory.limit_in_bytes" "/sys/fs/cgroup/$cgroup/memory.max"
