@@ -15,7 +15,7 @@ struct proc_exit {
 struct proc_run {
     const char *const *argv;       /* argv[0] is looked up on PATH; NULL-terminated; borrowed until done */
     const char *const *environment; /* NULL: the caller's own */
-    struct slice input;            /* written to its standard input; borrowed until done */
+    struct slice input;            /* written to its standard input; borrowed until done. Without data that is /dev/null */
     int stdout_fd, stderr_fd;      /* inherited when >= 0 (0 is not a valid value here); -1 captures into output / errors */
     unsigned timeout_ms;           /* SIGKILL after it; 0 means none */
     void (*done)(struct proc_run *run, int status, const struct proc_exit *exit); /* status: 0 or why it did not start */

@@ -229,7 +229,7 @@ static void ends_close(int fds[PIPE_COUNT])
 
 static int ends_open(const struct proc_run *request, struct ends *ends)
 {
-    bool want[PIPE_COUNT] = {request->input.size > 0, request->stdout_fd <= 0, request->stderr_fd <= 0};
+    bool want[PIPE_COUNT] = {request->input.data != NULL, request->stdout_fd <= 0, request->stderr_fd <= 0};
     for (int i = 0; i < PIPE_COUNT; i++)
         ends->ours[i] = ends->theirs[i] = -1;
     for (int i = 0; i < PIPE_COUNT; i++) {

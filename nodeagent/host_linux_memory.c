@@ -10,6 +10,7 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include "common/json.h"
@@ -25,9 +26,12 @@ static int memory_mount(const char *path, unsigned long flags, const char *optio
     return 0;
 }
 
-/* Swap would put secrets on disk. Kernels before 6.4 do not know the option. */
+/* Swap would put secrets on disk. Kernels before 6.4 do not know the option, and would log an error for every pod. */
 static int unswappable_mount(const char *path, unsigned long flags, const char *options, struct err *reterr)
 {
+    struct utsname kernel;
+    if (uname(&kernel) != 0 || strverscmp(kernel.release, "6.4") < 0)
+        return memory_mount(path, flags, options, reterr);
     char *with = mem_printf("%s,noswap", options);
     const int rv = memory_mount(path, flags, with, NULL);
     mem_free(with);

@@ -141,6 +141,20 @@ static bool is_wanted(const struct logs_entry *entry, const struct logs_options 
     return o->since_us == 0 || (time_parse(entry->time, &at_us) == 0 && at_us >= o->since_us);
 }
 
+/* containerd leaves out trailing zeros; clients get nine digits after the seconds. */
+static void time_print(struct slice time, struct buf *out)
+{
+    const size_t seconds_end = MIN(time.size, strlen("2006-01-02T15:04:05"));
+    struct slice zone = slice_from(time, seconds_end + (seconds_end < time.size && time.data[seconds_end] == '.'));
+    buf_printf(out, "%.*s.", (int)seconds_end, time.data);
+    for (int i = 0; i < 9; i++) {
+        const bool has_digit = zone.size > 0 && zone.data[0] >= '0' && zone.data[0] <= '9';
+        buf_append_slice(out, has_digit ? slice_of(zone.data, 1) : SLICE("0"));
+        zone = slice_from(zone, has_digit);
+    }
+    buf_printf(out, "%.*s ", SLICE_ARGS(zone));
+}
+
 void logs_render(struct slice *rest, struct logs_options *o, struct buf *out)
 {
     struct logs_entry entry;
@@ -150,7 +164,7 @@ void logs_render(struct slice *rest, struct logs_options *o, struct buf *out)
             continue;
         size_t from = out->size;
         if (o->timestamps && !o->in_line)
-            buf_printf(out, "%.*s ", SLICE_ARGS(entry.time));
+            time_print(entry.time, out);
         buf_append_slice(out, entry.text);
         o->in_line = entry.partial;
         if (!entry.partial)

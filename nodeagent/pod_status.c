@@ -134,7 +134,7 @@ static void put_mounts(struct builder *b, const struct pod_container *c, struct 
         json_set_str(b->d, mount, "mountPath", m->given_path);
         if (m->read_only)
             json_set_bool(b->d, mount, "readOnly", true);
-        if (m->read_only && (can_recurse || m->recursive != POD_RECURSIVE_ALWAYS))
+        if (m->read_only)
             json_set_str(b->d, mount, "recursiveReadOnly", can_recurse && m->recursive != POD_RECURSIVE_NEVER ? "Enabled" : "Disabled");
         json_append(mounts, mount);
     }

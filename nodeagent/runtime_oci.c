@@ -780,7 +780,8 @@ static void container_exec(struct call *c)
     c->w.argv[n] = NULL;
     timer_init(&c->timer, on_exec_timeout);
     loop_timer_start(&c->rt->env->loop, &c->timer, c->w.request->timeout_ms);
-    c->w.run = (struct proc_run){.argv = c->w.argv, .stdout_fd = -1, .stderr_fd = -1,
+    /* An empty pipe: crun gives the standard input to the container's user, which must not happen to the node's /dev/null. */
+    c->w.run = (struct proc_run){.argv = c->w.argv, .input = SLICE(""), .stdout_fd = -1, .stderr_fd = -1,
                                .timeout_ms = c->w.request->timeout_ms + EXEC_KILL_MS, .done = on_exec_done, .data = c};
     proc_run(&c->rt->env->proc, &c->w.run);
 }

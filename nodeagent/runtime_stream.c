@@ -160,10 +160,13 @@ static void exec_start(struct stream *s, const char *uid, const char *container)
     s->argv[n++] = id;
     s->argv[n] = NULL;
     ASSERT(n < ARRAY_LEN(s->argv));
-    s->session = (struct proc_session){.argv = s->argv, .folder = s->folder, .input = s->request->input,
+    const bool is_empty = !s->request->input && !s->request->terminal; /* a pipe, not /dev/null: see container_exec */
+    s->session = (struct proc_session){.argv = s->argv, .folder = s->folder, .input = s->request->input || is_empty,
                                        .terminal = s->request->terminal, .on_output = on_output, .on_drained = on_drained,
                                        .done = on_session_done, .data = s};
     proc_session_start(&s->rt->env->proc, &s->session);
+    if (is_empty)
+        proc_session_input_end(&s->rt->env->proc, &s->session);
 }
 
 /* --- a port --- */

@@ -36,6 +36,11 @@ const holds = (pod, type) => pod.status.conditions?.some(c => c.type === type &&
 const isStuck = status => status.state.waiting && !['ContainerCreating', 'PodInitializing'].includes(status.state.waiting.reason);
 const terminated = pod => ['Succeeded', 'Failed'].includes(pod.status.phase) && !holds(pod, 'PodReadyToStartContainers') && !statuses(pod).some(s => s.state.running);
 const cannotRun = pod => terminated(pod) || (statuses(pod).length > 0 && statuses(pod).every(isStuck));
+// The log lags behind the probe's result. A redirect to a path makes two requests.
+async function isLogged(pod, run) {
+    const path = pod.spec.containers[0].readinessProbe.httpGet?.path, log = (await run.log('main')).bytes.toString();
+    return log.includes('waiting\t') && log.split('request\t').length > (path === undefined ? 0 : /^\/30\d\/\//.test(path) ? 2 : 1);
+}
 const moments = {
     default: cannotRun,
     terminated,
@@ -47,11 +52,11 @@ const moments = {
             return cannotRun(pod);
         return (await Promise.all(running.map(s => run.log(s.name)))).every(log => log.bytes.includes('waiting\t'));
     },
-    ready: pod => holds(pod, 'Ready'),
+    ready: async (pod, run) => holds(pod, 'Ready') && await isLogged(pod, run),
     restarted: (pod, run) => statuses(pod)[0]?.restartCount > 0 && moments.waiting(pod, run),
     async event(pod, run, reason) {
         const events = await run.ask('GET', `/api/v1/namespaces/default/events?fieldSelector=involvedObject.uid=${pod.metadata.uid},reason=${reason}`);
-        const event = events.json().items[0], isShown = reason === 'Unhealthy' ? statuses(pod)[0]?.started : statuses(pod).length > 0;
+        const event = events.json().items[0], isShown = reason === 'Unhealthy' ? statuses(pod)[0]?.started && await isLogged(pod, run) : statuses(pod).length > 0;
         if (event)
             run.facts[`event ${reason}`] = event.message;
         return event && isShown;

@@ -235,7 +235,8 @@ pod('streams-tty-term', {image: {Env: ['TERM=vt100']}, main: {tty: true}});
 const queries = ['timestamps=true', 'tailLines=0', 'tailLines=1', 'tailLines=2', 'limitBytes=5'].map(query => ['log', query]);
 each('log', {
     empty: '', 'no-newline': 'out DONE', lines: 'out a%0a%0ab%0ac', returns: 'out a%0d%0ab%0dc%0a', binary: 'out %00%ff%1b%0a%c3', stderr: 'out a%0a;sleep 500;err b%0a;sleep 500;out c%0a',
-    long: 'out 40000*x;out %0aend%0a', 'one-buffer': 'out 16384*x;out %0a', 'one-buffer-cut': 'out 16384*x', many: 'out 20000*line%0a',
+    long: 'out 40000*x;out %0aend%0a', 'one-buffer': 'out 16384*x;out %0a', 'one-buffer-cut': 'out 16384*x',
+    many: 'out 20000*line%0a;sleep 3000', // containerd 1.6 drops what it has not read when the container exits
 }, steps => ({probe: `quiet;${steps}`, then: queries}));
 pod('log-tty', {main: {tty: true}, probe: 'quiet;out a%0ab'});
 each('exit', {one: 'exit 1', large: 'exit 255', 'like-killed': 'exit 137', crash: 'crash'}, steps => ({probe: `quiet;${steps}`}));

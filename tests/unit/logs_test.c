@@ -38,6 +38,10 @@ static void a_line_in_parts_has_one_timestamp_and_no_return(void **state)
     struct slice rest = buf_slice(&file);
     logs_render(&rest, &o, &out);
     assert_string_equal(out.data, "1970-01-01T00:00:00.000000000Z ab\rc\n");
+    buf_reset(&out);
+    rest = SLICE("2026-01-01T00:00:00.12Z stdout F a\n2026-01-01T00:00:00+01:00 stdout F b\n"); /* as containerd writes */
+    logs_render(&rest, &o, &out);
+    assert_string_equal(out.data, "2026-01-01T00:00:00.120000000Z a\n2026-01-01T00:00:00.000000000+01:00 b\n");
     buf_release(&file);
     buf_release(&out);
     logs_framer_release(&f);

@@ -561,6 +561,9 @@ static void image_settings_and_limits_are_seen(void **state)
                "\"volumeMounts\":[{\"name\":\"in\",\"mountPath\":\"/app/conf\"},{\"name\":\"out\",\"mountPath\":\"/app/\"}]},"
                "{\"name\":\"privileged\",\"image\":\"keelson/demo:1\",\"command\":[\"test\",\"-c\",\"/dev/kmsg\"],\"securityContext\":{\"privileged\":true}},"
                "{\"name\":\"unknown\",\"image\":\"test/unknown:1\"},{\"name\":\"fifo\",\"image\":\"test/fifo:1\"},{\"name\":\"huge\",\"image\":\"test/huge:1\"}]}");
+    struct host_facts host;
+    assert_ok(host_facts(f->root, &host, NULL));
+    f->pod->containers[0].apparmor = host.apparmor ? "" : NULL; /* RuntimeDefault must let the stop signal through */
     struct runtime_call sandbox = {.verb = RUNTIME_SANDBOX_START}, term = {.verb = RUNTIME_CONTAINER_SIGNAL, .signal = 15};
     assert_ok(call_it(f, &sandbox));
     start(f, 0, 0, sandbox.address);
@@ -568,6 +571,7 @@ static void image_settings_and_limits_are_seen(void **state)
     assert_ok(exec_in(f, "cd /sys/fs/cgroup; cat memory.max memory/memory.limit_in_bytes | grep -x 67108864"));
     assert_ok(exec_in(f, "cd /sys/fs/cgroup; cat pids.max pids/pids.max | grep -x max"));
     assert_ok(exec_in(f, "test $(cat /proc/self/oom_score_adj) = $(cat /proc/1/oom_score_adj)"));
+    assert_ok(exec_in(f, "test -p /dev/stdin && cat")); /* crun would give the node's /dev/null to the user */
     assert_ok(exec_in(f, "test $(stat -fc %T /app/conf) = tmpfs"));
     assert_ok(exec_in(f, "grep -x 0 /proc/sys/net/ipv4/ip_unprivileged_port_start"));
     assert_ok(exec_in(f, "grep seed /data/seed && touch /data/new && until test -e /data/up; do sleep 0.01; done"));
@@ -587,6 +591,26 @@ static void image_settings_and_limits_are_seen(void **state)
         assert_int_equal(start_status(f, 2 + i), ERR_UNAVAILABLE);
         assert_string_equal(f->err.message, refusals[i]);
     }
+    stop_and_remove(f);
+}
+
+/* tests/machines/node.sh runs it on a machine with swap and cgroup v2. */
+static void the_memory_limit_holds_after_a_resize(void **state)
+{
+    struct fixture *f = *state;
+    pod_use(f, "{\"containers\":[{\"name\":\"a\",\"image\":\"keelson/demo:1\",\"resources\":{\"limits\":{\"memory\":\"16Mi\"}},\"command\":[\"sh\",\"-c\","
+               "\"until test -e /tmp/go; do sleep 0.05; done; sleep 0.3; head -c 67108864 /dev/zero | tail >/dev/null; sleep 0.5\"]}]}");
+    struct runtime_call sandbox = {.verb = RUNTIME_SANDBOX_START}, resize = {.verb = RUNTIME_CONTAINER_RESIZE};
+    struct runtime_call lift = {.verb = RUNTIME_POD_LIMITS, .unlimited = true};
+    assert_ok(call_it(f, &sandbox));
+    start(f, 0, 0, sandbox.address);
+    f->pod->containers[0].has.memory_limit_bytes = 32 << 20;
+    assert_ok(call_it(f, &lift));
+    assert_ok(call_it(f, &resize));
+    assert_ok(exec_in(f, "cd /sys/fs/cgroup; cat memory.max memory/memory.limit_in_bytes | grep -x 33554432 && touch /tmp/go"));
+    wait_end(f);
+    assert_true(f->exit.oom_killed);
+    assert_int_equal(f->exit.code, host_cgroup_version() == 2 ? 137 : 0); /* the whole container, or only `tail` */
     stop_and_remove(f);
 }
 
@@ -870,6 +894,7 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(unused_images_make_room, setup_small, teardown),
         cmocka_unit_test_setup_teardown(the_log_is_the_message, setup, teardown),
         cmocka_unit_test_setup_teardown(image_settings_and_limits_are_seen, setup_configured, teardown),
+        cmocka_unit_test_setup_teardown(the_memory_limit_holds_after_a_resize, setup, teardown),
         cmocka_unit_test_setup_teardown(dev_shm_is_shared, setup, teardown),
         cmocka_unit_test_setup_teardown(secrets_are_in_memory_only, setup, teardown),
         cmocka_unit_test_setup_teardown(claims_outlive_their_pods, setup, teardown),
