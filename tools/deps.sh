@@ -34,7 +34,7 @@ peer="golang-etcd-server-dev golang-go iperf3"
 want="$build $run"
 [ "$what" = run ] || want="$want $tests"
 [ "$what" != bench ] || want="$want $peer"
-[ "$what" != long ] || want="$want user-mode-linux nfs-ganesha-vfs nfs-common kmod qemu-system-x86 cpio python3-dnspython ipvsadm bind9-dnsutils"
+[ "$what" != long ] || want="$want user-mode-linux nfs-ganesha-vfs nfs-common kmod qemu-system-x86 apparmor cpio python3-dnspython ipvsadm bind9-dnsutils"
 command -v kubectl >/dev/null || want="$want kubernetes-client"
 [ "$what" = run ] || command -v containerd >/dev/null || want="$want containerd runc" # not in place of another maker's
 if [ "$what" != run ]; then
