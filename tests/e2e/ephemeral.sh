@@ -12,6 +12,9 @@ if [ "$(id -u)" = 0 ]; then
     chmod 711 "$work"
 fi
 as_user() { "${user[@]}" env HOME="$home" TMPDIR="$home" "$@"; }
+if ! as_user test -x "$bin/keelson"; then # a clone in root's home directory
+    mkdir "$work/bin" && cp "$bin"/{keelson,raftstore,apiserver,controllers,scheduler,nodeagent,netproxy,rsctl} "$work/bin" && bin=$work/bin
+fi
 as_user test -x "$bin/keelson" || fail "$bin cannot be read by others"
 
 # A process that wants a cluster, and may die without a word: $1 names its files.
