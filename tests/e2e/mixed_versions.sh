@@ -90,7 +90,7 @@ end_loads() { # none failed, and all is there
     # Every other client stays with one member, also while that is away.
     said=$(grep -E ':process [0-9]*[02468], :type :(fail|info), :f :add' "$work/keys.edn") && fail "$(grep -c . <<<"$said") keys were not written: $(head -n 3 <<<"$said")"
     [ ! -s "$work/failed" ] || fail "$(grep -c . "$work/failed") writes failed: $(head -n 5 "$work/failed")"
-    [ "$(kubectl get configmaps -o name | grep -c load-)" = "$(cat "$work"/written.api.* | paste -sd+ | bc)" ] || fail "an object is lost"
+    [ "$(kubectl get configmaps -o name | grep -c load-)" = "$(($(cat "$work"/written.api.* | paste -sd+)))" ] || fail "an object is lost"
     expect "the last label" "^$(cat "$work/written.kubectl")$" "$(kubectl get namespace default -o 'jsonpath={.metadata.labels.load}')"
     [ "$(rsctl get --prefix load/ --count-only)" = "$(cat "$work/written.store")" ] || fail "a key is lost: $(rsctl get --prefix load/ --count-only) of $(cat "$work/written.store")"
     echo "  $(cat "$work"/written.api.* | paste -sd+ | bc) objects, $(cat "$work/written.kubectl") labels by kubectl and $(($(cat "$work/written.store") + $(grep -c ':type :ok, :f :add' "$work/keys.edn"))) keys written, none failed, none lost"
