@@ -93,7 +93,7 @@ end_loads() { # none failed, and all is there
     [ "$(kubectl get configmaps -o name | grep -c load-)" = "$(($(cat "$work"/written.api.* | paste -sd+)))" ] || fail "an object is lost"
     expect "the last label" "^$(cat "$work/written.kubectl")$" "$(kubectl get namespace default -o 'jsonpath={.metadata.labels.load}')"
     [ "$(rsctl get --prefix load/ --count-only)" = "$(cat "$work/written.store")" ] || fail "a key is lost: $(rsctl get --prefix load/ --count-only) of $(cat "$work/written.store")"
-    echo "  $(cat "$work"/written.api.* | paste -sd+ | bc) objects, $(cat "$work/written.kubectl") labels by kubectl and $(($(cat "$work/written.store") + $(grep -c ':type :ok, :f :add' "$work/keys.edn"))) keys written, none failed, none lost"
+    echo "  $(($(cat "$work"/written.api.* | paste -sd+))) objects, $(cat "$work/written.kubectl") labels by kubectl and $(($(cat "$work/written.store") + $(grep -c ':type :ok, :f :add' "$work/keys.edn"))) keys written, none failed, none lost"
     kubectl delete configmaps --all --wait=false >/dev/null && rsctl del --prefix load/ >/dev/null && rsctl del --prefix jepsen/ >/dev/null || fail "clean up"
     [ "$(pod)" = "$was" ] || fail "the pod was started anew: $(pod), not $was"
 }
