@@ -50,7 +50,7 @@ for deb in "$work"/debs/*.deb; do
         --exclude './usr/lib/postgresql/*/lib/llvmjit*'
 done
 bin=$(cd "$root" && echo usr/lib/postgresql/*/bin)
-ln -sf "/$bin"/* "$root/usr/bin/"
+for program in "$root/$bin"/*; do ln -sf "${program#"$root"}" "$root/usr/bin/"; done
 mkdir -p "$root/data" "$root/run/postgresql" "$root/var"
 ln -sfn ../run "$root/var/run"
 chmod 1777 "$root/data" "$root/run/postgresql"
