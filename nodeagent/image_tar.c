@@ -13,14 +13,14 @@
 #define LIBRARY "libarchive.so.13"
 #define READ_BYTES 65536
 
-#define FUNCTIONS(X)                                                                                                   \
-    X(read_new)                                                                                                        \
-    X(read_free)                                                                                                       \
-    X(read_open_fd) X(read_next_header) X(read_data_block) X(error_string) X(read_support_format_tar)                  \
-        X(read_support_format_empty) X(read_support_filter_gzip) X(read_support_filter_zstd) X(read_support_filter_xz) \
-            X(read_support_filter_bzip2) X(entry_pathname) X(entry_hardlink) X(entry_symlink) X(entry_mode)            \
-                X(entry_uid) X(entry_gid) X(entry_mtime) X(entry_mtime_nsec) X(entry_rdev) X(entry_size)               \
-                    X(entry_xattr_reset) X(entry_xattr_next)
+/* clang-format off */
+#define FUNCTIONS(X) \
+    X(read_new) X(read_free) X(read_open_fd) X(read_next_header) X(read_data_block) X(error_string) \
+    X(read_support_format_tar) X(read_support_format_empty) X(read_support_filter_gzip) \
+    X(read_support_filter_zstd) X(read_support_filter_xz) X(read_support_filter_bzip2) X(entry_pathname) \
+    X(entry_hardlink) X(entry_symlink) X(entry_mode) X(entry_uid) X(entry_gid) X(entry_mtime) X(entry_mtime_nsec) \
+    X(entry_rdev) X(entry_size) X(entry_xattr_reset) X(entry_xattr_next)
+/* clang-format on */
 
 struct image_tar {
     struct archive *archive;
