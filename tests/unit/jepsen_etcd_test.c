@@ -27,6 +27,7 @@ struct fixture {
     struct store_call call;
     int status;
     bool refused;
+    bool connected, client_closed; /* the server has room for one connection */
 };
 
 /* --- a server that ends each call as it is told --- */
@@ -69,14 +70,21 @@ static void on_read(struct net_conn *c, struct slice bytes)
 static void on_drain(struct net_conn *c) { http2_serving_drained(&((struct fixture *)c->data)->serving); }
 static void on_close(struct net_conn *c, const struct err *why)
 {
+    struct fixture *f = c->data;
     (void)why;
-    http2_serving_end(&((struct fixture *)c->data)->serving);
+    http2_serving_end(&f->serving);
+    f->connected = false;
+    if (f->client_closed)
+        uv_env_stop(f->uv);
 }
 
 static struct net_conn *accept_one(struct net_listener *l)
 {
     static const struct net_conn_callbacks callbacks = {on_open, on_read, on_close, on_drain, NULL};
     struct fixture *f = l->data;
+    if (f->connected)
+        return NULL;
+    f->connected = true;
     f->conn = (struct net_conn){.callbacks = &callbacks, .data = f};
     f->serving = (struct http2_serving){.begin = begin, .over = over};
     http2_serving_begin(&f->serving, f->env, &f->conn);
@@ -110,7 +118,13 @@ static int teardown(void **state)
 
 /* --- a write --- */
 
-static void closed(void *arg) { uv_env_stop(((struct fixture *)arg)->uv); }
+static void closed(void *arg)
+{
+    struct fixture *f = arg;
+    f->client_closed = true;
+    if (!f->connected)
+        uv_env_stop(f->uv);
+}
 
 static void written(struct store_call *call, int status, const struct err *why)
 {
@@ -125,6 +139,7 @@ static void write_once(struct fixture *f, const char *address)
 {
     const struct kv_op put = {.kind = KV_OP_PUT, .put = {.key = SLICE("a"), .value = SLICE("b")}};
     f->client = etcd_client_new(f->env, &(struct store_client_options){.endpoints = &address, .endpoint_count = 1});
+    f->client_closed = false;
     f->call = (struct store_call){.done = written};
     etcd_txn(f->client, &f->call, &(struct kv_txn){.success = &put, .success_count = 1}, 300);
     uv_env_run(f->uv, NULL, NULL);

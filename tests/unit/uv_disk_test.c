@@ -311,10 +311,17 @@ static void on_restored(void *arg) { (void)arg; }
 
 static void stop(struct timer *t) { uv_env_stop(container_of(t, struct fixture, turn)->uv); }
 
+/* libuv 1.45 and later run due timers before they poll, and a loop that is stopped then never polls. */
+static void stop_later(struct timer *t)
+{
+    timer_init(t, stop);
+    loop_timer_start(&container_of(t, struct fixture, turn)->env->loop, t, 1);
+}
+
 /* One turn of the loop: what has completed is told. */
 static void look(struct fixture *f)
 {
-    timer_init(&f->turn, stop);
+    timer_init(&f->turn, stop_later);
     loop_timer_start(&f->env->loop, &f->turn, 0);
     uv_env_run(f->uv, NULL, NULL);
     loop_timer_stop(&f->env->loop, &f->turn);

@@ -209,7 +209,7 @@ static void no_such_program(void **state)
 static void the_seam_closes(void **state)
 {
     struct fixture *f = *state;
-    const char *argv[] = {"sleep", "1000", NULL};
+    static const char *argv[] = {"sleep", "1000", NULL}; /* borrowed until teardown */
     start(f, argv, true, false);
     uv_run(&f->loop, UV_RUN_NOWAIT);
     /* teardown closes the seam and runs the loop out */
