@@ -55,8 +55,8 @@ kubectl patch configmap moving -p '{"data":{"n":"last"}}' >/dev/null || fail "th
 seen() { [ "$(tail -n 1 "$work/watched")" = last ]; }
 until_true 10 "the watch sees the last write" seen
 kill -0 "$watch" && [ ! -s "$work/watched.errors" ] || fail "the watch has ended: $(cat "$work/watched.errors")"
-# From the first that it saw to the last write, one after the other.
-numbers=$(grep -E '^[0-9]+$' "$work/watched")
+# One after the other, up to the last write. The first line is from a GET, and kubectl drops the watch's first event, which may be newer.
+numbers=$(tail -n +2 "$work/watched" | grep -E '^[0-9]+$')
 diff <(seq "$(head -n 1 <<<"$numbers")" "$(grep -c ok "$work/writes.told")") - <<<"$numbers" || fail "the watch has missed writes"
 
 step "nobody was started anew, and all are valid"
