@@ -95,7 +95,7 @@ mkdir -p "$HOME/.config/containers" # read by every pull
 printf '[[registry]]\nlocation = "%s"\ninsecure = true\n' "$registry" >"$HOME/.config/containers/registries.conf"
 used() { du -sm "$node" | cut -f1; }
 before=$(used)
-is_clear() { [ "$(used)" -le $((before + 5)) ]; }
+is_clear() { [ "$(used)" -le $((before + 5)) ] || { find "$node" -type f -size +1M -ls && false; }; }
 tells() { kubectl get events | grep -iE "$1"; }
 is_pulling() { compgen -G "$node/images/pulls/*/oci-put-blob*" >/dev/null; }
 is_unpacking() { compgen -G "$node/layers/*.new/content" >/dev/null; }

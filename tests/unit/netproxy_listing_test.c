@@ -119,7 +119,8 @@ static void nftables(void **state)
     put_all(&book, backend_change, b);
     assert_ok(backend_commit(b, NULL));
     /* The kernel keeps elements in an order of its own. Only newer versions of nft name the priority -100. */
-    compare("nft -t list table ip kube-proxy | sed 's/output priority dstnat;/output priority -100;/' && nft list "
+    compare("nft -t list table ip kube-proxy | sed '/hook output/{s/dstnat - 10/-110/; s/dstnat/-100/}' &&"
+            " nft list "
             "table ip kube-proxy |"
             " sed -nE 's/^\t+ *(elements = \\{ )?([0-9][^}]*[0-9a-z])(,| \\})$/\\2/p' | LC_ALL=C sort",
             "tests/data/services.nft");
