@@ -378,6 +378,7 @@ static void on_pulled(struct image_pull *p, int status)
         pull_over(other, rv);
     }
     pull_over(j, rv);
+    image_collect_pull_ended(s->collect);
     pulls_start(s);
 }
 

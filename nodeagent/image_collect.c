@@ -22,8 +22,9 @@ struct image_collect {
     const char **argv;
     size_t argc;
     bool running, removing, closed, told;
-    bool low;    /* the disk was full when this run began */
-    bool forced; /* the next round makes room in any case */
+    bool low;           /* the disk was full when this run began */
+    bool forced;        /* the next round makes room in any case */
+    bool blobs_unswept; /* a pull was in progress at the last sweep */
     void (*done)(void *arg);
     void *done_arg;
 };
@@ -161,7 +162,8 @@ static void round_plan(struct image_collect *c, bool removes_image)
     } else {
         (void)host_list(c->o.layers, sweep_layer, &s, NULL);
     }
-    if (!c->o.pulls(c->o.users[0].arg))
+    c->blobs_unswept = c->o.pulls(c->o.users[0].arg);
+    if (!c->blobs_unswept)
         (void)host_list(arena_printf(&c->arena, "%s/blobs/sha256", c->o.layout), sweep_blob, &s,
                         NULL); /* none before the first pull */
     map_release(&needed);
@@ -225,7 +227,8 @@ static bool sweep_is_wanted(struct image_collect *c)
 {
     struct host_stat st;
     const char *path = arena_printf(&c->arena, "%s/" IMAGE_COLLECT_WANTED, c->o.root);
-    return !c->o.pulls(c->o.users[0].arg) && host_stat(path, &st) == 0 && host_remove_empty(path, NULL) == 0;
+    return !c->o.pulls(c->o.users[0].arg) &&
+           (c->blobs_unswept || (host_stat(path, &st) == 0 && host_remove_empty(path, NULL) == 0));
 }
 
 static void round_begin(struct image_collect *c)
@@ -275,6 +278,12 @@ void image_collect_force(struct image_collect *c)
 {
     c->forced = true;
     if (!c->running)
+        image_collect_run(c, NULL, NULL);
+}
+
+void image_collect_pull_ended(struct image_collect *c)
+{
+    if (c != NULL && c->blobs_unswept && !c->running)
         image_collect_run(c, NULL, NULL);
 }
 

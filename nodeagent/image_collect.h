@@ -39,7 +39,9 @@ struct image_collect_options {
 
 struct image_collect *image_collect_new(const struct image_collect_options *o); /* looks after IMAGE_COLLECT_MS first */
 void image_collect_force(struct image_collect *c); /* looks now, or as soon as it can: one image goes in any case */
-void image_collect_free(struct image_collect *c);  /* what it removes just now goes on */
+/* Sweeps the blobs if the last sweep had to leave them for a pull. NULL is fine. */
+void image_collect_pull_ended(struct image_collect *c);
+void image_collect_free(struct image_collect *c);                 /* what it removes just now goes on */
 void image_collect_used(struct image_collect *c, const char *id); /* somebody needs this image now */
 /* Looks now; `done` (may be NULL) when nothing more can or need go. */
 void image_collect_run(struct image_collect *c, void (*done)(void *arg), void *arg);

@@ -109,7 +109,7 @@ for name in large wide; do
     until_true 30 "$name: an event says why" tells "Failed +pod/$name +Failed to pull image .*no space left on device"
     until_true 10 "$name waits" state_is "$name" '^Pending 0 .*(ErrImagePull|ImagePullBackOff)'
 done
-until_true 10 "nothing stays of them" is_clear
+until_true 5 "nothing stays of them" is_clear
 mount -o remount,size=1g "$node" || fail "remount"
 runs late large wide
 kill -0 "$process" || fail "who was there has ended"
