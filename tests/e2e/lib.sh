@@ -116,6 +116,13 @@ until_true() { # seconds, what, command…
     done
     awk "BEGIN{printf \"  %s after %.1f s\n\", \"$what\", $EPOCHREALTIME - $begin}"
 }
+output_matches() { # extended regular expression, command…
+    local output
+    output=$("${@:2}" 2>&1)
+    grep -E -- "$1" <<<"$output" || { echo "wanted /$1/, got: $output" && false; }
+}
+# Like expect, for state that is written asynchronously, such as Events and status.
+until_output() { until_true "$1" "$2" output_matches "${@:3}"; } # seconds, what, extended regular expression, command…
 running() { # label, count: exactly so many pods, all Running and ready
     local lines
     lines=$(kubectl get pods -l "$1" --no-headers 2>/dev/null) || return 1
