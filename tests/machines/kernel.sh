@@ -2,7 +2,8 @@
 # Runs a command in Debian's own kernel, for what the machine's kernel may lack: ipvs, SCTP, AppArmor. QEMU emulates the machine, slowly;
 # its files are this one's, and what it writes is gone with it. Ends as the command did. Needs root and, the first time, a Debian mirror.
 #   tests/machines/kernel.sh env TEST_FILTER=ipvs build/san/unit/netproxy_listing_test
-# With SYSTEMD=1 systemd is the first process, and the command is its only service. QEMU_ARGUMENTS adds devices.
+# With SYSTEMD=1 systemd is the first process, and the command is its only service. QEMU_ARGUMENTS adds devices. CPUS is the number of
+# processors (default 2). SHARE names a directory of this machine that the command can write to, at the same path.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
 [ $# -gt 0 ] || { sed -n '2,4s/^# //p' "$0" >&2; exit 2; }
@@ -22,7 +23,7 @@ if [ ! -e "$kernel/$package" ]; then
     rm -rf "$kernel" && mkdir -p "$kernel" && dpkg-deb -x "$work"/linux-image-*.deb "$kernel" && touch "$kernel/$package" || exit 1
 fi
 release=$(basename "$kernel"/lib/modules/*)
-depmod -b "$kernel" "$release"
+[ -e "$kernel/lib/modules/$release/modules.dep.bin" ] || depmod -b "$kernel" "$release"
 
 # The first program finds the files of this machine, over which others can be written.
 mkdir -p "$work"/{bin,modules,proc,dev,lower,upper,new} && cp "$(command -v busybox)" "$work/bin/busybox"
@@ -53,6 +54,7 @@ for folder in /run /tmp /var/tmp /root; do mount -t tmpfs files "\$folder"; done
 mkdir -p /dev/pts /dev/shm /lib/modules && mount -t devpts pts /dev/pts && mount -t tmpfs shm /dev/shm
 ln -s "$kernel/lib/modules/$release" /lib/modules/
 ln -s /proc/self/fd /dev/fd # for <(…)
+[ -z "${SHARE:-}" ] || { mkdir -p "${SHARE:-}" && mount -t 9p -o trans=virtio,version=9p2000.L,msize=262144 share "${SHARE:-}"; } || exit
 ip link set lo up
 ulimit -n 20000
 sed '1,/^# the command/d' /.begin >/run/command
@@ -71,9 +73,13 @@ BEGIN
 chmod +x "$work/init"
 (cd "$work" && find init begin order bin modules proc dev lower upper new | cpio -o -H newc --quiet | gzip -1 >"$work/initrd") || exit 1
 read -ra devices <<<"${QEMU_ARGUMENTS:-}"
-timeout "${AT_MOST:-3000}" qemu-system-x86_64 -machine q35 -cpu max -smp 2 -m "${MEMORY:-6G}" -nographic -no-reboot -kernel "$kernel"/boot/vmlinuz-* -initrd "$work/initrd" \
-    -append "console=ttyS0 quiet panic=-1" -nic none -device virtio-rng-pci "${devices[@]}" \
+[ -z "${SHARE:-}" ] || devices+=(-fsdev "local,id=share,path=$SHARE,security_model=none" -device "virtio-9p-pci,fsdev=share,mount_tag=share")
+# Emulation is faster without AVX, byte-wise string instructions, random addresses, hardening, and a clock that is a device.
+fast="mitigations=off nokaslr norandmaps init_on_alloc=0 hardened_usercopy=off randomize_kstack_offset=off transparent_hugepage=madvise"
+fast+=" tsc=reliable nowatchdog cryptomgr.notests"
+timeout "${AT_MOST:-3000}" qemu-system-x86_64 -machine q35 -cpu Westmere -smp "${CPUS:-2}" -m "${MEMORY:-6G}" -nodefaults -display none -serial stdio -no-reboot \
+    -kernel "$kernel"/boot/vmlinuz-* -initrd "$work/initrd" -append "console=ttyS0 quiet panic=-1 $fast" -nic none -device virtio-rng-pci "${devices[@]}" \
     -fsdev local,id=root,path=/,security_model=none,readonly=on,multidevs=remap -device virtio-9p-pci,fsdev=root,mount_tag=root </dev/null 2>&1 |
-    stdbuf -oL tr -d '\r' | sed -un '1,/^Booting from ROM/!p' | tee "$work/said" | grep -av --line-buffered '^ended: '
+    stdbuf -oL tr -d '\r' | tee "$work/said" | grep -av --line-buffered '^ended: '
 status=$(sed -n 's/^ended: //p' "$work/said")
 exit "${status:-1}"
