@@ -217,6 +217,14 @@ uint64_t agent_runtime_layers(const struct nodeagent *a, const char *uid, const 
     return a->cri == NULL ? 0 : runtime_cri_layers(a->cri, uid, container);
 }
 
+char *agent_runtime_attempt_directory(const struct nodeagent *a, const struct pod_worker *w, const char *container)
+{
+    if (!pod_worker_runs(w, container))
+        return NULL;
+    return mem_printf("%s/run/%s/containers/%s/%u", a->root, pod_worker_uid(w), container,
+                      pod_worker_attempts(w, container) - 1);
+}
+
 /* A runtime of the machine names it after its own id. */
 char *agent_runtime_cgroup(const struct nodeagent *a, const char *cgroup_root, const struct pod_worker *w,
                            const char *container)

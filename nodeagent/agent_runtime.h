@@ -20,6 +20,9 @@ const char *agent_runtime_trouble(const struct nodeagent *a); /* why it starts n
 void agent_runtime_metrics(const struct nodeagent *a, struct buf *out);
 /* What containers have written into files that are not below the agent's folder; `container` NULL: all of the pod's. */
 uint64_t agent_runtime_layers(const struct nodeagent *a, const char *uid, const char *container);
+/* Holds what a container has written besides its log and those layers. As under a kubelet, attempts that have exited do
+ * not count. The caller frees it; NULL: the container does not run. */
+char *agent_runtime_attempt_directory(const struct nodeagent *a, const struct pod_worker *w, const char *container);
 /* Of a running container; the caller's. */
 char *agent_runtime_cgroup(const struct nodeagent *a, const char *cgroup_root, const struct pod_worker *w,
                            const char *container);

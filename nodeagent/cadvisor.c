@@ -12,6 +12,7 @@
 #include "nodeagent/cgroup.h"
 #include "nodeagent/disk_stats.h"
 #include "nodeagent/host.h"
+#include "nodeagent/pod_walk.h"
 
 enum figure {
     CPU_NS,
@@ -50,48 +51,38 @@ enum figure {
 #define PERIOD_US 100000 /* what the runtime's configuration has (oci_spec.c) */
 
 static const struct {
-    const char *name, *type, *help;
-    unsigned divisor; /* of what is told in seconds */
-    const char *label;
+    const char *name, *help; /* the name after "container_" */
+    unsigned divisor;        /* of a figure that is reported in seconds; else 0 */
 } families[FIGURES] = {
-    {"container_cpu_usage_seconds_total", "counter", "Cumulative cpu time consumed", 1000000000, "cpu=\"total\""},
-    {"container_cpu_cfs_periods_total", "counter", "Number of elapsed enforcement period intervals", 1, NULL},
-    {"container_cpu_cfs_throttled_periods_total", "counter", "Number of throttled period intervals", 1, NULL},
-    {"container_cpu_cfs_throttled_seconds_total", "counter", "Total time duration the container has been throttled",
-     1000000000, NULL},
-    {"container_memory_usage_bytes", "gauge",
-     "Current memory usage, including all memory regardless of when it was accessed", 1, NULL},
-    {"container_memory_working_set_bytes", "gauge", "Current working set", 1, NULL},
-    {"container_memory_rss", "gauge", "Size of RSS", 1, NULL},
-    {"container_memory_cache", "gauge", "Number of bytes of page cache memory", 1, NULL},
-    {"container_spec_memory_limit_bytes", "gauge", "Memory limit for the container, 0 where there is none", 1, NULL},
-    {"container_spec_cpu_quota", "gauge", "CPU quota of the container", 1, NULL},
-    {"container_spec_cpu_period", "gauge", "CPU period of the container", 1, NULL},
-    {"container_start_time_seconds", "gauge", "Start time of the container since unix epoch", 1000, NULL},
-    {"container_network_receive_bytes_total", "counter", "Cumulative count of bytes received", 1, "interface=\"eth0\""},
-    {"container_network_receive_packets_total", "counter", "Cumulative count of packets received", 1,
-     "interface=\"eth0\""},
-    {"container_network_receive_errors_total", "counter", "Cumulative count of errors encountered while receiving", 1,
-     "interface=\"eth0\""},
-    {"container_network_receive_packets_dropped_total", "counter",
-     "Cumulative count of packets dropped while receiving", 1, "interface=\"eth0\""},
-    {"container_network_transmit_bytes_total", "counter", "Cumulative count of bytes transmitted", 1,
-     "interface=\"eth0\""},
-    {"container_network_transmit_packets_total", "counter", "Cumulative count of packets transmitted", 1,
-     "interface=\"eth0\""},
-    {"container_network_transmit_errors_total", "counter", "Cumulative count of errors encountered while transmitting",
-     1, "interface=\"eth0\""},
-    {"container_network_transmit_packets_dropped_total", "counter",
-     "Cumulative count of packets dropped while transmitting", 1, "interface=\"eth0\""},
-    {"container_memory_swap", "gauge", "Bytes of swap in use", 1, NULL},
-    {"container_fs_usage_bytes", "gauge", "Bytes in the container's writable layer", 1, NULL},
-    {"container_fs_limit_bytes", "gauge", "Size of the filesystem of the agent's directory", 1, NULL},
-    {"container_fs_inodes_free", "gauge", "Free inodes of that filesystem", 1, NULL},
-    {"container_fs_inodes_total", "gauge", "Inodes of that filesystem", 1, NULL},
-    {"container_fs_reads_bytes_total", "counter", "Bytes read from the device", 1, NULL},
-    {"container_fs_writes_bytes_total", "counter", "Bytes written to the device", 1, NULL},
-    {"container_fs_reads_total", "counter", "Completed reads of the device", 1, NULL},
-    {"container_fs_writes_total", "counter", "Completed writes to the device", 1, NULL},
+    [CPU_NS] = {"cpu_usage_seconds_total", "Cumulative cpu time consumed", 1000000000},
+    [CPU_PERIODS] = {"cpu_cfs_periods_total", "Number of elapsed enforcement period intervals"},
+    [CPU_THROTTLED_PERIODS] = {"cpu_cfs_throttled_periods_total", "Number of throttled period intervals"},
+    [CPU_THROTTLED_NS] = {"cpu_cfs_throttled_seconds_total", "Time that the container was throttled", 1000000000},
+    [MEMORY_USAGE] = {"memory_usage_bytes", "Memory in use, regardless of when it was accessed"},
+    [MEMORY_WORKING_SET] = {"memory_working_set_bytes", "Current working set"},
+    [MEMORY_RSS] = {"memory_rss", "Size of RSS"},
+    [MEMORY_CACHE] = {"memory_cache", "Number of bytes of page cache memory"},
+    [MEMORY_LIMIT] = {"spec_memory_limit_bytes", "Memory limit for the container, 0 where there is none"},
+    [CPU_QUOTA] = {"spec_cpu_quota", "CPU quota of the container"},
+    [CPU_PERIOD] = {"spec_cpu_period", "CPU period of the container"},
+    [START_MS] = {"start_time_seconds", "Start time of the container since unix epoch", 1000},
+    [RECEIVED_BYTES] = {"network_receive_bytes_total", "Bytes received"},
+    [RECEIVED_PACKETS] = {"network_receive_packets_total", "Packets received"},
+    [RECEIVE_ERRORS] = {"network_receive_errors_total", "Errors while receiving"},
+    [RECEIVE_DROPPED] = {"network_receive_packets_dropped_total", "Packets dropped while receiving"},
+    [SENT_BYTES] = {"network_transmit_bytes_total", "Bytes transmitted"},
+    [SENT_PACKETS] = {"network_transmit_packets_total", "Packets transmitted"},
+    [SEND_ERRORS] = {"network_transmit_errors_total", "Errors while transmitting"},
+    [SEND_DROPPED] = {"network_transmit_packets_dropped_total", "Packets dropped while transmitting"},
+    [MEMORY_SWAP] = {"memory_swap", "Bytes of swap in use"},
+    [FS_USED] = {"fs_usage_bytes", "Bytes in the container's writable layer"},
+    [FS_LIMIT] = {"fs_limit_bytes", "Size of the filesystem of the agent's directory"},
+    [FS_INODES_FREE] = {"fs_inodes_free", "Free inodes of that filesystem"},
+    [FS_INODES] = {"fs_inodes_total", "Inodes of that filesystem"},
+    [FS_READ_BYTES] = {"fs_reads_bytes_total", "Bytes read from the device"},
+    [FS_WRITTEN_BYTES] = {"fs_writes_bytes_total", "Bytes written to the device"},
+    [FS_READS] = {"fs_reads_total", "Completed reads of the device"},
+    [FS_WRITES] = {"fs_writes_total", "Completed writes to the device"},
 };
 
 struct row {
@@ -235,14 +226,14 @@ static void add_devices(struct rows *all, const char *labels, const char *path, 
     buf_release(&operations);
 }
 
-static void set_filesystem(struct row *r, const struct usage_filesystem *u)
+static void set_filesystem(struct row *r, struct usage_filesystem u)
 {
-    if (u == NULL)
+    if (u.at_ms == 0)
         return;
-    set(r, FS_USED, u->bytes.used);
-    set(r, FS_LIMIT, u->bytes.total);
-    set(r, FS_INODES_FREE, u->inodes.free);
-    set(r, FS_INODES, u->inodes.total);
+    set(r, FS_USED, u.bytes.used);
+    set(r, FS_LIMIT, u.bytes.total);
+    set(r, FS_INODES_FREE, u.inodes.free);
+    set(r, FS_INODES, u.inodes.total);
 }
 
 static void measure(struct rows *all, const struct nodeagent *a, const char *cgroup_root, const struct pod_worker *w,
@@ -283,32 +274,33 @@ static void measure(struct rows *all, const struct nodeagent *a, const char *cgr
 
 static void print_family(const struct rows *all, size_t f, struct buf *out)
 {
+    const char *name = families[f].name;
+    const bool is_counter = slice_has_suffix(slice_str(name), SLICE("_total")) && f != FS_INODES;
+    const char *label = f == CPU_NS                                ? ",cpu=\"total\""
+                        : f >= RECEIVED_BYTES && f <= SEND_DROPPED ? ",interface=\"eth0\""
+                                                                   : "";
     bool begun = false;
     for (size_t i = 0; i < all->count; i++) {
         const struct row *r = &all->list[i];
         if (!r->known[f])
             continue;
         if (!begun)
-            buf_printf(out, "# HELP %s %s\n# TYPE %s %s\n", families[f].name, families[f].help, families[f].name,
-                       families[f].type);
+            buf_printf(out, "# HELP container_%s %s\n# TYPE container_%s %s\n", name, families[f].help, name,
+                       is_counter ? "counter" : "gauge");
         begun = true;
-        buf_printf(out, "%s{%s%s%s} ", families[f].name, r->labels, families[f].label == NULL ? "" : ",",
-                   families[f].label == NULL ? "" : families[f].label);
-        if (families[f].divisor == 1)
+        buf_printf(out, "container_%s{%s%s} ", name, r->labels, label);
+        if (families[f].divisor == 0)
             buf_printf(out, "%" PRIu64 "\n", r->figures[f]);
         else
             buf_printf(out, "%.6f\n", (double)r->figures[f] / families[f].divisor);
     }
 }
 
-/* --- one scrape: a full node takes longer than one event-loop iteration may --- */
+/* --- one scrape --- */
 
 struct scrape {
-    struct nodeagent *agent;
+    struct pod_walk walk;
     struct http_exchange *x;
-    struct timer timer;
-    struct buf uids; /* of the pods at its start, each followed by a newline */
-    struct slice unmeasured;
     size_t printed; /* families */
     struct rows all;
     struct buf text, out;
@@ -317,14 +309,13 @@ struct scrape {
 static void scrape_free(struct scrape *s)
 {
     struct map_entry *e;
-    loop_timer_stop(&s->agent->env->loop, &s->timer);
+    pod_walk_stop(&s->walk);
     for (size_t i = 0; i < s->all.count; i++)
         mem_free(s->all.list[i].labels);
     mem_free(s->all.list);
     for (size_t i = 0; (e = map_next(&s->all.devices, &i)) != NULL;)
         mem_free(e->value);
     map_release(&s->all.devices);
-    buf_release(&s->uids);
     buf_release(&s->text);
     buf_release(&s->out);
     mem_free(s);
@@ -332,7 +323,7 @@ static void scrape_free(struct scrape *s)
 
 static void scrape_respond(struct scrape *s)
 {
-    const struct host_facts *node = &s->agent->report_options.facts.host;
+    const struct host_facts *node = &s->walk.agent->report_options.facts.host;
     const struct http_header type = {SLICE("Content-Type"), SLICE("text/plain; version=0.0.4; charset=utf-8")};
     buf_printf(
         &s->out,
@@ -344,31 +335,23 @@ static void scrape_respond(struct scrape *s)
     scrape_free(s);
 }
 
-/* Measures one pod or prints one family. */
-static void scrape_step(struct scrape *s)
+static void scrape_visit(struct pod_walk *walk, const struct pod_worker *w)
 {
-    const struct nodeagent *a = s->agent;
-    if (s->unmeasured.size == 0) {
-        print_family(&s->all, s->printed++, &s->out);
-        return;
-    }
-    const struct pod_worker *w = map_get(&a->workers, slice_cut(&s->unmeasured, '\n'));
-    if (w != NULL)
-        measure(&s->all, a, stats_cgroup_root(a->stats), w, &s->text);
+    struct scrape *s = container_of(walk, struct scrape, walk);
+    measure(&s->all, walk->agent, stats_cgroup_root(walk->agent->stats), w, &s->text);
 }
 
-static void scrape_run(struct timer *t)
+static void scrape_finish(struct pod_walk *walk)
 {
-    struct scrape *s = container_of(t, struct scrape, timer);
-    const struct share share = share_begin(s->agent->env);
+    struct scrape *s = container_of(walk, struct scrape, walk);
     if (s->printed == FIGURES) {
         scrape_respond(s);
         return;
     }
+    const struct share share = share_begin(walk->agent->env);
     do
-        scrape_step(s);
+        print_family(&s->all, s->printed++, &s->out);
     while (s->printed < FIGURES && !share_is_over(&share));
-    loop_timer_start(&s->agent->env->loop, t, 0);
 }
 
 static void on_gone(struct http_exchange *x) { scrape_free(x->data); }
@@ -376,15 +359,10 @@ static void on_gone(struct http_exchange *x) { scrape_free(x->data); }
 void cadvisor_serve(struct nodeagent *a, struct http_exchange *x)
 {
     struct scrape *s = NEW(struct scrape);
-    struct map_entry *e;
-    s->agent = a;
+    s->walk = (struct pod_walk){.agent = a, .visit = scrape_visit, .finish = scrape_finish};
     s->x = x;
     x->data = s;
     x->gone = on_gone;
-    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;)
-        buf_printf(&s->uids, "%s\n", e->key);
-    s->unmeasured = buf_slice(&s->uids);
     disk_stats_refresh(stats_disks(a->stats));
-    timer_init(&s->timer, scrape_run);
-    loop_timer_start(&a->env->loop, &s->timer, 0);
+    pod_walk_start(&s->walk);
 }

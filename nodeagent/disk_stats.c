@@ -18,7 +18,7 @@
 
 struct pod_disk {
     struct disk_stats *all;
-    char *uid, *name;
+    char *uid;
     char *path;   /* for the helper; NULL: a CSI driver measures it */
     char *volume; /* of a CSI driver: the name of the PersistentVolume */
     char *labels; /* of a claim's metrics; NULL: it is no claim */
@@ -51,10 +51,17 @@ static char *key_of(const char *uid, enum disk_kind kind, const char *name)
     return mem_printf("%s/%d/%s", uid, kind, name);
 }
 
+static struct pod_disk *disk_find(const struct disk_stats *s, const char *uid, enum disk_kind kind, const char *name)
+{
+    char *key = key_of(uid, kind, name);
+    struct pod_disk *d = map_get(&s->disks, slice_str(key));
+    mem_free(key);
+    return d;
+}
+
 static void disk_free(struct pod_disk *d)
 {
     mem_free(d->uid);
-    mem_free(d->name);
     mem_free(d->path);
     mem_free(d->volume);
     mem_free(d->labels);
@@ -74,7 +81,6 @@ static struct pod_disk *disk_see(struct disk_stats *s, const struct pod *p, enum
         d->all = s;
         d->kind = kind;
         d->uid = mem_strdup(p->uid);
-        d->name = mem_strdup(name);
         (void)map_put(&s->disks, slice_str(key), d);
     }
     d->seen = s->refreshes;
@@ -101,6 +107,22 @@ static void see_claim(struct disk_stats *s, const struct pod_worker *w, const st
     arena_clear(&arena);
 }
 
+/* A restarted container has a new writable layer. */
+static void see_rootfs(struct disk_stats *s, const struct pod_worker *w, const char *container)
+{
+    (void)disk_see(s, pod_worker_pod(w), DISK_ROOTFS, container); /* it is described below, new or not */
+    struct pod_disk *d = disk_find(s, pod_worker_uid(w), DISK_ROOTFS, container);
+    char *path = agent_runtime_attempt_directory(s->agent, w, container);
+    if (d->busy || (d->path != NULL && strcmp(d->path, path) == 0)) {
+        mem_free(path);
+        return;
+    }
+    mem_free(d->path);
+    d->path = path;
+    d->due_ms = 0;
+    d->usage.at_ms = 0;
+}
+
 static void see_pod(struct disk_stats *s, const struct pod_worker *w)
 {
     const struct pod *p = pod_worker_pod(w);
@@ -112,8 +134,7 @@ static void see_pod(struct disk_stats *s, const struct pod_worker *w)
         if (!pod_worker_runs(w, name))
             continue;
         runs = true;
-        if ((d = disk_see(s, p, DISK_ROOTFS, name)) != NULL)
-            d->path = mem_printf("%s/run/%s/containers/%s", root, p->uid, name);
+        see_rootfs(s, w, name);
         if ((d = disk_see(s, p, DISK_LOGS, name)) != NULL)
             d->path = runtime_log_folder(root, p->namespace, p->name, p->uid, name);
     }
@@ -190,8 +211,6 @@ static void helper_exited(struct proc_run *run, int status, const struct proc_ex
         const struct slice line = slice_cut(&rest, '\n');
         cut = rest.data == NULL;
         measured(d, !cut && usage_read_filesystem(line, &d->usage));
-        if (d->kind == DISK_ROOTFS)
-            d->usage.bytes.used += agent_runtime_layers(s->agent, d->uid, d->name);
         if (cut) {
             log_warn(s->agent->env->log, "cannot measure a directory", "path=%s", d->path);
             d->due_ms += 10 * (uint64_t)PERIOD_MS;
@@ -266,13 +285,14 @@ static void on_timer(struct timer *t)
 
 /* --- results --- */
 
-const struct usage_filesystem *disk_stats_get(const struct disk_stats *s, const char *uid, enum disk_kind kind,
-                                              const char *name)
+struct usage_filesystem disk_stats_get(const struct disk_stats *s, const char *uid, enum disk_kind kind,
+                                       const char *name)
 {
-    char *key = key_of(uid, kind, name);
-    const struct pod_disk *d = map_get(&s->disks, slice_str(key));
-    mem_free(key);
-    return d == NULL || d->usage.at_ms == 0 ? NULL : &d->usage;
+    const struct pod_disk *d = disk_find(s, uid, kind, name);
+    struct usage_filesystem u = d == NULL ? (struct usage_filesystem){0} : d->usage;
+    if (kind == DISK_ROOTFS) /* a CRI runtime measures its layers on a schedule of its own */
+        u.bytes.used += agent_runtime_layers(s->agent, uid, name);
+    return u;
 }
 
 void disk_stats_print_claims(const struct disk_stats *s, struct buf *out)

@@ -15,9 +15,9 @@ void disk_stats_close(struct disk_stats *s, void (*closed)(void *arg), void *arg
 
 /* Starts measuring what is new or older than a minute. */
 void disk_stats_refresh(struct disk_stats *s);
-/* The latest measurement of a container or volume of the pod; NULL: there is none. */
-const struct usage_filesystem *disk_stats_get(const struct disk_stats *s, const char *uid, enum disk_kind kind,
-                                              const char *name);
+/* The latest measurement of a container or volume of the pod; its `at_ms` is 0 if there is none. */
+struct usage_filesystem disk_stats_get(const struct disk_stats *s, const char *uid, enum disk_kind kind,
+                                       const char *name);
 void disk_stats_print_claims(const struct disk_stats *s, struct buf *out); /* kubelet_volume_stats_* */
 
 #endif

@@ -190,16 +190,6 @@ static void add_volumes(struct evictor *e, const struct pod *p)
     }
 }
 
-/* What a container has written besides its log. As under a kubelet, attempts that have ended do not count. NULL: it
- * does not run. */
-static char *attempt_directory(const struct evictor *e, const struct pod_worker *w, const char *container)
-{
-    if (!pod_worker_runs(w, container))
-        return NULL;
-    return mem_printf("%s/run/%s/containers/%s/%u", e->a->root, pod_worker_uid(w), container,
-                      pod_worker_attempts(w, container) - 1);
-}
-
 static void add_containers(struct evictor *e, const struct pod_worker *w)
 {
     const struct pod *p = pod_worker_pod(w);
@@ -212,7 +202,7 @@ static void add_containers(struct evictor *e, const struct pod_worker *w)
         struct portion *one = add(e, p, limit_signals[1], limit_of(size),
                                   mem_printf("Container %s exceeded its local ephemeral storage limit \"%.*s\". ", name,
                                              SLICE_ARGS(json_string(size))));
-        add_directory(one, attempt_directory(e, w, name));
+        add_directory(one, agent_runtime_attempt_directory(e->a, w, name));
         add_directory(one, runtime_log_folder(e->a->root, p->namespace, p->name, p->uid, name));
         one->used = agent_runtime_layers(e->a, p->uid, name);
     }
@@ -240,7 +230,7 @@ static void add_whole(struct evictor *e, const struct pod_worker *w, bool in_any
     add_directory(all, mem_printf("%s/run/%s/volumes", e->a->root, p->uid));
     add_directory(all, runtime_log_folder(e->a->root, p->namespace, p->name, p->uid, ""));
     for (size_t i = 0; i < p->container_count; i++)
-        add_directory(all, attempt_directory(e, w, p->containers[i].name));
+        add_directory(all, agent_runtime_attempt_directory(e->a, w, p->containers[i].name));
     all->used = agent_runtime_layers(e->a, p->uid, NULL);
     buf_release(&text);
 }

@@ -16,6 +16,7 @@
 #include "nodeagent/logs.h"
 #include "nodeagent/runtime_work.h"
 #include "nodeagent/server_auth.h"
+#include "nodeagent/stats_summary.h"
 #include "nodeagent/streams.h"
 
 #define READ_BYTES (256 * 1024)
@@ -196,22 +197,6 @@ static void serve_pods(struct nodeagent *a, struct http_exchange *x)
     buf_release(&out);
 }
 
-static void serve_usage(struct nodeagent *a, struct http_exchange *x, bool summary)
-{
-    struct buf out = {0};
-    struct usage_report r;
-    struct http_header type = {SLICE("Content-Type"), SLICE("text/plain; version=0.0.4; charset=utf-8")};
-    if (summary)
-        type.value = SLICE("application/json");
-    stats_report(a->stats, &r);
-    if (summary && !query_bool(x->request.query, "only_cpu_and_memory"))
-        stats_add_details(a->stats, &r);
-    (summary ? usage_print_summary : usage_print_metrics)(&r, &out);
-    usage_report_release(&r);
-    http_respond(x, 200, &type, 1, buf_slice(&out), NULL);
-    buf_release(&out);
-}
-
 bool nodeagent_ready(const struct nodeagent *a) { return informer_synced(a->pods); }
 
 static void serve_metrics(struct nodeagent *a, struct http_exchange *x)
@@ -275,8 +260,10 @@ static void serve_allowed(void *agent, struct http_exchange *x)
         serve_probes(a, x);
     else if (slice_is(path, "/metrics/cadvisor"))
         cadvisor_serve(a, x);
-    else if (slice_is(path, "/metrics/resource") || slice_is(path, "/stats/summary"))
-        serve_usage(a, x, slice_is(path, "/stats/summary"));
+    else if (slice_is(path, "/metrics/resource"))
+        stats_summary_serve(a, x, STATS_RESOURCE_METRICS);
+    else if (slice_is(path, "/stats/summary"))
+        stats_summary_serve(a, x, query_bool(x->request.query, "only_cpu_and_memory") ? STATS_CPU_AND_MEMORY : STATS_WHOLE_SUMMARY);
     else if (slice_has_prefix(path, logs))
         serve_logs(a, x, slice_from(path, logs.size));
     else if (slice_has_prefix(path, forward))

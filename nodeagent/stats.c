@@ -9,11 +9,10 @@
 #include "nodeagent/cgroup.h"
 #include "nodeagent/disk_stats.h"
 #include "nodeagent/host.h"
+#include "nodeagent/pod_walk.h"
 #include "nodeagent/runtime_oci_parts.h"
 
 #include <inttypes.h>
-
-#define NETWORK_BYTES_MAX (256 * 1024)
 
 struct stats {
     struct nodeagent *agent;
@@ -23,6 +22,7 @@ struct stats {
     struct disk_stats *disks;
     struct tls *client_tls, *server_tls;
     struct timer timer;
+    struct pod_walk look;
 };
 
 struct meter {
@@ -106,7 +106,7 @@ static bool measure(struct stats *s, const char *path, struct usage_entry *e, st
     return true;
 }
 
-static void measure_pod(struct stats *s, const struct pod_worker *w, struct usage_report *ret)
+void stats_measure_pod(struct stats *s, const struct pod_worker *w, struct usage_report *ret)
 {
     const struct pod *p = pod_worker_pod(w);
     bool told = false;
@@ -134,21 +134,32 @@ static void measure_pod(struct stats *s, const struct pod_worker *w, struct usag
     }
 }
 
-static void measure_all(struct stats *s, struct usage_report *ret)
+void stats_measure_node(struct stats *s, struct usage_report *ret)
 {
-    struct map_entry *e;
-    struct usage_entry node = {0};
-    (void)measure(s, "", &node, ret);
-    for (size_t i = 0; (e = map_next(&s->agent->workers, &i)) != NULL;)
-        measure_pod(s, e->value, ret);
+    (void)measure(s, "", &(struct usage_entry){0}, ret); /* reported as scrape_error */
 }
 
-static void look(struct timer *t)
+void stats_report(struct stats *s, struct usage_report *ret)
 {
-    struct stats *s = container_of(t, struct stats, timer);
     struct map_entry *e;
-    s->looks++;
-    measure_all(s, NULL);
+    *ret = (struct usage_report){.node = s->agent->name};
+    for (size_t i = 0; (e = map_next(&s->agent->workers, &i)) != NULL;)
+        stats_measure_pod(s, e->value, ret);
+}
+
+/* --- the periodic look --- */
+
+static void look_at_pod(struct pod_walk *walk, const struct pod_worker *w)
+{
+    stats_measure_pod(container_of(walk, struct stats, look), w, NULL);
+}
+
+static void look_finish(struct pod_walk *walk)
+{
+    struct stats *s = container_of(walk, struct stats, look);
+    struct map_entry *e;
+    pod_walk_stop(walk);
+    stats_measure_node(s, NULL);
     for (size_t i = 0; (e = map_next(&s->meters, &i)) != NULL;) {
         struct meter *m = e->value;
         if (m->look == s->looks)
@@ -159,13 +170,14 @@ static void look(struct timer *t)
     loop_timer_start(&s->agent->env->loop, &s->timer, USAGE_WINDOW_MS);
 }
 
-void stats_report(struct stats *s, struct usage_report *ret)
+static void look_begin(struct timer *t)
 {
-    *ret = (struct usage_report){.node = s->agent->name};
-    measure_all(s, ret);
+    struct stats *s = container_of(t, struct stats, timer);
+    s->looks++;
+    pod_walk_start(&s->look);
 }
 
-/* --- disks and networks --- */
+/* --- networks, claims and certificates --- */
 
 bool stats_read_network(const struct nodeagent *a, const struct pod *p, struct buf *text)
 {
@@ -173,92 +185,10 @@ bool stats_read_network(const struct nodeagent *a, const struct pod *p, struct b
     const int pid = p->host_network ? 0 : runtime_oci_pid(sandbox, "pid");
     char *path = mem_printf("/proc/%d/net/dev", pid);
     buf_reset(text);
-    const bool read = pid > 0 && host_read_file(path, 0, NETWORK_BYTES_MAX, text, NULL) == 0;
+    const bool read = pid > 0 && host_read_file(path, 0, STATS_NETWORK_BYTES_MAX, text, NULL) == 0;
     mem_free(sandbox);
     mem_free(path);
     return read;
-}
-
-static void print_filesystem(const char *name, const struct usage_filesystem *u, struct buf *out)
-{
-    if (u == NULL)
-        return;
-    buf_printf(out, ",\"%s\":{", name);
-    usage_print_filesystem(u, out);
-    buf_append_char(out, '}');
-}
-
-static void print_node(const struct stats *s, const struct usage_entry *e, struct buf *text, struct buf *out)
-{
-    struct host_usage u;
-    buf_reset(text);
-    if (host_read_file("/proc/self/net/dev", 0, NETWORK_BYTES_MAX, text, NULL) == 0)
-        usage_print_network(buf_slice(text), e->at_ms, out);
-    if (host_usage(s->agent->root, &u, NULL) != 0)
-        return;
-    const struct usage_filesystem fs = {e->at_ms,
-                                        {u.disk_total_bytes, u.disk_free_bytes, u.disk_total_bytes - u.disk_free_bytes},
-                                        {u.inodes_total, u.inodes_free, u.inodes_total - u.inodes_free}};
-    print_filesystem("fs", &fs, out);
-}
-
-/* The parts of a pod's ephemeral storage are all on the filesystem of the agent's directory. */
-static void add_ephemeral(struct usage_filesystem *sum, const struct usage_filesystem *part)
-{
-    const struct usage_filesystem before = *sum;
-    if (part == NULL)
-        return;
-    *sum = *part;
-    sum->bytes.used += before.bytes.used;
-    sum->inodes.used += before.inodes.used;
-}
-
-static void print_pod(const struct stats *s, const struct usage_entry *e, struct buf *text, struct buf *out)
-{
-    const struct pod *p = pod_worker_pod(map_get(&s->agent->workers, slice_str(e->uid)));
-    struct usage_filesystem ephemeral = {0};
-    size_t count = 0;
-    if (stats_read_network(s->agent, p, text))
-        usage_print_network(buf_slice(text), e->at_ms, out);
-    for (size_t i = 0; i < p->volume_count; i++) {
-        const struct pod_volume *v = &p->volumes[i];
-        const struct usage_filesystem *u = disk_stats_get(s->disks, p->uid, DISK_VOLUME, v->name);
-        if (u == NULL)
-            continue;
-        buf_printf(out, "%s{\"name\":\"%s\",", count++ == 0 ? ",\"volume\":[" : ",", v->name);
-        if (v->kind == POD_VOLUME_CLAIM)
-            buf_printf(out, "\"pvcRef\":{\"name\":\"%s\",\"namespace\":\"%s\"},", v->claim, p->namespace);
-        else
-            add_ephemeral(&ephemeral, u);
-        usage_print_filesystem(u, out);
-        buf_append_char(out, '}');
-    }
-    buf_append_str(out, count > 0 ? "]" : "");
-    for (size_t i = 0; i < p->container_count; i++) {
-        add_ephemeral(&ephemeral, disk_stats_get(s->disks, p->uid, DISK_ROOTFS, p->containers[i].name));
-        add_ephemeral(&ephemeral, disk_stats_get(s->disks, p->uid, DISK_LOGS, p->containers[i].name));
-    }
-    print_filesystem("ephemeral-storage", ephemeral.at_ms == 0 ? NULL : &ephemeral, out);
-}
-
-void stats_add_details(struct stats *s, struct usage_report *r)
-{
-    struct buf text = {0};
-    disk_stats_refresh(s->disks);
-    for (size_t i = 0; i < r->count; i++) {
-        struct usage_entry *e = &r->entries[i];
-        struct buf more = {0};
-        if (e->pod == NULL) {
-            print_node(s, e, &text, &more);
-        } else if (e->container == NULL) {
-            print_pod(s, e, &text, &more);
-        } else {
-            print_filesystem("rootfs", disk_stats_get(s->disks, e->uid, DISK_ROOTFS, e->container), &more);
-            print_filesystem("logs", disk_stats_get(s->disks, e->uid, DISK_LOGS, e->container), &more);
-        }
-        e->more = more.data;
-    }
-    buf_release(&text);
 }
 
 static void print_lifetime(const struct stats *s, const char *side, const struct tls *tls, struct buf *out)
@@ -292,7 +222,8 @@ struct stats *stats_new(struct nodeagent *a, const struct nodeagent_options *o)
     s->disks = disk_stats_new(a, o->self);
     s->client_tls = o->tls == NULL ? NULL : tls_ref(o->tls);
     s->server_tls = o->server_tls == NULL ? NULL : tls_ref(o->server_tls);
-    timer_init(&s->timer, look);
+    s->look = (struct pod_walk){.agent = a, .visit = look_at_pod, .finish = look_finish};
+    timer_init(&s->timer, look_begin);
     loop_timer_start(&a->env->loop, &s->timer, 0);
     return s;
 }
@@ -308,6 +239,8 @@ void stats_close(struct stats *s, void (*closed)(void *arg), void *arg)
     tls_unref(s->client_tls);
     tls_unref(s->server_tls);
     loop_timer_stop(&s->agent->env->loop, &s->timer);
+    if (s->looks > 0)
+        pod_walk_stop(&s->look);
     for (size_t i = 0; (e = map_next(&s->meters, &i)) != NULL;)
         mem_free(e->value);
     map_release(&s->meters);

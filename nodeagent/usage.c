@@ -196,7 +196,12 @@ void usage_report_add(struct usage_report *r, const struct usage_entry *e)
         r->capacity = MAX((size_t)32, r->capacity * 2);
         r->entries = mem_realloc(r->entries, r->capacity * sizeof *r->entries);
     }
-    r->entries[r->count++] = *e;
+    struct usage_entry *added = &r->entries[r->count++];
+    *added = *e;
+    const char **names[] = {&added->namespace, &added->pod, &added->uid, &added->container};
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        if (*names[i] != NULL)
+            *names[i] = arena_strdup(&r->names, slice_str(*names[i]));
 }
 
 void usage_report_release(struct usage_report *r)
@@ -204,6 +209,7 @@ void usage_report_release(struct usage_report *r)
     for (size_t i = 0; i < r->count; i++)
         mem_free(r->entries[i].more);
     mem_free(r->entries);
+    arena_clear(&r->names);
     *r = (struct usage_report){0};
 }
 

@@ -5,6 +5,7 @@
 
 #include "common/base.h"
 #include "common/buf.h"
+#include "common/mem.h"
 
 #define USAGE_WINDOW_MS 15000 /* between two looks at a cgroup: a rate is over one to two of them */
 
@@ -57,7 +58,7 @@ void usage_meter_look(struct usage_meter *m, const struct usage_reading *now, ui
 uint64_t usage_meter_rate(const struct usage_meter *m, const struct usage_reading *now, uint64_t *ret_window_ms);
 
 struct usage_entry {
-    const char *namespace, *pod, *uid; /* borrowed; `pod` NULL: the node */
+    const char *namespace, *pod, *uid; /* a report has copies; `pod` NULL: the node */
     const char *container;             /* NULL: the pod with all that is in it */
     int64_t at_ms, started_ms;         /* wall; started_ms of containers */
     struct usage_reading reading;
@@ -70,7 +71,8 @@ struct usage_report {
     const char *node;
     struct usage_entry *entries; /* owned */
     size_t count, capacity;
-    bool failed; /* some cgroup of a running container could not be read */
+    struct arena names; /* a pod may go while the report is being made */
+    bool failed;        /* some cgroup of a running container could not be read */
 };
 void usage_report_add(struct usage_report *r, const struct usage_entry *e);
 void usage_report_release(struct usage_report *r);

@@ -26,7 +26,8 @@ spec:
   containers:
   - name: main
     image: keelson/demo:1
-    command: [sh, -c, "head -c 2097152 /dev/urandom >/layer; head -c 1048576 /layer >/scratch/file; sync /layer; echo written; touch /ready; exec sleep 1000"]
+    command: [sh, -c, "[ -e /scratch/restarted ] || { head -c 2097152 /dev/urandom >/layer; head -c 1048576 /layer >/scratch/file; sync /layer; };
+      echo written; touch /ready; until [ -e /exit ]; do sleep 0.2; done"]
     volumeMounts: [{name: data, mountPath: /data}, {name: scratch, mountPath: /scratch}]
     readinessProbe: {exec: {command: [test, -e, /ready]}, periodSeconds: 1}
 YAML
@@ -34,14 +35,15 @@ until_true 30 "a pod" running app=web 1
 until_true 30 "a pod with volumes" running app=writer 1
 
 step "what dashboards ask for has the apiserver"
-out=$(kubectl get --raw /metrics) || fail "metrics"
+served() { kubectl get --raw "$1" | grep -E "$2"; } # path, pattern
 for line in 'apiserver_request_total\{code="201",component="apiserver",group="apps",resource="deployments",scope="resource",subresource="",verb="POST",version="v1"\} 1' \
     'apiserver_request_duration_seconds_count\{component="apiserver",group="apps",resource="deployments",scope="resource",subresource="",verb="POST",version="v1"\} 1' \
     'apiserver_storage_objects\{resource="deployments\.apps"\} 1' 'apiserver_storage_objects\{resource="nodes"\} 1' \
     'apiserver_longrunning_requests\{component="apiserver",group="",resource="nodes",scope="cluster",subresource="",verb="WATCH",version="v1"\} [1-9][0-9]*' \
     'apiserver_requests_total\{verb="create",code="201"\} [1-9][0-9]*'; do
-    expect "metrics" "^$line\$" "$out"
+    until_true 20 "${line%%\\*}" served /metrics "^$line\$"
 done
+out=$(kubectl get --raw /metrics) || fail "metrics"
 [ -z "$(grep '^# TYPE' <<<"$out" | sort | uniq -d)" ] || fail "a name has two places: $(grep '^# TYPE' <<<"$out" | sort | uniq -d)"
 
 step "the node's port takes ServiceAccount tokens"
@@ -51,9 +53,12 @@ kubectl create serviceaccount scraper >/dev/null && kubectl create clusterrole s
 scraper=$(kubectl create token scraper) || fail "token"
 scrape() { curl -sS --cacert "$CLUSTER_DIR/pki/ca.crt" -w ' %{http_code}' -H "Authorization: Bearer $1" "$node$2" "${@:3}" | tr '\n' ' '; } # token, path
 reviews() { kubectl get --raw /metrics | awk '/^apiserver_request_total.*resource="(token|subjectaccess)reviews"/ {n += $2} END {print n}'; }
+scraper_may() { kubectl auth can-i get nodes --subresource=metrics --as=system:serviceaccount:default:scraper; }
+until_true 20 "the role is in effect" scraper_may # the node would cache a refusal
 expect "nodes/metrics" 'node_cpu_usage_seconds_total.* 200$' "$(scrape "$scraper" /metrics/resource)"
 expect "cAdvisor" ' 200$' "$(scrape "$scraper" /metrics/cadvisor)"
-expect "both reviews are cached" '^2$' "$(reviews)"
+reviews_are() { [ "$(reviews)" = "$1" ]; }
+until_true 10 "both reviews are cached" reviews_are 2
 expect "nodes/proxy includes pods" 'PodList.* 200$' "$(scrape "$scraper" /pods)"
 expect "nodes/stats" '^Forbidden \(user=system:serviceaccount:default:scraper, verb=get, resource=nodes, subresource\(s\)=\[stats\]\)  403$' "$(scrape "$scraper" /stats/summary)"
 expect "exec needs create" 'verb=create.* 403$' "$(scrape "$scraper" '/exec/default/a/b?command=id')"
@@ -98,12 +103,20 @@ for query in "kubelet_volume_stats_capacity_bytes{namespace=\"default\",persiste
     'sum(apiserver_request_sli_duration_seconds_bucket{verb=~"LIST|GET",scope="cluster",le=~"30(\\.0)?"})'; do
     until_true 20 "${query%%[\{ ]*}" has_value "$query"
 done
-expect "probes" '^prober_probe_total\{container="main",namespace="default",pod="writer",pod_uid="[^"]+",probe_type="Readiness",result="successful"\} [1-9]' \
-    "$(kubectl get --raw /api/v1/nodes/node-1/proxy/metrics/probes)"
-out=$(kubectl get --raw /api/v1/nodes/node-1/proxy/stats/summary)
-jq -e --argjson capacity "$capacity" '.node.fs.capacityBytes == $capacity and (.node.network.interfaces | length > 0) and (.pods[] | select(.podRef.name == "writer") |
+until_true 20 "probes" served /api/v1/nodes/node-1/proxy/metrics/probes \
+    '^prober_probe_total\{container="main",namespace="default",pod="writer",pod_uid="[^"]+",probe_type="Readiness",result="successful"\} [1-9]'
+summary_has() { # condition for jq; $writer is that pod's entry
+    kubectl get --raw /api/v1/nodes/node-1/proxy/stats/summary >"$work/summary" || return
+    jq -e --argjson capacity "$capacity" '(.pods[] | select(.podRef.name == "writer")) as $writer | '"$1" "$work/summary" >/dev/null || { cat "$work/summary" && return 1; }
+}
+until_true 20 "the summary" summary_has '.node.fs.capacityBytes == $capacity and (.node.network.interfaces | length > 0) and ($writer |
     .network.name == "eth0" and .volume[0].pvcRef.name == "data" and .volume[1].usedBytes >= 1048576 and .volume[1].usedBytes < 2097152 and
-    .containers[0].rootfs.usedBytes >= 2097152 and .containers[0].logs.usedBytes > 0 and ."ephemeral-storage".usedBytes >= 3145728)' <<<"$out" >/dev/null || fail "the summary: $out"
+    .containers[0].rootfs.usedBytes >= 2097152 and .containers[0].logs.usedBytes > 0 and ."ephemeral-storage".usedBytes >= 3145728)'
+
+step "the writable layer of a restarted container is a new one"
+kubectl exec writer -- touch /scratch/restarted || fail "exec"
+kubectl exec writer -- touch /exit # the container may exit before the command does
+until_true 30 "it is small" summary_has '$writer.containers[0].rootfs.usedBytes | . != null and . < 1048576'
 
 step "the dashboard"
 has_data() { ask query --data-urlencode "query=$1" | jq -e '[.data.result[] | select(.value[1] != "NaN")] | length > 0' >/dev/null; }
@@ -113,4 +126,4 @@ while IFS=$'\t' read -r title query; do
     count=$((count + 1))
 done < <(jq -r '.panels[] | .title as $t | .targets[] | [$t, .expr] | join("\t")' examples/monitoring/dashboard.json)
 [ "$count" -ge 20 ] || fail "only $count panels were asked for"
-[ "$(ask query --data-urlencode 'query=sum(kubelet_running_pods)' | jq -r '.data.result[0].value[1]')" = 2 ] || fail "two pods run"
+until_true 20 "two pods run" has_value 'sum(kubelet_running_pods) == 2'
