@@ -77,7 +77,7 @@ static int bind_volume(struct binds *b, const struct volumes *volumes, const str
     /* crun would mount it without the options that the administrator gave the file system. */
     const bool is_of_node =
         rv == 0 && (real.kind == POD_VOLUME_HOST_PATH || real.kind == POD_VOLUME_LOCAL || real.kind == POD_VOLUME_CSI);
-    const unsigned restrictions = is_of_node ? host_restrictions(source) : 0;
+    const unsigned restrictions = is_of_node ? host_restrictions(source, &b->mounts) : 0;
     if (rv == 0 && m->recursive == POD_RECURSIVE_ALWAYS && !b->can_recurse)
         rv = err_set(
             reterr, ERR_INVALID,
@@ -252,16 +252,16 @@ int binds_build(struct binds *b, struct err *reterr)
     b->written = arena_alloc(b->arena, b->container->mount_count * sizeof *b->written);
     b->devices = arena_alloc(b->arena, (b->container->device_count + 1) * sizeof *b->devices);
     int rv = volumes_bind(b, reterr);
+    const unsigned shm_restrictions =
+        b->pod->host_ipc ? host_restrictions(b->shm, &b->mounts) : HOST_NO_EXEC | HOST_NO_SUID | HOST_NO_DEVICES;
+    buf_release(&b->mounts);
     if (rv < 0)
         return rv;
     bind_image_volumes(b, image_volumes);
     bind_etc(b);
     if (b->shm != NULL && bind_at(b, "/dev/shm") == NULL)
         b->binds[b->count++] =
-            (struct oci_bind){.source = b->shm,
-                              .target = "/dev/shm",
-                              .restrictions = b->pod->host_ipc ? host_restrictions(b->shm)
-                                                               : HOST_NO_EXEC | HOST_NO_SUID | HOST_NO_DEVICES};
+            (struct oci_bind){.source = b->shm, .target = "/dev/shm", .restrictions = shm_restrictions};
     char *message = arena_printf(b->arena, "%s/" RUNTIME_MESSAGE_FILE, b->folder);
     b->binds[b->count++] =
         (struct oci_bind){.source = message, .target = pod_path_clean(b->arena, slice_str(b->container->message_path))};

@@ -32,12 +32,13 @@ struct binds {
     size_t device_count;
     struct oci_bind *image_volumes; /* the image's VOLUMEs that no volume covers; the shim creates their sources */
     size_t image_volume_count;
-    const char *
-        *written; /* sources of the volumes whose files containers own: not those made from API objects or images */
+    /* Sources of the volumes whose files containers own: not those made from API objects or images. */
+    const char **written;
     size_t written_count;
 
     struct json_doc *doc; /* private from here: of the lists */
     struct json *subpaths, *memory;
+    struct buf mounts; /* for host_restrictions */
 };
 
 /* ERR_INVALID: the pod asks for what cannot be mounted; others name the path. */

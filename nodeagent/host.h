@@ -28,7 +28,7 @@ int host_mounts_share(const char *root, struct err *reterr);
 int host_directories_kubelet(const char *root, bool has_machine, struct err *reterr);
 int host_directories_logs(const char *root, bool has_machine, struct err *reterr);
 bool host_namespace_is_machines(const char *kind); /* "net", "mnt": this process has that of process 1 */
-bool host_mount_is_shared(const char *path);
+bool host_mount_is_shared(const char *path); /* the mount that it is on has peers */
 /* The path of an administrator's file, such as "config.json": in `root`/kubelet, else in the machine's HOST_KUBELET. The caller's. */
 char *host_kubelet_file(const char *root, const char *name);
 
@@ -70,7 +70,7 @@ int host_stat(const char *path, struct host_stat *ret); /* 0, ERR_NOT_FOUND, ERR
 
 /* The options of the mount that `path` is on which restrict its files. */
 enum { HOST_NO_EXEC = 1, HOST_NO_SUID = 2, HOST_NO_DEVICES = 4 };
-unsigned host_restrictions(const char *path);
+unsigned host_restrictions(const char *path, struct buf *table); /* `table` keeps the mounts for further calls: empty at first */
 
 /* Calls `each` for every device node below /dev that a privileged container gets. */
 void host_devices(void (*each)(void *arg, const char *path, const struct host_stat *st), void *arg);

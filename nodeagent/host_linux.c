@@ -344,15 +344,6 @@ int host_stat(const char *path, struct host_stat *ret)
     return 0;
 }
 
-unsigned host_restrictions(const char *path)
-{
-    struct statvfs fs;
-    if (statvfs(path, &fs) != 0)
-        return 0; /* then it cannot be mounted either */
-    return ((fs.f_flag & ST_NOEXEC) != 0 ? HOST_NO_EXEC : 0U) | ((fs.f_flag & ST_NOSUID) != 0 ? HOST_NO_SUID : 0U) |
-           ((fs.f_flag & ST_NODEV) != 0 ? HOST_NO_DEVICES : 0U);
-}
-
 /* Containers have terminals, shared memory and message queues of their own. */
 static bool is_private_device(const char *name)
 {

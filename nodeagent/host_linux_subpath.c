@@ -18,7 +18,6 @@
 #include "common/mem.h"
 
 #define LIST_BYTES_MAX (1024 * 1024)
-#define MOUNTS_BYTES_MAX (16 * 1024 * 1024)
 #define RACES_MAX 64 /* names that changed while they were looked up, before it is given up */
 
 static void fd_close(const int *fd)
@@ -130,24 +129,6 @@ static int machine_mount_get(int machine, const char *root, const char *path, st
     int number = errno;
     fd_close(&tree);
     return err_set_errno(reterr, number, "leave the mounts of the machine");
-}
-
-/* Whether what is mounted at `path` has peers: "36 35 98:0 / /mnt rw shared:1 - ext4 …" in mountinfo. */
-bool host_mount_is_shared(const char *path)
-{
-    struct statx st;
-    struct buf text = {0};
-    bool is = false;
-    if (statx(AT_FDCWD, path, 0, STATX_MNT_ID, &st) != 0 ||
-        host_read_file("/proc/self/mountinfo", 0, MOUNTS_BYTES_MAX, &text, NULL) < 0)
-        return false;
-    struct slice rest = buf_slice(&text);
-    while (rest.size > 0 && !is) {
-        struct slice line = slice_cut(&rest, '\n');
-        is = strtoull(line.data, NULL, 10) == st.stx_mnt_id && memmem(line.data, line.size, " shared:", 8) != NULL;
-    }
-    buf_release(&text);
-    return is;
 }
 
 static int bind_below(const char *root, const char *path, int machine, const char *target, struct err *reterr)

@@ -1,8 +1,10 @@
-/* Volumes are removed, and given to a group, without ever leaving them. */
+/* Volumes are removed, and given to a group, without ever leaving them. The options of their mounts are read. */
 #include "tests/test.h"
 
 #include <fcntl.h>
+#include <sched.h>
 #include <stdlib.h>
+#include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -94,11 +96,40 @@ static void giving_to_a_group(void **state)
     assert_int_equal(look("v/a/f").st_gid, 2000);
 }
 
+/* No daemon serves this FUSE mount, so every request to it waits, as with a network volume whose server is down. */
+static void options_are_read_without_asking_the_file_system(void **state)
+{
+    (void)state;
+    struct buf table = {0};
+    const int device = open("/dev/fuse", O_RDWR | O_CLOEXEC);
+    assert_true(device >= 0);
+    char *options = mem_printf("fd=%d,rootmode=40000,user_id=0,group_id=0", device);
+    assert_ok(unshare(CLONE_NEWNS));
+    assert_ok(mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL));
+    assert_ok(mkdir("silent", 0700) | mkdir("with space", 0700));
+    assert_ok(mount("none", "silent", "fuse", MS_NOSUID | MS_NODEV, options));
+    assert_ok(mount("none", "with space", "tmpfs", MS_NOEXEC, NULL));
+    put("with space/f");
+    (void)alarm(60); /* its signal fails the test */
+    assert_int_equal(host_restrictions("silent", &table), HOST_NO_SUID | HOST_NO_DEVICES);
+    (void)alarm(0);
+    assert_int_equal(host_restrictions("with space/f", &table), HOST_NO_EXEC);
+    assert_int_equal(host_restrictions("missing", &table), 0);
+    assert_false(host_mount_is_shared("with space"));
+    assert_ok(mount("none", "with space", NULL, MS_SHARED, NULL));
+    assert_true(host_mount_is_shared("with space"));
+    assert_ok(close(device));
+    assert_ok(umount("silent") | umount("with space"));
+    buf_release(&table);
+    mem_free(options);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(removing, setup, teardown),
         cmocka_unit_test_setup_teardown(giving_to_a_group, setup, teardown),
+        cmocka_unit_test_setup_teardown(options_are_read_without_asking_the_file_system, setup, teardown),
     };
     return RUN_TESTS(tests);
 }
