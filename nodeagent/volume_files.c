@@ -249,7 +249,11 @@ static int link_heads(const struct volume_files *v, const char *folder, struct e
     for (size_t i = 0; i < v->count && rv == 0; i++) {
         struct slice rest = slice_str(v->files[i].path), head = slice_cut(&rest, '/');
         char *to = mem_printf("..data/%.*s", SLICE_ARGS(head)), *path = mem_printf("%s/%.*s", folder, SLICE_ARGS(head));
-        rv = host_symlink(to, path, reterr);
+        struct buf target = {0};
+        struct host_stat st;
+        if (host_read_link(path, &target) != 0 && host_stat(path, &st) != 0) /* else ours, or a mount point: it stays */
+            rv = host_symlink(to, path, reterr);
+        buf_release(&target);
         mem_free(to);
         mem_free(path);
     }

@@ -212,6 +212,15 @@ static void files_are_swapped(void **state)
     int count = 0;
     assert_ok(host_list(folder, count_one, &count, &err));
     assert_int_equal(count, 4); /* d, ..data and what it names, and the mount point, on which a container may have a volume */
+    struct volume_file three[] = {{"inner", SLICE("4"), 0644, 0}, {"later", SLICE("5"), 0644, 0}};
+    struct host_stat st;
+    v = (struct volume_files){.files = three, .count = 2, .gid = -1};
+    assert_ok(volume_files_write(&v, folder, "t4", &err)); /* a key with the mount point's name does not stop the others */
+    (void)snprintf(path, sizeof path, "%s/later", folder);
+    assert_ok(host_stat(path, &st));
+    (void)snprintf(path, sizeof path, "%s/inner", folder);
+    assert_ok(host_stat(path, &st));
+    assert_true(st.is_folder);
     assert_ok(host_remove_tree(folder, &err));
     buf_release(&link);
     buf_release(&again);
