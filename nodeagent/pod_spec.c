@@ -16,6 +16,7 @@
 #define POD_HOST_PORTS_MAX 64
 #define HOSTNAME_MAX 63
 #define EXPANDED_MAX (1024 * 1024)
+#define PROBE_GROWTH_MAX (256 * 1024) /* bytes that variables add to the commands of a container's probes */
 
 /* --- quantities --- */
 
@@ -323,9 +324,22 @@ static const char *literal_value(void *arg, struct slice name)
     return NULL;
 }
 
+/* A small pod could otherwise take all of the agent's memory, each time that it is parsed. */
+static void probe_expand(struct pod *p, struct pod_container *c, const char **command, size_t *grown_bytes)
+{
+    for (const char **word = command; word != NULL && *word != NULL && p->unsupported == NULL; word++) {
+        const size_t before = strlen(*word);
+        *word = pod_expand(&p->arena, *word, literal_value, c);
+        *grown_bytes += MAX(strlen(*word), before) - before;
+        if (*grown_bytes > PROBE_GROWTH_MAX)
+            mark(p, &p->unsupported, "variables add more than %s to the probes of container %s", "256 KiB", c->name);
+    }
+}
+
 static void parse_probes(struct pod *p, struct pod_container *c, const struct json *container)
 {
     static const char *const keys[] = {"startupProbe", "livenessProbe", "readinessProbe"};
+    size_t grown_bytes = 0;
     for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
         const struct json *from = json_get(container, keys[i]);
         if (from == NULL)
@@ -340,8 +354,7 @@ static void parse_probes(struct pod *p, struct pod_container *c, const struct js
             .failure_threshold = seconds_of(from, "failureThreshold", 3, 1),
             .grace_ms = grace < 0 ? -1 : MIN(grace, SECONDS_MAX) * 1000,
         };
-        for (const char **word = c->probes[i].handler.command; word != NULL && *word != NULL; word++)
-            *word = pod_expand(&p->arena, *word, literal_value, c);
+        probe_expand(p, c, c->probes[i].handler.command, &grown_bytes);
         if (c->probes[i].handler.kind == POD_HANDLER_NONE || c->probes[i].handler.kind == POD_HANDLER_SLEEP) {
             c->probes[i].handler.kind = POD_HANDLER_NONE;
             mark(p, &p->unserved, "%s of container %s is of a kind that is not carried out", keys[i], c->name);

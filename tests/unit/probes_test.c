@@ -43,6 +43,26 @@ static void fields_and_defaults(void **state)
     pod_free(p);
 }
 
+static void variables_in_commands_are_limited(void **state)
+{
+    (void)state;
+    static const size_t counts[] = {1, 5000};
+    for (size_t i = 0; i < ARRAY_LEN(counts); i++) {
+        struct buf container = {0};
+        buf_printf(&container, ",\"env\":[{\"name\":\"A\",\"value\":\"%010000d\"}],\"livenessProbe\":{\"exec\":{\"command\":[\"echo\"", 0);
+        for (size_t k = 0; k < counts[i]; k++)
+            buf_append_str(&container, ",\"$(A)\"");
+        buf_append_str(&container, "]}}");
+        struct pod *p = parse("", container.data);
+        assert_int_equal(strlen(p->containers[0].probes[POD_PROBE_LIVENESS].handler.command[1]), 10000);
+        assert_string_equal(p->unsupported == NULL ? "" : p->unsupported,
+                            i == 0 ? "" : "variables add more than 256 KiB to the probes of container a");
+        assert_true(p->arena.total < (size_t)1024 * 1024);
+        pod_free(p);
+        buf_release(&container);
+    }
+}
+
 static void thresholds(void **state)
 {
     (void)state;
@@ -139,7 +159,7 @@ static void a_deadline_ends_the_pod(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(fields_and_defaults),         cmocka_unit_test(thresholds),
+        cmocka_unit_test(fields_and_defaults),         cmocka_unit_test(variables_in_commands_are_limited), cmocka_unit_test(thresholds),
         cmocka_unit_test(startup_suspends_the_others), cmocka_unit_test(unhealthy_is_ended_in_order),
         cmocka_unit_test(a_deadline_ends_the_pod),
     };
