@@ -31,6 +31,7 @@ struct image_store {
     unsigned pull_stall_ms;
     struct map urls; /* canonical name → URL of its manifest at the last pull */
     struct list jobs;
+    uint64_t discard_count;        /* names what download_discard moves */
     uint64_t pull_count;           /* names their folders */
     struct image_collect *collect; /* NULL: nobody asked for it */
 };
@@ -179,6 +180,18 @@ static void layer_waits_check(struct image_store *s)
     }
 }
 
+/* Removing a large download would block the event loop, so the collector's helper does it. */
+static void download_discard(struct image_store *s, const char *path)
+{
+    char *gone = mem_printf("%s/download-%lld-%llu" IMAGE_COLLECT_GONE, s->layers, (long long)clock_wall_ms(&s->env->clock),
+                            (unsigned long long)s->discard_count++);
+    if (s->collect != NULL && host_rename(path, gone, NULL) == 0)
+        image_collect_discarded(s->collect);
+    else
+        (void)host_remove_tree(path, NULL); /* a later sweep, or the next agent, removes what is left */
+    mem_free(gone);
+}
+
 /* What does not unpack is damaged on disk: the next request pulls the image again. */
 static void image_forget(struct job *j, const char *layer)
 {
@@ -187,7 +200,7 @@ static void image_forget(struct job *j, const char *layer)
     struct slice digest = image_layout_digest(image_layout_find(j->layout, &j->ref, d));
     if (digest.size > 0)
         (void)image_layout_drop(j->layout, digest, NULL); /* then it fails again, and says so */
-    (void)host_remove_tree(blob, NULL);
+    download_discard(j->store, blob);
     mem_free(blob);
     json_doc_free(d);
 }
@@ -366,7 +379,10 @@ static void on_pulled(struct image_pull *p, int status)
     struct image_store *s = j->store;
     j->err = p->err;
     const int rv = status < 0 ? status : pull_store(j);
-    (void)host_remove_tree(p->layout, NULL); /* an index: the next start of the agent clears it away else */
+    if (status < 0) /* it may have parts of layers */
+        download_discard(s, p->layout);
+    else
+        (void)host_remove_tree(p->layout, NULL); /* an index: the next start of the agent clears it away else */
     make_room_for(j, rv);
     LIST_FOR_EACH(at, &s->jobs)
     {

@@ -287,6 +287,13 @@ void image_collect_pull_ended(struct image_collect *c)
         image_collect_run(c, NULL, NULL);
 }
 
+/* A run in progress finds it in its next round. */
+void image_collect_discarded(struct image_collect *c)
+{
+    if (!c->running)
+        loop_timer_start(&c->o.env->loop, &c->timer, 0);
+}
+
 static void on_timer(struct timer *t) { image_collect_run(container_of(t, struct image_collect, timer), NULL, NULL); }
 
 struct image_collect *image_collect_new(const struct image_collect_options *o)

@@ -41,7 +41,8 @@ struct image_collect *image_collect_new(const struct image_collect_options *o); 
 void image_collect_force(struct image_collect *c); /* looks now, or as soon as it can: one image goes in any case */
 /* Sweeps the blobs if the last sweep had to leave them for a pull. NULL is fine. */
 void image_collect_pull_ended(struct image_collect *c);
-void image_collect_free(struct image_collect *c);                 /* what it removes just now goes on */
+void image_collect_discarded(struct image_collect *c); /* something was renamed to IMAGE_COLLECT_GONE: it goes soon */
+void image_collect_free(struct image_collect *c);      /* what it removes just now goes on */
 void image_collect_used(struct image_collect *c, const char *id); /* somebody needs this image now */
 /* Looks now; `done` (may be NULL) when nothing more can or need go. */
 void image_collect_run(struct image_collect *c, void (*done)(void *arg), void *arg);

@@ -215,12 +215,19 @@ struct get {
     struct buf keyring;
     int status;
     struct err err;
+    size_t discarded; /* downloads that waited for the collector when the request ended */
 };
+
+static void on_layer(void *arg, const char *name)
+{
+    ((struct get *)arg)->discarded += slice_has_suffix(slice_str(name), SLICE(IMAGE_COLLECT_GONE));
+}
 
 static void on_got(struct image_request *r, int status, const struct err *why)
 {
     struct get *g = r->data;
     g->status = status;
+    assert_ok(host_list(image_store_layers(g->f->images), on_layer, g, NULL));
     if (why != NULL)
         g->err = *why;
     buf_release(&r->layers);
@@ -339,10 +346,16 @@ static void a_pull_ends_only_without_progress(void **state)
     shell(f, "sed -i 's,keelson/pause,slow/pause,; s,keelson/demo,stuck/demo,' $1/layout/index.json", NULL);
     registry_start(f);
     store_open(f, false, 3000);
+    image_store_collect(f->images, &(struct image_users){0}, 100, 99);
     get_start(f, &stuck, "stuck/demo:1", "sesame");
     assert_ok(get(f, &slow, "slow/pause:1", "sesame"));
     assert_int_equal(stuck.status, ERR_TIMEOUT);
     assert_non_null(strstr(stuck.err.message, "no progress for 3 s"));
+    assert_int_equal(stuck.discarded, 1); /* a helper removes the partial layer, not the event loop */
+    shell(
+        f,
+        "timeout 30 sh -c 'while find $0/layers $0/images/pulls | grep -qE \"[.]gone|pulls/\"; do sleep 0.02; done' $1",
+        NULL);
 }
 
 static void on_collected(void *arg)
