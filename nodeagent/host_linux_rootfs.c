@@ -99,7 +99,7 @@ static int former_group_keep(struct rootfs *r, struct json *user, struct err *re
     return 0;
 }
 
-/* For a user who is not in /etc/passwd runc sets HOME to "/" and crun sets none. A volume may bring another
+/* For a user that is not in /etc/passwd runc sets HOME to "/" and crun sets none. A volume may bring another
  * /etc/passwd. */
 static void home_default(struct rootfs *r, struct json *config)
 {
@@ -140,7 +140,7 @@ static int user_store(struct rootfs *r, struct json *user, bool is_listed, struc
     return rv;
 }
 
-static int user_tell(struct rootfs *r, const struct json *user, struct err *reterr)
+static int user_report(struct rootfs *r, const struct json *user, struct err *reterr)
 {
     struct buf text = {0};
     buf_printf(&text, "{\"uid\":%lld,\"gid\":%lld,\"supplementalGroups\":", (long long)json_int_at(user, "uid", 0),
@@ -173,7 +173,7 @@ static int user_set(struct rootfs *r, struct err *reterr)
     if (rv == 0)
         rv = former_group_keep(r, user, reterr);
     if (rv == 0)
-        rv = user_tell(r, user, reterr);
+        rv = user_report(r, user, reterr);
     return rv < 0 ? rv : user_store(r, user, is_listed, reterr);
 }
 
@@ -202,7 +202,7 @@ static int volume_fill(struct rootfs *r, const char *path, const char *to, struc
     int rv = host_mkdirs(to, 0755, reterr);
     if (rv < 0)
         return rv;
-    if (from == -ENOENT) /* it belongs to the container's root user, who need not be the machine's */
+    if (from == -ENOENT) /* it belongs to the container's root user, which need not be the machine's */
         return fstat(r->root, &root) == 0 && chown(to, root.st_uid, root.st_gid) == 0
                    ? 0
                    : err_set_errno(reterr, errno, "set the owner of %s", to);

@@ -126,7 +126,7 @@ static void blob_sweep(void *arg, const char *name)
 }
 
 /* Unpacked layers and pulled blobs are the agent's to remove: only it knows which are in use. */
-static int unneeded_remove(struct image_node *n, bool tells_agent, struct err *reterr)
+static int unneeded_remove(struct image_node *n, bool notifies_agent, struct err *reterr)
 {
     struct sweep s = {.n = n};
     struct json *index = NULL;
@@ -136,7 +136,7 @@ static int unneeded_remove(struct image_node *n, bool tells_agent, struct err *r
     if (rv == 0 || rv == ERR_NOT_FOUND)
         (void)host_list(path_of(n, IMAGE_IMPORTED "/blobs/sha256"), blob_sweep, &s, NULL); /* nothing was imported */
     map_release(&s.needed);
-    return tells_agent ? host_write_file(path_of(n, IMAGE_COLLECT_WANTED), (struct slice){0}, 0644, reterr) : 0;
+    return notifies_agent ? host_write_file(path_of(n, IMAGE_COLLECT_WANTED), (struct slice){0}, 0644, reterr) : 0;
 }
 
 static int blobs_link(struct image_node *n, const char *layout, struct err *reterr)
@@ -156,7 +156,7 @@ static int blobs_link(struct image_node *n, const char *layout, struct err *rete
 
 /* --- containerd --- */
 
-/* `words` has room in front. */
+/* The first CTR_WORDS of `words` are free. */
 static int ctr_run(struct image_node *n, const char **words, struct buf *out, struct err *reterr)
 {
     const char *front[CTR_WORDS] = {"ctr", "--address", n->endpoint, "--namespace", "k8s.io"};
@@ -228,7 +228,7 @@ static int ctr_import(struct image_node *n, const char *layout, struct err *rete
                : host_program_run((const char *[]){"sh", "-c", script, "sh", layout, n->endpoint, NULL}, NULL, reterr);
 }
 
-/* --- who uses what --- */
+/* --- the images that pods use --- */
 
 struct search {
     struct image_node *n;

@@ -8,9 +8,8 @@
 #include "common/mem.h"
 #include "nodeagent/image_ref.h"
 
-#define IMAGE_PINNED                                                                                                   \
-    "pinned" /* in the node's directory: an index with the names that were imported into containerd                    \
-              */
+/* In the node's directory: an index with the names that were imported into containerd. */
+#define IMAGE_PINNED "pinned"
 
 /* The agent calls this when it starts. `endpoint` NULL: it has its own runtime. `preloaded` may be NULL. */
 int image_node_describe(const char *root, const char *endpoint, const char *preloaded, struct err *reterr);

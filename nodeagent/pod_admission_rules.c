@@ -63,20 +63,10 @@ static bool check_pressure(struct review *r)
     return reject(r, "Evicted", arena_printf(r->arena, "The node had condition: [%s]. ", conditions + 1));
 }
 
-/* If the first separator is a slash, slashes and dots have changed places. */
-static const char *sysctl_name(struct review *r, struct slice text)
-{
-    char *name = arena_strdup(r->arena, text);
-    const bool swapped = name[strcspn(name, "./")] == '/';
-    for (char *at = name; swapped && *at != '\0'; at++)
-        *at = (char)(*at == '/' ? '.' : *at == '.' ? '/' : *at);
-    return name;
-}
-
 static bool check_sysctls(struct review *r)
 {
-    for (struct json_iterator at = json_iterate(spec_at(r->pod, "securityContext.sysctls")); json_next(&at);) {
-        const char *name = sysctl_name(r, json_string(json_get(at.value, "name")));
+    for (size_t i = 0; i < r->pod->sysctl_count; i++) {
+        const char *name = r->pod->sysctls[i].name;
         const bool of_network = strncmp(name, "net.", 4) == 0;
         const char *why = !pod_sysctl_is_safe(slice_str(name)) ? "not allowlisted"
                           : of_network && r->pod->host_network ? "not allowed with host net enabled"
