@@ -8,6 +8,7 @@
 
 import ipaddress
 import json
+import math
 import pathlib
 import re
 import socketserver
@@ -75,10 +76,12 @@ def objects():
         "heads-20": ({**headless, "ports": http}, [subset(http, [f"10.244.7.{i}" for i in range(1, 21)])]),
         "heads-250": ({**headless, "ports": http}, [subset(http, [f"10.244.6.{i}" for i in range(1, 251)])]),
     }
-    aliases = {"to-outside": "www.example.org", "to-dotted": "www.example.org.", "to-alias": "alias.example.org", "to-company": "db.corp.example",
-               "to-nothing": "gone.example.org", "to-failure": "broken.example.org", "to-address": "192.0.2.99", "to-web": f"web.shop.svc.{ZONE}",
-               "to-heads": f"heads.shop.svc.{ZONE}", "to-chain": f"to-outside.shop.svc.{ZONE}", "to-missing": f"missing.shop.svc.{ZONE}",
-               "to-itself": f"to-itself.shop.svc.{ZONE}"}
+    # Each alias has a target of its own that is not asked directly. The two servers cache different parts of a followed alias, so a later
+    # question for its target would be fresh in one and aged in the other.
+    aliases = {"to-outside": "www.a.example.org", "to-dotted": "www.b.example.org.", "to-alias": "alias.a.example.org", "to-company": "db.a.corp.example",
+               "to-nothing": "gone.a.example.org", "to-failure": "broken.a.example.org", "to-address": "192.0.2.99", "to-web": f"web.shop.svc.{ZONE}",
+               "to-heads": f"heads.shop.svc.{ZONE}", "to-chain": f"to-chained.shop.svc.{ZONE}", "to-chained": "www.c.example.org",
+               "to-missing": f"missing.shop.svc.{ZONE}", "to-itself": f"to-itself.shop.svc.{ZONE}"}
     items = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}} for name in ("shop", "vacant")]
     items.append(thing("ServiceAccount", "pods"))
     for name, (spec, subsets) in by_hand.items():
@@ -216,8 +219,8 @@ def shown(texts):
     return "[" + ", ".join(texts[:6] + [f"and {len(texts) - 6} more"] * (len(texts) > 6)) + "]"
 
 
-def differences(real, ours, whole):
-    """whole: our response over TCP."""
+def differences(real, ours, whole, age):
+    """whole: our response over TCP. age: the most whole seconds by which a cache can have lowered a TTL."""
     if real.rcode() != ours.rcode():
         yield f"rcode: real {dns.rcode.to_text(real.rcode())} {shown(records(real.answer))}, ours {dns.rcode.to_text(ours.rcode())} {shown(records(ours.answer))}"
         return
@@ -239,7 +242,7 @@ def differences(real, ours, whole):
             yield f"{section}: real {shown(theirs)}, ours {shown(mine)}"
         elif theirs:
             a, b = (max(r.ttl for r in getattr(response, section)) for response in (real, ours))
-            if abs(a - b) > 3:  # cached records age
+            if abs(a - b) > age:
                 yield f"TTL: real {a}, ours {b}"
 
 
@@ -254,13 +257,16 @@ def accepted_patterns():
 def run(real, ours, objects_file, only):
     accepted, passed, failed = accepted_patterns(), 0, 0
     questions = [(name, kind) for name in names_of(json.load(open(objects_file))["items"]) for kind in TYPES] + [("slow.example.org", "A")]
+    first_asked = {}
     for name, kind in questions:
         if not re.search(only, f"{kind} {name}"):
             continue
+        since = first_asked.setdefault((name.lower().replace("to-chained", "to-chain"), kind), time.monotonic())  # these share a cache entry
         mine = {transport: ask(ours, transport, name, kind) for transport in TRANSPORTS}
         for transport, response in mine.items():
             unexplained = []
-            for difference in differences(ask(real, transport, name, kind), response, mine["tcp"]):
+            theirs = ask(real, transport, name, kind)
+            for difference in differences(theirs, response, mine["tcp"], math.ceil(time.monotonic() - since)):
                 line = f"{transport} {kind} {name} {difference}"
                 pattern = next((p for p in accepted if p.search(line)), None)
                 if pattern:
