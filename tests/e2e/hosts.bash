@@ -3,7 +3,7 @@
 [ "$(id -u)" = 0 ] || fail "this story needs root (network namespaces, containers)"
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 export KEELSON_IMAGES=$PWD/build/images
-name=kh$(printf %05d "$((RANDOM))")
+name=kh$$ # tests that run at the same time share /run/netns
 mounts=() # by host: the process that holds its mount namespace
 leave() {
     local i status=$?

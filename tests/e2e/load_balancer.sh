@@ -19,7 +19,8 @@ until_true 30 "2 of 2 Running" running app=web 2
 answers() { curl -sf -m 1 "http://$ip" | grep -q 'keelson demo'; }
 until_true 10 "it answers" answers
 expect "the row" "^web +LoadBalancer +[0-9.]+ +$ip +80:" "$(kubectl get service web --no-headers)"
-expect "its event" 'EnsuredLoadBalancer' "$(kubectl get events --field-selector involvedObject.name=web)"
+has_event() { kubectl get events --field-selector involvedObject.name=web | grep EnsuredLoadBalancer; }
+until_true 10 "its event" has_event
 node=$(balancer)
 expect "a node answers for it" '^node-[12]$' "$node"
 on_lo() { ip netns exec "$(tag)-$1" ip -o -4 addr show dev lo | grep -F " $ip/32 "; }

@@ -37,11 +37,11 @@ load_from_node() { # name, arguments of demo load
     ip netns exec "$node_1" "$images/demo" load "$address:80" "$@" >"$work/load/$name" 2>&1 &
     helpers+=($!)
 }
-load_from_pod() {
+load_from_pod() { # name, interval in ms
     kubectl create -f - >/dev/null <<JSON || fail "create the pod that asks"
 {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "$1"}, "spec": {"nodeName": "node-1", "restartPolicy": "Never",
  "volumes": [{"name": "h", "hostPath": {"path": "$work/load"}}], "containers": [{"name": "load", "image": "keelson/demo:1",
-  "command": ["sh", "-c", "exec demo load $address:80 25 >/h/$1"], "volumeMounts": [{"name": "h", "mountPath": "/h"}]}]}}
+  "command": ["sh", "-c", "exec demo load $address:80 ${2:-25} >/h/$1"], "volumeMounts": [{"name": "h", "mountPath": "/h"}]}]}}
 JSON
     pod_runs() { [ "$(kubectl get pod "$1" -o 'jsonpath={.status.phase}')" = Running ]; }
     until_true 20 "the pod that asks runs" pod_runs "$1"
@@ -123,8 +123,8 @@ kubectl delete deployment,service moody >/dev/null || fail "delete"
 step "one that exits at TERM, behind a preStop pause"
 for hook in '{"sleep": {"seconds": 2}}' '{"exec": {"command": ["sleep", "2"]}}'; do
     deployment careless 0 "{\"preStop\": $hook}"
-    load_from_node new-connections 25
-    load_from_pod from-pod
+    load_from_node new-connections 10 # on a fast machine only the hook's 2 s pass, and more than 100 requests must fit into them
+    load_from_pod from-pod 10
     kubectl set image deployment/careless demo=keelson/demo:2 >/dev/null || fail "set image"
     rolled_out careless
     kubectl scale deployment/careless --replicas=1 >/dev/null || fail "scale down"

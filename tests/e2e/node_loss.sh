@@ -68,7 +68,7 @@ untainted() { [ -z "$(kubectl get node node-2 -o 'jsonpath={.spec.taints}')" ]; 
 until_true 10 "no taint is left" untainted
 until_true 10 "the service answers there" asks "$node_2"
 without_there() { ! ip netns exec "$node_2" nft list map ip kube-proxy endpoints | grep ': 10\.244\.2\.'; }
-without_there || fail "rules of node-2 lead to what is gone: $(ip netns exec "$node_2" nft list map ip kube-proxy endpoints)"
+until_true 10 "no rule of node-2 points to a deleted pod" without_there
 kubectl scale deployment/web --replicas=8 >/dev/null || fail "scale"
 used_again() { [ "$(kubectl get pods -l app=web -o wide --no-headers | grep -cE ' 1/1 +Running .* node-2 ')" -ge 1 ]; }
 until_true 30 "pods run there again" used_again

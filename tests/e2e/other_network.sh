@@ -48,7 +48,8 @@ spec:
 YAML
 until_true 40 "the pod runs" phase_is web Running
 expect "its address" "^10\.99\.7\." "$(kubectl get pod web -o 'jsonpath={.status.podIP}')"
-expect "its host port" "keelson demo 1 on web" "$(curl -sf -m 5 "$network.101:8085")"
+on_host_port() { curl -sf -m 1 "$network.101:8085" | grep "keelson demo 1 on web"; }
+until_true 5 "its host port" on_host_port
 ip netns exec "$(tag)-node-1" nft flush ruleset || fail "flush"
 until_true 2 "it is back after nft flush ruleset" curl -sf -m 0.2 "$network.101:8085"
 kubectl expose pod web --port 80 --target-port 8080 >/dev/null || fail "expose"
@@ -61,7 +62,8 @@ reaches() { kubectl delete pod client --ignore-not-found >/dev/null && kubectl r
 kubectl create -f - >/dev/null <<'JSON' || fail "create"
 {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "shut"}, "spec": {"podSelector": {"matchLabels": {"app": "web"}}, "ingress": []}}
 JSON
-shut() { reaches && until_true 10 "it has asked" phase_is client Failed >/dev/null; }
+has_asked() { phase_is client Failed || phase_is client Succeeded; }
+shut() { reaches && until_true 10 "it has asked" has_asked >/dev/null && phase_is client Failed; }
 until_true 20 "nobody gets in" shut
 
 step "its configuration goes, the agent is killed: pods are taken away by what they were told"

@@ -7,7 +7,7 @@
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 . tests/e2e/logind.bash
-export KEELSON_SHUTDOWN_GRACE_PERIOD=8s KEELSON_SHUTDOWN_GRACE_PERIOD_CRITICAL_PODS=3s
+export KEELSON_SHUTDOWN_GRACE_PERIOD=33s KEELSON_SHUTDOWN_GRACE_PERIOD_CRITICAL_PODS=3s
 out=$(keelson up --masters 1 2>&1) || fail "keelson up: $out"
 network=$(grep -oE '172\.30\.[0-9]+' "$KUBECONFIG" | head -n 1)
 node_1=$(tag)-node-1 node_2=$(tag)-node-2
@@ -154,7 +154,8 @@ read -r address _ <<<"$(told)"
 kubectl set image pod/renewed main=keelson/demo:2 >/dev/null || fail "set image"
 renewed() { [ "$(told)" = "$address 1 0" ] && ready_is renewed True; }
 until_true 20 "that container alone starts anew, the address stays" renewed
-expect "the new one answers" "keelson demo 2 on renewed" "$(kubectl exec renewed -c main -- curl -sf 127.0.0.1:8080)"
+responds() { kubectl exec renewed -c main -- curl -sf 127.0.0.1:8080 | grep "keelson demo 2 on renewed"; }
+until_true 10 "the new one answers" responds
 kubectl delete pod renewed --now >/dev/null 2>&1 || fail "delete"
 
 step "other resources for a container that runs"
@@ -242,10 +243,14 @@ unarmed() { kubectl get pod no-armor -o 'jsonpath={.status.phase} {.status.messa
 
 step "the machine ends: first the ordinary pods, then the critical ones"
 ending() { # name, more of its spec, command
-    echo "{\"apiVersion\": \"v1\", \"kind\": \"Pod\", \"metadata\": {\"name\": \"$1\"}, \"spec\": {$2 \"nodeName\": \"node-1\", \"containers\": [
-      {\"name\": \"main\", \"image\": \"keelson/demo:1\", \"command\": [\"sh\", \"-c\", \"trap '$3; cat /proc/uptime; exit 0' TERM; while :; do sleep 0.1; done\"]}]}}"
+    echo "{\"apiVersion\": \"v1\", \"kind\": \"Pod\", \"metadata\": {\"name\": \"$1\"}, \"spec\": {$2 \"nodeName\": \"node-1\",
+      \"volumes\": [{\"name\": \"h\", \"hostPath\": {\"path\": \"$work/ending\"}}], \"containers\": [
+      {\"name\": \"main\", \"image\": \"keelson/demo:1\", \"volumeMounts\": [{\"name\": \"h\", \"mountPath\": \"/h\"}],
+       \"command\": [\"sh\", \"-c\", \"trap '$3; cat /proc/uptime; exit 0' TERM; while :; do sleep 0.1; done\"]}]}}"
 }
-{ ending ordinary "" "sleep 1" && ending critical '"priorityClassName": "system-node-critical",' :; } | kubectl create -f - >/dev/null || fail "create"
+mkdir "$work/ending" # the shutdown lasts until the test has looked at it
+{ ending ordinary "" "until [ -e /h/go ]; do sleep 0.1; done" && ending critical '"priorityClassName": "system-node-critical",' :; } |
+    kubectl create -f - >/dev/null || fail "create"
 until_true 20 "one runs" ready_is ordinary True
 until_true 20 "the other runs" ready_is critical True
 expect "the lock" "pods end in order" "$(logind ListInhibitors)"
@@ -256,9 +261,11 @@ until_true 5 "the node tells" node_told "False node is shutting down"
 ending late "" : | kubectl create -f - >/dev/null || fail "create"
 why_is() { kubectl get pod "$1" -o 'jsonpath={.status.phase} {.status.reason}' | grep -x "Failed $2"; }
 until_true 5 "no more pods begin" why_is late NodeShutdown
+phase_is critical Running || fail "the critical pod did not wait for the ordinary one"
+touch "$work/ending/go"
 until_true 10 "the machine would end now" grep -x poweroff "$work/poweroff"
-{ why_is ordinary Terminated && why_is critical Terminated; } >/dev/null || fail "their status: $(kubectl get pods)"
+for pod in ordinary critical; do until_true 5 "the status of $pod" why_is "$pod" Terminated; done
 first=$(kubectl logs ordinary) second=$(kubectl logs critical)
-[ "$(awk "BEGIN{print (${first%% *} < ${second%% *})}")" = 1 ] || fail "the order: $first, $second"
+[ "$(awk "BEGIN{print (${first%% *} <= ${second%% *})}")" = 1 ] || fail "the order: $first, $second" # in steps of 10 ms
 until_true 5 "it goes on after all" node_told "True kubelet is posting ready status"
 echo "pod_settings: all of it holds"

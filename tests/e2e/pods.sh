@@ -92,7 +92,7 @@ kubectl create -f - >/dev/null <<POD || fail "create"
    "readinessProbe": {"exec": {"command": ["test", "-e", "/h/open"]}, "periodSeconds": 1, "failureThreshold": 1}}]}}
 POD
 ready_is() { [ "$(kubectl get pod "$1" -o 'jsonpath={.status.containerStatuses[0].started} {.status.containerStatuses[0].ready} {.status.conditions[?(@.type=="Ready")].status}')" = "$2" ]; }
-told_event() { kubectl get events | grep -qE "$1"; }
+told_event() { kubectl get events | grep -E "$1"; }
 until_true 20 "started, not ready" ready_is probed "true false False"
 touch "$work/probed/open"
 until_true 5 "ready" ready_is probed "true true True"
@@ -150,7 +150,7 @@ kubectl create configmap conf --from-literal=color=blue >/dev/null || fail "crea
 until_true 20 "it runs" phase_is data Running
 key_missing() { kubectl get pod noenv -o 'jsonpath={.status.containerStatuses[0].state.waiting.message}' | grep -q "^couldn't find key late in ConfigMap default/conf"; }
 until_true 20 "a missing key is told" key_missing
-logged() { kubectl logs "$1" 2>/dev/null | grep -qE "$2"; }
+logged() { kubectl logs "$1" 2>/dev/null | grep -E "$2"; }
 for line in '^blue blue 64$' '^bluetier="front"blue$' 'Read-only file system' '^tmpfs +1024 '; do until_true 5 "logged" logged data "$line"; done
 kubectl patch configmap conf -p '{"data":{"color":"green","late":"here"}}' >/dev/null || fail "patch"
 kubectl label pod data tier=back --overwrite >/dev/null || fail "label"
@@ -192,7 +192,7 @@ kubectl create -f - >/dev/null <<'POD' || fail "create"
 POD
 told() { kubectl get pod more -o 'jsonpath={.status.containerStatuses[0].state.waiting.message}' | grep -q 'volume s of type cephfs is not supported yet'; }
 until_true 10 "in the status" told
-said() { kubectl get events | grep -q 'volume s of type cephfs'; }
+said() { kubectl get events | grep 'volume s of type cephfs'; }
 until_true 10 "in an event" said
 
 step "a stubborn process is killed after its grace period"

@@ -50,9 +50,9 @@ opens front "$service"
 policy deny '{"podSelector": {}, "policyTypes": ["Ingress"]}'
 for from in front far clerk; do closes "$from" "$db:8080"; done
 stopped front "$service" || fail "by the service's address"
-passes db "$service" || fail "the pod does not reach itself by its service"
+opens db "$service"
 node node-1 curl -sf -m 1 "$db:8080" >/dev/null || fail "the node does not reach its own pod: probes would fail"
-passes front "$clerk:8080" || fail "a namespace without policies"
+opens front "$clerk:8080" # a namespace without policies
 expect "the pods stay ready" '(1/1 +Running.*){3}' "$(kubectl get pods --no-headers | tr '\n' ' ')"
 
 step "allow by labels, of pods and of namespaces, and of both together"
@@ -99,14 +99,15 @@ policy ports '{"podSelector": {"matchLabels": {"role": "db"}}, "ingress": [{"por
 until_true 3 "that other port" talks far
 
 step "SCTP, which the kernel passes on and no program here speaks"
-net_of() { # address: a process in the network of its pod
-    local pid
+net_of() { # pod: a process in its network namespace. Pods of other tests on this machine have the same addresses.
+    local namespace pid
+    namespace=$(inside "$1" readlink /proc/self/ns/net)
     for pid in $(pgrep -x demo); do
-        nsenter -t "$pid" -n hostname -I 2>/dev/null | grep -qw "$1" && echo "$pid" && return
+        [ "$(readlink "/proc/$pid/ns/net")" = "$namespace" ] && echo "$pid" && return
     done
 }
 sctp() { nsenter -t "$1" -n python3 tests/support/sctp.py "${@:2}"; }
-into=$(net_of "$db") from=$(net_of "$far")
+into=$(net_of db) && from=$(net_of far) || fail "the pods' processes"
 sctp "$into" await 7001 60 >"$work/sctp" &
 helpers+=($!)
 arrives() { sctp "$from" send "$db" 7001 && grep "^from $far" "$work/sctp"; }
@@ -150,8 +151,8 @@ grows() { [ "$(stat -c %s "$work/$1")" -gt "$((size + 20))" ]; }
 until_true 5 "one listens" grows front
 until_true 5 "and the other" grows clerk
 kill -0 "$front_process" || fail "nobody listens any more"
-begin=$EPOCHREALTIME
 policy one '{"podSelector": {"matchLabels": {"role": "db"}}, "ingress": [{"from": [{"namespaceSelector": {"matchLabels": {"project": "office"}}}]}]}'
+begin=$EPOCHREALTIME # kubectl's own start does not count
 # shellcheck disable=SC2154 # declared above
 over() { ! kill -0 "$front_process"; }
 until_true 2 "its connection has ended" over

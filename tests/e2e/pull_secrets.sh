@@ -29,7 +29,8 @@ kubectl create secret docker-registry wrong --docker-server="$registry" --docker
 refused() { kubectl get events | grep -E "Failed +pod/$1 +Failed to pull image .*(401|unauthorized|authentication required|no basic auth)"; }
 until_true 20 "no password" refused stranger
 until_true 20 "a wrong one" refused guesser
-until_true 5 "a Secret that is not there" grep -E "FailedToRetrieveImagePullSecret +pod/guesser +.*\(lost\)" <(kubectl get events)
+names_lost() { kubectl get events | grep -E "FailedToRetrieveImagePullSecret +pod/guesser +.*\(lost\)"; }
+until_true 5 "a Secret that is not there" names_lost
 
 step "with a Secret"
 kubectl create secret docker-registry right --docker-server="$registry" --docker-username=ann --docker-password=sesame >/dev/null || fail "secret"
@@ -68,7 +69,7 @@ fi
 kubectl patch serviceaccount default -p '{"imagePullSecrets": [{"name": "right"}]}' >/dev/null || fail "patch"
 pod member "" | kubectl create -f - >/dev/null || fail "create"
 until_true 20 "its account's" runs member
-refuse "a password on disk" sesame "$(grep -rls sesame "$CLUSTER_DIR"/data/node-*)"
+refuse "a password on disk" . "$(grep -rls sesame "$CLUSTER_DIR"/data/node-*)"
 
 step "with the node's own file"
 kubectl patch serviceaccount default --type=json -p '[{"op": "remove", "path": "/imagePullSecrets"}]' >/dev/null || fail "patch"

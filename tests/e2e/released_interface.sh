@@ -137,6 +137,7 @@ interrupted() { # what it says before it is interrupted, then the command
     local wanted=$1
     shift
     note_rs "$@"
+    : >"$work/said" # the background job may truncate it only after the first look
     "$bin/rsctl" "$@" >"$work/said" 2>&1 &
     local process=$!
     helpers+=("$process")

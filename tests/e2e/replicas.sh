@@ -3,7 +3,7 @@
 # reads at once from every other one, however it asks (get; list with no revision, one not older than its write, and exactly at
 # it), and watches that go on at another apiserver with the last revision they saw are told everything once and in order. One
 # that has just begun knows no older events and says so with 410, as Kubernetes does: then the next is asked.
-# WRITES: how many objects. Needs root (addresses of masters).
+# WRITES: the least number of objects. Needs root (addresses of masters).
 . "$(dirname "$0")/lib.sh"
 step "up"
 out=$(keelson up --masters 3 --nodes 0 2>&1) || fail "keelson up: $out"
@@ -63,13 +63,14 @@ killer() {
         read -rt 3 <> <(:) || true # an apiserver knows nothing of before its start: two others must
     done
 }
+: >"$work/kills"
 killer &
 killing=$!
 helpers+=("$watcher" "$killing")
 
-step "$writes objects, each read back everywhere"
+step "at least $writes objects, each read back everywhere"
 expected=() living=""
-for i in $(seq "$writes"); do
+for ((i = 1; i <= writes || $(wc -l <"$work/kills") < 3; i++)); do # until every apiserver was killed
     name=$(printf 'c%03d' "$i")
     ask "$maps" --data-binary "{\"metadata\":{\"name\":\"$name\",\"labels\":{\"round\":\"robin\"}}}"
     code=$(jq -r '.code // 201' "$work/answer")
@@ -110,5 +111,4 @@ told=$(awk '{print $1, $2}' "$work/events")
 [ "$told" = "$(printf '%s\n' "${expected[@]}")" ] || fail "events: $(diff <(printf '%s\n' "${expected[@]}") <(echo "$told"))"
 awk '$3 <= last {exit 1} {last = $3}' "$work/events" || fail "revisions do not rise: $(cat "$work/events")"
 echo "  $(wc -l <"$work/kills") killed and started again, $(wc -l <"$work/events.connections") connections, ${#expected[@]} events"
-[ "$(wc -l <"$work/kills")" -ge 3 ] || fail "not every apiserver was killed"
 echo "replicas: all of it holds"

@@ -111,7 +111,11 @@ is "watch -w lines" "ADDED MODIFIED DELETED" "$(grep '^20' "$dir/w.lines" | awk 
 rs snapshot save "$dir/backup" -w json | jq -e '.size > 0' >/dev/null || fail "snapshot save -w json"
 is "snapshot status -w json" '["compactRevision","hash","revision","totalKey","totalSize"]' "$(rs snapshot status "$dir/backup" -w json | jq -c keys)"
 is "snapshot status -w fields" "Hash Revision Keys Size CompactRevision" "$(rs snapshot status "$dir/backup" -w fields | fields)"
-is "lock -w json" 1 "$( (exec timeout --signal=INT 1 "$bin/rsctl" lock l -w json) | jq '.kvs | length')"
+(exec "$bin/rsctl" lock l -w json >"$dir/lock") & pids[lock]=$!
+until_true 10 "the lock is held" test -s "$dir/lock"
+kill "${pids[lock]}" && wait "${pids[lock]}" || fail "the end of lock"
+unset "pids[lock]"
+is "lock -w json" 1 "$(jq '.kvs | length' "$dir/lock")"
 ok "every format that a command has"
 
 for c in "put a b" "del a" txn "lease list" "compact 5" "move-leader 1" version "top --once" "tree a" "diff 4 5" "history a" "check perf"; do

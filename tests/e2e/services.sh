@@ -40,11 +40,11 @@ slice() { # service, port, "address@node"…
   "ports": [{"name": "http", "port": $port, "protocol": "TCP"}], "endpoints": [$list]}
 SLICE
 }
-balanced() { # what, answers: 60, all from our two pods, each at least 15 times
+balanced() { # what, answers: 120, all from our two pods, each at least 30 times
     local counts
     counts=$(sort <<<"$2" | uniq -c)
-    [ "$(grep -c 'keelson demo' <<<"$2")" = 60 ] || fail "$1: 60 answers wanted: $counts"
-    [ "$(awk '$1 >= 15' <<<"$counts" | wc -l)" = 2 ] || fail "$1: two endpoints with at least 15 of 60 each wanted: $counts"
+    [ "$(grep -c 'keelson demo' <<<"$2")" = 120 ] || fail "$1: 120 answers wanted: $counts"
+    [ "$(awk '$1 >= 30' <<<"$counts" | wc -l)" = 2 ] || fail "$1: two endpoints with at least 30 of 120 each wanted: $counts"
 }
 asks() { echo "curl -s -m 3 -H 'Connection: close' 'http://$1/#[1-$2]'"; } # one process, a connection for each answer
 
@@ -75,9 +75,9 @@ empty=$(kubectl get service empty -o 'jsonpath={.spec.clusterIP}')
 until_true 5 "the service answers" on_node curl -sf -m 1 "$sticky"
 
 step "from a node, from outside by node port, from the node's own loopback"
-balanced "from a node" "$(on_node sh -c "$(asks "$address" 60)")"
-balanced "node port" "$(sh -c "$(asks "$network.101:30080" 60)")"
-[ "$mode" = ipvs ] || balanced "loopback" "$(on_node sh -c "$(asks 127.0.0.1:30080 60)")"
+balanced "from a node" "$(on_node sh -c "$(asks "$address" 120)")"
+balanced "node port" "$(sh -c "$(asks "$network.101:30080" 120)")"
+[ "$mode" = ipvs ] || balanced "loopback" "$(on_node sh -c "$(asks 127.0.0.1:30080 120)")"
 expect "external address" "keelson demo" "$(on_node curl -s -m 3 203.0.113.7)"
 
 step "what listens on the node's 127.0.0.1 is reached by the node, not by a neighbour whose route leads there"
@@ -98,7 +98,7 @@ until_true 5 "the node's own" on_node curl -sf -m 1 127.0.0.1:8099
 from_neighbour curl -s -m 1 127.0.0.1:8099 && fail "a neighbour reached 127.0.0.1"
 
 step "from a pod"
-from_pod client "$(asks "$address" 60); curl -sSk -m 3 https://$network.254:6443/readyz 2>&1; true"
+from_pod client "$(asks "$address" 120); curl -sSk -m 3 https://$network.254:6443/readyz 2>&1; true"
 balanced "from a pod" "$seen"
 expect "a host without a route to pods responds, because pods are masqueraded" '^ok$' "$seen"
 
@@ -140,12 +140,12 @@ for _ in $(seq 10); do
     read -rt 0.35 <> <(:) || true
 done
 remembered || fail "the client is not in the map: $(on_node sh -c "$([ "$mode" = ipvs ] && echo 'ipvsadm -Ln; ipvsadm -Lnc' || echo 'nft list map ip kube-proxy affinity')" 2>&1)"
-for _ in $(seq 12); do
+for _ in $(seq 30); do
     until_true "$forgets" "forgotten" forgotten
     other=$(on_node curl -s -m 3 "$sticky")
     [ "$other" != "$first" ] && break
 done
-[ "$other" != "$first" ] || fail "twelve times new and always sent to $first"
+[ "$other" != "$first" ] || fail "thirty times new and always sent to $first"
 its() { for pod in "${pods[@]}"; do on_node curl -s -m 3 "${pod%@*}:8080" | grep -qxF "$1" && echo "$pod"; done; }
 slice sticky 8080 "$(its "$other")"
 alone() { [ "$(on_node nft list map ip kube-proxy sticky-slots | grep -c "$sticky . tcp . 80")" = 1 ]; }
@@ -159,9 +159,8 @@ moved() { [ "$(on_node curl -s -m 3 "$sticky")" = "$first" ]; }
 until_true 5 "its own endpoint is gone: it is sent to the other" moved
 
 step "no endpoints: refused at once"
-begin=$EPOCHREALTIME
-on_node curl -s -m 5 "$empty" && fail "somebody answered at $empty"
-[ "$(awk "BEGIN{print ($EPOCHREALTIME - $begin < 0.5 * $patience)}")" = 1 ] || fail "a refusal within 0.5 s wanted"
+seconds=$(on_node curl -s -m 5 -w '%{time_total}' "$empty") && fail "somebody answered at $empty"
+[ "$(awk "BEGIN{print ($seconds < 0.5 * $patience)}")" = 1 ] || fail "a refusal within 0.5 s wanted, not after $seconds s"
 
 step "an endpoint that left gets nothing"
 slice web 8080 "${pods[0]}"
@@ -187,7 +186,8 @@ health=$(kubectl get service balanced -o 'jsonpath={.spec.healthCheckNodePort}')
 health_of() { curl -s -m 1 -w ' %{http_code}' "$network.10$1:$health"; }
 has_one() { health_of "$here" | grep '"name":"balanced"},"localEndpoints":1,.* 200$'; }
 until_true 5 "its node has one" has_one
-expect "the other node" '"localEndpoints":0,.* 503$' "$(health_of $((3 - here)))"
+has_none() { health_of $((3 - here)) | grep '"localEndpoints":0,.* 503$'; }
+until_true 5 "the other node has none" has_none
 from_neighbour ip route add 203.0.113.9 via 192.0.2.1 || fail "route"
 slice balanced 8080 "${pods[@]}"
 until_true 5 "a client that may" from_neighbour curl -sf -m 1 203.0.113.9
@@ -365,7 +365,7 @@ kill -9 "$(cut -d' ' -f1 "$CLUSTER_DIR/pids/node-1.netproxy")" || fail "kill net
 keelson start node-1 >/dev/null || fail "keelson start node-1"
 slice web 8080 "${pods[@]}"
 until_true 5 "it follows again" leads_to web "$address" 2
-balanced "after the restart" "$(on_node sh -c "$(asks "$address" 60)")"
+balanced "after the restart" "$(on_node sh -c "$(asks "$address" 120)")"
 
 step "a proxy of the other mode takes over, and the old rules go"
 pid=$(cut -d' ' -f1 "$CLUSTER_DIR/pids/node-1.netproxy")
@@ -389,7 +389,7 @@ KEELSON_PROXY_MODE=$mode keelson start node-1 >/dev/null || fail "keelson start 
 until_true 10 "it has rules of its own" leads_to web "$address" 2
 no_old_rules() { ! old_rules; }
 until_true 5 "the old ones are gone" no_old_rules
-balanced "after the change" "$(on_node sh -c "$(asks "$address" 60)")"
+balanced "after the change" "$(on_node sh -c "$(asks "$address" 120)")"
 
 step "down leaves nothing"
 keelson down >/dev/null || fail "keelson down"

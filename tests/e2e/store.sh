@@ -121,8 +121,8 @@ ok "compaction, clean stop, restart"
 lease=$(rs lease grant 4 | cut -d' ' -f2)
 [ "$(rs put leased x --lease="$lease")" = OK ] || fail "put with a lease"
 rs lease timetolive "$lease" --keys | grep -qE "granted with TTL\(4s\), remaining\([0-4]s\), attached keys\(\[leased\]\)" || fail "timetolive"
-rs lease keep-alive "$lease" --once | grep -q "keepalived with TTL(4)" || fail "keep-alive"
 began=$(date +%s%N)
+rs lease keep-alive "$lease" --once | grep -q "keepalived with TTL(4)" || fail "keep-alive"
 leader=$(rs endpoint status | grep -n ', true, false' | cut -d: -f1)
 kill -9 "${pids[$leader]}"
 rs get leased --print-value-only | grep -qx x || fail "the lease died with its leader"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The store's keys over HTTP: with client certificates, refused without, and plain on loopback by flag only. Ports 24021-24023.
+# The store's keys over HTTP: with client certificates, refused without, and plain on loopback by flag only. Ports 24221-24223.
 set -uo pipefail
 cd "$(dirname "$0")/../.."
 bin=build/release/bin
@@ -26,8 +26,8 @@ authority ca && authority other-ca && certificate member ca && certificate stran
 
 run() { # flags
     exec "$bin/raftstore" --member-id 00000000000000d1 --cluster-id 0123456789abcdef0123456789abcdef \
-        --members 00000000000000d1=127.0.0.1:24021 --clients 00000000000000d1=127.0.0.1:24022 --listen-peer 127.0.0.1:24021 \
-        --listen-client 127.0.0.1:24022 --listen-http 127.0.0.1:24023 --data "$dir/data" --ca "$dir/ca.crt" --cert "$dir/member.crt" \
+        --members 00000000000000d1=127.0.0.1:24221 --clients 00000000000000d1=127.0.0.1:24222 --listen-peer 127.0.0.1:24221 \
+        --listen-client 127.0.0.1:24222 --listen-http 127.0.0.1:24223 --data "$dir/data" --ca "$dir/ca.crt" --cert "$dir/member.crt" \
         --key "$dir/member.key" "$@"
 }
 start() { # url, then flags
@@ -47,10 +47,10 @@ stop() {
     wait "$pid" || fail "no clean end: $?"
     pid=
 }
-rs() { "$bin/rsctl" --endpoints 127.0.0.1:24022 --cacert "$dir/ca.crt" --cert "$dir/member.crt" --key "$dir/member.key" "$@"; }
+rs() { "$bin/rsctl" --endpoints 127.0.0.1:24222 --cacert "$dir/ca.crt" --cert "$dir/member.crt" --key "$dir/member.key" "$@"; }
 get() { curl -s --cacert "$dir/ca.crt" --cert "$dir/member.crt" --key "$dir/member.key" "$url/v2/keys$1"; }
 
-url=https://127.0.0.1:24023
+url=https://127.0.0.1:24223
 start $url --http-tls
 rs put /a/b 1 >/dev/null && rs put /a/c/d 2 >/dev/null && rs put greeting hello >/dev/null || fail "put"
 [ "$(get /a/b)" = '{"action":"get","node":{"key":"/a/b","value":"1","modifiedIndex":2,"createdIndex":2}}' ] || fail "a key: $(get /a/b)"
@@ -69,24 +69,24 @@ code=$(curl -s -o "$dir/out" -w '%{http_code}' --cacert "$dir/ca.crt" --cert "$d
 stop
 ok "keys over mutual TLS"
 
-url=http://127.0.0.1:24023
+url=http://127.0.0.1:24223
 start $url
 get /a/b | grep -q 'http-plain-keys' || fail "keys on a plain listener: $(get /a/b)"
 stop
 start $url --http-plain-keys
 get /a/b | grep -q '"value":"1"' || fail "plain by flag: $(get /a/b)"
 stop
-(run --http-plain-keys --listen-http 0.0.0.0:24023) 2>"$dir/err" && fail "plain keys were offered to everybody"
+(run --http-plain-keys --listen-http 0.0.0.0:24223) 2>"$dir/err" && fail "plain keys were offered to everybody"
 grep -q "wants --listen-http on 127.0.0.1" "$dir/err" || fail "plain keys: $(cat "$dir/err")"
 ok "plain on loopback, by flag only"
 
 # Roles: each certificate may do what its name was given, and no more.
 certificate reader ca && certificate writer ca && certificate keeper ca || fail "certificates"
-start https://127.0.0.1:24023 --http-tls --roles 'cn:member=all,cn:reader=read:/a/,cn:writer=readwrite:/w/,cn:keeper=maintenance'
+start https://127.0.0.1:24223 --http-tls --roles 'cn:member=all,cn:reader=read:/a/,cn:writer=readwrite:/w/,cn:keeper=maintenance'
 as() { # certificate, arguments of rsctl
     local who=$1
     shift
-    "$bin/rsctl" --endpoints 127.0.0.1:24022 --cacert "$dir/ca.crt" --cert "$dir/$who.crt" --key "$dir/$who.key" "$@" 2>"$dir/err"
+    "$bin/rsctl" --endpoints 127.0.0.1:24222 --cacert "$dir/ca.crt" --cert "$dir/$who.crt" --key "$dir/$who.key" "$@" 2>"$dir/err"
 }
 denied() { # certificate, arguments
     as "$@" >/dev/null && fail "allowed: $*"
@@ -106,7 +106,7 @@ denied keeper get /a/b
 denied reader snapshot save "$dir/stolen"
 denied writer snapshot save "$dir/stolen"
 as keeper snapshot save "$dir/saved" >/dev/null || fail "a snapshot for who maintains: $(cat "$dir/err")"
-url=https://127.0.0.1:24023
+url=https://127.0.0.1:24223
 get /a/b | grep -q '"value":"1"' || fail "keys for who may read all"
 curl -s --cacert "$dir/ca.crt" --cert "$dir/reader.crt" --key "$dir/reader.key" $url/v2/keys/a | grep -q 'may not read all' || fail "keys for everybody"
 stop

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A member on a small disk of its own (a tmpfs; needs root): filled until it refuses what grows, emptied while it is full, and
-# taking writes again by itself. And a quota on the state. Ports 24011-24013.
+# taking writes again by itself. And a quota on the state. Ports 24211-24213.
 set -uo pipefail
 cd "$(dirname "$0")/../.."
 bin=build/release/bin
@@ -14,16 +14,16 @@ cleanup() {
 trap cleanup EXIT
 fail() { echo "FAILED: $*"; tail -n 20 "$dir/log" 2>/dev/null; exit 1; }
 ok() { echo "ok $*"; }
-export RSCTL_ENDPOINTS=127.0.0.1:24012
+export RSCTL_ENDPOINTS=127.0.0.1:24212
 rs() { "$bin/rsctl" "$@"; }
 refusal="etcdserver: mvcc: database space exceeded"
 
 start() { # further flags
     "$bin/raftstore" --member-id 00000000000000c1 --cluster-id 0123456789abcdef0123456789abcdef \
-        --members 00000000000000c1=127.0.0.1:24011 --clients 00000000000000c1=127.0.0.1:24012 --listen-peer 127.0.0.1:24011 \
-        --listen-client 127.0.0.1:24012 --listen-http 127.0.0.1:24013 "$@" >>"$dir/log" 2>&1 &
+        --members 00000000000000c1=127.0.0.1:24211 --clients 00000000000000c1=127.0.0.1:24212 --listen-peer 127.0.0.1:24211 \
+        --listen-client 127.0.0.1:24212 --listen-http 127.0.0.1:24213 "$@" >>"$dir/log" 2>&1 &
     pid=$!
-    await "the member is ready" curl -fs http://127.0.0.1:24013/readyz
+    await "the member is ready" curl -fs http://127.0.0.1:24213/readyz
 }
 await() { # what, command: until it succeeds, 10 s at most
     local what=$1
@@ -60,7 +60,7 @@ free=$(df --output=avail -B1 "$dir/small" | tail -1)
 rs lease grant 60 2>"$dir/err" && fail "a lease was granted on a full disk"
 grep -q "$refusal" "$dir/err" || fail "grant: $(cat "$dir/err")"
 rs get big/1 --keys-only | grep -q big/1 || fail "reading while full"
-disk_is_low() { curl -fs http://127.0.0.1:24013/metrics | grep -x 'raftstore_disk_low 1'; }
+disk_is_low() { curl -fs http://127.0.0.1:24213/metrics | grep -x 'raftstore_disk_low 1'; }
 await "metrics say so" disk_is_low
 ok "full at $stored MiB: puts and grants are refused, reads go on"
 empty

@@ -46,6 +46,7 @@ wait "$follower" 2>/dev/null
 step "watch shows what scale does; five pods"
 kubectl get pods -w --no-headers >"$work/watch" 2>&1 &
 watcher=$!
+until_true 10 "the watch has listed the pods" grep -q Running "$work/watch"
 expect "scale" "scaled" "$(kubectl scale deployment web --replicas=5 2>&1)"
 until_true 30 "5 of 5 Running" running app=web 5
 until_true 5 "the watch has seen it" grep -q ContainerCreating "$work/watch"
@@ -59,8 +60,8 @@ until_true 20 "5 of 5 again" running app=web 5
 refuse "pods" "^$victim " "$(kubectl get pods --no-headers)"
 
 step "what came of it in events"
-out=$(kubectl get events)
-for reason in Scheduled Pulled Created Started Killing; do expect "events" " $reason " "$out"; done
+has_event() { kubectl get events | grep " $1 "; }
+for reason in Scheduled Pulled Created Started Killing; do until_true 10 "$reason" has_event "$reason"; done
 
 step "rsctl looks into the store"
 . "$CLUSTER_DIR/rsctl.env"

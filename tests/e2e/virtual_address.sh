@@ -34,11 +34,13 @@ who() { for i in 1 2 3; do has "$i" >/dev/null && echo "$i"; done; }
 [ "$(who)" = 1 ] || fail "who has it: $(who)"
 outside() { "$kubectl_program" --kubeconfig "$work/kubeconfig" --request-timeout=1s "$@"; } # from beside the hosts
 until_true 5 "it answers from outside" outside get namespace default
+kubectl create configmap first >/dev/null || fail "create"
 
 step "never two"
 (
     while [ -e "$work/kubeconfig" ]; do
-        [ "$(who | grep -c .)" -lt 2 ] || echo "$(date +%T): $(who | tr '\n' ' ')" >>"$work/two"
+        holders=$(who) # the hosts are read one after the other, so a single look can span a handover
+        [ "$(grep -c . <<<"$holders")" -lt 2 ] || [ "$(who)" != "$holders" ] || echo "$(date +%T): ${holders//$'\n'/ }" >>"$work/two"
         read -rt 0.1 <> <(:) || true
     done
 ) & helpers+=("$!")
@@ -46,7 +48,7 @@ step "never two"
 step "its holder dies"
 began=$EPOCHREALTIME
 host 1 kill master >/dev/null && host 1 kill balance >/dev/null && ip link set "$name.1" down || fail "kill"
-until_true 15 "another master answers there" outside create configmap first
+until_true 15 "another master answers there" outside label --overwrite configmap first written=yes # can be repeated after a timeout
 echo "  within $(awk "BEGIN{printf \"%.1f\", $EPOCHREALTIME - $began}") s of its death"
 holder=$(who | grep -v 1)
 [[ $holder == [23] ]] || fail "who has it: $(who)"

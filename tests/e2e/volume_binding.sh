@@ -14,10 +14,12 @@ claim() { # name, size, class
 phase_is() { [ "$(kubectl get "$1" -o 'jsonpath={.status.phase}')" = "$2" ]; }
 volume_of() { kubectl get pvc "$1" -o 'jsonpath={.spec.volumeName}'; }
 is_gone() { ! kubectl get "$1" >/dev/null 2>&1; }
-told() { kubectl get events -o 'jsonpath={range .items[*]}{.reason}{"\n"}{end}' | grep -qx "$1"; }
+told() { kubectl get events -o 'jsonpath={range .items[*]}{.reason}{"\n"}{end}' | grep -x "$1"; }
 
 step "volumes that are there"
-{ volume large 5Gi; volume small 1Gi; volume middle 2Gi; claim data 1500Mi manual; } | kubectl apply -f - >/dev/null || fail "apply"
+{ volume large 5Gi; volume small 1Gi; volume middle 2Gi; } | kubectl apply -f - >/dev/null || fail "apply"
+until_true 10 "the controller has seen them" phase_is pv/middle Available
+claim data 1500Mi manual | kubectl apply -f - >/dev/null || fail "apply"
 until_true 10 "the claim is bound" phase_is pvc/data Bound
 expect "the smallest that is large enough" '^middle$' "$(volume_of data)"
 until_true 5 "so is the volume" phase_is pv/middle Bound

@@ -39,13 +39,15 @@ touch "$work/load"
     done >"$work/told"
 ) & load=$!
 helpers+=("$load")
+until_true 10 "requests have begun" test -s "$work/told"
 host 1 pki rotate-ca >"$work/rotate" 2>&1 || fail "rotate-ca: $(cat "$work/rotate")"
 [ "$(grep -c '^  charlie' "$work/rotate")" = 2 ] || fail "rotate-ca: $(cat "$work/rotate")"
 out=$(host 2 pki rotate-ca --finish 2>&1) || fail "finish: $out"
+enough() { [ "$(grep -c . "$work/told")" -gt 20 ]; }
+until_true 30 "more than 20 requests" enough
 rm "$work/load"
 wait "$load"
 refuse "requests meanwhile" "FAILED" "$(cat "$work/told")"
-[ "$(grep -c ok "$work/told")" -gt 20 ] || fail "only $(grep -c ok "$work/told") requests"
 pids | diff "$work/pids" - || fail "processes were started anew"
 for i in 1 2 3; do
     for file in ca store-ca; do

@@ -104,5 +104,5 @@ until_true 20 "its pods are gone" no_pods
 step "the CronJob has run, by itself and by hand"
 kubectl create job --from=cronjob/tick now >/dev/null || fail "create job --from"
 kubectl wait --for=condition=complete job/now --timeout=30s >/dev/null || fail "$(kubectl describe job now)"
-has_run() { kubectl get jobs -o name | grep -qE 'tick-[0-9]+'; }
+has_run() { kubectl get jobs -o name | grep -E 'tick-[0-9]+'; }
 until_true 65 "its minute has come" has_run
