@@ -550,8 +550,6 @@ static void dev_shm_is_shared(void **state)
     stop_and_remove(f);
 }
 
-/* The words of a secret are in no file of the node's folder, neither while its pod runs nor later; and another agent goes on
- * with what the first one put into memory. */
 static void image_settings_and_limits_are_seen(void **state)
 {
     struct fixture *f = *state;
@@ -614,6 +612,8 @@ static void the_memory_limit_holds_after_a_resize(void **state)
     stop_and_remove(f);
 }
 
+/* The words of a secret are in no file of the node's folder, neither while its pod runs nor later; and another agent goes on
+ * with what the first one put into memory. */
 static void secrets_are_in_memory_only(void **state)
 {
     struct fixture *f = *state;
