@@ -10,8 +10,8 @@
 
 #define CREDENTIALS_TRIED_MAX 16 /* for one image, of the pod and of the node each */
 
-/* The keyring that the functions below take. Nothing is appended where there are none. What cannot be read is passed
- * over: the pull tells. `fetched` NULL: only the node's. */
+/* The keyring that the functions below take. Nothing is appended where there are none. What cannot be read is
+ * ignored: the pull then reports the failure. `fetched` NULL: only the node's. */
 void credentials_build(const struct pod *p, const struct pod_data *fetched, struct slice node_file, struct buf *out);
 /* The first of them that is not there; NULL: all are. */
 const char *credentials_missing(const struct pod *p, const struct pod_data *fetched);

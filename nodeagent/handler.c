@@ -56,7 +56,7 @@ static void on_body(struct http_call *call, struct slice bytes)
     (void)bytes;
 }
 
-/* A space or a byte beyond ASCII cannot stand in a request line. */
+/* A space or a byte beyond ASCII is not allowed in a request line. */
 static char *url_escaped(struct handler *h, struct slice url)
 {
     struct buf text = {0};

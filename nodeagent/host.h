@@ -16,7 +16,7 @@ int host_private_mounts(struct err *reterr);
 int host_machine_mounts(struct err *reterr);
 
 /* The same for the agent of the node whose folder is `root`: it finds the mounts that an earlier one had. In them, HOST_KUBELET
- * and HOST_LOGS are this node's (host_linux_directories.c); what is mounted below the former is shared with whoever shares it. */
+ * and HOST_LOGS are this node's (host_linux_directories.c); what is mounted below the former propagates to its peers. */
 #define HOST_LOGS "/var/log"
 #define HOST_KUBELET "/var/lib/kubelet"
 int host_mounts_enter(const char *root, struct err *reterr);
@@ -195,7 +195,7 @@ int host_shim_main(int argc, char **argv);
  *                                 host_cgroup_remove, host_unmount_below, host_remove_tree
  *   stage FOLDER                  host_memory_volumes_mount, host_subpaths_mount, for containers of another runtime
  *   unpack FILE FOLDER LAYERS LOWER
- *                                 an image layer, FOLDER made anew; what it deletes is marked as overlayfs wants it.
+ *                                 an image layer, FOLDER re-created; what it deletes is marked as overlayfs wants it.
  *                                 LOWER names the layers below it in the directory LAYERS, topmost first, with ':'.
  *                                 Prints HOST_UNPACK_INHERITS if the result depends on them.
  *                                 FOLDER is gone if it fails, not if the agent ends, with which this ends, too

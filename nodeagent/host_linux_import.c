@@ -48,7 +48,7 @@ static const char *compression_of(int fd)
     return memcmp(head, "\x1f\x8b", 2) == 0 ? "gzip" : memcmp(head, "\x28\xb5\x2f\xfd", 4) == 0 ? "zstd" : NULL;
 }
 
-/* Links in an archive must not lead to the machine's files. Those in a user's directory may lead anywhere. */
+/* Links in an archive must not point to the machine's files. Those in a user's directory may point anywhere. */
 static int regular_open(const char *directory, const char *path, bool confined, struct stat *ret, struct err *reterr)
 {
     struct open_how how = {.flags = O_RDONLY | O_NONBLOCK | O_CLOEXEC, .resolve = confined ? RESOLVE_BENEATH : 0};

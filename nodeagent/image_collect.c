@@ -23,7 +23,7 @@ struct image_collect {
     size_t argc;
     bool running, removing, closed, told;
     bool low;           /* the disk was full when this run began */
-    bool forced;        /* the next round makes room in any case */
+    bool forced;        /* the next round frees space in any case */
     bool blobs_unswept; /* a pull was in progress at the last sweep */
     void (*done)(void *arg);
     void *done_arg;

@@ -94,7 +94,7 @@ void image_layout_needs(const char *layout, const struct json *index, struct sli
         struct json *manifest;
         if (slice_equal(digest, without) || map_get(ret, digest) != NULL ||
             image_layout_blob(layout, digest, d, &manifest, NULL) < 0)
-            continue; /* unreadable: nobody can use it */
+            continue; /* unreadable: no pod can use it */
         (void)map_put(ret, digest, manifest);
         (void)map_put(ret, json_string_at(manifest, "config.digest"), manifest);
         struct json_iterator layer = json_iterate(json_get(manifest, "layers"));

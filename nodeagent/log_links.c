@@ -39,7 +39,7 @@ int log_links_add(const struct log_link *l, const char *container_id, struct err
     int rv = host_mkdirs(directory, 0755, reterr);
     if (rv == 0 && host_stat(file, &st) == ERR_NOT_FOUND)
         rv = host_write_file(file, (struct slice){0}, 0640, reterr);
-    if (rv == 0) /* under a short name first: the final one leaves no room for a suffix */
+    if (rv == 0) /* under a short name first: the final one is too long for a suffix */
         rv = host_symlink(target, fresh, reterr);
     if (rv == 0)
         rv = host_rename(fresh, link, reterr);

@@ -117,7 +117,7 @@ static int chosen_network(struct netns_call *c)
 
 /* --- what is kept until the pod is gone, so that also a later agent can take it away --- */
 
-/* ports-ID, bandwidth-ID: host ports and rate limits in the agent's own network. network-ID: the network that was chosen, with all that it was told. */
+/* ports-ID, bandwidth-ID: host ports and rate limits in the agent's own network. network-ID: the network that was chosen, with its arguments. */
 static char *record_file(const struct netns_call *c, const char *what) { return mem_printf("%s/cni/%s-%s", c->o->root, what, c->id); }
 
 static int record_write(struct netns_call *c)

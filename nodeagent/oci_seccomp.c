@@ -10,7 +10,7 @@
 #define FAMILY_VSOCK 40
 
 /* What container runtimes' default profiles keep back, by the capabilities of which one gives it again. What a kernel does not
- * know is passed over by the runtime. */
+ * know is ignored by the runtime. */
 static const struct {
     uint64_t capabilities;
     const char *calls[28];

@@ -100,7 +100,7 @@ static struct json *node_as_read(const struct pod_admission *m, struct json_doc 
     return node;
 }
 
-/* The scheduler gives a pod's resources away once the API shows it as terminated, whoever has set that. */
+/* The scheduler gives a pod's resources away once the API shows it as terminated, whichever client has set that. */
 static bool is_active(const struct pod_admission *m, const struct pod_worker *w, struct arena *arena)
 {
     if (pod_worker_is_over(w))

@@ -43,7 +43,7 @@ int report_mark(struct json_doc *d, struct json *node, const char *labels, const
 struct report_amounts report_allocatable(const struct report_facts *f);
 
 void report_put_allocatable(struct json_doc *d, struct json *status, const struct report_facts *f); /* the same, into a status */
-/* Extended resources that somebody has added to the Node's capacity, changed or removed: sets in a merge patch of
+/* Extended resources that a client has added to the Node's capacity, changed or removed: sets in a merge patch of
  * status.allocatable what makes it follow. False: nothing differs. `node` may be NULL. */
 bool report_put_extended(struct json_doc *d, struct json *allocatable, const struct json *node);
 

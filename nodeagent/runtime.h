@@ -13,7 +13,7 @@
 #include "nodeagent/pod_spec.h"
 
 #define RUNTIME_UNSTARTED_CODE 128
-/* A container's user is told as its status has it, {"uid", "gid", "supplementalGroups"}; "": unknown, or longer than this. */
+/* A container's user is reported as its status has it, {"uid", "gid", "supplementalGroups"}; "": unknown, or longer than this. */
 #define RUNTIME_USER_MAX 256
 #define RUNTIME_MESSAGE_MAX 4096 /* bytes of a container's last words that are kept */
 
@@ -134,7 +134,7 @@ struct runtime_features {
 struct runtime {
     const struct runtime_ops *ops;
     void *impl;
-    const struct runtime_features *features; /* as far as it has told by now; NULL: none */
+    const struct runtime_features *features; /* as far as it has reported them; NULL: none */
 };
 
 static inline void runtime_call(struct runtime *r, struct runtime_call *c) { r->ops->call(r->impl, c); }

@@ -444,7 +444,7 @@ static const char *runtime_name(struct call *c)
     return arena_strdup(&c->w.arena, slice_cut(&version, ':'));
 }
 
-/* containerd reports the user from version 2 on. The answer leaves out a UID or GID of 0. */
+/* containerd reports the user from version 2 on. The response omits a UID or GID of 0. */
 static int user_note(struct call *c, const struct json *said)
 {
     struct json *user = json_copy(c->doc, json_at(said, "user.linux"));

@@ -92,7 +92,7 @@ void cri_images_free(struct cri_images *i);
 void cri_images_used(struct cri_images *i, const char *id); /* somebody needs this image now */
 /* "REPOSITORY@sha256:…" of an image of ImageStatus that a container calls `name`; "": it was not pulled. */
 void cri_image_digest_ref(const struct json *image, const char *name, char ret[IMAGE_DIGEST_REF_SIZE]);
-void cri_images_changed(struct cri_images *i); /* there may be others: the list is made anew soon */
+void cri_images_changed(struct cri_images *i); /* there may be others: the list is read again soon */
 
 /* runtime_cri_stream.c */
 void runtime_cri_stream_start(void *impl, struct runtime_stream *s);

@@ -121,7 +121,7 @@ static int64_t common_user(const struct pod *p)
     return p->containers[0].run_as_user;
 }
 
-/* Where the pod says who reads the token, no one else can. */
+/* Where the pod names the user or group that reads the token, no other can. */
 static int put_token(struct volume_files *v, const struct pod *p, const struct pod_volume *volume, const struct pod_source *s,
                      const struct pod_data *data, struct err *reterr)
 {
