@@ -4,27 +4,14 @@
  * listing. */
 #include "common/base.h"
 
+#include "common/iptables_chain.h"
 #include "common/mem.h"
 #include "netproxy/backend.h"
 #include "netproxy/firewall.h"
 
-#include <stdio.h>
-
 #define COMMAND_WAIT_MS 30000
 #define RETRY_MIN_MS 200
 #define RETRY_MAX_MS 60000
-
-/* Docker may use one variant and ufw the other one. A packet has to pass both. */
-static const struct variant {
-    const char *list, *restore;
-    enum ip_family family;
-    bool legacy;
-} variants[] = {
-    {"iptables-nft", "iptables-nft-restore", IP_V4, false},
-    {"iptables-legacy", "iptables-legacy-restore", IP_V4, true},
-    {"ip6tables-nft", "ip6tables-nft-restore", IP_V6, false},
-    {"ip6tables-legacy", "ip6tables-legacy-restore", IP_V6, true},
-};
 
 const char firewall_remove_script[] = "for t in iptables-nft iptables-legacy ip6tables-nft ip6tables-legacy; do\n"
                                       "    $t-save | grep -q '^:KEELSON-FORWARD ' || continue\n"
@@ -45,7 +32,7 @@ struct firewall {
         bool written;      /* by this process, whose options may differ from those of the last one */
         unsigned retry_ms; /* 0: the last command succeeded */
         uint64_t retry_at_ms;
-    } known[ARRAY_LEN(variants)];
+    } known[IPTABLES_VARIANTS];
     enum firewall_state state;
     size_t current;
     struct proc_run command;
@@ -59,63 +46,6 @@ struct firewall {
 
 /* --- what to change --- */
 
-/* A rule that ends the chain for every packet, or after which ufw logs every packet as blocked. */
-static bool is_default(struct slice rule)
-{
-    return slice_is(rule, "-j DROP") || slice_has_prefix(rule, SLICE("-j REJECT")) ||
-           slice_has_prefix(rule, SLICE("-j ufw-after-logging-")) ||
-           slice_has_prefix(rule, SLICE("-j ufw6-after-logging-"));
-}
-
-struct chain_state {
-    unsigned rules;        /* of our chain */
-    unsigned jumps, place; /* to our chain; the number of the last such rule */
-    unsigned before;       /* others' rules before the default */
-};
-
-static struct chain_state read_chain(struct slice listing, const char *hook)
-{
-    struct chain_state s = {.rules = 0};
-    char own[32], jump[40];
-    unsigned number = 0;
-    bool ended = false;
-    (void)snprintf(own, sizeof own, "KEELSON-%s", hook);
-    (void)snprintf(jump, sizeof jump, "-j %s", own);
-    while (listing.size > 0) {
-        struct slice rule = slice_cut(&listing, '\n');
-        if (!slice_is(slice_cut(&rule, ' '), "-A"))
-            continue;
-        const struct slice chain = slice_cut(&rule, ' ');
-        s.rules += slice_is(chain, own);
-        if (!slice_is(chain, hook))
-            continue;
-        number++;
-        ended = ended || is_default(rule);
-        if (slice_is(rule, jump)) {
-            s.jumps++;
-            s.place = number;
-        } else if (!ended) {
-            s.before++;
-        }
-    }
-    return s;
-}
-
-static void change_chain(struct slice listing, const char *hook, struct slice rules, bool rewrite, struct buf *out)
-{
-    const struct chain_state s = read_chain(listing, hook);
-    unsigned count = 0;
-    for (size_t i = 0; i < rules.size; i++)
-        count += rules.data[i] == '\n';
-    if (!rewrite && s.rules == count && s.jumps == 1 && s.place == s.before + 1)
-        return;
-    buf_printf(out, ":KEELSON-%s - [0:0]\n", hook);
-    buf_append_slice(out, rules);
-    for (unsigned i = 0; i < s.jumps; i++)
-        buf_printf(out, "-D %s -j KEELSON-%s\n", hook, hook);
-    buf_printf(out, "-I %s %u -j KEELSON-%s\n", hook, s.before + 1, hook);
-}
-
 /* The mark covers connections to a Service where neither end is a pod, such as from a node port to another host. */
 void firewall_changes(const struct firewall_needs *needs, struct slice listing, bool rewrite, struct buf *out)
 {
@@ -125,12 +55,12 @@ void firewall_changes(const struct firewall_needs *needs, struct slice listing, 
                "-A KEELSON-FORWARD -s %s -j ACCEPT\n-A KEELSON-FORWARD -d %s -j ACCEPT\n"
                "-A KEELSON-FORWARD -m connmark --mark " BACKEND_MASQUERADE "/" BACKEND_MASQUERADE " -j ACCEPT\n",
                needs->cidr, needs->cidr);
-    change_chain(listing, "FORWARD", buf_slice(&rules), rewrite, &changes);
+    iptables_chain_put(listing, "FORWARD", "KEELSON-FORWARD", buf_slice(&rules), rewrite, &changes);
     buf_reset(&rules);
     for (size_t i = 0; needs->dns_address != NULL && i < ARRAY_LEN(protocols); i++)
         buf_printf(&rules, "-A KEELSON-INPUT -s %s -d %s -p %s --dport %u -j ACCEPT\n", needs->cidr, needs->dns_address,
                    protocols[i], needs->dns_port);
-    change_chain(listing, "INPUT", buf_slice(&rules), rewrite, &changes);
+    iptables_chain_put(listing, "INPUT", "KEELSON-INPUT", buf_slice(&rules), rewrite, &changes);
     if (changes.size > 0)
         buf_printf(out, "*filter\n%sCOMMIT\n", changes.data);
     buf_release(&rules);
@@ -140,7 +70,7 @@ void firewall_changes(const struct firewall_needs *needs, struct slice listing, 
 /* --- carrying it out --- */
 
 /* 0: this variant holds no firewall. */
-static uint64_t sum_of(struct firewall *f, const struct variant *v)
+static uint64_t sum_of(struct firewall *f, const struct iptables_variant *v)
 {
     static const char *const chains[] = {"FORWARD", "INPUT", "KEELSON-FORWARD", "KEELSON-INPUT"};
     if (f->needs[v->family].cidr == NULL)
@@ -160,7 +90,7 @@ static void commanded(struct proc_run *run, int status, const struct proc_exit *
 
 static void command(struct firewall *f, enum firewall_state state)
 {
-    const struct variant *v = &variants[f->current];
+    const struct iptables_variant *v = &iptables_variants[f->current];
     const bool lists = state == FIREWALL_LISTING;
     const char *const words[] = {lists ? v->list : v->restore, "-w", "10", lists ? "-S" : "--noflush", NULL};
     memcpy(f->words, words, sizeof words);
@@ -178,8 +108,8 @@ static void command(struct firewall *f, enum firewall_state state)
 void firewall_check(struct firewall *f)
 {
     const uint64_t now_ms = clock_monotonic_ms(&f->env->clock);
-    for (size_t i = 0; f->state == FIREWALL_IDLE && i < ARRAY_LEN(variants); i++) {
-        const uint64_t sum = sum_of(f, &variants[i]);
+    for (size_t i = 0; f->state == FIREWALL_IDLE && i < IPTABLES_VARIANTS; i++) {
+        const uint64_t sum = sum_of(f, &iptables_variants[i]);
         const bool failed = f->known[i].retry_ms > 0;
         if (sum == 0 || (sum == f->known[i].sum && !failed))
             continue;
@@ -208,7 +138,7 @@ static void note_failure(struct firewall *f, const char *why)
 static void commanded(struct proc_run *run, int status, const struct proc_exit *exit)
 {
     struct firewall *f = run->data;
-    const struct variant *v = &variants[f->current];
+    const struct iptables_variant *v = &iptables_variants[f->current];
     const bool good = status == 0 && exit->code == 0 && exit->signal == 0, listed = f->state == FIREWALL_LISTING;
     f->state = FIREWALL_IDLE;
     if (good && listed)

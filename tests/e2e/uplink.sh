@@ -37,7 +37,10 @@ printf '[[registry]]\nlocation = "%s"\ninsecure = true\n' "$registry" >"$HOME/.c
 # Turning ip_forward on and off overwrites the last two.
 iptables -P FORWARD DROP && iptables -P INPUT DROP && iptables -A INPUT -i lo -j ACCEPT && iptables -A INPUT -i eth0 -j ACCEPT &&
     sysctl -qw net.ipv4.ip_forward=0 net.ipv4.conf.all.accept_redirects=0 net.ipv4.conf.lo.forwarding=1 || fail "the firewall"
-machine() { nft -s list ruleset 2>/dev/null && ip -br link && ip route && sysctl -a -r '^net\.ipv[46]\.(conf|ip_forward)' 2>/dev/null; }
+iptables-legacy -w -P FORWARD DROP || echo "  this kernel has no legacy iptables" # Docker may use that variant
+# The administrator blocks a second address of the LAN's server.
+iptables -A FORWARD -d 192.168.77.3 -j REJECT && "${lan[@]}" ip addr add 192.168.77.3/24 dev eth0 || fail "the administrator's rule"
+machine() { iptables-legacy -w -S 2>/dev/null; nft -s list ruleset 2>/dev/null && ip -br link && ip route && sysctl -a -r '^net\.ipv[46]\.(conf|ip_forward)' 2>/dev/null; }
 before=$(machine)
 
 step "an image from the LAN's registry, and a pod that reaches the LAN by name"
@@ -49,9 +52,11 @@ until_true 30 "the pod runs" running app=probe 1
 layer=$(ls -S build/images/blobs/sha256 | head -n 1)
 downloads() { [ "$(kubectl exec probe -- sh -c "curl -sS -m 5 http://$registry/v2/keelson/demo/blobs/sha256:$layer | sha256sum")" = "$layer  -" ]; }
 until_true 20 "the pod downloads a large file" downloads
+kubectl exec probe -- ping -c 1 -W 5 192.168.77.1 >/dev/null || fail "ping"
+kubectl exec probe -- ping -c 1 -W 1 192.168.77.3 >/dev/null 2>&1 && fail "the administrator's rule does not apply to the cluster"
 
 step "keelson up repairs flushed rules"
-nft delete table inet "keelson-$(tag | cut -c3-)" && iptables -F FORWARD || fail "flush"
+nft delete table inet "keelson-$(tag | cut -c3-)" && iptables -F FORWARD && iptables -A FORWARD -d 192.168.77.3 -j REJECT || fail "flush"
 kubectl exec probe -- curl -sS -m 1 "http://192.168.77.1:${registry#*:}/v2/" 2>/dev/null && fail "the LAN is reached without the rules"
 expect "keelson up" "is running" "$(keelson up 2>&1)"
 downloads || fail "the LAN is not reached again"

@@ -12,7 +12,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/iptables_chain.h"
 #include "common/mem.h"
+#include "common/uv_netfilter.h"
 
 #define IP_FORWARD "/proc/sys/net/ipv4/ip_forward"
 #define IPV4_CONF "/proc/sys/net/ipv4/conf/"
@@ -130,50 +132,52 @@ static int nat_make(const struct cluster *c, const char *bridge, struct err *ret
 
 /* --- the machine's firewall --- */
 
-/* Docker and ufw drop in these chains, and no rule of another table can overrule that. */
-static const struct exception {
-    const char *chain, *direction, *states;
-} exceptions[] = {
-    {"FORWARD", "-i", "NEW,RELATED,ESTABLISHED,UNTRACKED,INVALID"},
-    {"FORWARD", "-o", "RELATED,ESTABLISHED"},
-    {"INPUT", "-i", "NEW,RELATED,ESTABLISHED,UNTRACKED,INVALID"},
-};
-static const char *const firewalls[] = {"iptables", "ip6tables"};
-
-static int exception_run(const char *program, const char *verb, const struct exception *e, const char *bridge,
-                         struct err *reterr)
+/* False if the variant holds no firewall. It gets no rules then, because iptables would leave its tables behind. */
+static bool firewall_list(const struct iptables_variant *v, struct buf *out)
 {
-    return host_run(reterr, program, "-w", verb, e->chain, e->direction, bridge, "-m", "conntrack", "--ctstate",
-                    e->states, "-j", "ACCEPT", NULL);
+    return (!v->legacy || netfilter_legacy(v->family, "filter") != 0) &&
+           host_output(out, NULL, v->list, "-w", "-S", NULL) == 0 && out->size > 0 &&
+           (strstr(out->data, " DROP") != NULL || strstr(out->data, "\n-A ") != NULL);
 }
 
-/* A machine without a firewall gets no rules, because iptables would leave its tables behind. */
-static bool firewall_is_used(const char *program)
+/* Docker and ufw drop in these hooks, and no rule of another table can overrule that. */
+static void firewall_changes(const struct cluster *c, struct slice listing, bool accept, struct buf *out)
 {
-    struct buf rules = {0};
-    const bool used = host_output(&rules, NULL, program, "-w", "-S", NULL) == 0 && rules.size > 0 &&
-                      (strstr(rules.data, " DROP") != NULL || strstr(rules.data, "\n-A ") != NULL);
-    buf_release(&rules);
-    return used;
+    static const char *const hooks[] = {"FORWARD", "INPUT"};
+    char bridge[16], own[32];
+    plan_bridge(c, bridge, sizeof bridge);
+    for (size_t i = 0; i < ARRAY_LEN(hooks); i++) {
+        struct buf rules = {0};
+        (void)snprintf(own, sizeof own, "KEELSON-%s-%s", c->tag, hooks[i]);
+        buf_printf(&rules, "-A %s -i %s -j ACCEPT\n", own, bridge);
+        if (strcmp(hooks[i], "FORWARD") == 0)
+            buf_printf(&rules, "-A %s -o %s -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT\n", own, bridge);
+        if (accept)
+            iptables_chain_put(listing, hooks[i], own, buf_slice(&rules), false, out);
+        else
+            iptables_chain_remove(listing, hooks[i], own, out);
+        buf_release(&rules);
+    }
 }
 
-static int firewall_open(const char *program, const char *bridge, struct err *reterr)
+/* Adds the cluster's chains to every firewall, or removes them. A variant that fails does not stop the others. */
+static int firewall_set(const struct cluster *c, bool accept, struct err *reterr)
 {
     int rv = 0;
-    if (!firewall_is_used(program))
-        return 0;
-    for (size_t i = 0; rv == 0 && i < ARRAY_LEN(exceptions); i++)
-        if (exception_run(program, "-C", &exceptions[i], bridge, NULL) != 0)
-            rv = exception_run(program, "-I", &exceptions[i], bridge, reterr);
+    for (const struct iptables_variant *v = iptables_variants; v < iptables_variants + IPTABLES_VARIANTS; v++) {
+        struct buf listing = {0}, changes = {0};
+        if ((v->family == IP_V4 || c->ipv6 || c->dual_stack) && firewall_list(v, &listing))
+            firewall_changes(c, buf_slice(&listing), accept, &changes);
+        if (changes.size > 0) {
+            const int status =
+                host_run(reterr, "sh", "-c", "printf '*filter\\n%sCOMMIT\\n' \"$1\" | \"$0\" -w --noflush", v->restore,
+                         changes.data, NULL);
+            rv = status != 0 ? status : rv;
+        }
+        buf_release(&listing);
+        buf_release(&changes);
+    }
     return rv;
-}
-
-static void firewall_close(const char *program, const char *bridge)
-{
-    if (!firewall_is_used(program))
-        return;
-    for (size_t i = 0; i < ARRAY_LEN(exceptions); i++)
-        (void)exception_run(program, "-D", &exceptions[i], bridge, NULL); /* absent is as good */
 }
 
 /* --- DNS --- */
@@ -240,8 +244,8 @@ void uplink_open(const struct cluster *c)
     int rv = nat_make(c, bridge, &err);
     if (rv == 0 && !c->ipv6)
         rv = forwarding_enable(&err);
-    for (size_t i = 0; rv == 0 && i < (ipv6 ? 2U : 1U); i++)
-        rv = firewall_open(firewalls[i], bridge, &err);
+    if (rv == 0)
+        rv = firewall_set(c, true, &err);
     for (size_t i = 0; rv == 0 && c->dns_relay && i < c->member_count; i++)
         if (c->members[i].kind != MEMBER_BALANCE)
             rv = dns_redirect(c, &c->members[i], &err);
@@ -256,11 +260,12 @@ void uplink_open(const struct cluster *c)
 void uplink_close(const struct cluster *c)
 {
     char bridge[16], table[32], file[64];
+    struct err err;
     plan_bridge(c, bridge, sizeof bridge);
     (void)snprintf(table, sizeof table, "keelson-%s", c->tag);
     (void)host_run(NULL, "nft", "delete", "table", "inet", table, NULL); /* absent is as good */
-    for (size_t i = 0; i < ARRAY_LEN(firewalls); i++)
-        firewall_close(firewalls[i], bridge);
+    if (firewall_set(c, false, &err) != 0)
+        (void)fprintf(stderr, "keelson: warning: the cluster's chains stay in the firewall: %s\n", err.message);
     const int lock = settings_lock(file, sizeof file);
     (void)host_run(NULL, "ip", "link", "del", bridge, NULL);
     if (bridges_count() == 0)
