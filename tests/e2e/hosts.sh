@@ -11,6 +11,7 @@ out=$(host 1 init --host Alpha 2>&1) || fail "init: $out"
 expect "init" "ready: https://$network.1:6443" "$out"
 take_lines "$out"
 export KUBECONFIG=$work/1/admin.kubeconfig
+request /api/v1/namespaces/default/endpoints/kubernetes || fail "init returned before other hosts can join"
 again=$(host 1 init 2>&1) || fail "init once more: $again"
 expect "init once more" "going on with what was begun" "$again"
 
@@ -72,7 +73,8 @@ step "what people see of it"
 expect "master list" "alpha +$network.1:2379 +leader" "$(host 2 master list 2>&1)"
 expect "status" "charlie, a master that runs pods" "$(host 3 status 2>&1)"
 expect "status of the nodes" "^charlie +Ready" "$(host 3 status 2>&1)"
-expect "status for programs" '^alpha leader 0 true$' "$(host 2 status -o json | jq -r '(.masters[] | select(.role == "leader") | "\(.name) leader \(.behind) ") + (.nodes | length == 3 and all(.ready) | tostring)')"
+summary() { host 2 status -o json | jq -r '(.masters[] | select(.role == "leader") | "\(.name) leader \(.behind) ") + (.nodes | length == 3 and all(.ready) | tostring)'; }
+until_output 10 "status for programs" '^alpha leader 0 true$' summary # a write between two members' responses shows as lag
 expect "status of a node" "node +$network.4 +nodeagent +running" "$(host 4 status 2>&1)"
 expect "logs" "node is registered" "$(host 4 logs nodeagent 2>&1)"
 said=$(host 3 doctor 2>&1)

@@ -127,6 +127,8 @@ int install_finish(struct cluster *c, struct err *reterr)
     struct tls *tls;
     struct api *a = install_admin(c, &tls, reterr);
     int rv = a == NULL ? ERR_TLS : publish(a, c, reterr);
+    if (rv == 0)
+        rv = install_await_masters(a, reterr);
     if (rv == 0 && c->nodes > 0 && c->pod_cidr[0] == '\0') {
         rv = install_claim_pods(a, c, reterr);
         if (rv == 0)

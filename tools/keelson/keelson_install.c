@@ -25,6 +25,7 @@
 #define SERVES_MS 60000
 #define READY_MS 120000
 #define LOOK_MS 500
+#define MASTERS_PATH "/api/v1/namespaces/default/endpoints/kubernetes"
 
 /* --- who this host is --- */
 
@@ -216,7 +217,7 @@ int install_learn_masters(struct api *a, struct cluster *c, struct err *reterr)
     struct json_doc *d = json_doc_new();
     struct json *endpoints;
     struct buf apis = {0}, stores = {0};
-    int status = api_ask(a, "GET", "/api/v1/namespaces/default/endpoints/kubernetes", NULL, d, &endpoints, reterr);
+    int status = api_ask(a, "GET", MASTERS_PATH, NULL, d, &endpoints, reterr);
     struct json_iterator i = json_iterate(json_get(json_element(json_get(endpoints, "subsets"), 0), "addresses"));
     while (status == 200 && json_next(&i)) {
         struct slice ip = json_string_at(i.value, "ip");
@@ -308,9 +309,22 @@ void install_clear_rsctl_env(void)
         (void)unsetenv(others[i]);
 }
 
-static bool names_one_master(const struct json *endpoints)
+static size_t master_count(const struct json *endpoints)
 {
-    return json_size(json_get(json_element(json_get(endpoints, "subsets"), 0), "addresses")) == 1;
+    return json_size(json_get(json_element(json_get(endpoints, "subsets"), 0), "addresses"));
+}
+
+static bool names_one_master(const struct json *endpoints) { return master_count(endpoints) == 1; }
+
+static bool names_any_master(const struct json *endpoints) { return master_count(endpoints) > 0; }
+
+int install_await_masters(struct api *a, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *endpoints;
+    int rv = api_await(a, MASTERS_PATH, names_any_master, MASTERS_MS, d, &endpoints, reterr);
+    json_doc_free(d);
+    return rv == 0 ? 0 : err_wrap(reterr, rv, "wait for the endpoints of the Service kubernetes");
 }
 
 static int forget_masters(const struct cluster *c, struct err *reterr)
@@ -326,8 +340,7 @@ static int forget_masters(const struct cluster *c, struct err *reterr)
         rv = status < 0 ? status : status >= 300 && status != 404 ? reterr->code : 0;
     }
     if (rv == 0)
-        rv = api_await(a, "/api/v1/namespaces/default/endpoints/kubernetes", names_one_master, MASTERS_MS, d, &answer,
-                       reterr);
+        rv = api_await(a, MASTERS_PATH, names_one_master, MASTERS_MS, d, &answer, reterr);
     json_doc_free(d);
     api_close(a);
     tls_unref(tls);

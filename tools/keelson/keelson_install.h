@@ -16,6 +16,9 @@ struct install_options {
 /* Takes the folder and plans the host. 1: an earlier command has begun, or finished, and `c` is what it planned. */
 int install_begin(const struct install_options *o, struct cluster *c, struct err *reterr);
 
+/* /readyz is good a moment before the apiserver lists itself in the Service kubernetes, which joining hosts read. */
+int install_await_masters(struct api *a, struct err *reterr);
+
 /* The addresses of all masters, as the API tells them, into `apiservers`, and their stores' into `stores`. */
 int install_learn_masters(struct api *a, struct cluster *c, struct err *reterr);
 
