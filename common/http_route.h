@@ -1,4 +1,4 @@
-/* Where a call to an external server goes: through a proxy, and on after a redirect. The rules are those of Go's
+/* Decides whether a call to an external server uses a proxy, and where a redirect points. The rules are those of Go's
  * net/http. The HTTP client calls it. Pure. */
 #ifndef COMMON_HTTP_ROUTE_H
 #define COMMON_HTTP_ROUTE_H

@@ -255,7 +255,7 @@ static size_t count_holding(const struct judge *j, const struct json *list, cons
 static void judge_choices(const struct judge *j, const struct json *schema, const struct json *v)
 {
     const struct json *all = json_get(schema, "allOf"), *any = json_get(schema, "anyOf"),
-                      *one = json_get(schema, "oneOf"), *not = json_get(schema, "not");
+                      *one = json_get(schema, "oneOf"), *negated = json_get(schema, "not");
     char found[48];
     struct json_iterator i = json_iterate(all);
     while (json_next(&i))
@@ -268,9 +268,9 @@ static void judge_choices(const struct judge *j, const struct json *schema, cons
     if (ones != 1)
         fail_choice(j->c, "must validate one and only one schema (oneOf). ", found);
     struct check own;
-    if (not!= NULL && complaints(j, not, v, &own) == 0)
+    if (negated != NULL && complaints(j, negated, v, &own) == 0)
         fail_choice(j->c, "must not validate the schema (not)", "");
-    if (not!= NULL)
+    if (negated != NULL)
         check_clear(&own);
 }
 

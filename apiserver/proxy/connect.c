@@ -144,13 +144,16 @@ static void copy_query(struct connection *c, struct slice query)
         bool is_flag;
     } passed[] = {{"command", NULL, false},  {"stdin", "input", true}, {"stdout", "output", true},
                   {"stderr", "error", true}, {"tty", NULL, true},      {"ports", "port", false}};
+    bool is_set[ARRAY_LEN(passed)]; /* read once, because a query may repeat a flag thousands of times */
+    for (size_t i = 0; i < ARRAY_LEN(passed); i++)
+        is_set[i] = passed[i].is_flag && query_bool(query, passed[i].name);
     for (struct slice rest = query; rest.size > 0;) {
         struct slice value = slice_cut(&rest, '&'), key = slice_cut(&value, '='); /* encoded, and passed on so */
         for (size_t i = 0; i < ARRAY_LEN(passed); i++) {
             if (!slice_is(key, passed[i].name))
                 continue;
             if (passed[i].is_flag)
-                value = query_bool(query, passed[i].name) ? SLICE("1") : SLICE("0");
+                value = is_set[i] ? SLICE("1") : SLICE("0");
             query_add(c, passed[i].name, value);
             if (passed[i].kubelet != NULL)
                 query_add(c, passed[i].kubelet, value);
