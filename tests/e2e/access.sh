@@ -86,7 +86,7 @@ kind: Secret
 metadata: {name: bootstrap-token-abcdef, namespace: kube-system}
 type: bootstrap.kubernetes.io/token
 stringData: {token-id: abcdef, token-secret: 0123456789abcdef, usage-bootstrap-authentication: "true",
-  expiration: "$(date -u -d '+6 seconds' +%Y-%m-%dT%H:%M:%SZ)"}
+  expiration: "$(date -u -d '+1 hour' +%FT%TZ)"}
 YAML
 expect "a bootstrap token" '^system:bootstrap:abcdef \["system:bootstrappers","system:authenticated"\]$' "$(who abcdef.0123456789abcdef)"
 front() { curl -sS --cacert "$work/ca.crt" "$@" -H 'X-Remote-User: mia' -H 'Content-Type: application/json' -d '{}' "$server/apis/authentication.k8s.io/v1/selfsubjectreviews"; }
@@ -107,6 +107,7 @@ jq -e '.kind == "Event" and .apiVersion == "audit.k8s.io/v1" and .level == "Requ
     .user.username == "hook" and .objectRef.name == "made" and .responseStatus.code == 201 and .requestObject.data.a == "b" and
     .responseObject.data.a == "b" and .responseObject.metadata.managedFields == null and
     .annotations["authorization.k8s.io/decision"] == "allow"' <<<"$event" >/dev/null || fail "the event of a new object: $event"
+until_true 5 "the refusal" told '"resource":"secrets"' '"username":"hook"'
 event=$(told '"resource":"secrets"' '"username":"hook"')
 jq -e '.level == "Metadata" and .responseStatus.code == 403 and .annotations["authorization.k8s.io/decision"] == "forbid"' <<<"$event" \
     >/dev/null || fail "the event of a refusal: $event"
@@ -133,7 +134,7 @@ done
 keys "$first" # the wrong one: the file of a replica that was left behind
 until_true 10 "a key that opens nothing" reread 3
 kubectl get secret plain >"$work/out" 2>&1 && fail "read without its key"
-expect "lists do not leave out in silence" 'InternalError.*no key here opens' "$(kubectl get secrets 2>&1)"
+until_output 10 "lists do not leave out in silence" 'InternalError.*no key here opens' kubectl get secrets
 kubectl get configmaps >/dev/null || fail "others are not concerned"
 keys "$second"
 until_true 10 "without the first key" reread 4
@@ -142,6 +143,9 @@ expect "all of them" 'plain.*young' "$(kubectl get secrets -o name | tr '\n' ' '
 keelson kill master-1 >/dev/null && keelson start master-1 >/dev/null || fail "restart"
 until_true 20 "read by a new process" kubectl get secret plain
 expect "its word" '^c2VzYW1l$' "$(kubectl get secret young -o 'jsonpath={.data.word}')"
+# It expires only now: a Secret that is deleted between `kubectl get` and `kubectl replace` above would fail the latter.
+kubectl patch secret -n kube-system bootstrap-token-abcdef -p "{\"stringData\":{\"expiration\":\"$(date -u -d '+2 seconds' +%FT%TZ)\"}}" >/dev/null ||
+    fail "shorten the bootstrap token's lifetime"
 gone() { ! kubectl get secret -n kube-system bootstrap-token-abcdef; }
 until_true 20 "the bootstrap token went with its time" gone
 expect "and counts no more" 'Unauthorized|must be logged in' "$(who abcdef.0123456789abcdef)"

@@ -35,6 +35,7 @@ at_once() { # command…: until_true would look too seldom
 started_once() { # label
     local name
     for name in $(kubectl get pods -l "app=$1" -o 'jsonpath={.items[*].metadata.name}'); do
+        at_once grep -qsx main "$seen/$name" # a container is Running before its shell has written
         [ "$(xargs <"$seen/$name")" = "first main" ] || fail "$name: its containers started: $(xargs <"$seen/$name")"
     done
     refuse "restarts" "[1-9]" "$(kubectl get pods -l "app=$1" -o 'jsonpath={.items[*].status.containerStatuses[*].restartCount} {.items[*].status.initContainerStatuses[*].restartCount}')"
@@ -55,14 +56,16 @@ done
 started_once one
 
 step "killed while a pod ends"
+# These files exist for milliseconds. If the loop misses one, the agent is killed when the pod's directory is gone.
+reached() { at_most "" "$i" || { [ -n "$1" ] && at_least "$1" $((before + 1)); }; } # file
 for file in containers/main/0/exit sandbox/exit ""; do
     count "$file"
     before=$n i=$((i - 1))
     kubectl delete pod "one-$((i + 1))" --wait=false >/dev/null || fail "delete"
-    if [ -n "$file" ]; then at_once at_least "$file" $((before + 1)); else at_once at_most "" $((before - 1)); fi
+    at_once reached "$file"
     kill_agent
     until_true 30 "killed at ${file:-the end of its folder}: it is gone" running app=one "$i"
-    count ""
+    at_once at_most "" "$i"
     [ "$n" = "$i" ] || fail "folders of $n pods are left"
 done
 

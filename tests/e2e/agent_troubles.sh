@@ -41,6 +41,7 @@ runs() { # pods: each was started once
     local name
     for name in "$@"; do
         until_true $((30 + limit)) "$name runs" state_is "$name" '^Running 0 .*"startedAt":"'
+        until_true 10 "$name has written" test -s "$seen/$name"
         [ "$(xargs <"$seen/$name")" = once ] || fail "$name was started: $(xargs <"$seen/$name")"
     done
 }
@@ -85,7 +86,7 @@ image() { # name, where its layer's content is from
 image large /dev/urandom
 image wide /dev/zero
 until_true $((20 + limit)) "late says why" state_is late "^Pending 0 .*crun did not start the container within $limit s"
-expect "an event" "Warning +Failed +pod/late +Error: crun did not start" "$(kubectl get events)"
+until_output 10 "an event" "Warning +Failed +pod/late +Error: crun did not start" kubectl get events
 rm "$hangs/late"
 network=$(grep -oE '172\.30\.[0-9]+' "$KUBECONFIG" | head -n 1)
 python3 tests/support/registry.py "$work/registry" "$network.254" "$work/registry.port" >"$work/registry.log" 2>&1 & helpers+=("$!")

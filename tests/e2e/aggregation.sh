@@ -158,5 +158,5 @@ until_true 30 "the namespace goes" gone
 kubectl delete apiservice $name >/dev/null || fail "delete"
 left() { ! kubectl get --raw /apis/aggregation.example.com >/dev/null 2>&1; }
 until_true 5 "nothing is left of it" left
-expect "nor in OpenAPI 2" '^null$' "$(second .definitions.Note)"
+until_output 5 "nor in OpenAPI 2" '^null$' second .definitions.Note
 echo "ok"

@@ -120,6 +120,9 @@ for release in 1.27 1.30 1.32 1.33; do
     "$program" apply --server-side -f "$work/$name.yaml" >/dev/null || fail "without replicas"
     expect "a required field that nobody has is its default" '^1$' "$(stored "$key" | jq .spec.replicas)"
     expect "the annotation of client-side apply follows" '^null$' "$(stored "$key" | jq -r '.metadata.annotations["kubectl.kubernetes.io/last-applied-configuration"] | fromjson | .spec.replicas')"
+    # kubectl diff reads the object twice, so a status update in between would be a difference.
+    settled() { stored "$key" | jq -e '.status.observedGeneration == .metadata.generation and .status.replicas == 1'; }
+    until_true 20 "its status follows" settled
     out=$("$program" diff --server-side -f "$work/$name.yaml" 2>&1) || fail "diff: $out"
     "$program" apply -f "$work/$name.yaml" >/dev/null 2>&1 || fail "back to client-side apply"
     "$program" delete -f "$work/$name.yaml" --wait=false >/dev/null || fail "delete"

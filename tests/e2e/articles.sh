@@ -59,8 +59,8 @@ python3 tests/support/registry.py "$layout" "$network.254" "$work/registry.port"
 until_true 10 "the registry" test -s "$work/registry.port"
 registries "$network.254:$(cat "$work/registry.port")"
 until_true 20 "the default account" kubectl get serviceaccount default
-answers '^controller-manager +Healthy +ok' kubectl get cs
-answers '^scheduler +Healthy +ok' kubectl get cs
+until_output 20 "the controllers lead" '^controller-manager +Healthy +ok' kubectl get cs
+until_output 20 "the scheduler leads" '^scheduler +Healthy +ok' kubectl get cs
 answers '^etcd-0 +Healthy +\{"health": ?"true"\}' kubectl get cs
 answers '^node-2 +Ready' kubectl get nodes
 answers 'control plane.* is running at' kubectl cluster-info
@@ -167,7 +167,7 @@ answers 'clusterrolebinding.rbac.authorization.k8s.io/permissive-binding created
     kubectl create clusterrolebinding permissive-binding --clusterrole=cluster-admin --group=system:serviceaccounts
 lists_pods() { inside "$list" | grep -qE '"kind": ?"PodList"'; }
 until_true 10 "its account may" lists_pods
-answers '"/apis/batch/v1"' inside 'curl -s localhost:8001'
+until_output 20 "the other container listens" '"/apis/batch/v1"' inside 'curl -s localhost:8001'
 
 step "where pods go"
 answers 'node/node-1 labeled' kubectl label nodes node-1 disktype=ssd
@@ -253,7 +253,7 @@ spec:
     spec: {containers: [{name: httpd, image: httpd}]}
 YAML
 until_true 60 "three run" running app=nginx 3
-answers '^nginx +3 +3 +3' kubectl get rc
+until_output 10 "its status" '^nginx +3 +3 +3' kubectl get rc
 answers '^Replicas: +3 current / 3 desired' kubectl describe rc nginx
 printf '#!/bin/sh\nexec sed -i "s/replicas: 3/replicas: 5/" "$1"\n' >"$work/editor" && chmod +x "$work/editor"
 export KUBE_EDITOR=$work/editor
@@ -273,7 +273,7 @@ is .status.phase Running pod "$pod" || fail "who left does not run on"
 answers 'replicationcontroller "nginx" deleted' kubectl delete rc nginx --cascade=false
 is .metadata.ownerReferences "" pod -l app=nginx && running app=nginx 4 || fail "its pods went, too"
 until_true 60 "a replica set's three run" running app=httpd 3
-answers '^httpd +3 +3 +3' kubectl get rs
+until_output 10 "its status" '^httpd +3 +3 +3' kubectl get rs
 answers '^Selector: +app in \(httpd\)' kubectl describe rs httpd
 answers 'deleted' kubectl delete rs httpd
 
@@ -293,7 +293,7 @@ spec:
         env: [{name: REDIS_HOST, value: "db.example.com:6379"}, {name: LOG_LEVEL, value: info}]
 YAML
 until_true 60 "one on each node" running app=filebeat 2
-answers '^filebeat-ds +2 +2 +2' kubectl get ds
+until_output 10 "its status" '^filebeat-ds +2 +2 +2' kubectl get ds
 answers 'image updated' kubectl set image daemonsets filebeat-ds filebeat=ikubernetes/filebeat:5.6.6-alpine
 answers 'successfully rolled out' kubectl rollout status ds/filebeat-ds --timeout=120s
 answers '^2 ' kubectl rollout history ds filebeat-ds

@@ -52,11 +52,12 @@ helpers+=("$watch")
 end_loads() { # how many at least of each, which: none has failed
     local least=$1
     shift
+    enough() { [ "$(wc -l <"$work/$1.told")" -ge "$least" ]; }
+    for kind in "$@"; do until_true 60 "$least requests of $kind" enough "$kind"; done
     rm "$work/load"
     wait "${loads[@]}"
     for kind in "$@"; do
         refuse "$kind" "FAILED" "$(cat "$work/$kind.told")"
-        [ "$(grep -c ok "$work/$kind.told")" -ge "$least" ] || fail "only $(grep -c ok "$work/$kind.told") requests of $kind"
     done
     echo "  $(cat "$work"/*.told | grep -c ok) requests, none failed"
 }

@@ -58,9 +58,11 @@ out=$(post "$(service second '"type":"NodePort",' '{"port":80,"nodePort":30011}'
 expect "the port is taken" 'spec.ports\[0\].nodePort: Invalid value: 30011: provided port is already allocated' "$out"
 
 step "keys of nobody go in the third round"
+kill -STOP "${helpers[0]}" # three rounds take only a second
 rsctl put /registry/ranges/serviceips/10.96.7.7 '{"owner":"default/never-was"}' >/dev/null
 rsctl put /registry/ranges/servicenodeports/30077 '{"owner":"default/kept"}' >/dev/null # is, and does not claim it
 out=$(post "$(service second '"clusterIP":"10.96.7.7",')")
+kill -CONT "${helpers[0]}"
 expect "not yet" 'provided IP is already allocated' "$out"
 until_true 10 "the address is free" free serviceips/10.96.7.7
 until_true 10 "the port is free" free servicenodeports/30077
@@ -137,7 +139,7 @@ patch '{"type":"LoadBalancer","externalTrafficPolicy":"Local","loadBalancerClass
 expect "same port" "^$port\$" "$(spec turns '.ports[0].nodePort')"
 health=$(spec turns .healthCheckNodePort)
 holds turns "servicenodeports/$health" || fail "the health port's key: $health"
-expect "the health port stays" 'spec.healthCheckNodePort: Invalid value: 30222: field is immutable' "$(patch '{"healthCheckNodePort":30222}')"
+expect "the health port stays" 'spec.healthCheckNodePort: Invalid value: 30055: field is immutable' "$(patch '{"healthCheckNodePort":30055}')"
 expect "the class stays" 'spec.loadBalancerClass: Invalid value: "x/y": may not change once set' "$(patch '{"loadBalancerClass":"x/y"}')"
 expect "the address stays" 'spec.clusterIPs\[0\]: Invalid value: .*: may not change once set' "$(patch '{"clusterIP":"10.96.44.44"}')"
 kubectl get service turns -o json | jq 'del(.spec.ports[0].nodePort, .spec.healthCheckNodePort, .spec.clusterIP, .spec.clusterIPs, .metadata.resourceVersion) | .spec.ports[0].port = 8080' | kubectl replace -f - >/dev/null || fail "replace"
@@ -180,15 +182,16 @@ for i in 0 1 2; do load "$i" & loads+=($!); done
 wait "${loads[@]}"
 crowd=$(kubectl get services -o json | jq '[.items[] | select(.metadata.name | startswith("crowd-"))]')
 expect "all are made, each with its own" '^\[90,90,90\]$' "$(jq -c '[length, ([.[].spec.clusterIP] | unique | length), ([.[].spec.ports[0].nodePort] | unique | length)]' <<<"$crowd")"
+# These addresses and ports are in the lower bands, from which the Services above got none at random.
 race() { # the same address and port, through three apiservers
     local askers=()
-    for i in 0 1 2; do post "$(service "race-$1-$i" "\"type\":\"NodePort\",\"clusterIP\":\"10.96.50.$1\"," "{\"port\":80,\"nodePort\":$((30020 + $1))}")" "$i" >"$work/race-$1-$i" & askers+=($!); done
+    for i in 0 1 2; do post "$(service "race-$1-$i" "\"type\":\"NodePort\",\"clusterIP\":\"10.96.0.$((50 + $1))\"," "{\"port\":80,\"nodePort\":$((30020 + $1))}")" "$i" >"$work/race-$1-$i" & askers+=($!); done
     wait "${askers[@]}"
     cat "$work/race-$1-"*
 }
 for i in $(seq 10); do
     out=$(race "$i")
-    expect "one of three gets 10.96.50.$i" '^1$' "$(kubectl get services -o json | jq "[.items[] | select(.spec.clusterIP == \"10.96.50.$i\")] | length")"
+    expect "one of three gets 10.96.0.$((50 + i))" '^1$' "$(kubectl get services -o json | jq "[.items[] | select(.spec.clusterIP == \"10.96.0.$((50 + i))\")] | length")"
     expect "the others hear why" '^2$' "$(grep -oE 'provided (IP|port) is already allocated","reason":"Invalid"' <<<"$out" | wc -l)"
 done
 

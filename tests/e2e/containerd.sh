@@ -8,7 +8,7 @@ tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"
 expect "the node's runtime" "^containerd://1\." "$(kubectl get node node-1 -o 'jsonpath={.status.nodeInfo.containerRuntimeVersion}')"
-expect "its images" "docker.io/keelson/demo:1" "$(kubectl get node node-1 -o 'jsonpath={.status.images}')"
+until_output 20 "its images" "docker.io/keelson/demo:1" kubectl get node node-1 -o 'jsonpath={.status.images}'
 
 phase_is() { [ "$(kubectl get pod "$1" -o 'jsonpath={.status.phase}')" = "$2" ]; }
 
@@ -126,7 +126,7 @@ kill_agent
 expect "the pod answers" "on $pod" "$(ip netns exec "$(tag)-node-1" curl -sf -m 5 "$address:8080")"
 kill -CONT "$runtime"
 until_true 30 "ready again" ready_is "^True "
-comes_alone() { running app=noting 1; }
+comes_alone() { running app=noting 1 && [ -s "$work/comes" ]; }
 until_true 30 "who came runs, who left is gone" comes_alone
 [ "$(xargs <"$work/comes")" = once ] || fail "starts: $(xargs <"$work/comes")"
 [ "$(comm -23 <(echo "$before") <(first_processes))" = "" ] || fail "processes: $before before, $(first_processes) now"

@@ -49,7 +49,7 @@ YAML
 refuse "what is said of the driver" Warning "$(cat "$work/said")"
 is_registered() { [ "$(kubectl get csinode node-1 -o 'jsonpath={.spec.drivers[*].name} {.spec.drivers[*].nodeID} {.spec.drivers[*].allocatable.count}')" = "$driver here 7" ]; }
 until_true 20 "it is known" is_registered
-expect "the node's annotation" "\"$driver\":\"here\"" "$(kubectl get node node-1 -o yaml)"
+until_output 10 "the node's annotation" "\"$driver\":\"here\"" kubectl get node node-1 -o yaml
 expect "the node's label" "^a$" "$(kubectl get node node-1 -o 'jsonpath={.metadata.labels.story\.example/zone}')"
 
 volume() { # name, further members of its source; its mode
@@ -173,7 +173,7 @@ kubectl patch volumeattachment "$name" --subresource=status -p '{"status":{"atta
 until_true 20 "the pod runs" phase_is pod/patient Running
 called "NodeExpandVolume handle-far" || fail "the driver was not told that the volume has grown: $(calls)"
 expect "the Secret for that" 'NodeExpandVolume handle-far .*"secrets":\{"word":"larger"\}' "$(cat "$work/data/calls")"
-[ "$(kubectl get pvc far -o 'jsonpath={.status.capacity.storage}')" = 2Gi ] || fail "the claim does not say so"
+until_output 10 "the claim's new size" '^2Gi$' kubectl get pvc far -o 'jsonpath={.status.capacity.storage}'
 lists() { [ "$(kubectl get node node-1 -o "jsonpath={.status.$1}" | grep -c "kubernetes.io/csi/$driver^handle-far")" = 1 ]; }
 until_true 10 "the node tells that it is in use" lists volumesInUse
 until_true 10 "and that it is attached" lists volumesAttached

@@ -52,7 +52,7 @@ expect "back" 'name = both.default.svc.cluster.local' "$(in_pod nslookup "$(addr
 
 step "node ports"
 for host in "$node_2" "$(kubectl get node node-1 -o json | jq -r '.status.addresses[1].address')"; do
-    expect "at $host" 'keelson demo' "$(curl -gsS -m 5 "http://[$host]:30080/" 2>&1)"
+    until_output 10 "at $host" 'keelson demo' curl -gsS -m 5 "http://[$host]:30080/"
 done
 
 step "a policy counts for IPv6, too"

@@ -24,6 +24,7 @@ parent() {
     parents+=($!)
     helpers+=($!)
 }
+is_ready() { [ -e "$home/$1" ] && grep -q '^ready' "$home/$1.out"; } # the link is created before the line is printed
 folder_of() { dirname "$(readlink "$home/$1")"; }
 pids_of() { awk '{print $1}' "$(folder_of "$1")"/pids/*; }
 gone() { # pids, folder, link, port
@@ -41,7 +42,7 @@ step "three at once"
 parents=()
 for name in one two three; do parent "$name"; done
 for name in one two three; do
-    until_true 60 "$name is ready" test -e "$home/$name"
+    until_true 60 "$name is ready" is_ready "$name"
 done
 for name in one two three; do
     expect "$name" "^export KUBECONFIG=.*/admin.kubeconfig$" "$(cat "$home/$name.out")"
@@ -76,7 +77,7 @@ gone "$pids" "$folder" "$link" "$port" || fail "keelson ended before its cluster
 [ "$(cat "$home/three.status")" = 0 ] || fail "a cluster that somebody ends is no error"
 parents=()
 parent four
-until_true 60 "four is ready" test -e "$home/four"
+until_true 60 "four is ready" is_ready four
 remember four
 kill -9 "$(awk '{print $1}' "$folder/pids/master-1.apiserver")"
 wait "${parents[0]}"
@@ -87,7 +88,7 @@ expect "its last words" "apiserver has ended" "$(cat "$home/four.out")"
 step "what was killed with its janitor is swept by the next one"
 parents=()
 parent five
-until_true 60 "five is ready" test -e "$home/five"
+until_true 60 "five is ready" is_ready five
 remember five
 # shellcheck disable=SC2046 # one word a process
 kill -9 $(pgrep -f "^$bin/keelson up --ephemeral --kubeconfig $home/five\$")

@@ -114,14 +114,18 @@ ours del w/1 >/dev/null
 expect "a deletion" '^DELETE w/1 $' "$(next) $(next) $(next)"
 kill "$WATCH_PID"
 revision=$(ours get w/2 -w json | jq .header.revision)
-expect "from the past" 'one' "$(timeout 2 etcdctl --endpoints http://127.0.0.1:25311 watch --prefix w/ --rev "$begin" 2>&1)"
+etcdctl --endpoints http://127.0.0.1:25311 watch --prefix w/ --rev "$begin" >"$work/past" 2>&1 &
+helpers+=("$!")
+until_true 10 "from the past" grep -x one "$work/past"
+crash "$!"
 ours compaction "$revision" >/dev/null
 expect "from a past that is gone" 'required revision has been compacted' "$(ours watch w/1 --rev 2)"
 
 step "leases"
-lease=$(ours lease grant 2 | awk '{print $2}')
-ours put l/1 x --lease="$lease" >/dev/null
-expect "its keys" 'attached keys\(\[l/1\]\)' "$(ours lease timetolive "$lease" --keys)"
+lease=$(ours lease grant 100 | awk '{print $2}')
+ours put kept/1 x --lease="$lease" >/dev/null
+expect "its keys" 'attached keys\(\[kept/1\]\)' "$(ours lease timetolive "$lease" --keys)"
+ours put l/1 x --lease="$(ours lease grant 2 | awk '{print $2}')" >/dev/null || fail "a key with a short lease"
 gone() { [ -z "$(ours get l/1)" ]; }
 until_true 10 "the lease ends, and its key" gone
 expect "one that is kept" "keepalived with TTL\(100\)" "$(ours lease keep-alive --once "$(ours lease grant 100 | awk '{print $2}')")"

@@ -148,7 +148,7 @@ expect "with the flag" "^Restored [0-9]+ keys" "$(restore "$work/etcd/member/sna
 head -c 1000000 "$work/from-etcd.db" >"$work/cut.db"
 expect "a file that is cut off" 'is cut off|has no checksum' "$(restore "$work/cut.db" "$work/cut" --skip-hash-check)"
 cp "$work/from-etcd.db" "$work/flipped.db"
-printf 'x' | dd of="$work/flipped.db" bs=1 seek=100000 conv=notrunc status=none
+printf '!!!!' | dd of="$work/flipped.db" bs=1 seek=100000 conv=notrunc status=none # no character of the random base64 value
 expect "a damaged one" 'its checksum is wrong' "$(restore "$work/flipped.db" "$work/flipped")"
 [ ! -e "$work/cut" ] && [ ! -e "$work/flipped" ] || fail "a refused file left a folder behind"
 

@@ -34,7 +34,7 @@ JSON
 until_true 40 "a volume" evicted hoarder 'Usage of EmptyDir volume "heap" exceeds the limit "1Mi"'
 until_true 40 "a container" evicted writer 'Container main exceeded its local ephemeral storage limit "1Mi"'
 expect "the condition" "DisruptionTarget=True" "$(kubectl get pod writer -o 'jsonpath={range .status.conditions[*]}{.type}={.status} {end}')"
-expect "an event" "Warning +Evicted +pod/hoarder" "$(kubectl get events)"
+until_output 10 "an event" "Warning +Evicted +pod/hoarder" kubectl get events
 expect "the metric" '^kubelet_evictions.*\.limit"\} [1-9]' "$(kubectl get --raw /api/v1/nodes/node-1/proxy/metrics)"
 kubectl wait pod/frugal --for=condition=Ready --timeout=10s >/dev/null || fail "who keeps to his limit does not run"
 

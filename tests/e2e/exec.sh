@@ -87,9 +87,13 @@ done
 
 step "attach"
 for client in "${clients[@]}"; do
-    timeout 2 "$client" attach ticker >"$work/out" 2>"$work/err"
-    expect "${client##*/}: stdout" "^tick [0-9]+$" "$(cat "$work/out")"
-    expect "${client##*/}: stderr" "^tock [0-9]+$" "$(cat "$work/err")"
+    rm -f "$work/out" "$work/err"
+    "$client" attach ticker >"$work/out" 2>"$work/err" &
+    helpers+=("$!")
+    until_output 20 "${client##*/}: stdout" "^tick [0-9]+$" cat "$work/out"
+    until_output 20 "${client##*/}: stderr" "^tock [0-9]+$" cat "$work/err"
+    kill "$!"
+    wait "$!" 2>/dev/null
 done
 expect "its log goes on" "^tick 1$" "$(kubectl logs ticker)"
 

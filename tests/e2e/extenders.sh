@@ -37,7 +37,7 @@ until_true 20 "the node that it likes" is_on first node-c
 pod second 3 low >/dev/null
 until_true 10 "the node that is left" is_on second node-b
 expect "the binding" '^bind \{"PodName":"second","PodNamespace":"default","PodUID":"[0-9a-f-]{36}","Node":"node-b"\}$' "$(cat "$work/asked")"
-expect "the event" 'Successfully assigned default/second to node-b' "$(kubectl get events --field-selector involvedObject.name=second)"
+until_output 10 "the event" 'Successfully assigned default/second to node-b' kubectl get events --field-selector involvedObject.name=second
 
 step "it refuses the node that has room"
 pod third 3 low >/dev/null

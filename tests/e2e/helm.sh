@@ -151,6 +151,8 @@ tell() { # program, namespace, name of the flag that rolls back
         seen=$(kubectl get "$2" -o "jsonpath=$3" 2>&1)
         [ "$seen" = "$4" ] || fail "$1: $2 $3 is '$seen', wanted '$4'"
     }
+    # Helm waits for the new pods only; an old one may still be counted.
+    becomes() { until_output 20 "$1" "^$4\$" kubectl get "$2" -o "jsonpath=$3"; } # the same arguments
 
     step "$1: install"
     out=$(helm install web "$chart" --create-namespace --wait --timeout 40s) || fail "$1 install: $out"
@@ -183,7 +185,7 @@ tell() { # program, namespace, name of the flag that rolls back
     kubectl annotate deployment web note=kept >/dev/null && kubectl label service web injected=yes >/dev/null || fail "by hand"
     out=$(helm upgrade web "$chart" --wait --timeout 40s --set tag=2,greeting=goodbye,port=81,replicas=2) || fail "$1 upgrade: $out"
     expect "$1 upgrade" '^REVISION: 2$' "$out"
-    is "$1 upgrade" deployment/web '{.spec.template.spec.containers[0].image} {.status.readyReplicas} {.metadata.annotations.note}' "keelson/demo:2 2 kept"
+    becomes "$1 upgrade" deployment/web '{.spec.template.spec.containers[0].image} {.status.readyReplicas} {.metadata.annotations.note}' "keelson/demo:2 2 kept"
     is "$1 upgrade" service/web '{.spec.ports[*].port} {.spec.clusterIP} {.metadata.labels.injected}' "81 $address yes"
     is "$1 upgrade" greetings.$ns.example.com/web '{.spec.text}' goodbye
     is "$1 lookup" secret/web '{.data.key}' "$key"
@@ -202,7 +204,7 @@ tell() { # program, namespace, name of the flag that rolls back
     step "$1: rollback"
     out=$(helm rollback web 1 --wait --timeout 40s) || fail "$1 rollback: $out"
     expect "$1 rollback" 'Rollback was a success' "$out"
-    is "$1 rollback" deployment/web '{.spec.template.spec.containers[0].image} {.status.readyReplicas}' "keelson/demo:1 1"
+    becomes "$1 rollback" deployment/web '{.spec.template.spec.containers[0].image} {.status.readyReplicas}' "keelson/demo:1 1"
     is "$1 rollback" service/web '{.spec.ports[*].port} {.spec.clusterIP}' "80 $address"
     out=$(helm history web -o json | jq -r '.[] | "\(.revision) \(.status) \(.description)"') || fail "$1 history: $out"
     expect "$1 history" '^1 superseded Install complete$' "$out"
@@ -215,8 +217,8 @@ tell() { # program, namespace, name of the flag that rolls back
     out=$(helm uninstall web --wait --timeout 40s) || fail "$1 uninstall: $out"
     expect "$1 uninstall" '^release "web" uninstalled$' "$out"
     expect "$1 pre-delete" "^keelson demo 1 on web-" "$(kubectl logs job/pre-delete)"
-    out=$(kubectl get greetings.$ns.example.com,deployments,replicasets,services,secrets,roles,rolebindings,serviceaccounts -o name)
-    [ "$out" = serviceaccount/default ] || fail "$1 uninstall left $out"
+    left() { kubectl get "greetings.$ns.example.com,deployments,replicasets,services,secrets,roles,rolebindings,serviceaccounts" -o name | xargs; }
+    until_output 20 "$1 uninstall leaves nothing" '^serviceaccount/default$' left # ReplicaSets are deleted by the garbage collector
     kubectl get crd greetings.$ns.example.com >/dev/null || fail "$1: uninstall takes no custom resource away"
 }
 

@@ -23,16 +23,16 @@ in_pod() { # name, shell commands: what a pod of their own prints
     seen=$(kubectl logs -n "$space" "$1")
 }
 rolled_out() { kubectl rollout status -n "$space" deployment/web --timeout=40s >/dev/null || fail "rollout status"; }
-fair() { # what, answers: 60 of them, of two pods, each at least 15
+fair() { # what, answers: 120 of them, of two pods, each at least 30; a random choice misses that less than once in ten million times
     local counts
     counts=$(grep -v '^$' <<<"$2" | sort | uniq -c)
-    [ "$(wc -l <<<"$counts")" = 2 ] && [ "$(awk '$1 >= 15' <<<"$counts" | wc -l)" = 2 ] && [ "$(awk '{ n += $1 } END { print n }' <<<"$counts")" = 60 ] ||
+    [ "$(wc -l <<<"$counts")" = 2 ] && [ "$(awk '$1 >= 30' <<<"$counts" | wc -l)" = 2 ] && [ "$(awk '{ n += $1 } END { print n }' <<<"$counts")" = 120 ] ||
         fail "$1: $counts"
 }
 both_answer() { # address, what
     both_there() { [ "$(ip netns exec "$node_1" curl -s -m 3 -H 'Connection: close' "http://$1/#[1-20]" | sort -u | grep -c 'keelson demo')" = 2 ]; }
     until_true 10 "both answer at $1" both_there "$1" # the node hears of an endpoint a moment after kubectl
-    fair "$2" "$(ip netns exec "$node_1" curl -s -m 3 -H 'Connection: close' "http://$1/#[1-60]")"
+    fair "$2" "$(ip netns exec "$node_1" curl -s -m 3 -H 'Connection: close' "http://$1/#[1-120]")"
 }
 
 services() {
@@ -44,14 +44,14 @@ services() {
     until_true 10 "two endpoints" two_endpoints
     answers_there() { ip netns exec "$node_1" curl -s -m 2 "http://$address/" | grep -q "keelson demo 1"; }
     until_true 10 "the address answers" answers_there
-    both_answer "$address" "60 requests to the ClusterIP"
-    in_pod asks 'for i in $(seq 60); do curl -s -m 3 http://web/; done'
-    fair "60 requests of a pod" "$seen"
+    both_answer "$address" "120 requests to the ClusterIP"
+    in_pod asks 'for i in $(seq 120); do curl -s -m 3 http://web/; done'
+    fair "120 requests of a pod" "$seen"
     expect "expose a node port" "service/door exposed" "$(kubectl expose -n "$space" deployment web --name=door --type=NodePort --port=80 --target-port=8080 2>&1)"
     door=$(kubectl get node node-2 -o 'jsonpath={.status.addresses[0].address}'):$(kubectl get svc -n "$space" door -o 'jsonpath={.spec.ports[0].nodePort}')
     outside_there() { curl -s -m 2 "http://$door/" | grep -q "keelson demo 1"; }
     until_true 10 "the node's port answers from outside" outside_there
-    fair "60 requests to the node's port" "$(curl -s -m 3 -H 'Connection: close' "http://$door/#[1-60]")"
+    fair "120 requests to the node's port" "$(curl -s -m 3 -H 'Connection: close' "http://$door/#[1-120]")"
 }
 
 replaced() { # a pod dies: the others get all requests, then its successor its part

@@ -46,7 +46,7 @@ POD
 done
 until_true 30 "2 of 2 Running" running app=web 2
 kubectl expose pod on-bravo --name=web --port=80 --target-port=8080 >/dev/null || fail "a Service"
-expect "a route, no tunnel" "via $six:2 dev eth0" "$(on 1 ip -6 route show proto 77)"
+until_output 10 "a route, no tunnel" "via $six:2 dev eth0" on 1 ip -6 route show proto 77
 answers() { kubectl exec "on-$1" -- curl -gsf -m 1 "http://$2/" | grep "on-$3"; }
 until_true 10 "by address" answers alpha "[$(kubectl get pod on-bravo -o 'jsonpath={.status.podIP}')]:8080" bravo
 until_true 10 "and back" answers bravo "[$(kubectl get pod on-alpha -o 'jsonpath={.status.podIP}')]:8080" alpha

@@ -29,8 +29,8 @@ kill -TERM "$(pid_of balance balance)"
 for part in scheduler controllers apiserver raftstore; do until_true 20 "$part runs again" is master-2 $part "running 1"; done
 until_true 20 "the balancer runs again" is balance balance "running 1"
 is master-1 scheduler "running 0" || fail "master-1's scheduler: $(process master-1 scheduler)"
-kill -9 "$(pid_of master-2 scheduler)"
 begin=$EPOCHREALTIME
+kill -9 "$(pid_of master-2 scheduler)"
 until_true 20 "the scheduler runs a third time" is master-2 scheduler "running 2"
 awk "BEGIN{exit !($EPOCHREALTIME - $begin >= 2)}" || fail "it was started again as soon as the first time"
 
