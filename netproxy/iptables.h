@@ -31,7 +31,7 @@ bool iptables_loaded(const struct iptables *t);
 void iptables_change(void *iptables, const struct rule *before, const struct rule *after);
 /* `committed` follows; until then the book stays as it is. */
 void iptables_commit(struct iptables *t, const struct book *b);
-/* Checks in the background that the built-in chains still lead to ours, if they have changed since the last check. A
+/* Checks in the background that the built-in chains still jump to ours, if they have changed since the last check. A
  * commit may begin meanwhile. */
 void iptables_check(struct iptables *t, struct netfilter *kernel);
 /* Takes away what a proxy of this mode has left. `committed` follows. */

@@ -132,8 +132,7 @@ static void space(struct doctor *d)
     const unsigned percent = (unsigned)(fs.f_bavail * 100 / fs.f_blocks);
     const uint64_t free_mb = (uint64_t)fs.f_bavail * fs.f_frsize >> 20;
     if (percent < 10 || free_mb < 1024)
-        doctor_report(d,
-                      "make room: logs, images that nobody uses, old backups; the store takes no writes on a full disk",
+        doctor_report(d, "delete logs, unused images or old backups; the store refuses writes on a full disk",
                       "%llu MB are free where %s is (%u %%)", (unsigned long long)free_mb, d->c->folder, percent);
 }
 
@@ -182,7 +181,7 @@ static void time_set(struct doctor *d)
     struct timex t = {.modes = 0};
     if (adjtimex(&t) == TIME_ERROR && (t.status & STA_UNSYNC) != 0)
         doctor_report(d, "timedatectl set-ntp true, or run chrony: certificates and Leases go by the clock",
-                      "nothing keeps the clock of this machine right");
+                      "the clock of this machine is not synchronized");
 }
 
 static void files(struct doctor *d)
@@ -207,7 +206,7 @@ static void certificates(struct doctor *d)
         if (slice_has_suffix(slice_str(e->d_name), SLICE(".crt")) && file_read(path, &pem, NULL) == 0 &&
             pki_certificate_until(buf_slice(&pem), &until, NULL) == 0 && until - time(NULL) < DAYS_LEFT_MIN * 86400)
             doctor_report(d, "it is renewed by itself while this host runs: look into the log of keelson keep",
-                          "the certificate %s ends in %lld days", path, (long long)(until - time(NULL)) / 86400);
+                          "the certificate %s expires in %lld days", path, (long long)(until - time(NULL)) / 86400);
         mem_free(path);
         buf_release(&pem);
     }
@@ -224,10 +223,10 @@ static void processes(struct doctor *d)
         for (size_t j = 0; j < count; j++) {
             const char *member = d->c->members[i].name;
             if (process_state(d->c, &d->c->members[i], plans[j].name, NULL) == PROCESS_DIED)
-                doctor_report(d, "keelson logs shows its last words; keelson start starts it again",
+                doctor_report(d, "keelson logs shows its last log lines; keelson start starts it again",
                               "%s of %s has ended by itself", plans[j].name, member);
             else if (restarts_of(d->c, &d->c->members[i], plans[j].name) >= 5)
-                doctor_report(d, "its log says why it ends", "%s of %s was started again %u times", plans[j].name,
+                doctor_report(d, "its log says why it exits", "%s of %s was started again %u times", plans[j].name,
                               member, restarts_of(d->c, &d->c->members[i], plans[j].name));
             plan_release(&plans[j]);
         }
@@ -333,7 +332,7 @@ static void api(struct doctor *d)
         return;
     }
     if (d->api == NULL)
-        doctor_report(d, "its files are in the folder pki", "the certificates of this cluster cannot be read");
+        doctor_report(d, "its files are in the directory pki", "the certificates of this cluster cannot be read");
     else if (api_ask(d->api, "GET", "/readyz", NULL, doc, &answer, &err) != 200) {
         doctor_report(d, "a majority of the masters has to run, and to reach each other", "the API does not answer: %s",
                       err.message);

@@ -7,7 +7,7 @@
 
 struct doctor {
     const struct cluster *c;
-    struct api *api; /* NULL: nobody answers */
+    struct api *api; /* NULL: the API is unreachable */
     unsigned found;
 };
 

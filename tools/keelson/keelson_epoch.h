@@ -1,5 +1,5 @@
 /* The epoch of a store: how recently it was made by `keelson recover` or `keelson snapshot restore`. Masters from
- * before either command share the CA with the new ones, so only the epoch tells the API load balancer which to use.
+ * before either command share the CA with the new ones, so the API load balancer can choose only by the epoch.
  *
  * The epoch is part of the store's cluster ID, which every master that joins receives and every release preserves:
  *

@@ -24,7 +24,7 @@ static bool has(struct slice text, const char *part)
     return text.size > 0 && memmem(text.data, text.size, part, strlen(part)) != NULL;
 }
 
-/* Other chains than base chains are judged by their names, as ufw, firewalld and Docker choose them. */
+/* Chains other than base chains are classified by their names, as ufw, firewalld and Docker choose them. */
 static enum hook hook_named(struct slice name)
 {
     char lower[64] = "";

@@ -1,4 +1,4 @@
-/* Pure: what a host firewall blocks of the cluster's traffic, judged from its listing, for keelson doctor. It follows
+/* Pure: what a host firewall blocks of the cluster's traffic, read from its listing, for keelson doctor. It follows
  * no jumps. A port counts as open when any rule could accept it, so a firewall that works is not reported. */
 #ifndef TOOLS_KEELSON_FIREWALL_H
 #define TOOLS_KEELSON_FIREWALL_H

@@ -254,7 +254,7 @@ void uplink_open(const struct cluster *c)
                       err.message);
     /* With IPv6 forwarding a machine ignores router advertisements, and may lose its own default route. */
     if (ipv6 && !sysctl_is_on(IPV6_FORWARDING))
-        (void)printf("IPv6 ends at this machine until you set net.ipv6.conf.all.forwarding=1\n");
+        (void)printf("the cluster reaches no other host over IPv6 until you set net.ipv6.conf.all.forwarding=1\n");
 }
 
 void uplink_close(const struct cluster *c)

@@ -1,4 +1,4 @@
-/* The way from a cluster of `keelson up` to what its machine reaches: IP forwarding, masquerading, exceptions in the
+/* Connects a cluster of `keelson up` to its machine's networks: IP forwarding, masquerading, exceptions in the
  * machine's firewall, and DNS where the machine's resolver is on loopback. network_make and network_remove call it. */
 #ifndef TOOLS_KEELSON_UPLINK_H
 #define TOOLS_KEELSON_UPLINK_H

@@ -44,8 +44,8 @@ int cluster_open(struct keelson_args a, const struct flag *flags, const char *us
 int cluster_args(struct keelson_args a, const char *usage, struct cluster *ret, const char **ret_argument)
 {
     const char *folder = cluster_folder();
-    const struct flag flags[] = {{.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "folder of the cluster"},
-                                 {0}};
+    const struct flag flags[] = {
+        {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "directory of the cluster"}, {0}};
     return cluster_open(a, flags, usage, &folder, ret, ret_argument);
 }
 
@@ -63,7 +63,7 @@ static size_t volumes_count(const struct cluster *c)
     return count;
 }
 
-/* Empties `path` except for what leads to or starts with `kept`, which includes the node's volumes-made. */
+/* Empties `path` except for the parents of `kept` and the paths with that prefix, such as the node's volumes-made. */
 static void remove_except(const char *path, const char *kept)
 {
     DIR *directory = opendir(path);
