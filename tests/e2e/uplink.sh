@@ -9,7 +9,7 @@ second=$work/second
 leave() {
     local status=$?
     [ ! -e "$second/cluster.json" ] || "$bin/keelson" down --dir "$second" >/dev/null
-    umount "$work/lan"
+    umount "$work/lan" "$work/vpn"
     return "$status"
 }
 trap 'leave; cleanup' EXIT
@@ -19,6 +19,10 @@ touch "$work/lan" && unshare --net="$work/lan" ip link set lo up || fail "the LA
 lan=(nsenter --net="$work/lan")
 { ip link add eth0 mtu 1300 type veth peer name eth0 mtu 1300 netns "$work/lan" && ip addr add 192.168.77.2/24 dev eth0 && ip link set eth0 up &&
     "${lan[@]}" ip addr add 192.168.77.1/24 dev eth0 && "${lan[@]}" ip link set eth0 up; } || fail "the link to the LAN"
+# A second network of the machine, which the LAN must not reach through it.
+{ touch "$work/vpn" && unshare --net="$work/vpn" true && ip link add vpn0 type veth peer name eth0 netns "$work/vpn" &&
+    ip addr add 192.168.78.2/24 dev vpn0 && ip link set vpn0 up && "${lan[@]}" ip route add 192.168.78.0/24 via 192.168.77.2 &&
+    nsenter --net="$work/vpn" sh -ec 'ip addr add 192.168.78.1/24 dev eth0; ip link set eth0 up; ip route add default via 192.168.78.2'; } || fail "the VPN"
 serve() { # command…
     "$@" >>"$work/servers.log" 2>&1 &
     helpers+=("$!")
@@ -54,6 +58,16 @@ downloads() { [ "$(kubectl exec probe -- sh -c "curl -sS -m 5 http://$registry/v
 until_true 20 "the pod downloads a large file" downloads
 kubectl exec probe -- ping -c 1 -W 5 192.168.77.1 >/dev/null || fail "ping"
 kubectl exec probe -- ping -c 1 -W 1 192.168.77.3 >/dev/null 2>&1 && fail "the administrator's rule does not apply to the cluster"
+
+step "the machine does not become a router between its own networks"
+forward_policy() { iptables -P FORWARD "$1" && { iptables-legacy -w -P FORWARD "$1" 2>/dev/null || true; }; }
+crosses() { "${lan[@]}" busybox ping -c 1 -W 1 192.168.78.1 >/dev/null; }
+forward_policy ACCEPT || fail "iptables"
+crosses && fail "the LAN reaches the VPN"
+nft delete table ip keelson-forwarding && crosses || fail "the LAN does not reach the VPN even without our table"
+expect "keelson up" "is running" "$(keelson up 2>&1)"
+crosses && fail "the LAN reaches the VPN after the repair"
+forward_policy DROP || fail "iptables"
 
 step "keelson up repairs flushed rules"
 nft delete table inet "keelson-$(tag | cut -c3-)" && iptables -F FORWARD && iptables -A FORWARD -d 192.168.77.3 -j REJECT || fail "flush"

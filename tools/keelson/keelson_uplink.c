@@ -72,8 +72,7 @@ static int settings_save(const char *file, struct err *reterr)
                sysctl_is_on(IPV4_CONF "all/accept_redirects"));
     if (glob(IPV4_CONF "*/forwarding", 0, NULL, &found) == 0) {
         for (size_t i = 0; i < found.gl_pathc; i++)
-            if (sysctl_is_on(found.gl_pathv[i]))
-                buf_printf(&text, "1 %s\n", found.gl_pathv[i]);
+            buf_printf(&text, "%d %s\n", sysctl_is_on(found.gl_pathv[i]), found.gl_pathv[i]);
         globfree(&found);
     }
     const int rv = file_write(file, buf_slice(&text), 0600, reterr);
@@ -84,7 +83,10 @@ static int settings_save(const char *file, struct err *reterr)
 static void settings_restore(const char *file)
 {
     struct buf text = {0};
-    (void)file_read(file, &text, NULL); /* absent: forwarding was on before */
+    if (file_read(file, &text, NULL) != 0) { /* forwarding was on before */
+        buf_release(&text);
+        return;
+    }
     for (struct slice rest = buf_slice(&text); rest.size > 0;) {
         struct slice line = slice_cut(&rest, '\n');
         const bool on = slice_is(slice_cut(&line, ' '), "1");
@@ -92,20 +94,48 @@ static void settings_restore(const char *file)
         (void)sysctl_set(path, on, NULL); /* the interface may be gone */
         mem_free(path);
     }
+    (void)host_run(NULL, "nft", "delete", "table", "ip", "keelson-forwarding", NULL); /* absent after a flush */
     (void)unlink(file);
     buf_release(&text);
+}
+
+/* With ip_forward the machine would also route between its own networks, such as the LAN and a VPN. This drops that
+ * traffic for the interfaces in `saved` that did not forward. Later interfaces, such as Docker's, are not affected. */
+static int transit_drop(struct slice saved, struct err *reterr)
+{
+    struct buf rules = {0};
+    buf_printf(&rules,
+               "add table ip keelson-forwarding; delete table ip keelson-forwarding\n"
+               "table ip keelson-forwarding { set closed { type iface_index; }\n"
+               "chain forward { type filter hook forward priority filter; iif @closed oif @closed drop; }\n}\n");
+    while (saved.size > 0) {
+        const struct slice line = slice_cut(&saved, '\n'), prefix = SLICE("0 " IPV4_CONF);
+        if (!slice_has_prefix(line, prefix) || !slice_has_suffix(line, SLICE("/forwarding")))
+            continue;
+        struct slice rest = slice_from(line, prefix.size);
+        char *name = mem_slice_dup(slice_cut(&rest, '/'));
+        const unsigned index = if_nametoindex(name);
+        if (index != 0 && fnmatch(BRIDGES, name, 0) != 0)
+            buf_printf(&rules, "add element ip keelson-forwarding closed { %u }\n", index);
+        mem_free(name);
+    }
+    const int rv = host_run(reterr, "nft", rules.data, NULL);
+    buf_release(&rules);
+    return rv;
 }
 
 static int forwarding_enable(struct err *reterr)
 {
     char file[64];
     const int lock = settings_lock(file, sizeof file);
-    int rv = 0;
-    if (!sysctl_is_on(IP_FORWARD)) {
-        rv = settings_save(file, reterr);
-        if (rv == 0)
-            rv = sysctl_set(IP_FORWARD, true, reterr);
-    }
+    const bool was_on = sysctl_is_on(IP_FORWARD);
+    struct buf saved = {0};
+    int rv = was_on ? 0 : settings_save(file, reterr);
+    if (rv == 0 && file_read(file, &saved, NULL) == 0)
+        rv = transit_drop(buf_slice(&saved), reterr);
+    if (rv == 0 && !was_on)
+        rv = sysctl_set(IP_FORWARD, true, reterr);
+    buf_release(&saved);
     (void)close(lock);
     return rv;
 }
