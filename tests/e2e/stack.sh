@@ -118,14 +118,20 @@ clients_work() {
     kubectl delete namespace "$namespace" --wait=false >/dev/null
 }
 
+sql() { kubectl exec postgres-0 -- env PGPASSWORD=sesame PGCONNECT_TIMEOUT=3 psql -h patroni -U postgres -Atc "$1"; }
+synchronous() { [ "$(sql 'select sync_state from pg_stat_replication')" = sync ] && field endpoints/patroni-sync '{.metadata.annotations.sync_standby}' | grep .; }
 patroni_fails_over() {
-    local leader
-    sql() { kubectl exec postgres-0 -- env PGPASSWORD=sesame PGCONNECT_TIMEOUT=3 psql -h patroni -U postgres -Atc "$1"; }
-    synchronous() { [ "$(sql 'select sync_state from pg_stat_replication')" = sync ] && field endpoints/patroni-sync '{.metadata.annotations.sync_standby}' | grep .; }
+    local leader grace=-1
     until_true 120 "Patroni has a synchronous replica" synchronous
     sql "create table round_$round as select generate_series(1, 500)" >/dev/null || fail "a write"
     leader=$(field endpoints/patroni '{.metadata.annotations.leader}')
-    kubectl cordon node-4 node-5 >/dev/null && kubectl delete pod "$leader" >/dev/null || fail "delete the leader" # it must not return first
+    if [ "$round" = 2 ]; then # a frozen leader cannot release its lock, so the lock has to expire
+        # shellcheck disable=SC2046 # one word for each process
+        kill -STOP $(pgrep --ns "$(pod_pid "$leader")" --nslist net) || fail "freeze the leader"
+        grace=1
+    fi
+    # The nodes are cordoned so that the leader does not return first.
+    kubectl cordon node-4 node-5 >/dev/null && kubectl delete pod "$leader" --grace-period="$grace" >/dev/null || fail "delete the leader"
     promoted() { [ "$(sql "insert into round_$round values (0) returning (select count(*) >= 500 from round_$round)" | head -n 1)" = t ]; }
     until_true 60 "the replica leads, with every row" promoted
     kubectl uncordon node-4 node-5 >/dev/null || fail "uncordon"
@@ -181,17 +187,45 @@ operator_reconciles() {
     kubectl delete leaderworkerset "group-$round" --cascade=foreground --timeout=90s >/dev/null || fail "the group is not deleted"
 }
 
+# Starts a download, a database session that writes for longer than Patroni's lock lives, and a rollout. Then kills the master.
+work_survives_a_killed_master() {
+    local victim leader download writer
+    until_true 120 "Patroni has a synchronous replica" synchronous
+    leader=$(field endpoints/patroni '{.metadata.annotations.leader}')
+    victim=$(host 3 master list | awk '$3 == "leader" {print substr($1, 8)}')
+    [ "$victim" != 3 ] || at=2 KUBECONFIG=$work/2/admin.kubeconfig
+    sql 'create table during (n int)' >/dev/null || fail "a table"
+    # Not through kubectl exec, whose stream may pass through the victim.
+    nsenter -a -t "$(pgrep -o --ns "$(pod_pid postgres-0)" --nslist net -x postgres)" env PGPASSWORD=sesame /usr/lib/postgresql/17/bin/psql -h patroni -U postgres \
+        -qc 'do $$ begin for i in 1..250 loop insert into during values (i); commit; perform pg_sleep(0.1); end loop; end $$' &
+    writer=$!
+    helpers+=("$writer")
+    until_true 20 "a session writes" eval '[ "$(sql "select count(*) > 0 from during")" = t ]'
+    rm -f "$work/large"
+    on 4 curl -sS -m 60 -o "$work/large" "$(field service/nginx '{.spec.clusterIP}')/large" &
+    download=$!
+    until_true 20 "a download has begun" test -s "$work/large"
+    kubectl create deployment during --image="$registry/library/demo:1" --replicas=10 >/dev/null || fail "a Deployment"
+
+    host "$victim" kill master >/dev/null && host "$victim" kill balance >/dev/null && ip link set "$name.$victim" down || fail "kill"
+    kill -0 "$writer" || fail "the session was over before the master was killed"
+    wait "$download" && [ "$(stat -c %s "$work/large")" = 3000000 ] || fail "the download was cut at $(stat -c %s "$work/large") bytes"
+    wait "$writer" || fail "the database session was cut"
+    until_true 60 "the Service kubernetes has two endpoints" eval '[ "$(field endpoints/kubernetes "{.subsets[0].addresses[*].ip}" | wc -w)" = 2 ]'
+    until_true 60 "the rollout completes" running app=during 10
+    expect "the session's rows" '^250$' "$(sql 'select count(*) from during')"
+    field_is endpoints/patroni '{.metadata.annotations.leader}' "$leader" || fail "Patroni failed over without need"
+    kubectl delete deployment during >/dev/null || fail "delete"
+}
+
 checks=(postgres_stops_cleanly nginx_finishes_a_download logs_are_shipped clients_work patroni_fails_over)
 [ -z "$others" ] || checks+=(metrics_server_serves operator_reconciles prometheus_has_every_target alerts_find_their_metrics)
 for round in 1 2; do
     masters_up=$((4 - round))
     for check in "${checks[@]}"; do step "with $masters_up masters: ${check//_/ }" && "$check"; done
     [ "$round" = 1 ] || break
-    step "the master that leads the store is killed"
-    victim=$(host 3 master list | awk '$3 == "leader" {print substr($1, 8)}')
-    [ "$victim" != 3 ] || at=2 KUBECONFIG=$work/2/admin.kubeconfig
-    host "$victim" kill master >/dev/null && host "$victim" kill balance >/dev/null && ip link set "$name.$victim" down || fail "kill"
-    until_true 60 "the Service kubernetes has two endpoints" eval '[ "$(field endpoints/kubernetes "{.subsets[0].addresses[*].ip}" | wc -w)" = 2 ]'
+    step "the master that leads the store is killed during a download, a database session and a rollout"
+    work_survives_a_killed_master
 done
 restarted=$(kubectl get pods -A -o json | jq -r '.items[] | select(any(.status.containerStatuses[]?; .restartCount > 0)) | .metadata.name')
 [ -z "$restarted" ] || fail "containers were restarted: $restarted"
