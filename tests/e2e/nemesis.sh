@@ -63,12 +63,8 @@ done
 
 step "partition"
 lead=$(leader)
-begin=$EPOCHREALTIME
 nemesis partition start majority --member "$lead"
-until put "$(except "$lead")" 5s; do :; done
-took=$(elapsed "$begin")
-echo "  majority writes again after $took s (aim: 2 s)"
-[ "$(awk "BEGIN { print ($took < 5) }")" = 1 ] || fail "the majority did not write for $took s"
+until_true 5 "the majority writes again" put "$(except "$lead")" 1s
 begin=$EPOCHREALTIME
 put "${at[$lead]}" 5s && fail "a minority accepts writes"
 echo "  minority refuses after $(elapsed "$begin") s"
@@ -120,11 +116,10 @@ out=$($n/partition start one --inventory "$work/hosts/bad" 2>&1); [ $? = 2 ] || 
 settled
 
 step "process"
-lead=$(leader) begin=$EPOCHREALTIME
+lead=$(leader)
 nemesis process start kill --member "$lead"
 died "$lead" || fail "$lead runs on"
-until put "$all" 5s; do :; done
-echo "  leader killed: written again after $(elapsed "$begin") s"
+until_true 10 "the leader is killed: writes" put "$all"
 settled
 nemesis process start pause --member follower
 grep -qs '^State:	T' /proc/"$(pid master-1)"/status /proc/"$(pid master-2)"/status /proc/"$(pid master-3)"/status || fail "nobody is stopped"
