@@ -157,6 +157,14 @@ int oci_user_check(const struct pod *p, const struct pod_container *c, struct sl
                               p->name, p->namespace, p->uid, c->name);
 }
 
+/* As in containerd, RuntimeDefault does not apply to a privileged container: it would forbid mounts. */
+const char *oci_apparmor_profile(const struct pod_container *c)
+{
+    if (c->apparmor == NULL || *c->apparmor != '\0')
+        return c->apparmor;
+    return c->privileged ? NULL : HOST_APPARMOR_DEFAULT;
+}
+
 int oci_apparmor_check(const struct pod_container *c, bool apparmor, struct err *reterr)
 {
     return apparmor || c->apparmor == NULL
@@ -266,8 +274,8 @@ static int put_process(struct json_doc *d, struct json *spec, const struct oci_s
     put_capabilities(d, process, capabilities_of(o));
     json_set_int(d, process, "oomScoreAdj", oci_oom_score(o->pod, o->container, o->host->memory_bytes, o->users == 0 && oci_may_lower_oom(o->host->capabilities)));
     json_set_bool(d, process, "noNewPrivileges", o->container == NULL || o->container->no_new_privileges);
-    if (o->container != NULL && o->container->apparmor != NULL)
-        json_set_str(d, process, "apparmorProfile", *o->container->apparmor == '\0' ? HOST_APPARMOR_DEFAULT : o->container->apparmor);
+    if (o->container != NULL && oci_apparmor_profile(o->container) != NULL)
+        json_set_str(d, process, "apparmorProfile", oci_apparmor_profile(o->container));
     struct json *limits = json_new_array(d), *files = json_new_object(d);
     json_set_str(d, files, "type", "RLIMIT_NOFILE");
     json_set_int(d, files, "hard", (int64_t)MIN(o->host->open_files_max, (uint64_t)1048576));

@@ -401,6 +401,7 @@ static void parse_apparmor(struct pod *p, struct pod_container *c, const struct 
     const struct slice type = json_string(json_get(profile, "type"));
     const char *key = arena_printf(&p->arena, "container.apparmor.security.beta.kubernetes.io/%s", c->name);
     const struct slice old = profile != NULL ? (struct slice){0} : json_string(json_get(json_at(p->tree, "metadata.annotations"), key));
+    c->apparmor_unconfined = slice_is(type, "Unconfined") || slice_is(old, "unconfined");
     if (slice_is(type, "RuntimeDefault") || slice_is(old, "runtime/default"))
         c->apparmor = "";
     else if (slice_is(type, "Localhost"))

@@ -168,6 +168,7 @@ struct pod_container {
     bool seccomp;                                       /* the runtime's default profile */
     const char *seccomp_file;                           /* one of the node's, below its folder of them; NULL: none */
     const char *apparmor;                               /* a profile that the kernel has, "": the runtime's own; NULL: none */
+    bool apparmor_unconfined;                           /* it also refuses the profile that a runtime gives to all */
     bool selinux;                                       /* it wants a label */
     const char **capabilities_add, **capabilities_drop; /* NULL-terminated; NULL when absent */
     struct pod_probe probes[POD_PROBE_COUNT];

@@ -242,6 +242,8 @@ static int put_apparmor(struct json_doc *d, struct json *security, const struct 
                         struct err *reterr)
 {
     const char *name = o->container->apparmor;
+    if (o->container->apparmor_unconfined)
+        json_set_int(d, json_ensure_object(d, security, "apparmor"), "profile_type", CRI_PROFILE_NONE);
     if (name == NULL)
         return 0;
     struct json *profile = json_ensure_object(d, security, "apparmor");

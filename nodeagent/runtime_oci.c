@@ -130,7 +130,7 @@ static void shim_start(struct call *c, const char *log_file, const char *cgroup,
         c->w.argv[n++] = container->stdin_once ? "--stdin=once" : "--stdin=always";
     if (container != NULL && container->tty)
         c->w.argv[n++] = "--tty";
-    if (container != NULL && container->apparmor != NULL && *container->apparmor == '\0')
+    if (container != NULL && oci_apparmor_profile(container) != NULL && *container->apparmor == '\0')
         c->w.argv[n++] = "--apparmor";
     if (container != NULL)
         c->w.argv[n++] = arena_printf(&c->w.arena, "--machine=%d", c->rt->machine_mounts);

@@ -75,7 +75,7 @@ static struct json *built(struct pod *p, bool sandbox, uint64_t capabilities, st
     struct json *spec, *image;
     assert_ok(json_parse(d, SLICE("{\"config\":{\"Cmd\":[\"x\"]}}"), &image, NULL));
     struct oci_spec_options o = {.pod = p, .container = sandbox ? NULL : &p->containers[0], .image = image, .cgroup = "/c",
-                                 .hostname = "h", .sandbox_pid = 42, .host = &(struct host_facts){.capabilities = capabilities, .open_files_max = 1024}};
+                                 .hostname = "h", .sandbox_pid = 42, .host = &(struct host_facts){.capabilities = capabilities, .open_files_max = 1024, .apparmor = true}};
     o.facts.pod_ip = o.facts.host_ip = "10.0.0.1";
     if (oci_spec_build(&o, &out, &err) < 0)
         fail_msg("%s", err.message);
@@ -120,6 +120,24 @@ static void selinux_labels(void **state)
         pod_free(p);
     }
     buf_release(&out);
+    json_doc_free(d);
+}
+
+static void apparmor_profiles(void **state)
+{
+    (void)state;
+    static const char *const rows[][2] = {
+        {WITH("\"securityContext\":{\"appArmorProfile\":{\"type\":\"RuntimeDefault\"}}"), "keelson-default"},
+        {WITH("\"securityContext\":{\"appArmorProfile\":{\"type\":\"Unconfined\"}}"), ""},
+        {WITH("\"securityContext\":{\"privileged\":true,\"appArmorProfile\":{\"type\":\"RuntimeDefault\"}}"), ""},
+        {WITH("\"securityContext\":{\"privileged\":true,\"appArmorProfile\":{\"type\":\"Localhost\",\"localhostProfile\":\"x\"}}"), "x"},
+    };
+    struct json_doc *d = json_doc_new();
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct pod *p = parsed(rows[i][0]);
+        assert_slice_equal(json_string(json_at(built(p, false, 0, d), "process.apparmorProfile")), rows[i][1]);
+        pod_free(p);
+    }
     json_doc_free(d);
 }
 
@@ -196,6 +214,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(selinux_labels),
+        cmocka_unit_test(apparmor_profiles),
         cmocka_unit_test(refusals_name_the_setting),
         cmocka_unit_test(what_is_told_and_what_is_fine),
         cmocka_unit_test(namespaces),

@@ -147,6 +147,9 @@ static void containers(void **state)
         {"", "\"securityContext\":{\"seccompProfile\":{\"type\":\"Localhost\",\"localhostProfile\":\"x.json\"}},",
          "config.linux.security_context.seccomp",
          "{\"profile_type\":2,\"localhost_ref\":\"/var/lib/kubelet/seccomp/x.json\"}"},
+        {"", "", "config.linux.security_context.apparmor", NULL},
+        {"", "\"securityContext\":{\"appArmorProfile\":{\"type\":\"Unconfined\"}},",
+         "config.linux.security_context.apparmor", "{\"profile_type\":1}"},
         {"", "\"securityContext\":{\"privileged\":true},", "config.linux.security_context.masked_paths", NULL},
         {"", "\"stdin\":true,\"tty\":true,", "config.tty", "true"},
     };
