@@ -9,7 +9,7 @@ second=$work/second
 leave() {
     local status=$?
     [ ! -e "$second/cluster.json" ] || "$bin/keelson" down --dir "$second" >/dev/null
-    umount "$work/lan" "$work/vpn"
+    umount "$work/lan" "$work"/guest?
     return "$status"
 }
 trap 'leave; cleanup' EXIT
@@ -19,10 +19,13 @@ touch "$work/lan" && unshare --net="$work/lan" ip link set lo up || fail "the LA
 lan=(nsenter --net="$work/lan")
 { ip link add eth0 mtu 1300 type veth peer name eth0 mtu 1300 netns "$work/lan" && ip addr add 192.168.77.2/24 dev eth0 && ip link set eth0 up &&
     "${lan[@]}" ip addr add 192.168.77.1/24 dev eth0 && "${lan[@]}" ip link set eth0 up; } || fail "the link to the LAN"
-# A second network of the machine, which the LAN must not reach through it.
-{ touch "$work/vpn" && unshare --net="$work/vpn" true && ip link add vpn0 type veth peer name eth0 netns "$work/vpn" &&
-    ip addr add 192.168.78.2/24 dev vpn0 && ip link set vpn0 up && "${lan[@]}" ip route add 192.168.78.0/24 via 192.168.77.2 &&
-    nsenter --net="$work/vpn" sh -ec 'ip addr add 192.168.78.1/24 dev eth0; ip link set eth0 up; ip route add default via 192.168.78.2'; } || fail "the VPN"
+# A bridge of the machine with two hosts. The LAN must not reach them through the machine.
+bridged_host() { # name, address
+    touch "$work/$1" && unshare --net="$work/$1" true && ip link add "$1" master br0 up type veth peer name eth0 netns "$work/$1" &&
+        nsenter --net="$work/$1" sh -ec "ip addr add $2/24 dev eth0; ip link set eth0 up; ip route add default via 192.168.78.2"
+}
+{ ip link add br0 up type bridge && ip addr add 192.168.78.2/24 dev br0 && bridged_host guest1 192.168.78.1 && bridged_host guest2 192.168.78.3 &&
+    "${lan[@]}" ip route add 192.168.78.0/24 via 192.168.77.2; } || fail "the machine's bridge"
 serve() { # command…
     "$@" >>"$work/servers.log" 2>&1 &
     helpers+=("$!")
@@ -63,10 +66,12 @@ step "the machine does not become a router between its own networks"
 forward_policy() { iptables -P FORWARD "$1" && { iptables-legacy -w -P FORWARD "$1" 2>/dev/null || true; }; }
 crosses() { "${lan[@]}" busybox ping -c 1 -W 1 192.168.78.1 >/dev/null; }
 forward_policy ACCEPT || fail "iptables"
-crosses && fail "the LAN reaches the VPN"
-nft delete table ip keelson-forwarding && crosses || fail "the LAN does not reach the VPN even without our table"
+crosses && fail "the LAN reaches the bridge"
+sysctl -qwe net.bridge.bridge-nf-call-iptables=1
+nsenter --net="$work/guest2" busybox ping -c 1 -W 5 192.168.78.1 >/dev/null || fail "hosts of one bridge are cut off from each other"
+nft delete table ip keelson-forwarding && crosses || fail "the LAN does not reach the bridge even without our table"
 expect "keelson up" "is running" "$(keelson up 2>&1)"
-crosses && fail "the LAN reaches the VPN after the repair"
+crosses && fail "the LAN reaches the bridge after the repair"
 forward_policy DROP || fail "iptables"
 
 step "keelson up repairs flushed rules"

@@ -100,14 +100,17 @@ static void settings_restore(const char *file)
 }
 
 /* With ip_forward the machine would also route between its own networks, such as the LAN and a VPN. This drops that
- * traffic for the interfaces in `saved` that did not forward. Later interfaces, such as Docker's, are not affected. */
+ * traffic for the interfaces in `saved` that did not forward. Later interfaces, such as Docker's, are not affected.
+ * Nor is traffic within one interface, because br_netfilter shows a bridge's frames to this hook. */
 static int transit_drop(struct slice saved, struct err *reterr)
 {
     struct buf rules = {0};
-    buf_printf(&rules,
-               "add table ip keelson-forwarding; delete table ip keelson-forwarding\n"
-               "table ip keelson-forwarding { set closed { type iface_index; }\n"
-               "chain forward { type filter hook forward priority filter; iif @closed oif @closed drop; }\n}\n");
+    buf_printf(&rules, "add table ip keelson-forwarding; delete table ip keelson-forwarding\n"
+                       "table ip keelson-forwarding {\n"
+                       "set closed { type iface_index; }; set same { type iface_index . iface_index; }\n"
+                       "chain forward { type filter hook forward priority filter;\n"
+                       "  iif @closed oif @closed iif . oif != @same drop\n"
+                       "}\n}\n");
     while (saved.size > 0) {
         const struct slice line = slice_cut(&saved, '\n'), prefix = SLICE("0 " IPV4_CONF);
         if (!slice_has_prefix(line, prefix) || !slice_has_suffix(line, SLICE("/forwarding")))
@@ -116,7 +119,10 @@ static int transit_drop(struct slice saved, struct err *reterr)
         char *name = mem_slice_dup(slice_cut(&rest, '/'));
         const unsigned index = if_nametoindex(name);
         if (index != 0 && fnmatch(BRIDGES, name, 0) != 0)
-            buf_printf(&rules, "add element ip keelson-forwarding closed { %u }\n", index);
+            buf_printf(&rules,
+                       "add element ip keelson-forwarding closed { %u }\n"
+                       "add element ip keelson-forwarding same { %u . %u }\n",
+                       index, index, index);
         mem_free(name);
     }
     const int rv = host_run(reterr, "nft", rules.data, NULL);
