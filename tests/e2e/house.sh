@@ -138,7 +138,8 @@ first_hour() {
     expect "a token of it" "^eyJ" "$(kubectl create token -n "$space" robot 2>&1)"
     expect "events" "ScalingReplicaSet +Deployment/web" "$(kubectl events -n "$space" 2>&1)"
     expect "events of one object" "Started" "$(kubectl events -n "$space" --for "pod/before" 2>&1)"
-    expect "events in their order" "^Scheduled Pulled Created Started" \
+    # The scheduler stamps its event after the binding, when the node may already be at work.
+    expect "events in their order" "^(Scheduled Pulled Created Started|Pulled Scheduled Created Started|Pulled Created (Scheduled Started|Started Scheduled))" \
         "$(kubectl get events -n "$space" --field-selector involvedObject.name=before -o 'jsonpath={.items[*].reason}')"
     expect "api-versions" "^rbac.authorization.k8s.io/v1$" "$(kubectl api-versions 2>&1)"
     expect "can-i --list" "selfsubjectaccessreviews" "$(kubectl auth can-i --list -n "$space" 2>&1)"
