@@ -24,6 +24,7 @@
 #include <unistd.h>
 
 #include "common/json.h"
+#include "common/map.h"
 #include "common/mem.h"
 
 #define CGROUP_ROOT "/sys/fs/cgroup"
@@ -101,9 +102,17 @@ static int write_all(int fd, struct slice content)
     return 0;
 }
 
+/* A name that is short, and that no key of a ConfigMap or Secret can have. */
+static char *temporary_beside(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    return mem_printf("%.*s..%016llx.new", slash == NULL ? 0 : (int)(slash + 1 - path), path,
+                      (unsigned long long)hash_bytes(slice_str(path)));
+}
+
 int host_write_file(const char *path, struct slice content, unsigned mode, struct err *reterr)
 {
-    char *temporary HOST_SCRATCH = mem_printf("%s.new", path);
+    char *temporary HOST_SCRATCH = temporary_beside(path);
     int fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, (mode_t)mode);
     if (fd < 0)
         return err_set_errno(reterr, errno, "create %s", temporary);
@@ -184,7 +193,7 @@ int host_list_read(const char *folder, const char *name, size_t bytes_max, struc
 
 int host_symlink(const char *to, const char *path, struct err *reterr)
 {
-    char *temporary HOST_SCRATCH = mem_printf("%s.new", path);
+    char *temporary HOST_SCRATCH = temporary_beside(path);
     (void)unlink(temporary); /* of an interrupted one */
     if (symlink(to, temporary) != 0 || rename(temporary, path) != 0)
         return err_set_errno(reterr, errno, "link %s to %s", path, to);

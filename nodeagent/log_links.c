@@ -35,15 +35,13 @@ int log_links_add(const struct log_link *l, const char *container_id, struct err
     struct host_stat st;
     char *log = log_path(l), *link = link_path(l, container_id);
     char *file = mem_printf("%s/logs%s", l->root, log), *target = mem_printf(HOST_LOGS "%s", log);
-    char *directory = mem_printf("%s/logs/containers", l->root), *fresh = mem_printf("%s/logs/link", l->root);
+    char *directory = mem_printf("%s/logs/containers", l->root);
     int rv = host_mkdirs(directory, 0755, reterr);
     if (rv == 0 && host_stat(file, &st) == ERR_NOT_FOUND)
         rv = host_write_file(file, (struct slice){0}, 0640, reterr);
-    if (rv == 0) /* under a short name first: the final one is too long for a suffix */
-        rv = host_symlink(target, fresh, reterr);
     if (rv == 0)
-        rv = host_rename(fresh, link, reterr);
-    char *texts[] = {log, link, file, target, directory, fresh};
+        rv = host_symlink(target, link, reterr);
+    char *texts[] = {log, link, file, target, directory};
     for (size_t i = 0; i < ARRAY_LEN(texts); i++)
         mem_free(texts[i]);
     return rv;

@@ -221,6 +221,15 @@ static void files_are_swapped(void **state)
     (void)snprintf(path, sizeof path, "%s/inner", folder);
     assert_ok(host_stat(path, &st));
     assert_true(st.is_folder);
+    char longest[254] = {0}, key_path[512];
+    memset(longest, 'k', sizeof longest - 1);
+    struct volume_file keys[] = {{"a.new", SLICE("6"), 0644, 0}, {"a", SLICE("7"), 0644, 0}, {longest, SLICE("8"), 0644, 0}};
+    v = (struct volume_files){.files = keys, .count = ARRAY_LEN(keys), .gid = -1};
+    assert_ok(volume_files_write(&v, folder, "t5", &err)); /* temporary names neither collide with a key nor get too long */
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
+        (void)snprintf(key_path, sizeof key_path, "%s/%s", folder, keys[i].path);
+        assert_ok(host_stat(key_path, &st));
+    }
     assert_ok(host_remove_tree(folder, &err));
     buf_release(&link);
     buf_release(&again);
