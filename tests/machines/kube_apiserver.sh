@@ -27,7 +27,7 @@ echo 'admin,admin,1,"system:masters"' >"$work/tokens"
     --etcd-certfile "$work/cert" --etcd-keyfile "$work/key" --secure-port 25430 --bind-address 127.0.0.1 --cert-dir "$work/certs" \
     --service-account-issuer https://kubernetes.default.svc --service-account-key-file "$work/accounts.key" \
     --service-account-signing-key-file "$work/accounts.key" --token-auth-file "$work/tokens" --authorization-mode RBAC \
-    --service-cluster-ip-range 10.96.0.0/16 >"$work/kube-apiserver.log" 2>&1 &
+    --service-cluster-ip-range 10.96.0.0/16 --advertise-address 192.0.2.1 >"$work/kube-apiserver.log" 2>&1 &
 helpers+=("$!")
 as() { kubectl --server https://127.0.0.1:25430 --insecure-skip-tls-verify --token admin "$@"; }
 serves() { [ "$(as get --raw /readyz 2>/dev/null)" = ok ]; }

@@ -25,7 +25,7 @@ server etcd "$peer/etcd" --data-dir "$work/etcd" --listen-client-urls http://127
 server kube-apiserver "$peer/kube-apiserver" --etcd-servers http://127.0.0.1:25751 --bind-address 127.0.0.1 --secure-port 25753 \
     --cert-dir "$work/certificates" --token-auth-file "$work/tokens" --authorization-mode Node,RBAC --allow-privileged \
     --service-account-issuer https://kubernetes.default.svc.cluster.local --service-account-key-file "$work/accounts.pub" \
-    --service-account-signing-key-file "$work/accounts.key" --service-cluster-ip-range 10.96.0.0/16
+    --service-account-signing-key-file "$work/accounts.key" --service-cluster-ip-range 10.96.0.0/16 --advertise-address 192.0.2.1
 kube=$server real=https://127.0.0.1:25753 ours=https://127.0.0.1:25764
 until_true 90 "kube-apiserver" serves $real
 until_true 20 "its namespaces" ask GET $real/api/v1/namespaces/default -f
