@@ -1,4 +1,4 @@
-// The steps of tests/differential/node that work on its table of pods. The environment has RESULTS, FILTER, SIDES, SETTING and WORK.
+// The steps of tests/differential/node that work on its table of pods. The environment has RESULTS, FILTER, SIDES, SHARD, SETTING and WORK.
 //   images LAYOUT PROGRAM    adds the images to an OCI layout
 //   missing SIDE             prints how many pods have no result for this side
 //   observe SIDE PID CGROUP  runs those pods; PID is the node's agent, CGROUP its cgroup root
@@ -9,9 +9,10 @@ const images = require('./node_images');
 const {observeAll} = require('./node_observe');
 const table = require('./node_pods');
 
-const {RESULTS, FILTER, SETTING, WORK} = process.env;
+const {RESULTS, FILTER, SHARD, SETTING, WORK} = process.env;
 const sides = process.env.SIDES.split(' ');
-const rows = table.rows.filter(row => new RegExp(FILTER).test(row.name));
+const [shard, shards] = (SHARD ?? '').split('/').map(Number);
+const rows = (SHARD ? table.rows.filter(table.dependsOnHost).filter((row, i) => i % shards === shard - 1) : table.rows).filter(row => new RegExp(FILTER).test(row.name));
 const read = name => fs.readFileSync(`${__dirname}/${name}`, 'utf8');
 
 // A result holds until something that it depends on changes.
@@ -26,6 +27,7 @@ const missing = side => rows.filter(row => result(side, row).stamp !== stamp(sid
 const sorted = (text, separator) => text.split(separator).sort().join(separator);
 const canonical = [
     [/ self cgroup$/, value => value.split('\\n').filter(line => /:memory:|^0::/.test(line)).slice(0, 1).join().replace(/^\d+|(?<=podUID\/).*/g, '')],
+    [/ self attr\/current$/, value => value.replace(/^\w+ \(unconfined\)/, 'unconfined')], // AppArmor 4 has such profiles for the runtimes
     [/ self [ug]id_map$/, value => value.replace(/\s+/g, ' ').replace(/^0 [1-9]\d*/, '0 BASE')],
     [/ cgroup devices\/devices.list$/, value => sorted(value, '\\n')],
     [/ content \/etc\/resolv.conf$/, value => value.replace(/(?<=options )[^\\]*/, options => sorted(options, ' '))],
@@ -67,7 +69,7 @@ function compare() {
             facts += Object.keys(result('kubelet', row).facts).length;
             unknown.length === 0 ? passed++ : failed++;
         }
-    for (const entry of FILTER === '' && sides.length === 2 ? accepted.filter(entry => entry.uses === 0) : []) {
+    for (const entry of rows.length === table.rows.length && sides.length === 2 ? accepted.filter(entry => entry.uses === 0) : []) {
         console.log(`no difference needs this entry of node_accepted.txt: ${entry.line}`);
         failed++;
     }

@@ -161,6 +161,10 @@ async function create(ask, object) {
         throw new Error(`${object.kind} ${object.metadata.name}: ${response.bytes}`);
 }
 
+// A node with one CPU rejects pods if more than two of these run at once, or if a deleted one still counts.
+const requestsCpu = row => JSON.stringify(manifest(row)).includes('"cpu":');
+const CPU_PODS_AT_ONCE = 2;
+
 async function observe(row, node, ask) {
     const run = {
         node, ask, facts: {}, path: `${pods}/${row.name}`,
@@ -189,20 +193,23 @@ async function observe(row, node, ask) {
         await actions[action](run, value);
     await ask('DELETE', run.path, {gracePeriodSeconds: 1});
     await ask('PATCH', run.path, {metadata: {finalizers: null}});
+    if (requestsCpu(row))
+        await run.until(pod => pod.code === 404, 'removed');
     return anonymous(run.facts, seen, node);
 }
 
 // Calls record(row, facts) for each row. `node`: {kubeconfig, kubectl, work, pid, cgroup}.
 async function observeAll(rows, node, record) {
-    const ask = connect(node.kubeconfig), queue = rows.filter(row => !row.alone);
+    const ask = connect(node.kubeconfig), together = rows.filter(row => !row.alone);
+    const withCpu = together.filter(requestsCpu), others = together.filter(row => !requestsCpu(row));
     for (const object of sharedObjects)
         await create(ask, object);
     while (!(await ask('GET', '/api/v1/namespaces/default/serviceaccounts/default')).ok)
         await pause(LOOK_MS);
     for (const row of rows.filter(row => row.alone))
         record(row, await observe(row, node, ask));
-    await Promise.all(Array.from({length: PODS_AT_ONCE}, async () => {
-        for (let row; (row = queue.shift());)
+    await Promise.all(Array.from({length: PODS_AT_ONCE}, async (_, worker) => {
+        for (let row; (row = (worker < CPU_PODS_AT_ONCE && withCpu.shift()) || others.shift());)
             record(row, await observe(row, node, ask));
     }));
 }

@@ -90,6 +90,7 @@ each('seccomp', {unconfined: {type: 'Unconfined'}, localhost: {type: 'Localhost'
 pod('restricted', {spec: {securityContext: {runAsNonRoot: true, runAsUser: 999, seccompProfile: {type: 'RuntimeDefault'}}},
     ...security({allowPrivilegeEscalation: false, capabilities: {drop: ['ALL']}}), probe: 'network;calls'});
 each('apparmor', {default: 'RuntimeDefault', unconfined: 'Unconfined'}, type => ({...security({appArmorProfile: {type}}), probe: 'wait', ...stopped}));
+pod('apparmor-privileged', security({privileged: true, appArmorProfile: {type: 'RuntimeDefault'}}));
 pod('selinux', security({seLinuxOptions: {level: 's0:c1,c2'}}));
 pod('proc-mount-default', security({procMount: 'Default'}));
 each('sysctl', {
@@ -301,6 +302,11 @@ pod('scheduling', {spec: {os: {name: 'linux'}, nodeSelector: {'kubernetes.io/os'
     topologySpreadConstraints: [{maxSkew: 1, topologyKey: 'zone', whenUnsatisfiable: 'ScheduleAnyway'}]}});
 each('refused', {selector: {spec: {nodeSelector: {no: 'such'}}}, os: {spec: {os: {name: 'windows'}}}}, row => row);
 
+// These rows vary only text that the agent computes, or repeat the mounts and credentials of other rows. The virtual machine leaves them out.
+const portable = new RegExp('^(user|accounts|command|directory|image(?!-volume)|run-as|non-root|hostname|dns|env(?!-resources|-storage)|secret|projected|' +
+    'message|(un)?ready(?!-exec)|readiness|scheduling|refused)(-|$)');
+const dependsOnHost = row => !portable.test(row.name);
+
 // The whole Pod of a row.
 function manifest(row) {
     const main = container('main', row.probe ?? '', row.main);
@@ -317,4 +323,4 @@ const sharedObjects = [
     {apiVersion: 'v1', kind: 'Service', metadata: {name: 'headless'}, spec: {clusterIP: 'None', ports: [{port: 80}]}},
 ];
 
-module.exports = {rows, manifest, sharedObjects};
+module.exports = {rows, dependsOnHost, manifest, sharedObjects};

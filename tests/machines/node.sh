@@ -1,28 +1,50 @@
 #!/usr/bin/env bash
-# Runs containers of our own runtime in a virtual machine (kernel.sh) with systemd, cgroup v2, swap and AppArmor: the cases of
-# tests/unit/runtime_oci_test.c that depend on these.
-#   tests/machines/node.sh
+# Runs containers in a virtual machine (kernel.sh) with systemd, cgroup v2, swap and AppArmor.
+#   tests/machines/node.sh                   the cases of tests/unit/runtime_oci_test.c that depend on these
+#   tests/machines/node.sh pods [PATTERN]    tests/differential/node, with its variables RESULTS, SIDES and SHARD
+# Without SHARD, `pods` runs all pods that can depend on the host, which takes about 40 minutes.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
 unit=build/release/unit/runtime_oci_test
 
 if [ -n "${IN_MACHINE:-}" ]; then
-    modprobe virtio_blk && mkswap -q /dev/vda && swapon /dev/vda || exit 1
+    modprobe -a virtio_blk ext4 && mkswap -q /dev/vda && swapon /dev/vda && mount -o nobarrier /dev/vdb /tmp && chmod 1777 /tmp || exit 1
     # AppArmor 4, as in Debian 13, runs crun under a profile of that name.
     echo "profile crun $(command -v crun) flags=(unconfined) {}" | apparmor_parser --replace --skip-cache || exit 1
     echo "first process: $(cat /proc/1/comm), cgroups: $(stat -f -c %T /sys/fs/cgroup), $(grep SwapTotal /proc/meminfo | xargs)"
     [ "$(cat /proc/1/comm) $(stat -f -c %T /sys/fs/cgroup)" = "systemd cgroup2fs" ] || exit 1
+    if [ "${1:-}" = pods ]; then
+        dmesg --console-off
+        # Context switches and garbage collection are expensive in the emulator.
+        echo 2000000 >/proc/$$/timerslack_ns
+        E2E_PATIENCE=6 GOGC=400 exec chrt --batch 0 tests/differential/node "${@:2}"
+    fi
     for case in the_memory_limit_holds_after_a_resize image_settings_and_limits_are_seen; do TEST_FILTER=$case "$unit" || exit 1; done
     grep -Fx "keelson-default (enforce)" /sys/kernel/security/apparmor/profiles
     exit
 fi
 
-for program in apparmor_parser /lib/systemd/systemd; do
+for program in apparmor_parser mkfs.ext4 /lib/systemd/systemd; do
     command -v "$program" >/dev/null || { echo "$program is missing: tools/deps.sh long installs it"; exit 77; }
 done
-make -j2 --no-print-directory "$unit" || exit 1
-tools/images.sh build/test-images >/dev/null && swap=$(mktemp /var/tmp/keelson-swap-XXXXXX) || exit 1
-trap 'rm -f "$swap"' EXIT
+work=$(mktemp -d /var/tmp/keelson-node-XXXXXX) || exit 1
+trap 'rm -rf "$work"' EXIT
 trap 'exit 130' INT TERM
-truncate -s 1G "$swap"
-SYSTEMD=1 MEMORY=2G QEMU_ARGUMENTS="-drive file=$swap,if=virtio,format=raw,cache=unsafe" tests/machines/kernel.sh env IN_MACHINE=1 tests/machines/node.sh
+variables=(IN_MACHINE=1)
+mkdir "$work/files"
+if [ "${1:-}" = pods ]; then
+    # The machine has its own /root, where the kubelet usually is.
+    cp "${KUBELET:-$(tools/deps_kube.sh folder)/kubelet-1.34.3}" "$work/files/kubelet" || { echo "the kubelet is missing: tools/deps.sh long installs it"; exit 77; }
+    mkdir -p "${RESULTS:=$work/results}" && SHARE=$(realpath "$RESULTS") || exit 1
+    # The machine's clock counts instructions, so that no timeout depends on the speed of the emulation. That takes a single processor.
+    export SHARE MEMORY=4G CPUS=1 AT_MOST=${AT_MOST:-10000}
+    clock="-icount shift=0"
+    tests/differential/node --prepare || exit
+    variables+=("PATH=$PATH" KUBELET=/tmp/kubelet "RESULTS=$SHARE" "SIDES=${SIDES:-}" "SHARD=${SHARD:-1/1}")
+else
+    make -j2 --no-print-directory "$unit" && tools/images.sh build/test-images >/dev/null || exit 1
+    export MEMORY=2G
+fi
+truncate -s 1G "$work/swap" && truncate -s 8G "$work/disk" && mkfs.ext4 -q -O ^has_journal -d "$work/files" "$work/disk" || exit 1
+SYSTEMD=1 QEMU_ARGUMENTS="${clock:-} -drive file=$work/swap,if=virtio,format=raw,cache=unsafe -drive file=$work/disk,if=virtio,format=raw,cache=unsafe" \
+    tests/machines/kernel.sh env "${variables[@]}" tests/machines/node.sh "$@"

@@ -12,6 +12,7 @@ alive() { [ -s "$1" ] && readlink "/proc/$(cat "$1")/ns/mnt" >/dev/null; } # a p
 if ! alive "$folder/mounts.pid"; then
     rm -f "$folder/mounts.pid" "$folder/pid"
     mkdir -p "$folder/cni"
+    (echo -999 >/proc/self/oom_score_adj) 2>/dev/null && restricted=false || restricted=true # lowering it needs CAP_SYS_RESOURCE
     cat >"$folder/config.toml" <<TOML
 version = 2
 root = "$folder/root"
@@ -23,7 +24,7 @@ address = "$folder/sock"
 path = "$folder/opt"
 [plugins."io.containerd.grpc.v1.cri"]
 sandbox_image = "docker.io/keelson/pause:1"
-restrict_oom_score_adj = true
+restrict_oom_score_adj = $restricted
 netns_mounts_under_state_dir = true
 [plugins."io.containerd.grpc.v1.cri".registry]
 config_path = "$folder/registries"
