@@ -51,7 +51,8 @@ class Log {
     } catch (e) {
       if (abort.signal.aborted) return;
       set(this.note, e.status === undefined ? 'The connection was cut. Asking again …' : e.message);
-      if (e.status === undefined) setTimeout(() => abort.signal.aborted || this.start(), AGAIN_MS);
+      const isTransient = !e.status || e.status === 429 || e.status >= 500;
+      if (isTransient) setTimeout(() => abort.signal.aborted || this.start(), AGAIN_MS);
     }
   }
 

@@ -76,7 +76,7 @@ async function story(b) {
   const complaints = await b.complaints();
   process.kill(Number(process.env.MASTER), 'SIGKILL');
   await b.until('it is told', 'return document.getElementById("live").textContent === "offline"');
-  await b.until('its log is cut', log('was cut'));
+  await b.until('the next request for its log fails, too', log('does not answer'));
   execFileSync(process.env.KEELSON, ['start', 'master-1', '--dir', process.env.CLUSTER_DIR], { stdio: 'ignore' });
   kubectl('delete', 'pod', 'large', '--wait');
   await b.until('live again, and as it is now', `return document.getElementById("live").textContent === "live" && !(() => { ${row('large')} })()`);
