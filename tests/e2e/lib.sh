@@ -35,7 +35,7 @@ helpers=() # processes of the story's own, ended with it
 cleanup() {
     local status=$?
     [ "${#helpers[@]}" = 0 ] || kill "${helpers[@]}" 2>/dev/null
-    if [ "$status" != 0 ]; then
+    if [ "$status" != 0 ] && [ "$status" != 77 ]; then # a skipped test ends with its reason
         [ -z "${E2E_KEEP:-}" ] || { mkdir -p "$E2E_KEEP" && cp -r "$CLUSTER_DIR/logs" "$(mktemp -d "$E2E_KEEP/$(basename "$0" .sh)-XXXXXX")"; }
         echo "--- last log lines"
         for log in "$CLUSTER_DIR"/logs/* "$work"/*.log; do
