@@ -3,7 +3,8 @@
 # its files are this one's, and what it writes is gone with it. Ends as the command did. Needs root and, the first time, a Debian mirror.
 #   tests/machines/kernel.sh env TEST_FILTER=ipvs build/san/unit/netproxy_listing_test
 # With SYSTEMD=1 systemd is the first process, and the command is its only service. QEMU_ARGUMENTS adds devices. CPUS is the number of
-# processors (default 2). SHARE names a directory of this machine that the command can write to, at the same path.
+# processors (default 2). With VIRTUAL_TIME=1 the machine has one processor and a clock that counts instructions, so that no timeout
+# depends on the speed of the emulation. SHARE names a directory of this machine that the command can write to, at the same path.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
 [ $# -gt 0 ] || { sed -n '2,4s/^# //p' "$0" >&2; exit 2; }
@@ -74,6 +75,7 @@ chmod +x "$work/init"
 (cd "$work" && find init begin order bin modules proc dev lower upper new | cpio -o -H newc --quiet | gzip -1 >"$work/initrd") || exit 1
 read -ra devices <<<"${QEMU_ARGUMENTS:-}"
 [ -z "${SHARE:-}" ] || devices+=(-fsdev "local,id=share,path=$SHARE,security_model=none" -device "virtio-9p-pci,fsdev=share,mount_tag=share")
+[ -z "${VIRTUAL_TIME:-}" ] || { CPUS=1 && devices+=(-icount shift=0); }
 # Emulation is faster without AVX, byte-wise string instructions, random addresses, hardening, and a clock that is a device.
 fast="mitigations=off nokaslr norandmaps init_on_alloc=0 hardened_usercopy=off randomize_kstack_offset=off transparent_hugepage=madvise"
 fast+=" tsc=reliable nowatchdog cryptomgr.notests"

@@ -36,9 +36,7 @@ if [ "${1:-}" = pods ]; then
     # The machine has its own /root, where the kubelet usually is.
     cp "${KUBELET:-$(tools/deps_kube.sh folder)/kubelet-1.34.3}" "$work/files/kubelet" || { echo "the kubelet is missing: tools/deps.sh long installs it"; exit 77; }
     mkdir -p "${RESULTS:=$work/results}" && SHARE=$(realpath "$RESULTS") || exit 1
-    # The machine's clock counts instructions, so that no timeout depends on the speed of the emulation. That takes a single processor.
-    export SHARE MEMORY=4G CPUS=1 AT_MOST=${AT_MOST:-10000}
-    clock="-icount shift=0"
+    export SHARE MEMORY=4G VIRTUAL_TIME=1 AT_MOST=${AT_MOST:-10000}
     tests/differential/node --prepare || exit
     variables+=("PATH=$PATH" KUBELET=/tmp/kubelet "RESULTS=$SHARE" "SIDES=${SIDES:-}" "SHARD=${SHARD:-1/1}")
 else
@@ -46,5 +44,5 @@ else
     export MEMORY=2G
 fi
 truncate -s 1G "$work/swap" && truncate -s 8G "$work/disk" && mkfs.ext4 -q -O ^has_journal -d "$work/files" "$work/disk" || exit 1
-SYSTEMD=1 QEMU_ARGUMENTS="${clock:-} -drive file=$work/swap,if=virtio,format=raw,cache=unsafe -drive file=$work/disk,if=virtio,format=raw,cache=unsafe" \
+SYSTEMD=1 QEMU_ARGUMENTS="-drive file=$work/swap,if=virtio,format=raw,cache=unsafe -drive file=$work/disk,if=virtio,format=raw,cache=unsafe" \
     tests/machines/kernel.sh env "${variables[@]}" tests/machines/node.sh "$@"
