@@ -120,13 +120,8 @@ until_true 5 "one that asks for more is not" told copies "False: filters.type: '
 
 step "what is wrong is told, and nobody else is hurt by it"
 # A controller waits three seconds before it reports a problem, and the one that was killed starts to count again.
-has_event() {
-    local events
-    events=$(kubectl get events --field-selector involvedObject.kind=Ingress -o 'jsonpath={range .items[*]}{.involvedObject.name}: {.message}{"\n"}{end}')
-    echo "$events"
-    grep -qE -- "$1" <<<"$events"
-}
-until_true 10 "a Secret" has_event '^wrong: Secret default/none: there is none'
-until_true 10 "a path that another one has" has_event '^wrong: a.example/x/ leads where Ingress default/names says'
-until_true 10 "a Service" has_event '^names: there is no Service default/gone'
+events() { kubectl get events --field-selector involvedObject.kind=Ingress -o 'jsonpath={range .items[*]}{.involvedObject.name}: {.message}{"\n"}{end}'; }
+until_output 10 "a Secret" '^wrong: Secret default/none: there is none' events
+until_output 10 "a path that another one has" '^wrong: a.example/x/ leads where Ingress default/names says' events
+until_output 10 "a Service" '^names: there is no Service default/gone' events
 refuse "what the ingresses say" "ERROR" "$(cat "$CLUSTER_DIR"/logs/node-?.ingress.log)"
