@@ -16,7 +16,11 @@ WARN := -Wall -Wextra -Wconversion -Wshadow -Wstrict-prototypes -Wmissing-protot
 # A newer compiler's warnings must not stop a user's build. Tests set WERROR=1, and sanitized builds are only for tests.
 WERROR ?= $(filter-out release,$(CONFIG))
 WARN += $(if $(WERROR),-Werror)
-CFLAGS_release := -O2 -g
+# Hardening of release builds (docs/security.md). Control-flow protection has a flag for each architecture, and clang has zeroed locals from 16 on.
+if_accepted = $(shell $(CC) -Werror $(1) -E -x c /dev/null >/dev/null 2>&1 && echo $(1))
+HARDEN := -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3 -fstack-protector-strong -fstack-clash-protection -fwrapv \
+    $(foreach flag,-fcf-protection -mbranch-protection=standard -ftrivial-auto-var-init=zero,$(call if_accepted,$(flag)))
+CFLAGS_release := -O2 -g $(HARDEN)
 # Lines are enough for what a sanitizer says, and compile faster than variables; EXTRA_CFLAGS=-g for a debugger.
 CFLAGS_san := -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer -DKEELSON_SLOW_CHECKS
 CFLAGS_tsan := -O1 -g -fsanitize=thread -fno-omit-frame-pointer
@@ -38,6 +42,7 @@ SIM_OBJECTS := $(call objects,$(wildcard tests/sim/*.c))
 RPATH := -Wl,-rpath,'$$ORIGIN'
 # Each unit's program is linked anew; gold takes half of the time, where there is one.
 LINKER_san := $(if $(shell command -v ld.gold),-fuse-ld=gold)
+LINKER_release := -Wl,-z,relro,-z,now
 LINK = $(CC) $(CFLAGS) $(LINKER_$(CONFIG)) -rdynamic $(RPATH) -o $@ $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(LDLIBS)
 
 BINARIES := $(addprefix $(B)/bin/,$(COMPONENTS))
