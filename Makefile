@@ -265,8 +265,8 @@ $(B)/faults/%: jepsen/faults/%.c common/base.h
 	$(if $(V),,@echo "  LD $@";) $(CC) -std=gnu17 -D_GNU_SOURCE -I. $(WARN) -O2 -g -o $@ $<
 
 # Under CONFIG=fuzz (clang) a fuzzer, else a program that replays seeds and what was found.
-FUZZERS := $(foreach t,frames log messages snapshot objects patches streams texts tokens expressions calls fronts databases requests,$(B)/fuzz/$(t))
-$(B)/fuzz/%: $(B)/tests/fuzz/%.o $(B)/tests/fuzz/main.o $(B)/tests/support/memory_disk.o $(B)/libapiserver.a $(B)/libraftstore.a $(B)/libcommon.a
+FUZZERS := $(patsubst tests/fuzz/%.c,$(B)/fuzz/%,$(filter-out %/main.c,$(wildcard tests/fuzz/*.c)))
+$(B)/fuzz/%: $(B)/tests/fuzz/%.o $(B)/tests/fuzz/main.o $(B)/tests/support/memory_disk.o $(LIBS)
 	@mkdir -p $(@D)
 	$(if $(V),,@echo "  LD $@";) $(LINK) $(if $(filter fuzz,$(CONFIG)),-fsanitize=fuzzer)
 
