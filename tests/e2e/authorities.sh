@@ -75,7 +75,10 @@ second() { cat "$work/rotate.1" && grep -q "2 of 3" "$work/rotate.1"; }
 until_true 300 "the second step has begun" second
 kill -KILL "$rotation"
 wait "$rotation" 2>/dev/null
+# The worst moment for that kill is between the renames of a key and its certificate. Host 2 gets that state for the pair of its keeper.
+flock "$work/2/pki" sh -c 'cd "$1" && cp admin.crt admin.crt.next && cp scheduler.crt other && mv other admin.crt' sh "$work/2/pki" || fail "an interrupted renewal"
 host 3 pki rotate-ca >"$work/rotate.3" 2>&1 || fail "go on: $(cat "$work/rotate.3")"
+[ ! -e "$work/2/pki/admin.crt.next" ] || fail "the interrupted renewal is not completed"
 refuse "go on" "making new authorities" "$(cat "$work/rotate.3")"
 expect "who is away" "not Ready, and follow once they are: echo" "$(cat "$work/rotate.3")"
 expect "what comes next" "keelson pki rotate-ca --finish" "$(cat "$work/rotate.3")"

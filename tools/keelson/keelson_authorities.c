@@ -153,11 +153,12 @@ static int take_authority(const struct cluster *c, const char *file, const struc
     (void)snprintf(name, sizeof name, "%s.crt.next", file);
     if (rv == 0)
         rv = put(c, name, buf_slice(&certificates), 0644, reterr);
+    /* Clients that trust only the old CA need the cross certificate, so it is there before the new CA can sign. */
+    (void)snprintf(name, sizeof name, "%s.cross", file);
+    if (rv == 0 && step != EXCHANGE_TRUST)
+        rv = put(c, name, json_string_at(a, "cross"), 0644, reterr);
     if (rv == 0)
         rv = pair_install(c, file, reterr);
-    (void)snprintf(name, sizeof name, "%s.cross", file);
-    if (rv == 0 && step != EXCHANGE_TRUST) /* who knows the old one only follows it to the new one */
-        rv = put(c, name, json_string_at(a, "cross"), 0644, reterr);
     buf_release(&certificates);
     buf_release(&key);
     return rv;
@@ -202,7 +203,6 @@ static int take_store(const struct cluster *c, const struct json *data, enum exc
     struct json *a = json_copy(d, json_get(data, "store-ca"));
     struct buf certificates = {0}, key = {0};
     char shared[TLS_SHA256_TEXT];
-    pair_finish(c, "store-ca");
     int rv = pki_read(c, "store-ca.crt", &certificates, reterr);
     if (rv == 0 && slice_has_prefix(buf_slice(&certificates), json_string_at(a, "new")))
         rv = pki_read(c, "store-ca.key", &key, reterr);

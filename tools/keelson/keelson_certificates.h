@@ -1,7 +1,7 @@
 /* The certificates of a cluster's folder: which there are, who signs them, how long they are valid. Each is a pair of
  * files in pki/, FILE.crt and FILE.key. A new pair waits beside it as FILE.crt.next and FILE.key.next and then takes
- * its place, the key first: a FILE.crt.next without its key is one that power was lost on, and takes its place later.
- */
+ * its place, the key first. A process that dies between the two renames leaves a key that does not match FILE.crt.
+ * certificates_lock completes such a pair. */
 #ifndef TOOLS_KEELSON_CERTIFICATES_H
 #define TOOLS_KEELSON_CERTIFICATES_H
 
@@ -36,7 +36,8 @@ bool leaf_is_current(const struct cluster *c, const struct leaf *l);
 int file_sync(const char *path, struct err *reterr);
 int pki_read(const struct cluster *c, const char *file, struct buf *out, struct err *reterr); /* pki/FILE; appends */
 int pair_install(const struct cluster *c, const char *file, struct err *reterr);
-void pair_finish(const struct cluster *c, const char *file); /* what pair_install had begun */
+bool pair_is_interrupted(const struct cluster *c, const char *file); /* pair_install has renamed only the key */
+void pair_finish(const struct cluster *c, const char *file);         /* needs certificates_lock */
 int certificate_life(const struct cluster *c, const char *file, struct life *ret, struct err *reterr);
 
 /* --- keelson_csr.c: a node's certificates, which the cluster signs --- */
@@ -50,8 +51,8 @@ int64_t renewal_due_s(const struct cluster *c); /* when to call the next one, in
 int renewal_run(const struct cluster *c, struct err *reterr);
 /* The same, by who holds the lock; and also those that another authority has signed, when `exchanged`. */
 int certificates_renew(const struct cluster *c, bool exchanged, struct err *reterr);
-int certificates_lock(const struct cluster *c,
-                      struct err *reterr); /* one process at a time changes pki/; a descriptor */
+/* Takes the lock for changes of pki/, and completes what its last holder left. Returns a descriptor to close. */
+int certificates_lock(const struct cluster *c, struct err *reterr);
 /* Lines about each certificate of an installed host; of another cluster only about those that are about to end. */
 void certificates_print(const struct cluster *c, struct buf *out);
 /* Calls `see` with the file's name and the end of its certificate, for each that can be read. */

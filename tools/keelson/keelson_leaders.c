@@ -97,12 +97,16 @@ struct tls *cluster_identity(const struct cluster *c, const char *ca, const char
 {
     char paths[3][600];
     struct tls *tls = NULL;
-    (void)snprintf(paths[0], sizeof paths[0], "%s/pki/%s.crt", c->folder, name);
     (void)snprintf(paths[1], sizeof paths[1], "%s/pki/%s.key", c->folder, name);
     (void)snprintf(paths[2], sizeof paths[2], "%s/pki/%s.crt", c->folder, ca);
-    if (tls_new(&(struct tls_options){.certificate_file = paths[0], .key_file = paths[1], .ca_file = paths[2]}, &tls,
-                NULL) == 0)
-        return tls;
+    /* A renewal renames the key first. Its certificate is FILE.crt.next until the second rename, which may come now. */
+    static const char *const endings[] = {"crt", "crt.next", "crt"};
+    for (size_t i = 0; i < ARRAY_LEN(endings); i++) {
+        (void)snprintf(paths[0], sizeof paths[0], "%s/pki/%s.%s", c->folder, name, endings[i]);
+        if (tls_new(&(struct tls_options){.certificate_file = paths[0], .key_file = paths[1], .ca_file = paths[2]},
+                    &tls, NULL) == 0)
+            return tls;
+    }
     (void)err_set(reterr, ERR_TLS, "the certificates in %s/pki cannot be read", c->folder);
     return NULL;
 }

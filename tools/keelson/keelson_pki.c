@@ -130,14 +130,29 @@ int pair_install(const struct cluster *c, const char *file, struct err *reterr)
     return rv;
 }
 
+bool pair_is_interrupted(const struct cluster *c, const char *file)
+{
+    struct buf certificate = {0}, key = {0};
+    char next_certificate[PATH_SIZE], next_key[PATH_SIZE], current_key[PATH_SIZE];
+    path_of(c, file, "crt.next", next_certificate);
+    path_of(c, file, "key.next", next_key);
+    path_of(c, file, "key", current_key);
+    /* A certificate that was written before its key does not match the installed key. */
+    const bool is = access(next_key, F_OK) != 0 && file_read(next_certificate, &certificate, NULL) == 0 &&
+                    file_read(current_key, &key, NULL) == 0 &&
+                    pki_check_pair(buf_slice(&certificate), buf_slice(&key), NULL) == 0;
+    buf_release(&certificate);
+    buf_release(&key);
+    return is;
+}
+
 void pair_finish(const struct cluster *c, const char *file)
 {
-    char key[PATH_SIZE], from[PATH_SIZE], to[PATH_SIZE];
-    path_of(c, file, "key.next", key);
+    char from[PATH_SIZE], to[PATH_SIZE];
     path_of(c, file, "crt.next", from);
     path_of(c, file, "crt", to);
-    if (access(key, F_OK) != 0 && access(from, F_OK) == 0)
-        (void)rename(from, to); /* what cannot be renamed is made anew */
+    if (pair_is_interrupted(c, file))
+        (void)rename(from, to); /* the next holder of the lock tries again */
 }
 
 int certificate_life(const struct cluster *c, const char *file, struct life *ret, struct err *reterr)

@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -18,14 +19,29 @@
 
 static int64_t due_s(const struct life *l) { return l->since_s + (l->until_s - l->since_s) / 3 * 2; }
 
+/* All that is here: the authorities that it has, and what they signed. */
+static size_t files_of(const struct cluster *c, struct leaf leaves[LEAVES_MAX], const char *ret[LEAVES_MAX + 3])
+{
+    static const char *const authorities[] = {"ca", "store-ca", "front-proxy-ca"};
+    size_t n = 0;
+    for (size_t i = 0; i < (c->masters > 0 ? ARRAY_LEN(authorities) : c->witness ? 2 : 1); i++)
+        ret[n++] = authorities[i];
+    for (size_t i = 0, count = leaves_of(c, leaves); i < count; i++)
+        ret[n++] = leaves[i].file;
+    return n;
+}
+
 int64_t renewal_due_s(const struct cluster *c)
 {
     struct leaf leaves[LEAVES_MAX];
     const int64_t now_s = time(NULL);
+    const char *files[LEAVES_MAX + 3];
     int64_t first_s = now_s + LOOK_AGAIN_S;
+    for (size_t i = 0, count = files_of(c, leaves, files); i < count; i++)
+        if (pair_is_interrupted(c, files[i]))
+            return now_s;
     for (size_t i = 0, count = leaves_of(c, leaves); i < count; i++) {
         struct life life;
-        pair_finish(c, leaves[i].file);
         const bool good = certificate_life(c, leaves[i].file, &life, NULL) == 0 &&
                           (c->masters == 0 || leaf_is_current(c, &leaves[i])); /* a node cannot sign it itself */
         first_s = MIN(first_s, good ? due_s(&life) : now_s);
@@ -59,12 +75,33 @@ static int ask(const struct cluster *c, const struct leaf *l, struct err *reterr
 
 int certificates_lock(const struct cluster *c, struct err *reterr)
 {
+    struct leaf leaves[LEAVES_MAX];
+    const char *files[LEAVES_MAX + 3];
     char *path = mem_printf("%s/pki", c->folder);
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0 || flock(fd, LOCK_EX) != 0)
+    if (fd < 0 || flock(fd, LOCK_EX) != 0) {
         (void)err_set_errno(reterr, errno, "lock %s", path);
+        if (fd >= 0)
+            (void)close(fd);
+        fd = -1;
+    }
+    for (size_t i = 0, count = files_of(c, leaves, files); fd >= 0 && i < count; i++)
+        pair_finish(c, files[i]);
     mem_free(path);
     return fd;
+}
+
+/* True if a process died after it had renewed the administrator's certificate. */
+static bool kubeconfig_is_stale(const struct cluster *c)
+{
+    struct stat certificate, kubeconfig;
+    char *certificate_path = mem_printf("%s/pki/admin.crt", c->folder);
+    char *kubeconfig_path = mem_printf("%s/admin.kubeconfig", c->folder);
+    const bool is = stat(certificate_path, &certificate) == 0 && stat(kubeconfig_path, &kubeconfig) == 0 &&
+                    kubeconfig.st_mtime < certificate.st_mtime;
+    mem_free(certificate_path);
+    mem_free(kubeconfig_path);
+    return is;
 }
 
 int renewal_run(const struct cluster *c, struct err *reterr)
@@ -98,7 +135,7 @@ int certificates_renew(const struct cluster *c, bool exchanged, struct err *rete
         (void)fprintf(stderr, "certificate %s is renewed: valid until %s\n", l->file, until);
         admin |= strcmp(l->file, "admin") == 0;
     }
-    return rv == 0 && admin ? kubeconfig_make(c, reterr) : rv;
+    return rv == 0 && (admin || kubeconfig_is_stale(c)) ? kubeconfig_make(c, reterr) : rv;
 }
 
 /* --- for people --- */
@@ -126,18 +163,6 @@ static void life_print(const struct cluster *c, const char *file, struct buf *ou
                    left_s <= 0 ? "  HAS ENDED"
                    : late      ? "  ENDS SOON"
                                : "");
-}
-
-/* All that is here: the authorities that it has, and what they signed. */
-static size_t files_of(const struct cluster *c, struct leaf leaves[LEAVES_MAX], const char *ret[LEAVES_MAX + 3])
-{
-    static const char *const authorities[] = {"ca", "store-ca", "front-proxy-ca"};
-    size_t n = 0;
-    for (size_t i = 0; i < (c->masters > 0 ? ARRAY_LEN(authorities) : c->witness ? 2 : 1); i++)
-        ret[n++] = authorities[i];
-    for (size_t i = 0, count = leaves_of(c, leaves); i < count; i++)
-        ret[n++] = leaves[i].file;
-    return n;
 }
 
 void certificates_each(const struct cluster *c, void (*see)(void *arg, const char *file, int64_t until_s), void *arg)
