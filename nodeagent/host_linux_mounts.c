@@ -69,8 +69,8 @@ static int holder_start(const char *file, const char *root, struct err *reterr)
         for (int fd = 0; fd < 3 && null_fd >= 0; fd++)
             (void)dup2(null_fd, fd);
         (void)setsid();
-        (void)chdir("/");
-        (void)execl(self, self, HOLDER, root, NULL);
+        if (chdir("/") == 0)
+            (void)execl(self, self, HOLDER, root, NULL);
         _exit(127);
     }
     if (pid < 0)
