@@ -354,7 +354,8 @@ static const struct field fields_pod[] = {
     {.name = NULL},
 };
 static const struct type type_pod = {
-    .name = "Pod", .doc = "Containers that run together on one node.", .fields = fields_pod, .fill = fill_pod, .begin = begin_pod};
+    .name = "Pod", .doc = "Containers that run together on one node.", .fields = fields_pod, .fill = fill_pod, .begin = begin_pod,
+    .check = check_pod_annotations};
 
 static const struct column columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique within its namespace."},

@@ -43,6 +43,13 @@ void check_spreads(struct check *c, const struct json *v);
 /* rules_pod_update.c */
 void check_pod_update(struct check *c, const struct json *object, const struct json *old);
 
+/* rules_pod_annotations.c */
+void check_pod_annotations(struct check *c, const struct json *pod);
+void check_template_annotations(struct check *c, const struct json *template);
+
+/* rules_pod_os.c */
+void check_pod_os(struct check *c, const struct json *spec);
+
 /* rules_volumes.c */
 void check_absolute_path(struct check *c, const struct json *v);
 void check_disk_partition(struct check *c, const struct json *v);

@@ -1081,7 +1081,7 @@ static const struct field fields_ephemeral_container_common[] = {
      .proto = 13,
      .fallback = "\"/dev/termination-log\"",
      .doc = "File in which it leaves its last words."},
-    {.name = "imagePullPolicy", .type = FIELD_STRING, .proto = 14, .doc = "Always, IfNotPresent or Never."},
+    {.name = "imagePullPolicy", .type = FIELD_STRING, .proto = 14, .one_of = pull_policies, .doc = "Always, IfNotPresent or Never."},
     {.name = "securityContext",
      .type = FIELD_OBJECT,
      .object = &type_security_context,
@@ -1103,6 +1103,7 @@ static const struct field fields_ephemeral_container_common[] = {
      .type = FIELD_STRING,
      .proto = 20,
      .fallback = "\"File\"",
+     .one_of = message_policies,
      .doc = "Where last words are: File or FallbackToLogsOnError."},
     {.name = "volumeDevices",
      .type = FIELD_OBJECT,
@@ -1134,6 +1135,7 @@ static const struct type type_ephemeral_container_common = {
     .doc = "A container that is added to a running pod to look into it.",
     .fields = fields_ephemeral_container_common,
     .fill = fill_container,
+    .check = check_container,
 };
 
 static const struct field fields_ephemeral_container[] = {
@@ -1464,4 +1466,5 @@ static const struct field fields_pod_template_spec[] = {
     {.name = NULL},
 };
 const struct type type_pod_template_spec = {
-    .name = "PodTemplateSpec", .doc = "What pods look like that are made from it.", .fields = fields_pod_template_spec};
+    .name = "PodTemplateSpec", .doc = "What pods look like that are made from it.", .fields = fields_pod_template_spec,
+    .check = check_template_annotations};

@@ -113,6 +113,50 @@ static void check_role(struct check *c, const struct json *container, bool init)
                           "may not be set for init containers without restartPolicy=Always");
 }
 
+#define NOT_EPHEMERAL "cannot be set for an Ephemeral Container"
+
+/* Nothing may depend on an ephemeral container. A subPath is a bind mount that would stay until the pod is gone. */
+static void check_ephemeral_fields(struct check *c, const struct json *container)
+{
+    static const char *const fields[] = {"ports",          "resources",    "resizePolicy", "livenessProbe",
+                                         "readinessProbe", "startupProbe", "lifecycle"};
+    static const char *const sub_paths[] = {"subPath", "subPathExpr"};
+    for (size_t k = 0; k < ARRAY_LEN(fields); k++) {
+        const struct json *v = json_get(container, fields[k]);
+        if (v != NULL && (strcmp(fields[k], "resources") != 0 || json_size(v) > 0))
+            check_fail_at(c, fields[k], CHECK_FORBIDDEN, NULL, NOT_EPHEMERAL);
+    }
+    struct json_iterator m = json_iterate(json_get(container, "volumeMounts"));
+    while (json_next(&m)) {
+        const size_t mark = check_enter(c, "volumeMounts");
+        (void)check_enter_index(c, m.position - 1); /* left with `mark` */
+        for (size_t k = 0; k < ARRAY_LEN(sub_paths); k++)
+            if (json_string_at(m.value, sub_paths[k]).size > 0)
+                check_fail_at(c, sub_paths[k], CHECK_FORBIDDEN, NULL, NOT_EPHEMERAL);
+        check_leave(c, mark);
+    }
+}
+
+/* `others`: the names of the containers and init containers. */
+static void check_ephemeral_containers(struct check *c, const struct json *v, const struct map *volumes,
+                                       const struct map *others)
+{
+    struct json_iterator i = json_iterate(json_get(v, "ephemeralContainers"));
+    while (json_next(&i)) {
+        const struct json *name = json_get(i.value, "name"), *target = json_get(i.value, "targetContainerName");
+        const size_t mark = check_enter(c, "ephemeralContainers");
+        (void)check_enter_index(c, i.position - 1); /* left with `mark` */
+        check_mounts(c, i.value, volumes);
+        check_devices(c, i.value, volumes);
+        if (json_string(name).size > 0 && map_get(others, json_string(name)) != NULL)
+            check_fail_at(c, "name", CHECK_DUPLICATE, name, "%s", "");
+        if (json_string(target).size > 0 && map_get(others, json_string(target)) == NULL)
+            check_fail_at(c, "targetContainerName", CHECK_NOT_FOUND, target, "%s", "");
+        check_ephemeral_fields(c, i.value);
+        check_leave(c, mark);
+    }
+}
+
 static void check_containers(struct check *c, const struct json *v, const struct map *volumes)
 {
     static const char *const lists[] = {"containers", "initContainers"};
@@ -135,6 +179,7 @@ static void check_containers(struct check *c, const struct json *v, const struct
         }
         check_leave(c, list);
     }
+    check_ephemeral_containers(c, v, volumes, &names);
     map_release(&names);
 }
 
@@ -174,6 +219,7 @@ void check_pod_spec(struct check *c, const struct json *v)
     map_release(&volumes);
     check_pod_ports(c, v);
     check_pod_dns(c, v);
+    check_pod_os(c, v);
     if (json_bool_at(v, "shareProcessNamespace", false) && json_bool_at(v, "hostPID", false))
         check_fail_at(c, "securityContext.shareProcessNamespace", CHECK_INVALID, json_get(v, "shareProcessNamespace"),
                       "ShareProcessNamespace and HostPID cannot both be enabled");

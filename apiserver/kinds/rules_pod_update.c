@@ -4,6 +4,7 @@
 
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/lookup.h"
+#include "apiserver/kinds/kinds.h"
 #include "apiserver/kinds/pod_rules.h"
 #include "apiserver/kinds/types.h"
 
@@ -156,6 +157,7 @@ static bool keeps_containers(struct check *c, const struct json *object, const s
 void check_pod_update(struct check *c, const struct json *object, const struct json *old)
 {
     const struct json *spec = json_get(object, "spec"), *was = json_get(old, "spec");
+    check_pod_annotation_changes(c, object, old);
     if (!keeps_containers(c, object, old))
         return;
     check_pod_deadline(c, spec, was);

@@ -153,6 +153,8 @@ void subresource_check(const struct verb_facts *v, struct check *c, const struct
     const struct part *p = part_of(v);
     if (p != NULL && p->check != NULL)
         p->check(c, o, old);
+    if (v->kind == &kind_pod && p != NULL && p->metadata != METADATA_OLD)
+        check_pod_annotation_changes(c, o, old);
 }
 
 bool subresource_counts(const struct verb_facts *v)
@@ -220,6 +222,9 @@ int verb_bind(const struct verb_facts *v, struct json_doc *d, const struct json 
     if (json_size(annotations) > 0)
         json_set(d, json_ensure_object(d, o, "metadata"), "annotations",
                  patch_merge(d, json_at(o, "metadata.annotations"), annotations));
+    check_pod_annotation_changes(&f->check, o, old); /* Kubernetes omits this, but the effect on a node is the same */
+    if (f->check.count > 0)
+        return failure_invalid(f, &kind_binding, v->name);
     set_scheduled(v, d, o);
     return verb_store(v, d, o, old, ret, f);
 }

@@ -495,6 +495,155 @@ static void test_templates(void **state)
               rows, ARRAY_LEN(rows));
 }
 
+/* The responses below are those of kube-apiserver 1.34. */
+#define POD_P "PATCH /api/v1/namespaces/default/pods/p"
+#define MIRROR "kubernetes.io/config.mirror"
+#define ARMOR "container.apparmor.security.beta.kubernetes.io/"
+#define NOTE(key) "metadata.annotations[" key "]"
+
+static void create_pod(struct fixture *f, const char *annotations)
+{
+    struct buf body =
+        filled("{'metadata':{'name':'p','annotations':{@}},'spec':{'nodeName':'n','volumes':[{'name':'v',"
+               "'emptyDir':{}}],'initContainers':[{'name':'i','image':'i'}],'containers':[{'name':'c','image':'i'}]}}",
+               annotations);
+    assert_int_equal(ask(f, PODS, body.data, NULL, NULL), 201);
+    buf_release(&body);
+}
+
+static void test_ephemeral_containers(void **state)
+{
+#define E "spec.ephemeralContainers[0]."
+#define NOT_HERE "cannot be set for an Ephemeral Container"
+#define NAMED "'name':'e','image':'i',"
+    static const struct rule_row rows[] = {
+        {"'name':'c','image':'i'", "Duplicate", E "name", "Duplicate value: \"c\""},
+        {"'name':'i','image':'i'", "Duplicate", E "name", "Duplicate value: \"i\""},
+        {"'name':'e'", "Required", E "image", "Required value"},
+        {"'name':'e','image':' i'", "Invalid", E "image", "must not have leading or trailing whitespace"},
+        {NAMED "'targetContainerName':'x'", "NotFound", E "targetContainerName", "Not found: \"x\""},
+        {NAMED "'targetContainerName':'e'", "NotFound", E "targetContainerName", "Not found: \"e\""},
+        {NAMED "'targetContainerName':'i','resources':{},'volumeMounts':[{'name':'v','mountPath':'/a'}]", NULL, NULL,
+         NULL},
+        {NAMED "'volumeMounts':[{'name':'v','mountPath':'/a','subPath':'a'}]", "Forbidden", E "volumeMounts[0].subPath",
+         NOT_HERE},
+        {NAMED "'volumeMounts':[{'name':'v','mountPath':'/a','subPathExpr':'a'}]", "Forbidden",
+         E "volumeMounts[0].subPathExpr", NOT_HERE},
+        {NAMED "'volumeMounts':[{'name':'x','mountPath':'/a'}]", "NotFound", E "volumeMounts[0].name",
+         "Not found: \"x\""},
+        {NAMED "'volumeDevices':[{'name':'x','devicePath':'/a'}]", "NotFound", E "volumeDevices[0].name",
+         "Not found: \"x\""},
+        {NAMED "'ports':[{'containerPort':1}]", "Forbidden", E "ports", NOT_HERE},
+        {NAMED "'livenessProbe':{'exec':{'command':['a']}}", "Forbidden", E "livenessProbe", NOT_HERE},
+        {NAMED "'startupProbe':{'exec':{'command':['a']}}", "Forbidden", E "startupProbe", NOT_HERE},
+        {NAMED "'resources':{'limits':{'cpu':'1'}}", "Forbidden", E "resources", NOT_HERE},
+        {NAMED "'lifecycle':{}", "Forbidden", E "lifecycle", NOT_HERE},
+        {NAMED "'resizePolicy':[{'resourceName':'cpu','restartPolicy':'NotRequired'}]", "Forbidden", E "resizePolicy",
+         NOT_HERE},
+        {NAMED "'imagePullPolicy':'x'", "NotSupported", E "imagePullPolicy", "\"Always\", \"IfNotPresent\", \"Never\""},
+        {NAMED "'terminationMessagePolicy':'x'", "NotSupported", E "terminationMessagePolicy",
+         "Unsupported value: \"x\""},
+    };
+    create_pod(*state, "");
+    rules_run(*state, POD_P "/ephemeralcontainers", "{'spec':{'ephemeralContainers':[{@}]}}", rows, ARRAY_LEN(rows));
+}
+
+static void test_annotations_at_creation(void **state)
+{
+    static const struct rule_row rows[] = {
+        {"'" MIRROR "':''", "Invalid", NOTE(MIRROR), "must set spec.nodeName if mirror pod annotation is set"},
+        {"'" ARMOR "x':'unconfined'", "Invalid", NOTE(ARMOR "x"), "Invalid value: \"x\": container not found"},
+        {"'" ARMOR "c':'zork'", "Invalid", NOTE(ARMOR "c"), "invalid AppArmor profile name: \"zork\""},
+        {"'" ARMOR "c':''", NULL, NULL, NULL},
+    };
+    static const struct rule_row template = {"'" MIRROR "':'x'", "Invalid", "template.annotations[" MIRROR "]",
+                                             "must set spec.nodeName"};
+    rules_run(*state, PODS,
+              "{'metadata':{'name':'p','annotations':{@}},'spec':{'containers':[{'name':'c','image':'i'}]}}", rows,
+              ARRAY_LEN(rows));
+    rules_run(*state, "POST /api/v1/namespaces/default/podtemplates",
+              "{'metadata':{'name':'t'},'template':{'metadata':{'annotations':{@}},'spec':{'containers':[{'name':'c','"
+              "image':'i'}]}}}",
+              &template, 1);
+}
+
+static void change_annotations(struct fixture *f, const struct rule_row *rows, size_t n)
+{
+    rules_run(f, POD_P, "{'metadata':{'annotations':{@}}}", rows, n);
+    rules_run(f, POD_P "/status", "{'metadata':{'annotations':{@}}}", rows, n);
+}
+
+static void test_annotations_cannot_be_added(void **state)
+{
+    static const struct rule_row rows[] = {
+        {"'" MIRROR "':'x'", "Forbidden", NOTE(MIRROR), "may not add mirror pod annotation"},
+        {"'" ARMOR "i':'unconfined'", "Forbidden", NOTE(ARMOR "i"), "may not add AppArmor annotations"},
+        {"'a':'b'", NULL, NULL, NULL},
+    };
+    create_pod(*state, "");
+    change_annotations(*state, rows, ARRAY_LEN(rows));
+    /* Kubernetes accepts this Binding. */
+    assert_int_equal(ask(*state, PODS,
+                         "{\"metadata\":{\"name\":\"b\"},\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}",
+                         NULL, NULL),
+                     201);
+    assert_int_equal(ask(*state, PODS "/b/binding",
+                         "{\"metadata\":{\"name\":\"b\",\"annotations\":{\"" MIRROR
+                         "\":\"x\"}},\"target\":{\"name\":\"n\"}}",
+                         NULL, NULL),
+                     422);
+}
+
+static void test_annotations_cannot_change(void **state)
+{
+    static const struct rule_row rows[] = {
+        {"'" MIRROR "':'y'", "Forbidden", NOTE(MIRROR), "may not remove or update mirror pod annotation"},
+        {"'" MIRROR "':null", "Forbidden", NOTE(MIRROR), "may not remove or update mirror pod annotation"},
+        {"'" ARMOR "c':'unconfined'", "Forbidden", NOTE(ARMOR "c"), "may not remove or update AppArmor annotations"},
+        {"'" ARMOR "c':null", "Forbidden", NOTE(ARMOR "c"), "may not remove or update AppArmor annotations"},
+        {"'a':'b'", NULL, NULL, NULL},
+    };
+    create_pod(*state, "'" MIRROR "':'x','" ARMOR "c':'runtime/default'");
+    change_annotations(*state, rows, ARRAY_LEN(rows));
+}
+
+static void test_operating_systems(void **state)
+{
+#define WINDOWS "'os':{'name':'windows'},"
+#define WITH(context) "'containers':[{'name':'c','image':'i','securityContext':{" context "}}]"
+#define NOT_WINDOWS "cannot be set for a windows pod"
+    static const struct rule_row rows[] = {
+        {WINDOWS WITH("'capabilities':{'add':['SYS_ADMIN']}"), "Forbidden", C "securityContext.capabilities",
+         NOT_WINDOWS},
+        {WINDOWS WITH("'privileged':false"), "Forbidden", C "securityContext.privileged", NOT_WINDOWS},
+        {WINDOWS WITH("'seccompProfile':{'type':'Unconfined'}"), "Forbidden", C "securityContext.seccompProfile",
+         NOT_WINDOWS},
+        {WINDOWS "'hostPID':true," WITH(""), "Forbidden", "spec.hostPID", NOT_WINDOWS},
+        {WINDOWS "'securityContext':{'runAsUser':0}," WITH(""), "Forbidden", "spec.securityContext.runAsUser",
+         NOT_WINDOWS},
+        {WINDOWS "'hostPID':false," WITH("'runAsNonRoot':true,'windowsOptions':{}"), NULL, NULL, NULL},
+        {"'os':{'name':'linux'}," WITH("'windowsOptions':{}"), "Forbidden", C "securityContext.windowsOptions",
+         "windows options cannot be set for a linux pod"},
+    };
+    rules_run(*state, PODS, "{'metadata':{'name':'p'},'spec':{@}}", rows, ARRAY_LEN(rows));
+}
+
+/* A grace period of any length ends in the future, and a shorter one still counts from the first deletion. */
+static void test_huge_grace_period(void **state)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *pod = NULL;
+    create_pod(*state, "");
+    assert_int_equal(ask(*state, "DELETE /api/v1/namespaces/default/pods/p",
+                         "{\"gracePeriodSeconds\":9223372036854775807}", d, &pod),
+                     200);
+    assert_true(slice_has_prefix(json_string_at(pod, "metadata.deletionTimestamp"), SLICE("2318-")));
+    assert_int_equal(ask(*state, "DELETE /api/v1/namespaces/default/pods/p", "{\"gracePeriodSeconds\":3600}", d, &pod),
+                     200);
+    assert_true(slice_has_prefix(json_string_at(pod, "metadata.deletionTimestamp"), SLICE("2025-11-21T01:00:")));
+    json_doc_free(d);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -502,6 +651,12 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_specs, setup, teardown),
         cmocka_unit_test_setup_teardown(test_volumes, setup, teardown),
         cmocka_unit_test_setup_teardown(test_templates, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_ephemeral_containers, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_annotations_at_creation, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_annotations_cannot_be_added, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_annotations_cannot_change, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_operating_systems, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_huge_grace_period, setup, teardown),
     };
     return RUN_TESTS(tests);
 }
