@@ -128,6 +128,163 @@ struct json_doc *json_doc_new_in(struct mem_pool *pool)
     return d;
 }
 
+/* --- the index of a large object ---
+ *
+ * The library's values have no space for an index, so the first key carries it: the key's bytes are moved behind a pointer
+ * to the index, and a reserved bit of its tag says so. The table is filled by the first lookup. */
+
+#define UNINDEXED_MEMBERS_MAX 48
+#define KEY_HAS_INDEX ((uint64_t)0x80)
+_Static_assert((KEY_HAS_INDEX & YYJSON_RESERVED_MASK) == KEY_HAS_INDEX, "the library ignores the bit");
+
+struct slot {
+    yyjson_mut_val *key;    /* NULL: free */
+    yyjson_mut_val *before; /* the key before it in the ring; not kept up to date for the first key */
+};
+
+struct member_index {
+    struct json_doc *doc;
+    struct slot *slots;
+    size_t capacity; /* a power of two, at least twice the number of members while `filled` */
+    bool filled;
+    bool repeats; /* a key occurs twice; the table has the first */
+};
+
+static size_t length(const yyjson_mut_val *v) { return unsafe_yyjson_get_len((void *)(uintptr_t)v); }
+static struct slice key_text(const yyjson_mut_val *key) { return slice_of(key->uni.str, length(key)); }
+static yyjson_mut_val *next_key(const yyjson_mut_val *key) { return key->next->next; }
+static yyjson_mut_val *first_key(const yyjson_mut_val *object) { return next_key(object->uni.ptr); }
+
+/* NULL: the object is small. */
+static struct member_index *index_of(const yyjson_mut_val *object)
+{
+    struct member_index *x = NULL;
+    if (length(object) > UNINDEXED_MEMBERS_MAX && (first_key(object)->tag & KEY_HAS_INDEX) != 0)
+        memcpy(&x, first_key(object)->uni.str - sizeof(void *), sizeof(void *));
+    return x;
+}
+
+static void index_attach(struct member_index *x, yyjson_mut_val *key)
+{
+    char *bytes = json_doc_alloc(x->doc, sizeof(void *) + length(key) + 1);
+    memcpy(bytes, &x, sizeof(void *));
+    key->uni.str = memcpy(bytes + sizeof(void *), key->uni.str, length(key));
+    key->tag |= KEY_HAS_INDEX;
+}
+
+static void index_if_large(struct json_doc *d, yyjson_mut_val *v)
+{
+    if (length(v) <= UNINDEXED_MEMBERS_MAX || !unsafe_yyjson_is_obj(v))
+        return;
+    struct member_index *x = json_doc_alloc(d, sizeof *x);
+    x->doc = d;
+    index_attach(x, first_key(v));
+}
+
+static size_t home_slot(const struct member_index *x, struct slice key)
+{
+    const uint64_t hash = hash_bytes(key);
+    return (size_t)(hash ^ hash >> 32) & (x->capacity - 1);
+}
+
+/* The slot that has the key, or the free one where it would go. */
+static struct slot *slot_of(const struct member_index *x, struct slice key)
+{
+    size_t at = home_slot(x, key);
+    while (x->slots[at].key != NULL && !slice_equal(key_text(x->slots[at].key), key))
+        at = (at + 1) & (x->capacity - 1);
+    return &x->slots[at];
+}
+
+static void index_put(struct member_index *x, yyjson_mut_val *key, yyjson_mut_val *before)
+{
+    struct slot *s = slot_of(x, key_text(key));
+    if (s->key == NULL)
+        *s = (struct slot){key, before};
+    else
+        x->repeats = true;
+}
+
+static void index_fill(struct member_index *x, const yyjson_mut_val *object)
+{
+    if (x->capacity < 2 * length(object)) {
+        for (x->capacity = 1; x->capacity < 3 * length(object);)
+            x->capacity *= 2;
+        x->slots = take(x->doc, x->capacity * sizeof *x->slots);
+    }
+    memset(x->slots, 0, x->capacity * sizeof *x->slots);
+    x->filled = true;
+    x->repeats = false;
+    yyjson_mut_val *before = object->uni.ptr;
+    for (size_t n = length(object); n > 0; n--, before = next_key(before))
+        index_put(x, next_key(before), before);
+}
+
+static struct slot *index_find(struct member_index *x, const yyjson_mut_val *object, struct slice key)
+{
+    if (!x->filled)
+        index_fill(x, object);
+    return slot_of(x, key);
+}
+
+/* Linear probing: later keys that could not take the slot move back into it. */
+static void index_free_slot(struct member_index *x, struct slot *s)
+{
+    const size_t mask = x->capacity - 1;
+    size_t hole = (size_t)(s - x->slots);
+    for (size_t at = (hole + 1) & mask; x->slots[at].key != NULL; at = (at + 1) & mask)
+        if (((at - home_slot(x, key_text(x->slots[at].key))) & mask) >= ((at - hole) & mask)) {
+            x->slots[hole] = x->slots[at];
+            hole = at;
+        }
+    x->slots[hole].key = NULL;
+}
+
+static void add_member(struct json_doc *d, yyjson_mut_val *object, yyjson_mut_val *key, yyjson_mut_val *value)
+{
+    struct member_index *x = index_of(object);
+    yyjson_mut_val *before = object->uni.ptr;
+    yyjson_mut_obj_add(object, key, value);
+    if (x == NULL)
+        index_if_large(d, object);
+    else if (x->filled && x->capacity >= 2 * length(object))
+        index_put(x, key, before);
+    else
+        x->filled = false;
+}
+
+/* Removes the member that follows the key `before`. */
+static void remove_member(yyjson_mut_val *object, yyjson_mut_val *before)
+{
+    struct member_index *x = index_of(object);
+    yyjson_mut_val *key = next_key(before), *after = next_key(key);
+    const bool was_first = before == object->uni.ptr;
+    before->next->next = after;
+    if (key == object->uni.ptr)
+        object->uni.ptr = before;
+    unsafe_yyjson_set_len(object, length(object) - 1);
+    if (x == NULL)
+        return;
+    if (was_first)
+        index_attach(x, after);
+    x->filled = x->filled && !x->repeats;
+    if (x->filled) {
+        index_free_slot(x, slot_of(x, key_text(key)));
+        slot_of(x, key_text(after))->before = before;
+    }
+}
+
+/* For a tree that the library has made. */
+static void index_tree(struct json_doc *d, struct json *v)
+{
+    struct json_iterator i = json_iterate(v);
+    index_if_large(d, val(v));
+    while (json_next(&i))
+        index_tree(d, i.value);
+}
+
+/* --- parsing --- */
+
 /* Nesting is bounded, so that everything recursive over a value is bounded too. The parser itself does not recurse; its
  * values lie one behind the other, a container before what is in it. */
 static bool too_deep(yyjson_doc *parsed)
@@ -213,11 +370,13 @@ static struct json *adopt(struct json_doc *d, yyjson_doc *parsed)
     yyjson_mut_val *to = unsafe_yyjson_mut_val(doc(d), n);
     if (to == NULL)
         return made(NULL);
-    for (size_t i = 0; i < n; i++) {
+    for (size_t i = n; i-- > 0;) { /* backwards: an object's keys are complete before it is indexed */
         to[i].tag = from[i].tag;
         to[i].uni = from[i].uni;
-        if (unsafe_yyjson_is_ctn(&from[i]) && unsafe_yyjson_get_len(&from[i]) > 0)
-            link_children(&from[i], &to[i], unsafe_yyjson_get_len(&from[i]), unsafe_yyjson_is_obj(&from[i]));
+        if (!unsafe_yyjson_is_ctn(&from[i]) || unsafe_yyjson_get_len(&from[i]) == 0)
+            continue;
+        link_children(&from[i], &to[i], unsafe_yyjson_get_len(&from[i]), unsafe_yyjson_is_obj(&from[i]));
+        index_if_large(d, &to[i]);
     }
     return json(to);
 }
@@ -252,7 +411,9 @@ static void copy_path(struct json_doc *d, yyjson_val *from, struct slice path, s
     if (v == NULL)
         return;
     if (path.data == NULL) {
-        json_set_slice(d, to, key, made(yyjson_val_mut_copy(doc(d), v)));
+        struct json *copy = made(yyjson_val_mut_copy(doc(d), v));
+        index_tree(d, copy);
+        json_set_slice(d, to, key, copy);
         return;
     }
     inner = json_get_slice(to, key);
@@ -393,7 +554,13 @@ size_t json_size(const struct json *v)
 
 struct json *json_get_slice(const struct json *object, struct slice key)
 {
-    return json(yyjson_mut_obj_getn(val(object), key.data, key.size));
+    if (!yyjson_mut_is_obj(val(object)) || key.data == NULL)
+        return NULL;
+    struct member_index *x = index_of(val(object));
+    if (x == NULL)
+        return json(yyjson_mut_obj_getn(val(object), key.data, key.size));
+    const yyjson_mut_val *found = index_find(x, val(object), key)->key;
+    return found == NULL ? NULL : json(found->next);
 }
 
 struct json *json_at(const struct json *v, const char *path)
@@ -457,12 +624,10 @@ void json_iterator_remove(struct json_iterator *i)
         i->position = it.idx;
         return;
     }
-    yyjson_mut_obj_iter it = {i->position, i->limit, i->current, i->previous, val(i->container)};
-    yyjson_mut_obj_iter_remove(&it);
-    i->current = it.cur;
-    i->previous = it.pre;
-    i->limit = it.max;
-    i->position = it.idx;
+    remove_member(val(i->container), i->previous);
+    i->current = i->previous;
+    i->limit--;
+    i->position--;
 }
 
 struct json *json_element(const struct json *array, size_t index)
@@ -561,18 +726,19 @@ struct json *json_new_string(struct json_doc *d, struct slice v)
 
 struct json *json_new_str(struct json_doc *d, const char *v) { return json_new_string(d, slice_str(v)); }
 
-struct json *json_copy(struct json_doc *d, const struct json *v)
-{
-    return v == NULL ? NULL : made(yyjson_mut_val_mut_copy(doc(d), val(v)));
-}
-
-static yyjson_mut_val *share(struct json_doc *d, yyjson_mut_val *v)
+/* `whole`: strings are copied, too. */
+static yyjson_mut_val *duplicate(struct json_doc *d, yyjson_mut_val *v, bool whole)
 {
     yyjson_mut_val *copy = unsafe_yyjson_mut_val(doc(d), 1);
     if (copy == NULL)
         return val(made(NULL));
-    copy->tag = v->tag;
+    copy->tag = v->tag & ~KEY_HAS_INDEX;
     copy->uni = v->uni;
+    if (whole && (unsafe_yyjson_is_str(v) || unsafe_yyjson_is_raw(v))) {
+        copy->uni.str = unsafe_yyjson_mut_strncpy(doc(d), v->uni.str, length(v));
+        if (copy->uni.str == NULL)
+            PANIC("out of memory for a JSON string");
+    }
     if (!unsafe_yyjson_is_ctn(v) || unsafe_yyjson_get_len(v) == 0)
         return copy;
     /* A ring that `uni.ptr` ends: of keys and values in an object. */
@@ -580,7 +746,7 @@ static yyjson_mut_val *share(struct json_doc *d, yyjson_mut_val *v)
     yyjson_mut_val *last = v->uni.ptr, *end = unsafe_yyjson_is_obj(v) ? last->next : last, *made_last = NULL;
     yyjson_mut_val *at = end->next, *first = NULL, *made_key = NULL;
     for (size_t i = 0; i < n; i++, at = at->next) {
-        yyjson_mut_val *one = share(d, at);
+        yyjson_mut_val *one = duplicate(d, at, whole);
         if (first == NULL)
             first = one;
         else
@@ -591,10 +757,12 @@ static yyjson_mut_val *share(struct json_doc *d, yyjson_mut_val *v)
     }
     made_last->next = first;
     copy->uni.ptr = unsafe_yyjson_is_obj(v) ? made_key : made_last;
+    index_if_large(d, copy);
     return copy;
 }
 
-struct json *json_share(struct json_doc *d, const struct json *v) { return v == NULL ? NULL : json(share(d, val(v))); }
+struct json *json_copy(struct json_doc *d, const struct json *v) { return v == NULL ? NULL : json(duplicate(d, val(v), true)); }
+struct json *json_share(struct json_doc *d, const struct json *v) { return v == NULL ? NULL : json(duplicate(d, val(v), false)); }
 
 struct json *json_alias(struct json_doc *d, const struct json *v)
 {
@@ -608,18 +776,20 @@ void json_set_slice(struct json_doc *d, struct json *object, struct slice key, s
 {
     ASSERT(json_type(object) == JSON_OBJECT);
     ASSERT(value != NULL);
-    yyjson_mut_val *name = val(json_new_string(d, key));
-    if (json_get_slice(object, key) != NULL)
-        yyjson_mut_obj_replace(val(object), name, val(value));
-    else
-        yyjson_mut_obj_add(val(object), name, val(value));
+    yyjson_mut_val *old = val(json_get_slice(object, key));
+    if (old == NULL) {
+        add_member(d, val(object), val(json_new_string(d, key)), val(value));
+        return;
+    }
+    old->tag = val(value)->tag;
+    old->uni = val(value)->uni;
 }
 
 void json_add_slice(struct json_doc *d, struct json *object, struct slice key, struct json *value)
 {
     ASSERT(json_type(object) == JSON_OBJECT);
     ASSERT(value != NULL);
-    yyjson_mut_obj_add(val(object), val(json_new_string(d, key)), val(value));
+    add_member(d, val(object), val(json_new_string(d, key)), val(value));
 }
 
 void json_set(struct json_doc *d, struct json *object, const char *key, struct json *value)
@@ -631,7 +801,7 @@ void json_add_named(struct json_doc *d, struct json *object, const char *key, si
 {
     ASSERT(json_type(object) == JSON_OBJECT);
     ASSERT(value != NULL);
-    yyjson_mut_obj_add(val(object), val(made(yyjson_mut_strn(doc(d), key, size))), val(value));
+    add_member(d, val(object), val(made(yyjson_mut_strn(doc(d), key, size))), val(value));
 }
 
 void json_set_str(struct json_doc *d, struct json *object, const char *key, const char *value)
@@ -672,7 +842,20 @@ struct json *json_ensure_object(struct json_doc *d, struct json *object, const c
 
 bool json_remove_slice(struct json *object, struct slice key)
 {
-    return yyjson_mut_obj_remove_keyn(val(object), key.data, key.size) != NULL;
+    const size_t size = json_size(object);
+    if (json_get_slice(object, key) == NULL)
+        return false;
+    struct member_index *x = index_of(val(object));
+    if (x != NULL && !x->repeats) {
+        const struct slot *s = slot_of(x, key);
+        remove_member(val(object), s->key == first_key(val(object)) ? val(object)->uni.ptr : s->before);
+        return true;
+    }
+    struct json_iterator i = json_iterate(object);
+    while (json_next(&i))
+        if (slice_equal(i.key, key))
+            json_iterator_remove(&i);
+    return json_size(object) < size;
 }
 
 bool json_remove(struct json *object, const char *key) { return json_remove_slice(object, slice_str(key)); }
@@ -717,33 +900,15 @@ static bool arrays_equal(const struct json *a, const struct json *b)
     return true;
 }
 
-#define LINEAR_MEMBERS_MAX 32 /* of more, an index is made before many are looked up */
-
-/* The first value of every key. */
-static void index_members(const struct json *object, struct map *ret)
-{
-    struct json_iterator i = json_iterate(object);
-    while (json_next(&i))
-        if (map_get(ret, i.key) == NULL)
-            (void)map_put(ret, i.key, i.value);
-}
-
 static bool objects_equal(const struct json *a, const struct json *b)
 {
     struct json_iterator i = json_iterate(a), j = json_iterate(b);
-    struct map members = {0};
     bool level = true, equal = true; /* level: in one order so far, so nothing has to be looked up */
     while (equal && json_next(&i)) {
-        bool was = level;
         level = level && json_next(&j) && slice_equal(i.key, j.key);
-        if (was && !level && json_size(b) > LINEAR_MEMBERS_MAX)
-            index_members(b, &members);
-        const struct json *other = level              ? j.value
-                                   : members.size > 0 ? map_get(&members, i.key)
-                                                      : json_get_slice(b, i.key);
+        const struct json *other = level ? j.value : json_get_slice(b, i.key);
         equal = other != NULL && equal_values(i.value, other);
     }
-    map_release(&members);
     return equal;
 }
 
@@ -811,13 +976,11 @@ bool json_equal(const struct json *a, const struct json *b) { return json_same(a
 static bool repeated_key(const struct json *object, struct slice *ret)
 {
     struct json_iterator i = json_iterate(object);
-    struct map seen = {0};
-    bool indexed = json_size(object) > LINEAR_MEMBERS_MAX, found = false;
+    bool found = false;
     while (!found && json_next(&i)) {
-        found = indexed ? map_put(&seen, i.key, i.value) != NULL : json_get_slice(object, i.key) != i.value;
+        found = json_get_slice(object, i.key) != i.value;
         *ret = i.key;
     }
-    map_release(&seen);
     return found;
 }
 

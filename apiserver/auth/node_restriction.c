@@ -60,15 +60,12 @@ static bool label_allowed(struct slice key)
 static void forbidden_labels(const struct json *a, const struct json *b, bool both, struct buf *out)
 {
     struct json_iterator i = json_iterate(a);
-    struct members others;
-    members_init(&others, b);
     while (json_next(&i)) {
-        const struct json *other = members_get(&others, i.key);
+        const struct json *other = json_get_slice(b, i.key);
         bool touched = other == NULL || (both && !json_equal(i.value, other));
         if (touched && !label_allowed(i.key))
             buf_printf(out, "%s%.*s", out->size == 0 ? "" : ", ", SLICE_ARGS(i.key));
     }
-    members_release(&others);
 }
 
 static int check_node(struct api_request *r, struct slice node, const struct json *object, const struct json *old)

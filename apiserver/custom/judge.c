@@ -335,15 +335,15 @@ static void judge_items(const struct judge *j, const struct json *schema, const 
     buf_release(&key);
 }
 
-static void judge_required(struct check *c, const struct json *schema, const struct members *have)
+static void judge_required(struct check *c, const struct json *schema, const struct json *have)
 {
     struct json_iterator i = json_iterate(json_get(schema, "required"));
     while (json_next(&i))
-        if (members_get(have, json_string(i.value)) == NULL)
+        if (json_get_slice(have, json_string(i.value)) == NULL)
             check_fail_at(c, json_string(i.value).data, CHECK_REQUIRED, NULL, "%s", "");
     for (size_t k = 0; custom_embeds(schema) && k < 2; k++) {
         const char *name = k == 0 ? "apiVersion" : "kind";
-        if (json_string(members_get(have, slice_str(name))).size == 0)
+        if (json_string(json_get_slice(have, slice_str(name))).size == 0)
             check_fail_at(c, name, CHECK_REQUIRED, NULL, "must not be empty");
     }
 }
@@ -351,30 +351,25 @@ static void judge_required(struct check *c, const struct json *schema, const str
 static void judge_members(const struct judge *j, const struct json *schema, const struct json *v,
                           const struct json *old, bool root)
 {
-    struct members properties, before;
     const struct json *rest = custom_rest(schema);
     struct json_iterator i = json_iterate(v);
-    members_init(&properties, json_get(schema, "properties"));
-    members_init(&before, old);
+    const struct json *properties = json_get(schema, "properties");
     while (json_next(&i)) {
-        const struct json *property = members_get(&properties, i.key);
+        const struct json *property = json_get_slice(properties, i.key);
         const struct json *own = property != NULL ? property : rest;
         if (own == NULL || (root && custom_is_meta(i.key) && !slice_is(i.key, "metadata")))
             continue;
         char *name = mem_slice_dup(i.key);
         size_t mark = check_enter(j->c, name);
-        judge_value(j, own, i.value, members_get(&before, i.key), false);
+        judge_value(j, own, i.value, json_get_slice(old, i.key), false);
         check_leave(j->c, mark);
         mem_free(name);
     }
-    members_release(&properties);
-    members_release(&before);
 }
 
 /* What is to be said of the value itself. */
 static void judge_itself(const struct judge *j, const struct json *schema, const struct json *v)
 {
-    struct members have;
     judge_enum(j->c, json_get(schema, "enum"), v);
     switch (json_type(v)) {
     case JSON_NUMBER: judge_number(j->c, schema, v); break;
@@ -382,9 +377,7 @@ static void judge_itself(const struct judge *j, const struct json *schema, const
     case JSON_ARRAY: judge_size(j->c, schema, v, "maxItems", "minItems", "items"); break;
     case JSON_OBJECT:
         judge_size(j->c, schema, v, "maxProperties", "minProperties", "properties");
-        members_init(&have, v);
-        judge_required(j->c, schema, &have);
-        members_release(&have);
+        judge_required(j->c, schema, v);
         break;
     default: break;
     }

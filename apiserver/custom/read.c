@@ -71,9 +71,9 @@ static struct json *read_metadata(const struct reader *r, const struct json *v)
     return code == 0 ? made : json_share(r->d, v);
 }
 
-static bool member_how(const struct how *of, const struct members *properties, struct slice name, struct how *ret)
+static bool member_how(const struct how *of, const struct json *properties, struct slice name, struct how *ret)
 {
-    const struct json *property = members_get(properties, name);
+    const struct json *property = json_get_slice(properties, name);
     bool any = json_get(of->schema, "additionalProperties") != NULL;
     ret->schema = property != NULL ? property : custom_rest(of->schema);
     ret->keeps = property == NULL && !any; /* if it is kept, then whole */
@@ -83,23 +83,21 @@ static bool member_how(const struct how *of, const struct members *properties, s
 static struct json *read_object(struct reader *r, struct how how, const struct json *v)
 {
     struct member *members = mem_alloc((json_size(v) + 1) * sizeof *members);
-    struct members properties;
     struct json_iterator i = json_iterate(v);
     size_t n = 0;
-    members_init(&properties, json_get(how.schema, "properties"));
+    const struct json *properties = json_get(how.schema, "properties");
     while (json_next(&i)) {
         struct how inner;
         size_t mark = enter(r, i.key);
         if (custom_embeds(how.schema) && custom_is_meta(i.key))
             members[n++] = (struct member){i.key, slice_is(i.key, "metadata") ? read_metadata(r, i.value)
                                                                               : json_share(r->d, i.value)};
-        else if (member_how(&how, &properties, i.key, &inner))
+        else if (member_how(&how, properties, i.key, &inner))
             members[n++] = (struct member){i.key, read_value(r, inner, i.value)};
         else
             note_unknown(r);
         leave(r, mark);
     }
-    members_release(&properties);
     struct json *out = in_order(r->d, members, n);
     mem_free(members);
     return out;
@@ -196,20 +194,17 @@ static bool is_bare_null(const struct json *schema, const struct json *v)
 /* A null where none may be counts as missing. */
 static void default_properties(struct json_doc *d, const struct json *schema, struct json *v, bool root)
 {
-    struct members have;
     struct json_iterator i = json_iterate(json_get(schema, "properties"));
-    members_init(&have, v);
     struct member *changes = mem_alloc((json_size(json_get(schema, "properties")) + 1) * sizeof *changes);
     size_t n = 0;
     while (json_next(&i)) {
-        struct json *value = members_get(&have, i.key);
+        struct json *value = json_get_slice(v, i.key);
         const struct json *fallback = json_get(i.value, "default");
         if (root && custom_is_meta(i.key))
             continue;
         if (value == NULL ? fallback != NULL : is_bare_null(i.value, value))
             changes[n++] = (struct member){i.key, json_copy(d, fallback)};
     }
-    members_release(&have); /* it is about to change */
     for (size_t k = 0; k < n; k++) {
         if (changes[k].value == NULL)
             (void)json_remove_slice(v, changes[k].name); /* it is there */
@@ -222,12 +217,11 @@ static void default_properties(struct json_doc *d, const struct json *schema, st
 static void default_members(struct json_doc *d, const struct json *schema, struct json *v, bool root)
 {
     const struct json *rest = custom_rest(schema);
-    struct members properties;
     default_properties(d, schema, v, root);
-    members_init(&properties, json_get(schema, "properties"));
+    const struct json *properties = json_get(schema, "properties");
     struct json_iterator i = json_iterate(v);
     while (json_next(&i)) {
-        const struct json *property = members_get(&properties, i.key);
+        const struct json *property = json_get_slice(properties, i.key);
         if (root && custom_is_meta(i.key))
             continue;
         if (property == NULL && rest != NULL && is_bare_null(rest, i.value) && json_get(rest, "default") == NULL)
@@ -235,7 +229,6 @@ static void default_members(struct json_doc *d, const struct json *schema, struc
         else
             custom_default(d, property != NULL ? property : rest, i.value, false);
     }
-    members_release(&properties);
 }
 
 void custom_default(struct json_doc *d, const struct json *schema, struct json *v, bool root)

@@ -3,35 +3,12 @@
 #include "apiserver/fields/field_set.h"
 #include "apiserver/fields/lookup.h"
 
-void members_init(struct members *m, const struct json *object)
-{
-    struct json_iterator i = json_iterate(object);
-    *m = (struct members){.object = object};
-    while (json_size(object) > LOOKUP_FEW && json_next(&i))
-        if (map_get(&m->many, i.key) == NULL)
-            (void)map_put(&m->many, i.key, i.value); /* there was none */
-}
-
-struct json *members_get(const struct members *m, struct slice name)
-{
-    return m->many.size > 0 ? map_get(&m->many, name) : json_get_slice(m->object, name);
-}
-
-void members_release(struct members *m) { map_release(&m->many); }
-
 void members_fill(struct json_doc *d, struct json *to, const struct json *from)
 {
     struct json_iterator i = json_iterate(from);
-    struct members own;
-    struct json *missing = json_new_object(d);
-    members_init(&own, to);
     while (json_next(&i))
-        if (members_get(&own, i.key) == NULL)
-            json_add_slice(d, missing, i.key, json_copy(d, i.value));
-    members_release(&own);
-    i = json_iterate(missing);
-    while (json_next(&i))
-        json_add_slice(d, to, i.key, json_share(d, i.value));
+        if (json_get_slice(to, i.key) == NULL)
+            json_add_slice(d, to, i.key, json_copy(d, i.value));
 }
 
 void value_text(const struct json *value, struct buf *out)

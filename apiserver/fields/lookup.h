@@ -1,5 +1,5 @@
-/* Finds members of objects and values of lists without walking them each time. Few are looked through, many are found
- * by their hash, so that small objects cost nothing. What is looked through is borrowed and does not change meanwhile.
+/* Finds values of lists without walking them each time. Few are looked through, many are found
+ * by their hash, so that short lists cost nothing. What is looked through is borrowed and does not change meanwhile.
  */
 #ifndef APISERVER_LOOKUP_H
 #define APISERVER_LOOKUP_H
@@ -10,15 +10,6 @@
 #include "common/map.h"
 
 #define LOOKUP_FEW 16
-
-/* The members of an object by their names; of two with one name the first. */
-struct members {
-    const struct json *object;
-    struct map many;
-};
-void members_init(struct members *m, const struct json *object); /* NULL has none */
-struct json *members_get(const struct members *m, struct slice name);
-void members_release(struct members *m);
 
 /* Gives `to` copies of the members of `from` that it lacks. */
 void members_fill(struct json_doc *d, struct json *to, const struct json *from);

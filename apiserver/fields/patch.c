@@ -16,21 +16,17 @@ struct json *patch_merge(struct json_doc *d, const struct json *target, const st
     if (json_type(patch) != JSON_OBJECT)
         return json_copy(d, patch);
     struct json *out = json_new_object(d);
-    struct members old, new;
-    members_init(&old, json_type(target) == JSON_OBJECT ? target : NULL);
-    members_init(&new, patch);
-    struct json_iterator i = json_iterate(old.object);
+    const struct json *old = json_type(target) == JSON_OBJECT ? target : NULL;
+    struct json_iterator i = json_iterate(old);
     while (json_next(&i)) {
-        const struct json *change = members_get(&new, i.key);
+        const struct json *change = json_get_slice(patch, i.key);
         if (json_type(change) != JSON_NULL)
             json_add_slice(d, out, i.key, change == NULL ? json_copy(d, i.value) : patch_merge(d, i.value, change));
     }
     i = json_iterate(patch);
     while (json_next(&i))
-        if (json_type(i.value) != JSON_NULL && members_get(&old, i.key) == NULL)
+        if (json_type(i.value) != JSON_NULL && json_get_slice(old, i.key) == NULL)
             json_add_slice(d, out, i.key, patch_merge(d, NULL, i.value));
-    members_release(&old);
-    members_release(&new);
     return out;
 }
 
@@ -206,7 +202,7 @@ static struct json *without(struct merger *m, const struct json *list, const str
 }
 
 /* What the patch says of the list `key` beside its elements; `value` is fresh, `live` what was there. */
-static struct json *arrange(struct merger *m, const struct type *t, struct slice key, const struct members *patch,
+static struct json *arrange(struct merger *m, const struct type *t, struct slice key, const struct json *patch,
                             const struct json *live, struct json *value)
 {
     static const char *const words[] = {"$deleteFromPrimitiveList/", "$setElementOrder/"};
@@ -217,7 +213,7 @@ static struct json *arrange(struct merger *m, const struct type *t, struct slice
     for (size_t i = 0; i < ARRAY_LEN(words); i++) {
         buf_reset(&name);
         buf_printf(&name, "%s%.*s", words[i], SLICE_ARGS(key));
-        said[i] = members_get(patch, buf_slice(&name));
+        said[i] = json_get_slice(patch, buf_slice(&name));
     }
     buf_release(&name);
     const struct field *f = t == NULL || said[1] == NULL ? NULL : schema_field(t, key);
@@ -232,11 +228,11 @@ static struct json *arrange(struct merger *m, const struct type *t, struct slice
     return value;
 }
 
-static int check_directive(struct merger *m, const struct members *keys, const struct json_iterator *i)
+static int check_directive(struct merger *m, const struct json *keys, const struct json_iterator *i)
 {
     bool list = json_type(i->value) == JSON_ARRAY;
-    if (!is_directive(i->key) && json_type(i->value) != JSON_NULL && keys->object != NULL &&
-        members_get(keys, i->key) == NULL)
+    if (!is_directive(i->key) && json_type(i->value) != JSON_NULL && keys != NULL &&
+        json_get_slice(keys, i->key) == NULL)
         return err_set(m->reterr, ERR_BAD_REQUEST, "$retainKeys must contain all keys that the patch sets: %.*s",
                        SLICE_ARGS(i->key));
     return !is_directive(i->key) || slice_is(i->key, "$patch") || list
@@ -283,8 +279,8 @@ static int unknown_word(struct merger *m, struct slice word, const struct json *
 /* An object under merge: each of its members is made once, in its place. */
 struct merging {
     const struct type *type;
-    struct members old, patch, kept; /* kept.object NULL: all are */
-    bool directed;                   /* the patch has directives */
+    const struct json *old, *patch, *kept; /* kept NULL: all are */
+    bool directed;                         /* the patch has directives */
     struct json *out;
 };
 
@@ -293,31 +289,31 @@ static int merge_member(struct merger *m, struct merging *x, struct slice key, c
 {
     struct json *made = NULL;
     int code = 0;
-    if (json_type(change) == JSON_NULL || (x->kept.object != NULL && members_get(&x->kept, key) == NULL))
+    if (json_type(change) == JSON_NULL || (x->kept != NULL && json_get_slice(x->kept, key) == NULL))
         return 0;
     if (change == NULL)
         made = json_copy(m->d, target);
     else
         code = merge_field(m, x->type, key, target, change, &made);
     if (code == 0)
-        json_add_slice(m->d, x->out, key, x->directed ? arrange(m, x->type, key, &x->patch, target, made) : made);
+        json_add_slice(m->d, x->out, key, x->directed ? arrange(m, x->type, key, x->patch, target, made) : made);
     return code;
 }
 
 static int merge_members(struct merger *m, struct merging *x)
 {
-    struct json_iterator i = json_iterate(x->patch.object);
+    struct json_iterator i = json_iterate(x->patch);
     int code = 0;
     while (code == 0 && json_next(&i)) {
-        code = check_directive(m, &x->kept, &i);
+        code = check_directive(m, x->kept, &i);
         x->directed |= is_directive(i.key);
     }
-    i = json_iterate(x->old.object);
+    i = json_iterate(x->old);
     while (code == 0 && json_next(&i))
-        code = merge_member(m, x, i.key, i.value, is_directive(i.key) ? NULL : members_get(&x->patch, i.key));
-    i = json_iterate(x->patch.object);
+        code = merge_member(m, x, i.key, i.value, is_directive(i.key) ? NULL : json_get_slice(x->patch, i.key));
+    i = json_iterate(x->patch);
     while (code == 0 && json_next(&i))
-        if (!is_directive(i.key) && members_get(&x->old, i.key) == NULL)
+        if (!is_directive(i.key) && json_get_slice(x->old, i.key) == NULL)
             code = merge_member(m, x, i.key, NULL, i.value);
     return code;
 }
@@ -332,14 +328,12 @@ static int merge_object(struct merger *m, const struct type *t, const struct jso
     }
     if (word.data != NULL && !slice_is(word, "merge"))
         return unknown_word(m, word, patch);
-    struct merging x = {.type = t, .out = json_new_object(m->d)};
-    members_init(&x.old, json_type(target) == JSON_OBJECT ? target : NULL);
-    members_init(&x.patch, patch);
-    members_init(&x.kept, retained(m, patch));
+    struct merging x = {.type = t,
+                        .old = json_type(target) == JSON_OBJECT ? target : NULL,
+                        .patch = patch,
+                        .kept = retained(m, patch),
+                        .out = json_new_object(m->d)};
     int code = merge_members(m, &x);
-    members_release(&x.old);
-    members_release(&x.patch);
-    members_release(&x.kept);
     *ret = x.out;
     return code;
 }

@@ -141,12 +141,11 @@ void check_config_keys(struct check *c, const struct json *v)
 void check_config_map(struct check *c, const struct json *v)
 {
     size_t bytes = 0;
-    struct members binary;
     struct json_iterator i = json_iterate(json_get(v, "data"));
-    members_init(&binary, json_get(v, "binaryData"));
+    const struct json *binary = json_get(v, "binaryData");
     while (json_next(&i)) {
         bytes += json_string(i.value).size;
-        if (members_get(&binary, i.key) != NULL) {
+        if (json_get_slice(binary, i.key) != NULL) {
             size_t mark = check_enter(c, "data");
             size_t key = check_enter_key(c, i.key);
             check_fail_text(c, CHECK_INVALID, i.key, "duplicate of key present in binaryData");
@@ -154,7 +153,6 @@ void check_config_map(struct check *c, const struct json *v)
             check_leave(c, mark);
         }
     }
-    members_release(&binary);
     i = json_iterate(json_get(v, "binaryData"));
     while (json_next(&i))
         bytes += json_string(i.value).size / 4 * 3;

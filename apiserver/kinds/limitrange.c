@@ -115,10 +115,10 @@ static void check_item(struct check *c, const struct json *v)
 {
     static const char *const members[] = {"max", "min", "default", "defaultRequest", "maxLimitRequestRatio"};
     struct map seen = {0};
-    struct members all[ARRAY_LEN(members)];
+    const struct json *all[ARRAY_LEN(members)];
     struct slice type = json_string_at(v, "type");
     for (size_t m = 0; m < ARRAY_LEN(members); m++)
-        members_init(&all[m], json_get(v, members[m]));
+        all[m] = json_get(v, members[m]);
     for (size_t m = 0; m < ARRAY_LEN(members); m++) {
         check_names(c, v, members[m]);
         struct json_iterator i = json_iterate(json_get(v, members[m]));
@@ -128,14 +128,12 @@ static void check_item(struct check *c, const struct json *v)
         while (!forbidden && json_next(&i)) {
             if (map_put(&seen, i.key, c) != NULL)
                 continue;
-            const struct bounds b = {members_get(&all[1], i.key), members_get(&all[0], i.key), members_get(&all[3], i.key),
-                                     members_get(&all[2], i.key), members_get(&all[4], i.key)};
+            const struct bounds b = {json_get_slice(all[1], i.key), json_get_slice(all[0], i.key), json_get_slice(all[3], i.key),
+                                     json_get_slice(all[2], i.key), json_get_slice(all[4], i.key)};
             check_bounds(c, i.key, &b);
         }
     }
     map_release(&seen);
-    for (size_t m = 0; m < ARRAY_LEN(members); m++)
-        members_release(&all[m]);
     if (slice_is(type, "PersistentVolumeClaim") && json_get(json_get(v, "min"), "storage") == NULL &&
         json_get(json_get(v, "max"), "storage") == NULL)
         check_fail_at(c, "limits", CHECK_REQUIRED, NULL,

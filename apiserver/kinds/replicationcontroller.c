@@ -51,12 +51,9 @@ static void check_spec(struct check *c, const struct json *v)
     }
     const struct json *labels = json_at(template, "metadata.labels");
     bool fits = true;
-    struct members own;
     struct json_iterator i = json_iterate(selector);
-    members_init(&own, labels);
     while (json_next(&i))
-        fits &= slice_equal(json_string(members_get(&own, i.key)), json_string(i.value));
-    members_release(&own);
+        fits &= slice_equal(json_string(json_get_slice(labels, i.key)), json_string(i.value));
     if (!fits)
         check_fail_at(c, "template.metadata.labels", CHECK_INVALID, labels,
                       "`selector` does not match template `labels`");

@@ -98,12 +98,10 @@ void check_requests(struct check *c, const struct json *v)
 {
     static const char *const lists[] = {"limits", "requests"};
     struct json_iterator i = json_iterate(json_get(v, "requests"));
-    struct members limits;
     bool pages = false, others = false;
-    members_init(&limits, json_get(v, "limits"));
+    const struct json *limits = json_get(v, "limits");
     while (json_next(&i))
-        check_request(c, i.key, i.value, json_string(members_get(&limits, i.key)));
-    members_release(&limits);
+        check_request(c, i.key, i.value, json_string(json_get_slice(limits, i.key)));
     for (size_t l = 0; l < ARRAY_LEN(lists); l++) {
         i = json_iterate(json_get(v, lists[l]));
         while (json_next(&i)) {

@@ -65,14 +65,11 @@ void resize_take(struct json_doc *d, struct json *to, const struct json *from)
 static bool only_compute_differs(const struct json *a, const struct json *b)
 {
     struct json_iterator i = json_iterate(a);
-    struct members other;
     bool same = true;
-    members_init(&other, b);
     while (same && json_next(&i)) {
         bool compute = slice_is(i.key, "cpu") || slice_is(i.key, "memory");
-        same = compute || json_equal(i.value, members_get(&other, i.key));
+        same = compute || json_equal(i.value, json_get_slice(b, i.key));
     }
-    members_release(&other);
     return same;
 }
 

@@ -1,5 +1,7 @@
 #include "tests/support/json_text.h"
 
+#include <stdio.h>
+
 static void assert_prints(const struct json *v, const char *text)
 {
     struct buf out = {0};
@@ -288,6 +290,74 @@ static void repairs_broken_utf8(void **state)
     json_doc_free(d);
 }
 
+/* An object grows past the size at which it is indexed and shrinks again, and is compared with an array at each step. */
+static void large_objects_match_a_model(void **state)
+{
+    enum { KEYS = 150, STEPS = 6000 };
+    int64_t model[KEYS] = {0}; /* 0: absent */
+    struct json_doc *d = json_doc_new();
+    struct json *object = json_new_object(d);
+    uint32_t random = 1;
+    char key[16];
+    (void)state;
+    for (int step = 1; step <= STEPS; step++) {
+        random = random * 1664525 + 1013904223;
+        const unsigned k = (random >> 8) % KEYS, action = (random >> 20) % 100, sets = step / 1000 % 2 == 0 ? 80 : 15;
+        (void)snprintf(key, sizeof key, "%u", k);
+        if (action < sets) {
+            json_set_int(d, object, key, model[k] = step);
+        } else if (action < 90) {
+            assert_int_equal(json_remove(object, key), model[k] != 0);
+            model[k] = 0;
+        } else if (action < 97) { /* the first, the last or another member, during an iteration */
+            struct json_iterator i = json_iterate(object);
+            const size_t wanted = action < 93 ? 1 : action < 95 ? json_size(object) : k;
+            for (size_t at = 1; json_next(&i); at++)
+                if (at == wanted) {
+                    model[strtol(i.key.data, NULL, 10)] = 0;
+                    json_iterator_remove(&i);
+                }
+        } else if (action < 99) {
+            object = action == 97 ? json_copy(d, object) : json_share(d, object);
+        } else {
+            struct buf text = {0};
+            json_print(object, &text);
+            assert_ok(json_parse(d, buf_slice(&text), &object, NULL));
+            buf_release(&text);
+        }
+        size_t members = 0;
+        for (unsigned other = 0; other < KEYS; other++) {
+            members += model[other] != 0;
+            if (other % 10 == k % 10) {
+                (void)snprintf(key, sizeof key, "%u", other);
+                assert_int_equal(json_int_at(object, key, 0), model[other]);
+            }
+        }
+        assert_int_equal(json_size(object), members);
+    }
+    json_doc_free(d);
+}
+
+static void large_objects_with_a_repeated_key(void **state)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *object = json_new_object(d);
+    struct buf key = {0};
+    (void)state;
+    for (int i = 0; i < 200; i++) {
+        buf_reset(&key);
+        buf_printf(&key, "k%d", i % 199);
+        json_add_slice(d, object, buf_slice(&key), json_new_int(d, i));
+    }
+    assert_int_equal(json_int_at(object, "k0", -1), 0);
+    assert_true(json_remove(object, "k0"));
+    assert_null(json_get(object, "k0"));
+    assert_int_equal(json_size(object), 198);
+    assert_int_equal(json_int_at(object, "k198", -1), 198);
+    buf_release(&key);
+    json_doc_free(d);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -306,6 +376,8 @@ int main(void)
         cmocka_unit_test(documents_of_every_size),
         cmocka_unit_test(depth_is_bounded_exactly),
         cmocka_unit_test(repairs_broken_utf8),
+        cmocka_unit_test(large_objects_match_a_model),
+        cmocka_unit_test(large_objects_with_a_repeated_key),
     };
     return RUN_TESTS(tests);
 }
