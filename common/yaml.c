@@ -14,6 +14,10 @@
 #include <yaml.h>
 
 #define TAG_DIRECTIVES_BYTES_MAX 1024 /* libyaml compares each with all others, and copies a prefix for each use */
+/* For each token, libyaml's scanner looks at every open "[" and "{". The work of an event is therefore their number plus
+ * a constant. The limit allows a million events outside of brackets, more than an object that can be stored has. */
+#define EVENT_WORK 16
+#define WORK_MAX ((size_t)EVENT_WORK * 1024 * 1024)
 
 struct anchor {
     size_t at, size;   /* of a collection's JSON in `out` */
@@ -30,6 +34,7 @@ struct walk {
     size_t begin; /* size of `out` before */
     struct err *reterr;
     size_t bytes_max; /* of the result */
+    size_t brackets, work;
 };
 
 static bool one_of(const char *text, const char *const *words)
@@ -92,6 +97,9 @@ static void print_scalar(struct walk *w, struct slice value, bool plain)
 static int next_event(struct walk *w)
 {
     yaml_event_delete(&w->event);
+    w->work += EVENT_WORK + w->brackets;
+    if (w->work > WORK_MAX)
+        return err_set(w->reterr, ERR_TOO_LARGE, "yaml: document has too many nodes for its depth");
     if (yaml_parser_parse(&w->parser, &w->event) != 0)
         return 0;
     return err_set(w->reterr, ERR_BAD_REQUEST, "yaml: line %zu: %s", w->parser.problem_mark.line + 1,
@@ -151,8 +159,11 @@ static int print_collection(struct walk *w, unsigned depth)
     const bool mapping = w->event.type == YAML_MAPPING_START_EVENT;
     const yaml_event_type_t end = mapping ? YAML_MAPPING_END_EVENT : YAML_SEQUENCE_END_EVENT;
     struct anchor *a = anchor_new(w, mapping ? w->event.data.mapping_start.anchor : w->event.data.sequence_start.anchor);
+    const bool flow = mapping ? w->event.data.mapping_start.style == YAML_FLOW_MAPPING_STYLE
+                              : w->event.data.sequence_start.style == YAML_FLOW_SEQUENCE_STYLE;
     const size_t at = w->out->size;
     int rv;
+    w->brackets += flow;
     if (a != NULL)
         a->open = true;
     buf_append_char(w->out, mapping ? '{' : '[');
@@ -163,6 +174,7 @@ static int print_collection(struct walk *w, unsigned depth)
         if (rv != 0)
             return rv;
     }
+    w->brackets -= flow;
     buf_append_char(w->out, mapping ? '}' : ']');
     if (a != NULL)
         *a = (struct anchor){.at = at, .size = w->out->size - at};

@@ -92,6 +92,26 @@ static void time_is_linear(void **state)
     }
 }
 
+static void many_nodes_may_not_be_deep(void **state)
+{
+    static const struct {
+        int depth, status;
+    } cases[] = {{1, 0}, {120, ERR_TOO_LARGE}};
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct buf text = {0}, out = {0};
+        for (int n = 0; n < cases[i].depth; n++)
+            buf_append_char(&text, '[');
+        for (int n = 0; n < 130000; n++)
+            buf_append_str(&text, "\"\",");
+        for (int n = 0; n < cases[i].depth; n++)
+            buf_append_char(&text, ']');
+        assert_int_equal(yaml_to_json(buf_slice(&text), &out, NULL), cases[i].status);
+        buf_release(&text);
+        buf_release(&out);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -100,6 +120,7 @@ int main(void)
         cmocka_unit_test(complaints_name_the_line),
         cmocka_unit_test(laughter_is_bounded),
         cmocka_unit_test(time_is_linear),
+        cmocka_unit_test(many_nodes_may_not_be_deep),
     };
     return RUN_TESTS(tests);
 }
