@@ -117,34 +117,6 @@ static bool names(const struct json *types, const char *way)
     return false;
 }
 
-int policy_read(const struct json *object, enum ip_family family, struct policy *ret, struct err *reterr)
-{
-    static const struct {
-        const char *type, *rules, *who;
-    } ways[POLICY_WAYS] = {{"Ingress", "ingress", "from"}, {"Egress", "egress", "to"}};
-    const struct json *spec = json_get(object, "spec"), *types = json_get(spec, "policyTypes");
-    struct policy p = {0};
-    int rv = selector_from_json(json_get(spec, "podSelector"), &p.pods, reterr);
-    for (size_t way = 0; rv == 0 && way < POLICY_WAYS; way++) {
-        const struct json *rules = json_get(spec, ways[way].rules);
-        /* Without types: ingress always, egress where rules for it stand. */
-        p.ways[way].applies =
-            json_size(types) > 0 ? names(types, ways[way].type) : way == POLICY_INGRESS || json_size(rules) > 0;
-        if (!p.ways[way].applies)
-            continue;
-        p.ways[way].rules = mem_zalloc((json_size(rules) + 1) * sizeof *p.ways[way].rules);
-        struct json_iterator i = json_iterate(rules);
-        while (rv == 0 && json_next(&i))
-            rv = read_rule(i.value, ways[way].who, family, &p.ways[way].rules[p.ways[way].count++], reterr);
-    }
-    if (rv != 0) {
-        policy_release(&p);
-        return rv;
-    }
-    *ret = p;
-    return 0;
-}
-
 static void release_rule(struct policy_rule *r)
 {
     for (size_t i = 0; i < r->peer_count; i++) {
@@ -158,13 +130,46 @@ static void release_rule(struct policy_rule *r)
     mem_free(r->ports);
 }
 
-void policy_release(struct policy *p)
+static void release_rules(struct policy *p)
 {
     for (size_t way = 0; way < POLICY_WAYS; way++) {
         for (size_t i = 0; i < p->ways[way].count; i++)
             release_rule(&p->ways[way].rules[i]);
         mem_free(p->ways[way].rules);
+        p->ways[way].rules = NULL;
+        p->ways[way].count = 0;
     }
+}
+
+int policy_read(const struct json *object, enum ip_family family, struct policy *ret, struct err *reterr)
+{
+    static const struct {
+        const char *type, *rules, *who;
+    } ways[POLICY_WAYS] = {{"Ingress", "ingress", "from"}, {"Egress", "egress", "to"}};
+    const struct json *spec = json_get(object, "spec"), *types = json_get(spec, "policyTypes");
+    struct policy p = {0};
+    int rv = selector_from_json(json_get(spec, "podSelector"), &p.pods, reterr);
+    for (size_t way = 0; way < POLICY_WAYS; way++) {
+        const struct json *rules = json_get(spec, ways[way].rules);
+        /* Without types: ingress always, egress where rules for it stand. */
+        p.ways[way].applies =
+            json_size(types) > 0 ? names(types, ways[way].type) : way == POLICY_INGRESS || json_size(rules) > 0;
+        if (!p.ways[way].applies)
+            continue;
+        p.ways[way].rules = mem_zalloc((json_size(rules) + 1) * sizeof *p.ways[way].rules);
+        struct json_iterator i = json_iterate(rules);
+        while (rv == 0 && json_next(&i))
+            rv = read_rule(i.value, ways[way].who, family, &p.ways[way].rules[p.ways[way].count++], reterr);
+    }
+    if (rv != 0)
+        release_rules(&p);
+    *ret = p;
+    return rv;
+}
+
+void policy_release(struct policy *p)
+{
+    release_rules(p);
     selector_release(&p->pods);
     *p = (struct policy){0};
 }

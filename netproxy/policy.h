@@ -44,7 +44,8 @@ struct policy {
 struct json;
 
 /* As connections of one family see it: networks of the other are left out. ERR_INVALID for what an apiserver would not
- * have taken; nothing is kept then. */
+ * have taken. `*ret` is set even then and fails closed: it has no rules, and selects every pod if its own selector is
+ * the unreadable part. */
 int policy_read(const struct json *object, enum ip_family family, struct policy *ret, struct err *reterr);
 void policy_release(struct policy *p);
 uint8_t policy_protocol(struct slice text); /* "" is TCP */

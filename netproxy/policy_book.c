@@ -704,8 +704,6 @@ int policy_book_policy(struct policy_book *b, const struct object *policy, struc
     struct json_doc *d = json_doc_new();
     int rv = policy_read(object_tree(policy, d), b->family, &p, reterr);
     json_doc_free(d);
-    if (rv != 0)
-        return rv;
     struct entry *e = NEW(struct entry);
     e->space = space_of(b, policy->namespace);
     e->spec = mem_slice_dup(spec);
@@ -716,7 +714,7 @@ int policy_book_policy(struct policy_book *b, const struct object *policy, struc
     policy_release(&p);
     map_put(&b->policies, key, e);
     replace(b, e->space, old, e);
-    return 0;
+    return rv;
 }
 
 void policy_book_no_policy(struct policy_book *b, struct slice key)

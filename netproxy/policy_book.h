@@ -63,7 +63,7 @@ void policy_book_pod(struct policy_book *b, const struct object *pod);
 void policy_book_no_pod(struct policy_book *b, struct slice key);
 void policy_book_namespace(struct policy_book *b, const struct object *space);
 void policy_book_no_namespace(struct policy_book *b, struct slice name);
-/* ERR_INVALID: it cannot be read, and nothing has changed. */
+/* ERR_INVALID: it cannot be read, so it isolates its pods and allows nothing. */
 int policy_book_policy(struct policy_book *b, const struct object *policy, struct err *reterr);
 void policy_book_no_policy(struct policy_book *b, struct slice key);
 

@@ -20,7 +20,7 @@ void budgets_set(struct map *all, const struct object *budget)
     struct budget *b = NEW(struct budget);
     struct json_doc *d = json_doc_new();
     const struct json *tree = object_tree(budget, d);
-    b->nobody = selector_from_json(json_at(tree, "spec.selector"), &b->pods, NULL) != 0;
+    b->nobody = !selector_from_json_or_all(json_at(tree, "spec.selector"), &b->pods);
     b->allowed = json_int_at(tree, "status.disruptionsAllowed", 0);
     json_doc_free(d);
     budget_free(map_put(all, slice_str(budget->key), b));

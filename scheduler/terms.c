@@ -28,7 +28,8 @@ const struct json *selector_with_own(const struct json *selector, const struct j
     return all != NULL ? all : selector;
 }
 
-static struct pod_term read_term(const struct json *tree, const struct json *term, struct json_doc *d)
+/* A selector that cannot be read keeps the pod away from every pod, or near to none. */
+static struct pod_term read_term(const struct json *tree, const struct json *term, bool apart, struct json_doc *d)
 {
     const struct json *labels = json_at(tree, "metadata.labels"), *selector = json_get(term, "labelSelector");
     selector = selector_with_own(selector, json_get(term, "matchLabelKeys"), labels, "In", d);
@@ -37,9 +38,13 @@ static struct pod_term read_term(const struct json *tree, const struct json *ter
         .key = json_string_at(term, "topologyKey"),
         .own_namespace = json_string_at(tree, "metadata.namespace"),
         .namespaces = json_get(term, "namespaces"),
+        .apart = apart,
     };
-    t.nobody = selector_from_json(selector, &t.pods, NULL) != 0;
-    t.selects_namespaces = selector_from_json(json_get(term, "namespaceSelector"), &t.of_namespaces, NULL) == 0;
+    const struct json *spaces = json_get(term, "namespaceSelector");
+    t.nobody =
+        !(apart ? selector_from_json_or_all(selector, &t.pods) : selector_from_json(selector, &t.pods, NULL) == 0);
+    t.selects_namespaces = apart ? selector_from_json_or_all(spaces, &t.of_namespaces)
+                                 : selector_from_json(spaces, &t.of_namespaces, NULL) == 0;
     return t;
 }
 
@@ -53,14 +58,12 @@ static void read_terms(const struct json *tree, const char *path, bool apart, st
         return;
     to->all = mem_realloc(to->all, (to->count + more) * sizeof to->all[0]);
     while (json_next(&required))
-        to->all[to->count++] = read_term(tree, required.value, d);
+        to->all[to->count++] = read_term(tree, required.value, apart, d);
     while (json_next(&preferred)) {
         struct pod_term *t = &to->all[to->count++];
-        *t = read_term(tree, json_get(preferred.value, "podAffinityTerm"), d);
+        *t = read_term(tree, json_get(preferred.value, "podAffinityTerm"), apart, d);
         t->weight = (int32_t)MIN(json_int_at(preferred.value, "weight", 1), (int64_t)100);
     }
-    for (size_t i = to->count - more; i < to->count; i++)
-        to->all[i].apart = apart;
 }
 
 struct pod_terms pod_terms_read(const struct json *tree, struct json_doc *d)

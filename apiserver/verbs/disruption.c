@@ -27,8 +27,7 @@ static bool selects(const struct json *budget, const struct json *pod)
 {
     const struct json *own = json_at(budget, "spec.selector");
     struct selector s = {0};
-    bool is = own != NULL && selector_from_json(own, &s, NULL) == 0 &&
-              selector_matches_json(&s, json_at(pod, "metadata.labels"));
+    bool is = selector_from_json_or_all(own, &s) && selector_matches_json(&s, json_at(pod, "metadata.labels"));
     selector_release(&s);
     return is;
 }

@@ -8,8 +8,11 @@
 #include "common/map.h"
 #include "common/mem.h"
 
+#include <stdlib.h>
+
 #define DELETION_COST "controller.kubernetes.io/pod-deletion-cost"
 #define LIST_MAX UINT16_MAX /* labels, owners or taints that are known of one object */
+#define UNSORTED_LABELS_MAX 32 /* more labels are sorted and found by binary search */
 
 enum fact {
     FACT_NAMESPACE,
@@ -106,12 +109,19 @@ static size_t members(struct slice object)
     return n;
 }
 
+static int label_order(const void *a, const void *b)
+{
+    return slice_compare(((const struct object_label *)a)->key, ((const struct object_label *)b)->key);
+}
+
 static void read_labels(struct object *o, struct slice labels, size_t n)
 {
     size_t at = 0;
     struct slice name, value;
     while (o->label_count < n && json_pick_member(labels, &at, &name, &value))
         o->labels[o->label_count++] = (struct object_label){plain(name), plain(value)};
+    if (o->label_count > UNSORTED_LABELS_MAX)
+        qsort(o->labels, o->label_count, sizeof *o->labels, label_order);
     o->labels_hash = labels.size == 0 ? 0 : hash_bytes(labels);
 }
 
@@ -396,6 +406,11 @@ void object_unref(struct object *o)
 
 struct slice object_label(const struct object *o, struct slice key)
 {
+    if (o->label_count > UNSORTED_LABELS_MAX) {
+        const struct object_label *found =
+            bsearch(&(struct object_label){.key = key}, o->labels, o->label_count, sizeof *o->labels, label_order);
+        return found == NULL ? (struct slice){0} : found->value;
+    }
     for (size_t i = 0; i < o->label_count; i++)
         if (slice_equal(o->labels[i].key, key))
             return o->labels[i].value;

@@ -4,6 +4,10 @@
 #include "common/kube/selector.h"
 #include "common/mem.h"
 
+#include <stdlib.h>
+
+#define UNSORTED_VALUES_MAX 16 /* more values of one term are sorted and found by binary search */
+
 struct parser {
     struct slice rest;
     struct selector *s;
@@ -22,23 +26,32 @@ void selector_release(struct selector *s)
     *s = (struct selector){0};
 }
 
-static int add_term(struct selector *s, struct slice key, enum selector_operator operator, struct err * reterr)
+/* The capacity of an array is the next power of two. */
+static void *with_room(void *array, size_t count, size_t size)
 {
-    if (s->count == SELECTOR_TERMS_MAX)
-        return err_set(reterr, ERR_BAD_REQUEST, "a selector has at most %d terms", SELECTOR_TERMS_MAX);
-    s->terms = mem_realloc(s->terms, (s->count + 1) * sizeof *s->terms);
-    s->terms[s->count++] = (struct selector_term){.key = mem_slice_dup(key), .operator= operator};
-    return 0;
+    return (count & (count - 1)) != 0 ? array : mem_realloc(array, MAX(2 * count, (size_t)1) * size);
 }
 
-static int add_value(struct selector *s, struct slice value, struct err *reterr)
+static void add_term(struct selector *s, struct slice key, enum selector_operator operator)
+{
+    s->terms = with_room(s->terms, s->count, sizeof *s->terms);
+    s->terms[s->count++] = (struct selector_term){.key = mem_slice_dup(key), .operator= operator};
+}
+
+static void add_value(struct selector *s, struct slice value)
 {
     struct selector_term *t = &s->terms[s->count - 1];
-    if (t->value_count == SELECTOR_VALUES_MAX)
-        return err_set(reterr, ERR_BAD_REQUEST, "a selector's term has at most %d values", SELECTOR_VALUES_MAX);
-    t->values = mem_realloc(t->values, (t->value_count + 1) * sizeof *t->values);
+    t->values = with_room(t->values, t->value_count, sizeof *t->values);
     t->values[t->value_count++] = mem_slice_dup(value);
-    return 0;
+}
+
+static int value_order(const void *a, const void *b) { return strcmp(*(char *const *)a, *(char *const *)b); }
+
+static void end_values(struct selector *s)
+{
+    struct selector_term *t = &s->terms[s->count - 1];
+    if (t->value_count > UNSORTED_VALUES_MAX)
+        qsort(t->values, t->value_count, sizeof *t->values, value_order);
 }
 
 static void skip_space(struct parser *p)
@@ -93,11 +106,11 @@ static int values_in_parentheses(struct parser *p)
     if (!take(p, "("))
         return unexpected(p, " expected: '('");
     for (;;) {
-        int code = add_value(p->s, word(p), p->reterr);
-        if (code != 0)
-            return code;
-        if (take(p, ")"))
+        add_value(p->s, word(p));
+        if (take(p, ")")) {
+            end_values(p->s);
             return 0;
+        }
         if (!take(p, ","))
             return unexpected(p, ", expected: ',' or ')'");
     }
@@ -132,7 +145,10 @@ static int label_term(struct parser *p)
 {
     if (take(p, "!")) {
         struct slice key = word(p);
-        return key.size == 0 ? unexpected(p, ", expected: identifier") : add_term(p->s, key, SELECTOR_NOT_EXISTS, p->reterr);
+        if (key.size == 0)
+            return unexpected(p, ", expected: identifier");
+        add_term(p->s, key, SELECTOR_NOT_EXISTS);
+        return 0;
     }
     struct slice key = word(p);
     if (key.size == 0)
@@ -151,12 +167,12 @@ static int label_term(struct parser *p)
     else if (take_word(p, "notin"))
         operator= SELECTOR_NOT_IN;
     else if (skip_space(p), p->rest.size == 0 || p->rest.data[0] == ',')
-        return add_term(p->s, key, SELECTOR_EXISTS, p->reterr);
+        operator= SELECTOR_EXISTS;
     else
         return unexpected(p, ", expected: in, notin, =, ==, !=, gt, lt");
-    int code = add_term(p->s, key, operator, p->reterr);
-    if (code != 0)
-        return code;
+    add_term(p->s, key, operator);
+    if (operator== SELECTOR_EXISTS)
+        return 0;
     if (operator== SELECTOR_IN || operator== SELECTOR_NOT_IN)
         return values_in_parentheses(p);
     struct slice value = word(p);
@@ -168,7 +184,8 @@ static int label_term(struct parser *p)
                        "unable to parse requirement: values[0]: Invalid value: \"%.*s\": for 'Gt', 'Lt' operators, the "
                        "value must be an integer",
                        SLICE_ARGS(value));
-    return add_value(p->s, value, p->reterr);
+    add_value(p->s, value);
+    return 0;
 }
 
 int selector_parse_labels(struct slice text, struct selector *ret, struct err *reterr)
@@ -207,7 +224,7 @@ static struct slice field_term(struct slice *rest)
     return term;
 }
 
-static int add_field_value(struct selector *s, struct slice raw, struct err *reterr)
+static void add_field_value(struct selector *s, struct slice raw)
 {
     struct buf plain = {0};
     buf_append(&plain, "", 0);
@@ -216,9 +233,8 @@ static int add_field_value(struct selector *s, struct slice raw, struct err *ret
             i++;
         buf_append_char(&plain, raw.data[i]);
     }
-    int code = add_value(s, buf_slice(&plain), reterr);
+    add_value(s, buf_slice(&plain));
     buf_release(&plain);
-    return code;
 }
 
 int selector_parse_fields(struct slice text, struct selector *ret, struct err *reterr)
@@ -240,10 +256,8 @@ int selector_parse_fields(struct slice text, struct selector *ret, struct err *r
         struct slice value = slice_from(term, at + 1);
         if (!negative && value.size > 0 && value.data[0] == '=')
             value = slice_from(value, 1);
-        code = add_term(&s, slice_of(term.data, at - (negative ? 1 : 0)),
-                        negative ? SELECTOR_NOT_EQUAL : SELECTOR_EQUAL, reterr);
-        if (code == 0)
-            code = add_field_value(&s, value, reterr);
+        add_term(&s, slice_of(term.data, at - (negative ? 1 : 0)), negative ? SELECTOR_NOT_EQUAL : SELECTOR_EQUAL);
+        add_field_value(&s, value);
     }
     if (code != 0) {
         selector_release(&s);
@@ -265,11 +279,12 @@ static int expression(struct selector *s, const struct json *e, struct err *rete
     for (size_t i = 0; i < ARRAY_LEN(operators); i++) {
         if (!slice_is(json_string_at(e, "operator"), operators[i].name))
             continue;
-        int code = add_term(s, json_string_at(e, "key"), operators[i].operator, reterr);
+        add_term(s, json_string_at(e, "key"), operators[i].operator);
         struct json_iterator v = json_iterate(json_get(e, "values"));
-        while (code == 0 && json_next(&v))
-            code = add_value(s, json_string(v.value), reterr);
-        return code;
+        while (json_next(&v))
+            add_value(s, json_string(v.value));
+        end_values(s);
+        return 0;
     }
     return err_set(reterr, ERR_INVALID, "\"%.*s\" is not a valid label selector operator",
                    SLICE_ARGS(json_string_at(e, "operator")));
@@ -282,10 +297,9 @@ int selector_from_json(const struct json *label_selector, struct selector *ret, 
     struct selector s = {0};
     int code = 0;
     struct json_iterator i = json_iterate(json_get(label_selector, "matchLabels"));
-    while (code == 0 && json_next(&i)) {
-        code = add_term(&s, i.key, SELECTOR_EQUAL, reterr);
-        if (code == 0)
-            code = add_value(&s, json_string(i.value), reterr);
+    while (json_next(&i)) {
+        add_term(&s, i.key, SELECTOR_EQUAL);
+        add_value(&s, json_string(i.value));
     }
     i = json_iterate(json_get(label_selector, "matchExpressions"));
     while (code == 0 && json_next(&i))
@@ -298,8 +312,22 @@ int selector_from_json(const struct json *label_selector, struct selector *ret, 
     return 0;
 }
 
+bool selector_from_json_or_all(const struct json *label_selector, struct selector *ret)
+{
+    if (selector_from_json(label_selector, ret, NULL) != 0)
+        *ret = (struct selector){0};
+    return json_type(label_selector) == JSON_OBJECT;
+}
+
+static int compare_with_value(const void *wanted, const void *value)
+{
+    return slice_compare(*(const struct slice *)wanted, slice_str(*(char *const *)value));
+}
+
 static bool has_value(const struct selector_term *t, struct slice value)
 {
+    if (t->value_count > UNSORTED_VALUES_MAX)
+        return bsearch(&value, t->values, t->value_count, sizeof *t->values, compare_with_value) != NULL;
     for (size_t i = 0; i < t->value_count; i++) {
         if (slice_is(value, t->values[i]))
             return true;

@@ -7,9 +7,6 @@
 #include "common/err.h"
 #include "common/json.h"
 
-#define SELECTOR_TERMS_MAX 64
-#define SELECTOR_VALUES_MAX 1024
-
 enum selector_operator {
     SELECTOR_IN,
     SELECTOR_NOT_IN,
@@ -24,7 +21,7 @@ enum selector_operator {
 struct selector_term {
     char *key;
     enum selector_operator operator;
-    char **values; /* one for EQUAL and NOT_EQUAL */
+    char **values; /* one for EQUAL and NOT_EQUAL; a long list is sorted */
     size_t value_count;
 };
 
@@ -40,6 +37,8 @@ int selector_parse_labels(struct slice text, struct selector *ret, struct err *r
 int selector_parse_fields(struct slice text, struct selector *ret, struct err *reterr);
 /* A LabelSelector object; NULL or null matches nothing and is ERR_INVALID, {} matches everything. */
 int selector_from_json(const struct json *label_selector, struct selector *ret, struct err *reterr);
+/* The same for a selector that protects what it selects: one that cannot be read selects everything. False: it is absent. */
+bool selector_from_json_or_all(const struct json *label_selector, struct selector *ret);
 void selector_release(struct selector *s);
 
 /* `get` answers the value of a key, or data NULL when it is absent. */

@@ -97,7 +97,7 @@ static void count_pods(struct cycle *c, const struct json *json, const struct sp
     struct selector s = {0};
     const struct json *selector = selector_with_own(json_get(json, "labelSelector"), json_get(json, "matchLabelKeys"),
                                                     c->pod->labels, "In", d);
-    const bool any = selector_from_json(selector, &s, NULL) == 0;
+    const bool any = selector_from_json_or_all(selector, &s);
     t->skew = (int32_t)MIN(json_int_at(json, "maxSkew", 1), (int64_t)INT32_MAX / 2);
     t->self = any && selector_matches_json(&s, c->pod->labels);
     t->of = nodes_that_count(c, json, state, t);

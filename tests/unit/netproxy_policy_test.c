@@ -522,7 +522,7 @@ static void tell_pod(struct policy_book *b, const char *name, const char *labels
     mem_free(text);
 }
 
-static void tell_policy(struct policy_book *b, const char *name, const char *spec)
+static int try_policy(struct policy_book *b, const char *name, const char *spec)
 {
     struct object *o;
     char *text =
@@ -530,9 +530,15 @@ static void tell_policy(struct policy_book *b, const char *name, const char *spe
                    "\"spec\":%s}",
                    name, spec);
     assert_ok(object_new(slice_str(text), &o, NULL));
-    assert_ok(policy_book_policy(b, o, NULL));
+    const int status = policy_book_policy(b, o, NULL);
     object_unref(o);
     mem_free(text);
+    return status;
+}
+
+static void tell_policy(struct policy_book *b, const char *name, const char *spec)
+{
+    assert_ok(try_policy(b, name, spec));
 }
 
 #define ISOLATED "isolated 0 167772161" /* 10.0.0.1 */
@@ -583,6 +589,60 @@ static void one_address_twice(void **state)
     assert_int_equal(b.addresses.size + b.displaced, 0);
     policy_book_release(&b);
     table_release(&t);
+}
+
+static bool may_connect(const struct table *t, uint32_t client)
+{
+    return table_passes(t, &(struct connection){(10u << 24) + client, (10u << 24) + 1, POLICY_TCP, 80});
+}
+
+static void long_selectors_hold(void **state)
+{
+    struct table t = {0};
+    struct policy_book b;
+    struct buf spec = {0};
+    (void)state;
+    buf_append_str(&spec, "{\"podSelector\":{},\"ingress\":[{\"from\":[{\"podSelector\":{\"matchExpressions\":[");
+    for (int i = 0; i < 100; i++)
+        buf_printf(&spec, "{\"key\":\"k%d\",\"operator\":\"DoesNotExist\"},", i);
+    buf_append_str(&spec, "{\"key\":\"a\",\"operator\":\"In\",\"values\":[\"0\"");
+    for (int i = 1; i < 2000; i++)
+        buf_printf(&spec, ",\"%d\"", i);
+    buf_append_str(&spec, "]}]}}]}]}");
+    policy_book_init(&b, IP_V4, "n1", &fake, &t);
+    tell_policy(&b, "q", spec.data);
+    tell_pod(&b, "server", "", "10.0.0.1");
+    tell_pod(&b, "listed", "\"a\":\"1500\"", "10.0.0.2");
+    tell_pod(&b, "unlisted", "\"a\":\"2000\"", "10.0.0.3");
+    tell_pod(&b, "excluded", "\"a\":\"1\",\"k99\":\"\"", "10.0.0.4");
+    assert_true(may_connect(&t, 2));
+    assert_false(may_connect(&t, 3));
+    assert_false(may_connect(&t, 4));
+    buf_release(&spec);
+    policy_book_release(&b);
+    table_release(&t);
+}
+
+static void unreadable_policies_isolate(void **state)
+{
+#define UNREADABLE "{\"matchExpressions\":[{\"key\":\"a\",\"operator\":\"Near\"}]}"
+    static const char *const specs[] = {
+        "{\"podSelector\":" UNREADABLE ",\"ingress\":[{}]}",
+        "{\"podSelector\":{},\"ingress\":[{\"from\":[{\"podSelector\":" UNREADABLE "}]}]}",
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(specs); i++) {
+        struct table t = {0};
+        struct policy_book b;
+        policy_book_init(&b, IP_V4, "n1", &fake, &t);
+        tell_pod(&b, "server", "", "10.0.0.1");
+        tell_pod(&b, "client", "", "10.0.0.2");
+        assert_true(may_connect(&t, 2));
+        assert_int_equal(try_policy(&b, "q", specs[i]), ERR_INVALID);
+        assert_false(may_connect(&t, 2));
+        policy_book_release(&b);
+        table_release(&t);
+    }
 }
 
 static void read_one(const char *spec, enum ip_family family, struct policy *ret)
@@ -661,8 +721,13 @@ static void exceptions(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(as_the_words_say), cmocka_unit_test(pods_are_elements), cmocka_unit_test(one_address_twice),
-        cmocka_unit_test(defaults),         cmocka_unit_test(exceptions),
+        cmocka_unit_test(as_the_words_say),
+        cmocka_unit_test(pods_are_elements),
+        cmocka_unit_test(one_address_twice),
+        cmocka_unit_test(defaults),
+        cmocka_unit_test(exceptions),
+        cmocka_unit_test(long_selectors_hold),
+        cmocka_unit_test(unreadable_policies_isolate),
     };
     return RUN_TESTS(tests);
 }
