@@ -225,10 +225,11 @@ struct owners {
 static bool read_owners(const struct view *v, struct plan *plan, const char *resource, const struct object *o,
                         struct owners *ret)
 {
-    struct json *references = object_owners(o, plan->doc);
+    struct json_iterator references = json_iterate(object_owners(o, plan->doc));
     *ret = (struct owners){.missing = arena_alloc(&plan->arena, (o->owner_count + 1u) * sizeof(struct plan_owner)),
                            .left = json_new_array(plan->doc)};
     for (size_t i = 0; i < o->owner_count; i++) {
+        const struct json *reference = json_next(&references) ? references.value : NULL;
         const struct object_owner *owner = &o->owners[i];
         const struct resource *r;
         struct object *found;
@@ -240,7 +241,7 @@ static bool read_owners(const struct view *v, struct plan *plan, const char *res
         ret->staying += s == OWNER_STAYS;
         ret->waiting += s == OWNER_WAITS;
         if (s == OWNER_STAYS) {
-            json_append(ret->left, json_copy(plan->doc, json_element(references, i)));
+            json_append(ret->left, json_copy(plan->doc, reference));
         } else if (s == OWNER_MISSING) {
             tell_if_elsewhere(v, plan, resource, o, owner, r);
             ret->missing[ret->missing_count++] = (struct plan_owner){

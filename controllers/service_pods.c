@@ -218,8 +218,9 @@ bool service_ports_equal(const struct json *a, const struct json *b)
 {
     if (json_size(a) != json_size(b))
         return false;
-    for (size_t i = 0; i < json_size(a); i++)
-        if (!port_equal(json_element(a, i), json_element(b, i)))
+    struct json_iterator i = json_iterate(a), k = json_iterate(b);
+    while (json_next(&i) && json_next(&k))
+        if (!port_equal(i.value, k.value))
             return false;
     return true;
 }

@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "common/kube/service_limits.h"
 #include "common/map.h"
 #include "netproxy/model.h"
 
@@ -322,12 +323,12 @@ static int client_order(const void *a, const void *b)
 }
 
 /* Networks that meet become one: the kernel wants each address once. */
-static void restrict_clients(struct work *w, const struct json *networks, struct rule *r)
+static void restrict_clients(struct work *w, const struct json *networks, size_t most, struct rule *r)
 {
     struct json_iterator at = json_iterate(networks);
-    struct ip_range *c = arena_alloc(&w->out->arena, (json_size(networks) + 1) * sizeof *c);
+    struct ip_range *c = arena_alloc(&w->out->arena, (MIN(json_size(networks), most) + 1) * sizeof *c);
     size_t count = 0, kept = 0;
-    while (json_next(&at))
+    while (at.position < most && json_next(&at))
         count += ip_network_read(slice_trim(json_string(at.value)), &c[count]) &&
                  ip_family(&c[count].first) == w->in->family;
     qsort(c, count, sizeof *c, client_order);
@@ -350,7 +351,7 @@ static void external_rule(struct work *w, const struct port_facts *f, const stru
     if (address.size > 0 && !model_is_of(address, w->in->family, r.address))
         return;
     r.external_local = slice_is(json_string_at(service, "spec.externalTrafficPolicy"), "Local");
-    restrict_clients(w, clients, &r);
+    restrict_clients(w, clients, service_ranges_max(json_size(json_at(service, "spec.ports"))), &r);
     set_endpoints(&r, r.external_local ? &f->all : &f->near, false);
     add_rule(w, f, &r);
 }
@@ -358,18 +359,21 @@ static void external_rule(struct work *w, const struct port_facts *f, const stru
 static void external_rules(struct work *w, const struct port_facts *f, const struct json *service,
                            const struct json *port)
 {
+    const struct json *clients = json_at(service, "spec.loadBalancerSourceRanges");
+    const size_t ports = json_size(json_at(service, "spec.ports")), most = service_addresses_max(ports);
+    /* Each address of a load balancer repeats the source ranges; one of each family always gets rules. */
+    const size_t balancers = MIN(most, MAX(service_ranges_max(ports * json_size(clients)), (size_t)IP_FAMILIES));
     uint16_t node_port;
     if (read_port(json_get(port, "nodePort"), &node_port))
         external_rule(w, f, service, (struct slice){NULL, 0}, node_port, NULL);
     struct json_iterator at = json_iterate(json_at(service, "spec.externalIPs"));
-    while (json_next(&at))
+    while (at.position < most && json_next(&at))
         if (json_string(at.value).size > 0)
             external_rule(w, f, service, json_string(at.value), f->port, NULL);
     at = json_iterate(json_at(service, "status.loadBalancer.ingress"));
-    while (json_next(&at))
+    while (at.position < balancers && json_next(&at))
         if (json_string_at(at.value, "ip").size > 0 && !slice_is(json_string_at(at.value, "ipMode"), "Proxy"))
-            external_rule(w, f, service, json_string_at(at.value, "ip"), f->port,
-                          json_at(service, "spec.loadBalancerSourceRanges"));
+            external_rule(w, f, service, json_string_at(at.value, "ip"), f->port, clients);
 }
 
 static unsigned affinity(const struct json *service)

@@ -42,9 +42,9 @@ void go_text(const struct json *v, struct buf *out)
     case JSON_OBJECT: map_text(v, out); break;
     case JSON_ARRAY:
         buf_append_char(out, '[');
-        for (size_t i = 0; i < json_size(v); i++) {
-            buf_append_str(out, i == 0 ? "" : " ");
-            go_text(json_element(v, i), out);
+        for (struct json_iterator i = json_iterate(v); json_next(&i);) {
+            buf_append_str(out, i.position == 1 ? "" : " ");
+            go_text(i.value, out);
         }
         buf_append_char(out, ']');
         break;

@@ -370,12 +370,11 @@ bool managed_same_but_times(const struct json *a, const struct json *b)
 {
     if (json_size(a) != json_size(b))
         return false;
-    struct json_iterator i = json_iterate(a);
-    while (json_next(&i)) {
+    struct json_iterator i = json_iterate(a), other = json_iterate(b);
+    while (json_next(&i) && json_next(&other)) {
         static const char *const fields[] = {"manager", "operation", "apiVersion", "subresource", "fieldsV1"};
-        const struct json *other = json_element(b, i.position - 1);
         for (size_t k = 0; k < ARRAY_LEN(fields); k++)
-            if (!json_equal(json_get(i.value, fields[k]), json_get(other, fields[k])))
+            if (!json_equal(json_get(i.value, fields[k]), json_get(other.value, fields[k])))
                 return false;
     }
     return true;

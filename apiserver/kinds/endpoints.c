@@ -52,10 +52,11 @@ static void check_subset(struct check *c, const struct json *v)
     const struct json *ports = json_get(v, "ports");
     if (json_size(json_get(v, "addresses")) == 0 && json_size(json_get(v, "notReadyAddresses")) == 0)
         check_fail(c, CHECK_REQUIRED, NULL, "must specify `addresses` or `notReadyAddresses`");
-    for (size_t i = 0; i < json_size(ports) && json_size(ports) > 1; i++) {
+    struct json_iterator i = json_iterate(ports);
+    while (json_size(ports) > 1 && json_next(&i)) {
         size_t mark = check_enter(c, "ports");
-        (void)check_enter_index(c, i); /* left with `mark` */
-        if (json_string_at(json_element(ports, i), "name").size == 0)
+        (void)check_enter_index(c, i.position - 1); /* left with `mark` */
+        if (json_string_at(i.value, "name").size == 0)
             check_fail_at(c, "name", CHECK_REQUIRED, NULL, "%s", "");
         check_leave(c, mark);
     }

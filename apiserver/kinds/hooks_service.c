@@ -6,6 +6,7 @@
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/types.h"
 #include "common/ip.h"
+#include "common/kube/service_limits.h"
 
 #include <arpa/inet.h>
 
@@ -272,9 +273,17 @@ static void check_outside(struct check *c, const struct json *spec)
             check_fail_at(c, balanced[i], CHECK_FORBIDDEN, NULL, "may only be used when `type` is 'LoadBalancer'");
 }
 
+static void check_rule_count(struct check *c, const struct json *spec, const char *field, size_t most)
+{
+    if (json_size(json_get(spec, field)) > most)
+        check_fail_at(c, field, CHECK_TOO_MANY, NULL, "must have at most %zu items with this number of ports", most);
+}
+
 void check_service_spec(struct check *c, const struct json *v)
 {
     check_ports(c, v);
+    check_rule_count(c, v, "externalIPs", service_addresses_max(json_size(json_get(v, "ports"))));
+    check_rule_count(c, v, "loadBalancerSourceRanges", service_ranges_max(json_size(json_get(v, "ports"))));
     if (service_spec_is_type(v, "ExternalName")) {
         check_external_name(c, v);
     } else {
@@ -293,9 +302,9 @@ static void check_stays(struct check *c, const struct json *spec, const struct j
             continue;
         struct buf shown = {0};
         buf_append_str(&shown, type);
-        for (size_t k = 0; k < json_size(now); k++) {
-            buf_append_str(&shown, k == 0 ? "" : ", ");
-            json_print(json_element(now, k), &shown);
+        for (struct json_iterator k = json_iterate(now); json_next(&k);) {
+            buf_append_str(&shown, k.position == 1 ? "" : ", ");
+            json_print(k.value, &shown);
         }
         buf_append_char(&shown, '}');
         const size_t mark = check_enter(c, "spec");

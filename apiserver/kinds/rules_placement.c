@@ -96,8 +96,12 @@ void check_spreads(struct check *c, const struct json *v)
 {
     struct seen seen = {0};
     struct buf text = {0};
+    const struct json **all = mem_alloc((json_size(v) + 1) * sizeof(struct json *));
+    struct json_iterator i = json_iterate(v);
+    while (json_next(&i))
+        all[i.position - 1] = i.value;
     for (size_t at = json_size(v); at-- > 0;) {
-        const struct json *one = json_element(v, at);
+        const struct json *one = all[at];
         buf_reset(&text);
         buf_printf(&text, "{%.*s, %.*s}", SLICE_ARGS(json_string_at(one, "topologyKey")),
                    SLICE_ARGS(json_string_at(one, "whenUnsatisfiable")));
@@ -108,4 +112,5 @@ void check_spreads(struct check *c, const struct json *v)
     }
     seen_release(&seen);
     buf_release(&text);
+    mem_free(all);
 }

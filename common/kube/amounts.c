@@ -1,28 +1,56 @@
 #include "common/base.h"
 
 #include "common/kube/amounts.h"
+#include "common/map.h"
 
 #include <stdlib.h>
 
+#define UNINDEXED_MAX 16
+
+/* The slot that has the name, or the free one where it would go. */
+static uint32_t *slot_of(const struct amounts *a, struct slice name)
+{
+    const uint64_t hash = hash_bytes(name);
+    const size_t mask = 2 * a->capacity - 1;
+    size_t at = (size_t)(hash ^ hash >> 32) & mask;
+    while (a->slots[at] != 0 && !slice_equal(a->list[a->slots[at] - 1].name, name))
+        at = (at + 1) & mask;
+    return &a->slots[at];
+}
+
 struct quantity *amounts_get(const struct amounts *a, struct slice name)
 {
+    if (a->slots != NULL) {
+        const uint32_t slot = *slot_of(a, name);
+        return slot == 0 ? NULL : &a->list[slot - 1].is;
+    }
     for (size_t i = 0; i < a->count; i++)
         if (slice_equal(a->list[i].name, name))
             return &a->list[i].is;
     return NULL;
 }
 
+static void grow(struct amounts *a)
+{
+    a->capacity = MAX((size_t)8, a->capacity * 2);
+    struct amount *list = arena_alloc(a->memory, a->capacity * sizeof *list);
+    if (a->count > 0)
+        memcpy(list, a->list, a->count * sizeof *list);
+    a->list = list;
+    if (a->capacity <= UNINDEXED_MAX)
+        return;
+    a->slots = arena_alloc(a->memory, 2 * a->capacity * sizeof *a->slots);
+    for (size_t i = 0; i < a->count; i++)
+        *slot_of(a, a->list[i].name) = (uint32_t)i + 1;
+}
+
 static void append(struct amounts *a, struct slice name, struct quantity q)
 {
-    if (a->count == a->capacity) {
-        size_t capacity = MAX((size_t)8, a->capacity * 2);
-        struct amount *list = arena_alloc(a->memory, capacity * sizeof *list);
-        if (a->count > 0)
-            memcpy(list, a->list, a->count * sizeof *list);
-        a->list = list;
-        a->capacity = capacity;
-    }
+    if (a->count == a->capacity)
+        grow(a);
     a->list[a->count++] = (struct amount){name, q};
+    if (a->slots != NULL)
+        *slot_of(a, name) = (uint32_t)a->count;
 }
 
 void amounts_set(struct amounts *a, struct slice name, struct quantity q)
@@ -123,26 +151,21 @@ void amounts_print(const struct amounts *a, struct buf *out)
 
 /* Of a pod that is being resized; NULL: it is not. */
 struct resizing {
-    const struct json *status;
+    struct map statuses; /* container name → its status */
     bool infeasible;
 };
 
 static struct amounts of_container(struct arena *memory, const struct json *container, const char *member,
                                    const struct resizing *r)
 {
-    static const char *const lists[] = {"containerStatuses", "initContainerStatuses"};
     struct amounts own = amounts_from_json(memory, json_get(json_get(container, "resources"), member));
-    for (size_t l = 0; l < ARRAY_LEN(lists) && r != NULL; l++) {
-        struct json_iterator i = json_iterate(json_get(r->status, lists[l]));
-        while (json_next(&i)) {
-            if (!slice_equal(json_string_at(i.value, "name"), json_string_at(container, "name")))
-                continue;
-            struct amounts given = amounts_from_json(memory, json_get(i.value, "allocatedResources"));
-            if (r->infeasible)
-                return given;
-            amounts_raise(&own, &given);
-        }
-    }
+    const struct json *status = r == NULL ? NULL : map_get(&r->statuses, json_string_at(container, "name"));
+    if (status == NULL)
+        return own;
+    struct amounts given = amounts_from_json(memory, json_get(status, "allocatedResources"));
+    if (r->infeasible)
+        return given;
+    amounts_raise(&own, &given);
     return own;
 }
 
@@ -155,16 +178,20 @@ static struct amounts sum_of(struct arena *memory, const struct json *spec, cons
         struct amounts one = of_container(memory, i.value, member, r);
         amounts_add_all(&all, &one);
     }
-    /* One that always restarts runs on beside those after it; the others run one by one. */
+    /* One that always restarts runs on beside those after it; the others run one by one. A resource that only
+     * the former name is in `all` already. */
     i = json_iterate(json_get(spec, "initContainers"));
     while (json_next(&i)) {
         struct amounts one = of_container(memory, i.value, member, r);
         if (slice_is(json_string_at(i.value, "restartPolicy"), "Always")) {
             amounts_add_all(&all, &one);
             amounts_add_all(&beside, &one);
-            amounts_raise(&before, &beside);
         } else {
-            amounts_add_all(&one, &beside);
+            for (size_t k = 0; k < one.count; k++) {
+                const struct quantity *more = amounts_get(&beside, one.list[k].name);
+                if (more != NULL)
+                    amounts_add(&one, one.list[k].name, *more);
+            }
             amounts_raise(&before, &one);
         }
     }
@@ -183,7 +210,15 @@ struct amounts pod_amounts(struct arena *memory, const struct json *spec, const 
 
 struct amounts pod_takes(struct arena *memory, const struct json *pod)
 {
+    static const char *const lists[] = {"status.containerStatuses", "status.initContainerStatuses"};
     const struct slice resize = json_string_at(pod, "status.resize");
-    const struct resizing r = {json_get(pod, "status"), slice_is(resize, "Infeasible")};
-    return sum_of(memory, json_get(pod, "spec"), "requests", true, resize.size > 0 ? &r : NULL);
+    struct resizing r = {.infeasible = slice_is(resize, "Infeasible")};
+    for (size_t l = 0; l < ARRAY_LEN(lists) && resize.size > 0; l++) {
+        struct json_iterator i = json_iterate(json_at(pod, lists[l]));
+        while (json_next(&i))
+            (void)map_put(&r.statuses, json_string_at(i.value, "name"), i.value); /* a name has one status */
+    }
+    const struct amounts all = sum_of(memory, json_get(pod, "spec"), "requests", true, &r);
+    map_release(&r.statuses);
+    return all;
 }

@@ -19,6 +19,7 @@ struct amounts {
     struct arena *memory;
     struct amount *list;
     size_t count, capacity;
+    uint32_t *slots; /* of a long list: 2 * capacity positions in it plus one, by the hash of the name; else NULL */
 };
 
 /* A map of names to quantities; what is no quantity is left out. */

@@ -322,6 +322,28 @@ static void endpoints_of_the_zone(void **state)
     }
 }
 
+/* An earlier release stored such a Service. */
+static void external_addresses_are_limited(void **state)
+{
+    struct input in;
+    struct rules r;
+    struct buf text = {0};
+    (void)state;
+    begin(&in);
+    buf_append_str(&text, "{\"metadata\":{\"name\":\"s\",\"namespace\":\"ns\"},\"spec\":{\"clusterIP\":\"10.96.0.5\",\"ports\":[");
+    for (int i = 0; i < 100; i++)
+        buf_printf(&text, "%s{\"name\":\"p%d\",\"port\":%d}", i == 0 ? "" : ",", i, i + 1);
+    buf_append_str(&text, "],\"externalIPs\":[");
+    for (int i = 0; i < 750; i++)
+        buf_printf(&text, "%s\"198.18.%d.%d\"", i == 0 ? "" : ",", i / 250, i % 250 + 1);
+    buf_append_str(&text, "]}}");
+    in.services[in.service_count++] = parsed(&in, text.data);
+    model(&in, &r);
+    assert_int_equal(r.count, 100 * (1 + 40));
+    buf_release(&text);
+    end(&in, &r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -336,6 +358,7 @@ int main(void)
         cmocka_unit_test(affinity_and_claims),
         cmocka_unit_test(addresses),
         cmocka_unit_test(both_families),
+        cmocka_unit_test(external_addresses_are_limited),
     };
     return RUN_TESTS(tests);
 }
