@@ -6,6 +6,7 @@
 #include "common/clock.h"
 #include "common/kube/quantity.h"
 #include "common/mem.h"
+#include "common/saturate.h"
 #include "controllers/autoscaler.h"
 
 #define TOLERANCE 0.1
@@ -94,7 +95,7 @@ static int64_t duration_us(struct slice text)
     struct quantity seconds;
     if (text.size < 2 || quantity_parse(slice_of(text.data, text.size - 1), &seconds, NULL) != 0)
         return 0;
-    return quantity_milli(seconds) * 1000;
+    return saturate_seconds(quantity_milli(seconds) / 1000) * 1000000 + quantity_milli(seconds) % 1000 * 1000;
 }
 
 /* A pod that begins uses more than it will, or nothing yet. */

@@ -7,6 +7,7 @@
 
 #include "common/clock.h"
 #include "common/kube/cron.h"
+#include "common/saturate.h"
 #include "common/zone.h"
 #include "controllers/controllers.h"
 
@@ -173,7 +174,7 @@ static int64_t due(struct cron_jobs *c, int64_t from)
 {
     const struct json *deadline = json_get(c->spec, "startingDeadlineSeconds");
     if (deadline != NULL)
-        from = MAX(from, c->now_s - json_int_or(deadline, 0) - 1);
+        from = MAX(from, c->now_s - saturate_seconds(json_int_or(deadline, 0)) - 1);
     int64_t window = 60, newest, end = c->now_s;
     while (c->now_s - window > from && next_until(c, c->now_s - window) == 0)
         window *= 4;

@@ -1,6 +1,7 @@
 /* How many pods each set of a deployment shall have now. */
 #include "common/base.h"
 
+#include "common/saturate.h"
 #include "controllers/deployment.h"
 
 int64_t set_wanted(const struct replica_set *s) { return s->wanted; }
@@ -72,7 +73,8 @@ static int64_t share(const struct rollout *r, const struct replica_set *s)
     int64_t before = rollout_annotation(s->tree, DEPLOYMENT_MAX, json_int_at(r->deployment, "status.replicas", 0));
     if (before <= 0)
         return 0;
-    return (2 * s->wanted * (r->wanted + r->surge) + before) / (2 * before) - s->wanted;
+    const __int128 twice = (__int128)2 * s->wanted * (r->wanted + r->surge);
+    return saturate_int64((twice + before) / ((__int128)2 * before)) - s->wanted;
 }
 
 /* Several sets have pods: the difference is spread in proportion, what rounding leaves goes to the largest. */

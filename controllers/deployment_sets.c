@@ -1,6 +1,7 @@
 /* The sets of a deployment: which is the current one, how one is made, kept up to date, and thrown away. */
 #include "common/base.h"
 
+#include "common/saturate.h"
 #include "controllers/claim.h"
 #include "controllers/deployment.h"
 #include "controllers/template.h"
@@ -117,7 +118,7 @@ static void copy_annotations(struct rollout *r, struct json *annotations)
  * the ones it had. */
 static int64_t raise_revision(struct rollout *r, struct json *annotations, int64_t before)
 {
-    int64_t revision = newest_old_revision(r) + 1;
+    int64_t revision = saturate_add(newest_old_revision(r), 1);
     if (before >= revision)
         return before;
     struct slice history = json_string(json_get(annotations, DEPLOYMENT_HISTORY));
@@ -229,7 +230,8 @@ void rollout_create_set(struct rollout *r)
     template_hash(json_at(r->deployment, "spec.template"), json_int_at(r->deployment, "status.collisionCount", 0), hash);
     char *name = arena_printf(&r->plan->arena, "%.*s-%s", SLICE_ARGS(json_string_at(r->deployment, "metadata.name")), hash);
     if (name_taken(r, name)) { /* another template, or another owner, has this name: count up and try once more */
-        json_set_int(r->plan->doc, r->status, "collisionCount", json_int_at(r->status, "collisionCount", 0) + 1);
+        json_set_int(r->plan->doc, r->status, "collisionCount",
+                     saturate_int32(json_int_at(r->status, "collisionCount", 0) + 1));
         return;
     }
     int64_t replicas = rollout_new_size(r, 0, rollout_sum(r, set_held));

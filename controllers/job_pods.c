@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "common/json_scan.h"
+#include "common/saturate.h"
 #include "controllers/claim.h"
 #include "controllers/job.h"
 #include "controllers/pods.h"
@@ -34,7 +35,7 @@ static int64_t failures_before(const struct object *o)
     if (json_pick(bytes_slice(o->json), paths, 1, &annotations, NULL) == 0 && annotations.size > 0)
         for (size_t at = 0; json_pick_member(annotations, &at, &name, &value);)
             if (slice_is(name, "\"" JOB_FAILURES "\""))
-                return strtoll(value.data + 1, NULL, 10);
+                return saturate_int32(strtoll(value.data + 1, NULL, 10));
     return 0;
 }
 

@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "common/saturate.h"
 #include "controllers/claim.h"
 #include "controllers/controllers.h"
 #include "controllers/revisions.h"
@@ -99,18 +100,18 @@ void revisions_sync(const struct view *v, struct plan *p, const struct json *set
     if (claims > 0 || json_at(set, "metadata.deletionTimestamp") != NULL)
         return;
     struct json *data = data_of(p->doc, set);
-    int64_t newest = ret->count == 0 ? 0 : ret->list[ret->count - 1].number;
+    int64_t newest = ret->count == 0 ? 0 : ret->list[ret->count - 1].number, next = saturate_add(newest, 1);
     for (size_t i = ret->count; i-- > 0 && ret->update == NULL;)
         if (json_equal(json_get(ret->list[i].tree, "data"), data))
             ret->update = &ret->list[i];
     if (ret->update == NULL) {
-        create_next(v, p, set, hash_label, data, newest + 1, ret);
+        create_next(v, p, set, hash_label, data, next, ret);
     } else if (ret->update->number < newest) { /* an old template is in use again */
         struct json *body = json_copy(p->doc, ret->update->tree);
-        json_set_int(p->doc, body, "revision", newest + 1);
+        json_set_int(p->doc, body, "revision", next);
         plan_update(p, "controllerrevisions.apps", ret->update->object->namespace, ret->update->object->name, NULL,
                     body);
-        ret->update->number = newest + 1;
+        ret->update->number = next;
     }
 }
 

@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "common/clock.h"
+#include "common/saturate.h"
 #include "controllers/controllers.h"
 
 #include <stdlib.h>
@@ -62,8 +63,8 @@ int64_t count_or_percent(const struct json *v, int64_t total, bool up)
     struct slice text = json_string(v);
     if (text.size < 2 || text.data[text.size - 1] != '%')
         return json_int_or(v, 0);
-    int64_t percent = strtoll(text.data, NULL, 10);
-    return (total * percent + (up ? 99 : 0)) / 100;
+    const __int128 percent = strtoll(text.data, NULL, 10);
+    return saturate_int32(saturate_int64((total * percent + (up ? 99 : 0)) / 100));
 }
 
 void plan_status(struct plan *p, const char *resource, const struct json *object, struct json *status)

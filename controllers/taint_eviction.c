@@ -3,6 +3,7 @@
 #include "common/base.h"
 
 #include "common/kube/taint.h"
+#include "common/saturate.h"
 #include "controllers/controllers.h"
 
 /* What admission gives a pod that says nothing of its node going away; pods from before it count the same. */
@@ -54,7 +55,7 @@ static int64_t deadline(const struct object *node, const struct json *pod, const
         seconds = MAX(json_int_at(toleration, "tolerationSeconds", 0), (int64_t)0);
     else if (of_node)
         seconds = DEFAULT_TOLERATION_S;
-    return object_taint_since(node, taint) + MIN(seconds, (int64_t)INT32_MAX) * 1000000;
+    return object_taint_since(node, taint) + saturate_us(seconds);
 }
 
 static void evict(const struct view *v, struct plan *plan, struct object *o, const struct json *pod)

@@ -4,6 +4,7 @@
 #include "common/kube/object.h"
 #include "common/kube/quantity.h"
 #include "common/mem.h"
+#include "common/saturate.h"
 #include "controllers/zone_hints.h"
 
 #include <stdlib.h>
@@ -80,8 +81,9 @@ static void add_node(void *arg, struct object *node)
         one = &z->list[z->count++];
         *one = (struct zone){.name = name};
     }
-    one->processors += quantity_milli(cpu);
-    z->processors += quantity_milli(cpu);
+    const int64_t milli = saturate_int32(quantity_milli(cpu));
+    one->processors += milli;
+    z->processors += milli;
 }
 
 static int by_name(const void *a, const void *b)

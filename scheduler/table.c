@@ -24,10 +24,11 @@ void table_release(struct table *t)
     mem_free(t->vacant);
 }
 
-static void widen(int64_t **column, uint32_t from, uint32_t to)
+static void *widen(void *column, size_t size, uint32_t from, uint32_t to)
 {
-    *column = mem_realloc(*column, to * sizeof(int64_t));
-    memset(*column + from, 0, (to - from) * sizeof(int64_t));
+    char *wider = mem_realloc(column, to * size);
+    memset(wider + from * size, 0, (to - from) * size);
+    return wider;
 }
 
 static void grow(struct table *t)
@@ -35,12 +36,12 @@ static void grow(struct table *t)
     uint32_t from = t->capacity, to = MAX(from * 2, (uint32_t)SLOTS_FIRST);
     for (uint32_t k = 0; k < RESOURCES_MAX; k++) {
         if (t->room[k] != NULL)
-            widen(&t->room[k], from, to);
+            t->room[k] = widen(t->room[k], sizeof *t->room[k], from, to);
         if (t->taken[k] != NULL)
-            widen(&t->taken[k], from, to);
+            t->taken[k] = widen(t->taken[k], sizeof *t->taken[k], from, to);
     }
-    widen(&t->felt[0], from, to);
-    widen(&t->felt[1], from, to);
+    t->felt[0] = widen(t->felt[0], sizeof *t->felt[0], from, to);
+    t->felt[1] = widen(t->felt[1], sizeof *t->felt[1], from, to);
     t->there = mem_realloc(t->there, to);
     memset(t->there + from, 0, to - from);
     t->vacant = mem_realloc(t->vacant, to * sizeof t->vacant[0]);
@@ -82,14 +83,14 @@ const char *table_lacks(const struct table *t, uint32_t kind)
     return t->lacks[kind] != NULL ? t->lacks[kind] : "Insufficient " BEYOND;
 }
 
-static uint32_t kind_of(struct table *t, struct slice name)
+static uint32_t kind_of(struct table *t, struct slice name, bool of_node)
 {
     t->kinds = MAX(t->kinds, (uint32_t)RESOURCE_OTHERS);
     for (uint32_t k = 0; k < t->kinds; k++)
         if (slice_is(name, table_name(t, k)))
             return k;
-    if (t->kinds == RESOURCES_MAX - 1)
-        return t->kinds;
+    if (t->kinds >= (of_node ? RESOURCES_MAX - 1 : RESOURCES_MAX / 2))
+        return RESOURCES_MAX - 1;
     t->names[t->kinds] = mem_slice_dup(name);
     t->lacks[t->kinds] = mem_printf("Insufficient %.*s", SLICE_ARGS(name));
     return t->kinds++;
@@ -103,24 +104,30 @@ int64_t needs_of(const struct needs *n, uint32_t kind)
     return 0;
 }
 
-void needs_read(struct table *t, const struct amounts *all, struct needs *ret)
+void needs_read(struct table *t, const struct amounts *all, bool of_node, struct needs *ret)
 {
-    ret->count = 0;
-    for (size_t i = 0; i < all->count; i++) {
-        const uint32_t kind = kind_of(t, all->list[i].name);
-        const struct quantity q = all->list[i].is;
-        if (ret->count == NEEDS_MAX)
-            ret->all[NEEDS_MAX - 1].kind = RESOURCES_MAX - 1;
-        else
-            ret->all[ret->count++] = (struct need){kind, kind == RESOURCE_CPU ? quantity_milli(q) : quantity_value(q)};
+    for (ret->count = 0; ret->count < MIN(all->count, (size_t)NEEDS_MAX); ret->count++) {
+        const struct amount *a = &all->list[ret->count];
+        const uint32_t kind = kind_of(t, a->name, of_node);
+        const int64_t value = kind == RESOURCE_CPU ? quantity_milli(a->is) : quantity_value(a->is);
+        ret->all[ret->count] = (struct need){kind, MIN(MAX(value, (int64_t)0), AMOUNT_MAX)};
     }
+    if (all->count > NEEDS_MAX)
+        ret->all[NEEDS_MAX - 1].kind = RESOURCES_MAX - 1;
 }
 
-static int64_t *column(struct table *t, int64_t **all, uint32_t kind)
+static int64_t *room_column(struct table *t, uint32_t kind)
 {
-    if (all[kind] == NULL)
-        all[kind] = mem_zalloc(t->capacity * sizeof(int64_t));
-    return all[kind];
+    if (t->room[kind] == NULL)
+        t->room[kind] = widen(NULL, sizeof *t->room[kind], 0, t->capacity);
+    return t->room[kind];
+}
+
+static __int128 *taken_column(struct table *t, uint32_t kind)
+{
+    if (t->taken[kind] == NULL)
+        t->taken[kind] = widen(NULL, sizeof *t->taken[kind], 0, t->capacity);
+    return t->taken[kind];
 }
 
 bool table_set_room(struct table *t, uint32_t slot, const struct needs *room)
@@ -128,7 +135,7 @@ bool table_set_room(struct table *t, uint32_t slot, const struct needs *room)
     bool more = false;
     for (size_t i = 0; i < room->count; i++) {
         const struct need *a = &room->all[i];
-        more |= a->kind < RESOURCES_MAX - 1 && a->value > column(t, t->room, a->kind)[slot];
+        more |= a->kind < RESOURCES_MAX - 1 && a->value > room_column(t, a->kind)[slot];
     }
     for (uint32_t k = 0; k < RESOURCES_MAX - 1; k++)
         if (t->room[k] != NULL)
@@ -139,5 +146,5 @@ bool table_set_room(struct table *t, uint32_t slot, const struct needs *room)
 void table_take(struct table *t, uint32_t slot, const struct need *all, size_t count, int sign)
 {
     for (size_t i = 0; i < count; i++)
-        column(t, t->taken, all[i].kind)[slot] += sign * all[i].value;
+        taken_column(t, all[i].kind)[slot] += sign * all[i].value;
 }

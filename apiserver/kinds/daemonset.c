@@ -4,6 +4,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/columns.h"
 #include "apiserver/kinds/types.h"
+#include "common/saturate.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -244,7 +245,7 @@ static void prepare_update(struct json_doc *d, struct json *o, const struct json
     const struct json *now = json_at(o, "spec.template"), *was = json_at(old, "spec.template");
     struct slice text = json_string(json_get_slice(json_at(old, "metadata.annotations"), SLICE(TEMPLATE_GENERATION)));
     int64_t generation = text.size == 0 ? 1 : strtoll(text.data, NULL, 10);
-    set_template_generation(d, o, generation + (now != NULL && was != NULL && !json_equal(now, was) ? 1 : 0));
+    set_template_generation(d, o, saturate_add(generation, now != NULL && was != NULL && !json_equal(now, was)));
 }
 
 static const struct column columns[] = {

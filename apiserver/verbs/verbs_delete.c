@@ -3,6 +3,7 @@
 
 #include "apiserver/verbs/verbs_parts.h"
 #include "common/clock.h"
+#include "common/saturate.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -93,14 +94,14 @@ static void mark_deleting(const struct verb_facts *v, struct json_doc *d, struct
     if (end.size > 0 && grace >= left)
         return;
     if (end.size > 0 && time_parse(end, &begin_us) == 0)
-        begin_us -= left * 1000000;
+        begin_us -= saturate_us(left);
     char when[TIME_TEXT_MAX];
-    time_format(begin_us + grace * 1000000, 0, when);
+    time_format(begin_us + saturate_us(grace), 0, when);
     bool marked = end.size > 0;
     json_set_str(d, meta, "deletionTimestamp", when);
     json_set_int(d, meta, "deletionGracePeriodSeconds", grace);
     if (!marked && json_get(meta, "generation") != NULL)
-        json_set_int(d, meta, "generation", json_int_at(meta, "generation", 0) + 1);
+        json_set_int(d, meta, "generation", saturate_add(json_int_at(meta, "generation", 0), 1));
 }
 
 int verb_delete(const struct verb_facts *v, struct json_doc *d, const struct json *old, int64_t old_revision,

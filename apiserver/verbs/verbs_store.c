@@ -5,6 +5,7 @@
 #include "apiserver/fields/managed.h"
 #include "apiserver/verbs/subresource.h"
 #include "apiserver/verbs/verbs_parts.h"
+#include "common/saturate.h"
 
 #define PRINT_RESERVE 8192 /* most objects are printed without growing, and copied, on the way */
 
@@ -96,7 +97,7 @@ static int count_generation(const struct verb_facts *v, struct json_doc *d, stru
     if (v->kind->no_generation || !subresource_counts(v) || same_spec(canonical, old))
         return 0;
     bool had = json_get(meta, "generation") != NULL;
-    json_set_int(d, meta, "generation", json_int_at(old, "metadata.generation", 0) + 1);
+    json_set_int(d, meta, "generation", saturate_add(json_int_at(old, "metadata.generation", 0), 1));
     return had ? 0 : schema_decode(d, verb_stored_kind(v)->type, canonical, NULL, ret, reterr);
 }
 

@@ -17,6 +17,7 @@
 #include "common/kube/event.h"
 #include "common/kube/share.h"
 #include "common/mem.h"
+#include "common/saturate.h"
 
 #include <inttypes.h>
 
@@ -150,7 +151,7 @@ static void count_event(struct repair *p, struct json_doc *d, struct json *event
     buf_printf(&key, "%.*s/%s", SLICE_ARGS(json_string_at(meta, "namespace")), name.data);
     const struct cached *o = watch_cache_get(p->api->caches[kinds_index(&kind_event)], buf_slice(&key));
     if (o != NULL && json_parse(d, bytes_slice(o->json), &before, NULL) == 0) {
-        json_set_int(d, event, "count", json_int_at(before, "count", 0) + 1);
+        json_set_int(d, event, "count", saturate_int32(json_int_at(before, "count", 0) + 1));
         json_set_string(d, event, "firstTimestamp", json_string_at(before, "firstTimestamp"));
     }
     buf_reset(&p->call.path);

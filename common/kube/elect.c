@@ -2,6 +2,7 @@
 
 #include "common/kube/elect.h"
 #include "common/mem.h"
+#include "common/saturate.h"
 
 #define NEW_CLUSTER_MS 100
 
@@ -157,7 +158,7 @@ static void consider(struct elector *e, struct json_doc *d, struct json *lease)
     }
     set_times(e, d, spec, !ours || !e->leads); /* one of ours may have died: what it sent is not ours */
     if (!ours)
-        json_set_int(d, spec, "leaseTransitions", json_int_at(spec, "leaseTransitions", 0) + 1);
+        json_set_int(d, spec, "leaseTransitions", saturate_int32(json_int_at(spec, "leaseTransitions", 0) + 1));
     send(e, lease, false);
 }
 

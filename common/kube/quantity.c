@@ -4,6 +4,7 @@
 #include "common/base.h"
 
 #include "common/kube/quantity.h"
+#include "common/saturate.h"
 
 #define NANO ((__int128)1000000000)
 #define DIGITS_MAX 64
@@ -207,10 +208,10 @@ void quantity_round_milli(struct quantity *q) { q->nano = whole_up(q->nano, NANO
 
 int quantity_compare(struct quantity a, struct quantity b) { return (a.nano > b.nano) - (a.nano < b.nano); }
 
-int64_t quantity_value(struct quantity q) { return (int64_t)whole_up(q.nano, NANO); }
+int64_t quantity_value(struct quantity q) { return saturate_int64(whole_up(q.nano, NANO)); }
 
 int64_t quantity_milli(struct quantity q)
 {
     __int128 v = whole_up(q.nano, NANO / 1000);
-    return (int64_t)MIN(MAX(v, (__int128)INT64_MIN), (__int128)INT64_MAX);
+    return saturate_int64(v);
 }

@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/kube/quota.h"
 #include "common/kube/selector.h"
+#include "common/saturate.h"
 
 #include <stdlib.h>
 
@@ -111,7 +112,7 @@ static bool pod_uses(const struct quota_object *o)
         return false;
     if (gone.size == 0 || time_parse(gone, &us) != 0)
         return true;
-    return o->now_us <= us + json_int_at(o->tree, "metadata.deletionGracePeriodSeconds", 0) * 1000000;
+    return o->now_us <= us + saturate_us(json_int_at(o->tree, "metadata.deletionGracePeriodSeconds", 0));
 }
 
 static void add_pod(struct amounts *a, const struct quota_object *o)

@@ -2,6 +2,7 @@
  * pods go there. */
 #include "common/base.h"
 
+#include "common/saturate.h"
 #include "scheduler/framework.h"
 
 #define IMAGE_LEAST (23LL * 1024 * 1024) /* of less it is not worth it */
@@ -35,7 +36,7 @@ static int32_t rate(struct cycle *c, void *state, const struct node_info *node)
     int64_t bytes = 0;
     struct json_iterator i = json_iterate(containers);
     while (json_next(&i))
-        bytes += size_on(node, json_string_at(i.value, "image"));
+        bytes = saturate_add(bytes, size_on(node, json_string_at(i.value, "image")));
     bytes = MIN(MAX(bytes, (int64_t)IMAGE_LEAST), MAX(most, (int64_t)IMAGE_LEAST + 1));
     return (int32_t)((bytes - IMAGE_LEAST) * 100 / (MAX(most, (int64_t)IMAGE_LEAST + 1) - IMAGE_LEAST));
 }

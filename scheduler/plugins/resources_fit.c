@@ -39,7 +39,8 @@ static int64_t miss(struct cycle *c, void *state, const struct node_info *node, 
         if (!lacks(c, node, want))
             continue;
         const int64_t free = table_free(c->table, node->slot, want->kind);
-        sum += MAX((int64_t)((double)(want->value - free) * MISS_ONE / (double)want->value), (int64_t)1);
+        const double share = (double)(want->value - free) * MISS_ONE / (double)want->value;
+        sum += MAX((int64_t)MIN(share, (double)INT32_MAX * MISS_ONE), (int64_t)1);
         *same = (*same * 31 + want->kind) * 31 + (uint64_t)free;
     }
     return sum;
@@ -111,7 +112,7 @@ static int32_t rate(struct cycle *c, void *state, const struct node_info *node)
     double sum = 0;
     for (uint32_t k = 0; k < 2; k++) {
         const int64_t room = c->table->room[k] == NULL ? 0 : c->table->room[k][node->slot];
-        const int64_t left = room - c->table->felt[k][node->slot] - c->pod->felt[k];
+        const int64_t left = (int64_t)MAX(room - c->table->felt[k][node->slot] - c->pod->felt[k], (__int128)-1);
         const double free = left <= 0 ? 0 : (double)left * 100 / (double)room;
         sum += packs && room > 0 && left >= 0 ? 100 - free : packs ? 0 : free;
     }

@@ -31,7 +31,7 @@ static struct object *pod(const char *name, const char *cpu, const char *node)
 
 static int64_t taken(const struct snapshot *s, const struct node_info *n, uint32_t kind)
 {
-    return s->table.taken[kind][n->slot];
+    return (int64_t)s->table.taken[kind][n->slot];
 }
 
 static void decide(struct snapshot *s, const char *cpu, struct decision *d, bool assume)
@@ -329,6 +329,78 @@ static void one_of_many_nodes_is_found(void **state)
     snapshot_release(&s);
 }
 
+/* Pods that name their node are counted whatever they request. */
+static void huge_requests_do_not_wrap_around(void **state)
+{
+    (void)state;
+    struct snapshot s = {0};
+    struct decision d;
+    char name[16];
+    add_node(&s, "n1", "2", "", "True");
+    for (int i = 0; i < 2; i++) {
+        snprintf(name, sizeof name, "huge%d", i);
+        struct object *o = pod(name, "9E", "n1");
+        snapshot_set_pod(&s, o);
+        object_unref(o);
+    }
+    decide(&s, "1", &d, false);
+    assert_null(d.node);
+    snapshot_remove_pod(&s, SLICE("ns/huge0"));
+    snapshot_remove_pod(&s, SLICE("ns/huge1"));
+    decide(&s, "2", &d, false);
+    assert_string_equal(d.node, "n1");
+    snapshot_release(&s);
+}
+
+static uint32_t kind_named(struct table *t, const char *name, bool of_node)
+{
+    struct arena memory = {0};
+    struct amounts one = {.memory = &memory};
+    struct needs needs;
+    amounts_set(&one, slice_str(name), (struct quantity){.nano = 1});
+    needs_read(t, &one, of_node, &needs);
+    arena_clear(&memory);
+    return needs.all[0].kind;
+}
+
+static void invented_resources_do_not_displace_real_ones(void **state)
+{
+    (void)state;
+    struct table t = {0};
+    char name[32];
+    for (int i = 0; i < RESOURCES_MAX; i++) {
+        snprintf(name, sizeof name, "example.com/r%d", i);
+        (void)kind_named(&t, name, false);
+    }
+    (void)kind_named(&t, "example.com/gpu", true);
+    assert_string_equal(table_name(&t, kind_named(&t, "example.com/gpu", false)), "example.com/gpu");
+    table_release(&t);
+}
+
+static void unreadable_selectors_fail_closed(void **state)
+{
+#define UNREADABLE "{\"matchExpressions\":[{\"key\":\"a\",\"operator\":\"Near\"}]}"
+#define TERM "{\"requiredDuringSchedulingIgnoredDuringExecution\":[{\"labelSelector\":" UNREADABLE "}]}"
+    (void)state;
+    struct json_doc *d = json_doc_new();
+    struct json *tree;
+    struct object *budget;
+    struct map budgets = {0};
+    assert_ok(json_parse(d, SLICE("{\"metadata\":{\"namespace\":\"ns\"},\"spec\":{\"affinity\":{\"podAffinity\":" TERM
+                                  ",\"podAntiAffinity\":" TERM "}}}"), &tree, NULL));
+    struct pod_terms terms = pod_terms_read(tree, d);
+    assert_false(pod_term_matches(&terms.all[0], NULL, SLICE("ns"), NULL));
+    assert_true(pod_term_matches(&terms.all[1], NULL, SLICE("ns"), NULL));
+    assert_ok(object_new(SLICE("{\"metadata\":{\"name\":\"b\",\"namespace\":\"ns\"},\"spec\":{\"selector\":" UNREADABLE "}}"), &budget, NULL));
+    budgets_set(&budgets, budget);
+    budgets_begin(&budgets);
+    assert_true(budgets_take(&budgets, SLICE("ns"), NULL));
+    budgets_release(&budgets);
+    object_unref(budget);
+    pod_terms_release(&terms);
+    json_doc_free(d);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -344,6 +416,9 @@ int main(void)
         cmocka_unit_test(nodes_are_selected_by_labels),
         cmocka_unit_test(host_ports_are_given_once),
         cmocka_unit_test(an_assumption_lasts_until_the_cache_shows_the_node),
+        cmocka_unit_test(huge_requests_do_not_wrap_around),
+        cmocka_unit_test(invented_resources_do_not_displace_real_ones),
+        cmocka_unit_test(unreadable_selectors_fail_closed),
     };
     return RUN_TESTS(tests);
 }
