@@ -2,6 +2,7 @@
 
 #include "common/cel/text.h"
 #include "common/clock.h"
+#include "common/duration.h"
 
 #include <inttypes.h>
 #include <math.h>
@@ -117,61 +118,10 @@ struct cel_value cel_timestamp_parse(struct cel_run *r, struct slice text)
     return cel_timestamp_of((micros - rest) / 1000000 - (rest < 0), nanos);
 }
 
-static const struct {
-    const char *name;
-    int64_t nanos;
-} units[] = {{"ns", 1},       {"us", 1000},  {"\xc2\xb5s", 1000}, {"\xce\xbcs", 1000},
-             {"ms", 1000000}, {"s", SECOND}, {"m", 60 * SECOND},  {"h", 3600 * SECOND}};
-
-/* One number and its unit off the front. */
-static bool duration_part(struct slice *text, __int128 *sum)
-{
-    size_t at = 0, digits = 0, unit_size = 0;
-    __int128 v = 0, scale = 1;
-    for (bool dot = false; at < text->size; at++) {
-        char c = text->data[at];
-        if (c == '.' && !dot) {
-            dot = true;
-            continue;
-        }
-        if (c < '0' || c > '9')
-            break;
-        digits++;
-        if (v > INT64_MAX || (dot && scale > SECOND * 3600)) {
-            if (!dot)
-                return false;
-            continue; /* finer than a nanosecond of any unit */
-        }
-        v = v * 10 + (c - '0');
-        scale *= dot ? 10 : 1;
-    }
-    *text = slice_from(*text, at);
-    while (unit_size < text->size && text->data[unit_size] != '.' &&
-           (text->data[unit_size] < '0' || text->data[unit_size] > '9'))
-        unit_size++;
-    for (size_t i = 0; digits > 0 && i < ARRAY_LEN(units); i++) {
-        if (slice_is((struct slice){text->data, unit_size}, units[i].name)) {
-            *text = slice_from(*text, unit_size);
-            *sum += v * units[i].nanos / scale;
-            return true;
-        }
-    }
-    return false;
-}
-
 struct cel_value cel_duration_parse(struct cel_run *r, struct slice text)
 {
-    __int128 sum = 0;
-    struct slice rest = text;
-    bool negative = rest.size > 0 && rest.data[0] == '-';
-    if (rest.size > 0 && (rest.data[0] == '-' || rest.data[0] == '+'))
-        rest = slice_from(rest, 1);
-    bool good = rest.size > 0;
-    if (slice_is(rest, "0"))
-        return CEL_VALUE_OF(CEL_DURATION, integer, 0);
-    while (good && rest.size > 0)
-        good = duration_part(&rest, &sum) && sum <= INT64_MAX;
-    if (!good)
+    int64_t ns;
+    if (!duration_parse_ns(text, &ns))
         return cel_error_of(r, "invalid duration \"%.*s\"", SLICE_ARGS(text));
-    return CEL_VALUE_OF(CEL_DURATION, integer, negative ? -(int64_t)sum : (int64_t)sum);
+    return CEL_VALUE_OF(CEL_DURATION, integer, ns);
 }
