@@ -29,6 +29,7 @@ struct nodeagent {
     char *name, *node_ip, *root, *volumes_folder, *pod_cidr;
     struct kube_client *client;
     struct events *events;
+    struct credential_providers *providers; /* NULL: none */
     struct image_store *images;
     struct csi *csi;
     struct runtime runtime;

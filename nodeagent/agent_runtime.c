@@ -5,6 +5,7 @@
 
 #include "common/mem.h"
 #include "nodeagent/cgroup.h"
+#include "nodeagent/credential_providers.h"
 #include "nodeagent/netns_repair.h"
 
 #define VERSION_TIMEOUT_MS 10000
@@ -15,8 +16,11 @@
 static int own_open(struct nodeagent *a, const struct nodeagent_options *o, const struct runtime_oci_options *oci,
                     struct err *reterr)
 {
-    const struct image_store_options images = {
-        .root = a->root, .preloaded = o->images, .self = o->self, .insecure_registry = o->insecure_registry};
+    const struct image_store_options images = {.root = a->root,
+                                               .preloaded = o->images,
+                                               .self = o->self,
+                                               .insecure_registry = o->insecure_registry,
+                                               .providers = a->providers};
     int rv = image_store_new(a->env, &images, &a->images, reterr);
     if (rv < 0)
         return rv;
@@ -124,6 +128,11 @@ int agent_runtime_open(struct nodeagent *a, const struct nodeagent_options *o, c
         .request_ms = o->runtime_request_ms,
         .machine_mounts = o->machine_mounts,
     };
+    const int rv = o->provider_config == NULL ? 0
+                                              : credential_providers_new(a->env, o->provider_config,
+                                                                         o->provider_directory, &a->providers, reterr);
+    if (rv < 0)
+        return rv;
     a->netns_repair = netns_repair_new(a->env, &oci.network, o->runtime_endpoint != NULL);
     if (o->runtime_endpoint == NULL)
         return own_open(a, o, &oci, reterr);
@@ -144,6 +153,7 @@ int agent_runtime_open(struct nodeagent *a, const struct nodeagent_options *o, c
         .gc_high_percent = o->gc_high_percent,
         .gc_low_percent = o->gc_low_percent,
         .request_ms = o->runtime_request_ms,
+        .providers = a->providers,
         .events = *events,
         .changed = on_changed,
     };
@@ -173,6 +183,7 @@ void agent_runtime_free(struct nodeagent *a)
     netns_repair_free(a->netns_repair);
     runtime_oci_free(a->oci);
     image_store_free(a->images);
+    credential_providers_free(a->providers);
     mem_free(a->runtime_program);
     mem_free(a->runtime_version);
 }

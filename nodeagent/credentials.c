@@ -2,12 +2,14 @@
 #include "nodeagent/credentials.h"
 
 #include <fnmatch.h>
+#include <stdio.h>
 
 #include "common/base64.h"
 #include "common/map.h"
 #include "common/mem.h"
 
-/* A keyring is {"pod": [ENTRY…], "node": [ENTRY…], "helpers": true}, an entry {"key": "HOST/PATH", "login": {…}}. */
+/* A keyring is {OWNER: [ENTRY…], "helpers": true}, an entry {"key": "HOST/PATH", "login": {…}}. */
+static const char *const owners[] = {"pod", "node", "provided"};
 
 /* "https://HOST/v2/PATH" → "HOST/PATH" */
 static struct json *key_of(struct json_doc *d, struct slice text)
@@ -56,13 +58,9 @@ static struct json *login_of(struct json_doc *d, const struct json *entry)
     return login;
 }
 
-/* Returns the parsed file. */
-static struct json *add(struct json_doc *d, struct json *entries, struct slice text, bool wrapped)
+static void entries_add(struct json_doc *d, struct json *entries, const struct json *auths)
 {
-    struct json *file = NULL;
-    if (text.size == 0 || json_parse(d, text, &file, NULL) != 0)
-        return NULL;
-    struct json_iterator i = json_iterate(wrapped ? json_get(file, "auths") : file);
+    struct json_iterator i = json_iterate(auths);
     while (json_next(&i)) {
         struct json *entry = json_new_object(d), *login = login_of(d, i.value);
         if (i.key.size == 0 || json_size(login) == 0)
@@ -71,6 +69,15 @@ static struct json *add(struct json_doc *d, struct json *entries, struct slice t
         json_set(d, entry, "login", login);
         json_append(entries, entry);
     }
+}
+
+/* Returns the parsed file. */
+static struct json *add(struct json_doc *d, struct json *entries, struct slice text, bool wrapped)
+{
+    struct json *file = NULL;
+    if (text.size == 0 || json_parse(d, text, &file, NULL) != 0)
+        return NULL;
+    entries_add(d, entries, wrapped ? json_get(file, "auths") : file);
     return file;
 }
 
@@ -119,6 +126,20 @@ static struct json *keyring_parse(struct json_doc *d, struct slice text)
     return text.size > 0 && json_parse(d, text, &keyring, NULL) == 0 ? keyring : NULL;
 }
 
+void credentials_add_provided(struct buf *keyring, const struct json *auth)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *k = keyring_parse(d, buf_slice(keyring));
+    if (k == NULL)
+        k = json_new_object(d);
+    if (json_get(k, "provided") == NULL)
+        json_set(d, k, "provided", json_new_array(d));
+    entries_add(d, json_get(k, "provided"), auth);
+    buf_reset(keyring);
+    json_print(k, keyring);
+    json_doc_free(d);
+}
+
 const char *credentials_warning(struct slice keyring)
 {
     struct json_doc *d = json_doc_new();
@@ -131,12 +152,18 @@ const char *credentials_warning(struct slice keyring)
     return warning;
 }
 
+void credentials_note(struct err *pull_error, const char *note)
+{
+    ASSERT(strlen(note) + sizeof " ()" <= sizeof pull_error->message);
+    const size_t at = MIN(strlen(pull_error->message), sizeof pull_error->message - strlen(note) - sizeof " ()");
+    (void)snprintf(pull_error->message + at, sizeof pull_error->message - at, " (%s)", note);
+}
+
 /* --- matching --- */
 
-/* Each label of the key's host is a glob. The ports are equal, and the key's path is a prefix of the repository's. */
-static bool matches(struct slice key, const char *repository)
+bool credentials_match(struct slice pattern, const char *repository)
 {
-    struct slice target = slice_str(repository);
+    struct slice key = pattern, target = slice_str(repository);
     struct slice key_port = slice_cut(&key, '/'), port = slice_cut(&target, '/');
     struct slice globs = slice_cut(&key_port, ':'), labels = slice_cut(&port, ':');
     bool same = slice_equal(key_port, port) && (key.size == 0 || slice_has_prefix(target, key));
@@ -157,7 +184,7 @@ static size_t matching(const struct json *entries, const char *repository, const
     size_t count = 0;
     struct json_iterator i = json_iterate(entries);
     while (json_next(&i)) {
-        if (!matches(key_in(i.value), repository))
+        if (!credentials_match(key_in(i.value), repository))
             continue;
         size_t at = count;
         for (; at > 0 && slice_compare(key_in(ret[at - 1]), key_in(i.value)) < 0; at--)
@@ -170,7 +197,6 @@ static size_t matching(const struct json *entries, const char *repository, const
 
 struct json *credentials_lookup(struct json_doc *d, struct slice keyring, const struct image_ref *ref)
 {
-    static const char *const owners[] = {"pod", "node"};
     const struct json *k = keyring_parse(d, keyring), *found[CREDENTIALS_TRIED_MAX + 1];
     struct json *logins = json_new_array(d);
     for (size_t o = 0; o < ARRAY_LEN(owners); o++) {
@@ -222,11 +248,10 @@ void credentials_authfile(struct slice keyring, const struct image_ref *ref, con
     struct json_doc *d = json_doc_new();
     struct json *k = keyring_parse(d, keyring), *file = json_new_object(d),
                 *auths = json_ensure_object(d, file, "auths");
-    const struct json *lists[] = {json_get(k, "pod"), json_get(k, "node")};
     struct map keys = {0};
     authfile_add(d, auths, &keys, slice_str(ref->repository), login);
-    for (size_t i = 0; i < ARRAY_LEN(lists); i++)
-        for (struct json_iterator at = json_iterate(lists[i]); json_next(&at);)
+    for (size_t i = 0; i < ARRAY_LEN(owners); i++)
+        for (struct json_iterator at = json_iterate(json_get(k, owners[i])); json_next(&at);)
             authfile_add(d, auths, &keys, key_in(at.value), json_get(at.value, "login"));
     if (json_size(auths) > 0)
         json_print(file, out);

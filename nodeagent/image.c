@@ -29,6 +29,7 @@ struct image_store {
     char architecture[32];
     bool insecure_registry;
     unsigned pull_stall_ms;
+    struct credential_providers *providers;
     struct map urls; /* canonical name → URL of its manifest at the last pull */
     struct list jobs;
     uint64_t discard_count;        /* names what download_discard moves */
@@ -413,6 +414,7 @@ static void pull_start(struct job *j)
                                    .stall_ms = s->pull_stall_ms,
                                    .ref = &j->ref,
                                    .credentials = j->request->credentials,
+                                   .providers = s->providers,
                                    .known_digest = j->source,
                                    .done = on_pulled,
                                    .data = j};
@@ -623,6 +625,7 @@ int image_store_new(struct env *env, const struct image_store_options *o, struct
     s->self = mem_strdup(o->self);
     s->insecure_registry = o->insecure_registry;
     s->pull_stall_ms = o->pull_stall_ms == 0 ? IMAGE_PULL_STALL_MS : o->pull_stall_ms;
+    s->providers = o->providers;
     list_init(&s->jobs);
     struct host_facts facts = {0};
     char *pulls = mem_printf("%s/pulls", s->own);

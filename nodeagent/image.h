@@ -25,6 +25,7 @@
 #define IMAGE_PULLS_MAX 8
 #define IMAGE_PULLS_OF_REGISTRY_MAX 3
 
+struct credential_providers;
 struct image_store;
 
 struct image_store_options {
@@ -33,6 +34,7 @@ struct image_store_options {
     const char *self;       /* this program, for its helpers (host.h) */
     bool insecure_registry; /* pull over plain HTTP or with any certificate */
     unsigned pull_stall_ms; /* 0: IMAGE_PULL_STALL_MS */
+    struct credential_providers *providers; /* outlives the store; NULL: none */
 };
 
 /* ERR_NOT_FOUND or ERR_CORRUPT about the preloaded layout; the message names it. */

@@ -27,6 +27,9 @@ static void on_finished(struct deferred *d)
     struct image_pull *p = container_of(d, struct image_pull, deferred);
     json_doc_free(p->doc);
     arena_clear(&p->arena);
+    buf_release(&p->query.keyring);
+    if (p->status < 0)
+        credential_query_explain(&p->query, &p->err);
     p->done(p, p->status);
 }
 
@@ -86,7 +89,7 @@ static void skopeo_run(struct image_pull *p, const char *const *command, const c
     char path[64];
     size_t n = 0;
     run_release(p);
-    credentials_authfile(p->credentials, p->ref, json_element(p->logins, p->login_index), &authfile);
+    credentials_authfile(buf_slice(&p->query.keyring), p->ref, json_element(p->logins, p->login_index), &authfile);
     const int rv = authfile.size == 0 ? 0 : host_secret_file(buf_slice(&authfile), path, &p->authfile, &p->err);
     buf_release(&authfile);
     if (rv < 0) {
@@ -264,25 +267,36 @@ static void login_try(struct image_pull *p)
     image_head_start(&p->head);
 }
 
-void image_pull_start(struct image_pull *p)
+static void on_provided(struct credential_query *q)
 {
-    ASSERT(p->stall_ms >= LOOKS_PER_STALL);
-    p->authfile = -1;
-    p->doc = json_doc_new();
-    p->logins = credentials_lookup(p->doc, p->credentials, p->ref);
-    timer_init(&p->timer, on_look);
-    deferred_init(&p->deferred, on_finished);
-    const int rv = host_mkdirs(p->layout, 0700, &p->err);
+    struct image_pull *p = container_of(q, struct image_pull, query);
+    p->logins = credentials_lookup(p->doc, buf_slice(&q->keyring), p->ref);
+    const int rv = p->canceled ? canceled(p) : host_mkdirs(p->layout, 0700, &p->err);
     if (rv < 0)
         finish(p, rv);
     else
         login_try(p);
 }
 
+void image_pull_start(struct image_pull *p)
+{
+    ASSERT(p->stall_ms >= LOOKS_PER_STALL);
+    p->authfile = -1;
+    p->doc = json_doc_new();
+    timer_init(&p->timer, on_look);
+    deferred_init(&p->deferred, on_finished);
+    p->state = IMAGE_PULL_PROVIDERS;
+    p->query = (struct credential_query){.env = p->env, .providers = p->providers, .ref = *p->ref, .done = on_provided};
+    buf_append_slice(&p->query.keyring, p->credentials);
+    credential_query_start(&p->query);
+}
+
 void image_pull_cancel(struct image_pull *p)
 {
     p->canceled = true;
-    if (p->state == IMAGE_PULL_HEAD)
+    if (p->state == IMAGE_PULL_PROVIDERS)
+        credential_query_cancel(&p->query);
+    else if (p->state == IMAGE_PULL_HEAD)
         image_head_cancel(&p->head);
     else
         proc_run_kill(&p->env->proc, &p->run);

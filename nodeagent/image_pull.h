@@ -1,5 +1,6 @@
 /* One pull of one image. image.c starts it and adds the result to the node's layout.
  *
+ * The credential providers are asked first. Then,
  *   for each login:  HEAD ──other digest, or failure──▶ RESOLVE ──other digest──▶ COPY
  *                     └─ same digest: unchanged           ├─ same digest: unchanged
  *                                                         └─ failure: the next login
@@ -10,9 +11,10 @@
 
 #include "common/base.h"
 #include "common/env.h"
+#include "nodeagent/credential_providers.h"
 #include "nodeagent/image_head.h"
 
-enum image_pull_state { IMAGE_PULL_HEAD, IMAGE_PULL_RESOLVE, IMAGE_PULL_COPY };
+enum image_pull_state { IMAGE_PULL_PROVIDERS, IMAGE_PULL_HEAD, IMAGE_PULL_RESOLVE, IMAGE_PULL_COPY };
 
 /* Embedded by the caller; zero-initialised but for the first part, which is borrowed until `done`. */
 struct image_pull {
@@ -24,6 +26,7 @@ struct image_pull {
     unsigned stall_ms; /* it fails after so long without progress */
     const struct image_ref *ref;
     struct slice credentials;                       /* a keyring of credentials.h */
+    struct credential_providers *providers;         /* NULL: none */
     const char *known_digest;                       /* the registry's digest of the copy that the node has; "": none */
     void (*done)(struct image_pull *p, int status); /* never inside a call; `err` has the reason */
     void *data;
@@ -34,6 +37,7 @@ struct image_pull {
     struct err err;
 
     enum image_pull_state state;
+    struct credential_query query;
     struct image_head head;
     struct proc_run run;
     const char *argv[20];

@@ -31,6 +31,7 @@ struct nodeagent_options {
                                                       containers itself; the same one */
     unsigned runtime_request_ms; /* the longest that a runtime may take for one step, pulls and commands left out */
     bool insecure_registry;
+    const char *provider_config, *provider_directory; /* of image credential providers; NULL: none */
     unsigned gc_high_percent, gc_low_percent; /* of the disk: unused images go from the one to the other */
     const char *manifests, *manifest_url; /* pods of a folder, and of a URL (static_pods.h) */
     unsigned manifests_every_ms, manifest_url_every_ms;

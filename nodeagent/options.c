@@ -80,6 +80,8 @@ static int check(const struct options *o, struct err *reterr)
         return err_set(reterr, ERR_BAD_REQUEST, "--pod-max-pids %lld: -1 (unlimited) to %d", (long long)o->pod_pids_max, PIDS_MAX_MAX);
     if (o->resolv_conf != NULL && *o->resolv_conf != '\0' && *o->resolv_conf != '/')
         return err_set(reterr, ERR_BAD_REQUEST, "--resolv-conf %s must be an absolute path", o->resolv_conf);
+    if ((o->provider_config == NULL) != (o->provider_directory == NULL))
+        return err_set(reterr, ERR_BAD_REQUEST, "--image-credential-provider-config and --image-credential-provider-bin-dir need each other");
     if (strchr(o->listen, ':') == NULL)
         return err_set(reterr, ERR_BAD_REQUEST, "--listen %s: HOST:PORT is needed", o->listen);
     return 0;
@@ -186,6 +188,10 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
         {.name = "pod-max-pids", .type = FLAG_INT, .target = &ret->pod_pids_max, .environment = "KEELSON_POD_MAX_PIDS",
          .help = "maximum number of processes and threads in one pod; -1: unlimited"},
         {.name = "insecure-registry", .type = FLAG_BOOL, .target = &ret->insecure_registry, .help = "pull without checking certificates, or over HTTP"},
+        {.name = "image-credential-provider-config", .type = FLAG_TEXT, .target = &ret->provider_config, .environment = "KEELSON_IMAGE_CREDENTIAL_PROVIDER_CONFIG",
+         .help = "CredentialProviderConfig file, or a directory of such files, for plugins that supply registry credentials"},
+        {.name = "image-credential-provider-bin-dir", .type = FLAG_TEXT, .target = &ret->provider_directory, .environment = "KEELSON_IMAGE_CREDENTIAL_PROVIDER_BIN_DIR",
+         .help = "directory with the executables of those plugins"},
         {.name = "image-gc-high-threshold", .type = FLAG_INT, .target = &ret->gc_high_percent, .help = "percent of the disk in use from which on unused images are removed"},
         {.name = "image-gc-low-threshold", .type = FLAG_INT, .target = &ret->gc_low_percent, .help = "and down to which"},
         {.name = "pod-manifest-path", .type = FLAG_TEXT, .target = &ret->manifests, .help = "folder with manifests of pods that run without the API; none: `manifests` below root"},
@@ -284,6 +290,8 @@ struct nodeagent_options agent_options_component(const struct options *o, struct
         .manifests_every_ms = o->manifests_every_ms,
         .manifest_url_every_ms = o->manifest_url_every_ms,
         .insecure_registry = o->insecure_registry,
+        .provider_config = o->provider_config,
+        .provider_directory = o->provider_directory,
         .gc_high_percent = (unsigned)o->gc_high_percent,
         .gc_low_percent = (unsigned)o->gc_low_percent,
         .port = (unsigned)strtoul(strrchr(o->listen, ':') + 1, NULL, 10),

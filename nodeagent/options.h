@@ -15,6 +15,7 @@ struct options {
     const char *manifests, *config, *manifest_url;
     const char *eviction_hard, *eviction_soft, *eviction_soft_grace;
     const char *resolv_conf;
+    const char *provider_config, *provider_directory;
     int64_t pod_pids_max;
     int64_t eviction_grace_s, tunnel_bytes, pods_max;
     unsigned eviction_transition_ms;

@@ -8,6 +8,7 @@
 
 #include "common/base64.h"
 #include "nodeagent/cgroup.h"
+#include "nodeagent/credential_providers.h"
 #include "nodeagent/credentials.h"
 #include "nodeagent/image_ref.h"
 #include "nodeagent/runtime_cri_config.h"
@@ -30,6 +31,7 @@ struct call {
     void (*got)(struct call *c, int status);  /* the image */
     struct json_doc *doc;                     /* of what is kept from step to step */
     struct json *image, *sandboxes, *config, *logins;
+    struct credential_query query;
     size_t next, login_index;
     char *folder, *id, *log_folder;
     struct buf output;
@@ -111,17 +113,18 @@ static struct json *image_request(struct call *c)
 
 static void on_image_status(struct call *c, int status);
 
-static void image_pull(struct call *c);
+static void login_try(struct call *c);
 
 static void on_pulled(struct call *c, int status)
 {
     const char *image = runtime_work_container(&c->w)->image;
     if (status < 0 && status != ERR_CANCELED && ++c->login_index < json_size(c->logins)) {
-        image_pull(c);
+        login_try(c);
         return;
     }
     if (status < 0) {
         (void)err_wrap(&c->w.err, ERR_UNAVAILABLE, "failed to pull image \"%s\"", image);
+        credential_query_explain(&c->query, &c->w.err);
         runtime_work_pull_failed(&c->w);
         c->got(c, status == ERR_CANCELED ? status : ERR_UNAVAILABLE);
         return;
@@ -131,15 +134,32 @@ static void on_pulled(struct call *c, int status)
     ask(c, &cri_image_status, image_request(c), c->rt->request_ms, on_image_status);
 }
 
-static void image_pull(struct call *c)
+static void login_try(struct call *c)
 {
     struct json *request = image_request(c);
-    struct image_ref ref;
-    if (c->logins == NULL && image_ref_parse(runtime_work_container(&c->w)->image, &ref, NULL) == 0)
-        c->logins = credentials_lookup(c->doc, runtime_work_credentials(&c->w), &ref);
     if (c->login_index < json_size(c->logins))
         json_set(c->doc, request, "auth", json_copy(c->doc, json_element(c->logins, c->login_index)));
     ask(c, &cri_image_pull, request, PULL_TIMEOUT_MS, on_pulled);
+}
+
+static void on_provided(struct credential_query *q)
+{
+    struct call *c = container_of(q, struct call, query);
+    c->logins = credentials_lookup(c->doc, buf_slice(&q->keyring), &q->ref);
+    buf_release(&q->keyring);
+    if (c->w.canceled)
+        on_pulled(c, err_set(&c->w.err, ERR_CANCELED, "canceled"));
+    else
+        login_try(c);
+}
+
+static void image_pull(struct call *c)
+{
+    c->query.env = c->rt->env;
+    c->query.providers = c->rt->providers;
+    c->query.done = on_provided;
+    buf_append_slice(&c->query.keyring, runtime_work_credentials(&c->w));
+    credential_query_start(&c->query);
 }
 
 static void on_image_status(struct call *c, int status)
@@ -166,9 +186,8 @@ static void on_image_status(struct call *c, int status)
 /* c->image from then on, and the request's image_id. */
 static void image_get(struct call *c, bool anew, void (*then)(struct call *c, int status))
 {
-    struct image_ref ref;
     c->got = then;
-    if (image_ref_parse(runtime_work_container(&c->w)->image, &ref, &c->w.err) < 0)
+    if (image_ref_parse(runtime_work_container(&c->w)->image, &c->query.ref, &c->w.err) < 0)
         finish(c, ERR_INVALID);
     else if (anew)
         image_pull(c);
@@ -768,6 +787,7 @@ static void cri_cancel(void *impl, struct runtime_call *request)
         grpc_ask_cancel(&c->ask);
     else if (request->verb == RUNTIME_VOLUMES_WRITE && c->w.helped != NULL && !c->w.canceled)
         proc_run_kill(&c->rt->env->proc, &c->w.run);
+    credential_query_cancel(&c->query);
     c->w.canceled = true;
 }
 
@@ -865,6 +885,7 @@ int runtime_cri_new(struct env *env, const struct runtime_cri_options *o, struct
     const struct runtime_place_options place = {o->root,           o->self,        o->node_ip,      o->cluster_dns,
                                                 o->cluster_domain, o->resolv_conf, o->pod_pids_max, o->reserved};
     rt->env = env;
+    rt->providers = o->providers;
     rt->events = o->events;
     rt->changed = o->changed;
     rt->request_ms = o->request_ms;

@@ -14,6 +14,7 @@
 #include "nodeagent/report.h"
 #include "nodeagent/runtime.h"
 
+struct credential_providers;
 struct runtime_cri;
 
 struct runtime_cri_options {
@@ -29,6 +30,7 @@ struct runtime_cri_options {
     const struct netns_options *network;      /* of pods, where the runtime has no network of its own */
     unsigned gc_high_percent, gc_low_percent; /* of the images' disk (image_collect.h) */
     unsigned request_ms;                      /* how long it may take to answer; pulls and commands may take longer */
+    struct credential_providers *providers;   /* outlives the runtime; NULL: none */
     struct runtime_events events;
     void (*changed)(void *arg); /* `arg` of events: what the calls below tell has changed */
 };

@@ -25,6 +25,7 @@ struct runtime_cri {
     struct env *env;
     struct runtime_place place;
     char *socket, *image_socket, *cgroup_root, *node;
+    struct credential_providers *providers;
     struct runtime_events events;
     void (*changed)(void *arg);
     unsigned request_ms; /* the longest that an answer may take which a runtime has at once */

@@ -442,9 +442,6 @@ int runtime_work_attempt_unstarted(struct runtime_work *w, const char *folder)
 void runtime_work_pull_failed(struct runtime_work *w)
 {
     const char *warning = credentials_warning(runtime_work_credentials(w));
-    const size_t size = strlen(w->err.message);
-    if (warning == NULL)
-        return;
-    const size_t at = MIN(size, sizeof w->err.message - strlen(warning) - sizeof " ()");
-    (void)snprintf(w->err.message + at, sizeof w->err.message - at, " (%s)", warning);
+    if (warning != NULL)
+        credentials_note(&w->err, warning);
 }

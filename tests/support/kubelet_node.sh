@@ -45,4 +45,5 @@ done
 exec unshare --mount --propagation unchanged bash -ec 'mount --make-rprivate /proc
     for file in "$0"/*; do name=${file##*/} && mount --bind "$file" "/proc/sys/${name//.//}"; done
     exec "$@"' "$folder/sysctls" "$KUBELET" --kubeconfig "$folder/kubeconfig" --config "$folder/config" --root-dir "$folder/root" --cert-dir "$folder/pki" \
-    --hostname-override "${flag[name]}" --node-ip "${flag[node-ip]%%,*}"
+    --hostname-override "${flag[name]}" --node-ip "${flag[node-ip]%%,*}" \
+    --image-credential-provider-config "${KEELSON_IMAGE_CREDENTIAL_PROVIDER_CONFIG:-}" --image-credential-provider-bin-dir "${KEELSON_IMAGE_CREDENTIAL_PROVIDER_BIN_DIR:-}"
