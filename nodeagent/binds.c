@@ -17,17 +17,18 @@ static const struct pod_volume *volume_named(const struct pod *p, const char *na
 /* subPathExpr: with the variables of the container. */
 static int sub_path_expand(struct binds *b, const char *text, const char **ret, struct err *reterr)
 {
-    struct environment e = {0};
+    struct environment *e = &b->environment;
     struct environment_options o = {.pod = b->pod,
                                     .container = b->container,
                                     .image = b->image,
                                     .data = b->fetched,
                                     .hostname = b->pod->hostname,
                                     .facts = b->facts};
-    int rv = environment_build(&e, &o, reterr);
-    if (rv == 0)
-        *ret = pod_expand(b->arena, text, environment_get, &e);
-    environment_release(&e);
+    int rv = e->count > 0 ? 0 : environment_build(e, &o, reterr); /* once for all mounts; it has at least PATH */
+    if (rv == 0) {
+        *ret = arena_strdup(b->arena, slice_str(environment_expand(e, text)));
+        rv = environment_check(e, reterr);
+    }
     if (rv == 0 && (**ret == '\0' || !pod_path_descends(*ret) || strstr(*ret, "$(") != NULL))
         rv =
             err_set(reterr, ERR_INVALID,
@@ -255,6 +256,7 @@ int binds_build(struct binds *b, struct err *reterr)
     const unsigned shm_restrictions =
         b->pod->host_ipc ? host_restrictions(b->shm, &b->mounts) : HOST_NO_EXEC | HOST_NO_SUID | HOST_NO_DEVICES;
     buf_release(&b->mounts);
+    environment_release(&b->environment);
     if (rv < 0)
         return rv;
     bind_image_volumes(b, image_volumes);

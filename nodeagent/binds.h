@@ -38,7 +38,8 @@ struct binds {
 
     struct json_doc *doc; /* private from here: of the lists */
     struct json *subpaths, *memory;
-    struct buf mounts; /* for host_restrictions */
+    struct buf mounts;              /* for host_restrictions */
+    struct environment environment; /* for subPathExpr */
 };
 
 /* ERR_INVALID: the pod asks for what cannot be mounted; others name the path. */

@@ -158,19 +158,37 @@ int downward_resource(const struct pod *p, const struct pod_container *own, cons
 const char *environment_get(void *arg, struct slice name)
 {
     const struct environment *e = arg;
-    for (size_t i = 0; i < e->count; i++)
-        if (slice_is(name, e->names[i]))
-            return e->values[i];
-    return NULL;
+    const size_t *place = map_get(&e->places, name);
+    return place == NULL ? NULL : e->values[*place];
+}
+
+static bool is_too_large(const struct environment *e) { return e->bytes > ENVIRONMENT_BYTES_MAX; }
+
+int environment_check(const struct environment *e, struct err *reterr)
+{
+    if (!is_too_large(e))
+        return 0;
+    return err_set(reterr, ERR_INVALID, "the container's environment variables and arguments exceed the limit of %zu MiB", ENVIRONMENT_BYTES_MAX >> 20);
+}
+
+const char *environment_expand(struct environment *e, const char *text)
+{
+    const char *expanded = is_too_large(e) ? "" : pod_expand(&e->arena, text, environment_get, e);
+    e->bytes += strlen(expanded);
+    return expanded;
 }
 
 static void put(struct environment *e, const char *name, const char *value)
 {
-    for (size_t i = 0; i < e->count; i++)
-        if (strcmp(e->names[i], name) == 0) {
-            e->values[i] = value;
-            return;
-        }
+    size_t *place = map_get(&e->places, slice_str(name));
+    e->bytes += strlen(name) + strlen(value) + sizeof "=";
+    if (place != NULL) {
+        e->values[*place] = value;
+        return;
+    }
+    place = arena_alloc(&e->arena, sizeof *place);
+    *place = e->count;
+    (void)map_put(&e->places, slice_str(name), place);
     if (e->count == e->capacity) {
         e->capacity = MAX(e->capacity * 2, (size_t)64);
         const char **names = arena_alloc(&e->arena, e->capacity * sizeof *names);
@@ -249,7 +267,7 @@ static int put_services(struct environment *e, const struct environment_options 
                            refs[i]->why.message);
     if (refs[0] != NULL && refs[0]->tree != NULL) {
         struct json_iterator at = json_iterate(json_get(refs[0]->tree, "items"));
-        while (json_next(&at))
+        while (json_next(&at) && !is_too_large(e))
             put_service(e, at.value);
     }
     if (refs[1] != NULL && refs[1]->tree != NULL)
@@ -266,6 +284,14 @@ static bool is_name(struct slice name)
     return good;
 }
 
+/* put counts a value up to its first NUL. The rest takes memory, too. */
+static const char *value_keep(struct environment *e, struct slice value)
+{
+    const char *copy = arena_strdup(&e->arena, value);
+    e->bytes += value.size - strlen(copy);
+    return copy;
+}
+
 static int put_all(struct environment *e, const struct environment_options *o, const struct pod_env_all *all, struct err *reterr)
 {
     enum pod_ref_kind kind = all->secret ? POD_REF_SECRET : POD_REF_CONFIG_MAP;
@@ -276,13 +302,15 @@ static int put_all(struct environment *e, const struct environment_options *o, c
         return rv;
     const struct pod_ref *r = pod_data_find(o->data, kind, all->object);
     struct json_iterator at = json_iterate(json_get(r->tree, "data"));
-    while (json_next(&at)) {
+    while (json_next(&at) && !is_too_large(e)) {
         char *name = arena_printf(&e->arena, "%s%.*s", all->prefix, SLICE_ARGS(at.key));
         struct slice value;
-        if (!is_name(slice_str(name)) || !pod_data_value(r, at.key, &e->arena, &value))
+        if (is_name(slice_str(name)) && pod_data_decode(r, at.value, &e->arena, &value)) {
+            put(e, name, value_keep(e, value));
+        } else {
             e->skipped++;
-        else
-            put(e, name, arena_strdup(&e->arena, value));
+            e->bytes += strlen(name);
+        }
     }
     return 0;
 }
@@ -299,7 +327,7 @@ static int value_of_key(struct environment *e, const struct environment_options 
     struct slice value;
     const struct pod_ref *r = pod_data_find(o->data, kind, env->object);
     if (json_get(json_get(r->tree, "data"), env->key) != NULL && pod_data_value(r, slice_str(env->key), &e->arena, &value)) /* no binaryData */
-        *ret = arena_strdup(&e->arena, value);
+        *ret = value_keep(e, value);
     else if (!env->optional)
         return err_set(reterr, ERR_INVALID, "couldn't find key %s in %s %s/%s", env->key,
                        kind == POD_REF_SECRET ? "Secret" : "ConfigMap", o->pod->namespace, env->object);
@@ -342,13 +370,17 @@ int environment_build(struct environment *e, const struct environment_options *o
     rv = put_services(e, o, reterr);
     for (size_t i = 0; i < o->container->env_all_count && rv == 0; i++)
         rv = put_all(e, o, &o->container->env_all[i], reterr);
-    for (size_t i = 0; i < o->container->env_count && rv == 0; i++) {
+    for (size_t i = 0; i < o->container->env_count && rv == 0 && !is_too_large(e); i++) {
         const char *value = NULL;
         rv = value_of(e, o, &o->container->env[i], &value, reterr);
         if (rv == 0 && value != NULL)
             put(e, o->container->env[i].name, value);
     }
-    return rv < 0 ? ERR_INVALID : 0;
+    return rv < 0 ? ERR_INVALID : environment_check(e, reterr);
 }
 
-void environment_release(struct environment *e) { arena_clear(&e->arena); }
+void environment_release(struct environment *e)
+{
+    map_release(&e->places);
+    arena_clear(&e->arena);
+}

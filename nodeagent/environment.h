@@ -3,6 +3,7 @@
 #define NODEAGENT_ENVIRONMENT_H
 
 #include "common/base.h"
+#include "common/map.h"
 #include "common/mem.h"
 #include "nodeagent/pod_data.h"
 #include "nodeagent/pod_spec.h"
@@ -22,10 +23,15 @@ struct environment_options {
     struct environment_facts facts;
 };
 
+/* Of all variables and arguments of one container, replaced values included. execve takes at most 6 MiB. */
+#define ENVIRONMENT_BYTES_MAX ((size_t)8 * 1024 * 1024)
+
 struct environment {
     struct arena arena; /* of all texts */
     const char **names, **values;
     size_t count, capacity;
+    struct map places;  /* name → its index in `names`, as a size_t in the arena */
+    size_t bytes;       /* counted against ENVIRONMENT_BYTES_MAX */
     size_t skipped;     /* keys of envFrom that are no names of variables */
 };
 
@@ -33,7 +39,11 @@ struct environment {
  * Release also after a failure. */
 int environment_build(struct environment *e, const struct environment_options *o, struct err *reterr);
 void environment_release(struct environment *e);
-const char *environment_get(void *environment, struct slice name); /* for pod_expand; NULL when it is not set */
+const char *environment_get(void *environment, struct slice name); /* NULL when it is not set */
+/* `text` with its $(VARIABLES) replaced, in the arena of `e`. It is "" once the limit is exceeded: call environment_check
+ * after the last one. */
+const char *environment_expand(struct environment *e, const char *text);
+int environment_check(const struct environment *e, struct err *reterr); /* ERR_INVALID beyond ENVIRONMENT_BYTES_MAX */
 
 /* The value of a fieldRef ("metadata.labels['a']", "status.podIP"; "metadata.labels" whole as for files), in `arena`;
  * NULL when there is no such field. */

@@ -108,7 +108,7 @@ static struct json *environment_json(struct json_doc *d, struct environment *e)
 static void append_texts(struct json_doc *d, struct json *array, const char *const *texts, struct environment *e)
 {
     for (; texts != NULL && *texts != NULL; texts++)
-        json_append(array, json_new_str(d, pod_expand(&e->arena, *texts, environment_get, e)));
+        json_append(array, json_new_str(d, environment_expand(e, *texts)));
 }
 
 static void append_json(struct json_doc *d, struct json *array, const struct json *from)
@@ -263,6 +263,8 @@ static int put_process(struct json_doc *d, struct json *spec, const struct oci_s
     if (o->container != NULL && o->container->working_dir != NULL)
         folder = o->container->working_dir;
     int rv = put_args(d, process, o, e, reterr);
+    if (rv == 0)
+        rv = environment_check(e, reterr);
     if (rv == 0)
         rv = put_user(d, process, o, reterr);
     if (rv < 0)

@@ -134,16 +134,22 @@ static bool base64_read(struct slice text, struct arena *arena, struct slice *re
     return true;
 }
 
+bool pod_data_decode(const struct pod_ref *r, const struct json *member, struct arena *arena, struct slice *ret)
+{
+    if (json_type(member) != JSON_STRING)
+        return false;
+    if (r->kind == POD_REF_SECRET)
+        return base64_read(json_string(member), arena, ret);
+    *ret = arena_slice(arena, json_string(member));
+    return true;
+}
+
 bool pod_data_value(const struct pod_ref *r, struct slice key, struct arena *arena, struct slice *ret)
 {
-    const struct json *plain = json_get_slice(json_get(r->tree, "data"), key);
-    const struct json *binary = json_get_slice(json_get(r->tree, "binaryData"), key);
-    if (r->kind == POD_REF_CONFIG_MAP && json_type(plain) == JSON_STRING) {
-        *ret = arena_slice(arena, json_string(plain));
+    if (pod_data_decode(r, json_get_slice(json_get(r->tree, "data"), key), arena, ret))
         return true;
-    }
-    const struct json *coded = r->kind == POD_REF_SECRET ? plain : binary;
-    return json_type(coded) == JSON_STRING && base64_read(json_string(coded), arena, ret);
+    const struct json *binary = r->kind == POD_REF_SECRET ? NULL : json_get_slice(json_get(r->tree, "binaryData"), key);
+    return json_type(binary) == JSON_STRING && base64_read(json_string(binary), arena, ret);
 }
 
 /* Where each kind is, and what it is called when it is missing. */

@@ -49,6 +49,8 @@ struct pod_ref *pod_data_find(const struct pod_data *d, enum pod_ref_kind kind, 
 
 /* The bytes under a key of a fetched ConfigMap (also binaryData) or Secret, in `arena`; false when there are none. */
 bool pod_data_value(const struct pod_ref *r, struct slice key, struct arena *arena, struct slice *ret);
+/* The same for a member of its `data`, without a lookup. */
+bool pod_data_decode(const struct pod_ref *r, const struct json *member, struct arena *arena, struct slice *ret);
 /* Why a reference cannot be used, as people know it from the kubelet. 0 when it can. */
 int pod_data_check(const struct pod_data *d, enum pod_ref_kind kind, const char *name, struct err *reterr);
 

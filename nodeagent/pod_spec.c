@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "common/buf.h"
+#include "common/map.h"
 #include "nodeagent/pod_support.h"
 
 #define GRACE_DEFAULT_MS 30000
@@ -315,25 +316,32 @@ static unsigned seconds_of(const struct json *probe, const char *key, int64_t fa
 }
 
 /* As under a kubelet, a probe knows only the literal values of `env`, and the other names in it as empty. */
+struct literals {
+    const struct pod_container *container;
+    struct map values; /* filled at the first lookup: most probes have no variable */
+};
+
 static const char *literal_value(void *arg, struct slice name)
 {
-    const struct pod_container *c = arg;
-    for (size_t i = c->env_count; i > 0; i--)
-        if (slice_is(name, c->env[i - 1].name))
-            return c->env[i - 1].value;
-    return NULL;
+    struct literals *l = arg;
+    for (size_t i = 0, count = l->values.size == 0 ? l->container->env_count : 0; i < count; i++)
+        (void)map_put(&l->values, slice_str(l->container->env[i].name), &l->container->env[i]);
+    const struct pod_env *env = map_get(&l->values, name);
+    return env == NULL ? NULL : env->value;
 }
 
 /* A small pod could otherwise take all of the agent's memory, each time that it is parsed. */
 static void probe_expand(struct pod *p, struct pod_container *c, const char **command, size_t *grown_bytes)
 {
+    struct literals literals = {.container = c};
     for (const char **word = command; word != NULL && *word != NULL && p->unsupported == NULL; word++) {
         const size_t before = strlen(*word);
-        *word = pod_expand(&p->arena, *word, literal_value, c);
+        *word = pod_expand(&p->arena, *word, literal_value, &literals);
         *grown_bytes += MAX(strlen(*word), before) - before;
         if (*grown_bytes > PROBE_GROWTH_MAX)
             mark(p, &p->unsupported, "variables add more than %s to the probes of container %s", "256 KiB", c->name);
     }
+    map_release(&literals.values);
 }
 
 static void parse_probes(struct pod *p, struct pod_container *c, const struct json *container)
@@ -823,8 +831,9 @@ const char *pod_probe_text(enum pod_probe_kind kind)
 char *pod_expand(struct arena *arena, const char *text, const char *(*lookup)(void *arg, struct slice name), void *arg)
 {
     struct buf out = {0};
+    const char *last = strrchr(text, ')'); /* without it, each "$(" of a text would be searched to the end */
     for (const char *at = text; *at != '\0' && out.size < EXPANDED_MAX;) {
-        const char *close = at[0] == '$' && at[1] == '(' ? strchr(at + 2, ')') : NULL;
+        const char *close = at[0] == '$' && at[1] == '(' && last != NULL && last > at ? strchr(at + 2, ')') : NULL;
         const char *value = close == NULL ? NULL : lookup(arg, slice_of(at + 2, (size_t)(close - at - 2)));
         if (at[0] == '$' && at[1] == '$') {
             buf_append_char(&out, '$');

@@ -143,7 +143,7 @@ static void put_process(struct json_doc *d, struct json *config, const struct po
     for (size_t i = 0; i < ARRAY_LEN(words); i++) {
         struct json *list = json_new_array(d);
         for (const char *const *at = words[i]; at != NULL && *at != NULL; at++)
-            json_append(list, json_new_str(d, pod_expand(&e->arena, *at, environment_get, e)));
+            json_append(list, json_new_str(d, environment_expand(e, *at)));
         json_set(d, config, keys[i], list);
     }
     if (c->working_dir != NULL)
@@ -322,7 +322,9 @@ int cri_config_container(struct json_doc *d, const struct cri_config_options *o,
     json_set_str(d, config, "log_path", log);
     struct json *platform = json_ensure_object(d, config, "linux");
     json_set(d, platform, "resources", cri_config_resources(d, o->pod, c, o->host));
-    rv = put_security(d, json_ensure_object(d, platform, "security_context"), o, reterr);
+    rv = environment_check(&e, reterr);
+    if (rv == 0)
+        rv = put_security(d, json_ensure_object(d, platform, "security_context"), o, reterr);
     *ret = config;
 out:
     environment_release(&e);

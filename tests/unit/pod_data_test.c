@@ -118,6 +118,36 @@ static void missing_keys_are_named(void **state)
     close_pod(f);
 }
 
+/* The pod is small, and its variables or its arguments expand to 100 MB. */
+static void expansion_is_limited(void **state)
+{
+    (void)state;
+    for (int in_arguments = 0; in_arguments < 2; in_arguments++) {
+        struct buf text = {0};
+        struct pod *p;
+        struct environment e = {0};
+        struct err err;
+        buf_printf(&text, "{\"metadata\":{\"name\":\"p\",\"uid\":\"u\"},\"spec\":{\"containers\":[{\"name\":\"a\",\"env\":["
+                          "{\"name\":\"A\",\"value\":\"%01000d\"},{\"name\":\"B\",\"value\":\"", 0);
+        for (int i = 0; i < 1000; i++)
+            buf_append_str(&text, "$(A)");
+        for (int i = 0; i < 100 && !in_arguments; i++)
+            buf_printf(&text, "\"},{\"name\":\"V%d\",\"value\":\"$(B)", i);
+        buf_append_str(&text, "\"}]}]}}");
+        assert_ok(pod_parse(buf_slice(&text), &p, NULL));
+        const struct environment_options o = {.pod = p, .container = &p->containers[0], .hostname = "p", .facts = facts};
+        assert_int_equal(environment_build(&e, &o, &err), in_arguments ? 0 : ERR_INVALID);
+        for (int i = 0; i < 100; i++)
+            (void)environment_expand(&e, "$(B)");
+        assert_int_equal(environment_check(&e, &err), ERR_INVALID);
+        assert_non_null(strstr(err.message, "limit of 8 MiB"));
+        assert_in_range(e.bytes, ENVIRONMENT_BYTES_MAX, ENVIRONMENT_BYTES_MAX + 1001000);
+        environment_release(&e);
+        pod_free(p);
+        buf_release(&text);
+    }
+}
+
 static int files(struct fixture *f, size_t volume, struct volume_files *v, struct err *err)
 {
     return volume_files_build(v, f->pod, &f->pod->volumes[volume], f->data, &facts, err);
@@ -261,6 +291,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(services_are_dropped), cmocka_unit_test(environment_of_everything), cmocka_unit_test(missing_keys_are_named), cmocka_unit_test(files_of_volumes),
+        cmocka_unit_test(expansion_is_limited),
         cmocka_unit_test(annotations_are_sorted_and_quoted_as_by_go),
         cmocka_unit_test(bad_items),                 cmocka_unit_test(files_are_swapped),
     };
