@@ -190,13 +190,15 @@ static void on_changed(void *arg, struct object *old, struct object *new)
     const bool was_mirror = old != NULL && static_pods_is_mirror(old), is_mirror = new != NULL && static_pods_is_mirror(new);
     if (was_mirror || is_mirror)
         static_pods_seen(a->static_pods, new != NULL ? new->key : old->key);
-    if (old != NULL && !was_mirror && (new == NULL || strcmp(old->uid, new->uid) != 0)) {
+    /* Also if it looks like a mirror: an older apiserver lets users add that annotation to a running pod. A real mirror
+     * has another UID than its static pod. */
+    if (old != NULL && (new == NULL || strcmp(old->uid, new->uid) != 0)) {
         struct pod_worker *w = worker_get(a, old->uid);
         if (w != NULL)
             pod_worker_gone(w);
         pod_admission_gone(a->admission, old->uid);
     }
-    if (new == NULL || is_mirror)
+    if (new == NULL || (is_mirror && worker_get(a, new->uid) == NULL))
         return;
     if (pod_parse(bytes_slice(new->json), &p, &err) < 0) {
         pod_refused(a, new, &err);

@@ -42,6 +42,15 @@ until_true 15 "another one comes" back
 [ "$(shown first | cut -d" " -f3)" = "$runs" ] || fail "another pod runs"
 [ "$(kubectl get pod first-node-1 -o 'jsonpath={.status.containerStatuses[0].containerID}')" = "$started" ] || fail "its container was started anew"
 
+step "an ordinary pod that gets a mirror's annotation ends with its object"
+# Older apiservers allow that update. This one refuses it, so the store is edited.
+kubectl run posing --image=keelson/demo:1 --labels=app=posing --overrides='{"spec": {"terminationGracePeriodSeconds": 1}}' >/dev/null || fail "run"
+until_true 20 "it runs" running app=posing 1
+posing=$(kubectl get pod posing -o json | jq -c '.metadata.annotations["kubernetes.io/config.mirror"] = "x" | del(.metadata.resourceVersion)')
+(. "$CLUSTER_DIR/rsctl.env" && rsctl put /registry/pods/default/posing "$posing" >/dev/null) || fail "rsctl put"
+kubectl delete pod posing --force --ignore-not-found >/dev/null 2>&1 || fail "delete"
+until_true 30 "the node has removed it" test ! -e "$node/run/$(jq -r .metadata.uid <<<"$posing")"
+
 step "one is sent to the agent, and taken back"
 address=$(jq -r '.members[] | select(.name == "node-1") | .address' "$CLUSTER_DIR/cluster.json")
 agent() { curl -sS --cacert "$CLUSTER_DIR/pki/ca.crt" --cert "$CLUSTER_DIR/pki/admin.crt" --key "$CLUSTER_DIR/pki/admin.key" "$@"; }
