@@ -35,7 +35,7 @@ static bool is_mounted(const char *path)
 int host_mount_main(int argc, char **argv)
 {
     struct err err;
-    if (argc != 6)
+    if (argc != 6 || argv[3][0] == '-')
         return 2;
     const char *target = argv[5];
     int pid = (int)strtol(argv[1], NULL, 10);

@@ -121,6 +121,13 @@ static size_t local_slow(const struct volumes *v, const struct pod_volume *volum
 
 /* --- nfs --- */
 
+/* mount.nfs would take such a server for an option. */
+static int nfs_prepare(const struct volumes *v, const struct pod_volume *volume, struct err *reterr)
+{
+    (void)v;
+    return volume->path[0] != '-' ? 0 : err_set(reterr, ERR_INVALID, "the NFS server must not begin with '-'");
+}
+
 /* Without a sandbox only to see whether it can be done. mount.nfs need not try for minutes: the pod's worker tries
  * again. */
 static size_t nfs_slow(const struct volumes *v, const struct pod_volume *volume, const char **argv)
@@ -214,7 +221,7 @@ static const struct volume_type {
     [POD_VOLUME_EMPTY_DIR] = {NULL, NULL, NULL, empty_source},
     [POD_VOLUME_HOST_PATH] = {host_path_prepare, NULL, NULL, host_path_source},
     [POD_VOLUME_LOCAL] = {host_path_prepare, NULL, local_slow, host_path_source},
-    [POD_VOLUME_NFS] = {NULL, NULL, nfs_slow, nfs_source},
+    [POD_VOLUME_NFS] = {nfs_prepare, NULL, nfs_slow, nfs_source},
     [POD_VOLUME_CSI] = {NULL, NULL, NULL, csi_source}, /* csi.c does the rest */
     [POD_VOLUME_FILES] = {files_prepare, files_mount, NULL, files_source},
     [POD_VOLUME_IMAGE] = {NULL, NULL, NULL, image_source}, /* volume_images.c does the rest */

@@ -182,6 +182,19 @@ static void slow_work(void **state)
         7, "mount 7 nfs s:/x ro,retry=0,hard,nfsvers=4.1 /p/volumes/d");
 }
 
+static void nfs_server_is_no_option(void **state)
+{
+    (void)state;
+    struct arena arena = {0};
+    struct err err;
+    struct pod *p = parse("{\"metadata\":{\"name\":\"p\",\"uid\":\"u\"},\"spec\":{\"containers\":[{\"name\":\"a\"}],"
+                          "\"volumes\":[{\"name\":\"d\",\"nfs\":{\"server\":\"-osuid\",\"path\":\"/x\"}}]}}");
+    assert_int_equal(volumes_prepare(&(struct volumes){.pod = p, .arena = &arena}, &err), ERR_INVALID);
+    assert_non_null(strstr(err.message, "must not begin with '-'"));
+    arena_clear(&arena);
+    pod_free(p);
+}
+
 #define VOLUME(finalizers, meta, policy, path)                                                                         \
     "{\"metadata\":{\"name\":\"pvc-1\",\"finalizers\":[" finalizers "]" meta                                           \
     "},\"spec\":{\"claimRef\":{\"uid\":\"1\"},"                                                                        \
@@ -222,8 +235,12 @@ static void folders_to_remove(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(sources),   cmocka_unit_test(refusals),          cmocka_unit_test(claims_that_go),
-        cmocka_unit_test(slow_work), cmocka_unit_test(folders_to_remove),
+        cmocka_unit_test(sources),
+        cmocka_unit_test(refusals),
+        cmocka_unit_test(claims_that_go),
+        cmocka_unit_test(slow_work),
+        cmocka_unit_test(nfs_server_is_no_option),
+        cmocka_unit_test(folders_to_remove),
     };
     return RUN_TESTS(tests);
 }
