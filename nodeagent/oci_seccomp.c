@@ -9,8 +9,78 @@
 #define WITH(capability) ((uint64_t)1 << CAP_##capability)
 #define FAMILY_VSOCK 40
 
-/* What container runtimes' default profiles keep back, by the capabilities of which one gives it again. What a kernel does not
- * know is ignored by the runtime. */
+/* The calls that every container may make: the set of containerd's default profile. */
+static const char *const allowed[] = {
+    /* processes */
+    "arch_prctl", "capget", "capset", "execve", "execveat", "exit", "exit_group", "fork", "get_robust_list", "get_thread_area",
+    "getcpu", "getpgid", "getpgrp", "getpid", "getppid", "getpriority", "getrlimit", "getrusage", "getsid", "gettid",
+    "ioprio_get", "ioprio_set", "modify_ldt", "pidfd_open", "prctl", "prlimit64", "process_mrelease", "process_vm_readv",
+    "process_vm_writev", "ptrace", "restart_syscall", "rseq", "set_robust_list", "set_thread_area", "set_tid_address",
+    "setpgid", "setpriority", "setrlimit", "setsid", "sysinfo", "times", "ugetrlimit", "uname", "uretprobe", "vfork", "wait4",
+    "waitid", "waitpid",
+    /* scheduling and futexes */
+    "futex", "futex_requeue", "futex_time64", "futex_wait", "futex_waitv", "futex_wake", "membarrier", "sched_get_priority_max",
+    "sched_get_priority_min", "sched_getaffinity", "sched_getattr", "sched_getparam", "sched_getscheduler",
+    "sched_rr_get_interval", "sched_rr_get_interval_time64", "sched_setaffinity", "sched_setattr", "sched_setparam",
+    "sched_setscheduler", "sched_yield",
+    /* users and groups */
+    "getegid", "getegid32", "geteuid", "geteuid32", "getgid", "getgid32", "getgroups", "getgroups32", "getresgid",
+    "getresgid32", "getresuid", "getresuid32", "getuid", "getuid32", "setfsgid", "setfsgid32", "setfsuid", "setfsuid32",
+    "setgid", "setgid32", "setgroups", "setgroups32", "setregid", "setregid32", "setresgid", "setresgid32", "setresuid",
+    "setresuid32", "setreuid", "setreuid32", "setuid", "setuid32",
+    /* sandboxing and randomness */
+    "getrandom", "landlock_add_rule", "landlock_create_ruleset", "landlock_restrict_self", "lsm_get_self_attr",
+    "lsm_list_modules", "lsm_set_self_attr", "seccomp",
+    /* signals */
+    "kill", "pause", "pidfd_send_signal", "rt_sigaction", "rt_sigpending", "rt_sigprocmask", "rt_sigqueueinfo", "rt_sigreturn",
+    "rt_sigsuspend", "rt_sigtimedwait", "rt_sigtimedwait_time64", "rt_tgsigqueueinfo", "sigaltstack", "signalfd", "signalfd4",
+    "sigprocmask", "sigreturn", "tgkill", "tkill",
+    /* memory */
+    "brk", "cachestat", "madvise", "map_shadow_stack", "memfd_create", "memfd_secret", "mincore", "mlock", "mlock2", "mlockall",
+    "mmap", "mmap2", "mprotect", "mremap", "mseal", "msync", "munlock", "munlockall", "munmap", "pkey_alloc", "pkey_free",
+    "pkey_mprotect", "remap_file_pages",
+    /* descriptors */
+    "_llseek", "close", "close_range", "copy_file_range", "creat", "dup", "dup2", "dup3", "fadvise64", "fadvise64_64",
+    "fallocate", "fcntl", "fcntl64", "fdatasync", "flock", "fsync", "ftruncate", "ftruncate64", "ioctl", "lseek", "open",
+    "openat", "openat2", "pipe", "pipe2", "pread64", "preadv", "preadv2", "pwrite64", "pwritev", "pwritev2", "read",
+    "readahead", "readv", "sendfile", "sendfile64", "splice", "sync", "sync_file_range", "sync_file_range2", "syncfs", "tee",
+    "vmsplice", "write", "writev",
+    /* paths and directories */
+    "access", "chdir", "faccessat", "faccessat2", "fchdir", "getcwd", "getdents", "getdents64", "link", "linkat", "listmount",
+    "mkdir", "mkdirat", "mknod", "mknodat", "name_to_handle_at", "readlink", "readlinkat", "rename", "renameat", "renameat2",
+    "rmdir", "statmount", "symlink", "symlinkat", "truncate", "truncate64", "unlink", "unlinkat",
+    /* file attributes */
+    "chmod", "chown", "chown32", "fchmod", "fchmodat", "fchmodat2", "fchown", "fchown32", "fchownat", "fstat", "fstat64",
+    "fstatat64", "fstatfs", "fstatfs64", "futimesat", "lchown", "lchown32", "lstat", "lstat64", "newfstatat", "stat", "stat64",
+    "statfs", "statfs64", "statx", "umask", "utime", "utimensat", "utimensat_time64", "utimes",
+    /* extended attributes */
+    "fgetxattr", "flistxattr", "fremovexattr", "fsetxattr", "getxattr", "getxattrat", "lgetxattr", "listxattr", "listxattrat",
+    "llistxattr", "lremovexattr", "lsetxattr", "removexattr", "removexattrat", "setxattr", "setxattrat",
+    /* events and asynchronous I/O */
+    "_newselect", "epoll_create", "epoll_create1", "epoll_ctl", "epoll_ctl_old", "epoll_pwait", "epoll_pwait2", "epoll_wait",
+    "epoll_wait_old", "eventfd", "eventfd2", "fanotify_mark", "inotify_add_watch", "inotify_init", "inotify_init1",
+    "inotify_rm_watch", "io_cancel", "io_destroy", "io_getevents", "io_pgetevents", "io_pgetevents_time64", "io_setup",
+    "io_submit", "poll", "ppoll", "ppoll_time64", "pselect6", "pselect6_time64", "select",
+    /* time; the kernel itself wants SYS_TIME for adjustments */
+    "adjtimex", "alarm", "clock_adjtime", "clock_adjtime64", "clock_getres", "clock_getres_time64", "clock_gettime",
+    "clock_gettime64", "clock_nanosleep", "clock_nanosleep_time64", "getitimer", "gettimeofday", "nanosleep", "setitimer",
+    "time", "timer_create", "timer_delete", "timer_getoverrun", "timer_gettime", "timer_gettime64", "timer_settime",
+    "timer_settime64", "timerfd_create", "timerfd_gettime", "timerfd_gettime64", "timerfd_settime", "timerfd_settime64",
+    /* sockets */
+    "accept", "accept4", "bind", "connect", "getpeername", "getsockname", "getsockopt", "listen", "recv", "recvfrom",
+    "recvmmsg", "recvmmsg_time64", "recvmsg", "send", "sendmmsg", "sendmsg", "sendto", "setsockopt", "shutdown", "socketcall",
+    "socketpair",
+    /* System V and POSIX IPC */
+    "ipc", "mq_getsetattr", "mq_notify", "mq_open", "mq_timedreceive", "mq_timedreceive_time64", "mq_timedsend",
+    "mq_timedsend_time64", "mq_unlink", "msgctl", "msgget", "msgrcv", "msgsnd", "semctl", "semget", "semop", "semtimedop",
+    "semtimedop_time64", "shmat", "shmctl", "shmdt", "shmget",
+    /* 32-bit Arm and RISC-V */
+    "arm_fadvise64_64", "arm_sync_file_range", "breakpoint", "cacheflush", "riscv_flush_icache", "riscv_hwprobe", "set_tls",
+    NULL,
+};
+
+/* Calls that are allowed with one of these capabilities, and fail with EPERM without. The runtime ignores names that it does not
+ * know. */
 static const struct {
     uint64_t capabilities;
     const char *calls[28];
@@ -45,25 +115,26 @@ static const char *const architectures[] = {"SCMP_ARCH_AARCH64", "SCMP_ARCH_ARM"
 static const char *const architectures[] = {NULL};
 #endif
 
-static bool is_clone3(const char *call) { return strcmp(call, "clone3") == 0; }
+#define ALLOW 0
 
-/* clone3's flags cannot be looked at, so it is answered as if there were none: C libraries then fall back to clone. */
-static void put_rule(struct json_doc *d, struct json *rules, const char *const *calls, bool clone3)
+/* `refusal`: an errno, or ALLOW. Returns the rule. */
+static struct json *put_rule(struct json_doc *d, struct json *rules, const char *const *calls, int refusal)
 {
     struct json *rule = json_new_object(d), *names = json_new_array(d);
+    /* clone3's flags cannot be looked at, so it fails as an unknown call does: C libraries then fall back to clone. */
     for (; *calls != NULL; calls++)
-        if (is_clone3(*calls) == clone3)
+        if (refusal == ALLOW || strcmp(*calls, "clone3") != 0)
             json_append(names, json_new_str(d, *calls));
-    if (json_size(names) == 0)
-        return;
     json_set(d, rule, "names", names);
-    json_set_str(d, rule, "action", "SCMP_ACT_ERRNO");
-    json_set_int(d, rule, "errnoRet", clone3 ? ENOSYS : EPERM);
+    json_set_str(d, rule, "action", refusal == ALLOW ? "SCMP_ACT_ALLOW" : "SCMP_ACT_ERRNO");
+    if (refusal != ALLOW)
+        json_set_int(d, rule, "errnoRet", refusal);
     json_append(rules, rule);
+    return rule;
 }
 
-/* Refuses `call` where its first argument, under `mask`, is `value`. */
-static void put_masked(struct json_doc *d, struct json *rules, const char *call, int64_t mask, int64_t value)
+/* A rule for `call` where its first argument, under `mask`, is `value`. */
+static void put_masked(struct json_doc *d, struct json *rules, const char *call, int64_t mask, int64_t value, int refusal)
 {
     struct json *args = json_new_array(d), *arg = json_new_object(d);
     json_set_int(d, arg, "index", 0);
@@ -71,44 +142,59 @@ static void put_masked(struct json_doc *d, struct json *rules, const char *call,
     json_set_int(d, arg, "valueTwo", value);
     json_set_str(d, arg, "op", "SCMP_CMP_MASKED_EQ");
     json_append(args, arg);
-    put_rule(d, rules, (const char *const[]){call, NULL}, false);
-    json_set(d, json_element(rules, json_size(rules) - 1), "args", args);
+    json_set(d, put_rule(d, rules, (const char *const[]){call, NULL}, refusal), "args", args);
 }
 
 /* clone that makes a namespace: one rule for each flag, because a filter can compare under a mask, not ask for "any of". */
-static void put_clone(struct json_doc *d, struct json *rules)
+static void put_clone(struct json_doc *d, struct json *rules, bool namespaces)
 {
     static const int64_t flags[] = {CLONE_NEWNS,  CLONE_NEWCGROUP, CLONE_NEWUTS, CLONE_NEWIPC,
                                     CLONE_NEWUSER, CLONE_NEWPID,   CLONE_NEWNET};
-    for (size_t i = 0; i < ARRAY_LEN(flags); i++)
-        put_masked(d, rules, "clone", flags[i], flags[i]);
+    int64_t all = 0;
+    for (size_t i = 0; i < ARRAY_LEN(flags) && !namespaces; i++) {
+        put_masked(d, rules, "clone", flags[i], flags[i], EPERM);
+        all |= flags[i];
+    }
+    if (namespaces)
+        (void)put_rule(d, rules, (const char *const[]){"clone", NULL}, ALLOW);
+    else
+        put_masked(d, rules, "clone", all, 0, ALLOW);
 }
 
-/* The personalities that make exploits easier. The mask has the top bit, so that the query, which is all ones, passes. */
+/* The personalities that make exploits easier get EPERM. Their mask has the top bit, because the query is all ones. */
 static void put_personality(struct json_doc *d, struct json *rules)
 {
     static const int64_t flags[] = {ADDR_NO_RANDOMIZE, MMAP_PAGE_ZERO, ADDR_COMPAT_LAYOUT, READ_IMPLIES_EXEC};
     for (size_t i = 0; i < ARRAY_LEN(flags); i++)
-        put_masked(d, rules, "personality", flags[i] | 0x80000000, flags[i]);
+        put_masked(d, rules, "personality", flags[i] | 0x80000000, flags[i], EPERM);
+    put_masked(d, rules, "personality", UINT32_MAX & ~(uint32_t)(PER_LINUX32 | UNAME26), PER_LINUX, ALLOW);
+    put_masked(d, rules, "personality", UINT32_MAX, UINT32_MAX, ALLOW);
+}
+
+/* Network namespaces do not isolate vsock. The masks cover the other families below 64 without overlapping it, because
+ * libseccomp does not define which of two matching rules wins. */
+static void put_socket(struct json_doc *d, struct json *rules)
+{
+    put_masked(d, rules, "socket", UINT32_MAX, FAMILY_VSOCK, EPERM);
+    for (int64_t bit = 1; bit < 64; bit <<= 1)
+        put_masked(d, rules, "socket", UINT32_MAX & ~(bit - 1), (FAMILY_VSOCK ^ bit) & ~(bit - 1), ALLOW);
 }
 
 void oci_seccomp_put(struct json_doc *d, struct json *platform, uint64_t capabilities)
 {
     struct json *seccomp = json_ensure_object(d, platform, "seccomp"), *rules = json_new_array(d), *names = json_new_array(d);
-    json_set_str(d, seccomp, "defaultAction", "SCMP_ACT_ALLOW");
+    /* With ENOSYS, a program that tries a newer call falls back to the older one. With EPERM it would fail. */
+    json_set_str(d, seccomp, "defaultAction", "SCMP_ACT_ERRNO");
+    json_set_int(d, seccomp, "defaultErrnoRet", ENOSYS);
     for (const char *const *at = architectures; *at != NULL; at++)
         json_append(names, json_new_str(d, *at));
     json_set(d, seccomp, "architectures", names);
-    for (size_t i = 0; i < ARRAY_LEN(banned); i++) {
-        if ((capabilities & banned[i].capabilities) != 0)
-            continue;
-        put_rule(d, rules, banned[i].calls, false);
-        put_rule(d, rules, banned[i].calls, true);
-    }
-    if ((capabilities & WITH(SYS_ADMIN)) == 0)
-        put_clone(d, rules);
+    (void)put_rule(d, rules, allowed, ALLOW);
+    for (size_t i = 0; i < ARRAY_LEN(banned); i++)
+        (void)put_rule(d, rules, banned[i].calls, (capabilities & banned[i].capabilities) != 0 ? ALLOW : EPERM);
+    put_clone(d, rules, (capabilities & WITH(SYS_ADMIN)) != 0);
     put_personality(d, rules);
-    put_masked(d, rules, "socket", UINT32_MAX, FAMILY_VSOCK); /* network namespaces do not isolate it */
+    put_socket(d, rules);
     json_set(d, seccomp, "syscalls", rules);
 }
 

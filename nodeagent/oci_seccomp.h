@@ -1,4 +1,4 @@
-/* seccompProfile. RuntimeDefault: the system calls that a container without special rights has no business with;
+/* seccompProfile. RuntimeDefault: a list of the system calls that a container may make;
  * Localhost: a file of the node. Pure. */
 #ifndef NODEAGENT_OCI_SECCOMP_H
 #define NODEAGENT_OCI_SECCOMP_H

@@ -1,5 +1,9 @@
 #include "tests/test.h"
 
+#include <errno.h>
+#include <linux/personality.h>
+#include <linux/sched.h>
+
 #include <stdio.h>
 
 #include "common/mem.h"
@@ -165,17 +169,25 @@ static void namespaces(void **state)
     json_doc_free(d);
 }
 
-static bool bans(const struct json *spec, const char *call)
+/* The errno that the filter gives a call with this first argument, 0 if it is allowed. No two rules may disagree. */
+static int64_t refusal(const struct json *spec, const char *call, int64_t argument)
 {
-    struct json_iterator at = json_iterate(json_at(spec, "linux.seccomp.syscalls"));
-    while (json_next(&at)) {
-        struct json_iterator name = json_iterate(json_get(at.value, "names"));
-        while (json_next(&name))
-            if (slice_is(json_string(name.value), call))
-                return true;
+    int64_t found = -1;
+    for (struct json_iterator at = json_iterate(json_at(spec, "linux.seccomp.syscalls")); json_next(&at);) {
+        const struct json *test = json_element(json_get(at.value, "args"), 0);
+        const int64_t result = slice_is(json_string_at(at.value, "action"), "SCMP_ACT_ALLOW") ? 0 : json_int_at(at.value, "errnoRet", -1);
+        for (struct json_iterator name = json_iterate(json_get(at.value, "names")); json_next(&name);) {
+            if (!slice_is(json_string(name.value), call) || (argument & json_int_at(test, "value", 0)) != json_int_at(test, "valueTwo", 0))
+                continue;
+            assert_true(found == -1 || found == result);
+            found = result;
+        }
     }
-    return false;
+    assert_slice_equal(json_string_at(spec, "linux.seccomp.defaultAction"), "SCMP_ACT_ERRNO");
+    return found >= 0 ? found : json_int_at(spec, "linux.seccomp.defaultErrnoRet", -1);
 }
+
+static bool bans(const struct json *spec, const char *call) { return refusal(spec, call, 0) != 0; }
 
 #define ALL_CAPABILITIES ~(uint64_t)0
 
@@ -189,7 +201,13 @@ static void seccomp_and_groups(void **state)
     p = parsed(ONE ",\"securityContext\":{\"seccompProfile\":{\"type\":\"RuntimeDefault\"},\"fsGroup\":99,"
                    "\"sysctls\":[{\"name\":\"net.ipv4.tcp_syncookies\",\"value\":\"0\"}]}");
     struct json *spec = built(p, false, ALL_CAPABILITIES, d);
-    assert_true(bans(spec, "mount") && bans(spec, "clone") && bans(spec, "clone3") && bans(spec, "keyctl"));
+    assert_true(refusal(spec, "mount", 0) == EPERM && refusal(spec, "keyctl", 0) == EPERM);
+    assert_true(refusal(spec, "clone3", 0) == ENOSYS && refusal(spec, "a_call_of_a_later_kernel", 0) == ENOSYS);
+    assert_true(refusal(spec, "clone", CLONE_VM | CLONE_NEWUSER) == EPERM && refusal(spec, "clone", CLONE_VM) == 0);
+    for (int family = 0; family < 64; family++)
+        assert_int_equal(refusal(spec, "socket", family | INT64_C(1) << 32), family == 40 ? EPERM : 0);
+    assert_true(refusal(spec, "personality", READ_IMPLIES_EXEC) == EPERM && refusal(spec, "personality", PER_LINUX32) == 0);
+    assert_int_equal(refusal(spec, "personality", UINT32_MAX), 0);
     assert_false(bans(spec, "clock_adjtime") || bans(spec, "process_vm_readv"));
 #ifdef __x86_64__
     assert_slice_equal(json_string(json_element(json_at(spec, "linux.seccomp.architectures"), 1)), "SCMP_ARCH_X86");
@@ -201,7 +219,7 @@ static void seccomp_and_groups(void **state)
     pod_free(p);
     p = parsed(WITH("\"securityContext\":{\"seccompProfile\":{\"type\":\"RuntimeDefault\"},\"capabilities\":{\"add\":[\"SYS_ADMIN\"]}}"));
     spec = built(p, false, ALL_CAPABILITIES, d);
-    assert_false(bans(spec, "mount") || bans(spec, "clone"));
+    assert_false(bans(spec, "mount") || bans(spec, "clone3") || refusal(spec, "clone", CLONE_NEWUSER) != 0);
     assert_true(bans(spec, "keyctl"));
     pod_free(p);
     p = parsed(WITH("\"securityContext\":{\"seccompProfile\":{\"type\":\"RuntimeDefault\"},\"privileged\":true}"));
