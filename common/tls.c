@@ -96,7 +96,8 @@ static bool take_chain(SSL_CTX *context, const struct buf *pem)
     bool taken = one != NULL && SSL_CTX_use_certificate(context, one) == 1;
     X509_free(one);
     while (taken && (one = PEM_read_bio_X509(in, NULL, NULL, NO_PASSWORD)) != NULL)
-        taken = SSL_CTX_add0_chain_cert(context, one) == 1;
+        if (!(taken = SSL_CTX_add0_chain_cert(context, one) == 1))
+            X509_free(one);
     BIO_free(in);
     if (taken)
         ERR_clear_error(); /* the end of the text is one */
@@ -370,7 +371,25 @@ int tls_read_pem(const char *file, struct buf *out, struct err *reterr)
     return whole ? 0 : err_set(reterr, ERR_IO, "%s cannot be read, or is longer than %d bytes", file, PEM_BYTES_MAX);
 }
 
-int tls_check_own(struct slice certificate, struct slice key, struct err *reterr)
+static bool print_own(SSL_CTX *context, struct buf *out)
+{
+    STACK_OF(X509) *chain = NULL;
+    char *text = NULL;
+    BIO *pem = BIO_new(BIO_s_secmem());
+    bool printed = pem != NULL && PEM_write_bio_X509(pem, SSL_CTX_get0_certificate(context)) == 1 &&
+                   SSL_CTX_get0_chain_certs(context, &chain) == 1;
+    for (int i = 0; printed && i < sk_X509_num(chain); i++)
+        printed = PEM_write_bio_X509(pem, sk_X509_value(chain, i)) == 1;
+    printed = printed && PEM_write_bio_PrivateKey(pem, SSL_CTX_get0_privatekey(context), NULL, NULL, 0, NULL, NULL) == 1;
+    if (printed) {
+        const long size = BIO_get_mem_data(pem, &text);
+        buf_append(out, text, (size_t)size);
+    }
+    BIO_free(pem);
+    return printed;
+}
+
+int tls_check_own(struct slice certificate, struct slice key, struct buf *out, struct err *reterr)
 {
     SSL_CTX *context = SSL_CTX_new(TLS_server_method());
     struct own own = {.certificate = {0}};
@@ -380,6 +399,7 @@ int tls_check_own(struct slice certificate, struct slice key, struct err *reterr
     buf_append_slice(&own.key, key);
     int rv = !take_chain(context, &own.certificate) ? openssl_error(reterr, "no usable certificate", NULL)
              : !take_key(context, &own.key)         ? openssl_error(reterr, "no key that fits the certificate", NULL)
+             : !print_own(context, out)             ? openssl_error(reterr, "cannot encode the certificate", NULL)
                                                     : 0;
     own_release(&own);
     SSL_CTX_free(context);

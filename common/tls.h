@@ -33,8 +33,9 @@ int tls_new(const struct tls_options *o, struct tls **ret, struct err *reterr);
 /* The text of a file of certificates, to be passed on. */
 int tls_read_pem(const char *file, struct buf *out, struct err *reterr);
 /* Would a server of today's OpenSSL begin with this certificate, its chain and its key, all PEM? ERR_TLS: no, with its reason,
- * such as a key that is too short. */
-int tls_check_own(struct slice certificate, struct slice key, struct err *reterr);
+ * such as a key that is too short. Otherwise appends the parsed certificate, chain and key to `out` as PEM, without anything
+ * else that the two texts contain. */
+int tls_check_own(struct slice certificate, struct slice key, struct buf *out, struct err *reterr);
 struct tls *tls_ref(struct tls *t);
 void tls_unref(struct tls *t); /* NULL is fine */
 /* Reads the files again when one of them has changed. 1: sessions that begin from now on use what is there now; those under way stay

@@ -68,6 +68,9 @@ struct found {
 
 static void add_server(struct arena *arena, struct found *f, struct slice address, int64_t port)
 {
+    struct ip ip;
+    if (!ip_read(address, &ip) || port > UINT16_MAX) /* HAProxy would try to resolve it, and not start */
+        return;
     if (f->count == f->capacity) {
         const char **more = arena_alloc(arena, (f->capacity * 2 + 4) * sizeof *more);
         if (f->count > 0)

@@ -7,14 +7,16 @@
 #include "ingress/certificates.h"
 
 struct certificate {
+    unsigned references;
     struct buf pem;
     struct err why; /* code 0: it is good */
 };
 
 static void free_certificate(struct certificate *c)
 {
-    if (c != NULL)
-        buf_release(&c->pem);
+    if (c == NULL || --c->references > 0)
+        return;
+    buf_release(&c->pem);
     mem_free(c);
 }
 
@@ -28,14 +30,14 @@ static int decode(const struct json *secret, const char *name, struct buf *out, 
 
 void certificates_put(struct certificates *c, struct slice key, const struct json *secret)
 {
-    struct buf private = {0};
+    struct buf chain = {0}, private = {0};
     struct certificate *one = secret == NULL ? NULL : NEW(struct certificate);
-    if (one != NULL && decode(secret, "tls.crt", &one->pem, &one->why) == 0 &&
-        decode(secret, "tls.key", &private, &one->why) == 0 &&
-        tls_check_own(buf_slice(&one->pem), buf_slice(&private), &one->why) == 0) {
-        buf_append_char(&one->pem, '\n');
-        buf_append_slice(&one->pem, buf_slice(&private));
-    }
+    if (one != NULL)
+        one->references = 1;
+    if (one != NULL && decode(secret, "tls.crt", &chain, &one->why) == 0 &&
+        decode(secret, "tls.key", &private, &one->why) == 0)
+        (void)tls_check_own(buf_slice(&chain), buf_slice(&private), &one->pem, &one->why); /* `why` has the result */
+    buf_release(&chain);
     buf_release(&private);
     free_certificate(one == NULL ? map_remove(&c->by_secret, key) : map_put(&c->by_secret, key, one));
 }
@@ -54,6 +56,15 @@ struct slice certificates_pem(const struct certificates *c, struct slice key)
 {
     const struct certificate *one = map_get(&c->by_secret, key);
     return one == NULL || one->why.code != 0 ? (struct slice){NULL, 0} : buf_slice(&one->pem);
+}
+
+void certificates_copy(const struct certificates *c, struct certificates *ret)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&c->by_secret, &at)) != NULL;) {
+        ((struct certificate *)e->value)->references++;
+        map_put(&ret->by_secret, map_key(e), e->value);
+    }
 }
 
 void certificates_release(struct certificates *c)

@@ -16,7 +16,8 @@ struct certificates {
 void certificates_put(struct certificates *c, struct slice key, const struct json *secret); /* NULL: it is gone */
 /* 0, or why it cannot serve: ERR_NOT_FOUND, ERR_TLS. */
 int certificates_check(const struct certificates *c, struct slice key, struct err *reterr);
-struct slice certificates_pem(const struct certificates *c, struct slice key); /* of one that is good; borrowed */
+struct slice certificates_pem(const struct certificates *c, struct slice key);  /* of one that is good; borrowed */
+void certificates_copy(const struct certificates *c, struct certificates *ret); /* into an empty one */
 void certificates_release(struct certificates *c);
 
 #endif

@@ -1,9 +1,12 @@
 #include "common/base.h"
 
 #include "common/ip.h"
+#include "common/tls.h"
 #include "ingress/config.h"
 
 #include <stdio.h>
+
+#define LINE_HOSTS_MAX 128 /* HAProxy limits a line of a certificate list to 2048 words and 64 KiB */
 
 const char *const config_map_names[CONFIG_MAPS] = {[CONFIG_EXACT] = "exact.map",
                                                    [CONFIG_PREFIXES] = "prefixes.map",
@@ -204,8 +207,13 @@ static void put_certificates(const struct model *m, struct buf *out)
     buf_append_str(out, CONFIG_DEFAULT_CERTIFICATE "\n"); /* the first one is for who asks for none of the others */
     for (size_t i = 0; i < m->certificate_count; i++) {
         config_certificate_name(slice_str(m->certificates[i].secret), out);
-        for (size_t j = 0; j < m->certificates[i].host_count; j++)
+        for (size_t j = 0; j < m->certificates[i].host_count; j++) {
+            if (j > 0 && j % LINE_HOSTS_MAX == 0) {
+                buf_append_char(out, '\n');
+                config_certificate_name(slice_str(m->certificates[i].secret), out);
+            }
             buf_printf(out, " %s", m->certificates[i].hosts[j]);
+        }
         buf_append_char(out, '\n');
     }
 }
@@ -229,6 +237,7 @@ void config_map(const struct model *m, enum config_map which, struct buf *out)
 
 void config_certificate_name(struct slice secret, struct buf *out)
 {
-    const struct slice namespace = slice_cut(&secret, '/');
-    buf_printf(out, "%.*s_%.*s.pem", SLICE_ARGS(namespace), SLICE_ARGS(secret));
+    char hash[TLS_SHA256_TEXT];
+    tls_sha256_text(secret, hash);
+    buf_printf(out, "%s.pem", hash);
 }

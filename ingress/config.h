@@ -30,7 +30,8 @@ extern const char *const config_map_names[CONFIG_MAPS];
 void config_main(const struct model *m, const struct gateways *g, const struct config_options *o,
                  const struct slots *slots, struct buf *out);
 void config_map(const struct model *m, enum config_map which, struct buf *out);
-/* "namespace/name" of a Secret → the file with its certificate and key. */
+/* "namespace/name" of a Secret → the file with its certificate and key. The name is a hash, because the
+ * Secret's own may be too long for a file. */
 void config_certificate_name(struct slice secret, struct buf *out);
 
 #endif

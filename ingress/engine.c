@@ -2,6 +2,8 @@
  *   idle ───────────▶ writing ──▶ looking for the one that runs ──▶ starting ──▶ looking for the new one ──▶ idle
  *     ◀──── telling ◀────┘ tell
  *
+ * A check writes the files and runs `haproxy -c`. If no process runs after any task, the last good files are loaded.
+ *
  * HAProxy's parent process ends with 0 once its child has all sockets and the configuration is good, and otherwise says
  * what is wrong. Who runs is asked for by the socket: a number in a file may be another process's by now. */
 #include "common/base.h"
@@ -32,7 +34,10 @@ struct engine {
     struct engine_options o;
     char *program, *main_path, *socket_path, *socket_address;
     enum engine_state state;
-    struct map files;  /* name → struct buf *: what the process that runs began with, or is about to */
+    struct map files; /* name → struct buf *: what the directory holds, or is about to */
+    struct map good;  /* the same of the last process that started */
+    enum { TASK_LOAD, TASK_CHECK, TASK_TELL, TASK_RESTORE } task;
+    struct err result; /* of the task that a restore follows */
     unsigned jobs;     /* of the disk, under way */
     struct err failed; /* code 0: nothing has */
     struct proc_run run;
@@ -72,6 +77,7 @@ static void end(struct deferred *d)
     loop_undefer(&e->env->loop, &e->finish);
     loop_timer_stop(&e->env->loop, &e->patience);
     release_files(&e->files);
+    release_files(&e->good);
     buf_release(&e->answer);
     buf_release(&e->lines);
     mem_free(e->program);
@@ -90,14 +96,43 @@ static void end_if_closed(struct engine *e)
 
 /* --- the end of what was asked for --- */
 
+static void copy_files(const struct map *files, struct map *ret)
+{
+    struct map_entry *f;
+    release_files(ret);
+    for (size_t at = 0; (f = map_next(files, &at)) != NULL;) {
+        struct buf *text = NEW(struct buf);
+        buf_append_slice(text, buf_slice(f->value));
+        map_put(ret, map_key(f), text);
+    }
+}
+
+static void write_files(struct engine *e, struct map *files);
+
+/* No process runs, and the newest files may be refused again. */
+static void restore(struct engine *e)
+{
+    struct map files = {.entries = NULL};
+    e->task = TASK_RESTORE;
+    copy_files(&e->good, &files);
+    write_files(e, &files);
+}
+
 static void finish(struct deferred *d)
 {
     struct engine *e = container_of(d, struct engine, finish);
-    struct err why = e->failed;
-    if (why.code != 0) /* nobody knows what lies there: the next load writes all */
-        release_files(&e->files);
-    e->state = ENGINE_IDLE;
+    const struct err why = e->task == TASK_RESTORE ? e->result : e->failed;
     e->failed = (struct err){.code = 0};
+    if (e->closed != NULL)
+        return;
+    if (e->task == TASK_LOAD && why.code == 0)
+        copy_files(&e->files, &e->good);
+    if (e->task != TASK_RESTORE && !e->watching && e->good.size > 0) {
+        e->result = why;
+        restore(e);
+        return;
+    }
+    e->state = ENGINE_IDLE;
     e->o.done(e->o.arg, why.code, why.code == 0 ? NULL : &why);
 }
 
@@ -217,12 +252,12 @@ static void started(struct proc_run *run, int status, const struct proc_exit *ex
     if (status != 0)
         e->failed = run->err;
     else if (exit->signal != 0 || exit->code != 0)
-        (void)err_set(&e->failed, ERR_IO, "HAProxy does not start: %.*s", SLICE_ARGS(alert));
+        (void)err_set(&e->failed, ERR_INVALID, "HAProxy does not start: %.*s", SLICE_ARGS(alert));
     buf_release(&run->output);
     buf_release(&run->errors);
     e->state = ENGINE_FINDING;
-    if (e->closed != NULL)
-        end_if_closed(e);
+    if (e->closed != NULL || e->task == TASK_CHECK)
+        over(e);
     else
         look(e, ENGINE_FINDING); /* also after a failure: the one before is watched again */
 }
@@ -233,7 +268,7 @@ static void start(struct engine *e, int before)
     e->before = before;
     e->tries = 0;
     e->argv[n++] = e->program;
-    e->argv[n++] = "-D";
+    e->argv[n++] = e->task == TASK_CHECK ? "-c" : "-D";
     e->argv[n++] = "-f";
     e->argv[n++] = e->main_path;
     if (before > 0) {
@@ -244,7 +279,8 @@ static void start(struct engine *e, int before)
         e->argv[n++] = e->pid_text;
     }
     e->argv[n] = NULL;
-    unwatch(e); /* its end is wanted now */
+    if (e->task != TASK_CHECK)
+        unwatch(e); /* its end is wanted now */
     e->state = ENGINE_STARTING;
     e->run = (struct proc_run){
         .argv = e->argv, .stdout_fd = -1, .stderr_fd = -1, .timeout_ms = START_WAIT_MS, .done = started, .data = e};
@@ -302,8 +338,12 @@ static void job_over(struct engine *e)
 {
     if (--e->jobs > 0)
         return;
+    if (e->failed.code != 0) /* the directory's content is unknown: the next load writes all */
+        release_files(&e->files);
     if (e->closed != NULL || e->failed.code != 0)
         over(e);
+    else if (e->task == TASK_CHECK)
+        start(e, 0);
     else
         look(e, ENGINE_LOOKING);
 }
@@ -351,12 +391,11 @@ static void remove_stranger(void *arg, const char *name)
         submit(s->engine, DISK_REMOVE, file, (struct slice){NULL, 0});
 }
 
-void engine_load(struct engine *e, struct map *files)
+static void write_files(struct engine *e, struct map *files)
 {
     struct map_entry *f;
     struct strangers strangers = {e, files};
     struct err why;
-    ASSERT(!engine_busy(e));
     e->state = ENGINE_WRITING;
     e->jobs++; /* until all are on their way */
     if (disk_list(&e->env->disk, remove_stranger, &strangers, &why) != 0)
@@ -376,6 +415,20 @@ void engine_load(struct engine *e, struct map *files)
     job_over(e);
 }
 
+void engine_load(struct engine *e, struct map *files)
+{
+    ASSERT(!engine_busy(e));
+    e->task = TASK_LOAD;
+    write_files(e, files);
+}
+
+void engine_check(struct engine *e, struct map *files)
+{
+    ASSERT(!engine_busy(e));
+    e->task = TASK_CHECK;
+    write_files(e, files);
+}
+
 bool engine_has(const struct engine *e, const char *name, struct slice text)
 {
     const struct buf *has = map_get(&e->files, slice_str(name));
@@ -385,6 +438,7 @@ bool engine_has(const struct engine *e, const char *name, struct slice text)
 void engine_tell(struct engine *e, struct slice lines, bool (*accepted)(struct slice answer))
 {
     ASSERT(!engine_busy(e));
+    e->task = TASK_TELL;
     e->state = ENGINE_TELLING;
     e->tries = 0;
     e->accepted = accepted;

@@ -16,7 +16,8 @@ struct engine_options {
     const char *folder;    /* absolute; of the configuration and its socket */
     const char *main_file; /* its name there */
     const char *socket;
-    /* What was asked for is done, or has failed: then what ran before still runs. Never inside the call. */
+    /* What was asked for is done, or has failed: then what ran before still runs, or was started again from its files.
+     * ERR_INVALID: HAProxy refused the files. Never inside the call. */
     void (*done)(void *arg, int status, const struct err *why);
     void (*died)(void *arg); /* it ended by itself, and nothing is under way */
     void *arg;
@@ -27,6 +28,8 @@ bool engine_busy(const struct engine *e);
 /* Starts with these files: name → struct buf *, taken as a whole. Others in the folder are removed after it. Not while
  * busy. */
 void engine_load(struct engine *e, struct map *files);
+/* The same, but HAProxy only checks them. */
+void engine_check(struct engine *e, struct map *files);
 /* Has what runs begun with this very text of a file? */
 bool engine_has(const struct engine *e, const char *name, struct slice text);
 /* Lines of commands for the process that runs, each of which `accepted` must find good. Not while busy. */

@@ -5,6 +5,9 @@
 #include <stdlib.h>
 
 #define GROUP "gateway.networking.k8s.io"
+#define BACKEND_REFS_MAX 16 /* of a rule; this and the weight are limits of the Gateway API, which a CRD may lack */
+#define WEIGHT_MAX 1000000
+#define ROUTE_MATCHES_MAX 8192 /* of a route: its matches times its hosts times its listeners */
 
 /* A listener of a Gateway that is ours. */
 struct listener {
@@ -104,15 +107,6 @@ static const char *take_certificates(struct work *w, const struct listener *l, c
     return NULL;
 }
 
-/* It stands in HAProxy's configuration as it is. */
-static bool is_host(struct slice s)
-{
-    for (size_t i = 0; i < s.size; i++)
-        if (strchr("abcdefghijklmnopqrstuvwxyz0123456789-.", s.data[i]) == NULL && !(i == 0 && s.data[i] == '*'))
-            return false;
-    return s.size > 0;
-}
-
 /* Why a listener cannot be; NULL: it can. */
 static const char *judge_listener(const struct work *w, struct listener *l, const char **ret_reason)
 {
@@ -128,7 +122,7 @@ static const char *judge_listener(const struct work *w, struct listener *l, cons
         return arena_printf(&w->model->arena, "HTTP has port %d and HTTPS port %d", (int)w->in->http_port,
                             (int)w->in->https_port);
     *ret_reason = "UnsupportedValue";
-    if (json_get(l->spec, "hostname") != NULL && !is_host(json_string_at(l->spec, "hostname")))
+    if (json_get(l->spec, "hostname") != NULL && !model_is_host(json_string_at(l->spec, "hostname")))
         return "hostname: it is no name";
     if (l->secure && mode.size > 0 && !slice_is(mode, "Terminate"))
         return "tls.mode: there is Terminate";
@@ -196,14 +190,18 @@ static void add_gateway(struct work *w, const struct json *gateway)
     struct json_iterator i = json_iterate(json_at(gateway, "spec.listeners"));
     struct err why;
     size_t good = 0;
-    const bool whole = route_check_members(json_get(gateway, "spec"), "gatewayClassName listeners infrastructure",
+    const char *excluded = model_excludes(w->model, w->in->excluded, gateway);
+    const bool whole = excluded == NULL &&
+                       route_check_members(json_get(gateway, "spec"), "gatewayClassName listeners infrastructure",
                                            "spec", &why) == 0 &&
                        json_at(gateway, "spec.infrastructure.parametersRef") == NULL;
     while (json_next(&i))
         good += whole && add_listener(w, gateway, i.value, list);
     json_set(w->d, status, "listeners", list);
     add_addresses(w, status);
-    if (!whole)
+    if (excluded != NULL)
+        condition(w, status, gateway, "Accepted", false, "Invalid", excluded);
+    else if (!whole)
         condition(w, status, gateway, "Accepted", false, "InvalidParameters",
                   json_at(gateway, "spec.infrastructure.parametersRef") != NULL
                       ? "spec.infrastructure.parametersRef is not supported"
@@ -294,9 +292,13 @@ static int read_choices(struct work *w, struct attached *a, const struct json *r
 {
     struct json_iterator i = json_iterate(references);
     int rv = 0;
+    if (json_size(references) > BACKEND_REFS_MAX)
+        return err_set(reterr, ERR_INVALID, "backendRefs: at most %d are supported", BACKEND_REFS_MAX);
     while (rv == 0 && json_next(&i)) {
         const int64_t weight = json_int_at(i.value, "weight", 1);
         rv = route_check_members(i.value, "group kind name namespace port weight", "backendRefs", reterr);
+        if (rv == 0 && weight > WEIGHT_MAX)
+            rv = err_set(reterr, ERR_INVALID, "backendRefs.weight: at most %d is supported", WEIGHT_MAX);
         if (rv == 0 && weight > 0)
             ret->choices[ret->choice_count++] = (struct gateway_choice){choice_of(w, a, i.value), (unsigned)weight};
     }
@@ -336,13 +338,55 @@ static int read_rule(struct work *w, struct attached *a, const struct json *rule
     return rv;
 }
 
+static bool is_parent(const struct listener *l, const struct json *parent, const struct json *route)
+{
+    const struct slice kind = json_string_at(parent, "kind");
+    return (kind.size == 0 || slice_is(kind, "Gateway")) &&
+           slice_equal(json_string_at(l->gateway, "metadata.name"), json_string_at(parent, "name")) &&
+           slice_equal(json_string_at(l->gateway, "metadata.namespace"), namespace_of(parent, route));
+}
+
+static bool selects(const struct listener *l, const struct json *parent, const struct json *route)
+{
+    const struct slice section = json_string_at(parent, "sectionName");
+    const int64_t port = json_int_at(parent, "port", 0);
+    return is_parent(l, parent, route) &&
+           (section.size == 0 || slice_equal(json_string_at(l->spec, "name"), section)) &&
+           (port == 0 || port == json_int_at(l->spec, "port", 0));
+}
+
+/* Each match is written once for each host and listener, so a small route can expand to millions of lines. */
+static bool is_too_large(const struct work *w, const struct json *route)
+{
+    const struct json *hosts = json_at(route, "spec.hostnames");
+    struct slice both;
+    size_t matches = 0, copies = 0;
+    for (struct json_iterator rule = json_iterate(json_at(route, "spec.rules")); json_next(&rule);)
+        matches += MAX(json_size(json_get(rule.value, "matches")), (size_t)1);
+    for (struct json_iterator parent = json_iterate(json_at(route, "spec.parentRefs")); json_next(&parent);)
+        for (size_t i = 0; i < w->listener_count; i++) {
+            if (!selects(&w->listeners[i], parent.value, route))
+                continue;
+            copies += json_size(hosts) == 0;
+            for (struct json_iterator host = json_iterate(hosts); json_next(&host);)
+                copies += intersect(json_string_at(w->listeners[i].spec, "hostname"), json_string(host.value), &both);
+            if (copies * matches > ROUTE_MATCHES_MAX)
+                return true;
+        }
+    return false;
+}
+
 static void read_rules(struct work *w, struct attached *a)
 {
     const struct json *rules = json_at(a->route, "spec.rules");
     struct json_iterator i = json_iterate(rules), host = json_iterate(json_at(a->route, "spec.hostnames"));
     struct err why;
+    a->invalid = model_excludes(w->model, w->in->excluded, a->route);
+    if (is_too_large(w, a->route))
+        a->invalid = arena_printf(&w->model->arena, "matches times hostnames times listeners: at most %d are supported",
+                                  ROUTE_MATCHES_MAX);
     while (json_next(&host))
-        if (!is_host(json_string(host.value)))
+        if (!model_is_host(json_string(host.value)))
             a->invalid = "hostnames: one of them is no name";
     a->rules = arena_alloc(&w->model->arena, (json_size(rules) + 1) * sizeof *a->rules);
     while (a->invalid == NULL && json_next(&i)) {
@@ -420,26 +464,14 @@ static bool attach(struct work *w, const struct attached *a, struct listener *l)
     return any;
 }
 
-static bool is_parent(const struct listener *l, const struct json *parent, const struct json *route)
-{
-    const struct slice kind = json_string_at(parent, "kind");
-    return (kind.size == 0 || slice_is(kind, "Gateway")) &&
-           slice_equal(json_string_at(l->gateway, "metadata.name"), json_string_at(parent, "name")) &&
-           slice_equal(json_string_at(l->gateway, "metadata.namespace"), namespace_of(parent, route));
-}
-
 /* One of the route's parents, a Gateway of ours. */
 static void add_parent(struct work *w, const struct attached *a, const struct json *parent, struct json *parents)
 {
-    const struct slice section = json_string_at(parent, "sectionName");
-    const int64_t port = json_int_at(parent, "port", 0);
     const char *reason = "NoMatchingParent", *message = "the Gateway has no such listener";
     bool accepted = false;
     for (size_t i = 0; i < w->listener_count && a->invalid == NULL; i++) {
         struct listener *l = &w->listeners[i];
-        if (!is_parent(l, parent, a->route) ||
-            (section.size > 0 && !slice_equal(json_string_at(l->spec, "name"), section)) ||
-            (port != 0 && port != json_int_at(l->spec, "port", 0)))
+        if (!selects(l, parent, a->route))
             continue;
         if (!allows(l, a->route)) {
             reason = "NotAllowedByListeners";

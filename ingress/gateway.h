@@ -40,6 +40,7 @@ struct gateway_input {
     const struct json *addresses; /* as an Ingress shows them */
     int64_t http_port, https_port;
     struct view view;
+    const struct map *excluded; /* as in struct model_input */
 };
 
 struct gateways {

@@ -4,7 +4,7 @@
  *                                           tell, when pods came or went
  *
  * A pass looks at all Ingresses, and of Services and their slices at those that they name; changes of others lead to
- * none. */
+ * none. When HAProxy refuses a load, passes check parts of a snapshot (quarantine.h) until it can be loaded. */
 #include "common/base.h"
 
 #include "common/json_scan.h"
@@ -16,6 +16,7 @@
 #include "ingress/gateway_caches.h"
 #include "ingress/ingress.h"
 #include "ingress/nodes.h"
+#include "ingress/quarantine.h"
 #include "ingress/reports.h"
 #include "ingress/teller.h"
 
@@ -57,6 +58,7 @@ struct ingress {
     struct buf frame; /* the main file without servers, as it was loaded; empty: the next pass loads */
     struct slots slots;
     struct engine *engine;
+    struct quarantine quarantine;
     struct teller *teller;
     struct gateway_caches *gateway_caches;
     bool again;   /* something changed while the engine was busy */
@@ -72,6 +74,8 @@ struct ingress {
 struct pass {
     struct ingress *owner;
     struct json_doc *doc;
+    struct quarantine_input input;
+    struct map excluded;
     struct map slices; /* Service → struct sliced * */
     struct model model;
     struct gateways gateways;
@@ -88,7 +92,7 @@ static void settle_in(struct ingress *n, unsigned ms)
 static const struct json *view_service(void *arg, struct slice key)
 {
     const struct pass *p = arg;
-    const struct object *o = informer_get(p->owner->caches[WATCHED_SERVICES], key);
+    const struct object *o = map_get(p->input.objects[QUARANTINE_SERVICES], key);
     map_put(&p->owner->asked, key, p->owner);
     return o == NULL ? NULL : object_tree(o, p->doc);
 }
@@ -105,7 +109,7 @@ static int view_certificate(void *arg, struct slice key, struct err *reterr)
 {
     const struct pass *p = arg;
     map_put(&p->owner->asked, key, p->owner);
-    return certificates_check(&p->owner->certificates, key, reterr);
+    return certificates_check(p->input.certificates, key, reterr);
 }
 
 /* "namespace/name"; empty: it belongs to none. */
@@ -160,10 +164,11 @@ static void add_gateways(const struct ingress *n, struct pass *p, const struct v
 {
     const struct json **lists[GATEWAY_KINDS];
     size_t counts[GATEWAY_KINDS];
-    if (!gateway_caches_there(n->gateway_caches))
-        return;
+    const struct map *const objects[GATEWAY_KINDS] = {[GATEWAY_CLASSES] = p->input.objects[QUARANTINE_GATEWAY_CLASSES],
+                                                      [GATEWAY_GATEWAYS] = p->input.objects[QUARANTINE_GATEWAYS],
+                                                      [GATEWAY_ROUTES] = p->input.objects[QUARANTINE_ROUTES]};
     for (int i = 0; i < GATEWAY_KINDS; i++)
-        lists[i] = trees_of(gateway_caches_of(n->gateway_caches, (enum gateway_kind)i), p->doc, &counts[i]);
+        lists[i] = trees_of(objects[i], p->doc, &counts[i]);
     const struct gateway_input in = {.classes = lists[GATEWAY_CLASSES],
                                      .gateways = lists[GATEWAY_GATEWAYS],
                                      .routes = lists[GATEWAY_ROUTES],
@@ -173,20 +178,38 @@ static void add_gateways(const struct ingress *n, struct pass *p, const struct v
                                      .addresses = addresses_of(n, p->doc),
                                      .http_port = n->config.http_port,
                                      .https_port = n->config.https_port,
-                                     .view = *view};
+                                     .view = *view,
+                                     .excluded = &p->excluded};
     gateways_make(&in, &p->model, p->doc, &p->gateways);
     for (size_t i = 0; i < GATEWAY_KINDS; i++)
         mem_free((void *)lists[i]);
 }
 
+static struct quarantine_input live_input(const struct ingress *n)
+{
+    static const struct map none;
+    const bool gateways = gateway_caches_there(n->gateway_caches);
+    return (struct quarantine_input){
+        .objects = {[QUARANTINE_INGRESSES] = informer_objects(n->caches[WATCHED_INGRESSES]),
+                    [QUARANTINE_GATEWAYS] = gateways ? gateway_caches_of(n->gateway_caches, GATEWAY_GATEWAYS) : &none,
+                    [QUARANTINE_ROUTES] = gateways ? gateway_caches_of(n->gateway_caches, GATEWAY_ROUTES) : &none,
+                    [QUARANTINE_INGRESS_CLASSES] = informer_objects(n->caches[WATCHED_CLASSES]),
+                    [QUARANTINE_GATEWAY_CLASSES] =
+                        gateways ? gateway_caches_of(n->gateway_caches, GATEWAY_CLASSES) : &none,
+                    [QUARANTINE_SERVICES] = informer_objects(n->caches[WATCHED_SERVICES])},
+        .certificates = &n->certificates};
+}
+
 static void pass_begin(struct ingress *n, struct pass *p)
 {
-    struct model_input in = {.view = {view_service, view_slice_next, view_certificate, p}};
-    *p = (struct pass){.owner = n, .doc = json_doc_new_in(&n->pool)};
+    struct model_input in = {.view = {view_service, view_slice_next, view_certificate, p}, .excluded = &p->excluded};
+    const struct quarantine_input live = live_input(n);
+    *p = (struct pass){.owner = n, .doc = json_doc_new_in(&n->pool), .input = quarantine_input(&n->quarantine, &live)};
+    quarantine_exclude(&n->quarantine, &p->input, clock_monotonic_ms(&n->env->clock), &p->excluded);
     map_release(&n->asked);
     index_slices(p);
-    in.ingresses = trees_of(informer_objects(n->caches[WATCHED_INGRESSES]), p->doc, &in.ingress_count);
-    in.classes = trees_of(informer_objects(n->caches[WATCHED_CLASSES]), p->doc, &in.class_count);
+    in.ingresses = trees_of(p->input.objects[QUARANTINE_INGRESSES], p->doc, &in.ingress_count);
+    in.classes = trees_of(p->input.objects[QUARANTINE_INGRESS_CLASSES], p->doc, &in.class_count);
     model_make(&in, &p->model);
     add_gateways(n, p, &in.view);
     mem_free((void *)in.ingresses);
@@ -206,6 +229,7 @@ static void pass_end(struct pass *p)
         mem_free(e->value);
     }
     map_release(&p->slices);
+    map_release(&p->excluded);
     json_doc_free(p->doc);
 }
 
@@ -238,16 +262,18 @@ static void put_file(struct map *files, const char *name, struct buf text)
     mem_free(file);
 }
 
-static void put_certificate(const struct ingress *n, struct map *files, const char *name, struct slice secret)
+static void put_certificate(const struct pass *p, struct map *files, const char *name, struct slice secret)
 {
     struct buf text = {0};
-    buf_append_slice(&text, certificates_pem(&n->certificates, secret));
+    buf_append_slice(&text, certificates_pem(p->input.certificates, secret));
     put_file(files, name, text);
 }
 
 /* All but the main one. */
-static void make_files(const struct ingress *n, const struct model *m, struct map *ret)
+static void make_files(const struct pass *p, struct map *ret)
 {
+    const struct ingress *n = p->owner;
+    const struct model *m = &p->model;
     const struct slice usual = slice_str(n->default_secret);
     for (int i = 0; i < CONFIG_MAPS; i++) {
         struct buf text = {0};
@@ -258,11 +284,11 @@ static void make_files(const struct ingress *n, const struct model *m, struct ma
         struct buf name = {0};
         const struct slice secret = slice_str(m->certificates[i].secret);
         config_certificate_name(secret, &name);
-        put_certificate(n, ret, name.data, secret);
+        put_certificate(p, ret, name.data, secret);
         buf_release(&name);
     }
-    if (certificates_pem(&n->certificates, usual).size > 0) {
-        put_certificate(n, ret, CONFIG_DEFAULT_CERTIFICATE, usual);
+    if (certificates_pem(p->input.certificates, usual).size > 0) {
+        put_certificate(p, ret, CONFIG_DEFAULT_CERTIFICATE, usual);
     } else {
         struct buf text = {0};
         buf_append_slice(&text, buf_slice(&n->own_certificate));
@@ -300,14 +326,29 @@ static void load(struct ingress *n, const struct model *m, const struct gateways
     engine_load(n->engine, files);
 }
 
-/* Processes that have given their sockets away live on for a while: when much changes, there are to be few of them. */
-static void apply(struct ingress *n, const struct model *m, const struct gateways *g)
+static void check(struct ingress *n, const struct pass *p)
 {
+    struct map files = {.entries = NULL};
+    struct slots slots = {.rows = {.entries = NULL}};
+    struct buf text = {0};
+    make_files(p, &files);
+    slots_lay(&slots, &p->model.backends);
+    config_main(&p->model, &p->gateways, &n->config, &slots, &text);
+    put_file(&files, CONFIG_MAIN, text);
+    engine_check(n->engine, &files);
+    slots_release(&slots);
+}
+
+/* Processes that have given their sockets away live on for a while: when much changes, there are to be few of them. */
+static void apply(struct ingress *n, const struct pass *p)
+{
+    const struct model *m = &p->model;
+    const struct gateways *g = &p->gateways;
     const uint64_t since_ms = clock_monotonic_ms(&n->env->clock) - n->loaded_ms;
     struct map files = {.entries = NULL};
     struct buf frame = {0}, commands = {0};
     config_main(m, g, &n->config, NULL, &frame);
-    make_files(n, m, &files);
+    make_files(p, &files);
     if (slice_equal(buf_slice(&frame), buf_slice(&n->frame)) && runs_with(n, &files) &&
         slots_change(&n->slots, &m->backends, &commands)) {
         if (commands.size > 0) {
@@ -336,14 +377,41 @@ static void settle(struct timer *t)
         return;
     }
     pass_begin(n, &p);
-    tell(n, &p);
-    apply(n, &p.model, &p.gateways);
+    if (n->quarantine.state == QUARANTINE_IDLE)
+        tell(n, &p);
+    if (n->quarantine.state == QUARANTINE_CHECKING)
+        check(n, &p);
+    else
+        apply(n, &p);
     pass_end(&p);
+}
+
+/* True if the next pass checks another configuration, or loads the one that has passed. */
+static bool search_continues(struct ingress *n, int status, const struct err *why)
+{
+    struct quarantine *q = &n->quarantine;
+    if (q->state == QUARANTINE_IDLE && status == ERR_INVALID) {
+        const struct quarantine_input live = live_input(n);
+        log_warn(n->env->log, "searching for the objects that HAProxy refuses", "reason=\"%s\"", why->message);
+        n->failures++;
+        buf_reset(&n->frame);
+        quarantine_begin(q, &live);
+        return true;
+    }
+    if (q->state == QUARANTINE_CHECKING && (status == 0 || status == ERR_INVALID))
+        return quarantine_checked(q, status == 0 ? NULL : why->message, clock_monotonic_ms(&n->env->clock));
+    n->again |= q->state != QUARANTINE_IDLE; /* the snapshot is old, and its problems are not reported yet */
+    quarantine_end(q);
+    return false;
 }
 
 static void engine_done(void *arg, int status, const struct err *why)
 {
     struct ingress *n = arg;
+    if (search_continues(n, status, why)) {
+        settle_in(n, 0);
+        return;
+    }
     if (status == 0) {
         n->applied = true;
         n->last = (struct err){.code = 0};
@@ -421,7 +489,7 @@ static void slice_changed(void *arg, struct object *old, struct object *new)
 static void secret_put(struct ingress *n, struct slice key, const struct json *secret)
 {
     certificates_put(&n->certificates, key, secret);
-    if (map_get(&n->asked, key) != NULL || slice_is(key, n->default_secret))
+    if (map_get(&n->asked, key) != NULL || slice_is(key, n->default_secret) || n->quarantine.refused.size > 0)
         settle_in(n, INGRESS_SETTLE_MS);
 }
 
@@ -547,6 +615,7 @@ static void free_all(struct ingress *n)
     for (size_t i = 0; i < ARRAY_LEN(texts); i++)
         mem_free((void *)(uintptr_t)texts[i]);
     certificates_release(&n->certificates);
+    quarantine_release(&n->quarantine);
     slots_release(&n->slots);
     map_release(&n->asked);
     mem_pool_release(&n->pool);
@@ -607,11 +676,12 @@ void ingress_metrics(const struct ingress *n, struct buf *out)
                "# TYPE keelson_ingress_routes gauge\nkeelson_ingress_routes %zu\n"
                "# TYPE keelson_ingress_backends gauge\nkeelson_ingress_backends %zu\n"
                "# TYPE keelson_ingress_problems gauge\nkeelson_ingress_problems %zu\n"
+               "# TYPE keelson_ingress_refused_objects gauge\nkeelson_ingress_refused_objects %zu\n"
                "# TYPE keelson_ingress_loads_total counter\nkeelson_ingress_loads_total %llu\n"
                "# TYPE keelson_ingress_pod_changes_total counter\nkeelson_ingress_pod_changes_total %llu\n"
                "# TYPE keelson_ingress_failures_total counter\nkeelson_ingress_failures_total %llu\n",
-               n->routes, n->backends, n->problems, (unsigned long long)n->loads, (unsigned long long)n->tells,
-               (unsigned long long)n->failures);
+               n->routes, n->backends, n->problems, n->quarantine.refused.size, (unsigned long long)n->loads,
+               (unsigned long long)n->tells, (unsigned long long)n->failures);
 }
 
 static void part_closed(void *arg)

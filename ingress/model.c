@@ -25,6 +25,35 @@ static void tell(struct work *w, const struct json *object, const char *reason, 
     m->problems[m->problem_count++] = (struct problem){object, reason, message};
 }
 
+const char *model_excludes(struct model *m, const struct map *excluded, const struct json *object)
+{
+    const char *reason = excluded == NULL ? NULL : map_get(excluded, json_string_at(object, "metadata.uid"));
+    if (reason == NULL)
+        return NULL;
+    const char *message = arena_printf(&m->arena, "not served: %s", reason);
+    tell(&(struct work){.out = m}, object, "Refused", message);
+    return message;
+}
+
+bool model_is_host(struct slice s)
+{
+    const struct slice name = slice_has_prefix(s, SLICE("*.")) ? slice_from(s, 2) : s;
+    for (size_t i = 0; i < name.size; i++)
+        if (name.data[i] == '\0' || strchr("abcdefghijklmnopqrstuvwxyz0123456789-.", name.data[i]) == NULL)
+            return false;
+    return name.size > 0 && s.size <= 253;
+}
+
+/* The API validates hosts, but an older release or another server may have stored the object. */
+static bool host_is_usable(struct work *w, const struct json *ingress, struct slice host)
+{
+    if (host.size == 0 || model_is_host(host))
+        return true;
+    tell(w, ingress, "InvalidHost",
+         arena_printf(&w->out->arena, "\"%.*s\" is not a host name", (int)MIN(host.size, (size_t)100), host.data));
+    return false;
+}
+
 /* --- which are ours --- */
 
 static struct slice class_of(const struct json *ingress)
@@ -118,6 +147,12 @@ static void add_path(struct work *w, const struct json *ingress, const char *hos
 {
     const bool exact = slice_is(json_string_at(rule, "pathType"), "Exact");
     struct slice path = json_string_at(rule, "path");
+    if (path.size > INGRESS_PATH_BYTES_MAX || (path.size > 0 ? path.data[0] != '/' : exact)) {
+        tell(w, ingress, "ImpossiblePath",
+             arena_printf(&w->out->arena, "the path \"%.*s\" must begin with / and have at most %d bytes",
+                          (int)MIN(path.size, (size_t)100), path.size == 0 ? "" : path.data, INGRESS_PATH_BYTES_MAX));
+        return;
+    }
     if (!path_is_possible(path)) {
         tell(w, ingress, "ImpossiblePath",
              arena_printf(&w->out->arena,
@@ -148,6 +183,8 @@ static void add_rules(struct work *w, const struct json *ingress)
     const char *backend = fallback == NULL ? NULL : backend_of(w, ingress, fallback);
     struct json_iterator rule = json_iterate(rules);
     while (json_next(&rule)) {
+        if (!host_is_usable(w, ingress, json_string_at(rule.value, "host")))
+            continue;
         const char *host = host_pattern(w, json_string_at(rule.value, "host"));
         struct json_iterator path = json_iterate(json_at(rule.value, "http.paths"));
         while (json_next(&path))
@@ -204,6 +241,8 @@ static void add_certificate(struct work *w, const struct json *ingress, const st
     use.hosts = arena_alloc(&m->arena, (json_size(i.container) + 1) * sizeof *use.hosts);
     while (json_next(&i)) {
         const struct slice host = from_rules ? json_string_at(i.value, "host") : json_string(i.value);
+        if (!host_is_usable(w, ingress, host))
+            continue;
         if (usable && host.size > 0)
             add_host(w, ingress, &use, host);
         if (redirects)
@@ -237,6 +276,8 @@ static void tell_annotations(struct work *w, const struct json *ingress)
 static void add_ingress(struct work *w, const struct json *ingress)
 {
     struct json_iterator tls = json_iterate(json_at(ingress, "spec.tls"));
+    if (model_excludes(w->out, w->in->excluded, ingress) != NULL)
+        return;
     tell_annotations(w, ingress);
     add_rules(w, ingress);
     while (json_next(&tls))

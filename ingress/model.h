@@ -12,6 +12,9 @@
 
 #define INGRESS_CONTROLLER "keelson.io/ingress" /* of IngressClasses that are ours */
 
+/* HAProxy reads a map in pieces of 16 KiB and takes the rest of a longer line for another entry. */
+#define INGRESS_PATH_BYTES_MAX 8192
+
 enum route_sort {
     ROUTE_EXACT,   /* the path is just that */
     ROUTE_PREFIX,  /* it begins with these elements; "/" ends it */
@@ -33,7 +36,7 @@ struct certificate_use {
 };
 
 struct problem {
-    const struct json *object; /* an Ingress or an IngressClass */
+    const struct json *object; /* an Ingress, an IngressClass, a Gateway or an HTTPRoute */
     const char *reason, *message;
 };
 
@@ -41,6 +44,7 @@ struct model_input {
     const struct json *const *ingresses, *const *classes; /* all of the cluster, in any order */
     size_t ingress_count, class_count;
     struct view view;
+    const struct map *excluded; /* uid → reason of the objects to omit; may be NULL */
 };
 
 struct model {
@@ -57,6 +61,11 @@ struct model {
 /* `*ret` borrows from the input's objects. Release it. */
 void model_make(const struct model_input *in, struct model *ret);
 void model_release(struct model *m);
+
+/* If the object is among `excluded`, adds a problem and returns its message. Otherwise NULL. */
+const char *model_excludes(struct model *m, const struct map *excluded, const struct json *object);
+/* True for a DNS name, which may begin with "*.". HAProxy's files contain such names unquoted. */
+bool model_is_host(struct slice s);
 
 /* An array with room for one more element behind `count`. */
 void *model_grown(void *array, size_t count, size_t size);

@@ -3,6 +3,7 @@
 #include "ingress/route_text.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
+#define PAIRS_MAX 16 /* as in the Gateway API; each adds a word to a line, and HAProxy allows 64 */
 
 bool route_quote(struct slice text, bool in_format, struct buf *out)
 {
@@ -97,13 +98,15 @@ static int match_pairs(const struct json *pairs, const char *what, struct tests 
     const bool headers = strcmp(what, "headers") == 0;
     struct json_iterator i = json_iterate(pairs);
     int rv = 0;
+    if (json_size(pairs) > PAIRS_MAX)
+        return err_set(reterr, ERR_INVALID, "%s: at most %d are supported", what, PAIRS_MAX);
     while (rv == 0 && json_next(&i)) {
         const struct slice type = json_string_at(i.value, "type"), name = json_string_at(i.value, "name");
         struct buf fetch = {0};
         bool again = false;
         for (size_t before = 0; before + 1 < i.position && !again; before++) {
             const struct slice other = json_string_at(json_element(pairs, before), "name");
-            again = other.size == name.size && strncasecmp(other.data, name.data, name.size) == 0;
+            again = name.size > 0 && other.size == name.size && strncasecmp(other.data, name.data, name.size) == 0;
         }
         if (again)
             continue;

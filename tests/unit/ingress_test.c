@@ -10,6 +10,7 @@
 #include "ingress/certificates.h"
 #include "ingress/config.h"
 #include "ingress/nodes.h"
+#include "ingress/quarantine.h"
 
 #include <stdio.h>
 #include <time.h>
@@ -217,7 +218,7 @@ static void without_a_class(void **state)
         assert_ok(json_parse(d, slice_str(text), &class, NULL));
         assert_ok(json_parse(d, SLICE("{\"metadata\":{\"name\":\"i\"},\"spec\":{\"rules\":[]}}"), &ingress, NULL));
         const struct json *classes[] = {class}, *ingresses[] = {ingress};
-        model_make(&(struct model_input){ingresses, classes, 1, 1, {NULL}}, &m);
+        model_make(&(struct model_input){ingresses, classes, 1, 1, {NULL}, NULL}, &m);
         assert_int_equal(m.served_count, i);
         model_release(&m);
         mem_free(text);
@@ -389,7 +390,12 @@ static void broken_certificates_are_told(void **state)
     put_secret(&c, "ns/mixed", &pem[0], &pem[3]);
     put_secret(&c, "ns/empty", &(struct buf){0}, &pem[1]);
     assert_ok(certificates_check(&c, SLICE("ns/good"), &why));
-    assert_int_equal(certificates_pem(&c, SLICE("ns/good")).size, pem[0].size + 1 + pem[1].size);
+    assert_int_equal(certificates_pem(&c, SLICE("ns/good")).size, pem[0].size + pem[1].size);
+    /* HAProxy would read what follows the certificate or the key, too, and refuse it. */
+    buf_append_str(&pem[1], "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n");
+    buf_append_slice(&pem[0], buf_slice(&pem[3]));
+    put_secret(&c, "ns/extra", &pem[0], &pem[1]);
+    assert_true(slice_equal(certificates_pem(&c, SLICE("ns/extra")), certificates_pem(&c, SLICE("ns/good"))));
     assert_int_equal(certificates_check(&c, SLICE("ns/mixed"), &why), ERR_TLS);
     assert_non_null(strstr(why.message, "no key that fits the certificate"));
     assert_int_equal(certificates_pem(&c, SLICE("ns/mixed")).size, 0);
@@ -403,6 +409,67 @@ static void broken_certificates_are_told(void **state)
         assert_ok(unlink(path[i]));
     }
     assert_ok(rmdir(folder));
+}
+
+/* --- objects that HAProxy refuses --- */
+
+#define SUSPECTS 7
+
+static void put_suspect(struct map *objects, unsigned number, const char *spec)
+{
+    struct object *o;
+    char *text = mem_printf("{\"metadata\":{\"namespace\":\"n\",\"name\":\"i%u\",\"uid\":\"%u\"},\"spec\":\"%s\"}",
+                            number, number, spec);
+    assert_ok(object_new(slice_str(text), &o, NULL));
+    object_unref(map_put(objects, slice_str(o->key), o));
+    mem_free(text);
+}
+
+/* A bit for each object that the next configuration omits. */
+static unsigned omitted(struct quarantine *q, const struct quarantine_input *live, uint64_t now_ms)
+{
+    const struct quarantine_input in = quarantine_input(q, live);
+    struct map excluded = {0};
+    unsigned bits = 0;
+    quarantine_exclude(q, &in, now_ms, &excluded);
+    for (unsigned i = 0; i < SUSPECTS; i++)
+        bits |= (unsigned)(map_get(&excluded, slice_of(&(char){(char)('0' + i)}, 1)) != NULL) << i;
+    map_release(&excluded);
+    return bits;
+}
+
+static void exactly_the_refused_objects_are_omitted(void **state)
+{
+    (void)state;
+    struct map objects = {0}, none = {0};
+    struct map_entry *e;
+    const struct certificates certificates = {.by_secret = {.entries = NULL}};
+    const struct quarantine_input live = {{&objects, &none, &none, &none, &none, &none}, &certificates};
+    for (unsigned bad = 0; bad < 1u << SUSPECTS; bad++) {
+        struct quarantine q = {0};
+        for (unsigned i = 0; i < SUSPECTS; i++)
+            put_suspect(&objects, i, "first");
+        quarantine_begin(&q, &live);
+        put_suspect(&objects, 0, "changed meanwhile");
+        for (int checks = 0; q.state == QUARANTINE_CHECKING; checks++) {
+            assert_in_range(checks, 0, 4 * __builtin_popcount(bad));
+            assert_true(quarantine_checked(&q, (bad & ~omitted(&q, &live, 0)) != 0 ? "refused" : NULL, 0));
+        }
+        assert_int_equal(omitted(&q, &live, 0), bad);
+        quarantine_end(&q);
+        assert_int_equal(omitted(&q, &live, 0), bad & ~1u);
+        assert_int_equal(omitted(&q, &live, QUARANTINE_MS), 0);
+        quarantine_release(&q);
+    }
+    struct quarantine q = {0}; /* no object is to blame for a refusal of every configuration */
+    quarantine_begin(&q, &live);
+    while (quarantine_checked(&q, "refused", 0))
+        continue;
+    assert_int_equal(omitted(&q, &live, 0), 0);
+    quarantine_release(&q);
+    for (size_t at = 0; (e = map_next(&objects, &at)) != NULL;)
+        object_unref(e->value);
+    map_release(&objects);
 }
 
 /* --- where Ingresses are reached --- */
@@ -459,6 +526,7 @@ int main(void)
         cmocka_unit_test(commands_stand_in_lines_that_can_be_read),
         cmocka_unit_test(answers),
         cmocka_unit_test(broken_certificates_are_told),
+        cmocka_unit_test(exactly_the_refused_objects_are_omitted),
         cmocka_unit_test(addresses_of_nodes),
     };
     return RUN_TESTS(tests);
