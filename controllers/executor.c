@@ -1,9 +1,11 @@
 #include "common/base.h"
 
 #include "common/base64.h"
+#include "common/fair_share.h"
 #include "common/json_scan.h"
 #include "common/kube/names.h"
 #include "common/kube/share.h"
+#include "common/kube/workqueue.h"
 #include "common/list.h"
 #include "common/pki_csr.h"
 #include "controllers/executor.h"
@@ -11,7 +13,8 @@
 
 #include <stdlib.h>
 
-#define CALLS_MAX 32        /* requests under way at once */
+#define CALLS_MAX 64           /* requests under way at once; one namespace gets half */
+#define CONTROLLER_PERCENT 300 /* three quarters: more than a namespace, so that one cannot stall a controller */
 #define CALLS_MORE 6        /* beyond as many as there were before: each new connection is some milliseconds of work */
 #define CALLS_COLD_MS 60000 /* connections that were idle for so long may be closed */
 #define CREATES_MAX 16      /* times that one create is sent: within 12 seconds */
@@ -24,9 +27,10 @@ struct executor {
     struct env *env;
     struct kube_client *client;
     struct informer *const *caches;
-    size_t in_flight, warm; /* requests; as many as had connections to go by */
-    uint64_t ended_ms;      /* the last one */
-    struct map gone;        /* owners that the server did not show: no uid ever comes back */
+    size_t in_flight, warm;                    /* requests; as many as had connections to go by */
+    struct fair_pool by_tenant, by_controller; /* both count every request */
+    uint64_t ended_ms;                         /* the last one */
+    struct map gone;                           /* owners that the server did not show: no uid ever comes back */
     struct list executions;
     struct list turns; /* those that could begin another action */
     struct deferred begin, look;
@@ -49,6 +53,7 @@ struct action_call {
     struct timer again;
     const char *name; /* of what it creates */
     struct kube_call call;
+    struct fair_claim of_tenant, of_controller;
     struct list link;
 };
 
@@ -177,6 +182,8 @@ static struct execution *call_end(struct action_call *c)
     struct execution *x = c->execution;
     struct executor *e = x->executor;
     list_remove(&c->link);
+    fair_leave(&c->of_tenant);
+    fair_leave(&c->of_controller);
     mem_free(c);
     x->in_flight--;
     e->warm = MAX(e->warm, e->in_flight);
@@ -466,6 +473,10 @@ static void begin_action(struct execution *x)
     list_push_back(&x->calls, &c->link);
     x->in_flight++;
     x->executor->in_flight++;
+    fair_join(&x->executor->by_tenant, workqueue_tenant(slice_str(x->key)), FAIR_HALF, &c->of_tenant);
+    fair_join(&x->executor->by_controller, slice_str(x->controller), CONTROLLER_PERCENT, &c->of_controller);
+    fair_force(&c->of_tenant, 1);
+    fair_force(&c->of_controller, 1);
     look_further(c);
 }
 
@@ -476,24 +487,40 @@ static size_t calls_max(struct executor *e)
     return MIN(e->warm + CALLS_MORE, (size_t)CALLS_MAX);
 }
 
-/* One action of each plan in turn, so that a long one holds up nobody. */
+/* A namespace's first call ignores the slow start, which advances only when calls end. */
+static bool may_call(struct executor *e, const struct execution *x)
+{
+    const struct slice tenant = workqueue_tenant(slice_str(x->key));
+    return (e->in_flight < calls_max(e) ? fair_allows(&e->by_tenant, tenant, FAIR_HALF, 1)
+                                        : fair_held(&e->by_tenant, tenant) == 0) &&
+           fair_allows(&e->by_controller, slice_str(x->controller), CONTROLLER_PERCENT, 1);
+}
+
+/* One action of each plan in turn, so that a long one holds up nobody. Plans beyond their share keep their place. */
 static void begin_actions(struct deferred *d)
 {
     struct executor *e = container_of(d, struct executor, begin);
     struct share share = share_begin(e->env);
-    while (e->in_flight < calls_max(e) && !list_empty(&e->turns)) {
+    struct list passed;
+    list_init(&passed);
+    while (e->in_flight < CALLS_MAX && !list_empty(&e->turns)) {
         struct execution *x = container_of(e->turns.next, struct execution, turn);
         list_remove(&x->turn);
         if (next_action(x) == NULL)
             continue; /* it has failed, or waits, since it got its turn */
+        if (!may_call(e, x)) {
+            list_push_back(&passed, &x->turn);
+            continue;
+        }
+        list_push_back(&e->turns, &x->turn); /* first: the action may fail at once, and end `x` */
         begin_action(x);
-        if (next_action(x) != NULL)
-            list_push_back(&e->turns, &x->turn);
         if (share_is_over(&share)) {
             loop_defer(&e->env->loop, &e->begin);
-            return;
+            break;
         }
     }
+    list_splice(&passed, &e->turns);
+    list_splice(&e->turns, &passed);
 }
 
 static void advance(struct execution *x)
@@ -529,6 +556,7 @@ struct executor *executor_new(struct env *env, struct kube_client *client, struc
     e->env = env;
     e->client = client;
     e->caches = caches;
+    e->by_tenant.capacity = e->by_controller.capacity = CALLS_MAX;
     list_init(&e->executions);
     list_init(&e->turns);
     deferred_init(&e->begin, begin_actions);
@@ -553,6 +581,17 @@ void executor_stop(struct executor *e)
         if (x->in_flight == 0)
             end(x);
     }
+}
+
+void executor_metrics(const struct executor *e, struct buf *out)
+{
+    size_t waiting = 0;
+    LIST_FOR_EACH(node, &e->turns)
+    waiting++;
+    buf_printf(out,
+               "# TYPE controllers_calls_in_flight gauge\ncontrollers_calls_in_flight %zu\n"
+               "# TYPE controllers_plans_waiting gauge\ncontrollers_plans_waiting %zu\n",
+               e->in_flight, waiting);
 }
 
 bool executor_is_idle(const struct executor *e) { return list_empty(&e->executions); }

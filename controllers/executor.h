@@ -13,7 +13,7 @@ struct executor;
 
 /* One plan under way. Embedded by the caller, who says what it is for and hears of its end. */
 struct execution {
-    const char *controller; /* for the log */
+    const char *controller; /* for the log, and for its share of the calls */
     const char *key;
     struct plan *plan; /* the caller's, and changed on the way: events are added */
     void (*done)(struct execution *x, bool failed);
@@ -34,6 +34,7 @@ void executor_run(struct executor *e, struct execution *x); /* `done` may be cal
 void executor_caches_moved(struct executor *e);             /* something that plans may wait for has been seen */
 /* Begins nothing more and cancels what is under way: each `done` follows, soon. */
 void executor_stop(struct executor *e);
+void executor_metrics(const struct executor *e, struct buf *out);
 bool executor_is_idle(const struct executor *e);
 void executor_free(struct executor *e); /* an idle one */
 

@@ -16,7 +16,7 @@
 
 #define DEFINITIONS "customresourcedefinitions.apiextensions.k8s.io"
 #define API_SERVICES "apiservices.apiregistration.k8s.io"
-#define JOBS_MAX 64       /* plans of one controller under way at once */
+#define JOBS_MAX 128      /* plans of one controller under way at once; one namespace gets half */
 #define RESYNC_MS 600000  /* between two looks at every object */
 /* A key whose reconcile took so long rests: for forty times as long while that is less than anybody feels, and for ten
  * times as long at least. So a set whose pods change by the thousand is not counted anew for each of them. */
@@ -581,6 +581,7 @@ struct controller_runtime *controller_runtime_new(struct env *env, const struct 
         struct runner *runner = &r->runners[i];
         *runner = (struct runner){.runtime = r, .controller = controllers_table[i], .resource = SIZE_MAX};
         runner->queue = workqueue_new(env, JOBS_MAX, work, runner);
+        workqueue_share(runner->queue);
         workqueue_pause(runner->queue, true);
         deferred_init(&runner->look, look_at_all);
     }
@@ -617,6 +618,7 @@ void controller_runtime_metrics(const struct controller_runtime *r, struct buf *
     for (size_t i = 0; i < watched_count(r); i++)
         objects += informer_at(r, i) == NULL ? 0 : informer_objects(informer_at(r, i))->size;
     buf_printf(out, "# TYPE controllers_cached_objects gauge\ncontrollers_cached_objects %zu\n", objects);
+    executor_metrics(r->executor, out);
 }
 
 static void informer_closed(void *arg)

@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "common/fair_share.h"
 #include "common/kube/share.h"
 #include "common/kube/workqueue.h"
 #include "common/list.h"
@@ -19,7 +20,8 @@ struct rank {
 struct item {
     struct workqueue *queue;
     char *key;
-    struct list ready; /* in its rank's list, or self-linked */
+    struct list ready; /* in its rank's list, in its tenant's list of `parked`, or self-linked */
+    struct fair_claim share;
     int64_t rank;
     struct timer later, rest;
     bool active, again;  /* handed out; added meanwhile, or while it rests */
@@ -36,6 +38,8 @@ struct workqueue {
     void *arg;
     struct map items; /* key → struct item *: everything queued, delayed, active or with failures to remember */
     struct rank *highest;
+    struct fair_pool shares; /* of active keys; no capacity: tenants are not told apart */
+    struct map parked;       /* tenant → struct list * of ready keys that wait until one of its active keys is done */
     struct workqueue_stats stats;
     struct deferred turn;
 };
@@ -80,6 +84,43 @@ static void begin(struct workqueue *q, struct item *item)
     q->stats.active_since_ns += now;
 }
 
+struct slice workqueue_tenant(struct slice key)
+{
+    const struct slice first = slice_of(key.data, slice_find(key, '/'));
+    const size_t bar = slice_find(first, '|');
+    return bar < first.size ? slice_from(first, bar + 1) : first;
+}
+
+static bool take_share_or_park(struct workqueue *q, struct item *item)
+{
+    const struct slice tenant = workqueue_tenant(slice_str(item->key));
+    if (q->shares.capacity == 0 || fair_take(&q->shares, tenant, FAIR_HALF, &item->share))
+        return true;
+    struct list *parked = map_get(&q->parked, tenant);
+    if (parked == NULL) {
+        parked = NEW(struct list);
+        list_init(parked);
+        map_put(&q->parked, tenant, parked);
+    }
+    list_push_back(parked, &item->ready);
+    return false;
+}
+
+/* Two keys return for each that is done, so that a tenant grows back to its share when others leave. */
+static void unpark(struct workqueue *q, struct slice tenant)
+{
+    struct list *parked = map_get(&q->parked, tenant);
+    if (parked == NULL)
+        return;
+    for (int i = 0; i < 2 && !list_empty(parked); i++) {
+        struct item *item = container_of(parked->next, struct item, ready);
+        list_remove(&item->ready);
+        list_push_back(&rank_of(q, item->rank)->ready, &item->ready);
+    }
+    if (list_empty(parked))
+        mem_free(map_remove(&q->parked, tenant));
+}
+
 static void hand_out(struct deferred *d)
 {
     struct workqueue *q = container_of(d, struct workqueue, turn);
@@ -87,8 +128,10 @@ static void hand_out(struct deferred *d)
     struct item *item;
     while (!q->paused && q->stats.active < q->concurrency && (item = first_ready(q)) != NULL) {
         list_remove(&item->ready);
-        begin(q, item);
-        q->work(q->arg, slice_str(item->key));
+        if (take_share_or_park(q, item)) {
+            begin(q, item);
+            q->work(q->arg, slice_str(item->key));
+        }
         if (share_is_over(&share)) {
             schedule(q);
             return;
@@ -145,6 +188,7 @@ static void item_free(struct item *item)
     loop_timer_stop(&item->queue->env->loop, &item->later);
     loop_timer_stop(&item->queue->env->loop, &item->rest);
     list_remove(&item->ready);
+    fair_leave(&item->share);
     mem_free(item->key);
     mem_free(item);
 }
@@ -169,6 +213,8 @@ struct workqueue *workqueue_new(struct env *env, unsigned concurrency, void (*wo
     deferred_init(&q->turn, hand_out);
     return q;
 }
+
+void workqueue_share(struct workqueue *q) { q->shares.capacity = q->concurrency; }
 
 void workqueue_add(struct workqueue *q, struct slice key) { make_ready(item_of(q, key)); }
 
@@ -204,6 +250,8 @@ void workqueue_done(struct workqueue *q, struct slice key, bool success)
     struct item *item = map_get(&q->items, key);
     ASSERT(item != NULL && item->active);
     item->active = false;
+    fair_leave(&item->share);
+    unpark(q, workqueue_tenant(key));
     q->stats.active--;
     q->stats.active_since_ns -= item->since_ns;
     durations_add(&q->stats.worked, clock_monotonic_ns(&q->env->clock) - item->since_ns);
@@ -247,6 +295,9 @@ void workqueue_free(struct workqueue *q)
     for (size_t at = 0; (e = map_next(&q->items, &at)) != NULL;)
         item_free(e->value);
     map_release(&q->items);
+    for (size_t at = 0; (e = map_next(&q->parked, &at)) != NULL;)
+        mem_free(e->value);
+    map_release(&q->parked);
     for (struct rank *r = q->highest, *lower; r != NULL; r = lower) {
         lower = r->lower;
         mem_free(r);

@@ -11,6 +11,10 @@
 struct workqueue;
 
 struct workqueue *workqueue_new(struct env *env, unsigned concurrency, void (*work)(void *arg, struct slice key), void *arg);
+/* From now on the keys of one tenant get at most half of the concurrency. The others overtake those that wait for it. */
+void workqueue_share(struct workqueue *q);
+/* The namespace in "NAMESPACE/NAME" or "RESOURCE|NAMESPACE/NAME". A key without a namespace is its own tenant. */
+struct slice workqueue_tenant(struct slice key);
 void workqueue_add(struct workqueue *q, struct slice key);
 void workqueue_add_after(struct workqueue *q, struct slice key, uint64_t delay_ms); /* the earlier of two wins */
 /* Of keys that are ready those of the highest rank are handed out first. It is 0 unless said, and is to be said again when

@@ -24,6 +24,7 @@ struct fixture {
     size_t held_count, most; /* requests beside each other */
     struct timer answer;
     bool slow_end;
+    size_t stuck;   /* requests that are never answered */
     struct buf log; /* "POST pods, " */
     unsigned ended, failed, open;
 };
@@ -71,6 +72,10 @@ static void on_request(void *core, struct http_exchange *x)
     while (slice_find(path, '/') < path.size && path.size > 0)
         (void)slice_cut(&path, '/');
     buf_printf(&f->log, "%.*s %.*s, ", SLICE_ARGS(x->request.method), SLICE_ARGS(path));
+    if (slice_is(path, "stuck")) {
+        f->stuck++;
+        return;
+    }
     assert_true(f->held_count < HELD_MAX);
     f->held[f->held_count++] = x;
     f->most = MAX(f->most, f->held_count);
@@ -159,7 +164,7 @@ static size_t count(const struct fixture *f, const char *what)
 static void many_requests_are_beside_each_other(void **state)
 {
     struct fixture *f = *state;
-    struct execution large = new_execution(f, "large"), small = new_execution(f, "small");
+    struct execution large = new_execution(f, "ns/large"), small = new_execution(f, "ns/small");
     create_pods(&large, 300);
     create_pods(&small, 3);
     executor_run(f->executor, &large);
@@ -169,8 +174,8 @@ static void many_requests_are_beside_each_other(void **state)
     assert_int_equal(f->failed, 0);
     assert_int_equal(count(f, "POST pods"), 303);
     assert_true(f->most > 8 && f->most <= 32);
-    assert_true(strstr(f->log.data, "(small)") <
-                strstr(f->log.data, "(large)")); /* whose turn it was among the first */
+    assert_true(strstr(f->log.data, "(ns/small)") <
+                strstr(f->log.data, "(ns/large)")); /* whose turn it was among the first */
     /* Ten events say their own, one stands for the rest; and the small plan's. */
     assert_int_equal(count(f, "POST events"), PLAN_TOLD_MAX + 1 + 3);
     const struct plan_action *rest = &large.plan->actions[large.plan->count - 1];
@@ -328,6 +333,51 @@ static void a_stop_ends_all(void **state)
     plan_free(x.plan);
 }
 
+static void stop_when_done(struct execution *x, bool failed)
+{
+    struct fixture *f = x->data;
+    assert_false(failed);
+    uv_env_stop(f->uv);
+}
+
+static void run_healthy(struct fixture *f, const char *controller, const char *key)
+{
+    struct execution x = new_execution(f, key);
+    x.controller = controller;
+    x.done = stop_when_done;
+    for (int i = 0; i < 200; i++)
+        plan_patch(x.plan, "pods", SLICE("ns"), SLICE("healthy"), json_new_object(x.plan->doc));
+    executor_run(f->executor, &x);
+    uv_env_run(f->uv, NULL, NULL);
+    plan_free(x.plan);
+}
+
+/* Stuck calls of one namespace, then of one controller in many namespaces. None of them has to time out first. */
+static void stuck_calls_hold_up_only_their_own(void **state)
+{
+    struct fixture *f = *state;
+    struct execution stuck[140];
+    char keys[ARRAY_LEN(stuck)][32];
+    for (size_t i = 0; i < ARRAY_LEN(stuck); i++) {
+        (void)snprintf(keys[i], sizeof keys[i], "configmaps|tenant%zu/%zu", i < 70 ? 0 : i, i);
+        stuck[i] = new_execution(f, keys[i]);
+        plan_patch(stuck[i].plan, "pods", SLICE("ns"), SLICE("stuck"), json_new_object(stuck[i].plan->doc));
+        executor_run(f->executor, &stuck[i]);
+        if (i == 69) {
+            run_healthy(f, "test", "other/a");
+            assert_in_range(f->stuck, 1, 32);
+        }
+    }
+    run_healthy(f, "other", "other/b");
+    assert_in_range(f->stuck, 1, 48);
+    assert_int_equal(f->ended, 0);
+    executor_stop(f->executor);
+    while (!executor_is_idle(f->executor))
+        uv_env_run(f->uv, NULL, NULL);
+    for (size_t i = 0; i < ARRAY_LEN(stuck); i++)
+        plan_free(stuck[i].plan);
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -342,6 +392,7 @@ int main(void)
         CASE(a_failure_ends_the_plan),
         CASE(a_failure_ends_a_plan_that_has_a_turn),
         CASE(a_stop_ends_all),
+        CASE(stuck_calls_hold_up_only_their_own),
     };
     return RUN_TESTS(tests);
 }

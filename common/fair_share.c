@@ -1,0 +1,103 @@
+#include "common/base.h"
+
+#include "common/fair_share.h"
+#include "common/mem.h"
+
+struct fair_holder {
+    struct fair_pool *pool;
+    struct list claims;
+    size_t held, name_size;
+    unsigned percent;
+    char name[];
+};
+
+static bool fits(const struct fair_pool *p, size_t held, unsigned percent, size_t amount)
+{
+    const size_t free = p->capacity - MIN(p->used, p->capacity);
+    return amount <= free && (uint64_t)(held + amount) * 100 <= (uint64_t)free * percent;
+}
+
+void fair_join(struct fair_pool *p, struct slice name, unsigned percent, struct fair_claim *c)
+{
+    fair_leave(c);
+    if (percent == FAIR_EXEMPT)
+        return;
+    struct fair_holder *h = map_get(&p->holders, name);
+    if (h == NULL) {
+        h = mem_alloc(sizeof *h + name.size);
+        *h = (struct fair_holder){.pool = p, .name_size = name.size, .percent = percent};
+        if (name.size > 0)
+            memcpy(h->name, name.data, name.size);
+        list_init(&h->claims);
+        map_put(&p->holders, name, h);
+    }
+    c->holder = h;
+    list_push_back(&h->claims, &c->link);
+}
+
+void fair_force(struct fair_claim *c, size_t amount)
+{
+    if (c->holder == NULL)
+        return;
+    c->amount += amount;
+    c->holder->held += amount;
+    c->holder->pool->used += amount;
+}
+
+bool fair_grow(struct fair_claim *c, size_t amount)
+{
+    const struct fair_holder *h = c->holder;
+    if (h != NULL && amount > 0 && !fits(h->pool, h->held, h->percent, amount))
+        return false;
+    fair_force(c, amount);
+    return true;
+}
+
+void fair_leave(struct fair_claim *c)
+{
+    struct fair_holder *h = c->holder;
+    if (h == NULL)
+        return;
+    struct fair_pool *p = h->pool;
+    h->held -= c->amount;
+    p->used -= c->amount;
+    list_remove(&c->link);
+    *c = (struct fair_claim){.holder = NULL};
+    if (!list_empty(&h->claims))
+        return;
+    mem_free(map_remove(&p->holders, slice_of(h->name, h->name_size)));
+    if (p->holders.size == 0)
+        map_release(&p->holders);
+}
+
+size_t fair_held(const struct fair_pool *p, struct slice name)
+{
+    const struct fair_holder *h = map_get(&p->holders, name);
+    return h == NULL ? 0 : h->held;
+}
+
+bool fair_allows(const struct fair_pool *p, struct slice name, unsigned percent, size_t amount)
+{
+    return percent == FAIR_EXEMPT || fits(p, fair_held(p, name), percent, amount);
+}
+
+bool fair_take(struct fair_pool *p, struct slice name, unsigned percent, struct fair_claim *c)
+{
+    fair_join(p, name, percent, c);
+    if (fair_grow(c, 1))
+        return true;
+    fair_leave(c);
+    return false;
+}
+
+struct fair_claim *fair_largest(const struct fair_pool *p, size_t above)
+{
+    struct fair_holder *largest = NULL;
+    struct map_entry *e;
+    for (size_t at = 0; p->used > above && (e = map_next(&p->holders, &at)) != NULL;) {
+        struct fair_holder *h = e->value;
+        if (h->held > (largest == NULL ? above : largest->held))
+            largest = h;
+    }
+    return largest == NULL ? NULL : LIST_FIRST(&largest->claims, struct fair_claim, link);
+}
