@@ -142,6 +142,7 @@ void api_front_limit(struct apiserver *a, enum http_server_limit which)
         [HTTP_LIMIT_HEADERS] = LIMIT_HEADERS,       [HTTP_LIMIT_CONNECTIONS] = LIMIT_CONNECTIONS,
         [HTTP_LIMIT_TUNNELS] = LIMIT_TUNNELS,       [HTTP_LIMIT_SLOW_HEAD] = LIMIT_SLOW_HEAD,
         [HTTP_LIMIT_SLOW_BODY] = LIMIT_SLOW_BODY,   [HTTP_LIMIT_SLOW_READER] = LIMIT_SLOW_READER,
+        [HTTP_LIMIT_BODY_SHARE] = LIMIT_BODY_SHARE, [HTTP_LIMIT_CONNECTION_SHARE] = LIMIT_CONNECTION_SHARE,
     };
     if (which < HTTP_LIMIT_HTTP2)
         limit_hit(&a->count.limits, limits[which]);
@@ -217,7 +218,7 @@ int apiserver_new(struct env *env, const struct apiserver_options *o, struct api
     a->token_key = o->token_key;
     a->issuer = o->issuer == NULL ? "https://kubernetes.default.svc.cluster.local" : o->issuer;
     a->bookmark_ms = o->bookmark_ms == 0 ? BOOKMARK_MS : o->bookmark_ms;
-    a->requests_max = o->requests_max == 0 ? REQUESTS_MAX : o->requests_max;
+    a->request_shares.capacity = o->requests_max == 0 ? REQUESTS_MAX : o->requests_max;
     a->delete_collection_max = o->delete_collection_max == 0 ? DELETE_COLLECTION_MAX : o->delete_collection_max;
     a->event_ttl_ms = o->event_ttl_ms == 0 ? EVENT_TTL_MS : o->event_ttl_ms;
     a->repair_ms = o->repair_ms == 0 ? REPAIR_MS : o->repair_ms;

@@ -51,6 +51,9 @@ void apiserver_close(struct apiserver *a, void (*closed)(void *arg), void *arg);
 
 /* The request core: answers `x` once, now or later. */
 void api_handle(struct apiserver *a, struct http_exchange *x);
+/* struct http_server_options' `identify` and `on_head_only`. */
+void api_identify(struct apiserver *a, const struct http_request *head, struct http_caller *ret);
+void api_handle_head(struct apiserver *a, struct http_exchange *x);
 void api_front_limit(struct apiserver *a, enum http_server_limit which); /* met before a request is whole: counts it */
 
 /* All caches are whole, the system namespaces exist and the store has answered lately. */

@@ -6,6 +6,7 @@
 #include "apiserver/encryption/vault.h"
 #include "apiserver/fields/convert.h"
 #include "apiserver/flow/flow.h"
+#include "apiserver/flow/shares.h"
 #include "apiserver/request/request.h"
 #include "apiserver/ui/ui.h"
 #include "common/gzip.h"
@@ -34,6 +35,7 @@ static void request_release(struct deferred *d)
     audit_over(r);
     list_remove(&r->link);
     a->request_count--;
+    fair_leave(&r->share);
     write_free(r->write);
     list_free(r->list);
     watch_free(r->watch);
@@ -975,10 +977,14 @@ static void discover(struct api_request *r)
         not_found_path(r);
 }
 
+static bool is_read(const struct http_request *q) { return slice_is(q->method, "GET") || slice_is(q->method, "HEAD"); }
+
 static void serve(struct api_request *r)
 {
     const struct extension *e = slice_is(r->user.name, SELF_USER) ? NULL : extensions_find(r->api, r->x->request.path);
-    if (e != NULL)
+    if (r->head_only && !is_read(&r->x->request)) /* it was allowed only after its body had been dropped */
+        request_fail_crowded(r, LIMIT_BODY_SHARE);
+    else if (e != NULL)
         extension_begin(r, e);
     else if (negotiate(r) != 0)
         request_fail(r);
@@ -1029,17 +1035,35 @@ static void decide(struct api_request *r)
     }
 }
 
+static struct share_holder holder_of(const struct api_request *r, bool authenticated)
+{
+    return authenticated ? share_holder_of(&r->user)
+                         : (struct share_holder){SLICE(SHARE_PENDING_NAME), SHARE_PENDING_PERCENT};
+}
+
+static bool take_share(struct api_request *r, bool authenticated)
+{
+    const struct share_holder h = holder_of(r, authenticated);
+    const bool exempt = authenticated && share_exempts(&r->route, r->x->request.path);
+    return fair_take(&r->api->request_shares, h.name, exempt ? FAIR_EXEMPT : h.percent, &r->share);
+}
+
 static void admit(struct api_request *r)
 {
     int code = authn_request(r);
+    const bool authenticated = code == 0;
     if (code == 0 || r->asked.missing == NULL)
         audit_received(r);
     if (code == 0 && (code = impersonate(r)) == 0)
         audit_acts_as(r);
-    if (code == 0)
+    if ((code == 0 || r->asked.missing != NULL) && !take_share(r, authenticated)) {
+        failure_release(&r->failure);
+        request_fail_crowded(r, LIMIT_REQUESTS);
+    } else if (code == 0) {
         flow_enter(r, decide);
-    else
+    } else {
         request_fail(r);
+    }
 }
 
 /* Nothing was done yet: whoever refuses has only looked. */
@@ -1067,9 +1091,40 @@ bool request_decides_again(struct api_request *r)
     return true;
 }
 
-void api_handle(struct apiserver *a, struct http_exchange *x)
+/* An anonymous caller's body is read only for a write that RBAC grants to everybody. */
+static enum http_caller_trust anonymous_trust(struct api_request *r)
+{
+    bool unsure;
+    if (is_read(&r->x->request))
+        return HTTP_CALLER_REFUSED;
+    route_parse(&r->x->request, &r->route);
+    if (may(r, &unsure) == 0)
+        return HTTP_CALLER_ANONYMOUS;
+    return r->asked.missing != NULL ? HTTP_CALLER_PENDING : HTTP_CALLER_REFUSED;
+}
+
+void api_identify(struct apiserver *a, const struct http_request *head, struct http_caller *ret)
+{
+    struct http_exchange x = {.request = *head};
+    struct api_request r = {.api = a, .x = &x, .doc = json_doc_new()};
+    const int code = a->closing ? ERR_UNAVAILABLE : authn_request(&r);
+    if (code != 0)
+        ret->trust = r.asked.missing != NULL ? HTTP_CALLER_PENDING : HTTP_CALLER_REFUSED;
+    else
+        ret->trust = slice_is(r.user.name, "system:anonymous") ? anonymous_trust(&r) : HTTP_CALLER_AUTHENTICATED;
+    const struct share_holder h = holder_of(&r, code == 0 && ret->trust != HTTP_CALLER_PENDING);
+    ret->percent = h.percent;
+    (void)snprintf(ret->name, sizeof ret->name, "%.*s", SLICE_ARGS(h.name)); /* longer names share by their prefix */
+    failure_release(&r.failure);
+    asked_release(&r.asked);
+    browser_token_release(&r.browser_token);
+    json_doc_free(r.doc);
+}
+
+static void handle(struct apiserver *a, struct http_exchange *x, bool head_only)
 {
     struct api_request *r = NEW(struct api_request);
+    r->head_only = head_only;
     r->api = a;
     r->x = x;
     /* A pool's block is large, and a watch keeps its document for as long as it lasts. */
@@ -1085,8 +1140,9 @@ void api_handle(struct apiserver *a, struct http_exchange *x)
     request_find_kind(r);
     if (a->closing)
         request_fail_with(r, ERR_UNAVAILABLE, "the apiserver is shutting down");
-    else if (a->request_count > a->requests_max)
-        request_fail_crowded(r, LIMIT_REQUESTS);
     else
         admit(r);
 }
+
+void api_handle(struct apiserver *a, struct http_exchange *x) { handle(a, x, false); }
+void api_handle_head(struct apiserver *a, struct http_exchange *x) { handle(a, x, true); }

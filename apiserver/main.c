@@ -79,6 +79,13 @@ static bool is_ready(void *arg)
 
 static void on_request(void *core, struct http_exchange *x) { api_handle(((struct process *)core)->api, x); }
 
+static void on_head_only(void *core, struct http_exchange *x) { api_handle_head(((struct process *)core)->api, x); }
+
+static void identify(void *core, const struct http_request *head, struct http_caller *ret)
+{
+    api_identify(((struct process *)core)->api, head, ret);
+}
+
 static void on_limit(void *core, enum http_server_limit which)
 {
     api_front_limit(((struct process *)core)->api, which);
@@ -194,7 +201,8 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
     if ((code = apiserver_new(env, &api, &p->api, why)) != 0)
         return code;
     struct http_server_options http = {
-        .address = o->listen, .tls = p->server_tls, .on_request = on_request, .core = p, .on_limit = on_limit, .proxies = p->auth.proxies};
+        .address = o->listen, .tls = p->server_tls, .on_request = on_request, .core = p, .on_limit = on_limit, .proxies = p->auth.proxies,
+        .identify = identify, .on_head_only = on_head_only};
     tls_watch_on_change(&p->credentials, trust_anew, p);
     return http_server_new(p->uv, &http, &p->http, why);
 }

@@ -56,7 +56,8 @@ const struct http_identity *http_connection_who(struct connection *c)
 }
 
 /* Nobody is accepted while there are as many connections as there may be. So the last place is kept free as long as
- * somebody is connected who asks nothing: clients open a connection again when they need one. */
+ * somebody is connected who asks nothing: clients open a connection again when they need one. A caller that has
+ * more than half of all connections loses one even before that, and one with more than a sixteenth after it. */
 void http_server_make_room(struct http_server *s)
 {
     struct connection *longest = LIST_FIRST(&s->unused, struct connection, unused);
@@ -69,7 +70,7 @@ void http_server_make_room(struct http_server *s)
                  s->connection_count, uv_env_files_max(s->uv), s->port);
         s->full_told_ms = now_ms;
     }
-    if (longest == NULL)
+    if (http_server_evict(s, s->options.connections_max / (longest == NULL ? 16 : 2)) || longest == NULL)
         return;
     http_connection_used(longest);
     net_close(&s->env->net, &longest->net, true);
@@ -189,6 +190,9 @@ static void set_options(struct http_server *s, const struct http_server_options 
     mine->connections_max = MIN(o->connections_max == 0 ? HTTP_SERVER_CONNECTIONS_MAX : o->connections_max,
                                 files_max - MIN(files_max / 2, (size_t)HTTP_SERVER_OWN_FILES));
     mine->tunnels_max = o->tunnels_max == 0 ? HTTP_SERVER_TUNNELS_MAX : o->tunnels_max;
+    s->connection_shares.capacity = mine->connections_max;
+    s->tunnel_shares.capacity = mine->tunnels_max;
+    s->body_shares.capacity = o->bodies_bytes_max == 0 ? HTTP_SERVER_BODIES_BYTES : o->bodies_bytes_max;
     mine->head_ms = o->head_ms == 0 ? HTTP_SERVER_HEAD_S * 1000 : o->head_ms;
     mine->body_ms = o->body_ms == 0 ? HTTP_SERVER_BODY_S * 1000 : o->body_ms;
     mine->stall_ms = o->stall_ms == 0 ? HTTP_SERVER_STALL_S * 1000 : o->stall_ms;

@@ -23,6 +23,9 @@ struct tls;
 #define HTTP_SERVER_DISCARD_BYTES                                                                                      \
     (64 * 1024 * 1024) /* of a body that is too large, read so that the answer is seen; then cut */
 
+#define HTTP_SERVER_BODIES_BYTES (256 * 1024 * 1024) /* of all request bodies; beyond a caller's share: 429 */
+#define HTTP_SERVER_FREE_BODY_BYTES (16 * 1024)      /* of each connection, outside any share: Leases always fit */
+
 enum http_server_limit {
     HTTP_LIMIT_BODY_BYTES,
     HTTP_LIMIT_HEADER_BYTES,
@@ -32,8 +35,22 @@ enum http_server_limit {
     HTTP_LIMIT_SLOW_HEAD,
     HTTP_LIMIT_SLOW_BODY,
     HTTP_LIMIT_SLOW_READER,
+    HTTP_LIMIT_BODY_SHARE,
+    HTTP_LIMIT_CONNECTION_SHARE,
     HTTP_LIMIT_HTTP2, /* plus an enum http2_limit */
     HTTP_LIMIT_COUNT = HTTP_LIMIT_HTTP2 + HTTP2_LIMIT_COUNT
+};
+
+/* The holder of a share (common/fair_share.h) of the server's connections, tunnels and request bodies. */
+struct http_caller {
+    enum http_caller_trust {
+        HTTP_CALLER_REFUSED,       /* the server does not wait for its body */
+        HTTP_CALLER_PENDING,       /* not known yet; asked again every second while its body arrives */
+        HTTP_CALLER_ANONYMOUS,     /* may send this request's body */
+        HTTP_CALLER_AUTHENTICATED, /* may send any body; the connection counts as its own */
+    } trust;
+    unsigned percent;
+    char name[128];
 };
 
 struct http_server_options {
@@ -49,6 +66,11 @@ struct http_server_options {
     void (*on_request)(void *core, struct http_exchange *x); /* must answer it, now or later */
     void *core;
     void (*on_limit)(void *core, enum http_server_limit which); /* a bound was met, for counting; may be NULL */
+    /* Identifies the caller before the body is read. NULL: there are no shares, and every body is read. */
+    void (*identify)(void *core, const struct http_request *head, struct http_caller *ret);
+    /* With `identify`: replaces on_request for a refused caller, whose request may lack its body. */
+    void (*on_head_only)(void *core, struct http_exchange *x);
+    size_t bodies_bytes_max; /* 0 means HTTP_SERVER_BODIES_BYTES */
     unsigned head_ms, body_ms, stall_ms;                        /* other times than the above, for tests; 0: those */
 };
 

@@ -17,6 +17,8 @@ void http_connection_over(struct connection *c)
     struct http_server *s = c->server;
     list_remove(&c->link);
     list_remove(&c->unused);
+    fair_leave(&c->share);
+    buf_release(&c->credential);
     mem_free(c->who);
     mem_free(c);
     s->connection_count--;
@@ -42,14 +44,15 @@ static void on_close(struct net_conn *net, const struct err *why)
 
 static const struct net_conn_callbacks callbacks = {.on_open = on_open, .on_close = on_close};
 
-static struct connection *connection_new(struct http_server *s)
+struct connection *http_connection_new(struct http_server *s)
 {
     struct connection *c = NEW(struct connection);
     *c = (struct connection){.server = s, .net = {.callbacks = &callbacks, .data = c}};
     list_push_back(&s->connections, &c->link);
     list_init(&c->unused);
     s->connection_count++;
-    http_server_make_room(s);
+    http_server_make_room(s); /* before it is charged: it cannot be closed yet */
+    http_connection_charge(c);
     return c;
 }
 
@@ -68,7 +71,7 @@ static void somebody_waits(uv_poll_t *poll, int status, int events)
             (void)uv_poll_stop(poll); /* the same: it would be told again at once */
         if (fd < 0)
             return; /* nobody, or the client has gone again */
-        struct connection *c = connection_new(s);
+        struct connection *c = http_connection_new(s);
         if (uv_net_adopt(uv_env_net(s->uv), fd, s->tls, &c->net, NULL) != 0) /* which has closed it */
             http_connection_over(c);
     }
@@ -86,7 +89,7 @@ int http_server_join(struct http_server *s, const struct net_peer *peer, struct 
     ASSERT(s->tls == NULL);
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends) != 0)
         return err_set_errno(reterr, errno, "cannot make a pair of sockets");
-    struct connection *ours = connection_new(s);
+    struct connection *ours = http_connection_new(s);
     ours->judged = true;
     ours->who = NEW(struct http_identity);
     ours->who->peer = *peer;

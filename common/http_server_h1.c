@@ -40,6 +40,7 @@ struct h1 {
     size_t unsent; /* when it was looked at last */
 
     struct buf path;
+    struct http_body_charge body;
     size_t discarded;
     struct pieces pieces; /* of the answer */
 
@@ -47,6 +48,7 @@ struct h1 {
     struct deferred go_on, flush;
     bool paused;
     struct http_tunnel *tunnel;
+    struct fair_claim tunnel_share;
 };
 
 static struct http_server *server_of(const struct h1 *h) { return h->connection->server; }
@@ -144,6 +146,7 @@ static void answered(struct h1 *h)
     h->state = h->keeps && !(h->left && h->early.size == 0) ? READS_HEAD : LAST;
     h->ended = h->chunked = h->bare = false;
     http1_forget_body(&h->in);
+    http_body_discharge(h->connection, &h->body);
     if (unsent(h) > 0)
         expect_taken(h);
     else
@@ -300,7 +303,10 @@ static int exchange_upgrade(struct http_exchange *x, const struct http_header *h
     ASSERT(h->state == HANDED);
     if (!h->in.request.is_1_1)
         return ERR_BAD_REQUEST;
-    if (s->tunnel_count >= s->options.tunnels_max) {
+    const struct http_caller *caller = http_connection_caller(h->connection, &x->request);
+    if (s->options.identify == NULL
+            ? s->tunnel_count >= s->options.tunnels_max
+            : !fair_take(&s->tunnel_shares, slice_str(caller->name), caller->percent, &h->tunnel_share)) {
         http_server_hit(s, HTTP_LIMIT_TUNNELS);
         return ERR_BUSY;
     }
@@ -325,12 +331,13 @@ static const struct http_exchange_ops exchange_ops = {exchange_respond, exchange
 /* `hears`: the client has not said all, and would miss an answer after which the connection ends at once. */
 static void refuse(struct h1 *h, int status, const char *text, bool hears)
 {
-    static const struct http_header headers[] = {{SLICE("Content-Type"), SLICE("application/json")}};
+    static const struct http_header headers[] = {{SLICE("Content-Type"), SLICE("application/json")},
+                                                 {SLICE("Retry-After"), SLICE("1")}};
     http_connection_used(h->connection);
     h->state = HANDED;
     h->keeps = false;
     h->hears = hears;
-    exchange_respond(&h->x, status, headers, ARRAY_LEN(headers), slice_str(text), NULL);
+    exchange_respond(&h->x, status, headers, status == 429 ? 2 : 1, slice_str(text), NULL);
 }
 
 /* "http://host/path", which only proxies are sent, is a path here (RFC 9112, section 3.2.2). */
@@ -353,7 +360,27 @@ static struct http_asked asked(const struct h1 *h)
                                .header_bytes = q->header_bytes};
 }
 
-static void judge_head(struct h1 *h)
+static void hand_over(struct h1 *h, void (*handle)(void *core, struct http_exchange *x), struct slice body)
+{
+    h->x = (struct http_exchange){.ops = &exchange_ops, .request = h->x.request};
+    h->x.request.body = body;
+    h->state = HANDED;
+    expect_within(h, 0, NOBODYS);
+    handle(server_of(h)->options.core, &h->x);
+}
+
+/* The rest of the body is discarded, so the connection ends with the response. `hears`: as for refuse. */
+static void hand_over_head(struct h1 *h, bool hears)
+{
+    h->keeps = false;
+    h->hears = hears;
+    buf_release(&h->in.request.body);
+    http_body_discharge(h->connection, &h->body);
+    hand_over(h, server_of(h)->options.on_head_only, (struct slice){0});
+}
+
+/* `arrived`: bytes behind the head. A body that is complete among them costs no more memory. */
+static void judge_head(struct h1 *h, size_t arrived)
 {
     struct http_server *s = server_of(h);
     const struct http1_request *q = &h->in.request;
@@ -379,23 +406,17 @@ static void judge_head(struct h1 *h)
         status = 400;
         why = HTTP_STATUS_TEXT("400", "BadRequest", "missing required Host header");
     }
+    r->path = buf_slice(&h->path);
     if (why != NULL) {
         refuse(h, status, why, q->has_body && !expects);
+    } else if (!q->has_body) {
+        (void)http_connection_caller(h->connection, r); /* so that the connection counts as the caller's */
+    } else if (!http_body_charge(h->connection, &h->body, r) && (q->length == 0 || q->length > arrived)) {
+        hand_over_head(h, !expects);
     } else if (expects && q->is_1_1 && q->has_body) {
         const struct slice please = SLICE("HTTP/1.1 100 Continue\r\n\r\n");
         net_write(net_of(h), &h->connection->net, &please, 1);
     }
-}
-
-static void hand_over(struct h1 *h)
-{
-    struct http_server *s = server_of(h);
-    h->x = (struct http_exchange){.ops = &exchange_ops, .request = h->x.request};
-    h->x.request.path = buf_slice(&h->path);
-    h->x.request.body = buf_slice(&h->in.request.body);
-    h->state = HANDED;
-    expect_within(h, 0, NOBODYS);
-    s->options.on_request(s->options.core, &h->x);
 }
 
 static void refuse_unread(struct h1 *h, enum http1_event error)
@@ -429,10 +450,13 @@ static struct slice read_request(struct h1 *h, struct slice bytes)
             http_connection_used(h->connection);
             expect_within(h, server_of(h)->options.head_ms, HTTP_LIMIT_SLOW_HEAD);
         }
-        if (event == HTTP1_WHOLE)
-            hand_over(h);
+        if (h->state == READS_BODY && event <= HTTP1_WHOLE &&
+            !http_body_hold(h->connection, &h->body, h->in.request.body.size))
+            refuse(h, 429, HTTP_STATUS_BUSY, event != HTTP1_WHOLE);
+        else if (event == HTTP1_WHOLE)
+            hand_over(h, server_of(h)->options.on_request, buf_slice(&h->in.request.body));
         else if (event == HTTP1_HEAD)
-            judge_head(h);
+            judge_head(h, bytes.size);
         else if (event != HTTP1_MORE)
             refuse_unread(h, event);
         if (event != HTTP1_HEAD || h->state != READS_BODY)
@@ -553,6 +577,8 @@ static void on_close(struct net_conn *net, const struct err *why)
         c->server->tunnel_count--;
         h->tunnel->callbacks->on_close(h->tunnel);
     }
+    fair_leave(&h->tunnel_share);
+    http_body_discharge(c, &h->body);
     loop_undefer(&c->server->env->loop, &h->go_on);
     loop_undefer(&c->server->env->loop, &h->flush);
     pieces_drop(&h->pieces);
@@ -582,6 +608,8 @@ static void h1_begin(struct connection *c)
 static void h1_look(struct connection *c, uint64_t now_ms)
 {
     struct h1 *h = c->speaker;
+    if (h->state == READS_BODY && h->body.pending && !http_body_charge(c, &h->body, &h->x.request))
+        hand_over_head(h, true);
     if (h->deadline_ms == 0 || h->deadline_ms > now_ms)
         return;
     if (h->why == HTTP_LIMIT_SLOW_READER && unsent(h) < h->unsent) {

@@ -37,6 +37,7 @@ struct stream {
     struct http_header *headers;
     size_t header_count;
     struct buf path, body;
+    struct http_body_charge charge;
     enum { STREAM_READING, STREAM_HANDED, STREAM_BEGUN, STREAM_OVER } state;
     bool is_head;
     uint64_t deadline_ms; /* for the rest of the request, or for taking some of the answer; 0: none */
@@ -45,6 +46,11 @@ struct stream {
 
 static struct stream *of_exchange(struct http_exchange *x) { return container_of(x, struct stream, x); }
 static struct stream *of_http2(struct http2_exchange *x) { return container_of(x, struct stream, exchange); }
+
+static struct connection *connection_of(const struct stream *s)
+{
+    return container_of(s->exchange.serving, struct h2, serving)->connection;
+}
 
 /* --- answers --- */
 
@@ -161,11 +167,63 @@ static const struct http_exchange_ops exchange_ops = {.respond = exchange_respon
 
 /* --- requests --- */
 
+static void drop_body(struct stream *s)
+{
+    buf_release(&s->body);
+    http_body_discharge(connection_of(s), &s->charge);
+}
+
 static void refuse(struct stream *s, int status, const char *text)
 {
-    static const struct http_header headers[] = {{SLICE("Content-Type"), SLICE("application/json")}};
+    static const struct http_header headers[] = {{SLICE("Content-Type"), SLICE("application/json")},
+                                                 {SLICE("Retry-After"), SLICE("1")}};
+    drop_body(s);
     s->state = STREAM_HANDED;
-    exchange_respond(&s->x, status, headers, ARRAY_LEN(headers), slice_str(text), NULL);
+    s->deadline_ms = 0;
+    exchange_respond(&s->x, status, headers, status == 429 ? 2 : 1, slice_str(text), NULL);
+}
+
+/* Fills in the request, but for its body. False: it was refused. */
+static bool read_head(struct stream *s)
+{
+    struct connection *c = connection_of(s);
+    const struct http_identity *who = http_connection_who(c);
+    struct slice query = {0};
+    char text[256];
+    int status = 0;
+    s->asked.header_bytes = s->exchange.header_bytes;
+    buf_reset(&s->path);
+    const char *why = http_server_refusal(s->server, &s->asked, who, &s->path, &query, text, &status);
+    if (why != NULL) {
+        refuse(s, status, why);
+        return false;
+    }
+    s->is_head = slice_is(s->method, "HEAD");
+    s->x.request = (struct http_request){.method = s->method,
+                                         .path = buf_slice(&s->path),
+                                         .query = query,
+                                         .headers = s->headers,
+                                         .header_count = s->header_count,
+                                         .peer = who == NULL ? NULL : &who->peer,
+                                         .remote_address = c->net.peer.address,
+                                         .secure = true};
+    return true;
+}
+
+static void hand_over(struct stream *s, void (*handle)(void *core, struct http_exchange *x))
+{
+    s->x.request.body = buf_slice(&s->body);
+    s->state = STREAM_HANDED;
+    s->deadline_ms = 0;
+    handle(s->server->options.core, &s->x);
+}
+
+static void identify(struct stream *s)
+{
+    if (http_body_charge(connection_of(s), &s->charge, &s->x.request))
+        return;
+    drop_body(s);
+    hand_over(s, s->server->options.on_head_only);
 }
 
 static void add_header(struct stream *s, struct slice name, struct slice value)
@@ -197,6 +255,8 @@ static void on_headers_end(struct http2_exchange *x)
 {
     struct stream *s = of_http2(x);
     s->deadline_ms = clock_monotonic_ms(&s->server->env->clock) + s->server->options.body_ms;
+    if (read_head(s))
+        identify(s);
 }
 
 static void on_data(struct http2_exchange *x, struct slice bytes)
@@ -206,7 +266,9 @@ static void on_data(struct http2_exchange *x, struct slice bytes)
         return;
     s->asked.body_too_large = s->asked.body_too_large || s->body.size + bytes.size > s->server->options.body_bytes_max;
     if (s->asked.body_too_large)
-        buf_release(&s->body);
+        drop_body(s);
+    else if (!http_body_hold(connection_of(s), &s->charge, s->body.size + bytes.size))
+        refuse(s, 429, HTTP_STATUS_BUSY);
     else
         buf_append_slice(&s->body, bytes);
     http2_exchange_gathers(x, (uint32_t)s->body.size, UINT32_MAX);
@@ -215,32 +277,11 @@ static void on_data(struct http2_exchange *x, struct slice bytes)
 static void on_said_all(struct http2_exchange *x)
 {
     struct stream *s = of_http2(x);
-    struct connection *c = container_of(x->serving, struct h2, serving)->connection;
-    struct slice query = {0};
-    char text[256];
-    int status = 0;
-    if (s->state != STREAM_READING)
+    if (s->state != STREAM_READING || (s->asked.body_too_large && !read_head(s)))
         return;
-    const struct http_identity *who = http_connection_who(c);
-    s->asked.header_bytes = x->header_bytes;
-    const char *why = http_server_refusal(s->server, &s->asked, who, &s->path, &query, text, &status);
-    s->deadline_ms = 0;
-    if (why != NULL) {
-        refuse(s, status, why);
-        return;
-    }
-    s->is_head = slice_is(s->method, "HEAD");
-    s->x.request = (struct http_request){.method = s->method,
-                                         .path = buf_slice(&s->path),
-                                         .query = query,
-                                         .headers = s->headers,
-                                         .header_count = s->header_count,
-                                         .body = buf_slice(&s->body),
-                                         .peer = who == NULL ? NULL : &who->peer,
-                                         .remote_address = c->net.peer.address,
-                                         .secure = true};
-    s->state = STREAM_HANDED;
-    s->server->options.on_request(s->server->options.core, &s->x);
+    if (s->body.size == 0)
+        drop_body(s);
+    hand_over(s, s->server->options.on_request);
 }
 
 static void on_sent(struct http2_exchange *x)
@@ -265,7 +306,7 @@ static void on_gone(struct http2_exchange *x)
     arena_clear(&s->texts);
     mem_free(s->headers);
     buf_release(&s->path);
-    buf_release(&s->body);
+    drop_body(s);
     mem_free(s);
 }
 
@@ -336,6 +377,12 @@ static void h2_begin(struct connection *c)
 
 static void look_at(struct stream *s, uint64_t now_ms)
 {
+    if (s->state == STREAM_READING && s->charge.pending)
+        identify(s);
+    /* A request that stays unfinished also costs its head, and one connection may have thousands. */
+    if (s->state == STREAM_READING &&
+        !http_body_hold(connection_of(s), &s->charge, s->body.size + s->exchange.header_bytes + sizeof *s))
+        refuse(s, 429, HTTP_STATUS_BUSY);
     const bool reads = s->state == STREAM_READING;
     if (s->deadline_ms == 0)
         return;

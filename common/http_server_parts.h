@@ -3,6 +3,7 @@
 #define COMMON_HTTP_SERVER_PARTS_H
 
 #include "common/env.h"
+#include "common/fair_share.h"
 #include "common/http_server.h"
 #include "common/list.h"
 #include "common/uv_env.h"
@@ -13,6 +14,8 @@
 #define HTTP_STATUS_TEXT(code, reason, message)                                                                        \
     "{\"kind\":\"Status\",\"apiVersion\":\"v1\",\"metadata\":{},\"status\":\"Failure\",\"message\":\"" message         \
     "\",\"reason\":\"" reason "\",\"code\":" code "}\n"
+
+#define HTTP_STATUS_BUSY HTTP_STATUS_TEXT("429", "TooManyRequests", "Too many requests, please try again later.")
 
 struct http_server {
     struct env *env;
@@ -27,6 +30,7 @@ struct http_server {
     struct list connections; /* struct connection */
     struct list unused;      /* those between two requests, the longest idle first */
     size_t connection_count, tunnel_count;
+    struct fair_pool connection_shares, tunnel_shares, body_shares;
     uint64_t full_told_ms; /* when the log was last told that there is no room; 0: never */
     char date[32];         /* of answers, as of second `dated` */
     time_t dated;
@@ -63,10 +67,35 @@ struct connection {
     struct list link, unused;
     bool judged;
     struct http_identity *who; /* large; NULL: no certificate was shown */
+    struct fair_claim share;
+    bool evicted;
+    struct http_caller caller; /* of the latest request */
+    struct buf credential;     /* its Authorization header, which yields `caller` until `caller_until_ms` */
+    uint64_t caller_until_ms;
+    size_t free_body_bytes; /* in use, of HTTP_SERVER_FREE_BODY_BYTES */
 };
+
+/* What one request's body takes, from its first byte until the response ends. Zero-initialised. */
+struct http_body_charge {
+    struct fair_claim share;
+    size_t free_bytes;
+    bool pending; /* so is its caller */
+};
+
+/* http_server_callers.c */
+void http_connection_charge(struct connection *c); /* a new one, to the share of all unidentified connections */
+/* Valid until the connection's next request. Exempt if the server has no `identify`. */
+const struct http_caller *http_connection_caller(struct connection *c, const struct http_request *head);
+/* Closes the oldest connection of the caller that has most, if it has more than `above`. */
+bool http_server_evict(struct http_server *s, size_t above);
+/* Assigns the body to its caller, also again. False: the caller is refused. */
+bool http_body_charge(struct connection *c, struct http_body_charge *b, const struct http_request *head);
+bool http_body_hold(struct connection *c, struct http_body_charge *b, size_t bytes); /* in all; false: too many */
+void http_body_discharge(struct connection *c, struct http_body_charge *b);
 
 /* http_server_accept.c: connections are accepted from now on, if they were not since one could not be. */
 void http_server_accept(struct http_server *s);
+struct connection *http_connection_new(struct http_server *s);
 void http_connection_over(struct connection *c); /* `net` has closed: frees it */
 
 /* http_server.c */

@@ -2,6 +2,7 @@
 #ifndef NODEAGENT_AGENT_H
 #define NODEAGENT_AGENT_H
 
+#include "common/fair_share.h"
 #include "common/kube/informer.h"
 #include "common/list.h"
 #include "common/map.h"
@@ -22,7 +23,7 @@
 #include "nodeagent/volume_reclaim.h"
 
 #define AGENT_WORKERS_MAX 512 /* pods on one node, leaving ones included */
-#define AGENT_FOLLOWERS_MAX 256
+#define AGENT_STREAMS_MAX 512 /* of log streams, of sessions and of port-forward clients; a namespace gets half */
 
 struct nodeagent {
     struct env *env;
@@ -59,7 +60,7 @@ struct nodeagent {
     struct metrics *metrics;  /* those that have no other owner */
     struct server_auth *auth; /* of its port; NULL until the first request */
     struct list log_streams;
-    size_t log_stream_count;
+    struct fair_pool log_shares, session_shares, forward_shares; /* by the pod's namespace */
     struct list sessions; /* of exec and attach, streams.c */
     size_t session_count;
     void (*sessions_closed)(struct nodeagent *a); /* once none is left; NULL: not closing */

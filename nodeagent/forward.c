@@ -11,7 +11,6 @@
 #include "nodeagent/channel_link.h"
 #include "nodeagent/spdy_link.h"
 
-#define CLIENTS_MAX 256
 #define PAIRS_MAX 256        /* of one client at a time: each is a process of ours */
 #define CHANNEL_PORTS_MAX 32 /* of one WebSocket: a channel number must fit one character */
 #define WINDOW_BYTES (256 * 1024)
@@ -21,6 +20,7 @@
 struct forward {
     struct nodeagent *agent;
     struct list link; /* of the agent */
+    struct fair_claim share;
     struct spdy_link spdy;
     struct channel_link channels; /* instead of `spdy` if `by_channels`; stream N is channel N - 1 */
     bool by_channels;
@@ -47,6 +47,7 @@ static void forward_check(struct forward *f)
         return;
     list_remove(&f->link);
     a->forward_count--;
+    fair_leave(&f->share);
     mem_free(f->uid);
     mem_free(f);
     if (a->forward_count == 0 && a->forwards_closed != NULL)
@@ -356,20 +357,22 @@ static void channels_open(struct forward *f, const struct offer *o)
     }
 }
 
-static void forward_begin(struct nodeagent *a, struct http_exchange *x, const struct offer *o, const char *uid)
+static void forward_begin(struct nodeagent *a, struct http_exchange *x, const struct offer *o, struct pod_worker *w)
 {
     static const struct spdy_link_callbacks callbacks = {on_opened, on_data, on_reset, on_drained, on_left, on_closed};
     static const struct channel_link_callbacks channel_callbacks = {on_channel, on_channels_drained, on_channels_left,
                                                                     on_channels_closed};
     struct forward *f = NEW(struct forward);
     f->agent = a;
-    f->uid = mem_strdup(uid);
+    f->uid = mem_strdup(pod_worker_uid(w));
     f->spdy = (struct spdy_link){.callbacks = &callbacks, .data = f};
     f->channels = (struct channel_link){.callbacks = &channel_callbacks, .data = f};
     f->by_channels = o->by_channels;
     list_init(&f->pairs);
     list_push_back(&a->forwards, &f->link);
     a->forward_count++;
+    (void)fair_take(&a->forward_shares, slice_str(pod_worker_pod(w)->namespace), FAIR_HALF,
+                    &f->share); /* it was allowed */
     int rv = f->by_channels ? channel_link_upgrade(&f->channels, x, o->protocol)
                             : spdy_link_upgrade(&f->spdy, x, o->protocol);
     f->connected = rv == 0;
@@ -393,10 +396,10 @@ void forward_serve(struct nodeagent *a, struct http_exchange *x, struct slice re
         answer(x, 404, "pod does not exist");
     else if (offer_read(&x->request, &offer, &why) != 0)
         answer(x, 400, why.message);
-    else if (a->forward_count >= CLIENTS_MAX)
+    else if (!fair_allows(&a->forward_shares, namespace, FAIR_HALF, 1))
         answer(x, 429, "too many clients of port-forward on this node; try again later");
     else
-        forward_begin(a, x, &offer, pod_worker_uid(w));
+        forward_begin(a, x, &offer, w);
 }
 
 void forward_close(struct nodeagent *a, void (*closed)(struct nodeagent *a))

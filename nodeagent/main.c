@@ -16,6 +16,7 @@
 #include "nodeagent/host.h"
 #include "nodeagent/image_command.h"
 #include "nodeagent/options.h"
+#include "nodeagent/server_auth.h"
 
 struct process {
     struct uv_env *uv;
@@ -71,7 +72,8 @@ static int open_all(struct process *p, const struct options *o, struct err *rete
     rv = nodeagent_new(uv_env_env(p->uv), &agent, &p->agent, reterr);
     if (rv < 0)
         goto out;
-    struct http_server_options http = {.address = o->listen, .tls = server, .on_request = nodeagent_handle, .core = p->agent};
+    struct http_server_options http = {.address = o->listen, .tls = server, .on_request = nodeagent_handle, .core = p->agent,
+                                       .identify = server_auth_identify, .on_head_only = nodeagent_handle};
     rv = http_server_new(p->uv, &http, &p->server, reterr);
     if (rv < 0)
         goto out;

@@ -372,6 +372,7 @@ int nodeagent_new(struct env *env, const struct nodeagent_options *o, struct nod
     a->pod_cidr = mem_strdup(o->pod_cidr);
     a->metrics = metrics_new();
     list_init(&a->log_streams);
+    a->log_shares.capacity = a->session_shares.capacity = a->forward_shares.capacity = AGENT_STREAMS_MAX;
     list_init(&a->sessions);
     list_init(&a->forwards);
     int rv = parts_open(a, o, reterr);

@@ -26,6 +26,7 @@ struct log_stream {
     struct nodeagent *agent;
     struct http_exchange *exchange;
     struct list link;
+    struct fair_claim share;
     struct timer timer;
     struct logs_options options;
     struct log_reader reader;
@@ -47,7 +48,7 @@ static void stream_free(struct log_stream *s)
 {
     loop_timer_stop(&s->agent->env->loop, &s->timer);
     list_remove(&s->link);
-    s->agent->log_stream_count--;
+    fair_leave(&s->share);
     log_reader_close(&s->reader);
     mem_free(s->uid);
     mem_free(s->container);
@@ -125,7 +126,7 @@ static void stream_begin(struct nodeagent *a, struct http_exchange *x, const str
     mem_free(folder);
     timer_init(&s->timer, on_stream_timer);
     list_push_back(&a->log_streams, &s->link);
-    a->log_stream_count++;
+    (void)fair_take(&a->log_shares, slice_str(p->namespace), FAIR_HALF, &s->share); /* serve_logs has asked */
     x->data = s;
     x->gone = on_gone;
     x->drained = on_drained;
@@ -170,7 +171,7 @@ static void serve_logs(struct nodeagent *a, struct http_exchange *x, struct slic
         answer(x, 400, text);
         return;
     }
-    if (a->log_stream_count >= AGENT_FOLLOWERS_MAX) {
+    if (!fair_allows(&a->log_shares, namespace, FAIR_HALF, 1)) {
         answer(x, 429, "too many log streams on this node; try again later");
         return;
     }

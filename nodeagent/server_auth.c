@@ -4,6 +4,7 @@
 #include "common/base.h"
 #include "nodeagent/server_auth.h"
 
+#include "common/fair_share.h"
 #include "common/list.h"
 #include "common/map.h"
 #include "common/mem.h"
@@ -285,6 +286,13 @@ void server_auth_check(struct server_auth *s, struct http_exchange *x)
         s->options.allowed(s->options.arg, x);
     else
         check_begin(s, x);
+}
+
+void server_auth_identify(void *unused, const struct http_request *head, struct http_caller *ret)
+{
+    (void)unused;
+    *ret = is_privileged(head->peer) ? (struct http_caller){.trust = HTTP_CALLER_AUTHENTICATED, .percent = FAIR_EXEMPT}
+                                     : (struct http_caller){.trust = HTTP_CALLER_REFUSED, .percent = FAIR_HALF};
 }
 
 struct server_auth *server_auth_new(const struct server_auth_options *o)

@@ -33,6 +33,7 @@ extern const struct session_front session_websocket, session_spdy;
 struct session {
     struct nodeagent *agent;
     struct list link;
+    struct fair_claim share;
     const struct session_front *front;
     enum session_state state;
     char *uid, *container; /* of the process */

@@ -10,7 +10,6 @@
 #include "common/mem.h"
 #include "nodeagent/session.h"
 
-#define SESSIONS_MAX 256
 #define BEGIN_MS 30000 /* until the client has opened what it asked for */
 #define LEAVE_MS 5000  /* for the client's answer to our farewell */
 
@@ -106,6 +105,7 @@ static void session_check(struct session *s)
     loop_timer_stop(&a->env->loop, &s->timer);
     list_remove(&s->link);
     a->session_count--;
+    fair_leave(&s->share);
     mem_free(s->uid);
     mem_free(s->container);
     arena_clear(&s->arena);
@@ -316,6 +316,7 @@ static void session_begin(struct nodeagent *a, struct http_exchange *x, struct p
     timer_init(&s->timer, on_timeout);
     list_push_back(&a->sessions, &s->link);
     a->session_count++;
+    (void)fair_take(&a->session_shares, slice_str(pod_worker_pod(w)->namespace), FAIR_HALF, &s->share); /* it was allowed */
     loop_timer_start(&a->env->loop, &s->timer, BEGIN_MS);
     int rv = front->upgrade(s, x, protocol);
     if (rv == 0)
@@ -346,7 +347,7 @@ static int session_check_target(struct nodeagent *a, struct slice rest, const st
         err_set(reterr, ERR_BAD_REQUEST, "Unable to use a TTY - container %.*s did not allocate one", SLICE_ARGS(container));
         return 400;
     }
-    if (a->session_count >= SESSIONS_MAX) {
+    if (!fair_allows(&a->session_shares, namespace, FAIR_HALF, 1)) {
         err_set(reterr, ERR_BUSY, "too many exec and attach sessions on this node; try again later");
         return 429;
     }

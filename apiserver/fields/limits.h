@@ -63,11 +63,13 @@
     X(LIMIT_HEADER_BYTES, "header_bytes")           /* HTTP_SERVER_HEAD_BYTES_MAX: 431, 414 for the request line */    \
     X(LIMIT_HEADERS, "headers")                     /* HTTP_SERVER_HEADERS_MAX: 431 */                                 \
     X(LIMIT_CONNECTIONS, "connections")             /* connections_max: they wait */                                   \
-    X(LIMIT_TUNNELS, "tunnels")                     /* tunnels_max: 429 */                                             \
+    X(LIMIT_TUNNELS, "tunnels")                     /* a share of tunnels_max: 429 */                                  \
     X(LIMIT_SLOW_HEAD, "slow_head")                 /* HTTP_SERVER_HEAD_S: cut */                                      \
     X(LIMIT_SLOW_BODY, "slow_body")                 /* HTTP_SERVER_BODY_S: cut */                                      \
     X(LIMIT_SLOW_READER, "slow_reader")             /* HTTP_SERVER_STALL_S: cut */                                     \
-    X(LIMIT_REQUESTS, "requests")                   /* REQUESTS_MAX: 429 */                                            \
+    X(LIMIT_BODY_SHARE, "body_share")               /* a caller's share of HTTP_SERVER_BODIES_BYTES: 429 */            \
+    X(LIMIT_CONNECTION_SHARE, "connection_share")   /* at connections_max: the largest caller's oldest is closed */    \
+    X(LIMIT_REQUESTS, "requests")                   /* a share of REQUESTS_MAX: 429 */                                 \
     X(LIMIT_FLOW, "flow")                           /* seats and queues of a priority level, inflight flags: 429 */    \
     X(LIMIT_OBJECT_BYTES, "object_bytes")           /* OBJECT_BYTES_MAX: 413 */                                        \
     X(LIMIT_PATCH, "patch")                         /* PATCH_OPERATIONS_MAX, what they carry: 413 */                   \

@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "apiserver/flow/flow_parts.h"
+#include "apiserver/flow/shares.h"
 #include "common/mem.h"
 
 #include <stdlib.h>
@@ -167,13 +168,13 @@ static void enter_level(struct flow *f, struct flow_ticket *t)
     }
 }
 
-/* Without levels there are two bounds, which administrators pass. */
+/* Without levels there are two bounds, which administrators, health checks and the cluster's Leases pass. */
 static void enter_bounds(struct flow *f, struct flow_ticket *t)
 {
     struct api_request *r = t->request;
     unsigned *under_way = t->mutates ? &f->mutations : &f->reads;
     if (*under_way >= (t->mutates ? f->options.mutations_max : f->options.reads_max) &&
-        !user_in_group(&r->user, SLICE("system:masters"))) {
+        !user_in_group(&r->user, SLICE("system:masters")) && !share_is_vital(&r->route, r->x->request.path)) {
         request_fail_crowded(r, LIMIT_FLOW);
         return;
     }

@@ -20,6 +20,7 @@
 #include "apiserver/request/route.h"
 #include "apiserver/verbs/subresource.h"
 #include "apiserver/verbs/verbs.h"
+#include "common/fair_share.h"
 #include "common/metrics.h"
 #include "raftstore/api/client.h"
 
@@ -42,7 +43,8 @@ struct apiserver {
     struct webhook *token_webhook; /* NULL: none */
     uint64_t plugins; /* of admission that run */
     unsigned bookmark_ms, repair_ms;
-    size_t requests_max, delete_collection_max;
+    struct fair_pool request_shares;
+    size_t delete_collection_max;
     struct registry *registry;             /* every kind that is served, and its cache */
     struct watch_cache *caches[KINDS_MAX]; /* those of built-in kinds by kinds_index, for who names one; NULL: never stored */
     struct definitions *definitions;       /* of custom resources */
@@ -132,6 +134,8 @@ struct api_request {
     struct answer_wait answer_wait; /* for the one that a decision lacked */
     struct audit_event *audit;      /* what is logged of it; NULL: nothing */
     struct flow_ticket *flow;   /* its place among the others; NULL: it has not come to that, or has none */
+    struct fair_claim share;    /* of the open requests */
+    bool head_only;             /* the HTTP server has not waited for its body */
     struct accepted accept;
     struct failure failure;
     struct json_doc *doc;

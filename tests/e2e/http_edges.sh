@@ -267,6 +267,11 @@ first_peak=$peak
 idle_watches # malloc keeps what they held, in pieces: a second time needs little more
 [ "$peak" -lt $((first_peak * 3 / 2 + 20000)) ] || fail "memory has grown from $first_peak KB to $peak KB by opening the watches again"
 
+step "a caller is authenticated before its body is read"
+unfinished() { raw "POST $maps HTTP/1.1\r\nHost: x\r\nContent-Length: 3000000\r\n$1\r\n{" | first_line; }
+expect "no credentials" '^HTTP/1.1 403 ' "$(unfinished "")"
+expect "a wrong token" '^HTTP/1.1 401 ' "$(unfinished 'Authorization: Bearer wrong\r\n')"
+
 step "watches by WebSocket, and too many of them"
 by_socket() { # what of the query: a request for an upgrade
     echo -n "GET $maps?watch=true$1 HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n$auth\r\n"
@@ -276,7 +281,7 @@ expect "a watch by WebSocket" '^HTTP/1.1 101 .*Sec-WebSocket-Accept: s3pPLMBiTxa
 refused_before=$(hits tunnels)
 idle_socket=$(by_socket "&resourceVersion=0&fieldSelector=metadata.name%%3Dnone")
 (
-    for ((i = 0; i < 1025; i++)); do # of which the last is refused
+    for ((i = 0; i < 513; i++)); do # one caller gets half of 1024, so the last is refused
         exec {s}<>"/dev/tcp/127.0.0.1/$port" || exit 1
         printf "$idle_socket" >&"$s"
     done
@@ -285,11 +290,11 @@ idle_socket=$(by_socket "&resourceVersion=0&fieldSelector=metadata.name%%3Dnone"
 crowd=$!
 helpers+=("$crowd")
 crowd_watches() { [ "$(hits tunnels)" -gt "${refused_before:-0}" ]; }
-until_true 60 "1024 watches by WebSocket" crowd_watches
+until_true 60 "512 watches by WebSocket" crowd_watches
 one_more() { raw "$(by_socket "")" >"$work/one-more"; expect "one more" '^HTTP/1.1 429 ' "$(first_line <"$work/one-more")"; }
 hit_by tunnels "a tunnel too many" one_more
 expect "its Status" '"message":"the connection cannot be upgraded: too many of its kind are open; try again later","reason":"TooManyRequests"' "$(cat "$work/one-more")"
-still_serves "1024 tunnels"
+still_serves "512 tunnels"
 kill "$crowd"
 wait "$crowd" 2>/dev/null
 until_true 20 "none of them is left" none_watch

@@ -89,7 +89,7 @@ static int setup_small(void **state)
 {
     struct fixture *f = NEW(struct fixture);
     direct_init(&f->d);
-    struct apiserver_options o = {.store = (struct store_client *)&f->d, .requests_max = 3, .delete_collection_max = 2};
+    struct apiserver_options o = {.store = (struct store_client *)&f->d, .requests_max = 4, .delete_collection_max = 2};
     assert_ok(apiserver_new(&f->d.env, &o, &f->api, NULL));
     direct_run_ms(&f->d, 3000);
     assert_true(apiserver_ready(f->api));
@@ -101,7 +101,8 @@ static void front(void **state)
 {
     static const enum limit limits[HTTP_LIMIT_HTTP2] = {LIMIT_BODY_BYTES,  LIMIT_HEADER_BYTES, LIMIT_HEADERS,
                                                         LIMIT_CONNECTIONS, LIMIT_TUNNELS,      LIMIT_SLOW_HEAD,
-                                                        LIMIT_SLOW_BODY,   LIMIT_SLOW_READER};
+                                                        LIMIT_SLOW_BODY,   LIMIT_SLOW_READER,  LIMIT_BODY_SHARE,
+                                                        LIMIT_CONNECTION_SHARE};
     struct fixture *f = *state;
     for (size_t i = 0; i < HTTP_LIMIT_HTTP2; i++) {
         api_front_limit(f->api, (enum http_server_limit)i);
@@ -119,26 +120,90 @@ static void front(void **state)
     }
 }
 
-/* Watches count like any other request; who is refused may come again. */
+static void grant_everybody(struct fixture *f, const char *group)
+{
+    char *binding = mem_printf("{\"metadata\":{\"name\":\"%s\"},\"roleRef\":{\"kind\":\"ClusterRole\",\"name\":\"cluster-admin\"},"
+                               "\"subjects\":[{\"kind\":\"Group\",\"name\":\"%s\"}]}", group, group);
+    assert_int_equal(ask(f, "POST /apis/rbac.authorization.k8s.io/v1/clusterrolebindings", binding, NULL, NULL), 201);
+    mem_free(binding);
+}
+
+static void send_as(struct fixture *f, struct client *c, const char *user, const char *line)
+{
+    (void)snprintf(c->peer.common_name, sizeof c->peer.common_name, "%s", user);
+    client_send(f, c, line, NULL, NULL, SLICE(""));
+}
+
+static int status_as(struct fixture *f, const char *user, const char *line)
+{
+    struct client c = {.status = 0};
+    send_as(f, &c, user, line);
+    client_release(&c);
+    return c.status;
+}
+
+/* Of four open requests the first holder gets two. Watches count like any other request. */
 static void requests(void **state)
 {
+    static const struct {
+        const char *user;
+        int status;
+    } watchers[] = {{"system:serviceaccount:a:one", 200}, {"system:serviceaccount:a:two", 200}, {"system:serviceaccount:a:three", 429},
+                    {"jane", 200}, {"jane", 429}, {"system:serviceaccount:b:one", 200}, {"joe", 429},
+                    {"", 200} /* the administrator */, {"system:kube-controller-manager", 200}};
     struct fixture *f = *state;
-    struct client watches[2] = {{.status = 0}, {.status = 0}}, third = {.status = 0}, fourth = {.status = 0};
-    client_send(f, &watches[0], "GET " MAPS "?watch=1", NULL, NULL, SLICE(""));
-    client_send(f, &watches[1], "GET " MAPS "?watch=1", NULL, NULL, SLICE(""));
-    client_send(f, &third, "GET " MAPS "?watch=1", NULL, NULL, SLICE(""));
-    client_send(f, &fourth, "GET " MAPS, NULL, NULL, SLICE(""));
-    assert_status(&fourth, 429, "TooManyRequests", "Too many requests, please try again later.");
-    assert_non_null(strstr(fourth.answer.data, "\"retryAfterSeconds\":1"));
-    third.x.gone(&third.x);
-    direct_run_ms(&f->d, 1);
-    assert_hits(f, LIMIT_REQUESTS, 1);
+    struct client watches[ARRAY_LEN(watchers)] = {{.status = 0}};
+    grant_everybody(f, "system:authenticated");
+    for (size_t i = 0; i < ARRAY_LEN(watches); i++) {
+        send_as(f, &watches[i], watchers[i].user, "GET " MAPS "?watch=1");
+        assert_int_equal(watches[i].status, watchers[i].status);
+    }
+    assert_status(&watches[2], 429, "TooManyRequests", "Too many requests, please try again later.");
+    assert_non_null(strstr(watches[2].answer.data, "\"retryAfterSeconds\":1"));
+    assert_int_equal(status_as(f, "jane", "GET /livez"), 200);
+    assert_int_equal(status_as(f, "jane", "GET /apis/coordination.k8s.io/v1/namespaces/default/leases/none"), 404);
+    assert_int_equal(status_as(f, "jane", "GET /apis/coordination.k8s.io/v1/leases?watch=1"), 429);
     for (size_t i = 0; i < ARRAY_LEN(watches); i++) { /* their memory ends with this function */
-        watches[i].x.gone(&watches[i].x);
+        if (watches[i].status == 200)
+            watches[i].x.gone(&watches[i].x);
         client_release(&watches[i]);
     }
-    client_release(&third);
-    client_release(&fourth);
+    direct_run_ms(&f->d, 1);
+    assert_int_equal(status_as(f, "jane", "GET " MAPS), 200);
+    assert_hits(f, LIMIT_REQUESTS, 4);
+}
+
+static struct http_caller identified(struct fixture *f, const char *method, const char *user, const char *authorization)
+{
+    struct net_peer peer = {.organization_count = 0};
+    const struct http_header header = {SLICE("Authorization"), slice_str(authorization)};
+    struct http_caller caller;
+    (void)snprintf(peer.common_name, sizeof peer.common_name, "%s", user);
+    api_identify(f->api, &(struct http_request){.method = slice_str(method), .path = SLICE(MAPS), .headers = &header,
+                                                .header_count = header.value.size > 0, .peer = *user == '\0' ? NULL : &peer}, &caller);
+    return caller;
+}
+
+static void callers_are_identified_by_the_head(void **state)
+{
+    struct fixture *f = *state;
+    const struct http_caller account = identified(f, "POST", "system:serviceaccount:a:one", "");
+    assert_int_equal(account.trust, HTTP_CALLER_AUTHENTICATED);
+    assert_string_equal(account.name, "system:serviceaccount:a");
+    assert_int_equal(identified(f, "POST", "", "Bearer wrong").trust, HTTP_CALLER_REFUSED);
+    assert_int_equal(identified(f, "POST", "", "").trust, HTTP_CALLER_REFUSED);
+    grant_everybody(f, "system:unauthenticated");
+    assert_int_equal(identified(f, "POST", "", "").trust, HTTP_CALLER_ANONYMOUS);
+    assert_int_equal(identified(f, "GET", "", "").trust, HTTP_CALLER_REFUSED);
+
+    /* A write whose body was dropped is never carried out, even if its caller has been allowed since. */
+    struct client c = {.x = {.ops = &client_ops, .request = {.method = SLICE("DELETE"), .path = SLICE(MAPS "/kept")}}};
+    put_map(f, "kept", 1);
+    api_handle_head(f->api, &c.x);
+    direct_run_ms(&f->d, 10);
+    assert_int_equal(c.status, 429);
+    assert_int_equal(ask(f, "GET " MAPS "/kept", "", NULL, NULL), 200);
+    client_release(&c);
 }
 
 /* Administrators, such as who asks for the metrics, pass these two. */
@@ -169,6 +234,7 @@ static void inflight(void **state)
     assert_false(first.answered);
     client_send(f, &second, "GET " MAPS, NULL, NULL, SLICE(""));
     assert_status(&second, 429, "TooManyRequests", "Too many requests, please try again later.");
+    assert_int_equal(status_as(f, "joe", "GET /livez"), 200);
     first.x.gone(&first.x);
     f->d.mute = false;
     direct_run_ms(&f->d, 1);
@@ -460,6 +526,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(front, setup, teardown),
         cmocka_unit_test_setup_teardown(requests, setup_small, teardown),
+        cmocka_unit_test_setup_teardown(callers_are_identified_by_the_head, setup, teardown),
         cmocka_unit_test_setup_teardown(inflight, setup_inflight, teardown),
         cmocka_unit_test_setup_teardown(object_bytes, setup, teardown),
         cmocka_unit_test_setup_teardown(patch_operations, setup, teardown),

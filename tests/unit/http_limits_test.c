@@ -447,7 +447,7 @@ static void every_bound_is_met(void **state)
 {
     (void)state;
     for (size_t i = 0; i < HTTP_LIMIT_HTTP2; i++) { /* the rest: http2_limits_test.c */
-        if (!asserted[i])
+        if (!asserted[i] && i != HTTP_LIMIT_BODY_SHARE && i != HTTP_LIMIT_CONNECTION_SHARE) /* http_shares_test.c */
             fail_msg("no test asserts the bound number %zu of enum http_server_limit", i);
     }
 }
