@@ -2,8 +2,8 @@
 # Runs a command in Debian's own kernel, for what the machine's kernel may lack: ipvs, SCTP, AppArmor. QEMU emulates the machine, slowly;
 # its files are this one's, and what it writes is gone with it. Ends as the command did. Needs root and, the first time, a Debian mirror.
 #   tests/machines/kernel.sh env TEST_FILTER=ipvs build/san/unit/netproxy_listing_test
-# With SYSTEMD=1 systemd is the first process, and the command is its only service. QEMU_ARGUMENTS adds devices. CPUS is the number of
-# processors (default 2). With VIRTUAL_TIME=1 the machine has one processor and a clock that counts instructions, so that no timeout
+# With SYSTEMD=1 systemd is the first process, and the command is its only service. QEMU_ARGUMENTS adds devices.
+# With VIRTUAL_TIME=1 the machine has one processor instead of two, and a clock that counts instructions, so that no timeout
 # depends on the speed of the emulation. SHARE names a directory of this machine that the command can write to, at the same path.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
@@ -75,11 +75,12 @@ chmod +x "$work/init"
 (cd "$work" && find init begin order bin modules proc dev lower upper new | cpio -o -H newc --quiet | gzip -1 >"$work/initrd") || exit 1
 read -ra devices <<<"${QEMU_ARGUMENTS:-}"
 [ -z "${SHARE:-}" ] || devices+=(-fsdev "local,id=share,path=$SHARE,security_model=none" -device "virtio-9p-pci,fsdev=share,mount_tag=share")
-[ -z "${VIRTUAL_TIME:-}" ] || { CPUS=1 && devices+=(-icount shift=0); }
+cpus=2
+[ -z "${VIRTUAL_TIME:-}" ] || { cpus=1 && devices+=(-icount shift=0); }
 # Emulation is faster without AVX, byte-wise string instructions, random addresses, hardening, and a clock that is a device.
 fast="mitigations=off nokaslr norandmaps init_on_alloc=0 hardened_usercopy=off randomize_kstack_offset=off transparent_hugepage=madvise"
 fast+=" tsc=reliable nowatchdog cryptomgr.notests"
-timeout "${AT_MOST:-3000}" qemu-system-x86_64 -machine q35 -cpu Westmere -smp "${CPUS:-2}" -m "${MEMORY:-6G}" -nodefaults -display none -serial stdio -no-reboot \
+timeout "${AT_MOST:-3000}" qemu-system-x86_64 -machine q35 -cpu Westmere -smp "$cpus" -m "${MEMORY:-6G}" -nodefaults -display none -serial stdio -no-reboot \
     -kernel "$kernel"/boot/vmlinuz-* -initrd "$work/initrd" -append "console=ttyS0 quiet panic=-1 $fast" -nic none -device virtio-rng-pci "${devices[@]}" \
     -fsdev local,id=root,path=/,security_model=none,readonly=on,multidevs=remap -device virtio-9p-pci,fsdev=root,mount_tag=root </dev/null 2>&1 |
     stdbuf -oL tr -d '\r' | tee "$work/said" | grep -av --line-buffered '^ended: '
