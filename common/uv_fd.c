@@ -85,7 +85,7 @@ static void write_out(struct uv_fd *f)
 /* Bytes read; 0: nothing there now; -1: the end. */
 static ssize_t read_some(struct uv_fd *f)
 {
-    char bytes[READ_BYTES];
+    char bytes[READ_BYTES] __attribute__((uninitialized)); /* hardened builds would zero it for each read */
     ssize_t n;
     do
         n = f->io != NULL ? f->io->read(f->arg, bytes, sizeof bytes) : read(f->fd, bytes, sizeof bytes);

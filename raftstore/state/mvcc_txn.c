@@ -153,7 +153,8 @@ static int check_conflicts(struct check *k, struct err *reterr)
 
 int mvcc_check(const struct kv_txn *txn, struct err *reterr)
 {
-    struct check all, *k = &all; /* 100 KB, of which little is touched: the heap would be tidied for each write */
+    /* 100 KB, of which little is touched: the heap would be tidied for each write, and zeroing it costs 5 % of a POST. */
+    struct check all __attribute__((uninitialized)), *k = &all;
     k->write_count = k->branch_count = k->total = k->bytes = 0;
     int status = check_txn(txn, KV_TXN_OPS_MAX, NULL, k, reterr);
     if (status == 0)
