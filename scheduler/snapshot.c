@@ -523,3 +523,8 @@ void snapshot_release(struct snapshot *s)
     table_release(&s->table);
     mem_free(s->by_slot);
 }
+
+const char *placed_pod_shown(const struct placed_pod *other, const struct pod_info *pod)
+{
+    return strncmp(other->key, pod->key, strcspn(pod->key, "/") + 1) == 0 ? other->key : "a pod of another namespace";
+}

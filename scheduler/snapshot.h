@@ -135,6 +135,9 @@ void snapshot_nominate(struct snapshot *s, const struct pod_info *pod, const cha
 void snapshot_forget(struct snapshot *s, struct slice key); /* drops an assumption, nothing else */
 size_t snapshot_claim_users(const struct snapshot *s, const char *claim); /* placed pods that have it */
 
+/* How an event about `pod` names `other`. Readers of the event may not be allowed to list other namespaces. */
+const char *placed_pod_shown(const struct placed_pod *other, const struct pod_info *pod);
+
 /* As if the pod were not there; nothing but cycle_fits_anew is asked of the snapshot until it is put back, so that what is
  * kept of its node (shapes.h) stays true. */
 void snapshot_lift(struct snapshot *s, struct placed_pod *p);

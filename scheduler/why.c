@@ -234,10 +234,10 @@ static void print_refused(const struct alike *a, const struct buf *says, struct 
     buf_append_char(out, '}');
 }
 
-static void print_pods(struct placed_pod *const *pods, size_t count, struct buf *out)
+static void print_pods(const struct pod_info *of, struct placed_pod *const *pods, size_t count, struct buf *out)
 {
     for (size_t i = 0; i < MIN(count, (size_t)NAMES_MAX); i++)
-        buf_printf(out, "%s%s", i == 0 ? "" : ", ", pods[i]->key);
+        buf_printf(out, "%s%s", i == 0 ? "" : ", ", placed_pod_shown(pods[i], of));
     if (count > NAMES_MAX)
         buf_append_str(out, " …");
 }
@@ -267,7 +267,7 @@ static void try_evictions(struct looking *l, struct buf *ret)
     if (fewest.node == NULL)
         return;
     buf_printf(ret, "%zu pod%s gone from %s: ", fewest.count, fewest.count == 1 ? "" : "s", fewest.node->name);
-    print_pods(fewest.victims, fewest.count, ret);
+    print_pods(l->c->pod, fewest.victims, fewest.count, ret);
 }
 
 static void clip(struct buf *words)
@@ -372,7 +372,7 @@ void why_nowhere(struct snapshot *s, const struct object *pod, const struct json
     }
     if (d->nominated != NULL) {
         struct buf leaving = {0};
-        print_pods(d->victims, d->victim_count, &leaving);
+        print_pods(&info, d->victims, d->victim_count, &leaving);
         clip(&leaving);
         buf_append_str(out, ",\"makesRoom\":{\"node\":");
         json_print_string(slice_str(d->nominated), out);

@@ -61,7 +61,7 @@ static void explain(struct cycle *c, void *state, const struct node_info *node, 
         const struct placed_pod *p = taken(port, node);
         if (p != NULL)
             buf_printf(&ret->says, "%shost port %" PRId64 "/%s is taken by %s", ret->says.size > 0 ? ", " : "",
-                       port->port, port->protocol, p->key);
+                       port->port, port->protocol, placed_pod_shown(p, c->pod));
     }
 }
 

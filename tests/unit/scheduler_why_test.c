@@ -261,6 +261,22 @@ static void tells_of_claims_and_of_no_nodes(void **state)
     snapshot_release(&s);
 }
 
+static void hides_pods_of_other_namespaces(void **state)
+{
+    (void)state;
+    struct snapshot s = {0};
+    struct json_doc *d = json_doc_new();
+    node(&s, NODE("a", "", "", "4"));
+    placed(&s, "{'metadata':{'name':'x','namespace':'ns2','uid':'x'},'spec':{'nodeName':'a'," HOLDS_PORT "}}");
+    struct json *why = told(d, &s, POD(HOLDS_PORT));
+    assert_said(why, 0, "host port 80/TCP is taken by a pod of another namespace");
+    assert_change(why, 0, "1 pod gone from a: a pod of another namespace");
+    why = told(d, &s, POD("'priority':10," HOLDS_PORT));
+    assert_true(slice_is(json_string_at(why, "makesRoom.pods"), "a pod of another namespace"));
+    json_doc_free(d);
+    snapshot_release(&s);
+}
+
 static void tells_who_leaves(void **state)
 {
     (void)state;
@@ -371,6 +387,7 @@ int main(void)
         cmocka_unit_test(begins_with_the_node_that_is_meant),
         cmocka_unit_test(tells_of_other_pods),
         cmocka_unit_test(tells_of_claims_and_of_no_nodes),
+        cmocka_unit_test(hides_pods_of_other_namespaces),
         cmocka_unit_test(tells_who_leaves),
         cmocka_unit_test(tells_scores),
         cmocka_unit_test(stays_small),
