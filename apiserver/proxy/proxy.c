@@ -26,6 +26,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+/* Proxied pages share their origin with /ui, which keeps a token in sessionStorage. Without allow-same-origin a
+ * browser gives each of them an origin of its own. */
+#define SANDBOX_POLICY "sandbox allow-scripts allow-forms allow-popups allow-modals allow-downloads"
+#define ANSWER_HEADERS_MAX (HTTP_DIAL_HEADERS_MAX + 3)
+
 struct proxying {
     struct apiserver *api;
     struct api_request *request; /* NULL: spliced, or gone */
@@ -38,7 +43,7 @@ struct proxying {
     char content_length[24], audit[UUID_TEXT_SIZE];
     struct http_header headers[PROXY_HEADERS_MAX + PROXY_USER_HEADERS_MAX];
     struct http_dial dial;
-    bool dialing, begun, refused;
+    bool dialing, begun, refused, redirects;
     struct html_links *links; /* of an answer that is a page */
     struct splice splice;
     struct deferred over;
@@ -110,7 +115,7 @@ static void links_make(struct proxying *p, struct html_links *ret)
 }
 
 /* What the answer says, with its length while it stays as it is. */
-static size_t answer_headers(struct proxying *p, struct http_header headers[HTTP_DIAL_HEADERS_MAX + 2])
+static size_t answer_headers(struct proxying *p, struct http_header headers[ANSWER_HEADERS_MAX])
 {
     const struct http_dial *d = &p->dial;
     struct slice length = http_header_get(d->answer, d->answer_count, "Content-Length");
@@ -132,6 +137,8 @@ static size_t answer_headers(struct proxying *p, struct http_header headers[HTTP
         headers[n++] = (struct http_header){SLICE("Content-Length"), length};
     random_uuid(&p->api->env->random, p->audit);
     headers[n++] = (struct http_header){SLICE("Audit-Id"), slice_str(p->audit)};
+    /* Browsers enforce every policy of a response, so the page's own cannot lift this one. */
+    headers[n++] = (struct http_header){SLICE("Content-Security-Policy"), SLICE(SANDBOX_POLICY)};
     return n;
 }
 
@@ -142,14 +149,24 @@ static void relay_drained(struct http_exchange *x)
         http_dial_pause(&r->proxy->dial, false);
 }
 
+/* A client would follow an aggregated server's redirect with its credentials, to wherever that server wants. */
+static bool is_redirect(const struct http_dial *d)
+{
+    bool located = false;
+    for (size_t i = 0; i < d->answer_count; i++)
+        located |= http_header_is(&d->answer[i], "Location") && d->answer[i].value.size > 0;
+    return located && d->http_status >= 300 && d->http_status <= 399;
+}
+
 static void on_head(struct http_dial *d)
 {
     struct proxying *p = d->data;
     struct api_request *r = p->request;
-    struct http_header headers[HTTP_DIAL_HEADERS_MAX + 2];
+    struct http_header headers[ANSWER_HEADERS_MAX];
     if (r == NULL || r->x == NULL)
         return;
-    if (d->http_status > 599) {
+    p->redirects = p->server_name != NULL && is_redirect(d);
+    if (d->http_status > 599 || p->redirects) {
         p->refused = true;
         http_dial_cancel(d);
         return;
@@ -178,7 +195,7 @@ static void on_body(struct http_dial *d, struct slice bytes)
     struct proxying *p = d->data;
     struct api_request *r = p->request;
     struct buf page = {0};
-    if (r == NULL || r->x == NULL)
+    if (r == NULL || r->x == NULL || p->refused)
         return;
     if (p->links != NULL) {
         html_links_write(p->links, bytes, &page);
@@ -205,7 +222,7 @@ static void relay_end(struct proxying *p, bool whole)
 static void agreed(struct proxying *p)
 {
     struct api_request *r = p->request;
-    struct http_header headers[HTTP_DIAL_HEADERS_MAX + 3];
+    struct http_header headers[ANSWER_HEADERS_MAX + 1];
     splice_open(&p->splice.far);
     if (r == NULL || r->x == NULL) {
         splice_shut(&p->splice.far);
@@ -237,6 +254,9 @@ static void on_answered(struct http_dial *d, int status, const struct err *why)
         agreed(p);
     else if (r != NULL && r->x != NULL && p->begun)
         relay_end(p, status == 0);
+    else if (r != NULL && r->x != NULL && p->redirects)
+        request_answer(r, 502, "text/plain; charset=utf-8",
+                       SLICE("the backend attempted to redirect this request, which is not permitted"));
     else if (r != NULL && r->x != NULL) {
         if (p->refused)
             (void)snprintf(text, sizeof text, "error trying to reach service: it answered with the status %d", d->http_status);
@@ -410,7 +430,7 @@ static void ask_node(struct proxying *p, const struct json *node)
     ask_at(p, ip, port);
 }
 
-static void slices_ready(struct api_request *r, int status)
+static void endpoints_ready(struct api_request *r, int status)
 {
     struct proxying *p = r->proxy;
     const struct json **slices;
@@ -422,12 +442,20 @@ static void slices_ready(struct api_request *r, int status)
         return;
     }
     size_t n = service_slices(r->api, r->doc, r->route.namespace, p->name.name, &slices);
-    size_t ready = service_choose(&r->api->env->random, slices, n, p->service_port, &ip, &port);
+    bool ready = service_choose_pod(r->api, slices, n, p->service_port, &ip, &port);
     mem_free(slices);
-    if (ready > 0)
+    if (ready)
         ask_at(p, ip, port);
     else
         request_fail_with(r, ERR_UNAVAILABLE, "no endpoints available for service \"%.*s\"", SLICE_ARGS(r->route.name));
+}
+
+static void slices_ready(struct api_request *r, int status)
+{
+    if (status != 0)
+        endpoints_ready(r, status);
+    else
+        request_wait_fresh(r, r->api->caches[kinds_index(&kind_pod)], endpoints_ready);
 }
 
 static void ask_service(struct proxying *p, const struct json *service)

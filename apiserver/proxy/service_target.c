@@ -6,6 +6,8 @@
 
 #include <stdio.h>
 
+#define POD_CHECKS_MAX 100 /* endpoints whose pod is looked up for one request */
+
 size_t service_slices(const struct apiserver *a, struct json_doc *d, struct slice namespace, struct slice name,
                       const struct json ***ret)
 {
@@ -45,6 +47,61 @@ size_t service_choose(struct random *random, const struct json *const *slices, s
         }
     }
     return seen;
+}
+
+struct candidate {
+    const struct json *target; /* its targetRef */
+    struct slice namespace, ip;
+    int port;
+};
+
+static bool is_pod_address(const struct apiserver *a, const struct candidate *c)
+{
+    static const char *const paths[] = {"status.podIPs", "status.podIP"};
+    struct buf key = {0};
+    struct json_doc *d = json_doc_new();
+    struct json *tree = NULL;
+    buf_printf(&key, "%.*s/", SLICE_ARGS(c->namespace));
+    buf_append_slice(&key, json_string_at(c->target, "name"));
+    const struct cached *pod = watch_cache_get(a->caches[kinds_index(&kind_pod)], buf_slice(&key));
+    if (pod != NULL)
+        (void)json_parse_paths(d, bytes_slice(pod->json), paths, ARRAY_LEN(paths), &tree, NULL); /* it was checked */
+    bool found = slice_equal(json_string_at(tree, "status.podIP"), c->ip);
+    struct json_iterator i = json_iterate(json_at(tree, "status.podIPs"));
+    while (json_next(&i))
+        found |= slice_equal(json_string_at(i.value, "ip"), c->ip);
+    json_doc_free(d);
+    buf_release(&key);
+    return found;
+}
+
+bool service_choose_pod(const struct apiserver *a, const struct json *const *slices, size_t n, struct slice port,
+                        struct slice *ret_ip, int *ret_port)
+{
+    size_t count = 0, capacity = 1;
+    bool found = false;
+    for (size_t i = 0; i < n; i++)
+        capacity += json_size(json_get(slices[i], "endpoints"));
+    struct candidate *all = mem_alloc(capacity * sizeof *all);
+    for (size_t i = 0; i < n; i++) {
+        struct candidate c = {.namespace = json_string_at(slices[i], "metadata.namespace")};
+        for (size_t at = 0; proxy_slice_next(slices[i], port, &at, &c.ip, &c.port);) {
+            c.target = json_get(json_element(json_get(slices[i], "endpoints"), at - 1), "targetRef");
+            if (slice_equal(json_string_at(c.target, "namespace"), c.namespace))
+                all[count++] = c;
+        }
+    }
+    for (size_t checks = 0; !found && count > 0 && checks < POD_CHECKS_MAX; checks++) {
+        struct candidate *c = &all[random_below(&a->env->random, count)];
+        found = is_pod_address(a, c);
+        if (found) {
+            *ret_ip = c->ip;
+            *ret_port = c->port;
+        }
+        *c = all[--count];
+    }
+    mem_free(all);
+    return found;
 }
 
 bool extension_address(const struct apiserver *a, const struct extension *e, char ret_address[POD_TARGET_ADDRESS_MAX],

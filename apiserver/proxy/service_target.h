@@ -13,6 +13,10 @@ size_t service_slices(const struct apiserver *a, struct json_doc *d, struct slic
  * Returns how many there are. */
 size_t service_choose(struct random *random, const struct json *const *slices, size_t n, struct slice port,
                       struct slice *ret_ip, int *ret_port);
+/* The same, but only an endpoint whose targetRef is a pod of the slice's namespace that has this address. The author
+ * of an EndpointSlice must not reach other addresses through the apiserver. False: none was found. */
+bool service_choose_pod(const struct apiserver *a, const struct json *const *slices, size_t n, struct slice port,
+                        struct slice *ret_ip, int *ret_port);
 /* Where an aggregated server is: one of its endpoints. False: there is none, and why. */
 bool extension_address(const struct apiserver *a, const struct extension *e, char ret_address[POD_TARGET_ADDRESS_MAX],
                        struct verdict *ret);
