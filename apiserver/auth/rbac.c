@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "apiserver/auth/parsed_cache.h"
 #include "apiserver/auth/rbac.h"
 #include "common/json.h"
 #include "common/kube/aggregation.h"
@@ -12,137 +13,75 @@ struct binding {
 };
 
 struct rbac {
-    struct rbac_caches caches;
-    uint64_t seen; /* sum of the caches' changes that the index was made of; +1, so that 0 is never */
-    struct json_doc *doc;
-    struct map roles; /* "Role/ns/name", "ClusterRole/name" → array of rules */
-    struct binding *bindings;
-    size_t binding_count;
+    struct parsed_cache roles, cluster_roles, role_bindings, cluster_role_bindings;
+    struct json *no_rules;
+    struct json_doc *doc;        /* of `no_rules` and `aggregated` */
+    struct map aggregated;       /* name of a ClusterRole → the rules that it aggregates */
+    uint64_t aggregated_changes; /* of the ClusterRoles' cache, when `doc` was created */
 };
+
+static void aggregated_reset(struct rbac *r)
+{
+    map_release(&r->aggregated);
+    json_doc_free(r->doc);
+    r->aggregated = (struct map){.entries = NULL};
+    r->doc = json_doc_new();
+    r->no_rules = json_new_array(r->doc);
+    r->aggregated_changes = watch_cache_changes(r->cluster_roles.cache);
+}
 
 struct rbac *rbac_new(const struct rbac_caches *caches)
 {
     struct rbac *r = NEW(struct rbac);
-    r->caches = *caches;
+    r->roles.cache = caches->roles;
+    r->cluster_roles.cache = caches->cluster_roles;
+    r->role_bindings.cache = caches->role_bindings;
+    r->cluster_role_bindings.cache = caches->cluster_role_bindings;
+    aggregated_reset(r);
     return r;
-}
-
-static void forget(struct rbac *r)
-{
-    map_release(&r->roles);
-    r->roles = (struct map){.entries = NULL};
-    json_doc_free(r->doc);
-    mem_free(r->bindings);
-    r->doc = NULL;
-    r->bindings = NULL;
-    r->binding_count = 0;
 }
 
 void rbac_free(struct rbac *r)
 {
     if (r == NULL)
         return;
-    forget(r);
+    parsed_cache_release(&r->roles);
+    parsed_cache_release(&r->cluster_roles);
+    parsed_cache_release(&r->role_bindings);
+    parsed_cache_release(&r->cluster_role_bindings);
+    map_release(&r->aggregated);
+    json_doc_free(r->doc);
     mem_free(r);
-}
-
-static struct json *parsed(struct rbac *r, const struct cached *o)
-{
-    struct json *tree = NULL;
-    int code = json_parse(r->doc, bytes_slice(o->json), &tree, NULL);
-    ASSERT(code == 0); /* the cache has read it */
-    return tree;
-}
-
-static size_t all_of(const struct watch_cache *c, struct cached ***ret)
-{
-    struct selection everything = {.namespace = {NULL, 0}};
-    return watch_cache_list(c, &everything, ret);
-}
-
-static void let_go(struct cached **list, size_t n)
-{
-    for (size_t i = 0; i < n; i++)
-        cached_unref(list[i]);
-    mem_free(list);
-}
-
-static void append_rules(struct rbac *r, struct json *to, const struct json *from)
-{
-    struct json_iterator i = json_iterate(from);
-    while (json_next(&i))
-        json_append(to, json_copy(r->doc, i.value));
 }
 
 /* What is written in an aggregated role is what a controller saw a moment ago: what counts is what the roles that it
  * picks say now. */
-static struct json *cluster_role_rules(struct rbac *r, const struct json *const *trees, size_t n, size_t which)
+static const struct json *aggregated_rules(struct rbac *r, struct parsed_list roles, size_t which, struct slice name)
 {
-    if (json_get(trees[which], "aggregationRule") != NULL)
-        return aggregation_rules(r->doc, trees, n, which);
-    struct json *rules = json_new_array(r->doc);
-    append_rules(r, rules, json_get(trees[which], "rules"));
+    struct json *rules = map_get(&r->aggregated, name);
+    if (rules == NULL) {
+        rules = aggregation_rules(r->doc, roles.trees, roles.count, which);
+        (void)map_put(&r->aggregated, name, rules); /* there was none */
+    }
     return rules;
 }
 
-static void add_cluster_roles(struct rbac *r)
+const struct json *rbac_role_rules(struct rbac *r, struct slice kind, struct slice namespace, struct slice name)
 {
-    struct cached **list;
-    size_t n = all_of(r->caches.cluster_roles, &list);
-    const struct json **trees = mem_alloc(MAX(n, (size_t)1) * sizeof trees[0]);
-    for (size_t i = 0; i < n; i++)
-        trees[i] = parsed(r, list[i]);
-    for (size_t i = 0; i < n; i++) {
-        struct json *rules = cluster_role_rules(r, trees, n, i);
-        struct buf key = {0};
-        buf_printf(&key, "ClusterRole/%s", list[i]->key);
-        (void)map_put(&r->roles, buf_slice(&key), rules); /* keys are distinct */
-        buf_release(&key);
-    }
-    mem_free(trees);
-    let_go(list, n);
-}
-
-static void add_roles(struct rbac *r)
-{
-    struct cached **list;
-    size_t n = all_of(r->caches.roles, &list);
-    for (size_t i = 0; i < n; i++) {
-        struct buf key = {0};
-        struct json *rules = json_new_array(r->doc);
-        append_rules(r, rules, json_get(parsed(r, list[i]), "rules"));
-        buf_printf(&key, "Role/%s", list[i]->key);
-        (void)map_put(&r->roles, buf_slice(&key), rules); /* keys are distinct */
-        buf_release(&key);
-    }
-    let_go(list, n);
-}
-
-static void add_bindings(struct rbac *r, const struct watch_cache *c)
-{
-    struct cached **list;
-    size_t n = all_of(c, &list);
-    r->bindings = mem_realloc(r->bindings, (r->binding_count + n + 1) * sizeof(struct binding));
-    for (size_t i = 0; i < n; i++) {
-        const struct json *tree = parsed(r, list[i]);
-        r->bindings[r->binding_count++] = (struct binding){tree, json_string_at(tree, "metadata.namespace")};
-    }
-    let_go(list, n);
-}
-
-static void refresh(struct rbac *r)
-{
-    uint64_t now = 1 + watch_cache_changes(r->caches.roles) + watch_cache_changes(r->caches.cluster_roles) +
-                   watch_cache_changes(r->caches.role_bindings) + watch_cache_changes(r->caches.cluster_role_bindings);
-    if (now == r->seen)
-        return;
-    forget(r);
-    r->seen = now;
-    r->doc = json_doc_new();
-    add_cluster_roles(r);
-    add_roles(r);
-    add_bindings(r, r->caches.cluster_role_bindings);
-    add_bindings(r, r->caches.role_bindings);
+    const bool local = slice_is(kind, "Role");
+    if (local ? namespace.size == 0 : !slice_is(kind, "ClusterRole"))
+        return NULL;
+    if (r->aggregated_changes != watch_cache_changes(r->cluster_roles.cache))
+        aggregated_reset(r);
+    const struct parsed_list roles =
+        local ? parsed_cache_list(&r->roles, namespace) : parsed_cache_list(&r->cluster_roles, SLICE(""));
+    const size_t which = parsed_list_find(roles, name);
+    if (which == roles.count)
+        return NULL;
+    if (json_get(roles.trees[which], "aggregationRule") != NULL)
+        return aggregated_rules(r, roles, which, name);
+    const struct json *rules = json_get(roles.trees[which], "rules");
+    return rules != NULL ? rules : r->no_rules;
 }
 
 static bool list_has(const struct json *list, struct slice value)
@@ -166,7 +105,7 @@ static bool resource_fits(const struct json *list, const struct attributes *a)
         if (any && sub.data == NULL)
             return true;
         if ((any || slice_equal(name, a->resource)) &&
-            (sub.data == NULL ? a->subresource.size == 0 : slice_equal(sub, a->subresource)))
+            (sub.data == NULL ? a->subresource.size == 0 : sub.size > 0 && slice_equal(sub, a->subresource)))
             return true;
     }
     return false;
@@ -184,7 +123,7 @@ static bool path_fits(const struct json *list, struct slice path)
     return false;
 }
 
-static bool policy_fits(const struct json *rule, const struct attributes *a)
+bool rbac_rule_allows(const struct json *rule, const struct attributes *a)
 {
     if (!list_has(json_get(rule, "verbs"), a->verb))
         return false;
@@ -204,7 +143,7 @@ static bool subject_is(const struct json *s, const struct user *u, struct slice 
 {
     struct slice kind = json_string_at(s, "kind"), name = json_string_at(s, "name");
     if (slice_is(kind, "User"))
-        return slice_equal(name, u->name) || slice_is(name, "*");
+        return slice_equal(name, u->name);
     if (slice_is(kind, "Group"))
         return user_in_group(u, name);
     struct slice rest = u->name, own = json_string_at(s, "namespace");
@@ -224,28 +163,40 @@ static const struct json *binding_subject(const struct binding *b, const struct 
     return NULL;
 }
 
-static const struct json *role_rules(struct rbac *r, struct slice kind, struct slice namespace, struct slice name)
+/* Iterates over the bindings that name a user: the ClusterRoleBindings, then the RoleBindings of one namespace. */
+struct user_bindings {
+    const struct user *user;
+    struct slice namespace;
+    struct parsed_list cluster, local;
+    size_t at;
+    struct binding binding; /* the current one, and its subject that matched */
+    const struct json *subject;
+};
+
+static struct user_bindings bindings_of(struct rbac *r, const struct user *u, struct slice namespace)
 {
-    struct buf key = {0};
-    buf_printf(&key, "%.*s/", SLICE_ARGS(kind));
-    if (slice_is(kind, "Role"))
-        buf_printf(&key, "%.*s/", SLICE_ARGS(namespace));
-    buf_append_slice(&key, name);
-    const struct json *rules = map_get(&r->roles, buf_slice(&key));
-    buf_release(&key);
-    return rules;
+    struct user_bindings i = {
+        .user = u, .namespace = namespace, .cluster = parsed_cache_list(&r->cluster_role_bindings, SLICE(""))};
+    if (namespace.size > 0)
+        i.local = parsed_cache_list(&r->role_bindings, namespace);
+    return i;
 }
 
-const struct json *rbac_role_rules(struct rbac *r, struct slice kind, struct slice namespace, struct slice name)
+static bool bindings_next(struct user_bindings *i)
 {
-    refresh(r);
-    return role_rules(r, kind, namespace, name);
+    for (i->subject = NULL; i->subject == NULL && i->at < i->cluster.count + i->local.count; i->at++) {
+        i->binding = i->at < i->cluster.count
+                         ? (struct binding){i->cluster.trees[i->at], SLICE("")}
+                         : (struct binding){i->local.trees[i->at - i->cluster.count], i->namespace};
+        i->subject = binding_subject(&i->binding, i->user);
+    }
+    return i->subject != NULL;
 }
 
 static const struct json *binding_rules(struct rbac *r, const struct binding *b)
 {
-    return role_rules(r, json_string_at(b->object, "roleRef.kind"), b->namespace,
-                      json_string_at(b->object, "roleRef.name"));
+    return rbac_role_rules(r, json_string_at(b->object, "roleRef.kind"), b->namespace,
+                           json_string_at(b->object, "roleRef.name"));
 }
 
 static void explain(const struct binding *b, const struct json *subject, struct buf *out)
@@ -265,18 +216,14 @@ static void explain(const struct binding *b, const struct json *subject, struct 
 
 bool rbac_allows(struct rbac *r, const struct user *u, const struct attributes *a, struct buf *reason)
 {
-    refresh(r);
-    for (size_t k = 0; k < r->binding_count; k++) {
-        const struct binding *b = &r->bindings[k];
-        if (b->namespace.size > 0 && (!a->is_resource || !slice_equal(b->namespace, a->namespace)))
-            continue;
-        const struct json *subject = binding_subject(b, u);
-        struct json_iterator i = json_iterate(subject == NULL ? NULL : binding_rules(r, b));
+    struct user_bindings b = bindings_of(r, u, a->is_resource ? a->namespace : SLICE(""));
+    while (bindings_next(&b)) {
+        struct json_iterator i = json_iterate(binding_rules(r, &b.binding));
         while (json_next(&i)) {
-            if (!policy_fits(i.value, a))
+            if (!rbac_rule_allows(i.value, a))
                 continue;
             if (reason != NULL)
-                explain(b, subject, reason);
+                explain(&b.binding, b.subject, reason);
             return true;
         }
     }
@@ -285,27 +232,22 @@ bool rbac_allows(struct rbac *r, const struct user *u, const struct attributes *
 
 void rbac_dangling(struct rbac *r, const struct user *u, const struct attributes *a, struct buf *out)
 {
-    refresh(r);
-    for (size_t k = 0; k < r->binding_count; k++) {
-        const struct binding *b = &r->bindings[k];
-        bool elsewhere = b->namespace.size > 0 && (!a->is_resource || !slice_equal(b->namespace, a->namespace));
-        if (elsewhere || binding_subject(b, u) == NULL || binding_rules(r, b) != NULL)
+    struct user_bindings b = bindings_of(r, u, a->is_resource ? a->namespace : SLICE(""));
+    while (bindings_next(&b)) {
+        if (binding_rules(r, &b.binding) != NULL)
             continue;
-        bool role = slice_is(json_string_at(b->object, "roleRef.kind"), "Role");
+        bool role = slice_is(json_string_at(b.binding.object, "roleRef.kind"), "Role");
         buf_printf(out, "%s%s.rbac.authorization.k8s.io \"%.*s\" not found", out->size == 0 ? "RBAC: " : ", ",
-                   role ? "role" : "clusterrole", SLICE_ARGS(json_string_at(b->object, "roleRef.name")));
+                   role ? "role" : "clusterrole", SLICE_ARGS(json_string_at(b.binding.object, "roleRef.name")));
     }
 }
 
 void rbac_rules(struct rbac *r, const struct user *u, struct slice namespace,
                 void (*rule)(void *arg, const struct json *policy_rule), void *arg)
 {
-    refresh(r);
-    for (size_t k = 0; k < r->binding_count; k++) {
-        const struct binding *b = &r->bindings[k];
-        if ((b->namespace.size > 0 && !slice_equal(b->namespace, namespace)) || binding_subject(b, u) == NULL)
-            continue;
-        struct json_iterator i = json_iterate(binding_rules(r, b));
+    struct user_bindings b = bindings_of(r, u, namespace);
+    while (bindings_next(&b)) {
+        struct json_iterator i = json_iterate(binding_rules(r, &b.binding));
         while (json_next(&i))
             rule(arg, i.value);
     }
