@@ -875,7 +875,7 @@ static void resource_request(struct api_request *r)
     bool hidden = r->entry != NULL && r->entry->hidden && !slice_is(r->user.name, SELF_USER);
     bool known =
         route->kind != NULL && !hidden && *route->kind->plural != '\0' && (route->subresource.size == 0 || route->sub != NULL) &&
-        (route->namespace.size == 0 || route->kind->namespaced || strcmp(route->kind->plural, "namespaces") == 0) &&
+        (!route->nested || route->kind->namespaced) &&
         (route->name.size == 0 || route->namespace.size > 0 || !route->kind->namespaced);
     bool defined = route->kind == NULL || r->entry->custom != NULL; /* and may have changed meanwhile */
     if (!known && defined && definitions_may_have(r, resource_request))
@@ -963,11 +963,14 @@ void request_fail_crowded(struct api_request *r, enum limit which)
 
 static void members_begin(struct api_request *r)
 {
-    if (strcmp(r->route.verb, "list") == 0) {
-        components_begin(r);
-    } else {
+    if (strcmp(r->route.verb, "list") != 0) {
         failure_generic(&r->failure, ERR_METHOD);
         request_fail(r);
+    } else if (!authorizer_may_read(&r->api->authorizer, &r->user, "list", &kind_componentstatus, SLICE(""), SLICE(""))) {
+        /* The request was authorized for the name in its field selector, but the response has all members. */
+        request_fail_with(r, ERR_FORBIDDEN, "the members are shown only to users who may list all componentstatuses");
+    } else {
+        components_begin(r);
     }
 }
 

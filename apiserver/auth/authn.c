@@ -2,9 +2,10 @@
 
 #include "apiserver/auth/authn.h"
 #include "apiserver/auth/secret_token.h"
-#include "apiserver/request/request.h"
+#include "apiserver/request/admit.h"
 #include "common/clock.h"
 #include "common/jwt.h"
+#include "common/kube/names.h"
 
 #include <strings.h>
 
@@ -35,6 +36,14 @@ static bool audience_fits(const struct api_request *r, const struct json *own, c
     return false;
 }
 
+/* A finalizer must not keep a token alive. A pod's deletionTimestamp is the end of its grace period. */
+static bool deleted_long_ago(const struct api_request *r, const struct json *object)
+{
+    int64_t deleted_us;
+    return time_parse(json_string_at(object, "metadata.deletionTimestamp"), &deleted_us) == 0 &&
+           deleted_us / 1000000 + TOKEN_SKEW_SECONDS < clock_wall_ms(&r->api->env->clock) / 1000;
+}
+
 /* The object `kind` called `name` exists with this uid and is not gone. */
 static bool lives(const struct api_request *r, const struct kind *k, struct slice namespace, const struct json *about)
 {
@@ -46,7 +55,7 @@ static bool lives(const struct api_request *r, const struct kind *k, struct slic
     buf_append_slice(&key, json_string_at(about, "name"));
     struct cached *o = watch_cache_get(r->api->caches[kinds_index(k)], buf_slice(&key));
     bool found = o != NULL && json_parse(r->doc, bytes_slice(o->json), &tree, NULL) == 0 && uid.size > 0 &&
-                 slice_equal(json_string_at(tree, "metadata.uid"), uid);
+                 slice_equal(json_string_at(tree, "metadata.uid"), uid) && !deleted_long_ago(r, tree);
     buf_release(&key);
     return found;
 }
@@ -61,6 +70,8 @@ static int check_bound(const struct api_request *r, const struct json *own, stru
     struct slice namespace = json_string_at(own, "namespace");
     for (size_t i = 0; i < ARRAY_LEN(bound); i++) {
         const struct json *about = json_get(own, bound[i].name);
+        if (bound[i].kind == &kind_node && json_get(own, "pod") != NULL)
+            continue; /* the token is bound to the pod, and only names its node */
         if ((about != NULL || i == 0) && !lives(r, bound[i].kind, namespace, about))
             return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: its %s does not exist any more",
                            bound[i].name);
@@ -74,7 +85,7 @@ static int check_claims(const struct api_request *r, const struct json *claims, 
     int64_t now = clock_wall_ms(&r->api->env->clock) / 1000;
     if (!slice_is(json_string_at(claims, "iss"), r->api->issuer))
         return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: another issuer's");
-    if (json_int_at(claims, "exp", 0) + TOKEN_SKEW_SECONDS <= now)
+    if (json_int_at(claims, "exp", 0) <= now - TOKEN_SKEW_SECONDS)
         return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: it has expired");
     if (json_int_at(claims, "nbf", 0) > now + TOKEN_SKEW_SECONDS)
         return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: it is not valid yet");
@@ -153,6 +164,19 @@ int account_token(struct api_request *r, struct slice token, const struct json *
     return code;
 }
 
+/* Any other name, even with the prefix, is that of an ordinary user. */
+static bool split_account(struct slice user, struct slice *ret_namespace, struct slice *ret_name)
+{
+    if (!slice_has_prefix(user, SLICE(ACCOUNT_PREFIX)))
+        return false;
+    struct slice name = slice_from(user, strlen(ACCOUNT_PREFIX)), namespace = slice_cut(&name, ':');
+    if (name.size == 0 || name_check_label(namespace, NULL) != 0 || name_check_subdomain(name, NULL) != 0)
+        return false;
+    *ret_namespace = namespace;
+    *ret_name = name;
+    return true;
+}
+
 static int may_impersonate(struct api_request *r, const char *group, const char *resource, struct slice name)
 {
     struct attributes a = {.is_resource = true,
@@ -160,13 +184,8 @@ static int may_impersonate(struct api_request *r, const char *group, const char 
                            .group = slice_str(group),
                            .resource = slice_str(resource),
                            .name = name};
-    struct slice rest = name;
-    if (slice_has_prefix(name, SLICE(ACCOUNT_PREFIX))) {
-        rest = slice_from(rest, strlen(ACCOUNT_PREFIX));
+    if (strcmp(resource, "users") == 0 && split_account(name, &a.namespace, &a.name))
         a.resource = SLICE("serviceaccounts");
-        a.namespace = slice_cut(&rest, ':');
-        a.name = rest;
-    }
     if (authorizer_allows(&r->api->authorizer, &r->user, &a, NULL))
         return 0;
     return failure_set(&r->failure, ERR_FORBIDDEN,
@@ -180,20 +199,20 @@ static int may_impersonate(struct api_request *r, const char *group, const char 
 /* Groups that come with a user who names none itself. */
 static void impersonated_groups(struct api_request *r, struct user *u)
 {
-    struct slice rest = u->name;
-    if (u->group_count == 0 && slice_has_prefix(rest, SLICE(ACCOUNT_PREFIX))) {
+    struct slice namespace, name;
+    if (u->group_count == 0 && split_account(u->name, &namespace, &name)) {
         struct buf text = {0};
-        rest = slice_from(rest, strlen(ACCOUNT_PREFIX));
-        struct slice namespace = slice_cut(&rest, ':');
         buf_printf(&text, "system:serviceaccounts:%.*s", SLICE_ARGS(namespace));
         user_add_group(u, r->doc, SLICE("system:serviceaccounts"));
         user_add_group(u, r->doc, json_string(json_new_string(r->doc, buf_slice(&text))));
         buf_release(&text);
     }
     bool anonymous = slice_is(u->name, "system:anonymous");
-    if (anonymous && u->group_count == 0)
+    if (user_in_group(u, SLICE("system:unauthenticated")))
+        return;
+    if (anonymous)
         user_add_group(u, r->doc, SLICE("system:unauthenticated"));
-    else if (!anonymous && !user_in_group(u, SLICE("system:authenticated")))
+    else if (!user_in_group(u, SLICE("system:authenticated")))
         user_add_group(u, r->doc, SLICE("system:authenticated"));
 }
 
@@ -277,8 +296,6 @@ static int bind_token(struct api_request *r, const struct json *ref, struct json
                                      SLICE_ARGS(uid));
     struct slice account = json_string_at(object, "spec.serviceAccountName"),
                  node = json_string_at(object, "spec.nodeName");
-    if (account.size == 0) /* as nodes read a pod that names none */
-        account = SLICE("default");
     if (k == &kind_pod && !slice_equal(account, r->route.name))
         return token_invalid(r, "spec.boundObjectRef", json_get(ref, "name"),
                              "the pod runs as another service account");
@@ -342,8 +359,6 @@ static int token_issue(struct api_request *r, const struct json *account, struct
         json_set(r->doc, json_ensure_object(r->doc, o, "spec"), "audiences",
                  json_copy(r->doc, json_get(claims, "aud")));
         struct json *meta = json_ensure_object(r->doc, o, "metadata");
-        json_set_string(r->doc, meta, "name", r->route.name);
-        json_set_string(r->doc, meta, "namespace", r->route.namespace);
         time_format(json_int_at(claims, "iat", 0) * 1000000, 0, until);
         json_set_str(r->doc, meta, "creationTimestamp", until);
     }
@@ -352,41 +367,16 @@ static int token_issue(struct api_request *r, const struct json *account, struct
     return code;
 }
 
-static void token_again(struct api_request *r, int status);
-
-/* A node may ask for the token of a pod that our cache has not heard of yet: it is refused on the word of a fresh one
- * alone. */
-static void token_serve(struct api_request *r, bool fresh)
+static void token_admitted(struct api_request *r)
 {
-    struct json *body = NULL, *o = NULL;
+    struct json *o = unstored_object(r);
     struct err why;
     struct buf out = {0};
-    const struct kind *k = &kind_tokenrequest;
     const struct json *account = cached_tree(r, &kind_serviceaccount, r->route.name);
-    int code = r->api->token_key == NULL
-                   ? failure_set(&r->failure, ERR_UNAVAILABLE,
-                                 "this apiserver issues no tokens: it has no --service-account-key-file")
-                   : request_parse_body(r, k, &body);
-    if (code == 0 && account == NULL)
-        code = failure_not_found(&r->failure, &kind_serviceaccount, r->route.name);
-    if (code == 0 && schema_decode(r->doc, k->type, body, NULL, &o, &why) != 0)
-        code = decode_failure(&r->failure, k, &why);
-    if (code == 0 && node_restriction_token(r, o) != 0) {
-        if (!fresh) {
-            failure_release(&r->failure);
-            request_wait_fresh(r, r->api->caches[kinds_index(&kind_pod)], token_again);
-            return;
-        }
-        code = r->failure.code;
-    }
-    if (code == 0) {
-        schema_default(r->doc, k->type, o);
-        json_set_str(r->doc, o, "kind", k->name);
-        json_set_str(r->doc, o, "apiVersion", "authentication.k8s.io/v1");
-        code = token_issue(r, account, o);
-    }
-    if (code == 0 && schema_decode(r->doc, k->type, o, NULL, &o, &why) != 0)
-        code = decode_failure(&r->failure, k, &why);
+    int code = account == NULL ? failure_not_found(&r->failure, &kind_serviceaccount, r->route.name)
+                               : token_issue(r, account, o);
+    if (code == 0 && schema_decode(r->doc, kind_tokenrequest.type, o, NULL, &o, &why) != 0)
+        code = decode_failure(&r->failure, &kind_tokenrequest, &why);
     if (code != 0) {
         request_fail(r);
         return;
@@ -397,12 +387,41 @@ static void token_serve(struct api_request *r, bool fresh)
     buf_release(&out);
 }
 
+/* Webhooks and policies see the request with its defaults. */
+static void token_admit(struct api_request *r)
+{
+    struct json *o = unstored_object(r), *meta = json_ensure_object(r->doc, o, "metadata");
+    struct json *spec = json_ensure_object(r->doc, o, "spec");
+    json_set_string(r->doc, meta, "name", r->route.name);
+    json_set_string(r->doc, meta, "namespace", r->route.namespace);
+    if (json_size(json_get(spec, "audiences")) == 0)
+        json_set(r->doc, spec, "audiences", one_text(r->doc, slice_str(r->api->issuer)));
+    schema_default(r->doc, kind_tokenrequest.type, o);
+    unstored_admit(r, token_admitted);
+}
+
 static void token_again(struct api_request *r, int status)
 {
     if (status != 0)
         request_fail_wait(r, status);
+    else if (node_restriction_token(r, unstored_object(r)) != 0)
+        request_fail(r);
     else
-        token_serve(r, true);
+        token_admit(r);
 }
 
-void token_begin(struct api_request *r) { token_serve(r, false); }
+/* A node may ask for the token of a pod that our cache has not heard of yet: it is refused on the word of a fresh one
+ * alone. */
+void token_begin(struct api_request *r)
+{
+    if (r->api->token_key == NULL) {
+        request_fail_with(r, ERR_UNAVAILABLE, "this apiserver issues no tokens: it has no --service-account-key-file");
+    } else if (unstored_parse(r, &kind_tokenrequest) != 0) {
+        request_fail(r);
+    } else if (node_restriction_token(r, unstored_object(r)) != 0) {
+        failure_release(&r->failure);
+        request_wait_fresh(r, r->api->caches[kinds_index(&kind_pod)], token_again);
+    } else {
+        token_admit(r);
+    }
+}

@@ -3,8 +3,6 @@
 
 #include "apiserver/auth/authz.h"
 #include "apiserver/auth/modes.h"
-#include "apiserver/auth/node_authz.h"
-#include "apiserver/auth/rbac.h"
 #include "apiserver/fields/kind.h"
 #include "apiserver/fields/limits.h"
 #include "common/buf.h"
@@ -14,9 +12,12 @@
 struct rule {
     const char *user, *group;      /* NULL: any; a trailing '*' matches a prefix */
     const char *resources, *verbs; /* comma-separated, "pods/status", "*" */
+    const char *api_groups;        /* comma-separated, the core group empty; NULL: any */
+    const char *namespace;         /* NULL: any */
     const char *paths;             /* non-resource; a trailing '*' matches a prefix */
 };
 
+#define INGRESS_GROUPS "networking.k8s.io,gateway.networking.k8s.io"
 #define READ "get,list,watch"
 #define WRITE "create,update,patch,delete,deletecollection,get,list,watch"
 
@@ -44,27 +45,40 @@ static const struct rule rules[] = {
      .verbs = "create",
      .resources = "tokenreviews,subjectaccessreviews,localsubjectaccessreviews"},
     {.user = "system:kube-proxy",
+     .api_groups = ",discovery.k8s.io,networking.k8s.io",
      .resources = "services,endpointslices,endpoints,nodes,namespaces,pods,networkpolicies",
-     .verbs = READ},
-    {.user = "system:kube-proxy", .resources = "events,leases", .verbs = WRITE},
+     .verbs = "list,watch"},
+    {.user = "system:kube-proxy", .api_groups = "", .resources = "nodes", .verbs = "get"},
+    {.user = "system:kube-proxy", .api_groups = "", .resources = "events", .verbs = "create,update,patch"},
     {.user = "keelson-ingress",
+     .api_groups = ",discovery.k8s.io,apiextensions.k8s.io," INGRESS_GROUPS,
      .resources = "ingresses,ingressclasses,services,endpointslices,secrets,nodes,customresourcedefinitions,"
                   "gatewayclasses,gateways,httproutes",
      .verbs = "list,watch"},
     {.user = "keelson-ingress",
+     .api_groups = INGRESS_GROUPS,
      .resources = "ingresses/status,gatewayclasses/status,gateways/status,httproutes/status",
      .verbs = "patch"},
-    {.user = "keelson-ingress", .resources = "ingressclasses,gatewayclasses,events", .verbs = "create"},
+    {.user = "keelson-ingress",
+     .api_groups = "," INGRESS_GROUPS,
+     .resources = "ingressclasses,gatewayclasses,events",
+     .verbs = "create"},
     {.user = "system:kube-scheduler",
-     .resources = "pods,nodes,namespaces,services,replicationcontrollers,replicasets,deployments,configmaps,"
-                  "persistentvolumeclaims,persistentvolumes,storageclasses,csinodes,csidrivers,csistoragecapacities,"
-                  "poddisruptionbudgets",
+     .api_groups = ",apps,policy,storage.k8s.io",
+     .resources = "pods,nodes,namespaces,services,replicationcontrollers,replicasets,persistentvolumeclaims,"
+                  "persistentvolumes,storageclasses,csinodes,csidrivers,csistoragecapacities,poddisruptionbudgets",
      .verbs = READ},
-    {.user = "system:kube-scheduler", .resources = "persistentvolumeclaims,persistentvolumes", .verbs = "update,patch"},
-    {.user = "system:kube-scheduler", .resources = "pods/binding,bindings", .verbs = "create"},
-    {.user = "system:kube-scheduler", .resources = "pods/status", .verbs = "update,patch"},
-    {.user = "system:kube-scheduler", .resources = "pods", .verbs = "delete"},
-    {.user = "system:kube-scheduler", .resources = "events,leases", .verbs = WRITE},
+    {.user = "system:kube-scheduler",
+     .api_groups = "",
+     .resources = "persistentvolumeclaims,persistentvolumes,pods/status,events",
+     .verbs = "update,patch"},
+    {.user = "system:kube-scheduler", .api_groups = "", .resources = "pods/binding,bindings,events", .verbs = "create"},
+    {.user = "system:kube-scheduler", .api_groups = "", .resources = "pods", .verbs = "delete"},
+    {.user = "system:kube-scheduler",
+     .api_groups = "coordination.k8s.io",
+     .namespace = "kube-system",
+     .resources = "leases",
+     .verbs = "create,get,update,patch"},
     {.verbs = "get", .paths = "/healthz,/healthz/*,/livez,/livez/*,/readyz,/readyz/*,/version,/version/"},
     {.verbs = "get", .paths = "/ui,/ui/*"}, /* files of ours without anybody's data */
 };
@@ -142,6 +156,10 @@ static bool rule_fits(const struct rule *rule, const struct user *u, const struc
         return false;
     if (!listed(rule->verbs, a->verb))
         return false;
+    if (rule->api_groups != NULL && !listed(rule->api_groups, a->group))
+        return false;
+    if (rule->namespace != NULL && !slice_is(a->namespace, rule->namespace))
+        return false;
     return a->is_resource ? listed(rule->resources, resource) : listed(rule->paths, a->path);
 }
 
@@ -166,9 +184,17 @@ bool authorizer_allows(const struct authorizer *z, const struct user *u, const s
     return allowed;
 }
 
-bool authorizer_holds(const struct authorizer *z, const struct user *u, const struct attributes *a)
+bool authorizer_may_read(const struct authorizer *z, const struct user *u, const char *verb, const struct kind *k,
+                         struct slice namespace, struct slice name)
 {
-    return authz_system(u, a) || node_authz(z->nodes, u, a, NULL) == NODE_YES || rbac_allows(z->rbac, u, a, NULL);
+    struct attributes a = {.is_resource = true,
+                           .verb = slice_str(verb),
+                           .group = slice_str(k == NULL ? "*" : k->group),
+                           .version = slice_str(k == NULL ? "*" : k->version),
+                           .resource = slice_str(k == NULL ? "*" : k->plural),
+                           .namespace = k == NULL || k->namespaced ? namespace : SLICE(""),
+                           .name = name};
+    return authorizer_allows(z, u, &a, NULL);
 }
 
 static int refuse(const struct user *u, const struct route *r, const struct attributes *a, const char *why,
@@ -235,9 +261,7 @@ int authorize(const struct authorizer *z, const struct user *u, const struct rou
                            .subresource = r->subresource,
                            .namespace = r->namespace,
                            .name = r->name,
-                           .path = q->path,
-                           .opens_connection =
-                               r->sub != NULL && r->sub->connects == CONNECTS_NODE && strcmp(r->verb, "get") == 0};
+                           .path = q->path};
     struct selector fields = {0}, labels = {0};
     struct buf scratch = {0};
     struct slice text;

@@ -40,8 +40,7 @@ struct attributes {
     struct slice verb, group, version, resource, subresource, namespace, name, path;
     struct slice selected_node; /* that a list's or a watch's field selector demands of spec.nodeName; empty: none */
     const struct selector *fields,
-        *labels;           /* of a list, a watch or a deletion of many, as a webhook is told; NULL: none */
-    bool opens_connection; /* a GET that becomes a connection, where a POST could do the same */
+        *labels; /* of a list, a watch or a deletion of many, as a webhook is told; NULL: none */
 };
 /* "pods/log" */
 void attributes_resource(const struct attributes *a, struct buf *out);
@@ -87,8 +86,10 @@ void ruling_release(struct ruling *r);
  * refused then is decided again once it has come. */
 bool authorizer_allows(const struct authorizer *z, const struct user *u, const struct attributes *a,
                        struct buf *reason);
-/* The same, but of what the roles of this cluster grant, whatever else the modes are. */
-bool authorizer_holds(const struct authorizer *z, const struct user *u, const struct attributes *a);
+/* The same for the verb "get" or "list", which endpoints ask before they show other objects. `k` NULL: every kind. An
+ * empty namespace or name: all. */
+bool authorizer_may_read(const struct authorizer *z, const struct user *u, const char *verb, const struct kind *k,
+                         struct slice namespace, struct slice name);
 /* 0, or ERR_FORBIDDEN with Kubernetes' text, or ERR_INTERNAL: nobody allows it, and somebody could not be asked. A list
  * or a watch whose field selector demands a name is one of that object. */
 int authorize(const struct authorizer *z, const struct user *u, const struct route *r, const struct http_request *q,

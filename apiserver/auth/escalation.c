@@ -8,19 +8,52 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define GRANTS_MAX 20000 /* single permissions looked at in one write */
+#define GRANTS_MAX 20000  /* single permissions looked at in one write */
+#define STEPS_MAX 2000000 /* strings of the writer's own rules that they are compared with */
 
 struct grants {
     struct api_request *r;
     struct slice namespace;
-    size_t looked_at;
+    const struct json **held; /* the writer's rules */
+    size_t held_count, held_capacity;
+    size_t last; /* index of the rule that matched last: the next permission mostly matches it or its successor */
+    size_t looked_at, steps;
     struct map missing; /* what, as text, to a struct buf of its verbs */
 };
 
-/* By roles alone: what other modes allow cannot be granted through them. */
-static bool holds(const struct api_request *r, const struct attributes *a)
+static bool exhausted(const struct grants *g) { return g->looked_at > GRANTS_MAX || g->steps > STEPS_MAX; }
+
+static void add_held(void *arg, const struct json *rule)
 {
-    return authorizer_holds(&r->api->authorizer, &r->user, a);
+    struct grants *g = arg;
+    if (g->held_count == g->held_capacity) {
+        g->held_capacity = MAX(2 * g->held_capacity, (size_t)64);
+        g->held = mem_realloc(g->held, g->held_capacity * sizeof(struct json *));
+    }
+    g->held[g->held_count++] = rule;
+}
+
+static size_t rule_size(const struct json *rule)
+{
+    size_t size = 1;
+    struct json_iterator i = json_iterate(rule);
+    while (json_next(&i))
+        size += json_size(i.value);
+    return size;
+}
+
+/* By roles alone: what other modes allow cannot be granted through them. */
+static bool holds(struct grants *g, const struct attributes *a)
+{
+    for (size_t i = 0; i < g->held_count && !exhausted(g); i++) {
+        const size_t at = (g->last + i) % g->held_count;
+        g->steps += rule_size(g->held[at]);
+        if (rbac_rule_allows(g->held[at], a)) {
+            g->last = at;
+            return true;
+        }
+    }
+    return authz_system(&g->r->user, a);
 }
 
 /* What is missing is told once for each resource, name or path, with its verbs: {APIGroups:["apps"],
@@ -39,7 +72,8 @@ static void note_missing(struct grants *g, struct slice what, struct slice verb)
 static void look(struct grants *g, const struct attributes *a, const char *format, ...) PRINTF_ARGS(3, 4);
 static void look(struct grants *g, const struct attributes *a, const char *format, ...)
 {
-    if (g->looked_at > GRANTS_MAX || (++g->looked_at <= GRANTS_MAX && holds(g->r, a)))
+    g->looked_at++;
+    if (holds(g, a) || exhausted(g))
         return;
     va_list args;
     char what[1024];
@@ -59,7 +93,7 @@ static void look_at_resource(struct grants *g, const struct json *rule, struct s
     struct json_iterator n = json_iterate(json_get(rule, "resourceNames"));
     if (json_size(json_get(rule, "resourceNames")) == 0)
         look(g, &a, "APIGroups:[\"%.*s\"], Resources:[\"%.*s\"], ", SLICE_ARGS(group), SLICE_ARGS(resource));
-    while (json_next(&n)) {
+    while (!exhausted(g) && json_next(&n)) {
         a.name = json_string(n.value);
         look(g, &a, "APIGroups:[\"%.*s\"], Resources:[\"%.*s\"], ResourceNames:[\"%.*s\"], ", SLICE_ARGS(group),
              SLICE_ARGS(resource), SLICE_ARGS(a.name));
@@ -69,16 +103,18 @@ static void look_at_resource(struct grants *g, const struct json *rule, struct s
 static void look_at_rule(struct grants *g, const struct json *rule)
 {
     struct json_iterator v = json_iterate(json_get(rule, "verbs"));
-    while (json_next(&v)) {
+    while (!exhausted(g) && json_next(&v)) {
         struct json_iterator p = json_iterate(json_get(rule, "nonResourceURLs"));
-        while (json_next(&p)) {
+        while (!exhausted(g) && json_next(&p)) {
             struct attributes a = {.verb = json_string(v.value), .path = json_string(p.value)};
             look(g, &a, "NonResourceURLs:[\"%.*s\"], ", SLICE_ARGS(a.path));
         }
+        if (json_size(json_get(rule, "resources")) == 0)
+            continue;
         struct json_iterator group = json_iterate(json_get(rule, "apiGroups"));
-        while (json_next(&group)) {
+        while (!exhausted(g) && json_next(&group)) {
             struct json_iterator resource = json_iterate(json_get(rule, "resources"));
-            while (json_next(&resource))
+            while (!exhausted(g) && json_next(&resource))
                 look_at_resource(g, rule, json_string(v.value), json_string(group.value), json_string(resource.value));
         }
     }
@@ -134,16 +170,17 @@ static int refuse_missing(struct grants *g, const struct json *object)
     return code;
 }
 
-/* What a write of metadata alone leaves as it was. */
-static bool grants_same(const struct json *object, const struct json *old)
+/* The garbage collector changes owners and finalizers of roles whose permissions it does not hold. Labels are not
+ * exempt: they select the roles that a ClusterRole aggregates. */
+static bool only_collects_garbage(struct json_doc *d, const struct json *object, const struct json *old)
 {
-    static const char *const fields[] = {"rules", "aggregationRule", "roleRef", "subjects"};
-    for (size_t i = 0; i < ARRAY_LEN(fields); i++) {
-        const struct json *now = json_get(object, fields[i]), *was = json_get(old, fields[i]);
-        if ((now == NULL) != (was == NULL) || (now != NULL && !json_equal(now, was)))
-            return false;
+    static const char *const exempt[] = {"ownerReferences", "finalizers", "managedFields", "resourceVersion"};
+    struct json *now = json_share(d, object), *was = json_share(d, old);
+    for (size_t i = 0; i < ARRAY_LEN(exempt); i++) {
+        (void)json_remove(json_get(now, "metadata"), exempt[i]); /* absent is as good */
+        (void)json_remove(json_get(was, "metadata"), exempt[i]);
     }
-    return true;
+    return json_same(now, was); /* both are canonical */
 }
 
 static bool is_role(const struct kind *k) { return k == &kind_role || k == &kind_clusterrole; }
@@ -158,11 +195,11 @@ int escalation_check(struct api_request *r, const struct json *object, const str
     const struct kind *k = r->route.kind;
     bool role = is_role(k);
     struct slice namespace = k->namespaced ? r->route.namespace : SLICE("");
-    if (!escalation_concerns(k) || (old != NULL && grants_same(object, old)))
+    if (!escalation_concerns(k) || (old != NULL && only_collects_garbage(r->doc, object, old)))
         return 0;
     struct slice kind = json_string_at(object, "roleRef.kind"), ref = json_string_at(object, "roleRef.name");
     const char *resource = role ? k->plural : slice_is(kind, "Role") ? "roles" : "clusterroles";
-    struct slice name = role ? json_string_at(object, "metadata.name") : ref;
+    struct slice name = role ? r->route.name : ref; /* as in Kubernetes, a POST has no name */
     if (may_anyway(r, role ? "escalate" : "bind", resource, namespace, name))
         return 0;
     struct grants g = {.r = r, .namespace = namespace};
@@ -170,10 +207,19 @@ int escalation_check(struct api_request *r, const struct json *object, const str
         role ? json_get(object, "rules") : rbac_role_rules(r->api->authorizer.rbac, kind, namespace, ref);
     if (!role && rules == NULL)
         return failure_not_found(&r->failure, slice_is(kind, "Role") ? &kind_role : &kind_clusterrole, ref);
-    if (json_get(object, "aggregationRule") != NULL) /* it may gather anything */
+    if (json_get(object, "aggregationRule") != NULL ||
+        json_get(old, "aggregationRule") != NULL) /* it may gather anything */
         return refuse(r, object, SLICE("must have cluster-admin privileges to use the aggregationRule"));
+    rbac_rules(r->api->authorizer.rbac, &r->user, namespace, add_held, &g);
     struct json_iterator i = json_iterate(rules);
-    while (json_next(&i))
+    while (!exhausted(&g) && json_next(&i))
         look_at_rule(&g, i.value);
-    return g.missing.size == 0 ? 0 : refuse_missing(&g, object);
+    mem_free(g.held);
+    if (g.missing.size > 0)
+        return refuse_missing(&g, object);
+    if (exhausted(&g))
+        return refuse(r, object,
+                      SLICE("too many permissions to compare with the user's own: split the role, or grant the user "
+                            "the verb escalate or bind"));
+    return 0;
 }

@@ -35,12 +35,6 @@ static enum decision by_rbac(const struct authorizer *z, const struct user *u, c
 {
     struct buf why = {0};
     bool allowed = authz_system(u, a) || rbac_allows(z->rbac, u, a, r->brief ? NULL : &why);
-    /* A WebSocket can only begin with a GET; whoever may POST to the same place may do the same thing there. Roles
-     * written for SPDY clients name `create` alone. */
-    struct attributes posted = *a;
-    posted.verb = SLICE("create");
-    if (!allowed && a->opens_connection)
-        allowed = rbac_allows(z->rbac, u, &posted, r->brief ? NULL : &why);
     if (!allowed)
         rbac_dangling(z->rbac, u, a, &why);
     ruling_reason(r, buf_slice(&why));

@@ -44,7 +44,10 @@ struct counting {
 static void use_key(enum pod_use use, struct slice namespace, struct slice name, struct buf *out)
 {
     buf_reset(out);
-    buf_printf(out, "%c/%.*s/%.*s", 'a' + (int)use, SLICE_ARGS(namespace), SLICE_ARGS(name));
+    buf_printf(out, "%c/", 'a' + (int)use);
+    buf_append_slice(out, namespace); /* %.*s would stop at a NUL */
+    buf_append_char(out, '/');
+    buf_append_slice(out, name);
 }
 
 static void count_use(void *arg, enum pod_use use, struct slice name)
@@ -90,7 +93,8 @@ static void count_pod(struct node_graph *g, const struct cached *pod, int by)
     struct counting c = {uses_of(g, node), pod->namespace, by};
     struct slice account = json_string_at(tree, "spec.serviceAccountName");
     pod_uses(json_get(tree, "spec"), pod->name, count_use, &c);
-    count_use(&c, POD_USES_ACCOUNT, account.size > 0 ? account : SLICE("default"));
+    if (account.size > 0) /* a mirror pod has none, and a node can create one in any namespace */
+        count_use(&c, POD_USES_ACCOUNT, account);
     if (c.node->counts.size == 0) {
         map_release(&c.node->counts);
         mem_free(map_remove(&g->nodes, node));

@@ -3,10 +3,13 @@
  * NodeRestriction, and the words are its own. */
 #include "common/base.h"
 
+#include "apiserver/auth/node_audience.h"
 #include "apiserver/auth/node_authz.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/pod_uses.h"
-#include "apiserver/request/request.h"
+#include "apiserver/request/admit.h"
+#include "common/base64.h"
+#include "common/pki_csr.h"
 
 #include <stdio.h>
 
@@ -20,6 +23,11 @@ static bool differ(const struct json *a, const struct json *b, const char *path)
 {
     const struct json *x = json_at(a, path), *y = json_at(b, path);
     return json_size(x) + json_size(y) > 0 && (x == NULL || y == NULL || !json_equal(x, y));
+}
+
+static const struct json *find(struct api_request *r, const struct kind *k, struct slice name)
+{
+    return write_view(r)->get(write_view(r), k, r->route.namespace, name);
 }
 
 /* --- its Node --- */
@@ -70,12 +78,16 @@ static void forbidden_labels(const struct json *a, const struct json *b, bool bo
 
 static int check_node(struct api_request *r, struct slice node, const struct json *object, const struct json *old)
 {
-    struct slice name = name_of(object);
+    struct slice name = name_of(object == NULL ? old : object);
     struct buf labels = {0};
     int code = 0;
     if (!slice_equal(name, node))
         return request_forbid(r, name, "node \"%.*s\" is not allowed to modify node \"%.*s\"", SLICE_ARGS(node),
                               SLICE_ARGS(name));
+    if (object == NULL)
+        return 0;
+    if (json_at(object, "spec.configSource") != NULL && differ(object, old, "spec.configSource"))
+        return request_forbid(r, name, "node \"%.*s\" is not allowed to set configSource", SLICE_ARGS(node));
     if (old != NULL && differ(object, old, "spec.taints"))
         return request_forbid(r, name, "node \"%.*s\" is not allowed to modify taints", SLICE_ARGS(node));
     if (differ(object, old, "metadata.ownerReferences"))
@@ -110,6 +122,38 @@ static bool owned_by(const struct json *pod, struct slice node)
            json_bool_at(owner, "controller", false) && !json_bool_at(owner, "blockOwnerDeletion", false);
 }
 
+/* The API objects that a pod refers to beside those of pod_uses; NULL: none. */
+static const char *other_reference(const struct json *spec)
+{
+    struct json_iterator volume = json_iterate(json_get(spec, "volumes"));
+    while (json_next(&volume)) {
+        if (json_get(volume.value, "csi") != NULL)
+            return "csidrivers (via CSI volumes)";
+        if (json_get(volume.value, "glusterfs") != NULL)
+            return "endpoints (via glusterFS volumes)";
+        struct json_iterator source = json_iterate(json_at(volume.value, "projected.sources"));
+        while (json_next(&source)) {
+            if (json_get(source.value, "serviceAccountToken") != NULL)
+                return "serviceaccounts (via projected volumes)";
+            if (json_get(source.value, "clusterTrustBundle") != NULL)
+                return "clustertrustbundles";
+        }
+    }
+    return json_size(json_get(spec, "resourceClaims")) > 0 ? "resourceclaims" : NULL;
+}
+
+static int check_owner_uid(struct api_request *r, struct slice node, const struct json *pod)
+{
+    const struct slice given = json_string_at(json_element(json_at(pod, "metadata.ownerReferences"), 0), "uid");
+    const struct json *owner = find(r, &kind_node, node);
+    if (owner == NULL)
+        return failure_not_found(&r->failure, &kind_node, node);
+    const struct slice uid = json_string_at(owner, "metadata.uid");
+    return slice_equal(given, uid) ? 0
+                                   : request_forbid(r, name_of(pod), "node %.*s UID mismatch: expected %.*s got %.*s",
+                                                    SLICE_ARGS(node), SLICE_ARGS(given), SLICE_ARGS(uid));
+}
+
 /* A node makes mirrors of pods that it was told of in files; through one it must get at nothing else. */
 static int check_mirror(struct api_request *r, struct slice node, const struct json *pod)
 {
@@ -127,8 +171,10 @@ static int check_mirror(struct api_request *r, struct slice node, const struct j
                               SLICE_ARGS(node));
     if (used == NULL)
         pod_uses(json_get(pod, "spec"), name, note_use, &used);
+    if (used == NULL)
+        used = other_reference(json_get(pod, "spec"));
     return used == NULL
-               ? 0
+               ? check_owner_uid(r, node, pod)
                : request_forbid(r, name, "node \"%.*s\" can not create pods that reference %s", SLICE_ARGS(node), used);
 }
 
@@ -137,6 +183,16 @@ static int check_pod(struct api_request *r, struct slice node, const struct json
     const char *sub = r->route.sub == NULL ? "" : r->route.sub->name;
     if (old == NULL)
         return check_mirror(r, node, object);
+    const bool status = strcmp(sub, "status") == 0;
+    if (*sub != '\0' && !status && strcmp(sub, "eviction") != 0) /* whatever roles are bound to nodes */
+        return request_forbid(r, name_of(old),
+                              "unexpected pod subresource \"%s\", only 'status' and 'eviction' are allowed", sub);
+    if (*sub == '\0' && object != NULL)
+        return request_forbid(r, name_of(old),
+                              "unexpected operation \"UPDATE\", node \"%.*s\" can only create and delete mirror pods",
+                              SLICE_ARGS(node));
+    if (status && differ(object, old, "status.resourceClaimStatuses"))
+        return request_forbid(r, name_of(old), "node \"%.*s\" cannot update resource claim statuses", SLICE_ARGS(node));
     if (slice_equal(host_of(old), node))
         return 0;
     if (strcmp(sub, "eviction") == 0) /* Kubernetes has no quotes here */
@@ -161,12 +217,15 @@ static int check_named(struct api_request *r, struct slice node, const struct js
 static int check_claim(struct api_request *r, struct slice node, const struct json *object, const struct json *old)
 {
     static const char *const own[] = {"capacity", "conditions", "allocatedResources", "allocatedResourceStatuses"};
+    if (r->route.sub == NULL)
+        return request_forbid(r, name_of(object == NULL ? old : object), "may only update PVC status");
     struct json *now = json_copy(r->doc, json_get(object, "status")), *was = json_copy(r->doc, json_get(old, "status"));
     for (size_t i = 0; i < ARRAY_LEN(own); i++) {
         (void)json_remove(now, own[i]); /* absent is as good */
         (void)json_remove(was, own[i]);
     }
-    return json_size(now) == json_size(was) && (json_size(now) == 0 || json_equal(now, was))
+    return json_size(now) == json_size(was) && (json_size(now) == 0 || json_equal(now, was)) &&
+                   !differ(object, old, "metadata.annotations")
                ? 0
                : request_forbid(
                      r, name_of(object),
@@ -194,28 +253,70 @@ static int check_volume(struct api_request *r, struct slice node, const struct j
                                 SLICE_ARGS(node));
 }
 
+/* The kubelet signers issue a node's identity, so a node may ask them for its own only. */
+static int check_certificate_request(struct api_request *r, struct slice node, const struct json *csr)
+{
+    const struct slice signer = json_string_at(csr, "spec.signerName");
+    struct buf pem = {0};
+    struct arena arena = {0};
+    struct pki_csr asked = {0};
+    if (!slice_is(signer, "kubernetes.io/kubelet-serving") &&
+        !slice_is(signer, "kubernetes.io/kube-apiserver-client-kubelet"))
+        return 0;
+    const bool own = base64_decode(json_string_at(csr, "spec.request"), &pem) == 0 &&
+                     pki_csr_read(buf_slice(&pem), &arena, &asked, NULL) == 0 &&
+                     slice_is(r->user.name, asked.common_name);
+    arena_clear(&arena);
+    buf_release(&pem);
+    return own ? 0
+               : request_forbid(r, name_of(csr), "can only create a node CSR with CN=system:node:%.*s",
+                                SLICE_ARGS(node));
+}
+
 int node_restriction_check(struct api_request *r, const struct json *object, const struct json *old)
 {
     const struct kind *k = r->route.kind;
     struct slice node;
     if (!node_identity(&r->user, &node))
         return 0;
-    if (k == &kind_node && object != NULL)
+    if (k == &kind_node)
         return check_node(r, node, object, old);
     if (k == &kind_pod)
         return check_pod(r, node, object, old);
-    if (k == &kind_persistentvolumeclaim && object != NULL && old != NULL)
+    if (k == &kind_persistentvolumeclaim)
         return check_claim(r, node, object, old);
     if (k == &kind_persistentvolume && object != NULL && old != NULL)
         return check_volume(r, node, object, old);
+    if (k == &kind_certificatesigningrequest && old == NULL)
+        return check_certificate_request(r, node, object);
     return k == &kind_lease || k == &kind_csinode ? check_named(r, node, object, old) : 0;
+}
+
+/* Roles can allow further audiences, as image credential providers need. */
+static int check_audience(struct api_request *r, const struct json *pod, const struct json *audiences)
+{
+    const struct slice audience = json_size(audiences) == 0 ? SLICE("") : json_string(json_element(audiences, 0));
+    const struct attributes a = {.is_resource = true,
+                                 .verb = SLICE("request-serviceaccounts-token-audience"),
+                                 .version = SLICE("v1"),
+                                 .resource = audience,
+                                 .namespace = r->route.namespace,
+                                 .name = r->route.name};
+    if (json_size(audiences) > 1)
+        return request_forbid(r, r->route.name, "node may only request 0 or 1 audiences");
+    if (pod_names_audience(write_view(r), pod, audience) || authorizer_allows(&r->api->authorizer, &r->user, &a, NULL))
+        return 0;
+    return request_forbid(
+        r, r->route.name,
+        "audience \"%.*s\" not found in pod spec volume, %.*s is not authorized to request tokens for "
+        "this audience",
+        SLICE_ARGS(audience), SLICE_ARGS(r->user.name));
 }
 
 int node_restriction_token(struct api_request *r, const struct json *token_request)
 {
     const struct json *ref = json_at(token_request, "spec.boundObjectRef");
     struct slice node, pod = json_string_at(ref, "name");
-    struct buf key = {0};
     if (!node_identity(&r->user, &node))
         return 0;
     if (!slice_is(json_string_at(ref, "kind"), "Pod") || !slice_is(json_string_at(ref, "apiVersion"), "v1") ||
@@ -223,12 +324,16 @@ int node_restriction_token(struct api_request *r, const struct json *token_reque
         return request_forbid(r, r->route.name, "node requested token not bound to a pod");
     if (json_string_at(ref, "uid").size == 0)
         return request_forbid(r, r->route.name, "node requested token with a pod binding without a uid");
-    buf_printf(&key, "%.*s/%.*s", SLICE_ARGS(r->route.namespace), SLICE_ARGS(pod));
-    const struct cached *o = watch_cache_get(r->api->caches[kinds_index(&kind_pod)], buf_slice(&key));
-    buf_release(&key);
+    const struct json *o = find(r, &kind_pod, pod);
     if (o == NULL)
         return failure_not_found(&r->failure, &kind_pod, pod);
-    return slice_equal(cached_field(&kind_pod, o, SLICE("spec.nodeName")), node)
-               ? 0
-               : request_forbid(r, r->route.name, "node requested token bound to a pod scheduled on a different node");
+    if (!slice_equal(json_string_at(ref, "uid"), json_string_at(o, "metadata.uid")))
+        return request_forbid(
+            r, r->route.name,
+            "the UID in the bound object reference (%.*s) does not match the UID in record. The object "
+            "might have been deleted and then recreated",
+            SLICE_ARGS(json_string_at(ref, "uid")));
+    if (!slice_equal(host_of(o), node))
+        return request_forbid(r, r->route.name, "node requested token bound to a pod scheduled on a different node");
+    return check_audience(r, o, json_at(token_request, "spec.audiences"));
 }

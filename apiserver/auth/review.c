@@ -2,7 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/auth/modes.h"
-#include "apiserver/request/request.h"
+#include "apiserver/request/admit.h"
 
 /* Kinds that only ask about the caller need no more than a name. */
 static struct slice text_at(const struct json *o, const char *path)
@@ -157,26 +157,19 @@ static int review(struct api_request *r, struct json *o)
     return access_review(r, o);
 }
 
-void review_begin(struct api_request *r)
+static void review_admitted(struct api_request *r)
 {
     const struct kind *k = r->route.kind;
-    struct json *body = NULL, *o = NULL, *answer = NULL;
+    struct json *o = unstored_object(r), *answer = NULL;
     struct err why;
     struct buf out = {0};
-    char version[API_VERSION_MAX];
-    int code = request_parse_body(r, k, &body);
-    if (code == 0 && schema_decode(r->doc, k->type, body, NULL, &o, &why) != 0)
-        code = decode_failure(&r->failure, k, &why);
-    if (code == 0)
-        code = review(r, o);
+    int code = review(r, o);
     if (code == 0 && request_decides_again(r))
         return;
     if (code != 0) {
         request_fail(r);
         return;
     }
-    json_set_str(r->doc, o, "kind", k->name);
-    json_set_str(r->doc, o, "apiVersion", kinds_api_version(k, version));
     if (schema_decode(r->doc, k->type, o, NULL, &answer, &why) != 0) {
         (void)decode_failure(&r->failure, k, &why); /* answered on the next line */
         request_fail(r);
@@ -186,4 +179,12 @@ void review_begin(struct api_request *r)
     buf_append_char(&out, '\n');
     request_answer(r, 201, "application/json", buf_slice(&out));
     buf_release(&out);
+}
+
+void review_begin(struct api_request *r)
+{
+    if (unstored_parse(r, r->route.kind) != 0)
+        request_fail(r);
+    else
+        unstored_admit(r, review_admitted);
 }

@@ -209,7 +209,8 @@ static const struct rule kubelet_admin[] = {
 /* Bound to nobody: nodes get their rights one by one, by what runs on them. */
 static const struct rule node[] = {
     REVIEWS,
-    EVENTS,
+    {"core", "events", "create patch update", NULL, NULL},
+    {"core", "serviceaccounts", "get", NULL, NULL},
     {"authorization.k8s.io", "localsubjectaccessreviews", "create", NULL, NULL},
     {"core", "services", READ, NULL, NULL},
     {"core", "nodes", "create get list patch update watch", NULL, NULL},

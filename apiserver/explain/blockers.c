@@ -1,6 +1,7 @@
 /* What holds up an object's deletion: finalizers and who takes them away, objects that have to go first, API groups
  * that do not answer, a node that does not. A DELETE that leaves its object there tells in warnings what will not pass
- * by itself; GET /keelson.io/v1/blockers/… tells all of it, at any time. */
+ * by itself; GET /keelson.io/v1/blockers/… tells all of it, at any time. Other objects appear only if the
+ * caller may read them. */
 #include "common/base.h"
 
 #include "apiserver/explain/finalizers.h"
@@ -59,6 +60,11 @@ void blockers_free(struct blockers *b)
 }
 
 static bool is_namespace(const struct blockers *b) { return kinds_stored(b->request->route.kind) == &kind_namespace; }
+
+static bool may_get(const struct blockers *b, const struct kind *k, struct slice name)
+{
+    return authorizer_may_read(&b->request->api->authorizer, &b->request->user, "get", k, SLICE(""), name);
+}
 
 /* --- what has to go first --- */
 
@@ -277,11 +283,14 @@ static void tell_silent_groups(struct blockers *b)
         struct buf text = {0};
         if (all[i]->available)
             continue;
-        buf_printf(&text,
-                   "API group %.*s/%.*s cannot be reached: what the namespace has there is not known until Service "
-                   "%s/%s answers or APIService %s is deleted",
-                   SLICE_ARGS(all[i]->group), SLICE_ARGS(all[i]->version), all[i]->namespace, all[i]->service,
-                   all[i]->name);
+        buf_printf(&text, "API group %.*s/%.*s cannot be reached: what the namespace has there is not known",
+                   SLICE_ARGS(all[i]->group), SLICE_ARGS(all[i]->version));
+        if (!may_get(b, &kind_apiservice, slice_str(all[i]->name))) { /* discovery shows this much to every user */
+            (void)item(b, true, &text);                               /* all is said */
+            continue;
+        }
+        buf_printf(&text, " until Service %s/%s answers or APIService %s is deleted", all[i]->namespace,
+                   all[i]->service, all[i]->name);
         struct json *one = item(b, true, &text);
         json_set_str(b->request->doc, one, "apiService", all[i]->name);
     }
@@ -337,7 +346,7 @@ static struct slice silent_node(const struct blockers *b)
         silent |= slice_is(json_string_at(i.value, "type"), "Ready") &&
                   slice_is(json_string_at(i.value, "status"), "Unknown");
     json_doc_free(d);
-    return silent ? name : (struct slice){NULL, 0};
+    return silent && may_get(b, &kind_node, name) ? name : (struct slice){NULL, 0};
 }
 
 static void tell_all(struct blockers *b)
@@ -381,6 +390,8 @@ static void answer(struct blockers *b)
     json_set(d, list, "object", about);
     if (b->survey.cut)
         json_set_bool(d, list, "incomplete", true);
+    if (b->survey.restricted)
+        json_set_bool(d, list, "restricted", true);
     json_set(d, list, "items", b->items);
     json_print(list, &text);
     buf_append_char(&text, '\n');

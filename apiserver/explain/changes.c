@@ -6,7 +6,9 @@
  *   version ◀──just before it── version …──▶ the first one ──▶ was there a deletion before? ──▶ the version before that
  *      └─ compacted: who wrote last ──▶ answer ◀── enough ─┘                    └─ none ──▶ answer
  *
- * Of Secrets only the names of fields are told. */
+ * Of Secrets only the names of fields are told. The caller sees the past versions that a list at an exact
+ * resourceVersion would return: none without the verb list, and none from before the creation of the namespace that
+ * grants it. */
 #include "common/base.h"
 
 #include "apiserver/fields/field_set.h"
@@ -14,6 +16,7 @@
 #include "apiserver/request/request.h"
 #include "common/clock.h"
 #include "common/mem.h"
+#include "common/saturate.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -24,6 +27,7 @@
 #define FIELDS_MAX 200 /* of one change */
 #define VALUE_BYTES_MAX 256
 #define DELETIONS_WAIT_MS 3000
+#define NO_HISTORY INT64_MAX
 
 /* One version of the object, as it was stored. */
 struct version {
@@ -38,6 +42,8 @@ struct changes {
     bool hidden;             /* its values are secret */
     struct buf key, items, earlier;
     size_t count, count_max;
+    int64_t from;             /* the revision to begin at; 0: now */
+    int64_t floor;            /* the caller may not see older revisions; NO_HISTORY: only the current version */
     int64_t next;             /* where another answer goes on; 0: there is no more */
     struct version newer;     /* whose write is told once the one before it is known */
     struct store_watch watch; /* for deletions */
@@ -180,7 +186,7 @@ static void set_deletion_time(struct json_doc *d, struct json *item, const struc
     char when[TIME_TEXT_MAX];
     if (time_parse(json_string_at(tree, "metadata.deletionTimestamp"), &end_us) != 0)
         return;
-    time_format(end_us - json_int_at(tree, "metadata.deletionGracePeriodSeconds", 0) * 1000000, 0, when);
+    time_format(end_us - saturate_us(json_int_at(tree, "metadata.deletionGracePeriodSeconds", 0)), 0, when);
     json_set_str(d, item, "time", when);
 }
 
@@ -295,9 +301,14 @@ static void answer(struct changes *c)
         buf_printf(&out, "\"continue\":\"%" PRId64 "\"", c->next);
     buf_printf(&out, "},\"object\":{\"apiVersion\":\"%s\",\"kind\":\"%s\",", kinds_api_version(c->kind, version),
                c->kind->name);
-    if (c->kind->namespaced)
-        buf_printf(&out, "\"namespace\":\"%.*s\",", SLICE_ARGS(r->route.namespace));
-    buf_printf(&out, "\"name\":\"%.*s\"},\"items\":[", SLICE_ARGS(r->route.name));
+    if (c->kind->namespaced) {
+        buf_append_str(&out, "\"namespace\":");
+        json_print_string(r->route.namespace, &out);
+        buf_append_char(&out, ',');
+    }
+    buf_append_str(&out, "\"name\":");
+    json_print_string(r->route.name, &out);
+    buf_append_str(&out, "},\"items\":[");
     buf_append_slice(&out, buf_slice(&c->items));
     buf_append_str(&out, "]");
     if (c->earlier.size > 0)
@@ -344,6 +355,14 @@ static void got(struct api_request *r, struct store_call *call, int status, cons
         find_deletion(c, call->header.revision + 1);
         return;
     }
+    if (call->range.kvs[0].mod_revision < c->floor) {
+        if (c->newer.d == NULL && c->count == 0 && c->from == 0) /* the current version, which get returns */
+            read_version(&call->range.kvs[0], &c->newer);
+        if (c->newer.d != NULL)
+            tell_earlier(c, &c->newer);
+        answer(c);
+        return;
+    }
     read_version(&call->range.kvs[0], &old);
     if (c->newer.d != NULL)
         tell_change(c, &c->newer, &old);
@@ -374,7 +393,7 @@ static void on_events(struct store_watch *w, int64_t revision, const struct kv_e
 {
     struct changes *c = container_of(w, struct changes, watch);
     for (size_t i = 0; i < n; i++)
-        if (events[i].is_delete && revision < c->before)
+        if (events[i].is_delete && revision < c->before && revision >= c->floor)
             c->deletion = revision;
 }
 
@@ -441,11 +460,46 @@ static void on_closed(struct store_watch *w, int status, int64_t compact_revisio
 static void find_deletion(struct changes *c, int64_t before)
 {
     c->before = before;
-    start_watch(c);
+    if (c->floor == NO_HISTORY)
+        answer(c);
+    else
+        start_watch(c);
+}
+
+/* --- how far back the caller may look --- */
+
+static void got_namespace(struct api_request *r, struct store_call *call, int status, const struct err *why)
+{
+    struct changes *c = r->changes;
+    if (status != 0) {
+        request_fail_store(r, status, why);
+        return;
+    }
+    c->floor = call->range.kv_count == 0 ? NO_HISTORY : call->range.kvs[0].create_revision;
+    ask(c, c->from);
+}
+
+/* An earlier namespace of the same name may have belonged to another tenant. */
+static void ask_namespace(struct api_request *r)
+{
+    struct buf key = {0};
+    store_key(&kind_namespace, SLICE(""), r->route.namespace, &key);
+    struct kv_range range = {.span = {buf_slice(&key), {NULL, 0}}};
+    store_range(r->api->store, &request_op(r, got_namespace)->call, &range, STORE_TIMEOUT_MS);
+    buf_release(&key);
+}
+
+static bool may_list(struct api_request *r, struct slice namespace)
+{
+    return authorizer_may_read(&r->api->authorizer, &r->user, "list", r->route.kind, namespace, r->route.name);
 }
 
 void changes_begin(struct api_request *r)
 {
+    const bool everywhere = may_list(r, SLICE(""));
+    const bool here = everywhere || (r->route.kind->namespaced && may_list(r, r->route.namespace));
+    if (!everywhere && request_decides_again(r))
+        return;
     struct changes *c = r->changes = NEW(struct changes);
     int64_t limit = CHANGES_MAX, from = 0;
     c->request = r;
@@ -459,5 +513,13 @@ void changes_begin(struct api_request *r)
         return;
     }
     c->count_max = limit <= 0 ? CHANGES_MAX : (size_t)MIN(limit, (int64_t)CHANGES_MAX);
-    ask(c, MAX(from, (int64_t)0));
+    c->from = MAX(from, (int64_t)0);
+    if (!here) {
+        c->floor = NO_HISTORY;
+        strict_note(&r->notes, mem_strdup("past versions are left out: they need the verb list"));
+    }
+    if (here && !everywhere)
+        ask_namespace(r);
+    else
+        ask(c, c->from);
 }

@@ -65,12 +65,18 @@ static void filled(struct cache_wait *w, int status)
 
 /* --- which kinds have any --- */
 
+static bool may_list(const struct survey *s, const struct kind *k)
+{
+    const struct api_request *r = s->request;
+    return authorizer_may_read(&r->api->authorizer, &r->user, "list", k, s->namespace, SLICE(""));
+}
+
 static void counted(struct api_request *r, struct store_call *call, int status, const struct err *why)
 {
     struct survey *s = call->data;
     (void)r, (void)why;
     for (size_t i = 0; status == 0 && i < call->txn.result_count; i++, s->counted++) {
-        if (call->txn.results[i].range.count > 0)
+        if (call->txn.results[i].range.count > 0 && (!s->restricted || may_list(s, s->kinds[s->counted]->kind)))
             s->kinds[s->found++] = s->kinds[s->counted];
         else
             registry_unref(s->kinds[s->counted]);
@@ -136,6 +142,7 @@ void survey_start(struct survey *s)
     s->wait.done = filled;
     s->wait.data = s;
     deferred_init(&s->turn, look);
+    s->restricted = !may_list(s, s->only);
     list_kinds(s);
     count_next(s);
 }

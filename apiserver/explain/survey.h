@@ -15,7 +15,9 @@ struct survey {
     const struct kind *only;     /* as it is stored; NULL: every kind but events, which expire */
     void (*see)(struct survey *s, const struct kind *k, const struct cached *o, struct slice json); /* borrowed */
     void (*done)(struct survey *s);
-    bool cut; /* valid in done: it met a bound, or some cache could not be filled */
+    bool cut;        /* valid in done: it met a bound, or some cache could not be filled */
+    bool restricted; /* the caller may not list every kind, and the others are left out; set whether they have objects
+                        or not */
 
     /* Counted are those before `counted`; of them the first `found` have objects there, and the others are given back.
      */

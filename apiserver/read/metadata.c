@@ -431,6 +431,11 @@ void metadata_begin(struct api_request *r)
         request_fail(r);
         return;
     }
+    if (!authorizer_may_read(&r->api->authorizer, &r->user, "list", NULL, SLICE(""), SLICE(""))) {
+        request_fail_with(r, ERR_FORBIDDEN,
+                          "the stream begins with all objects, so it needs the verb list on all resources");
+        return;
+    }
     struct metadata_stream *s = r->metadata = NEW(struct metadata_stream);
     s->request = r;
     list_init(&s->link);

@@ -48,6 +48,7 @@ static void resource_parts(struct slice rest, struct route *r)
             look.size == 0 || ((slice_is(next, "status") || slice_is(next, "finalize")) && peek.size == 0);
         if (!of_namespace) {
             r->namespace = namespace;
+            r->nested = true;
             rest = look;
             first = slice_cut(&rest, '/');
         }
@@ -55,7 +56,7 @@ static void resource_parts(struct slice rest, struct route *r)
     r->resource = first;
     r->name = slice_cut(&rest, '/');
     r->subresource = rest;
-    if (slice_is(r->resource, "namespaces") && r->name.size > 0)
+    if (!r->nested && slice_is(r->resource, "namespaces") && r->name.size > 0)
         r->namespace = r->name;
     if (old_watch)
         r->verb = "watch";

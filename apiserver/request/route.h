@@ -22,10 +22,11 @@ struct route {
     bool is_resource;
     enum route_about about; /* of who asks about an object it is wanted that he may get it: the rest is as for that */
     struct slice group, version, resource, namespace, name, subresource; /* borrowed from the path */
-    struct slice behind; /* of a proxy: the path behind it with its '/', empty when there is none; borrowed too */
-    const struct kind *kind;                                             /* of a resource that exists; NULL otherwise */
-    const struct subresource *sub;                                       /* NULL: the object itself */
-    const char *verb; /* "get", "list", "watch", …; non-resource: the method in lower case */
+    bool nested;             /* the resource follows "namespaces/NAME/" in the path, which only a namespaced kind may */
+    struct slice behind;     /* of a proxy: the path behind it with its '/', empty when there is none; borrowed too */
+    const struct kind *kind; /* of a resource that exists; NULL otherwise */
+    const struct subresource *sub; /* NULL: the object itself */
+    const char *verb;              /* "get", "list", "watch", …; non-resource: the method in lower case */
 };
 
 /* Never fails: what no route fits has is_resource false. The kind is not looked for yet. */

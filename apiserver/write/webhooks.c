@@ -87,7 +87,8 @@ static int take_answer(struct api_request *r, struct hook *h, const struct kind 
     if (a->patch != NULL && w->hooks->mutating && w->result.draft != NULL && r->failure.code == 0) {
         struct review q;
         review_make(r, &q);
-        int code = webhook_patch(&q, as, name_of(h), a->patch, &w->result.draft, &changed, &r->failure);
+        int code = webhook_patch(&q, w->unstored != NULL ? w->unstored : as, name_of(h), a->patch, &w->result.draft,
+                                 &changed, &r->failure);
         if (code != 0)
             return code;
     }
@@ -287,7 +288,7 @@ enum stage_end webhooks_run(struct api_request *r, bool mutating)
         call_all(r);
     if (w->hooks->pending > 0)
         return STAGE_WAITS;
-    bool changed = mutating && w->hooks->changes > 0;
+    bool changed = mutating && w->hooks->changes > 0 && w->kind != WRITE_UNSTORED;
     w->hooks = NULL;
     if (r->failure.code == 0 && (!changed || change_again(r) == 0))
         return STAGE_DONE;

@@ -284,10 +284,10 @@ static int check_writer(struct api_request *r, const struct json *old)
 {
     const struct json *now = r->write->result.object;
     int code = node_restriction_check(r, r->write->kind == WRITE_DELETE ? NULL : now, old);
+    code = code == 0 ? signers_check(r, now, old) : code;
     if (code != 0 || r->write->result.action != VERB_PUT)
         return code;
     code = escalation_check(r, now, old);
-    code = code == 0 ? signers_check(r, now, old) : code;
     return code == 0 ? owners_check(r, now, old) : code;
 }
 
@@ -484,7 +484,7 @@ static stage_fn *const connection_stages[] = {ask_changers, judge_connection, as
 static void run_stages(struct api_request *r)
 {
     struct write *w = r->write;
-    stage_fn *const *row = w->kind == WRITE_CONNECT ? connection_stages : stages;
+    stage_fn *const *row = w->connect != NULL ? connection_stages : stages;
     while (row[w->stage](r) == STAGE_DONE)
         w->stage++;
 }

@@ -15,7 +15,8 @@ enum write_kind {
     WRITE_BIND,
     WRITE_SCALE,
     WRITE_SCALE_PATCH,
-    WRITE_CONNECT
+    WRITE_CONNECT,
+    WRITE_UNSTORED /* creates a TokenRequest or a review */
 };
 
 /* What the object claims beyond its name (kind.h), and what else it claimed before. */
@@ -83,8 +84,9 @@ struct write {
     uint8_t looks[CONDITIONS_MAX]; /* what a condition's question has as its answer in the transaction's results, from 1
                                       on; 0: it asked nothing */
     const struct json *body;
-    void (*connect)(struct api_request *r); /* WRITE_CONNECT: what follows when it is admitted */
+    void (*connect)(struct api_request *r); /* WRITE_CONNECT, WRITE_UNSTORED: what follows when it is admitted */
     const char *options_kind;               /* and what its body is: "v1 PodExecOptions" */
+    const struct kind *unstored;            /* WRITE_UNSTORED: the kind of result.draft */
     enum patch_type patch;
     struct delete_options options;
     struct buf manager; /* of managedFields: the query's fieldManager, or the first word of User-Agent */
@@ -140,7 +142,7 @@ void write_fail_namespace(struct api_request *r, bool terminating);
 void write_repeat(struct api_request *r);
 void write_reserve_again(struct api_request *r);
 void write_decide_again(struct api_request *r);
-/* The stages of a connection. */
+/* The stages of a connection, or of an object that is not stored. */
 void write_connect(struct api_request *r);
 /* Is there another try after a lost race? Else the request has failed. */
 bool write_tries_again(struct api_request *r);

@@ -99,6 +99,11 @@ static void show_objects(struct api_request *r, struct review *q)
         q->operation = "CONNECT";
         q->object = w->body;
         q->body = w->options_kind;
+    } else if (w->kind == WRITE_UNSTORED) {
+        q->operation = "CREATE";
+        q->object = now;
+        q->body = w->unstored == &kind_tokenrequest ? "authentication.k8s.io/v1 TokenRequest" : NULL;
+        q->options = options_of(r, "CreateOptions");
     } else if (w->kind == WRITE_BIND || w->evicting) {
         q->operation = "CREATE";
         q->object = w->body;
@@ -148,6 +153,8 @@ int policies_check(struct api_request *r)
     struct review q;
     if (watch_cache_count(r->api->caches[kinds_index(&kind_validatingadmissionpolicybinding)]) == 0 ||
         !admission_plugin_runs(r->api->plugins, "ValidatingAdmissionPolicy"))
+        return 0;
+    if (r->write->unstored == r->route.kind) /* Kubernetes exempts reviews from policies, but not from webhooks */
         return 0;
     review_make(r, &q);
     const struct remarks remarks = audit_remarks(r);

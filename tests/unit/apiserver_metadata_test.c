@@ -185,10 +185,10 @@ static void who_may_watch_everything_may_watch_it(void **state)
         int status;
     } rows[] = {
         {"ann", STREAM, 403}, /* may watch widgets, and one object of every kind */
-        {"ann", STREAM "&fieldSelector=metadata.name%3Da", 400},
+        {"ann", STREAM "&fieldSelector=metadata.name%3Da", 403},
         {"bob", STREAM, 200},
         {"system:kube-controller-manager", STREAM, 200},
-        {"bob", "GET /keelson.io/v1/metadata", 403}, /* would be a list */
+        {"ann", "GET /keelson.io/v1/metadata", 403}, /* would be a list */
         {"admin", "GET /keelson.io/v1/metadata", 400},
         {"admin", "POST /keelson.io/v1/metadata", 405},
         {"admin", "DELETE /keelson.io/v1/metadata", 405},
@@ -204,7 +204,8 @@ static void who_may_watch_everything_may_watch_it(void **state)
            "{'apiGroups':['*'],'resources':['*'],'resourceNames':['a'],'verbs':['watch','list']}]}",
            201, "");
     expect(f, "POST /apis/rbac.authorization.k8s.io/v1/clusterroles",
-           "{'metadata':{'name':'all'},'rules':[{'apiGroups':['*'],'resources':['*'],'verbs':['watch']}]}", 201, "");
+           "{'metadata':{'name':'all'},'rules':[{'apiGroups':['*'],'resources':['*'],'verbs':['list','watch']}]}", 201,
+           "");
     expect(f, "POST /apis/rbac.authorization.k8s.io/v1/clusterrolebindings",
            "{'metadata':{'name':'some'},'roleRef':{'apiGroup':'rbac.authorization.k8s.io','kind':'ClusterRole','name':'"
            "some'},"
