@@ -8,53 +8,9 @@
 // ask), from $MANIFESTS (a folder), and from the objects of requests/smallest.txt, broken in one place after the other.
 //
 // A difference is a line: its class, the request, ` | ` and what. accepted.txt has patterns of such lines, each with its reason below it.
-const fs = require('fs'), http = require('http'), https = require('https'), path = require('path'), { isDeepStrictEqual } = require('util');
+const fs = require('fs'), path = require('path'), { isDeepStrictEqual } = require('util');
+const { servers, request, send, sendUntil, read, unaccepted } = require('./client');
 const only = process.argv[2] && new RegExp(process.argv[2]), { ROWS, MANIFESTS } = process.env;
-const servers = [process.env.REAL, process.env.OURS].map((url) => {
-    const client = url.startsWith('https') ? https : http;
-    return { url, client, agent: new client.Agent({ keepAlive: true, maxSockets: 16 }) };
-});
-
-const as = (kind) => `application/json;as=${kind};v=v1;g=meta.k8s.io`;
-const verbs = { // beside the methods of HTTP: method, type of the body, accepted types
-    MERGE: ['PATCH', 'application/merge-patch+json'],
-    JSON: ['PATCH', 'application/json-patch+json'],
-    STRATEGIC: ['PATCH', 'application/strategic-merge-patch+json'],
-    APPLY: ['PATCH', 'application/apply-patch+yaml'],
-    YAML: ['POST', 'application/yaml'],
-    KEEP: ['POST', 'application/yaml'], // and it is not deleted afterwards
-    TABLE: ['GET', , as('Table')],
-    METADATA: ['GET', , as('PartialObjectMetadata')],
-    METADATA_LIST: ['GET', , as('PartialObjectMetadataList')],
-    AGGREGATED: ['GET', , 'application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList'],
-    IN_YAML: ['GET', , 'application/yaml'],
-    IN_ZORK: ['GET', , 'application/zork'],
-};
-
-function request(line) {
-    const [, wanted, user = 'admin', verb, where, body = ''] = line.match(/^(?:UNTIL (\d+) )?(?:([a-z]+) )?([A-Z_]+) (\S+) ?([^]*)$/);
-    return { wanted: Number(wanted), user, verb, path: where, body: verb === 'YAML' || verb === 'KEEP' ? body : body.replace(/'/g, '"').replace(/`/g, "'") };
-}
-
-function send(server, { user = 'admin', verb, path, body = '' }) {
-    const [method, type = 'application/json', accept = 'application/json'] = verbs[verb] || [verb];
-    const headers = { Authorization: `Bearer ${user}`, Accept: accept, 'User-Agent': 'differential' };
-    if (body) Object.assign(headers, { 'Content-Type': type, 'Content-Length': Buffer.byteLength(body) });
-    return new Promise((resolve, reject) => {
-        const sent = server.client.request(server.url + path, { method, headers, agent: server.agent }, (answer) => {
-            const parts = [];
-            answer.on('data', (part) => parts.push(part));
-            answer.on('end', () => {
-                const text = Buffer.concat(parts).toString();
-                let object = {};
-                try { object = JSON.parse(text); } catch { /* a watch, or no JSON */ }
-                resolve({ status: answer.statusCode, type: answer.headers['content-type'], warnings: answer.headers.warning, text, object });
-            });
-        });
-        sent.on('error', (e) => reject(new Error(`${server.url}${path}: ${e.message}`)));
-        sent.end(body);
-    });
-}
 
 // What must differ: times, uids, versions, and what was drawn or allocated.
 const drawn = new Set(['uid', 'resourceVersion', 'continue', 'managedFields', 'clusterIP', 'clusterIPs', 'nodePort', 'healthCheckNodePort']);
@@ -95,15 +51,7 @@ async function run(lines) { // a case: [line, what it is called]…
     const made = [], last = servers.map(() => ({}));
     for (const [line, name = line] of lines) {
         const r = request(line), fill = (i, text) => text.replace(/<(resourceVersion|uid|continue)>/g, (_, what) => last[i][what]);
-        const answers = await Promise.all(servers.map(async (s, i) => {
-            const one = { ...r, path: fill(i, r.path), body: fill(i, r.body) }, end = Date.now() + 20000;
-            let answer = await send(s, one);
-            while (r.wanted && answer.status !== r.wanted && Date.now() < end) {
-                await new Promise((resolve) => { setTimeout(resolve, 50); });
-                answer = await send(s, one);
-            }
-            return answer;
-        }));
+        const answers = await Promise.all(servers.map((s, i) => sendUntil(s, { ...r, path: fill(i, r.path), body: fill(i, r.body) }, r.wanted)));
         for (const what of compare(...answers)) found.push(what.replace(' ', ` ${name} | `));
         answers.forEach(({ object }, i) => { last[i] = object.metadata || {}; });
         if (['POST', 'YAML'].includes(r.verb) && !r.path.includes('dryRun')) made.unshift([r.path.split('?')[0], answers]);
@@ -182,7 +130,6 @@ async function established(server) { // all definitions are served, or never wil
 // --- all cases, some at a time where they store nothing ---
 
 async function main() {
-    const read = (file) => fs.readFileSync(path.join(__dirname, file), 'utf8').split(/\n\s*\n/).map((block) => block.split('\n').filter((l) => l && !l.startsWith('#')));
     const run1 = async (cases, atOnce = 1) => {
         const source = cases[Symbol.asyncIterator] ? cases[Symbol.asyncIterator]() : cases[Symbol.iterator]();
         await Promise.all(Array.from({ length: atOnce }, async () => {
@@ -202,11 +149,9 @@ async function main() {
     await run1(fs.readFileSync(ROWS, 'utf8').trim().split('\n').map((line) => [[line, `RULE ${line}`]]), 8);
     await run1(breakAll(read('requests/smallest.txt').flat()), 12);
 
-    const accepted = fs.readFileSync(path.join(__dirname, 'accepted.txt'), 'utf8').split('\n').filter((l) => l && !/^[# ]/.test(l)).map((l) => ({ text: l, pattern: new RegExp(l), uses: 0 }));
-    const open = found.filter((line) => !accepted.filter((a) => a.pattern.test(line) && ++a.uses).length);
-    const idle = only || MANIFESTS ? [] : accepted.filter((a) => a.uses === 0);
+    const { open, unused } = unaccepted('accepted.txt', found), idle = only || MANIFESTS ? [] : unused;
     console.log(open.join('\n'));
-    for (const a of idle) console.log(`UNUSED ${a.text}: nothing differs so; take it out of accepted.txt`);
+    for (const text of idle) console.log(`UNUSED ${text}: nothing differs so; take it out of accepted.txt`);
     console.log(`${sent} requests in ${Math.round((Date.now() - began) / 1000)} s, ${found.length - open.length} accepted differences, ${open.length} others, ${idle.length} unused rows`);
     process.exit(open.length + idle.length === 0 ? 0 : 1);
 }
