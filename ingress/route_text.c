@@ -3,7 +3,8 @@
 #include "ingress/route_text.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
-#define PAIRS_MAX 16 /* as in the Gateway API; each adds a word to a line, and HAProxy allows 64 */
+#define NAME_BYTES_MAX 256 /* as in the Gateway API */
+#define PAIRS_MAX 16       /* as in the Gateway API; each adds a word to a line, and HAProxy allows 64 */
 
 bool route_quote(struct slice text, bool in_format, struct buf *out)
 {
@@ -29,7 +30,7 @@ static bool is_name(struct slice s)
     for (size_t i = 0; i < s.size; i++)
         if (strchr(NAME_CHARACTERS, s.data[i]) == NULL || s.data[i] == '\0')
             return false;
-    return s.size > 0;
+    return s.size > 0 && s.size <= NAME_BYTES_MAX;
 }
 
 static int cannot(struct err *reterr, const char *path, struct slice value)
