@@ -67,7 +67,7 @@ static const char *const fact_paths[FACT_COUNT] = {
     [FACT_CLAIM] = "spec.claimRef",
 };
 
-/* What stands between the quotes. No name, label or address has a character that JSON escapes: what has one is none. */
+/* What stands between the quotes. No label, address or name but those of name_of has a character that JSON escapes: what has one is none. */
 static struct slice plain(struct slice value)
 {
     if (value.size < 2 || value.data[0] != '"' || memchr(value.data, '\\', value.size) != NULL)
@@ -125,23 +125,53 @@ static void read_labels(struct object *o, struct slice labels, size_t n)
     o->labels_hash = labels.size == 0 ? 0 : hash_bytes(labels);
 }
 
-static bool read_owner(struct slice text, struct object_owner *ret)
+static bool has_escapes(struct slice json) { return json.size > 0 && memchr(json.data, '\\', json.size) != NULL; }
+
+/* The name of a Role or a CertificateSigningRequest may have any character but '/' and '%'. Writes the decoded name to
+ * `to`, which has room for `value`. A NUL becomes "%00", because keys are C strings. Returns the size. */
+static size_t decode_name(struct slice value, char *to)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *text = NULL;
+    size_t size = 0;
+    (void)json_parse(d, value, &text, NULL); /* the object was checked */
+    const struct slice name = json_string(text);
+    for (size_t i = 0; i < name.size; i++) {
+        const struct slice one = name.data[i] == '\0' ? SLICE("%00") : slice_of(name.data + i, 1);
+        memcpy(to + size, one.data, one.size);
+        size += one.size;
+    }
+    json_doc_free(d);
+    return size;
+}
+
+/* `room`: where a name with escapes is decoded to; NULL: the name is not needed. */
+static struct slice name_of(struct slice value, char **room)
+{
+    if (room == NULL || !has_escapes(value))
+        return plain(value);
+    const struct slice name = slice_of(*room, decode_name(value, *room));
+    *room += name.size;
+    return name;
+}
+
+static bool read_owner(struct slice text, char **room, struct object_owner *ret)
 {
     static const char *const paths[] = {"apiVersion", "kind", "name", "uid", "controller", "blockOwnerDeletion"};
     struct slice v[ARRAY_LEN(paths)];
     if (json_pick(text, paths, ARRAY_LEN(paths), v, NULL) != 0)
         return false;
-    *ret = (struct object_owner){plain(v[0]),           plain(v[1]), plain(v[2]), plain(v[3]), slice_is(v[4], "true"),
+    *ret = (struct object_owner){plain(v[0]), plain(v[1]), name_of(v[2], room), plain(v[3]), slice_is(v[4], "true"),
                                  slice_is(v[5], "true")};
     return true;
 }
 
-static void read_owners(struct object *o, struct slice owners, size_t n)
+static void read_owners(struct object *o, struct slice owners, size_t n, char **room)
 {
     struct slice one;
     size_t at = 0;
     while (o->owner_count < n && json_pick_element(owners, &at, &one))
-        o->owner_count = (uint16_t)(o->owner_count + read_owner(one, &o->owners[o->owner_count]));
+        o->owner_count = (uint16_t)(o->owner_count + read_owner(one, room, &o->owners[o->owner_count]));
 }
 
 static struct slice controller_among(struct slice owners)
@@ -150,7 +180,7 @@ static struct slice controller_among(struct slice owners)
     struct slice one;
     size_t at = 0;
     while (json_pick_element(owners, &at, &one))
-        if (read_owner(one, &owner) && owner.controller)
+        if (read_owner(one, NULL, &owner) && owner.controller)
             return owner.uid;
     return (struct slice){0};
 }
@@ -310,25 +340,26 @@ static struct object *from_facts(struct bytes *json, const struct slice f[FACT_C
 {
     size_t labels = members(f[FACT_LABELS]), owners = elements(f[FACT_OWNERS]), taints = elements(f[FACT_TAINTS]);
     size_t claims = count_claims(f);
-    struct slice namespace = plain(f[FACT_NAMESPACE]), name = plain(f[FACT_NAME]), uid = plain(f[FACT_UID]);
+    struct slice namespace = plain(f[FACT_NAMESPACE]), uid = plain(f[FACT_UID]);
     struct slice version = plain(f[FACT_VERSION]), controller = controller_among(f[FACT_OWNERS]);
     size_t lists = owners * sizeof(struct object_owner) + labels * sizeof(struct object_label) +
                    taints * sizeof(struct object_taint) + claims * sizeof(struct object_claim);
-    size_t strings = namespace.size + name.size + uid.size + version.size + controller.size + 5; /* each with its end */
-    struct object *o = mem_zalloc(sizeof *o + lists + strings);
+    size_t strings = namespace.size + f[FACT_NAME].size + uid.size + version.size + controller.size + 5; /* each with its end */
+    size_t decoded = (has_escapes(f[FACT_NAME]) ? f[FACT_NAME].size : 0) + (has_escapes(f[FACT_OWNERS]) ? f[FACT_OWNERS].size : 0);
+    struct object *o = mem_zalloc(sizeof *o + lists + strings + decoded);
     o->references = 1;
     o->json = json;
     o->owners = (struct object_owner *)(o + 1);
     o->labels = (struct object_label *)(o->owners + owners);
     o->taints = (struct object_taint *)(o->labels + labels);
     o->claims = (struct object_claim *)(o->taints + taints);
-    char *end = (char *)(o->claims + claims);
-    set_key(o, &end, namespace, name);
+    char *end = (char *)(o->claims + claims), *room = end + strings;
+    set_key(o, &end, namespace, name_of(f[FACT_NAME], &room));
     o->uid = keep(&end, uid);
     o->resource_version = keep(&end, version);
     o->controller_uid = controller.size == 0 ? NULL : keep(&end, controller);
     read_labels(o, f[FACT_LABELS], labels);
-    read_owners(o, f[FACT_OWNERS], owners);
+    read_owners(o, f[FACT_OWNERS], owners, &room);
     read_taints(o, f[FACT_TAINTS], taints);
     read_claims(o, f, claims);
     read_status(o, f);
@@ -353,7 +384,8 @@ int object_new(struct slice text, struct object **ret, struct err *reterr)
     if (rv != 0)
         return rv;
     struct bytes *json = bytes_new(text);
-    if (json_pick(bytes_slice(json), fact_paths, FACT_COUNT, facts, NULL) != 0 || plain(facts[FACT_NAME]).size == 0) {
+    if (json_pick(bytes_slice(json), fact_paths, FACT_COUNT, facts, NULL) != 0 || facts[FACT_NAME].size <= 2 ||
+        facts[FACT_NAME].data[0] != '"') {
         bytes_unref(json);
         return err_set(reterr, ERR_BAD_REQUEST, "an object without metadata.name");
     }

@@ -67,7 +67,6 @@ static void what_is_no_object_is_refused(void **state)
         "{\"metadata\":{}}",
         "{\"metadata\":{\"name\":\"\"}}",
         "{\"metadata\":{\"name\":1}}",
-        "{\"metadata\":{\"name\":\"a\\u0062\"}}",
         "{\"metadata\":{\"name\":\"a\"}} {}",
         "{\"metadata\":{\"name\":\"a\"},}",
         "{\"metadata\":{\"name\":\"a\"},\"spec\":nonsense}",
