@@ -11,11 +11,19 @@
 #define ID_HEX 64
 
 /* Relative to the directory of logs. */
+char *log_pod_directory(const char *namespace, const char *pod, const char *uid)
+{
+    const size_t others = strlen(namespace) + strlen(uid) + strlen("__");
+    return mem_printf("%s_%.*s_%s", namespace, (int)(NAME_MAX - MIN(others, (size_t)NAME_MAX)), pod, uid);
+}
+
 static char *log_path(const struct log_link *l)
 {
-    if (l->container == NULL)
-        return mem_printf("/pods/%s_%s_%s/", l->namespace, l->pod, l->uid);
-    return mem_printf("/pods/%s_%s_%s/%s/%u.log", l->namespace, l->pod, l->uid, l->container, l->attempt);
+    char *pod = log_pod_directory(l->namespace, l->pod, l->uid);
+    char *path = l->container == NULL ? mem_printf("/pods/%s/", pod)
+                                      : mem_printf("/pods/%s/%s/%u.log", pod, l->container, l->attempt);
+    mem_free(pod);
+    return path;
 }
 
 /* Shippers parse the name and expect 64 hexadecimal digits, which the ids of the agent's own runtime are not. */

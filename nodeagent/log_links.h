@@ -17,6 +17,8 @@ struct log_link {
     unsigned attempt;
 };
 
+/* "NAMESPACE_POD_UID"; the caller frees it. The pod's name is cut where the whole would be too long for a file name. */
+char *log_pod_directory(const char *namespace, const char *pod, const char *uid);
 /* Also creates the log if it is missing: some shippers never return to a link that pointed nowhere. */
 int log_links_add(const struct log_link *l, const char *container_id, struct err *reterr);
 void log_links_remove(const struct log_link *l);

@@ -87,8 +87,10 @@ char *runtime_work_attempt_folder(struct runtime_work *w, unsigned attempt)
 char *runtime_log_folder(const char *root, const char *namespace, const char *name, const char *uid,
                          const char *container)
 {
-    return mem_printf("%s/logs/pods/%s_%s_%s%s%s", root, namespace, name, uid, *container == '\0' ? "" : "/",
-                      container);
+    char *pod = log_pod_directory(namespace, name, uid);
+    char *path = mem_printf("%s/logs/pods/%s%s%s", root, pod, *container == '\0' ? "" : "/", container);
+    mem_free(pod);
+    return path;
 }
 
 char *runtime_seccomp_path(const char *root, const struct pod_container *c)
