@@ -229,7 +229,8 @@ static void on_open(struct net_conn *c)
     struct http_dial *d = c->data;
     struct buf head = {0};
     struct slice host = d->host.size > 0 ? d->host : slice_str(d->address);
-    if (!http_request_is_sendable(d->target, d->headers, d->header_count)) {
+    if (!http_request_is_sendable(d->target, d->headers, d->header_count) || !http_request_is_sendable(host, NULL, 0) ||
+        !http_request_is_sendable(slice_str(d->method), NULL, 0)) {
         finish(d, ERR_BAD_REQUEST, "invalid space or control character in the URL or a header");
         return;
     }

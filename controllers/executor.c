@@ -4,6 +4,7 @@
 #include "common/fair_share.h"
 #include "common/json_scan.h"
 #include "common/kube/names.h"
+#include "common/kube/path.h"
 #include "common/kube/share.h"
 #include "common/kube/workqueue.h"
 #include "common/list.h"
@@ -258,11 +259,13 @@ static void sent_again(struct timer *t)
 /* Its first try made it: what the caches have to show. */
 static void read_created(struct action_call *c)
 {
-    char *path = mem_printf("%s/%s", action_of(c)->path, c->name);
+    struct buf path = {0};
+    buf_append_str(&path, action_of(c)->path);
+    kube_path_append(&path, "/%s", c->name);
     c->sent = CREATES_MAX;
     c->call = (struct kube_call){.done = action_done, .data = c, .accept = KUBE_METADATA};
-    kube_get(c->execution->executor->client, &c->call, path);
-    mem_free(path);
+    kube_get(c->execution->executor->client, &c->call, path.data);
+    buf_release(&path);
 }
 
 static bool says_nothing(int status)

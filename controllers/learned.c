@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "common/json.h"
+#include "common/kube/path.h"
 #include "common/mem.h"
 #include "controllers/learned.h"
 
@@ -51,13 +52,21 @@ static struct learned *find(const struct learned_rows *rows, const char *name)
     return found;
 }
 
+static const char *api_path(struct arena *arena, struct slice group, struct slice version)
+{
+    char *path = kube_path("/apis/%.*s/%.*s", SLICE_ARGS(group), SLICE_ARGS(version));
+    const char *copy = arena_strdup(arena, slice_str(path));
+    mem_free(path);
+    return copy;
+}
+
 static struct learned *learned_new(struct slice group, struct slice version, const struct json *resource)
 {
     struct learned *l = NEW(struct learned);
     struct slice plural = json_string_at(resource, "resource");
     l->resource = (struct resource){
         .name = arena_printf(&l->names, "%.*s.%.*s", SLICE_ARGS(plural), SLICE_ARGS(group)),
-        .api = arena_printf(&l->names, "/apis/%.*s/%.*s", SLICE_ARGS(group), SLICE_ARGS(version)),
+        .api = api_path(&l->names, group, version),
         .plural = arena_strdup(&l->names, plural),
         .api_version = arena_printf(&l->names, "%.*s/%.*s", SLICE_ARGS(group), SLICE_ARGS(version)),
         .kind = arena_strdup(&l->names, json_string_at(resource, "responseKind.kind")),

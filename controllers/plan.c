@@ -297,8 +297,8 @@ void plan_event(struct plan *p, const struct json *object, const char *component
     };
     struct plan_action *a = append(p);
     *a = (struct plan_action){.kind = PLAN_EVENT, .body = event_new(p->doc, object, &facts)};
-    a->path = arena_printf(&p->arena, "/api/v1/namespaces/%.*s/events",
-                           SLICE_ARGS(json_string_at(a->body, "metadata.namespace")));
+    a->path = resource_path(&p->arena, resource_find("events"), json_string_at(a->body, "metadata.namespace"),
+                            (struct slice){0}, NULL);
 }
 
 /* Its name is made of what it says, so that the server refuses the second one. */

@@ -1,7 +1,7 @@
 #include "common/base.h"
 
 #include "common/buf.h"
-#include "common/http.h"
+#include "common/kube/path.h"
 #include "controllers/autoscaler.h"
 #include "controllers/digest.h"
 #include "controllers/resource.h"
@@ -179,35 +179,18 @@ const struct resource *resources_of_kind(const struct resources *r, struct slice
     return row;
 }
 
-/* Names come from users' annotations and references. The server decodes a path before it splits it, and refuses a NUL,
- * so these two are encoded twice. No object has a '%' in its name, so the server responds with 404. */
-static void append_segment(struct buf *path, struct slice name)
-{
-    buf_append_char(path, '/');
-    for (size_t i = 0; i < name.size; i++) {
-        if (name.data[i] == '/' || name.data[i] == '\0')
-            buf_printf(path, "%%25%02X", (unsigned)name.data[i]);
-        else if (name.data[i] == ':')
-            buf_append_char(path, ':');
-        else
-            http_percent_encode(slice_of(name.data + i, 1), path);
-    }
-}
-
 char *resource_path(struct arena *arena, const struct resource *r, struct slice namespace, struct slice name,
                     const char *subresource)
 {
     struct buf path = {0};
     buf_append_str(&path, r->api);
-    if (namespace.size > 0) {
-        buf_append_str(&path, "/namespaces");
-        append_segment(&path, namespace);
-    }
-    buf_printf(&path, "/%s", r->plural);
+    if (namespace.size > 0)
+        kube_path_append(&path, "/namespaces/%.*s", SLICE_ARGS(namespace));
+    kube_path_append(&path, "/%s", r->plural);
     if (name.size > 0)
-        append_segment(&path, name);
+        kube_path_append(&path, "/%.*s", SLICE_ARGS(name));
     if (subresource != NULL)
-        buf_printf(&path, "/%s", subresource);
+        kube_path_append(&path, "/%s", subresource);
     char *text = arena_strdup(arena, buf_slice(&path));
     buf_release(&path);
     return text;

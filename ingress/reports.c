@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/kube/event.h"
 #include "common/kube/object.h"
+#include "common/kube/path.h"
 #include "common/mem.h"
 #include "ingress/reports.h"
 
@@ -20,7 +21,7 @@ static void tell_event(const struct findings *f, struct json_doc *d, const struc
     const struct json *event = event_new(d, p->object, &facts);
     struct buf body = {0};
     json_print(event, &body);
-    char *path = mem_printf("/api/v1/namespaces/%.*s/events", SLICE_ARGS(json_string_at(event, "metadata.namespace")));
+    char *path = kube_path("/api/v1/namespaces/%.*s/events", SLICE_ARGS(json_string_at(event, "metadata.namespace")));
     char *id = mem_printf("event %.*s %s", SLICE_ARGS(json_string_at(p->object, "metadata.uid")), p->message);
     teller_add(f->teller, &(struct note){.id = id, .path = path, .body = buf_slice(&body), .is_event = true});
     mem_free(id);
@@ -33,9 +34,9 @@ static void tell_addresses(const struct findings *f, const struct json *ingress,
     const struct json *has = json_at(ingress, "status.loadBalancer.ingress");
     if (json_size(has) == json_size(wanted) && (json_size(has) == 0 || json_equal(has, wanted)))
         return;
-    char *path = mem_printf("/apis/networking.k8s.io/v1/namespaces/%.*s/ingresses/%.*s/status",
-                            SLICE_ARGS(json_string_at(ingress, "metadata.namespace")),
-                            SLICE_ARGS(json_string_at(ingress, "metadata.name")));
+    char *path = kube_path("/apis/networking.k8s.io/v1/namespaces/%.*s/ingresses/%.*s/status",
+                           SLICE_ARGS(json_string_at(ingress, "metadata.namespace")),
+                           SLICE_ARGS(json_string_at(ingress, "metadata.name")));
     char *body = mem_printf("{\"status\":{\"loadBalancer\":{\"ingress\":%s}}}", f->addresses);
     char *id = mem_printf("%.*s %s", SLICE_ARGS(json_string_at(ingress, "metadata.uid")), body);
     teller_add(f->teller, &(struct note){.id = id, .path = path, .body = slice_str(body), .patch = true});
@@ -91,9 +92,10 @@ static void tell_status(const struct findings *f, struct json_doc *d, const stru
     buf_printf(&id, "%.*s ", SLICE_ARGS(json_string_at(s->object, "metadata.uid")));
     json_print(s->status, &id); /* yet without times */
     if (gateway_status_differs(d, s->status, json_get(s->object, "status"), now)) {
-        char *path = mem_printf(GATEWAYS "%s%.*s%s%s/%.*s/status", namespace.size > 0 ? "namespaces/" : "",
-                                SLICE_ARGS(namespace), namespace.size > 0 ? "/" : "", s->resource,
-                                SLICE_ARGS(json_string_at(s->object, "metadata.name")));
+        const struct slice name = json_string_at(s->object, "metadata.name");
+        char *path = namespace.size > 0 ? kube_path(GATEWAYS "namespaces/%.*s/%s/%.*s/status", SLICE_ARGS(namespace),
+                                                    s->resource, SLICE_ARGS(name))
+                                        : kube_path(GATEWAYS "%s/%.*s/status", s->resource, SLICE_ARGS(name));
         buf_append_str(&body, "{\"status\":");
         json_print(s->status, &body);
         buf_append_char(&body, '}');

@@ -7,6 +7,7 @@
 #include "common/clock.h"
 #include "common/kube/event.h"
 #include "common/kube/informer.h"
+#include "common/kube/path.h"
 #include "common/kube/share.h"
 #include "common/map.h"
 #include "common/mem.h"
@@ -197,7 +198,7 @@ static void post_event(struct guard *g, const struct object *policy, const char 
     struct buf body = {0};
     char *message = mem_printf("The policy cannot be read, so it isolates its pods and allows nothing: %s", why);
     char *name = mem_printf("%s.invalid.%s", policy->uid, policy->resource_version);
-    char *path = mem_printf("/api/v1/namespaces/%.*s/events", SLICE_ARGS(policy->namespace));
+    char *path = kube_path("/api/v1/namespaces/%.*s/events", SLICE_ARGS(policy->namespace));
     json_set_str(d, about, "apiVersion", "networking.k8s.io/v1");
     json_set_str(d, about, "kind", "NetworkPolicy");
     struct json *event = event_new(d, about,

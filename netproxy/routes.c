@@ -6,6 +6,7 @@
 #include "common/json_scan.h"
 #include "common/kube/digest.h"
 #include "common/kube/informer.h"
+#include "common/kube/path.h"
 #include "common/map.h"
 #include "common/mem.h"
 #include "netproxy/model.h"
@@ -326,7 +327,7 @@ static void publish(struct routes *r)
     if (!r->publishes && (!slice_is(annotation(node, MODE_ANNOTATION), mode) ||
                           !slice_is(annotation(node, WIREGUARD_ANNOTATION), key))) {
         struct buf body = {0};
-        char *path = mem_printf("/api/v1/nodes/%s", r->node_name);
+        char *path = kube_path("/api/v1/nodes/%s", r->node_name);
         buf_append_str(&body, "{\"metadata\":{\"annotations\":{");
         put_annotation(MODE_ANNOTATION, mode, &body);
         buf_append_char(&body, ',');

@@ -9,6 +9,7 @@
 
 #include <stdlib.h>
 
+#include "common/kube/path.h"
 #include "common/mem.h"
 
 #define CSI_NODES "/apis/storage.k8s.io/v1/csinodes"
@@ -187,7 +188,7 @@ static void step(struct csi_node *n)
     struct json_doc *d = json_doc_new();
     struct buf body = {0};
     struct json *node_patch = json_new_object(d);
-    char *node = mem_printf("/api/v1/nodes/%s", n->name), *own = mem_printf(CSI_NODES "/%s", n->name);
+    char *node = kube_path("/api/v1/nodes/%s", n->name), *own = kube_path(CSI_NODES "/%s", n->name);
     n->call = (struct kube_call){.done = on_done, .data = n};
     if (n->state == LABEL)
         json_set(d, node_patch, "metadata", csi_node_metadata(d, n->drivers));

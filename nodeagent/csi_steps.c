@@ -2,6 +2,7 @@
 #include "nodeagent/csi_parts.h"
 
 #include "common/http.h"
+#include "common/kube/path.h"
 #include "common/kube/quantity.h"
 #include "common/mem.h"
 #include "nodeagent/host.h"
@@ -48,14 +49,12 @@ static const struct json *secret_ref(const struct csi_task *t, enum csi_object w
 static void ask_for_secret(struct csi_task *t, enum csi_object which)
 {
     const struct json *ref = secret_ref(t, which);
-    struct slice namespace = json_string_at(ref, "namespace");
-    struct buf path = {0};
-    buf_append_str(&path, "/api/v1/namespaces/");
-    http_percent_encode(t->v.ephemeral ? slice_str(t->call->pod->namespace) : namespace, &path);
-    buf_append_str(&path, "/secrets/");
-    http_percent_encode(json_string_at(ref, "name"), &path);
-    object_ask(t, which, path.data);
-    buf_release(&path);
+    const struct slice namespace =
+        t->v.ephemeral ? slice_str(t->call->pod->namespace) : json_string_at(ref, "namespace");
+    char *path = kube_path("/api/v1/namespaces/%.*s/secrets/%.*s", SLICE_ARGS(namespace),
+                           SLICE_ARGS(json_string_at(ref, "name")));
+    object_ask(t, which, path);
+    mem_free(path);
 }
 
 static void ask_for_stage_secret(struct csi_task *t) { ask_for_secret(t, CSI_OBJECT_STAGE_SECRET); }
@@ -286,10 +285,10 @@ static void tell_size(struct csi_task *t)
     json_print(body, &text);
     t->waits_for = CSI_FOR_API;
     t->kube = (struct kube_call){.done = on_size_told, .data = t};
-    kube_patch(t->csi->client, &t->kube,
-               arena_printf(&t->arena, "/api/v1/namespaces/%s/persistentvolumeclaims/%s/status",
-                            t->call->pod->namespace, json_string_at(t->claim, "metadata.name").data),
-               KUBE_PATCH_MERGE, buf_slice(&text));
+    char *path = kube_path("/api/v1/namespaces/%s/persistentvolumeclaims/%.*s/status", t->call->pod->namespace,
+                           SLICE_ARGS(json_string_at(t->claim, "metadata.name")));
+    kube_patch(t->csi->client, &t->kube, path, KUBE_PATCH_MERGE, buf_slice(&text));
+    mem_free(path);
     buf_release(&text);
 }
 

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "common/kube/path.h"
 #include "common/list.h"
 #include "common/map.h"
 #include "common/mem.h"
@@ -108,7 +109,7 @@ static void post_repeat(struct events *e, struct remembered *r, const char *now)
     if (p == NULL)
         return;
     r->count++;
-    p->path = mem_printf("/api/v1/namespaces/%s/events/%s", r->namespace, r->name);
+    p->path = kube_path("/api/v1/namespaces/%s/events/%s", r->namespace, r->name);
     buf_printf(&p->body, "{\"count\":%lld,\"lastTimestamp\":\"%s\"}", (long long)r->count, now);
 }
 
@@ -149,7 +150,7 @@ static void post_new(struct events *e, const struct events_subject *s, struct re
     json_set_str(d, event, "type", warning ? "Warning" : "Normal");
     json_set_str(d, event, "reportingComponent", e->component);
     json_set_str(d, event, "reportingInstance", e->host);
-    p->path = mem_printf("/api/v1/namespaces/%s/events", r->namespace);
+    p->path = kube_path("/api/v1/namespaces/%s/events", r->namespace);
     json_print(event, &p->body);
     json_doc_free(d);
 }

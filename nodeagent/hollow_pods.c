@@ -6,6 +6,7 @@
 #include "common/json_scan.h"
 #include "common/kube/digest.h"
 #include "common/kube/informer.h"
+#include "common/kube/path.h"
 #include "common/kube/workqueue.h"
 #include "common/list.h"
 #include "common/mem.h"
@@ -247,7 +248,7 @@ static void work(void *arg, struct slice key)
         return;
     }
     struct pod_call *c = NEW(struct pod_call);
-    char *path = mem_printf("/api/v1/namespaces/%.*s/pods/%.*s", SLICE_ARGS(o->namespace), SLICE_ARGS(o->name));
+    char *path = kube_path("/api/v1/namespaces/%.*s/pods/%.*s", SLICE_ARGS(o->namespace), SLICE_ARGS(o->name));
     *c = (struct pod_call){.call = {.done = done, .data = c, .as_node = n->user}, .pods = p, .key = mem_slice_dup(key)};
     list_push_back(&p->calls, &c->link);
     if (o->deleting)

@@ -8,6 +8,7 @@
 #include "common/base.h"
 #include "nodeagent/pod_admission.h"
 
+#include "common/kube/path.h"
 #include "common/mem.h"
 #include "nodeagent/agent.h"
 #include "nodeagent/pod_admission_rules.h"
@@ -190,7 +191,7 @@ static void on_node_read(struct kube_call *call, int status, struct slice body, 
 
 static void node_read(struct pod_admission *m)
 {
-    char *path = mem_printf("/api/v1/nodes/%s", m->a->name);
+    char *path = kube_path("/api/v1/nodes/%s", m->a->name);
     LIST_FOR_EACH(at, &m->queue)
     {
         struct candidate *c = container_of(at, struct candidate, link);
@@ -223,7 +224,7 @@ static void on_status_written(struct kube_call *call, int status, struct slice b
 
 static void status_write(struct pod_admission *m, const struct candidate *c)
 {
-    char *path = mem_printf("/api/v1/namespaces/%s/pods/%s/status", c->pod->namespace, c->pod->name);
+    char *path = kube_path("/api/v1/namespaces/%s/pods/%s/status", c->pod->namespace, c->pod->name);
     m->calling = true;
     m->writing = mem_strdup(c->pod->uid);
     m->call = (struct kube_call){.done = on_status_written, .data = m};

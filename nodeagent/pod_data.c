@@ -1,6 +1,7 @@
 #include "common/base.h"
 #include "nodeagent/pod_data.h"
 
+#include "common/kube/path.h"
 #include "common/map.h"
 #include "common/mem.h"
 
@@ -318,7 +319,7 @@ void pod_token_ask(struct kube_client *client, struct kube_call *call, const str
     json_set_str(d, bound, "name", p->name);
     json_set_str(d, bound, "uid", p->uid);
     json_print(ask, &body);
-    char *path = mem_printf("/api/v1/namespaces/%s/serviceaccounts/%s/token", p->namespace, p->service_account);
+    char *path = kube_path("/api/v1/namespaces/%s/serviceaccounts/%s/token", p->namespace, p->service_account);
     kube_create(client, call, path, buf_slice(&body));
     mem_free(path);
     buf_release(&body);
@@ -328,20 +329,21 @@ void pod_token_ask(struct kube_client *client, struct kube_call *call, const str
 static void ask(struct pod_fetch *f, const struct pod_ref *r)
 {
     const char *namespace = r->kind == POD_REF_MASTER ? "default" : f->pod->namespace;
-    struct buf name = {0};
+    struct buf path = {0};
     f->calling = true;
     f->call = (struct kube_call){.done = on_answer, .data = f};
     if (r->kind == POD_REF_TOKEN) {
         pod_token_ask(f->client, &f->call, f->pod, r->name, r->expiration_s);
         return;
     }
-    http_percent_encode(slice_str(r->name), &name); /* a name from the pod must not reach another path */
-    const char *below = name.size == 0 ? "" : "/", *last = name.size == 0 ? "" : name.data;
-    char *path = kinds[r->kind].cluster ? mem_printf("/api/v1/%s%s%s", kinds[r->kind].resource, below, last)
-                                        : mem_printf("/api/v1/namespaces/%s/%s%s%s", namespace, kinds[r->kind].resource, below, last);
-    kube_get(f->client, &f->call, path);
-    mem_free(path);
-    buf_release(&name);
+    if (kinds[r->kind].cluster)
+        kube_path_append(&path, "/api/v1/%s", kinds[r->kind].resource);
+    else
+        kube_path_append(&path, "/api/v1/namespaces/%s/%s", namespace, kinds[r->kind].resource);
+    if (r->kind != POD_REF_SERVICES)
+        kube_path_append(&path, "/%s", r->name);
+    kube_get(f->client, &f->call, path.data);
+    buf_release(&path);
 }
 
 static void fetch_next(struct pod_fetch *f)

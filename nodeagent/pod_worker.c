@@ -14,6 +14,7 @@
 #include <signal.h>
 #include <stdio.h>
 
+#include "common/kube/path.h"
 #include "common/map.h"
 #include "common/mem.h"
 #include "nodeagent/credentials.h"
@@ -232,7 +233,7 @@ static void status_write(struct pod_worker *w)
         buf_release(&w->sending);
         return;
     }
-    char *path = mem_printf("/api/v1/namespaces/%s/pods/%s/status", w->pod->namespace, w->pod->name);
+    char *path = kube_path("/api/v1/namespaces/%s/pods/%s/status", w->pod->namespace, w->pod->name);
     w->writing = true;
     w->write = (struct kube_call){.done = on_written, .data = w};
     kube_patch(w->o->client, &w->write, path, KUBE_PATCH_MERGE, buf_slice(&w->sending));
@@ -582,7 +583,7 @@ static void on_confirmed(struct kube_call *call, int status, struct slice body, 
 
 static void confirm(struct pod_worker *w)
 {
-    char *path = mem_printf("/api/v1/namespaces/%s/pods/%s", w->pod->namespace, w->pod->name);
+    char *path = kube_path("/api/v1/namespaces/%s/pods/%s", w->pod->namespace, w->pod->name);
     char *options = mem_printf("{\"kind\":\"DeleteOptions\",\"apiVersion\":\"v1\",\"gracePeriodSeconds\":0,"
                                "\"preconditions\":{\"uid\":\"%s\"}}", w->uid);
     w->confirm = (struct kube_call){.done = on_confirmed, .data = w};

@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 
+#include "common/kube/path.h"
 #include "common/kube/quantity.h"
 #include "common/mem.h"
 
@@ -433,8 +434,8 @@ static bool status_changed(struct report *r)
 static void step(struct report *r)
 {
     struct json_doc *d = json_doc_new();
-    char *node = mem_printf("/api/v1/nodes/%s", r->o.facts.name), *status = mem_printf("%s/status", node);
-    char *lease = mem_printf(LEASES "/%s", r->o.facts.name);
+    char *node = kube_path("/api/v1/nodes/%s", r->o.facts.name), *status = mem_printf("%s/status", node);
+    char *lease = kube_path(LEASES "/%s", r->o.facts.name);
     switch (r->state) {
     case REPORT_REGISTER: {
         struct json *body = json_new_object(d), *meta = json_get(report_node(d, &r->o.facts), "metadata");

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "common/json_scan.h"
+#include "common/kube/path.h"
 #include "common/mem.h"
 #include "nodeagent/agent.h"
 #include "nodeagent/host.h"
@@ -394,7 +395,7 @@ static void on_node(struct kube_call *call, int status, struct slice body, const
     }
     struct slice namespace = slice_str(p->key);
     namespace = slice_cut(&namespace, '/');
-    char *path = mem_printf("/api/v1/namespaces/%.*s/pods", SLICE_ARGS(namespace));
+    char *path = kube_path("/api/v1/namespaces/%.*s/pods", SLICE_ARGS(namespace));
     manifest_mirror(buf_slice(&p->json), s->a->name, json_unquoted(uid), &pod);
     m->call = (struct kube_call){.done = on_called, .data = m};
     kube_create(s->a->client, &m->call, path, buf_slice(&pod));
@@ -404,7 +405,7 @@ static void on_node(struct kube_call *call, int status, struct slice body, const
 
 static void make(struct mirror *m)
 {
-    char *path = mem_printf("/api/v1/nodes/%s", m->of->a->name);
+    char *path = kube_path("/api/v1/nodes/%s", m->of->a->name);
     m->calling = true;
     m->call = (struct kube_call){.done = on_node, .data = m};
     kube_get(m->of->a->client, &m->call, path);
@@ -413,7 +414,7 @@ static void make(struct mirror *m)
 
 static void unmake(struct mirror *m, const struct object *pod)
 {
-    char *path = mem_printf("/api/v1/namespaces/%.*s/pods/%.*s", SLICE_ARGS(pod->namespace), SLICE_ARGS(pod->name));
+    char *path = kube_path("/api/v1/namespaces/%.*s/pods/%.*s", SLICE_ARGS(pod->namespace), SLICE_ARGS(pod->name));
     char *options = mem_printf("{\"kind\":\"DeleteOptions\",\"apiVersion\":\"v1\",\"gracePeriodSeconds\":0,"
                                "\"preconditions\":{\"uid\":\"%s\"}}",
                                pod->uid);

@@ -7,6 +7,7 @@
 #include "nodeagent/volume_reclaim.h"
 
 #include "common/kube/informer.h"
+#include "common/kube/path.h"
 #include "common/mem.h"
 #include "nodeagent/host.h"
 #include "nodeagent/volume_claim.h"
@@ -126,7 +127,7 @@ static void on_told(struct kube_call *call, int status, struct slice body, const
 /* Under its version: whatever else has come to hold the volume is not taken away. */
 static void tell(struct volume_reclaim *r)
 {
-    char *path = mem_printf("/api/v1/persistentvolumes/%s", r->name);
+    char *path = kube_path("/api/v1/persistentvolumes/%s", r->name);
     char *body = mem_printf("{\"metadata\":{\"uid\":\"%s\",\"resourceVersion\":\"%s\",\"finalizers\":null}}", r->uid,
                             r->version);
     r->state = RECLAIM_TELLING;

@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "common/kube/path.h"
 #include "common/mem.h"
 #include "scheduler/binding.h"
 #include "scheduler/extender.h"
@@ -130,7 +131,7 @@ static void bind(struct flight *f)
     struct buf text = {0};
     json_print(binding, &text);
     char *path =
-        mem_printf("/api/v1/namespaces/%.*s/pods/%.*s/binding", SLICE_ARGS(pod->namespace), SLICE_ARGS(pod->name));
+        kube_path("/api/v1/namespaces/%.*s/pods/%.*s/binding", SLICE_ARGS(pod->namespace), SLICE_ARGS(pod->name));
     f->call.done = bound;
     kube_create(f->all->client, &f->call, path, buf_slice(&text));
     mem_free(path);

@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "common/kube/event.h"
+#include "common/kube/path.h"
 #include "common/mem.h"
 #include "scheduler/report.h"
 #include "scheduler/scheduler.h"
@@ -138,7 +139,7 @@ static void send_patch(struct reporter *r, struct kube_call *call, const struct 
     struct buf text = {0};
     json_print(patch, &text);
     char *path =
-        mem_printf("/api/v1/namespaces/%.*s/pods/%.*s/status", SLICE_ARGS(pod->namespace), SLICE_ARGS(pod->name));
+        kube_path("/api/v1/namespaces/%.*s/pods/%.*s/status", SLICE_ARGS(pod->namespace), SLICE_ARGS(pod->name));
     kube_patch(r->client, call, path, KUBE_PATCH_STRATEGIC, buf_slice(&text));
     mem_free(path);
     buf_release(&text);
@@ -166,7 +167,7 @@ void report_preempted(struct reporter *r, const struct placed_pod *placed, const
     struct report *report = begin_report(r);
     char *text = mem_printf("Preempted by pod %s on node %s", by->uid, node);
     report->deletes =
-        mem_printf("/api/v1/namespaces/%.*s/pods/%.*s", SLICE_ARGS(victim->namespace), SLICE_ARGS(victim->name));
+        kube_path("/api/v1/namespaces/%.*s/pods/%.*s", SLICE_ARGS(victim->namespace), SLICE_ARGS(victim->name));
     report->uid = mem_strdup(victim->uid);
     report_event(r, victim, "Normal", "Preempted", text, NULL);
     send_patch(r, &report->call, victim,
@@ -204,7 +205,7 @@ static void send_event(struct reporter *r, const struct object *pod, const struc
     struct json_doc *d = json_doc_new();
     struct buf text = {0};
     json_print(new_event(d, pod, facts, decision), &text);
-    char *path = mem_printf("/api/v1/namespaces/%.*s/events", SLICE_ARGS(pod->namespace));
+    char *path = kube_path("/api/v1/namespaces/%.*s/events", SLICE_ARGS(pod->namespace));
     kube_create(r->client, begin(r), path, buf_slice(&text));
     mem_free(path);
     buf_release(&text);
@@ -227,7 +228,7 @@ void report_scheduled(struct reporter *r, const struct object *pod, const char *
     json_print(new_event(d, pod, &facts, decision), &text);
     report->event = mem_slice_dup(buf_slice(&text)); /* as long as it has to be: thousands may wait */
     buf_release(&text);
-    report->creates = mem_printf("/api/v1/namespaces/%.*s/events", SLICE_ARGS(pod->namespace));
+    report->creates = kube_path("/api/v1/namespaces/%.*s/events", SLICE_ARGS(pod->namespace));
     list_push_back(&r->patient, &report->turn);
     r->patient_count++;
     begin_patient(r);
@@ -282,7 +283,7 @@ void report_waiting_still(struct reporter *r, const struct object *pod, const ch
     json_print(event, &whole);
     json_print(patch, &text);
     struct report *report = begin_report(r);
-    report->creates = mem_printf("/api/v1/namespaces/%.*s/events", SLICE_ARGS(pod->namespace));
+    report->creates = kube_path("/api/v1/namespaces/%.*s/events", SLICE_ARGS(pod->namespace));
     report->event = whole.data;
     char *path = mem_printf("%s/%.*s", report->creates, SLICE_ARGS(json_string_at(event, "metadata.name")));
     kube_patch(r->client, &report->call, path, KUBE_PATCH_MERGE, buf_slice(&text));

@@ -88,6 +88,9 @@ xargs -r grep -nE '(^|[^a-zA-Z_>."])(strcpy|strcat|sprintf|vsprintf|strtok|gets|
     complain "banned function"
 # The macro names its argument twice.
 xargs -r grep -nE 'SLICE_ARGS\((slice_cut|[a-z_]+_next)\(' <<<"$code" | complain "SLICE_ARGS of a call that moves on"
+# Only kube_path encodes the names in an API path.
+xargs -r grep -nE 'printf\((.*, )?"/apis?/[^"]*%[.s]' <<<"$code" | grep -E '^(common|controllers|scheduler|nodeagent|netproxy|ingress|tools/keelson)/' |
+    complain "an API path that kube_path does not build"
 # The outside world is reached through the seams.
 xargs -r grep -nE '^#include <(sys/socket|netinet/in|sys/wait|sys/mount|sched|pthread)\.h>' <<<"$code" |
     grep -vE '^(common/uv_|common/http_|nodeagent/host_linux|netproxy/(conntrack|nft_batch)\.c|tools/|tests/|jepsen/)' | complain "system header outside a seam"

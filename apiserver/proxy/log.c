@@ -4,6 +4,7 @@
 #include "apiserver/proxy/pod_target.h"
 #include "apiserver/request/watch_socket.h"
 #include "apiserver/request/request.h"
+#include "common/kube/path.h"
 #include "common/kube/query.h"
 #include "common/mem.h"
 
@@ -170,8 +171,8 @@ static void copy_query(struct api_request *r, struct buf *url)
 static void start(struct api_request *r, const char *address)
 {
     struct log_stream *l = r->log;
-    buf_printf(&l->url, "%s://%s/containerLogs/%.*s/%.*s/%s", r->api->kubelet_tls == NULL ? "http" : "https", address,
-               SLICE_ARGS(r->route.namespace), SLICE_ARGS(r->route.name), l->container);
+    buf_printf(&l->url, "%s://%s", r->api->kubelet_tls == NULL ? "http" : "https", address);
+    kube_path_append(&l->url, "/containerLogs/%.*s/%.*s/%s", SLICE_ARGS(r->route.namespace), SLICE_ARGS(r->route.name), l->container);
     copy_query(r, &l->url);
     l->call.method = "GET";
     l->call.url = l->url.data;

@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "common/kube/elect.h"
+#include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/saturate.h"
 
@@ -241,8 +242,8 @@ struct elector *elector_new(struct kube_client *c, const struct elector_options 
         e->options.retry_ms = 2000;
     }
     e->identity = mem_strdup(o->identity);
-    e->collection = mem_printf("/apis/coordination.k8s.io/v1/namespaces/%s/leases", o->namespace);
-    e->path = mem_printf("%s/%s", e->collection, o->name);
+    e->collection = kube_path("/apis/coordination.k8s.io/v1/namespaces/%s/leases", o->namespace);
+    e->path = kube_path("/apis/coordination.k8s.io/v1/namespaces/%s/leases/%s", o->namespace, o->name);
     timer_init(&e->next, look);
     timer_init(&e->deadline, too_late);
     deferred_init(&e->closed_turn, elector_free);

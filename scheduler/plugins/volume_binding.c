@@ -6,6 +6,7 @@
 #include "common/base.h"
 
 #include "common/kube/node_selector.h"
+#include "common/kube/path.h"
 #include "common/kube/selector.h"
 #include "common/mem.h"
 #include "scheduler/framework.h"
@@ -329,7 +330,7 @@ static enum pre_bind give_volume(struct step *t)
     if (ref == NULL) /* who releases the volume later takes all of it away */
         json_set_str(t->doc, json_ensure_object(t->doc, patch, "metadata.annotations"),
                      "pv.kubernetes.io/bound-by-controller", "yes");
-    api_writes_add(t->writes, mem_printf("/api/v1/persistentvolumes/%s", p->volume), patch);
+    api_writes_add(t->writes, kube_path("/api/v1/persistentvolumes/%s", p->volume), patch);
     return PRE_BIND_WAITS;
 }
 
@@ -344,8 +345,8 @@ static enum pre_bind select_node(struct step *t, const struct json *claim)
     struct json *patch = patch_of(t, t->claim);
     json_set_str(t->doc, json_ensure_object(t->doc, patch, "metadata.annotations"), SELECTED_NODE, p->node);
     api_writes_add(t->writes,
-                   mem_printf("/api/v1/namespaces/%.*s/persistentvolumeclaims/%.*s", SLICE_ARGS(t->claim->namespace),
-                              SLICE_ARGS(t->claim->name)),
+                   kube_path("/api/v1/namespaces/%.*s/persistentvolumeclaims/%.*s", SLICE_ARGS(t->claim->namespace),
+                             SLICE_ARGS(t->claim->name)),
                    patch);
     return PRE_BIND_WAITS;
 }

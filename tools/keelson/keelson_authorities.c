@@ -8,6 +8,7 @@
 
 #include "common/base64.h"
 #include "common/cipher.h"
+#include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/tls.h"
 #include "common/tls_watch.h"
@@ -262,7 +263,7 @@ static int tell(const struct cluster *c, struct api *a, const char *mark, enum e
         return exchange_wish(c, c->host, slice_str(mark), reterr);
     struct json_doc *d = json_doc_new();
     struct json *patch = json_new_object(d), *answer;
-    char *node = mem_printf("/api/v1/nodes/%s", c->host), *done = mem_printf("done.%s", c->host);
+    char *node = kube_path("/api/v1/nodes/%s", c->host), *done = mem_printf("done.%s", c->host);
     if (c->masters > 0)
         json_set_str(d, json_ensure_object(d, patch, "data"), done, exchange_step_name(step));
     else

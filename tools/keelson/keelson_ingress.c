@@ -10,6 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/tls.h"
 
@@ -23,7 +24,7 @@ static int label(struct api *a, const struct cluster *c, bool on, struct err *re
 {
     struct json_doc *d = json_doc_new();
     struct json *patch = json_new_object(d), *answer;
-    char *path = mem_printf("/api/v1/nodes/%s", c->host);
+    char *path = kube_path("/api/v1/nodes/%s", c->host);
     json_set(d, json_ensure_object(d, patch, "metadata.labels"), KEELSON_INGRESS_LABEL,
              on ? json_new_str(d, "") : json_new_null(d));
     const int status = api_ask(a, "PATCH", path, patch, d, &answer, reterr);

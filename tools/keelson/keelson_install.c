@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "common/ip.h"
+#include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/tls.h"
 #include "common/uv_net.h"
@@ -250,7 +251,7 @@ int install_claim_pods(struct api *a, struct cluster *c, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *node;
-    char *path = mem_printf("/api/v1/nodes/%s", c->host);
+    char *path = kube_path("/api/v1/nodes/%s", c->host);
     char *body = mem_printf("{\"apiVersion\":\"v1\",\"kind\":\"Node\",\"metadata\":{\"name\":\"%s\",\"labels\":{"
                             "\"kubernetes.io/hostname\":\"%s\",\"kubernetes.io/os\":\"linux\"}}}",
                             c->host, c->host);
@@ -400,7 +401,7 @@ int install_start(struct cluster *c, struct err *reterr)
         rv = await_vote(c, reterr);
     }
     if (rv == 0 && c->nodes > 0 && c->pod_cidr[0] != '\0') {
-        char *path = mem_printf("/api/v1/nodes/%s", c->host);
+        char *path = kube_path("/api/v1/nodes/%s", c->host);
         (void)printf("waiting for the node to be Ready\n");
         (void)fflush(stdout);
         rv = await(c, "ca", c->masters > 0 ? "admin" : "node", "127.0.0.1:6443", path, node_is_ready, READY_MS, reterr);

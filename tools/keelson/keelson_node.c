@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "common/http.h"
+#include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/tls.h"
 
@@ -18,7 +19,7 @@ static int close_node(struct api *a, const char *name, bool closed, struct err *
 {
     struct json_doc *d = json_doc_new();
     struct json *node, *answer;
-    char *path = mem_printf("/api/v1/nodes/%s", name);
+    char *path = kube_path("/api/v1/nodes/%s", name);
     int status = 409;
     for (int tries = 0; status == 409 && tries < 10; tries++) { /* nodes report themselves all the time */
         status = api_ask(a, "GET", path, NULL, d, &node, reterr);
@@ -49,7 +50,7 @@ static int evict_all(struct api *a, const char *name, struct buf *last, struct e
     struct json_doc *d = json_doc_new();
     struct json *list, *answer;
     int left = 0;
-    char *path = mem_printf("/api/v1/pods?fieldSelector=spec.nodeName%%3D%s", name);
+    char *path = kube_path("/api/v1/pods?fieldSelector=spec.nodeName%%3D%s", name);
     int status = api_ask(a, "GET", path, NULL, d, &list, reterr);
     struct json_iterator i = json_iterate(json_get(list, "items"));
     while (status == 200 && json_next(&i)) {
@@ -60,7 +61,7 @@ static int evict_all(struct api *a, const char *name, struct buf *last, struct e
         left++;
         if (json_string_at(i.value, "metadata.deletionTimestamp").size > 0)
             continue;
-        char *evictions = mem_printf("/api/v1/namespaces/%.*s/pods/%.*s/eviction", SLICE_ARGS(ns), SLICE_ARGS(pod));
+        char *evictions = kube_path("/api/v1/namespaces/%.*s/pods/%.*s/eviction", SLICE_ARGS(ns), SLICE_ARGS(pod));
         struct json *eviction = json_new_object(d), *metadata = json_ensure_object(d, eviction, "metadata");
         json_set_str(d, eviction, "apiVersion", "policy/v1");
         json_set_str(d, eviction, "kind", "Eviction");

@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/tls.h"
 #include "tools/keelson/keelson_api.h"
@@ -140,7 +141,7 @@ int static_label(const struct cluster *c, struct err *reterr)
     json_set_str(d, json_ensure_object(d, patch, "metadata.labels"), KEELSON_MASTER_ROLE, "");
     int rv = 0;
     for (size_t i = 0; rv == 0 && i < c->masters; i++) {
-        char *path = mem_printf("/api/v1/nodes/%s", c->members[i].name);
+        char *path = kube_path("/api/v1/nodes/%s", c->members[i].name);
         const int status = api_ask(a, "PATCH", path, patch, d, &answer, reterr);
         rv = status < 0 ? status : status < 300 ? 0 : reterr->code;
         mem_free(path);

@@ -9,6 +9,7 @@
 #include "common/http.h"
 #include "common/json.h"
 #include "common/kube/client.h"
+#include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/tls.h"
 #include "common/uv_env.h"
@@ -53,16 +54,12 @@ static int look(struct uv_env *uv, struct kube_client *client, struct slice name
     struct json *pod = NULL, *events = NULL;
     struct buf path = {0}, text = {0};
     struct err err;
-    buf_append_str(&path, "/api/v1/namespaces/");
-    http_percent_encode(namespace, &path);
-    const size_t folder = path.size;
-    buf_append_str(&path, "/pods/");
-    http_percent_encode(name, &path);
+    kube_path_append(&path, "/api/v1/namespaces/%.*s/pods/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
     int rv = ask(uv, client, path.data, d, &pod, &err);
     if (rv == 0) {
-        path.size = folder;
-        buf_append_str(&path, "/events?fieldSelector=involvedObject.uid%3D");
-        http_percent_encode(json_string_at(pod, "metadata.uid"), &path);
+        buf_reset(&path);
+        kube_path_append(&path, "/api/v1/namespaces/%.*s/events?fieldSelector=involvedObject.uid%%3D%.*s",
+                         SLICE_ARGS(namespace), SLICE_ARGS(json_string_at(pod, "metadata.uid")));
         rv = ask(uv, client, path.data, d, &events, &err);
     }
     if (rv == 0) {
