@@ -1048,7 +1048,8 @@ static bool take_share(struct api_request *r, bool authenticated)
 {
     const struct share_holder h = holder_of(r, authenticated);
     const bool exempt = authenticated && share_exempts(&r->route, r->x->request.path);
-    return fair_take(&r->api->request_shares, h.name, exempt ? FAIR_EXEMPT : h.percent, &r->share);
+    struct fair_pool *pool = flow_lasts(&r->route) ? &r->api->node_stream_shares : &r->api->request_shares;
+    return fair_take(pool, h.name, exempt ? FAIR_EXEMPT : h.percent, &r->share);
 }
 
 static void admit(struct api_request *r)
@@ -1061,7 +1062,7 @@ static void admit(struct api_request *r)
         audit_acts_as(r);
     if ((code == 0 || r->asked.missing != NULL) && !take_share(r, authenticated)) {
         failure_release(&r->failure);
-        request_fail_crowded(r, LIMIT_REQUESTS);
+        request_fail_crowded(r, flow_lasts(&r->route) ? LIMIT_NODE_STREAMS : LIMIT_REQUESTS);
     } else if (code == 0) {
         flow_enter(r, decide);
     } else {

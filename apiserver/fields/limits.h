@@ -8,6 +8,7 @@
 #define BODY_BYTES_MAX (3 * 1024 * 1024)
 #define OBJECT_BYTES_MAX (1536 * 1024)    /* stored */
 #define REQUESTS_MAX 65536                /* open at once, watches included */
+#define NODE_STREAMS_MAX 2048             /* logs and proxied requests: half of the HTTP client's connections */
 #define READS_MAX 400                     /* under way, where nothing else is said; with fairness the sum of both is shared */
 #define MUTATIONS_MAX 200
 #define RESPONSE_CHUNK_BYTES (256 * 1024) /* longer answers are streams of such pieces */
@@ -70,6 +71,7 @@
     X(LIMIT_BODY_SHARE, "body_share")               /* a caller's share of HTTP_SERVER_BODIES_BYTES: 429 */            \
     X(LIMIT_CONNECTION_SHARE, "connection_share")   /* at connections_max: the largest caller's oldest is closed */    \
     X(LIMIT_REQUESTS, "requests")                   /* a share of REQUESTS_MAX: 429 */                                 \
+    X(LIMIT_NODE_STREAMS, "node_streams")           /* a share of NODE_STREAMS_MAX: 429 */                             \
     X(LIMIT_FLOW, "flow")                           /* seats and queues of a priority level, inflight flags: 429 */    \
     X(LIMIT_OBJECT_BYTES, "object_bytes")           /* OBJECT_BYTES_MAX: 413 */                                        \
     X(LIMIT_PATCH, "patch")                         /* PATCH_OPERATIONS_MAX, what they carry: 413 */                   \

@@ -79,8 +79,7 @@ static void forget_piece(struct flow *f, struct flow_ticket *t)
 
 /* --- who comes --- */
 
-/* Connections, and logs that are followed, last as long as their clients like and are not counted. */
-static bool lasts(const struct route *r)
+bool flow_lasts(const struct route *r)
 {
     return r->sub != NULL && (r->sub->connects != CONNECTS_NOT || strcmp(r->sub->name, "log") == 0);
 }
@@ -188,7 +187,7 @@ void flow_enter(struct api_request *r, void (*go)(struct api_request *r))
     struct flow *f = r->api->flow;
     const char *verb = r->route.verb;
     bool watches = strcmp(verb, "watch") == 0;
-    if (r->flow != NULL || lasts(&r->route) || (watches && f->options.unfair)) {
+    if (r->flow != NULL || flow_lasts(&r->route) || (watches && f->options.unfair)) {
         go(r);
         return;
     }

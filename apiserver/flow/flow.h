@@ -13,6 +13,7 @@
 struct api_request;
 struct apiserver;
 struct flow;
+struct route;
 
 struct flow_options {
     bool unfair; /* no priority levels: only the bounds */
@@ -27,6 +28,9 @@ void flow_free(struct flow *f); /* every request has left; NULL is fine */
 /* Once it is known who asks: `go` goes on with the request, now or later, or it is refused. A request that decides anew
  * goes on at once. */
 void flow_enter(struct api_request *r, void (*go)(struct api_request *r));
+/* True for a log, a proxied request or a connection to a node. It lasts as long as its client likes, and takes no seat.
+ */
+bool flow_lasts(const struct route *r);
 /* It is answered, gone, or a watch that has begun: others may have its seats. Harmless when repeated. */
 void flow_leave(struct api_request *r);
 void flow_forget(struct api_request *r); /* the request is freed */

@@ -43,7 +43,7 @@ struct apiserver {
     struct webhook *token_webhook; /* NULL: none */
     uint64_t plugins; /* of admission that run */
     unsigned bookmark_ms, repair_ms;
-    struct fair_pool request_shares;
+    struct fair_pool request_shares, node_stream_shares;
     size_t delete_collection_max;
     struct registry *registry;             /* every kind that is served, and its cache */
     struct watch_cache *caches[KINDS_MAX]; /* those of built-in kinds by kinds_index, for who names one; NULL: never stored */

@@ -511,6 +511,25 @@ static void log_reader(void **state)
     client_release(&c);
 }
 
+/* The connections that webhooks need, too. Of four, one user gets two. */
+static void node_streams(void **state)
+{
+    static const char line[] = "GET /api/v1/namespaces/default/pods/p/log";
+    struct fixture *f = *state;
+    struct client logs[4] = {{.status = 0}};
+    grant_everybody(f, "system:authenticated");
+    for (size_t i = 0; i < ARRAY_LEN(logs); i++) { /* none is answered before the loop runs */
+        memcpy(logs[i].peer.common_name, i < 3 ? "jane" : "john", 5);
+        client_hand(f->api, &logs[i], line, NULL, NULL, SLICE(""));
+    }
+    direct_run_ms(&f->d, 10);
+    for (size_t i = 0; i < ARRAY_LEN(logs); i++) {
+        assert_int_equal(logs[i].status, i == 2 ? 429 : 404);
+        client_release(&logs[i]);
+    }
+    assert_hits(f, LIMIT_NODE_STREAMS, 1);
+}
+
 /* The last. */
 static void every_row_is_met(void **state)
 {
@@ -539,6 +558,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(warnings, setup, teardown),
         cmocka_unit_test_setup_teardown(long_warnings, setup, teardown),
         cmocka_unit_test_setup_teardown(log_reader, setup, teardown),
+        cmocka_unit_test_setup_teardown(node_streams, setup_small, teardown),
         cmocka_unit_test(every_row_is_met),
     };
     return RUN_TESTS(tests);
