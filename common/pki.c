@@ -73,9 +73,12 @@ bool pki_add_extension(X509 *certificate, X509 *issuer, int nid, const char *val
     return added;
 }
 
-static bool add_name(X509_NAME *name, const char *field, const char *value)
+/* OpenSSL limits a common name to 64 characters unless it gets the ASN.1 type. No verifier has that limit, and the users
+ * of a host with a long name exceed it. */
+bool pki_add_name(X509_NAME *name, const char *field, const char *value)
 {
-    return X509_NAME_add_entry_by_txt(name, field, MBSTRING_UTF8, (const unsigned char *)value, -1, -1, 0) == 1;
+    const int type = strncmp(value, "keelson:", strlen("keelson:")) == 0 ? V_ASN1_UTF8STRING : MBSTRING_UTF8;
+    return X509_NAME_add_entry_by_txt(name, field, type, (const unsigned char *)value, -1, -1, 0) == 1;
 }
 
 static bool random_serial(X509 *certificate)
@@ -113,7 +116,7 @@ int pki_make_ca(const char *common_name, int64_t now_s, unsigned days, const cha
     EVP_PKEY *key = EVP_EC_gen("P-256");
     X509 *c = key == NULL ? NULL : begin_certificate(key, now_s, (int64_t)days * 86400);
     int rv;
-    if (c != NULL && add_name(X509_get_subject_name(c), "CN", common_name) &&
+    if (c != NULL && pki_add_name(X509_get_subject_name(c), "CN", common_name) &&
         X509_set_issuer_name(c, X509_get_subject_name(c)) == 1 &&
         pki_add_extension(c, c, NID_basic_constraints, "critical,CA:TRUE") &&
         pki_add_extension(c, c, NID_key_usage, "critical,keyCertSign,cRLSign,digitalSignature") &&
@@ -209,9 +212,9 @@ static bool add_subject(X509 *c, const struct pki_request *r)
 {
     X509_NAME *subject = X509_get_subject_name(c);
     for (size_t i = 0; r->organizations != NULL && r->organizations[i] != NULL; i++)
-        if (!add_name(subject, "O", r->organizations[i]))
+        if (!pki_add_name(subject, "O", r->organizations[i]))
             return false;
-    return add_name(subject, "CN", r->common_name);
+    return pki_add_name(subject, "CN", r->common_name);
 }
 
 static const char *extended_usage(const struct pki_request *r)

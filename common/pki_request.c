@@ -22,8 +22,7 @@ static bool add_subject(X509_REQ *r, const struct pki_wanted *w)
         const char *field, *value;
     } rows[] = {{"O", w->organization}, {"CN", w->common_name}};
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-        if (X509_NAME_add_entry_by_txt(subject, rows[i].field, MBSTRING_UTF8, (const unsigned char *)rows[i].value, -1,
-                                       -1, 0) != 1)
+        if (!pki_add_name(subject, rows[i].field, rows[i].value))
             return false;
     return true;
 }

@@ -1,16 +1,26 @@
 /* csr-approving: a node's request for its own kubelet's client certificate needs no person: who may create the
  * subresource `selfnodeclient` (a node that renews its own) or `nodeclient` (who brings up nodes) has it approved. So
  * has a node that may create `selfnodeserver`, which is keelson's own, for the certificate that its kubelet serves
- * with. */
+ * with, and one that may create `selfnodecomponent` for the client certificates of its netproxy and its ingress. */
 #include "common/base.h"
 
-#include "common/json_scan.h"
+#include "common/kube/host_names.h"
 #include "controllers/controllers.h"
 #include "controllers/csr.h"
+#include "controllers/csr_names.h"
 
 #define ASK_AGAIN_MS 60000 /* rights may come later than the request */
 
-static const struct controller_watch approving_watches[] = {{.resource = CSRS}, {0}};
+/* An empty cache would make every name look unused, so the controller waits for all that csr_names_check reads. */
+static const struct controller_watch approving_watches[] = {
+    {.resource = CSRS},
+    {.resource = "nodes", .keys = controller_no_keys, .matters = controller_never},
+    {.resource = "services", .keys = controller_no_keys, .matters = controller_never},
+    {.resource = "endpoints", .keys = controller_no_keys, .matters = controller_never},
+    {.resource = "namespaces", .keys = controller_no_keys, .matters = controller_never},
+    {.resource = "configmaps", .keys = controller_no_keys, .matters = controller_never},
+    {0},
+};
 
 /* May who made the request create certificatesigningrequests/`subresource`? */
 static struct json *question(struct json_doc *d, const struct json *csr, const char *subresource)
@@ -42,38 +52,67 @@ static struct json *approved(const struct view *v, struct json_doc *d, const str
     return body;
 }
 
-struct address_search {
-    struct slice node, address;
-    bool taken;
-};
-
-static void find_address(void *arg, struct object *node)
+/* The node that made the request; empty if another user did. */
+static struct slice requesting_node(const struct json *csr)
 {
-    static const char *const status_paths[] = {"status.addresses"}, *const paths[] = {"address"};
-    struct address_search *s = arg;
-    struct slice addresses, one, text;
-    size_t at = 0;
-    if (slice_equal(node->name, s->node) || json_pick(bytes_slice(node->json), status_paths, 1, &addresses, NULL) != 0)
-        return;
-    while (json_pick_element(addresses, &at, &one))
-        if (json_pick(one, paths, 1, &text, NULL) == 0 && text.size > 2 && slice_equal(json_unquoted(text), s->address))
-            s->taken = true;
+    const struct slice user = json_string_at(csr, "spec.username"), prefix = SLICE("system:node:");
+    return slice_has_prefix(user, prefix) ? slice_from(user, prefix.size) : SLICE("");
 }
 
-/* A node's server certificate is for its name and its address alone: with another node's it could stand in for it. */
-static bool is_of_own_place(const struct view *v, const struct json *csr, const struct pki_csr *asked)
+/* Is it the client certificate of the netproxy or the ingress of the node that asks? */
+static bool is_of_own_component(const struct json *csr, const struct pki_csr *asked)
 {
-    struct slice name = slice_from(slice_str(asked->common_name), strlen("system:node:"));
-    const struct object *node = view_get(v, "nodes", name);
-    if (!slice_is(json_string_at(csr, "spec.username"), asked->common_name) || node == NULL ||
-        asked->address_count > 1 || asked->dns_name_count > 1 ||
-        (asked->dns_name_count == 1 && !slice_is(name, asked->dns_name)))
+    const struct slice node = requesting_node(csr), user = slice_str(asked->common_name);
+    if (node.size == 0 || asked->organization_count != 1 ||
+        asked->dns_name_count + asked->address_count + asked->email_count + asked->uri_count > 0)
         return false;
-    if (asked->address_count == 0)
+    const struct slice group = slice_str(asked->organizations[0]);
+    return (slice_is(group, HOST_NETPROXY) || slice_is(group, HOST_INGRESS)) && user.size > group.size &&
+           slice_has_prefix(user, group) && user.data[group.size] == ':' &&
+           slice_equal(slice_from(user, group.size + 1), node);
+}
+
+/* A request with other names stays pending, so that an administrator can still approve it. */
+static bool has_own_names(const struct view *v, struct plan *plan, const struct object *o, const struct json *csr,
+                          const struct pki_csr *asked)
+{
+    struct err why;
+    if (csr_names_check(v, requesting_node(csr), asked, &why) == 0)
         return true;
-    struct address_search s = {.node = name, .address = slice_str(asked->address)};
-    view_each(v, "nodes", find_address, &s);
-    return !s.taken;
+    plan_event_once(plan, plan_about(plan, CSRS, o), "csr-approving", "Warning", "NotAutoApproved", why.message,
+                    v->wall_us);
+    return false;
+}
+
+static void approve(const struct view *v, struct plan *plan, const struct object *o, const struct json *csr,
+                    const struct pki_csr *asked)
+{
+    const struct slice signer = json_string_at(csr, "spec.signerName");
+    const bool own = slice_is(json_string_at(csr, "spec.username"), asked->common_name);
+    const struct {
+        bool applies;
+        const char *subresource, *message;
+    } rows[] = {
+        {slice_is(signer, CSR_SERVING_SIGNER) && own && has_own_names(v, plan, o, csr, asked), "selfnodeserver",
+         "Auto approving self kubelet server certificate after SubjectAccessReview."},
+        {slice_is(signer, CSR_KUBELET_SIGNER) && own, "selfnodeclient",
+         "Auto approving self kubelet client certificate after SubjectAccessReview."},
+        {slice_is(signer, CSR_KUBELET_SIGNER), "nodeclient",
+         "Auto approving kubelet client certificate after SubjectAccessReview."},
+        {slice_is(signer, CSR_CLIENT_SIGNER) && is_of_own_component(csr, asked), "selfnodecomponent",
+         "Auto approving node component client certificate after SubjectAccessReview."},
+    };
+    struct plan_review reviews[ARRAY_LEN(rows)];
+    size_t n = 0;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        if (rows[i].applies)
+            reviews[n++] = (struct plan_review){question(plan->doc, csr, rows[i].subresource),
+                                                approved(v, plan->doc, csr, rows[i].message)};
+    if (n == 0)
+        return;
+    plan_update(plan, CSRS, o->namespace, o->name, "approval", reviews[0].body);
+    plan_if_allowed(plan, reviews, n);
+    plan->again_ms = ASK_AGAIN_MS;
 }
 
 static void approving_reconcile(const struct view *v, struct slice key, struct plan *plan)
@@ -82,32 +121,11 @@ static void approving_reconcile(const struct view *v, struct slice key, struct p
     const struct json *csr = o == NULL || o->deleting ? NULL : object_tree(o, plan->doc);
     struct buf pem = {0};
     struct pki_csr asked;
-    const bool serves = slice_is(json_string_at(csr, "spec.signerName"), CSR_SERVING_SIGNER);
     if (csr == NULL || csr_is_issued(csr) || csr_is(csr, "Approved") || csr_is(csr, "Denied") ||
-        (!serves && !slice_is(json_string_at(csr, "spec.signerName"), CSR_KUBELET_SIGNER)))
+        !csr_signer_is_ours(json_string_at(csr, "spec.signerName")))
         return;
-    if (csr_read(csr, &plan->arena, &pem, &asked, NULL) == 0 && csr_judge(csr, &asked, NULL) == 0 &&
-        (!serves || is_of_own_place(v, csr, &asked))) {
-        struct plan_review reviews[2];
-        size_t n = 0;
-        if (serves)
-            reviews[n++] = (struct plan_review){
-                question(plan->doc, csr, "selfnodeserver"),
-                approved(v, plan->doc, csr,
-                         "Auto approving self kubelet server certificate after SubjectAccessReview.")};
-        else if (slice_is(json_string_at(csr, "spec.username"), asked.common_name))
-            reviews[n++] = (struct plan_review){
-                question(plan->doc, csr, "selfnodeclient"),
-                approved(v, plan->doc, csr,
-                         "Auto approving self kubelet client certificate after SubjectAccessReview.")};
-        if (!serves)
-            reviews[n++] = (struct plan_review){
-                question(plan->doc, csr, "nodeclient"),
-                approved(v, plan->doc, csr, "Auto approving kubelet client certificate after SubjectAccessReview.")};
-        plan_update(plan, CSRS, o->namespace, o->name, "approval", reviews[0].body);
-        plan_if_allowed(plan, reviews, n);
-        plan->again_ms = ASK_AGAIN_MS;
-    }
+    if (csr_read(csr, &plan->arena, &pem, &asked, NULL) == 0 && csr_judge(csr, &asked, NULL) == 0)
+        approve(v, plan, o, csr, &asked);
     buf_release(&pem);
 }
 

@@ -2,6 +2,7 @@
 
 #include "common/json_scan.h"
 #include "common/kube/digest.h"
+#include "common/kube/host_names.h"
 #include "common/kube/object.h"
 #include "controllers/digest.h"
 
@@ -225,7 +226,7 @@ void digest_config_map(struct slice json, struct buf *out)
     }
     buf_append_str(out, "{\"kind\":\"ConfigMap\",\"apiVersion\":\"v1\"");
     put_metadata(v[0], out);
-    if (slice_is(name, ROOT_CA))
+    if (slice_is(name, ROOT_CA) || slice_is(name, "\"" HOST_RESERVED_NAMES "\""))
         digest_put(out, "\"data\"", v[1]);
     buf_append_char(out, '}');
 }

@@ -5,6 +5,7 @@
 #include "common/base64.h"
 #include "common/clock.h"
 #include "common/pki.h"
+#include "common/pki_request.h"
 #include "common/text_file.h"
 #include "controllers/csr.h"
 #include "tests/support/fake_view.h"
@@ -418,7 +419,7 @@ static void who_may_serve(void **state)
             fake_view_add(v, "nodes", "%s", cases[i].node);
         put(f, &(struct made){cases[i].request, "kubelet-serving", SERVER_USAGES, "", NULL});
         struct plan *p = fake_view_reconcile(v, &controller_csr_approving, "c");
-        assert_int_equal(p->count, cases[i].asked);
+        assert_int_equal(fake_plan_count(p, PLAN_UPDATE), cases[i].asked);
         if (cases[i].asked) {
             assert_int_equal(p->actions[0].review_count, 1);
             assert_slice_equal(json_string_at(p->actions[0].reviews[0].question, "spec.resourceAttributes.subresource"),
@@ -431,6 +432,123 @@ static void who_may_serve(void **state)
     struct plan *p = fake_view_reconcile(v, &controller_csr_approving, "c");
     assert_int_equal(p->count, 0);
     plan_free(p);
+}
+
+/* The subresource that the approver asks about for a request of the node; NULL: it approves nothing. */
+static char *subresource_for(struct fixture *f, const char *node, struct pki_wanted wanted)
+{
+    const bool server = wanted.dns_name != NULL || wanted.address != NULL;
+    char key[160], *user = mem_printf(",\"username\":\"system:node:%s\"", node), *subresource = NULL;
+    struct buf pem = {0};
+    pki_fixture_path(&f->pki, "node", ".key", key);
+    wanted.key_file = key;
+    assert_ok(pki_request_make(&wanted, &pem, NULL));
+    put(f, &(struct made){pem.data, server ? "kubelet-serving" : "kube-apiserver-client",
+                          server ? SERVER_USAGES : CLIENT_USAGES, "", user});
+    struct plan *p = fake_view_reconcile(&f->view, &controller_csr_approving, "c");
+    const struct plan_action *a = fake_plan_find(p, PLAN_UPDATE, 0);
+    if (a != NULL)
+        subresource = mem_slice_dup(json_string_at(a->reviews[0].question, "spec.resourceAttributes.subresource"));
+    plan_free(p);
+    buf_release(&pem);
+    mem_free(user);
+    return subresource;
+}
+
+/* In each row the node has first registered under the name, and written the address into its status. */
+static void a_node_gets_no_name_of_another_party(void **state)
+{
+    struct fixture *f = *state;
+    struct fake_view *v = &f->view;
+    static const struct {
+        const char *name, *address;
+        bool approved;
+    } rows[] = {
+        {"n1", "10.0.0.1", true},
+        {"n1.example.com", "fd00::1", true},
+        {"n1", "10.0.0.77", true},  /* only a Service's external address */
+        {"n1", "10.0.0.11", false}, /* an apiserver */
+        {"n1", "10.0.0.12", false}, /* a master that is down */
+        {"n1", "10.0.0.10", false}, /* the virtual address */
+        {"n1", "::ffff:10.0.0.11", false},
+        {"n1", "10.96.0.1", false},
+        {"n1", "10.96.200.1", false},
+        {"n1", "fd00:10:96::5", false},
+        {"n1", "10.97.0.5", false}, /* a Service outside the reserved networks */
+        {"n1", "10.244.3.4", false},
+        {"n1", "10.9.0.11", false},
+        {"n1", "127.0.0.1", false},
+        {"n1", "127.0.1.1", false},
+        {"n1", "::1", false},
+        {"n1", "0.0.0.0", false},
+        {"n1", "10.0.0.2", false},
+        {"n1", "fd00::2", false},
+        {"n2.example.com", "10.0.0.1", false}, /* another node */
+        {"api.example.com", "10.0.0.1", false},
+        {"localhost", "10.0.0.1", false},
+        {"10.96.0.1", "10.0.0.1", false},
+        {"kubernetes", "10.0.0.1", false},
+        {"kubernetes.default", "10.0.0.1", false},
+        {"kubernetes.default.svc", "10.0.0.1", false},
+        {"a.b.svc.other.domain", "10.0.0.1", false},
+        {"a.b.pod.cluster.local", "10.0.0.1", false},
+        {"web", "10.0.0.1", false},
+    };
+    struct pod_networks pods;
+    struct address_pool pool;
+    assert_ok(pod_networks_parse("10.244.0.0/16", &(struct pod_network_sizes){0}, &pods, NULL));
+    assert_ok(address_pool_parse(SLICE("10.9.0.10-10.9.0.50"), &pool, NULL));
+    v->view.pod_networks = &pods;
+    v->view.pool = &pool;
+    fake_view_add(v, "namespaces", "{\"metadata\":{\"name\":\"default\"}}");
+    fake_view_add(v, "nodes",
+                  "{\"metadata\":{\"name\":\"n2\"},\"status\":{\"addresses\":[{\"address\":\"10.0.0.2\"},"
+                  "{\"address\":\"FD00:0::2\"},{\"address\":\"N2.example.com\"},{\"address\":\"10.0.0.0/8\"}]}}");
+    fake_view_add(v, "services",
+                  "{\"metadata\":{\"name\":\"web\",\"namespace\":\"default\"},\"spec\":{"
+                  "\"clusterIPs\":[\"10.97.0.5\"],\"externalIPs\":[\"10.0.0.77\"]}}");
+    fake_view_add(v, "endpoints",
+                  "{\"metadata\":{\"name\":\"kubernetes\",\"namespace\":\"default\"},"
+                  "\"subsets\":[{\"addresses\":[{\"ip\":\"10.0.0.11\"}]}]}");
+    fake_view_add(v, "configmaps",
+                  "{\"metadata\":{\"name\":\"keelson-reserved-names\",\"namespace\":\"kube-system\"},"
+                  "\"data\":{\"master.b\":\"10.0.0.12 10.0.0.10 API.example.com 10.96.0.0/16 fd00:10:96::/112\"}}");
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        char *user = mem_printf("system:node:%s", rows[i].name);
+        fake_view_add(v, "nodes", NODE("%s", "%s"), rows[i].name, rows[i].name, rows[i].address);
+        char *asked = subresource_for(f, rows[i].name,
+                                      (struct pki_wanted){user, "system:nodes", rows[i].name, rows[i].address, NULL});
+        if ((asked != NULL) != rows[i].approved)
+            fail_msg("%s %s: %s", rows[i].name, rows[i].address, asked == NULL ? "refused" : "approved");
+        fake_view_remove(v, "nodes", rows[i].name);
+        mem_free(asked);
+        mem_free(user);
+    }
+}
+
+#define LONG_NAME "the-longest-name-that-fits-in-a-certificate-of-nodes"
+
+static void a_node_gets_the_users_of_its_own_components(void **state)
+{
+    static const struct {
+        const char *node, *user, *group;
+        bool approved;
+    } rows[] = {
+        {"n1", "keelson:netproxy:n1", "keelson:netproxy", true},
+        {"n1", "keelson:ingress:n1", "keelson:ingress", true},
+        {LONG_NAME, "keelson:netproxy:" LONG_NAME, "keelson:netproxy", true},
+        {"n1", "keelson:ingress:n2", "keelson:ingress", false},
+        {"n1", "keelson:ingress:n11", "keelson:ingress", false},
+        {"n1", "keelson:ingress:n1", "keelson:netproxy", false},
+        {"n1", "keelson:netproxy:n1", "keelson:master-netproxy", false},
+        {"n1", "system:masters:n1", "system:masters", false},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        char *asked = subresource_for(*state, rows[i].node,
+                                      (struct pki_wanted){.common_name = rows[i].user, .organization = rows[i].group});
+        assert_string_equal(asked == NULL ? "" : asked, rows[i].approved ? "selfnodecomponent" : "");
+        mem_free(asked);
+    }
 }
 
 static void when_requests_go(void **state)
@@ -546,6 +664,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(without_a_signer_it_is_told, setup, teardown),
         cmocka_unit_test_setup_teardown(who_is_approved, setup, teardown),
         cmocka_unit_test_setup_teardown(who_may_serve, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_node_gets_no_name_of_another_party, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_node_gets_the_users_of_its_own_components, setup, teardown),
         cmocka_unit_test_setup_teardown(when_requests_go, setup, teardown),
         cmocka_unit_test_setup_teardown(an_issued_request_goes_with_its_certificate, setup, teardown),
     };

@@ -1,0 +1,21 @@
+/* Names on which `keelson`, the controllers and the apiserver agree for the credentials of installed hosts. */
+#ifndef COMMON_KUBE_HOST_NAMES_H
+#define COMMON_KUBE_HOST_NAMES_H
+
+/* Groups. The user of one host is the group, a colon and the host's name. */
+#define HOST_NETPROXY "keelson:netproxy"
+#define HOST_INGRESS "keelson:ingress"
+
+/* The annotations of its Node that a netproxy may change. */
+#define HOST_POD_NETWORK_ANNOTATION "keelson.io/pod-network"
+#define HOST_WIREGUARD_ANNOTATION "keelson.io/wireguard-key"
+
+/* A ConfigMap in kube-system. Its values list DNS names, addresses and networks for which no node gets a server
+ * certificate, separated by spaces. */
+#define HOST_RESERVED_NAMES "keelson-reserved-names"
+
+/* A binding with this annotation grants nothing. Older apiservers do not know the annotation, so the binding takes
+ * effect on them after a rollback. */
+#define HOST_OLDER_RELEASES_ANNOTATION "keelson.io/only-for-older-releases"
+
+#endif

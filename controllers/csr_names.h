@@ -1,0 +1,14 @@
+/* Which names a node's server certificate may have. One CA signs for nodes and apiservers, so a certificate with
+ * another party's name would let the node impersonate that party. Pure. */
+#ifndef CONTROLLERS_CSR_NAMES_H
+#define CONTROLLERS_CSR_NAMES_H
+
+#include "common/base.h"
+#include "common/pki_csr.h"
+#include "controllers/view.h"
+
+/* Accepts at most the node's name and one address, if the cluster knows no other use of them. The node's own status is
+ * no evidence, because the node writes it. ERR_FORBIDDEN with the reason. */
+int csr_names_check(const struct view *v, struct slice node, const struct pki_csr *asked, struct err *reterr);
+
+#endif
