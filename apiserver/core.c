@@ -950,6 +950,8 @@ static int negotiate(struct api_request *r)
                                             : accept_parse(http_header_get(q->headers, q->header_count, "Accept"),
                                                            buf_slice(&include), has_rows(&r->route), &r->accept,
                                                            &r->failure);
+    if (r->pod_network) /* a Table or metadata would show more */
+        r->accept = (struct accepted){.format = EVENT_POD_NETWORK};
     buf_release(&include);
     return code;
 }
@@ -1006,6 +1008,7 @@ static int may(struct api_request *r, bool *ret_unsure)
     struct ruling ruling = {.brief = r->audit == NULL};
     int code = authorize(&r->api->authorizer, &r->user, &r->route, &r->x->request, &ruling, &r->failure);
     *ret_unsure = ruling.unsure;
+    r->pod_network = ruling.pod_network;
     audit_decided(r, code == 0, buf_slice(&ruling.reason));
     ruling_release(&ruling);
     return code;

@@ -23,7 +23,7 @@
 #define CHANGES_MAX 5 /* without news of nodes: somebody else changes them back, or we misread what is there */
 
 /* Of nodes that do not do as most. All have to do the same. */
-#define MODE_ANNOTATION "keelson.io/pod-network"
+#define MODE_ANNOTATION HOST_POD_NETWORK_ANNOTATION
 
 /* Masters without pods have no Node. Each publishes "auto", "vxlan" or "wireguard KEY" here, under its address. */
 #define MASTERS_NAME "keelson-masters"

@@ -4,9 +4,10 @@
 #define NETPROXY_WIREGUARD_H
 
 #include "common/base.h"
+#include "common/kube/host_names.h"
 #include "netproxy/ways.h"
 
-#define WIREGUARD_ANNOTATION "keelson.io/wireguard-key"
+#define WIREGUARD_ANNOTATION HOST_WIREGUARD_ANNOTATION
 
 /* `lines`: of ways_ask. Prints what ways_read reads. */
 void wireguard_ask(struct slice lines, struct buf *out);

@@ -3,8 +3,10 @@
 
 #include "apiserver/auth/authz.h"
 #include "apiserver/auth/modes.h"
+#include "apiserver/auth/rbac.h"
 #include "apiserver/fields/kind.h"
 #include "apiserver/fields/limits.h"
+#include "apiserver/fields/pod_network.h"
 #include "common/buf.h"
 #include "common/json.h"
 #include "common/kube/selector.h"
@@ -225,6 +227,18 @@ static int refuse(const struct user *u, const struct route *r, const struct attr
     return code;
 }
 
+/* Every node runs a netproxy, which needs the addresses and labels of all pods but must not see their variables. Only a
+ * role can grant this, so that no webhook is asked about a subresource that Kubernetes does not have. */
+static bool may_read_pod_network(const struct authorizer *z, const struct user *u, const struct route *r,
+                                 const struct attributes *a)
+{
+    struct attributes part = *a;
+    part.subresource = SLICE(POD_NETWORK_SUBRESOURCE);
+    return a->is_resource && r->about == ABOUT_NOTHING && a->group.size == 0 && slice_is(a->resource, "pods") &&
+           a->subresource.size == 0 && r->name.size == 0 && (slice_is(a->verb, "list") || slice_is(a->verb, "watch")) &&
+           rbac_allows(z->rbac, u, &part, NULL) && authorizer_allows(z, u, &part, NULL);
+}
+
 static int authorize_attributes(const struct authorizer *z, const struct user *u, const struct route *r,
                                 const struct attributes *a, struct ruling *ruling, struct failure *f)
 {
@@ -238,6 +252,8 @@ static int authorize_attributes(const struct authorizer *z, const struct user *u
     if (decision == DECISION_NONE && ruling->error.size > 0)
         code = failure_set(f, ERR_INTERNAL, "Internal Server Error: \"%.*s\": %s", SLICE_ARGS(a->path),
                            ruling->error.data);
+    else if (decision == DECISION_NONE && may_read_pod_network(z, u, r, a))
+        ruling->pod_network = true;
     else if (decision != DECISION_YES)
         code = refuse(u, r, a, why.data, f);
     buf_release(&why);

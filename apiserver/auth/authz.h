@@ -76,8 +76,9 @@ enum decision {
 /* What is said beside a decision. Zero-initialised; released after use. */
 struct ruling {
     struct buf reason, error;
-    bool unsure; /* a newer cache of pods may answer otherwise */
-    bool brief;  /* set before: nobody wants to know why something is allowed */
+    bool unsure;      /* a newer cache of pods may answer otherwise */
+    bool pod_network; /* the caller may read only that part of pods (fields/pod_network.h) */
+    bool brief;       /* set before: nobody wants to know why something is allowed */
 };
 void ruling_reason(struct ruling *r, struct slice reason); /* one more, where it is not empty */
 void ruling_release(struct ruling *r);

@@ -3,6 +3,7 @@
 #include "apiserver/auth/node_authz.h"
 #include "apiserver/kinds/kinds.h"
 #include "common/json.h"
+#include "common/kube/host_names.h"
 
 #define READ "get,list,watch"
 #define LEASES_NAMESPACE "kube-node-lease"
@@ -217,13 +218,22 @@ static const struct row {
     {"authorization.k8s.io", "localsubjectaccessreviews", "", "create", NULL},
 };
 
-bool node_identity(const struct user *u, struct slice *ret_name)
+static bool identity(const struct user *u, struct slice prefix, struct slice group, struct slice *ret_name)
 {
-    struct slice prefix = SLICE("system:node:");
-    if (!slice_has_prefix(u->name, prefix) || u->name.size == prefix.size || !user_in_group(u, SLICE("system:nodes")))
+    if (!slice_has_prefix(u->name, prefix) || u->name.size == prefix.size || !user_in_group(u, group))
         return false;
     *ret_name = slice_from(u->name, prefix.size);
     return true;
+}
+
+bool node_identity(const struct user *u, struct slice *ret_name)
+{
+    return identity(u, SLICE("system:node:"), SLICE("system:nodes"), ret_name);
+}
+
+bool netproxy_identity(const struct user *u, struct slice *ret_node)
+{
+    return identity(u, SLICE(HOST_NETPROXY ":"), SLICE(HOST_NETPROXY), ret_node);
 }
 
 static bool has_verb(const char *verbs, struct slice verb)
@@ -239,6 +249,9 @@ enum node_answer node_authz(const struct node_authz *z, const struct user *u, co
                             struct buf *why)
 {
     struct question q = {.z = z, .a = a};
+    if (a->is_resource && netproxy_identity(u, &q.node) && slice_is(a->verb, "patch") && a->group.size == 0 &&
+        slice_is(a->resource, "nodes") && a->subresource.size == 0 && slice_equal(a->name, q.node))
+        return NODE_YES;
     if (!a->is_resource || !node_identity(u, &q.node))
         return NODE_NO;
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {

@@ -16,6 +16,8 @@ struct node_authz {
 
 /* The node that a user stands for: system:node:NAME of the group system:nodes. False: no node. */
 bool node_identity(const struct user *u, struct slice *ret_name);
+/* The same for the netproxy of a node (common/kube/host_names.h), which may patch two annotations of that Node. */
+bool netproxy_identity(const struct user *u, struct slice *ret_node);
 
 enum node_answer {
     NODE_NO,     /* or no node at all */

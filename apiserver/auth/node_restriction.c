@@ -9,6 +9,7 @@
 #include "apiserver/kinds/pod_uses.h"
 #include "apiserver/request/admit.h"
 #include "common/base64.h"
+#include "common/kube/host_names.h"
 #include "common/pki_csr.h"
 
 #include <stdio.h>
@@ -100,6 +101,27 @@ static int check_node(struct api_request *r, struct slice node, const struct jso
                               old == NULL ? "set the following labels" : "modify labels", labels.data);
     buf_release(&labels);
     return code;
+}
+
+static struct json *without_network_annotations(struct json_doc *d, const struct json *node)
+{
+    struct json *copy = json_copy(d, node), *meta = json_get(copy, "metadata");
+    (void)json_remove(json_get(meta, "annotations"), HOST_POD_NETWORK_ANNOTATION); /* absent is as good */
+    (void)json_remove(json_get(meta, "annotations"), HOST_WIREGUARD_ANNOTATION);
+    if (json_size(json_get(meta, "annotations")) == 0)
+        (void)json_remove(meta, "annotations");
+    (void)json_remove(meta, "managedFields");
+    return copy;
+}
+
+static int check_netproxy(struct api_request *r, const struct json *object, const struct json *old)
+{
+    return object != NULL && old != NULL &&
+                   json_equal(without_network_annotations(r->doc, object), without_network_annotations(r->doc, old))
+               ? 0
+               : request_forbid(r, r->route.name,
+                                "netproxy can only change the annotations " HOST_POD_NETWORK_ANNOTATION
+                                " and " HOST_WIREGUARD_ANNOTATION);
 }
 
 /* --- its pods --- */
@@ -277,6 +299,8 @@ int node_restriction_check(struct api_request *r, const struct json *object, con
 {
     const struct kind *k = r->route.kind;
     struct slice node;
+    if (k == &kind_node && netproxy_identity(&r->user, &node))
+        return check_netproxy(r, object, old);
     if (!node_identity(&r->user, &node))
         return 0;
     if (k == &kind_node)

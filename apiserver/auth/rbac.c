@@ -4,6 +4,7 @@
 #include "apiserver/auth/rbac.h"
 #include "common/json.h"
 #include "common/kube/aggregation.h"
+#include "common/kube/host_names.h"
 #include "common/map.h"
 #include "common/mem.h"
 
@@ -189,6 +190,9 @@ static bool bindings_next(struct user_bindings *i)
                          ? (struct binding){i->cluster.trees[i->at], SLICE("")}
                          : (struct binding){i->local.trees[i->at - i->cluster.count], i->namespace};
         i->subject = binding_subject(&i->binding, i->user);
+        if (i->subject != NULL &&
+            json_get(json_at(i->binding.object, "metadata.annotations"), HOST_OLDER_RELEASES_ANNOTATION) != NULL)
+            i->subject = NULL;
     }
     return i->subject != NULL;
 }

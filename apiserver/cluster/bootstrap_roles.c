@@ -522,7 +522,7 @@ static const struct local_role {
          {{"core", "configmaps", READ, NULL, "keelson-masters kube-dns"}},
          "system:kube-proxy",
          NULL,
-         "system:nodes"},
+         NULL},
 },
   public_roles[] = {
       {"system:controller:bootstrap-signer",

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/columns.h"
+#include "apiserver/fields/pod_network.h"
 #include "apiserver/request/request.h"
 
 /* `{"kind":"PartialObjectMetadata",…,"metadata":{…}}` */
@@ -69,6 +70,8 @@ void format_object(const struct kind *k, enum event_format format, struct slice 
 {
     if (format == EVENT_JSON) {
         buf_append_slice(out, json);
+    } else if (format == EVENT_POD_NETWORK) {
+        pod_network_print(json, out);
     } else if (format == EVENT_PARTIAL) {
         struct json_doc *d = json_doc_new();
         struct json *tree = NULL;

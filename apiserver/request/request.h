@@ -137,6 +137,7 @@ struct api_request {
     struct fair_claim share;    /* of the open requests */
     bool head_only;             /* the HTTP server has not waited for its body */
     struct accepted accept;
+    bool pod_network; /* of struct ruling */
     struct failure failure;
     struct json_doc *doc;
     struct strict strict; /* what could not be read */
