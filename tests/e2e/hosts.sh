@@ -81,9 +81,14 @@ said=$(host 3 doctor 2>&1)
 case $? in 0 | 3) ;; *) fail "doctor: $said" ;; esac
 refuse "doctor" "not Ready|does not answer|has ended|cannot be read|is missing" "$said"
 
+step "a node's certificates are good for nothing else"
+as_node() { on 4 curl -s -o /dev/null -w '%{http_code}' --cacert "$work/4/pki/ca.crt" --cert "$work/4/pki/node.crt" --key "$work/4/pki/node.key" "https://127.0.0.1:6443$1"; }
+until_output 30 "it cannot list all pods" '^403$' as_node /api/v1/pods
+expect "a master's kubelet" "^ *IP Address:$network.3$" "$(openssl x509 -noout -ext subjectAltName -in "$work/3/pki/kubelet-node.crt")"
+
 step "a node takes requests from outside, and no more"
-expect "on a node" "kubectl create clusterrolebinding .* --user=system:node:delta" "$(host 4 ingress on 2>&1)"
-kubectl create clusterrolebinding keelson:ingress:delta --clusterrole=keelson:ingress --user=system:node:delta >/dev/null &&
+expect "on a node" "kubectl create clusterrolebinding .* --user=keelson:ingress:delta" "$(host 4 ingress on 2>&1)"
+kubectl create clusterrolebinding keelson:ingress:delta --clusterrole=keelson:ingress --user=keelson:ingress:delta >/dev/null &&
     kubectl create ingress web --class=keelson --rule="web.example/*=web:80" >/dev/null || fail "create"
 from_outside() { on 1 curl -sf -m 1 -H "Host: web.example" "http://$network.4"; }
 until_true 20 "it answers" from_outside

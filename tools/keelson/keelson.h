@@ -64,6 +64,7 @@ struct cluster {
     bool dual_stack;          /* Services and pods have addresses of IPv6, too; of an installed host: a master knows */
     bool ipv6;                /* there is no IPv4: neither members nor pods nor Services have an address of it */
     bool units;               /* systemd runs its processes (keelson_units.c) */
+    bool own_identities;      /* netproxy and ingress have their own certificates (keelson_identities.h); not stored */
     bool witness;             /* the host runs a witness of the store, and no more; set before plan_host */
     char host[64];            /* what its Node and its store are called */
     char public_name[256];    /* a DNS name of the masters; "" for none */
@@ -81,9 +82,10 @@ struct cluster {
 };
 
 #define KEELSON_POD_NETWORK "10.244.0.0/16"
+#define KEELSON_SERVICE_NETWORK "10.96.0.0/16"
 /* Of clusters with both IP families. */
 #define KEELSON_POD_NETWORKS KEELSON_POD_NETWORK ",fd00:10:244::/48"
-#define KEELSON_SERVICE_NETWORKS "10.96.0.0/16,fd00:10:96::/112"
+#define KEELSON_SERVICE_NETWORKS KEELSON_SERVICE_NETWORK "," KEELSON_SERVICE_NETWORK6
 /* Of clusters with IPv6 alone. */
 #define KEELSON_POD_NETWORK6 "fd00:10:244::/48"
 #define KEELSON_SERVICE_NETWORK6 "fd00:10:96::/112"
@@ -152,6 +154,7 @@ int folder_make(const char *path, unsigned mode, struct err *reterr);
 void folder_remove(const char *path);
 int random_bytes(void *ret, size_t size, struct err *reterr);
 int cluster_load(const char *folder, struct cluster *ret, struct err *reterr); /* ERR_NOT_FOUND: no cluster there */
+bool cluster_has_identities(const struct cluster *c);     /* reads `own_identities` from the files in pki/ */
 int cluster_lock(const char *folder, struct err *reterr); /* until the process ends; waits a little for another one */
 int cluster_try_lock(const char *folder);                 /* until the descriptor is closed; -1: not now */
 int network_make(const struct cluster *c, struct err *reterr);

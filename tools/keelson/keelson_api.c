@@ -119,6 +119,31 @@ int api_make(struct api *a, const char *path, const char *body, struct err *why)
     return status == 409 || (status >= 200 && status < 300) ? 0 : status < 0 ? status : why->code;
 }
 
+int api_ensure(struct api *a, const char *path, const struct json *object, struct err *why)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *answer;
+    char *own = mem_printf("%s/%.*s", path, SLICE_ARGS(json_string_at(object, "metadata.name")));
+    int status = api_ask(a, "POST", path, object, d, &answer, why);
+    if (status == 409)
+        status = api_ask(a, "PATCH", own, object, d, &answer, why);
+    mem_free(own);
+    json_doc_free(d);
+    return status < 0 ? status : status < 300 ? 0 : why->code;
+}
+
+int node_label_set(struct api *a, const char *node, const char *label, bool on, struct err *why)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *patch = json_new_object(d), *answer;
+    char *path = mem_printf("/api/v1/nodes/%s", node);
+    json_set(d, json_ensure_object(d, patch, "metadata.labels"), label, on ? json_new_str(d, "") : json_new_null(d));
+    const int status = api_ask(a, "PATCH", path, patch, d, &answer, why);
+    mem_free(path);
+    json_doc_free(d);
+    return status < 0 ? status : status < 300 ? 0 : why->code;
+}
+
 int api_await(struct api *a, const char *path, bool (*is)(const struct json *answer), unsigned timeout_ms,
               struct json_doc *d, struct json **ret, struct err *why)
 {

@@ -27,6 +27,10 @@ int api_ask(struct api *a, const char *method, const char *path, const struct js
             struct json **ret, struct err *why);
 /* POST of an object that may be there already: 0, or an error. */
 int api_make(struct api *a, const char *path, const char *body, struct err *why);
+/* Creates the object, or merges it into the one that exists: 0, or an error. */
+int api_ensure(struct api *a, const char *path, const struct json *object, struct err *why);
+/* Sets a label with an empty value, or removes it. */
+int node_label_set(struct api *a, const char *node, const char *label, bool on, struct err *why);
 
 /* Asks again every 250 ms until `is` says so of the answer. ERR_TIMEOUT, with the last reason. */
 int api_await(struct api *a, const char *path, bool (*is)(const struct json *answer), unsigned timeout_ms,

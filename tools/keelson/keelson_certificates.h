@@ -33,6 +33,9 @@ int authority_make(const struct cluster *c, const char *file, const char *name, 
 /* Has it been signed by the authority that signs now, and for the addresses of now? No, too, where a file cannot be
  * read. */
 bool leaf_is_current(const struct cluster *c, const struct leaf *l);
+/* Issues those of the nodes' server certificates again that are not current. For clusters without a supervisor's
+ * renewal. */
+int kubelet_certificates_update(const struct cluster *c, struct err *reterr);
 int file_sync(const char *path, struct err *reterr);
 int pki_read(const struct cluster *c, const char *file, struct buf *out, struct err *reterr); /* pki/FILE; appends */
 int pair_install(const struct cluster *c, const char *file, struct err *reterr);
@@ -41,8 +44,8 @@ void pair_finish(const struct cluster *c, const char *file);         /* needs ce
 int certificate_life(const struct cluster *c, const char *file, struct life *ret, struct err *reterr);
 
 /* --- keelson_csr.c: a node's certificates, which the cluster signs --- */
-/* `a` has the node's certificate or a token. Makes FILE with a new key. *ret_since_s: when it was made, by the
- * cluster's clock. */
+/* `a` has the node's certificate or a token. Makes FILE with a new key; "netproxy" and "ingress" are for those users.
+ * *ret_since_s: when it was made, by the cluster's clock. */
 int node_certificate(struct api *a, const struct cluster *c, const char *file, bool server, int64_t *ret_since_s,
                      struct err *reterr);
 

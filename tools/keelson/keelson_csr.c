@@ -10,6 +10,7 @@
 
 #define CSRS "/apis/certificates.k8s.io/v1/certificatesigningrequests"
 #define SIGNED_MS 30000
+#define COMPONENT_SIGNED_MS 10000 /* older controllers never sign it, and the node works without it */
 
 static bool is_decided(const struct json *csr)
 {
@@ -40,15 +41,14 @@ static int keep(const struct cluster *c, const char *file, const struct json *cs
     return rv;
 }
 
-static struct json *request_of(struct json_doc *d, struct slice pem, bool server)
+static struct json *request_of(struct json_doc *d, struct slice pem, const char *signer, bool server)
 {
     struct json *csr = json_new_object(d), *spec = json_ensure_object(d, csr, "spec"), *usages = json_new_array(d);
     struct buf base64 = {0};
     base64_append(&base64, pem);
     json_set_str(d, json_ensure_object(d, csr, "metadata"), "generateName", "keelson-node-");
     json_set_string(d, spec, "request", buf_slice(&base64));
-    json_set_str(d, spec, "signerName",
-                 server ? "kubernetes.io/kubelet-serving" : "kubernetes.io/kube-apiserver-client-kubelet");
+    json_set_str(d, spec, "signerName", signer);
     json_append(usages, json_new_str(d, "digital signature"));
     json_append(usages, json_new_str(d, server ? "server auth" : "client auth"));
     json_set(d, spec, "usages", usages);
@@ -56,36 +56,63 @@ static struct json *request_of(struct json_doc *d, struct slice pem, bool server
     return csr;
 }
 
-int node_certificate(struct api *a, const struct cluster *c, const char *file, bool server, int64_t *ret_since_s,
-                     struct err *reterr)
+struct request {
+    const char *file, *signer;
+    struct pki_wanted wanted;
+    unsigned timeout_ms;
+};
+
+static int submit(struct api *a, const struct cluster *c, const struct request *r, int64_t *ret_since_s,
+                  struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *made;
     struct buf pem = {0};
-    char name[96];
-    char *key = mem_printf("%s/pki/%s.key.next", c->folder, file);
-    (void)snprintf(name, sizeof name, "system:node:%s", c->host);
-    struct pki_wanted wanted = {.common_name = name, .organization = "system:nodes", .key_file = key};
-    if (server) {
-        wanted.dns_name = c->host;
-        wanted.address = c->members[0].address;
-    }
-    int rv = pki_request_make(&wanted, &pem, reterr);
+    int rv = pki_request_make(&r->wanted, &pem, reterr);
     if (rv == 0) {
-        int status = api_ask(a, "POST", CSRS, request_of(d, buf_slice(&pem), server), d, &made, reterr);
+        const struct json *csr = request_of(d, buf_slice(&pem), r->signer, r->wanted.address != NULL);
+        int status = api_ask(a, "POST", CSRS, csr, d, &made, reterr);
         rv = status < 0 ? status : status >= 300 ? reterr->code : 0;
     }
     if (rv == 0) {
-        char *path = mem_printf(CSRS "/%.*s", SLICE_ARGS(json_string_at(made, "metadata.name")));
-        rv = api_await(a, path, is_decided, SIGNED_MS, d, &made, reterr);
+        char *name = mem_slice_dup(json_string_at(made, "metadata.name")), *path = mem_printf(CSRS "/%s", name);
+        rv = api_await(a, path, is_decided, r->timeout_ms, d, &made, reterr);
         if (rv == 0)
-            rv = keep(c, file, made, ret_since_s, reterr);
+            rv = keep(c, r->file, made, ret_since_s, reterr);
         else
-            rv = err_wrap(reterr, rv, "nobody signed the certificate of this host");
+            rv = err_wrap(reterr, rv, "the certificate %s was not signed (see kubectl describe csr %s)", r->file, name);
+        mem_free(name);
         mem_free(path);
     }
     buf_release(&pem);
-    mem_free(key);
     json_doc_free(d);
+    return rv;
+}
+
+int node_certificate(struct api *a, const struct cluster *c, const char *file, bool server, int64_t *ret_since_s,
+                     struct err *reterr)
+{
+    const bool component = strcmp(file, "netproxy") == 0 || strcmp(file, "ingress") == 0;
+    char *key = mem_printf("%s/pki/%s.key.next", c->folder, file);
+    char *group = component ? mem_printf("keelson:%s", file) : mem_strdup("system:nodes");
+    char *user = mem_printf("%s:%s", component ? group : "system:node", c->host);
+    struct request r = {.file = file,
+                        .signer = component ? "kubernetes.io/kube-apiserver-client"
+                                  : server  ? "kubernetes.io/kubelet-serving"
+                                            : "kubernetes.io/kube-apiserver-client-kubelet",
+                        .wanted = {.common_name = user,
+                                   .organization = group,
+                                   .dns_name = server ? c->host : NULL,
+                                   .address = server ? c->members[0].address : NULL,
+                                   .key_file = key},
+                        .timeout_ms = component ? COMPONENT_SIGNED_MS : SIGNED_MS};
+    int rv = submit(a, c, &r, ret_since_s, reterr);
+    if (rv == ERR_TIMEOUT && server) { /* a Service may have this host's name; the apiserver needs only the address */
+        r.wanted.dns_name = NULL;
+        rv = submit(a, c, &r, ret_since_s, reterr);
+    }
+    mem_free(key);
+    mem_free(group);
+    mem_free(user);
     return rv;
 }

@@ -163,6 +163,15 @@ int folder_make(const char *path, unsigned mode, struct err *reterr)
     return 0;
 }
 
+/* netproxy's certificate is issued after that of the ingress. */
+bool cluster_has_identities(const struct cluster *c)
+{
+    char *path = mem_printf("%s/pki/netproxy.crt", c->folder);
+    const bool has = c->installed && access(path, F_OK) == 0;
+    mem_free(path);
+    return has;
+}
+
 int cluster_load(const char *folder, struct cluster *ret, struct err *reterr)
 {
     char absolute[4096];
@@ -177,6 +186,8 @@ int cluster_load(const char *folder, struct cluster *ret, struct err *reterr)
         (void)err_wrap(reterr, rv, "%s", path);
     if (rv == 0 && strcmp(ret->folder, absolute) != 0)
         rv = err_set(reterr, ERR_IDENTITY, "the cluster in %s was made in %s: move it back", absolute, ret->folder);
+    if (rv == 0)
+        ret->own_identities = cluster_has_identities(ret);
     buf_release(&text);
     mem_free(path);
     return rv;

@@ -1,10 +1,11 @@
-/* ingress on: this host takes requests for Ingresses. Its node's certificate is who asks the API, so a role has to be
- * bound to that: a master does it by itself, and for another host prints what an administrator types.
+/* ingress on: this host takes requests for Ingresses. Its user must be bound to a role that reads Secrets. A master
+ * does that itself; another host prints the command for an administrator.
  *
  * ingress off: no more; HAProxy ends once it has answered what is under way. */
 #include "common/base.h"
 #include "tools/keelson/keelson.h"
 #include "tools/keelson/keelson_api.h"
+#include "tools/keelson/keelson_identities.h"
 
 #include <stdio.h>
 #include <time.h>
@@ -19,19 +20,8 @@
 #define READY_TRIES 100
 #define READY_TRY_NS 100000000
 
-/* The node's own label; `on` false takes it away. */
-static int label(struct api *a, const struct cluster *c, bool on, struct err *reterr)
-{
-    struct json_doc *d = json_doc_new();
-    struct json *patch = json_new_object(d), *answer;
-    char *path = kube_path("/api/v1/nodes/%s", c->host);
-    json_set(d, json_ensure_object(d, patch, "metadata.labels"), KEELSON_INGRESS_LABEL,
-             on ? json_new_str(d, "") : json_new_null(d));
-    const int status = api_ask(a, "PATCH", path, patch, d, &answer, reterr);
-    mem_free(path);
-    json_doc_free(d);
-    return status < 0 ? status : status < 300 ? 0 : reterr->code;
-}
+/* The prefix of the ingress' user name. */
+static const char *user_prefix(const struct cluster *c) { return c->own_identities ? HOST_INGRESS : "system:node"; }
 
 /* On a master; elsewhere nobody here may. */
 static int bind_role(const struct cluster *c, bool on, struct err *reterr)
@@ -49,8 +39,8 @@ static int bind_role(const struct cluster *c, bool on, struct err *reterr)
         char *body = mem_printf("{\"metadata\":{\"name\":\"" ROLE ":%s\"},\"roleRef\":{\"apiGroup\":"
                                 "\"rbac.authorization.k8s.io\",\"kind\":\"ClusterRole\",\"name\":\"" ROLE "\"},"
                                 "\"subjects\":[{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":\"User\",\"name\":"
-                                "\"system:node:%s\"}]}",
-                                c->host, c->host);
+                                "\"%s:%s\"}]}",
+                                c->host, user_prefix(c), c->host);
         rv = api_make(a, BINDINGS, body, reterr);
         mem_free(body);
     } else {
@@ -83,31 +73,45 @@ static int await_ready(const struct member *m, struct err *reterr)
     return status == 200 ? 0 : err_wrap(reterr, ERR_TIMEOUT, "ingress is not ready (keelson logs ingress)");
 }
 
-static int turn_on(struct cluster *c, const struct member *m, struct api *a, struct err *reterr)
+/* The HTTP status of a list of Ingresses by the user of the ingress, or an error. */
+static int try_list(const struct cluster *c, struct err *reterr)
 {
+    char address[80];
+    struct tls *tls = cluster_identity(c, "ca", c->own_identities ? "ingress" : "node", reterr);
+    if (tls == NULL)
+        return ERR_TLS;
+    plan_endpoint(c, address, sizeof address);
+    struct api *a = api_open(&(struct api_options){.address = address, .tls = tls});
     struct json_doc *d = json_doc_new();
     struct json *answer;
+    const int status = api_ask(a, "GET", "/apis/networking.k8s.io/v1/ingresses?limit=1", NULL, d, &answer, reterr);
+    json_doc_free(d);
+    api_close(a);
+    tls_unref(tls);
+    return status;
+}
+
+static int turn_on(struct cluster *c, const struct member *m, struct api *a, struct err *reterr)
+{
     if (access(KEELSON_HAPROXY, X_OK) != 0)
         return err_set(reterr, ERR_NOT_FOUND, KEELSON_HAPROXY " is missing: apt install haproxy");
     int rv = bind_role(c, true, reterr);
     if (rv == 0)
-        rv = label(a, c, true, reterr);
+        rv = node_label_set(a, c->host, KEELSON_INGRESS_LABEL, true, reterr);
     c->ingress = true;
     if (rv == 0)
         rv = cluster_save(c, reterr);
     if (rv == 0)
         rv = member_start(c, m, reterr);
-    const int status =
-        rv != 0 ? 0 : api_ask(a, "GET", "/apis/networking.k8s.io/v1/ingresses?limit=1", NULL, d, &answer, reterr);
+    const int status = rv != 0 ? 0 : try_list(c, reterr);
     if (status == 403)
         (void)printf("This node may not read yet what Ingresses name. Let it, where you have kubectl:\n"
-                     "  kubectl create clusterrolebinding " ROLE ":%s --clusterrole=" ROLE " --user=system:node:%s\n",
-                     c->host, c->host);
+                     "  kubectl create clusterrolebinding " ROLE ":%s --clusterrole=" ROLE " --user=%s:%s\n",
+                     c->host, user_prefix(c), c->host);
     else if (rv == 0)
         rv = status < 0 ? status : await_ready(m, reterr);
     if (rv == 0 && status == 200)
         (void)printf("requests for Ingresses are taken at %s, ports 80 and 443\n", m->address);
-    json_doc_free(d);
     return rv;
 }
 
@@ -120,7 +124,7 @@ static int turn_off(struct cluster *c, const struct member *m, struct api *a, st
     c->ingress = false;
     rv = cluster_save(c, reterr);
     if (rv == 0)
-        rv = label(a, c, false, reterr);
+        rv = node_label_set(a, c->host, KEELSON_INGRESS_LABEL, false, reterr);
     if (rv == 0)
         rv = bind_role(c, false, reterr);
     if (rv == 0 && c->masters == 0)

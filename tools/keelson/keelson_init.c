@@ -4,6 +4,7 @@
 #include "tools/keelson/keelson_address.h"
 #include "tools/keelson/keelson_backup.h"
 #include "tools/keelson/keelson_certificates.h"
+#include "tools/keelson/keelson_identities.h"
 #include "tools/keelson/keelson_install.h"
 #include "tools/keelson/keelson_token.h"
 
@@ -35,7 +36,6 @@ static const struct {
                           "\"certificates.k8s.io\"],\"resources\":[\"certificatesigningrequests/selfnodeserver\"],"
                           "\"verbs\":[\"create\"]}]}"},
     BINDING("keelson:nodes-serve", "keelson:node-server", "system:nodes"),
-    BINDING("keelson:nodes-forward", "system:node-proxier", "system:nodes"),
     {RBAC "namespaces/kube-public/roles",
      "{\"metadata\":{\"name\":\"keelson:cluster-info\"},\"rules\":[{\"apiGroups\":["
      "\"\"],\"resources\":[\"configmaps\"],\"resourceNames\":[\"cluster-info\"],"
@@ -91,6 +91,8 @@ static int publish(struct api *a, const struct cluster *c, struct err *reterr)
     dns_service_print(c, &dns);
     int rv = api_make(a, "/api/v1/namespaces/kube-system/services", dns.data, reterr);
     buf_release(&dns);
+    if (rv == 0) /* before nodes may ask for server certificates */
+        rv = permissions_publish(a, c, reterr);
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(rights); i++)
         rv = api_make(a, rights[i].path, rights[i].object, reterr);
     return rv == 0 ? install_publish_authority(a, c, reterr) : rv;

@@ -1,6 +1,7 @@
 #include "common/base.h"
 #include "tools/keelson/keelson_install.h"
 #include "tools/keelson/keelson_epoch.h"
+#include "tools/keelson/keelson_identities.h"
 #include "tools/keelson/keelson_members.h"
 #include "tools/keelson/keelson_settings.h"
 
@@ -341,6 +342,8 @@ static int forget_masters(const struct cluster *c, struct err *reterr)
         rv = status < 0 ? status : status >= 300 && status != 404 ? reterr->code : 0;
     }
     if (rv == 0)
+        rv = reserved_remove(a, NULL, reterr);
+    if (rv == 0)
         rv = api_await(a, MASTERS_PATH, names_one_master, MASTERS_MS, d, &answer, reterr);
     json_doc_free(d);
     api_close(a);
@@ -382,6 +385,7 @@ int install_start(struct cluster *c, struct err *reterr)
 {
     char place[600];
     int rv = 0;
+    c->own_identities = cluster_has_identities(c);
     for (size_t i = 0; rv == 0 && i < c->member_count; i++)
         if (c->members[i].kind != MEMBER_NODE ||
             c->pod_cidr[0] != '\0') /* the first master's API has to be there for that */

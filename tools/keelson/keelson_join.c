@@ -6,6 +6,7 @@
  *   ──▶ take addresses for pods ──▶ start */
 #include "common/base.h"
 #include "tools/keelson/keelson_certificates.h"
+#include "tools/keelson/keelson_identities.h"
 #include "tools/keelson/keelson_install.h"
 #include "tools/keelson/keelson_token.h"
 
@@ -114,6 +115,8 @@ static int join_node(struct joining *j, struct err *reterr)
         rv = install_claim_pods(a, j->c, reterr);
     if (rv == 0)
         rv = node_certificate(a, j->c, "kubelet-node", true, &since_s, reterr);
+    if (rv == 0)
+        identities_join(a, j->c);
     j->c->stores[0] = '\0';
     api_close(a);
     tls_unref(tls);
@@ -156,6 +159,8 @@ static int join_witness(struct joining *j, struct err *reterr)
     if (rv == 0) {
         struct api *a = api_open(&(struct api_options){.address = j->address, .tls = tls});
         rv = install_learn_masters(a, j->c, reterr);
+        if (rv == 0)
+            rv = reserved_publish(a, j->c, reterr);
         api_close(a);
     }
     tls_unref(tls);
@@ -181,6 +186,8 @@ static int join_master(struct joining *j, struct err *reterr)
         (void)snprintf(j->c->apiservers, sizeof j->c->apiservers, "%s,%s", own, others);
         mem_free(others);
     }
+    if (rv == 0)
+        rv = permissions_publish(a, j->c, reterr);
     if (rv == 0 && j->c->nodes > 0)
         rv = install_claim_pods(a, j->c, reterr);
     api_close(a);

@@ -11,6 +11,7 @@
 #include "tools/keelson/keelson_authorities.h"
 #include "tools/keelson/keelson_backup.h"
 #include "tools/keelson/keelson_certificates.h"
+#include "tools/keelson/keelson_identities.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -26,8 +27,9 @@
 #define LOOK_MS 250
 #define BACKOFF_MIN_MS 1000
 #define BACKOFF_MAX_MS 60000
-#define CHORE_AGAIN_S 4 /* after it has failed once; then twice as long each time, up to 8 minutes */
-#define WELL_MS 60000   /* who has run for so long begins with the shortest wait again */
+#define CHORE_AGAIN_S 4  /* after it has failed once; then twice as long each time, up to 8 minutes */
+#define OLDER_NODES_S 10 /* a node that was rolled back waits so long for its permissions */
+#define WELL_MS 60000    /* who has run for so long begins with the shortest wait again */
 
 struct kept {
     uint64_t due_ms;   /* 0: it runs, or was stopped */
@@ -81,7 +83,8 @@ static void look(const struct cluster *c, const struct member *m, const struct p
 struct chore {
     int64_t (*due_s)(const struct cluster *c); /* 0: nothing is to be done, as things are */
     int (*run)(const struct cluster *c, struct err *reterr);
-    int64_t next_s; /* 0: to be asked */
+    int64_t pause_s; /* after it has succeeded; 0: due_s decides */
+    int64_t next_s;  /* 0: to be asked */
     unsigned failures;
     pid_t pid; /* 0: it does not run */
 };
@@ -109,7 +112,8 @@ static void chore_ended(struct chore *w, int status)
     const bool failed = !WIFEXITED(status) || WEXITSTATUS(status) != 0;
     w->pid = 0;
     w->failures = failed ? w->failures + 1 : 0;
-    w->next_s = failed ? time(NULL) + (CHORE_AGAIN_S << MIN(w->failures - 1, 7u)) : 0;
+    const int64_t pause_s = failed ? CHORE_AGAIN_S << MIN(w->failures - 1, 7u) : w->pause_s;
+    w->next_s = pause_s > 0 ? time(NULL) + pause_s : 0;
 }
 
 static void reap(struct chore *chores, size_t count)
@@ -137,6 +141,9 @@ int keelson_keep(struct keelson_args a)
     struct chore chores[] = {{.due_s = renewal_due_s, .run = renewal_run},
                              {.due_s = exchange_due_s, .run = exchange_follow},
                              {.due_s = virtual_address_due_s, .run = virtual_address_run},
+                             {.due_s = identities_due_s, .run = identities_run},
+                             {.due_s = permissions_due_s, .run = permissions_publish_run, .pause_s = INT32_MAX},
+                             {.due_s = permissions_due_s, .run = permissions_follow_run, .pause_s = OLDER_NODES_S},
                              {.due_s = backup_due_s, .run = backup_run}};
     int rv = cluster_args(a, "keep [--dir .cluster]", &c, NULL);
     if (rv >= 0)

@@ -1,5 +1,6 @@
 /* master: who they are, and one who leaves for good. */
 #include "common/base.h"
+#include "tools/keelson/keelson_identities.h"
 #include "tools/keelson/keelson_install.h"
 #include "tools/keelson/keelson_members.h"
 
@@ -74,6 +75,19 @@ static void remove_tunnel(const struct cluster *c, const struct member_state *m)
     tls_unref(tls);
 }
 
+/* Otherwise the host could not join again as a node. */
+static void release_address(const struct cluster *c, const char *name)
+{
+    struct tls *tls;
+    struct err err;
+    struct api *a = install_admin(c, &tls, &err);
+    if (a == NULL || reserved_remove(a, name, &err) != 0)
+        (void)fprintf(stderr, "keelson: cannot remove %s from the ConfigMap kube-system/" HOST_RESERVED_NAMES ": %s\n",
+                      name, err.message);
+    api_close(a);
+    tls_unref(tls);
+}
+
 static int remove_one(const struct cluster *c, const struct members_state *s, const char *name)
 {
     const struct member_state *m = find(s, name);
@@ -91,6 +105,8 @@ static int remove_one(const struct cluster *c, const struct members_state *s, co
         return complain(&err);
     if (c->installed && !c->ipv6 && !m->witness)
         remove_tunnel(c, m);
+    if (c->installed)
+        release_address(c, m->name);
     (void)printf("%s is no master any more%s\n", name, m->answers ? ": run keelson down there" : "");
     return 0;
 }

@@ -11,6 +11,7 @@
 #include "common/pki.h"
 #include "common/pki_csr.h"
 #include "common/pki_request.h"
+#include "tools/keelson/keelson_identities.h"
 
 #define AUTHORITY_DAYS 3650
 #define PATH_SIZE 600
@@ -71,6 +72,13 @@ static void member_leaves(const struct cluster *c, const struct member *m, struc
         (void)snprintf(first[i].common_name, sizeof first->common_name, "system:node:%s", plan_title(c, m));
 }
 
+static void component_leaf(const struct cluster *c, const char *file, const char *group, struct leaf *ret)
+{
+    *ret = (struct leaf){.organization = group, .authority = "ca", .client = true};
+    (void)snprintf(ret->file, sizeof ret->file, "%s", file);
+    (void)snprintf(ret->common_name, sizeof ret->common_name, "keelson:%s:%s", file, c->host);
+}
+
 size_t leaves_of(const struct cluster *c, struct leaf ret[LEAVES_MAX])
 {
     static const struct leaf people[] = {
@@ -82,7 +90,7 @@ size_t leaves_of(const struct cluster *c, struct leaf ret[LEAVES_MAX])
         {"apiserver-kubelet-client", "kube-apiserver-kubelet-client", "system:masters", NULL, "ca", false, true},
         {"store-client", "keelson-store-client", "keelson:store-clients", NULL, "store-ca", false, true},
         {"front-proxy-client", "front-proxy-client", NULL, NULL, "front-proxy-ca", false, true},
-        {"ingress", "keelson-ingress", NULL, NULL, "ca", false, true}, /* an installed host's has its node's */
+        {"ingress", "keelson-ingress", NULL, NULL, "ca", false, true}, /* an installed host has its own */
     };
     size_t count = 0;
     if (c->masters > 0) { /* another host has no need of them */
@@ -91,6 +99,12 @@ size_t leaves_of(const struct cluster *c, struct leaf ret[LEAVES_MAX])
     }
     for (size_t i = 0; i < c->member_count; i++)
         member_leaves(c, &c->members[i], ret, &count);
+    if (c->installed && c->nodes > 0 && (c->masters > 0 || c->own_identities)) {
+        component_leaf(c, "ingress", HOST_INGRESS, &ret[count++]);
+        component_leaf(c, "netproxy", HOST_NETPROXY, &ret[count++]);
+    } else if (c->installed && c->masters > 0) {
+        component_leaf(c, "netproxy", IDENTITIES_MASTER_NETPROXY, &ret[count++]);
+    }
     return count;
 }
 
@@ -173,6 +187,9 @@ int certificate_life(const struct cluster *c, const char *file, struct life *ret
 
 static bool is_api(const struct leaf *l) { return l->server && strncmp(l->file, "apiserver-", 10) == 0; }
 
+/* Every host's API load balancer listens on loopback, so a node's certificate must not be valid there. */
+static bool is_kubelet(const struct leaf *l) { return l->server && strncmp(l->file, "kubelet-", 8) == 0; }
+
 /* After an exchange of authorities some know the old one only, such as pods that read it when they began: the old one's
  * word for the new one goes with the certificate. */
 static int chain_append(const struct cluster *c, const char *authority, const char *certificate, struct err *reterr)
@@ -203,6 +220,7 @@ int leaf_issue(const struct cluster *c, const struct leaf *l, struct err *reterr
                                  c->public_name[0] == '\0' ? NULL : c->public_name,
                                  NULL};
     const char *const organizations[] = {l->organization, NULL};
+    const char *const own_address[] = {l->address, NULL};
     const char *const addresses[] = {"127.0.0.1",
                                      l->address,
                                      api ? balance->address : NULL,
@@ -220,7 +238,9 @@ int leaf_issue(const struct cluster *c, const struct leaf *l, struct err *reterr
         .common_name = l->common_name,
         .organizations = organizations,
         .dns_names = api ? names : NULL,
-        .addresses = l->server ? addresses : NULL,
+        .addresses = is_kubelet(l) ? own_address
+                     : l->server   ? addresses
+                                   : NULL,
         .server = l->server,
         .client = l->client,
         .now_s = now_s(),
@@ -243,7 +263,8 @@ bool leaf_is_current(const struct cluster *c, const struct leaf *l)
     bool is = file_read(path, &leaf, NULL) == 0;
     path_of(c, l->authority, "crt", path);
     is = is && file_read(path, &authority, NULL) == 0 && pki_is_signed_by(buf_slice(&leaf), buf_slice(&authority)) &&
-         (!is_api(l) || c->virtual_address[0] == '\0' || pki_has_address(buf_slice(&leaf), c->virtual_address));
+         (!is_api(l) || c->virtual_address[0] == '\0' || pki_has_address(buf_slice(&leaf), c->virtual_address)) &&
+         (!is_kubelet(l) || !pki_has_address(buf_slice(&leaf), "127.0.0.1")); /* as older releases issued it */
     buf_release(&leaf);
     buf_release(&authority);
     return is;
@@ -278,6 +299,16 @@ int certificates_issue(const struct cluster *c, struct err *reterr)
     int rv = 0;
     for (size_t i = 0, count = leaves_of(c, leaves); rv == 0 && i < count; i++)
         rv = leaf_issue(c, &leaves[i], reterr);
+    return rv;
+}
+
+int kubelet_certificates_update(const struct cluster *c, struct err *reterr)
+{
+    struct leaf leaves[LEAVES_MAX];
+    int rv = 0;
+    for (size_t i = 0, count = leaves_of(c, leaves); rv == 0 && i < count; i++)
+        if (is_kubelet(&leaves[i]) && !leaf_is_current(c, &leaves[i]))
+            rv = leaf_issue(c, &leaves[i], reterr);
     return rv;
 }
 

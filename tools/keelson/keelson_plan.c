@@ -421,14 +421,21 @@ static void plan_nodeagent(const struct cluster *c, const struct member *m, stru
     }
 }
 
+static void flag_identity(struct process_plan *p, const struct cluster *c, const char *name)
+{
+    arg(p, "--cert");
+    arg(p, "%s/pki/%s.crt", c->folder, name);
+    arg(p, "--key");
+    arg(p, "%s/pki/%s.key", c->folder, name);
+}
+
 static void plan_netproxy(const struct cluster *c, const struct member *m, struct process_plan *p)
 {
     arg(p, "--node-name");
     arg(p, "%s", plan_title(c, m));
     flag_apiservers(p, c);
     flag_file(p, "ca", c, "ca.crt");
-    flag_file(p, "cert", c, c->installed ? "node.crt" : "kube-proxy.crt"); /* a node that joined has no other one */
-    flag_file(p, "key", c, c->installed ? "node.key" : "kube-proxy.key");
+    flag_identity(p, c, !c->installed ? "kube-proxy" : c->own_identities ? "netproxy" : "node");
     flag_address(p, "listen-http", m->address, 10256);
     arg(p, "--node-ip");
     arg(p, "%s", m->address);
@@ -450,15 +457,14 @@ bool plan_routes_only(const struct cluster *c)
     return c->installed && c->masters > 0 && c->nodes == 0 && strcmp(c->pod_network, "none") != 0;
 }
 
-/* Every master of every release has the controllers' certificate, and it may write the ConfigMap keelson-masters. */
+/* A master of an older release has no certificate for it yet. That of the controllers may write keelson-masters. */
 static void plan_master_netproxy(const struct cluster *c, const struct member *m, struct process_plan *p)
 {
     arg(p, "--master-ip");
     arg(p, "%s", m->address);
     flag_apiservers(p, c);
     flag_file(p, "ca", c, "ca.crt");
-    flag_file(p, "cert", c, "controller-manager.crt");
-    flag_file(p, "key", c, "controller-manager.key");
+    flag_identity(p, c, c->own_identities ? "netproxy" : "controller-manager");
     flag_address(p, "listen-http", m->address, 10256);
     arg(p, "--cluster-cidr");
     arg(p, c->ipv6 ? KEELSON_POD_NETWORK6 : c->dual_stack ? KEELSON_POD_NETWORKS : KEELSON_POD_NETWORK);
@@ -472,8 +478,7 @@ static void plan_ingress(const struct cluster *c, const struct member *m, struct
     arg(p, "%s", plan_title(c, m));
     flag_apiservers(p, c);
     flag_file(p, "ca", c, "ca.crt");
-    flag_file(p, "cert", c, c->installed ? "node.crt" : "ingress.crt");
-    flag_file(p, "key", c, c->installed ? "node.key" : "ingress.key");
+    flag_identity(p, c, !c->installed || c->own_identities ? "ingress" : "node");
     flag_address(p, "listen-http", m->address, 10254);
     arg(p, "--state");
     arg(p, "%s/data/%s/ingress", c->folder, m->name);
@@ -510,8 +515,7 @@ static void plan_balance(const struct cluster *c, const struct member *m, struct
         arg(p, KEELSON_RESTING, c->folder);
     }
     flag_file(p, "ca", c, "ca.crt");
-    flag_file(p, "cert", c, joined ? "node.crt" : "balance.crt");
-    flag_file(p, "key", c, joined ? "node.key" : "balance.key");
+    flag_identity(p, c, joined ? "node" : "balance");
 }
 
 /* Forwards the members' queries to the servers of the machine's resolv.conf (keelson_uplink.c). */

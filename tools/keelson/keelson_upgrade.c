@@ -5,6 +5,7 @@
  *   what runs an older program? ──▶ wait for the turn ──▶ are the others well? ──▶ restart ──▶ serve ──▶ next one's
  * turn */
 #include "common/base.h"
+#include "tools/keelson/keelson_identities.h"
 #include "tools/keelson/keelson_install.h"
 #include "tools/keelson/keelson_members.h"
 #include "tools/keelson/keelson_upgrade.h"
@@ -203,6 +204,8 @@ static int upgrade_master(struct cluster *c, struct err *reterr)
         if (rv == 0)
             rv = formats_check(c, c->programs, reterr);
         if (rv == 0)
+            rv = permissions_publish(a, c, reterr);
+        if (rv == 0)
             rv = restart(c, &c->members[0], reterr);
         give_turn(a);
     }
@@ -228,8 +231,12 @@ static bool lacks_netproxy(const struct cluster *c)
 
 static int upgrade_host(struct cluster *c, struct err *reterr)
 {
+    struct err why;
     bool any = false;
     int rv = 0;
+    /* Before the restarts, which then need not be repeated. The supervisor tries again later. */
+    if (!c->witness && !c->own_identities && identities_obtain(c, &why) != 0)
+        (void)printf("%s\n", why.message);
     for (size_t i = 0; rv == 0 && i < c->member_count; i++) {
         struct member *m = &c->members[i];
         if (count_old(c, m, true) == 0)
