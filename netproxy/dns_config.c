@@ -15,7 +15,9 @@ struct dns_config {
     struct env *env;
     struct kube_client *client;
     struct informer *informer;
-    struct dns *dns;
+    struct buf data;
+    void (*configured)(void *arg);
+    void *arg;
     const char *domain;
     char own[NET_ADDRESS_MAX];
     bool is_invalid;
@@ -178,8 +180,11 @@ static void apply(struct dns_config *c)
     if (!c->is_invalid) {
         log_info(c->env->log, "DNS forwarding is configured", "stub_domains=%zu upstreams=%zu", forwarding.stubs.size,
                  forwarding.upstreams.count);
-        dns_set_forwarding(c->dns, &forwarding);
         dns_forwarding_release(&forwarding);
+        buf_reset(&c->data);
+        if (json_get(map, "data") != NULL)
+            json_print(json_get(map, "data"), &c->data);
+        c->configured(c->arg);
     } else if (!c->posts) {
         keep_printable(why.message);
         log_error(c->env->log, "the ConfigMap kube-system/" NAME " is invalid: the last valid one stays in effect",
@@ -200,14 +205,21 @@ static void end(struct deferred *d)
     struct dns_config *c = container_of(d, struct dns_config, end);
     void (*closed)(void *arg) = c->closed;
     void *arg = c->closed_arg;
+    buf_release(&c->data);
     mem_free(c);
     closed(arg);
 }
 
-struct dns_config *dns_config_new(struct kube_client *client, struct dns *dns, const char *domain, const char *own)
+struct dns_config *dns_config_new(struct kube_client *client, const char *domain, const char *own,
+                                  void (*configured)(void *arg), void *arg)
 {
     struct dns_config *c = NEW(struct dns_config);
-    *c = (struct dns_config){.env = kube_client_env(client), .client = client, .dns = dns, .domain = domain, .open = 1};
+    *c = (struct dns_config){.env = kube_client_env(client),
+                             .client = client,
+                             .configured = configured,
+                             .arg = arg,
+                             .domain = domain,
+                             .open = 1};
     (void)snprintf(c->own, sizeof c->own, "%s", own);
     deferred_init(&c->end, end);
     c->informer = informer_new(client, &(struct informer_options){.path = "/api/v1/namespaces/kube-system/configmaps",
@@ -216,6 +228,8 @@ struct dns_config *dns_config_new(struct kube_client *client, struct dns *dns, c
                                                                   .arg = c});
     return c;
 }
+
+struct slice dns_config_data(const struct dns_config *c) { return buf_slice(&c->data); }
 
 void dns_config_metrics(const struct dns_config *c, struct buf *out)
 {

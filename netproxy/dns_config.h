@@ -1,5 +1,5 @@
 /* The cluster-wide configuration of DNS forwarding: the ConfigMap kube-system/kube-dns, in the form that kube-dns has.
- * netproxy.c owns the watch; dns.c gets each valid configuration. */
+ * netproxy.c owns the watch; the DNS process gets each valid configuration. */
 #ifndef NETPROXY_DNS_CONFIG_H
 #define NETPROXY_DNS_CONFIG_H
 
@@ -16,9 +16,12 @@ int dns_config_parse(const struct json *data, const char *domain, const char *ow
 
 struct dns_config;
 
-/* `dns` and `domain` are borrowed until dns_config_close is called. An invalid ConfigMap is reported by the log, a
+/* `domain` is borrowed until dns_config_close is called. An invalid ConfigMap is reported by the log, a
  * metric and an Event, and the last valid one stays in effect. */
-struct dns_config *dns_config_new(struct kube_client *client, struct dns *dns, const char *domain, const char *own);
+struct dns_config *dns_config_new(struct kube_client *client, const char *domain, const char *own,
+                                  void (*configured)(void *arg), void *arg);
+/* The data of the last valid ConfigMap as JSON, until the next call of `configured`. Empty: there is none. */
+struct slice dns_config_data(const struct dns_config *c);
 void dns_config_metrics(const struct dns_config *c, struct buf *out);
 void dns_config_close(struct dns_config *c, void (*closed)(void *arg), void *arg);
 

@@ -6,6 +6,7 @@
 #include "common/kube/process.h"
 #include "common/mem.h"
 #include "common/uv_env.h"
+#include "netproxy/dns_process.h"
 #include "netproxy/netproxy.h"
 
 #include <errno.h>
@@ -165,6 +166,8 @@ int main(int argc, char **argv)
         {"cleanup", FLAG_BOOL, &cleanup, "given alone: take away the rules, routes and addresses that it has left on this machine, and end", 0, NULL},
         {0},
     };
+    if (argc > 1 && strcmp(argv[1], DNS_CHILD_FLAG) == 0)
+        return dns_child_main(argc, argv);
     if (argc == 2 && strcmp(argv[1], "--cleanup") == 0)
         return clean_up(me.dns_address);
     const struct kube_process_spec spec = {

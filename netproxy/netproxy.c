@@ -22,6 +22,7 @@
 #include "netproxy/digest.h"
 #include "netproxy/dns.h"
 #include "netproxy/dns_config.h"
+#include "netproxy/dns_process.h"
 #include "netproxy/firewall.h"
 #include "netproxy/guard.h"
 #include "netproxy/health_ports.h"
@@ -71,16 +72,15 @@ struct netproxy {
     struct watched watched;
     struct stack stacks[IP_FAMILIES]; /* of the families that pods have, IPv4 first */
     size_t stack_count;
-    struct dns_zone zone;
     struct mem_pool pool; /* of documents */
     struct iptables *iptables; /* has the rules of IPv4 if `by_iptables`; else it only takes away what it had */
     bool by_iptables, committing, others_removed;
     char *node_ip, *ipvs_scheduler; /* of the userspace and the ipvs mode; of the latter. NULL elsewhere */
     struct relays *relays; /* NULL: it is not the userspace mode */
-    struct dns *dns;               /* NULL: none, or it cannot listen yet */
+    struct dns_process *dns;       /* NULL: none, or it waits to be started again */
     unsigned dns_port, dns_served; /* the port that clients use; the one that it listens on */
     struct err dns_trouble;
-    struct dns_config *dns_config; /* with `dns` */
+    struct dns_config *dns_config; /* NULL: no DNS */
     struct firewall *firewall; /* NULL: the host's firewall is left alone */
     bool opens_firewall;
     struct timer inspect; /* have other programs changed the kernel's rules? */
@@ -168,7 +168,8 @@ static void update_service(struct netproxy *n, struct slice key, const struct wa
         slices[i] = object_tree(s->slices[i], d);
     for (size_t i = 0; i < n->stack_count; i++)
         put_rules(n, &n->stacks[i], key, service, slices, s->slice_count);
-    dns_zone_put(&n->zone, key, service, slices, s->slice_count);
+    if (n->dns != NULL)
+        dns_process_put(n->dns, key, s);
     announcer_put(n->announcer, key, service);
     health_ports_put(n->health_ports, key, service, slices, s->slice_count);
     mem_free(slices);
@@ -310,7 +311,7 @@ static void update(struct timer *t)
         return;
     }
     if (n->dns != NULL && !more)
-        dns_set_zone(n->dns, &n->zone);
+        dns_process_complete(n->dns);
     commit(n, more);
     if (more && are_loaded(n))
         loop_timer_start(&n->env->loop, &n->settle, 0);
@@ -504,38 +505,85 @@ static void watch_api(struct netproxy *n)
 static void next_step(struct netproxy *n);
 static void end_if_closed(struct netproxy *n);
 
-static int listen_dns(struct netproxy *n, unsigned port, struct err *reterr)
+static void dns_configured(void *arg)
 {
-    struct dns_options o = {.listen = n->dns_listen, .domain = n->domain};
-    ip_host_port(slice_str(n->dns_address), port, n->dns_listen, sizeof n->dns_listen);
-    for (size_t i = 0, count = 0; i < n->upstream_count; i++)
-        if (strcmp(n->upstreams[i], n->dns_own) != 0) /* a host's resolv.conf may name it, to resolve Services */
-            o.upstreams[count++] = n->upstreams[i];
-    n->dns_served = port;
-    int rv = backend_redirect_dns(dns_backend(n), n->dns_address, n->dns_port, port, reterr);
-    if (rv == 0)
-        rv = dns_new(n->env, &o, &n->dns, reterr);
-    n->open += rv == 0;
-    return rv;
+    struct netproxy *n = arg;
+    if (n->dns != NULL)
+        dns_process_forward(n->dns, dns_config_data(n->dns_config));
+}
+
+/* Once the DNS port is known, which the firewall must let in. */
+static void start_serving(struct netproxy *n)
+{
+    if (n->state != NETPROXY_PREPARING)
+        return;
+    n->state = NETPROXY_SERVING;
+    n->last = (struct err){0};
+    log_info(n->env->log, "serving", "dns=%s upstreams=%zu", n->dns_address[0] == '\0' ? "none" : n->dns_listen,
+             n->upstream_count);
+    watch_api(n);
+    if (n->dns_address[0] != '\0') {
+        n->dns_config = dns_config_new(n->client, n->domain, n->dns_own, dns_configured, n);
+        n->open++;
+    }
+    if (n->serving != NULL)
+        n->serving(n->serving_arg);
+}
+
+static void dns_listening(void *arg)
+{
+    struct netproxy *n = arg;
+    n->dns_trouble = (struct err){0};
+    if (n->dns_served != n->dns_port)
+        log_warn(n->env->log, "another program has the DNS port: queries to the cluster DNS are redirected", "listen=%s", n->dns_listen);
+    start_serving(n);
+    dns_configured(n);
+    watched_all(&n->watched);
+    start_update(n);
 }
 
 /* A DNS server that cannot listen is retried, and does not hold up the rules of Services. */
-static void serve_dns(struct netproxy *n)
+static void dns_failed(struct netproxy *n, const struct err *why)
 {
-    int rv = n->dns_served == DNS_SPARE_PORT ? ERR_ADDRESS_IN_USE : listen_dns(n, n->dns_port, &n->dns_trouble);
-    if (rv == ERR_ADDRESS_IN_USE)
-        rv = listen_dns(n, DNS_SPARE_PORT, &n->dns_trouble);
-    if (rv != 0) {
-        log_error(n->env->log, "the cluster DNS cannot listen", "reason=\"%s\" retry_ms=%d", n->dns_trouble.message, NETPROXY_RETRY_MIN_MS);
-        loop_timer_start(&n->env->loop, &n->again, NETPROXY_RETRY_MIN_MS);
+    n->dns_trouble = *why;
+    log_error(n->env->log, "the cluster DNS cannot listen", "reason=\"%s\" retry_ms=%d", why->message, NETPROXY_RETRY_MIN_MS);
+    loop_timer_start(&n->env->loop, &n->again, NETPROXY_RETRY_MIN_MS);
+    start_serving(n);
+}
+
+static void serve_dns(struct netproxy *n, unsigned port);
+
+static void dns_exited(void *arg, const struct err *why)
+{
+    struct netproxy *n = arg;
+    n->dns = NULL;
+    n->open--;
+    if (why->code == ERR_ADDRESS_IN_USE && n->dns_served != DNS_SPARE_PORT)
+        serve_dns(n, DNS_SPARE_PORT);
+    else
+        dns_failed(n, why);
+}
+
+static void serve_dns(struct netproxy *n, unsigned port)
+{
+    struct dns_process_options o = {.server = {.listen = n->dns_listen, .domain = n->domain},
+                                    .own = n->dns_own,
+                                    .address = n->dns_address,
+                                    .listening = dns_listening,
+                                    .exited = dns_exited,
+                                    .arg = n};
+    struct err why;
+    ip_host_port(slice_str(n->dns_address), port, n->dns_listen, sizeof n->dns_listen);
+    for (size_t i = 0, count = 0; i < n->upstream_count; i++)
+        if (strcmp(n->upstreams[i], n->dns_own) != 0) /* a host's resolv.conf may name it, to resolve Services */
+            o.server.upstreams[count++] = n->upstreams[i];
+    n->dns_served = port;
+    if (backend_redirect_dns(dns_backend(n), n->dns_address, n->dns_port, port, &why) != 0) {
+        dns_failed(n, &why);
         return;
     }
-    if (n->dns_served != n->dns_port)
-        log_warn(n->env->log, "another program has the DNS port: queries to the cluster DNS are redirected", "listen=%s", n->dns_listen);
-    n->dns_config = dns_config_new(n->client, n->dns, n->domain, n->dns_own);
+    n->dns = dns_process_new(n->env, &o);
     n->open++;
-    if (n->applied)
-        dns_set_zone(n->dns, &n->zone);
 }
 
 static void try_again(struct netproxy *n, const char *what, const char *why)
@@ -595,14 +643,9 @@ static void next_step(struct netproxy *n)
     }
     if (n->step == STEP_COUNT || (n->step == STEP_ADDRESS && n->dns_address[0] == '\0')) {
         if (n->dns_address[0] != '\0')
-            serve_dns(n);
-        n->state = NETPROXY_SERVING;
-        n->last = (struct err){0};
-        log_info(n->env->log, "serving", "dns=%s upstreams=%zu", n->dns_address[0] == '\0' ? "none" : n->dns_listen,
-                 n->upstream_count);
-        watch_api(n);
-        if (n->serving != NULL)
-            n->serving(n->serving_arg);
+            serve_dns(n, n->dns_port);
+        else
+            start_serving(n);
         return;
     }
     memcpy(n->words, commands[n->step], sizeof n->words);
@@ -626,7 +669,7 @@ static void prepare_again(struct timer *t)
     if (n->state == NETPROXY_PREPARING)
         next_step(n);
     else
-        serve_dns(n);
+        serve_dns(n, n->dns_served);
 }
 
 /* --- the component --- */
@@ -638,7 +681,6 @@ static void free_all(struct netproxy *n)
         backend_free(n->stacks[i].backend);
         book_release(&n->stacks[i].book);
     }
-    dns_zone_release(&n->zone);
     watched_release(&n->watched);
     mem_pool_release(&n->pool);
     mem_free(n->node_name);
@@ -750,7 +792,6 @@ static int routes_only_new(struct env *env, const struct netproxy_options *o, st
     ip_print(&address, text);
     struct netproxy *n = NEW(struct netproxy);
     *n = (struct netproxy){.env = env, .state = NETPROXY_SERVING, .routes_only = true, .open = 1};
-    dns_zone_init(&n->zone, o->cluster_domain);
     timer_init(&n->settle, update);
     timer_init(&n->forget, forget);
     timer_init(&n->again, prepare_again);
@@ -801,12 +842,12 @@ int netproxy_new(struct env *env, const struct netproxy_options *o, struct netpr
     n->node_ip = relays || ipvs ? mem_strdup(o->node_ip) : NULL;
     n->ipvs_scheduler = ipvs ? mem_strdup(o->ipvs_scheduler) : NULL;
     n->domain = mem_strdup(o->cluster_domain);
-    dns_zone_init(&n->zone, n->domain);
     n->dns_address = mem_strdup(o->dns_address);
     n->dns_port = o->dns_port;
-    if (ip_read(slice_str(o->dns_address), &n->zone.server_address)) {
+    struct ip dns_address;
+    if (ip_read(slice_str(o->dns_address), &dns_address)) {
         char usual[IP_TEXT_MAX];
-        ip_print(&n->zone.server_address, usual);
+        ip_print(&dns_address, usual);
         ip_host_port(slice_str(usual), o->dns_port, n->dns_own, sizeof n->dns_own);
     }
     n->opens_firewall = o->open_firewall;
@@ -829,7 +870,7 @@ int netproxy_new(struct env *env, const struct netproxy_options *o, struct netpr
     return 0;
 }
 
-static bool lacks_dns(const struct netproxy *n) { return n->dns_address[0] != '\0' && n->dns == NULL; }
+static bool lacks_dns(const struct netproxy *n) { return n->dns_address[0] != '\0' && (n->dns == NULL || !dns_process_serves(n->dns)); }
 
 bool netproxy_ready(const struct netproxy *n)
 {
@@ -843,10 +884,12 @@ void netproxy_waits(const struct netproxy *n, struct buf *out)
     else if (n->state == NETPROXY_PREPARING)
         buf_printf(out, "it prepares this machine%s%s", n->last.code == 0 ? "" : ", which fails: ",
                    n->last.code == 0 ? "" : n->last.message);
-    else if (lacks_dns(n))
+    else if (n->dns_trouble.code != 0)
         buf_printf(out, "the cluster DNS cannot listen: %s", n->dns_trouble.message);
     else if (n->unsynced > 0)
         buf_append_str(out, "the apiservers have not told it all Services and EndpointSlices yet");
+    else if (n->applied)
+        buf_append_str(out, "the DNS process has not read all Services yet");
     else
         buf_printf(out, "the packet rules are not in the kernel yet%s%s", n->last.code == 0 ? "" : ", which refuses them: ",
                    n->last.code == 0 ? "" : n->last.message);
@@ -884,10 +927,10 @@ void netproxy_metrics(const struct netproxy *n, struct buf *out)
     buf_printf(out, "# TYPE keelson_netproxy_repairs_total counter\nkeelson_netproxy_repairs_total %llu\n", (unsigned long long)n->repairs);
     if (n->guard != NULL)
         guard_metrics(n->guard, out);
-    if (n->dns != NULL) {
-        dns_metrics(n->dns, out);
+    if (n->dns != NULL)
+        dns_process_metrics(n->dns, out);
+    if (n->dns_config != NULL)
         dns_config_metrics(n->dns_config, out);
-    }
 }
 
 static void part_closed(void *arg)
@@ -921,9 +964,10 @@ void netproxy_close(struct netproxy *n, void (*closed)(void *arg), void *arg)
     }
     if (n->routes != NULL)
         routes_close(n->routes, part_closed, n);
-    if (n->dns != NULL) {
+    if (n->dns_config != NULL)
         dns_config_close(n->dns_config, part_closed, n);
-        dns_close(n->dns, part_closed, n);
+    if (n->dns != NULL) {
+        dns_process_close(n->dns, part_closed, n);
         n->dns = NULL;
     }
     if (command_runs)

@@ -310,6 +310,17 @@ if [ "$mode" = nftables ]; then # DNS is the same in every mode
     elsewhere other.corp.example 10.96.0.10 >/dev/null || fail "the last valid configuration is not in effect"
     configure "upstreamNameservers=[\"$network.102:5353\"]"
     until_true 5 "all names are forwarded" elsewhere www.example.org 10.96.0.10
+
+    step "queries are parsed by a process without capabilities, which netproxy starts again"
+    dns_pids() { on_node ss -Hlntup 'sport = :53' | grep -o 'pid=[0-9]*' | cut -d= -f2 | sort -u; }
+    pid=$(dns_pids)
+    expect "one process has the DNS sockets" '^[0-9]+$' "${pid//$'\n'/ }"
+    expect "its privileges" '^Uid: 65534 CapInh: 0+ CapPrm: 0+ CapEff: 0+ CapAmb: 0+ NoNewPrivs: 1 $' \
+        "$(awk '/^(Uid|Cap(Inh|Prm|Eff|Amb)|NoNewPrivs):/ {printf "%s %s ", $1, $2}' "/proc/$pid/status")"
+    kill -9 "$pid" || fail "kill the DNS process"
+    until_output 10 "another one knows the Services" "Address: *$address" look_up "web.$zone" 10.96.0.10
+    elsewhere www.example.net 10.96.0.10 >/dev/null || fail "the new DNS process does not forward as configured"
+    until_output 10 "its metrics" '^keelson_dns_questions_total [1-9]' curl -sf "http://$network.101:10256/metrics"
     kubectl delete configmap -n kube-system kube-dns >/dev/null || fail "delete"
 fi
 
