@@ -27,13 +27,13 @@ is_refused() { grep Forbidden <<<"$(as "$@")"; }
 has_label() { [ -n "$(kubectl get nodes -l keelson.io/own-credentials -o name)" ]; }
 round=0
 follows_changes() { # when
-    local name=web$((round += 1)) address
-    kubectl run "$name" --image=keelson/demo:1 -l "app=$name" --env PASSWORD=swordfish >/dev/null &&
-        kubectl expose pod "$name" --port=80 --target-port=8080 >/dev/null &&
-        kubectl create ingress "$name" --class=keelson --rule="$name.example/*=$name:80" >/dev/null || fail "create $name"
-    address=$(kubectl get service "$name" -o 'jsonpath={.spec.clusterIP}')
+    local app=web$((round += 1)) address
+    kubectl run "$app" --image=keelson/demo:1 -l "app=$app" --env PASSWORD=swordfish >/dev/null &&
+        kubectl expose pod "$app" --port=80 --target-port=8080 >/dev/null &&
+        kubectl create ingress "$app" --class=keelson --rule="$app.example/*=$app:80" >/dev/null || fail "create $app"
+    address=$(kubectl get service "$app" -o 'jsonpath={.spec.clusterIP}')
     until_true 60 "a new Service responds $1" on 2 curl -sf -m 1 "$address"
-    until_true 60 "a new Ingress responds $1" on 1 curl -sf -m 1 -H "Host: $name.example" "http://$network.2"
+    until_true 60 "a new Ingress responds $1" on 1 curl -sf -m 1 -H "Host: $app.example" "http://$network.2"
     until_output 60 "netproxy knows the new pod $1" "^keelson_netproxy_policy_pods $round$" on 2 curl -sf "$network.2:10256/metrics"
 }
 
@@ -46,6 +46,7 @@ out=$(on_host 2 join "https://$network.1:6443" "${node[@]:2}" --host delta 2>&1)
 kubectl create clusterrolebinding keelson:ingress:delta --clusterrole=keelson:ingress --user=system:node:delta >/dev/null || fail "the binding"
 out=$(on_host 2 ingress on 2>&1) || fail "ingress on: $out"
 kubectl apply -f - >/dev/null <<'YAML' || fail "a NetworkPolicy"
+---
 {apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: other}, spec: {podSelector: {matchLabels: {app: other}}}}
 YAML
 follows_changes "under the older release"
@@ -76,6 +77,7 @@ request_certificate() { # name of the request, alternative name
     pem=$(openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout /dev/null -subj /O=system:nodes/CN=system:node:delta \
         -addext "subjectAltName=$2" 2>/dev/null | base64 -w 0)
     as node create --validate=false -f - >"$work/log" <<YAML || fail "request $1: $(cat "$work/log")"
+---
 {apiVersion: certificates.k8s.io/v1, kind: CertificateSigningRequest, metadata: {name: $1},
  spec: {request: "$pem", signerName: kubernetes.io/kubelet-serving, usages: [digital signature, server auth]}}
 YAML
