@@ -23,6 +23,16 @@ static BIO *memory(struct slice pem)
     return b;
 }
 
+static bool is_signed_by(X509_REQ *request, EVP_PKEY *key)
+{
+#ifdef FUZZING_BUILD_MODE_UNSAFE_FOR_PRODUCTION /* else no mutated request would get any further */
+    (void)request, (void)key;
+    return true;
+#else
+    return X509_REQ_verify(request, key) == 1;
+#endif
+}
+
 /* The request with its key, whose holder made it. */
 static int parse(struct slice pem, X509_REQ **ret, struct err *reterr)
 {
@@ -35,7 +45,7 @@ static int parse(struct slice pem, X509_REQ **ret, struct err *reterr)
                        PKI_CSR_BYTES_MAX);
     else if (key == NULL || EVP_PKEY_get_security_bits(key) < SECURITY_BITS_MIN)
         code = err_set(reterr, ERR_BAD_REQUEST, "the key of the request is unknown or too weak");
-    else if (X509_REQ_verify(request, key) != 1)
+    else if (!is_signed_by(request, key))
         code = err_set(reterr, ERR_BAD_REQUEST, "the request is not signed by its key");
     BIO_free(b);
     if (code == 0)
