@@ -26,6 +26,9 @@ static void put_global(const struct config_options *o, struct buf *out)
                o->folder, o->folder);
     if (o->user != NULL)
         buf_printf(out, "    user %s\n", o->user);
+    /* HAProxy opens the socket of a log after it has changed its root. */
+    if (o->user != NULL && o->chroot != NULL && strchr(o->access_log, '/') == NULL)
+        buf_printf(out, "    chroot %s\n", o->chroot);
     if (o->access_log[0] != '\0')
         buf_printf(out, "    log %s local0\n", o->access_log);
 }

@@ -13,6 +13,7 @@ struct config_options {
     const char *address; /* to listen at: "0.0.0.0" */
     unsigned http_port, https_port;
     const char *user;           /* whom HAProxy becomes; NULL: it stays who it is */
+    const char *chroot;         /* its root directory as that user; NULL: the machine's */
     const char *proxies;        /* "10.0.0.0/8 192.0.2.1": whose X-Forwarded- headers are believed; "" for none */
     const char *proxy_protocol; /* the same: who begins with the PROXY protocol */
     const char *access_log;     /* "/dev/log" or "10.0.0.5:514", gets a line for each request; "" for none */

@@ -601,8 +601,8 @@ static void give_addresses(struct ingress *n, struct slice text)
 
 static void own_texts(struct config_options *c)
 {
-    const char **const texts[] = {&c->folder,         &c->address,    &c->user,   &c->proxies,
-                                  &c->proxy_protocol, &c->access_log, &c->metrics};
+    const char **const texts[] = {&c->folder,         &c->address,    &c->user,    &c->proxies,
+                                  &c->proxy_protocol, &c->access_log, &c->metrics, &c->chroot};
     for (size_t i = 0; i < ARRAY_LEN(texts); i++)
         *texts[i] = mem_strdup(*texts[i]);
 }
@@ -610,8 +610,8 @@ static void own_texts(struct config_options *c)
 static void free_all(struct ingress *n)
 {
     const struct config_options *c = &n->config;
-    const char *const texts[] = {c->folder,         c->address,    c->user,   c->proxies,
-                                 c->proxy_protocol, c->access_log, c->metrics};
+    const char *const texts[] = {c->folder,         c->address,    c->user,    c->proxies,
+                                 c->proxy_protocol, c->access_log, c->metrics, c->chroot};
     for (size_t i = 0; i < ARRAY_LEN(texts); i++)
         mem_free((void *)(uintptr_t)texts[i]);
     certificates_release(&n->certificates);

@@ -10,7 +10,8 @@
 
 struct process {
     struct ingress *ingress;
-    const char *node_name, *state, *program, *user, *node_selector, *addresses, *certificate, *address, *proxies;
+    const char *node_name, *state, *program, *user, *chroot, *node_selector, *addresses, *certificate, *address,
+        *proxies;
     const char *proxy_protocol, *access_log, *metrics_address;
     int64_t http_port, https_port;
 };
@@ -47,11 +48,8 @@ static int check(const struct process *me, struct err *reterr)
 {
     const struct {
         const char *flag, *text;
-    } words[] = {{"state", me->state},
-                 {"haproxy-user", me->user},
-                 {"address", me->address},
-                 {"access-log", me->access_log},
-                 {"haproxy-metrics", me->metrics_address}};
+    } words[] = {{"state", me->state},     {"haproxy-user", me->user},     {"haproxy-chroot", me->chroot},
+                 {"address", me->address}, {"access-log", me->access_log}, {"haproxy-metrics", me->metrics_address}};
     if (me->node_name == NULL || me->state == NULL)
         return err_set(reterr, ERR_BAD_REQUEST, "--node-name and --state are needed");
     if (me->state[0] != '/' || strlen(me->state) > INGRESS_FOLDER_MAX)
@@ -89,6 +87,7 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
                        .http_port = (unsigned)me->http_port,
                        .https_port = (unsigned)me->https_port,
                        .user = geteuid() == 0 && me->user[0] != '\0' ? me->user : NULL,
+                       .chroot = me->chroot[0] != '\0' ? me->chroot : NULL,
                        .proxies = proxies,
                        .proxy_protocol = proxy_protocol,
                        .access_log = me->access_log,
@@ -108,6 +107,7 @@ int main(int argc, char **argv)
 {
     struct process me = {.program = "/usr/sbin/haproxy",
                          .user = "haproxy",
+                         .chroot = "",
                          .node_selector = "",
                          .addresses = "",
                          .certificate = "",
@@ -141,6 +141,9 @@ int main(int argc, char **argv)
         {"haproxy", FLAG_TEXT, &me.program, "the program", 0, NULL},
         {"haproxy-user", FLAG_TEXT, &me.user, "whom it becomes when it is started by root; empty: nobody else", 0,
          NULL},
+        {"haproxy-chroot", FLAG_TEXT, &me.chroot,
+         "empty directory that becomes HAProxy's root together with that user, unless --access-log is a socket", 0,
+         "KEELSON_HAPROXY_CHROOT"},
         {0},
     };
     const struct kube_process_spec spec = {

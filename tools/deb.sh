@@ -50,6 +50,7 @@ CONTROL
 # Nothing that runs is started again by an installation. Data stays until "keelson down" of its folder.
 cat >"$root/DEBIAN/postinst" <<'SCRIPT'
 #!/bin/sh
+! command -v systemd-sysusers >/dev/null || systemd-sysusers keelson.conf || exit
 [ ! -d /run/systemd/system ] || systemctl daemon-reload
 SCRIPT
 cat >"$root/DEBIAN/prerm" <<'SCRIPT'

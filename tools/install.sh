@@ -4,6 +4,7 @@
 #   PREFIX/lib/keelson/envtest                for KUBEBUILDER_ASSETS (tools/envtest)
 #   PREFIX/bin/{keelson,rsctl}                links to two of them
 #   PREFIX/lib/systemd/system                 units (tools/systemd)
+#   PREFIX/lib/sysusers.d                     their users
 #   PREFIX/share                              manual pages, completion for bash and zsh
 #   tools/install.sh BIN IMAGES PREFIX [DESTDIR]          STRIP=1: without what only debuggers read
 set -euo pipefail
@@ -44,3 +45,6 @@ install -m 644 "$here/systemd/keelson-.service.d/keelson.conf" "$units/keelson-.
 for drop_in in keeper netproxy ingress; do
     install -D -m 644 "$here/systemd/keelson-$drop_in.service.d/$drop_in.conf" "$units/keelson-$drop_in.service.d/$drop_in.conf"
 done
+install -D -m 644 "$here/systemd/keelson.sysusers" "$root/lib/sysusers.d/keelson.conf"
+# A unit that restarts before `keelson upgrade` needs its user already.
+[ -n "${4:-}" ] || [ "$(id -u)" != 0 ] || [ ! -d /run/systemd/system ] || systemd-sysusers "$root/lib/sysusers.d/keelson.conf"

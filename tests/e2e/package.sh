@@ -1,18 +1,22 @@
 #!/usr/bin/env bash
 # The package on new hosts: bare roots of Debian 12 and 13, each booted in namespaces of its own, first without an init system and
-# then with systemd. Run by tests/check-all: it loads some hundred packages. Needs root and a Debian mirror.
-#   tests/e2e/package.sh [bookworm] [trixie]
+# then with systemd, where it also replaces the release 15142c97 and is rolled back. Run by tests/check-all: it loads some hundred packages. Needs root and a Debian mirror.
+#   tests/e2e/package.sh [bookworm] [trixie]          E2E_KEEP=DIRECTORY keeps the root in which it failed
 # check-all: package
+old=$(tests/released/build.sh 15142c97) || exit # before the home becomes another
 online=1
 . "$(dirname "$0")/lib.sh"
 . tests/e2e/roots.bash
+. tests/e2e/package_upgrade.bash
 name=kp$(printf %05d "$RANDOM")
 network=172.28.$((RANDOM % 250 + 1))
 first="" # the host's first process
 off() { [ -z "$first" ] || halt "$first" "$name"; first=""; }
 leave() {
     local status=$?
+    [ "$status" = 0 ] || [ -z "$first" ] || on journalctl -q --no-pager -n 40 -u 'keelson-*'
     off
+    [ -z "${E2E_KEEP:-}" ] || [ ! -d "${root:-}" ] || { mkdir -p "$E2E_KEEP" && mv "$root" "$E2E_KEEP/"; }
     ip netns del "$name" 2>/dev/null
     ip link del "$name" 2>/dev/null
     return "$status"
@@ -38,13 +42,14 @@ cluster() { # what a new host's owner does first; yes: pods can run
 
 make deb VERSION=0.0.1 >"$work/log" 2>&1 || fail "make deb: $(tail -n 5 "$work/log")"
 package=keelson_0.0.1_$(dpkg --print-architecture).deb
+make_older_package "$old" "build/$package" "$work/older.deb" || fail "the package of the older release"
 [ $# -gt 0 ] || set -- bookworm trixie
 for suite in "$@"; do
     root=$work/$suite
     step "$suite: install the package"
     debootstrap --variant=minbase "$suite" "$root" "$mirror" >"$work/log" 2>&1 || fail "debootstrap: $(tail -n 5 "$work/log")"
     echo host-1 >"$root/etc/hostname"
-    cp "build/$package" "$root/root/"
+    cp "build/$package" "$work/older.deb" "$root/root/"
     install_with "$root" "/root/$package"
 
     step "$suite: without an init system"
@@ -55,7 +60,8 @@ for suite in "$@"; do
     off
 
     step "$suite: with systemd"
-    install_with "$root" systemd systemd-sysv
+    install_with "$root" systemd systemd-sysv haproxy
+    chroot "$root" systemctl -q disable haproxy
     pure=$([ "$v2" = yes ] || [ "$suite" != bookworm ] && echo yes) # newer ones know cgroup v2 alone
     boot "$root" "$name" "$pure" /sbin/init
     until_true 60 "the system runs" on systemctl is-system-running
@@ -87,6 +93,7 @@ for suite in "$@"; do
     [ "$pods" != yes ] || until_true 60 "the pod runs again" running app=web 1
     out=$(on keelson down --dir /var/lib/keelson 2>&1) || fail "down: $out"
     [ -z "$(on systemctl list-units --no-legend 'keelson-*')" ] || fail "units are left: $(on systemctl list-units 'keelson-*')"
+    upgrade_and_roll_back "$package"
     off
     rm -rf "$root"
 done

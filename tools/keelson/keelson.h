@@ -292,7 +292,7 @@ int keelson_logs(struct keelson_args a);
 int keelson_image(struct keelson_args a);
 #define KEELSON_UPGRADE_USAGE "upgrade [--to FOLDER]"
 int keelson_upgrade(struct keelson_args a);
-#define KEELSON_RUN_USAGE "run PROCESS [--dir DIR]"
+#define KEELSON_RUN_USAGE "run PROCESS [--prepare] [--dir DIR]"
 int keelson_run(struct keelson_args a);
 #define KEELSON_ENVTEST_USAGE "envtest etcd|kube-apiserver FLAGS…"
 int keelson_envtest(struct keelson_args a);

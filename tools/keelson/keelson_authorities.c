@@ -15,6 +15,7 @@
 #include "tools/keelson/keelson_backup.h"
 #include "tools/keelson/keelson_certificates.h"
 #include "tools/keelson/keelson_members.h"
+#include "tools/keelson/keelson_sandbox.h"
 
 /* While nothing is exchanged; there may be thousands of nodes. */
 #define LOOK_S 10
@@ -293,6 +294,8 @@ static int take_step(const struct cluster *c, struct api *a, const struct json *
             rv = err_set(reterr, ERR_UNAVAILABLE, "the certificate %s is not of the new authority yet", leaves[i].file);
     if (rv == 0 && c->masters > 0)
         rv = kubeconfig_make(c, reterr);
+    if (rv == 0)
+        rv = sandboxes_refresh(c, reterr);
     if (rv == 0) /* processes look at their files every second */
         (void)nanosleep(&(struct timespec){.tv_sec = 2 * TLS_WATCH_MS / 1000}, NULL);
     return rv;

@@ -12,6 +12,7 @@
 #include "tools/keelson/keelson_backup.h"
 #include "tools/keelson/keelson_certificates.h"
 #include "tools/keelson/keelson_identities.h"
+#include "tools/keelson/keelson_sandbox.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -25,6 +26,7 @@
 #include "common/mem.h"
 
 #define LOOK_MS 250
+#define COPIES_MS 1000 /* between two refreshes of the units' credentials */
 #define BACKOFF_MIN_MS 1000
 #define BACKOFF_MAX_MS 60000
 #define CHORE_AGAIN_S 4  /* after it has failed once; then twice as long each time, up to 8 minutes */
@@ -126,6 +128,16 @@ static void reap(struct chore *chores, size_t count)
                 chore_ended(&chores[i], status);
 }
 
+/* Not a chore: it is too frequent for a process of its own, and a back-off would delay a renewed certificate. */
+static void refresh_copies(const struct cluster *c, bool *failing)
+{
+    struct err err;
+    const bool failed = sandboxes_refresh(c, &err) != 0;
+    if (failed && !*failing)
+        (void)complain(&err);
+    *failing = failed;
+}
+
 static bool broken_on_purpose(const struct cluster *c)
 {
     char *path = mem_printf("%s/nemesis", c->folder);
@@ -148,7 +160,8 @@ int keelson_keep(struct keelson_args a)
     int rv = cluster_args(a, "keep [--dir .cluster]", &c, NULL);
     if (rv >= 0)
         return rv;
-    for (;;) {
+    bool copies_fail = false;
+    for (unsigned looks = 0;; looks++) {
         (void)nanosleep(&(struct timespec){.tv_nsec = LOOK_MS * 1000000l}, NULL);
         reap(chores, ARRAY_LEN(chores));
         if (broken_on_purpose(&c))
@@ -158,6 +171,8 @@ int keelson_keep(struct keelson_args a)
         if (cluster_load(c.folder, &now, &err) != 0)
             return err.code == ERR_NOT_FOUND ? 0 : complain(&err);
         now.exists = true;
+        if (looks % (COPIES_MS / LOOK_MS) == 0)
+            refresh_copies(&now, &copies_fail);
         for (size_t i = 0; now.installed && i < ARRAY_LEN(chores); i++)
             chore_look(&now, &chores[i]);
         for (size_t i = 0; now.kept && i < now.member_count; i++) {

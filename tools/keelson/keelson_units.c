@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/mem.h"
+#include "tools/keelson/keelson_sandbox.h"
 
 #define UNIT_SIZE 64
 
@@ -66,7 +67,9 @@ int unit_start(const char *process, struct err *reterr)
 {
     char unit[UNIT_SIZE];
     unit_name(process, unit);
-    int rv = host_run(reterr, "systemctl", "-q", "enable", unit, NULL);
+    int rv = sandbox_install(process, reterr);
+    if (rv == 0)
+        rv = host_run(reterr, "systemctl", "-q", "enable", unit, NULL);
     return rv == 0 ? host_run(reterr, "systemctl", "--no-block", "start", unit, NULL) : rv;
 }
 
@@ -77,6 +80,8 @@ int unit_end(const char *process, bool kill, struct err *reterr)
     if (kill) /* nothing to kill is as good */
         (void)host_run(NULL, "systemctl", "kill", "--kill-who=main", "--signal=KILL", unit, NULL);
     int rv = host_run(reterr, "systemctl", "stop", unit, NULL);
+    if (rv == 0)
+        sandbox_remove(process);
     if (kill) /* else it stands among the failed ones for good */
         (void)host_run(NULL, "systemctl", "reset-failed", unit, NULL);
     return rv == 0 ? host_run(reterr, "systemctl", "-q", "disable", unit, NULL) : rv;
@@ -100,12 +105,31 @@ static int become(const struct cluster *c, const struct process_plan *p)
     return complain(&err);
 }
 
+static int prepare(const struct cluster *c, const struct member *m, const struct process_plan *p)
+{
+    struct err err;
+    return sandbox_prepare(c, m, p, &err) == 0 ? 0 : complain(&err);
+}
+
 int keelson_run(struct keelson_args a)
 {
     struct cluster c = {0};
-    const char *name = NULL;
+    const char *name = NULL, *folder = cluster_folder(), *prepared = getenv(SANDBOX_VARIABLE);
+    bool prepares = false;
+    const struct flag flags[] = {
+        {.name = "prepare",
+         .type = FLAG_BOOL,
+         .target = &prepares,
+         .help = "do not run it, but copy its command line and credentials for the user of its systemd unit"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "directory of the cluster"},
+        {0}};
     struct buf known = {0};
-    int rv = cluster_args(a, KEELSON_RUN_USAGE, &c, &name);
+    struct err err;
+    if (prepared != NULL && a.told == NULL && a.argc == 2) { /* the unit does not see cluster.json */
+        (void)sandbox_execute(prepared, &err);
+        return complain(&err);
+    }
+    int rv = cluster_open(a, flags, KEELSON_RUN_USAGE, &folder, &c, &name);
     if (rv >= 0)
         return rv;
     for (size_t i = 0; rv < 0 && i < c.member_count; i++) {
@@ -113,7 +137,7 @@ int keelson_run(struct keelson_args a)
         size_t count = plan_processes(&c, &c.members[i], plans);
         for (size_t j = 0; j < count; j++) {
             if (rv < 0 && c.installed && strcmp(plans[j].name, name) == 0)
-                rv = become(&c, &plans[j]);
+                rv = prepares ? prepare(&c, &c.members[i], &plans[j]) : become(&c, &plans[j]);
             buf_printf(&known, "%s%s", known.size > 0 ? ", " : "", plans[j].name);
             plan_release(&plans[j]);
         }

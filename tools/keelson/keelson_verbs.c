@@ -2,6 +2,7 @@
 #include "common/base.h"
 #include "tools/keelson/keelson_backup.h"
 #include "tools/keelson/keelson_certificates.h"
+#include "tools/keelson/keelson_sandbox.h"
 
 #include <dirent.h>
 #include <signal.h>
@@ -145,6 +146,8 @@ int keelson_down(struct keelson_args a)
         buf_release(&left);
         return 1;
     }
+    if (c.units)
+        sandboxes_uninstall();
     const size_t volumes = delete_volumes ? 0 : volumes_count(&c);
     files_remove(&c, volumes > 0);
     char *backups = mem_printf("%s/backups", c.folder);

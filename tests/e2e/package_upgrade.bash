@@ -1,0 +1,106 @@
+# Part of package.sh: a host of the release 15142c97 under systemd is upgraded to units with their own users, and rolled back.
+# `upgrade_and_roll_back` needs a booted host without a cluster, with haproxy and both packages in its /root.
+
+# The current package with the programs and units of the older release. tests/released/build.sh builds no ingress.
+make_older_package() { # directory of its programs; the current package; the file to write
+    local tree=$work/older unit
+    dpkg-deb -R "$2" "$tree" && cp "$1"/* "$tree/usr/lib/keelson/" && rm -r "$tree/usr/lib/sysusers.d" &&
+        sed -i 's/^Version: .*/Version: 0.0.0/' "$tree/DEBIAN/control" && sed -i /sysusers/d "$tree/DEBIAN/postinst" || return
+    for unit in $(git ls-tree -r --name-only 15142c97:tools/systemd); do
+        git show "15142c97:tools/systemd/$unit" | sed 's|@BIN@|/usr/bin|' >"$tree/usr/lib/systemd/system/$unit" || return
+    done
+    dpkg-deb --root-owner-group -Znone --build "$tree" "$3" >/dev/null
+}
+
+pid_of() { on systemctl show -p MainPID --value "keelson-$1"; }
+user_of() { on ps -o user:32= -p "$(pid_of "$1")"; }
+can_read() { # process, file: with the user and the mounts of its unit
+    on nsenter -t "$(pid_of "$1")" --mount setpriv --reuid "keelson-$1" --regid "keelson-$1" --init-groups head -c 1 "$2" >/dev/null 2>&1
+}
+keys_of() { # process: all keys of the host that it can read
+    local file
+    for file in $(on find /var/lib/keelson /run/keelson -name '*.key'); do ! can_read "$1" "$file" || basename "$file"; done | sort | xargs
+}
+served_serial() { nsenter -t "$first" --net openssl s_client -connect "$network.2:6443" </dev/null 2>/dev/null | openssl x509 -noout -serial; }
+ingress_responds() { nsenter -t "$first" --net curl -s -m 1 -o /dev/null -w '%{http_code}' "http://$network.2/"; }
+change_release() { # package, name of a Secret that is written afterwards
+    local out process
+    out=$(on dpkg -i "/root/$1" 2>&1) || fail "dpkg -i $1: $out"
+    out=$(on keelson upgrade 2>&1) || fail "keelson upgrade to $1: $out $(on journalctl -q --no-pager -n 40 -u 'keelson-*')"
+    for process in raftstore apiserver controllers scheduler balance keeper nodeagent netproxy ingress; do
+        until_true 60 "$process is ready" on systemctl is-active "keelson-$process"
+    done
+    until_true 30 "the encrypted Secret is there" kubectl get secret first
+    until_true 30 "a write" kubectl create secret generic "$2" --from-literal=a=b
+    until_true 30 "the audit log has it" on grep -q "\"name\":\"$2\"" /var/log/keelson/audit.log
+    until_output 30 "HAProxy responds" '^404$' ingress_responds
+}
+
+configure_apiserver() { # with files that only root can read
+    local etc=$root/etc/keelson settings=$root/var/lib/keelson/cluster.json
+    mkdir -p -m 700 "$etc" && cp "$root"/var/lib/keelson/pki/{ca.crt,balance.crt} "$etc/" && cp "$root/var/lib/keelson/pki/balance.key" "$etc/hook.pem" || return
+    echo "{apiVersion: apiserver.config.k8s.io/v1, kind: EncryptionConfiguration, resources: [{resources: [secrets],
+        providers: [{aesgcm: {keys: [{name: a, secret: $(head -c 32 /dev/urandom | base64)}]}}, {identity: {}}]}]}" | sed '1i ---' >"$etc/encryption.yaml"
+    echo '{"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": [{"level": "Metadata", "verbs": ["create"]}]}' >"$etc/audit.yaml"
+    echo '{"apiVersion": "v1", "kind": "Config", "current-context": "a", "contexts": [{"name": "a", "context": {"cluster": "a", "user": "a"}}],
+        "clusters": [{"name": "a", "cluster": {"server": "https://127.0.0.1:24999", "certificate-authority": "ca.crt"}}],
+        "users": [{"name": "a", "user": {"client-certificate": "balance.crt", "client-key": "hook.pem"}}]}' >"$etc/hook.yaml"
+    jq '.apiserverArguments = "--encryption-provider-config=/etc/keelson/encryption.yaml --audit-policy-file /etc/keelson/audit.yaml " +
+        "--audit-log-path /var/log/keelson/audit.log --authentication-token-webhook-config-file /etc/keelson/hook.yaml"' "$settings" >"$work/settings" &&
+        cat "$work/settings" >"$settings" && on systemctl restart keelson-apiserver
+}
+
+check_users() {
+    local process file pid serial
+    for process in raftstore apiserver controllers scheduler balance netproxy; do
+        expect "the user of $process" "^keelson-$process$" "$(user_of "$process")"
+    done
+    expect "the store's keys" '^store-master.key$' "$(keys_of raftstore)"
+    expect "the apiserver's keys" '^apiserver-kubelet-client.key apiserver-master.key front-proxy-client.key service-account.key store-client.key$' \
+        "$(keys_of apiserver)"
+    expect "the controllers' keys" '^ca.key controller-manager.key$' "$(keys_of controllers)"
+    for process in scheduler balance netproxy; do expect "the keys of $process" "^$process.key$" "$(keys_of "$process")"; done
+    file=$(on find /var/lib/keelson/data/master/store -type f -size +0 -print -quit)
+    can_read raftstore "$file" || fail "the store cannot read $file"
+    for file in "$file" /var/lib/keelson/{backup.key,admin.kubeconfig,pki/ca.key} "/proc/$(pid_of controllers)/root/run/keelson/controllers/ca.key"; do
+        on test -s "$file" || fail "there is no $file"
+        ! can_read apiserver "$file" || fail "the apiserver reads $file"
+    done
+    expect "what the ingress sees" '^/run/keelson/ingress/ingress.key$' \
+        "$(on nsenter -t "$(pid_of ingress)" --mount find /var/lib/keelson /run/keelson -name '*.key')"
+    expect "HAProxy's root" /ingress/empty "$(on readlink "/proc/$(on pgrep -n -x haproxy)/root")"
+    expect "the DNS process" '^CapEff:\s0+$' "$(on grep CapEff "/proc/$(on pgrep -x netproxy-dns)/status")"
+    on test -s /var/lib/keelson/apiservers || fail "the load balancer has lost its list of masters"
+
+    pid=$(pid_of apiserver) serial=$(served_serial)
+    on rm /var/lib/keelson/pki/apiserver-master.crt && on systemctl restart keelson-keeper || fail "provoke a renewal"
+    is_renewed() { served_serial | grep -vxF "$serial"; }
+    until_true 30 "the apiserver serves a renewed certificate" is_renewed
+    [ "$(pid_of apiserver)" = "$pid" ] || fail "the apiserver was restarted"
+}
+
+upgrade_and_roll_back() { # the current package
+    local out
+    step "$suite: a host of the older release"
+    out=$(on dpkg -i /root/older.deb 2>&1) || fail "dpkg -i: $out"
+    on sh -c 'for user in $(getent passwd | grep -o "^keelson-[a-z]*"); do userdel "$user"; done' || fail "remove the users"
+    cluster no
+    configure_apiserver || fail "configure the apiserver: $(on journalctl -q --no-pager -n 10 -u keelson-apiserver)"
+    until_true 30 "a Secret" kubectl create secret generic first --from-literal=a=b
+    out=$(on keelson ingress on 2>&1) || fail "ingress on: $out"
+
+    step "$suite: after an upgrade each unit reads only its own keys"
+    change_release "$1" upgraded
+    check_users
+
+    step "$suite: after a rollback the older release has all data"
+    change_release older.deb rolled-back
+    expect "the store's user" '^root$' "$(user_of raftstore)"
+    kubectl get secret upgraded >/dev/null || fail "a write of the new release is lost"
+
+    step "$suite: a second upgrade"
+    change_release "$1" upgraded-again
+    kubectl get secret rolled-back >/dev/null || fail "a write of the older release is lost"
+    out=$(on keelson down --dir /var/lib/keelson 2>&1) || fail "down: $out"
+    expect "what is left" '^$' "$(on find /etc/systemd/system /run -maxdepth 1 '(' -name 'keelson-*.d' -o -name keelson ')')"
+}
