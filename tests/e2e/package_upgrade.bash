@@ -70,6 +70,10 @@ check_users() {
         "$(on nsenter -t "$(pid_of ingress)" --mount find /var/lib/keelson /run/keelson -name '*.key')"
     expect "HAProxy's root" /ingress/empty "$(on readlink "/proc/$(on pgrep -n -x haproxy)/root")"
     expect "the DNS process" '^CapEff:\s0+$' "$(on grep CapEff "/proc/$(on pgrep -x netproxy-dns)/status")"
+    until_output 20 "DNS responds" 'Address: *10.96.0.1$' nsenter -t "$first" --net busybox nslookup -type=a kubernetes.default.svc.cluster.local 10.96.0.10
+    kubectl create service clusterip api --tcp=443:6443 >/dev/null || fail "a Service"
+    has_rule() { nsenter -t "$first" --net nft list ruleset | grep -F "$(kubectl get service api -o 'jsonpath={.spec.clusterIP}') "; }
+    until_true 20 "netproxy writes rules" has_rule
     on test -s /var/lib/keelson/apiservers || fail "the load balancer has lost its list of masters"
 
     pid=$(pid_of apiserver) serial=$(served_serial)

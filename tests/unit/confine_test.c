@@ -1,0 +1,53 @@
+/* What a process can still do after uv_confine. Each case runs in a child, which reports by its exit code. */
+#include "tests/test.h"
+
+#include "common/uv_confine.h"
+
+#include <fcntl.h>
+#include <linux/landlock.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+static bool succeeds(bool (*action)(void), bool confined)
+{
+    int status;
+    const pid_t pid = fork();
+    if (pid == 0)
+        _exit(confined && uv_confine("test", NULL) != 0 ? 2 : action() ? 0 : 1);
+    assert_int_equal(waitpid(pid, &status, 0), pid);
+    assert_true(WIFEXITED(status));
+    assert_in_range(WEXITSTATUS(status), 0, 1);
+    return WEXITSTATUS(status) == 0;
+}
+
+static bool opens_a_public_file(void) { return open("/etc/passwd", O_RDONLY | O_CLOEXEC) >= 0; }
+static bool opens_a_raw_socket(void) { return socket(AF_INET, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_RAW) >= 0; }
+static bool opens_a_udp_socket(void) { return socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0) >= 0; }
+
+static void it_has_only_ordinary_sockets(void **state)
+{
+    (void)state;
+    assert_true(succeeds(opens_a_udp_socket, true));
+    assert_false(succeeds(opens_a_raw_socket, true));
+}
+
+static void it_opens_no_file(void **state)
+{
+    (void)state;
+    const bool has_landlock = syscall(SYS_landlock_create_ruleset, NULL, 0, LANDLOCK_CREATE_RULESET_VERSION) > 0;
+    print_message("Landlock: %s\n", has_landlock ? "yes" : "no");
+    assert_true(succeeds(opens_a_public_file, false));
+    assert_int_equal(succeeds(opens_a_public_file, true), !has_landlock);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(it_has_only_ordinary_sockets),
+        cmocka_unit_test(it_opens_no_file),
+    };
+    return RUN_TESTS(tests);
+}
