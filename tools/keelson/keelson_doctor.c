@@ -397,8 +397,9 @@ int keelson_doctor(struct keelson_args a)
     int rv = cluster_args(a, KEELSON_DOCTOR_USAGE, &c, NULL);
     if (rv >= 0)
         return rv;
-    struct tls *tls =
-        c.witness ? NULL : cluster_identity(&c, "ca", c.installed && c.masters == 0 ? "node" : "admin", NULL);
+    /* A node's own certificate cannot list Nodes. */
+    const char *identity = !c.installed || c.masters > 0 ? "admin" : c.own_identities ? "netproxy" : "node";
+    struct tls *tls = c.witness ? NULL : cluster_identity(&c, "ca", identity, NULL);
     plan_endpoint(&c, address, sizeof address);
     struct doctor d = {.c = &c,
                        .api = tls == NULL ? NULL : api_open(&(struct api_options){.address = address, .tls = tls})};
