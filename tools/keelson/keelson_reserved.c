@@ -10,7 +10,8 @@
 
 int reserved_publish(struct api *a, const struct cluster *c, struct err *reterr)
 {
-    const char *const words[] = {c->virtual_address, c->public_name, KEELSON_SERVICE_NETWORK, KEELSON_SERVICE_NETWORK6};
+    const char *const words[] = {c->host, c->virtual_address, c->public_name, KEELSON_SERVICE_NETWORK,
+                                 KEELSON_SERVICE_NETWORK6};
     struct buf names = {0};
     buf_append_str(&names, c->members[0].address);
     for (size_t i = 0; i < ARRAY_LEN(words); i++)
