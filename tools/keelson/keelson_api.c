@@ -6,6 +6,7 @@
 
 #include "common/clock.h"
 #include "common/http_client.h"
+#include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/tls.h"
 #include "common/uv_env.h"
@@ -119,11 +120,19 @@ int api_make(struct api *a, const char *path, const char *body, struct err *why)
     return status == 409 || (status >= 200 && status < 300) ? 0 : status < 0 ? status : why->code;
 }
 
+char *api_object_path(const char *collection, const struct json *object)
+{
+    char *name = kube_path("/%.*s", SLICE_ARGS(json_string_at(object, "metadata.name")));
+    char *path = mem_printf("%s%s", collection, name);
+    mem_free(name);
+    return path;
+}
+
 int api_ensure(struct api *a, const char *path, const struct json *object, struct err *why)
 {
     struct json_doc *d = json_doc_new();
     struct json *answer;
-    char *own = mem_printf("%s/%.*s", path, SLICE_ARGS(json_string_at(object, "metadata.name")));
+    char *own = api_object_path(path, object);
     int status = api_ask(a, "POST", path, object, d, &answer, why);
     if (status == 409)
         status = api_ask(a, "PATCH", own, object, d, &answer, why);
@@ -136,7 +145,7 @@ int node_label_set(struct api *a, const char *node, const char *label, bool on, 
 {
     struct json_doc *d = json_doc_new();
     struct json *patch = json_new_object(d), *answer;
-    char *path = mem_printf("/api/v1/nodes/%s", node);
+    char *path = kube_path("/api/v1/nodes/%s", node);
     json_set(d, json_ensure_object(d, patch, "metadata.labels"), label, on ? json_new_str(d, "") : json_new_null(d));
     const int status = api_ask(a, "PATCH", path, patch, d, &answer, why);
     mem_free(path);

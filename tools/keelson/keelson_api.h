@@ -27,6 +27,7 @@ int api_ask(struct api *a, const char *method, const char *path, const struct js
             struct json **ret, struct err *why);
 /* POST of an object that may be there already: 0, or an error. */
 int api_make(struct api *a, const char *path, const char *body, struct err *why);
+char *api_object_path(const char *collection, const struct json *object); /* the caller frees it */
 /* Creates the object, or merges it into the one that exists: 0, or an error. */
 int api_ensure(struct api *a, const char *path, const struct json *object, struct err *why);
 /* Sets a label with an empty value, or removes it. */

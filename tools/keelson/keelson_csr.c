@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "common/base64.h"
+#include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/pki_request.h"
 
@@ -75,7 +76,7 @@ static int submit(struct api *a, const struct cluster *c, const struct request *
         rv = status < 0 ? status : status >= 300 ? reterr->code : 0;
     }
     if (rv == 0) {
-        char *name = mem_slice_dup(json_string_at(made, "metadata.name")), *path = mem_printf(CSRS "/%s", name);
+        char *name = mem_slice_dup(json_string_at(made, "metadata.name")), *path = kube_path(CSRS "/%s", name);
         rv = api_await(a, path, is_decided, r->timeout_ms, d, &made, reterr);
         if (rv == 0)
             rv = keep(c, r->file, made, ret_since_s, reterr);

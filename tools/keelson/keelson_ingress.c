@@ -44,7 +44,7 @@ static int bind_role(const struct cluster *c, bool on, struct err *reterr)
         rv = api_make(a, BINDINGS, body, reterr);
         mem_free(body);
     } else {
-        char *path = mem_printf(BINDINGS "/" ROLE ":%s", c->host);
+        char *path = kube_path(BINDINGS "/" ROLE ":%s", c->host);
         const int status = api_ask(a, "DELETE", path, NULL, d, &answer, reterr);
         rv = status < 0 ? status : status < 300 || status == 404 ? 0 : reterr->code;
         mem_free(path);

@@ -6,7 +6,7 @@
 
 #include <time.h>
 
-#include "common/http.h"
+#include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/tls.h"
 #include "common/yaml.h"
@@ -99,8 +99,8 @@ static int list_older_nodes(struct api *a, struct json_doc *d, struct json *ret,
         struct json_doc *page_doc = json_doc_new();
         struct json *page;
         buf_reset(&path);
-        buf_append_str(&path, "/api/v1/nodes?limit=200&labelSelector=%21" IDENTITIES_LABEL "&continue=");
-        http_percent_encode(buf_slice(&token), &path);
+        kube_path_append(&path, "/api/v1/nodes?limit=200&labelSelector=%s&continue=%s", "!" IDENTITIES_LABEL,
+                         token.size > 0 ? token.data : "");
         status = api_ask(a, "GET", path.data, NULL, page_doc, &page, reterr);
         for (struct json_iterator i = json_iterate(json_get(page, "items")); json_next(&i);)
             json_set_bool(d, ret, json_string_at(i.value, "metadata.name").data, true);
@@ -118,7 +118,7 @@ static int keep_subjects(struct api *a, const char *collection, const struct jso
 {
     struct json_doc *d = json_doc_new();
     struct json *stored;
-    char *path = mem_printf("%s/%.*s", collection, SLICE_ARGS(json_string_at(binding, "metadata.name")));
+    char *path = api_object_path(collection, binding);
     const int status = api_ask(a, "GET", path, NULL, d, &stored, reterr);
     int rv = status < 0 ? status : status == 200 || status == 404 ? 0 : reterr->code;
     if (rv == 0 && !has_subjects(status == 200 ? stored : NULL, json_get(binding, "subjects")))
@@ -187,7 +187,7 @@ static int follow_ingress(struct api *a, struct json_doc *d, struct json *bindin
     if (rv != 0 || has_subjects(binding, subjects))
         return rv;
     struct json *answer;
-    char *path = mem_printf(BINDINGS "/%.*s", SLICE_ARGS(json_string_at(binding, "metadata.name")));
+    char *path = api_object_path(BINDINGS, binding);
     json_set(d, binding, "subjects", subjects);
     const int status = api_ask(a, "PUT", path, binding, d, &answer, reterr);
     mem_free(path);
