@@ -180,7 +180,7 @@ static bool only_collects_garbage(struct json_doc *d, const struct json *object,
         (void)json_remove(json_get(now, "metadata"), exempt[i]); /* absent is as good */
         (void)json_remove(json_get(was, "metadata"), exempt[i]);
     }
-    return json_same(now, was); /* both are canonical */
+    return json_equal(now, was);
 }
 
 static bool is_role(const struct kind *k) { return k == &kind_role || k == &kind_clusterrole; }

@@ -287,7 +287,8 @@ static int check_writer(struct api_request *r, const struct json *old)
     code = code == 0 ? signers_check(r, now, old) : code;
     if (code != 0 || r->write->result.action != VERB_PUT)
         return code;
-    code = escalation_check(r, now, old);
+    if (r->write->kind != WRITE_DELETE) /* which only marks an object that has finalizers */
+        code = escalation_check(r, now, old);
     return code == 0 ? owners_check(r, now, old) : code;
 }
 

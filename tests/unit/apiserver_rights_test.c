@@ -225,6 +225,18 @@ static void labels_of_a_role_are_checked_for_escalation(void **state)
             "must have cluster-admin privileges"});
 }
 
+static void a_deletion_is_no_escalation(void **state)
+{
+    EXPECT(*state, CREATE(ROLES, ROLE("secrets", RULE("''", "'secrets'", "'create'"))),
+           CREATE(BINDINGS, BINDING("b", "Role", "absent", "bob")),
+           GRANT("alice", RULE("'rbac.authorization.k8s.io'", "'*'", "'delete'")),
+           {"alice DELETE " ROLES "/secrets", "{'propagationPolicy':'Foreground'}", 200, "deletionTimestamp"},
+           {"alice DELETE " BINDINGS "/b", "{'propagationPolicy':'Orphan'}", 200, "deletionTimestamp"},
+           {"system:kube-controller-manager PATCH " ROLES "/secrets", "{'metadata':{'finalizers':null}}", 200, ""},
+           {"system:kube-controller-manager PATCH " BINDINGS "/b", "{'metadata':{'finalizers':null}}", 200, ""},
+           {"GET " ROLES "/secrets", "", 404, ""});
+}
+
 static void append_words(struct buf *out, const char *member, int count)
 {
     buf_printf(out, "'%s':[", member);
@@ -574,6 +586,7 @@ int main(void)
         CASE(only_a_user_is_impersonated_as_a_service_account),
         CASE(system_users_have_only_what_they_need),
         CASE(labels_of_a_role_are_checked_for_escalation),
+        CASE(a_deletion_is_no_escalation),
         CASE(the_escalation_check_has_a_limit),
         CASE(a_mirror_pod_gives_its_node_no_token),
         CASE(a_node_gets_only_the_audiences_of_the_pod),
