@@ -151,7 +151,7 @@ const posted = {
     token: { spec: {} },
 };
 
-// The requests for one resource in one namespace: { verb, path, bodies (per server), headOnly }.
+// The requests for one resource in one namespace: { verb, path, bodies (per server), headOnly, reload (where an update's body came from) }.
 async function requestsFor(r, parent, namespace) {
     const fresh = sample(parent, namespace), name = (fresh.metadata || {}).name || 'x', all = collection(r, namespace);
     const suffix = r.subresource ? `/${r.subresource}${r.subresource === 'proxy' ? '/' : ''}` : '', one = `${all}/${name}${suffix}`, absent = `${all}/new${suffix}`;
@@ -171,7 +171,7 @@ async function requestsFor(r, parent, namespace) {
         list: lists('', false),
         watch: [...lists('&watch=true', true), { verb: 'GET', path: `${all.replace(r.root, `${r.root}/watch`)}/${name}`, headOnly: true }],
         create: [{ verb: 'POST', path: `${r.subresource ? one : all}?${dry}`, bodies: same(posted[r.name === 'bindings' ? 'binding' : r.subresource] || renamed) }],
-        update: [{ verb: 'PUT', path: `${one}?${dry}`, bodies: current }, ...upsert({ verb: 'PUT', path: `${absent}?${dry}` })],
+        update: [{ verb: 'PUT', path: `${one}?${dry}`, bodies: current, reload: r.subresource === 'scale' ? one : `${all}/${name}` }, ...upsert({ verb: 'PUT', path: `${absent}?${dry}` })],
         patch: [
             { verb: 'MERGE', path: `${one}?${dry}`, bodies: same({ metadata: { annotations: { rights: 'changed' } } }) },
             ...(r.served < 2 ? [] : [{ verb: 'APPLY', path: `${one}?${apply}`, bodies: current.map(identity) }]),
@@ -208,10 +208,16 @@ async function compareTable(resources, identities) {
     add(PATHS.map((path) => ({ verb: 'GET', path })), identities, true);
     const queue = rows.values();
     await Promise.all(Array.from({ length: AT_ONCE }, async () => {
-        for (const { identity, bodies, authorizationOnly, ...r } of queue) {
+        for (const { identity, bodies, reload, authorizationOnly, ...r } of queue) {
             const name = `${identity.name} ${r.verb} ${r.path}`;
             if (!wanted(name)) continue;
-            const answers = await onBoth((s, i) => send(s, { ...r, user: identity.token ? identity.token[i] : identity.name, body: bodies && bodies[i] }));
+            const answers = await onBoth(async (s, i) => {
+                const one = { ...r, user: identity.token ? identity.token[i] : identity.name };
+                let answer = await send(s, { ...one, body: bodies && bodies[i] });
+                for (let n = 0; reload && answer.status === 409 && n < 5; n++) // the server has written the object's status since it was read
+                    answer = await send(s, { ...one, body: JSON.stringify(await get(s, reload)) });
+                return answer;
+            });
             if (answers.some((a) => a.status === 401)) throw new Error(`${name}: the identity is not authenticated`);
             tally[verdict(answers[0].status)]++;
             check(name, differences(...answers, authorizationOnly));
