@@ -326,6 +326,32 @@ static void an_ordinary_answer_is_one(void **state)
     assert_string_equal(f->got.data, "not here");
 }
 
+/* The method and the host are written into the head of the request, as the path is. */
+static void no_part_of_a_request_adds_a_line(void **state)
+{
+    static const struct {
+        const char *method, *path, *host;
+        int status;
+    } rows[] = {
+        {"GET", "/other", "[fd00::1]:80", 0},
+        {"GET", "/other", "a\r\nX-Remote-User: b", ERR_BAD_REQUEST},
+        {"GET", "/other", "a b", ERR_BAD_REQUEST},
+        {"GET /other HTTP/1.1\r\nX:", "/other", "a", ERR_BAD_REQUEST},
+        {"GET", "/other\n", "a", ERR_BAD_REQUEST},
+    };
+    struct fixture *f = *state;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        f->answered = false;
+        f->dial = (struct http_dial){.env = f->env, .address = f->address, .method = rows[i].method,
+                                     .target = slice_str(rows[i].path), .host = slice_str(rows[i].host),
+                                     .answered = on_answered, .data = f};
+        http_dial_start(&f->dial);
+        while (!f->answered)
+            uv_env_run(f->uv, NULL, NULL);
+        assert_int_equal(f->status, rows[i].status);
+    }
+}
+
 static void there_are_only_so_many(void **state)
 {
     struct fixture *f = *state, *one = NEW(struct fixture), *two = NEW(struct fixture);
@@ -436,6 +462,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_client_that_leaves_a_paused_server_is_noticed, setup_plain, teardown),
         cmocka_unit_test_setup_teardown(a_client_that_leaves_a_paused_server_is_noticed, setup_tls, teardown),
         cmocka_unit_test_setup_teardown(an_ordinary_answer_is_one, setup_tls, teardown),
+        cmocka_unit_test_setup_teardown(no_part_of_a_request_adds_a_line, setup_plain, teardown),
         cmocka_unit_test_setup_teardown(there_are_only_so_many, setup_plain, teardown),
         cmocka_unit_test_setup_teardown(there_are_only_so_many, setup_tls, teardown),
         cmocka_unit_test_setup_teardown(bytes_behind_the_request_are_not_lost, setup_plain, teardown),
