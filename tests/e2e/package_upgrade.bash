@@ -23,6 +23,7 @@ keys_of() { # process: all keys of the host that it can read
 }
 served_serial() { nsenter -t "$first" --net openssl s_client -connect "$network.2:6443" </dev/null 2>/dev/null | openssl x509 -noout -serial; }
 ingress_responds() { nsenter -t "$first" --net curl -s -m 1 -o /dev/null -w '%{http_code}' "http://$network.2/"; }
+connect_to() { nsenter -t "$first" --net curl -sv -m 1 "http://$1/" 2>&1; }
 change_release() { # package, name of a Secret that is written afterwards
     local out process
     out=$(on dpkg -i "/root/$1" 2>&1) || fail "dpkg -i $1: $out"
@@ -51,7 +52,7 @@ configure_apiserver() { # with files that only root can read
 }
 
 check_users() {
-    local process file pid serial
+    local process file pid serial variant address
     for process in raftstore apiserver controllers scheduler balance netproxy; do
         expect "the user of $process" "^keelson-$process$" "$(user_of "$process")"
     done
@@ -71,9 +72,14 @@ check_users() {
     expect "HAProxy's root" /ingress/empty "$(on readlink "/proc/$(on pgrep -n -x haproxy)/root")"
     expect "the DNS process" '^CapEff:\s0+$' "$(on grep CapEff "/proc/$(on pgrep -x netproxy-dns)/status")"
     until_output 20 "DNS responds" 'Address: *10.96.0.1$' nsenter -t "$first" --net busybox nslookup -type=a kubernetes.default.svc.cluster.local 10.96.0.10
-    kubectl create service clusterip api --tcp=443:6443 >/dev/null || fail "a Service"
-    has_rule() { nsenter -t "$first" --net nft list ruleset | grep -F "$(kubectl get service api -o 'jsonpath={.spec.clusterIP}') "; }
-    until_true 20 "netproxy writes rules" has_rule
+    kubectl create service clusterip refused --tcp=80 >/dev/null || fail "a Service"
+    address=$(kubectl get service refused -o 'jsonpath={.spec.clusterIP}')
+    until_output 20 "a rule of netproxy refuses a Service without endpoints" 'Connection refused' connect_to "$address"
+    for variant in iptables-nft iptables-legacy; do
+        on "$variant" -w -P FORWARD DROP 2>/dev/null || { echo "  this kernel has no $variant" && continue; }
+        until_true 30 "netproxy opens a firewall of $variant" on "$variant" -w -C FORWARD -j KEELSON-FORWARD
+        on "$variant" -w -P FORWARD ACCEPT
+    done
     on test -s /var/lib/keelson/apiservers || fail "the load balancer has lost its list of masters"
 
     pid=$(pid_of apiserver) serial=$(served_serial)
