@@ -153,11 +153,12 @@ clean: ## remove build/
 # What only calls the code under test is compiled in half of the time so. The compiler then knows too little of what a text takes.
 $(B)/tests/unit/%.o: CFLAGS += $(if $(findstring san,$(CONFIG)),-O0 -Wno-format-truncation)
 
-$(B)/%.o: %.c
+# The Makefile holds the flags: an object from before a change of them would lack the hardening.
+$(B)/%.o: %.c Makefile
 	@mkdir -p $(@D)
 	$(if $(V),,@echo "  CC $<";) $(CCACHE) $(CC) $(CFLAGS) -MMD -MP -c -o $@ $<
 
-$(B)/%.o: %.cc
+$(B)/%.o: %.cc Makefile
 	@mkdir -p $(@D)
 	$(if $(V),,@echo "  CXX $<";) $(CCACHE) $(CXX_OF_CC) $(CXXFLAGS) -MMD -MP -c -o $@ $<
 
