@@ -9,6 +9,7 @@
 #include "common/uv_fd.h"
 #include "netproxy/dns_config.h"
 
+#include <stdio.h>
 #include <unistd.h>
 
 #define ARGUMENTS_MIN 6
@@ -130,7 +131,8 @@ int dns_child_main(int argc, char **argv)
     (void)ip_read(slice_str(argv[5]), &c.zone.server_address); /* the parent has checked it */
     /* Port 53 needs a capability. No query is read before the loop runs. */
     if (dns_new(c.env, &o, &c.dns, &why) != 0 || uv_confine("netproxy-dns", &why) != 0) {
-        say(&c, why.code == ERR_ADDRESS_IN_USE ? "in-use" : "failed", why.message);
+        /* Not through the loop, which never runs. The pipe is empty, so it takes the line. */
+        (void)dprintf(STDOUT_FILENO, "%s %s\n", why.code == ERR_ADDRESS_IN_USE ? "in-use" : "failed", why.message);
         _exit(1);
     }
     timer_init(&c.report, report);
