@@ -84,14 +84,27 @@ static bool judge_type(struct check *c, const struct json *schema, const struct 
     return fits;
 }
 
-static void judge_enum(struct check *c, const struct json *allowed, const struct json *v)
+static bool enum_has(struct custom_compiled *compiled, const struct json *allowed, const struct json *v)
+{
+    const struct slice key = slice_of(&allowed, sizeof(struct json *));
+    struct values *values = map_get(&compiled->enums, key);
+    if (values == NULL) {
+        values = arena_alloc(&compiled->arena, sizeof *values);
+        values_init(values, allowed);
+        (void)map_put(&compiled->enums, key, values); /* it was not there */
+    }
+    return values_have(values, v);
+}
+
+static void judge_enum(const struct judge *j, const struct json *allowed, const struct json *v)
 {
     struct buf list = {0};
     struct json_iterator i = json_iterate(allowed);
-    bool found = json_size(allowed) == 0;
-    while (!found && json_next(&i)) {
+    if (json_size(allowed) == 0 || j->c->count == CHECK_ERRORS_MAX || j->c->bytes >= CHECK_BYTES_MAX ||
+        enum_has(j->compiled, allowed, v))
+        return;
+    while (json_next(&i)) {
         struct buf text = {0};
-        found = json_equal(i.value, v);
         if (json_type(i.value) == JSON_STRING)
             buf_append_slice(&text, json_string(i.value));
         else
@@ -100,8 +113,7 @@ static void judge_enum(struct check *c, const struct json *allowed, const struct
         json_print_string(buf_slice(&text), &list);
         buf_release(&text);
     }
-    if (!found)
-        check_fail(c, CHECK_NOT_SUPPORTED, v, "supported values: %.*s", SLICE_ARGS(buf_slice(&list)));
+    check_fail(j->c, CHECK_NOT_SUPPORTED, v, "supported values: %.*s", SLICE_ARGS(buf_slice(&list)));
     buf_release(&list);
 }
 
@@ -370,7 +382,7 @@ static void judge_members(const struct judge *j, const struct json *schema, cons
 /* What is to be said of the value itself. */
 static void judge_itself(const struct judge *j, const struct json *schema, const struct json *v)
 {
-    judge_enum(j->c, json_get(schema, "enum"), v);
+    judge_enum(j, json_get(schema, "enum"), v);
     switch (json_type(v)) {
     case JSON_NUMBER: judge_number(j->c, schema, v); break;
     case JSON_STRING: judge_text(j, schema, v); break;

@@ -12,6 +12,7 @@ struct custom_compiled {
     struct arena arena;  /* of types that rules are compiled against */
     struct map patterns; /* struct regex, by their text */
     struct map rules;    /* struct custom_rules, by the address of their list in the schema */
+    struct map enums;    /* struct values in `arena`, by the address of their list */
     enum { RULES_UNKNOWN, RULES_NONE, RULES_THERE } rules_are;
 };
 void custom_compiled_release(struct custom_compiled *c);

@@ -3,6 +3,8 @@
 
 #include "apiserver/custom/parts.h"
 
+#include <stdlib.h>
+
 /* What a schema inherits from the schemas around it. */
 struct context {
     const struct type *metadata;
@@ -95,6 +97,11 @@ static struct field field_of(struct arena *a, const struct json *schema, struct 
     return f;
 }
 
+static int by_name(const void *a, const void *b)
+{
+    return strcmp(((const struct field *)a)->name, ((const struct field *)b)->name);
+}
+
 static const struct field *table_of(struct arena *arena, const struct json *schema, struct context outer, bool root)
 {
     const struct json *properties = json_get(schema, "properties");
@@ -112,6 +119,8 @@ static const struct field *table_of(struct arena *arena, const struct json *sche
         *f = field_of(arena, i.value, outer);
         (f++)->name = arena_strdup(arena, i.key);
     }
+    qsort(fields, (size_t)(f - fields), sizeof *fields, by_name);
+    fields->sorted_rows = (size_t)(f - fields);
     return fields; /* the arena's memory is zeroed: the last row has no name */
 }
 

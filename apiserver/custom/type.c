@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "apiserver/custom/parts.h"
+#include "apiserver/fields/lookup.h"
 #include "common/cel/regex.h"
 #include "common/gzip.h"
 
@@ -126,6 +127,9 @@ void custom_compiled_release(struct custom_compiled *c)
         regex_free(e->value);
     for (size_t i = 0; (e = map_next(&c->rules, &i)) != NULL;)
         custom_rules_free(e->value);
+    for (size_t i = 0; (e = map_next(&c->enums, &i)) != NULL;)
+        values_release(e->value);
+    map_release(&c->enums);
     map_release(&c->patterns);
     map_release(&c->rules);
     arena_clear(&c->arena);

@@ -68,6 +68,7 @@ struct field {
     const char *merge_key; /* of PATCH_MERGE on lists of objects */
     const struct field *element; /* of lists and maps whose elements are lists or maps; NULL: what `type` says */
     const char *doc;       /* one line in our own words */
+    size_t sorted_rows;    /* in the first row of a table that is sorted by name (custom/): how many it has; else 0 */
 };
 
 /* How objects are read whose type is no table of ours but made of a schema (custom/). Of such a type the fields say only who may

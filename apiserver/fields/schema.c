@@ -182,10 +182,18 @@ static const struct field *finder_find(struct finder *w, struct slice name, size
     return NULL;
 }
 
+static int compare_with_row(const void *name, const void *row)
+{
+    return slice_compare(*(const struct slice *)name, slice_str(((const struct field *)row)->name));
+}
+
+/* The table of a CRD's schema may have any number of rows, more than a finder can count. */
 const struct field *schema_field(const struct type *t, struct slice name)
 {
     size_t slot;
-    const struct field *f = finder_find(&(struct finder){.type = t}, name, &slot);
+    const struct field *rows = type_fields(t);
+    const struct field *f = rows->sorted_rows > 0 ? bsearch(&name, rows, rows->sorted_rows, sizeof *rows, compare_with_row)
+                                                  : finder_find(&(struct finder){.type = t}, name, &slot);
     return f == NULL ? t->rest : f;
 }
 
