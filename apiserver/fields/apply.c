@@ -71,12 +71,13 @@ static void track_untracked(struct applying *x)
 static struct json *prune(struct applying *x, const struct json *merged, const struct field_set *before)
 {
     struct arena *a = &x->managed.arena;
-    const struct field_set *owned = NULL, *last = typed_named(a, x->type, before);
+    const struct field_set *last = typed_named(a, x->type, before);
     if (before == NULL)
         return json_copy(x->d, merged);
+    const struct field_set **sets = arena_alloc(a, x->managed.count * sizeof(struct field_set *));
     for (size_t i = 0; i < x->managed.count; i++)
-        owned = field_set_union(a, owned, x->managed.list[i].fields);
-    owned = typed_named(a, x->type, owned);
+        sets[i] = x->managed.list[i].fields;
+    const struct field_set *owned = typed_named(a, x->type, field_set_union_all(a, sets, x->managed.count));
     const struct field_set *all = named_fields(x, merged);
     struct json *bare = typed_without(x->d, x->type, merged, last);
     const struct field_set *kept = field_set_union(a, named_fields(x, bare), owned);
@@ -193,10 +194,11 @@ static int take_over(struct applying *x, const struct json *object, struct failu
     }
     int code = n == 0 ? 0 : refuse(conflicts, n, f);
     mem_free(conflicts);
+    const struct field_set *lost = field_set_union(a, set, c.removed);
     for (size_t i = 0; i < x->managed.count && code == 0; i++) {
         struct managed_entry *e = &x->managed.list[i];
         if (i != x->own)
-            e->fields = field_set_difference(a, e->fields, field_set_union(a, set, c.removed));
+            e->fields = field_set_difference(a, e->fields, lost);
     }
     return code;
 }

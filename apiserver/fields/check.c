@@ -67,6 +67,12 @@ void check_forgive(struct check *c, const struct check *before)
     c->count = kept;
 }
 
+void check_at_most(struct check *c, const struct json *v, size_t most)
+{
+    if (json_size(v) > most)
+        check_fail(c, CHECK_TOO_MANY, NULL, "must have at most %zu items", most);
+}
+
 void check_move(struct check *c, const char *field, const char *to)
 {
     size_t kept = 0, mark = check_enter(c, field), size = c->path.size;

@@ -63,6 +63,8 @@ void check_fail_shown(struct check *c, const char *field, enum check_kind kind, 
 /* At `field` below the walk's place, about a string; data NULL is shown as "". */
 void check_fail_text_at(struct check *c, const char *field, enum check_kind kind, struct slice bad, const char *format, ...)
     PRINTF_ARGS(5, 6);
+/* Refuses a list or map of more than `most` items. */
+void check_at_most(struct check *c, const struct json *v, size_t most);
 /* "Unsupported value: "x": supported values: "a", "b"" */
 void check_fail_one_of(struct check *c, const struct json *bad, const char *const *allowed);
 void check_fail_one_of_text(struct check *c, struct slice bad, const char *const *allowed);

@@ -240,6 +240,29 @@ const struct field_set *field_set_union(struct arena *a, const struct field_set 
     return s;
 }
 
+const struct field_set *field_set_union_all(struct arena *a, const struct field_set *const *sets, size_t count)
+{
+    if (count < 2)
+        return count == 0 ? NULL : sets[0];
+    return field_set_union(a, field_set_union_all(a, sets, count / 2), field_set_union_all(a, sets + count / 2, count - count / 2));
+}
+
+/* The first position from `from` on whose element is not before `element`. The stride doubles, so a small set costs little
+ * against a large one. */
+static size_t skip_to(const struct field_set *s, size_t from, struct slice element)
+{
+    for (size_t stride = 1;;) {
+        if (from + stride <= s->count && field_element_order(s->nodes[from + stride - 1].element, element) < 0) {
+            from += stride;
+            stride *= 2;
+        } else if (stride > 1) {
+            stride /= 2;
+        } else {
+            return from;
+        }
+    }
+}
+
 const struct field_set *field_set_intersection(struct arena *a, const struct field_set *x, const struct field_set *y)
 {
     if (x == NULL || y == NULL || x == y)
@@ -251,8 +274,8 @@ const struct field_set *field_set_intersection(struct arena *a, const struct fie
         int order = field_element_order(p->element, q->element);
         if (order == 0)
             set_push(s, p->element, p->member && q->member, field_set_intersection(a, p->children, q->children));
-        i += order <= 0 ? 1 : 0;
-        j += order >= 0 ? 1 : 0;
+        i = order < 0 ? skip_to(x, i + 1, q->element) : i + (order == 0);
+        j = order > 0 ? skip_to(y, j + 1, p->element) : j + (order == 0);
     }
     return set_done(s);
 }
@@ -266,8 +289,7 @@ static const struct field_set *subtract(struct arena *a, const struct field_set 
     struct field_set *s = set_alloc(a, x->count);
     for (size_t i = 0, j = 0; i < x->count; i++) {
         const struct field_node *p = &x->nodes[i];
-        while (j < y->count && field_element_order(y->nodes[j].element, p->element) < 0)
-            j++;
+        j = skip_to(y, j, p->element);
         const struct field_node *q = j < y->count && slice_equal(y->nodes[j].element, p->element) ? &y->nodes[j] : NULL;
         if (q == NULL)
             s->nodes[s->count++] = *p;
@@ -413,18 +435,24 @@ int field_set_parse(struct arena *a, const struct json *v, const struct field_se
     return parse_level(a, v, ret, &self, reterr);
 }
 
+static bool node_touches(const struct json *inner, const struct field_node *n)
+{
+    return inner != NULL && n != NULL &&
+           ((n->member && (json_size(inner) == 0 || json_get(inner, ".") != NULL)) || field_set_touches(inner, n->children));
+}
+
+/* Walks the smaller of the two. */
 bool field_set_touches(const struct json *fields, const struct field_set *s)
 {
-    for (size_t i = 0; s != NULL && i < s->count; i++) {
-        const struct field_node *n = &s->nodes[i];
-        const struct json *inner = json_get_slice(fields, n->element);
-        if (inner == NULL)
-            continue;
-        if ((n->member && (json_size(inner) == 0 || json_get(inner, ".") != NULL)) ||
-            field_set_touches(inner, n->children))
-            return true;
+    bool touches = false;
+    if (s != NULL && s->count <= json_size(fields)) {
+        for (size_t i = 0; i < s->count && !touches; i++)
+            touches = node_touches(json_get_slice(fields, s->nodes[i].element), &s->nodes[i]);
+        return touches;
     }
-    return false;
+    for (struct json_iterator i = json_iterate(fields); s != NULL && !touches && json_next(&i);)
+        touches = node_touches(i.value, field_set_find(s, i.key));
+    return touches;
 }
 
 static void print_level(struct json_doc *d, struct json *out, const struct field_set *s)

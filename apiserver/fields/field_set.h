@@ -52,6 +52,7 @@ const struct field_set *field_nodes_set(struct field_nodes *n, struct arena *a);
 
 /* As sets of paths: a node and its parent are unrelated, so a difference may leave a child without its parent. */
 const struct field_set *field_set_union(struct arena *a, const struct field_set *x, const struct field_set *y);
+const struct field_set *field_set_union_all(struct arena *a, const struct field_set *const *sets, size_t count);
 const struct field_set *field_set_intersection(struct arena *a, const struct field_set *x, const struct field_set *y);
 const struct field_set *field_set_difference(struct arena *a, const struct field_set *x, const struct field_set *y);
 /* Without the whole subtrees of the members of `y`. */

@@ -4,8 +4,11 @@
 #include "apiserver/fields/schema.h"
 #include "apiserver/kinds/kinds.h"
 #include "common/clock.h"
+#include "common/map.h"
 
 #include <stdlib.h>
+
+#define UNINDEXED_ENTRIES_MAX 16
 
 void managed_release(struct managed *m)
 {
@@ -56,7 +59,27 @@ static size_t find_or_append(struct managed *m, const struct managed_entry *want
     return m->count - 1;
 }
 
-static int read_entry(struct managed *m, const struct json *v, size_t index, bool lazily, struct err *reterr)
+/* find_or_append for a long list. `places`: identity → index plus one. */
+static size_t index_or_append(struct managed *m, struct map *places, const struct managed_entry *e)
+{
+    struct buf key = {0};
+    buf_printf(&key, "%d %zu %zu ", e->apply, e->manager.size, e->subresource.size);
+    buf_append_slice(&key, e->manager);
+    buf_append_slice(&key, e->subresource);
+    buf_append_slice(&key, e->apply ? SLICE("") : e->api_version);
+    size_t place = (size_t)(uintptr_t)map_get(places, buf_slice(&key));
+    if (place == 0) {
+        append(m, e);
+        place = m->count;
+        (void)map_put(places, buf_slice(&key), (void *)(uintptr_t)place); /* it was not there */
+    }
+    buf_release(&key);
+    return place - 1;
+}
+
+/* `places` NULL: the list is short. */
+static int read_entry(struct managed *m, const struct json *v, size_t index, bool lazily, struct map *places,
+                      struct err *reterr)
 {
     struct slice operation = json_string_at(v, "operation"), type = json_string_at(v, "fieldsType");
     struct managed_entry e = {
@@ -82,7 +105,7 @@ static int read_entry(struct managed *m, const struct json *v, size_t index, boo
     if (code != 0)
         return code;
     e.fields = rename_fields(&m->arena, e.api_version, e.fields, false);
-    size_t at = find_or_append(m, &e); /* of two of one identity the later counts */
+    size_t at = places == NULL ? find_or_append(m, &e) : index_or_append(m, places, &e); /* of two of one identity the later counts */
     m->list[at] = e;
     return 0;
 }
@@ -90,14 +113,14 @@ static int read_entry(struct managed *m, const struct json *v, size_t index, boo
 static int read_list(struct managed *m, const struct json *list, bool lazily, struct err *reterr)
 {
     struct json_iterator i = json_iterate(list);
-    while (json_type(list) == JSON_ARRAY && json_next(&i)) {
-        int code = read_entry(m, i.value, i.position - 1, lazily, reterr);
-        if (code != 0) {
-            managed_release(m);
-            return code;
-        }
-    }
-    return 0;
+    struct map places = {0};
+    int code = 0;
+    while (code == 0 && json_type(list) == JSON_ARRAY && json_next(&i))
+        code = read_entry(m, i.value, i.position - 1, lazily, json_size(list) > UNINDEXED_ENTRIES_MAX ? &places : NULL, reterr);
+    map_release(&places);
+    if (code != 0)
+        managed_release(m);
+    return code;
 }
 
 int managed_read(struct managed *m, const struct json *list, struct err *reterr)
@@ -283,6 +306,18 @@ void managed_changes(struct managed *m, const struct managed_writer *w, const st
     typed_compare(&m->arena, managed_type(w), others, before, after, ret);
 }
 
+/* For each update that owns something, the index of the next one of its version; 0: none. */
+static size_t *link_versions(struct managed *m)
+{
+    size_t *next = arena_alloc(&m->arena, m->count * sizeof *next);
+    struct map later = {0};
+    for (size_t i = m->count; i-- > 0;)
+        if (!m->list[i].apply && managed_fields(m, &m->list[i]) != NULL)
+            next[i] = (size_t)(uintptr_t)map_put(&later, m->list[i].api_version, (void *)(uintptr_t)i);
+    map_release(&later);
+    return next;
+}
+
 /* While there are too many updates, the two oldest of one version become one entry; it keeps the younger's time. */
 static void cap_updates(struct managed *m)
 {
@@ -293,21 +328,21 @@ static void cap_updates(struct managed *m)
     if (updates <= MANAGER_UPDATES_MAX)
         return;
     qsort(m->list, m->count, sizeof *m->list, entry_order);
-    for (size_t i = 0; i < m->count && updates > MANAGER_UPDATES_MAX; i++) {
+    const size_t *next = link_versions(m);
+    const struct field_set **sets = arena_alloc(&m->arena, m->count * sizeof(struct field_set *));
+    for (size_t i = 0; i < m->count; i++) {
         struct managed_entry *e = &m->list[i];
-        if (e->apply || managed_fields(m, e) == NULL)
-            continue;
-        for (size_t k = i + 1; k < m->count && updates > MANAGER_UPDATES_MAX; k++) {
-            struct managed_entry *next = &m->list[k];
-            if (next->apply || managed_fields(m, next) == NULL || !slice_equal(next->api_version, e->api_version))
-                continue;
+        size_t count = 1;
+        sets[0] = e->fields;
+        for (size_t k = next[i]; e->fields != NULL && k != 0 && updates > MANAGER_UPDATES_MAX; k = next[k]) {
             e->manager = SLICE("ancient-changes");
             e->subresource = (struct slice){NULL, 0};
-            e->time = next->time;
-            e->fields = field_set_union(&m->arena, e->fields, next->fields);
-            next->fields = NULL;
+            e->time = m->list[k].time;
+            sets[count++] = m->list[k].fields;
+            m->list[k].fields = NULL;
             updates--;
         }
+        e->fields = field_set_union_all(&m->arena, sets, count);
     }
     drop_empty(m);
 }

@@ -6,6 +6,7 @@
 #include "apiserver/fields/json_path.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/names.h"
+#include "apiserver/kinds/list_limits.h"
 #include "apiserver/kinds/types.h"
 
 #include <ctype.h>
@@ -654,21 +655,13 @@ static void check_versions(struct check *c, const struct json *v)
         unique &= !seen_text_before(&seen, json_string_at(i.value, "name"));
     }
     seen_release(&seen);
+    check_at_most(c, v, CRD_VERSIONS_MAX);
     show_versions(v, &shown);
     if (!unique)
         check_fail_shown(c, "", CHECK_INVALID, shown.data, "must contain unique version names");
     if (stored != 1 && json_size(v) > 0)
         check_fail_shown(c, "", CHECK_INVALID, shown.data, "must have exactly one version marked as storage version");
     buf_release(&shown);
-}
-
-static const struct json *version_named(const struct json *definition, struct slice name)
-{
-    struct json_iterator i = json_iterate(json_at(definition, "spec.versions"));
-    while (json_next(&i))
-        if (slice_equal(json_string_at(i.value, "name"), name))
-            return i.value;
-    return NULL;
 }
 
 /* "widgets.example.com"; and no version may go that objects may still be stored as. */
@@ -741,10 +734,12 @@ static void check_definition(struct check *c, const struct json *v)
         check_fail_at(c, "spec.preserveUnknownFields", CHECK_INVALID, json_at(v, "spec.preserveUnknownFields"),
                       "must be false");
     struct json_iterator i = json_iterate(json_at(v, "status.storedVersions"));
+    struct elements versions;
+    elements_init(&versions, json_at(v, "spec.versions"), "name");
     size_t mark = check_enter(c, "status.storedVersions");
     while (json_next(&i)) {
         size_t at = check_enter_index(c, i.position - 1);
-        if (version_named(v, json_string(i.value)) == NULL)
+        if (elements_get(&versions, json_string(i.value)) == NULL)
             check_fail(
                 c, CHECK_INVALID, i.value,
                 "missing from spec.versions; %.*s was previously a storage version, and must remain in spec.versions "
@@ -754,6 +749,7 @@ static void check_definition(struct check *c, const struct json *v)
         check_leave(c, at);
     }
     check_leave(c, mark);
+    elements_release(&versions);
 }
 
 static void store_version(struct json_doc *d, struct json *o)
@@ -762,13 +758,16 @@ static void store_version(struct json_doc *d, struct json *o)
     while (json_next(&i)) {
         struct slice name = json_string_at(i.value, "name");
         struct json *status = json_ensure_object(d, o, "status"), *list = json_get(status, "storedVersions");
-        if (!json_bool_at(i.value, "storage", false) || list_has(list, name.data))
+        if (!json_bool_at(i.value, "storage", false))
             continue;
+        if (list_has(list, name.data))
+            return; /* a second storage version is refused */
         if (json_type(list) != JSON_ARRAY) {
             json_set(d, status, "storedVersions", json_new_array(d));
             list = json_get(status, "storedVersions");
         }
         json_append(list, json_new_string(d, name));
+        return;
     }
 }
 

@@ -124,16 +124,13 @@ static void endpoints_text(const struct json *o, struct buf *out)
         struct json_iterator a = json_iterate(json_get(s.value, "addresses"));
         while (json_next(&a)) {
             struct json_iterator p = json_iterate(json_get(s.value, "ports"));
-            bool bare = json_size(json_get(s.value, "ports")) == 0;
-            while (bare || json_next(&p)) {
-                if (all++ < ENDPOINTS_SHOWN) {
-                    buf_printf(out, "%s%.*s", out->size == 0 ? "" : ",", SLICE_ARGS(json_string_at(a.value, "ip")));
-                    if (!bare)
-                        buf_printf(out, ":%d", (int)json_int_at(p.value, "port", 0));
-                }
-                if (bare)
-                    break;
+            const size_t ports = json_size(json_get(s.value, "ports"));
+            for (size_t n = 0; n < MAX(ports, (size_t)1) && all + n < ENDPOINTS_SHOWN; n++) {
+                buf_printf(out, "%s%.*s", out->size == 0 ? "" : ",", SLICE_ARGS(json_string_at(a.value, "ip")));
+                if (json_next(&p))
+                    buf_printf(out, ":%d", (int)json_int_at(p.value, "port", 0));
             }
+            all += MAX(ports, (size_t)1);
         }
     }
     if (all > ENDPOINTS_SHOWN)

@@ -4,6 +4,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/names.h"
+#include "apiserver/kinds/list_limits.h"
 #include "apiserver/kinds/types.h"
 #include "common/kube/quantity.h"
 #include "common/map.h"
@@ -101,6 +102,9 @@ static void check_bounds(struct check *c, struct slice resource, const struct bo
 static void check_names(struct check *c, const struct json *v, const char *member)
 {
     struct json_iterator i = json_iterate(json_get(v, member));
+    const size_t list = check_enter(c, member);
+    check_at_most(c, json_get(v, member), LIMIT_RANGE_RESOURCES_MAX);
+    check_leave(c, list);
     while (json_next(&i)) {
         size_t mark = check_enter(c, member);
         (void)check_enter_key(c, i.key);

@@ -4,6 +4,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/columns.h"
 #include "apiserver/fields/lookup.h"
+#include "apiserver/kinds/list_limits.h"
 #include "apiserver/kinds/types.h"
 #include "common/ip.h"
 
@@ -61,6 +62,7 @@ static void check_taints(struct check *c, const struct json *v)
     struct seen seen = {0};
     struct buf text = {0};
     struct json_iterator i = json_iterate(v);
+    check_at_most(c, v, NODE_TAINTS_MAX);
     while (json_next(&i)) {
         struct slice key = json_string_at(i.value, "key"), effect = json_string_at(i.value, "effect");
         size_t mark = check_enter_index(c, i.position - 1);

@@ -3,6 +3,7 @@
 
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/columns.h"
+#include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/pod_rules.h"
 #include "apiserver/kinds/types.h"
 #include "common/clock.h"
@@ -432,25 +433,16 @@ static void terminated_reason(struct pod_view *v, const struct json *terminated,
         set_reason(v, "%sExitCode:%lld", prefix, (long long)json_int_at(terminated, "exitCode", 0));
 }
 
-static bool is_sidecar(const struct json *o, struct slice name)
-{
-    struct json_iterator i = json_iterate(json_at(o, "spec.initContainers"));
-    while (json_next(&i)) {
-        if (slice_equal(json_string_at(i.value, "name"), name))
-            return slice_is(json_string_at(i.value, "restartPolicy"), "Always");
-    }
-    return false;
-}
-
 /* True while init containers are not through: then they say what the pod is doing. */
-static bool view_init(const struct json *o, struct pod_view *v)
+static bool view_init(const struct json *o, const struct elements *containers, struct pod_view *v)
 {
     size_t total = json_size(json_at(o, "spec.initContainers"));
     struct json_iterator i = json_iterate(json_at(o, "status.initContainerStatuses"));
     while (json_next(&i)) {
         const struct json *terminated = json_at(i.value, "state.terminated"),
                           *waiting = json_at(i.value, "state.waiting");
-        bool sidecar = is_sidecar(o, json_string_at(i.value, "name"));
+        const struct json *container = elements_get(containers, json_string_at(i.value, "name"));
+        bool sidecar = slice_is(json_string_at(container, "restartPolicy"), "Always");
         note_restart(v, i.value);
         if (sidecar)
             note_sidecar(v, i.value);
@@ -514,8 +506,11 @@ static void view(const struct json *o, struct pod_view *v)
             slice_is(json_string_at(i.value, "reason"), "SchedulingGated"))
             set_reason(v, "SchedulingGated");
     }
-    if (!view_init(o, v) || has_condition(o, "Initialized", "True"))
+    struct elements init_containers;
+    elements_init(&init_containers, json_at(o, "spec.initContainers"), "name");
+    if (!view_init(o, &init_containers, v) || has_condition(o, "Initialized", "True"))
         view_containers(o, v);
+    elements_release(&init_containers);
     if (json_string_at(o, "metadata.deletionTimestamp").size > 0) {
         if (slice_is(reason, "NodeLost"))
             set_reason(v, "Unknown");
@@ -541,11 +536,14 @@ static void gates_cell(const struct json *o, struct cells *out)
 {
     size_t total = 0, held = 0;
     struct json_iterator i = json_iterate(json_at(o, "spec.readinessGates"));
+    struct elements conditions;
+    elements_init(&conditions, json_at(o, "status.conditions"), "type");
     while (json_next(&i)) {
         struct slice type = json_string_at(i.value, "conditionType");
         total++;
-        held += type.size > 0 && has_condition(o, type.data, "True") ? 1 : 0;
+        held += type.size > 0 && slice_is(json_string_at(elements_get(&conditions, type), "status"), "True") ? 1 : 0;
     }
+    elements_release(&conditions);
     if (total == 0)
         cells_str(out, "<none>");
     else

@@ -4,6 +4,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/names.h"
+#include "apiserver/kinds/list_limits.h"
 #include "apiserver/kinds/pod_rules.h"
 #include "apiserver/kinds/types.h"
 
@@ -98,6 +99,7 @@ void check_spreads(struct check *c, const struct json *v)
     struct buf text = {0};
     const struct json **all = mem_alloc((json_size(v) + 1) * sizeof(struct json *));
     struct json_iterator i = json_iterate(v);
+    check_at_most(c, v, SPREAD_CONSTRAINTS_MAX);
     while (json_next(&i))
         all[i.position - 1] = i.value;
     for (size_t at = json_size(v); at-- > 0;) {

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
+#include "apiserver/kinds/list_limits.h"
 #include "apiserver/kinds/pod_rules.h"
 #include "apiserver/kinds/types.h"
 #include "common/map.h"
@@ -13,9 +14,18 @@ void begin_pod(struct check *c, const struct json *v)
     c->pod = true;
 }
 
+static void check_length(struct check *c, const struct json *v, const char *list, size_t most)
+{
+    const size_t mark = check_enter(c, list);
+    check_at_most(c, json_get(v, list), most);
+    check_leave(c, mark);
+}
+
 static void check_mounts(struct check *c, const struct json *container, const struct map *volumes)
 {
     struct map paths = {0};
+    check_length(c, container, "volumeMounts", CONTAINER_MOUNTS_MAX);
+    check_length(c, container, "volumeDevices", CONTAINER_MOUNTS_MAX);
     size_t mark = check_enter(c, "volumeMounts");
     struct json_iterator m = json_iterate(json_get(container, "volumeMounts"));
     while (json_next(&m)) {
@@ -215,6 +225,7 @@ void check_pod_spec(struct check *c, const struct json *v)
     i = json_iterate(c->claim_templates);
     while (json_next(&i))
         map_put(&volumes, json_string_at(i.value, "metadata.name"), i.value);
+    check_length(c, v, "volumes", POD_VOLUMES_MAX);
     check_containers(c, v, &volumes);
     map_release(&volumes);
     check_pod_ports(c, v);

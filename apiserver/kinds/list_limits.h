@@ -1,0 +1,13 @@
+/* Limits on lists that Kubernetes does not limit. A component compares each element of these with many others, so
+ * without a limit one object could occupy it for seconds. docs/apiserver.md lists them. */
+#ifndef APISERVER_KINDS_LIST_LIMITS_H
+#define APISERVER_KINDS_LIST_LIMITS_H
+
+#define POD_VOLUMES_MAX 512
+#define CONTAINER_MOUNTS_MAX 512 /* of volumeMounts, and of volumeDevices */
+#define SPREAD_CONSTRAINTS_MAX 64
+#define NODE_TAINTS_MAX 256
+#define CRD_VERSIONS_MAX 128
+#define LIMIT_RANGE_RESOURCES_MAX 256 /* in one map of one item: every container gets the defaults */
+
+#endif
