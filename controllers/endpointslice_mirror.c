@@ -2,6 +2,7 @@
  * proxies and DNS read. The slices belong to the Endpoints and go with them. */
 #include "common/base.h"
 
+#include "common/map.h"
 #include "controllers/controllers.h"
 #include "controllers/pods.h"
 #include "controllers/service_pods.h"
@@ -52,7 +53,7 @@ struct mirrored {
     const char *type;
     const struct json *ports;
     struct json *endpoints; /* NULL: nobody needs it any more */
-    struct mirrored *next;
+    struct mirrored *next, *next_unused;
 };
 
 struct mirroring {
@@ -61,6 +62,7 @@ struct mirroring {
     const struct json *tree;
     struct json *labels;
     struct mirrored *slices;
+    struct map unused; /* type and ports → existing slices that nothing was put into yet */
 };
 
 static struct json *endpoint_of(struct json_doc *d, const struct json *address, bool ready)
@@ -77,13 +79,30 @@ static struct json *endpoint_of(struct json_doc *d, const struct json *address, 
     return endpoint;
 }
 
+/* Equal for lists that service_ports_equal takes for equal. */
+static struct slice ports_key(struct mirroring *m, const char *type, const struct json *ports)
+{
+    struct buf text = {0};
+    buf_append_str(&text, type);
+    for (struct json_iterator i = json_iterate(ports); json_next(&i);)
+        buf_printf(&text, "\n%.*s %.*s %.*s %lld", SLICE_ARGS(json_string_at(i.value, "name")),
+                   SLICE_ARGS(json_string_at(i.value, "protocol")), SLICE_ARGS(json_string_at(i.value, "appProtocol")),
+                   (long long)json_int_at(i.value, "port", 0));
+    const struct slice key = arena_slice(&m->plan->arena, buf_slice(&text));
+    buf_release(&text);
+    return key;
+}
+
 /* The slice of these ports that nothing was put into yet, or a new one. */
 static struct mirrored *slice_for(struct mirroring *m, const char *type, const struct json *ports)
 {
-    for (struct mirrored *s = m->slices; s != NULL; s = s->next)
-        if (s->endpoints == NULL && strcmp(s->type, type) == 0 && service_ports_equal(s->ports, ports))
-            return s;
-    struct mirrored *s = arena_alloc(&m->plan->arena, sizeof *s);
+    const struct slice key = ports_key(m, type, ports);
+    struct mirrored *s = map_get(&m->unused, key);
+    if (s != NULL) {
+        (void)map_put(&m->unused, key, s->next_unused); /* it replaces `s` */
+        return s;
+    }
+    s = arena_alloc(&m->plan->arena, sizeof *s);
     *s = (struct mirrored){.type = type, .ports = ports, .next = m->slices};
     m->slices = s;
     return s;
@@ -117,8 +136,13 @@ static void add_existing(void *arg, struct object *o)
         return;
     const struct json *tree = object_tree(o, m->plan->doc);
     struct mirrored *s = arena_alloc(&m->plan->arena, sizeof *s);
-    *s = (struct mirrored){o, slice_is(json_string_at(tree, "addressType"), "IPv6") ? "IPv6" : "IPv4",
-                           json_get(tree, "ports"), NULL, m->slices};
+    *s = (struct mirrored){o,
+                           slice_is(json_string_at(tree, "addressType"), "IPv6") ? "IPv6" : "IPv4",
+                           json_get(tree, "ports"),
+                           NULL,
+                           m->slices,
+                           NULL};
+    s->next_unused = map_put(&m->unused, ports_key(m, s->type, s->ports), s);
     m->slices = s;
 }
 
@@ -186,6 +210,7 @@ static void mirror_reconcile(const struct view *v, struct slice key, struct plan
     }
     for (const struct mirrored *s = m.slices; s != NULL; s = s->next)
         write(&m, s);
+    map_release(&m.unused);
 }
 
 const struct controller controller_endpointslice_mirror = {

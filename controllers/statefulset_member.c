@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "common/map.h"
 #include "controllers/statefulset.h"
 #include "controllers/template.h"
 
@@ -34,6 +35,7 @@ static struct object *claim_get(const struct view *v, struct plan *p, const stru
 static void mount_claims(struct json_doc *d, const struct json *set, struct json *spec, const char *pod)
 {
     struct json *volumes = json_new_array(d);
+    struct map names = {0};
     struct json_iterator i = json_iterate(json_at(set, "spec.volumeClaimTemplates"));
     while (json_next(&i)) {
         struct slice name = json_string_at(i.value, "metadata.name");
@@ -42,17 +44,14 @@ static void mount_claims(struct json_doc *d, const struct json *set, struct json
         json_set_string(d, volume, "name", name);
         json_set_str(d, json_ensure_object(d, volume, "persistentVolumeClaim"), "claimName", claim);
         json_append(volumes, volume);
+        (void)map_put(&names, name, volume); /* once is enough */
         mem_free(claim);
     }
     i = json_iterate(json_get(spec, "volumes"));
-    while (json_next(&i)) {
-        bool replaced = false;
-        struct json_iterator k = json_iterate(volumes);
-        while (json_next(&k))
-            replaced = replaced || json_equal(json_get(k.value, "name"), json_get(i.value, "name"));
-        if (!replaced)
+    while (json_next(&i))
+        if (map_put(&names, json_string_at(i.value, "name"), i.value) == NULL)
             json_append(volumes, json_copy(d, i.value));
-    }
+    map_release(&names);
     if (json_size(volumes) > 0)
         json_set(d, spec, "volumes", volumes);
 }

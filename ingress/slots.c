@@ -43,21 +43,14 @@ void slots_lay(struct slots *s, const struct backends *b)
     }
 }
 
-/* Servers and slots are few: each is looked for among all. */
-static bool is_server(const struct backend *b, const char *address)
+/* The addresses as keys. */
+static struct map set_of(const char *const *addresses, size_t count)
 {
-    for (size_t i = 0; i < b->server_count; i++)
-        if (strcmp(b->servers[i], address) == 0)
-            return true;
-    return false;
-}
-
-static bool has_slot(const struct slots_row *r, const char *address)
-{
-    for (size_t i = 0; i < r->count; i++)
-        if (r->addresses[i] != NULL && strcmp(r->addresses[i], address) == 0)
-            return true;
-    return false;
+    struct map set = {0};
+    for (size_t i = 0; i < count; i++)
+        if (addresses[i] != NULL)
+            (void)map_put(&set, slice_str(addresses[i]), (void *)(uintptr_t)addresses[i]); /* each is there once */
+    return set;
 }
 
 static void command(struct buf *out, size_t *line, const char *text)
@@ -74,13 +67,16 @@ static void command(struct buf *out, size_t *line, const char *text)
 static bool change_row(struct slots_row *r, const struct backend *b, struct buf *out, size_t *line)
 {
     size_t next = 0;
+    struct map slotted = set_of((const char *const *)r->addresses, r->count);
     for (size_t i = 0; i < b->server_count; i++) {
-        if (has_slot(r, b->servers[i]))
+        if (map_get(&slotted, slice_str(b->servers[i])) != NULL)
             continue;
         while (next < r->count && r->addresses[next] != NULL)
             next++;
-        if (next == r->count)
+        if (next == r->count) {
+            map_release(&slotted);
             return false;
+        }
         r->addresses[next] = mem_strdup(b->servers[i]);
         struct slice port = slice_str(b->servers[i]), address;
         if (port.data[0] == '[') { /* "[fd00::2]:8080" */
@@ -95,8 +91,10 @@ static bool change_row(struct slots_row *r, const struct backend *b, struct buf 
         command(out, line, text);
         mem_free(text);
     }
+    map_release(&slotted);
+    struct map servers = set_of(b->servers, b->server_count);
     for (size_t i = 0; i < r->count; i++) {
-        if (r->addresses[i] == NULL || is_server(b, r->addresses[i]))
+        if (r->addresses[i] == NULL || map_get(&servers, slice_str(r->addresses[i])) != NULL)
             continue;
         mem_free(r->addresses[i]);
         r->addresses[i] = NULL;
@@ -104,6 +102,7 @@ static bool change_row(struct slots_row *r, const struct backend *b, struct buf 
         command(out, line, text);
         mem_free(text);
     }
+    map_release(&servers);
     return true;
 }
 

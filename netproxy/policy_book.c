@@ -23,6 +23,7 @@ struct named_set {
     char *key;  /* of set_names; what nft(8) shows as comment */
     char name[SET_NAME_BYTES];
     unsigned uses; /* by policies */
+    bool has_sort; /* while a sort joins sets: it is a member already */
 };
 
 struct member {
@@ -152,13 +153,14 @@ static void join(struct policy_book *b, struct sort *s, struct named_set *set, u
     }
 }
 
-/* `told`: the set is still there. */
-static void leave(struct policy_book *b, struct sort *s, const struct named_set *set, bool told)
+/* Leaves the sets that no policy uses any more, and those that no longer select the sort's namespace. */
+static void leave_sets(struct policy_book *b, struct sort *s, bool namespace_changed)
 {
     size_t kept = 0;
     for (size_t i = 0; i < s->member_count; i++) {
         const struct member m = s->members[i];
-        if (m.set != set) {
+        const bool told = m.set->uses > 0; /* the set is still there */
+        if (told && (!namespace_changed || m.set->port != NULL || has_pods_of(m.set, s->space))) {
             s->members[kept++] = m;
             continue;
         }
@@ -166,19 +168,11 @@ static void leave(struct policy_book *b, struct sort *s, const struct named_set 
         {
             const struct pod *p = container_of(at, struct pod, link);
             if (told && p->known)
-                b->table->element(b->arg, set->name, &p->address, m.port, false);
+                b->table->element(b->arg, m.set->name, &p->address, m.port, false);
             b->table->whole(b->arg);
         }
     }
     s->member_count = kept;
-}
-
-static bool is_member(const struct sort *s, const struct named_set *set)
-{
-    for (size_t i = 0; i < s->member_count; i++)
-        if (s->members[i].set == set)
-            return true;
-    return false;
 }
 
 static void join_ports(struct policy_book *b, struct sort *s, struct named_set *set)
@@ -425,22 +419,22 @@ void policy_book_pod(struct policy_book *b, const struct object *pod)
 
 /* --- namespaces' labels --- */
 
-static void change_members(struct policy_book *b, struct space *space, bool joining)
+static void mark_sets(struct sort *s, bool mark)
 {
-    LIST_FOR_EACH(one, &b->sets)
+    for (size_t i = 0; i < s->member_count; i++)
+        s->members[i].set->has_sort = mark;
+}
+
+static void join_sets(struct policy_book *b, struct sort *s)
+{
+    mark_sets(s, true);
+    LIST_FOR_EACH(at, &b->sets)
     {
-        struct named_set *set = container_of(one, struct named_set, link);
-        if (set->port != NULL || has_pods_of(set, space) != joining)
-            continue;
-        LIST_FOR_EACH(at, &space->sorts)
-        {
-            struct sort *s = container_of(at, struct sort, link);
-            if (!joining)
-                leave(b, s, set, true);
-            else if (!is_member(s, set))
-                join_if_fits(b, s, set);
-        }
+        struct named_set *set = container_of(at, struct named_set, link);
+        if (set->port == NULL && !set->has_sort)
+            join_if_fits(b, s, set);
     }
+    mark_sets(s, false);
 }
 
 /* Who is let in under its old labels and its new ones is not kept out in between. */
@@ -449,8 +443,10 @@ static void change_space(struct policy_book *b, struct space *space, struct obje
     struct object *old = space->object;
     space->object = object;
     if (old == NULL || object == NULL || old->labels_hash != object->labels_hash) {
-        change_members(b, space, true);
-        change_members(b, space, false);
+        LIST_FOR_EACH(at, &space->sorts)
+        join_sets(b, container_of(at, struct sort, link));
+        LIST_FOR_EACH(at, &space->sorts)
+        leave_sets(b, container_of(at, struct sort, link), true);
     }
     object_unref(old);
     leave_space(b, space);
@@ -517,16 +513,20 @@ static void free_set(struct named_set *set)
     mem_free(set);
 }
 
-static void leave_set(struct policy_book *b, struct named_set *set)
+static void release_sets(struct policy_book *b, struct entry *e)
 {
-    struct map_entry *e;
-    if (--set->uses > 0)
-        return;
-    for (size_t i = 0; (e = map_next(&b->sorts, &i)) != NULL;)
-        leave(b, e->value, set, false);
-    b->table->no_set(b->arg, set->name);
-    (void)map_remove(&b->set_names, slice_str(set->key)); /* it is `set` */
-    free_set(set);
+    struct map_entry *sort;
+    size_t unused = 0;
+    for (size_t i = 0; i < e->set_count; i++)
+        if (--e->sets[i]->uses == 0)
+            e->sets[unused++] = e->sets[i];
+    for (size_t at = 0; unused > 0 && (sort = map_next(&b->sorts, &at)) != NULL;)
+        leave_sets(b, sort->value, false);
+    for (size_t i = 0; i < unused; i++) {
+        b->table->no_set(b->arg, e->sets[i]->name);
+        (void)map_remove(&b->set_names, slice_str(e->sets[i]->key)); /* it is that set */
+        free_set(e->sets[i]);
+    }
 }
 
 /* What stands there is shown to people, and equal for equal peers. */
@@ -669,8 +669,8 @@ static void free_entry(struct policy_book *b, struct entry *e, bool told)
         mem_free(c->rules);
         mem_free(c);
     }
-    for (size_t i = 0; told && i < e->set_count; i++)
-        leave_set(b, e->sets[i]);
+    if (told)
+        release_sets(b, e);
     struct space *space = e->space;
     list_remove(&e->link);
     selector_release(&e->pods);

@@ -56,7 +56,7 @@ int pod_data_new(const struct pod *p, struct pod_data **ret, struct err *reterr)
     bool fits = p->is_static || add(d, POD_REF_MASTER, "kubernetes", 0); /* a static one may start before there is an API */
     if (p->service_links)
         fits &= add(d, POD_REF_SERVICES, "", 0);
-    for (size_t i = 0; i < p->pull_secret_count; i++)
+    for (size_t i = 0; i < p->pull_secret_count && fits; i++)
         fits &= add(d, POD_REF_SECRET, p->pull_secrets[i], 0);
     for (size_t i = 0; i < p->container_count; i++)
         fits &= add_container(d, &p->containers[i]);

@@ -27,13 +27,12 @@ static int put(struct volume_files *v, const char *path, struct slice content, u
 {
     if (!is_below(path))
         return err_set(reterr, ERR_INVALID, "file path %s must be relative and without '..'", path);
-    size_t at = 0;
-    while (at < v->count && strcmp(v->files[at].path, path) != 0)
-        at++;
-    if (at == VOLUME_FILES_MAX)
+    struct volume_file *file = map_get(&v->by_path, slice_str(path));
+    if (file == NULL && v->count == VOLUME_FILES_MAX)
         return err_set(reterr, ERR_TOO_LARGE, "more than %d files", VOLUME_FILES_MAX);
-    v->files[at] = (struct volume_file){path, content, mode | (v->gid < 0 ? 0 : 0440), 0};
-    v->count = MAX(v->count, at + 1);
+    if (file == NULL)
+        (void)map_put(&v->by_path, slice_str(path), file = &v->files[v->count++]); /* it was not there */
+    *file = (struct volume_file){path, content, mode | (v->gid < 0 ? 0 : 0440), 0};
     return 0;
 }
 
@@ -134,9 +133,8 @@ static int put_token(struct volume_files *v, const struct pod *p, const struct p
         return err_set(reterr, ERR_INVALID, "failed to fetch token: the answer holds none");
     const int64_t uid = common_user(p);
     rv = put(v, s->path, arena_slice(&v->arena, token), uid >= 0 || v->gid >= 0 ? 0600 : volume->default_mode, reterr);
-    for (size_t i = 0; i < v->count && rv == 0; i++)
-        if (v->files[i].path == s->path)
-            v->files[i].uid = MAX(uid, 0);
+    if (rv == 0)
+        ((struct volume_file *)map_get(&v->by_path, slice_str(s->path)))->uid = MAX(uid, 0);
     return rv;
 }
 
@@ -178,7 +176,11 @@ int volume_files_build(struct volume_files *v, const struct pod *p, const struct
     return rv;
 }
 
-void volume_files_release(struct volume_files *v) { arena_clear(&v->arena); }
+void volume_files_release(struct volume_files *v)
+{
+    map_release(&v->by_path);
+    arena_clear(&v->arena);
+}
 
 /* --- how they come into place --- */
 

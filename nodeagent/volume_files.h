@@ -3,6 +3,7 @@
 #define NODEAGENT_VOLUME_FILES_H
 
 #include "common/base.h"
+#include "common/map.h"
 #include "common/mem.h"
 #include "nodeagent/environment.h"
 
@@ -19,6 +20,7 @@ struct volume_files {
     struct arena arena; /* of all content */
     struct volume_file *files;
     size_t count;
+    struct map by_path;        /* → struct volume_file * */
     unsigned mode;             /* of the volume's directory */
     int64_t gid;               /* the pod's fsGroup; -1: none */
     const char **mount_points; /* relative: where containers mount other volumes inside this one */

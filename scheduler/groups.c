@@ -44,6 +44,7 @@ struct group_list {
         const struct pod_term *term; /* in lists of terms */
     } *all;
     size_t count, capacity;
+    const struct pod_group *taken; /* the group whose entries were removed last; NULL after an addition */
 };
 
 static void list_add(struct map *lists, struct slice label, struct listed one)
@@ -58,6 +59,7 @@ static void list_add(struct map *lists, struct slice label, struct listed one)
         l->all = mem_realloc(l->all, l->capacity * sizeof l->all[0]);
     }
     l->all[l->count++] = one;
+    l->taken = NULL;
 }
 
 static void list_free(struct group_list *l)
@@ -66,13 +68,16 @@ static void list_free(struct group_list *l)
     mem_free(l);
 }
 
+/* Takes all entries of the group at once, since it may have many terms with one label. */
 static void list_take(struct map *lists, struct slice label, struct listed one)
 {
     struct group_list *l = map_get(lists, label);
-    size_t i = 0;
-    while (l->all[i].group != one.group || l->all[i].term != one.term)
-        i++;
-    l->all[i] = l->all[--l->count];
+    if (l == NULL || l->taken == one.group)
+        return;
+    l->taken = one.group;
+    for (size_t i = l->count; i-- > 0;)
+        if (l->all[i].group == one.group)
+            l->all[i] = l->all[--l->count];
     if (l->count == 0)
         list_free(map_remove(lists, label));
 }

@@ -70,30 +70,13 @@ static bool same_claim(const struct object_claim *a, const struct object_claim *
     return slice_equal(a->namespace, b->namespace) && slice_equal(a->name, b->name);
 }
 
-static bool claimed_before(const struct object *o, size_t claim)
-{
-    for (size_t i = 0; i < claim; i++)
-        if (same_claim(&o->claims[i], &o->claims[claim]))
-            return true;
-    return false;
-}
-
-static bool named_before(const struct object *o, size_t owner)
-{
-    for (size_t i = 0; i < owner; i++)
-        if (slice_equal(o->owners[i].uid, o->owners[owner].uid))
-            return true;
-    return false;
-}
-
 /* The key of the nth set that the object belongs in; false when there are no more. An empty key: this one is none. */
 static bool nth_key(struct cache *c, const struct place *p, size_t n, struct slice *ret)
 {
     const struct object *o = p->object;
     *ret = none;
     if (n < o->owner_count) {
-        if (!named_before(o, n))
-            *ret = key_of(&c->scratch, SORT_OWNER, o->owners[n].uid, none, none);
+        *ret = key_of(&c->scratch, SORT_OWNER, o->owners[n].uid, none, none);
         return true;
     }
     n -= o->owner_count;
@@ -104,8 +87,7 @@ static bool nth_key(struct cache *c, const struct place *p, size_t n, struct sli
     }
     n -= o->label_count;
     if (n < o->claim_count) {
-        if (!claimed_before(o, n))
-            *ret = key_of(&c->scratch, SORT_CLAIM, o->claims[n].namespace, o->claims[n].name, none);
+        *ret = key_of(&c->scratch, SORT_CLAIM, o->claims[n].namespace, o->claims[n].name, none);
         return true;
     }
     n -= o->claim_count;
@@ -131,6 +113,8 @@ static void join(struct cache *c, struct place *p, size_t n, struct slice key)
         set = NEW(struct cache_set);
         list_init(&set->members);
         map_put(&c->sets, key, set);
+    } else if (container_of(set->members.prev, struct membership, link)->place == p) {
+        return; /* it names an owner or a claim twice */
     }
     set->count++;
     p->in[n].set = set;
