@@ -24,6 +24,8 @@ CFLAGS_release := -O2 -g $(HARDEN)
 # Lines are enough for what a sanitizer says, and compile faster than variables; EXTRA_CFLAGS=-g for a debugger.
 CFLAGS_san := -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer -DKEELSON_SLOW_CHECKS
 CFLAGS_tsan := -O1 -g -fsanitize=thread -fno-omit-frame-pointer
+# Counts basic blocks, for tests/cost.
+CFLAGS_cost := -O1 -g1 -fsanitize-coverage=trace-pc
 CFLAGS_fuzz := -O1 -g -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all -DFUZZING_BUILD_MODE_UNSAFE_FOR_PRODUCTION
 CFLAGS := -std=gnu17 -D_GNU_SOURCE -I. $(WARN) $(CFLAGS_$(CONFIG)) $(EXTRA_CFLAGS)
 # Without what only C knows. Nothing throws, and sanitizers need no types at run time.
@@ -211,6 +213,15 @@ $(JEPSEN): $(B)/bin/jepsen-%: $(B)/jepsen/%_main.o $(JEPSEN_LIB) $(B)/libraftsto
 $(B)/libsim.a: $(filter-out $(B)/tests/sim/main.o,$(SIM_OBJECTS))
 	@rm -f $@ && ar rcs $@ $^
 
+$(B)/libsamples.a: $(call objects,$(wildcard tests/samples/*.c))
+	@rm -f $@ && ar rcs $@ $^
+
+# Needs CONFIG=cost.
+$(B)/tests/cost/steps.o: CFLAGS += -O2 -fno-sanitize-coverage=trace-pc
+$(B)/cost: $(call objects,$(wildcard tests/cost/*.c)) $(B)/libsamples.a $(LIBS)
+	$(if $(V),,@echo "  LD $@";) $(LINK) -lcmocka -Wl,--wrap=memcpy,--wrap=memmove,--wrap=memcmp,--wrap=memchr,--wrap=memmem,--wrap=strlen
+
+$(B)/unit/mutator_sim_test $(B)/unit/apiserver_list_limits_test: $(B)/libsamples.a
 $(B)/unit/%: $(B)/tests/unit/%.o $(SUPPORT) $(B)/libsim.a $(JEPSEN_LIB) $(LIBS)
 	@mkdir -p $(@D)
 	$(if $(V),,@echo "  LD $@";) $(LINK) -lcmocka

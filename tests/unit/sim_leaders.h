@@ -32,10 +32,10 @@ struct sim {
         fail_msg(__VA_ARGS__);                                                                                         \
     } while (0)
 
-static uint64_t below(struct sim *s, uint64_t bound) { return random_below(&s->f->d.env.random, bound); }
+static UNUSED uint64_t below(struct sim *s, uint64_t bound) { return random_below(&s->f->d.env.random, bound); }
 
 /* The status of a request whose body has ' for ". */
-static int tell(struct sim *s, const char *line, const char *format, ...)
+static UNUSED int tell(struct sim *s, const char *line, const char *format, ...)
 {
     va_list args;
     char text[2048];
@@ -57,7 +57,7 @@ static int tell(struct sim *s, const char *line, const char *format, ...)
     return status;
 }
 
-static void must(struct sim *s, int status, const char *what)
+static UNUSED void must(struct sim *s, int status, const char *what)
 {
     if (status != 200 && status != 201)
         broken(s, "%s: %d", what, status);
@@ -66,8 +66,8 @@ static void must(struct sim *s, int status, const char *what)
 /* --- the history, as a watch tells it --- */
 
 /* Hands over each event that has come since `read`. */
-static void read_events(struct client *watch, size_t *read, void (*event)(void *arg, const struct json *event),
-                        void *arg)
+static UNUSED void read_events(struct client *watch, size_t *read, void (*event)(void *arg, const struct json *event),
+                               void *arg)
 {
     struct slice rest = slice_from(buf_slice(&watch->answer), *read);
     assert_false(watch->ended);
@@ -82,7 +82,7 @@ static void read_events(struct client *watch, size_t *read, void (*event)(void *
     }
 }
 
-static void end_watch(struct client *watch)
+static UNUSED void end_watch(struct client *watch)
 {
     watch->x.gone(&watch->x);
     client_release(watch);
@@ -96,7 +96,7 @@ static struct kube_client *client_of(struct sim *s, const char *endpoint)
         &s->f->d.env, &(struct kube_client_options){.endpoints = &endpoint, .endpoint_count = 1, .user_agent = "test"});
 }
 
-static void begin_leaders(struct sim *s)
+static UNUSED void begin_leaders(struct sim *s)
 {
     s->clients[0] = client_of(s, "https://system:kube-controller-manager");
     s->clients[1] = client_of(s, "https://system:kube-scheduler");
@@ -113,7 +113,7 @@ static void begin_leaders(struct sim *s)
 static void closed(void *arg) { ((struct sim *)arg)->open--; }
 
 /* What they had asked for may still happen, and its answers reach nobody. */
-static void end_leaders(struct sim *s)
+static UNUSED void end_leaders(struct sim *s)
 {
     s->open = 2;
     controller_runtime_close(s->controllers, closed, s);
@@ -129,7 +129,7 @@ static void end_leaders(struct sim *s)
 }
 
 /* Another one leads from now on. */
-static void change_scheduler(struct sim *s)
+static UNUSED void change_scheduler(struct sim *s)
 {
     s->open = 1;
     scheduler_session_close(s->scheduler, closed, s);
@@ -150,7 +150,7 @@ static void sim_init(struct sim *s, struct fixture *f, uint64_t seed)
 }
 
 /* The sum of what the histories return; `usual`: how many there are unless the environment says otherwise. */
-static unsigned run_seeds(unsigned (*history)(struct fixture *f, uint64_t seed), uint64_t usual)
+static UNUSED unsigned run_seeds(unsigned (*history)(struct fixture *f, uint64_t seed), uint64_t usual)
 {
     const char *one = getenv("SEED"), *many = getenv("SEEDS");
     const uint64_t first = one == NULL ? 1 : strtoull(one, NULL, 10);

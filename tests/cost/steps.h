@@ -1,0 +1,21 @@
+/* Counts steps: the basic blocks of code built with CONFIG=cost, and the bytes that it passes to libc's functions for
+ * memory and strings. Steps inside other shared libraries are not counted. The count does not depend on the machine's
+ * load. */
+#ifndef TESTS_COST_STEPS_H
+#define TESTS_COST_STEPS_H
+
+#include "common/base.h"
+
+#define STEPS_SITES (1 << 18) /* a site is 16 bytes of code */
+
+struct steps {
+    uint64_t total;
+    uint32_t at[STEPS_SITES];
+};
+
+void steps_begin(struct steps *into); /* adds to it until steps_end */
+void steps_end(void);
+/* Prints the functions that were on the stack when the site was last busy. */
+void steps_print_callers(size_t site);
+
+#endif

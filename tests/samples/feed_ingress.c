@@ -1,0 +1,73 @@
+/* Takes Ingresses through the ingress controller's model to HAProxy's files. */
+#include "common/base.h"
+
+#include "tests/samples/samples.h"
+
+#include "ingress/config.h"
+
+/* Samples are in one namespace. */
+static bool names(struct slice key, struct slice name)
+{
+    (void)slice_cut(&key, '/');
+    return slice_equal(key, name);
+}
+
+static const struct json *find_service(void *cluster, struct slice key)
+{
+    for (struct json_iterator i = json_iterate(json_get(cluster, "services")); json_next(&i);)
+        if (names(key, json_string_at(i.value, "metadata.name")))
+            return i.value;
+    return NULL;
+}
+
+static const struct json *next_slice(void *cluster, struct slice key, size_t *at)
+{
+    const struct json *slice;
+    while ((slice = json_element(json_get(cluster, "endpointslices"), (*at)++)) != NULL)
+        if (names(key, json_string(json_get(json_at(slice, "metadata.labels"), "kubernetes.io/service-name"))))
+            break;
+    return slice;
+}
+
+static int accept_certificate(UNUSED void *cluster, UNUSED struct slice key, UNUSED struct err *reterr) { return 0; }
+
+static const struct json **array_of(const struct json *list, struct arena *arena, size_t *ret_count)
+{
+    const struct json **all = arena_alloc(arena, (json_size(list) + 1) * sizeof(struct json *));
+    for (struct json_iterator i = json_iterate(list); json_next(&i);)
+        all[i.position - 1] = i.value;
+    *ret_count = json_size(list);
+    return all;
+}
+
+void sample_feed_ingress(const struct json *cluster)
+{
+    static const struct config_options options = {.folder = "/x",
+                                                  .address = "127.0.0.1",
+                                                  .http_port = 80,
+                                                  .https_port = 443,
+                                                  .proxies = "",
+                                                  .proxy_protocol = "",
+                                                  .access_log = "",
+                                                  .metrics = ""};
+    struct model_input in = {.view = {.service = find_service,
+                                      .slice_next = next_slice,
+                                      .certificate = accept_certificate,
+                                      .arg = (void *)(uintptr_t)cluster}};
+    struct arena arena = {0};
+    struct model m;
+    struct slots slots = {0};
+    struct buf out = {0};
+    in.ingresses = array_of(json_get(cluster, "ingresses"), &arena, &in.ingress_count);
+    in.classes = array_of(json_get(cluster, "ingressclasses"), &arena, &in.class_count);
+    model_make(&in, &m);
+    slots_lay(&slots, &m.backends);
+    (void)slots_change(&slots, &m.backends, &out); /* nothing has changed */
+    config_main(&m, &(struct gateways){0}, &options, &slots, &out);
+    for (enum config_map which = 0; which < CONFIG_MAPS; which++)
+        config_map(&m, which, &out);
+    buf_release(&out);
+    slots_release(&slots);
+    model_release(&m);
+    arena_clear(&arena);
+}
