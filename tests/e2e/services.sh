@@ -124,7 +124,7 @@ forgotten() { ! remembered; }
 forgets=5
 if [ "$mode" = iptables ]; then # its lists keep who is too old, and pass over him
     remembered() { on_node sh -c 'cat /proc/net/xt_recent/KUBE-SEP-*' | grep src=; }
-    forgotten() { ! read -rt 2.2 <> <(:); }
+    forgotten() { ! read -rt "$((patience > 1 ? 10 : 2)).2" <> <(:); }
 fi
 if [ "$mode" = ipvs ]; then
     remembered() { on_node ipvsadm -Lnc | grep -E "(NONE|ASSURED) .*$sticky:80"; } # what connections of his show is a state of TCP
@@ -132,7 +132,7 @@ if [ "$mode" = ipvs ]; then
 fi
 if [ "$mode" = userspace ]; then # the proxy itself remembers, and shows nobody
     remembered() { :; }
-    forgotten() { ! read -rt 2.2 <> <(:); }
+    forgotten() { ! read -rt "$((patience > 1 ? 10 : 2)).2" <> <(:); }
 fi
 first=$(on_node curl -s -m 3 "$sticky")
 for _ in $(seq 10); do
