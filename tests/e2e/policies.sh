@@ -137,6 +137,21 @@ stopped front "$clerk:8080" || fail "another pod"
 kubectl delete networkpolicy out >/dev/null || fail "delete"
 opens front "$clerk:8080"
 
+step "a selector with 2000 values holds, and a stored policy that cannot be read isolates its pods and gets an Event"
+values=$(seq -f '"n%g"' -s , 2000)
+policy long '{"podSelector": {"matchLabels": {"role": "front"}}, "ingress": [{"from": [{"namespaceSelector": {"matchExpressions": [
+  {"key": "kubernetes.io/metadata.name", "operator": "In", "values": ['"$values"', "office"]}]}}]}]}'
+opens clerk "$front:8080"
+stopped db "$front:8080" || fail "a namespace that is not listed"
+# shellcheck source=/dev/null
+. "$CLUSTER_DIR/rsctl.env"
+key=/registry/networkpolicies/default/long
+stored=$(rsctl get --print-value-only "$key")
+rsctl put "$key" "${stored/\"In\"/\"Near\"}" >/dev/null || fail "rsctl put"
+closes clerk "$front:8080"
+until_output 10 "the Event" InvalidNetworkPolicy kubectl get events --field-selector involvedObject.name=long
+kubectl delete networkpolicy long >/dev/null || fail "delete"
+
 step "established connections follow: one that only the server talks on, within a second"
 kubectl delete networkpolicy ports deny >/dev/null || fail "delete"
 until_true 5 "the last policy takes the table along" no_table

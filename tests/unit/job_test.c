@@ -263,6 +263,15 @@ static void has_a_deadline(void **state)
     assert_status(f, "Failed", "\"DeadlineExceeded\"");
 }
 
+static void a_huge_deadline_is_in_the_future(void **state)
+{
+    struct fixture *f = *state;
+    add_job(f, "\"activeDeadlineSeconds\":9223372036854775807,");
+    run(f);
+    f->v.view.wall_us += 6000000;
+    assert_string_equal(run(f), "");
+}
+
 /* Its pods are let go of when the Job is not there any more. */
 static void is_deleted(void **state)
 {
@@ -323,6 +332,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(waits_while_suspended, setup, teardown),
         cmocka_unit_test_setup_teardown(success_by_rule, setup, teardown),
         cmocka_unit_test_setup_teardown(has_a_deadline, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_huge_deadline_is_in_the_future, setup, teardown),
         cmocka_unit_test_setup_teardown(is_deleted, setup, teardown),
         cmocka_unit_test_setup_teardown(leaves_pods_behind, setup, teardown),
         cmocka_unit_test(sets_of_indexes),
