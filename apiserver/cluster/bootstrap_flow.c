@@ -3,6 +3,7 @@
 #include "common/base.h"
 
 #include "apiserver/cluster/bootstrap_parts.h"
+#include "common/kube/host_names.h"
 
 #define RULES_MAX 3
 #define SUBJECTS_MAX 4
@@ -118,6 +119,8 @@ static const struct schema schemas[] = {
      NULL,
      NULL},
     {"system-nodes", "system", 500, "ByUser", {"group system:nodes"}, EVERYTHING},
+    /* A user's flood must not delay the rules of Services. */
+    {"keelson-node-components", "system", 500, "ByUser", {"group " HOST_NETPROXY, "group " HOST_INGRESS}, EVERYTHING},
     {"kube-controller-manager", "workload-high", 800, "ByNamespace", {MANAGER}, EVERYTHING},
     {"kube-scheduler", "workload-high", 800, "ByNamespace", {SCHEDULER}, EVERYTHING},
     {"kube-system-service-accounts", "workload-high", 900, "ByNamespace", {SYSTEM_ACCOUNTS}, EVERYTHING},

@@ -77,6 +77,8 @@ static void those_of_every_cluster(void **state)
         {"PUT /apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/n", "system:node:n", "system:nodes",
          "system-node-high system:node:n"},
         {"GET /api/v1/nodes/n/proxy", "system:node:n", "system:nodes", "system-nodes system:node:n"},
+        {"GET /api/v1/services", "keelson:netproxy:n", "keelson:netproxy",
+         "keelson-node-components keelson:netproxy:n"},
         {"GET /api/v1/pods", "system:node:n", "system:nodes", "system-nodes system:node:n"},
         {"GET /api/v1/pods", "system:kube-controller-manager", "system:authenticated", "kube-controller-manager "},
         {"GET /api/v1/namespaces/a/pods", "jane", "system:authenticated", "global-default jane"},
