@@ -5,15 +5,14 @@
 #include "common/base.h"
 
 #include "common/clock.h"
-#include "common/kube/event.h"
 #include "common/kube/informer.h"
-#include "common/kube/path.h"
 #include "common/kube/share.h"
 #include "common/map.h"
 #include "common/mem.h"
 #include "netproxy/guard.h"
 #include "netproxy/policy_book.h"
 #include "netproxy/policy_nft.h"
+#include "netproxy/warnings.h"
 
 #define SETTLE_MS 20     /* pods come in groups */
 #define RETRY_MIN_MS 100 /* a firewall that is being reloaded flushes more than once */
@@ -28,12 +27,6 @@ struct side {
     bool cleared; /* nothing is left of an earlier proxy */
 };
 
-/* An Event in flight. */
-struct posting {
-    struct list link;
-    struct kube_call call;
-};
-
 struct guard {
     struct env *env;
     struct kube_client *client;
@@ -42,7 +35,7 @@ struct guard {
     size_t at;
     struct side sides[IP_FAMILIES];
     size_t count;
-    struct list postings;
+    struct warnings warnings;
     struct timer settle;
     uint64_t sent_ms, failures, unread;
     unsigned open, retry_ms;
@@ -176,51 +169,6 @@ static bool next_policy(struct guard *g, struct slice *ret)
     return e != NULL;
 }
 
-static void part_closed(void *arg);
-
-static void event_posted(struct kube_call *call, int status, struct slice body, const struct err *why)
-{
-    struct posting *p = container_of(call, struct posting, call);
-    struct guard *g = call->data;
-    (void)body;
-    if (status != 0 && status != ERR_EXISTS && g->closed == NULL)
-        log_warn(g->env->log, "the Event about a network policy was not written", "reason=\"%s\"", why->message);
-    list_remove(&p->link);
-    mem_free(p);
-    part_closed(g);
-}
-
-/* The Event is named after the policy's version, so all nodes together write one. */
-static void post_event(struct guard *g, const struct object *policy, const char *why)
-{
-    struct json_doc *d = json_doc_new();
-    struct json *about = object_tree(policy, d);
-    struct buf body = {0};
-    char *message = mem_printf("The policy cannot be read, so it isolates its pods and allows nothing: %s", why);
-    char *name = mem_printf("%s.invalid.%s", policy->uid, policy->resource_version);
-    char *path = kube_path("/api/v1/namespaces/%.*s/events", SLICE_ARGS(policy->namespace));
-    json_set_str(d, about, "apiVersion", "networking.k8s.io/v1");
-    json_set_str(d, about, "kind", "NetworkPolicy");
-    struct json *event = event_new(d, about,
-                                   &(struct event_facts){.component = "netproxy",
-                                                         .type = "Warning",
-                                                         .reason = "InvalidNetworkPolicy",
-                                                         .message = message,
-                                                         .wall_us = clock_wall_ms(&g->env->clock) * 1000});
-    json_set_str(d, json_get(event, "metadata"), "name", name);
-    json_print(event, &body);
-    struct posting *p = NEW(struct posting);
-    p->call = (struct kube_call){.done = event_posted, .data = g};
-    list_push_back(&g->postings, &p->link);
-    g->open++;
-    kube_create(g->client, &p->call, path, buf_slice(&body));
-    buf_release(&body);
-    mem_free(path);
-    mem_free(name);
-    mem_free(message);
-    json_doc_free(d);
-}
-
 static void read_policy(struct guard *g, struct slice key)
 {
     const struct object *policy = informer_get(g->policies, key);
@@ -235,7 +183,11 @@ static void read_policy(struct guard *g, struct slice key)
         g->unread++;
         log_error(g->env->log, "a network policy cannot be read and allows nothing", "policy=%.*s reason=\"%s\"",
                   SLICE_ARGS(key), why.message);
-        post_event(g, policy, why.message);
+        char *message =
+            mem_printf("The policy cannot be read, so it isolates its pods and allows nothing: %s", why.message);
+        warnings_post(&g->warnings, policy,
+                      &(struct warning){"networking.k8s.io/v1", "NetworkPolicy", "InvalidNetworkPolicy", message});
+        mem_free(message);
     }
 }
 
@@ -357,10 +309,10 @@ struct guard *guard_new(struct env *env, struct kube_client *client, struct back
         s->nft.batch.family = backend_family(backends[g->count]);
         policy_book_init(&s->book, s->nft.batch.family, node_name, &policy_nft_table, &s->nft);
     }
-    list_init(&g->postings);
+    warnings_init(&g->warnings, env, client);
     timer_init(&g->settle, settle);
     deferred_init(&g->end, end);
-    g->open = 1;
+    g->open = 2; /* the warnings, and the informer of policies */
     g->policies = informer_new(client, &(struct informer_options){.path = "/apis/networking.k8s.io/v1/networkpolicies",
                                                                   .digest = policy_digest_policy,
                                                                   .changed = policy_changed,
@@ -392,8 +344,7 @@ void guard_close(struct guard *g, void (*closed)(void *arg), void *arg)
     g->closed = closed;
     g->closed_arg = arg;
     loop_timer_stop(&g->env->loop, &g->settle);
-    LIST_FOR_EACH(at, &g->postings)
-    kube_cancel(g->client, &container_of(at, struct posting, link)->call);
+    warnings_close(&g->warnings, part_closed, g);
     informer_close(g->policies, part_closed, g);
     if (g->pods != NULL) {
         informer_close(g->namespaces, part_closed, g);

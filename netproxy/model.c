@@ -356,13 +356,28 @@ static void external_rule(struct work *w, const struct port_facts *f, const stru
     add_rule(w, f, &r);
 }
 
+/* Each address of a load balancer repeats the source ranges; one of each family always gets rules. */
+static size_t balancers_max(const struct json *service)
+{
+    const size_t ports = json_size(json_at(service, "spec.ports"));
+    const size_t ranges = json_size(json_at(service, "spec.loadBalancerSourceRanges"));
+    return MIN(service_addresses_max(ports), MAX(service_ranges_max(ports * ranges), (size_t)IP_FAMILIES));
+}
+
+bool model_service_exceeds(const struct json *service)
+{
+    const size_t ports = json_size(json_at(service, "spec.ports"));
+    return json_size(json_at(service, "spec.externalIPs")) > service_addresses_max(ports) ||
+           json_size(json_at(service, "spec.loadBalancerSourceRanges")) > service_ranges_max(ports) ||
+           json_size(json_at(service, "status.loadBalancer.ingress")) > balancers_max(service);
+}
+
 static void external_rules(struct work *w, const struct port_facts *f, const struct json *service,
                            const struct json *port)
 {
     const struct json *clients = json_at(service, "spec.loadBalancerSourceRanges");
-    const size_t ports = json_size(json_at(service, "spec.ports")), most = service_addresses_max(ports);
-    /* Each address of a load balancer repeats the source ranges; one of each family always gets rules. */
-    const size_t balancers = MIN(most, MAX(service_ranges_max(ports * json_size(clients)), (size_t)IP_FAMILIES));
+    const size_t most = service_addresses_max(json_size(json_at(service, "spec.ports")));
+    const size_t balancers = balancers_max(service);
     uint16_t node_port;
     if (read_port(json_get(port, "nodePort"), &node_port))
         external_rule(w, f, service, (struct slice){NULL, 0}, node_port, NULL);

@@ -89,5 +89,8 @@ void model_range_print(const struct ip_range *r, char text[MODEL_RANGE_TEXT_MAX]
 struct slice model_cluster_address(const struct json *service, enum ip_family family);
 /* The proxy leaves headless, external-name and foreign services alone: true when it does. */
 bool model_service_ignored(const struct json *service);
+/* True if some of its external addresses or source ranges get no rules (common/kube/service_limits.h). */
+bool model_service_exceeds(const struct json *service);
+#define MODEL_SMALL_SERVICE_BYTES 1024 /* no shorter JSON has enough ports, addresses and ranges for that */
 
 #endif

@@ -31,6 +31,7 @@
 #include "netproxy/netproxy.h"
 #include "netproxy/relays.h"
 #include "netproxy/routes.h"
+#include "netproxy/warnings.h"
 #include "netproxy/watched.h"
 
 #include <stdio.h>
@@ -88,6 +89,7 @@ struct netproxy {
     uint64_t repairs;
     struct announcer *announcer;
     struct guard *guard;
+    struct warnings warnings;
     struct health_ports *health_ports;
     struct uv_env *uv;
     enum ways_mode ways;
@@ -326,9 +328,24 @@ static void start_update(struct netproxy *n)
     loop_timer_start(&n->env->loop, &n->settle, since_ms >= NETPROXY_SETTLE_MS ? 0 : NETPROXY_SETTLE_MS - since_ms);
 }
 
+static void warn_of_excess(struct netproxy *n, const struct object *service)
+{
+    static const struct warning warning = {"v1", "Service", "TooManyAddresses",
+                                           "The Service has too many external addresses or source ranges for its number of ports, "
+                                           "so only the first ones are served. Split it into several Services."};
+    struct json_doc *d = json_doc_new();
+    if (model_service_exceeds(object_tree(service, d))) {
+        log_warn(n->env->log, "only the first external addresses of a Service are served", "service=%s", service->key);
+        warnings_post(&n->warnings, service, &warning);
+    }
+    json_doc_free(d);
+}
+
 static void service_changed(void *arg, struct object *old, struct object *new)
 {
     struct netproxy *n = arg;
+    if (new != NULL && new->json->size > MODEL_SMALL_SERVICE_BYTES)
+        warn_of_excess(n, new);
     watched_service(&n->watched, old, new);
     start_update(n);
 }
@@ -463,7 +480,8 @@ static void open_firewall(struct netproxy *n)
 static void watch_api(struct netproxy *n)
 {
     n->unsynced = 2;
-    n->open += 6;
+    n->open += 7;
+    warnings_init(&n->warnings, n->env, n->client);
     if (n->node_ip != NULL)
         log_warn(n->env->log, "network policies take clients of Services for their node: this mode works so", "node=%s", n->node_name);
     if (n->node_ip != NULL && n->ipvs_scheduler == NULL)
@@ -953,6 +971,7 @@ void netproxy_close(struct netproxy *n, void (*closed)(void *arg), void *arg)
     if (n->firewall != NULL)
         firewall_close(n->firewall, part_closed, n);
     if (n->services != NULL) {
+        warnings_close(&n->warnings, part_closed, n);
         informer_close(n->services, part_closed, n);
         informer_close(n->slices, part_closed, n);
         if (n->node != NULL)

@@ -193,3 +193,17 @@ until_true 3 "an old connection goes on" grows clerk
 policy one '{"podSelector": {"matchLabels": {"role": "db"}}, "ingress": [{}]}'
 opens front "$db:8080"
 expect "figures" 'keelson_netproxy_policies 1' "$(curl -s "$(kubectl get node node-1 -o 'jsonpath={.status.addresses[?(@.type=="InternalIP")].address}'):10256/metrics")"
+
+step "stored objects that cannot be served as they are get Events"
+# The API refuses both, but an older release may have stored them.
+kubectl create namespace stored >/dev/null && kubectl -n stored create service clusterip wide --tcp=80 >/dev/null &&
+    echo '{"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "odd"}, "spec": {"podSelector": {}}}' |
+    kubectl -n stored create -f - >/dev/null || fail "create"
+store_edit() { # object, its key below /registry, jq filter
+    (. "$CLUSTER_DIR/rsctl.env" && rsctl put "/registry/$2" "$(kubectl -n stored get "$1" -o json | jq -c "del(.metadata.resourceVersion) | $3")" >/dev/null) || fail "rsctl put"
+}
+store_edit networkpolicy/odd networkpolicies/stored/odd '.spec.podSelector.matchExpressions = [{key: "a", operator: "Near"}]'
+store_edit service/wide services/specs/stored/wide '.spec.externalIPs = [range(41) | "203.0.113.\(. + 1)"] |
+    .spec.ports = [range(100) | {name: "p\(.)", port: (. + 1), protocol: "TCP", targetPort: 80}]'
+until_output 20 "the policy" "InvalidNetworkPolicy +networkpolicy/odd" kubectl -n stored get events
+until_output 20 "the Service" "TooManyAddresses +service/wide" kubectl -n stored get events
