@@ -81,11 +81,18 @@ static int64_t resource(const struct json *resources, const char *kind, const ch
     return milli / unit + (milli % unit > 0 ? 1 : 0);
 }
 
+/* More than any node has, and little enough that sums over a node's pods and CFS quotas do not overflow. */
+static int64_t cpu_milli(const struct json *resources, const char *kind)
+{
+    const int64_t milli = resource(resources, kind, "cpu", 1);
+    return MIN(milli, (int64_t)1000000 * 1000);
+}
+
 struct pod_resources pod_resources_read(const struct json *resources)
 {
     return (struct pod_resources){
-        .cpu_request_milli = resource(resources, "requests", "cpu", 1),
-        .cpu_limit_milli = resource(resources, "limits", "cpu", 1),
+        .cpu_request_milli = cpu_milli(resources, "requests"),
+        .cpu_limit_milli = cpu_milli(resources, "limits"),
         .memory_request_bytes = resource(resources, "requests", "memory", 1000),
         .memory_limit_bytes = resource(resources, "limits", "memory", 1000),
         .tree = resources,
