@@ -37,6 +37,7 @@ struct routes {
     struct informer *nodes;
     struct informer *masters;
     bool masters_overdue; /* an older apiserver forbids that watch */
+    bool removed;         /* this master's entry was deleted, which `keelson master remove` does */
     bool settled;         /* nothing differed, at least once */
     struct err last;      /* of the last command that failed */
     struct ways_self self;
@@ -352,7 +353,7 @@ static void publish_master(struct routes *r)
     else if (r->self.mode != WAYS_ROUTES)
         (void)snprintf(entry, sizeof entry, "%s", ways_mode_name(r->self.mode));
     struct json_doc *d = json_doc_new();
-    if (!r->publishes && !slice_is(json_string(json_get(masters_data(r, d), r->self.address)), entry)) {
+    if (!r->publishes && !r->removed && !slice_is(json_string(json_get(masters_data(r, d), r->self.address)), entry)) {
         struct buf body = {0};
         buf_append_str(&body, "{\"metadata\":{\"name\":\"" MASTERS_NAME "\"},\"data\":{");
         put_annotation(r->self.address, entry, &body);
@@ -429,10 +430,26 @@ static void changed(void *arg, struct object *old, struct object *new)
     settle_in(r, SETTLE_MS);
 }
 
+static bool has_own_entry(const struct routes *r, const struct object *masters)
+{
+    struct json_doc *d = json_doc_new();
+    const bool has = json_get(json_get(object_tree(masters, d), "data"), r->self.address) != NULL;
+    json_doc_free(d);
+    return has;
+}
+
+/* A removed master may still reach the API. It must not write its entry again. */
 static void masters_changed(void *arg, struct object *old, struct object *new)
 {
-    (void)old, (void)new;
-    changed(arg, NULL, NULL);
+    struct routes *r = arg;
+    if (new == NULL || old == NULL || strcmp(old->uid, new->uid) != 0) {
+        r->removed = false;
+    } else if (r->self.master && r->self.mode != WAYS_ROUTES && has_own_entry(r, old) && !has_own_entry(r, new)) {
+        r->removed = true;
+        log_warn(r->env->log, "this master's entry was removed; netproxy writes it again only after a restart",
+                 "configmap=kube-system/%s", MASTERS_NAME);
+    }
+    changed(r, NULL, NULL);
 }
 
 static void synced(void *arg) { settle_in(arg, 0); }

@@ -127,6 +127,9 @@ for mode in "$@"; do
         peers() { [ "$(on 2 wg show keelson-wg peers | wc -l)" = "$1" ]; }
         peers 2 || fail "peers: $(on 2 wg show)"
         out=$(host 1 master remove charlie 2>&1) || fail "master remove: $out"
+        until_true 30 "the master has learned of its removal" grep "removed from the cluster" "$work/3/logs/master.raftstore.log"
+        apiserver=$network.1
+        expect "the masters' entries" "^$network.1$" "$(ask -n kube-system get configmap keelson-masters -o json | jq -r '.data | keys | join(" ")')"
         until_true 10 "one peer is left" peers 1
     fi
     kill "$server"
