@@ -1202,7 +1202,7 @@ static void test_bootstrap_objects(void **state)
         json_doc_free(d);
     }
     assert_int_equal(levels, 8);
-    assert_int_equal(schemas, 13);
+    assert_int_equal(schemas, 14);
     for (const struct kind *const *k = kinds_all(); *k != NULL; k++) {
         struct buf name = {0};
         bool found = strcmp((*k)->group, "apiregistration.k8s.io") == 0; /* Kubernetes has none for itself */
