@@ -41,7 +41,7 @@ static void those_of_every_cluster(void **state)
     struct json_doc *d = json_doc_new();
     struct json *v;
     assert_int_equal(ask(f, "GET " FLOW "/flowschemas", "", d, &v), 200);
-    assert_int_equal(json_size(json_get(v, "items")), 13);
+    assert_int_equal(json_size(json_get(v, "items")), 14);
     struct json_iterator i = json_iterate(json_get(v, "items"));
     while (json_next(&i))
         assert_slice_equal(json_string(json_at(json_element(json_at(i.value, "status.conditions"), 0), "status")),
