@@ -4,6 +4,7 @@
 
 #include "apiserver/audit/audit.h"
 #include "apiserver/encryption/vault.h"
+#include "apiserver/explain/decision.h"
 #include "apiserver/fields/convert.h"
 #include "apiserver/flow/flow.h"
 #include "apiserver/flow/shares.h"
@@ -864,6 +865,8 @@ static void explain(struct api_request *r)
         request_fail(r);
     } else if (route->about == ABOUT_BLOCKERS) {
         blockers_begin(r);
+    } else if (route->about == ABOUT_DECISION) {
+        decision_begin(r);
     } else {
         changes_begin(r);
     }

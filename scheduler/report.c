@@ -1,10 +1,10 @@
 #include "common/base.h"
 
+#include "common/kube/decision.h"
 #include "common/kube/event.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "scheduler/report.h"
-#include "scheduler/scheduler.h"
 #include "scheduler/snapshot.h"
 
 #include <inttypes.h>

@@ -7,9 +7,6 @@
 #include "common/env.h"
 #include "common/kube/client.h"
 
-/* Annotation of the events FailedScheduling and Scheduled: the decision as JSON (docs/controllers.md). */
-#define SCHEDULER_DECISION "keelson.io/decision"
-
 struct scheduler;
 struct scheduler_config;
 

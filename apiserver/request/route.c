@@ -89,7 +89,8 @@ static enum route_about cut_about(struct slice *path)
         struct slice prefix;
         enum route_about about;
     } questions[] = {{SLICE(ROUTE_ABOUT_PREFIX "blockers/"), ABOUT_BLOCKERS},
-                     {SLICE(ROUTE_ABOUT_PREFIX "changes/"), ABOUT_CHANGES}};
+                     {SLICE(ROUTE_ABOUT_PREFIX "changes/"), ABOUT_CHANGES},
+                     {SLICE(ROUTE_ABOUT_PREFIX "decision/"), ABOUT_DECISION}};
     for (size_t i = 0; i < ARRAY_LEN(questions); i++) {
         if (!slice_has_prefix(*path, questions[i].prefix))
             continue;

@@ -14,6 +14,7 @@ enum route_about {
     ABOUT_NOTHING,  /* it is the object itself */
     ABOUT_BLOCKERS, /* "blockers": what holds up its deletion */
     ABOUT_CHANGES,  /* "changes": who changed which of its fields */
+    ABOUT_DECISION, /* "decision": the scheduler's, of an event */
     ABOUT_ALL,      /* "metadata", with nothing behind it: that of all custom resources */
     ABOUT_MEMBERS,  /* "members", the same: those of the store */
 };

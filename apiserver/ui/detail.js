@@ -74,14 +74,31 @@ class Log {
 const newest = (events, reason) =>
   events.filter(e => e.row.reason === reason).sort((a, b) => b.row.time - a.row.time)[0];
 
+// Returns a function that gives an event's decision as text. It requests each version once and calls `arrived` with the response.
+// A user who may not list Nodes and all pods gets none, and sees the event's message.
+function decisionReader(arrived) {
+  let last = {};
+  return ({metadata: {namespace, name, uid, resourceVersion, annotations}}) => {
+    const stored = annotations?.['keelson.io/decision']; // by an older apiserver
+    if (stored) return stored;
+    if (last.uid === uid && last.resourceVersion === resourceVersion) return last.text;
+    const entry = last = {uid, resourceVersion, text: last.uid === uid ? last.text : null};
+    request(`keelson.io/v1/decision/${path(namespace, `events/${encodeURIComponent(name)}`)}`).then(response => response.text())
+      .then(text => { entry.text = text; arrived(); }, e => {
+        if (e.status !== 403 && e.status !== 404) setTimeout(() => { entry.resourceVersion = null; arrived(); }, AGAIN_MS);
+      });
+    return entry.text;
+  };
+}
+
 // Why a pod is not running: the scheduler's decision, or what its containers wait for.
-function why(object, events) {
+function why(object, events, readDecision) {
   const row = podRow(object), told = !object.spec.nodeName && newest(events, 'FailedScheduling');
   if (row.level === 'good' || row.level === 'over') return null;
   if (object.metadata.deletionTimestamp) return section('Why', h('p', null, 'It is being deleted.'));
   if (!object.spec.nodeName && object.spec.schedulingGates?.length)
     return section('Why', h('p', null, `It is not looked at before somebody takes its scheduling gates away: ${object.spec.schedulingGates.map(g => g.name).join(', ')}`));
-  const d = told && decision(told.object);
+  const d = told && decision(readDecision(told.object));
   if (!d) {
     const stuck = containers(object).filter(c => c.state !== 'running' && (c.message || c.reason));
     const last = events.filter(e => e.row.warning).sort((a, b) => b.row.time - a.row.time)[0];
@@ -123,13 +140,14 @@ export function showPod(place, namespace, name) {
     const row = podRow(object), list = [...events.values()];
     place.querySelector('header').replaceWith(head(name, row.status, row.level));
     upper.replaceChildren(...[
-      why(object, list),
+      why(object, list, readDecision),
       section('Pod', facts([['Namespace', namespace], ['Node', row.node], ['Address', object.status?.podIP ?? ''], ['Age', age(row.created)],
         ['Ready', row.ready], ['Restarts', String(row.restarts)], ['Owner', object.metadata.ownerReferences?.map(o => `${o.kind} ${o.name}`).join(', ') ?? '']])),
       containerList(object)].filter(Boolean));
     lower.replaceChildren(eventList(list));
   };
   const soon = () => { due ||= setTimeout(draw, 100); };
+  const readDecision = decisionReader(soon);
 
   const take = fresh => {
     const other = object?.metadata.uid !== fresh.metadata.uid;

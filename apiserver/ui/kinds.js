@@ -126,14 +126,13 @@ export function event(o) {
   });
 }
 
-// What the scheduler noted beside its event (docs/controllers.md); null: nothing that can be read. Anybody who may write events may have
-// written it.
-export function decision(o) {
+// The scheduler's decision (docs/controllers.md), from its JSON text; null: unreadable. Any user who may write events may have written it.
+export function decision(text) {
   const list = value => (Array.isArray(value) ? value : []);
   const words = value => (typeof value === 'string' || typeof value === 'number' ? String(value) : '');
   let d;
   try {
-    d = JSON.parse(o.metadata.annotations?.['keelson.io/decision'] ?? 'null');
+    d = JSON.parse(text ?? 'null');
   } catch { /* nor can it be shown */ }
   if (!d || typeof d !== 'object') return null;
   return {

@@ -69,7 +69,7 @@ bool expiry_join(struct api_request *r)
     if (!kinds_stored(r->route.kind)->expires || !puts)
         return true;
     if (e->lease != 0 && clock_monotonic_ms(&a->env->clock) < e->used_until_ms && e->objects < LEASE_OBJECTS_MAX) {
-        e->objects++;
+        e->objects += r->write->decision.size > 0 ? 2 : 1;
         r->write->lease = e->lease;
         return true;
     }

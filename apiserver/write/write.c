@@ -445,6 +445,8 @@ static enum stage_end reserve(struct api_request *r)
     if (r->write->result.action == VERB_NOTHING && r->write->outdated && r->write->kind != WRITE_DELETE &&
         !r->write->dry_run)
         r->write->result.action = VERB_PUT; /* the same object under today's key: how what is stored gets encrypted */
+    if (r->write->result.action == VERB_NOTHING && r->write->decision.size > 0)
+        r->write->result.action = VERB_PUT; /* the event is the same, but its decision may differ */
     if (r->write->result.action == VERB_NOTHING)
         return STAGE_DONE;
     return expiry_join(r) ? quota_reserve(r) : STAGE_WAITS;
@@ -552,6 +554,7 @@ void write_begin(struct api_request *r)
         request_fail(r);
         return;
     }
+    decision_take(r);
     if (!foreign_begins(r))
         write_start(r);
 }

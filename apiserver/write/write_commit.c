@@ -141,8 +141,9 @@ static const struct write_condition condition_namespace = {NULL, namespace_join,
 
 /* --- the transaction --- */
 
-static const struct write_condition *const conditions[] = {&condition_object, &condition_claims, &condition_budget,
-                                                           &condition_quota,  &condition_leader, &condition_namespace};
+static const struct write_condition *const conditions[] = {&condition_object,   &condition_claims, &condition_budget,
+                                                           &condition_quota,    &condition_leader, &condition_decision,
+                                                           &condition_namespace};
 _Static_assert(ARRAY_LEN(conditions) <= CONDITIONS_MAX, "each may ask a question");
 
 static void lost(struct api_request *r, const struct store_call *call)

@@ -103,6 +103,7 @@ struct write {
     int64_t revision;             /* of the object decided on */
     int64_t answered;             /* the revision that the answer has, once it is known */
     int64_t lease;                /* that the object hangs on; 0: it stays */
+    struct slice decision;        /* the scheduler's, which came with an event; empty: none */
     struct expiry_wait expiry;
     struct buf key, old; /* store key; its stored bytes */
     struct buf name;
@@ -192,7 +193,11 @@ struct write_condition {
      * was why, and the request has failed or goes on from an earlier stage. */
     bool (*lost)(struct api_request *r, const struct kv_range_result *seen);
 };
-extern const struct write_condition condition_budget, condition_claims, condition_leader, condition_quota;
+extern const struct write_condition condition_budget, condition_claims, condition_decision, condition_leader,
+    condition_quota;
+
+/* write_decision.c: moves the scheduler's annotation from the body of an event's write into w->decision. */
+void decision_take(struct api_request *r);
 
 /* write_quota.c: the stage that finds out what is charged, or waits for its turn. */
 enum stage_end quota_reserve(struct api_request *r);

@@ -39,8 +39,17 @@ expect "what the node lacks" '^small +needs 4 CPU, (3\.2|2\.2) free$' "$out"
 expect "what the other one lacks" '^large +has an untolerated taint: dedicated=db; needs the label disk=hdd$' "$out"
 expect "the least change" '^  (800m|1\.8) more CPU on small$' "$out"
 expect "who would have to go" '^  [12] pods? gone from small: default/placed' "$out"
-out=$(kubectl get events --field-selector involvedObject.name=waits -o json)
-expect "kubectl" '"keelson.io/decision": ".*needs 4 CPU' "$out"
+event=$(kubectl get events --field-selector involvedObject.name=waits -o 'jsonpath={.items[-1].metadata.name}')
+decision=/keelson.io/v1/decision/api/v1/namespaces/default/events/$event
+expect "kubectl" 'needs 4 CPU' "$(kubectl get --raw "$decision")"
+
+step "a viewer of the namespace"
+kubectl create rolebinding viewer --clusterrole=view --user=viewer >/dev/null || fail "the binding"
+until_true 10 "the viewer reads events" kubectl get events --as=viewer
+out=$(kubectl get events,pods --as=viewer -o json --show-managed-fields)
+expect "counts by reason" '1 Insufficient cpu' "$out"
+refuse "details of nodes" 'keelson.io/decision|needs 4 CPU|NodeResourcesFit' "$out"
+expect "the decision" 'Forbidden.*verb list on nodes' "$(kubectl get --raw "$decision" --as=viewer 2>&1)"
 
 step "an event that somebody else wrote"
 uid=$(kubectl get pod waits -o 'jsonpath={.metadata.uid}')
@@ -49,6 +58,11 @@ kubectl create -f - >/dev/null <<<"{\"apiVersion\":\"v1\",\"kind\":\"Event\",\"m
     \"involvedObject\":{\"kind\":\"Pod\",\"namespace\":\"default\",\"name\":\"waits\",\"uid\":\"$uid\"}}" || fail "the event"
 out=$(keelson why waits) || fail "what somebody else wrote: $out"
 expect "no commands for the terminal" '^  \?\[2J$' "$out"
+
+step "an event with the annotation in it, as older apiservers store it"
+kubectl patch event forged --type=json -p '[{"op":"add","path":"/metadata/annotations","value":{"keelson.io/decision":"{\"changes\":[\"an older text\"]}"}}]' \
+    >/dev/null || fail "the annotation"
+expect "its decision" '^  an older text$' "$(keelson why waits)"
 
 step "a pod behind a gate, and none"
 pod gated 1 '"schedulingGates":[{"name":"example.com/quota"}],'

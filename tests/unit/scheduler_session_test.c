@@ -2,6 +2,7 @@
 #include "tests/unit/direct_http.h"
 
 #include "common/kube/client.h"
+#include "common/kube/decision.h"
 #include "scheduler/report.h"
 #include "scheduler/scheduler.h"
 #include "scheduler/session.h"
@@ -483,10 +484,18 @@ static void assert_told(struct fixture *f, const char *pod, int64_t count, const
     struct json_doc *d = json_doc_new();
     struct json *event = NULL;
     assert_int_equal(event_of(f, pod, d, &event), 1);
-    struct slice text = json_string(json_get(json_at(event, "metadata.annotations"), SCHEDULER_DECISION));
     assert_int_equal(json_int_at(event, "count", 0), count);
-    if (text.size == 0 || strstr(text.data, words) == NULL)
-        fail_msg("'%s' is not in %.*s", words, SLICE_ARGS(text));
+    assert_null(json_at(event, "metadata.annotations"));
+    char *line = mem_printf("GET " SCHEDULER_DECISION_PATH "/api/v1/namespaces/default/events/%.*s",
+                            SLICE_ARGS(json_string_at(event, "metadata.name")));
+    struct json *decision = NULL;
+    struct buf text = {0};
+    assert_int_equal(ask(f, line, "", d, &decision), 200);
+    json_print(decision, &text);
+    if (strstr(text.data, words) == NULL)
+        fail_msg("'%s' is not in %s", words, text.data);
+    buf_release(&text);
+    mem_free(line);
     json_doc_free(d);
 }
 

@@ -233,11 +233,6 @@ struct tls *cluster_identity(const struct cluster *c, const char *ca, const char
  * --- */
 void stored_idle(const struct cluster *c, struct buf *out);
 
-/* --- keelson_decision.c: pure; what the scheduler decided about a pod, as text for people --- */
-struct json;
-/* `events`: an EventList of the pod. */
-void decision_print(const struct json *pod, const struct json *events, int64_t now_us, struct buf *out);
-
 /* --- verbs, one file each: exit codes --- */
 #define KEELSON_FLAGS_MAX 32 /* of a verb */
 

@@ -3,8 +3,7 @@
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "scheduler/scheduler.h"
-#include "tools/keelson/keelson.h"
+#include "tools/keelson/keelson_decision.h"
 
 #define SCORES_TOLD 4 /* nodes; when there are fewer, no others could take the pod */
 
@@ -166,12 +165,15 @@ static void disarm(struct buf *text)
             text->data[i] = '?';
 }
 
-void decision_print(const struct json *pod, const struct json *events, int64_t now_us, struct buf *out)
+const struct json *decision_event(const struct json *pod, const struct json *events)
+{
+    return newest(events, json_string_at(pod, "spec.nodeName").size > 0 ? "Scheduled" : "FailedScheduling");
+}
+
+void decision_print(const struct json *pod, const struct json *event, const struct json *decision, int64_t now_us,
+                    struct buf *out)
 {
     struct slice node = json_string_at(pod, "spec.nodeName");
-    const struct json *event = newest(events, node.size > 0 ? "Scheduled" : "FailedScheduling");
-    struct json_doc *d = json_doc_new();
-    struct json *decision = NULL;
     buf_printf(out, "%.*s/%.*s ", SLICE_ARGS(json_string_at(pod, "metadata.namespace")),
                SLICE_ARGS(json_string_at(pod, "metadata.name")));
     if (node.size > 0)
@@ -181,19 +183,16 @@ void decision_print(const struct json *pod, const struct json *events, int64_t n
     if (event == NULL) {
         print_untold(pod, out);
         disarm(out);
-        json_doc_free(d);
         return;
     }
-    struct slice text = json_string(json_get(json_at(event, "metadata.annotations"), SCHEDULER_DECISION));
     buf_append_str(out, "Decided ");
     print_age(time_of(event), now_us, out);
     buf_printf(out, " ago: %.*s\n", SLICE_ARGS(json_string_at(event, "message")));
-    if (text.size > 0 && json_parse(d, text, &decision, NULL) == 0 && node.size > 0) {
+    if (decision != NULL && node.size > 0) {
         print_placed(decision, node, out);
     } else if (decision != NULL) {
         print_refused(decision, out);
         print_changes(decision, out);
     }
     disarm(out);
-    json_doc_free(d);
 }

@@ -9,10 +9,12 @@
 #include "common/http.h"
 #include "common/json.h"
 #include "common/kube/client.h"
+#include "common/kube/decision.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/tls.h"
 #include "common/uv_env.h"
+#include "tools/keelson/keelson_decision.h"
 
 #define ASK_MS 5000
 
@@ -46,12 +48,29 @@ static int ask(struct uv_env *uv, struct kube_client *client, const char *path, 
     return q.status;
 }
 
+/* *ret stays NULL for an event without a decision. */
+static int read_decision(struct uv_env *uv, struct kube_client *client, const struct json *event, struct json_doc *d,
+                         struct json **ret, struct err *reterr)
+{
+    const struct slice annotation = json_string(json_get(json_at(event, "metadata.annotations"), SCHEDULER_DECISION));
+    if (annotation.size > 0) {                      /* stored by an older apiserver */
+        (void)json_parse(d, annotation, ret, NULL); /* the event's message is printed anyway */
+        return 0;
+    }
+    char *path = kube_path(SCHEDULER_DECISION_PATH "/api/v1/namespaces/%.*s/events/%.*s",
+                           SLICE_ARGS(json_string_at(event, "metadata.namespace")),
+                           SLICE_ARGS(json_string_at(event, "metadata.name")));
+    const int rv = ask(uv, client, path, d, ret, reterr);
+    mem_free(path);
+    return rv == ERR_NOT_FOUND ? 0 : rv;
+}
+
 static void closed(void *arg) { uv_env_stop(arg); }
 
 static int look(struct uv_env *uv, struct kube_client *client, struct slice namespace, struct slice name)
 {
     struct json_doc *d = json_doc_new();
-    struct json *pod = NULL, *events = NULL;
+    struct json *pod = NULL, *events = NULL, *decision = NULL;
     struct buf path = {0}, text = {0};
     struct err err;
     kube_path_append(&path, "/api/v1/namespaces/%.*s/pods/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
@@ -62,8 +81,11 @@ static int look(struct uv_env *uv, struct kube_client *client, struct slice name
                          SLICE_ARGS(namespace), SLICE_ARGS(json_string_at(pod, "metadata.uid")));
         rv = ask(uv, client, path.data, d, &events, &err);
     }
-    if (rv == 0) {
-        decision_print(pod, events, (int64_t)clock_wall_ms(&uv_env_env(uv)->clock) * 1000, &text);
+    const struct json *event = rv == 0 ? decision_event(pod, events) : NULL;
+    if (event != NULL)
+        rv = read_decision(uv, client, event, d, &decision, &err);
+    if (pod != NULL && events != NULL) {
+        decision_print(pod, event, decision, (int64_t)clock_wall_ms(&uv_env_env(uv)->clock) * 1000, &text);
         (void)fputs(text.data, stdout);
     }
     buf_release(&path);

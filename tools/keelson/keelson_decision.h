@@ -1,0 +1,15 @@
+/* The text of `keelson why`. Pure. */
+#ifndef TOOLS_KEELSON_DECISION_H
+#define TOOLS_KEELSON_DECISION_H
+
+#include "common/base.h"
+#include "common/buf.h"
+#include "common/json.h"
+
+/* The event of the scheduler's last decision, out of a list of the pod's events; NULL: none. */
+const struct json *decision_event(const struct json *pod, const struct json *events);
+/* `event` and `decision` may be NULL. */
+void decision_print(const struct json *pod, const struct json *event, const struct json *decision, int64_t now_us,
+                    struct buf *out);
+
+#endif
