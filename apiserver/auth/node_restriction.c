@@ -20,10 +20,14 @@
 static struct slice name_of(const struct json *object) { return json_string_at(object, "metadata.name"); }
 static struct slice host_of(const struct json *pod) { return json_string_at(pod, "spec.nodeName"); }
 
+static bool values_differ(const struct json *x, const struct json *y)
+{
+    return json_size(x) + json_size(y) > 0 && (x == NULL || y == NULL || !json_equal(x, y));
+}
+
 static bool differ(const struct json *a, const struct json *b, const char *path)
 {
-    const struct json *x = json_at(a, path), *y = json_at(b, path);
-    return json_size(x) + json_size(y) > 0 && (x == NULL || y == NULL || !json_equal(x, y));
+    return values_differ(json_at(a, path), json_at(b, path));
 }
 
 static const struct json *find(struct api_request *r, const struct kind *k, struct slice name)
@@ -93,7 +97,9 @@ static int check_node(struct api_request *r, struct slice node, const struct jso
         return request_forbid(r, name, "node \"%.*s\" is not allowed to modify taints", SLICE_ARGS(node));
     if (differ(object, old, "metadata.ownerReferences"))
         return request_forbid(r, name, "node \"%.*s\" is not allowed to modify ownerReferences", SLICE_ARGS(node));
-    const struct json *now = json_at(object, "metadata.labels"), *was = json_at(old, "metadata.labels");
+    const struct json *now = r->route.sub != NULL && old != NULL ? write_requested_labels(r)
+                                                                 : json_at(object, "metadata.labels"),
+                      *was = json_at(old, "metadata.labels");
     forbidden_labels(now, was, true, &labels);
     forbidden_labels(was, now, false, &labels);
     if (labels.size > 0)
@@ -215,6 +221,10 @@ static int check_pod(struct api_request *r, struct slice node, const struct json
                               SLICE_ARGS(node));
     if (status && differ(object, old, "status.resourceClaimStatuses"))
         return request_forbid(r, name_of(old), "node \"%.*s\" cannot update resource claim statuses", SLICE_ARGS(node));
+    if (status && slice_equal(host_of(old), node) &&
+        values_differ(write_requested_labels(r), json_at(old, "metadata.labels")))
+        return request_forbid(r, name_of(old), "node \"%.*s\" cannot update labels through pod status",
+                              SLICE_ARGS(node));
     if (slice_equal(host_of(old), node))
         return 0;
     if (strcmp(sub, "eviction") == 0) /* Kubernetes has no quotes here */

@@ -14,5 +14,7 @@ void unstored_admit(struct api_request *r, void (*next)(struct api_request *r));
 
 /* The cluster as the admission of this request's write sees it. */
 const struct admission_view *write_view(const struct api_request *r);
+/* The labels that this request's update or patch of a status asks for. The old ones are stored instead. */
+const struct json *write_requested_labels(const struct api_request *r);
 
 #endif

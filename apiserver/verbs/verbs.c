@@ -236,6 +236,7 @@ int verb_replace(const struct verb_facts *v, struct json_doc *d, const struct js
     bool finalize = v->subresource != NULL && strcmp(v->subresource, "finalize") == 0;
     code = meta_no_new_deletion(v, o, old, f);
     meta_keep(d, o, old);
+    ret->labels = v->subresource == NULL ? NULL : json_share(d, json_at(o, "metadata.labels"));
     subresource_keep(v, d, o, old);
     if (code == 0)
         code = meta_no_new_finalizers(v, o, old, f);

@@ -45,6 +45,7 @@ struct verb_result {
     enum verb_action action;
     struct buf bytes;          /* VERB_PUT: canonical, without resourceVersion. Else: what to answer with */
     const struct json *object; /* the tree of `bytes`, in the request's document */
+    const struct json *labels; /* of a write to a subresource: as requested, though the old ones may be kept */
     bool answer_status;        /* a deletion that answers with a Status */
     char uid[64];
 };

@@ -71,3 +71,5 @@ void view_make(struct api_request *r)
 }
 
 const struct admission_view *write_view(const struct api_request *r) { return &r->write->view; }
+
+const struct json *write_requested_labels(const struct api_request *r) { return r->write->result.labels; }
