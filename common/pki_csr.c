@@ -224,11 +224,14 @@ static bool seconds_of(const ASN1_TIME *time, int64_t *ret)
     return true;
 }
 
-static bool add_names(X509 *c, const X509_REQ *request)
+static bool add_names(X509 *c, const X509_REQ *request, bool without_dns_names)
 {
     GENERAL_NAMES *names = NULL;
-    bool added = names_of(request, &names, NULL) == 0 &&
-                 (sk_GENERAL_NAME_num(names) <= 0 || X509_add1_ext_i2d(c, NID_subject_alt_name, names, 0, 0) == 1);
+    bool added = names_of(request, &names, NULL) == 0;
+    for (int i = sk_GENERAL_NAME_num(names) - 1; without_dns_names && i >= 0; i--)
+        if (sk_GENERAL_NAME_value(names, i)->type == GEN_DNS)
+            GENERAL_NAME_free(sk_GENERAL_NAME_delete(names, i));
+    added = added && (sk_GENERAL_NAME_num(names) <= 0 || X509_add1_ext_i2d(c, NID_subject_alt_name, names, 0, 0) == 1);
     GENERAL_NAMES_free(names);
     return added;
 }
@@ -245,8 +248,8 @@ static int sign(const struct pki_signing *s, const X509_REQ *request, X509 *ca, 
     if (code == 0 && (X509_set_subject_name(c, X509_REQ_get_subject_name(request)) != 1 ||
                       X509_set_issuer_name(c, X509_get_subject_name(ca)) != 1 ||
                       !pki_add_extension(c, ca, NID_basic_constraints, "critical,CA:FALSE") ||
-                      !pki_add_extension(c, ca, NID_authority_key_identifier, "keyid") || !add_names(c, request) ||
-                      X509_sign(c, ca_key, EVP_sha256()) <= 0))
+                      !pki_add_extension(c, ca, NID_authority_key_identifier, "keyid") ||
+                      !add_names(c, request, s->without_dns_names) || X509_sign(c, ca_key, EVP_sha256()) <= 0))
         code = pki_tls_error(reterr, "cannot sign a certificate");
     if (code == 0)
         *ret = c;
@@ -299,4 +302,15 @@ int pki_certificate_until(struct slice pem, int64_t *ret_s, struct err *reterr)
     BIO_free(b);
     return read ? 0
                 : err_set(reterr, ERR_BAD_REQUEST, "no certificate in PEM, or longer than %d bytes", PKI_CSR_BYTES_MAX);
+}
+
+bool pki_certificate_covers(struct slice pem, const char *host)
+{
+    BIO *b = memory(pem);
+    X509 *c = b == NULL ? NULL : PEM_read_bio_X509(b, NULL, NULL, PKI_NO_PASSWORD);
+    const bool covers = c != NULL && (X509_check_ip_asc(c, host, 0) == 1 ||
+                                      X509_check_host(c, host, 0, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1);
+    X509_free(c);
+    BIO_free(b);
+    return covers;
 }

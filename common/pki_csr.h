@@ -27,6 +27,7 @@ struct pki_signing {
     struct slice request;                          /* PEM */
     const char *const *usages;                     /* as Kubernetes names them ("client auth"); NULL-terminated */
     int64_t duration_s;
+    bool without_dns_names; /* the certificate gets only the request's other names */
 };
 
 /* Appends the certificate in PEM: the request's subject, names and key, no authority, valid from five minutes before
@@ -36,5 +37,8 @@ int pki_csr_sign(const struct pki_signing *s, int64_t now_s, struct buf *ret_pem
 
 /* When a certificate in PEM ends, in seconds since 1970. ERR_BAD_REQUEST. */
 int pki_certificate_until(struct slice pem, int64_t *ret_s, struct err *reterr);
+
+/* Would a client accept the certificate in PEM for `host`, a DNS name or an address? Only its names count. */
+bool pki_certificate_covers(struct slice pem, const char *host);
 
 #endif

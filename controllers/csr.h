@@ -12,6 +12,9 @@
 #define CSR_KUBELET_SIGNER "kubernetes.io/kube-apiserver-client-kubelet"
 #define CSR_SERVING_SIGNER "kubernetes.io/kubelet-serving"
 
+/* The reason of an approval that covers only the request's address. The signer leaves the DNS name out. */
+#define CSR_APPROVED_ADDRESS "AutoApprovedAddressOnly"
+
 bool csr_is(const struct json *csr, const char *condition); /* "Approved", "Denied", "Failed" */
 bool csr_is_issued(const struct json *csr);
 

@@ -44,11 +44,11 @@ static struct json *question(struct json_doc *d, const struct json *csr, const c
     return review;
 }
 
-static struct json *approved(const struct view *v, struct json_doc *d, const struct json *csr, const char *message)
+static struct json *approved(const struct view *v, struct json_doc *d, const struct json *csr, const char *reason,
+                             const char *message)
 {
     struct json *body = json_copy(d, csr);
-    (void)condition_set(d, json_ensure_object(d, body, "status"), "Approved", "True", "AutoApproved", message,
-                        v->wall_us);
+    (void)condition_set(d, json_ensure_object(d, body, "status"), "Approved", "True", reason, message, v->wall_us);
     return body;
 }
 
@@ -72,16 +72,31 @@ static bool is_of_own_component(const struct json *csr, const struct pki_csr *as
            slice_equal(slice_from(user, group.size + 1), node);
 }
 
-/* A request with other names stays pending, so that an administrator can still approve it. */
-static bool has_own_names(const struct view *v, struct plan *plan, const struct object *o, const struct json *csr,
-                          const struct pki_csr *asked)
+/* Every release of `keelson` asks for the node's name, but needs only the address. A kubelet must get all that it asks
+ * for, or it repeats its request without end. */
+static bool does_without_name(const struct json *csr, const struct pki_csr *asked)
+{
+    return asked->dns_name_count == 1 && asked->address_count == 1 &&
+           slice_is(json_string_at(csr, "metadata.generateName"), HOST_REQUEST_PREFIX);
+}
+
+/* The reason for approving a server certificate. NULL: the request stays pending, so that an administrator can still
+ * approve it or confirm its names. */
+static const char *serving_reason(const struct view *v, struct plan *plan, const struct object *o,
+                                  const struct json *csr, const struct pki_csr *asked)
 {
     struct err why;
-    if (csr_names_check(v, requesting_node(csr), asked, &why) == 0)
-        return true;
+    struct pki_csr address = *asked;
+    address.dns_name = NULL;
+    address.dns_name_count = 0;
+    if (csr_names_check(v, requesting_node(csr), csr, asked, &why) == 0)
+        return "AutoApproved";
+    if (does_without_name(csr, asked) && csr_names_check(v, requesting_node(csr), csr, &address, &why) == 0)
+        return CSR_APPROVED_ADDRESS;
     plan_event_once(plan, plan_about(plan, CSRS, o), "csr-approving", "Warning", "NotAutoApproved", why.message,
                     v->wall_us);
-    return false;
+    plan->again_ms = ASK_AGAIN_MS;
+    return NULL;
 }
 
 static void approve(const struct view *v, struct plan *plan, const struct object *o, const struct json *csr,
@@ -89,11 +104,12 @@ static void approve(const struct view *v, struct plan *plan, const struct object
 {
     const struct slice signer = json_string_at(csr, "spec.signerName");
     const bool own = slice_is(json_string_at(csr, "spec.username"), asked->common_name);
+    const char *serving = slice_is(signer, CSR_SERVING_SIGNER) && own ? serving_reason(v, plan, o, csr, asked) : NULL;
     const struct {
         bool applies;
         const char *subresource, *message;
     } rows[] = {
-        {slice_is(signer, CSR_SERVING_SIGNER) && own && has_own_names(v, plan, o, csr, asked), "selfnodeserver",
+        {serving != NULL, "selfnodeserver",
          "Auto approving self kubelet server certificate after SubjectAccessReview."},
         {slice_is(signer, CSR_KUBELET_SIGNER) && own, "selfnodeclient",
          "Auto approving self kubelet client certificate after SubjectAccessReview."},
@@ -106,8 +122,9 @@ static void approve(const struct view *v, struct plan *plan, const struct object
     size_t n = 0;
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         if (rows[i].applies)
-            reviews[n++] = (struct plan_review){question(plan->doc, csr, rows[i].subresource),
-                                                approved(v, plan->doc, csr, rows[i].message)};
+            reviews[n++] = (struct plan_review){
+                question(plan->doc, csr, rows[i].subresource),
+                approved(v, plan->doc, csr, serving != NULL ? serving : "AutoApproved", rows[i].message)};
     if (n == 0)
         return;
     plan_update(plan, CSRS, o->namespace, o->name, "approval", reviews[0].body);

@@ -1,9 +1,11 @@
 /* csr-cleaner: requests for certificates go when nobody needs them any more: an hour after they were issued, denied or
- * failed, a day after they were made and left undecided, and with the end of their certificate. */
+ * failed, a day after they were made and left undecided, and with the end of their certificate. A node's issued
+ * server certificate stays until it expires: `keelson` compares it with the names and addresses of new masters. */
 #include "common/base.h"
 
 #include "common/base64.h"
 #include "common/clock.h"
+#include "common/kube/host_names.h"
 #include "controllers/controllers.h"
 #include "controllers/csr.h"
 
@@ -42,7 +44,10 @@ static int64_t until_us(const struct object *o, const struct json *csr)
 {
     if (json_size(json_at(csr, "status.conditions")) == 0)
         return o->created_us + 24 * HOUR_US;
-    return MIN(decided_until_us(csr), certificate_until_us(csr));
+    const int64_t expires_us = certificate_until_us(csr);
+    if (expires_us != INT64_MAX && json_get(json_at(csr, "spec.extra"), HOST_SOURCE_EXTRA) != NULL)
+        return expires_us;
+    return MIN(decided_until_us(csr), expires_us);
 }
 
 static void cleaner_reconcile(const struct view *v, struct slice key, struct plan *plan)

@@ -122,16 +122,23 @@ static bool is_apiserver(const struct view *v, const struct search *s, struct js
     return false;
 }
 
+static bool words_cover(const struct search *s, struct slice lines)
+{
+    while (lines.size > 0)
+        for (struct slice words = slice_cut(&lines, '\n'); words.size > 0;)
+            if (covers(s, slice_trim(slice_cut(&words, ' '))))
+                return true;
+    return false;
+}
+
 /* The Endpoints lack a master while it is down, and never have the virtual address or the masters' DNS name. */
 static bool is_reserved(const struct view *v, const struct search *s, struct json_doc *d)
 {
     const struct object *o = view_get(v, "configmaps", SLICE("kube-system/" HOST_RESERVED_NAMES));
     struct json_iterator i = json_iterate(o == NULL ? NULL : json_get(object_tree(o, d), "data"));
     while (json_next(&i))
-        for (struct slice lines = json_string(i.value); lines.size > 0;)
-            for (struct slice words = slice_cut(&lines, '\n'); words.size > 0;)
-                if (covers(s, slice_trim(slice_cut(&words, ' '))))
-                    return true;
+        if (words_cover(s, json_string(i.value)))
+            return true;
     return false;
 }
 
@@ -155,7 +162,48 @@ static int check_unused(const struct view *v, struct search *s, struct err *rete
                : err_set(reterr, ERR_FORBIDDEN, "the Service %s has the name or the address", s->found->key);
 }
 
-int csr_names_check(const struct view *v, struct slice node, const struct pki_csr *asked, struct err *reterr)
+/* --- evidence that they are the node's --- */
+
+/* Without port and brackets. Empty: an older apiserver stored the request, or the node used no client certificate. */
+static struct slice source_of(const struct json *csr)
+{
+    struct slice host = json_string(json_element(json_get(json_at(csr, "spec.extra"), HOST_SOURCE_EXTRA), 0));
+    if (!slice_has_prefix(host, SLICE("[")))
+        return host.size == 0 ? SLICE("") : slice_cut(&host, ':');
+    const struct slice mapped = SLICE("[::ffff:"); /* an IPv4 client of a dual-stack listener */
+    host = slice_from(host, slice_has_prefix(host, mapped) && slice_find(host, '.') < host.size ? mapped.size : 1);
+    return slice_cut(&host, ']');
+}
+
+static bool is_confirmed(const struct view *v, const struct search *s)
+{
+    const struct object *o = view_get(v, "configmaps", SLICE("kube-system/" HOST_NODE_NAMES));
+    struct json_doc *d = json_doc_new();
+    const bool is =
+        o != NULL && words_cover(s, json_string(json_get_slice(json_get(object_tree(o, d), "data"), s->node)));
+    json_doc_free(d);
+    return is;
+}
+
+#define CONFIRM "to confirm it, add it to the node's key in the ConfigMap kube-system/" HOST_NODE_NAMES
+
+static int check_evidence(const struct view *v, const struct search *s, const struct json *csr, struct err *reterr)
+{
+    const struct search address = {.node = s->node, .address = s->address}, name = {.node = s->node, .name = s->name};
+    const struct slice source = source_of(csr);
+    char text[IP_TEXT_MAX];
+    if (s->address.size > 0 && !covers(&address, source) && !is_confirmed(v, &address)) {
+        ip_print(&s->address, text);
+        return err_set(reterr, ERR_FORBIDDEN, "the request for %s came from %.*s; " CONFIRM, text,
+                       SLICE_ARGS(source.size > 0 ? source : SLICE("an unknown address")));
+    }
+    if (s->name.size > 0 && !is_confirmed(v, &name))
+        return err_set(reterr, ERR_FORBIDDEN, "the node chose its name itself; " CONFIRM);
+    return 0;
+}
+
+int csr_names_check(const struct view *v, struct slice node, const struct json *csr, const struct pki_csr *asked,
+                    struct err *reterr)
 {
     struct search s = {.node = node, .name = asked->dns_name == NULL ? SLICE("") : slice_str(asked->dns_name)};
     if (view_get(v, "nodes", node) == NULL)
@@ -168,5 +216,6 @@ int csr_names_check(const struct view *v, struct slice node, const struct pki_cs
         return err_set(reterr, ERR_FORBIDDEN, "%s is not the address of a host", asked->address);
     if (s.name.size > 0 && is_special_name(v, s.name))
         return err_set(reterr, ERR_FORBIDDEN, "%s is not the name of a host", asked->dns_name);
-    return check_unused(v, &s, reterr);
+    const int rv = check_unused(v, &s, reterr);
+    return rv != 0 ? rv : check_evidence(v, &s, csr, reterr);
 }

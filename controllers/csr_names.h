@@ -4,11 +4,14 @@
 #define CONTROLLERS_CSR_NAMES_H
 
 #include "common/base.h"
+#include "common/json.h"
 #include "common/pki_csr.h"
 #include "controllers/view.h"
 
-/* Accepts at most the node's name and one address, if the cluster knows no other use of them. The node's own status is
- * no evidence, because the node writes it. ERR_FORBIDDEN with the reason. */
-int csr_names_check(const struct view *v, struct slice node, const struct pki_csr *asked, struct err *reterr);
+/* Accepts at most the node's name and one address. Each needs evidence that it is the node's, and the cluster must know
+ * no other use of it. The evidence is the request's source address, or an administrator's entry in HOST_NODE_NAMES. The
+ * node's own status is none, because the node writes it. ERR_FORBIDDEN with the reason. */
+int csr_names_check(const struct view *v, struct slice node, const struct json *csr, const struct pki_csr *asked,
+                    struct err *reterr);
 
 #endif

@@ -31,11 +31,14 @@ static void sign(const struct view *v, struct plan *plan, const struct object *o
     struct json_iterator i = json_iterate(usages);
     for (size_t n = 0; json_next(&i); n++)
         names[n] = arena_strdup(&plan->arena, json_string(i.value));
+    const struct json *approval = condition_find(json_get(csr, "status"), "Approved");
     struct pki_signing signing = {.ca_certificate_file = v->signer->certificate_file,
                                   .ca_key_file = v->signer->key_file,
                                   .request = arena_slice(&plan->arena, pem),
                                   .usages = names,
-                                  .duration_s = duration_s(csr, v->signer)};
+                                  .duration_s = duration_s(csr, v->signer),
+                                  .without_dns_names =
+                                      slice_is(json_string_at(approval, "reason"), CSR_APPROVED_ADDRESS)};
     struct plan_told told = {.about = plan_about(plan, CSRS, o),
                              .component = COMPONENT,
                              .failed_reason = "SigningFailed",

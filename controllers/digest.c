@@ -226,7 +226,8 @@ void digest_config_map(struct slice json, struct buf *out)
     }
     buf_append_str(out, "{\"kind\":\"ConfigMap\",\"apiVersion\":\"v1\"");
     put_metadata(v[0], out);
-    if (slice_is(name, ROOT_CA) || slice_is(name, "\"" HOST_RESERVED_NAMES "\""))
+    if (slice_is(name, ROOT_CA) || slice_is(name, "\"" HOST_RESERVED_NAMES "\"") ||
+        slice_is(name, "\"" HOST_NODE_NAMES "\""))
         digest_put(out, "\"data\"", v[1]);
     buf_append_char(out, '}');
 }

@@ -20,6 +20,7 @@ struct selector;
 
 struct user {
     struct slice name, uid;
+    struct slice address; /* "host:port" of the connection that showed its certificate; empty for other users */
     struct slice *groups; /* user_add_group() makes room */
     size_t group_count;
     const struct json *extra; /* an object of lists of strings; NULL: none */

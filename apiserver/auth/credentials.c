@@ -146,6 +146,8 @@ int authn_request(struct api_request *r)
         return 0;
     }
     user_from_peer(q->peer, r->doc, &r->user);
+    if (named && q->remote_address != NULL) /* copied: the write may outlive the connection */
+        r->user.address = json_string(json_new_str(r->doc, q->remote_address));
     r->user.asked = &r->asked;
     if (named)
         return 0;

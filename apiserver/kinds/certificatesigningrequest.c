@@ -8,6 +8,7 @@
 #include "apiserver/fields/columns.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/types.h"
+#include "common/kube/host_names.h"
 
 #define SECONDS_MIN 600
 
@@ -357,6 +358,18 @@ static void keep(struct json_doc *d, struct json *object, const struct json *old
     json_set(d, object, "spec", json_copy(d, json_get(old, "spec")));
 }
 
+/* The approver's evidence that a node has an address. Headers such as X-Forwarded-For are the client's own text. */
+static void stamp_source(struct json_doc *d, struct json *spec, const struct user *user)
+{
+    (void)json_remove(json_get(spec, "extra"), HOST_SOURCE_EXTRA); /* an authenticator cannot supply it */
+    if (user->address.size == 0 || !slice_has_prefix(user->name, SLICE("system:node:")) ||
+        !slice_is(json_string_at(spec, "signerName"), "kubernetes.io/kubelet-serving"))
+        return;
+    struct json *list = json_new_array(d);
+    json_append(list, json_new_string(d, user->address));
+    json_set(d, json_ensure_object(d, spec, "extra"), HOST_SOURCE_EXTRA, list);
+}
+
 /* Who asks is what the server knows, not what the request says. */
 static void stamp_user(struct json_doc *d, struct json *o, const struct user *user)
 {
@@ -371,6 +384,7 @@ static void stamp_user(struct json_doc *d, struct json *o, const struct user *us
         json_set(d, spec, "groups", user_groups(user, d));
     if (json_size(user->extra) > 0)
         json_set(d, spec, "extra", json_copy(d, user->extra));
+    stamp_source(d, spec, user);
 }
 
 static void prepare_update(struct json_doc *d, struct json *o, const struct json *old)

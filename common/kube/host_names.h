@@ -14,6 +14,17 @@
  * certificate, separated by spaces. */
 #define HOST_RESERVED_NAMES "keelson-reserved-names"
 
+/* A ConfigMap in kube-system. Its keys are node names. A value lists the DNS names, addresses and networks that an
+ * administrator confirms for that node's server certificate, separated by spaces. */
+#define HOST_NODE_NAMES "keelson-node-names"
+
+/* A key in spec.extra of a node's request for a server certificate: the "host:port" that the request came from. Only
+ * the apiserver writes it. */
+#define HOST_SOURCE_EXTRA "keelson.io/source-address"
+
+/* The generateName of the requests that `keelson` makes for a node. */
+#define HOST_REQUEST_PREFIX "keelson-node-"
+
 /* A binding with this annotation grants nothing. Older apiservers do not know the annotation, so the binding takes
  * effect on them after a rollback. */
 #define HOST_OLDER_RELEASES_ANNOTATION "keelson.io/only-for-older-releases"

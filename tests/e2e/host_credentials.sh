@@ -82,14 +82,19 @@ request_certificate() { # name of the request, alternative name
  spec: {request: "$pem", signerName: kubernetes.io/kubelet-serving, usages: [digital signature, server auth]}}
 YAML
 }
-request_certificate own "DNS:delta,IP:$network.2"
+request_certificate named "DNS:delta,IP:$network.2"
+until_output 20 "its name is not confirmed" "chose its name itself" kubectl get events -A --field-selector involvedObject.name=named
+kubectl delete csr named >/dev/null || fail "delete the request"
+request_certificate own "IP:$network.2"
 until_output 20 "its own is issued" Approved,Issued kubectl get csr own
+kubectl delete csr own >/dev/null || fail "delete the request" # doctor looks at the last one
 n=0
-for address in "$network.1" 10.96.0.1 10.96.200.200 127.0.0.1; do
+for address in "$network.1" "$network.50" 10.96.0.1 10.96.200.200 127.0.0.1; do
     request_certificate "other$((n += 1))" "IP:$address"
     until_output 20 "$address is refused" NotAutoApproved kubectl get events -A --field-selector "involvedObject.name=other$n"
     expect "$address" Pending "$(kubectl get csr "other$n")"
 done
+expect "doctor" "the request .* of system:node:delta is not approved" "$(on_host 1 doctor 2>&1)"
 expect "the masters' name is reserved" api.example "$(kubectl get configmap -n kube-system keelson-reserved-names -o yaml)"
 
 step "the node is rolled back"

@@ -85,6 +85,7 @@ step "a node's certificates are good for nothing else"
 as_node() { on 4 curl -s -o /dev/null -w '%{http_code}' --cacert "$work/4/pki/ca.crt" --cert "$work/4/pki/node.crt" --key "$work/4/pki/node.key" "https://127.0.0.1:6443$1"; }
 until_output 30 "it cannot list all pods" '^403$' as_node /api/v1/pods
 expect "a master's kubelet" "^ *IP Address:$network.3$" "$(openssl x509 -noout -ext subjectAltName -in "$work/3/pki/kubelet-node.crt")"
+expect "a node's kubelet" "^ *IP Address:$network.4$" "$(openssl x509 -noout -ext subjectAltName -in "$work/4/pki/kubelet-node.crt")"
 
 step "a node takes requests from outside, and no more"
 expect "on a node" "kubectl create clusterrolebinding .* --user=keelson:ingress:delta" "$(host 4 ingress on 2>&1)"

@@ -42,11 +42,11 @@ static void make_ca(void)
 
 /* --- a cluster with the nodes n1 and n2 --- */
 
-enum { REQUESTS, NODES, ENDPOINTS, CACHES };
+enum { REQUESTS, NODES, ENDPOINTS, CONFIG_MAPS, CACHES };
 
 static struct cache *cache_of(const struct view *v, const char *resource)
 {
-    static const char *const names[CACHES] = {CSRS, "nodes", "endpoints"};
+    static const char *const names[CACHES] = {CSRS, "nodes", "endpoints", "configmaps"};
     for (size_t i = 0; i < CACHES; i++)
         if (strcmp(resource, names[i]) == 0)
             return (struct cache *)v->impl + i;
@@ -74,6 +74,9 @@ static void fill(struct cache caches[CACHES], const char *signer, bool server, s
     put(&caches[NODES], "{\"metadata\":{\"name\":\"n2\"},\"status\":{\"addresses\":[{\"address\":\"10.0.0.2\"}]}}");
     put(&caches[ENDPOINTS], "{\"metadata\":{\"name\":\"kubernetes\",\"namespace\":\"default\"},\"subsets\":[{"
                             "\"addresses\":[{\"ip\":\"10.0.0.3\"}]}]}");
+    /* Every address is confirmed, so that the checks for other parties' addresses decide. */
+    put(&caches[CONFIG_MAPS], "{\"metadata\":{\"name\":\"keelson-node-names\",\"namespace\":\"kube-system\"},"
+                              "\"data\":{\"n1\":\"n1 0.0.0.0/0 ::/0\"}}");
     buf_release(&csr);
 }
 
@@ -131,7 +134,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         put_pem(slice_of(data + 1, size - 1), &pem);
     make_ca();
     const bool readable = pki_csr_read(buf_slice(&pem), &arena, &asked, NULL) == 0;
-    const struct pki_signing signing = {ca_file, ca_key_file, buf_slice(&pem), usages, 3600};
+    const struct pki_signing signing = {ca_file, ca_key_file, buf_slice(&pem), usages, 3600, false};
     if (readable)
         (void)pki_csr_sign(&signing, NOW_S, &certificate, NULL);
     if (is_approved(signers[signer], signer == 0, buf_slice(&pem))) {

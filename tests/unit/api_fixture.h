@@ -160,7 +160,8 @@ static void client_hand(struct apiserver *api, struct client *c, const char *lin
                                          .headers = c->headers,
                                          .header_count = n,
                                          .body = buf_slice(&c->body),
-                                         .peer = &c->peer};
+                                         .peer = &c->peer,
+                                         .remote_address = c->peer.address[0] == '\0' ? NULL : c->peer.address};
     api_handle(api, &c->x);
 }
 

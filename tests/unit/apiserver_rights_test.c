@@ -15,6 +15,7 @@
 #define ADMISSION "/apis/admissionregistration.k8s.io/v1"
 #define BLOCKERS "/keelson.io/v1/blockers"
 #define CHANGES "/keelson.io/v1/changes"
+#define DECISION "/keelson.io/v1/decision"
 
 #define NAMED(name) "{'metadata':{'name':'" name "'}}"
 #define RULE(groups, resources, verbs) "{'apiGroups':[" groups "],'resources':[" resources "],'verbs':[" verbs "]}"
@@ -33,6 +34,8 @@
 struct request {
     const char *user; /* NULL: an administrator. A node gets its group */
     const char *as_user, *as_group;
+    const char *address; /* of the connection */
+    struct http_header header;
 };
 
 /* Returns the status. `ret_body` (may be NULL) is the caller's to free. */
@@ -44,6 +47,10 @@ static int send_as(struct fixture *f, struct request who, const char *line, cons
         (void)snprintf(c.peer.common_name, sizeof c.peer.common_name, "%s", who.user); /* fits */
     if (who.user != NULL && slice_has_prefix(slice_str(who.user), SLICE("system:node:")))
         memcpy(c.peer.organizations[c.peer.organization_count++], "system:nodes", 13);
+    if (who.address != NULL)
+        (void)snprintf(c.peer.address, sizeof c.peer.address, "%s", who.address); /* fits */
+    if (who.header.name.size > 0)
+        c.headers[c.header_count++] = who.header;
     if (who.as_user != NULL)
         c.headers[c.header_count++] = (struct http_header){SLICE("Impersonate-User"), slice_str(who.as_user)};
     if (who.as_group != NULL)
@@ -389,7 +396,36 @@ static void a_node_requests_certificates_for_its_own_name(void **state)
     const char *line = "POST /apis/certificates.k8s.io/v1/certificatesigningrequests";
     expect_as(*state, n1, line, body.data, 201, "");
     expect_as(*state, (struct request){.user = "system:node:n2"}, line, body.data, 403, "CN=system:node:n2");
+
+    struct request who = {
+        .user = n1.user, .address = "10.0.0.1:4000", .header = {SLICE("X-Forwarded-For"), SLICE("10.0.0.9")}};
+    body.size -= 2;
+    buf_append_str(&body, ",'extra':{'keelson.io/source-address':['10.0.0.9:1']}}}");
+    expect_as(*state, who, line, body.data, 201, "'extra':{'keelson.io/source-address':['10.0.0.1:4000']}");
+    who = (struct request){.as_user = n1.user, .as_group = "system:masters", .address = "10.0.0.1:4000"};
+    expect_as(*state, who, line, body.data, 201, "!10.0.0.");
     buf_release(&body);
+}
+
+static void a_node_changes_no_protected_label_through_a_status(void **state)
+{
+    struct fixture *f = *state;
+    EXPECT(f, CREATE(NS "/serviceaccounts", NAMED("default")),
+           CREATE("/api/v1/nodes", "{'metadata':{'name':'n1','labels':{'node-restriction.kubernetes.io/a':'b'}}}"),
+           CREATE(NS "/pods", "{'metadata':{'name':'p','labels':{'a':'b'}},'spec':{'nodeName':'n1'," CONTAINERS "}}"));
+#define LABELS(labels) "{'metadata':{'labels':{" labels "}}}"
+    static const struct expectation rows[] = {
+        {"PATCH /api/v1/nodes/n1/status", LABELS("'node-restriction.kubernetes.io/a':'c'"), 403, "to modify labels"},
+        {"PATCH /api/v1/nodes/n1/status", LABELS("'node-restriction.kubernetes.io/a':null"), 403, "to modify labels"},
+        {"PUT /api/v1/nodes/n1/status", NAMED("n1"), 403, "to modify labels"},
+        {"PATCH /api/v1/nodes/n1/status", LABELS("'kubernetes.io/os':'linux'"), 200, ""},
+        {"PATCH /api/v1/nodes/n1/status", "{'status':{'capacity':{'cpu':'1'}}}", 200, ""},
+        {"PATCH " NS "/pods/p/status", LABELS("'a':'c'"), 403, "cannot update labels through pod status"},
+        {"PATCH " NS "/pods/p/status", LABELS("'a':'b'"), 200, ""},
+        {"PATCH " NS "/pods/p/status", "{'status':{'phase':'Running'}}", 200, ""},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        expect_as(f, n1, rows[i].line, rows[i].body, rows[i].status, rows[i].text);
 }
 
 /* --- tokens --- */
@@ -571,6 +607,49 @@ static void members_and_metadata_need_the_verb_list_on_all(void **state)
            {"bob GET /keelson.io/v1/members?fieldSelector=metadata.name=a", "", 403, "all componentstatuses"});
 }
 
+#define DECIDED(text) "'annotations':{'keelson.io/decision':'[\\'" text "\\']'}"
+#define EVENT(name, more)                                                                                              \
+    "{'metadata':{'name':'" name "'" more "},'involvedObject':{'kind':'Pod','namespace':'default','name':'p'}}"
+
+static void a_decision_needs_the_verb_list_on_nodes_and_all_pods(void **state)
+{
+    struct fixture *f = *state;
+    EXPECT(f, CREATE(BINDINGS, BINDING("a", "ClusterRole", "view", "alice")),
+           CREATE(BINDINGS, BINDING("b", "ClusterRole", "view", "bob")), GRANT("bob", RULE("''", "'nodes'", "'list'")),
+           CREATE(RBAC "/clusterrolebindings", BINDING("c", "ClusterRole", "view", "carol")),
+           GRANT("dave", RULE("''", "'nodes','pods'", "'list'")),
+           CREATE(NS "/events", EVENT("e", "," DECIDED("first-node"))),
+           {"GET " DECISION NS "/events/e", "", 200, "first-node"},
+           {"PATCH " NS "/events/e", "{'metadata':{" DECIDED("second-node") "}}", 200, ""},
+           {"PATCH " NS "/events/e?dryRun=All", "{'metadata':{" DECIDED("third-node") "}}", 200, ""},
+           {"GET " DECISION NS "/events/e", "", 200, "second-node"},
+           {"alice GET " DECISION NS "/events/e", "", 403, "verb list on nodes"},
+           {"bob GET " DECISION NS "/events/e", "", 403, "verb list on nodes"},
+           {"carol GET " DECISION NS "/events/e", "", 403, "verb list on nodes"},
+           {"dave GET " DECISION NS "/events/e", "", 403, "cannot get resource"},
+           CREATE(BINDINGS, BINDING("d", "ClusterRole", "view", "dave")),
+           {"dave GET " DECISION NS "/events/e", "", 200, "second-node"},
+           {"GET " DECISION NS "/configmaps/e", "", 404, "only events"});
+    static const char *const reads[] = {"GET " NS "/events", "GET " NS "/events/e", "GET " CHANGES NS "/events/e",
+                                        "GET " BLOCKERS NS "/events/e"};
+    for (size_t i = 0; i < ARRAY_LEN(reads); i++)
+        expect_as(f, alice, reads[i], "", 200, "!-node");
+}
+
+static void a_decision_is_deleted_and_expires_with_its_event(void **state)
+{
+    struct fixture *f = *state;
+    EXPECT(f, CREATE(NS "/events", EVENT("a", "," DECIDED("n"))), CREATE(NS "/events", EVENT("b", "," DECIDED("n"))),
+           {"POST " NS "/events", EVENT("a", "," DECIDED("refused")), 409, ""},
+           {"GET " DECISION NS "/events/a", "", 200, "'n'"}, {"DELETE " NS "/events/a", "", 200, ""},
+           CREATE(NS "/events", EVENT("a", "")), {"GET " DECISION NS "/events/a", "", 404, "no scheduling decision"},
+           {"DELETE " NS "/events", "", 200, ""}, {"GET " DECISION NS "/events/b", "", 404, ""},
+           CREATE(NS "/events", EVENT("d", ",'annotations':{'keelson.io/decision':'no JSON'}")),
+           {"GET " DECISION NS "/events/d", "", 404, ""}, CREATE(NS "/events", EVENT("c", "," DECIDED("n"))));
+    direct_run_ms(&f->d, 3700000);
+    EXPECT(f, {"GET " NS "/events/c", "", 404, ""}, {"GET " DECISION NS "/events/c", "", 404, ""});
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -592,6 +671,7 @@ int main(void)
         CASE(a_node_gets_only_the_audiences_of_the_pod),
         CASE(roles_do_not_lift_the_node_restriction),
         CASE(a_node_requests_certificates_for_its_own_name),
+        CASE(a_node_changes_no_protected_label_through_a_status),
         CASE(a_finalizer_does_not_keep_a_token_valid),
         CASE(policies_admit_token_requests),
         CASE(webhooks_admit_token_requests_and_reviews),
@@ -600,6 +680,8 @@ int main(void)
         CASE(history_takes_any_name_and_grace_period),
         CASE(blockers_name_only_what_the_caller_may_read),
         CASE(members_and_metadata_need_the_verb_list_on_all),
+        CASE(a_decision_needs_the_verb_list_on_nodes_and_all_pods),
+        CASE(a_decision_is_deleted_and_expires_with_its_event),
     };
     return RUN_TESTS(tests);
 }

@@ -112,7 +112,7 @@ static void odd_requests_are_refused(void **state)
 static struct pki_signing signing_of(const struct fixture *f, const char *pem, const char *const *usages,
                                      int64_t seconds)
 {
-    return (struct pki_signing){f->certificate, f->key, slice_str(pem), usages, seconds};
+    return (struct pki_signing){f->certificate, f->key, slice_str(pem), usages, seconds, false};
 }
 
 /* The certificate is its holder's for whoever trusts the authority. */
@@ -396,6 +396,14 @@ static void who_is_approved(void **state)
     }
 }
 
+static void confirm(struct fake_view *v, const char *node, const char *words)
+{
+    fake_view_add(
+        v, "configmaps",
+        "{\"metadata\":{\"name\":\"keelson-node-names\",\"namespace\":\"kube-system\"},\"data\":{\"%s\":\"%s\"}}", node,
+        words);
+}
+
 /* A node serves by its own name and address only. */
 static void who_may_serve(void **state)
 {
@@ -414,6 +422,7 @@ static void who_may_serve(void **state)
         {NODE("n2", "10.0.0.2"), CSR_NODE_SERVING, true},
         {NODE("n2", "10.0.0.1"), CSR_NODE_SERVING, false}, /* another one's address */
     };
+    confirm(v, "n1", "n1 10.0.0.1");
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         if (cases[i].node != NULL)
             fake_view_add(v, "nodes", "%s", cases[i].node);
@@ -455,7 +464,8 @@ static char *subresource_for(struct fixture *f, const char *node, struct pki_wan
     return subresource;
 }
 
-/* In each row the node has first registered under the name, and written the address into its status. */
+/* In each row the node has first registered under the name, and written the address into its status. Even an
+ * administrator's confirmation does not give it another party's. */
 static void a_node_gets_no_name_of_another_party(void **state)
 {
     struct fixture *f = *state;
@@ -516,6 +526,9 @@ static void a_node_gets_no_name_of_another_party(void **state)
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         char *user = mem_printf("system:node:%s", rows[i].name);
         fake_view_add(v, "nodes", NODE("%s", "%s"), rows[i].name, rows[i].name, rows[i].address);
+        char *words = mem_printf("%s %s", rows[i].name, rows[i].address);
+        confirm(v, rows[i].name, words);
+        mem_free(words);
         char *asked = subresource_for(f, rows[i].name,
                                       (struct pki_wanted){user, "system:nodes", rows[i].name, rows[i].address, NULL});
         if ((asked != NULL) != rows[i].approved)
@@ -523,6 +536,79 @@ static void a_node_gets_no_name_of_another_party(void **state)
         fake_view_remove(v, "nodes", rows[i].name);
         mem_free(asked);
         mem_free(user);
+    }
+}
+
+/* Runs the approver and the signer on the request "c". Appends nothing if it stays pending. */
+static void approve_and_sign(struct fixture *f, struct buf *ret_certificate, struct buf *ret_event)
+{
+    struct plan *approving = fake_view_reconcile(&f->view, &controller_csr_approving, "c");
+    const struct plan_action *approval = fake_plan_find(approving, PLAN_UPDATE, 0);
+    if (approval == NULL) {
+        buf_append_slice(ret_event, json_string_at(fake_plan_find(approving, PLAN_EVENT, 0)->body, "message"));
+        assert_true(approving->again_ms > 0);
+    } else {
+        struct buf approved = {0};
+        json_print(approval->reviews[0].body, &approved);
+        fake_view_add(&f->view, CSRS, "%s", approved.data);
+        struct plan *signing = fake_view_reconcile(&f->view, &controller_csr_signing, "c");
+        assert_ok(pki_csr_sign(signing->actions[0].signing, time(NULL), ret_certificate, NULL));
+        plan_free(signing);
+        buf_release(&approved);
+    }
+    plan_free(approving);
+}
+
+/* The cluster knows none of these names and addresses, so any of them could become a master's or a Service's. */
+static void a_server_certificate_has_only_names_with_evidence(void **state)
+{
+    struct fixture *f = *state;
+    static const struct {
+        const char *client, *name, *address, *source, *confirmed;
+        const char *event; /* NULL: issued */
+        bool has_name;
+    } rows[] = {
+        {"keelson-node-", "n1", "10.0.0.1", "10.0.0.1:4000", "", NULL, false},
+        {"keelson-node-", "n1", "10.0.0.1", "[::ffff:10.0.0.1]:4000", "", NULL, false},
+        {"keelson-node-", "n1", "fd00::1", "[fd00::1]:4000", "", NULL, false},
+        {"keelson-node-", "n1", "10.0.0.1", "10.0.0.1:4000", "n1", NULL, true},
+        {"keelson-node-", "n1", "10.0.0.13", "10.0.0.1:4000", "", "for 10.0.0.13 came from 10.0.0.1;", false},
+        {"keelson-node-", "n1", "10.0.0.1", "10.0.0.13:4000", "n1", "came from 10.0.0.13;", false},
+        {"keelson-node-", "n1", "10.0.0.1", "", "", "came from an unknown address", false},
+        {"keelson-node-", "n1", "10.0.0.1", "192.0.2.1:4000", "10.0.0.1", NULL, false}, /* NAT */
+        {"keelson-node-", "n1", "10.0.0.1", "192.0.2.1:4000", "n1 10.0.0.0/24", NULL, true},
+        {"keelson-node-", "n1", NULL, "10.0.0.1:4000", "", "chose its name itself", false},
+        {"csr-", "n1", "10.0.0.1", "10.0.0.1:4000", "", "chose its name itself", false}, /* a kubelet */
+        {"csr-", "n1", "10.0.0.1", "10.0.0.1:4000", "n1", NULL, true},
+        {"csr-", NULL, "10.0.0.1", "10.0.0.1:4000", "", NULL, false},
+    };
+    char key[160];
+    pki_fixture_path(&f->pki, "node", ".key", key);
+    fake_view_add(&f->view, "nodes", NODE("n1", "10.0.0.13"));
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct buf pem = {0}, request = {0}, certificate = {0}, event = {0};
+        const struct pki_wanted wanted = {"system:node:n1", "system:nodes", rows[i].name, rows[i].address, key};
+        assert_ok(pki_request_make(&wanted, &pem, NULL));
+        base64_append(&request, buf_slice(&pem));
+        fake_view_add(&f->view, "configmaps",
+                      "{\"metadata\":{\"name\":\"keelson-node-names\",\"namespace\":\"kube-system\"},"
+                      "\"data\":{\"n1\":\"%s\",\"n2\":\"n1 0.0.0.0/0\"}}",
+                      rows[i].confirmed);
+        fake_view_add(&f->view, CSRS,
+                      "{\"metadata\":{\"name\":\"c\",\"generateName\":\"%s\",\"uid\":\"u\",\"resourceVersion\":\"7\"},"
+                      "\"spec\":{\"request\":\"%s\",\"signerName\":\"" CSR_SERVING_SIGNER
+                      "\",\"usages\":[" SERVER_USAGES
+                      "],\"username\":\"system:node:n1\",\"extra\":{\"keelson.io/source-address\":[\"%s\"]}}}",
+                      rows[i].client, request.data, rows[i].source);
+        approve_and_sign(f, &certificate, &event);
+        if (rows[i].event != NULL ? event.size == 0 || strstr(event.data, rows[i].event) == NULL
+                                  : !pki_certificate_covers(buf_slice(&certificate), rows[i].address) ||
+                                        pki_certificate_covers(buf_slice(&certificate), "n1") != rows[i].has_name)
+            fail_msg("row %zu: %s", i, event.size > 0 ? event.data : "wrong certificate");
+        buf_release(&pem);
+        buf_release(&request);
+        buf_release(&certificate);
+        buf_release(&event);
     }
 }
 
@@ -577,12 +663,14 @@ static void when_requests_go(void **state)
     }
 }
 
-/* One that was issued goes an hour later, or when its certificate ends, if that is sooner. */
+/* One that was issued goes an hour later, or when its certificate ends, if that is sooner. A node's server
+ * certificate stays until it expires. */
 static void an_issued_request_goes_with_its_certificate(void **state)
 {
     struct fixture *f = *state;
     static const char *const usages[] = {"client auth", NULL};
-    static const int64_t asked_s[] = {600, 7200}, kept_ms[] = {600001, 3600001};
+    static const int64_t asked_s[] = {600, 7200, 7200}, kept_ms[] = {600001, 3600001, 7200001};
+    static const char *const extras[] = {"", "", "\"keelson.io/source-address\":[\"10.0.0.1:4000\"]"};
     int64_t now_s = time(NULL);
     f->view.view.wall_us = now_s * 1000000;
     for (size_t i = 0; i < ARRAY_LEN(asked_s); i++) {
@@ -592,11 +680,11 @@ static void an_issued_request_goes_with_its_certificate(void **state)
         assert_ok(pki_csr_sign(&signing, now_s, &pem, NULL));
         base64_append(&text, buf_slice(&pem));
         time_format(f->view.view.wall_us, 0, now);
-        fake_view_add(
-            &f->view, CSRS,
-            "{\"metadata\":{\"name\":\"c\",\"uid\":\"u\"},\"status\":{\"certificate\":\"%s\",\"conditions\":[{"
-            "\"type\":\"Approved\",\"lastUpdateTime\":\"%s\"}]}}",
-            text.data, now);
+        fake_view_add(&f->view, CSRS,
+                      "{\"metadata\":{\"name\":\"c\",\"uid\":\"u\"},\"spec\":{\"extra\":{%s}},\"status\":{"
+                      "\"certificate\":\"%s\",\"conditions\":[{"
+                      "\"type\":\"Approved\",\"lastUpdateTime\":\"%s\"}]}}",
+                      extras[i], text.data, now);
         struct plan *p = fake_view_reconcile(&f->view, &controller_csr_cleaner, "c");
         assert_int_equal(p->again_ms, kept_ms[i]);
         assert_int_equal(p->count, 0);
@@ -665,6 +753,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(who_is_approved, setup, teardown),
         cmocka_unit_test_setup_teardown(who_may_serve, setup, teardown),
         cmocka_unit_test_setup_teardown(a_node_gets_no_name_of_another_party, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_server_certificate_has_only_names_with_evidence, setup, teardown),
         cmocka_unit_test_setup_teardown(a_node_gets_the_users_of_its_own_components, setup, teardown),
         cmocka_unit_test_setup_teardown(when_requests_go, setup, teardown),
         cmocka_unit_test_setup_teardown(an_issued_request_goes_with_its_certificate, setup, teardown),

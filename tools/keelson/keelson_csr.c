@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "common/base64.h"
+#include "common/kube/host_names.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/pki_request.h"
@@ -47,7 +48,7 @@ static struct json *request_of(struct json_doc *d, struct slice pem, const char 
     struct json *csr = json_new_object(d), *spec = json_ensure_object(d, csr, "spec"), *usages = json_new_array(d);
     struct buf base64 = {0};
     base64_append(&base64, pem);
-    json_set_str(d, json_ensure_object(d, csr, "metadata"), "generateName", "keelson-node-");
+    json_set_str(d, json_ensure_object(d, csr, "metadata"), "generateName", HOST_REQUEST_PREFIX);
     json_set_string(d, spec, "request", buf_slice(&base64));
     json_set_str(d, spec, "signerName", signer);
     json_append(usages, json_new_str(d, "digital signature"));
@@ -107,11 +108,7 @@ int node_certificate(struct api *a, const struct cluster *c, const char *file, b
                                    .address = server ? c->members[0].address : NULL,
                                    .key_file = key},
                         .timeout_ms = component ? COMPONENT_SIGNED_MS : SIGNED_MS};
-    int rv = submit(a, c, &r, ret_since_s, reterr);
-    if (rv == ERR_TIMEOUT && server) { /* a Service may have this host's name; the apiserver needs only the address */
-        r.wanted.dns_name = NULL;
-        rv = submit(a, c, &r, ret_since_s, reterr);
-    }
+    const int rv = submit(a, c, &r, ret_since_s, reterr);
     mem_free(key);
     mem_free(group);
     mem_free(user);

@@ -5,6 +5,7 @@
 #include "tools/keelson/keelson_api.h"
 #include "tools/keelson/keelson_doctor.h"
 #include "tools/keelson/keelson_members.h"
+#include "tools/keelson/keelson_serving.h"
 #include "tools/keelson/keelson_settings.h"
 
 #include <dirent.h>
@@ -386,8 +387,25 @@ static void pods(struct doctor *d)
 }
 
 static void (*const questions[])(struct doctor *d) = {
-    programs,  forwarding, doctor_firewalls, doctor_mtu,      swap,    space, syncs, time_set, files, certificates,
-    processes, proxies,    master_routes,    virtual_address, masters, api,   nodes, pods,
+    programs,
+    forwarding,
+    doctor_firewalls,
+    doctor_mtu,
+    swap,
+    space,
+    syncs,
+    time_set,
+    files,
+    certificates,
+    processes,
+    proxies,
+    master_routes,
+    virtual_address,
+    masters,
+    api,
+    nodes,
+    doctor_serving,
+    pods,
 };
 
 int keelson_doctor(struct keelson_args a)

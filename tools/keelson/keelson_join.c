@@ -94,6 +94,29 @@ static bool is_locked_out(const struct cluster *c)
            (certificate_life(c, "node", &life, NULL) != 0 || life.until_s <= time(NULL));
 }
 
+/* The approver compares the address with the request's source, and a relay such as the virtual address would replace
+ * that. So the request goes straight to an apiserver, and to `relay` only if none is reachable. */
+static int serving_certificate(const struct cluster *c, struct tls *tls, struct api *relay, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *health;
+    struct api *direct = NULL;
+    int64_t since_s;
+    for (struct slice rest = slice_str(c->apiservers); direct == NULL && rest.size > 0;) {
+        char *address = mem_slice_dup(slice_cut(&rest, ','));
+        direct = api_open(&(struct api_options){.address = address, .tls = tls});
+        if (api_ask(direct, "GET", "/readyz", NULL, d, &health, reterr) != 200) {
+            api_close(direct);
+            direct = NULL;
+        }
+        mem_free(address);
+    }
+    const int rv = node_certificate(direct != NULL ? direct : relay, c, "kubelet-node", true, &since_s, reterr);
+    api_close(direct);
+    json_doc_free(d);
+    return rv;
+}
+
 static int join_node(struct joining *j, struct err *reterr)
 {
     struct buf text = {0};
@@ -114,7 +137,7 @@ static int join_node(struct joining *j, struct err *reterr)
     if (rv == 0)
         rv = install_claim_pods(a, j->c, reterr);
     if (rv == 0)
-        rv = node_certificate(a, j->c, "kubelet-node", true, &since_s, reterr);
+        rv = serving_certificate(j->c, tls, a, reterr);
     if (rv == 0)
         identities_join(a, j->c);
     j->c->stores[0] = '\0';

@@ -119,6 +119,7 @@ int certificates_renew(const struct cluster *c, bool exchanged, struct err *rete
     struct leaf leaves[LEAVES_MAX];
     bool admin = false;
     int rv = 0;
+    struct err pending = {0};
     for (size_t i = 0, count = leaves_of(c, leaves); rv == 0 && i < count; i++) {
         const struct leaf *l = &leaves[i];
         struct life life;
@@ -127,6 +128,11 @@ int certificates_renew(const struct cluster *c, bool exchanged, struct err *rete
             (!exchanged || leaf_is_current(c, l)))
             continue;
         rv = c->masters > 0 || c->witness ? leaf_issue(c, l, reterr) : ask(c, l, reterr);
+        if (rv == ERR_TIMEOUT && l->server) { /* it may wait for an administrator; the other certificates must not */
+            pending = *reterr;
+            rv = 0;
+            continue;
+        }
         if (rv == 0)
             rv = certificate_life(c, l->file, &life, reterr);
         if (rv != 0)
@@ -135,6 +141,8 @@ int certificates_renew(const struct cluster *c, bool exchanged, struct err *rete
         (void)fprintf(stderr, "certificate %s is renewed: valid until %s\n", l->file, until);
         admin |= strcmp(l->file, "admin") == 0;
     }
+    if (pending.code != 0)
+        return err_set(reterr, ERR_TIMEOUT, "%s", pending.message);
     return rv == 0 && (admin || kubeconfig_is_stale(c)) ? kubeconfig_make(c, reterr) : rv;
 }
 

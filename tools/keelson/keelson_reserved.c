@@ -4,6 +4,7 @@
 #include "tools/keelson/keelson_identities.h"
 
 #include "common/mem.h"
+#include "tools/keelson/keelson_serving.h"
 
 #define MAPS "/api/v1/namespaces/kube-system/configmaps"
 #define KEY_PREFIX "master."
@@ -23,6 +24,8 @@ int reserved_publish(struct api *a, const struct cluster *c, struct err *reterr)
     json_set_str(d, json_ensure_object(d, map, "metadata"), "name", HOST_RESERVED_NAMES);
     json_set_string(d, json_ensure_object(d, map, "data"), key, buf_slice(&names));
     const int rv = api_ensure(a, MAPS, map, reterr);
+    if (rv == 0)
+        serving_warn(a, c);
     mem_free(key);
     json_doc_free(d);
     buf_release(&names);
