@@ -97,6 +97,11 @@ async function story(b) {
   await b.type('#token', kubectl('create', 'token', 'dev', '-n', 'shop').trim());
   await b.click('#enter button');
   await b.until('its pod alone', 'return /^all 1$/.test(document.querySelector(".chips button")?.textContent) && document.querySelector(".rows-body .c-space").textContent === "shop"');
+  kubectl('run', 'large', '-n', 'shop', '--image=keelson/demo:1', `--overrides=${JSON.stringify(large)}`);
+  await b.run('location.hash = "#/pods/shop/large"');
+  await b.until('the counts by reason', detail('Insufficient cpu'));
+  await b.until('the decision is refused', 'return performance.getEntriesByType("resource").some(e => /decision.*shop/.test(e.name) && e.responseStatus === 403)');
+  assert.equal(await b.run(detail('needs 999 CPU')), false, 'details of nodes');
 }
 
 (async () => {
