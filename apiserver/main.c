@@ -9,6 +9,7 @@
 #include "common/tls_watch.h"
 #include "common/uv_env.h"
 #include "common/uv_notify.h"
+#include "common/uv_seed.h"
 
 #include <stdio.h>
 
@@ -209,6 +210,7 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
 
 int main(int argc, char **argv)
 {
+    uv_seed_tables();
     struct process p = {.uv = NULL};
     struct command_line o;
     struct err why;

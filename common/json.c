@@ -3,6 +3,7 @@
 #include "common/json.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "common/table_hash.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -183,8 +184,7 @@ static void index_if_large(struct json_doc *d, yyjson_mut_val *v)
 
 static size_t home_slot(const struct member_index *x, struct slice key)
 {
-    const uint64_t hash = hash_bytes(key);
-    return (size_t)(hash ^ hash >> 32) & (x->capacity - 1);
+    return (size_t)table_hash(key) & (x->capacity - 1);
 }
 
 /* The slot that has the key, or the free one where it would go. */

@@ -2,6 +2,7 @@
 
 #include "common/map.h"
 #include "common/mem.h"
+#include "common/table_hash.h"
 
 uint64_t hash_bytes(struct slice s)
 {
@@ -27,7 +28,7 @@ struct map_before {
 static size_t find_slot(const struct map_entry *entries, const uint32_t *slots, size_t capacity, struct slice key, uint64_t hash)
 {
     const size_t mask = capacity * 2 - 1;
-    for (size_t at = (size_t)(hash ^ hash >> 32) & mask;; at = (at + 1) & mask) {
+    for (size_t at = (size_t)hash & mask;; at = (at + 1) & mask) {
         if (slots[at] == 0)
             return at;
         const struct map_entry *e = &entries[slots[at] - 1];
@@ -84,13 +85,13 @@ static void replace_table(struct map *m)
 
 void *map_get(const struct map *m, struct slice key)
 {
-    const struct map_entry *e = find(m, key, hash_bytes(key));
+    const struct map_entry *e = find(m, key, table_hash(key));
     return e == NULL ? NULL : e->value;
 }
 
 void *map_put(struct map *m, struct slice key, void *value)
 {
-    const uint64_t hash = hash_bytes(key);
+    const uint64_t hash = table_hash(key);
     struct map_entry *e = find(m, key, hash);
     if (e != NULL) {
         void *old = e->value;
@@ -110,7 +111,7 @@ void *map_put(struct map *m, struct slice key, void *value)
 
 void *map_remove(struct map *m, struct slice key)
 {
-    struct map_entry *e = find(m, key, hash_bytes(key));
+    struct map_entry *e = find(m, key, table_hash(key));
     if (e == NULL)
         return NULL;
     void *value = e->value;

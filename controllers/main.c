@@ -2,6 +2,7 @@
 
 #include "common/kube/process.h"
 #include "common/tls.h"
+#include "common/uv_seed.h"
 #include "controllers/controllers.h"
 
 struct process {
@@ -72,6 +73,7 @@ static void close_controllers(void *component, void (*closed)(void *arg), void *
 
 int main(int argc, char **argv)
 {
+    uv_seed_tables();
     struct process c = {.signing_duration = "8760h", .cluster_cidr = POD_NETWORKS, .finished_pods = 12500};
     const struct flag flags[] = {
         {"cluster-signing-cert-file", FLAG_TEXT, &c.signing_certificate, "PEM file of the authority that signs approved requests for certificates", 0, NULL},

@@ -4,6 +4,7 @@
 #include "common/kube/process.h"
 #include "common/mem.h"
 #include "common/uv_env.h"
+#include "common/uv_seed.h"
 #include "ingress/ingress.h"
 
 #include <unistd.h>
@@ -105,6 +106,7 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
 
 int main(int argc, char **argv)
 {
+    uv_seed_tables();
     struct process me = {.program = "/usr/sbin/haproxy",
                          .user = "haproxy",
                          .chroot = "",

@@ -6,6 +6,7 @@
 #include "common/kube/process.h"
 #include "common/mem.h"
 #include "common/uv_env.h"
+#include "common/uv_seed.h"
 #include "netproxy/dns_process.h"
 #include "netproxy/netproxy.h"
 
@@ -126,6 +127,7 @@ static int clean_up(const char *dns_address)
 
 int main(int argc, char **argv)
 {
+    uv_seed_tables();
     struct process me = {
         .cluster_cidr = "10.244.0.0/16",
         .cluster_domain = "cluster.local",

@@ -12,6 +12,7 @@
 #include "common/tls_watch.h"
 #include "common/uv_env.h"
 #include "common/uv_notify.h"
+#include "common/uv_seed.h"
 #include "nodeagent/hollow.h"
 #include "nodeagent/host.h"
 #include "nodeagent/image_command.h"
@@ -88,6 +89,7 @@ out:
 
 int main(int argc, char **argv)
 {
+    uv_seed_tables();
     struct process p = {0};
     struct options o;
     struct err err;

@@ -7,6 +7,7 @@
 #include "common/tls_watch.h"
 #include "common/uv_env.h"
 #include "common/uv_notify.h"
+#include "common/uv_seed.h"
 #include "raftstore/api/formats.h"
 #include "raftstore/raftstore.h"
 
@@ -156,6 +157,7 @@ static int run(struct program *p)
 
 int main(int argc, char **argv)
 {
+    uv_seed_tables();
     struct program p = {.level = "info", .options = {.failed = failed}};
     const struct flag flags[] = {
         {"member-id", FLAG_TEXT, &p.member_id, "this member: 16 hexadecimal digits, never used before; with --join it may make its own", 0, NULL},

@@ -2,6 +2,7 @@
 
 #include "common/kube/process.h"
 #include "common/text_file.h"
+#include "common/uv_seed.h"
 #include "scheduler/profile.h"
 #include "scheduler/scheduler.h"
 
@@ -58,6 +59,7 @@ static void close_scheduler(void *component, void (*closed)(void *arg), void *ar
 
 int main(int argc, char **argv)
 {
+    uv_seed_tables();
     struct me me = {.config_file = NULL};
     const struct flag flags[] = {
         {"config", FLAG_TEXT, &me.config_file, "KubeSchedulerConfiguration: profiles, weights, back-off", 0, NULL},

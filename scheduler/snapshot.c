@@ -2,6 +2,7 @@
 
 #include "common/json_scan.h"
 #include "common/mem.h"
+#include "common/table_hash.h"
 #include "scheduler/extender.h"
 #include "scheduler/snapshot.h"
 
@@ -142,7 +143,7 @@ static uint64_t content_at(const struct object *o, const char *const *paths, siz
     if (json_pick(bytes_slice(o->json), paths, n, v, NULL) != 0)
         return 0;
     for (size_t i = 0; i < n; i++)
-        sum = mix(sum, v[i].size > 0 ? hash_bytes(v[i]) : 1);
+        sum = mix(sum, v[i].size > 0 ? table_hash(v[i]) : 1);
     return sum;
 }
 
@@ -400,7 +401,7 @@ static uint64_t shape_of(const struct pod_info *pod, const struct object *o)
     uint64_t sum = content_at(o, paths, ARRAY_LEN(paths));
     struct json_iterator i = json_iterate(json_at(pod->tree, "spec.containers"));
     while (json_next(&i))
-        sum = mix(sum, hash_bytes(json_string_at(i.value, "image")));
+        sum = mix(sum, table_hash(json_string_at(i.value, "image")));
     for (size_t r = 0; r < pod->requests.count; r++)
         sum = mix(mix(sum, pod->requests.all[r].kind), (uint64_t)pod->requests.all[r].value);
     return mix(mix(sum, (uint64_t)pod->felt[0]), (uint64_t)pod->felt[1]);

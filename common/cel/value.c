@@ -4,6 +4,7 @@
 
 #include "common/cel/json_value.h"
 #include "common/cel/value.h"
+#include "common/table_hash.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -250,20 +251,15 @@ const struct cel_value *cel_list_items(struct cel_run *r, struct cel_list *l)
 static uint64_t key_hash(const struct cel_value *key)
 {
     uint64_t number = key->natural;
-    if (key->kind == CEL_STRING) {
-        uint64_t h = 14695981039346656037u; /* FNV-1a */
-        for (size_t i = 0; i < key->text.size; i++)
-            h = (h ^ (unsigned char)key->text.data[i]) * 1099511628211u;
-        return h ^ h >> 32;
-    }
+    if (key->kind == CEL_STRING)
+        return table_hash(key->text);
     if (key->kind == CEL_BOOL)
         number = key->boolean;
     if (key->kind == CEL_DOUBLE)
         number = key->real >= 0x1p63 && key->real < 0x1p64 ? (uint64_t)key->real
                  : fabs(key->real) < 0x1p63                ? (uint64_t)(int64_t)key->real
                                                            : 0;
-    number *= 0x9e3779b97f4a7c15u;
-    return number ^ number >> 32;
+    return table_hash(slice_of(&number, sizeof number));
 }
 
 static bool keys_equal(const struct cel_value *a, const struct cel_value *b)

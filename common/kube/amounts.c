@@ -2,6 +2,7 @@
 
 #include "common/kube/amounts.h"
 #include "common/map.h"
+#include "common/table_hash.h"
 
 #include <stdlib.h>
 
@@ -10,9 +11,8 @@
 /* The slot that has the name, or the free one where it would go. */
 static uint32_t *slot_of(const struct amounts *a, struct slice name)
 {
-    const uint64_t hash = hash_bytes(name);
     const size_t mask = 2 * a->capacity - 1;
-    size_t at = (size_t)(hash ^ hash >> 32) & mask;
+    size_t at = (size_t)table_hash(name) & mask;
     while (a->slots[at] != 0 && !slice_equal(a->list[a->slots[at] - 1].name, name))
         at = (at + 1) & mask;
     return &a->slots[at];

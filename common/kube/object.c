@@ -7,6 +7,7 @@
 #include "common/kube/taint.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "common/table_hash.h"
 
 #include <stdlib.h>
 
@@ -122,7 +123,7 @@ static void read_labels(struct object *o, struct slice labels, size_t n)
         o->labels[o->label_count++] = (struct object_label){plain(name), plain(value)};
     if (o->label_count > UNSORTED_LABELS_MAX)
         qsort(o->labels, o->label_count, sizeof *o->labels, label_order);
-    o->labels_hash = labels.size == 0 ? 0 : hash_bytes(labels);
+    o->labels_hash = labels.size == 0 ? 0 : table_hash(labels);
 }
 
 static bool has_escapes(struct slice json) { return json.size > 0 && memchr(json.data, '\\', json.size) != NULL; }
@@ -187,12 +188,18 @@ static struct slice controller_among(struct slice owners)
 
 static uint64_t taint_hash(struct slice key, struct slice value, struct slice effect)
 {
-    return (hash_bytes(key) * 31 + hash_bytes(value)) * 31 + hash_bytes(effect);
+    return (table_hash(key) * 31 + table_hash(value)) * 31 + table_hash(effect);
 }
 
 static bool is_of_silence(struct slice key, struct slice effect)
 {
     return slice_is(effect, "NoExecute") && (slice_is(key, TAINT_NOT_READY) || slice_is(key, TAINT_UNREACHABLE));
+}
+
+static int by_hash(const void *a, const void *b)
+{
+    const uint64_t x = ((const struct object_taint *)a)->hash, y = ((const struct object_taint *)b)->hash;
+    return (x > y) - (x < y);
 }
 
 static void read_taints(struct object *o, struct slice taints, size_t n)
@@ -211,6 +218,8 @@ static void read_taints(struct object *o, struct slice taints, size_t n)
                 continue;
             o->taints[o->taint_count++] = (struct object_taint){taint_hash(plain(v[0]), plain(v[1]), plain(v[2])), 0};
         }
+    if (o->taint_count > 1)
+        qsort(o->taints, o->taint_count, sizeof *o->taints, by_hash);
 }
 
 /* The next claim that a Pod's volumes name, from *at = 0. */
@@ -395,10 +404,8 @@ int object_new(struct slice text, struct object **ret, struct err *reterr)
 
 static const struct object_taint *find_taint(const struct object *o, uint64_t hash)
 {
-    for (size_t i = 0; o != NULL && i < o->taint_count; i++)
-        if (o->taints[i].hash == hash)
-            return &o->taints[i];
-    return NULL;
+    const struct object_taint wanted = {.hash = hash};
+    return o == NULL ? NULL : bsearch(&wanted, o->taints, o->taint_count, sizeof wanted, by_hash);
 }
 
 void object_seen(struct object *o, const struct object *before, int64_t now_us)

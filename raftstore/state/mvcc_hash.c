@@ -1,5 +1,5 @@
 /* The state hash: a sum over live versions, which does not depend on any order, and a chain over events, which does. Bytes go
- * through XXH3 (the only home of libxxhash; its 64-bit values are the same in every version since 0.8 and on every machine). */
+ * through XXH3 (its 64-bit values are the same in every version since 0.8 and on every machine). */
 #include "common/base.h"
 
 #include "raftstore/state/mvcc_internal.h"

@@ -22,6 +22,7 @@ for name in "${programs[@]}"; do
         refuse "a file without $flag" . "$(grep -vF -- " $flag" <<<"$recorded")"
     done
     [ -z "${control_flow[1]:-}" ] || expect "control-flow instructions in main" "${control_flow[1]}" "$(objdump --disassemble=main "$program")"
+    [ "$name" = rsctl ] || expect "a seed for the hash tables" "<uv_seed_tables>" "$(objdump --disassemble=main "$program")"
 done
 
 step "the fortification level is 3"

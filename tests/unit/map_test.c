@@ -2,6 +2,7 @@
 #include "tests/test.h"
 
 #include "common/map.h"
+#include "common/table_hash.h"
 
 #define KEYS 60000
 
@@ -82,8 +83,42 @@ static void emptied_on_the_way(void **state)
     assert_null(map_get(&m, key_of(&count)));
 }
 
+static size_t longest_run(const struct map *m)
+{
+    size_t longest = 0;
+    for (size_t at = 0, run = 0; at < 2 * m->capacity; at++) {
+        run = m->slots[at] == 0 ? 0 : run + 1;
+        longest = MAX(longest, run);
+    }
+    return longest;
+}
+
+/* Keys that share one slot under one seed are spread under another. Their order is the same under both. */
+static void colliding_keys_need_the_seed(void **state)
+{
+    enum { COUNT = 256, SLOTS = 2 * COUNT };
+    unsigned keys[COUNT];
+    (void)state;
+    for (unsigned n = 0, found = 0; found < COUNT; n++)
+        if (table_hash(key_of(&n)) % SLOTS == 0)
+            keys[found++] = n;
+    for (uint64_t seed = 0; seed < 2; seed++) {
+        struct map m = {0};
+        size_t at = 0;
+        table_hash_seed(seed * 0x9e3779b97f4a7c15u);
+        for (size_t i = 0; i < COUNT; i++)
+            assert_null(map_put(&m, key_of(&keys[i]), &keys[i]));
+        assert_true(seed == 0 ? longest_run(&m) == COUNT : longest_run(&m) < COUNT / 4);
+        for (size_t i = 0; i < COUNT; i++)
+            assert_ptr_equal(map_next(&m, &at)->value, &keys[i]);
+        map_release(&m);
+    }
+    table_hash_seed(0);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(any_order), cmocka_unit_test(emptied_on_the_way)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(any_order), cmocka_unit_test(emptied_on_the_way),
+                                       cmocka_unit_test(colliding_keys_need_the_seed)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,6 +7,7 @@
 
 #include "common/flags.h"
 #include "common/mem.h"
+#include "common/uv_seed.h"
 
 const struct keelson_verb keelson_verbs[] = {
     {.about = "On hosts of your own"},
@@ -143,6 +144,7 @@ static bool asks_for_help(const char *word) { return strcmp(word, "--help") == 0
 
 int main(int argc, char **argv)
 {
+    uv_seed_tables();
     bool help = argc > 1 && (asks_for_help(argv[1]) || strcmp(argv[1], "help") == 0);
     const char *name = help && argc > 2 ? argv[2] : argv[1];
     if (argc < 2 || (help && argc == 2)) {
