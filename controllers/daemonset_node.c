@@ -11,15 +11,6 @@ static const struct json *parse(struct json_doc *d, struct slice text)
     return text.size > 0 && json_parse(d, text, &tree, NULL) == 0 ? tree : NULL;
 }
 
-static bool tolerated(const struct json *taints, const struct json *tolerations, const char *effect)
-{
-    struct json_iterator i = json_iterate(taints);
-    while (json_next(&i))
-        if (taint_has_effect(i.value, effect) && taint_tolerated_by(i.value, tolerations) == NULL)
-            return false;
-    return true;
-}
-
 enum daemon_place daemonset_place(struct json_doc *d, const struct json *spec, const struct object *node)
 {
     static const char *const paths[] = {"metadata.labels", "spec.taints"};
@@ -31,9 +22,9 @@ enum daemon_place daemonset_place(struct json_doc *d, const struct json *spec, c
     const struct json *labels = parse(d, v[0]), *taints = parse(d, v[1]), *tolerations = json_get(spec, "tolerations");
     const struct json *affinity = json_at(spec, "affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution");
     if (!node_labels_match(json_get(spec, "nodeSelector"), labels) ||
-        !node_selector_matches(affinity, labels, node->name) || !tolerated(taints, tolerations, "NoExecute"))
+        !node_selector_matches(affinity, labels, node->name) || !taints_tolerated(taints, tolerations, "NoExecute"))
         return DAEMON_NOWHERE;
-    return tolerated(taints, tolerations, "NoSchedule") ? DAEMON_RUNS : DAEMON_STAYS;
+    return taints_tolerated(taints, tolerations, "NoSchedule") ? DAEMON_RUNS : DAEMON_STAYS;
 }
 
 struct json *daemonset_spec(struct json_doc *d, const struct json *template)

@@ -43,9 +43,9 @@ static const struct controller_watch taint_eviction_watches[] = {
 };
 
 /* When the pod has to go because of one taint: INT64_MAX never, else a wall time in µs. */
-static int64_t deadline(const struct object *node, const struct json *pod, const struct json *taint)
+static int64_t deadline(const struct object *node, const struct tolerations *tolerations, const struct json *taint)
 {
-    const struct json *toleration = taint_tolerated_by(taint, json_at(pod, "spec.tolerations"));
+    const struct json *toleration = tolerations_find(tolerations, taint);
     struct slice key = json_string_at(taint, "key");
     bool of_node = slice_is(key, TAINT_NOT_READY) || slice_is(key, TAINT_UNREACHABLE);
     int64_t seconds = 0;
@@ -75,10 +75,14 @@ static void taint_eviction_reconcile(const struct view *v, struct slice key, str
         return;
     const struct json *pod = object_tree(o, plan->doc);
     int64_t when = INT64_MAX;
-    struct json_iterator i = json_iterate(json_at(object_tree(node, plan->doc), "spec.taints"));
+    const struct json *taints = json_at(object_tree(node, plan->doc), "spec.taints");
+    struct json_iterator i = json_iterate(taints);
+    struct tolerations tolerations;
+    tolerations_init(&tolerations, json_at(pod, "spec.tolerations"), taints);
     while (json_next(&i))
         if (taint_has_effect(i.value, "NoExecute"))
-            when = MIN(when, deadline(node, pod, i.value));
+            when = MIN(when, deadline(node, &tolerations, i.value));
+    tolerations_release(&tolerations);
     if (when <= v->wall_us)
         evict(v, plan, o, pod);
     else if (when < INT64_MAX)

@@ -232,12 +232,9 @@ static bool check_ports(struct review *r)
 
 static bool check_taints(struct review *r)
 {
-    for (struct json_iterator at = json_iterate(json_at(r->node->object, "spec.taints"));
-         !r->pod->is_static && json_next(&at);)
-        if (taint_has_effect(at.value, "NoExecute") &&
-            taint_tolerated_by(at.value, spec_at(r->pod, "tolerations")) == NULL)
-            return predicate_failed(r, "TaintToleration", "node(s) had taints that the pod didn't tolerate");
-    return true;
+    return r->pod->is_static ||
+           taints_tolerated(json_at(r->node->object, "spec.taints"), spec_at(r->pod, "tolerations"), "NoExecute") ||
+           predicate_failed(r, "TaintToleration", "node(s) had taints that the pod didn't tolerate");
 }
 
 /* --- preemption --- */

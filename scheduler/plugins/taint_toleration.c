@@ -4,20 +4,24 @@
 #include "common/kube/taint.h"
 #include "scheduler/framework.h"
 
-static bool keeps_away(const struct json *taint, const struct pod_info *pod)
+static bool keeps_away(const struct json *taint, const struct tolerations *tolerations)
 {
     const bool hard = taint_has_effect(taint, "NoSchedule") || taint_has_effect(taint, "NoExecute");
-    return hard && taint_tolerated_by(taint, pod->tolerations) == NULL;
+    return hard && tolerations_find(tolerations, taint) == NULL;
 }
 
 /* The first taint that keeps the pod away; 0: none, else its number. */
 static size_t obstacle(const struct pod_info *pod, const struct node_info *node)
 {
     struct json_iterator i = json_iterate(node->taints);
-    while (json_next(&i))
-        if (keeps_away(i.value, pod))
-            return i.position;
-    return 0;
+    struct tolerations tolerations;
+    size_t number = 0;
+    tolerations_init(&tolerations, pod->tolerations, node->taints);
+    while (number == 0 && json_next(&i))
+        if (keeps_away(i.value, &tolerations))
+            number = i.position;
+    tolerations_release(&tolerations);
+    return number;
 }
 
 static bool fits(struct cycle *c, void *state, const struct node_info *node)
@@ -43,14 +47,17 @@ static int64_t miss(struct cycle *c, void *state, const struct node_info *node, 
 {
     (void)state;
     int64_t sum = 0;
+    struct tolerations tolerations;
+    tolerations_init(&tolerations, c->pod->tolerations, node->taints);
     struct json_iterator i = json_iterate(node->taints);
     while (json_next(&i)) {
-        if (!keeps_away(i.value, c->pod) || is_cordon(i.value, node))
+        if (!keeps_away(i.value, &tolerations) || is_cordon(i.value, node))
             continue;
         sum += MISS_ONE;
         *same = *same * 31 + hash_bytes(json_string_at(i.value, "key"));
         *same = *same * 31 + hash_bytes(json_string_at(i.value, "value"));
     }
+    tolerations_release(&tolerations);
     return sum;
 }
 
@@ -59,11 +66,13 @@ static void explain(struct cycle *c, void *state, const struct node_info *node, 
 {
     (void)state;
     struct json_iterator i = json_iterate(node->taints);
+    struct tolerations tolerations;
+    tolerations_init(&tolerations, c->pod->tolerations, node->taints);
     ret->of_pod = true;
     while (json_next(&i)) {
         struct slice key = json_string_at(i.value, "key"), value = json_string_at(i.value, "value");
         const bool of_node = slice_has_prefix(key, SLICE("node.kubernetes.io/"));
-        if (!keeps_away(i.value, c->pod) || is_cordon(i.value, node))
+        if (!keeps_away(i.value, &tolerations) || is_cordon(i.value, node))
             continue;
         buf_printf(&ret->says, "%s%.*s%s%.*s", ret->says.size > 0 ? ", " : "has an untolerated taint: ",
                    SLICE_ARGS(key), value.size > 0 ? "=" : "", SLICE_ARGS(value));
@@ -72,16 +81,20 @@ static void explain(struct cycle *c, void *state, const struct node_info *node, 
                    SLICE_ARGS(value));
         ret->of_pod &= !of_node;
     }
+    tolerations_release(&tolerations);
 }
 
 static int32_t rate(struct cycle *c, void *state, const struct node_info *node)
 {
     (void)state;
     int32_t unwelcome = 0;
+    struct tolerations tolerations;
+    tolerations_init(&tolerations, c->pod->tolerations, node->taints);
     struct json_iterator i = json_iterate(node->taints);
     while (json_next(&i))
         unwelcome += taint_has_effect(i.value, "PreferNoSchedule") &&
-                     taint_tolerated_by(i.value, c->pod->tolerations) == NULL;
+                     tolerations_find(&tolerations, i.value) == NULL;
+    tolerations_release(&tolerations);
     return unwelcome;
 }
 
