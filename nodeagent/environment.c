@@ -8,6 +8,7 @@
 
 #include "common/buf.h"
 #include "common/kube/quantity.h"
+#include "common/saturate.h"
 
 /* --- the downward API --- */
 
@@ -149,7 +150,7 @@ int downward_resource(const struct pod *p, const struct pod_container *own, cons
     if (rv < 0)
         return rv;
     __int128 nano = milli * 1000000, by = divisor.nano == 0 ? 1000000000 : divisor.nano; /* "0" is how clients write none */
-    *ret = (int64_t)((nano + by - 1) / by);
+    *ret = saturate_int64((nano + by - 1) / by);
     return 0;
 }
 

@@ -6,6 +6,7 @@
 
 #include "common/kube/version.h"
 #include "common/mem.h"
+#include "common/saturate.h"
 #include "nodeagent/agent.h"
 #include "nodeagent/agent_runtime.h"
 #include "nodeagent/forward.h"
@@ -106,7 +107,7 @@ static enum pod_resize resize_judge(void *arg, const struct pod *p, char *why)
             continue;
         const struct pod_room one = pod_room_of(other);
         others.cpu_milli += one.cpu_milli;
-        others.memory_bytes += one.memory_bytes;
+        others.memory_bytes = saturate_add(others.memory_bytes, one.memory_bytes);
     }
     return pod_resize_judge(p, &capacity, &others, why);
 }

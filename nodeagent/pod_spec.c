@@ -5,6 +5,8 @@
 #include <stdlib.h>
 
 #include "common/buf.h"
+#include "common/kube/list_limits.h"
+#include "common/kube/quantity.h"
 #include "common/map.h"
 #include "nodeagent/pod_support.h"
 
@@ -21,71 +23,33 @@
 
 /* --- quantities --- */
 
-struct suffix {
-    const char *text;
-    int64_t factor_milli;
-};
+/* More than any node has, and little enough that CFS quotas and sums over a pod's containers do not overflow. */
+#define CPU_MILLI_MAX ((int64_t)1000000 * 1000)
+#define BYTES_MAX ((int64_t)1 << 56)
 
-static const struct suffix suffixes[] = {
-    {"", 1000},
-    {"m", 1},
-    {"k", 1000LL * 1000},
-    {"M", 1000LL * 1000 * 1000},
-    {"G", 1000LL * 1000 * 1000 * 1000},
-    {"T", 1000LL * 1000 * 1000 * 1000 * 1000},
-    {"Ki", 1000LL << 10},
-    {"Mi", 1000LL << 20},
-    {"Gi", 1000LL << 30},
-    {"Ti", 1000LL << 40},
-};
-
-static bool factor_of(struct slice suffix, double *ret)
+/* False: it is absent, negative or no quantity. A static pod may have a number. */
+static bool amount_read(const struct json *value, struct quantity *ret)
 {
-    for (size_t i = 0; i < ARRAY_LEN(suffixes); i++)
-        if (slice_is(suffix, suffixes[i].text)) {
-            *ret = (double)suffixes[i].factor_milli;
-            return true;
-        }
-    return false;
+    const struct slice text = json_type(value) == JSON_NUMBER ? json_number_text(value) : json_string(value);
+    return quantity_parse(text, ret, NULL) == 0 && ret->nano >= 0;
 }
 
-bool pod_quantity_milli(struct slice text, int64_t *ret)
+/* -1: none. */
+static int64_t bytes_read(const struct json *value)
 {
-    char copy[64];
-    if (text.size == 0 || text.size >= sizeof copy || memchr(text.data, 'x', text.size) != NULL)
-        return false;
-    memcpy(copy, text.data, text.size);
-    copy[text.size] = '\0';
-    if (strchr("+-.0123456789", copy[0]) == NULL)
-        return false;
-    char *end;
-    double number = strtod(copy, &end), factor;
-    if (end == copy || !factor_of(slice_str(end), &factor))
-        return false;
-    double value = number * factor;
-    if (!(value >= 0) || value > 9e18)
-        return false;
-    int64_t whole = (int64_t)value;
-    *ret = whole + ((double)whole < value ? 1 : 0);
-    return true;
+    struct quantity q;
+    return amount_read(value, &q) ? MIN(quantity_value(q), BYTES_MAX) : -1;
 }
 
-/* The quantity <kind>.<name>, divided by `unit`; -1 when absent. */
-static int64_t resource(const struct json *resources, const char *kind, const char *name, int64_t unit)
+static int64_t resource_bytes(const struct json *resources, const char *kind, const char *name)
 {
-    const struct json *value = json_get(json_get(resources, kind), name);
-    struct slice text = json_type(value) == JSON_NUMBER ? json_number_text(value) : json_string(value);
-    int64_t milli;
-    if (!pod_quantity_milli(text, &milli))
-        return -1;
-    return milli / unit + (milli % unit > 0 ? 1 : 0);
+    return bytes_read(json_get(json_get(resources, kind), name));
 }
 
-/* More than any node has, and little enough that sums over a node's pods and CFS quotas do not overflow. */
 static int64_t cpu_milli(const struct json *resources, const char *kind)
 {
-    const int64_t milli = resource(resources, kind, "cpu", 1);
-    return MIN(milli, (int64_t)1000000 * 1000);
+    struct quantity q;
+    return amount_read(json_get(json_get(resources, kind), "cpu"), &q) ? MIN(quantity_milli(q), CPU_MILLI_MAX) : -1;
 }
 
 struct pod_resources pod_resources_read(const struct json *resources)
@@ -93,13 +57,13 @@ struct pod_resources pod_resources_read(const struct json *resources)
     return (struct pod_resources){
         .cpu_request_milli = cpu_milli(resources, "requests"),
         .cpu_limit_milli = cpu_milli(resources, "limits"),
-        .memory_request_bytes = resource(resources, "requests", "memory", 1000),
-        .memory_limit_bytes = resource(resources, "limits", "memory", 1000),
+        .memory_request_bytes = resource_bytes(resources, "requests", "memory"),
+        .memory_limit_bytes = resource_bytes(resources, "limits", "memory"),
         .tree = resources,
     };
 }
 
-int64_t pod_resources_storage(const struct pod_resources *r, const char *kind) { return resource(r->tree, kind, "ephemeral-storage", 1000); }
+int64_t pod_resources_storage(const struct pod_resources *r, const char *kind) { return resource_bytes(r->tree, kind, "ephemeral-storage"); }
 
 /* --- pieces --- */
 
@@ -526,13 +490,11 @@ static bool parse_files(struct pod *p, struct pod_volume *v, const struct json *
 
 static bool parse_empty_dir(struct pod_volume *v, const struct json *empty)
 {
-    struct slice limit = json_string(json_get(empty, "sizeLimit"));
-    int64_t milli;
     if (empty == NULL)
         return false;
     v->kind = POD_VOLUME_EMPTY_DIR;
     v->in_memory = slice_is(json_string(json_get(empty, "medium")), "Memory");
-    v->size_limit_bytes = pod_quantity_milli(limit, &milli) ? milli / 1000 : -1;
+    v->size_limit_bytes = bytes_read(json_get(empty, "sizeLimit"));
     return true;
 }
 
@@ -611,30 +573,38 @@ static void parse_volume(struct pod *p, const struct json *volume)
     mark(p, &p->unsupported, "volume %s of type %s is not supported yet", v->name, v->what);
 }
 
-static bool volume_exists(const struct pod *p, const char *name)
+static void check_count(struct pod *p, const char **target, size_t count, int most, const char *what)
 {
-    for (size_t i = 0; i < p->volume_count; i++)
-        if (strcmp(p->volumes[i].name, name) == 0)
-            return true;
-    return false;
+    if (count > (size_t)most && *target == NULL)
+        *target = arena_printf(&p->arena, "pod %s/%s has %zu %s, and the limit is %d: create it again with fewer", p->namespace,
+                               p->name, count, what, most);
 }
 
-static void check_volume(struct pod *p, size_t container, const char *volume)
+static void check_volume(struct pod *p, const struct map *volumes, const char **target, const struct pod_container *c,
+                         const char *volume)
 {
-    struct pod_container *c = &p->containers[container];
-    if (!volume_exists(p, volume))
-        mark(p, container < p->own_count ? &p->unsupported : &c->unsupported,
-             "container %s mounts volume %s, which the pod does not have", c->name, volume);
+    if (map_get(volumes, slice_str(volume)) == NULL)
+        mark(p, target, "container %s mounts volume %s, which the pod does not have", c->name, volume);
 }
 
+/* Setting up volumes compares them with all mounts, and those with each other, so the API's limits hold here too. */
 static void check_mounts(struct pod *p)
 {
+    struct map volumes = {0};
+    check_count(p, &p->unsupported, p->volume_count, POD_VOLUMES_MAX, "volumes");
+    for (size_t i = 0; i < p->volume_count; i++)
+        (void)map_put(&volumes, slice_str(p->volumes[i].name), p); /* a set */
     for (size_t i = 0; i < p->container_count; i++) {
-        for (size_t j = 0; j < p->containers[i].mount_count; j++)
-            check_volume(p, i, p->containers[i].mounts[j].volume);
-        for (size_t j = 0; j < p->containers[i].device_count; j++)
-            check_volume(p, i, p->containers[i].devices[j].volume);
+        struct pod_container *c = &p->containers[i];
+        const char **target = i < p->own_count ? &p->unsupported : &c->unsupported;
+        check_count(p, target, c->mount_count, CONTAINER_MOUNTS_MAX, "volumeMounts in one container");
+        check_count(p, target, c->device_count, CONTAINER_MOUNTS_MAX, "volumeDevices in one container");
+        for (size_t j = 0; j < c->mount_count; j++)
+            check_volume(p, &volumes, target, c, c->mounts[j].volume);
+        for (size_t j = 0; j < c->device_count; j++)
+            check_volume(p, &volumes, target, c, c->devices[j].volume);
     }
+    map_release(&volumes);
 }
 
 /* Guaranteed: every container has limits for both, equal to its requests; BestEffort: nobody asks for anything. */

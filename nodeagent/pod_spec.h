@@ -230,8 +230,4 @@ const char *pod_probe_text(enum pod_probe_kind kind); /* "Liveness" */
 /* "$(NAME)" becomes its value where `lookup` knows it and stays as it is where not; "$$" becomes "$". */
 char *pod_expand(struct arena *arena, const char *text, const char *(*lookup)(void *arg, struct slice name), void *arg);
 
-/* Quantities as far as resources need them ("250m", "1", "0.5", "64Mi", "1e3"): in thousandths, rounded up. False when
- * it is none or out of range. */
-bool pod_quantity_milli(struct slice text, int64_t *ret);
-
 #endif

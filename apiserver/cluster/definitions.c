@@ -10,6 +10,8 @@
 #include "apiserver/kinds/custom_status.h"
 #include "apiserver/request/request.h"
 #include "common/clock.h"
+#include "common/kube/event.h"
+#include "common/kube/list_limits.h"
 #include "common/map.h"
 #include "common/mem.h"
 
@@ -25,6 +27,7 @@ struct defined {
     char *version; /* uid and generation, and whether it is served: what its kinds are made of; NULL: none are */
     char *group, *words, *kinds; /* accepted names, each between two newlines */
     bool due;                    /* something is to be done for it */
+    bool warning_due;            /* it has too many versions, and no Event has said so since they changed */
     uint64_t round;              /* the look that saw it */
 };
 
@@ -93,6 +96,8 @@ static void serve(struct definitions *s, struct slice name, struct defined *d, c
     bool same = version == NULL ? d->version == NULL : d->version != NULL && strcmp(version, d->version) == 0;
     if (!same)
         registry_define(s->api->registry, name, established ? custom_kinds_new(tree) : NULL, ending);
+    if (!same)
+        d->warning_due = json_size(json_at(tree, "spec.versions")) > CRD_VERSIONS_MAX;
     mem_free(d->version);
     d->version = version;
 }
@@ -221,6 +226,28 @@ static void send_finalizers(struct definitions *s, const struct cached *o, struc
     send_patch(s, o, "/status", d, patch);
 }
 
+static void send_warning(struct definitions *s, const struct cached *o, struct json_doc *d, const struct json *tree)
+{
+    struct env *env = s->api->env;
+    char *message =
+        mem_printf("CustomResourceDefinition %.*s has %zu versions, and the limit is %d. Only the first ones and "
+                   "the storage version are served. Remove unused versions from spec.versions.",
+                   SLICE_ARGS(o->name), json_size(json_at(tree, "spec.versions")), CRD_VERSIONS_MAX);
+    const struct event_facts facts = {.component = "apiserver",
+                                      .type = "Warning",
+                                      .reason = "TooManyVersions",
+                                      .message = message,
+                                      .wall_us = clock_wall_ms(&env->clock) * 1000,
+                                      .salt = random_u64(&env->random)};
+    buf_reset(&s->call.path);
+    buf_append_str(&s->call.path, "/api/v1/namespaces/default/events");
+    buf_reset(&s->call.body);
+    json_print(event_new(d, tree, &facts), &s->call.body);
+    s->call.content_type = s->call.query = NULL;
+    self_send(&s->call, "POST");
+    mem_free(message);
+}
+
 static void stop_cleaning(struct definitions *s)
 {
     registry_unref(s->cleaning);
@@ -313,6 +340,11 @@ static bool tend_tree(struct definitions *s, const struct cached *o, struct defi
     bool ending = json_at(tree, "metadata.deletionTimestamp") != NULL;
     if (ending && !has_cleanup(tree)) /* others hold it */
         return false;
+    if (d->warning_due) {
+        d->warning_due = false;
+        send_warning(s, o, doc, tree);
+        return true;
+    }
     struct json *status = custom_status(doc, tree, &taken, clock_wall_ms(&s->api->env->clock) * 1000);
     if (status != NULL) {
         struct json *patch = json_new_object(doc);
@@ -363,7 +395,7 @@ static void look(struct deferred *deferred)
 static void called(struct self_call *call, int http_status, struct slice body)
 {
     struct definitions *s = container_of(call, struct definitions, call);
-    if (http_status == 200 || http_status == 404) {
+    if (http_status == 200 || http_status == 201 || http_status == 404) {
         loop_defer(&s->api->env->loop, &s->look);
         return;
     }

@@ -4,6 +4,7 @@
 #include "apiserver/fields/json_path.h"
 #include "apiserver/kinds/custom_kinds.h"
 #include "apiserver/kinds/types.h"
+#include "common/kube/list_limits.h"
 #include "common/map.h"
 
 #include <stdlib.h>
@@ -167,6 +168,7 @@ struct custom_kinds *custom_kinds_new(const struct json *definition)
     }
     while (json_next(&i)) {
         bool served = json_bool_at(i.value, "served", false), stored = json_bool_at(i.value, "storage", false);
+        served = served && (stored || i.position <= CRD_VERSIONS_MAX); /* discovery compares versions pairwise */
         if (!stored && !served && webhook == NULL) /* with a webhook, objects may still be stored in it */
             continue;
         if (stored)

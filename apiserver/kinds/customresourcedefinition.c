@@ -6,8 +6,8 @@
 #include "apiserver/fields/json_path.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/names.h"
-#include "apiserver/kinds/list_limits.h"
 #include "apiserver/kinds/types.h"
+#include "common/kube/list_limits.h"
 
 #include <ctype.h>
 #include <stdio.h>

@@ -4,8 +4,8 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/names.h"
-#include "apiserver/kinds/list_limits.h"
 #include "apiserver/kinds/types.h"
+#include "common/kube/list_limits.h"
 #include "common/kube/quantity.h"
 #include "common/map.h"
 

@@ -4,9 +4,9 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/columns.h"
 #include "apiserver/fields/lookup.h"
-#include "apiserver/kinds/list_limits.h"
 #include "apiserver/kinds/types.h"
 #include "common/ip.h"
+#include "common/kube/list_limits.h"
 
 static const struct field fields_taint[] = {
     {.name = "key", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED | FIELD_JUDGED, .check = check_qualified, .doc = "Name of the taint."},

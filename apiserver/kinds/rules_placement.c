@@ -4,9 +4,9 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/names.h"
-#include "apiserver/kinds/list_limits.h"
 #include "apiserver/kinds/pod_rules.h"
 #include "apiserver/kinds/types.h"
+#include "common/kube/list_limits.h"
 
 /* Of a node's fields only its name can be asked for. */
 void check_node_fields(struct check *c, const struct json *v)

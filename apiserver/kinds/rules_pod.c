@@ -2,9 +2,9 @@
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
-#include "apiserver/kinds/list_limits.h"
 #include "apiserver/kinds/pod_rules.h"
 #include "apiserver/kinds/types.h"
+#include "common/kube/list_limits.h"
 #include "common/map.h"
 
 void begin_pod_spec(struct check *c, const struct json *v) { c->pod_spec = v; }

@@ -4,6 +4,7 @@
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/admission.h"
 #include "common/kube/amounts.h"
+#include "common/kube/list_limits.h"
 
 #define ANNOTATION "kubernetes.io/limit-ranger"
 
@@ -11,6 +12,40 @@ static size_t ranges_of(const struct admission *a, const struct json *const **re
 {
     const struct admission_view *view = a->v->view;
     return view == NULL ? 0 : view->list(view, &kind_limitrange, a->v->namespace, NULL, ret);
+}
+
+/* An item counts too, because each container is read again for it. */
+static size_t container_values(const struct json *range)
+{
+    size_t count = 0;
+    for (struct json_iterator item = json_iterate(json_at(range, "spec.limits")); json_next(&item);) {
+        if (!slice_is(json_string_at(item.value, "type"), "Container"))
+            continue;
+        count++;
+        for (struct json_iterator member = json_iterate(item.value); json_next(&member);)
+            count += json_type(member.value) == JSON_OBJECT ? json_size(member.value) : 0;
+    }
+    return count;
+}
+
+/* Each default is copied into each container, and each bound is compared with each container. */
+static int check_product(const struct admission *a, struct failure *f)
+{
+    const struct json *const *ranges;
+    const size_t containers =
+        json_size(json_at(a->object, "spec.containers")) + json_size(json_at(a->object, "spec.initContainers"));
+    size_t values = 0;
+    for (size_t i = 0, n = ranges_of(a, &ranges); i < n; i++) {
+        values += container_values(ranges[i]);
+        if (values * containers > LIMIT_RANGE_VALUES_MAX)
+            return admission_forbid(
+                a, f,
+                "its %zu containers times the %zu values for containers in LimitRange %.*s%s exceed "
+                "the limit of %d: use fewer containers, or remove resources from the LimitRange",
+                containers, values, SLICE_ARGS(json_string_at(ranges[i], "metadata.name")), i > 0 ? " and others" : "",
+                LIMIT_RANGE_VALUES_MAX);
+    }
+    return 0;
 }
 
 /* --- what containers do not say --- */
@@ -80,12 +115,12 @@ static void fill_all(const struct admission *a, const struct json *range)
 int admission_limits_change(const struct admission *a, struct failure *f)
 {
     const struct json *const *ranges;
-    (void)f; /* it refuses nothing yet */
     if (a->v->kind != &kind_pod || a->old != NULL)
         return 0;
-    for (size_t i = 0, n = ranges_of(a, &ranges); i < n; i++)
+    const int code = check_product(a, f);
+    for (size_t i = 0, n = ranges_of(a, &ranges); i < n && code == 0; i++)
         fill_all(a, ranges[i]);
-    return 0;
+    return code;
 }
 
 /* --- bounds --- */
@@ -222,7 +257,8 @@ int admission_limits_judge(const struct admission *a, struct failure *f)
     const struct json *const *ranges;
     struct arena memory = {0};
     struct buf errors = {0};
-    int code = 0;
+    /* Again, because a webhook may have added containers. */
+    int code = is_bounded(a) && a->v->kind == &kind_pod ? check_product(a, f) : 0;
     for (size_t i = 0, n = is_bounded(a) ? ranges_of(a, &ranges) : 0; i < n && code == 0; i++) {
         struct subject s = {.errors = &errors};
         check_range(a, ranges[i], &s, &memory);

@@ -3,6 +3,7 @@
  * smallest one, or better goes there. A pod without constraints spreads among those of its owner. */
 #include "common/base.h"
 
+#include "common/kube/list_limits.h"
 #include "common/kube/taint.h"
 #include "scheduler/framework.h"
 
@@ -135,7 +136,6 @@ static void read_defaults(struct cycle *c, struct spread *state)
 
 static enum pre_filter pre_filter(struct cycle *c, void **ret_state, const char **ret_why)
 {
-    (void)ret_why;
     const struct json *constraints = json_at(c->pod->tree, "spec.topologySpreadConstraints");
     struct spread *state = *ret_state = arena_alloc(&c->memory, sizeof *state);
     struct json_iterator i = json_iterate(constraints);
@@ -143,6 +143,13 @@ static enum pre_filter pre_filter(struct cycle *c, void **ret_state, const char 
     if (json_size(constraints) == 0) {
         read_defaults(c, state);
         return PRE_FILTER_SKIP;
+    }
+    if (json_size(constraints) > SPREAD_CONSTRAINTS_MAX) {
+        mem_free(c->pod->obstacle); /* the decision outlives the cycle's memory */
+        *ret_why = c->pod->obstacle =
+            mem_printf("pod %s has %zu topology spread constraints, and the limit is %d: create it again with fewer",
+                       c->pod->key, json_size(constraints), SPREAD_CONSTRAINTS_MAX);
+        return PRE_FILTER_NEVER;
     }
     struct json_doc *d = json_doc_new();
     state->all = arena_alloc(&c->memory, json_size(constraints) * sizeof state->all[0]);

@@ -25,19 +25,40 @@ static void expands(void **state)
 
 static void quantities(void **state)
 {
+    static const struct {
+        const char *json;
+        int64_t cpu_milli, memory_bytes; /* -1: none */
+    } rows[] = {
+        {"\"250m\"", 250, 1},
+        {"\"1\"", 1000, 1},
+        {"0.5", 500, 1},
+        {"\"1500000n\"", 2, 1},
+        {"\"1e3\"", 1000000, 1000},
+        {"\"64Mi\"", 1000000000, 64 << 20},
+        {"\"2P\"", 1000000000, 2000000000000000},
+        {"\"2Pi\"", 1000000000, (int64_t)2 << 50},
+        {"\"0.01E\"", 1000000000, 10000000000000000},
+        {"\"0.03125Ei\"", 1000000000, (int64_t)1 << 55},
+        {"\"8Ei\"", 1000000000, (int64_t)1 << 56},
+        {"\"99999999999999999999Ti\"", 1000000000, (int64_t)1 << 56},
+        {"\"-1\"", -1, -1},
+        {"\"ten\"", -1, -1},
+        {"\"0x10\"", -1, -1},
+        {"\"\"", -1, -1},
+        {"\"1Zi\"", -1, -1},
+    };
     (void)state;
-    int64_t v;
-    assert_true(pod_quantity_milli(SLICE("250m"), &v) && v == 250);
-    assert_true(pod_quantity_milli(SLICE("1"), &v) && v == 1000);
-    assert_true(pod_quantity_milli(SLICE("0.5"), &v) && v == 500);
-    assert_true(pod_quantity_milli(SLICE("64Mi"), &v) && v == 64LL * 1024 * 1024 * 1000);
-    assert_true(pod_quantity_milli(SLICE("1e3"), &v) && v == 1000000);
-    assert_false(pod_quantity_milli(SLICE("-1"), &v));
-    assert_false(pod_quantity_milli(SLICE("ten"), &v));
-    assert_false(pod_quantity_milli(SLICE("0x10"), &v));
-    assert_false(pod_quantity_milli(SLICE(""), &v));
-    assert_false(pod_quantity_milli(SLICE("1Zi"), &v));
-    assert_false(pod_quantity_milli(SLICE("99999999999999999999Ti"), &v));
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct json_doc *d = json_doc_new();
+        struct json *tree = NULL;
+        char *text = mem_printf("{\"limits\":{\"cpu\":%s,\"memory\":%s}}", rows[i].json, rows[i].json);
+        assert_int_equal(json_parse(d, slice_str(text), &tree, NULL), 0);
+        const struct pod_resources r = pod_resources_read(tree);
+        if (r.cpu_limit_milli != rows[i].cpu_milli || r.memory_limit_bytes != rows[i].memory_bytes)
+            fail_msg("%s: %lld, %lld", rows[i].json, (long long)r.cpu_limit_milli, (long long)r.memory_limit_bytes);
+        mem_free(text);
+        json_doc_free(d);
+    }
 }
 
 static int parse(const char *text, struct pod **ret, struct err *err) { return pod_parse(slice_str(text), ret, err); }
