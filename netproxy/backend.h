@@ -31,6 +31,11 @@ void backend_begin(struct backend *b);
 void backend_change(void *backend, const struct rule *before, const struct rule *after);
 size_t backend_pending(const struct backend *b); /* elements that the next commit adds or removes */
 int backend_commit(struct backend *b, struct err *reterr);
+/* The two steps of backend_commit that need no kernel. backend_render returns commands for backend_run, which are valid
+ * until backend_applied, and fills `ret_changes`, which are sent after them. The caller releases those. */
+struct nft_batch;
+struct slice backend_render(struct backend *b, struct nft_batch *ret_changes);
+void backend_applied(struct backend *b);
 /* After a commit: has a piece of the UDP connections forgotten that lead past what changed. False: there is nothing more to
  * do. */
 bool backend_forget(struct backend *b);

@@ -661,16 +661,25 @@ void backend_begin(struct backend *b)
                    b->cidr);
 }
 
-static int send_changes(struct backend *b, struct err *reterr)
+struct slice backend_render(struct backend *b, struct nft_batch *ret_changes)
 {
-    struct nft_batch changes = {.family = b->family, .table = TABLE_NAME};
-    write_changes(b, true, &changes);
-    write_changes(b, false, &changes);
-    nft_batch_whole(&changes);
+    *ret_changes = (struct nft_batch){.family = b->family, .table = TABLE_NAME};
+    settle_hairpins(b);
+    if (b->loaded) {
+        write_changes(b, true, ret_changes);
+        write_changes(b, false, ret_changes);
+        nft_batch_whole(ret_changes);
+    } else {
+        write_commands(b, &b->made);
+    }
+    return buf_slice(&b->made);
+}
+
+static int send_changes(struct backend *b, struct nft_batch *changes, struct err *reterr)
+{
     b->figures.transactions++;
-    int rv = nft_batch_send(&changes, SIZE_MAX, reterr);
+    int rv = nft_batch_send(changes, SIZE_MAX, reterr);
     b->figures.failures += rv != 0;
-    nft_batch_release(&changes);
     return rv;
 }
 
@@ -700,29 +709,33 @@ struct netfilter *backend_kernel(struct backend *b) { return b->kernel; }
  * names any more stay: there are few of them, and they cost nothing until a restart. */
 int backend_commit(struct backend *b, struct err *reterr)
 {
+    struct nft_batch changes;
+    const struct slice commands = backend_render(b, &changes);
     int rv = 0;
-    settle_hairpins(b);
-    if (!b->loaded)
-        write_commands(b, &b->made);
-    if (b->made.size > 0) {
+    if (commands.size > 0) {
         const bool damaged = b->loaded && backend_is_damaged(b, BACKEND_SERVICES); /* a new sum would hide that */
-        rv = backend_run(b, b->made.data, reterr);
+        rv = backend_run(b, commands.data, reterr);
         if (rv == 0 && !damaged)
             note_sum(b, BACKEND_SERVICES);
     }
     if (rv == 0 && b->loaded && b->pending.size > 0)
-        rv = send_changes(b, reterr);
-    if (rv != 0) {
+        rv = send_changes(b, &changes, reterr);
+    nft_batch_release(&changes);
+    if (rv == 0)
+        backend_applied(b);
+    else
         forget_all(b);
-        return rv;
-    }
+    return rv;
+}
+
+void backend_applied(struct backend *b)
+{
     if (b->made.size + b->pending.size > 0)
         b->figures.last_changed = b->pending.size;
     b->figures.elements = b->elements;
     b->loaded = true;
     conntrack_work_add(&b->stale, &b->flows);
     nothing_pending(b);
-    return 0;
 }
 
 /* A failure is counted, not an error of the rules. */

@@ -28,26 +28,22 @@ static void server_text(const struct ipvs_rules *r, const struct rule *rule, str
             buf_printf(out, "\n-r %s:%u -m -w 1", rule->endpoints[i].address, rule->endpoints[i].port);
 }
 
-static bool has_line(struct slice text, struct slice line)
-{
-    while (text.size > 0)
-        if (slice_equal(slice_cut(&text, '\n'), line))
-            return true;
-    return false;
-}
-
 /* Real servers of `text` that are not among those of `other`. */
 static void write_differing(const char *command, const char *server, struct slice text, struct slice other,
                             struct buf *out)
 {
+    struct map others = {0};
+    while (other.size > 0)
+        map_put(&others, slice_cut(&other, '\n'), &others);
     (void)slice_cut(&text, '\n');
     while (text.size > 0) {
         const struct slice line = slice_cut(&text, '\n');
         const struct slice real = {line.data, slice_find(line, ' ') + 1 +
                                                   slice_find(slice_from(line, slice_find(line, ' ') + 1), ' ')};
-        if (!has_line(other, line))
+        if (map_get(&others, line) == NULL)
             buf_printf(out, "%s %s %.*s\n", command, server, SLICE_ARGS(strcmp(command, "-a") == 0 ? line : real));
     }
+    map_release(&others);
 }
 
 static void server_change(const char *server, const char *before, const char *after, struct buf *out)
@@ -219,6 +215,8 @@ void ipvs_rules_write(struct ipvs_rules *r, const struct book *b, struct buf *ou
 /* "-A -t 10.96.0.1:443 -s rr", "-a -t 10.96.0.1:443 -r 10.244.1.2:6443 -m -w 1" */
 void ipvs_rules_left(struct ipvs_rules *r, struct slice lines)
 {
+    struct map texts = {0}; /* server → struct buf * */
+    struct map_entry *e;
     ipvs_rules_release(r);
     while (lines.size > 0) {
         struct slice rest = slice_cut(&lines, '\n');
@@ -230,14 +228,20 @@ void ipvs_rules_left(struct ipvs_rules *r, struct slice lines)
         const size_t port = server.size < rest.size ? slice_find(slice_from(rest, server.size + 1), ' ') : 0;
         const struct slice name = {rest.data, MIN(server.size + 1 + port, rest.size)},
                            more = slice_from(rest, MIN(name.size + 1, rest.size));
-        char *before = map_get(&r->servers, name);
+        struct buf *text = map_get(&texts, name);
+        if (text == NULL && slice_is(what, "-A"))
+            map_put(&texts, name, text = NEW(struct buf));
         if (slice_is(what, "-A"))
-            mem_free(map_put(&r->servers, name, mem_slice_dup(more)));
-        else if (before != NULL) {
-            map_put(&r->servers, name, mem_printf("%s\n%.*s", before, SLICE_ARGS(more)));
-            mem_free(before);
-        }
+            buf_reset(text);
+        if (text != NULL)
+            buf_printf(text, "%s%.*s", slice_is(what, "-A") ? "" : "\n", SLICE_ARGS(more));
     }
+    for (size_t at = 0; (e = map_next(&texts, &at)) != NULL;) {
+        map_put(&r->servers, map_key(e), mem_slice_dup(buf_slice(e->value)));
+        buf_release(e->value);
+        mem_free(e->value);
+    }
+    map_release(&texts);
 }
 
 void ipvs_rules_release(struct ipvs_rules *r)
