@@ -7,6 +7,9 @@
 #define GROUP "gateway.networking.k8s.io"
 #define BACKEND_REFS_MAX 16 /* of a rule; this and the weight are limits of the Gateway API, which a CRD may lack */
 #define WEIGHT_MAX 1000000
+#define LISTENERS_MAX 64 /* these three are limits of the Gateway API too; the lists are compared with each other */
+#define PARENTS_MAX 32
+#define HOSTNAMES_MAX 16
 #define ROUTE_MATCHES_MAX 8192 /* of a route: its matches times its hosts times its listeners */
 
 /* A listener of a Gateway that is ours. */
@@ -191,6 +194,8 @@ static void add_gateway(struct work *w, const struct json *gateway)
     struct err why;
     size_t good = 0;
     const char *excluded = model_excludes(w->model, w->in->excluded, gateway);
+    if (json_size(json_at(gateway, "spec.listeners")) > LISTENERS_MAX)
+        excluded = arena_printf(&w->model->arena, "listeners: at most %d are supported", LISTENERS_MAX);
     const bool whole = excluded == NULL &&
                        route_check_members(json_get(gateway, "spec"), "gatewayClassName listeners infrastructure",
                                            "spec", &why) == 0 &&
@@ -382,7 +387,11 @@ static void read_rules(struct work *w, struct attached *a)
     struct json_iterator i = json_iterate(rules), host = json_iterate(json_at(a->route, "spec.hostnames"));
     struct err why;
     a->invalid = model_excludes(w->model, w->in->excluded, a->route);
-    if (is_too_large(w, a->route))
+    if (json_size(json_at(a->route, "spec.parentRefs")) > PARENTS_MAX)
+        a->invalid = arena_printf(&w->model->arena, "parentRefs: at most %d are supported", PARENTS_MAX);
+    else if (json_size(json_at(a->route, "spec.hostnames")) > HOSTNAMES_MAX)
+        a->invalid = arena_printf(&w->model->arena, "hostnames: at most %d are supported", HOSTNAMES_MAX);
+    else if (is_too_large(w, a->route))
         a->invalid = arena_printf(&w->model->arena, "matches times hostnames times listeners: at most %d are supported",
                                   ROUTE_MATCHES_MAX);
     while (json_next(&host))
@@ -520,9 +529,10 @@ static void add_route(struct work *w, const struct json *route)
             was_ours = true;
         else
             json_append(parents, json_copy(w->d, said.value));
-    while (json_next(&i)) {
+    for (size_t count = 0; count < PARENTS_MAX && json_next(&i);) {
         if (!is_ours(w, i.value, route))
             continue;
+        count++;
         if (a.rules == NULL)
             read_rules(w, &a);
         add_parent(w, &a, i.value, parents);

@@ -33,7 +33,12 @@ static void set_times(struct json_doc *d, struct json *v, const struct json *old
 bool gateway_status_differs(struct json_doc *d, struct json *status, const struct json *old, const char *now)
 {
     struct json_iterator i = json_iterate(status);
-    set_times(d, status, old, now);
+    if (json_get(status, "parents") == NULL)
+        set_times(d, status, old, now);
+    /* A route's entries of other controllers are copied as they are, however many there are. */
+    for (struct json_iterator parent = json_iterate(json_get(status, "parents")); json_next(&parent);)
+        if (slice_is(json_string_at(parent.value, "controllerName"), INGRESS_CONTROLLER))
+            set_times(d, parent.value, same_element(json_get(old, "parents"), parent.value), now);
     while (json_next(&i))
         if (!json_equal(i.value, json_get_slice(old, i.key)))
             return true;

@@ -204,6 +204,55 @@ static void gateways(void **state)
     make_both("tests/data/gateway.yaml", "tests/data/gateway.haproxy");
 }
 
+static void gateway_lists_have_limits(void **state)
+{
+    static const struct {
+        unsigned listeners, parents, hostnames;
+        const char *expected;
+    } rows[] = {
+        {64, 32, 16, "httproutes g: Accepted=True"},
+        {65, 1, 1, "gateways: Accepted=False Invalid: listeners: at most 64 are supported"},
+        {1, 33, 1, "httproutes g: Accepted=False UnsupportedValue: parentRefs: at most 32 are supported"},
+        {1, 1, 17, "httproutes g: Accepted=False UnsupportedValue: hostnames: at most 16 are supported"},
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct json_doc *d = json_doc_new();
+        struct json *all = NULL;
+        struct buf text = {0}, conditions = {0};
+        struct model m;
+        struct gateways g;
+        buf_append_str(&text, "[{metadata: {name: c}, spec: {controllerName: " INGRESS_CONTROLLER "}},"
+                              "{metadata: {name: g}, spec: {gatewayClassName: c, listeners: [");
+        for (unsigned n = 0; n < rows[i].listeners; n++)
+            buf_printf(&text, "{name: l%u, protocol: HTTP, port: 80},", n);
+        buf_append_str(&text, "]}}, {metadata: {name: r}, spec: {parentRefs: [");
+        for (unsigned n = 0; n < rows[i].parents; n++)
+            buf_printf(&text, "{name: g, sectionName: l%u},", n);
+        buf_append_str(&text, "], hostnames: [");
+        for (unsigned n = 0; n < rows[i].hostnames; n++)
+            buf_printf(&text, "h%u.example,", n);
+        buf_append_str(&text, "]}}]");
+        struct buf json = {0};
+        assert_ok(yaml_to_json(buf_slice(&text), &json, NULL));
+        assert_ok(json_parse(d, buf_slice(&json), &all, NULL));
+        const struct json *o[] = {json_element(all, 0), json_element(all, 1), json_element(all, 2)};
+        const struct gateway_input in = {o, o + 1, o + 2, 1, 1, 1, .http_port = 80};
+        model_make(&(struct model_input){.ingresses = o, .classes = o}, &m);
+        gateways_make(&in, &m, d, &g);
+        for (size_t k = 0; k < g.status_count; k++)
+            print_conditions(g.statuses[k].status, g.statuses[k].resource, &conditions);
+        if (strstr(conditions.data, rows[i].expected) == NULL)
+            fail_msg("expected %s: %.900s", rows[i].expected, conditions.data);
+        gateways_release(&g);
+        model_release(&m);
+        buf_release(&text);
+        buf_release(&json);
+        buf_release(&conditions);
+        json_doc_free(d);
+    }
+}
+
 static void without_a_class(void **state)
 {
     (void)state;
@@ -230,11 +279,12 @@ static void without_a_class(void **state)
 static void times_of_conditions(void **state)
 {
     (void)state;
-    static const char old[] = "{\"parents\":[{\"parentRef\":{\"name\":\"a\"},\"controllerName\":\"c\",\"conditions\":["
-                              "{\"type\":\"Accepted\",\"status\":\"True\",\"reason\":\"Accepted\","
-                              "\"lastTransitionTime\":\"2026-01-01T00:00:00Z\"}]}]}";
+    static const char old[] =
+        "{\"parents\":[{\"parentRef\":{\"name\":\"a\"},\"controllerName\":\"" INGRESS_CONTROLLER "\",\"conditions\":["
+        "{\"type\":\"Accepted\",\"status\":\"True\",\"reason\":\"Accepted\","
+        "\"lastTransitionTime\":\"2026-01-01T00:00:00Z\"}]}]}";
     static const char again[] =
-        "{\"parents\":[{\"parentRef\":{\"name\":\"a\"},\"controllerName\":\"c\",\"conditions\":["
+        "{\"parents\":[{\"parentRef\":{\"name\":\"a\"},\"controllerName\":\"" INGRESS_CONTROLLER "\",\"conditions\":["
         "{\"type\":\"Accepted\",\"status\":\"%s\",\"reason\":\"Accepted\"}]}]}";
     struct json_doc *d = json_doc_new();
     struct json *before, *after;
@@ -521,6 +571,7 @@ int main(void)
         cmocka_unit_test(ingresses),
         cmocka_unit_test(gateways),
         cmocka_unit_test(without_a_class),
+        cmocka_unit_test(gateway_lists_have_limits),
         cmocka_unit_test(times_of_conditions),
         cmocka_unit_test(pods_are_commands_while_there_is_room),
         cmocka_unit_test(commands_stand_in_lines_that_can_be_read),
