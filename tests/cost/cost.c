@@ -98,8 +98,23 @@ static void create_protobuf(struct run *r)
     buf_release(&body);
 }
 
+/* The object is created with one element, and grown in the store. */
+static void create_unchecked(struct run *r)
+{
+    const struct json *small = sample_expand(r->doc, r->sample->template, 1, 1);
+    r->status = send_json(r, "POST", r->sample->collection, "", NULL, small);
+    assert_int_equal(r->status, 201);
+    steps_begin(r->steps);
+    store_unchecked(r->sim, r->path, r->object);
+    steps_end();
+}
+
 static void create_json(struct run *r)
 {
+    if (slice_has_prefix(slice_str(r->sample->name), SLICE("stored-"))) {
+        create_unchecked(r);
+        return;
+    }
     struct json *first = json_copy(r->doc, r->object);
     if (r->sample->kind == &kind_pod)
         (void)json_remove(json_get(first, "spec"), "ephemeralContainers"); /* most have none */

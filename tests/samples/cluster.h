@@ -6,6 +6,8 @@
 #define FIXTURE_TOKENS true
 #include "tests/unit/sim_leaders.h"
 
+#include "apiserver/fields/patch.h"
+#include "tests/samples/node.h"
 #include "tests/samples/samples.h"
 
 #define MERGE_PATCH "application/merge-patch+json"
@@ -54,13 +56,41 @@ static struct json *get_object(struct sim *s, struct json_doc *d, const char *pa
     return object;
 }
 
+/* Merges `patch` into a stored object without validation, as if an earlier release had accepted the result. */
+static void store_unchecked(struct sim *s, const char *path, const struct json *patch)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *object = patch_merge(d, get_object(s, d, path), patch);
+    const struct kind *k = sample_kind(object);
+    struct buf key = {0}, value = {0};
+    assert_non_null(k);
+    buf_printf(&key, "/registry/%s/", k->storage_prefix);
+    if (k->namespaced)
+        buf_printf(&key, "%.*s/", SLICE_ARGS(json_string_at(object, "metadata.namespace")));
+    buf_append_slice(&key, json_string_at(object, "metadata.name"));
+    (void)json_remove(json_get(object, "metadata"), "resourceVersion");
+    json_set_int(d, json_get(object, "metadata"), "generation", json_int_at(object, "metadata.generation", 0) + 1);
+    json_print(object, &value);
+    direct_put(&s->f->d, buf_slice(&key), buf_slice(&value));
+    direct_run_ms(&s->f->d, 20);
+    buf_release(&key);
+    buf_release(&value);
+    json_doc_free(d);
+}
+
 /* With `count` repetitions. Returns false if a request meets a limit, and fails the test for any other refusal. */
 static UNUSED bool send_requests(struct sim *s, const struct sample_request *r, unsigned count)
 {
     bool limited = false;
     for (; r != NULL && !limited; r = r->next) {
         struct json_doc *d = json_doc_new();
-        struct response response = send_object(s, r->method, r->path, sample_expand(d, r->body, 1, count));
+        const struct json *body = sample_expand(d, r->body, 1, count);
+        if (strcmp(r->method, "STORE") == 0) {
+            store_unchecked(s, r->path, body);
+            json_doc_free(d);
+            continue;
+        }
+        struct response response = send_object(s, r->method, r->path, body);
         limited = response.status == 422 && strstr(response.body.data, "FieldValueTooMany") != NULL;
         if (response.status >= 300 && !limited)
             broken(s, "%s %s: %.600s", r->method, r->path, response.body.data);
@@ -69,6 +99,15 @@ static UNUSED bool send_requests(struct sim *s, const struct sample_request *r, 
         json_doc_free(d);
     }
     return !limited;
+}
+
+static UNUSED void stop_node(struct sim *s, struct sample_node *node)
+{
+    for (int i = 0; !sample_node_stop(node); i++) {
+        if (i == 100)
+            broken(s, "the node agent or netproxy does not close");
+        direct_run_ms(&s->f->d, 100);
+    }
 }
 
 /* What the sample_feed functions take. */
@@ -82,6 +121,9 @@ static UNUSED struct json *list_cluster(struct sim *s, struct json_doc *d)
         "/api/v1/secrets",
         "/api/v1/services",
         "/apis/discovery.k8s.io/v1/endpointslices",
+        "/apis/gateway.networking.k8s.io/v1/gatewayclasses",
+        "/apis/gateway.networking.k8s.io/v1/gateways",
+        "/apis/gateway.networking.k8s.io/v1/httproutes",
         "/apis/networking.k8s.io/v1/ingressclasses",
         "/apis/networking.k8s.io/v1/ingresses",
         "/apis/networking.k8s.io/v1/networkpolicies",
@@ -89,8 +131,9 @@ static UNUSED struct json *list_cluster(struct sim *s, struct json_doc *d)
     struct json *cluster = json_new_object(d);
     for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
         const struct json *list = get_object(s, d, paths[i]);
-        assert_non_null(list);
-        json_set(d, cluster, strrchr(paths[i], '/') + 1, json_alias(d, json_get(list, "items")));
+        assert_true(list != NULL || strstr(paths[i], "gateway") != NULL); /* the mutator changes CRDs */
+        if (list != NULL)
+            json_set(d, cluster, strrchr(paths[i], '/') + 1, json_alias(d, json_get(list, "items")));
     }
     return cluster;
 }

@@ -1,4 +1,4 @@
-/* Takes Ingresses through the ingress controller's model to HAProxy's files. */
+/* Takes Ingresses, Gateways and HTTPRoutes through the ingress controller's model to HAProxy's files. */
 #include "common/base.h"
 
 #include "tests/samples/samples.h"
@@ -40,6 +40,23 @@ static const struct json **array_of(const struct json *list, struct arena *arena
     return all;
 }
 
+/* Each status is compared with the stored one, and with itself as if it had been written. */
+static void make_gateways(const struct json *cluster, const struct view *view, struct model *m, struct json_doc *d,
+                          struct gateways *ret)
+{
+    static const char now[] = "2025-11-21T00:00:00Z";
+    struct gateway_input in = {.http_port = 80, .https_port = 443, .view = *view};
+    in.classes = array_of(json_get(cluster, "gatewayclasses"), &m->arena, &in.class_count);
+    in.gateways = array_of(json_get(cluster, "gateways"), &m->arena, &in.gateway_count);
+    in.routes = array_of(json_get(cluster, "httproutes"), &m->arena, &in.route_count);
+    gateways_make(&in, m, d, ret);
+    for (struct gateway_status *s = ret->statuses; s < ret->statuses + ret->status_count; s++) {
+        struct json *again = json_copy(d, s->status);
+        (void)gateway_status_differs(d, s->status, json_get(s->object, "status"), now);
+        ASSERT(!gateway_status_differs(d, again, s->status, now));
+    }
+}
+
 void sample_feed_ingress(const struct json *cluster)
 {
     static const struct config_options options = {.folder = "/x",
@@ -55,19 +72,24 @@ void sample_feed_ingress(const struct json *cluster)
                                       .certificate = accept_certificate,
                                       .arg = (void *)(uintptr_t)cluster}};
     struct arena arena = {0};
+    struct json_doc *d = json_doc_new();
     struct model m;
+    struct gateways gateways;
     struct slots slots = {0};
     struct buf out = {0};
     in.ingresses = array_of(json_get(cluster, "ingresses"), &arena, &in.ingress_count);
     in.classes = array_of(json_get(cluster, "ingressclasses"), &arena, &in.class_count);
     model_make(&in, &m);
+    make_gateways(cluster, &in.view, &m, d, &gateways);
     slots_lay(&slots, &m.backends);
     (void)slots_change(&slots, &m.backends, &out); /* nothing has changed */
-    config_main(&m, &(struct gateways){0}, &options, &slots, &out);
+    config_main(&m, &gateways, &options, &slots, &out);
     for (enum config_map which = 0; which < CONFIG_MAPS; which++)
         config_map(&m, which, &out);
     buf_release(&out);
     slots_release(&slots);
+    gateways_release(&gateways);
     model_release(&m);
+    json_doc_free(d);
     arena_clear(&arena);
 }

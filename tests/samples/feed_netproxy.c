@@ -1,12 +1,17 @@
-/* Takes Services, EndpointSlices and NetworkPolicies through netproxy's models: they come, change and go. */
+/* Takes Services, EndpointSlices and NetworkPolicies through netproxy's models and renderers: they come, change and go.
+ * Nothing is sent to the kernel. */
 #include "common/base.h"
 
 #include "tests/samples/samples.h"
 
+#include "netproxy/backend.h"
 #include "netproxy/book.h"
 #include "netproxy/digest.h"
 #include "netproxy/dns_zone.h"
+#include "netproxy/iptables_rules.h"
+#include "netproxy/ipvs_rules.h"
 #include "netproxy/policy_book.h"
+#include "netproxy/policy_nft.h"
 
 static struct object *digested(const struct json *tree, void (*digest)(struct slice json, struct buf *out))
 {
@@ -22,7 +27,53 @@ static struct object *digested(const struct json *tree, void (*digest)(struct sl
 
 /* --- Services --- */
 
-static void rule_changed(UNUSED void *arg, UNUSED const struct rule *before, UNUSED const struct rule *after) {}
+#define POD_NETWORK "10.244.0.0/16"
+
+struct proxy {
+    struct book book;
+    struct dns_zone zone;
+    struct backend *nftables;
+    struct iptables_rules iptables;
+    struct ipvs_rules ipvs;
+    struct buf ipvs_script; /* the last one */
+};
+
+static void rule_changed(void *arg, const struct rule *before, const struct rule *after)
+{
+    struct proxy *p = arg;
+    backend_change(p->nftables, before, after);
+    iptables_rules_change(&p->iptables, before, after);
+}
+
+static void render(struct proxy *p)
+{
+    struct nft_batch changes;
+    struct buf out = {0};
+    (void)backend_render(p->nftables, &changes);
+    backend_applied(p->nftables);
+    nft_batch_release(&changes);
+    iptables_rules_write(&p->iptables, &p->book, &out);
+    buf_reset(&p->ipvs_script);
+    ipvs_rules_write(&p->ipvs, &p->book, &p->ipvs_script);
+    buf_release(&out);
+}
+
+/* A new proxy reads the servers back from the kernel, which lists them in the form of the script's first part. */
+static void restart_ipvs(struct proxy *p)
+{
+    struct slice servers = buf_slice(&p->ipvs_script);
+    (void)slice_cut(&servers, '\n');
+    servers.size = (size_t)(strstr(servers.data, "SERVERS\n") - servers.data);
+    ipvs_rules_left(&p->ipvs, servers);
+}
+
+static void remove_every_other(struct json *list)
+{
+    bool removes = false;
+    for (struct json_iterator i = json_iterate(list); json_next(&i); removes = !removes)
+        if (removes)
+            json_iterator_remove(&i);
+}
 
 static size_t slices_of(const struct object *service, const struct json *all, struct json_doc *d,
                         const struct json **ret)
@@ -39,48 +90,50 @@ static size_t slices_of(const struct object *service, const struct json *all, st
     return count;
 }
 
-static void feed_service(const struct json *tree, const struct json *all_slices, struct book *book,
-                         struct dns_zone *zone)
+enum round { ROUND_WHOLE, ROUND_HALF, ROUND_WHOLE_AGAIN, ROUND_GONE, ROUNDS };
+
+static void feed_service(struct proxy *p, const struct json *tree, const struct json *all_slices, enum round round)
 {
     struct json_doc *d = json_doc_new();
     struct object *o = digested(tree, digest_service);
     const struct json *service = object_tree(o, d),
                       **slices = mem_alloc((json_size(all_slices) + 1) * sizeof(struct json *));
     const size_t count = slices_of(o, all_slices, d, slices);
-    for (int round = 0; round < 3; round++) {
-        const bool gone = round == 2;
-        struct rules rules;
-        model_rules(&(struct model_input){&service, !gone, slices, count, "n1", NULL, "z1", IP_V4}, &rules);
-        book_put(book, slice_str(o->key), &rules, rule_changed, NULL);
-        dns_zone_put(zone, slice_str(o->key), gone ? NULL : service, slices, count);
-    }
+    const bool gone = round == ROUND_GONE;
+    struct rules rules;
+    for (size_t i = 0; round == ROUND_HALF && i < count; i++)
+        remove_every_other(json_get(slices[i], "endpoints"));
+    model_rules(&(struct model_input){&service, !gone, slices, count, "n1", NULL, "z1", IP_V4}, &rules);
+    book_put(&p->book, slice_str(o->key), &rules, rule_changed, p);
+    dns_zone_put(&p->zone, slice_str(o->key), gone ? NULL : service, slices, count);
     mem_free(slices);
     object_unref(o);
     json_doc_free(d);
 }
 
+static void feed_services(const struct json *cluster)
+{
+    struct proxy p = {.iptables = {.cidr = POD_NETWORK},
+                      .ipvs = {.cidr = POD_NETWORK, .node_ip = "10.0.0.1", .scheduler = "rr"}};
+    ASSERT(backend_new(POD_NETWORK, &p.nftables, NULL) == 0);
+    backend_begin(p.nftables);
+    dns_zone_init(&p.zone, "cluster.local");
+    for (enum round round = 0; round < ROUNDS; round++) {
+        for (struct json_iterator i = json_iterate(json_get(cluster, "services")); json_next(&i);)
+            feed_service(&p, i.value, json_get(cluster, "endpointslices"), round);
+        render(&p);
+        if (round == ROUND_WHOLE)
+            restart_ipvs(&p);
+    }
+    buf_release(&p.ipvs_script);
+    ipvs_rules_release(&p.ipvs);
+    iptables_rules_release(&p.iptables);
+    backend_free(p.nftables);
+    dns_zone_release(&p.zone);
+    book_release(&p.book);
+}
+
 /* --- policies --- */
-
-static void set(UNUSED void *arg, UNUSED const char *name, UNUSED bool with_ports, UNUSED const char *comment) {}
-static void remove_named(UNUSED void *arg, UNUSED const char *name) {}
-static void element(UNUSED void *arg, UNUSED const char *name, UNUSED const struct ip *address, UNUSED uint16_t port,
-                    UNUSED bool there)
-{
-}
-static void chain(UNUSED void *arg, UNUSED enum policy_way way, UNUSED const char *name,
-                  UNUSED const struct policy_match *rules, UNUSED size_t count)
-{
-}
-static void ask(UNUSED void *arg, UNUSED enum policy_way way, UNUSED unsigned place, UNUSED const struct ip *address,
-                UNUSED const char *before, UNUSED const char *after)
-{
-}
-static void isolate(UNUSED void *arg, UNUSED enum policy_way way, UNUSED const struct ip *address, UNUSED bool isolated)
-{
-}
-static void whole(UNUSED void *arg) {}
-
-static const struct policy_table no_kernel = {set, remove_named, element, chain, remove_named, ask, isolate, whole};
 
 static void put_policy(struct policy_book *b, const struct object *o)
 {
@@ -105,7 +158,8 @@ static void feed_policies(const struct json *cluster)
         {"networkpolicies", policy_digest_policy, remove_policy},
     };
     struct policy_book book;
-    policy_book_init(&book, IP_V4, "n1", &no_kernel, NULL);
+    struct policy_nft table = {.batch = {.family = IP_V4, .table = "policies"}};
+    policy_book_init(&book, IP_V4, "n1", &policy_nft_table, &table);
     for (size_t k = 0; k < ARRAY_LEN(steps); k++)
         for (struct json_iterator i = json_iterate(json_get(cluster, steps[k].plural)); json_next(&i);) {
             struct object *o = digested(i.value, steps[k].digest);
@@ -113,16 +167,11 @@ static void feed_policies(const struct json *cluster)
             object_unref(o);
         }
     policy_book_release(&book);
+    policy_nft_release(&table);
 }
 
 void sample_feed_netproxy(const struct json *cluster)
 {
-    struct book book = {0};
-    struct dns_zone zone;
-    dns_zone_init(&zone, "cluster.local");
-    for (struct json_iterator i = json_iterate(json_get(cluster, "services")); json_next(&i);)
-        feed_service(i.value, json_get(cluster, "endpointslices"), &book, &zone);
-    dns_zone_release(&zone);
-    book_release(&book);
+    feed_services(cluster);
     feed_policies(cluster);
 }

@@ -25,7 +25,7 @@ static void resolve_references(struct pod_data *data, const struct json *cluster
 }
 
 /* Errors are results like any other here, so all of them are ignored. */
-static void configure(const struct pod *p, const struct pod_container *c, const struct pod_data *data)
+void sample_configure_container(const struct pod *p, const struct pod_container *c, const struct pod_data *data)
 {
     struct json_doc *d = json_doc_new();
     struct json *image = NULL, *config = NULL;
@@ -63,7 +63,7 @@ static void configure(const struct pod *p, const struct pod_container *c, const 
     json_doc_free(d);
 }
 
-static void make_files(const struct pod *p, const struct pod_data *data)
+void sample_configure_volumes(const struct pod *p, const struct pod_data *data)
 {
     const struct pod_etc_options etc = {p, facts.pod_ip, "10.96.0.10", "cluster.local",
                                         SLICE("nameserver 10.0.0.53\n")};
@@ -91,6 +91,14 @@ static void admit(const struct pod *p, const struct json *cluster)
     arena_clear(&arena);
 }
 
+static void start(const struct pod *p, const struct pod_data *data)
+{
+    sample_configure_volumes(p, data);
+    sample_configure_container(p, NULL, data);
+    for (size_t k = 0; k < p->container_count; k++)
+        sample_configure_container(p, &p->containers[k], data);
+}
+
 void sample_feed_nodeagent(const struct json *cluster)
 {
     for (struct json_iterator i = json_iterate(json_get(cluster, "pods")); json_next(&i);) {
@@ -102,10 +110,8 @@ void sample_feed_nodeagent(const struct json *cluster)
         if (pod_parse(buf_slice(&text), &p, &why) == 0 && pod_data_new(p, &data, &why) == 0) {
             admit(p, cluster);
             resolve_references(data, cluster);
-            make_files(p, data);
-            configure(p, NULL, data);
-            for (size_t k = 0; k < p->container_count; k++)
-                configure(p, &p->containers[k], data);
+            if (p->unsupported == NULL) /* as in pod_sync */
+                start(p, data);
         }
         pod_data_free(data);
         pod_free(p);

@@ -297,7 +297,7 @@ static void walk_type(struct walk *w, const struct type *t)
     }
 }
 
-static const struct kind *kind_of(const struct json *object)
+const struct kind *sample_kind(const struct json *object)
 {
     char version[API_VERSION_MAX];
     for (const struct kind *const *k = kinds_all(); *k != NULL; k++)
@@ -309,7 +309,7 @@ static const struct kind *kind_of(const struct json *object)
 
 static const struct sample_request *request_for(const struct sample_request *r, const struct kind *k)
 {
-    while (r != NULL && kind_of(r->body) != k)
+    while (r != NULL && sample_kind(r->body) != k)
         r = r->next;
     return r;
 }
@@ -340,7 +340,7 @@ static void read_combinations(struct samples *s)
         }
         if (before != NULL)
             previous->next = NULL;
-        add_sample(s, (struct sample){r->method + 1, kind_of(r->body), r->path, r->body, before});
+        add_sample(s, (struct sample){r->method + 1, sample_kind(r->body), r->path, r->body, before});
         before = NULL;
     }
 }

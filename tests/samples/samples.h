@@ -40,6 +40,7 @@ struct samples {
 void samples_load(struct samples *ret);
 void samples_release(struct samples *s);
 
+const struct kind *sample_kind(const struct json *object); /* NULL: a custom resource */
 /* The object with `count` repetitions, numbered from `first`. */
 struct json *sample_expand(struct json_doc *d, const struct json *template, unsigned first, unsigned count);
 /* A template for the whole value of a field of `owner`: a list or map repeats its element. */
@@ -49,10 +50,17 @@ struct json *sample_field(const struct samples *s, struct json_doc *d, const str
 void sample_print_yaml(const struct json *object, struct buf *out);
 void sample_print_protobuf(const struct kind *k, const struct json *object, struct buf *out);
 
-/* The decision code of the components that a simulation cannot run, because they drive the kernel or HAProxy. `cluster`
+/* The pure code of the components that drive the kernel or HAProxy. `cluster`
  * has an array of objects under each plural name, such as "pods". */
 void sample_feed_nodeagent(const struct json *cluster);
 void sample_feed_netproxy(const struct json *cluster);
 void sample_feed_ingress(const struct json *cluster);
+
+/* The pure part of what a container runtime does. `c` NULL: the sandbox. */
+struct pod;
+struct pod_container;
+struct pod_data;
+void sample_configure_container(const struct pod *p, const struct pod_container *c, const struct pod_data *data);
+void sample_configure_volumes(const struct pod *p, const struct pod_data *data);
 
 #endif

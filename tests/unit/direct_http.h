@@ -1,6 +1,6 @@
-/* The HTTP client seam as a direct call of an apiserver's request core. A URL's host is the user who asks. Answers come
- * in a later turn. Faults, each so many times in a thousand: `refuses` requests, `swallows` answers of requests that
- * were carried out, `cuts` streams. Included by tests. */
+/* The HTTP client seam as a direct call of an apiserver's request core. A URL's host is the user who asks, or
+ * USER+GROUP. Answers come in a later turn. Faults, each so many times in a thousand: `refuses` requests, `swallows`
+ * answers of requests that were carried out, `cuts` streams. Included by tests. */
 #ifndef TESTS_UNIT_DIRECT_HTTP_H
 #define TESTS_UNIT_DIRECT_HTTP_H
 
@@ -135,6 +135,11 @@ static void direct_http_start(void *impl, struct http_call *call)
     struct direct_exchange *e = NEW(struct direct_exchange);
     struct slice rest = slice_str(strstr(call->url, "//") + 2), user = slice_cut(&rest, '/');
     rest = slice_of(rest.data - 1, rest.size + 1);
+    struct slice group = user;
+    user = slice_cut(&group, '+');
+    e->peer.organization_count = group.size > 0;
+    if (group.size > 0)
+        memcpy(e->peer.organizations[0], group.data, MIN(group.size, sizeof e->peer.organizations[0] - 1));
     memcpy(e->peer.common_name, user.data, MIN(user.size, sizeof e->peer.common_name - 1));
     e->http = impl;
     e->call = call;

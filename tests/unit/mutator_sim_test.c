@@ -1,6 +1,7 @@
-/* Feeds odd objects of every kind to an apiserver with running controllers and scheduler, and what it stores to the
- * decision code of the node agent, netproxy and ingress. The sanitizers and assertions find the faults. At the end an
- * ordinary ReplicaSet in another namespace must still get its pod.
+/* Feeds odd objects of every kind to an apiserver with running controllers, scheduler, node agent and netproxy
+ * (tests/samples/node.h), and what it stores to the pure code of the last two and of the ingress controller. The
+ * sanitizers and assertions find the faults. At the end an ordinary ReplicaSet in another namespace must still get a
+ * running pod, and the kernel must have accepted all of netproxy's rules.
  *
  * SEED=n repeats one history, SEEDS=n runs n of them, SECONDS_LONG=n runs histories for n seconds, and TRACE=1 prints
  * the requests. */
@@ -17,6 +18,7 @@
 
 struct mutator {
     struct sim sim;
+    struct sample_node *node;
     const struct samples *samples;
     struct json_doc *doc; /* of the current write */
     const struct sample *sample;
@@ -335,26 +337,35 @@ static void feed_components(struct mutator *m)
 static void others_are_served(struct mutator *m)
 {
     struct sim *s = &m->sim;
-    size_t pods = 0;
+    bool runs = false;
+    sample_node_set_faults(m->node, false);
     must(s, tell(s, "POST /api/v1/namespaces", "{'metadata':{'name':'other'}}"), "the namespace");
     must(s,
          tell(s, "POST /apis/apps/v1/namespaces/other/replicasets",
               "{'metadata':{'name':'r'},'spec':{'selector':{'matchLabels':{'a':'b'}},'template':{'metadata':{'labels':{"
               "'a':'b'}},"
-              "'spec':{'containers':[{'name':'c','image':'i'}]}}}}"),
+              "'spec':{'nodeName':'n1','tolerations':[{'operator':'Exists'}],'containers':[{'name':'c','image':'i'}]}}}"
+              "}"),
          "the ReplicaSet");
-    for (int i = 0; i < 100 && pods == 0; i++) {
+    for (int i = 0; i < 100 && !runs; i++) {
         struct json_doc *d = json_doc_new();
         run_for_a_while(m);
-        pods = json_size(json_get(get_object(s, d, "/api/v1/namespaces/other/pods"), "items"));
+        const struct json *list =
+            get_object(s, d, "/api/v1/namespaces/other/pods?fieldSelector=status.phase%3DRunning");
+        runs = json_size(json_get(list, "items")) > 0;
         json_doc_free(d);
     }
-    if (pods == 0)
-        broken(s, "a ReplicaSet in another namespace gets no pod");
+    if (!runs)
+        broken(s, "a ReplicaSet in another namespace gets no running pod");
+    struct buf why = {0};
+    if (!sample_node_proxy_works(m->node, &why))
+        broken(s, "netproxy: %s", why.data);
+    buf_release(&why);
 }
 
 static unsigned one_history(struct fixture *f, uint64_t seed)
 {
+    static const char *const proxy_modes[] = {"ipvs", "nftables", "iptables", "nftables"};
     struct samples samples;
     struct mutator m = {.samples = &samples, .trace = getenv("TRACE") != NULL};
     samples_load(&samples);
@@ -364,6 +375,8 @@ static unsigned one_history(struct fixture *f, uint64_t seed)
     print_message("%s\n", m.sim.name); /* a sanitizer does not name it */
     assert_true(send_requests(&m.sim, samples.cluster, 1));
     begin_leaders(&m.sim);
+    m.node = sample_node_start(&f->d.env, proxy_modes[seed % ARRAY_LEN(proxy_modes)]);
+    sample_node_set_faults(m.node, true);
     for (unsigned i = 1; i <= WRITES; i++) {
         m.doc = json_doc_new();
         write_one(&m);
@@ -373,6 +386,7 @@ static unsigned one_history(struct fixture *f, uint64_t seed)
         json_doc_free(m.doc);
     }
     others_are_served(&m);
+    stop_node(&m.sim, m.node);
     end_leaders(&m.sim);
     samples_release(&samples);
     return m.stored;
@@ -382,6 +396,8 @@ static void histories(void **state)
 {
     const char *seconds = getenv("SECONDS_LONG"), *first = getenv("SEED");
     const time_t until = time(NULL) + (seconds == NULL ? 0 : strtol(seconds, NULL, 10));
+    if (!sample_node_isolate())
+        skip();
     if (seconds == NULL)
         assert_true(run_seeds(one_history, 2) >= WRITES / 4);
     for (uint64_t seed = first == NULL ? 1 : strtoull(first, NULL, 10); time(NULL) < until; seed++) {
