@@ -76,7 +76,7 @@ request_certificate() { # name of the request, alternative name
     local pem
     pem=$(openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout /dev/null -subj /O=system:nodes/CN=system:node:delta \
         -addext "subjectAltName=$2" 2>/dev/null | base64 -w 0)
-    as node create --validate=false -f - >"$work/log" <<YAML || fail "request $1: $(cat "$work/log")"
+    at=2 as node create --validate=false -f - >"$work/log" <<YAML || fail "request $1: $(cat "$work/log")"
 ---
 {apiVersion: certificates.k8s.io/v1, kind: CertificateSigningRequest, metadata: {name: $1},
  spec: {request: "$pem", signerName: kubernetes.io/kubelet-serving, usages: [digital signature, server auth]}}
