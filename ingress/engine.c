@@ -2,7 +2,8 @@
  *   idle ───────────▶ writing ──▶ looking for the one that runs ──▶ starting ──▶ looking for the new one ──▶ idle
  *     ◀──── telling ◀────┘ tell
  *
- * A check writes the files and runs `haproxy -c`. If no process runs after any task, the last good files are loaded.
+ * A check writes the files and runs `haproxy -c`. If no process runs after any task, the last good files are loaded. A resume
+ * only looks for the process that runs, and then follows the same rule.
  *
  * HAProxy's parent process ends with 0 once its child has all sockets and the configuration is good, and otherwise says
  * what is wrong. Who runs is asked for by the socket: a number in a file may be another process's by now. */
@@ -10,6 +11,7 @@
 
 #include "common/mem.h"
 #include "ingress/engine.h"
+#include "ingress/last_good.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -35,8 +37,9 @@ struct engine {
     char *program, *main_path, *socket_path, *socket_address;
     enum engine_state state;
     struct map files; /* name → struct buf *: what the directory holds, or is about to */
-    struct map good;  /* the same of the last process that started */
-    enum { TASK_LOAD, TASK_CHECK, TASK_TELL, TASK_RESTORE } task;
+    struct last_good *good;
+    enum { TASK_LOAD, TASK_CHECK, TASK_TELL, TASK_RESUME } task;
+    bool restores;     /* the task has ended, and no process runs */
     struct err result; /* of the task that a restore follows */
     unsigned jobs;     /* of the disk, under way */
     struct err failed; /* code 0: nothing has */
@@ -50,7 +53,7 @@ struct engine {
     struct timer patience, again;
     int before; /* the process that gives its sockets away, or 0 */
     unsigned tries;
-    struct buf answer, lines;
+    struct buf answer, lines, told_main;
     size_t line; /* where the one that is being told begins */
     bool (*accepted)(struct slice answer);
     struct deferred finish, end;
@@ -58,26 +61,14 @@ struct engine {
     void *closed_arg;
 };
 
-static void release_files(struct map *files)
-{
-    struct map_entry *e;
-    for (size_t at = 0; (e = map_next(files, &at)) != NULL;) {
-        buf_release(e->value);
-        mem_free(e->value);
-    }
-    map_release(files);
-    *files = (struct map){.entries = NULL};
-}
-
 static void end(struct deferred *d)
 {
     struct engine *e = container_of(d, struct engine, end);
-    void (*closed)(void *arg) = e->closed;
-    void *arg = e->closed_arg;
     loop_undefer(&e->env->loop, &e->finish);
     loop_timer_stop(&e->env->loop, &e->patience);
-    release_files(&e->files);
-    release_files(&e->good);
+    files_release(&e->files);
+    last_good_close(e->good, e->closed, e->closed_arg);
+    buf_release(&e->told_main);
     buf_release(&e->answer);
     buf_release(&e->lines);
     mem_free(e->program);
@@ -85,7 +76,6 @@ static void end(struct deferred *d)
     mem_free(e->socket_path);
     mem_free(e->socket_address);
     mem_free(e);
-    closed(arg);
 }
 
 static void end_if_closed(struct engine *e)
@@ -96,45 +86,42 @@ static void end_if_closed(struct engine *e)
 
 /* --- the end of what was asked for --- */
 
-static void copy_files(const struct map *files, struct map *ret)
-{
-    struct map_entry *f;
-    release_files(ret);
-    for (size_t at = 0; (f = map_next(files, &at)) != NULL;) {
-        struct buf *text = NEW(struct buf);
-        buf_append_slice(text, buf_slice(f->value));
-        map_put(ret, map_key(f), text);
-    }
-}
-
 static void write_files(struct engine *e, struct map *files);
 
 /* No process runs, and the newest files may be refused again. */
 static void restore(struct engine *e)
 {
     struct map files = {.entries = NULL};
-    e->task = TASK_RESTORE;
-    copy_files(&e->good, &files);
+    e->restores = true;
+    last_good_get(e->good, &files);
     write_files(e, &files);
 }
 
 static void finish(struct deferred *d)
 {
     struct engine *e = container_of(d, struct engine, finish);
-    const struct err why = e->task == TASK_RESTORE ? e->result : e->failed;
+    const struct err why = e->restores && e->task != TASK_RESUME ? e->result : e->failed;
     e->failed = (struct err){.code = 0};
     if (e->closed != NULL)
         return;
-    if (e->task == TASK_LOAD && why.code == 0)
-        copy_files(&e->files, &e->good);
-    if (e->task != TASK_RESTORE && !e->watching && e->good.size > 0) {
+    if (!e->restores && e->task == TASK_LOAD && why.code == 0)
+        last_good_set(e->good, &e->files);
+    if (!e->restores && e->task == TASK_TELL && why.code == 0)
+        last_good_set_file(e->good, e->o.main_file, buf_slice(&e->told_main));
+    if (!e->restores && !e->watching && last_good_exists(e->good)) {
         e->result = why;
         restore(e);
         return;
     }
+    e->restores = false;
     e->state = ENGINE_IDLE;
-    e->o.done(e->o.arg, why.code, why.code == 0 ? NULL : &why);
+    if (e->task == TASK_RESUME)
+        e->o.resumed(e->o.arg, why.code == 0 ? NULL : &why);
+    else
+        e->o.done(e->o.arg, why.code, why.code == 0 ? NULL : &why);
 }
+
+static bool checks(const struct engine *e) { return e->task == TASK_CHECK && !e->restores; }
 
 static void over(struct engine *e)
 {
@@ -256,7 +243,7 @@ static void started(struct proc_run *run, int status, const struct proc_exit *ex
     buf_release(&run->output);
     buf_release(&run->errors);
     e->state = ENGINE_FINDING;
-    if (e->closed != NULL || e->task == TASK_CHECK)
+    if (e->closed != NULL || checks(e))
         over(e);
     else
         look(e, ENGINE_FINDING); /* also after a failure: the one before is watched again */
@@ -268,7 +255,7 @@ static void start(struct engine *e, int before)
     e->before = before;
     e->tries = 0;
     e->argv[n++] = e->program;
-    e->argv[n++] = e->task == TASK_CHECK ? "-c" : "-D";
+    e->argv[n++] = checks(e) ? "-c" : "-D";
     e->argv[n++] = "-f";
     e->argv[n++] = e->main_path;
     if (before > 0) {
@@ -279,7 +266,7 @@ static void start(struct engine *e, int before)
         e->argv[n++] = e->pid_text;
     }
     e->argv[n] = NULL;
-    if (e->task != TASK_CHECK)
+    if (!checks(e))
         unwatch(e); /* its end is wanted now */
     e->state = ENGINE_STARTING;
     e->run = (struct proc_run){
@@ -312,6 +299,10 @@ static void heard(struct engine *e, bool whole)
         loop_timer_start(&e->env->loop, &e->again, ANSWER_TRY_MS);
         return;
     }
+    if (e->state == ENGINE_LOOKING && e->task == TASK_RESUME && !e->restores) {
+        found(e, pid);
+        return;
+    }
     if (e->state == ENGINE_LOOKING) {
         start(e, pid);
         return;
@@ -339,10 +330,10 @@ static void job_over(struct engine *e)
     if (--e->jobs > 0)
         return;
     if (e->failed.code != 0) /* the directory's content is unknown: the next load writes all */
-        release_files(&e->files);
+        files_release(&e->files);
     if (e->closed != NULL || e->failed.code != 0)
         over(e);
-    else if (e->task == TASK_CHECK)
+    else if (checks(e))
         start(e, 0);
     else
         look(e, ENGINE_LOOKING);
@@ -386,7 +377,7 @@ static void remove_stranger(void *arg, const char *name)
 {
     const struct strangers *s = arg;
     const struct slice file = slice_str(name);
-    if (map_get(s->wanted, file) == NULL &&
+    if (map_get(s->wanted, file) == NULL && !slice_has_prefix(file, SLICE(LAST_GOOD_PREFIX)) &&
         (slice_has_suffix(file, SLICE(".pem")) || slice_has_suffix(file, SLICE(".next"))))
         submit(s->engine, DISK_REMOVE, file, (struct slice){NULL, 0});
 }
@@ -409,10 +400,18 @@ static void write_files(struct engine *e, struct map *files)
             submit(e, DISK_WRITE, map_key(f), buf_slice(text));
         submit(e, DISK_RENAME, map_key(f), (struct slice){NULL, 0});
     }
-    release_files(&e->files);
+    files_release(&e->files);
     e->files = *files;
     *files = (struct map){.entries = NULL};
     job_over(e);
+}
+
+void engine_resume(struct engine *e)
+{
+    if (engine_busy(e) || e->watching || !last_good_exists(e->good))
+        return;
+    e->task = TASK_RESUME;
+    look(e, ENGINE_LOOKING);
 }
 
 void engine_load(struct engine *e, struct map *files)
@@ -435,13 +434,15 @@ bool engine_has(const struct engine *e, const char *name, struct slice text)
     return has != NULL && slice_equal(buf_slice(has), text);
 }
 
-void engine_tell(struct engine *e, struct slice lines, bool (*accepted)(struct slice answer))
+void engine_tell(struct engine *e, struct slice lines, struct slice main_text, bool (*accepted)(struct slice answer))
 {
     ASSERT(!engine_busy(e));
     e->task = TASK_TELL;
     e->state = ENGINE_TELLING;
     e->tries = 0;
     e->accepted = accepted;
+    buf_reset(&e->told_main);
+    buf_append_slice(&e->told_main, main_text);
     buf_reset(&e->lines);
     buf_append_slice(&e->lines, lines);
     e->line = 0;
@@ -457,6 +458,7 @@ struct engine *engine_new(const struct engine_options *o)
     struct engine *e = NEW(struct engine);
     e->env = o->env;
     e->o = *o;
+    e->good = last_good_new(o->env, o->durable);
     e->program = mem_strdup(o->program);
     e->main_path = mem_printf("%s/%s", o->folder, o->main_file);
     e->socket_path = mem_printf("%s/%s", o->folder, o->socket);

@@ -15,6 +15,7 @@
 #include "ingress/engine.h"
 #include "ingress/gateway_caches.h"
 #include "ingress/ingress.h"
+#include "ingress/last_good.h"
 #include "ingress/nodes.h"
 #include "ingress/quarantine.h"
 #include "ingress/reports.h"
@@ -22,6 +23,7 @@
 
 #include <stdio.h>
 
+#define RESUME_RETRY_MS 5000
 #define SERVICE_LABEL SLICE("kubernetes.io/service-name")
 
 enum watched {
@@ -48,6 +50,7 @@ struct ingress {
     struct informer *caches[WATCHED_COUNT];
     unsigned unsynced, open; /* open: informers, engine, teller */
     struct timer settle;
+    struct timer resume; /* HAProxy must serve even while no pass can run, because the API is unreachable */
     struct mem_pool pool; /* of documents */
     struct certificates certificates;
     struct buf own_certificate; /* for who asks for a host that has none */
@@ -305,16 +308,6 @@ static bool runs_with(const struct ingress *n, const struct map *files)
     return true;
 }
 
-static void release_files(struct map *files)
-{
-    struct map_entry *e;
-    for (size_t at = 0; (e = map_next(files, &at)) != NULL;) {
-        buf_release(e->value);
-        mem_free(e->value);
-    }
-    map_release(files);
-}
-
 static void load(struct ingress *n, const struct model *m, const struct gateways *g, struct map *files)
 {
     struct buf text = {0};
@@ -353,7 +346,9 @@ static void apply(struct ingress *n, const struct pass *p)
         slots_change(&n->slots, &m->backends, &commands)) {
         if (commands.size > 0) {
             n->tells++;
-            engine_tell(n->engine, buf_slice(&commands), slots_accepted);
+            buf_reset(&frame);
+            config_main(m, g, &n->config, &n->slots, &frame);
+            engine_tell(n->engine, buf_slice(&commands), buf_slice(&frame), slots_accepted);
         }
     } else if (n->loads > 0 && since_ms < INGRESS_LOAD_REST_MS) {
         buf_reset(&n->frame); /* what the slots say now nobody has been told */
@@ -363,7 +358,7 @@ static void apply(struct ingress *n, const struct pass *p)
         buf_reset(&n->frame);
         buf_append_slice(&n->frame, buf_slice(&frame));
     }
-    release_files(&files);
+    files_release(&files);
     buf_release(&frame);
     buf_release(&commands);
 }
@@ -429,12 +424,31 @@ static void engine_done(void *arg, int status, const struct err *why)
     n->retry_ms = MIN(n->retry_ms * 2, (unsigned)INGRESS_RETRY_MAX_MS);
 }
 
+static void resume(struct timer *t) { engine_resume(container_of(t, struct ingress, resume)->engine); }
+
+static void engine_resumed(void *arg, const struct err *why)
+{
+    struct ingress *n = arg;
+    if (why == NULL) {
+        log_info(n->env->log, "HAProxy serves the last good configuration", "directory=%s", n->config.folder);
+    } else {
+        n->failures++;
+        log_error(n->env->log, "HAProxy does not start with the last good configuration", "reason=\"%s\" retry_ms=%d",
+                  why->message, RESUME_RETRY_MS);
+        loop_timer_start(&n->env->loop, &n->resume, RESUME_RETRY_MS);
+    }
+    if (n->again)
+        settle_in(n, 0);
+    n->again = false;
+}
+
 static void engine_died(void *arg)
 {
     struct ingress *n = arg;
     log_error(n->env->log, "HAProxy has ended by itself", "retry_ms=%d", INGRESS_RETRY_MIN_MS);
     n->failures++;
     n->applied = false;
+    loop_timer_start(&n->env->loop, &n->resume, INGRESS_RETRY_MIN_MS);
     buf_reset(&n->frame);
     settle_in(n, 0);
 }
@@ -644,14 +658,18 @@ int ingress_new(struct env *env, const struct ingress_options *o, struct ingress
     }
     give_addresses(n, slice_str(o->addresses));
     timer_init(&n->settle, settle);
+    timer_init(&n->resume, resume);
     n->engine = engine_new(&(struct engine_options){.env = env,
-                                                    .program = o->program,
+                                                    .durable = o->durable,
+.program = o->program,
                                                     .folder = n->config.folder,
                                                     .main_file = CONFIG_MAIN,
                                                     .socket = CONFIG_SOCKET,
                                                     .done = engine_done,
-                                                    .died = engine_died,
+                                                    .resumed = engine_resumed,
+.died = engine_died,
                                                     .arg = n});
+    engine_resume(n->engine);
     n->teller = teller_new(env, o->client);
     n->open = 2;
     watch_api(n, o->node_selector);
@@ -700,6 +718,7 @@ void ingress_close(struct ingress *n, void (*closed)(void *arg), void *arg)
     n->closed = closed;
     n->closed_arg = arg;
     loop_timer_stop(&n->env->loop, &n->settle);
+    loop_timer_stop(&n->env->loop, &n->resume);
     engine_close(n->engine, part_closed, n);
     teller_close(n->teller, part_closed, n);
     gateway_caches_close(n->gateway_caches, part_closed, n);

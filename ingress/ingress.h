@@ -17,6 +17,7 @@ struct ingress;
 
 struct ingress_options {
     struct kube_client *client; /* outlives it */
+    struct disk durable;        /* the directory of env's disk, with synced writes */
     const char *node_name;
     const char *program; /* HAProxy's */
     struct config_options config;

@@ -65,22 +65,38 @@ static int check(const struct process *me, struct err *reterr)
     return 0;
 }
 
+/* HAProxy's files are written again after a boot, so only the last good configuration is synced. */
+static int open_state(struct kube_process *p, const char *directory, struct disk *ret_durable, struct err *reterr)
+{
+    int rv = uv_env_add_disk(p->uv, directory, reterr);
+    if (rv != 0)
+        return rv;
+    uv_env_disk_scratch(p->uv);
+    const struct disk scratch = p->env->disk;
+    rv = uv_env_add_files(p->uv, directory, reterr);
+    if (rv == 0)
+        *ret_durable = p->env->disk;
+    p->env->disk = scratch;
+    return rv;
+}
+
 static int start(void *component, struct kube_process *p, struct err *reterr)
 {
     struct process *me = component;
     char *proxies = NULL, *proxy_protocol = NULL;
+    struct disk durable = {0};
     int rv = check(me, reterr);
     if (rv == 0)
         rv = take_list("proxies", me->proxies, &proxies, reterr);
     if (rv == 0)
         rv = take_list("proxy-protocol-from", me->proxy_protocol, &proxy_protocol, reterr);
     if (rv == 0)
-        rv = uv_env_add_disk(p->uv, me->state, reterr);
+        rv = open_state(p, me->state, &durable, reterr);
     if (rv == 0) {
-        uv_env_disk_scratch(p->uv); /* each start writes all of it */
         uv_env_add_proc(p->uv);
         const struct ingress_options o = {
             .client = p->client,
+            .durable = durable,
             .node_name = me->node_name,
             .program = me->program,
             .config = {.folder = me->state,

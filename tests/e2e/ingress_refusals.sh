@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# One bad Ingress, HTTPRoute or Secret does not affect the others, and HAProxy restarts from its last good files. The real HAProxy
-# runs behind a wrapper that refuses any configuration with the word "poison". No nodes.
+# One bad Ingress, HTTPRoute or Secret does not affect the others, and HAProxy restarts from its last good files, also after a
+# restart of the controller. The real HAProxy runs behind a wrapper that refuses any configuration with the word "poison". No nodes.
 . "$(dirname "$0")/lib.sh"
 step "up"
 out=$(keelson up --masters 1 --nodes 0 2>&1) || fail "keelson up: $out"
@@ -12,9 +12,10 @@ if [ -e $work/frozen ] && grep -qs newer $state/*.map; then echo "[ALERT] frozen
 exec /usr/sbin/haproxy "\$@"
 SH
 chmod +x "$work/haproxy"
-haproxy_pid() { python3 -c 'import socket, sys
-s = socket.socket(socket.AF_UNIX); s.connect(sys.argv[1]); s.sendall(b"show info\n")
-print(next(line[5:] for line in s.makefile().read().splitlines() if line.startswith("Pid: ")))' "$state/admin.sock" 2>/dev/null; }
+haproxy_ask() { python3 -c 'import socket, sys
+s = socket.socket(socket.AF_UNIX); s.connect(sys.argv[1]); s.sendall(sys.argv[2].encode() + b"\n")
+print(s.makefile().read())' "$state/admin.sock" "$1" 2>/dev/null; }
+haproxy_pid() { haproxy_ask "show info" | sed -n 's/^Pid: //p' | grep .; }
 stop() { # HAProxy outlives the controller
     local status=$? pid
     [ -z "${controller:-}" ] || { kill "$controller" && wait "$controller"; } 2>/dev/null
@@ -58,10 +59,15 @@ crt=$(<"$work/a.crt") key=$(<"$work/a.key") broken=$'-----BEGIN CERTIFICATE-----
         \"spec\":{\"gatewayClassName\":\"keelson\",\"listeners\":[{\"name\":\"http\",\"port\":$http,\"protocol\":\"HTTP\"}]}}"
     route route /
 } | kubectl create -f - >/dev/null || fail "create"
-"$bin/ingress" --node-name test --state "$state" --haproxy "$work/haproxy" --haproxy-user "" --address 127.0.0.1 --http-port "$http" \
-    --https-port $((http + 1)) --listen-http "127.0.0.1:$((http + 2))" --apiservers "$(grep -oE 'https://[^"[:space:]]+' "$KUBECONFIG" | head -n 1)" \
-    --ca "$pki/ca.crt" --cert "$pki/admin.crt" --key "$pki/admin.key" >"$work/ingress.log" 2>&1 &
-controller=$!
+api=$(grep -oE 'https://[^"[:space:]]+' "$KUBECONFIG" | head -n 1)
+no_api=https://127.0.0.1:$((http + 2)) # the controller's own health port, which has no TLS
+start_controller() { # URL of the API
+    "$bin/ingress" --node-name test --state "$state" --haproxy "$work/haproxy" --haproxy-user "" --address 127.0.0.1 \
+        --http-port "$http" --https-port $((http + 1)) --listen-http "127.0.0.1:$((http + 2))" --apiservers "$1" \
+        --ca "$pki/ca.crt" --cert "$pki/admin.crt" --key "$pki/admin.key" >"$work/ingress.log" 2>&1 &
+    controller=$!
+}
+start_controller "$api"
 
 step "all but the refused objects are served"
 responds() { [ "$(curl -s -m 10 -o /dev/null -w '%{http_code}' -H "Host: ${2%%/*}" "http://127.0.0.1:$http/${2#*/}")" = "$1" ]; }
@@ -90,5 +96,48 @@ pid=$(haproxy_pid) && kill -9 "$pid" || fail "HAProxy does not run"
 restarted() { local now && now=$(haproxy_pid) && [ "$now" != "$pid" ] && responds 503 first.example/; }
 until_true 60 "it serves again" restarted
 responds 404 newer.example/ || fail "the new Ingress is served"
+
+step "after a reboot it serves the last good files, although the first new ones are refused"
+is_gone() { ! haproxy_pid; }
+reboot() { # URL of the API. Only the stored configuration is synced, so the other files may be lost.
+    kill "$controller" && wait "$controller" || fail "the controller does not stop"
+    pid=$(haproxy_pid) && kill -9 "$pid" || fail "HAProxy does not run"
+    until_true 60 "HAProxy exits" is_gone
+    find "$state" -type f ! -name last-good.pem -delete
+    start_controller "$1"
+}
+reboot "$api"
+until_output 60 "the load fails" 'HAProxy goes on as before.*frozen' cat "$work/ingress.log"
+until_true 60 "it serves again" restarted
+responds 404 newer.example/ || fail "the new Ingress is served"
+expect "the mode of the stored keys" '^600$' "$(stat -c %a "$state/last-good.pem")"
 rm "$work/frozen"
 until_true 60 "and then the new Ingress" responds 503 newer.example/
+
+step "without the API it serves the last routes, certificates and endpoints"
+endpoints() { # port
+    echo "{\"apiVersion\":\"discovery.k8s.io/v1\",\"kind\":\"EndpointSlice\",\"addressType\":\"IPv4\",\"ports\":[{\"name\":\"http\",\"port\":$1}],
+        \"metadata\":{\"name\":\"web\",\"labels\":{\"kubernetes.io/service-name\":\"web\"}},\"endpoints\":[{\"addresses\":[\"192.0.2.1\"]}]}"
+}
+has_server() { haproxy_ask "show servers conn" | grep -F " 192.0.2.1 $1 "; } # no request is sent to it
+{
+    echo '{"apiVersion":"v1","kind":"Service","metadata":{"name":"web"},"spec":{"ports":[{"name":"http","port":80}]}}'
+    endpoints 8001
+    ingress web / | sed 's/"none"/"web"/'
+} | kubectl create -f - >/dev/null || fail "create"
+until_true 60 "HAProxy has the endpoint" has_server 8001
+endpoints 8002 | kubectl replace -f - >/dev/null || fail "replace"
+until_true 60 "a change without a reload is stored" grep -qaF 192.0.2.1:8002 "$state/last-good.pem"
+reboot "$no_api"
+until_true 60 "it serves again" restarted
+has_server 8002 >/dev/null || fail "HAProxy has an old endpoint"
+expect "the certificate" 'CN ?= ?tenant' "$(openssl s_client -connect "127.0.0.1:$((http + 1))" -servername long.example </dev/null 2>/dev/null | grep '^subject')"
+until_output 60 "the controller watches it" 'HAProxy serves the last good' cat "$work/ingress.log"
+pid=$(haproxy_pid) && kill -9 "$pid" || fail "HAProxy does not run"
+until_true 60 "it restarts when it exits" restarted
+
+step "a damaged store is ignored"
+truncate -s -1 "$state/last-good.pem" # this controller has stored nothing, and will not
+reboot "$api"
+until_true 60 "it serves what the API has" restarted
+expect "the log" 'ignoring the stored configuration' "$(cat "$work/ingress.log")"

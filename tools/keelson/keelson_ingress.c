@@ -121,6 +121,9 @@ static int turn_off(struct cluster *c, const struct member *m, struct api *a, st
     if (rv != 0)
         return rv;
     haproxies_end(c, m);
+    char *state = mem_printf("%s/data/%s/ingress/last-good.pem", c->folder, m->name);
+    (void)unlink(state); /* a later `ingress on` must not serve its routes; absent is as good */
+    mem_free(state);
     c->ingress = false;
     rv = cluster_save(c, reterr);
     if (rv == 0)
