@@ -10,6 +10,7 @@
 #include "common/base.h"
 
 #include "common/mem.h"
+#include "ingress/confined.h"
 #include "ingress/engine.h"
 #include "ingress/last_good.h"
 
@@ -34,7 +35,7 @@ struct file_job {
 struct engine {
     struct env *env;
     struct engine_options o;
-    char *program, *main_path, *socket_path, *socket_address;
+    char *program, *hidden, *directory, *main_path, *socket_path, *socket_address;
     enum engine_state state;
     struct map files; /* name → struct buf *: what the directory holds, or is about to */
     struct last_good *good;
@@ -44,7 +45,7 @@ struct engine {
     unsigned jobs;     /* of the disk, under way */
     struct err failed; /* code 0: nothing has */
     struct proc_run run;
-    const char *argv[10];
+    const char *argv[14];
     char pid_text[16];
     struct proc_watch watch;
     bool watching;
@@ -72,6 +73,8 @@ static void end(struct deferred *d)
     buf_release(&e->answer);
     buf_release(&e->lines);
     mem_free(e->program);
+    mem_free(e->hidden);
+    mem_free(e->directory);
     mem_free(e->main_path);
     mem_free(e->socket_path);
     mem_free(e->socket_address);
@@ -254,6 +257,12 @@ static void start(struct engine *e, int before)
     size_t n = 0;
     e->before = before;
     e->tries = 0;
+    if (e->hidden != NULL) {
+        e->argv[n++] = "/proc/self/exe";
+        e->argv[n++] = CONFINED_FLAG;
+        e->argv[n++] = e->directory;
+        e->argv[n++] = e->hidden;
+    }
     e->argv[n++] = e->program;
     e->argv[n++] = checks(e) ? "-c" : "-D";
     e->argv[n++] = "-f";
@@ -458,8 +467,10 @@ struct engine *engine_new(const struct engine_options *o)
     struct engine *e = NEW(struct engine);
     e->env = o->env;
     e->o = *o;
-    e->good = last_good_new(o->env, o->durable);
+    e->good = last_good_new(o->env, o->durable, o->user);
     e->program = mem_strdup(o->program);
+    e->hidden = mem_strdup(o->hidden);
+    e->directory = mem_strdup(o->folder);
     e->main_path = mem_printf("%s/%s", o->folder, o->main_file);
     e->socket_path = mem_printf("%s/%s", o->folder, o->socket);
     e->socket_address = mem_printf("unix:%s", e->socket_path);

@@ -14,6 +14,8 @@ struct engine_options {
     struct env *env;       /* with disk: the folder, where nobody else writes */
     struct disk durable;   /* the same directory, with synced writes */
     const char *program;   /* "/usr/sbin/haproxy" */
+    const char *hidden;    /* a file that HAProxy must not read (confined.h); NULL: it is not confined */
+    const char *user;      /* the one that the main file names; NULL: none */
     const char *folder;    /* absolute; of the configuration and its socket */
     const char *main_file; /* its name there; borrowed until it is closed */
     const char *socket;

@@ -662,6 +662,8 @@ int ingress_new(struct env *env, const struct ingress_options *o, struct ingress
     n->engine = engine_new(&(struct engine_options){.env = env,
                                                     .durable = o->durable,
 .program = o->program,
+.hidden = o->hidden,
+.user = n->config.user,
                                                     .folder = n->config.folder,
                                                     .main_file = CONFIG_MAIN,
                                                     .socket = CONFIG_SOCKET,

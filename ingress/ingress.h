@@ -20,6 +20,7 @@ struct ingress_options {
     struct disk durable;        /* the directory of env's disk, with synced writes */
     const char *node_name;
     const char *program; /* HAProxy's */
+    const char *hidden;  /* a file that HAProxy must not read (confined.h); NULL: it is not confined */
     struct config_options config;
     const char *node_selector; /* labels of the nodes that have one; "": all */
     const char *addresses;     /* "203.0.113.7,lb.example.com": where Ingresses are reached; "": at those nodes */

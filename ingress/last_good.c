@@ -14,6 +14,7 @@
 struct last_good {
     struct env *env;
     struct disk disk;
+    char *user;
     struct map files;
     bool changed;     /* since `bytes` was made */
     struct buf bytes; /* what is being stored; empty: no job is in flight */
@@ -55,12 +56,15 @@ static void files_copy(const struct map *files, struct map *ret)
 
 /* --- reading --- */
 
-static int parse(struct slice bytes, struct map *ret, struct err *reterr)
+static int parse(struct slice bytes, const char *user, struct map *ret, struct err *reterr)
 {
     struct slice rest;
     if (frame_next(&bytes, STORED_BYTES_MAX, &rest, NULL) != 1 || rest.size == 0 || rest.data[0] != FRAME_FORMAT_1)
         return err_set(reterr, ERR_CORRUPT, "wrong size, checksum or format");
-    for (rest = slice_from(rest, 1); rest.size > 0;) {
+    rest = slice_from(rest, 1);
+    if (!slice_is(slice_cut(&rest, '\0'), user))
+        return err_set(reterr, ERR_CONFLICT, "it runs HAProxy as another user");
+    while (rest.size > 0) {
         const struct slice name = slice_cut(&rest, '\0'), text = slice_cut(&rest, '\0');
         if (name.size == 0 || memchr(name.data, '/', name.size) != NULL) {
             files_release(ret);
@@ -83,7 +87,7 @@ static int load(struct last_good *g, struct err *reterr)
     char *bytes = mem_alloc((size_t)size + 1);
     rv = disk_read(&g->disk, LAST_GOOD_FILE, 0, bytes, (size_t)size, &read_size, reterr);
     if (rv == 0)
-        rv = parse(slice_of(bytes, read_size), &g->files, reterr);
+        rv = parse(slice_of(bytes, read_size), g->user, &g->files, reterr);
     mem_free(bytes);
     return rv;
 }
@@ -117,6 +121,7 @@ static void store(struct last_good *g)
     g->changed = false;
     (void)frame_begin(&g->bytes); /* at 0 */
     buf_append_char(&g->bytes, FRAME_FORMAT_1);
+    buf_append(&g->bytes, g->user, strlen(g->user) + 1);
     for (size_t at = 0; (e = map_next(&g->files, &at)) != NULL;) {
         buf_append_slice(&g->bytes, map_key(e));
         buf_append_char(&g->bytes, '\0');
@@ -150,6 +155,7 @@ static void rested(struct timer *t)
         store(g);
     } else if (closed != NULL) {
         files_release(&g->files);
+        mem_free(g->user);
         mem_free(g);
         closed(arg);
     }
@@ -164,12 +170,13 @@ static void store_soon(struct last_good *g)
 
 /* --- the interface --- */
 
-struct last_good *last_good_new(struct env *env, struct disk disk)
+struct last_good *last_good_new(struct env *env, struct disk disk, const char *user)
 {
     struct last_good *g = NEW(struct last_good);
     struct err why;
     g->env = env;
     g->disk = disk;
+    g->user = mem_strdup(user == NULL ? "" : user);
     timer_init(&g->rest, rested);
     if (load(g, &why) != 0)
         log_warn(env->log, "ignoring the stored configuration", "file=" LAST_GOOD_FILE " reason=\"%s\"", why.message);

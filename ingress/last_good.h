@@ -1,7 +1,7 @@
 /* The files of the last HAProxy that started, in memory and in one file of the state directory. That file is replaced
  * atomically and synced, so it is whole after a power cut. It holds TLS keys and has mode 0600.
  *
- *   one frame (common/wire/frame.h): FRAME_FORMAT_1, then for each file: name, NUL, text, NUL */
+ *   one frame (common/wire/frame.h): FRAME_FORMAT_1, user, NUL, then for each file: name, NUL, text, NUL */
 #ifndef INGRESS_LAST_GOOD_H
 #define INGRESS_LAST_GOOD_H
 
@@ -15,8 +15,10 @@
 
 struct last_good;
 
-/* Reads the stored files; a damaged store is logged and counts as empty. `disk` syncs what it writes. */
-struct last_good *last_good_new(struct env *env, struct disk disk);
+/* Reads the stored files; a damaged store is logged and counts as empty. `disk` syncs what it writes.
+ * `user` is the one that HAProxy must become, or NULL. Files for another user are ignored: root would start an HAProxy
+ * that stays root. */
+struct last_good *last_good_new(struct env *env, struct disk disk, const char *user);
 bool last_good_exists(const struct last_good *g);
 /* Maps of files are name → struct buf *. All three functions copy. */
 void last_good_get(const struct last_good *g, struct map *ret);

@@ -3,8 +3,10 @@
 
 #include "common/kube/process.h"
 #include "common/mem.h"
+#include "common/uv_confine.h"
 #include "common/uv_env.h"
 #include "common/uv_seed.h"
+#include "ingress/confined.h"
 #include "ingress/ingress.h"
 
 #include <unistd.h>
@@ -15,6 +17,7 @@ struct process {
         *proxies;
     const char *proxy_protocol, *access_log, *metrics_address;
     int64_t http_port, https_port;
+    bool confine;
 };
 
 static bool ready(void *component) { return ingress_ready(((struct process *)component)->ingress); }
@@ -86,6 +89,8 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
     char *proxies = NULL, *proxy_protocol = NULL;
     struct disk durable = {0};
     int rv = check(me, reterr);
+    if (rv == 0 && me->confine && (p->key == NULL || !uv_has_landlock()))
+        rv = err_set(reterr, ERR_BAD_REQUEST, "--haproxy-confine needs --key and a kernel with Landlock");
     if (rv == 0)
         rv = take_list("proxies", me->proxies, &proxies, reterr);
     if (rv == 0)
@@ -99,6 +104,7 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
             .durable = durable,
             .node_name = me->node_name,
             .program = me->program,
+            .hidden = me->confine ? p->key : NULL,
             .config = {.folder = me->state,
                        .address = me->address,
                        .http_port = (unsigned)me->http_port,
@@ -162,6 +168,9 @@ int main(int argc, char **argv)
         {"haproxy-chroot", FLAG_TEXT, &me.chroot,
          "empty directory that becomes HAProxy's root together with that user, unless --access-log is a socket", 0,
          "KEELSON_HAPROXY_CHROOT"},
+        {"haproxy-confine", FLAG_BOOL, &me.confine,
+         "limit HAProxy to system files and --state with Landlock, so that it cannot read --key", 0,
+         "KEELSON_HAPROXY_CONFINE"},
         {0},
     };
     const struct kube_process_spec spec = {
@@ -176,5 +185,7 @@ int main(int argc, char **argv)
         .metrics = metrics,
         .close = close_ingress,
     };
+    if (argc > 1 && strcmp(argv[1], CONFINED_FLAG) == 0)
+        return confined_main(argc, argv);
     return kube_process_main(&spec, &me, argc, argv);
 }

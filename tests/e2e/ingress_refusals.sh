@@ -5,8 +5,10 @@
 step "up"
 out=$(keelson up --masters 1 --nodes 0 2>&1) || fail "keelson up: $out"
 state=$work/state pki=$CLUSTER_DIR/pki http=${INGRESS_PORT:-23080}
+landlock=$(python3 -c 'import ctypes; print(str(ctypes.CDLL(None).syscall(444, 0, 0, 1) > 0).lower())') # landlock_create_ruleset
 cat >"$work/haproxy" <<SH
 #!/bin/sh
+if [ $landlock = true ] && head -c 1 $pki/admin.key >/dev/null 2>&1; then echo "[ALERT] the controller's key is readable" >&2; exit 1; fi
 if grep -qs poison $state/haproxy.cfg $state/*.map; then echo "[ALERT] the configuration is poisoned" >&2; exit 1; fi
 if [ -e $work/frozen ] && grep -qs newer $state/*.map; then echo "[ALERT] frozen" >&2; [ "\$1" = -c ]; exit; fi
 exec /usr/sbin/haproxy "\$@"
@@ -62,7 +64,7 @@ crt=$(<"$work/a.crt") key=$(<"$work/a.key") broken=$'-----BEGIN CERTIFICATE-----
 api=$(grep -oE 'https://[^"[:space:]]+' "$KUBECONFIG" | head -n 1)
 no_api=https://127.0.0.1:$((http + 2)) # the controller's own health port, which has no TLS
 start_controller() { # URL of the API
-    "$bin/ingress" --node-name test --state "$state" --haproxy "$work/haproxy" --haproxy-user "" --address 127.0.0.1 \
+    "$bin/ingress" --node-name test --state "$state" --haproxy "$work/haproxy" --haproxy-user "" --haproxy-confine="$landlock" --address 127.0.0.1 \
         --http-port "$http" --https-port $((http + 1)) --listen-http "127.0.0.1:$((http + 2))" --apiservers "$1" \
         --ca "$pki/ca.crt" --cert "$pki/admin.crt" --key "$pki/admin.key" >"$work/ingress.log" 2>&1 &
     controller=$!

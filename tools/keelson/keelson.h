@@ -172,7 +172,8 @@ int member_end(const struct cluster *c, const struct member *m, int signal, bool
 int member_start(const struct cluster *c, const struct member *m, struct err *reterr); /* what does not run yet */
 /* One process of a member, as `keelson stop` would. */
 int process_end(const struct cluster *c, const struct member *m, const char *process, struct err *reterr);
-void haproxies_end(const struct cluster *c, const struct member *m); /* once they have answered what is under way */
+/* They exit once their requests are complete. Those of the user `spared_uid` stay; -1: none does. */
+void haproxies_end(const struct cluster *c, const struct member *m, long spared_uid);
 void cgroups_remove(const struct cluster *c);
 /* What of the cluster is still there, one line each; empty when nothing is. */
 void leftovers(const struct cluster *c, struct buf *out);
@@ -287,7 +288,7 @@ int keelson_logs(struct keelson_args a);
 int keelson_image(struct keelson_args a);
 #define KEELSON_UPGRADE_USAGE "upgrade [--to FOLDER]"
 int keelson_upgrade(struct keelson_args a);
-#define KEELSON_RUN_USAGE "run PROCESS [--prepare] [--dir DIR]"
+#define KEELSON_RUN_USAGE "run PROCESS [--prepare|--finish] [--dir DIR]"
 int keelson_run(struct keelson_args a);
 #define KEELSON_ENVTEST_USAGE "envtest etcd|kube-apiserver FLAGS…"
 int keelson_envtest(struct keelson_args a);

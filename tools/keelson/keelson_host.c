@@ -654,12 +654,25 @@ static void pids_of_haproxy(const struct cluster *c, const struct member *m, str
     mem_free(configuration);
 }
 
-void haproxies_end(const struct cluster *c, const struct member *m)
+/* -2: the process is gone. The owner of its directory in /proc is root whenever it may not dump core. */
+static long uid_of(int pid)
+{
+    struct buf status = {0};
+    char *path = mem_printf("/proc/%d/status", pid);
+    const char *line = file_read(path, &status, NULL) == 0 ? strstr(status.data, "\nUid:") : NULL;
+    const long uid = line == NULL ? -2 : strtol(line + strlen("\nUid:"), NULL, 10);
+    buf_release(&status);
+    mem_free(path);
+    return uid;
+}
+
+void haproxies_end(const struct cluster *c, const struct member *m, long spared_uid)
 {
     struct pids pids = {.count = 0};
     pids_of_haproxy(c, m, &pids);
     for (size_t i = 0; i < pids.count; i++)
-        (void)kill(pids.list[i], SIGUSR1); /* gone already is as good */
+        if (uid_of(pids.list[i]) != spared_uid)
+            (void)kill(pids.list[i], SIGUSR1); /* gone already is as good */
 }
 
 static void member_pids(const struct cluster *c, const struct member *m, bool all, struct pids *ret)

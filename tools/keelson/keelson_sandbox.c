@@ -12,15 +12,17 @@
 #include "common/json.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "common/uv_confine.h"
 #include "common/yaml.h"
 
 #define RUN_DIRECTORY "/run/keelson"
 #define DROP_IN_DIRECTORY "/etc/systemd/system/keelson-%s.service.d"
-#define DROP_IN DROP_IN_DIRECTORY "/rollback.conf"
+#define ROLLBACK_DROP_IN "rollback.conf"
+#define ROOT_DROP_IN "without-landlock.conf"
 #define COPY_BYTES_MAX (1024 * 1024) /* as much as file_read reads */
 
 static const struct sandbox {
-    const char *process, *user; /* user NULL: root */
+    const char *process, *user;
     bool foreign_files;         /* cluster.json may name files anywhere that only root can read */
     bool owns_files;            /* that an older release must be able to use */
 } sandboxes[] = {
@@ -30,7 +32,7 @@ static const struct sandbox {
     {"scheduler", "keelson-scheduler", false, false},
     {"balance", "keelson-balance", false, false},
     {"netproxy", "keelson-netproxy", false, false},
-    {"ingress", NULL, false, false},
+    {"ingress", "keelson-ingress", false, true},
 };
 
 static const struct sandbox *sandbox_of(const char *process)
@@ -233,14 +235,14 @@ static int move_learned_file(const struct cluster *c, const char *name, struct e
 static int prepare_data(const struct cluster *c, const struct member *m, const struct sandbox *s, struct err *reterr)
 {
     char *data = mem_printf("%s/data/%s", c->folder, m->name);
-    char *own = mem_printf("%s/%s", data, s->user == NULL ? "ingress" : "store");
+    char *own = mem_printf("%s/%s", data, strcmp(s->process, "ingress") == 0 ? "ingress" : "store");
     int rv = folder_make(data, 0755, reterr);
     if (rv == 0 && strcmp(s->process, "raftstore") == 0) {
         rv = give_directory(own, 0700, s->user, reterr);
     } else if (rv == 0 && strcmp(s->process, "ingress") == 0) {
-        rv = folder_make(own, 0700, reterr);
+        rv = give_directory(own, 0700, s->user, reterr);
         if (rv == 0)
-            rv = folder_make(RUN_DIRECTORY "/ingress/empty", 0500, reterr); /* HAProxy's root directory */
+            rv = folder_make(RUN_DIRECTORY "/ingress/empty", 0500, reterr); /* HAProxy's root without Landlock */
     } else if (rv == 0 && strcmp(s->process, "balance") == 0) {
         rv = move_learned_file(c, "apiservers", reterr);
         if (rv == 0)
@@ -253,43 +255,68 @@ static int prepare_data(const struct cluster *c, const struct member *m, const s
     return rv;
 }
 
-/* --- rollback --- */
+/* --- drop-ins --- */
 
-/* Older units run as root without capabilities, which cannot use another user's files. A file in /etc outlives the
- * package. It adds nothing to the current units: their users gain only ambient capabilities. */
-static int write_drop_in(const struct sandbox *s, struct err *reterr)
+/* 1 if it has written the file, 0 if the file exists. */
+static int add_drop_in(const char *process, const char *name, const char *text, struct err *reterr)
 {
-    static const char text[] = "# Written by keelson. After a rollback, the older release must use the files of this\n"
-                               "# unit's user. The line has no effect on a unit that has User=.\n"
-                               "[Service]\nCapabilityBoundingSet=CAP_DAC_OVERRIDE\n";
-    char *directory = mem_printf(DROP_IN_DIRECTORY, s->process), *path = mem_printf(DROP_IN, s->process);
-    const bool needed = s->owns_files && access(path, F_OK) != 0;
+    char *directory = mem_printf(DROP_IN_DIRECTORY, process), *path = mem_printf("%s/%s", directory, name);
+    const bool needed = access(path, F_OK) != 0;
     int rv = needed ? folder_make(directory, 0755, reterr) : 0;
     if (needed && rv == 0)
         rv = file_write(path, slice_str(text), 0644, reterr);
     mem_free(directory);
     mem_free(path);
-    return rv;
+    return rv == 0 ? needed : rv;
+}
+
+/* With one user for both and no Landlock, HAProxy could read the controller's key. */
+static int keep_ingress_root(struct err *reterr)
+{
+    static const char text[] =
+        "# Written by keelson, because the kernel has no Landlock. The controller is root, so that it can run HAProxy\n"
+        "# as another user. Delete this file when the kernel has Landlock.\n"
+        "[Service]\nUser=root\nAmbientCapabilities=\nExecStartPost=\nSystemCallFilter=chroot\n"
+        "CapabilityBoundingSet=CAP_SETUID CAP_SETGID CAP_KILL CAP_SYS_CHROOT\n"
+        "Environment=KEELSON_HAPROXY_CONFINE=false KEELSON_HAPROXY_CHROOT=" RUN_DIRECTORY "/ingress/empty\n";
+    const int rv = add_drop_in("ingress", ROOT_DROP_IN, text, reterr);
+    return rv == 1 ? host_run(reterr, "systemctl", "daemon-reload", NULL) : rv;
+}
+
+/* Older units run as root without capabilities, which cannot use another user's files. A file in /etc outlives the
+ * package. It adds nothing to the current units: their users gain only ambient capabilities. */
+static int write_drop_ins(const struct sandbox *s, struct err *reterr)
+{
+    static const char text[] = "# Written by keelson. After a rollback, the older release must use the files of this\n"
+                               "# unit's user. The line has no effect on a unit that has User=.\n"
+                               "[Service]\nCapabilityBoundingSet=CAP_DAC_OVERRIDE\n";
+    const int rv = s->owns_files ? add_drop_in(s->process, ROLLBACK_DROP_IN, text, reterr) : 0;
+    if (rv >= 0 && strcmp(s->process, "ingress") == 0 && !uv_has_landlock())
+        return keep_ingress_root(reterr);
+    return MIN(rv, 0);
 }
 
 int sandbox_install(const char *process, struct err *reterr)
 {
     const struct sandbox *s = sandbox_of(process);
-    if (s == NULL || s->user == NULL)
+    if (s == NULL)
         return 0;
     const int rv = getpwnam(s->user) != NULL ? 0 : host_run(reterr, "systemd-sysusers", "keelson.conf", NULL);
-    return rv == 0 ? write_drop_in(s, reterr) : rv;
+    return rv == 0 ? write_drop_ins(s, reterr) : rv;
 }
 
 void sandboxes_uninstall(void)
 {
+    static const char *const names[] = {ROLLBACK_DROP_IN, ROOT_DROP_IN};
     for (size_t i = 0; i < ARRAY_LEN(sandboxes); i++) {
         char *directory = mem_printf(DROP_IN_DIRECTORY, sandboxes[i].process);
-        char *path = mem_printf(DROP_IN, sandboxes[i].process);
-        if (unlink(path) == 0)
-            (void)rmdir(directory); /* it may have an administrator's files */
+        for (size_t j = 0; j < ARRAY_LEN(names); j++) {
+            char *path = mem_printf("%s/%s", directory, names[j]);
+            if (unlink(path) == 0)
+                (void)rmdir(directory); /* it may have other files */
+            mem_free(path);
+        }
         mem_free(directory);
-        mem_free(path);
     }
     folder_remove(RUN_DIRECTORY);
 }
@@ -299,12 +326,12 @@ void sandboxes_uninstall(void)
 /* Root owns it, so the process cannot plant a link for root to follow. New files inherit its group. */
 static int make_directory(const char *path, const struct sandbox *s, struct err *reterr)
 {
-    const struct passwd *user = s->user == NULL ? NULL : getpwnam(s->user);
-    if (s->user != NULL && user == NULL)
+    const struct passwd *user = getpwnam(s->user);
+    if (user == NULL)
         return err_set(reterr, ERR_NOT_FOUND, "the user %s does not exist: run systemd-sysusers", s->user);
     folder_remove(path);
     int rv = folder_make(path, 0700, reterr);
-    if (rv == 0 && user != NULL && (chown(path, 0, user->pw_gid) != 0 || chmod(path, S_ISGID | 0750) != 0))
+    if (rv == 0 && (chown(path, 0, user->pw_gid) != 0 || chmod(path, S_ISGID | 0750) != 0))
         rv = err_set_errno(reterr, errno, "give %s to %s", path, s->user);
     return rv;
 }
@@ -327,13 +354,21 @@ int sandbox_prepare(const struct cluster *c, const struct member *m, const struc
         rv = file_write(file, buf_slice(&arguments), 0640, reterr);
     unlock(fd);
     if (rv == 0) /* a boot may start the new units without `keelson upgrade` */
-        rv = write_drop_in(s, reterr);
+        rv = write_drop_ins(s, reterr);
     if (rv == 0)
         rv = prepare_data(c, m, s, reterr);
     buf_release(&arguments);
     mem_free(directory);
     mem_free(file);
     return rv;
+}
+
+int sandbox_finish(const struct cluster *c, const struct member *m, const char *process)
+{
+    const struct passwd *user = strcmp(process, "ingress") == 0 ? getpwnam(sandbox_of(process)->user) : NULL;
+    if (user != NULL)
+        haproxies_end(c, m, (long)user->pw_uid);
+    return 0;
 }
 
 int sandbox_execute(const char *arguments_file, struct err *reterr)

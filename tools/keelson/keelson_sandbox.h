@@ -12,6 +12,8 @@
 #define SANDBOX_VARIABLE "KEELSON_ARGUMENTS" /* a unit sets it to the file of its command line */
 
 int sandbox_prepare(const struct cluster *c, const struct member *m, const struct process_plan *p, struct err *reterr);
+/* As root, once the process is ready: stops what an older release has left running under another user. Returns 0. */
+int sandbox_finish(const struct cluster *c, const struct member *m, const char *process);
 /* Executes the command line in the file. Returns only an error. */
 int sandbox_execute(const char *arguments_file, struct err *reterr);
 int sandboxes_refresh(const struct cluster *c, struct err *reterr); /* the copies of all prepared processes */

@@ -115,12 +115,16 @@ int keelson_run(struct keelson_args a)
 {
     struct cluster c = {0};
     const char *name = NULL, *folder = cluster_folder(), *prepared = getenv(SANDBOX_VARIABLE);
-    bool prepares = false;
+    bool prepares = false, finishes = false;
     const struct flag flags[] = {
         {.name = "prepare",
          .type = FLAG_BOOL,
          .target = &prepares,
          .help = "do not run it, but copy its command line and credentials for the user of its systemd unit"},
+        {.name = "finish",
+         .type = FLAG_BOOL,
+         .target = &finishes,
+         .help = "do not run it, but stop the processes of an older release that it has replaced"},
         {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "directory of the cluster"},
         {0}};
     struct buf known = {0};
@@ -137,7 +141,7 @@ int keelson_run(struct keelson_args a)
         size_t count = plan_processes(&c, &c.members[i], plans);
         for (size_t j = 0; j < count; j++) {
             if (rv < 0 && c.installed && strcmp(plans[j].name, name) == 0)
-                rv = prepares ? prepare(&c, &c.members[i], &plans[j]) : become(&c, &plans[j]);
+                rv = prepares ? prepare(&c, &c.members[i], &plans[j]) : finishes ? sandbox_finish(&c, &c.members[i], name) : become(&c, &plans[j]);
             buf_printf(&known, "%s%s", known.size > 0 ? ", " : "", plans[j].name);
             plan_release(&plans[j]);
         }
