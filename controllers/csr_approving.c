@@ -59,7 +59,7 @@ static struct slice requesting_node(const struct json *csr)
     return slice_has_prefix(user, prefix) ? slice_from(user, prefix.size) : SLICE("");
 }
 
-/* Is it the client certificate of the netproxy or the ingress of the node that asks? */
+/* Is it the client certificate of the netproxy, the ingress or the API load balancer of the node that asks? */
 static bool is_of_own_component(const struct json *csr, const struct pki_csr *asked)
 {
     const struct slice node = requesting_node(csr), user = slice_str(asked->common_name);
@@ -67,7 +67,7 @@ static bool is_of_own_component(const struct json *csr, const struct pki_csr *as
         asked->dns_name_count + asked->address_count + asked->email_count + asked->uri_count > 0)
         return false;
     const struct slice group = slice_str(asked->organizations[0]);
-    return (slice_is(group, HOST_NETPROXY) || slice_is(group, HOST_INGRESS)) && user.size > group.size &&
+    return (slice_is(group, HOST_NETPROXY) || slice_is(group, HOST_INGRESS) || slice_is(group, HOST_BALANCE)) && user.size > group.size &&
            slice_has_prefix(user, group) && user.data[group.size] == ':' &&
            slice_equal(slice_from(user, group.size + 1), node);
 }

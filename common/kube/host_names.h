@@ -5,6 +5,7 @@
 /* Groups. The user of one host is the group, a colon and the host's name. */
 #define HOST_NETPROXY "keelson:netproxy"
 #define HOST_INGRESS "keelson:ingress"
+#define HOST_BALANCE "keelson:balance"
 
 /* The annotations of its Node that a netproxy may change. */
 #define HOST_POD_NETWORK_ANNOTATION "keelson.io/pod-network"

@@ -70,6 +70,12 @@ expect "netproxy lists pods" "podIP: " "$out"
 refuse "netproxy lists pods" swordfish "$out"
 is_refused netproxy get secrets -A >/dev/null || fail "netproxy lists Secrets"
 is_refused ingress get pods -A >/dev/null || fail "the ingress lists pods"
+read -r pid _ <"$work/2/pids/balance.balance"
+expect "the key of the load balancer" '/pki/balance.key $' "$(tr '\0' ' ' <"/proc/$pid/cmdline")"
+expect "the load balancer reads the masters' addresses" "$network.1:6443" "$(as balance get endpoints kubernetes)"
+for resource in pods secrets nodes services endpoints; do
+    is_refused balance get "$resource" -A >/dev/null || fail "the load balancer lists $resource"
+done
 
 step "the node gets no server certificate for another party"
 request_certificate() { # name of the request, alternative name

@@ -622,6 +622,7 @@ static void a_node_gets_the_users_of_its_own_components(void **state)
     } rows[] = {
         {"n1", "keelson:netproxy:n1", "keelson:netproxy", true},
         {"n1", "keelson:ingress:n1", "keelson:ingress", true},
+        {"n1", "keelson:balance:n1", "keelson:balance", true},
         {LONG_NAME, "keelson:netproxy:" LONG_NAME, "keelson:netproxy", true},
         {"n1", "keelson:ingress:n2", "keelson:ingress", false},
         {"n1", "keelson:ingress:n11", "keelson:ingress", false},

@@ -1,5 +1,5 @@
 /* The netproxy and the ingress of an installed host have their own users, so that the node's credentials need no more
- * permissions than a kubelet's.
+ * permissions than a kubelet's. So does a node's API load balancer, so that it does not hold the node's key.
  *
  * A node of an older release has only its own certificate. It lacks the label IDENTITIES_LABEL, and the masters bind
  * such nodes to the roles of their netproxy and ingress. A node that removes the label gains nothing: it holds those

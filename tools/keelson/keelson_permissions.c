@@ -47,6 +47,8 @@ static const struct {
      "resourceNames: [keelson-masters], verbs: [list, watch, patch]}]}"},
     {SYSTEM_BINDINGS,
      BINDING(IDENTITIES_MASTER_NETPROXY, "Role", IDENTITIES_MASTER_NETPROXY, GROUP(IDENTITIES_MASTER_NETPROXY))},
+    /* `keelson init` creates the Role, which reads the masters' addresses. */
+    {RBAC "namespaces/default/rolebindings", BINDING(HOST_BALANCE, "Role", "keelson:masters", GROUP(HOST_BALANCE))},
     {RBAC "clusterroles", "{metadata: {name: 'keelson:node-components'}, rules: [{apiGroups: [certificates.k8s.io], "
                           "resources: [certificatesigningrequests/selfnodecomponent], verbs: [create]}]}"},
     {BINDINGS, BINDING("keelson:node-components", "ClusterRole", "keelson:node-components", GROUP("system:nodes"))},

@@ -100,6 +100,8 @@ size_t leaves_of(const struct cluster *c, struct leaf ret[LEAVES_MAX])
     for (size_t i = 0; i < c->member_count; i++)
         member_leaves(c, &c->members[i], ret, &count);
     if (c->installed && c->nodes > 0 && (c->masters > 0 || c->own_identities)) {
+        if (c->masters == 0)
+            component_leaf(c, "balance", HOST_BALANCE, &ret[count++]);
         component_leaf(c, "ingress", HOST_INGRESS, &ret[count++]);
         component_leaf(c, "netproxy", HOST_NETPROXY, &ret[count++]);
     } else if (c->installed && c->masters > 0) {

@@ -495,7 +495,7 @@ static void plan_ingress(const struct cluster *c, const struct member *m, struct
 
 static void plan_balance(const struct cluster *c, const struct member *m, struct process_plan *p)
 {
-    const bool joined = c->installed && c->masters == 0; /* it has its node's certificate alone */
+    const bool borrows = c->installed && c->masters == 0 && !c->own_identities; /* until the masters issue its own */
     char own[80];
     arg(p, "balance");
     arg(p, "--listen");
@@ -515,7 +515,7 @@ static void plan_balance(const struct cluster *c, const struct member *m, struct
         arg(p, KEELSON_RESTING, c->folder);
     }
     flag_file(p, "ca", c, "ca.crt");
-    flag_identity(p, c, joined ? "node" : "balance");
+    flag_identity(p, c, borrows ? "node" : "balance");
 }
 
 /* Forwards the members' queries to the servers of the machine's resolv.conf (keelson_uplink.c). */
