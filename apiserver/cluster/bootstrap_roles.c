@@ -5,6 +5,7 @@
 
 #include "apiserver/cluster/bootstrap_parts.h"
 #include "common/json.h"
+#include "common/kube/host_names.h"
 
 #define LISTS_MAX 4
 
@@ -117,6 +118,15 @@ static const struct rule node_proxier[] = {
     {"discovery.k8s.io", "endpointslices", "list watch", NULL, NULL},
     {"networking.k8s.io", "networkpolicies", "list watch", NULL, NULL}, /* and who may talk to whom by them */
     {"core", "pods namespaces", "list watch", NULL, NULL},
+    {0},
+};
+
+/* netproxy: pods only in their reduced form. */
+static const struct rule netproxy[] = {
+    {"core", "services nodes namespaces pods/network", "list watch", NULL, NULL},
+    {"discovery.k8s.io", "endpointslices", "list watch", NULL, NULL},
+    {"networking.k8s.io", "networkpolicies", "list watch", NULL, NULL},
+    {"core", "events", "create", NULL, NULL},
     {0},
 };
 
@@ -426,6 +436,7 @@ static const struct role roles[] = {
     {"system:service-account-issuer-discovery", NULL, NULL, {issuer_discovery}},
     {"system:node-proxier", NULL, NULL, {node_proxier}},
     {"keelson:ingress", NULL, NULL, {ingress}},
+    {HOST_NETPROXY, NULL, NULL, {netproxy}},
     {"system:kube-scheduler", NULL, NULL, {kube_scheduler}},
     {"system:volume-scheduler", NULL, NULL, {volume_scheduler}},
     {"system:kube-controller-manager", NULL, NULL, {kube_controller_manager}},
@@ -460,6 +471,7 @@ static const struct binding bindings[] = {
     {"system:service-account-issuer-discovery", "system:serviceaccounts", NULL, NULL},
     {"system:node-proxier", NULL, "system:kube-proxy", NULL},
     {"keelson:ingress", NULL, "keelson-ingress", NULL},
+    {HOST_NETPROXY, HOST_NETPROXY, NULL, NULL},
     {"system:kube-scheduler", NULL, "system:kube-scheduler", NULL},
     {"system:volume-scheduler", NULL, "system:kube-scheduler", NULL},
     {"system:kube-controller-manager", NULL, "system:kube-controller-manager", NULL},
@@ -522,7 +534,7 @@ static const struct local_role {
          {{"core", "configmaps", READ, NULL, "keelson-masters kube-dns"}},
          "system:kube-proxy",
          NULL,
-         NULL},
+         HOST_NETPROXY},
 },
   public_roles[] = {
       {"system:controller:bootstrap-signer",

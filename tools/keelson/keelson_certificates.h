@@ -9,7 +9,7 @@
 #include "tools/keelson/keelson_settings.h"
 #include "tools/keelson/keelson_api.h"
 
-#define LEAVES_MAX (9 + 2 * KEELSON_MEMBERS_MAX + 2 * KEELSON_MASTERS_MAX)
+#define LEAVES_MAX (9 + 3 * KEELSON_MEMBERS_MAX + 2 * KEELSON_MASTERS_MAX)
 
 struct leaf {
     char file[64], common_name[96];
@@ -36,6 +36,9 @@ bool leaf_is_current(const struct cluster *c, const struct leaf *l);
 /* Issues those of the nodes' server certificates again that are not current. For clusters without a supervisor's
  * renewal. */
 int kubelet_certificates_update(const struct cluster *c, struct err *reterr);
+/* Of `keelson up`: issues the missing certificates of the nodes' netproxies if the cluster runs this process's release,
+ * and else removes them, because older apiservers have no role for them. Sets `own_identities`. */
+int netproxy_certificates_update(struct cluster *c, struct err *reterr);
 int file_sync(const char *path, struct err *reterr);
 int pki_read(const struct cluster *c, const char *file, struct buf *out, struct err *reterr); /* pki/FILE; appends */
 int pair_install(const struct cluster *c, const char *file, struct err *reterr);

@@ -166,8 +166,10 @@ int folder_make(const char *path, unsigned mode, struct err *reterr)
 /* netproxy's certificate is issued after that of the ingress. */
 bool cluster_has_identities(const struct cluster *c)
 {
-    char *path = mem_printf("%s/pki/netproxy.crt", c->folder);
-    const bool has = c->installed && access(path, F_OK) == 0;
+    /* Of `keelson up`: the last certificate that is issued. The load balancer follows that member. */
+    char *path = c->installed ? mem_printf("%s/pki/netproxy.crt", c->folder)
+                              : mem_printf("%s/pki/netproxy-%s.crt", c->folder, c->members[c->member_count - 2].name);
+    const bool has = access(path, F_OK) == 0;
     mem_free(path);
     return has;
 }

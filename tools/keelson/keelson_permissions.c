@@ -27,15 +27,8 @@
 static const struct {
     const char *path, *object;
 } objects[] = {
-    {RBAC "clusterroles", "{metadata: {name: '" HOST_NETPROXY "'}, rules: ["
-                          "{apiGroups: [''], resources: [services, nodes, namespaces, pods/network], " READS "},"
-                          "{apiGroups: [discovery.k8s.io], resources: [endpointslices], " READS "},"
-                          "{apiGroups: [networking.k8s.io], resources: [networkpolicies], " READS "},"
-                          "{apiGroups: [''], resources: [events], verbs: [create]}]}"},
-    {BINDINGS, BINDING(HOST_NETPROXY, "ClusterRole", HOST_NETPROXY, GROUP(HOST_NETPROXY))},
-    /* Every apiserver of this release creates the Role. */
-    {SYSTEM_BINDINGS, BINDING("keelson:netproxies", "Role", "keelson:netproxy",
-                              GROUP(HOST_NETPROXY) "," GROUP(IDENTITIES_MASTER_NETPROXY))},
+    /* Every apiserver of this release creates the Role, and the roles and bindings of the group HOST_NETPROXY. */
+    {SYSTEM_BINDINGS, BINDING("keelson:netproxies", "Role", "keelson:netproxy", GROUP(IDENTITIES_MASTER_NETPROXY))},
     {RBAC "clusterroles", "{metadata: {name: '" IDENTITIES_MASTER_NETPROXY "'}, rules: ["
                           "{apiGroups: [''], resources: [nodes], " READS "}]}"},
     {BINDINGS,

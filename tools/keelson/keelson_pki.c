@@ -79,6 +79,14 @@ static void component_leaf(const struct cluster *c, const char *file, const char
     (void)snprintf(ret->common_name, sizeof ret->common_name, "keelson:%s:%s", file, c->host);
 }
 
+/* Of a member of `keelson up`. */
+static void netproxy_leaf(const struct member *m, struct leaf *ret)
+{
+    *ret = (struct leaf){.organization = HOST_NETPROXY, .authority = "ca", .client = true};
+    (void)snprintf(ret->file, sizeof ret->file, "netproxy-%s", m->name);
+    (void)snprintf(ret->common_name, sizeof ret->common_name, HOST_NETPROXY ":%s", m->name);
+}
+
 size_t leaves_of(const struct cluster *c, struct leaf ret[LEAVES_MAX])
 {
     static const struct leaf people[] = {
@@ -99,6 +107,9 @@ size_t leaves_of(const struct cluster *c, struct leaf ret[LEAVES_MAX])
     }
     for (size_t i = 0; i < c->member_count; i++)
         member_leaves(c, &c->members[i], ret, &count);
+    for (size_t i = 0; !c->installed && c->own_identities && i < c->member_count; i++)
+        if (plan_has_node(c, &c->members[i]))
+            netproxy_leaf(&c->members[i], &ret[count++]);
     if (c->installed && c->nodes > 0 && (c->masters > 0 || c->own_identities)) {
         if (c->masters == 0)
             component_leaf(c, "balance", HOST_BALANCE, &ret[count++]);
@@ -311,6 +322,25 @@ int kubelet_certificates_update(const struct cluster *c, struct err *reterr)
     for (size_t i = 0, count = leaves_of(c, leaves); rv == 0 && i < count; i++)
         if (is_kubelet(&leaves[i]) && !leaf_is_current(c, &leaves[i]))
             rv = leaf_issue(c, &leaves[i], reterr);
+    return rv;
+}
+
+int netproxy_certificates_update(struct cluster *c, struct err *reterr)
+{
+    struct cluster own = {0};
+    const bool wanted = programs_find(&own, NULL) == 0 && strcmp(own.programs, c->programs) == 0;
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && i < c->member_count; i++) {
+        struct leaf l;
+        char path[PATH_SIZE];
+        netproxy_leaf(&c->members[i], &l);
+        path_of(c, l.file, "crt", path);
+        if (!wanted)
+            (void)unlink(path); /* absent is as good */
+        else if (plan_has_node(c, &c->members[i]) && !leaf_is_current(c, &l))
+            rv = leaf_issue(c, &l, reterr);
+    }
+    c->own_identities = cluster_has_identities(c);
     return rv;
 }
 

@@ -435,7 +435,9 @@ static void plan_netproxy(const struct cluster *c, const struct member *m, struc
     arg(p, "%s", plan_title(c, m));
     flag_apiservers(p, c);
     flag_file(p, "ca", c, "ca.crt");
-    flag_identity(p, c, !c->installed ? "kube-proxy" : c->own_identities ? "netproxy" : "node");
+    char own[64];
+    (void)snprintf(own, sizeof own, "netproxy%s%s", c->installed ? "" : "-", c->installed ? "" : m->name);
+    flag_identity(p, c, c->own_identities ? own : c->installed ? "node" : "kube-proxy");
     flag_address(p, "listen-http", m->address, 10256);
     arg(p, "--node-ip");
     arg(p, "%s", m->address);

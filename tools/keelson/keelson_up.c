@@ -13,6 +13,7 @@
 
 #include "common/flags.h"
 #include "common/mem.h"
+#include "tools/keelson/keelson_certificates.h"
 #include "tools/keelson/keelson_uplink.h"
 
 #define PORT_BASE_FIRST 16400
@@ -306,6 +307,8 @@ static int up(struct cluster *c, unsigned masters, unsigned nodes, bool known, s
         take_down(c); /* what a reboot or a crash may have left */
     }
     rv = front_proxy_make(c, reterr);
+    if (rv == 0)
+        rv = netproxy_certificates_update(c, reterr);
     if (rv == 0)
         rv = start_all(c, reterr);
     if (rv < 0)

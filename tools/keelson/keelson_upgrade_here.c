@@ -219,6 +219,8 @@ int upgrade_here(struct cluster *c, const char *to, struct err *reterr)
     if (rv == 0)
         rv = kubelet_certificates_update(c, reterr);
     if (rv == 0)
+        rv = netproxy_certificates_update(c, reterr);
+    if (rv == 0)
         rv = cluster_save(c, reterr); /* what is started from now on, by whomever, is of that release */
     const struct member *relay = plan_find(c, "balance");
     if (rv == 0 && !back && count_old(c, relay, false) > 0)
