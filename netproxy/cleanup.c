@@ -1,6 +1,5 @@
 #include "common/base.h"
 
-#include "netproxy/firewall.h"
 #include "netproxy/iptables.h"
 #include "netproxy/netproxy.h"
 #include "netproxy/ways.h"
@@ -41,7 +40,6 @@ void netproxy_cleanup_script(const char *dns_address, const char *dns_address6, 
                "    nft delete table ip6 $table\n"
                "done\n",
                dns_address, dns_address6);
-    buf_append_str(out, firewall_remove_script);
     buf_append_str(out, plugins_remove_script);
     buf_append_str(out, "iptables-save | grep -q '^:KUBE-' || exit 0\n");
     buf_append_str(out, iptables_remove_script);

@@ -3,6 +3,7 @@
 #include "common/kube/informer.h"
 #include "common/mem.h"
 #include "netproxy/dns_config.h"
+#include "netproxy/warnings.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -13,7 +14,6 @@
 
 struct dns_config {
     struct env *env;
-    struct kube_client *client;
     struct informer *informer;
     struct buf data;
     void (*configured)(void *arg);
@@ -21,8 +21,7 @@ struct dns_config {
     const char *domain;
     char own[NET_ADDRESS_MAX];
     bool is_invalid;
-    struct kube_call event;
-    bool posts, has_changed; /* has_changed: while the Event was in flight */
+    struct warnings warnings;
     unsigned open;
     struct deferred end;
     void (*closed)(void *arg); /* NULL: it is not closing */
@@ -112,54 +111,6 @@ static void part_over(void *arg)
         loop_defer(&c->env->loop, &c->end);
 }
 
-static void apply(struct dns_config *c);
-
-static void posted(struct kube_call *call, int status, struct slice body, const struct err *why)
-{
-    struct dns_config *c = call->data;
-    (void)body;
-    c->posts = false;
-    if (status != 0 && status != ERR_EXISTS && c->closed == NULL)
-        log_warn(c->env->log, "the Event about the DNS configuration was not written", "reason=\"%s\"", why->message);
-    if (c->has_changed && c->closed == NULL)
-        apply(c);
-    part_over(c);
-}
-
-/* It is named after the ConfigMap's version, so all nodes together write one. */
-static void post_event(struct dns_config *c, const struct json *map, const char *why)
-{
-    struct json_doc *d = json_doc_new();
-    struct json *event = json_new_object(d), *about = json_ensure_object(d, event, "involvedObject");
-    struct buf body = {0};
-    char now[TIME_TEXT_MAX];
-    char *name = mem_printf(NAME ".invalid.%.*s", SLICE_ARGS(json_string_at(map, "metadata.resourceVersion")));
-    char *message = mem_printf("The cluster DNS keeps its last valid configuration: %s", why);
-    time_format((int64_t)clock_wall_ms(&c->env->clock) * 1000, 0, now);
-    json_set_str(d, json_ensure_object(d, event, "metadata"), "name", name);
-    json_set_str(d, json_ensure_object(d, event, "source"), "component", "netproxy");
-    json_set_str(d, about, "apiVersion", "v1");
-    json_set_str(d, about, "kind", "ConfigMap");
-    json_set_str(d, about, "namespace", "kube-system");
-    json_set_str(d, about, "name", NAME);
-    json_set_string(d, about, "uid", json_string_at(map, "metadata.uid"));
-    json_set_str(d, event, "type", "Warning");
-    json_set_str(d, event, "reason", "InvalidDNSConfig");
-    json_set_str(d, event, "message", message);
-    json_set_str(d, event, "firstTimestamp", now);
-    json_set_str(d, event, "lastTimestamp", now);
-    json_set_int(d, event, "count", 1);
-    json_print(event, &body);
-    c->event = (struct kube_call){.done = posted, .data = c};
-    c->posts = true;
-    c->open++;
-    kube_create(c->client, &c->event, "/api/v1/namespaces/kube-system/events", buf_slice(&body));
-    buf_release(&body);
-    mem_free(name);
-    mem_free(message);
-    json_doc_free(d);
-}
-
 /* A message quotes the user's text, perhaps cut in the middle of a character. */
 static void keep_printable(char *text)
 {
@@ -176,7 +127,6 @@ static void apply(struct dns_config *c)
     struct dns_forwarding forwarding;
     struct err why;
     c->is_invalid = dns_config_parse(json_get(map, "data"), c->domain, c->own, &forwarding, &why) != 0;
-    c->has_changed = c->is_invalid && c->posts;
     if (!c->is_invalid) {
         log_info(c->env->log, "DNS forwarding is configured", "stub_domains=%zu upstreams=%zu", forwarding.stubs.size,
                  forwarding.upstreams.count);
@@ -185,11 +135,13 @@ static void apply(struct dns_config *c)
         if (json_get(map, "data") != NULL)
             json_print(json_get(map, "data"), &c->data);
         c->configured(c->arg);
-    } else if (!c->posts) {
+    } else {
         keep_printable(why.message);
         log_error(c->env->log, "the ConfigMap kube-system/" NAME " is invalid: the last valid one stays in effect",
                   "reason=\"%s\"", why.message);
-        post_event(c, map, why.message);
+        char *message = mem_printf("The cluster DNS keeps its last valid configuration: %s", why.message);
+        warnings_post(&c->warnings, o, &(struct warning){"v1", "ConfigMap", "InvalidDNSConfig", message});
+        mem_free(message);
     }
     json_doc_free(d);
 }
@@ -215,13 +167,13 @@ struct dns_config *dns_config_new(struct kube_client *client, const char *domain
 {
     struct dns_config *c = NEW(struct dns_config);
     *c = (struct dns_config){.env = kube_client_env(client),
-                             .client = client,
                              .configured = configured,
                              .arg = arg,
                              .domain = domain,
-                             .open = 1};
+                             .open = 2};
     (void)snprintf(c->own, sizeof c->own, "%s", own);
     deferred_init(&c->end, end);
+    warnings_init(&c->warnings, c->env, client);
     c->informer = informer_new(client, &(struct informer_options){.path = "/api/v1/namespaces/kube-system/configmaps",
                                                                   .field_selector = "metadata.name=" NAME,
                                                                   .changed = changed,
@@ -240,7 +192,6 @@ void dns_config_close(struct dns_config *c, void (*closed)(void *arg), void *arg
 {
     c->closed = closed;
     c->closed_arg = arg;
-    if (c->posts)
-        kube_cancel(c->client, &c->event);
+    warnings_close(&c->warnings, part_over, c);
     informer_close(c->informer, part_over, c);
 }

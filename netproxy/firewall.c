@@ -13,14 +13,6 @@
 #define RETRY_MIN_MS 200
 #define RETRY_MAX_MS 60000
 
-const char firewall_remove_script[] = "for t in iptables-nft iptables-legacy ip6tables-nft ip6tables-legacy; do\n"
-                                      "    $t-save | grep -q '^:KEELSON-FORWARD ' || continue\n"
-                                      "    for c in FORWARD INPUT; do\n"
-                                      "        while $t -w 10 -D $c -j KEELSON-$c; do :; done\n"
-                                      "        $t -w 10 -F KEELSON-$c && $t -w 10 -X KEELSON-$c\n"
-                                      "    done\n"
-                                      "done\n";
-
 enum firewall_state { FIREWALL_IDLE, FIREWALL_LISTING, FIREWALL_WRITING };
 
 struct firewall {
@@ -34,6 +26,7 @@ struct firewall {
         uint64_t retry_at_ms;
     } known[IPTABLES_VARIANTS];
     enum firewall_state state;
+    bool removes; /* it was made by firewall_remove */
     size_t current;
     struct proc_run command;
     const char *words[5];
@@ -87,6 +80,7 @@ static uint64_t sum_of(struct firewall *f, const struct iptables_variant *v)
 }
 
 static void commanded(struct proc_run *run, int status, const struct proc_exit *exit);
+static void removal_commanded(struct proc_run *run, int status, const struct proc_exit *exit);
 
 static void command(struct firewall *f, enum firewall_state state)
 {
@@ -100,7 +94,7 @@ static void command(struct firewall *f, enum firewall_state state)
                                    .stdout_fd = -1,
                                    .stderr_fd = -1,
                                    .timeout_ms = COMMAND_WAIT_MS,
-                                   .done = commanded,
+                                   .done = f->removes ? removal_commanded : commanded,
                                    .data = f};
     proc_run(&f->env->proc, &f->command);
 }
@@ -196,4 +190,46 @@ void firewall_close(struct firewall *f, void (*closed)(void *arg), void *arg)
         loop_defer(&f->env->loop, &f->end);
     else
         proc_run_kill(&f->env->proc, &f->command);
+}
+
+/* --- removal --- */
+
+static void remove_from(struct firewall *f, size_t variant)
+{
+    buf_reset(&f->input);
+    for (f->current = variant; f->current < IPTABLES_VARIANTS; f->current++) {
+        const struct iptables_variant *v = &iptables_variants[f->current];
+        if (!v->legacy || netfilter_legacy(v->family, "filter") != 0) {
+            command(f, FIREWALL_LISTING);
+            return;
+        }
+    }
+    loop_defer(&f->env->loop, &f->end);
+}
+
+static void removal_commanded(struct proc_run *run, int status, const struct proc_exit *exit)
+{
+    struct firewall *f = run->data;
+    struct buf changes = {0};
+    if (f->state == FIREWALL_LISTING && status == 0 && exit->code == 0 && exit->signal == 0) {
+        iptables_chain_remove(buf_slice(&run->output), "FORWARD", "KEELSON-FORWARD", &changes);
+        iptables_chain_remove(buf_slice(&run->output), "INPUT", "KEELSON-INPUT", &changes);
+    }
+    buf_release(&run->output);
+    buf_release(&run->errors);
+    if (changes.size > 0) {
+        buf_printf(&f->input, "*filter\n%sCOMMIT\n", changes.data);
+        command(f, FIREWALL_WRITING);
+    } else {
+        remove_from(f, f->current + 1);
+    }
+    buf_release(&changes);
+}
+
+void firewall_remove(struct env *env, void (*done)(void *arg), void *arg)
+{
+    struct firewall *f = NEW(struct firewall);
+    *f = (struct firewall){.env = env, .removes = true, .closed = done, .closed_arg = arg};
+    deferred_init(&f->end, end);
+    remove_from(f, 0);
 }

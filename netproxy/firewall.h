@@ -31,6 +31,8 @@ void firewall_check(struct firewall *f);
 /* The rules stay. */
 void firewall_close(struct firewall *f, void (*closed)(void *arg), void *arg);
 
-extern const char firewall_remove_script[]; /* for sh */
+/* Removes the chains from every firewall. A variant that fails does not stop the others. `done` is never called inside
+ * this call. */
+void firewall_remove(struct env *env, void (*done)(void *arg), void *arg);
 
 #endif

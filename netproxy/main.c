@@ -8,6 +8,7 @@
 #include "common/uv_env.h"
 #include "common/uv_seed.h"
 #include "netproxy/dns_process.h"
+#include "netproxy/firewall.h"
 #include "netproxy/netproxy.h"
 
 #include <errno.h>
@@ -115,10 +116,16 @@ static void close_proxy(void *component, void (*closed)(void *arg), void *arg)
         health_closed(me);
 }
 
+static void stop(void *uv) { uv_env_stop(uv); }
+
 /* It is given alone, so the addresses are those that clusters have by default: the second where there is IPv6 alone. */
 static int clean_up(const char *dns_address)
 {
     struct buf script = {0};
+    struct uv_env *uv = uv_env_new("netproxy", LOG_WARN);
+    uv_env_add_proc(uv);
+    firewall_remove(uv_env_env(uv), stop, uv);
+    uv_env_run(uv, stop, uv); /* not freed: the shell replaces this process */
     netproxy_cleanup_script(dns_address, "fd00:10:96::a", &script);
     (void)execlp("sh", "sh", "-c", script.data, NULL);
     (void)fprintf(stderr, "netproxy: sh: %s\n", strerror(errno));
