@@ -125,7 +125,8 @@ static int clean_up(const char *dns_address)
     struct uv_env *uv = uv_env_new("netproxy", LOG_WARN);
     uv_env_add_proc(uv);
     firewall_remove(uv_env_env(uv), stop, uv);
-    uv_env_run(uv, stop, uv); /* not freed: the shell replaces this process */
+    uv_env_run(uv, NULL, NULL);
+    uv_env_free(uv);
     netproxy_cleanup_script(dns_address, "fd00:10:96::a", &script);
     (void)execlp("sh", "sh", "-c", script.data, NULL);
     (void)fprintf(stderr, "netproxy: sh: %s\n", strerror(errno));

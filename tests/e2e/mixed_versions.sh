@@ -104,11 +104,14 @@ out=$(keelson upgrade 2>&1) || fail "upgrade: $out"
 expect "upgrade" "all members run the programs in $(readlink -f "$bin")" "$out"
 runs "$(readlink -f "$bin")"
 end_loads
+netproxy_key() { local pid && read -r pid _ <"$CLUSTER_DIR/pids/node-1.netproxy" && grep -z '\.key$' "/proc/$pid/cmdline" | tr -d '\0'; }
+[ "$(id -u)" != 0 ] || expect "netproxy has its own identity" '/netproxy-node-1.key$' "$(netproxy_key)"
 expect "once more" "nothing to do" "$(keelson upgrade 2>&1)"
 
 step "and back"
 begin_loads
 out=$(keelson upgrade --to "$old" 2>&1) || fail "back: $out"
+[ "$(id -u)" != 0 ] || expect "the older netproxy" '/kube-proxy.key$' "$(netproxy_key)"
 runs "$old"
 end_loads
 expect "the released keelson knows it" "master-3 .*scheduler +running" "$("$old/keelson" status --dir "$CLUSTER_DIR")"

@@ -24,6 +24,14 @@ kubectl wait --for=condition=Ready pod db front far --timeout=30s >/dev/null &&
     kubectl wait --for=condition=Ready pod -n office clerk --timeout=30s >/dev/null || fail "the pods do not run"
 address() { kubectl get pod "$@" -o 'jsonpath={.status.podIP}'; }
 db=$(address db) front=$(address front) far=$(address far) clerk=$(address -n office clerk)
+read -r pid _ <"$CLUSTER_DIR/pids/node-1.netproxy"
+key=$(grep -z '\.key$' "/proc/$pid/cmdline" | tr -d '\0')
+as_netproxy() { kubectl --kubeconfig /dev/null --server "$(grep -oE 'https://[^"[:space:]]+' "$KUBECONFIG")" \
+    --certificate-authority "$CLUSTER_DIR/pki/ca.crt" --client-certificate "${key%.key}.crt" --client-key "$key" "$@" 2>&1; }
+out=$(as_netproxy get --raw /api/v1/pods)
+expect "netproxy sees the addresses of pods" "\"$db\"" "$out"
+refuse "netproxy sees the commands of pods" usleep "$out"
+expect "netproxy's user" 'keelson:netproxy:node-1.* cannot list' "$(as_netproxy get --raw /api/v1/secrets)"
 inside() { # pod, command…
     local where=default
     [ "$1" != clerk ] || where=office
