@@ -56,7 +56,8 @@ static int restrict_files(const struct confine_path *paths, size_t count, struct
     int rv = 0;
     for (size_t i = 0; rv == 0 && i < count; i++)
         rv = allow(ruleset, &paths[i], reterr);
-    if (rv == 0 && (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 || syscall(SYS_landlock_restrict_self, ruleset, 0) != 0))
+    if (rv == 0 &&
+        (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 || syscall(SYS_landlock_restrict_self, ruleset, 0) != 0))
         rv = err_set_errno(reterr, errno, "apply a Landlock ruleset");
     (void)close(ruleset);
     return rv;
@@ -83,7 +84,7 @@ int uv_confine(const char *process_name, struct err *reterr)
     /* With no_new_privs not even root regains capabilities by executing a program. */
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 || syscall(SYS_capset, &header, none) != 0)
         return err_set_errno(reterr, errno, "drop capabilities");
-    (void)restrict_files(NULL, 0, NULL); /* the kernel may lack Landlock */
+    (void)restrict_files(NULL, 0, NULL);    /* the kernel may lack Landlock */
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* last: a change of credentials clears it */
     return 0;
 }

@@ -67,8 +67,8 @@ static bool is_of_own_component(const struct json *csr, const struct pki_csr *as
         asked->dns_name_count + asked->address_count + asked->email_count + asked->uri_count > 0)
         return false;
     const struct slice group = slice_str(asked->organizations[0]);
-    return (slice_is(group, HOST_NETPROXY) || slice_is(group, HOST_INGRESS) || slice_is(group, HOST_BALANCE)) && user.size > group.size &&
-           slice_has_prefix(user, group) && user.data[group.size] == ':' &&
+    return (slice_is(group, HOST_NETPROXY) || slice_is(group, HOST_INGRESS) || slice_is(group, HOST_BALANCE)) &&
+           user.size > group.size && slice_has_prefix(user, group) && user.data[group.size] == ':' &&
            slice_equal(slice_from(user, group.size + 1), node);
 }
 

@@ -2,8 +2,8 @@
  *   idle ───────────▶ writing ──▶ looking for the one that runs ──▶ starting ──▶ looking for the new one ──▶ idle
  *     ◀──── telling ◀────┘ tell
  *
- * A check writes the files and runs `haproxy -c`. If no process runs after any task, the last good files are loaded. A resume
- * only looks for the process that runs, and then follows the same rule.
+ * A check writes the files and runs `haproxy -c`. If no process runs after any task, the last good files are loaded. A
+ * resume only looks for the process that runs, and then follows the same rule.
  *
  * HAProxy's parent process ends with 0 once its child has all sockets and the configuration is good, and otherwise says
  * what is wrong. Who runs is asked for by the socket: a number in a file may be another process's by now. */

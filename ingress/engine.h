@@ -23,7 +23,7 @@ struct engine_options {
      * ERR_INVALID: HAProxy refused the files. Never inside the call. */
     void (*done)(void *arg, int status, const struct err *why);
     void (*resumed)(void *arg, const struct err *why); /* the end of engine_resume; `why` NULL: HAProxy runs */
-    void (*died)(void *arg); /* it ended by itself, and nothing is under way */
+    void (*died)(void *arg);                           /* it ended by itself, and nothing is under way */
     void *arg;
 };
 

@@ -50,7 +50,7 @@ struct ingress {
     struct informer *caches[WATCHED_COUNT];
     unsigned unsynced, open; /* open: informers, engine, teller */
     struct timer settle;
-    struct timer resume; /* HAProxy must serve even while no pass can run, because the API is unreachable */
+    struct timer resume;  /* HAProxy must serve even while no pass can run, because the API is unreachable */
     struct mem_pool pool; /* of documents */
     struct certificates certificates;
     struct buf own_certificate; /* for who asks for a host that has none */
@@ -661,15 +661,15 @@ int ingress_new(struct env *env, const struct ingress_options *o, struct ingress
     timer_init(&n->resume, resume);
     n->engine = engine_new(&(struct engine_options){.env = env,
                                                     .durable = o->durable,
-.program = o->program,
-.hidden = o->hidden,
-.user = n->config.user,
+                                                    .program = o->program,
+                                                    .hidden = o->hidden,
+                                                    .user = n->config.user,
                                                     .folder = n->config.folder,
                                                     .main_file = CONFIG_MAIN,
                                                     .socket = CONFIG_SOCKET,
                                                     .done = engine_done,
                                                     .resumed = engine_resumed,
-.died = engine_died,
+                                                    .died = engine_died,
                                                     .arg = n});
     engine_resume(n->engine);
     n->teller = teller_new(env, o->client);

@@ -166,11 +166,8 @@ struct dns_config *dns_config_new(struct kube_client *client, const char *domain
                                   void (*configured)(void *arg), void *arg)
 {
     struct dns_config *c = NEW(struct dns_config);
-    *c = (struct dns_config){.env = kube_client_env(client),
-                             .configured = configured,
-                             .arg = arg,
-                             .domain = domain,
-                             .open = 2};
+    *c = (struct dns_config){
+        .env = kube_client_env(client), .configured = configured, .arg = arg, .domain = domain, .open = 2};
     (void)snprintf(c->own, sizeof c->own, "%s", own);
     deferred_init(&c->end, end);
     warnings_init(&c->warnings, c->env, client);

@@ -47,12 +47,14 @@ static void it_opens_no_file(void **state)
 /* The controller and HAProxy have one user, so /proc must not lead to the controller's files or memory. */
 static bool sees_only_allowed_files(void)
 {
-    const struct confine_path paths[] = {{"/etc/passwd", CONFINE_READ}, {"/proc", CONFINE_READ}, {"/none", CONFINE_READ}};
+    const struct confine_path paths[] = {
+        {"/etc/passwd", CONFINE_READ}, {"/proc", CONFINE_READ}, {"/none", CONFINE_READ}};
     char memory[64], root[64];
     (void)snprintf(memory, sizeof memory, "/proc/%d/mem", (int)getppid());
     (void)snprintf(root, sizeof root, "/proc/%d/root/etc/passwd", (int)getppid());
-    return open(root, O_RDONLY | O_CLOEXEC) >= 0 && uv_confine_files(paths, ARRAY_LEN(paths), "/etc/group", NULL) == 0 &&
-           opens_a_public_file() && open(memory, O_RDONLY | O_CLOEXEC) < 0 && open(root, O_RDONLY | O_CLOEXEC) < 0;
+    return open(root, O_RDONLY | O_CLOEXEC) >= 0 &&
+           uv_confine_files(paths, ARRAY_LEN(paths), "/etc/group", NULL) == 0 && opens_a_public_file() &&
+           open(memory, O_RDONLY | O_CLOEXEC) < 0 && open(root, O_RDONLY | O_CLOEXEC) < 0;
 }
 
 static bool accepts_a_readable_secret(void)

@@ -47,8 +47,8 @@ void pair_finish(const struct cluster *c, const char *file);         /* needs ce
 int certificate_life(const struct cluster *c, const char *file, struct life *ret, struct err *reterr);
 
 /* --- keelson_csr.c: a node's certificates, which the cluster signs --- */
-/* `a` has the node's certificate or a token. Makes FILE with a new key; "netproxy", "ingress" and "balance" are for those users.
- * *ret_since_s: when it was made, by the cluster's clock. */
+/* `a` has the node's certificate or a token. Makes FILE with a new key; "netproxy", "ingress" and "balance" are for
+ * those users. *ret_since_s: when it was made, by the cluster's clock. */
 int node_certificate(struct api *a, const struct cluster *c, const char *file, bool server, int64_t *ret_since_s,
                      struct err *reterr);
 

@@ -94,7 +94,8 @@ static int submit(struct api *a, const struct cluster *c, const struct request *
 int node_certificate(struct api *a, const struct cluster *c, const char *file, bool server, int64_t *ret_since_s,
                      struct err *reterr)
 {
-    const bool component = strcmp(file, "netproxy") == 0 || strcmp(file, "ingress") == 0 || strcmp(file, "balance") == 0;
+    const bool component =
+        strcmp(file, "netproxy") == 0 || strcmp(file, "ingress") == 0 || strcmp(file, "balance") == 0;
     char *key = mem_printf("%s/pki/%s.key.next", c->folder, file);
     char *group = component ? mem_printf("keelson:%s", file) : mem_strdup("system:nodes");
     char *user = mem_printf("%s:%s", component ? group : "system:node", c->host);

@@ -1,4 +1,5 @@
-/* Moves the netproxy, the ingress and the API load balancer of this host to their own certificates, and keeps the Node's label in step. */
+/* Moves the netproxy, the ingress and the API load balancer of this host to their own certificates, and keeps the
+ * Node's label in step. */
 #include "common/base.h"
 #include "tools/keelson/keelson_identities.h"
 
@@ -50,7 +51,8 @@ void identities_join(struct api *a, const struct cluster *c)
 {
     struct err err;
     int64_t since_s;
-    if (check_issuers(a, &err) != 0 || node_certificate(a, c, "balance", false, &since_s, &err) != 0 || node_certificate(a, c, "ingress", false, &since_s, &err) != 0 ||
+    if (check_issuers(a, &err) != 0 || node_certificate(a, c, "balance", false, &since_s, &err) != 0 ||
+        node_certificate(a, c, "ingress", false, &since_s, &err) != 0 ||
         node_certificate(a, c, "netproxy", false, &since_s, &err) != 0)
         (void)printf("%s\n", err.message); /* the supervisor tries again */
 }
@@ -91,7 +93,9 @@ static bool terminate_borrowers(const struct cluster *c)
     static const char *const processes[] = {"netproxy", "ingress", "balance"};
     bool any = false;
     for (size_t i = 0; i < ARRAY_LEN(processes); i++) {
-        const struct member *m = plan_find(c, strcmp(processes[i], "balance") == 0 ? "balance" : c->nodes > 0 ? "node" : "master");
+        const struct member *m = plan_find(c, strcmp(processes[i], "balance") == 0 ? "balance"
+                                              : c->nodes > 0                       ? "node"
+                                                                                   : "master");
         int pid;
         if (process_state(c, m, processes[i], &pid) == PROCESS_RUNNING &&
             (has_argument(pid, "/node.key") || has_argument(pid, "/controller-manager.key"))) {

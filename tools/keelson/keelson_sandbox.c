@@ -23,15 +23,12 @@
 
 static const struct sandbox {
     const char *process, *user;
-    bool foreign_files;         /* cluster.json may name files anywhere that only root can read */
-    bool owns_files;            /* that an older release must be able to use */
+    bool foreign_files; /* cluster.json may name files anywhere that only root can read */
+    bool owns_files;    /* that an older release must be able to use */
 } sandboxes[] = {
-    {"raftstore", "keelson-raftstore", true, true},
-    {"apiserver", "keelson-apiserver", true, true},
-    {"controllers", "keelson-controllers", false, false},
-    {"scheduler", "keelson-scheduler", false, false},
-    {"balance", "keelson-balance", false, false},
-    {"netproxy", "keelson-netproxy", false, false},
+    {"raftstore", "keelson-raftstore", true, true},       {"apiserver", "keelson-apiserver", true, true},
+    {"controllers", "keelson-controllers", false, false}, {"scheduler", "keelson-scheduler", false, false},
+    {"balance", "keelson-balance", false, false},         {"netproxy", "keelson-netproxy", false, false},
     {"ingress", "keelson-ingress", false, true},
 };
 

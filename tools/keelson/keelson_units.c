@@ -141,7 +141,9 @@ int keelson_run(struct keelson_args a)
         size_t count = plan_processes(&c, &c.members[i], plans);
         for (size_t j = 0; j < count; j++) {
             if (rv < 0 && c.installed && strcmp(plans[j].name, name) == 0)
-                rv = prepares ? prepare(&c, &c.members[i], &plans[j]) : finishes ? sandbox_finish(&c, &c.members[i], name) : become(&c, &plans[j]);
+                rv = prepares   ? prepare(&c, &c.members[i], &plans[j])
+                     : finishes ? sandbox_finish(&c, &c.members[i], name)
+                                : become(&c, &plans[j]);
             buf_printf(&known, "%s%s", known.size > 0 ? ", " : "", plans[j].name);
             plan_release(&plans[j]);
         }
