@@ -207,8 +207,9 @@ static void it_changes_two_annotations_of_its_node(void **state)
 static void a_binding_for_older_releases_grants_nothing(void **state)
 {
     struct fixture *f = *state;
-    assert_int_equal(ask(f, &netproxy, "GET", PODS, ""), 200);
-    assert_int_equal(ask(f, &admin, "PATCH", RBAC "clusterrolebindings/r",
+    assert_int_equal(ask(f, &admin, "DELETE", RBAC "clusterrolebindings/r", ""), 200);
+    assert_int_equal(ask(f, &netproxy, "GET", PODS, ""), 200); /* by the built-in binding */
+    assert_int_equal(ask(f, &admin, "PATCH", RBAC "clusterrolebindings/" HOST_NETPROXY,
                          "{\"metadata\":{\"annotations\":{\"" HOST_OLDER_RELEASES_ANNOTATION "\":\"true\"}}}"),
                      200);
     assert_int_equal(ask(f, &netproxy, "GET", PODS, ""), 403);
