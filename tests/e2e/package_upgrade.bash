@@ -94,7 +94,8 @@ check_users() {
     expect "the apiserver's keys" '^apiserver-kubelet-client.key apiserver-master.key front-proxy-client.key service-account.key store-client.key$' \
         "$(keys_of apiserver)"
     expect "the controllers' keys" '^ca.key controller-manager.key$' "$(keys_of controllers)"
-    for process in scheduler balance netproxy ingress; do expect "the keys of $process" "^$process.key$" "$(keys_of "$process")"; done
+    for process in scheduler balance netproxy; do expect "the keys of $process" "^$process.key$" "$(keys_of "$process")"; done
+    expect "the keys of the ingress" '^ingress.key own.key$' "$(keys_of ingress)" # the second is of its self-signed certificate
     file=$(on find /var/lib/keelson/data/master/store -type f -size +0 -print -quit)
     can_read raftstore "$file" || fail "the store cannot read $file"
     for file in "$file" /var/lib/keelson/{backup.key,admin.kubeconfig,pki/ca.key} "/proc/$(pid_of controllers)/root/run/keelson/controllers/ca.key"; do
