@@ -61,7 +61,7 @@ SH
 
 check_ingress_without_landlock() {
     local drop_in=/etc/systemd/system/keelson-ingress.service.d/without-landlock.conf
-    on systemd-run -q --wait -p 'SystemCallFilter=~landlock_create_ruleset' -p SystemCallErrorNumber=ENOSYS keelson run --prepare ingress &&
+    on systemd-run -q --service-type=oneshot -p 'SystemCallFilter=~landlock_create_ruleset' -p SystemCallErrorNumber=ENOSYS keelson run --prepare ingress &&
         on systemctl restart keelson-ingress || fail "start the ingress as on a kernel without Landlock"
     until_output 30 "root does not use the stored configuration" 'as another user' on journalctl -q --no-pager "_PID=$(pid_of ingress)"
     until_output 30 "HAProxy has another user" '^haproxy$' haproxy_users
