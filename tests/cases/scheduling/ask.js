@@ -7,6 +7,7 @@ const [, , url, ca, cert, key, ...rest] = process.argv;
 const only = rest.includes('-c') ? rest.splice(rest.indexOf('-c'), 2)[1] : '';
 const files = rest.length ? rest : fs.readdirSync(__dirname).filter(f => f.endsWith('.cases')).map(f => path.join(__dirname, f));
 const agent = new https.Agent({keepAlive: true, ca: fs.readFileSync(ca), cert: fs.readFileSync(cert), key: fs.readFileSync(key)});
+const PATIENCE_MS = +process.env.PATIENCE_MS || 4000;
 const pause = ms => new Promise(done => setTimeout(done, ms));
 
 function ask(method, where, body, type = 'application/yaml') {
@@ -91,6 +92,34 @@ function fits(expected) {
         : expected.split('|').includes(is);
 }
 
+async function until(what, condition) {
+    for (const deadline = Date.now() + PATIENCE_MS; !await condition(); await pause(5))
+        if (Date.now() > deadline) throw new Error(`timed out waiting until ${what}`);
+}
+
+// A scheduler watches nodes and pods separately, so it may decide on a pod before it knows the nodes, and a binding is final.
+// The last write to any node is a label. A pod that selects it lacks CPU only once the scheduler has seen the label, and so all earlier writes.
+async function schedulerKnowsNodes(space, node) {
+    if (node) await must('PATCH', `/api/v1/nodes/${node}`, yaml({metadata: {labels: {marker: space}}}), 'application/merge-patch+json');
+    let probes = 0;
+    await until('the scheduler knows the nodes', async () => {
+        const probe = podBody(`probe-${probes++} cpu=100000 {nodeSelector: {marker: ${space}}, tolerations: [{operator: Exists}]}`, null, space);
+        await must('POST', `/api/v1/namespaces/${space}/pods`, probe.text);
+        const reason = await place(probe, is => is !== '', Date.now() + PATIENCE_MS);
+        await must('DELETE', `/api/v1/namespaces/${space}/pods/${probe.name}`);
+        return reason.includes(node ? 'Insufficient cpu' : 'no nodes available');
+    });
+}
+
+// Cases reuse the names of nodes. Controllers that still know an earlier node's NoExecute taint would evict the next case's pods.
+// They have seen all earlier writes to nodes once they have tainted a new, cordoned one.
+async function controllersKnowNodes() {
+    await must('POST', '/api/v1/nodes', yaml({apiVersion: 'v1', kind: 'Node', metadata: {name: 'marker'}, spec: {unschedulable: true}}));
+    await until('the controllers know the nodes', async () =>
+        (await must('GET', '/api/v1/nodes/marker')).spec.taints?.some(t => t.key === 'node.kubernetes.io/unschedulable'));
+    await must('DELETE', '/api/v1/nodes/marker');
+}
+
 async function run(one, n) {
     const space = `case-${n}`, pods = [], wrong = [], objects = [];
     const fill = text => text.replace(/\$ns/g, space);
@@ -115,7 +144,10 @@ async function run(one, n) {
                 pods.push(pod);
             }
         }
-        await pause(+process.env.SETTLE_MS || 250); // a scheduler's caches follow the store, and nothing tells when they have
+        // The choice of victims is final, too. A budget's status shows that the apiserver has sent the budget to its watchers.
+        for (const at of objects.filter(o => o.includes('/poddisruptionbudgets/')))
+            await until('the budget has a status', async () => (await must('GET', at)).status.expectedPods > 0);
+        await schedulerKnowsNodes(space, one.lines.slice(0, begins).find(([word]) => word === 'node')?.[1].split(' ')[0]);
         for (const [word, line] of one.lines.slice(begins)) {
             if (word === 'node') await addNode(line);
             else if (word === 'end') {
@@ -130,7 +162,7 @@ async function run(one, n) {
                 pods.push(pod);
             } else if (word === 'expect') {
                 const name = line.split(' ')[0], expected = fill(line.slice(name.length + 1)), pod = pods.find(p => p.name === name);
-                const is = await place(pod, fits(expected), Date.now() + (+process.env.PATIENCE_MS || 4000));
+                const is = await place(pod, fits(expected), Date.now() + PATIENCE_MS);
                 if (!fits(expected)(is)) wrong.push(`${name}: ${is}\n      expected: ${expected}`);
             }
         }
@@ -139,6 +171,7 @@ async function run(one, n) {
         for (const o of objects.reverse()) await ask('DELETE', o);
         for (const [word, line] of one.lines) if (word === 'node') await ask('DELETE', `/api/v1/nodes/${line.split(' ')[0]}`);
         await ask('DELETE', `/api/v1/namespaces/${space}`);
+        if (one.lines.some(([word, line]) => word === 'node' && line.includes(':NoExecute'))) await controllersKnowNodes();
     }
     return wrong;
 }
