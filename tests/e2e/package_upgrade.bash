@@ -61,6 +61,8 @@ SH
 
 check_ingress_without_landlock() {
     local drop_in=/etc/systemd/system/keelson-ingress.service.d/without-landlock.conf
+    # As after a reboot: root must replace a socket of the unit's user, with the capabilities that a rollback gets, too.
+    on systemctl stop keelson-ingress && on kill -9 "$(on pgrep -n -x haproxy)" || fail "stop HAProxy"
     on systemd-run -q --service-type=oneshot -p 'SystemCallFilter=~landlock_create_ruleset' -p SystemCallErrorNumber=ENOSYS keelson run --prepare ingress &&
         on systemctl restart keelson-ingress || fail "start the ingress as on a kernel without Landlock"
     until_output 30 "root does not use the stored configuration" 'as another user' on journalctl -q --no-pager "_PID=$(pid_of ingress)"

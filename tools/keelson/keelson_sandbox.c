@@ -23,13 +23,17 @@
 
 static const struct sandbox {
     const char *process, *user;
-    bool foreign_files; /* cluster.json may name files anywhere that only root can read */
-    bool owns_files;    /* that an older release must be able to use */
+    bool foreign_files;     /* cluster.json may name files anywhere that only root can read */
+    const char *root_needs; /* capabilities with which an older release can use its files; NULL: it owns none */
 } sandboxes[] = {
-    {"raftstore", "keelson-raftstore", true, true},       {"apiserver", "keelson-apiserver", true, true},
-    {"controllers", "keelson-controllers", false, false}, {"scheduler", "keelson-scheduler", false, false},
-    {"balance", "keelson-balance", false, false},         {"netproxy", "keelson-netproxy", false, false},
-    {"ingress", "keelson-ingress", false, true},
+    {"raftstore", "keelson-raftstore", true, "CAP_DAC_OVERRIDE"},
+    {"apiserver", "keelson-apiserver", true, "CAP_DAC_OVERRIDE"},
+    {"controllers", "keelson-controllers", false, NULL},
+    {"scheduler", "keelson-scheduler", false, NULL},
+    {"balance", "keelson-balance", false, NULL},
+    {"netproxy", "keelson-netproxy", false, NULL},
+    /* HAProxy makes a hard link to the socket that its predecessor has left. */
+    {"ingress", "keelson-ingress", false, "CAP_DAC_OVERRIDE CAP_FOWNER"},
 };
 
 static const struct sandbox *sandbox_of(const char *process)
@@ -267,13 +271,14 @@ static int add_drop_in(const char *process, const char *name, const char *text, 
     return rv == 0 ? needed : rv;
 }
 
-/* With one user for both and no Landlock, HAProxy could read the controller's key. */
+/* With one user for both and no Landlock, HAProxy could read the controller's key. The drop-in resets
+ * User=, because systemd 257 takes CAP_SETUID from a unit with User=root. It relies on the rollback drop-in. */
 static int keep_ingress_root(struct err *reterr)
 {
     static const char text[] =
         "# Written by keelson, because the kernel has no Landlock. The controller is root, so that it can run HAProxy\n"
         "# as another user. Delete this file when the kernel has Landlock.\n"
-        "[Service]\nUser=root\nAmbientCapabilities=\nExecStartPost=\nSystemCallFilter=chroot\n"
+        "[Service]\nUser=\nAmbientCapabilities=\nExecStartPost=\nSystemCallFilter=chroot\n"
         "CapabilityBoundingSet=CAP_SETUID CAP_SETGID CAP_KILL CAP_SYS_CHROOT\n"
         "Environment=KEELSON_HAPROXY_CONFINE=false KEELSON_HAPROXY_CHROOT=" RUN_DIRECTORY "/ingress/empty\n";
     const int rv = add_drop_in("ingress", ROOT_DROP_IN, text, reterr);
@@ -284,10 +289,15 @@ static int keep_ingress_root(struct err *reterr)
  * package. It adds nothing to the current units: their users gain only ambient capabilities. */
 static int write_drop_ins(const struct sandbox *s, struct err *reterr)
 {
-    static const char text[] = "# Written by keelson. After a rollback, the older release must use the files of this\n"
-                               "# unit's user. The line has no effect on a unit that has User=.\n"
-                               "[Service]\nCapabilityBoundingSet=CAP_DAC_OVERRIDE\n";
-    const int rv = s->owns_files ? add_drop_in(s->process, ROLLBACK_DROP_IN, text, reterr) : 0;
+    int rv = 0;
+    if (s->root_needs != NULL) {
+        char *text = mem_printf("# Written by keelson. After a rollback, the older release must use the files of this\n"
+                                "# unit's user. The line has no effect on a unit that has User=.\n"
+                                "[Service]\nCapabilityBoundingSet=%s\n",
+                                s->root_needs);
+        rv = add_drop_in(s->process, ROLLBACK_DROP_IN, text, reterr);
+        mem_free(text);
+    }
     if (rv >= 0 && strcmp(s->process, "ingress") == 0 && !uv_has_landlock())
         return keep_ingress_root(reterr);
     return MIN(rv, 0);
