@@ -3,7 +3,7 @@
 const fs = require('fs');
 const { admin, broken, expect, holds, pidOf, pod, range, read, rule, signIn, sleep, until } = require('./cluster');
 
-const RATIO_MAX = 8; // linear work gives 4, and quadratic work 16
+const RATIO_MAX = 6; // linear work gives 4, and quadratic work 16
 const NOISE_MS = 150; // less CPU time than this counts as linear; the sizes cost 15142c97 about a second
 const APISERVER = 'master-1.apiserver', REVIEWS = '/apis/authentication.k8s.io/v1/selfsubjectreviews';
 
