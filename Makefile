@@ -35,9 +35,12 @@ LDLIBS := -Wl,--as-needed -luv -lssl -lcrypto -llz4 -lxxhash -l$(MSGPACK) -lllht
 
 COMPONENTS := raftstore apiserver controllers scheduler nodeagent netproxy ingress
 FOLDERS := common $(COMPONENTS)
-sources = $(filter-out %/main.c,$(wildcard $(1)/*.c $(1)/*/*.c $(1)/*/*.cc))
+# The ingress controller is a program and a library of its own inside netproxy's directory.
+directory = $(if $(filter ingress,$(1)),$(firstword $(wildcard ingress netproxy/ingress)),$(1))
+find = $(sort $(shell find $(1) $(foreach skipped,$(3),-path $(skipped) -prune -o) -name '$(2)' -print))
+sources = $(filter-out %/main.c,$(foreach suffix,c cc,$(call find,$(call directory,$(1)),*.$(suffix),$(if $(filter netproxy,$(1)),netproxy/ingress) nodeagent/pause)))
 objects = $(patsubst %.cc,$(B)/%.o,$(patsubst %.c,$(B)/%.o,$(1)))
-LIBS := $(foreach f,$(FOLDERS),$(if $(call sources,$(f)),$(B)/lib$(f).a))
+LIBS := $(FOLDERS:%=$(B)/lib%.a)
 SUPPORT := $(call objects,$(wildcard tests/support/*.c))
 SIM_OBJECTS := $(call objects,$(wildcard tests/sim/*.c))
 # What is installed finds the libraries that it carries beside itself (tools/deb.sh).
@@ -56,7 +59,8 @@ FAULTS := $(addprefix $(B)/faults/,disk.so clock.so powercut packets)
 JEPSEN_MAINS := $(wildcard jepsen/*_main.c)
 JEPSEN_LIB := $(B)/libjepsen.a
 JEPSEN := $(patsubst jepsen/%_main.c,$(B)/bin/jepsen-%,$(JEPSEN_MAINS))
-UNITS := $(patsubst tests/unit/%.c,$(B)/unit/%,$(wildcard tests/unit/*_test.c))
+UNIT_SOURCES := $(call find,tests/unit,*_test.c)
+UNITS := $(addprefix $(B)/unit/,$(basename $(notdir $(UNIT_SOURCES))))
 
 .PHONY: help deps deps-run all build envtest test unit sim up down bench bench-api bench-scale bench-scheduler bench-store lint fmt check-all clean images demo-images install deb jepsen jepsen-full fuzz fuzz-build
 .DEFAULT_GOAL := all
@@ -181,7 +185,7 @@ $(B)/bin/nodeagent: $(B)/nodeagent/main.o $(B)/libnodeagent.a $(B)/libcommon.a
 $(B)/bin/netproxy: $(B)/netproxy/main.o $(B)/libnetproxy.a $(B)/libcommon.a
 $(B)/bin/ingress: $(B)/ingress/main.o $(B)/libingress.a $(B)/libcommon.a
 $(B)/bin/rsctl: $(call objects,$(wildcard tools/rsctl/*.c)) $(B)/libapiserver.a $(B)/libraftstore.a $(B)/libcommon.a
-$(B)/bin/keelson: $(call objects,$(wildcard tools/keelson/*.c)) $(B)/libraftstore.a $(B)/libcommon.a
+$(B)/bin/keelson: $(call objects,$(call find,tools/keelson,*.c)) $(B)/libraftstore.a $(B)/libcommon.a
 $(B)/bin/bench: $(call objects,$(wildcard tools/bench/*.c)) $(B)/libraftstore.a $(B)/libcommon.a
 # Requests come and go between objects that stay, which costs libc's allocator a seventh of a write. Sanitizers bring their own.
 $(B)/bin/apiserver: private LDLIBS += $(if $(filter release,$(CONFIG)),-ljemalloc)
@@ -203,7 +207,7 @@ $(LATER): $(B)/later/%.o: %.c
 $(B)/later/raftstore/raftstore: $(LATER) $(B)/libraftstore.a $(B)/libcommon.a
 	$(if $(V),,@echo "  LD $@";) $(LINK)
 
-$(JEPSEN_LIB): $(call objects,$(filter-out $(JEPSEN_MAINS),$(wildcard jepsen/*.c)))
+$(JEPSEN_LIB): $(call objects,$(filter-out $(JEPSEN_MAINS),$(call find,jepsen,*.c,jepsen/faults)))
 	@rm -f $@ && ar rcs $@ $^
 $(JEPSEN): $(B)/bin/jepsen-%: $(B)/jepsen/%_main.o $(JEPSEN_LIB) $(B)/libraftstore.a $(B)/libcommon.a
 	@mkdir -p $(@D)
@@ -222,7 +226,8 @@ $(B)/cost: $(call objects,$(wildcard tests/cost/*.c)) $(B)/libsamples.a $(LIBS)
 	$(if $(V),,@echo "  LD $@";) $(LINK) -lcmocka -Wl,--wrap=memcpy,--wrap=memmove,--wrap=memcmp,--wrap=memchr,--wrap=memmem,--wrap=strlen
 
 $(B)/unit/mutator_sim_test $(B)/unit/apiserver_list_limits_test: $(B)/libsamples.a
-$(B)/unit/%: $(B)/tests/unit/%.o $(SUPPORT) $(B)/libsim.a $(JEPSEN_LIB) $(LIBS)
+$(foreach source,$(UNIT_SOURCES),$(eval $(B)/unit/$(basename $(notdir $(source))): $(call objects,$(source))))
+$(UNITS): $(SUPPORT) $(B)/libsim.a $(JEPSEN_LIB) $(LIBS)
 	@mkdir -p $(@D)
 	$(if $(V),,@echo "  LD $@";) $(LINK) -lcmocka
 
