@@ -8,7 +8,7 @@
 #include "apiserver/request/request.h"
 #include "apiserver/verbs/review.h"
 #include "common/mem.h"
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 
 #define PROBE_MS 2000
 #define STORE_SILENCE_MS 10000

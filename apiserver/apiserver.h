@@ -5,10 +5,10 @@
 
 #include "apiserver/fields/limits.h"
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "common/err.h"
-#include "common/http.h"
-#include "common/http_server.h"
+#include "common/env/http.h"
+#include "common/uv/http_server.h"
 
 struct apiserver;
 struct store_client;

@@ -3,7 +3,7 @@
 
 #include "apiserver/fields/proto.h"
 #include "apiserver/request/request.h"
-#include "common/yaml.h"
+#include "common/encoding/yaml.h"
 
 struct slice request_content_type(const struct api_request *r)
 {

@@ -3,7 +3,7 @@
 #include "apiserver/command_line.h"
 #include "apiserver/fields/limits.h"
 #include "apiserver/kinds/service_networks.h"
-#include "common/flags.h"
+#include "common/process/flags.h"
 
 #include <stdio.h>
 

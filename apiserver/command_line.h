@@ -6,7 +6,7 @@
 #include "apiserver/auth/settings.h"
 #include "common/base.h"
 #include "common/err.h"
-#include "common/log.h"
+#include "common/env/log.h"
 #include "raftstore/api/client.h"
 
 /* Texts are borrowed from argv; NULL where a flag was not given. */

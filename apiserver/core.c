@@ -10,7 +10,7 @@
 #include "apiserver/flow/shares.h"
 #include "apiserver/request/request.h"
 #include "apiserver/ui/ui.h"
-#include "common/gzip.h"
+#include "common/encoding/gzip.h"
 #include "common/mem.h"
 
 #include <inttypes.h>

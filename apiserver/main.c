@@ -3,13 +3,13 @@
 #include "apiserver/apiserver.h"
 #include "apiserver/command_line.h"
 #include "apiserver/encryption/vault.h"
-#include "common/http_server.h"
-#include "common/jwt.h"
-#include "common/tls.h"
-#include "common/tls_watch.h"
-#include "common/uv_env.h"
-#include "common/uv_notify.h"
-#include "common/uv_seed.h"
+#include "common/uv/http_server.h"
+#include "common/crypto/jwt.h"
+#include "common/crypto/tls.h"
+#include "common/process/tls_watch.h"
+#include "common/uv/uv_env.h"
+#include "common/uv/uv_notify.h"
+#include "common/uv/uv_seed.h"
 
 #include <stdio.h>
 

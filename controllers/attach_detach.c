@@ -7,8 +7,8 @@
  * that were looked at beside each other would both get a volume that is for one. */
 #include "common/base.h"
 
-#include "common/clock.h"
-#include "common/json_scan.h"
+#include "common/env/clock.h"
+#include "common/encoding/json_scan.h"
 #include "common/kube/attachment.h"
 #include "controllers/controllers.h"
 #include "controllers/volumes.h"

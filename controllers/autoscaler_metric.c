@@ -3,7 +3,7 @@
  * the way up, as fully used on the way down. */
 #include "common/base.h"
 
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/kube/quantity.h"
 #include "common/mem.h"
 #include "common/saturate.h"

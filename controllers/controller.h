@@ -4,7 +4,7 @@
 #define CONTROLLERS_CONTROLLER_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/kube/object.h"
 #include "controllers/view.h"
 

@@ -3,8 +3,8 @@
 #define CONTROLLERS_CONTROLLERS_H
 
 #include "common/base.h"
-#include "common/env.h"
-#include "common/kube/client.h"
+#include "common/env/env.h"
+#include "common/kube/client/client.h"
 #include "controllers/address_pool.h"
 #include "controllers/controller.h"
 #include "controllers/plan.h"

@@ -5,7 +5,7 @@
  * stored CronJobs and ran none. SINCE remembers from when on times count for those. */
 #include "common/base.h"
 
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/kube/cron.h"
 #include "common/saturate.h"
 #include "common/zone.h"

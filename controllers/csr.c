@@ -1,6 +1,6 @@
 #include "common/base.h"
 
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 #include "controllers/controllers.h"
 #include "controllers/csr.h"
 

@@ -4,8 +4,8 @@
 #define CONTROLLERS_CSR_H
 
 #include "common/base.h"
-#include "common/json.h"
-#include "common/pki_csr.h"
+#include "common/encoding/json.h"
+#include "common/crypto/pki_csr.h"
 
 #define CSRS "certificatesigningrequests.certificates.k8s.io"
 #define CSR_CLIENT_SIGNER "kubernetes.io/kube-apiserver-client"

@@ -3,8 +3,8 @@
  * server certificate stays until it expires: `keelson` compares it with the names and addresses of new masters. */
 #include "common/base.h"
 
-#include "common/base64.h"
-#include "common/clock.h"
+#include "common/encoding/base64.h"
+#include "common/env/clock.h"
 #include "common/kube/host_names.h"
 #include "controllers/controllers.h"
 #include "controllers/csr.h"

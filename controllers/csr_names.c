@@ -3,7 +3,7 @@
 #include "controllers/csr_names.h"
 
 #include "common/ip.h"
-#include "common/json_scan.h"
+#include "common/encoding/json_scan.h"
 #include "common/kube/host_names.h"
 #include "controllers/address_pool.h"
 #include "controllers/pod_networks.h"

@@ -4,8 +4,8 @@
 #define CONTROLLERS_CSR_NAMES_H
 
 #include "common/base.h"
-#include "common/json.h"
-#include "common/pki_csr.h"
+#include "common/encoding/json.h"
+#include "common/crypto/pki_csr.h"
 #include "controllers/view.h"
 
 /* Accepts at most the node's name and one address. Each needs evidence that it is the node's, and the cluster must know

@@ -1,7 +1,7 @@
 /* daemonset: one pod of a template on every node that fits, replaced node by node when the template changes. */
 #include "common/base.h"
 
-#include "common/json_scan.h"
+#include "common/encoding/json_scan.h"
 #include "controllers/claim.h"
 #include "controllers/controllers.h"
 #include "controllers/daemonset.h"

@@ -3,7 +3,7 @@
 #define CONTROLLERS_DAEMONSET_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/kube/object.h"
 
 enum daemon_place {

@@ -1,6 +1,6 @@
 #include "common/base.h"
 
-#include "common/json_scan.h"
+#include "common/encoding/json_scan.h"
 #include "common/kube/node_selector.h"
 #include "common/kube/taint.h"
 #include "controllers/daemonset.h"

@@ -1,7 +1,7 @@
 #include "common/base.h"
 
-#include "common/json_scan.h"
-#include "common/kube/digest.h"
+#include "common/encoding/json_scan.h"
+#include "common/kube/client/digest.h"
 #include "common/kube/host_names.h"
 #include "common/kube/object.h"
 #include "controllers/digest.h"

@@ -3,8 +3,8 @@
  * pod counts as unhealthy until it is seen going, or until it should long have gone. */
 #include "common/base.h"
 
-#include "common/clock.h"
-#include "common/json_scan.h"
+#include "common/env/clock.h"
+#include "common/encoding/json_scan.h"
 #include "common/map.h"
 #include "controllers/claim.h"
 #include "controllers/controllers.h"

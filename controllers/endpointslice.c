@@ -2,7 +2,7 @@
  * slice it is in, so that one pod's change is one slice's change. */
 #include "common/base.h"
 
-#include "common/json_scan.h"
+#include "common/encoding/json_scan.h"
 #include "controllers/controllers.h"
 #include "controllers/pods.h"
 #include "controllers/service_pods.h"

@@ -2,7 +2,7 @@
  * pod. */
 #include "common/base.h"
 
-#include "common/json_scan.h"
+#include "common/encoding/json_scan.h"
 #include "controllers/controllers.h"
 #include "controllers/volumes.h"
 

@@ -4,9 +4,9 @@
 #define CONTROLLERS_EXECUTOR_H
 
 #include "common/base.h"
-#include "common/env.h"
-#include "common/kube/client.h"
-#include "common/kube/informer.h"
+#include "common/env/env.h"
+#include "common/kube/client/client.h"
+#include "common/kube/client/informer.h"
 #include "controllers/plan.h"
 
 struct executor;

@@ -4,7 +4,7 @@
  * The stream may tell of a definition before discovery does: its lines are kept until its informer comes. */
 #include "common/base.h"
 
-#include "common/json_scan.h"
+#include "common/encoding/json_scan.h"
 #include "common/mem.h"
 #include "controllers/gather.h"
 

@@ -4,8 +4,8 @@
 #ifndef CONTROLLERS_GATHER_H
 #define CONTROLLERS_GATHER_H
 
-#include "common/kube/client.h"
-#include "common/kube/informer.h"
+#include "common/kube/client/client.h"
+#include "common/kube/client/informer.h"
 
 struct gather;
 

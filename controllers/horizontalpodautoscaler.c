@@ -5,7 +5,7 @@
  * write. */
 #include "common/base.h"
 
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "controllers/autoscaler.h"
 #include "controllers/controllers.h"
 #include "controllers/resource.h"

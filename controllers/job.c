@@ -1,7 +1,7 @@
 /* job: pods that run until enough of them have ended well, or too many have not. */
 #include "common/base.h"
 
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/mem.h"
 #include "controllers/claim.h"
 #include "controllers/job.h"

@@ -1,7 +1,7 @@
 /* The pods of a Job: which there are, and how they are made and removed. */
 #include "common/base.h"
 
-#include "common/json_scan.h"
+#include "common/encoding/json_scan.h"
 #include "common/saturate.h"
 #include "controllers/claim.h"
 #include "controllers/job.h"

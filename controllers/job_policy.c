@@ -1,7 +1,7 @@
 /* When a Job is over, and what a failed pod means to it. */
 #include "common/base.h"
 
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/saturate.h"
 #include "controllers/job.h"
 

@@ -1,6 +1,6 @@
 #include "common/base.h"
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "controllers/learned.h"

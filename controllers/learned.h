@@ -3,8 +3,8 @@
 #ifndef CONTROLLERS_LEARNED_H
 #define CONTROLLERS_LEARNED_H
 
-#include "common/env.h"
-#include "common/kube/client.h"
+#include "common/env/env.h"
+#include "common/kube/client/client.h"
 #include "controllers/resource.h"
 
 struct learned {

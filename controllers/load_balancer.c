@@ -3,7 +3,7 @@
  * nobody else's. Without a pool only what an earlier one has left is let go. */
 #include "common/base.h"
 
-#include "common/json_scan.h"
+#include "common/encoding/json_scan.h"
 #include "common/map.h"
 #include "common/mem.h"
 #include "controllers/address_pool.h"

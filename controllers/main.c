@@ -1,8 +1,8 @@
 #include "common/base.h"
 
-#include "common/kube/process.h"
-#include "common/tls.h"
-#include "common/uv_seed.h"
+#include "common/kube/client/process.h"
+#include "common/crypto/tls.h"
+#include "common/uv/uv_seed.h"
 #include "controllers/controllers.h"
 
 struct process {

@@ -1,8 +1,8 @@
 /* namespace: a namespace that is being deleted loses its content, and then its hold. */
 #include "common/base.h"
 
-#include "common/clock.h"
-#include "common/json_scan.h"
+#include "common/env/clock.h"
+#include "common/encoding/json_scan.h"
 #include "common/map.h"
 #include "controllers/controllers.h"
 #include "controllers/resource.h"

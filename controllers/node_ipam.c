@@ -3,7 +3,7 @@
  * nodes bring their own. */
 #include "common/base.h"
 
-#include "common/json_scan.h"
+#include "common/encoding/json_scan.h"
 #include "common/mem.h"
 #include "controllers/controllers.h"
 #include "controllers/pod_networks.h"

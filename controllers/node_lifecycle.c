@@ -3,7 +3,7 @@
  * clocks of nodes do not matter, and a new leader begins to count anew. */
 #include "common/base.h"
 
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/kube/taint.h"
 #include "controllers/controllers.h"
 #include "controllers/node_zone.h"

@@ -9,7 +9,7 @@
  */
 #include "common/base.h"
 
-#include "common/json_scan.h"
+#include "common/encoding/json_scan.h"
 #include "controllers/controllers.h"
 #include "controllers/resource.h"
 #include "controllers/volumes.h"

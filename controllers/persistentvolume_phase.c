@@ -6,7 +6,7 @@
  *                              ↘ Failed (nobody can delete it, or Recycle): kept as well */
 #include "common/base.h"
 
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "controllers/controllers.h"
 #include "controllers/resource.h"
 #include "controllers/volumes.h"

@@ -1,10 +1,10 @@
 #include "common/base.h"
 
-#include "common/json_scan.h"
+#include "common/encoding/json_scan.h"
 #include "common/kube/event.h"
 #include "common/kube/object.h"
 #include "common/map.h"
-#include "common/pki_csr.h"
+#include "common/crypto/pki_csr.h"
 #include "controllers/plan.h"
 #include "controllers/resource.h"
 

@@ -2,8 +2,8 @@
  * the server itself says that there is no such node, or somebody has said by a taint that it is out of service. */
 #include "common/base.h"
 
-#include "common/clock.h"
-#include "common/json_scan.h"
+#include "common/env/clock.h"
+#include "common/encoding/json_scan.h"
 #include "controllers/controllers.h"
 #include "controllers/resource.h"
 

@@ -1,7 +1,7 @@
 #include "common/base.h"
 
-#include "common/json.h"
-#include "common/json_scan.h"
+#include "common/encoding/json.h"
+#include "common/encoding/json_scan.h"
 #include "common/mem.h"
 #include "controllers/poll.h"
 

@@ -5,9 +5,9 @@
 #define CONTROLLERS_POLL_H
 
 #include "common/base.h"
-#include "common/env.h"
-#include "common/kube/cache.h"
-#include "common/kube/client.h"
+#include "common/env/env.h"
+#include "common/kube/client/cache.h"
+#include "common/kube/client/client.h"
 
 #define POLL_LISTS_MAX 64 /* read side by side */
 

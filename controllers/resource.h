@@ -3,7 +3,7 @@
 #define CONTROLLERS_RESOURCE_H
 
 #include "common/base.h"
-#include "common/kube/cache.h"
+#include "common/kube/client/cache.h"
 #include "common/mem.h"
 
 struct view;

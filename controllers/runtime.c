@@ -2,9 +2,9 @@
  * loop turn, and from then on at what changes. */
 #include "common/base.h"
 
-#include "common/kube/informer.h"
-#include "common/kube/share.h"
-#include "common/kube/workqueue.h"
+#include "common/kube/client/informer.h"
+#include "common/kube/client/share.h"
+#include "common/kube/client/workqueue.h"
 #include "common/list.h"
 #include "controllers/controllers.h"
 #include "controllers/executor.h"

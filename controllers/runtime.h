@@ -3,8 +3,8 @@
 #define CONTROLLERS_RUNTIME_H
 
 #include "common/base.h"
-#include "common/env.h"
-#include "common/kube/client.h"
+#include "common/env/env.h"
+#include "common/kube/client/client.h"
 
 struct controller_runtime;
 

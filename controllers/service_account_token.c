@@ -3,7 +3,7 @@
  * adds the rest: this controller never needs to see one. */
 #include "common/base.h"
 
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 #include "controllers/controllers.h"
 #include "controllers/resource.h"
 

@@ -1,6 +1,6 @@
 #include "common/base.h"
 
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/saturate.h"
 #include "controllers/controllers.h"
 

@@ -1,7 +1,7 @@
 #include "common/base.h"
 
 #include "common/duration.h"
-#include "common/pki.h"
+#include "common/crypto/pki.h"
 #include "controllers/signer.h"
 
 #define DURATION_S_MIN 60

@@ -3,7 +3,7 @@
 #define CONTROLLERS_STATEFULSET_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/kube/object.h"
 #include "controllers/plan.h"
 #include "controllers/view.h"

@@ -3,7 +3,7 @@
 #define CONTROLLERS_TEMPLATE_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 /* A pod as `template` has it, with `owner` as its controller and in its namespace. It has no name yet. */
 struct json *pod_of_template(struct json_doc *d, const struct json *owner, const struct json *template);

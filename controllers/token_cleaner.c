@@ -2,8 +2,8 @@
  * are there or not. */
 #include "common/base.h"
 
-#include "common/base64.h"
-#include "common/clock.h"
+#include "common/encoding/base64.h"
+#include "common/env/clock.h"
 #include "controllers/controllers.h"
 #include "controllers/resource.h"
 

@@ -1,7 +1,7 @@
 /* ttl-after-finished: a Job goes so long after its end as its ttlSecondsAfterFinished says. */
 #include "common/base.h"
 
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "controllers/controllers.h"
 
 static const struct controller_watch ttl_watches[] = {{.resource = "jobs.batch"}, {0}};

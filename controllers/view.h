@@ -3,7 +3,7 @@
 #define CONTROLLERS_VIEW_H
 
 #include "common/base.h"
-#include "common/kube/cache.h"
+#include "common/kube/client/cache.h"
 
 struct address_pool;
 struct pod_networks;

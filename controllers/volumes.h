@@ -4,7 +4,7 @@
 #define CONTROLLERS_VOLUMES_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "controllers/controller.h"
 #include "controllers/plan.h"
 

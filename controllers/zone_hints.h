@@ -5,7 +5,7 @@
 #define CONTROLLERS_ZONE_HINTS_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "controllers/view.h"
 
 struct zone_hint {

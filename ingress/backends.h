@@ -3,7 +3,7 @@
 #define INGRESS_BACKENDS_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/map.h"
 #include "common/mem.h"
 

@@ -1,9 +1,9 @@
 #include "common/base.h"
 
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 #include "common/buf.h"
 #include "common/mem.h"
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 #include "ingress/certificates.h"
 
 struct certificate {

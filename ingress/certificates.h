@@ -5,7 +5,7 @@
 
 #include "common/base.h"
 #include "common/err.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/map.h"
 
 /* Zero-initialised is empty. */

@@ -1,7 +1,7 @@
 #include "common/base.h"
 
 #include "common/ip.h"
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 #include "ingress/config.h"
 
 #include <stdio.h>

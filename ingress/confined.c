@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "common/uv_confine.h"
+#include "common/uv/uv_confine.h"
 
 int confined_main(int argc, char **argv)
 {

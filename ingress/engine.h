@@ -5,7 +5,7 @@
 
 #include "common/base.h"
 #include "common/buf.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "common/map.h"
 
 struct engine;

@@ -4,7 +4,7 @@
 #define INGRESS_GATEWAY_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
 #include "ingress/backends.h"
 #include "ingress/model.h"

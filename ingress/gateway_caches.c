@@ -1,8 +1,8 @@
 #include "common/base.h"
 
-#include "common/json_scan.h"
-#include "common/kube/digest.h"
-#include "common/kube/informer.h"
+#include "common/encoding/json_scan.h"
+#include "common/kube/client/digest.h"
+#include "common/kube/client/informer.h"
 #include "common/mem.h"
 #include "ingress/gateway_caches.h"
 

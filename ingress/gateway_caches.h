@@ -3,7 +3,7 @@
 #define INGRESS_GATEWAY_CACHES_H
 
 #include "common/base.h"
-#include "common/kube/client.h"
+#include "common/kube/client/client.h"
 #include "common/map.h"
 
 struct gateway_caches;

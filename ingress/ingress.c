@@ -7,10 +7,10 @@
  * none. When HAProxy refuses a load, passes check parts of a snapshot (quarantine.h) until it can be loaded. */
 #include "common/base.h"
 
-#include "common/json_scan.h"
-#include "common/kube/informer.h"
-#include "common/pki.h"
-#include "common/tls.h"
+#include "common/encoding/json_scan.h"
+#include "common/kube/client/informer.h"
+#include "common/crypto/pki.h"
+#include "common/crypto/tls.h"
 #include "ingress/certificates.h"
 #include "ingress/engine.h"
 #include "ingress/gateway_caches.h"

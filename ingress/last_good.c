@@ -5,7 +5,7 @@
 #include "ingress/last_good.h"
 
 #include "common/mem.h"
-#include "common/wire/frame.h"
+#include "common/encoding/wire/frame.h"
 
 #define TEMPORARY_FILE LAST_GOOD_PREFIX ".next"
 #define REST_MS 1000 /* pods may change many times a second, and each change rewrites all certificates */

@@ -1,12 +1,12 @@
 /* The files of the last HAProxy that started, in memory and in one file of the state directory. That file is replaced
  * atomically and synced, so it is whole after a power cut. It holds TLS keys and has mode 0600.
  *
- *   one frame (common/wire/frame.h): FRAME_FORMAT_1, user, NUL, then for each file: name, NUL, text, NUL */
+ *   one frame (common/encoding/wire/frame.h): FRAME_FORMAT_1, user, NUL, then for each file: name, NUL, text, NUL */
 #ifndef INGRESS_LAST_GOOD_H
 #define INGRESS_LAST_GOOD_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "common/map.h"
 
 #define LAST_GOOD_PREFIX "last-good" /* of its files' names */

@@ -1,11 +1,11 @@
 /* ingress: flags, the real env, run. */
 #include "common/base.h"
 
-#include "common/kube/process.h"
+#include "common/kube/client/process.h"
 #include "common/mem.h"
-#include "common/uv_confine.h"
-#include "common/uv_env.h"
-#include "common/uv_seed.h"
+#include "common/uv/uv_confine.h"
+#include "common/uv/uv_env.h"
+#include "common/uv/uv_seed.h"
 #include "ingress/confined.h"
 #include "ingress/ingress.h"
 

@@ -6,7 +6,7 @@
 #define INGRESS_MODEL_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
 #include "ingress/backends.h"
 

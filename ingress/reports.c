@@ -1,6 +1,6 @@
 #include "common/base.h"
 
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/kube/event.h"
 #include "common/kube/object.h"
 #include "common/kube/path.h"

@@ -4,7 +4,7 @@
 #define INGRESS_REPORTS_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "common/map.h"
 #include "ingress/gateway.h"
 #include "ingress/model.h"

@@ -7,7 +7,7 @@
 #include "common/base.h"
 #include "common/buf.h"
 #include "common/err.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 struct route_match {
     size_t path_bytes;  /* of the prefix, without a '/' at its end */

@@ -4,7 +4,7 @@
 #define INGRESS_TELLER_H
 
 #include "common/base.h"
-#include "common/kube/client.h"
+#include "common/kube/client/client.h"
 
 struct teller;
 

@@ -6,7 +6,7 @@
 #include "jepsen/check.h"
 #include "jepsen/files.h"
 
-#include "common/flags.h"
+#include "common/process/flags.h"
 
 #include <stdio.h>
 #include <stdlib.h>

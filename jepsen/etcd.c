@@ -2,8 +2,8 @@
 
 #include "jepsen/etcd.h"
 
-#include "common/grpc.h"
-#include "common/wire/protobuf_flat.h"
+#include "common/http/grpc.h"
+#include "common/encoding/wire/protobuf_flat.h"
 
 #include <stdio.h>
 

@@ -4,8 +4,8 @@
 #define JEPSEN_LOAD_H
 
 #include "common/base.h"
-#include "common/env.h"
-#include "common/kube/client.h"
+#include "common/env/env.h"
+#include "common/kube/client/client.h"
 #include "jepsen/history.h"
 #include "raftstore/api/client.h"
 

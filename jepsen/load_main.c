@@ -6,9 +6,9 @@
 
 #include "jepsen/load.h"
 
-#include "common/flags.h"
-#include "common/tls.h"
-#include "common/uv_env.h"
+#include "common/process/flags.h"
+#include "common/crypto/tls.h"
+#include "common/uv/uv_env.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -7,7 +7,7 @@
 #include "jepsen/files.h"
 #include "jepsen/windows.h"
 
-#include "common/flags.h"
+#include "common/process/flags.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -5,7 +5,7 @@
 
 #include "jepsen/load.h"
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 #define ACTIVE 4
 #define OPERATIONS_EACH 150

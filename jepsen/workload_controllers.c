@@ -5,7 +5,7 @@
 
 #include "jepsen/load.h"
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 #include <stdio.h>
 

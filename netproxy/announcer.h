@@ -5,13 +5,13 @@
 #define NETPROXY_ANNOUNCER_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "common/err.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 struct announcer;
 
-/* `announce` tells the neighbours (common/uv_arp.h); the name is copied. */
+/* `announce` tells the neighbours (common/uv/uv_arp.h); the name is copied. */
 struct announcer *announcer_new(struct env *env, const char *node_name,
                                 int (*announce)(const char *address, struct err *reterr));
 /* What the Service `key` is now; NULL: it is gone. Nothing is done before announcer_sync. */

@@ -5,7 +5,7 @@
 
 #include "common/base.h"
 #include "common/err.h"
-#include "common/uv_netfilter.h"
+#include "common/uv/uv_netfilter.h"
 #include "netproxy/model.h"
 
 #define BACKEND_MASQUERADE "0x4000" /* the bit of the connection mark that asks for masquerading */

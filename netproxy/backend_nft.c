@@ -10,7 +10,7 @@
 
 #include "common/buf.h"
 #include "common/map.h"
-#include "common/net.h"
+#include "common/env/net.h"
 #include "netproxy/backend.h"
 #include "netproxy/conntrack.h"
 #include "netproxy/nft_batch.h"

@@ -4,7 +4,7 @@
 #define NETPROXY_DNS_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "netproxy/dns_zone.h"
 
 #define DNS_UPSTREAMS_MAX 3

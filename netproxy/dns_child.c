@@ -4,9 +4,9 @@
 #include "netproxy/dns_process.h"
 
 #include "common/mem.h"
-#include "common/uv_confine.h"
-#include "common/uv_env.h"
-#include "common/uv_fd.h"
+#include "common/uv/uv_confine.h"
+#include "common/uv/uv_env.h"
+#include "common/uv/uv_fd.h"
 #include "netproxy/dns_config.h"
 
 #include <stdio.h>

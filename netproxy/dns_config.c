@@ -1,6 +1,6 @@
 #include "common/base.h"
 
-#include "common/kube/informer.h"
+#include "common/kube/client/informer.h"
 #include "common/mem.h"
 #include "netproxy/dns_config.h"
 #include "netproxy/warnings.h"

@@ -4,7 +4,7 @@
 #define NETPROXY_DNS_CONFIG_H
 
 #include "common/base.h"
-#include "common/kube/client.h"
+#include "common/kube/client/client.h"
 #include "netproxy/dns.h"
 
 #define DNS_STUB_DOMAINS_MAX 1000

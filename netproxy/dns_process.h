@@ -13,7 +13,7 @@
 #define NETPROXY_DNS_PROCESS_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "netproxy/dns.h"
 #include "netproxy/watched.h"
 

@@ -7,7 +7,7 @@
 #include "common/base.h"
 #include "common/buf.h"
 #include "common/ip.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/map.h"
 #include "common/mem.h"
 

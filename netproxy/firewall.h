@@ -6,8 +6,8 @@
 #define NETPROXY_FIREWALL_H
 
 #include "common/base.h"
-#include "common/env.h"
-#include "common/uv_netfilter.h"
+#include "common/env/env.h"
+#include "common/uv/uv_netfilter.h"
 
 struct firewall;
 

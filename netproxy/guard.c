@@ -4,9 +4,9 @@
  * A table that the kernel refuses is begun again, from all that the book has. */
 #include "common/base.h"
 
-#include "common/clock.h"
-#include "common/kube/informer.h"
-#include "common/kube/share.h"
+#include "common/env/clock.h"
+#include "common/kube/client/informer.h"
+#include "common/kube/client/share.h"
 #include "common/map.h"
 #include "common/mem.h"
 #include "netproxy/guard.h"

@@ -1,6 +1,6 @@
 #include "common/base.h"
 
-#include "common/http_server.h"
+#include "common/uv/http_server.h"
 #include "common/ip.h"
 #include "common/map.h"
 #include "common/mem.h"

@@ -4,8 +4,8 @@
 #define NETPROXY_HEALTH_PORTS_H
 
 #include "common/base.h"
-#include "common/env.h"
-#include "common/json.h"
+#include "common/env/env.h"
+#include "common/encoding/json.h"
 
 struct health_ports;
 struct uv_env;

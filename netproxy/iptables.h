@@ -5,9 +5,9 @@
 #define NETPROXY_IPTABLES_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "common/err.h"
-#include "common/uv_netfilter.h"
+#include "common/uv/uv_netfilter.h"
 #include "netproxy/book.h"
 
 struct iptables;

@@ -1,7 +1,7 @@
 #include "common/base.h"
 
 #include "common/mem.h"
-#include "common/sha256.h"
+#include "common/crypto/sha256.h"
 #include "netproxy/iptables_rules.h"
 
 #include <stdio.h>

@@ -1,12 +1,12 @@
 /* netproxy: flags, the real env, run. */
 #include "common/base.h"
 
-#include "common/health.h"
+#include "common/process/health.h"
 #include "common/ip.h"
-#include "common/kube/process.h"
+#include "common/kube/client/process.h"
 #include "common/mem.h"
-#include "common/uv_env.h"
-#include "common/uv_seed.h"
+#include "common/uv/uv_env.h"
+#include "common/uv/uv_seed.h"
 #include "netproxy/dns_process.h"
 #include "netproxy/firewall.h"
 #include "netproxy/netproxy.h"

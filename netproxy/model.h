@@ -5,7 +5,7 @@
 
 #include "common/base.h"
 #include "common/ip.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
 
 #define MODEL_ENDPOINTS_MAX 65536 /* per rule: as many as a /16 network of pods holds */

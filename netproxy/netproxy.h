@@ -3,8 +3,8 @@
 #define NETPROXY_NETPROXY_H
 
 #include "common/base.h"
-#include "common/env.h"
-#include "common/kube/client.h"
+#include "common/env/env.h"
+#include "common/kube/client/client.h"
 
 struct netproxy;
 struct uv_env;

@@ -1,6 +1,6 @@
 #include "common/base.h"
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
 #include "netproxy/model.h"
 #include "netproxy/policy.h"

@@ -2,7 +2,7 @@
 
 #include "common/map.h"
 #include "common/mem.h"
-#include "common/uv_carry.h"
+#include "common/uv/uv_carry.h"
 #include "netproxy/relays.h"
 
 #include <stdio.h>

@@ -7,7 +7,7 @@
 #define NETPROXY_RELAYS_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "netproxy/book.h"
 
 struct relays;

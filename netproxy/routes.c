@@ -3,9 +3,9 @@
  *   link that was down has lost its routes) */
 #include "common/base.h"
 
-#include "common/json_scan.h"
-#include "common/kube/digest.h"
-#include "common/kube/informer.h"
+#include "common/encoding/json_scan.h"
+#include "common/kube/client/digest.h"
+#include "common/kube/client/informer.h"
 #include "common/kube/path.h"
 #include "common/map.h"
 #include "common/mem.h"

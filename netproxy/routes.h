@@ -4,8 +4,8 @@
 #define NETPROXY_ROUTES_H
 
 #include "common/base.h"
-#include "common/env.h"
-#include "common/kube/client.h"
+#include "common/env/env.h"
+#include "common/kube/client/client.h"
 #include "netproxy/ways.h"
 
 struct routes;

@@ -4,7 +4,7 @@
 #define NETPROXY_WARNINGS_H
 
 #include "common/base.h"
-#include "common/kube/client.h"
+#include "common/kube/client/client.h"
 #include "common/kube/object.h"
 #include "common/list.h"
 

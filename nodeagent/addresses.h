@@ -4,7 +4,7 @@
 #define NODEAGENT_ADDRESSES_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
 
 #define ADDRESSES_TEXT_MAX 96

@@ -3,7 +3,7 @@
 #define NODEAGENT_AGENT_H
 
 #include "common/fair_share.h"
-#include "common/kube/informer.h"
+#include "common/kube/client/informer.h"
 #include "common/list.h"
 #include "common/map.h"
 #include "nodeagent/cgroup_node.h"

@@ -5,7 +5,7 @@
 #define NODEAGENT_BINDS_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "nodeagent/environment.h"
 #include "nodeagent/oci_spec.h"
 #include "nodeagent/pod_spec.h"

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/kube/share.h"
+#include "common/kube/client/share.h"
 #include "common/mem.h"
 #include "nodeagent/agent.h"
 #include "nodeagent/agent_runtime.h"

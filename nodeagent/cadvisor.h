@@ -3,7 +3,7 @@
 #ifndef NODEAGENT_CADVISOR_H
 #define NODEAGENT_CADVISOR_H
 
-#include "common/http.h"
+#include "common/env/http.h"
 
 struct nodeagent;
 

@@ -1,7 +1,7 @@
 #include "common/base.h"
 #include "nodeagent/channel_link.h"
 
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 
 #define MESSAGE_BYTES_MAX (1024 * 1024)
 

@@ -4,8 +4,8 @@
 #ifndef NODEAGENT_CHANNEL_LINK_H
 #define NODEAGENT_CHANNEL_LINK_H
 
-#include "common/http.h"
-#include "common/websocket.h"
+#include "common/env/http.h"
+#include "common/http/websocket.h"
 
 struct channel_link;
 

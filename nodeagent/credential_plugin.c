@@ -3,7 +3,7 @@
 #include "nodeagent/credential_plugin.h"
 
 #include "common/duration.h"
-#include "common/yaml.h"
+#include "common/encoding/yaml.h"
 #include "nodeagent/credentials.h"
 
 #define CONFIG_GROUP "kubelet.config.k8s.io/"

@@ -6,7 +6,7 @@
 #include "common/base.h"
 #include "common/buf.h"
 #include "common/err.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 #define CREDENTIAL_PLUGINS_MAX 64
 

@@ -4,7 +4,7 @@
 #define NODEAGENT_CREDENTIAL_PROVIDERS_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "common/list.h"
 #include "common/mem.h"
 #include "nodeagent/image_ref.h"

@@ -4,7 +4,7 @@
 #include <fnmatch.h>
 #include <stdio.h>
 
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 #include "common/map.h"
 #include "common/mem.h"
 

@@ -9,7 +9,7 @@
 
 #include "common/kube/attachment.h"
 #include "common/mem.h"
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 #include "nodeagent/csi_node.h"
 #include "nodeagent/host.h"
 #include "nodeagent/volumes.h"

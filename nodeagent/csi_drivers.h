@@ -4,8 +4,8 @@
 #define NODEAGENT_CSI_DRIVERS_H
 
 #include "common/base.h"
-#include "common/env.h"
-#include "common/json.h"
+#include "common/env/env.h"
+#include "common/encoding/json.h"
 
 #define CSI_DRIVERS_MAX 64
 #define CSI_LOOK_MS 1000 /* how often the folder is looked at */

@@ -4,7 +4,7 @@
 #define NODEAGENT_CSI_NODE_H
 
 #include "common/base.h"
-#include "common/kube/client.h"
+#include "common/kube/client/client.h"
 #include "nodeagent/csi_drivers.h"
 
 #define CSI_NODE_RETRY_MS 2000

@@ -1,7 +1,7 @@
 #include "common/base.h"
 #include "nodeagent/csi_records.h"
 
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 #include "nodeagent/host.h"
 
 #define RECORD_BYTES_MAX 65536

@@ -9,7 +9,7 @@
 
 #include "common/base.h"
 #include "common/err.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/list.h"
 #include "common/mem.h"
 

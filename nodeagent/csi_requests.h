@@ -3,7 +3,7 @@
 #define NODEAGENT_CSI_REQUESTS_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "nodeagent/csi_drivers.h"
 #include "nodeagent/pod_spec.h"
 

@@ -1,7 +1,7 @@
 #include "common/base.h"
 #include "nodeagent/csi_parts.h"
 
-#include "common/http.h"
+#include "common/env/http.h"
 #include "common/kube/path.h"
 #include "common/kube/quantity.h"
 #include "common/mem.h"

@@ -4,7 +4,7 @@
 #define NODEAGENT_EVENTS_H
 
 #include "common/base.h"
-#include "common/kube/client.h"
+#include "common/kube/client/client.h"
 
 #define EVENTS_QUEUED_MAX 256
 #define EVENTS_REMEMBERED_MAX 1024

@@ -3,10 +3,10 @@
 #define NODEAGENT_GRPC_ASK_H
 
 #include "common/base.h"
-#include "common/env.h"
-#include "common/grpc.h"
-#include "common/json.h"
-#include "common/wire/protobuf.h"
+#include "common/env/env.h"
+#include "common/http/grpc.h"
+#include "common/encoding/json.h"
+#include "common/encoding/wire/protobuf.h"
 
 struct grpc_method {
     const char *path;

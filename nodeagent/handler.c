@@ -2,8 +2,8 @@
 #include "nodeagent/addresses.h"
 #include "nodeagent/handler.h"
 
-#include "common/http_route.h"
-#include "common/wire/protobuf_flat.h"
+#include "common/http/http_route.h"
+#include "common/encoding/wire/protobuf_flat.h"
 
 #include <stdio.h>
 

@@ -4,8 +4,8 @@
 #define NODEAGENT_HANDLER_H
 
 #include "common/base.h"
-#include "common/env.h"
-#include "common/grpc.h"
+#include "common/env/env.h"
+#include "common/http/grpc.h"
 #include "nodeagent/pod_spec.h"
 #include "nodeagent/runtime.h"
 

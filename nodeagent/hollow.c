@@ -4,7 +4,7 @@
 
 #include "nodeagent/hollow.h"
 
-#include "common/kube/process.h"
+#include "common/kube/client/process.h"
 #include "common/mem.h"
 #include "nodeagent/hollow_parts.h"
 #include "nodeagent/report.h"

@@ -4,8 +4,8 @@
 
 #include "common/base.h"
 #include "common/buf.h"
-#include "common/env.h"
-#include "common/kube/client.h"
+#include "common/env/env.h"
+#include "common/kube/client/client.h"
 
 #define HOLLOW_NODES_MAX 16384 /* each has 256 addresses for pods */
 #define HOLLOW_NAME_MAX 64

@@ -2,12 +2,12 @@
  * is not to run for ever to have ended well, and one that is being deleted is let go. */
 #include "common/base.h"
 
-#include "common/clock.h"
-#include "common/json_scan.h"
-#include "common/kube/digest.h"
-#include "common/kube/informer.h"
+#include "common/env/clock.h"
+#include "common/encoding/json_scan.h"
+#include "common/kube/client/digest.h"
+#include "common/kube/client/informer.h"
 #include "common/kube/path.h"
-#include "common/kube/workqueue.h"
+#include "common/kube/client/workqueue.h"
 #include "common/list.h"
 #include "common/mem.h"
 #include "nodeagent/hollow_parts.h"

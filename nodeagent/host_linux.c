@@ -23,7 +23,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/map.h"
 #include "common/mem.h"
 

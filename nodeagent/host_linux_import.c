@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "common/mem.h"
-#include "common/sha256.h"
+#include "common/crypto/sha256.h"
 
 #define PIECE_BYTES 65536
 #define OUTPUT_BYTES_MAX ((size_t)64 * 1024 * 1024)

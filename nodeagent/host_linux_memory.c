@@ -13,7 +13,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
 
 #define LIST_BYTES_MAX (1024 * 1024)

@@ -7,7 +7,7 @@
 #include <sys/mount.h>
 #include <unistd.h>
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
 
 #define LIST_BYTES_MAX (4 * 1024 * 1024)

@@ -17,7 +17,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
 #include "nodeagent/oci_image.h"
 

@@ -31,7 +31,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/flags.h"
+#include "common/process/flags.h"
 #include "common/mem.h"
 #include "nodeagent/host_linux_attach.h"
 #include "nodeagent/logs.h"

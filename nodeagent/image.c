@@ -14,7 +14,7 @@
 
 #include "common/map.h"
 #include "common/mem.h"
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 #include "nodeagent/host.h"
 #include "nodeagent/image_layout.h"
 #include "nodeagent/image_pull.h"

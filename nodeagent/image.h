@@ -10,9 +10,9 @@
 #define NODEAGENT_IMAGE_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "common/err.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/list.h"
 #include "nodeagent/image_collect.h"
 #include "nodeagent/image_ref.h"

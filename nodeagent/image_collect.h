@@ -5,7 +5,7 @@
 #define NODEAGENT_IMAGE_COLLECT_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 
 #define IMAGE_COLLECT_MS 60000 /* between two looks at the disk */
 #define IMAGE_COLLECT_AGE_MS                                                                                           \

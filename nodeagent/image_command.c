@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 #include "nodeagent/host.h"
 #include "nodeagent/image.h"
 #include "nodeagent/image_import.h"

@@ -4,7 +4,7 @@
 
 #include <strings.h>
 
-#include "common/http.h"
+#include "common/env/http.h"
 #include "nodeagent/credentials.h"
 #include "nodeagent/image_layout.h"
 

@@ -8,8 +8,8 @@
 #define NODEAGENT_IMAGE_HEAD_H
 
 #include "common/base.h"
-#include "common/env.h"
-#include "common/json.h"
+#include "common/env/env.h"
+#include "common/encoding/json.h"
 #include "nodeagent/image_ref.h"
 
 /* Embedded by the caller; zero-initialised but for the first part, which is borrowed until `done`. */

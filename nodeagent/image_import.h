@@ -5,7 +5,7 @@
 
 #include "common/base.h"
 #include "common/err.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 #define IMAGE_IMPORT_NAMES_MAX 1024
 

@@ -4,7 +4,7 @@
 
 #include "common/base.h"
 #include "common/err.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/map.h"
 #include "nodeagent/image_ref.h"
 

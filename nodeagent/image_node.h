@@ -4,7 +4,7 @@
 #define NODEAGENT_IMAGE_NODE_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
 #include "nodeagent/image_ref.h"
 

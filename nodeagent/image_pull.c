@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "common/map.h"
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 #include "nodeagent/credentials.h"
 #include "nodeagent/host.h"
 

@@ -10,7 +10,7 @@
 #define NODEAGENT_IMAGE_PULL_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "nodeagent/credential_providers.h"
 #include "nodeagent/image_head.h"
 

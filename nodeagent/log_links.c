@@ -5,7 +5,7 @@
 #include <limits.h>
 
 #include "common/mem.h"
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 #include "nodeagent/host.h"
 
 #define ID_HEX 64

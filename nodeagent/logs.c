@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/err.h"
-#include "common/http.h"
+#include "common/env/http.h"
 #include "common/kube/query.h"
 
 static void entry_append(struct logs_framer *f, struct slice text, char tag, int64_t wall_ns, struct buf *out)

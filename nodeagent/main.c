@@ -5,14 +5,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/flags.h"
-#include "common/http_server.h"
+#include "common/process/flags.h"
+#include "common/uv/http_server.h"
 #include "common/mem.h"
-#include "common/tls.h"
-#include "common/tls_watch.h"
-#include "common/uv_env.h"
-#include "common/uv_notify.h"
-#include "common/uv_seed.h"
+#include "common/crypto/tls.h"
+#include "common/process/tls_watch.h"
+#include "common/uv/uv_env.h"
+#include "common/uv/uv_notify.h"
+#include "common/uv/uv_seed.h"
 #include "nodeagent/hollow.h"
 #include "nodeagent/host.h"
 #include "nodeagent/image_command.h"

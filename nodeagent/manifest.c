@@ -3,10 +3,10 @@
 
 #include <stdio.h>
 
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/mem.h"
-#include "common/sha256.h"
-#include "common/yaml.h"
+#include "common/crypto/sha256.h"
+#include "common/encoding/yaml.h"
 
 #define SOURCE "kubernetes.io/config.source"
 #define SEEN "kubernetes.io/config.seen"

@@ -6,7 +6,7 @@
 #include "common/base.h"
 #include "common/buf.h"
 #include "common/err.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 #define MANIFEST_BYTES_MAX (1024 * 1024)
 #define MANIFEST_MIRROR "kubernetes.io/config.mirror" /* on what the API shows: the uid of the pod that runs */

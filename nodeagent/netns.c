@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #include "common/ip.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/kube/quantity.h"
 #include "common/mem.h"
 #include "nodeagent/host.h"

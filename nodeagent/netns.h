@@ -6,9 +6,9 @@
 #define NODEAGENT_NETNS_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "common/err.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "nodeagent/addresses.h"
 #include "nodeagent/pod_spec.h"
 

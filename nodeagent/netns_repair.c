@@ -5,10 +5,10 @@
 #include "common/base.h"
 #include "nodeagent/netns_repair.h"
 
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 #include "common/map.h"
 #include "common/mem.h"
-#include "common/uv_netfilter.h"
+#include "common/uv/uv_netfilter.h"
 #include "nodeagent/host.h"
 
 #define CRI_CACHE "/var/lib/cni/results"

@@ -5,7 +5,7 @@
 #define NODEAGENT_NETNS_REPAIR_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "nodeagent/netns.h"
 
 struct netns_repair;

@@ -3,9 +3,9 @@
 #define NODEAGENT_NODEAGENT_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "common/err.h"
-#include "common/http.h"
+#include "common/env/http.h"
 #include "nodeagent/eviction.h"
 #include "nodeagent/report.h"
 #include "nodeagent/shutdown_plan.h"

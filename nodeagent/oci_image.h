@@ -5,7 +5,7 @@
 
 #include "common/base.h"
 #include "common/err.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 #define OCI_GROUPS_MAX 65536 /* the kernel's NGROUPS_MAX */
 

@@ -5,7 +5,7 @@
 
 #include "common/base.h"
 #include "common/err.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 /* Sets linux.seccomp of `platform`. A capability lifts the ban on the calls it stands for; `capabilities` by bit. */
 void oci_seccomp_put(struct json_doc *d, struct json *platform, uint64_t capabilities);

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "nodeagent/host.h"
 #include "nodeagent/oci_image.h"
 #include "nodeagent/oci_seccomp.h"

@@ -5,7 +5,7 @@
 #include "common/base.h"
 #include "common/buf.h"
 #include "common/err.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "nodeagent/environment.h"
 #include "nodeagent/host.h"
 #include "nodeagent/pod_spec.h"

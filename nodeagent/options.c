@@ -5,9 +5,9 @@
 #include <stdlib.h>
 
 #include "common/buf.h"
-#include "common/flags.h"
+#include "common/process/flags.h"
 #include "common/ip.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
 #include "nodeagent/pod_spec.h"
 

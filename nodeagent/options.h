@@ -4,7 +4,7 @@
 
 #include "common/base.h"
 #include "common/err.h"
-#include "common/kube/client.h"
+#include "common/kube/client/client.h"
 #include "nodeagent/nodeagent.h"
 
 struct options {

@@ -5,8 +5,8 @@
 #define NODEAGENT_POD_DATA_H
 
 #include "common/base.h"
-#include "common/env.h"
-#include "common/kube/client.h"
+#include "common/env/env.h"
+#include "common/kube/client/client.h"
 #include "nodeagent/pod_spec.h"
 
 #define POD_REFS_MAX 256

@@ -5,7 +5,7 @@
 
 #include "common/base.h"
 #include "common/err.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
 
 #define POD_CONTAINERS_MAX 64 /* of one pod, init containers included */

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "common/buf.h"
-#include "common/clock.h"
+#include "common/env/clock.h"
 
 #define POD_MESSAGES_MAX 12288 /* bytes of termination messages */
 

@@ -3,7 +3,7 @@
 #define NODEAGENT_POD_STATUS_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "nodeagent/pod_sync.h"
 
 #define POD_STATUS_PREEMPTING "Preempting" /* the reason of a pod that made way for a critical one */

@@ -2,7 +2,7 @@
 #include "common/base.h"
 #include "nodeagent/pod_walk.h"
 
-#include "common/kube/share.h"
+#include "common/kube/client/share.h"
 #include "nodeagent/agent.h"
 
 static void on_timer(struct timer *t)

@@ -4,7 +4,7 @@
 #define NODEAGENT_POD_WALK_H
 
 #include "common/buf.h"
-#include "common/env.h"
+#include "common/env/env.h"
 
 struct nodeagent;
 struct pod_worker;

@@ -3,8 +3,8 @@
 #define NODEAGENT_POD_WORKER_H
 
 #include "common/base.h"
-#include "common/env.h"
-#include "common/kube/client.h"
+#include "common/env/env.h"
+#include "common/kube/client/client.h"
 #include "common/metrics.h"
 #include "nodeagent/csi.h"
 #include "nodeagent/events.h"

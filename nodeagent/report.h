@@ -4,7 +4,7 @@
 #define NODEAGENT_REPORT_H
 
 #include "common/base.h"
-#include "common/kube/client.h"
+#include "common/kube/client/client.h"
 #include "nodeagent/eviction.h"
 #include "nodeagent/host.h"
 

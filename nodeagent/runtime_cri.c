@@ -6,7 +6,7 @@
 #include <signal.h>
 #include <stdio.h>
 
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 #include "nodeagent/cgroup.h"
 #include "nodeagent/credential_providers.h"
 #include "nodeagent/credentials.h"

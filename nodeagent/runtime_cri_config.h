@@ -4,7 +4,7 @@
 #define NODEAGENT_RUNTIME_CRI_CONFIG_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "nodeagent/environment.h"
 #include "nodeagent/oci_spec.h"
 

@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/http_dial.h"
-#include "common/spdy.h"
+#include "common/http/http_dial.h"
+#include "common/http/spdy.h"
 #include "nodeagent/runtime_left.h"
 
 #define END_ASK_MS 20

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
 #include "nodeagent/host.h"
 #include "nodeagent/log_links.h"

@@ -3,7 +3,7 @@
 #define NODEAGENT_RUNTIME_LEFT_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "nodeagent/runtime.h"
 
 /* False where an attempt's folder has no exit; else with its last words. */

@@ -9,7 +9,7 @@
 #define NODEAGENT_RUNTIME_OCI_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "nodeagent/image.h"
 #include "nodeagent/netns.h"
 #include "nodeagent/report.h"

@@ -4,7 +4,7 @@
 #include <signal.h>
 #include <stdio.h>
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "nodeagent/credentials.h"
 #include "nodeagent/log_links.h"
 #include "nodeagent/logs.h"

@@ -9,7 +9,7 @@
 #define NODEAGENT_RUNTIME_WORK_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "common/mem.h"
 #include "nodeagent/binds.h"
 #include "nodeagent/host.h"

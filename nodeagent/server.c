@@ -8,7 +8,7 @@
 
 #include <stdio.h>
 
-#include "common/health.h"
+#include "common/process/health.h"
 #include "common/kube/query.h"
 #include "common/kube/version.h"
 #include "common/mem.h"

@@ -8,7 +8,7 @@
 #include "common/list.h"
 #include "common/map.h"
 #include "common/mem.h"
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 
 #include <strings.h>
 

@@ -4,10 +4,10 @@
 #ifndef NODEAGENT_SERVER_AUTH_H
 #define NODEAGENT_SERVER_AUTH_H
 
-#include "common/env.h"
-#include "common/http.h"
-#include "common/http_server.h"
-#include "common/kube/client.h"
+#include "common/env/env.h"
+#include "common/env/http.h"
+#include "common/uv/http_server.h"
+#include "common/kube/client/client.h"
 
 #define SERVER_AUTH_REVIEWS_MAX 16 /* requests that wait for the apiserver; more get 429 */
 #define SERVER_AUTH_CACHE_MAX 128  /* cached grants, and as many refusals */

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "common/flags.h"
+#include "common/process/flags.h"
 #include "common/mem.h"
 
 #define BY_PRIORITY "--shutdown-grace-period-by-pod-priority"

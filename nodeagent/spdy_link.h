@@ -3,9 +3,9 @@
 #ifndef NODEAGENT_SPDY_LINK_H
 #define NODEAGENT_SPDY_LINK_H
 
-#include "common/http.h"
-#include "common/spdy.h"
-#include "common/websocket.h"
+#include "common/env/http.h"
+#include "common/http/spdy.h"
+#include "common/http/websocket.h"
 
 struct spdy_link;
 

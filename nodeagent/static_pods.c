@@ -7,7 +7,7 @@
 
 #include <stdio.h>
 
-#include "common/json_scan.h"
+#include "common/encoding/json_scan.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "nodeagent/agent.h"

@@ -2,8 +2,8 @@
 #include "nodeagent/stats.h"
 
 #include "common/mem.h"
-#include "common/pki_csr.h"
-#include "common/tls.h"
+#include "common/crypto/pki_csr.h"
+#include "common/crypto/tls.h"
 #include "nodeagent/agent.h"
 #include "nodeagent/agent_runtime.h"
 #include "nodeagent/cgroup.h"

@@ -2,7 +2,7 @@
 #ifndef NODEAGENT_STATS_SUMMARY_H
 #define NODEAGENT_STATS_SUMMARY_H
 
-#include "common/http.h"
+#include "common/env/http.h"
 
 struct nodeagent;
 

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <strings.h>
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/kube/query.h"
 #include "common/mem.h"
 #include "nodeagent/session.h"

@@ -4,8 +4,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "common/clock.h"
-#include "common/json.h"
+#include "common/env/clock.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
 
 /* --- files of cgroups --- */

@@ -1,7 +1,7 @@
 #include "common/base.h"
 #include "nodeagent/volume_images.h"
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "nodeagent/volumes.h"
 
 static const struct pod_volume *wanted_from(const struct pod *p, size_t *index)

@@ -6,7 +6,7 @@
 #include "common/base.h"
 #include "nodeagent/volume_reclaim.h"
 
-#include "common/kube/informer.h"
+#include "common/kube/client/informer.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "nodeagent/host.h"

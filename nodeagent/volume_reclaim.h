@@ -5,9 +5,9 @@
 #define NODEAGENT_VOLUME_RECLAIM_H
 
 #include "common/base.h"
-#include "common/env.h"
-#include "common/json.h"
-#include "common/kube/client.h"
+#include "common/env/env.h"
+#include "common/encoding/json.h"
+#include "common/kube/client/client.h"
 #include "nodeagent/events.h"
 
 #define VOLUME_RECLAIM_RETRY_MS 30000 /* after a failure */

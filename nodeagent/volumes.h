@@ -11,7 +11,7 @@
 #define NODEAGENT_VOLUMES_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "nodeagent/environment.h"
 #include "nodeagent/pod_spec.h"
 

@@ -7,8 +7,8 @@
 #define RAFTSTORE_BEGIN_H
 
 #include "common/base.h"
-#include "common/disk.h"
-#include "common/random.h"
+#include "common/env/disk.h"
+#include "common/env/random.h"
 #include "raftstore/log/identity.h"
 #include "raftstore/rejoin.h"
 

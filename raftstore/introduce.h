@@ -4,7 +4,7 @@
 #define RAFTSTORE_INTRODUCE_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "raftstore/api/member.h"
 #include "raftstore/api/store_api.h"
 

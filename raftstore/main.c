@@ -1,13 +1,13 @@
 /* raftstore: one member of the store. */
 #include "common/base.h"
 
-#include "common/flags.h"
-#include "common/http_server.h"
-#include "common/tls.h"
-#include "common/tls_watch.h"
-#include "common/uv_env.h"
-#include "common/uv_notify.h"
-#include "common/uv_seed.h"
+#include "common/process/flags.h"
+#include "common/uv/http_server.h"
+#include "common/crypto/tls.h"
+#include "common/process/tls_watch.h"
+#include "common/uv/uv_env.h"
+#include "common/uv/uv_notify.h"
+#include "common/uv/uv_seed.h"
 #include "raftstore/api/formats.h"
 #include "raftstore/raftstore.h"
 

@@ -3,10 +3,10 @@
 
 #include "raftstore/raftstore.h"
 
-#include "common/health.h"
+#include "common/process/health.h"
 #include "common/mem.h"
 #include "common/metrics.h"
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 #include "raftstore/etcd/front.h"
 #include "raftstore/begin.h"
 #include "raftstore/consensus/peer.h"

@@ -3,8 +3,8 @@
 #define RAFTSTORE_RAFTSTORE_H
 
 #include "common/base.h"
-#include "common/env.h"
-#include "common/http.h"
+#include "common/env/env.h"
+#include "common/env/http.h"
 #include "raftstore/etcd/front.h"
 #include "raftstore/rejoin.h"
 #include "raftstore/server/roles.h"

@@ -10,7 +10,7 @@
 #define RAFTSTORE_REJOIN_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "raftstore/log/identity.h"
 
 struct rejoin;

@@ -6,7 +6,7 @@
 
 #include "common/base.h"
 #include "common/kube/object.h"
-#include "common/kube/workqueue.h"
+#include "common/kube/client/workqueue.h"
 #include "common/map.h"
 #include "scheduler/framework.h"
 

@@ -4,8 +4,8 @@
 #define SCHEDULER_BINDING_H
 
 #include "common/base.h"
-#include "common/env.h"
-#include "common/kube/client.h"
+#include "common/env/env.h"
+#include "common/kube/client/client.h"
 #include "common/list.h"
 #include "scheduler/snapshot.h"
 

@@ -2,8 +2,8 @@
 
 #include "scheduler/digest.h"
 
-#include "common/json_scan.h"
-#include "common/kube/digest.h"
+#include "common/encoding/json_scan.h"
+#include "common/kube/client/digest.h"
 #include "common/kube/object.h"
 
 /* Of each container its requests and its ports, and whether it stays. One without any counts, too. `named` where its

@@ -6,8 +6,8 @@
 #define SCHEDULER_EXTENDER_H
 
 #include "common/base.h"
-#include "common/env.h"
-#include "common/json.h"
+#include "common/env/env.h"
+#include "common/encoding/json.h"
 #include "common/list.h"
 #include "common/map.h"
 

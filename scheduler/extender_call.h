@@ -5,8 +5,8 @@
 
 #include "common/base.h"
 #include "common/buf.h"
-#include "common/env.h"
-#include "common/json.h"
+#include "common/env/env.h"
+#include "common/encoding/json.h"
 
 struct extender;
 

@@ -1,8 +1,8 @@
 #include "common/base.h"
 
-#include "common/kube/process.h"
+#include "common/kube/client/process.h"
 #include "common/text_file.h"
-#include "common/uv_seed.h"
+#include "common/uv/uv_seed.h"
 #include "scheduler/profile.h"
 #include "scheduler/scheduler.h"
 

@@ -1,8 +1,8 @@
 #include "common/base.h"
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
-#include "common/yaml.h"
+#include "common/encoding/yaml.h"
 #include "scheduler/framework.h"
 
 static size_t place_of(struct slice name)

@@ -3,8 +3,8 @@
 #define SCHEDULER_REPORT_H
 
 #include "common/base.h"
-#include "common/env.h"
-#include "common/kube/client.h"
+#include "common/env/env.h"
+#include "common/kube/client/client.h"
 #include "common/kube/object.h"
 #include "common/list.h"
 #include "scheduler/backlog.h"

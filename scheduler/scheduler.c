@@ -1,6 +1,6 @@
 #include "common/base.h"
 
-#include "common/kube/leader.h"
+#include "common/kube/client/leader.h"
 #include "common/mem.h"
 #include "scheduler/scheduler.h"
 #include "scheduler/session.h"

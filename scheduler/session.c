@@ -1,8 +1,8 @@
 #include "common/base.h"
 
-#include "common/json_scan.h"
-#include "common/kube/informer.h"
-#include "common/kube/workqueue.h"
+#include "common/encoding/json_scan.h"
+#include "common/kube/client/informer.h"
+#include "common/kube/client/workqueue.h"
 #include "common/mem.h"
 #include "scheduler/backlog.h"
 #include "scheduler/binding.h"

@@ -4,8 +4,8 @@
 
 #include "common/base.h"
 #include "common/buf.h"
-#include "common/env.h"
-#include "common/kube/client.h"
+#include "common/env/env.h"
+#include "common/kube/client/client.h"
 #include "scheduler/profile.h"
 
 struct scheduler_session;

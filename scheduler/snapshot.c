@@ -1,6 +1,6 @@
 #include "common/base.h"
 
-#include "common/json_scan.h"
+#include "common/encoding/json_scan.h"
 #include "common/mem.h"
 #include "common/table_hash.h"
 #include "scheduler/extender.h"

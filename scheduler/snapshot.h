@@ -4,7 +4,7 @@
 #define SCHEDULER_SNAPSHOT_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/kube/object.h"
 #include "common/list.h"
 #include "common/map.h"

@@ -1,6 +1,6 @@
 #include "common/base.h"
 
-#include "common/json_scan.h"
+#include "common/encoding/json_scan.h"
 #include "common/kube/quantity.h"
 #include "common/mem.h"
 #include "scheduler/storage.h"

@@ -5,7 +5,7 @@
 #define SCHEDULER_STORAGE_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/kube/object.h"
 #include "common/map.h"
 

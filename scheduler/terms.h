@@ -3,7 +3,7 @@
 #define SCHEDULER_TERMS_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/kube/selector.h"
 #include "common/map.h"
 

@@ -25,7 +25,7 @@ sources 'jepsen/*.c' 'jepsen/*.h' | xargs -r grep -nE '^#include "' | grep -vE '
     complain "jepsen includes a component"
 sources 'common/*.c' 'common/*.h' | grep -vE '^common/(wire|kube|cel)/' | xargs -r grep -nE '^#include "common/(wire|kube|cel)/' |
     complain "common's base and seams do not include wire/, kube/ or cel/"
-sources 'common/wire/*.[ch]' 'common/kube/*.[ch]' | xargs -r grep -nE '^#include "common/cel/' | complain "cel/ stands above wire/ and kube/"
+sources 'common/encoding/wire/*.[ch]' 'common/kube/*.[ch]' | xargs -r grep -nE '^#include "common/cel/' | complain "cel/ stands above wire/ and kube/"
 
 # The rooms of a component, top first: a file includes its own room, the rooms below it, and common. The includes that still
 # point upward stand in the third argument ("includer included"); that list only gets shorter.
@@ -73,12 +73,12 @@ home 'openssl/' 'common/(sha256|tls|pki|pki_parts|pki_csr|pki_request|pki_pair|j
 home 'yaml\.h' 'common/yaml\.c'
 home 'archive' 'nodeagent/image_tar\.c'
 home 'crypt\.h' 'common/password\.c'
-home 'msgpack' 'common/wire/pack\.c'
+home 'msgpack' 'common/encoding/wire/pack\.c'
 home 'zlib\.h' 'common/(gzip|spdy)\.c'
 home 'lz4' '(common/compressor|raftstore/log/snapfile)\.c'
 home 'xxhash' '(raftstore/state/mvcc_hash|common/table_hash)\.c'
 home 'nftables/' 'netproxy/backend_nft\.c'
-home 'nghttp2/' 'common/http2/[a-z0-9]+\.c|tests/.*'
+home 'nghttp2/' 'common/http/http2/[a-z0-9]+\.c|tests/.*'
 home 'ldns/' 'netproxy/dns_wire\.c'
 home 're2/' 'common/cel/regex\.cc'
 home 'uv\.h' 'common/(uv_[a-z]+|http_server(_[a-z]+)?)\.[ch]'

@@ -4,7 +4,7 @@
 #include "apiserver/audit/log.h"
 #include "apiserver/audit/policy.h"
 #include "apiserver/request/request.h"
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/mem.h"
 #include "common/text_file.h"
 

@@ -4,7 +4,7 @@
 #define APISERVER_AUDIT_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "common/metrics.h"
 #include "apiserver/verbs/verbs.h"
 

@@ -5,7 +5,7 @@
 #include "common/base.h"
 
 #include "apiserver/audit/log.h"
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/mem.h"
 
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #define APISERVER_AUDIT_LOG_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "common/metrics.h"
 
 struct audit_log;

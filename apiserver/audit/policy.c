@@ -1,9 +1,9 @@
 #include "common/base.h"
 
 #include "apiserver/audit/policy.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
-#include "common/yaml.h"
+#include "common/encoding/yaml.h"
 
 struct audit_policy {
     struct json_doc *doc;

@@ -2,7 +2,7 @@
 
 #include "apiserver/auth/access_webhook.h"
 #include "apiserver/auth/webhook.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/kube/selector.h"
 
 static void set_some(struct json_doc *d, struct json *o, const char *name, struct slice value)

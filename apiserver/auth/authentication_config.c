@@ -1,10 +1,10 @@
 #include "common/base.h"
 
 #include "apiserver/auth/authentication_config.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/text_file.h"
-#include "common/tls.h"
-#include "common/yaml.h"
+#include "common/crypto/tls.h"
+#include "common/encoding/yaml.h"
 
 #define VERSION "apiserver.config.k8s.io/"
 

@@ -3,8 +3,8 @@
 #include "apiserver/auth/authn.h"
 #include "apiserver/auth/secret_token.h"
 #include "apiserver/request/admit.h"
-#include "common/clock.h"
-#include "common/jwt.h"
+#include "common/env/clock.h"
+#include "common/crypto/jwt.h"
 #include "common/kube/names.h"
 
 #include <strings.h>

@@ -8,7 +8,7 @@
 #include "apiserver/fields/limits.h"
 #include "apiserver/fields/pod_network.h"
 #include "common/buf.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/kube/selector.h"
 
 struct rule {

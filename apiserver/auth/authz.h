@@ -9,7 +9,7 @@
 #include "apiserver/request/route.h"
 #include "common/base.h"
 #include "common/buf.h"
-#include "common/net.h"
+#include "common/env/net.h"
 
 struct json;
 struct json_doc;

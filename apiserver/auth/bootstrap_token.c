@@ -1,8 +1,8 @@
 #include "common/base.h"
 
 #include "apiserver/auth/bootstrap_token.h"
-#include "common/base64.h"
-#include "common/clock.h"
+#include "common/encoding/base64.h"
+#include "common/env/clock.h"
 
 #define GROUP "system:bootstrappers"
 

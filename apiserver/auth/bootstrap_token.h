@@ -6,7 +6,7 @@
 #include "apiserver/auth/authz.h"
 #include "common/base.h"
 #include "common/err.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 #define BOOTSTRAP_ID_SIZE 6
 #define BOOTSTRAP_SECRET_SIZE 16

@@ -1,12 +1,12 @@
 #include "common/base.h"
 
 #include "apiserver/auth/endpoint.h"
-#include "common/base64.h"
-#include "common/json.h"
+#include "common/encoding/base64.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
 #include "common/text_file.h"
-#include "common/tls.h"
-#include "common/yaml.h"
+#include "common/crypto/tls.h"
+#include "common/encoding/yaml.h"
 
 #include <stdio.h>
 

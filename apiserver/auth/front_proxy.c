@@ -1,7 +1,7 @@
 #include "common/base.h"
 
 #include "apiserver/auth/front_proxy.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 #include <ctype.h>
 #include <strings.h>

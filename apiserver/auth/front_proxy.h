@@ -5,7 +5,7 @@
 #include "apiserver/auth/authz.h"
 #include "common/base.h"
 #include "common/err.h"
-#include "common/http.h"
+#include "common/env/http.h"
 
 /* Lists with commas, as on the command line; NULL: empty. */
 struct front_proxy {

@@ -2,7 +2,7 @@
 
 #include "apiserver/auth/node_authz.h"
 #include "apiserver/kinds/kinds.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/kube/host_names.h"
 
 #define READ "get,list,watch"

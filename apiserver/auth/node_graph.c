@@ -8,7 +8,7 @@
 
 #include "apiserver/auth/node_graph.h"
 #include "apiserver/kinds/kinds.h"
-#include "common/json_scan.h"
+#include "common/encoding/json_scan.h"
 #include "common/map.h"
 #include "common/mem.h"
 

@@ -6,7 +6,7 @@
 #include "apiserver/cache/watch_cache.h"
 #include "apiserver/kinds/pod_uses.h"
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 
 struct node_graph;
 

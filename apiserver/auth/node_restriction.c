@@ -8,9 +8,9 @@
 #include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/pod_uses.h"
 #include "apiserver/request/admit.h"
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 #include "common/kube/host_names.h"
-#include "common/pki_csr.h"
+#include "common/crypto/pki_csr.h"
 
 #include <stdio.h>
 

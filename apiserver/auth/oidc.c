@@ -4,7 +4,7 @@
 #include "common/base.h"
 
 #include "apiserver/auth/oidc.h"
-#include "common/jwt.h"
+#include "common/crypto/jwt.h"
 #include "common/mem.h"
 
 #include <stdio.h>

@@ -5,7 +5,7 @@
 
 #include "apiserver/auth/oidc_claims.h"
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 
 struct oidc;
 

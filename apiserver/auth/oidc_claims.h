@@ -5,7 +5,7 @@
 #include "apiserver/auth/authz.h"
 #include "common/base.h"
 #include "common/err.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 struct tls;
 

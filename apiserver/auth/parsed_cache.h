@@ -5,7 +5,7 @@
 
 #include "apiserver/cache/watch_cache.h"
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/map.h"
 
 /* Zero-initialised but for `cache`, which is borrowed. */

@@ -2,7 +2,7 @@
 
 #include "apiserver/auth/parsed_cache.h"
 #include "apiserver/auth/rbac.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/kube/aggregation.h"
 #include "common/kube/host_names.h"
 #include "common/map.h"

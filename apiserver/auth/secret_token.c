@@ -2,8 +2,8 @@
 
 #include "apiserver/auth/secret_token.h"
 #include "apiserver/request/request.h"
-#include "common/base64.h"
-#include "common/jwt.h"
+#include "common/encoding/base64.h"
+#include "common/crypto/jwt.h"
 
 #define TYPE "kubernetes.io/service-account-token"
 #define NAME_ANNOTATION "kubernetes.io/service-account.name"

@@ -5,7 +5,7 @@
 #include "apiserver/auth/settings.h"
 #include "apiserver/auth/token_file.h"
 #include "common/text_file.h"
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 
 void auth_flags_default(struct auth_flags *f)
 {

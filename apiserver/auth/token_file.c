@@ -3,7 +3,7 @@
 #include "apiserver/auth/token_file.h"
 #include "common/map.h"
 #include "common/mem.h"
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 
 struct holder {
     struct slice name, uid, groups; /* as they stand in the file: with commas */

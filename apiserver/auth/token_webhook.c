@@ -2,7 +2,7 @@
 
 #include "apiserver/auth/token_webhook.h"
 #include "apiserver/auth/webhook.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 void token_review_make(const char *version, struct slice token, const char *audience, struct buf *out)
 {

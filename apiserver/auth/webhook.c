@@ -6,10 +6,10 @@
 #include "common/base.h"
 
 #include "apiserver/auth/webhook.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/map.h"
 #include "common/mem.h"
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 
 #include <stdio.h>
 

@@ -6,7 +6,7 @@
 #include "apiserver/auth/asked.h"
 #include "apiserver/auth/endpoint.h"
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "common/metrics.h"
 
 struct webhook;

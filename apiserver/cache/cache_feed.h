@@ -5,7 +5,7 @@
 #define APISERVER_CACHE_FEED_H
 
 #include "apiserver/cache/converter.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "common/list.h"
 #include "common/mem.h"
 #include "raftstore/api/client.h"

@@ -4,7 +4,7 @@
 #include "apiserver/cache/watch_cache.h"
 #include "apiserver/fields/convert.h"
 #include "apiserver/fields/names.h"
-#include "common/json_scan.h"
+#include "common/encoding/json_scan.h"
 #include "common/mem.h"
 
 struct cached *cached_ref(struct cached *o)

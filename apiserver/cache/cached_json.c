@@ -2,7 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/cache/watch_cache.h"
-#include "common/compressor.h"
+#include "common/encoding/compressor.h"
 #include "common/mem.h"
 
 #define PACKED_BYTES_MIN 512

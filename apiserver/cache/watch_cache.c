@@ -11,9 +11,9 @@
 #include "apiserver/cache/ordered.h"
 #include "apiserver/cache/watch_cache.h"
 #include "apiserver/fields/limits.h"
-#include "common/compressor.h"
+#include "common/encoding/compressor.h"
 #include "common/mem.h"
-#include "common/wire/frame.h"
+#include "common/encoding/wire/frame.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -8,7 +8,7 @@
 #include "apiserver/fields/kind.h"
 #include "common/base.h"
 #include "common/buf.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "common/kube/selector.h"
 #include "raftstore/api/client.h"
 

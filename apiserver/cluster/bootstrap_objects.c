@@ -5,7 +5,7 @@
 #include "apiserver/cluster/bootstrap_objects.h"
 #include "apiserver/cluster/bootstrap_parts.h"
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 #define NAMESPACES "/api/v1/namespaces"
 #define SERVICES "/api/v1/namespaces/default/services"

@@ -4,7 +4,7 @@
 #include "common/base.h"
 
 #include "apiserver/cluster/bootstrap_parts.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/kube/host_names.h"
 
 #define LISTS_MAX 4

@@ -11,7 +11,7 @@
 #include "common/base.h"
 
 #include "apiserver/request/made.h"
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/mem.h"
 
 #include <inttypes.h>

@@ -9,7 +9,7 @@
 
 #include "apiserver/kinds/custom_status.h"
 #include "apiserver/request/request.h"
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/kube/event.h"
 #include "common/kube/list_limits.h"
 #include "common/map.h"

@@ -10,11 +10,11 @@
 #include "apiserver/proxy/extension_openapi.h"
 #include "apiserver/proxy/service_target.h"
 #include "apiserver/request/request.h"
-#include "common/clock.h"
-#include "common/http_dial.h"
+#include "common/env/clock.h"
+#include "common/http/http_dial.h"
 #include "common/map.h"
 #include "common/mem.h"
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -6,7 +6,7 @@
 #include "common/base.h"
 
 #include "apiserver/request/request.h"
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/mem.h"
 
 #include <inttypes.h>

@@ -7,7 +7,7 @@
 #include "common/base.h"
 
 #include "apiserver/request/request.h"
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/mem.h"
 
 #define SWEEP_MS 300000

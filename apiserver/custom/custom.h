@@ -7,7 +7,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/kind.h"
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 struct custom_options {
     const char *group, *version, *kind; /* copied */

@@ -3,7 +3,7 @@
 #include "apiserver/custom/parts.h"
 #include "apiserver/fields/lookup.h"
 #include "common/cel/regex.h"
-#include "common/gzip.h"
+#include "common/encoding/gzip.h"
 
 #define PACKED_BYTES_MIN 4096
 

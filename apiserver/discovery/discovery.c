@@ -6,9 +6,9 @@
 #include "apiserver/fields/version.h"
 #include "apiserver/flow/flow.h"
 #include "apiserver/request/request.h"
-#include "common/base64.h"
-#include "common/health.h"
-#include "common/jwt.h"
+#include "common/encoding/base64.h"
+#include "common/process/health.h"
+#include "common/crypto/jwt.h"
 #include "common/map.h"
 #include "common/mem.h"
 

@@ -5,7 +5,7 @@
 #include "apiserver/fields/kind.h"
 #include "common/base.h"
 #include "common/buf.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 /* OpenAPI 3.0 of one group version of what is served (NULL-terminated, as registry_kinds): every path, and components.schemas of
  * every type they reach. */

@@ -2,11 +2,11 @@
 
 #include "apiserver/encryption/providers.h"
 #include "apiserver/kinds/kinds.h"
-#include "common/base64.h"
-#include "common/cipher.h"
-#include "common/json.h"
+#include "common/encoding/base64.h"
+#include "common/crypto/cipher.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
-#include "common/yaml.h"
+#include "common/encoding/yaml.h"
 
 #define MARK "k8s:enc:"
 #define REGISTRY "/registry/"

@@ -4,7 +4,7 @@
 #define APISERVER_VAULT_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "common/err.h"
 #include "raftstore/api/client.h"
 

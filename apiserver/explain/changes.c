@@ -14,7 +14,7 @@
 #include "apiserver/fields/field_set.h"
 #include "apiserver/fields/typed.h"
 #include "apiserver/request/request.h"
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/mem.h"
 #include "common/saturate.h"
 

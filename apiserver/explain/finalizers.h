@@ -4,7 +4,7 @@
 #define APISERVER_FINALIZERS_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 enum finalizer_waits {
     WAITS_A_MOMENT,       /* it goes by itself */

@@ -4,7 +4,7 @@
 #include "common/base.h"
 
 #include "apiserver/explain/survey.h"
-#include "common/kube/share.h"
+#include "common/kube/client/share.h"
 #include "common/mem.h"
 
 #define COUNTS_AT_ONCE 100

@@ -5,7 +5,7 @@
 
 #include "common/base.h"
 #include "common/buf.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 #define CHECK_ERRORS_MAX 64
 #define CHECK_BYTES_MAX (256 * 1024) /* of their texts: a rule may show a whole list for each of its elements */

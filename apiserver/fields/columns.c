@@ -3,8 +3,8 @@
 
 #include "apiserver/fields/columns.h"
 #include "apiserver/fields/json_path.h"
-#include "common/clock.h"
-#include "common/json.h"
+#include "common/env/clock.h"
+#include "common/encoding/json.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -7,7 +7,7 @@
 #include "common/base.h"
 #include "common/buf.h"
 #include "common/err.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 /* Is what is stored something else than what clients read? Of another version it is, and where a schema may have
  * changed since. */

@@ -6,7 +6,7 @@
 
 #include "common/base.h"
 #include "common/err.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 enum field_type {
     FIELD_STRING,

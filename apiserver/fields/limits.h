@@ -3,7 +3,7 @@
 #ifndef APISERVER_LIMITS_H
 #define APISERVER_LIMITS_H
 
-#include "common/http2/limits.h"
+#include "common/http/http2/limits.h"
 
 #define BODY_BYTES_MAX (3 * 1024 * 1024)
 #define OBJECT_BYTES_MAX (1536 * 1024)    /* stored */

@@ -6,7 +6,7 @@
 
 #include "common/base.h"
 #include "common/buf.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/map.h"
 
 #define LOOKUP_FEW 16

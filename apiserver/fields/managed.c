@@ -3,7 +3,7 @@
 #include "apiserver/fields/managed.h"
 #include "apiserver/fields/schema.h"
 #include "apiserver/kinds/kinds.h"
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/map.h"
 
 #include <stdlib.h>

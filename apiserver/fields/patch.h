@@ -5,7 +5,7 @@
 #include "apiserver/fields/kind.h"
 #include "common/base.h"
 #include "common/err.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 /* RFC 7386. The result is a fresh tree in `d`. */
 struct json *patch_merge(struct json_doc *d, const struct json *target, const struct json *patch);

@@ -4,7 +4,7 @@
 
 #include "common/base.h"
 #include "common/buf.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/map.h"
 
 struct patch_item {

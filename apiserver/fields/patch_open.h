@@ -6,7 +6,7 @@
 #define APISERVER_PATCH_OPEN_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/map.h"
 
 struct patch_open {

@@ -2,8 +2,8 @@
 
 #include "apiserver/fields/pod_network.h"
 
-#include "common/json_scan.h"
-#include "common/kube/digest.h"
+#include "common/encoding/json_scan.h"
+#include "common/kube/client/digest.h"
 
 #include <stdio.h>
 

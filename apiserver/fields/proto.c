@@ -4,7 +4,7 @@
 
 #include "apiserver/fields/proto.h"
 #include "apiserver/fields/schema.h"
-#include "common/clock.h"
+#include "common/env/clock.h"
 
 #include <inttypes.h>
 #include <stdio.h>

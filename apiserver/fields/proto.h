@@ -5,7 +5,7 @@
 #include "apiserver/fields/kind.h"
 #include "common/base.h"
 #include "common/err.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 #define PROTO_DEPTH_MAX 64
 

@@ -2,7 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/schema.h"
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/kube/quantity.h"
 #include "common/map.h"
 #include "common/mem.h"

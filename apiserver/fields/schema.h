@@ -7,7 +7,7 @@
 #include "apiserver/fields/kind.h"
 #include "common/base.h"
 #include "common/err.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 #define STRICT_ERRORS_MAX 32
 

@@ -2,7 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/status.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
 
 #include <stdio.h>

@@ -6,7 +6,7 @@
 #include "apiserver/flow/levels.h"
 #include "apiserver/flow/match.h"
 #include "apiserver/request/request.h"
-#include "common/loop.h"
+#include "common/env/loop.h"
 
 enum flow_reason { FLOW_REASON_NO_SEAT, FLOW_REASON_FULL, FLOW_REASON_TIRED, FLOW_REASON_GONE, FLOW_REASONS };
 

@@ -10,7 +10,7 @@
 
 #include "apiserver/flow/queues.h"
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 #define FLOW_NO_BOUND UINT32_MAX
 #define FLOW_SEATS_MAX 10        /* of one request */

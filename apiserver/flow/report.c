@@ -2,7 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/flow/flow_parts.h"
-#include "common/clock.h"
+#include "common/env/clock.h"
 
 #include <inttypes.h>
 

@@ -3,7 +3,7 @@
 #include "apiserver/fields/schema.h"
 #include "apiserver/kinds/conversion.h"
 #include "apiserver/kinds/kinds.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 #define REVIEW_VERSION "apiextensions.k8s.io/v1"
 #define SHOWN_MAX 100 /* of what a webhook says, in errors */

@@ -4,7 +4,7 @@
 
 #include "apiserver/fields/kind.h"
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
 
 struct custom_kind {

@@ -1,7 +1,7 @@
 #include "common/base.h"
 
 #include "apiserver/kinds/custom_status.h"
-#include "common/clock.h"
+#include "common/env/clock.h"
 
 static struct json *condition_of(const struct json *definition, const char *type)
 {

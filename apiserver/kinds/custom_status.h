@@ -3,7 +3,7 @@
 #define APISERVER_CUSTOM_STATUS_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 /* Names of the same group that belong to others. */
 struct custom_taken {

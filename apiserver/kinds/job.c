@@ -4,7 +4,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/columns.h"
 #include "apiserver/kinds/types.h"
-#include "common/clock.h"
+#include "common/env/clock.h"
 
 #include <stdio.h>
 

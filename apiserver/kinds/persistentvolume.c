@@ -6,7 +6,7 @@
 #include "apiserver/kinds/pod_rules.h"
 #include "apiserver/kinds/types.h"
 #include "apiserver/kinds/volume_rows.h"
-#include "common/json_scan.h"
+#include "common/encoding/json_scan.h"
 #include "common/kube/quantity.h"
 
 static const char *const reclaim_policies[] = {"Delete", "Recycle", "Retain", NULL};

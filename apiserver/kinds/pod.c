@@ -6,7 +6,7 @@
 #include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/pod_rules.h"
 #include "apiserver/kinds/types.h"
-#include "common/clock.h"
+#include "common/env/clock.h"
 
 #include <stdio.h>
 

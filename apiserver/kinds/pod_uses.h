@@ -3,7 +3,7 @@
 #define APISERVER_POD_USES_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 enum pod_use { POD_USES_SECRET, POD_USES_CONFIG_MAP, POD_USES_CLAIM, POD_USES_ACCOUNT };
 

@@ -3,7 +3,7 @@
 
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/columns.h"
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 #include "apiserver/fields/patch.h"
 #include "apiserver/kinds/types.h"
 

@@ -9,7 +9,7 @@
 #include "apiserver/proxy/pod_target.h"
 #include "apiserver/proxy/splice.h"
 #include "apiserver/request/request.h"
-#include "common/http_dial.h"
+#include "common/http/http_dial.h"
 #include "common/kube/query.h"
 #include "common/mem.h"
 

@@ -2,10 +2,10 @@
 
 #include "apiserver/proxy/extension.h"
 #include "apiserver/proxy/proxy_target.h"
-#include "common/base64.h"
-#include "common/clock.h"
+#include "common/encoding/base64.h"
+#include "common/env/clock.h"
 #include "common/mem.h"
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 
 #include <stdarg.h>
 #include <stdio.h>

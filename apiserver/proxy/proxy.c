@@ -19,9 +19,9 @@
 #include "apiserver/proxy/service_target.h"
 #include "apiserver/proxy/splice.h"
 #include "apiserver/request/request.h"
-#include "common/http_dial.h"
+#include "common/http/http_dial.h"
 #include "common/mem.h"
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 
 #include <inttypes.h>
 #include <stdio.h>

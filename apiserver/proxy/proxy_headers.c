@@ -2,7 +2,7 @@
 
 #include "apiserver/proxy/proxy_headers.h"
 #include "apiserver/request/route.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 #include <strings.h>
 

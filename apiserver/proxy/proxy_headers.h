@@ -5,7 +5,7 @@
 #include "apiserver/auth/authz.h"
 #include "common/base.h"
 #include "common/buf.h"
-#include "common/http.h"
+#include "common/env/http.h"
 
 /* Describes the connection it came over and not what is in it; `all` are the message's headers: Connection may name
  * more. */

@@ -4,7 +4,7 @@
 
 #include "common/base.h"
 #include "common/buf.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 /* "name", "name:port", "http:name:port" or "https:name:port"; the port may be empty. */
 struct proxy_name {

@@ -4,7 +4,7 @@
 #define APISERVER_SPLICE_H
 
 #include "common/base.h"
-#include "common/http.h"
+#include "common/env/http.h"
 
 struct splice;
 

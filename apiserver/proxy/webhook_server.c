@@ -3,7 +3,7 @@
 #include "apiserver/proxy/proxy_target.h"
 #include "apiserver/proxy/service_target.h"
 #include "apiserver/proxy/webhook_server.h"
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 #include "common/mem.h"
 
 #include <stdio.h>

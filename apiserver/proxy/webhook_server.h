@@ -3,7 +3,7 @@
 #define APISERVER_WEBHOOK_SERVER_H
 
 #include "apiserver/request/request.h"
-#include "common/http_client.h"
+#include "common/env/http_client.h"
 
 struct webhook_server {
     struct buf url, authorities;

@@ -13,9 +13,9 @@
 #include "apiserver/encryption/vault.h"
 #include "apiserver/flow/flow.h"
 #include "apiserver/request/request.h"
-#include "common/json_scan.h"
+#include "common/encoding/json_scan.h"
 #include "common/kube/object.h"
-#include "common/kube/share.h"
+#include "common/kube/client/share.h"
 #include "common/map.h"
 #include "common/mem.h"
 

@@ -7,7 +7,7 @@
 
 #include "apiserver/flow/flow.h"
 #include "apiserver/request/watch_socket.h"
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 #include "common/kube/query.h"
 #include "common/mem.h"
 

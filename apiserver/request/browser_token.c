@@ -1,7 +1,7 @@
 #include "common/base.h"
 
 #include "apiserver/request/browser_token.h"
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 #include "common/mem.h"
 
 #define PREFIX "base64url.bearer.authorization.k8s.io."

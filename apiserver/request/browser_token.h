@@ -4,7 +4,7 @@
 #define APISERVER_BROWSER_TOKEN_H
 
 #include "common/base.h"
-#include "common/http.h"
+#include "common/env/http.h"
 
 /* Zero-initialised; holds the headers that the request has from then on. */
 struct browser_token {

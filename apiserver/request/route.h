@@ -6,7 +6,7 @@
 #include "apiserver/fields/kind.h"
 #include "apiserver/fields/status.h"
 #include "common/base.h"
-#include "common/http.h"
+#include "common/env/http.h"
 
 /* What is asked about the object that the path behind ROUTE_ABOUT_PREFIX names, instead of the object itself. */
 #define ROUTE_ABOUT_PREFIX "/keelson.io/v1/"

@@ -5,9 +5,9 @@
 #include "common/base.h"
 
 #include "apiserver/request/watch_socket.h"
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 #include "common/mem.h"
-#include "common/websocket.h"
+#include "common/http/websocket.h"
 
 #include <strings.h>
 

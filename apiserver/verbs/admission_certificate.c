@@ -2,8 +2,8 @@
 
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/admission.h"
-#include "common/base64.h"
-#include "common/pki_csr.h"
+#include "common/encoding/base64.h"
+#include "common/crypto/pki_csr.h"
 
 #define CLIENT_SIGNER "kubernetes.io/kube-apiserver-client"
 

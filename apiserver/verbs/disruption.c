@@ -1,7 +1,7 @@
 #include "common/base.h"
 
 #include "apiserver/verbs/disruption.h"
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/kube/selector.h"
 
 #include <inttypes.h>

@@ -4,7 +4,7 @@
 
 #include "apiserver/fields/status.h"
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 #define DISRUPTED_PODS_MAX 2000 /* evictions that a budget's controller has not seen yet */
 

@@ -4,7 +4,7 @@
 
 #include "common/base.h"
 #include "common/buf.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 enum security_level { SECURITY_PRIVILEGED, SECURITY_BASELINE, SECURITY_RESTRICTED };
 

@@ -3,10 +3,10 @@
 #include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/pod_warnings.h"
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 #include "common/kube/quantity.h"
 #include "common/mem.h"
-#include "common/pki.h"
+#include "common/crypto/pki.h"
 
 static const struct {
     const char *label, *since, *instead;

@@ -5,7 +5,7 @@
 #include "apiserver/fields/kind.h"
 #include "apiserver/fields/schema.h"
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 /* `pod_spec`: where a pod's spec stands in objects of this kind, "spec.template.spec"; NULL: nowhere. In Kubernetes'
  * words. */

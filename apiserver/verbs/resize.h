@@ -3,7 +3,7 @@
 #define APISERVER_RESIZE_H
 
 #include "apiserver/fields/check.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 /* `to` gets the resources of `from`. Where that has other containers it gets those too, for resize_check to refuse. */
 void resize_take(struct json_doc *d, struct json *to, const struct json *from);

@@ -6,7 +6,7 @@
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/resize.h"
 #include "apiserver/verbs/subresource.h"
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/kube/selector.h"
 
 #include <inttypes.h>

@@ -6,7 +6,7 @@
 #include "apiserver/fields/kind.h"
 #include "apiserver/fields/schema.h"
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 /* Notes in `notes` what of `object` has no effect; `old` (NULL: there was none): what it said already is not told
  * again. */

@@ -7,7 +7,7 @@
 #include "apiserver/fields/schema.h"
 #include "apiserver/fields/status.h"
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 /* What a decision tells the audit log: annotations of the request's event. */
 struct remarks {

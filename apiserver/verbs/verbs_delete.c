@@ -2,7 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/verbs/verbs_parts.h"
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/saturate.h"
 
 #include <inttypes.h>

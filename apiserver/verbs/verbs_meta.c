@@ -5,7 +5,7 @@
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/verbs/verbs_parts.h"
-#include "common/clock.h"
+#include "common/env/clock.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #include "apiserver/fields/patch.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/webhook.h"
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 
 void webhook_question(const struct review *q, const struct kind *as, const char *uid, struct buf *out)
 {

@@ -13,9 +13,9 @@
 
 #include "apiserver/request/request.h"
 #include "apiserver/write/claims.h"
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/kube/event.h"
-#include "common/kube/share.h"
+#include "common/kube/client/share.h"
 #include "common/mem.h"
 #include "common/saturate.h"
 

@@ -4,7 +4,7 @@
 
 #include "apiserver/verbs/unserved.h"
 #include "apiserver/write/write_parts.h"
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/kube/event.h"
 #include "common/mem.h"
 

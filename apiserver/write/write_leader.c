@@ -4,7 +4,7 @@
 
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/write/write_parts.h"
-#include "common/json_scan.h"
+#include "common/encoding/json_scan.h"
 #include "common/mem.h"
 
 #define HEADER "Keelson-Leads" /* "kube-system/kube-scheduler 2026-01-01T10:00:00.000000Z" */

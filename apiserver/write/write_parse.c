@@ -7,7 +7,7 @@
 #include "apiserver/cache/continue_token.h"
 #include "apiserver/write/write_parts.h"
 #include "common/kube/query.h"
-#include "common/yaml.h"
+#include "common/encoding/yaml.h"
 
 static const struct kind *body_kind(const struct api_request *r)
 {

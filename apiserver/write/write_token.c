@@ -4,7 +4,7 @@
 
 #include "apiserver/auth/secret_token.h"
 #include "apiserver/write/write_parts.h"
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 #include "common/mem.h"
 
 void token_fill(struct api_request *r)

@@ -2,7 +2,7 @@
  * expression names it: what was read of it once, or indexed, is there the next time. */
 #include "common/base.h"
 
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 #include "common/cel/json_value.h"
 #include "common/cel/text.h"
 

@@ -1,7 +1,7 @@
 /* Named formats of Kubernetes: format.dns1123Label().validate(s) gives what is wrong with s, or none. */
 #include "common/base.h"
 
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 #include "common/cel/functions.h"
 #include "common/cel/text.h"
 #include "common/cel/url.h"

@@ -1,7 +1,7 @@
 #include "common/base.h"
 
 #include "common/cel/text.h"
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/duration.h"
 
 #include <inttypes.h>

@@ -8,7 +8,7 @@
 #include "common/buf.h"
 #include "common/cel/type.h"
 #include "common/err.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
 
 struct cel_list;

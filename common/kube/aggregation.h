@@ -3,7 +3,7 @@
 #define COMMON_KUBE_AGGREGATION_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 #define AGGREGATION_DEPTH_MAX 32 /* what is picked by more roles one after the other is not followed */
 

@@ -5,7 +5,7 @@
 
 #include "common/base.h"
 #include "common/buf.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/kube/quantity.h"
 #include "common/mem.h"
 

@@ -1,7 +1,7 @@
 #include "common/base.h"
 #include "common/kube/attachment.h"
 
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 
 char *attachment_name(struct arena *arena, struct slice driver, struct slice handle, struct slice node)
 {

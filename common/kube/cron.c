@@ -1,8 +1,8 @@
 #include "common/base.h"
 
 #include "common/kube/cron.h"
-#include "common/clock.h"
-#include "common/json.h"
+#include "common/env/clock.h"
+#include "common/encoding/json.h"
 #include "common/zone.h"
 
 #include <ctype.h>

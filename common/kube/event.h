@@ -3,7 +3,7 @@
 #define COMMON_KUBE_EVENT_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 struct event_facts {
     const char *component; /* who reports: "default-scheduler" */

@@ -4,7 +4,7 @@
 
 #include "common/base.h"
 #include "common/err.h"
-#include "common/random.h"
+#include "common/env/random.h"
 
 #define NAME_SUBDOMAIN_MAX 253
 #define NAME_LABEL_MAX 63

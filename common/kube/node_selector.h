@@ -3,7 +3,7 @@
 #define COMMON_KUBE_NODE_SELECTOR_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 /* Are all labels of a pod's spec.nodeSelector there? NULL selects every node. */
 bool node_labels_match(const struct json *node_selector, const struct json *labels);

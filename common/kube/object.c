@@ -1,7 +1,7 @@
 #include "common/base.h"
 
-#include "common/clock.h"
-#include "common/json_scan.h"
+#include "common/env/clock.h"
+#include "common/encoding/json_scan.h"
 #include "common/kube/object.h"
 #include "common/kube/selector.h"
 #include "common/kube/taint.h"

@@ -7,7 +7,7 @@
 #include "common/base.h"
 #include "common/buf.h"
 #include "common/err.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 struct selector;
 

@@ -1,6 +1,6 @@
 #include "common/base.h"
 
-#include "common/http.h"
+#include "common/env/http.h"
 #include "common/kube/query.h"
 
 #include <strings.h>

@@ -1,6 +1,6 @@
 #include "common/base.h"
 
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/kube/quota.h"
 #include "common/kube/selector.h"
 #include "common/saturate.h"

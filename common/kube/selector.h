@@ -5,7 +5,7 @@
 #include "common/base.h"
 #include "common/buf.h"
 #include "common/err.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 enum selector_operator {
     SELECTOR_IN,

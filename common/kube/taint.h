@@ -3,7 +3,7 @@
 #define COMMON_KUBE_TAINT_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/map.h"
 
 #define TAINT_NOT_READY "node.kubernetes.io/not-ready"

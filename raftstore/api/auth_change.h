@@ -6,7 +6,7 @@
 
 #include "common/base.h"
 #include "common/buf.h"
-#include "common/wire/pack.h"
+#include "common/encoding/wire/pack.h"
 #include "raftstore/api/kv.h"
 
 #define AUTH_KEY_BYTES 32 /* of what tokens are sealed with */
@@ -15,7 +15,7 @@
 enum auth_verb {
     AUTH_ENABLE = 1, /* secret: AUTH_KEY_BYTES at random, by whoever asks; unused when it is enabled already */
     AUTH_DISABLE = 2,
-    AUTH_USER_ADD = 3,      /* user, secret: a bcrypt hash (common/password.h), or `no_password` */
+    AUTH_USER_ADD = 3,      /* user, secret: a bcrypt hash (common/crypto/password.h), or `no_password` */
     AUTH_USER_DELETE = 4,   /* user */
     AUTH_USER_PASSWORD = 5, /* user, secret: a hash; who has no password keeps having none */
     AUTH_USER_GRANT = 6,    /* user, role */

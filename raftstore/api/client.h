@@ -7,7 +7,7 @@
 #define RAFTSTORE_CLIENT_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "common/err.h"
 #include "common/mem.h"
 #include "raftstore/api/auth_change.h"

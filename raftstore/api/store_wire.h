@@ -1,5 +1,5 @@
 /* Bytes of the client protocol and of log entries (docs/formats.md "client protocol and entries"). Pure; flat runs of
- * msgpack values inside frames (common/wire/frame.h). Decoding checks everything, allocates from an arena within bounds,
+ * msgpack values inside frames (common/encoding/wire/frame.h). Decoding checks everything, allocates from an arena within bounds,
  * and borrows keys and values from the input. */
 #ifndef RAFTSTORE_STORE_WIRE_H
 #define RAFTSTORE_STORE_WIRE_H
@@ -8,7 +8,7 @@
 #include "common/buf.h"
 #include "common/err.h"
 #include "common/mem.h"
-#include "common/wire/pack.h"
+#include "common/encoding/wire/pack.h"
 #include "raftstore/api/formats.h"
 #include "raftstore/api/kv.h"
 #include "raftstore/api/member.h"

@@ -4,8 +4,8 @@
 
 #include "raftstore/api/client.h"
 
-#include "common/tls.h"
-#include "common/wire/frame.h"
+#include "common/crypto/tls.h"
+#include "common/encoding/wire/frame.h"
 #include "raftstore/client/client_internal.h"
 
 static uint64_t now_ms(struct store_client *c) { return clock_monotonic_ms(&c->env->clock); }

@@ -5,7 +5,7 @@
 #define RAFTSTORE_DRIVER_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "raftstore/consensus/consensus.h"
 #include "raftstore/state/machine.h"
 

@@ -9,8 +9,8 @@
 
 #include "common/buf.h"
 #include "common/mem.h"
-#include "common/tls.h"
-#include "common/wire/frame.h"
+#include "common/crypto/tls.h"
+#include "common/encoding/wire/frame.h"
 #include "raftstore/consensus/peer_wire.h"
 
 #include <stdio.h>

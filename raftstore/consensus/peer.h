@@ -1,5 +1,5 @@
 /* Connections between members: the real transport. Every member dials every other one twice, for messages and for bulk;
- * a connection carries frames (common/wire/frame.h) one way, from the one who dialled, after a hello:
+ * a connection carries frames (common/encoding/wire/frame.h) one way, from the one who dialled, after a hello:
  *
  *   format 1 | 'M' | bulk 1 | cluster id 16 | from 8 | to 8 | run 8 | formats 1 | epoch 7 | configuration index 8 | own address,
  *   the rest
@@ -17,7 +17,7 @@
 #define RAFTSTORE_PEER_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "raftstore/consensus/driver.h"
 
 struct peer;

@@ -1,7 +1,7 @@
 /* The service Auth. What changes something is a write like others; a password is hashed before, so that the log knows
  * none. */
 #include "common/base.h"
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 #include "raftstore/etcd/messages.h"
 #include "raftstore/etcd/methods.h"
 #include "raftstore/state/auth.h"

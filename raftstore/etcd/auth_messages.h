@@ -2,7 +2,7 @@
 #ifndef RAFTSTORE_ETCD_AUTH_MESSAGES_H
 #define RAFTSTORE_ETCD_AUTH_MESSAGES_H
 
-#include "common/wire/protobuf.h"
+#include "common/encoding/wire/protobuf.h"
 
 extern const struct protobuf_message auth_enable_request, auth_disable_request, auth_status_request,
     auth_status_response, authenticate_request, authenticate_response, auth_user_add_request, auth_user_get_request,

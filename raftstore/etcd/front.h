@@ -5,8 +5,8 @@
 #define RAFTSTORE_ETCD_FRONT_H
 
 #include "common/base.h"
-#include "common/env.h"
-#include "common/http.h"
+#include "common/env/env.h"
+#include "common/env/http.h"
 #include "raftstore/etcd/limits.h"
 #include "raftstore/server/frames.h"
 

@@ -4,7 +4,7 @@
 
 #include "common/base.h"
 #include "common/buf.h"
-#include "common/http_server.h"
+#include "common/uv/http_server.h"
 
 enum etcd_limit {
     ETCD_LIMIT_MESSAGE_BYTES,  /* ResourceExhausted */

@@ -6,7 +6,7 @@
 #include "common/base.h"
 #include "common/buf.h"
 #include "common/mem.h"
-#include "common/wire/protobuf_flat.h"
+#include "common/encoding/wire/protobuf_flat.h"
 #include "raftstore/api/kv.h"
 #include "raftstore/api/member.h"
 

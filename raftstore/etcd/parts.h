@@ -3,7 +3,7 @@
 #define RAFTSTORE_ETCD_PARTS_H
 
 #include "common/base.h"
-#include "common/grpc_serving.h"
+#include "common/http/grpc_serving.h"
 #include "common/mem.h"
 #include "raftstore/api/store_api.h"
 #include "raftstore/api/store_errors.h"

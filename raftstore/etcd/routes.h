@@ -3,7 +3,7 @@
 #define RAFTSTORE_ETCD_ROUTES_H
 
 #include "common/base.h"
-#include "common/wire/protobuf.h"
+#include "common/encoding/wire/protobuf.h"
 
 struct etcd_route {
     const char *path, *method;

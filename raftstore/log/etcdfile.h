@@ -8,9 +8,9 @@
 #define RAFTSTORE_ETCDFILE_H
 
 #include "common/base.h"
-#include "common/bolt/writer.h"
-#include "common/env.h"
-#include "common/sha256.h"
+#include "common/encoding/bolt/writer.h"
+#include "common/env/env.h"
+#include "common/crypto/sha256.h"
 #include "raftstore/log/intake.h"
 #include "raftstore/log/snapfile.h"
 #include "raftstore/state/apply.h"

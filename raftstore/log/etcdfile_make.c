@@ -1,7 +1,7 @@
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
-#include "common/wire/protobuf_flat.h"
+#include "common/encoding/wire/protobuf_flat.h"
 #include "raftstore/log/etcdfile.h"
 #include "raftstore/state/mvcc_internal.h"
 

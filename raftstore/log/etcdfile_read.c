@@ -1,7 +1,7 @@
 #include "common/base.h"
-#include "common/bolt/reader.h"
+#include "common/encoding/bolt/reader.h"
 #include "common/mem.h"
-#include "common/wire/protobuf_flat.h"
+#include "common/encoding/wire/protobuf_flat.h"
 #include "raftstore/log/etcdfile.h"
 
 #define REVISION_BYTES 17

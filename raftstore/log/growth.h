@@ -3,7 +3,7 @@
 #ifndef RAFTSTORE_GROWTH_H
 #define RAFTSTORE_GROWTH_H
 
-#include "common/disk.h"
+#include "common/env/disk.h"
 
 #define GROWTH_FROM_BYTES (16u * 1024 * 1024) /* what is smaller is built in less time than a thread is worth */
 

@@ -4,7 +4,7 @@
 #include "raftstore/log/identity.h"
 
 #include "common/mem.h"
-#include "common/wire/frame.h"
+#include "common/encoding/wire/frame.h"
 
 #define FORMAT FORMAT_IDENTITY
 #define IDENTITY_BYTES 56

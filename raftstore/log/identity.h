@@ -6,7 +6,7 @@
 #define RAFTSTORE_IDENTITY_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "raftstore/api/member.h"
 
 #define IDENTITY_NAME "identity"

@@ -5,7 +5,7 @@
 
 #include "common/buf.h"
 #include "common/mem.h"
-#include "common/wire/frame.h"
+#include "common/encoding/wire/frame.h"
 #include "raftstore/log/growth.h"
 
 #include <inttypes.h>

@@ -5,7 +5,7 @@
 #define RAFTSTORE_WAL_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "common/metrics.h"
 #include "raftstore/consensus/consensus.h"
 

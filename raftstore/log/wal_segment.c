@@ -4,7 +4,7 @@
 #include "raftstore/log/wal_segment.h"
 
 #include "common/mem.h"
-#include "common/wire/frame.h"
+#include "common/encoding/wire/frame.h"
 
 #include <inttypes.h>
 #include <stdio.h>

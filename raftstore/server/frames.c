@@ -3,7 +3,7 @@
 #include "raftstore/server/frames.h"
 
 #include "common/mem.h"
-#include "common/wire/frame.h"
+#include "common/encoding/wire/frame.h"
 #include "raftstore/api/store_api.h"
 #include "raftstore/api/store_errors.h"
 #include "raftstore/api/store_limits.h"

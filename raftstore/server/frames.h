@@ -5,7 +5,7 @@
 #define RAFTSTORE_FRAMES_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "common/err.h"
 #include "raftstore/api/store_wire.h"
 

@@ -2,8 +2,8 @@
 
 #include "raftstore/server/http_keys.h"
 
-#include "common/base64.h"
-#include "common/json.h"
+#include "common/encoding/base64.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
 
 #include <stdio.h>

@@ -8,7 +8,7 @@
 #define RAFTSTORE_HTTP_KEYS_H
 
 #include "common/base.h"
-#include "common/http.h"
+#include "common/env/http.h"
 #include "raftstore/consensus/driver.h"
 #include "raftstore/state/mvcc.h"
 

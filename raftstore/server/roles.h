@@ -11,7 +11,7 @@
 
 #include "common/base.h"
 #include "common/err.h"
-#include "common/net.h"
+#include "common/env/net.h"
 #include "raftstore/api/kv.h"
 
 struct roles;

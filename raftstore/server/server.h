@@ -5,7 +5,7 @@
 #define RAFTSTORE_SERVER_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "raftstore/consensus/consensus.h"
 #include "raftstore/consensus/driver.h"
 #include "raftstore/server/frames.h"

@@ -10,9 +10,9 @@
  *   a new password ─────────▶ waiting ──▶ hashing ──▶ hash                                 (serve_hash_password) */
 #include "common/base.h"
 
-#include "common/base64.h"
-#include "common/cipher.h"
-#include "common/password.h"
+#include "common/encoding/base64.h"
+#include "common/crypto/cipher.h"
+#include "common/crypto/password.h"
 #include "raftstore/server/server_internal.h"
 
 #define TOKEN_BYTES_MAX 4096 /* longer is none */

@@ -3,7 +3,7 @@
 
 #include "raftstore/state/auth.h"
 
-#include "common/password.h"
+#include "common/crypto/password.h"
 #include "raftstore/api/store_errors.h"
 #include "raftstore/api/store_limits.h"
 #include "raftstore/api/store_wire.h"

@@ -11,7 +11,7 @@
 #include "common/err.h"
 #include "common/map.h"
 #include "common/mem.h"
-#include "common/wire/pack.h"
+#include "common/encoding/wire/pack.h"
 #include "raftstore/api/auth_change.h"
 #include "raftstore/api/kv.h"
 #include "raftstore/state/state_sum.h"

@@ -7,7 +7,7 @@
 #include "common/err.h"
 #include "common/heap.h"
 #include "common/map.h"
-#include "common/wire/pack.h"
+#include "common/encoding/wire/pack.h"
 #include "raftstore/state/mvcc.h"
 #include "raftstore/state/state_sum.h"
 

@@ -3,7 +3,7 @@
 #define RAFTSTORE_MVCC_INTERNAL_H
 
 #include "common/base.h"
-#include "common/compressor.h"
+#include "common/encoding/compressor.h"
 #include "raftstore/state/mvcc.h"
 #include "raftstore/state/mvcc_tree.h"
 

@@ -1,7 +1,7 @@
 /* VolumeRestrictions: a claim with the access mode ReadWriteOncePod is for one pod at a time, wherever that is. */
 #include "common/base.h"
 
-#include "common/json_scan.h"
+#include "common/encoding/json_scan.h"
 #include "scheduler/framework.h"
 
 static bool is_for_one_pod(const struct object *claim)

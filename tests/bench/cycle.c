@@ -3,7 +3,7 @@
  *   build/release/bench_cycle [NODES [PODS]]      rows for each sort of pod; a third argument picks one */
 #include "tests/test.h"
 
-#include "common/kube/sightings.h"
+#include "common/kube/client/sightings.h"
 #include "common/mem.h"
 #include "scheduler/digest.h"
 #include "scheduler/framework.h"

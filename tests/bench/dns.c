@@ -3,7 +3,7 @@
  * build/release/bench_dns [QUESTIONS] */
 #include "common/base.h"
 
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 #include "netproxy/dns.h"
 
 #include <arpa/inet.h>

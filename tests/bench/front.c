@@ -6,10 +6,10 @@
  */
 #include "tests/test.h"
 
-#include "common/http_server.h"
-#include "common/http2/http2.h"
+#include "common/uv/http_server.h"
+#include "common/http/http2/http2.h"
 #include "common/mem.h"
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 #include "tests/support/pki_fixture.h"
 
 #include <stdio.h>

@@ -3,11 +3,11 @@
  * tests/bench/controllers; tests/bench/network has it make what proxies look after, without pods. */
 #include "common/base.h"
 
-#include "common/flags.h"
-#include "common/kube/client.h"
+#include "common/process/flags.h"
+#include "common/kube/client/client.h"
 #include "common/mem.h"
-#include "common/tls.h"
-#include "common/uv_env.h"
+#include "common/crypto/tls.h"
+#include "common/uv/uv_env.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
  * a figure. reconcile [SERVICES [PODS]] Each Service selects its share of the pods; one more selects them all. */
 #include "tests/test.h"
 
-#include "common/json_scan.h"
+#include "common/encoding/json_scan.h"
 #include "controllers/digest.h"
 #include "controllers/resource.h"
 #include "tests/support/fake_view.h"

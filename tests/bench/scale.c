@@ -2,11 +2,11 @@
  * meanwhile, and the moment in which every EndpointSlice is right. One of these a run. */
 #include "common/base.h"
 
-#include "common/flags.h"
-#include "common/kube/informer.h"
+#include "common/process/flags.h"
+#include "common/kube/client/informer.h"
 #include "common/mem.h"
-#include "common/tls.h"
-#include "common/uv_env.h"
+#include "common/crypto/tls.h"
+#include "common/uv/uv_env.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -14,7 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
 
 #define ARGUMENTS_MAX 40

@@ -7,9 +7,9 @@
  * Its tables are written after csi.proto, apart from the agent's: a number that is wrong in one of them shows. */
 #include "common/base.h"
 #include "common/buf.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
-#include "common/wire/protobuf.h"
+#include "common/encoding/wire/protobuf.h"
 #include "tests/support/grpc_server.h"
 
 #include <errno.h>

@@ -2,8 +2,8 @@
  * rest is DER or already PEM. */
 #include "tests/fuzz/fuzz.h"
 
-#include "common/base64.h"
-#include "common/pki.h"
+#include "common/encoding/base64.h"
+#include "common/crypto/pki.h"
 #include "controllers/controllers.h"
 #include "controllers/csr.h"
 #include "tests/unit/csr_samples.h"

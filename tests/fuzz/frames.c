@@ -3,7 +3,7 @@
 #include "tests/fuzz/fuzz.h"
 
 #include "common/mem.h"
-#include "common/wire/frame.h"
+#include "common/encoding/wire/frame.h"
 #include "raftstore/api/member.h"
 #include "raftstore/api/store_wire.h"
 #include "raftstore/consensus/peer_wire.h"

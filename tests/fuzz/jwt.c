@@ -6,9 +6,9 @@
 #include "apiserver/auth/settings.h"
 #include "apiserver/auth/token_file.h"
 #include "apiserver/request/request.h"
-#include "common/base64.h"
-#include "common/jwt.h"
-#include "common/pki.h"
+#include "common/encoding/base64.h"
+#include "common/crypto/jwt.h"
+#include "common/crypto/pki.h"
 #include "tests/unit/direct_store.h"
 
 #include <stdlib.h>

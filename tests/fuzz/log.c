@@ -3,7 +3,7 @@
 #include "tests/fuzz/fuzz.h"
 
 #include "common/mem.h"
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 #include "raftstore/log/wal_segment.h"
 #include "raftstore/log/wal.h"
 #include "tests/support/memory_disk.h"

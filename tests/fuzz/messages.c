@@ -2,8 +2,8 @@
  * is the same. */
 #include "tests/fuzz/fuzz.h"
 
-#include "common/json.h"
-#include "common/wire/protobuf.h"
+#include "common/encoding/json.h"
+#include "common/encoding/wire/protobuf.h"
 
 static const char *const colours[] = {"RED", "GREEN", NULL};
 static const struct protobuf_message tree;

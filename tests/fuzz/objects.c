@@ -4,7 +4,7 @@
 
 #include "apiserver/fields/proto.h"
 #include "apiserver/fields/typed.h"
-#include "common/yaml.h"
+#include "common/encoding/yaml.h"
 #include "tests/fuzz/api.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* Requests of HTTP/1.1, as any client sends them: the first byte says in which pieces the rest arrives. */
 #include "tests/fuzz/fuzz.h"
 
-#include "common/http1.h"
+#include "common/http/http1.h"
 
 #define HEAD_BYTES 512
 #define HEADERS 8

@@ -2,8 +2,8 @@
  * how the body is taken, the second the size of the pieces that arrive. The result must not depend on those pieces. */
 #include "tests/fuzz/fuzz.h"
 
-#include "common/http_dial.h"
-#include "common/http_target.h"
+#include "common/http/http_dial.h"
+#include "common/http/http_target.h"
 
 #define BODY_MAX 256
 

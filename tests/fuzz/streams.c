@@ -2,8 +2,8 @@
  * is cut. */
 #include "tests/fuzz/fuzz.h"
 
-#include "common/spdy.h"
-#include "common/websocket.h"
+#include "common/http/spdy.h"
+#include "common/http/websocket.h"
 
 #define MESSAGE_BYTES_MAX 65536
 

@@ -2,7 +2,7 @@
 #ifndef TESTS_MODEL_GENERATE_H
 #define TESTS_MODEL_GENERATE_H
 
-#include "common/random.h"
+#include "common/env/random.h"
 #include "tests/model/model.h"
 
 struct generator {

@@ -3,8 +3,8 @@
 
 #include "tests/samples/samples.h"
 
-#include "common/base64.h"
-#include "common/clock.h"
+#include "common/encoding/base64.h"
+#include "common/env/clock.h"
 
 static void print_yaml(const struct json *v, int indent, struct buf *out)
 {

@@ -3,7 +3,7 @@
 #include "tests/samples/node.h"
 
 #include "common/mem.h"
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 #include "netproxy/netproxy.h"
 #include "nodeagent/nodeagent.h"
 

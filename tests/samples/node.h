@@ -8,7 +8,7 @@
 
 #include "common/base.h"
 #include "common/buf.h"
-#include "common/env.h"
+#include "common/env/env.h"
 
 #define SAMPLE_NODE_AGENT "https://system:node:n1+system:nodes"
 #define SAMPLE_NODE_PROXY "https://netproxy+system:masters"

@@ -9,7 +9,7 @@
 
 #include "apiserver/fields/kind.h"
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/map.h"
 
 /* A line "METHOD PATH BODY" of a data file. */

@@ -5,7 +5,7 @@
 #define TESTS_SIM_SIM_H
 
 #include "common/base.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "common/map.h"
 #include "raftstore/begin.h"
 #include "raftstore/consensus/driver_parts.h"

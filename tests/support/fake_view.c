@@ -1,6 +1,6 @@
 #include "tests/test.h"
 
-#include "common/json_scan.h"
+#include "common/encoding/json_scan.h"
 #include "common/mem.h"
 #include "controllers/resource.h"
 #include "tests/support/fake_view.h"

@@ -4,7 +4,7 @@
 
 #include "tests/test.h"
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 static inline struct json *parse(struct json_doc *d, const char *text)
 {

@@ -2,7 +2,7 @@
 #ifndef TESTS_SUPPORT_MEMORY_DISK_H
 #define TESTS_SUPPORT_MEMORY_DISK_H
 
-#include "common/env.h"
+#include "common/env/env.h"
 #include "common/map.h"
 
 struct memory_disk {

@@ -1,6 +1,6 @@
 #include "tests/test.h"
 
-#include "common/pki.h"
+#include "common/crypto/pki.h"
 #include "tests/support/pki_fixture.h"
 
 #include <dirent.h>

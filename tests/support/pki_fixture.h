@@ -3,7 +3,7 @@
 #define TESTS_SUPPORT_PKI_FIXTURE_H
 
 #include "common/base.h"
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 
 struct pki_fixture {
     char folder[64];

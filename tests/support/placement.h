@@ -4,7 +4,7 @@
 #define TESTS_SUPPORT_PLACEMENT_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 struct placement_pod {
     const struct json *pod, *node; /* node NULL: the pod names one that is not there */

@@ -6,7 +6,7 @@
 #include "tests/test.h"
 
 #include "apiserver/apiserver.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "tests/unit/direct_store.h"
 #include "tests/unit/token_key.h"
 

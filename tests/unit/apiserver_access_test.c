@@ -4,10 +4,10 @@
 
 #include "apiserver/apiserver.h"
 #include "apiserver/auth/rbac.h"
-#include "common/base64.h"
-#include "common/json.h"
-#include "common/jwt.h"
-#include "common/pki.h"
+#include "common/encoding/base64.h"
+#include "common/encoding/json.h"
+#include "common/crypto/jwt.h"
+#include "common/crypto/pki.h"
 #include "tests/unit/direct_store.h"
 #include "tests/unit/token_key.h"
 

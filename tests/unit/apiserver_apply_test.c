@@ -5,7 +5,7 @@
 #include "apiserver/fields/schema.h"
 #include "apiserver/kinds/kinds.h"
 #include "common/buf.h"
-#include "common/random.h"
+#include "common/env/random.h"
 
 #include <stdio.h>
 

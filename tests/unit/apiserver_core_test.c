@@ -2,7 +2,7 @@
 #include "tests/test.h"
 
 #include "apiserver/apiserver.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "tests/unit/api_fixture.h"
 
 #define CM "/api/v1/namespaces/default/configmaps"

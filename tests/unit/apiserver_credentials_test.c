@@ -8,8 +8,8 @@
 #include "apiserver/auth/settings.h"
 #include "apiserver/auth/token_file.h"
 #include "apiserver/auth/token_webhook.h"
-#include "common/base64.h"
-#include "common/clock.h"
+#include "common/encoding/base64.h"
+#include "common/env/clock.h"
 
 static struct auth_settings auth;
 #define FIXTURE_AUTH (&auth)

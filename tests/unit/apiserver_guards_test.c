@@ -2,7 +2,7 @@
  * kube-apiserver 1.32. */
 #include "tests/unit/api_expect.h"
 
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 
 #define CORE "/api/v1/namespaces/default/"
 #define RBAC "/apis/rbac.authorization.k8s.io/v1/namespaces/default/"

@@ -2,7 +2,7 @@
  * come, change and go, from where it goes on, and who may see it. */
 #include "tests/unit/api_expect.h"
 
-#include "common/json_scan.h"
+#include "common/encoding/json_scan.h"
 #include "common/mem.h"
 
 #include <inttypes.h>

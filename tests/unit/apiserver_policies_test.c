@@ -2,7 +2,7 @@
 #define FIXTURE_TOKENS true
 #include "tests/unit/api_expect.h"
 
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 
 #define NS "/api/v1/namespaces/default"
 #define REG "/apis/admissionregistration.k8s.io/v1"

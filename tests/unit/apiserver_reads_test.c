@@ -2,7 +2,7 @@
  * compression. */
 #include "tests/unit/api_fixture.h"
 
-#include "common/gzip.h"
+#include "common/encoding/gzip.h"
 
 #define CM "/api/v1/namespaces/default/configmaps"
 

@@ -4,7 +4,7 @@
 #include "tests/unit/api_expect.h"
 
 #include "apiserver/request/request.h"
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 #include "tests/unit/csr_samples.h"
 #include "tests/unit/fake_http.h"
 

@@ -1,7 +1,7 @@
 /* metrics.k8s.io: the agents of the nodes in question are asked, and those that answer make the answer. */
 #include "tests/unit/api_fixture.h"
 
-#include "common/http_client.h"
+#include "common/env/http_client.h"
 
 #include <stdio.h>
 

@@ -2,8 +2,8 @@
 #include "tests/test.h"
 
 #include "apiserver/apiserver.h"
-#include "common/clock.h"
-#include "common/json.h"
+#include "common/env/clock.h"
+#include "common/encoding/json.h"
 #include "tests/unit/api_fixture.h"
 
 #include <stdio.h>

@@ -1,6 +1,6 @@
 #include "tests/test.h"
 
-#include "common/random.h"
+#include "common/env/random.h"
 #include "raftstore/api/store_limits.h"
 #include "raftstore/state/apply.h"
 #include "raftstore/state/lease.h"

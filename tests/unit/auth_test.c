@@ -1,7 +1,7 @@
 #include "tests/test.h"
 
-#include "common/password.h"
-#include "common/random.h"
+#include "common/crypto/password.h"
+#include "common/env/random.h"
 #include "raftstore/api/store_errors.h"
 #include "raftstore/api/store_limits.h"
 #include "raftstore/api/store_wire.h"

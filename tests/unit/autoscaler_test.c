@@ -1,7 +1,7 @@
 /* How many pods metrics want, how fast their number moves, and what the autoscaler plans and says. */
 #include "tests/test.h"
 
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/mem.h"
 #include "controllers/autoscaler.h"
 #include "tests/support/fake_view.h"

@@ -3,10 +3,10 @@
  * The node's writers get what the API server accepts. */
 #include "tests/unit/api_fixture.h"
 
-#include "common/http_target.h"
+#include "common/http/http_target.h"
 #include "common/kube/object.h"
 #include "common/kube/path.h"
-#include "common/pki.h"
+#include "common/crypto/pki.h"
 #include "common/text_file.h"
 #include "nodeagent/image_ref.h"
 #include "nodeagent/log_links.h"

@@ -3,11 +3,11 @@
  * tests/e2e/etcd_move.sh. */
 #include "tests/test.h"
 
-#include "common/bolt/layout.h"
-#include "common/bolt/reader.h"
-#include "common/bolt/writer.h"
+#include "common/encoding/bolt/layout.h"
+#include "common/encoding/bolt/reader.h"
+#include "common/encoding/bolt/writer.h"
 #include "common/mem.h"
-#include "common/random.h"
+#include "common/env/random.h"
 
 #include <stdio.h>
 

@@ -2,7 +2,7 @@
 #include "tests/test.h"
 
 #include "common/buf.h"
-#include "common/wire/frame.h"
+#include "common/encoding/wire/frame.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 #include "tests/test.h"
 
-#include "common/clock.h"
-#include "common/kube/cache.h"
+#include "common/env/clock.h"
+#include "common/kube/client/cache.h"
 #include "common/kube/selector.h"
 #include "common/mem.h"
 

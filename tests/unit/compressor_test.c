@@ -2,9 +2,9 @@
  * read. */
 #include "tests/test.h"
 
-#include "common/compressor.h"
+#include "common/encoding/compressor.h"
 #include "common/mem.h"
-#include "common/random.h"
+#include "common/env/random.h"
 
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 /* What a process can still do after uv_confine. Each case runs in a child, which reports by its exit code. */
 #include "tests/test.h"
 
-#include "common/uv_confine.h"
+#include "common/uv/uv_confine.h"
 
 #include <fcntl.h>
 #include <linux/landlock.h>

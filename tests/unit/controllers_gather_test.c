@@ -3,7 +3,7 @@
 #include "tests/unit/api_expect.h"
 #include "tests/unit/direct_http.h"
 
-#include "common/kube/client.h"
+#include "common/kube/client/client.h"
 #include "controllers/runtime.h"
 
 #define KINDS 5

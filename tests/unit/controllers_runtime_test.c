@@ -1,8 +1,8 @@
 #include "tests/test.h"
 
-#include "common/http_server.h"
+#include "common/uv/http_server.h"
 #include "common/mem.h"
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 #include "controllers/runtime.h"
 
 #include <stdio.h>

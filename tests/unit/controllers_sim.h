@@ -6,7 +6,7 @@
 #define FIXTURE_TOKENS true
 #include "tests/unit/sim_leaders.h"
 
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/map.h"
 
 #define NODES 4      /* n0, n1, …: all but the last one's agents always speak */

@@ -5,7 +5,7 @@
 
 #include "tests/unit/controllers_sim.h"
 
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 #include "tests/unit/csr_samples.h"
 
 #define PARTS 3

@@ -11,7 +11,7 @@
 #include "tests/unit/controllers_sim_services.h"
 #include "tests/unit/controllers_sim_volumes.h"
 
-#include "common/pki.h"
+#include "common/crypto/pki.h"
 #include "controllers/address_pool.h"
 #include "controllers/signer.h"
 #include "tests/support/pki_fixture.h"

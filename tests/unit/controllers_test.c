@@ -1,7 +1,7 @@
 #include "tests/test.h"
 
 #include "apiserver/kinds/kinds.h"
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "controllers/digest.h"
 #include "controllers/resource.h"
 #include "tests/support/fake_view.h"

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 #include "nodeagent/credential_plugin.h"
 #include "nodeagent/credential_providers.h"
 #include "nodeagent/credentials.h"

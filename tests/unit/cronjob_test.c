@@ -1,7 +1,7 @@
 /* Schedules, and the Jobs that a CronJob makes of them. */
 #include "tests/test.h"
 
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/kube/cron.h"
 #include "common/zone.h"
 #include "tests/support/fake_view.h"

@@ -2,10 +2,10 @@
  * CertificateSigningRequests plan for them. */
 #include "tests/test.h"
 
-#include "common/base64.h"
-#include "common/clock.h"
-#include "common/pki.h"
-#include "common/pki_request.h"
+#include "common/encoding/base64.h"
+#include "common/env/clock.h"
+#include "common/crypto/pki.h"
+#include "common/crypto/pki_request.h"
 #include "common/text_file.h"
 #include "controllers/csr.h"
 #include "tests/support/fake_view.h"

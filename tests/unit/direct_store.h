@@ -6,7 +6,7 @@
 #define TESTS_UNIT_DIRECT_STORE_H
 
 #include "common/buf.h"
-#include "common/env.h"
+#include "common/env/env.h"
 #include "common/heap.h"
 #include "common/mem.h"
 #include "raftstore/api/client.h"

@@ -4,7 +4,7 @@
 
 #include "apiserver/encryption/providers.h"
 #include "apiserver/encryption/vault.h"
-#include "common/cipher.h"
+#include "common/crypto/cipher.h"
 #include "common/text_file.h"
 #include "tests/unit/direct_store.h"
 

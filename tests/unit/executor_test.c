@@ -1,9 +1,9 @@
 #include "tests/test.h"
 
-#include "common/http_server.h"
+#include "common/uv/http_server.h"
 #include "common/mem.h"
-#include "common/pki_csr.h"
-#include "common/uv_env.h"
+#include "common/crypto/pki_csr.h"
+#include "common/uv/uv_env.h"
 #include "controllers/executor.h"
 #include "controllers/resource.h"
 

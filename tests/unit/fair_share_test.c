@@ -2,7 +2,7 @@
 #include "tests/test.h"
 
 #include "common/fair_share.h"
-#include "common/kube/workqueue.h"
+#include "common/kube/client/workqueue.h"
 #include "tests/unit/direct_store.h"
 
 #include <stdio.h>

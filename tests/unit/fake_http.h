@@ -2,8 +2,8 @@
 #ifndef TESTS_UNIT_FAKE_HTTP_H
 #define TESTS_UNIT_FAKE_HTTP_H
 
-#include "common/http_client.h"
-#include "common/loop.h"
+#include "common/env/http_client.h"
+#include "common/env/loop.h"
 #include "common/mem.h"
 
 struct fake_http {

@@ -1,6 +1,6 @@
 #include "tests/test.h"
 
-#include "common/flags.h"
+#include "common/process/flags.h"
 
 struct targets {
     const char *name;

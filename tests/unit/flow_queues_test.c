@@ -3,7 +3,7 @@
 
 #include "apiserver/flow/levels.h"
 #include "common/mem.h"
-#include "common/random.h"
+#include "common/env/random.h"
 
 #define PLACES 64
 

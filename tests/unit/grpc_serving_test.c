@@ -2,9 +2,9 @@
  * clients that break the protocol. */
 #include "tests/test.h"
 
-#include "common/grpc_serving.h"
+#include "common/http/grpc_serving.h"
 #include "common/mem.h"
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 
 #include <stdio.h>
 

@@ -1,9 +1,9 @@
 #include "tests/test.h"
 
-#include "common/grpc.h"
+#include "common/http/grpc.h"
 #include "common/mem.h"
-#include "common/uv_env.h"
-#include "common/wire/protobuf.h"
+#include "common/uv/uv_env.h"
+#include "common/encoding/wire/protobuf.h"
 
 #include <nghttp2/nghttp2.h>
 #include <stdio.h>

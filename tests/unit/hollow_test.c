@@ -1,7 +1,7 @@
 /* What a hollow node says of a pod, and the addresses it gives. */
 #include "tests/test.h"
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/kube/object.h"
 #include "nodeagent/hollow_parts.h"
 

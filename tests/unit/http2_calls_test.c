@@ -1,10 +1,10 @@
-/* Calls that share a connection: common/http2/calls.h through the client's seam, against our own server. */
+/* Calls that share a connection: common/http/http2/calls.h through the client's seam, against our own server. */
 #include "tests/test.h"
 
-#include "common/http_server.h"
+#include "common/uv/http_server.h"
 #include "common/mem.h"
-#include "common/tls.h"
-#include "common/uv_env.h"
+#include "common/crypto/tls.h"
+#include "common/uv/uv_env.h"
 #include "tests/support/pki_fixture.h"
 
 #include <stdio.h>

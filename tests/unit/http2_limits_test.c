@@ -2,8 +2,8 @@
  * a client hears that meets one, what is counted, what it costs in memory, and that a neighbour is answered. */
 #include "tests/test.h"
 
-#include "common/http2/serving.h"
-#include "common/http_server_parts.h"
+#include "common/http/http2/serving.h"
+#include "common/uv/http_server_parts.h"
 #include "common/mem.h"
 #include "raftstore/api/store_limits.h"
 #include "raftstore/etcd/messages.h"

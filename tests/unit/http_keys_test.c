@@ -1,6 +1,6 @@
 #include "tests/test.h"
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "raftstore/server/http_keys.h"
 
 static void put(struct mvcc *m, struct slice key, struct slice value)

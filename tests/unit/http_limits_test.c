@@ -2,9 +2,9 @@
  * is counted. */
 #include "tests/test.h"
 
-#include "common/http_server.h"
+#include "common/uv/http_server.h"
 #include "common/mem.h"
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 
 #include <arpa/inet.h>
 #include <poll.h>

@@ -2,9 +2,9 @@
  * and whoever would like smaller ones (RFC 8449) gets all as well. */
 #include "tests/test.h"
 
-#include "common/http_server.h"
+#include "common/uv/http_server.h"
 #include "common/mem.h"
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 #include "tests/support/pki_fixture.h"
 
 #include <arpa/inet.h>

@@ -2,7 +2,7 @@
  * clock. The first segment of a request's path names its caller, and all callers have the same address. */
 #include "tests/test.h"
 
-#include "common/http_server_parts.h"
+#include "common/uv/http_server_parts.h"
 #include "common/mem.h"
 #include "tests/sim/raw_http2.h"
 #include "tests/sim/whole_store.h"

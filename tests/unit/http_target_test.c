@@ -1,7 +1,7 @@
 #include "tests/test.h"
 
-#include "common/http_route.h"
-#include "common/http_target.h"
+#include "common/http/http_route.h"
+#include "common/http/http_target.h"
 
 static void urls_lead_to_targets(void **state)
 {

@@ -6,9 +6,9 @@
 #include <signal.h>
 #include <stdio.h>
 
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 #include "common/mem.h"
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 #include "nodeagent/credentials.h"
 #include "nodeagent/host.h"
 #include "nodeagent/image.h"

@@ -2,7 +2,7 @@
 #include "tests/test.h"
 
 #include "common/mem.h"
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 #include "ingress/last_good.h"
 
 #include <stdio.h>

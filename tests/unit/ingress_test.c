@@ -2,11 +2,11 @@
  * read and kept. And what happens when pods and certificates change. */
 #include "tests/test.h"
 
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 #include "common/kube/object.h"
-#include "common/pki.h"
+#include "common/crypto/pki.h"
 #include "common/text_file.h"
-#include "common/yaml.h"
+#include "common/encoding/yaml.h"
 #include "ingress/certificates.h"
 #include "ingress/config.h"
 #include "ingress/nodes.h"

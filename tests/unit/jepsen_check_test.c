@@ -1,7 +1,7 @@
 /* The checkers on histories known to be wrong, each anomaly planted once, and on good ones, large ones too. */
 #include "tests/test.h"
 
-#include "common/random.h"
+#include "common/env/random.h"
 #include "jepsen/check.h"
 
 #include <stdio.h>

@@ -1,9 +1,9 @@
 /* What a client of etcd's API may conclude from the end of a write: a checker is worth as much as this. */
 #include "tests/test.h"
 
-#include "common/grpc_serving.h"
+#include "common/http/grpc_serving.h"
 #include "common/mem.h"
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 #include "jepsen/etcd.h"
 #include "jepsen/load.h"
 

@@ -1,7 +1,7 @@
 /* EDN and histories: what is printed is read as it was; what is malformed is refused with its line. */
 #include "tests/test.h"
 
-#include "common/random.h"
+#include "common/env/random.h"
 #include "jepsen/history.h"
 #include "jepsen/windows.h"
 

@@ -1,7 +1,7 @@
 /* Jobs: what is made, what counts, and when it is over. The fixture carries plans out, so that a case is a history. */
 #include "tests/test.h"
 
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "controllers/job.h"
 #include "tests/support/fake_view.h"
 

@@ -2,8 +2,8 @@
 #include "tests/test.h"
 
 #include "common/buf.h"
-#include "common/json.h"
-#include "common/json_scan.h"
+#include "common/encoding/json.h"
+#include "common/encoding/json_scan.h"
 #include "common/mem.h"
 
 static const char *const paths[] = {"metadata.labels", "metadata.name", "spec.node.name",

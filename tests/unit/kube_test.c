@@ -1,11 +1,11 @@
 #include "tests/test.h"
 
-#include "common/http_server.h"
-#include "common/kube/elect.h"
-#include "common/kube/informer.h"
-#include "common/kube/workqueue.h"
+#include "common/uv/http_server.h"
+#include "common/kube/client/elect.h"
+#include "common/kube/client/informer.h"
+#include "common/kube/client/workqueue.h"
 #include "common/mem.h"
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 
 #include <stdio.h>
 

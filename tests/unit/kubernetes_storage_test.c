@@ -3,7 +3,7 @@
 #include "tests/test.h"
 
 #include "apiserver/kinds/kubernetes_storage.h"
-#include "common/wire/protobuf_flat.h"
+#include "common/encoding/wire/protobuf_flat.h"
 
 /* "k8s", zero, then message Unknown. */
 static void envelope(struct buf *out, const char *api_version, const char *kind, struct slice message)

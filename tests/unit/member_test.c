@@ -2,7 +2,7 @@
 #include "common/base.h"
 
 #include "common/mem.h"
-#include "common/random.h"
+#include "common/env/random.h"
 #include "raftstore/log/identity.h"
 #include "tests/sim/sim.h"
 #include "tests/test.h"

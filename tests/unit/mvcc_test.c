@@ -1,7 +1,7 @@
 /* The store against a model that keeps everything it was ever told in one ordered array, and against stated edges. */
 #include "tests/test.h"
 
-#include "common/random.h"
+#include "common/env/random.h"
 #include "raftstore/state/mvcc.h"
 #include "raftstore/state/mvcc_internal.h"
 

@@ -1,8 +1,8 @@
 #include "tests/test.h"
 
 #include "common/mem.h"
-#include "common/tls.h"
-#include "common/uv_env.h"
+#include "common/crypto/tls.h"
+#include "common/uv/uv_env.h"
 #include "tests/support/pki_fixture.h"
 
 #include <stdio.h>

@@ -3,9 +3,9 @@
 #include "tests/test.h"
 
 #include "common/mem.h"
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 #include "netproxy/announcer.h"
-#include "common/uv_arp.h"
+#include "common/uv/uv_arp.h"
 
 static struct buf told; /* the announcing function takes no argument of ours */
 

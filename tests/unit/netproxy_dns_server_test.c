@@ -2,7 +2,7 @@
  * has an address of 127.0.0.0/8 to itself. */
 #include "tests/test.h"
 
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 #include "netproxy/dns.h"
 #include "netproxy/dns_wire.h"
 

@@ -3,7 +3,7 @@
  * read and kept. */
 #include "tests/test.h"
 
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 #include "netproxy/backend.h"
 #include "netproxy/book.h"
 #include "netproxy/iptables.h"

@@ -1,6 +1,6 @@
 #include "tests/test.h"
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "netproxy/model.h"
 
 #include <stdio.h>

@@ -2,7 +2,7 @@
  * then lets through, and what the words of the API say about the same objects, read plainly. */
 #include "tests/test.h"
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/kube/selector.h"
 #include "netproxy/policy_book.h"
 

@@ -1,6 +1,6 @@
 #include "tests/test.h"
 
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "controllers/node_zone.h"
 #include "tests/support/fake_view.h"
 

@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "common/mem.h"
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 #include "nodeagent/agent.h"
 #include "nodeagent/cgroup_node.h"
 #include "nodeagent/host.h"

@@ -3,8 +3,8 @@
 #include "common/base.h"
 
 #include "common/mem.h"
-#include "common/random.h"
-#include "common/uv_env.h"
+#include "common/env/random.h"
+#include "common/uv/uv_env.h"
 #include "raftstore/consensus/peer.h"
 #include "raftstore/consensus/peer_wire.h"
 #include "tests/test.h"

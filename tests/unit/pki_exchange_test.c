@@ -2,8 +2,8 @@
 #include "tests/test.h"
 
 #include "common/mem.h"
-#include "common/pki.h"
-#include "common/tls.h"
+#include "common/crypto/pki.h"
+#include "common/crypto/tls.h"
 #include "tests/support/pki_fixture.h"
 
 #include <stdio.h>

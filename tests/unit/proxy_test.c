@@ -7,7 +7,7 @@
 #include "apiserver/proxy/proxy_headers.h"
 #include "apiserver/proxy/proxy_target.h"
 #include "apiserver/request/route.h"
-#include "common/http_body.h"
+#include "common/http/http_body.h"
 #include "common/mem.h"
 
 static void names(void **state)

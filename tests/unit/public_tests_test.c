@@ -8,7 +8,7 @@
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/pod_security.h"
 #include "common/buf.h"
-#include "common/yaml.h"
+#include "common/encoding/yaml.h"
 
 #include <glob.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
 #include "tests/test.h"
 
 #include "apiserver/kinds/kinds.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "tools/rsctl/rsctl_kinds.h"
 
 #include <stdio.h>

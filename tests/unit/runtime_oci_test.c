@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "common/mem.h"
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 #include "nodeagent/host.h"
 #include "nodeagent/image.h"
 #include "nodeagent/runtime_oci.h"

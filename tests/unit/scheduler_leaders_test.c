@@ -3,7 +3,7 @@
  * pods than it has room for, or two that must be apart. SEEDS=n: so many histories; SEED=n: that one alone. */
 #include "tests/unit/direct_http.h"
 
-#include "common/kube/client.h"
+#include "common/kube/client/client.h"
 #include "scheduler/session.h"
 
 #define PODS "/api/v1/namespaces/default/pods"

@@ -5,7 +5,7 @@
 #include "tests/test.h"
 
 #include "common/mem.h"
-#include "common/random.h"
+#include "common/env/random.h"
 #include "scheduler/digest.h"
 #include "scheduler/framework.h"
 #include "tests/support/placement.h"

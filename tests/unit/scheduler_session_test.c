@@ -1,7 +1,7 @@
 /* The scheduler beside an apiserver, in virtual time. The test plays the controllers of volumes. */
 #include "tests/unit/direct_http.h"
 
-#include "common/kube/client.h"
+#include "common/kube/client/client.h"
 #include "common/kube/decision.h"
 #include "scheduler/report.h"
 #include "scheduler/scheduler.h"

@@ -2,10 +2,10 @@
  * applied to every running member in the next turn. */
 #include "tests/test.h"
 
-#include "common/http2/http2.h"
+#include "common/http/http2/http2.h"
 #include "common/mem.h"
-#include "common/uv_env.h"
-#include "common/wire/frame.h"
+#include "common/uv/uv_env.h"
+#include "common/encoding/wire/frame.h"
 #include "raftstore/api/client.h"
 #include "raftstore/api/store_limits.h"
 #include "raftstore/client/client_internal.h"

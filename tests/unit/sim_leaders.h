@@ -6,7 +6,7 @@
 
 #include "tests/unit/direct_http.h"
 
-#include "common/kube/client.h"
+#include "common/kube/client/client.h"
 #include "controllers/runtime.h"
 #include "scheduler/session.h"
 

@@ -1,7 +1,7 @@
 /* SPDY frames: what one end writes the other reads, however it is cut; and what is no frame ends the connection. */
 #include "tests/test.h"
 
-#include "common/spdy.h"
+#include "common/http/spdy.h"
 
 struct ends {
     struct spdy *client, *server;

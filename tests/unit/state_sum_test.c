@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "common/random.h"
+#include "common/env/random.h"
 #include "raftstore/state/lease.h"
 #include "raftstore/state/session.h"
 #include "raftstore/state/state_sum.h"

@@ -3,7 +3,7 @@
 #include "tests/test.h"
 
 #include "common/mem.h"
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 #include "raftstore/api/store_api.h"
 #include "raftstore/api/store_limits.h"
 #include "raftstore/server/server.h"

@@ -1,7 +1,7 @@
 /* What is encoded comes back; what is cut, oversized or random is refused and never read out of bounds. */
 #include "tests/test.h"
 
-#include "common/random.h"
+#include "common/env/random.h"
 #include "raftstore/api/store_wire.h"
 #include "raftstore/state/apply.h"
 

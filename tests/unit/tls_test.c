@@ -2,7 +2,7 @@
 #include "tests/test.h"
 
 #include "common/mem.h"
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 
 #define CHAINS "tests/data/chains/"
 

@@ -1,8 +1,8 @@
 /* Bootstrap tokens: which Secrets go, and when they are looked at again. */
 #include "tests/test.h"
 
-#include "common/base64.h"
-#include "common/clock.h"
+#include "common/encoding/base64.h"
+#include "common/env/clock.h"
 #include "common/mem.h"
 #include "controllers/digest.h"
 #include "controllers/resource.h"

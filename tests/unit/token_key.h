@@ -4,8 +4,8 @@
 
 #include "tests/test.h"
 
-#include "common/jwt.h"
-#include "common/pki.h"
+#include "common/crypto/jwt.h"
+#include "common/crypto/pki.h"
 
 #include <stdio.h>
 #include <unistd.h>

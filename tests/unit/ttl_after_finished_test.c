@@ -1,7 +1,7 @@
 /* When a Job that is over goes. */
 #include "tests/test.h"
 
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "tests/support/fake_view.h"
 
 #include <stdio.h>

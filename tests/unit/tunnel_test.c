@@ -1,11 +1,11 @@
 /* Upgraded connections, from http_dial.c to http_server.c, plain and over TLS. */
 #include "tests/test.h"
 
-#include "common/http_dial.h"
-#include "common/http_server.h"
+#include "common/http/http_dial.h"
+#include "common/uv/http_server.h"
 #include "common/mem.h"
-#include "common/tls.h"
-#include "common/uv_env.h"
+#include "common/crypto/tls.h"
+#include "common/uv/uv_env.h"
 #include "tests/support/pki_fixture.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* What cgroups say, rates over looks at them, and both forms in which a node tells them. */
 #include "tests/test.h"
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
 #include "nodeagent/usage.h"
 

@@ -1,8 +1,8 @@
 /* Bytes between clients and servers, over real sockets: a thread is both of them. */
 #include "tests/test.h"
 
-#include "common/uv_carry.h"
-#include "common/uv_env.h"
+#include "common/uv/uv_carry.h"
+#include "common/uv/uv_env.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

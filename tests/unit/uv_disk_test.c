@@ -2,9 +2,9 @@
 #include "tests/test.h"
 
 #include "common/buf.h"
-#include "common/disk.h"
+#include "common/env/disk.h"
 #include "common/mem.h"
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 #include "raftstore/log/snapfile.h"
 #include "raftstore/state/apply.h"
 

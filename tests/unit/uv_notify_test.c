@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "common/buf.h"
-#include "common/uv_env.h"
-#include "common/uv_notify.h"
+#include "common/uv/uv_env.h"
+#include "common/uv/uv_notify.h"
 
 struct process {
     struct uv_env *uv;

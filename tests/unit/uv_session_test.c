@@ -1,7 +1,7 @@
 #include "tests/test.h"
 
 #include "common/mem.h"
-#include "common/uv_proc.h"
+#include "common/uv/uv_proc.h"
 
 #include <fcntl.h>
 #include <signal.h>

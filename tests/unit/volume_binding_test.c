@@ -1,7 +1,7 @@
 /* Where pods with claims go: clusters of three nodes and some storage, and the decision for one pod or two. */
 #include "tests/test.h"
 
-#include "common/kube/cache.h"
+#include "common/kube/client/cache.h"
 #include "common/mem.h"
 #include "scheduler/digest.h"
 #include "scheduler/framework.h"

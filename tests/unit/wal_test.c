@@ -2,7 +2,7 @@
 #include "common/base.h"
 
 #include "common/mem.h"
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 #include "raftstore/log/wal_segment.h"
 #include "tests/sim/sim.h"
 #include "tests/test.h"

@@ -4,7 +4,7 @@
 
 #include "apiserver/fields/limits.h"
 #include "common/mem.h"
-#include "common/websocket.h"
+#include "common/http/websocket.h"
 
 #define MAPS "/api/v1/namespaces/default/configmaps"
 

@@ -1,6 +1,6 @@
 #include "tests/test.h"
 
-#include "common/websocket.h"
+#include "common/http/websocket.h"
 
 #include <stdlib.h>
 

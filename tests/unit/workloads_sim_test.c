@@ -3,7 +3,7 @@
  * judged by the history of pods as a watch tells it; of each binding too whether the node had room for it. */
 #include "tests/unit/sim_leaders.h"
 
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/map.h"
 #include "tests/support/placement.h"
 

@@ -2,8 +2,8 @@
 #include "common/base.h"
 #include "tests/test.h"
 
-#include "common/json.h"
-#include "common/yaml.h"
+#include "common/encoding/json.h"
+#include "common/encoding/yaml.h"
 
 #include <time.h>
 

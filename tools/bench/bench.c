@@ -5,7 +5,7 @@
 
 #include "tools/bench/bench.h"
 
-#include "common/flags.h"
+#include "common/process/flags.h"
 #include "common/mem.h"
 
 #include <errno.h>

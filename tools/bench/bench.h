@@ -4,10 +4,10 @@
 
 #include "common/base.h"
 
-#include "common/env.h"
+#include "common/env/env.h"
 #include "common/err.h"
-#include "common/tls.h"
-#include "common/uv_env.h"
+#include "common/crypto/tls.h"
+#include "common/uv/uv_env.h"
 #include "raftstore/api/client.h"
 
 #define BENCH_CONNECTIONS_MAX 256

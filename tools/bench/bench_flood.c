@@ -4,7 +4,7 @@
 
 #include "tools/bench/bench_http.h"
 
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/mem.h"
 
 #include <inttypes.h>

@@ -6,7 +6,7 @@
 #include "tools/bench/bench.h"
 
 #include "common/buf.h"
-#include "common/http2/http2.h"
+#include "common/http/http2/http2.h"
 
 struct bench_http {
     struct net_conn conn;

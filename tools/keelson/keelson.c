@@ -5,9 +5,9 @@
 
 #include <stdio.h>
 
-#include "common/flags.h"
+#include "common/process/flags.h"
 #include "common/mem.h"
-#include "common/uv_seed.h"
+#include "common/uv/uv_seed.h"
 
 const struct keelson_verb keelson_verbs[] = {
     {.about = "On hosts of your own"},

@@ -4,10 +4,10 @@
 #define TOOLS_KEELSON_H
 
 #include "common/base.h"
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 #include "common/buf.h"
 #include "common/err.h"
-#include "common/flags.h"
+#include "common/process/flags.h"
 #include "common/ip.h"
 
 struct tls;
@@ -216,7 +216,7 @@ int cluster_save(const struct cluster *c, struct err *reterr);    /* cluster.jso
 int ephemeral_up(struct cluster *c, const char *kubeconfig, struct err *reterr);
 void handed_take(const struct handed *h, const char *process); /* by a child, last before it becomes its program */
 void sockets_hand(const int *fds,
-                  size_t count); /* listening ones, to the program that this process becomes (common/uv_inherit.h) */
+                  size_t count); /* listening ones, to the program that this process becomes (common/uv/uv_inherit.h) */
 
 /* --- keelson_wait.c --- */
 void dns_service_print(const struct cluster *c, struct buf *out); /* JSON of the Service kube-dns */

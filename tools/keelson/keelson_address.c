@@ -9,12 +9,12 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/kube/leader.h"
+#include "common/kube/client/leader.h"
 #include "common/mem.h"
-#include "common/tls.h"
-#include "common/tls_watch.h"
-#include "common/uv_arp.h"
-#include "common/uv_env.h"
+#include "common/crypto/tls.h"
+#include "common/process/tls_watch.h"
+#include "common/uv/uv_arp.h"
+#include "common/uv/uv_env.h"
 #include "tools/keelson/keelson_api.h"
 #include "tools/keelson/keelson_certificates.h"
 

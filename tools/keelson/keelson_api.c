@@ -4,12 +4,12 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "common/clock.h"
-#include "common/http_client.h"
+#include "common/env/clock.h"
+#include "common/env/http_client.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
-#include "common/tls.h"
-#include "common/uv_env.h"
+#include "common/crypto/tls.h"
+#include "common/uv/uv_env.h"
 
 #define ASK_MS 10000
 #define AGAIN_MS 250

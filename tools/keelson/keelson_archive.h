@@ -12,7 +12,7 @@
 
 #include "common/base.h"
 #include "common/buf.h"
-#include "common/cipher.h"
+#include "common/crypto/cipher.h"
 #include "common/err.h"
 
 #include <stdio.h>

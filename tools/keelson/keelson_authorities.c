@@ -6,12 +6,12 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/base64.h"
-#include "common/cipher.h"
+#include "common/encoding/base64.h"
+#include "common/crypto/cipher.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
-#include "common/tls.h"
-#include "common/tls_watch.h"
+#include "common/crypto/tls.h"
+#include "common/process/tls_watch.h"
 #include "tools/keelson/keelson_backup.h"
 #include "tools/keelson/keelson_certificates.h"
 #include "tools/keelson/keelson_members.h"

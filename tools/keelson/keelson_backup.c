@@ -7,9 +7,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/mem.h"
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 #include "tools/keelson/keelson_handover.h"
 #include "tools/keelson/keelson_install.h"
 

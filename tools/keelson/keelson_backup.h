@@ -7,7 +7,7 @@
 #define TOOLS_KEELSON_BACKUP_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "tools/keelson/keelson_api.h"
 #include "tools/keelson/keelson_settings.h"
 #include "tools/keelson/keelson_archive.h"

@@ -8,15 +8,15 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "common/clock.h"
-#include "common/flags.h"
-#include "common/json.h"
+#include "common/env/clock.h"
+#include "common/process/flags.h"
+#include "common/encoding/json.h"
 #include "common/list.h"
 #include "common/mem.h"
-#include "common/tls.h"
-#include "common/tls_watch.h"
-#include "common/uv_env.h"
-#include "common/uv_notify.h"
+#include "common/crypto/tls.h"
+#include "common/process/tls_watch.h"
+#include "common/uv/uv_env.h"
+#include "common/uv/uv_notify.h"
 
 #define TARGETS_MAX 9
 #define LISTENERS_MAX 2 /* loopback, and the virtual address of the masters */

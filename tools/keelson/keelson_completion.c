@@ -1,10 +1,10 @@
-/* keelson completion: what the shells' function (common/completion.h) has to know of keelson. */
+/* keelson completion: what the shells' function (common/process/completion.h) has to know of keelson. */
 #include "common/base.h"
 #include "tools/keelson/keelson.h"
 
 #include <stdio.h>
 
-#include "common/completion.h"
+#include "common/process/completion.h"
 #include "common/mem.h"
 
 #define VERBS_MAX 64

@@ -4,11 +4,11 @@
 
 #include <stdio.h>
 
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 #include "common/kube/host_names.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
-#include "common/pki_request.h"
+#include "common/crypto/pki_request.h"
 
 #define CSRS "/apis/certificates.k8s.io/v1/certificatesigningrequests"
 #define SIGNED_MS 30000

@@ -1,7 +1,7 @@
 /* The scheduler's last decision about a pod, as it stands beside its events (docs/controllers.md). */
 #include "common/base.h"
-#include "common/clock.h"
-#include "common/json.h"
+#include "common/env/clock.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
 #include "tools/keelson/keelson_decision.h"
 

@@ -4,7 +4,7 @@
 
 #include "common/base.h"
 #include "common/buf.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 /* The event of the scheduler's last decision, out of a list of the pod's events; NULL: none. */
 const struct json *decision_event(const struct json *pod, const struct json *events);

@@ -20,8 +20,8 @@
 #include <unistd.h>
 
 #include "common/mem.h"
-#include "common/pki_csr.h"
-#include "common/tls.h"
+#include "common/crypto/pki_csr.h"
+#include "common/crypto/tls.h"
 
 #define SYNCS 20
 #define SYNC_MS_MAX 20.0 /* the store waits for each write of a majority */

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #include "common/mem.h"
-#include "common/uv_netfilter.h"
+#include "common/uv/uv_netfilter.h"
 
 #define DNS_SPARE_PORT 10253 /* of netproxy, where another program has port 53 */
 

@@ -38,7 +38,7 @@
 #define PORTS_STEP 10u
 #define FOLDER_TRIES 100
 #define BACKLOG 1024
-#define HANDED_FD 3 /* where a started process finds its first socket (common/uv_inherit.h) */
+#define HANDED_FD 3 /* where a started process finds its first socket (common/uv/uv_inherit.h) */
 #define ASIDE_FD 200
 
 struct handed {

@@ -7,7 +7,7 @@
 #define TOOLS_KEELSON_HANDOVER_H
 
 #include "common/base.h"
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "tools/keelson/keelson_settings.h"
 
 int handover_print(const struct cluster *c, struct json_doc *d, struct json *all, struct err *reterr);

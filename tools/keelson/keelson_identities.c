@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "common/mem.h"
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 #include "tools/keelson/keelson_certificates.h"
 #include "tools/keelson/keelson_upgrade.h"
 

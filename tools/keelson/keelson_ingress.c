@@ -13,7 +13,7 @@
 
 #include "common/kube/path.h"
 #include "common/mem.h"
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 
 #define BINDINGS "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings"
 #define ROLE "keelson:ingress"

@@ -11,10 +11,10 @@
 #include <stdio.h>
 
 #include "common/duration.h"
-#include "common/flags.h"
+#include "common/process/flags.h"
 #include "common/mem.h"
-#include "common/pki_request.h"
-#include "common/tls.h"
+#include "common/crypto/pki_request.h"
+#include "common/crypto/tls.h"
 
 #define RBAC "/apis/rbac.authorization.k8s.io/v1/"
 #define ROLE_OF "\"roleRef\":{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":\"ClusterRole\",\"name\":"

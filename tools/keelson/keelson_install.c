@@ -19,8 +19,8 @@
 #include "common/ip.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
-#include "common/tls.h"
-#include "common/uv_net.h"
+#include "common/crypto/tls.h"
+#include "common/uv/uv_net.h"
 
 #define POD_ADDRESSES_MS 30000
 #define MASTERS_MS 30000

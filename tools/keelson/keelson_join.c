@@ -15,12 +15,12 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/base64.h"
-#include "common/flags.h"
+#include "common/encoding/base64.h"
+#include "common/process/flags.h"
 #include "common/mem.h"
-#include "common/pki_request.h"
-#include "common/tls.h"
-#include "common/yaml.h"
+#include "common/crypto/pki_request.h"
+#include "common/crypto/tls.h"
+#include "common/encoding/yaml.h"
 
 #define CLOCK_S 60 /* clocks may be so far apart */
 

@@ -22,7 +22,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/flags.h"
+#include "common/process/flags.h"
 #include "common/mem.h"
 
 #define LOOK_MS 250

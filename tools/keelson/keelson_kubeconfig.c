@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "common/duration.h"
-#include "common/flags.h"
+#include "common/process/flags.h"
 #include "common/mem.h"
 
 /* What is in a file as it stands has to be no syntax of it. */

@@ -4,9 +4,9 @@
 
 #include <stdio.h>
 
-#include "common/json.h"
-#include "common/tls.h"
-#include "common/uv_env.h"
+#include "common/encoding/json.h"
+#include "common/crypto/tls.h"
+#include "common/uv/uv_env.h"
 #include "raftstore/client.h"
 
 #define ASK_MS 2000

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "common/flags.h"
+#include "common/process/flags.h"
 #include "common/mem.h"
 
 /* The first process of that name; "master-2.apiserver" names one of several. Its file, or its unit. */

@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 
 const char *member_role(const struct member_state *m)
 {

@@ -7,10 +7,10 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "common/http.h"
+#include "common/env/http.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 
 #define DRAIN_S 600
 #define MIRROR "kubernetes.io/config.mirror"

@@ -8,8 +8,8 @@
 
 #include "common/kube/path.h"
 #include "common/mem.h"
-#include "common/tls.h"
-#include "common/yaml.h"
+#include "common/crypto/tls.h"
+#include "common/encoding/yaml.h"
 #include "tools/keelson/keelson_install.h"
 
 #define RBAC "/apis/rbac.authorization.k8s.io/v1/"

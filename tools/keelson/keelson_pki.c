@@ -8,9 +8,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/pki.h"
-#include "common/pki_csr.h"
-#include "common/pki_request.h"
+#include "common/crypto/pki.h"
+#include "common/crypto/pki_csr.h"
+#include "common/crypto/pki_request.h"
 #include "tools/keelson/keelson_identities.h"
 
 #define AUTHORITY_DAYS 3650

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/map.h"
 #include "common/mem.h"
 

@@ -17,7 +17,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/uv_net.h"
+#include "common/uv/uv_net.h"
 
 #define IDLE_TRIES 2000 /* to find it without a connection; who watches through it is cut after them */
 #define IDLE_TRY_NS 5000000

@@ -11,9 +11,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/clock.h"
+#include "common/env/clock.h"
 #include "common/mem.h"
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 
 #define LOOK_AGAIN_S 3600 /* at the latest: somebody may have exchanged the files, or set the clock */
 

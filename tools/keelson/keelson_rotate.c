@@ -10,12 +10,12 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/clock.h"
-#include "common/flags.h"
+#include "common/env/clock.h"
+#include "common/process/flags.h"
 #include "common/mem.h"
-#include "common/pki.h"
-#include "common/pki_request.h"
-#include "common/tls.h"
+#include "common/crypto/pki.h"
+#include "common/crypto/pki_request.h"
+#include "common/crypto/tls.h"
 #include "tools/keelson/keelson_certificates.h"
 #include "tools/keelson/keelson_install.h"
 #include "tools/keelson/keelson_members.h"

@@ -9,11 +9,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/map.h"
 #include "common/mem.h"
-#include "common/uv_confine.h"
-#include "common/yaml.h"
+#include "common/uv/uv_confine.h"
+#include "common/encoding/yaml.h"
 
 #define RUN_DIRECTORY "/run/keelson"
 #define DROP_IN_DIRECTORY "/etc/systemd/system/keelson-%s.service.d"

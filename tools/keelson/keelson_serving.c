@@ -3,10 +3,10 @@
 
 #include <stdio.h>
 
-#include "common/base64.h"
+#include "common/encoding/base64.h"
 #include "common/kube/host_names.h"
 #include "common/map.h"
-#include "common/pki_csr.h"
+#include "common/crypto/pki_csr.h"
 #include "tools/keelson/keelson.h"
 
 #define REQUESTS                                                                                                       \

@@ -9,7 +9,7 @@
 
 #include "common/kube/path.h"
 #include "common/mem.h"
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 #include "tools/keelson/keelson_api.h"
 
 #define IMAGE "keelson/master:1" /* tools/images_master.sh */

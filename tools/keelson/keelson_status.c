@@ -8,9 +8,9 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "common/clock.h"
-#include "common/flags.h"
-#include "common/tls.h"
+#include "common/env/clock.h"
+#include "common/process/flags.h"
+#include "common/crypto/tls.h"
 
 #define ASK_MS 3000
 

@@ -2,15 +2,15 @@
  * sets going, and for a week afterwards those that it has set going. */
 #include "common/base.h"
 
-#include "common/clock.h"
-#include "common/http.h"
-#include "common/json.h"
-#include "common/kube/client.h"
+#include "common/env/clock.h"
+#include "common/env/http.h"
+#include "common/encoding/json.h"
+#include "common/kube/client/client.h"
 #include "common/kube/cron.h"
 #include "common/map.h"
 #include "common/mem.h"
-#include "common/tls.h"
-#include "common/uv_env.h"
+#include "common/crypto/tls.h"
+#include "common/uv/uv_env.h"
 #include "tools/keelson/keelson.h"
 
 #include <stdio.h>

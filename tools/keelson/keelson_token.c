@@ -7,9 +7,9 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "common/base64.h"
-#include "common/cipher.h"
-#include "common/clock.h"
+#include "common/encoding/base64.h"
+#include "common/crypto/cipher.h"
+#include "common/env/clock.h"
 #include "common/mem.h"
 
 #define SECRETS "/api/v1/namespaces/kube-system/secrets"

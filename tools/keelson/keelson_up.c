@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/flags.h"
+#include "common/process/flags.h"
 #include "common/mem.h"
 #include "tools/keelson/keelson_certificates.h"
 #include "tools/keelson/keelson_uplink.h"

@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 #include "common/mem.h"
-#include "common/tls.h"
+#include "common/crypto/tls.h"
 
 #define LOCK_TRIES 60
 #define LOCK_TRY_NS 50000000

@@ -14,7 +14,7 @@
 
 #include "common/iptables_chain.h"
 #include "common/mem.h"
-#include "common/uv_netfilter.h"
+#include "common/uv/uv_netfilter.h"
 
 #define IP_FORWARD "/proc/sys/net/ipv4/ip_forward"
 #define IPV4_CONF "/proc/sys/net/ipv4/conf/"

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "common/flags.h"
+#include "common/process/flags.h"
 #include "common/mem.h"
 
 #define VOLUMES "data/node/volumes" /* of an installed host, below its directory */

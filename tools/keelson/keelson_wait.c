@@ -6,9 +6,9 @@
 #include <stdio.h>
 #include <sys/wait.h>
 
-#include "common/json.h"
-#include "common/tls.h"
-#include "common/uv_env.h"
+#include "common/encoding/json.h"
+#include "common/crypto/tls.h"
+#include "common/uv/uv_env.h"
 
 #define READY_WAIT_MS 120000
 #define PROBE_MS 250

@@ -4,16 +4,16 @@
 
 #include <stdio.h>
 
-#include "common/clock.h"
-#include "common/flags.h"
-#include "common/http.h"
-#include "common/json.h"
-#include "common/kube/client.h"
+#include "common/env/clock.h"
+#include "common/process/flags.h"
+#include "common/env/http.h"
+#include "common/encoding/json.h"
+#include "common/kube/client/client.h"
 #include "common/kube/decision.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
-#include "common/tls.h"
-#include "common/uv_env.h"
+#include "common/crypto/tls.h"
+#include "common/uv/uv_env.h"
 #include "tools/keelson/keelson_decision.h"
 
 #define ASK_MS 5000

@@ -3,8 +3,8 @@
 
 #include "tools/rsctl/rsctl.h"
 
-#include "common/tls.h"
-#include "common/uv_env.h"
+#include "common/crypto/tls.h"
+#include "common/uv/uv_env.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,8 +4,8 @@
 
 #include "common/base.h"
 #include "common/buf.h"
-#include "common/env.h"
-#include "common/flags.h"
+#include "common/env/env.h"
+#include "common/process/flags.h"
 #include "common/mem.h"
 #include "raftstore/api/client.h"
 

@@ -3,7 +3,7 @@
 
 #include "tools/rsctl/rsctl_changes.h"
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 
 #define TEXT_MAX 100 /* of a value on a line for people */
 

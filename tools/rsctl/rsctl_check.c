@@ -4,7 +4,7 @@
  * looked (no keys below the prefix) ─▶ connected ─▶ loaded ─▶ drained ─▶ keys removed ─▶ judged */
 #include "common/base.h"
 
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 #include "tools/rsctl/rsctl_check.h"
 
 #include <stdio.h>

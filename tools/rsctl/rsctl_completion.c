@@ -1,10 +1,10 @@
-/* rsctl completion: what the shells' function (common/completion.h) has to know of rsctl. */
+/* rsctl completion: what the shells' function (common/process/completion.h) has to know of rsctl. */
 #include "common/base.h"
 
 #include "tools/rsctl/rsctl_kinds.h"
 
-#include "common/completion.h"
-#include "common/flags.h"
+#include "common/process/completion.h"
+#include "common/process/flags.h"
 
 #define VERBS_MAX 64
 

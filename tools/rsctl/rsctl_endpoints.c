@@ -2,7 +2,7 @@
 #include "common/base.h"
 
 #include "common/ip.h"
-#include "common/net.h"
+#include "common/env/net.h"
 #include "tools/rsctl/rsctl.h"
 
 #include <arpa/inet.h>

@@ -1,8 +1,8 @@
 #include "apiserver/kinds/kubernetes_storage.h"
 #include "common/base.h"
-#include "common/grpc.h"
-#include "common/uv_env.h"
-#include "common/wire/protobuf_flat.h"
+#include "common/http/grpc.h"
+#include "common/uv/uv_env.h"
+#include "common/encoding/wire/protobuf_flat.h"
 #include "raftstore/log/etcdfile.h"
 #include "tools/rsctl/rsctl_etcd.h"
 

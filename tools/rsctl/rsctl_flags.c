@@ -3,7 +3,7 @@
 
 #include "tools/rsctl/rsctl.h"
 
-#include "common/flags.h"
+#include "common/process/flags.h"
 #include "common/mem.h"
 
 #include <errno.h>

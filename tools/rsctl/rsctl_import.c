@@ -6,10 +6,10 @@
  *
  * Until there are folders nothing but the snapshot is on the disk, so an interrupted import is run again. */
 #include "common/base.h"
-#include "common/grpc.h"
-#include "common/json.h"
-#include "common/uv_env.h"
-#include "common/wire/protobuf_flat.h"
+#include "common/http/grpc.h"
+#include "common/encoding/json.h"
+#include "common/uv/uv_env.h"
+#include "common/encoding/wire/protobuf_flat.h"
 #include "tools/rsctl/rsctl_etcd.h"
 
 #include <errno.h>

@@ -1,7 +1,7 @@
 /* rsctl lease: grant, revoke, timetolive, list, keep-alive. Ids are hexadecimal, as etcdctl's. */
 #include "common/base.h"
 
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 #include "tools/rsctl/rsctl.h"
 
 static void begin_json(struct rsctl *r, struct store_call *call)

@@ -3,7 +3,7 @@
 
 #include "tools/rsctl/rsctl.h"
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
 #include "tools/rsctl/rsctl_kinds.h"
 

@@ -10,9 +10,9 @@
 
 #include "tools/rsctl/rsctl.h"
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 #include "raftstore/log/snapfile.h"
 #include "raftstore/raftstore.h"
 

@@ -3,8 +3,8 @@
 
 #include "tools/rsctl/rsctl.h"
 
-#include "common/json.h"
-#include "common/uv_env.h"
+#include "common/encoding/json.h"
+#include "common/uv/uv_env.h"
 #include "tools/rsctl/rsctl_changes.h"
 #include "tools/rsctl/rsctl_kinds.h"
 

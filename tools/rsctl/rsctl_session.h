@@ -6,7 +6,7 @@
 
 #include "tools/rsctl/rsctl.h"
 
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 
 #define SESSION_TTL_MAX_S 86400
 

@@ -6,7 +6,7 @@
 #include "tools/rsctl/rsctl.h"
 
 #include "common/mem.h"
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 #include "raftstore/log/etcdfile.h"
 #include "raftstore/raftstore.h"
 #include "tools/rsctl/rsctl_etcd.h"

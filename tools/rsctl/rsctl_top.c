@@ -8,7 +8,7 @@
 
 #include "tools/rsctl/rsctl_top.h"
 
-#include "common/uv_env.h"
+#include "common/uv/uv_env.h"
 
 #include <stdio.h>
 #include <sys/ioctl.h>

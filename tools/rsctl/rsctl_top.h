@@ -4,7 +4,7 @@
 
 #include "tools/rsctl/rsctl.h"
 
-#include "common/clock.h"
+#include "common/env/clock.h"
 
 #define TOP_NAME_MAX 64
 #define TOP_TEXT_MAX 128

@@ -2,7 +2,7 @@
 
 #include "tools/rsctl/rsctl_top.h"
 
-#include "common/json.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
 
 #include <stdio.h>

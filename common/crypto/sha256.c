@@ -1,0 +1,30 @@
+#include "common/base.h"
+#include "common/crypto/sha256.h"
+
+#include <openssl/evp.h>
+
+/* An EVP_MD_CTX under our name. */
+static EVP_MD_CTX *of(struct sha256 *s) { return (EVP_MD_CTX *)s; }
+
+struct sha256 *sha256_new(void)
+{
+    EVP_MD_CTX *c = EVP_MD_CTX_new();
+    int good = c != NULL && EVP_DigestInit_ex(c, EVP_sha256(), NULL);
+    ASSERT(good); /* fails for want of memory only, like all that follows */
+    return (struct sha256 *)c;
+}
+
+void sha256_add(struct sha256 *s, struct slice bytes)
+{
+    int good = EVP_DigestUpdate(of(s), bytes.data, bytes.size);
+    ASSERT(good);
+}
+
+void sha256_end(struct sha256 *s, uint8_t ret[SHA256_SIZE])
+{
+    int good = EVP_DigestFinal_ex(of(s), ret, NULL);
+    ASSERT(good);
+    sha256_free(s);
+}
+
+void sha256_free(struct sha256 *s) { EVP_MD_CTX_free(of(s)); }

@@ -1,0 +1,254 @@
+/* Prints JSON from libyaml's events. Its document loader is not used: it has no limit on nesting and searches anchors
+ * linearly, so its time grows with the square of the text. An alias repeats the JSON of its anchor. */
+#include "common/base.h"
+
+#include "common/encoding/json.h"
+#include "common/map.h"
+#include "common/mem.h"
+#include "common/encoding/yaml.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <math.h>
+#include <stdlib.h>
+#include <yaml.h>
+
+#define TAG_DIRECTIVES_BYTES_MAX 1024 /* libyaml compares each with all others, and copies a prefix for each use */
+/* For each token, libyaml's scanner looks at every open "[" and "{". The work of an event is therefore their number plus
+ * a constant. The limit allows a million events outside of brackets, more than an object that can be stored has. */
+#define EVENT_WORK 16
+#define WORK_MAX ((size_t)EVENT_WORK * 1024 * 1024)
+
+struct anchor {
+    size_t at, size;   /* of a collection's JSON in `out` */
+    struct slice text; /* of a scalar, which a key may refer to; data NULL: a collection */
+    bool plain, open;  /* open: its collection has not ended yet */
+};
+
+struct walk {
+    yaml_parser_t parser;
+    yaml_event_t event; /* the current one */
+    struct map anchors;
+    struct arena memory; /* of the anchors */
+    struct buf *out;
+    size_t begin; /* size of `out` before */
+    struct err *reterr;
+    size_t bytes_max; /* of the result */
+    size_t brackets, work;
+};
+
+static bool one_of(const char *text, const char *const *words)
+{
+    for (; *words != NULL; words++) {
+        if (strcmp(text, *words) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* An integer as Go's ParseInt reads it with base 0: 0x, 0o, 0b, a leading zero is octal. */
+static bool is_int(const char *text, int64_t *ret)
+{
+    const char *digits = text + (*text == '-' || *text == '+' ? 1 : 0);
+    int base = 10;
+    if (digits[0] == '0' && (digits[1] == 'o' || digits[1] == 'b')) {
+        base = digits[1] == 'o' ? 8 : 2;
+        digits += 2;
+    } else if (digits[0] == '0' && digits[1] != '\0') {
+        base = digits[1] == 'x' ? 16 : 8;
+    }
+    char *end;
+    errno = 0;
+    if (*digits < '0' || (*digits > '9' && base != 16))
+        return false;
+    long long v = strtoll(digits, &end, base);
+    *ret = *text == '-' ? -v : v;
+    return *end == '\0' && errno == 0;
+}
+
+static bool is_float(const char *text)
+{
+    char *end;
+    if (strspn(text, "+-.0123456789eE") != strlen(text) || strpbrk(text, "0123456789") == NULL)
+        return false;
+    double v = strtod(text, &end);
+    return *end == '\0' && isfinite(v);
+}
+
+static void print_scalar(struct walk *w, struct slice value, bool plain)
+{
+    static const char *const nulls[] = {"", "~", "null", "Null", "NULL", NULL};
+    static const char *const yes[] = {"y", "Y", "yes", "Yes", "YES", "true", "True", "TRUE", "on", "On", "ON", NULL};
+    static const char *const no[] = {"n", "N", "no", "No", "NO", "false", "False", "FALSE", "off", "Off", "OFF", NULL};
+    const char *text = value.data;
+    int64_t number;
+    if (plain && one_of(text, nulls))
+        buf_append_str(w->out, "null");
+    else if (plain && (one_of(text, yes) || one_of(text, no)))
+        buf_append_str(w->out, one_of(text, yes) ? "true" : "false");
+    else if (plain && is_int(text, &number))
+        buf_printf(w->out, "%" PRId64, number);
+    else if (plain && is_float(text))
+        buf_printf(w->out, "%.17g", strtod(text, NULL));
+    else
+        json_print_string(value, w->out);
+}
+
+static int next_event(struct walk *w)
+{
+    yaml_event_delete(&w->event);
+    w->work += EVENT_WORK + w->brackets;
+    if (w->work > WORK_MAX)
+        return err_set(w->reterr, ERR_TOO_LARGE, "yaml: document has too many nodes for its depth");
+    if (yaml_parser_parse(&w->parser, &w->event) != 0)
+        return 0;
+    return err_set(w->reterr, ERR_BAD_REQUEST, "yaml: line %zu: %s", w->parser.problem_mark.line + 1,
+                   w->parser.problem == NULL ? "unreadable" : w->parser.problem);
+}
+
+/* NULL if the node has no anchor. A later anchor of the same name replaces it, as in Go. */
+static struct anchor *anchor_new(struct walk *w, const yaml_char_t *name)
+{
+    if (name == NULL)
+        return NULL;
+    struct anchor *a = arena_alloc(&w->memory, sizeof *a);
+    (void)map_put(&w->anchors, slice_str((const char *)name), a); /* the arena owns the replaced one */
+    return a;
+}
+
+static void print_scalar_event(struct walk *w, bool is_key)
+{
+    const struct slice text = slice_of(w->event.data.scalar.value, w->event.data.scalar.length);
+    const bool plain = w->event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE && strlen(text.data) == text.size;
+    struct anchor *a = anchor_new(w, w->event.data.scalar.anchor);
+    print_scalar(w, text, plain && !is_key);
+    if (a != NULL)
+        *a = (struct anchor){.text = slice_of(arena_strdup(&w->memory, text), text.size), .plain = plain};
+}
+
+static int key_is_no_scalar(struct walk *w)
+{
+    return err_set(w->reterr, ERR_BAD_REQUEST, "yaml: line %zu: a key is no scalar", w->event.start_mark.line + 1);
+}
+
+static int print_alias(struct walk *w, bool is_key)
+{
+    const char *name = (const char *)w->event.data.alias.anchor;
+    const struct anchor *a = map_get(&w->anchors, slice_str(name));
+    if (a == NULL)
+        return err_set(w->reterr, ERR_BAD_REQUEST, "yaml: unknown anchor '%.100s' referenced", name);
+    if (a->open)
+        return err_set(w->reterr, ERR_BAD_REQUEST, "yaml: anchor '%.100s' value contains itself", name);
+    if (a->text.data != NULL) {
+        /* A long number prints as a short one, so what is read counts against the limit, too. */
+        w->bytes_max -= a->plain ? MIN(w->bytes_max, a->text.size / 4) : 0;
+        print_scalar(w, a->text, a->plain && !is_key);
+    } else if (is_key) {
+        return key_is_no_scalar(w);
+    } else {
+        buf_reserve(w->out, a->size); /* first, so that the source does not move */
+        buf_append(w->out, w->out->data + a->at, a->size);
+    }
+    return 0;
+}
+
+static int print_node(struct walk *w, unsigned depth, bool is_key);
+
+static int print_collection(struct walk *w, unsigned depth)
+{
+    const bool mapping = w->event.type == YAML_MAPPING_START_EVENT;
+    const yaml_event_type_t end = mapping ? YAML_MAPPING_END_EVENT : YAML_SEQUENCE_END_EVENT;
+    struct anchor *a = anchor_new(w, mapping ? w->event.data.mapping_start.anchor : w->event.data.sequence_start.anchor);
+    const bool flow = mapping ? w->event.data.mapping_start.style == YAML_FLOW_MAPPING_STYLE
+                              : w->event.data.sequence_start.style == YAML_FLOW_SEQUENCE_STYLE;
+    const size_t at = w->out->size;
+    int rv;
+    w->brackets += flow;
+    if (a != NULL)
+        a->open = true;
+    buf_append_char(w->out, mapping ? '{' : '[');
+    for (size_t n = 0; (rv = next_event(w)) == 0 && w->event.type != end; n++) {
+        if (n > 0)
+            buf_append_char(w->out, mapping && n % 2 == 1 ? ':' : ',');
+        rv = print_node(w, depth + 1, mapping && n % 2 == 0);
+        if (rv != 0)
+            return rv;
+    }
+    w->brackets -= flow;
+    buf_append_char(w->out, mapping ? '}' : ']');
+    if (a != NULL)
+        *a = (struct anchor){.at = at, .size = w->out->size - at};
+    return rv;
+}
+
+/* Prints the node that begins with the current event. */
+static int print_node(struct walk *w, unsigned depth, bool is_key)
+{
+    if (depth > JSON_DEPTH_MAX || w->out->size - w->begin > w->bytes_max)
+        return err_set(w->reterr, ERR_TOO_LARGE, "yaml: document is nested deeper than %d or longer than %zu bytes as JSON",
+                       JSON_DEPTH_MAX, w->bytes_max);
+    switch (w->event.type) {
+    case YAML_SCALAR_EVENT: print_scalar_event(w, is_key); return 0;
+    case YAML_ALIAS_EVENT: return print_alias(w, is_key);
+    case YAML_MAPPING_START_EVENT:
+    case YAML_SEQUENCE_START_EVENT: return is_key ? key_is_no_scalar(w) : print_collection(w, depth);
+    default: return err_set(w->reterr, ERR_BAD_REQUEST, "yaml: document is damaged");
+    }
+}
+
+static int print_document(struct walk *w)
+{
+    int rv = next_event(w); /* the stream's start */
+    if (rv == 0)
+        rv = next_event(w);
+    if (rv == 0 && w->event.type == YAML_STREAM_END_EVENT) {
+        buf_append_str(w->out, "null");
+        return 0;
+    }
+    if (rv == 0)
+        rv = next_event(w);
+    if (rv == 0)
+        rv = print_node(w, 0, false);
+    return rv == 0 ? next_event(w) : rv; /* the document's end */
+}
+
+static void parser_open(yaml_parser_t *parser, struct slice text)
+{
+    if (yaml_parser_initialize(parser) == 0)
+        PANIC("out of memory for a YAML parser");
+    yaml_parser_set_input_string(parser, (const unsigned char *)(text.size == 0 ? "" : text.data), text.size);
+}
+
+/* The parser reads all directives in one step, so they are measured on the scanner's tokens first. */
+static bool has_too_many_directives(struct slice text)
+{
+    yaml_parser_t parser;
+    yaml_token_t token;
+    size_t bytes = 0;
+    bool more = true;
+    parser_open(&parser, text);
+    while (more && bytes <= TAG_DIRECTIVES_BYTES_MAX && yaml_parser_scan(&parser, &token) != 0) {
+        if (token.type == YAML_TAG_DIRECTIVE_TOKEN)
+            bytes += token.end_mark.index - token.start_mark.index;
+        else
+            more = token.type == YAML_STREAM_START_TOKEN || token.type == YAML_VERSION_DIRECTIVE_TOKEN;
+        yaml_token_delete(&token);
+    }
+    yaml_parser_delete(&parser);
+    return bytes > TAG_DIRECTIVES_BYTES_MAX;
+}
+
+int yaml_to_json(struct slice text, struct buf *out, struct err *reterr)
+{
+    struct walk w = {.out = out, .begin = out->size, .reterr = reterr,
+                     .bytes_max = YAML_JSON_TIMES_MAX * text.size + YAML_JSON_BYTES_FREE};
+    if (has_too_many_directives(text))
+        return err_set(reterr, ERR_TOO_LARGE, "yaml: %%TAG directives are longer than %d bytes", TAG_DIRECTIVES_BYTES_MAX);
+    parser_open(&w.parser, text);
+    const int rv = print_document(&w);
+    yaml_event_delete(&w.event);
+    yaml_parser_delete(&w.parser);
+    map_release(&w.anchors);
+    arena_clear(&w.memory);
+    return rv;
+}

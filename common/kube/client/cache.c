@@ -1,0 +1,381 @@
+/* Each object has a place: its memberships in sets, one for each thing it has in common with others. A set is found by
+ * a key of a letter for its sort and the parts, ended by zeros. */
+#include "common/base.h"
+
+#include "common/kube/client/cache.h"
+#include "common/kube/selector.h"
+#include "common/list.h"
+#include "common/mem.h"
+
+struct cache_set {
+    struct list members;
+    size_t count;
+};
+
+struct membership {
+    struct list link;
+    struct cache_set *set;
+    struct place *place;
+};
+
+struct place {
+    struct object *object;
+    struct selector selector;
+    bool selects;
+    size_t term; /* of the selector: the one it is found by; its count when it has none to be found by */
+    size_t count;
+    struct membership in[];
+};
+
+static struct slice key_of(struct buf *scratch, char sort, struct slice a, struct slice b, struct slice c)
+{
+    const struct slice parts[] = {a, b, c};
+    buf_reset(scratch);
+    buf_append_char(scratch, sort);
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
+        buf_append_slice(scratch, parts[i]);
+        buf_append_char(scratch, '\0');
+    }
+    return buf_slice(scratch);
+}
+
+static const struct slice none = {0};
+
+#define SORT_OWNER 'o'
+#define SORT_NAMESPACE 'n'
+#define SORT_NODE 'h'
+#define SORT_CLAIM 'c'
+#define SORT_LABEL 'l'
+#define SORT_SELECTOR 's' /* found by a label that it demands */
+#define SORT_VAGUE 'v'    /* a selector that demands none */
+
+/* The value of a label that a term demands; data NULL: it leaves a choice. */
+static struct slice demanded(const struct selector_term *t)
+{
+    bool one = t->operator== SELECTOR_EQUAL ||(t->operator== SELECTOR_IN && t->value_count == 1);
+    return one ? slice_str(t->values[0]) : none;
+}
+
+static struct slice selector_key(struct cache *c, const struct place *p)
+{
+    const struct selector *s = &p->selector;
+    if (p->term == s->count)
+        return key_of(&c->scratch, SORT_VAGUE, p->object->namespace, none, none);
+    const struct selector_term *t = &s->terms[p->term];
+    return key_of(&c->scratch, SORT_SELECTOR, p->object->namespace, slice_str(t->key), demanded(t));
+}
+
+static bool same_claim(const struct object_claim *a, const struct object_claim *b)
+{
+    return slice_equal(a->namespace, b->namespace) && slice_equal(a->name, b->name);
+}
+
+/* The key of the nth set that the object belongs in; false when there are no more. An empty key: this one is none. */
+static bool nth_key(struct cache *c, const struct place *p, size_t n, struct slice *ret)
+{
+    const struct object *o = p->object;
+    *ret = none;
+    if (n < o->owner_count) {
+        *ret = key_of(&c->scratch, SORT_OWNER, o->owners[n].uid, none, none);
+        return true;
+    }
+    n -= o->owner_count;
+    if (n < o->label_count) {
+        if (o->labels[n].value.data != NULL)
+            *ret = key_of(&c->scratch, SORT_LABEL, o->namespace, o->labels[n].key, o->labels[n].value);
+        return true;
+    }
+    n -= o->label_count;
+    if (n < o->claim_count) {
+        *ret = key_of(&c->scratch, SORT_CLAIM, o->claims[n].namespace, o->claims[n].name, none);
+        return true;
+    }
+    n -= o->claim_count;
+    if (n == 0)
+        *ret = key_of(&c->scratch, SORT_NAMESPACE, o->namespace, none, none);
+    else if (n == 1 && o->node.size > 0)
+        *ret = key_of(&c->scratch, SORT_NODE, o->node, none, none);
+    else if (n == 2 && p->selects)
+        *ret = selector_key(c, p);
+    return n < 3;
+}
+
+static size_t set_size(const struct cache *c, struct slice key)
+{
+    const struct cache_set *set = map_get(&c->sets, key);
+    return set == NULL ? 0 : set->count;
+}
+
+static void join(struct cache *c, struct place *p, size_t n, struct slice key)
+{
+    struct cache_set *set = map_get(&c->sets, key);
+    if (set == NULL) {
+        set = NEW(struct cache_set);
+        list_init(&set->members);
+        map_put(&c->sets, key, set);
+    } else if (container_of(set->members.prev, struct membership, link)->place == p) {
+        return; /* it names an owner or a claim twice */
+    }
+    set->count++;
+    p->in[n].set = set;
+    p->in[n].place = p;
+    list_push_back(&set->members, &p->in[n].link);
+}
+
+/* Of a map of labels an empty one selects nothing, of a LabelSelector an empty one everything. */
+static void read_selector(const struct cache *c, struct place *p)
+{
+    struct slice text = p->object->selector;
+    if (c->selects == CACHE_SELECTS_NOTHING || text.size == 0)
+        return;
+    struct json_doc *d = json_doc_new();
+    struct json *selector = NULL, *whole = json_new_object(d);
+    int rv = json_parse(d, text, &selector, NULL);
+    bool by_map = c->selects == CACHE_SELECTS_BY_MAP;
+    if (rv == 0 && by_map)
+        json_set(d, whole, "matchLabels", selector);
+    bool empty = by_map && json_size(selector) == 0;
+    p->selects = rv == 0 && !empty && selector_from_json(by_map ? whole : selector, &p->selector, NULL) == 0;
+    json_doc_free(d);
+}
+
+/* The label that fewest others are found by, so that one which all have in common is no burden. */
+static void choose_term(struct cache *c, struct place *p)
+{
+    size_t least = SIZE_MAX, best = p->selector.count;
+    for (size_t i = 0; i < p->selector.count; i++) {
+        if (demanded(&p->selector.terms[i]).data == NULL)
+            continue;
+        p->term = i;
+        size_t others = set_size(c, selector_key(c, p));
+        if (others < least) {
+            least = others;
+            best = i;
+        }
+    }
+    p->term = best;
+}
+
+static void enter(struct cache *c, struct object *o)
+{
+    size_t count = (size_t)o->owner_count + o->label_count + o->claim_count + 3;
+    struct place *p = mem_zalloc(sizeof *p + count * sizeof p->in[0]);
+    struct slice key;
+    p->object = o;
+    p->count = count;
+    read_selector(c, p);
+    if (p->selects)
+        choose_term(c, p);
+    for (size_t n = 0; nth_key(c, p, n, &key); n++)
+        if (key.size > 0)
+            join(c, p, n, key);
+    o->place = p;
+}
+
+static void leave(struct cache *c, struct object *o)
+{
+    struct place *p = o->place;
+    struct slice key;
+    for (size_t n = 0; nth_key(c, p, n, &key); n++) {
+        struct cache_set *set = p->in[n].set;
+        if (set == NULL)
+            continue;
+        list_remove(&p->in[n].link);
+        if (--set->count == 0) {
+            map_remove(&c->sets, key);
+            mem_free(set);
+        }
+    }
+    selector_release(&p->selector);
+    mem_free(p);
+    o->place = NULL;
+}
+
+static bool same_sets(const struct object *a, const struct object *b)
+{
+    if (a->owner_count != b->owner_count || a->label_count != b->label_count || a->claim_count != b->claim_count ||
+        !slice_equal(a->node, b->node) || !slice_equal(a->selector, b->selector))
+        return false;
+    for (size_t i = 0; i < a->claim_count; i++)
+        if (!same_claim(&a->claims[i], &b->claims[i]))
+            return false;
+    for (size_t i = 0; i < a->owner_count; i++)
+        if (!slice_equal(a->owners[i].uid, b->owners[i].uid))
+            return false;
+    for (size_t i = 0; i < a->label_count; i++)
+        if (!slice_equal(a->labels[i].key, b->labels[i].key) || !slice_equal(a->labels[i].value, b->labels[i].value) ||
+            (a->labels[i].value.data == NULL) != (b->labels[i].value.data == NULL))
+            return false;
+    return true;
+}
+
+struct object *cache_get(const struct cache *c, struct slice key) { return map_get(&c->objects, key); }
+
+struct object *cache_put(struct cache *c, struct object *o)
+{
+    ASSERT(o->place == NULL);
+    struct object *old = map_put(&c->objects, slice_str(o->key), o);
+    if (!c->indexed)
+        return old;
+    if (old != NULL && same_sets(old, o)) {
+        struct place *p = old->place;
+        p->object = o;
+        o->place = p;
+        old->place = NULL;
+        return old;
+    }
+    if (old != NULL)
+        leave(c, old);
+    enter(c, o);
+    return old;
+}
+
+struct object *cache_remove(struct cache *c, struct slice key)
+{
+    struct object *old = map_remove(&c->objects, key);
+    if (old != NULL && c->indexed)
+        leave(c, old);
+    return old;
+}
+
+void cache_release(struct cache *c)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&c->objects, &at)) != NULL;) {
+        if (c->indexed)
+            leave(c, e->value);
+        object_unref(e->value);
+    }
+    map_release(&c->objects);
+    map_release(&c->sets);
+    buf_release(&c->scratch);
+}
+
+void cache_each(const struct cache *c, cache_each_fn *each, void *arg)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&c->objects, &at)) != NULL;)
+        each(arg, e->value);
+}
+
+/* All of a set, or those that the selector matches. */
+static void each_member(const struct cache *c, struct slice key, const struct selector *s, cache_each_fn *each,
+                        void *arg)
+{
+    ASSERT(c->indexed);
+    const struct cache_set *set = map_get(&c->sets, key);
+    struct object_match last = {0};
+    if (set == NULL)
+        return;
+    LIST_FOR_EACH(node, &set->members)
+    {
+        struct object *o = container_of(node, struct membership, link)->place->object;
+        if (s == NULL || object_matches_next(o, s, &last))
+            each(arg, o);
+    }
+}
+
+static void each_of(const struct cache *c, char sort, struct slice what, cache_each_fn *each, void *arg)
+{
+    struct buf key = {0};
+    each_member(c, key_of(&key, sort, what, none, none), NULL, each, arg);
+    buf_release(&key);
+}
+
+void cache_owned(const struct cache *c, struct slice uid, cache_each_fn *each, void *arg)
+{
+    each_of(c, SORT_OWNER, uid, each, arg);
+}
+void cache_in(const struct cache *c, struct slice namespace, cache_each_fn *each, void *arg)
+{
+    each_of(c, SORT_NAMESPACE, namespace, each, arg);
+}
+void cache_on_node(const struct cache *c, struct slice node, cache_each_fn *each, void *arg)
+{
+    each_of(c, SORT_NODE, node, each, arg);
+}
+
+void cache_claiming(const struct cache *c, struct slice namespace, struct slice claim, cache_each_fn *each, void *arg)
+{
+    struct buf key = {0};
+    each_member(c, key_of(&key, SORT_CLAIM, namespace, claim, none), NULL, each, arg);
+    buf_release(&key);
+}
+
+size_t cache_count_in(const struct cache *c, struct slice namespace)
+{
+    struct buf key = {0};
+    size_t n = set_size(c, key_of(&key, SORT_NAMESPACE, namespace, none, none));
+    buf_release(&key);
+    return n;
+}
+
+bool cache_owns_any(const struct cache *c, struct slice uid, bool (*is)(void *arg, struct object *o), void *arg)
+{
+    struct buf key = {0};
+    const struct cache_set *set = map_get(&c->sets, key_of(&key, SORT_OWNER, uid, none, none));
+    bool found = false;
+    buf_release(&key);
+    if (set == NULL)
+        return false;
+    for (const struct list *node = set->members.next; !found && node != &set->members; node = node->next)
+        found = is(arg, container_of(node, struct membership, link)->place->object);
+    return found;
+}
+
+/* Looks through the smallest set that holds all of them. */
+void cache_matching(const struct cache *c, struct slice namespace, const struct selector *s, cache_each_fn *each,
+                    void *arg)
+{
+    struct buf key = {0};
+    size_t best = s->count, least = SIZE_MAX;
+    for (size_t i = 0; i < s->count; i++) {
+        struct slice value = demanded(&s->terms[i]);
+        if (value.data == NULL)
+            continue;
+        size_t size = set_size(c, key_of(&key, SORT_LABEL, namespace, slice_str(s->terms[i].key), value));
+        if (size < least) {
+            least = size;
+            best = i;
+        }
+    }
+    const struct selector_term *t = &s->terms[best];
+    each_member(c,
+                best == s->count ? key_of(&key, SORT_NAMESPACE, namespace, none, none)
+                                 : key_of(&key, SORT_LABEL, namespace, slice_str(t->key), demanded(t)),
+                s, each, arg);
+    buf_release(&key);
+}
+
+static void each_selecting(const struct cache *c, struct slice key, const struct object *labelled, cache_each_fn *each,
+                           void *arg)
+{
+    const struct cache_set *set = map_get(&c->sets, key);
+    if (set == NULL)
+        return;
+    LIST_FOR_EACH(node, &set->members)
+    {
+        const struct place *p = container_of(node, struct membership, link)->place;
+        if (object_matches(labelled, &p->selector))
+            each(arg, p->object);
+    }
+}
+
+void cache_selecting(const struct cache *c, const struct object *labelled, cache_each_fn *each, void *arg)
+{
+    ASSERT(c->indexed);
+    struct buf key = {0};
+    each_selecting(c, key_of(&key, SORT_VAGUE, labelled->namespace, none, none), labelled, each, arg);
+    for (size_t i = 0; i < labelled->label_count; i++) {
+        const struct object_label *l = &labelled->labels[i];
+        if (l->value.data != NULL)
+            each_selecting(c, key_of(&key, SORT_SELECTOR, labelled->namespace, l->key, l->value), labelled, each, arg);
+    }
+    buf_release(&key);
+}
+
+const struct selector *cache_selector(const struct object *o)
+{
+    const struct place *p = o->place;
+    return p == NULL || !p->selects ? NULL : &p->selector;
+}

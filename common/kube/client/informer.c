@@ -1,0 +1,554 @@
+#include "common/base.h"
+
+#include "common/encoding/json_scan.h"
+#include "common/kube/client/informer.h"
+#include "common/kube/client/sightings.h"
+#include "common/kube/client/share.h"
+#include "common/mem.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define INFORMER_PAGE 200 /* objects of a first page */
+#define INFORMER_PAGE_MAX 4000
+#define INFORMER_PAGE_BYTES (1024 * 1024)         /* what later ones aim at */
+#define INFORMER_PAGE_BYTES_MAX (4 * 1024 * 1024) /* a longer one is asked for again in smaller ones */
+#define INFORMER_RETRY_MIN_MS 100
+#define INFORMER_RETRY_MAX_MS 5000
+
+/*  listing ──▶ sweeping ──▶ watching ──▶ pausing ──▶ watching (resume from the last version)
+ *     ▲                                     └──────▶ listing  (the version is too old, or a list failed)
+ *
+ * listing: the next page is on its way while one is taken in, a share of each turn. sweeping: what no page showed goes.
+ * From any of them it may go over to fed, and from there to pausing. fed: filling until all was fed that there is.
+ */
+enum informer_state {
+    INFORMER_LISTING,
+    INFORMER_SWEEPING,
+    INFORMER_WATCHING,
+    INFORMER_PAUSING,
+    INFORMER_FILLING,
+    INFORMER_FED,
+    INFORMER_CLOSING
+};
+
+struct informer {
+    struct kube_client *client;
+    struct env *env;
+    struct informer_options options;
+    char *path, *selectors; /* selectors: "&fieldSelector=…", encoded */
+    struct cache cache;
+    struct sightings seen; /* of objects that have passed */
+    enum informer_state state;
+    bool synced, relist;
+    char *version;                     /* all up to it was seen */
+    char *list_version, *continuation; /* of the list under way; the next page's, NULL: there is none */
+    unsigned retry_ms;
+    unsigned limit;     /* objects of the next page */
+    uint32_t list;      /* the list under way */
+    struct buf arrived; /* a page that waits; empty: none */
+    struct buf page;    /* the one being taken in */
+    struct slice items; /* of `page` */
+    size_t at;          /* in `items`, or in the cache when sweeping */
+    size_t seen_at;     /* in `seen`, after the cache */
+    struct buf kept;    /* what is kept of the object at hand */
+    struct deferred work;
+    struct kube_call call;
+    struct kube_stream stream;
+    struct timer pause;
+    struct deferred closed_turn;
+    bool busy; /* a call or a stream is open */
+    void (*closed)(void *arg);
+    void *closed_arg;
+};
+
+static void set_text(char **text, struct slice value)
+{
+    mem_free(*text);
+    *text = value.size == 0 ? NULL : mem_slice_dup(value);
+}
+
+static void remember_version(struct informer *i, struct slice version)
+{
+    if (version.size > 0)
+        set_text(&i->version, version);
+}
+
+static void report(struct informer *i, struct object *old, struct object *new)
+{
+    if (i->options.changed != NULL)
+        i->options.changed(i->options.arg, old, new);
+}
+
+/* Takes the reference to `o`. */
+static void upsert(struct informer *i, struct object *o)
+{
+    struct object *old = cache_get(&i->cache, slice_str(o->key));
+    if (old != NULL && strcmp(old->resource_version, o->resource_version) == 0 && strcmp(old->uid, o->uid) == 0) {
+        old->list = i->list;
+        object_unref(o);
+        return;
+    }
+    if (sightings_again(&i->seen, o, i->list)) {
+        object_unref(o);
+        return;
+    }
+    const bool passes = i->options.passes != NULL && i->options.passes(o);
+    object_seen(o, old, clock_wall_ms(&i->env->clock) * 1000);
+    o->list = i->list;
+    if (passes) {
+        sightings_put(&i->seen, o, i->list);
+        old = cache_remove(&i->cache, slice_str(o->key));
+    } else {
+        (void)sightings_remove(&i->seen, slice_str(o->key)); /* most never were there */
+        old = cache_put(&i->cache, o);
+    }
+    report(i, old, o);
+    object_unref(old);
+    if (passes)
+        object_unref(o);
+}
+
+static void remove_key(struct informer *i, struct slice key)
+{
+    struct object *old = cache_remove(&i->cache, key);
+    if (old == NULL && sightings_remove(&i->seen, key))
+        i->options.gone(i->options.arg, key);
+    if (old == NULL)
+        return;
+    report(i, old, NULL);
+    object_unref(old);
+}
+
+static void list_next(struct informer *i);
+static void watch(struct informer *i);
+
+static void forget_pages(struct informer *i)
+{
+    loop_undefer(&i->env->loop, &i->work);
+    buf_release(&i->arrived);
+    buf_release(&i->page);
+    i->items = (struct slice){0};
+    i->at = i->seen_at = 0;
+}
+
+static void pause_then(struct informer *i, bool relist)
+{
+    if (i->state == INFORMER_CLOSING)
+        return;
+    forget_pages(i);
+    i->state = INFORMER_PAUSING;
+    i->relist = relist;
+    loop_timer_start(&i->env->loop, &i->pause, i->retry_ms);
+    i->retry_ms = MIN(i->retry_ms * 2, (unsigned)INFORMER_RETRY_MAX_MS);
+}
+
+static void begin_list(struct informer *i)
+{
+    i->state = INFORMER_LISTING;
+    i->list++;
+    set_text(&i->continuation, (struct slice){0});
+    list_next(i);
+}
+
+static void pause_over(struct timer *t)
+{
+    struct informer *i = container_of(t, struct informer, pause);
+    if (i->busy) /* what was under way before it was fed has not ended */
+        loop_timer_start(&i->env->loop, &i->pause, INFORMER_RETRY_MIN_MS);
+    else if (i->relist)
+        begin_list(i);
+    else
+        watch(i);
+}
+
+static int read_object(struct informer *i, struct slice text, struct object **ret, struct err *reterr)
+{
+    buf_reset(&i->kept);
+    if (i->options.digest != NULL)
+        i->options.digest(text, &i->kept);
+    else
+        object_without_managers(text, &i->kept);
+    return object_new(buf_slice(&i->kept), ret, reterr);
+}
+
+static void is_whole(struct informer *i)
+{
+    if (i->synced)
+        return;
+    i->synced = true;
+    if (i->options.synced != NULL)
+        i->options.synced(i->options.arg);
+}
+
+static void finish_list(struct informer *i)
+{
+    forget_pages(i);
+    buf_release(&i->kept);
+    remember_version(i, slice_str(i->list_version));
+    i->retry_ms = INFORMER_RETRY_MIN_MS;
+    is_whole(i);
+    if (i->state != INFORMER_CLOSING)
+        watch(i);
+}
+
+/* What the list did not show is gone. */
+static void sweep(struct informer *i)
+{
+    struct share share = share_begin(i->env);
+    struct map_entry *e;
+    struct slice key;
+    while (i->state == INFORMER_SWEEPING && (e = map_next(&i->cache.objects, &i->at)) != NULL) {
+        const struct object *o = e->value;
+        if (o->list != i->list)
+            remove_key(i, slice_str(o->key));
+        if (share_is_over(&share)) {
+            loop_defer(&i->env->loop, &i->work);
+            return;
+        }
+    }
+    while (i->state == INFORMER_SWEEPING && (key = sightings_missing(&i->seen, i->list, &i->seen_at)).data != NULL) {
+        char *own = mem_slice_dup(key); /* the entry goes first */
+        remove_key(i, slice_str(own));
+        mem_free(own);
+        if (share_is_over(&share)) {
+            loop_defer(&i->env->loop, &i->work);
+            return;
+        }
+    }
+    if (i->state == INFORMER_SWEEPING)
+        finish_list(i);
+}
+
+/* Takes up the page that has arrived, and asks for the one after it. False when it is no list. */
+static bool turn_page(struct informer *i)
+{
+    static const char *const paths[] = {"items", "metadata.resourceVersion", "metadata.continue"};
+    struct slice v[ARRAY_LEN(paths)];
+    buf_release(&i->page);
+    i->page = i->arrived;
+    i->arrived = (struct buf){0};
+    if (json_pick(buf_slice(&i->page), paths, ARRAY_LEN(paths), v, NULL) != 0 || v[0].size == 0 || v[1].size < 2)
+        return false;
+    i->items = v[0];
+    i->at = 0;
+    set_text(&i->list_version, json_unquoted(v[1]));
+    set_text(&i->continuation, json_unquoted(v[2]));
+    if (i->continuation != NULL)
+        list_next(i);
+    return true;
+}
+
+static void list_is_bad(struct informer *i, const char *why)
+{
+    log_warn(i->env->log, "list failed", "path=%s limit=%u reason=\"%s\"", i->path, i->limit, why);
+    pause_then(i, true);
+}
+
+static void take_items(struct informer *i)
+{
+    struct share share = share_begin(i->env);
+    struct slice text;
+    while (i->state == INFORMER_LISTING && json_pick_element(i->items, &i->at, &text)) {
+        struct object *o;
+        if (read_object(i, text, &o, NULL) ==
+            0) /* an unnamed item cannot be cached, and never came from an apiserver of ours */
+            upsert(i, o);
+        if (share_is_over(&share)) {
+            loop_defer(&i->env->loop, &i->work);
+            return;
+        }
+    }
+    if (i->state != INFORMER_LISTING)
+        return;
+    i->items = (struct slice){0};
+    if (i->arrived.size > 0 && !turn_page(i)) {
+        list_is_bad(i, "no list");
+    } else if (i->items.size > 0) {
+        loop_defer(&i->env->loop, &i->work);
+    } else if (!i->busy) {
+        i->state = INFORMER_SWEEPING;
+        i->at = 0;
+        loop_defer(&i->env->loop, &i->work);
+    }
+}
+
+static void work(struct deferred *d)
+{
+    struct informer *i = container_of(d, struct informer, work);
+    if (i->state == INFORMER_LISTING)
+        take_items(i);
+    else if (i->state == INFORMER_SWEEPING)
+        sweep(i);
+}
+
+static void end_if_closing(struct informer *i)
+{
+    if (i->state == INFORMER_CLOSING && !i->busy)
+        loop_defer(&i->env->loop, &i->closed_turn);
+}
+
+/* The next page is as large as it may be, by what this one weighs. */
+static void judge_size(struct informer *i, size_t bytes)
+{
+    uint64_t fits = (uint64_t)i->limit * INFORMER_PAGE_BYTES / (bytes + 1);
+    i->limit = (unsigned)MAX(MIN(MIN(fits, (uint64_t)i->limit * 4), (uint64_t)INFORMER_PAGE_MAX), (uint64_t)1);
+}
+
+static void listed(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct informer *i = call->data;
+    i->busy = false;
+    if (i->state != INFORMER_LISTING) {
+        end_if_closing(i);
+    } else if ((status == ERR_TOO_LARGE || status == ERR_TIMEOUT) && i->limit > 1) {
+        i->limit = MAX(i->limit / 8, 1u);
+        log_info(i->env->log, "a page is too large", "path=%s next_limit=%u", i->path, i->limit);
+        list_next(i);
+    } else if (status != 0 || body.size == 0) {
+        list_is_bad(i, status != 0 ? why->message : "nothing came");
+    } else {
+        judge_size(i, body.size);
+        i->arrived = *call->answer;
+        *call->answer = (struct buf){0};
+        loop_defer(&i->env->loop, &i->work);
+    }
+}
+
+/* The first list may come from any replica's cache; a list after that must be the newest, or time would go back. */
+static void list_next(struct informer *i)
+{
+    struct buf path = {0};
+    buf_printf(&path, "%s?limit=%u%s", i->path, i->limit, i->selectors);
+    if (i->continuation != NULL) {
+        buf_append_str(&path, "&continue=");
+        http_percent_encode(slice_str(i->continuation), &path);
+    } else if (!i->options.newest && !i->synced && i->retry_ms == INFORMER_RETRY_MIN_MS) {
+        buf_append_str(&path, "&resourceVersion=0");
+    }
+    i->busy = true;
+    i->call = (struct kube_call){
+        .done = listed,
+        .data = i,
+        .accept = i->options.metadata_only ? KUBE_METADATA_LIST : NULL,
+        .body_bytes_max = i->limit > 1 ? INFORMER_PAGE_BYTES_MAX : 0,
+        .gives_up = i->limit > 1,
+    };
+    kube_get(i->client, &i->call, path.data);
+    buf_release(&path);
+}
+
+static void take_object(struct informer *i, struct slice text, bool deleted)
+{
+    struct object *o;
+    struct err why;
+    if (read_object(i, text, &o, &why) != 0) {
+        log_warn(i->env->log, "watch sent an unusable object", "path=%s reason=\"%s\"", i->path, why.message);
+        return;
+    }
+    remember_version(i, slice_str(o->resource_version));
+    if (deleted) {
+        remove_key(i, slice_str(o->key));
+        object_unref(o);
+    } else {
+        upsert(i, o);
+    }
+}
+
+static void event(struct kube_stream *s, struct slice type, struct slice text)
+{
+    static const char *const paths[] = {"metadata.resourceVersion", "code"};
+    struct informer *i = s->data;
+    struct slice v[ARRAY_LEN(paths)];
+    i->retry_ms = INFORMER_RETRY_MIN_MS;
+    if (slice_is(type, "ADDED") || slice_is(type, "MODIFIED") || slice_is(type, "DELETED")) {
+        take_object(i, text, slice_is(type, "DELETED"));
+    } else if (json_pick(text, paths, ARRAY_LEN(paths), v, NULL) != 0) {
+        log_warn(i->env->log, "watch sent an unusable object", "path=%s type=%.*s", i->path, SLICE_ARGS(type));
+    } else if (slice_is(type, "BOOKMARK")) {
+        remember_version(i, json_unquoted(v[0]));
+    } else if (slice_is(type, "ERROR")) {
+        i->relist = slice_is(v[1], "410");
+        kube_watch_stop(i->client, s);
+    }
+}
+
+static void watch_closed(struct kube_stream *s, int status, const struct err *why)
+{
+    struct informer *i = s->data;
+    i->busy = false;
+    if (status != 0 && status != ERR_CANCELED && status != ERR_EOF)
+        log_info(i->env->log, "watch ended", "path=%s reason=\"%s\"", i->path, why->message);
+    if (i->state != INFORMER_WATCHING)
+        end_if_closing(i);
+    else
+        pause_then(i, i->relist || status == ERR_EXPIRED);
+}
+
+static void watch(struct informer *i)
+{
+    struct buf path = {0};
+    i->state = INFORMER_WATCHING;
+    i->relist = false;
+    buf_printf(&path, "%s?watch=true&allowWatchBookmarks=true&timeoutSeconds=%d&resourceVersion=%s%s", i->path,
+               300 + (int)random_below(&i->env->random, 300), i->version == NULL ? "0" : i->version, i->selectors);
+    i->busy = true;
+    i->stream = (struct kube_stream){.on_event = event,
+                                     .closed = watch_closed,
+                                     .data = i,
+                                     .accept = i->options.metadata_only ? KUBE_METADATA : NULL};
+    kube_watch(i->client, &i->stream, path.data);
+    buf_release(&path);
+}
+
+static char *encode_selectors(const struct informer_options *o)
+{
+    struct buf text = {0};
+    if (o->field_selector != NULL) {
+        buf_append_str(&text, "&fieldSelector=");
+        http_percent_encode(slice_str(o->field_selector), &text);
+    }
+    if (o->label_selector != NULL) {
+        buf_append_str(&text, "&labelSelector=");
+        http_percent_encode(slice_str(o->label_selector), &text);
+    }
+    char *selectors = mem_slice_dup(buf_slice(&text));
+    buf_release(&text);
+    return selectors;
+}
+
+/* A large cache goes in pieces, too. */
+static void informer_free(struct deferred *d)
+{
+    struct informer *i = container_of(d, struct informer, closed_turn);
+    struct share share = share_begin(i->env);
+    void (*closed)(void *arg) = i->closed;
+    void *arg = i->closed_arg;
+    struct map_entry *e;
+    while ((e = map_next(&i->cache.objects, &i->at)) != NULL) {
+        const struct object *o = e->value;
+        object_unref(cache_remove(&i->cache, slice_str(o->key)));
+        if (share_is_over(&share)) {
+            loop_defer(&i->env->loop, &i->closed_turn);
+            return;
+        }
+    }
+    cache_release(&i->cache);
+    sightings_release(&i->seen);
+    buf_release(&i->kept);
+    mem_free(i->path);
+    mem_free(i->selectors);
+    mem_free(i->version);
+    mem_free(i->list_version);
+    mem_free(i->continuation);
+    mem_free(i);
+    closed(arg);
+}
+
+struct informer *informer_new(struct kube_client *c, const struct informer_options *o)
+{
+    struct informer *i = NEW(struct informer);
+    i->client = c;
+    i->env = kube_client_env(c);
+    i->options = *o;
+    i->cache.indexed = o->indexed;
+    i->cache.selects = o->selects;
+    i->path = mem_strdup(o->path);
+    i->selectors = encode_selectors(o);
+    i->retry_ms = INFORMER_RETRY_MIN_MS;
+    i->limit = INFORMER_PAGE;
+    timer_init(&i->pause, pause_over);
+    deferred_init(&i->work, work);
+    deferred_init(&i->closed_turn, informer_free);
+    if (o->fed)
+        i->state = INFORMER_FED;
+    else
+        begin_list(i);
+    return i;
+}
+
+bool informer_synced(const struct informer *i) { return i->synced; }
+struct object *informer_get(const struct informer *i, struct slice key) { return cache_get(&i->cache, key); }
+
+uint64_t informer_version(const struct informer *i)
+{
+    return i->version == NULL || !i->synced ? 0 : strtoull(i->version, NULL, 10);
+}
+
+const struct map *informer_objects(const struct informer *i) { return &i->cache.objects; }
+struct cache *informer_cache(struct informer *i) { return &i->cache; }
+
+/* Ends what it has under way. */
+static void go_over(struct informer *i, enum informer_state to)
+{
+    enum informer_state was = i->state;
+    i->state = to;
+    loop_timer_stop(&i->env->loop, &i->pause);
+    forget_pages(i);
+    if (was == INFORMER_LISTING && i->busy)
+        kube_cancel(i->client, &i->call);
+    else if (was == INFORMER_WATCHING && i->busy)
+        kube_watch_stop(i->client, &i->stream);
+}
+
+bool informer_is_fed(const struct informer *i) { return i->state == INFORMER_FILLING || i->state == INFORMER_FED; }
+
+void informer_feed_begin(struct informer *i)
+{
+    go_over(i, INFORMER_FILLING);
+    i->list++;
+}
+
+/* A stream that was resumed may tell again what was told before it broke. */
+void informer_feed(struct informer *i, struct slice text, bool deleted)
+{
+    static const char *const paths[] = {"metadata.resourceVersion"};
+    struct slice version;
+    struct object *o;
+    if (i->state == INFORMER_FILLING && read_object(i, text, &o, NULL) == 0)
+        upsert(i, o);
+    else if (i->state == INFORMER_FED && json_pick(text, paths, 1, &version, NULL) == 0 && version.size > 2 &&
+             strtoull(version.data + 1, NULL, 10) > informer_version(i))
+        take_object(i, text, deleted);
+}
+
+/* At once, as the next thing that is fed may be a change; there is something to look for only the second time. */
+void informer_feed_whole(struct informer *i)
+{
+    struct map_entry *e;
+    if (i->state != INFORMER_FILLING)
+        return;
+    i->state = INFORMER_FED;
+    buf_release(&i->kept);
+    for (size_t at = 0; i->synced && (e = map_next(&i->cache.objects, &at)) != NULL;)
+        if (((const struct object *)e->value)->list != i->list)
+            remove_key(i, map_key(e));
+    is_whole(i);
+}
+
+void informer_feed_seen(struct informer *i, uint64_t version)
+{
+    char text[24];
+    if (i->state != INFORMER_FED || !i->synced || version <= informer_version(i))
+        return;
+    (void)snprintf(text, sizeof text, "%" PRIu64, version); /* fits */
+    remember_version(i, slice_str(text));
+}
+
+void informer_feed_end(struct informer *i)
+{
+    if (!informer_is_fed(i))
+        return;
+    i->retry_ms = INFORMER_RETRY_MIN_MS;
+    i->state = INFORMER_WATCHING;
+    pause_then(i, true);
+}
+
+void informer_close(struct informer *i, void (*closed)(void *arg), void *arg)
+{
+    i->closed = closed;
+    i->closed_arg = arg;
+    go_over(i, INFORMER_CLOSING);
+    end_if_closing(i);
+}

@@ -1,0 +1,60 @@
+/* List + watch → a cache of objects that is never silently stale: relists on 410, resumes after a cut, and is dropped
+ * after 90 s of silence (bookmarks are asked for). Lists come in pages of some megabytes at most and are taken in piece
+ * by piece, so that no cache holds the loop while it fills. */
+#ifndef COMMON_KUBE_INFORMER_H
+#define COMMON_KUBE_INFORMER_H
+
+#include "common/base.h"
+#include "common/kube/client/cache.h"
+#include "common/kube/client/client.h"
+#include "common/kube/object.h"
+#include "common/map.h"
+
+struct informer;
+
+struct informer_options {
+    const char *path;           /* "/api/v1/pods" */
+    const char *field_selector; /* "spec.nodeName=node-1"; NULL: none */
+    const char *label_selector;
+    bool newest;        /* the first list, too, must be the newest state, not some replica's cache */
+    bool metadata_only; /* asks the apiserver for no more of each object */
+    bool indexed;       /* see cache.h */
+    bool fed;           /* asks for nothing: it begins with what informer_feed gives */
+    enum cache_selects selects;
+    /* Appends what is to be kept of an object; it need not be checked, and what is kept will be. NULL: all but
+     * managedFields. */
+    void (*digest)(struct slice json, struct buf *out);
+    /* Objects of which whoever is told by `changed` keeps what it needs: the cache lets go of them, and `old` is NULL when
+     * they change. NULL: there are none. */
+    bool (*passes)(const struct object *o);
+    void (*gone)(void *arg, struct slice key); /* one of those is; goes with `passes` */
+    /* After each change of the cache; `old` or `new` is NULL for an addition or a removal. Borrowed. */
+    void (*changed)(void *arg, struct object *old, struct object *new);
+    void (*synced)(void *arg); /* once, after the first complete list */
+    void *arg;
+};
+
+struct informer *informer_new(struct kube_client *c, const struct informer_options *o);
+bool informer_synced(const struct informer *i);
+struct object *informer_get(const struct informer *i,
+                            struct slice key); /* "namespace/name"; borrowed, NULL when absent */
+/* Every change up to this resourceVersion has been seen; 0 before the first list. */
+uint64_t informer_version(const struct informer *i);
+const struct map *informer_objects(const struct informer *i); /* key → struct object * */
+struct cache *informer_cache(struct informer *i);             /* to be read only */
+
+/* For who gets of many resources in one stream what each would else list and watch: the stream feeds them.
+ *
+ *   informer_feed_begin ─▶ informer_feed of each object that is there ─▶ informer_feed_whole ─▶ informer_feed of changes
+ *
+ * The beginning ends what the informer had under way itself; informer_feed_end makes it list and watch again. */
+void informer_feed_begin(struct informer *i);
+void informer_feed(struct informer *i, struct slice object, bool deleted);
+void informer_feed_whole(struct informer *i); /* what was not fed since the beginning is gone */
+void informer_feed_seen(struct informer *i, uint64_t version); /* everything up to it was fed */
+void informer_feed_end(struct informer *i);
+bool informer_is_fed(const struct informer *i);
+
+void informer_close(struct informer *i, void (*closed)(void *arg), void *arg);
+
+#endif

@@ -1,0 +1,29 @@
+/* A share of a loop's turn, for work that can be put down and taken up again: whoever has much to do does it while its
+ * share lasts, and the rest in the next turns. All shares of a turn together leave room in it for what cannot wait. */
+#ifndef COMMON_KUBE_CLIENT_SHARE_H
+#define COMMON_KUBE_CLIENT_SHARE_H
+
+#include "common/base.h"
+#include "common/env/env.h"
+
+#define SHARE_NS (3 * 1000000)       /* of one worker */
+#define SHARE_TURN_NS (10 * 1000000) /* after so much of the turn nobody's share is more than one piece of work */
+
+struct share {
+    struct env *env;
+    uint64_t end_ns;
+};
+
+/* To be called from a deferred call or a timer. */
+static inline struct share share_begin(struct env *env)
+{
+    uint64_t end = clock_monotonic_ns(&env->clock) + SHARE_NS;
+    if (env->loop.turns != NULL)
+        end = MIN(end, env->loop.turns->began_ms * 1000000 + SHARE_TURN_NS);
+    return (struct share){env, end};
+}
+
+/* Where time is not real it never is. */
+static inline bool share_is_over(const struct share *s) { return clock_monotonic_ns(&s->env->clock) >= s->end_ns; }
+
+#endif

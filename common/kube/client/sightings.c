@@ -1,0 +1,39 @@
+#include "common/base.h"
+
+#include "common/kube/client/sightings.h"
+
+#define LIST_BITS UINT64_C(0xffff) /* lists that are so far apart are no longer both remembered */
+
+static uint64_t mark_of(const struct object *o, uint32_t list)
+{
+    const uint64_t version = hash_bytes(slice_str(o->resource_version)) * 31 + hash_bytes(slice_str(o->uid));
+    return (version & ~LIST_BITS) | (list & LIST_BITS);
+}
+
+void sightings_release(struct sightings *s) { map_release(&s->all); }
+
+void sightings_put(struct sightings *s, const struct object *o, uint32_t list)
+{
+    (void)map_put(&s->all, slice_str(o->key), (void *)(uintptr_t)mark_of(o, list)); /* a mark owns nothing */
+}
+
+bool sightings_again(struct sightings *s, const struct object *o, uint32_t list)
+{
+    const uint64_t before = (uintptr_t)map_get(&s->all, slice_str(o->key)), now = mark_of(o, list);
+    if (before == 0 || (before & ~LIST_BITS) != (now & ~LIST_BITS))
+        return false;
+    if (before != now)
+        sightings_put(s, o, list);
+    return true;
+}
+
+bool sightings_remove(struct sightings *s, struct slice key) { return map_remove(&s->all, key) != NULL; }
+
+struct slice sightings_missing(const struct sightings *s, uint32_t list, size_t *at)
+{
+    const struct map_entry *e;
+    while ((e = map_next(&s->all, at)) != NULL)
+        if (((uintptr_t)e->value & LIST_BITS) != (list & LIST_BITS))
+            return map_key(e);
+    return (struct slice){0};
+}

@@ -1,0 +1,46 @@
+#include "common/base.h"
+
+#include "common/uv/uv_inherit.h"
+
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define FIRST_FD 3
+
+static bool same_address(const struct sockaddr *a, const struct sockaddr *b)
+{
+    const struct sockaddr_in *a4 = (const struct sockaddr_in *)a, *b4 = (const struct sockaddr_in *)b;
+    const struct sockaddr_in6 *a6 = (const struct sockaddr_in6 *)a, *b6 = (const struct sockaddr_in6 *)b;
+    if (a->sa_family != b->sa_family)
+        return false;
+    if (a->sa_family == AF_INET)
+        return a4->sin_port == b4->sin_port && a4->sin_addr.s_addr == b4->sin_addr.s_addr;
+    return a->sa_family == AF_INET6 && a6->sin6_port == b6->sin6_port &&
+           memcmp(&a6->sin6_addr, &b6->sin6_addr, sizeof a6->sin6_addr) == 0;
+}
+
+/* A connection that has this number by now has the same address, but does not listen. */
+static bool listens_on(int fd, const struct sockaddr *address)
+{
+    struct sockaddr_storage bound = {0};
+    socklen_t bound_size = sizeof bound, size = sizeof(int);
+    int listens = 0;
+    return getsockopt(fd, SOL_SOCKET, SO_ACCEPTCONN, &listens, &size) == 0 && listens == 1 &&
+           getsockname(fd, (struct sockaddr *)&bound, &bound_size) == 0 &&
+           same_address((const struct sockaddr *)&bound, address);
+}
+
+int uv_inherited_listener(const struct sockaddr *address)
+{
+    const char *pid = getenv("LISTEN_PID"), *count = getenv("LISTEN_FDS");
+    if (pid == NULL || count == NULL || strtol(pid, NULL, 10) != (long)getpid())
+        return -1;
+    const long end = FIRST_FD + strtol(count, NULL, 10);
+    for (int fd = FIRST_FD; fd < end; fd++)
+        if (listens_on(fd, address) && fcntl(fd, F_SETFD, FD_CLOEXEC) == 0 && fcntl(fd, F_SETFL, O_NONBLOCK) == 0)
+            return fd;
+    return -1;
+}
