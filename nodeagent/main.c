@@ -13,11 +13,11 @@
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_notify.h"
 #include "common/uv/uv_seed.h"
-#include "nodeagent/hollow.h"
-#include "nodeagent/host.h"
-#include "nodeagent/image_command.h"
+#include "nodeagent/hollow/hollow.h"
+#include "nodeagent/host/host.h"
+#include "nodeagent/command/image_command.h"
 #include "nodeagent/options.h"
-#include "nodeagent/server_auth.h"
+#include "nodeagent/server/server_auth.h"
 
 struct process {
     struct uv_env *uv;

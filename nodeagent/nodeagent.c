@@ -7,11 +7,11 @@
 #include "common/kube/version.h"
 #include "common/mem.h"
 #include "common/saturate.h"
-#include "nodeagent/agent.h"
-#include "nodeagent/agent_runtime.h"
-#include "nodeagent/forward.h"
-#include "nodeagent/image_node.h"
-#include "nodeagent/streams.h"
+#include "nodeagent/node/agent.h"
+#include "nodeagent/node/agent_runtime.h"
+#include "nodeagent/server/forward.h"
+#include "nodeagent/runtime/image_node.h"
+#include "nodeagent/server/streams.h"
 
 #define VOLUMES_MODE 0711 /* whoever may write into a volume does so from a pod */
 

@@ -6,9 +6,9 @@
 #include "common/env/env.h"
 #include "common/err.h"
 #include "common/env/http.h"
-#include "nodeagent/eviction.h"
-#include "nodeagent/report.h"
-#include "nodeagent/shutdown_plan.h"
+#include "nodeagent/node/eviction.h"
+#include "nodeagent/node/report.h"
+#include "nodeagent/node/shutdown_plan.h"
 
 struct nodeagent;
 struct tls;

@@ -9,7 +9,7 @@
 #include "common/ip.h"
 #include "common/encoding/json.h"
 #include "common/mem.h"
-#include "nodeagent/pod_spec.h"
+#include "nodeagent/pod/pod_spec.h"
 
 #define RUNTIME_DEFAULT "crun"
 #define PAUSE_DEFAULT "keelson/pause:1"

@@ -2,10 +2,10 @@
  * configuration, a pull secret, and as the rest /etc/passwd and /etc/group. */
 #include "tests/fuzz/fuzz.h"
 
-#include "nodeagent/credentials.h"
-#include "nodeagent/image_layout.h"
-#include "nodeagent/oci_image.h"
-#include "nodeagent/oci_spec.h"
+#include "nodeagent/image/credentials.h"
+#include "nodeagent/image/image_layout.h"
+#include "nodeagent/host/oci_image.h"
+#include "nodeagent/runtime/oci_spec.h"
 
 static struct json *line_parse(struct json_doc *d, struct slice *rest)
 {

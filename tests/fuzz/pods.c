@@ -2,9 +2,9 @@
  * volume files, and the configuration for each runtime. No file of a volume may leave its directory. */
 #include "tests/fuzz/fuzz.h"
 
-#include "nodeagent/oci_spec.h"
-#include "nodeagent/runtime_cri_config.h"
-#include "nodeagent/volume_files.h"
+#include "nodeagent/runtime/oci_spec.h"
+#include "nodeagent/cri/config.h"
+#include "nodeagent/volume/volume_files.h"
 
 static const struct host_facts host = {.capabilities = ~(uint64_t)0, .open_files_max = 1024, .memory_bytes = 1 << 30};
 static const struct environment_facts facts = {"10.0.0.1", "10.0.0.2", 4000, 1 << 30, 1 << 30};

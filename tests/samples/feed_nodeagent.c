@@ -3,11 +3,11 @@
 
 #include "tests/samples/samples.h"
 
-#include "nodeagent/oci_spec.h"
-#include "nodeagent/pod_admission_rules.h"
-#include "nodeagent/pod_etc.h"
-#include "nodeagent/runtime_cri_config.h"
-#include "nodeagent/volume_files.h"
+#include "nodeagent/runtime/oci_spec.h"
+#include "nodeagent/node/pod_admission_rules.h"
+#include "nodeagent/runtime/pod_etc.h"
+#include "nodeagent/cri/config.h"
+#include "nodeagent/volume/volume_files.h"
 
 static const struct environment_facts facts = {"10.244.0.2", "10.0.0.1", 4000, 1 << 30, 1 << 30};
 static const struct host_facts host = {

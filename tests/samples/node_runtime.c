@@ -1,13 +1,13 @@
 /* A container runtime without processes. It builds the configurations and volume files of the real ones, and discards
  * them. Permitted faults: a start, a pull or a command fails, a container exits, a container ignores SIGTERM.
  *
- * This file defines the functions of nodeagent/agent_runtime.h, so the linker omits agent_runtime.c. */
+ * This file defines the functions of nodeagent/node/agent_runtime.h, so the linker omits agent_runtime.c. */
 #include "common/base.h"
 
 #include "tests/samples/node.h"
 
-#include "nodeagent/agent_runtime.h"
-#include "nodeagent/cgroup.h"
+#include "nodeagent/node/agent_runtime.h"
+#include "nodeagent/runtime/cgroup.h"
 #include "tests/samples/samples.h"
 
 #include <signal.h>

@@ -2,7 +2,7 @@
 #include "tests/test.h"
 
 #include "common/buf.h"
-#include "nodeagent/addresses.h"
+#include "nodeagent/host/addresses.h"
 
 static void as_probes_have_them(void **state)
 {

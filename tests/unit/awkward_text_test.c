@@ -8,10 +8,10 @@
 #include "common/kube/path.h"
 #include "common/crypto/pki.h"
 #include "common/text_file.h"
-#include "nodeagent/image_ref.h"
-#include "nodeagent/log_links.h"
-#include "nodeagent/pod_etc.h"
-#include "nodeagent/volume_files.h"
+#include "nodeagent/image/image_ref.h"
+#include "nodeagent/runtime/log_links.h"
+#include "nodeagent/runtime/pod_etc.h"
+#include "nodeagent/volume/volume_files.h"
 #include "tests/fuzz/ingress_text.h"
 
 /* The ingress controller has a struct of the same name. */

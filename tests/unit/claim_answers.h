@@ -3,7 +3,7 @@
 #define TESTS_CLAIM_ANSWERS_H
 
 #include "common/mem.h"
-#include "nodeagent/pod_data.h"
+#include "nodeagent/pod/pod_data.h"
 #include "tests/test.h"
 
 static inline void claim_answer(struct pod_ref *r, const char *text)

@@ -5,10 +5,10 @@
 #include <stdio.h>
 
 #include "common/uv/uv_env.h"
-#include "nodeagent/credential_plugin.h"
-#include "nodeagent/credential_providers.h"
-#include "nodeagent/credentials.h"
-#include "nodeagent/host.h"
+#include "nodeagent/image/credential_plugin.h"
+#include "nodeagent/image/credential_providers.h"
+#include "nodeagent/image/credentials.h"
+#include "nodeagent/host/host.h"
 
 #define HEAD "apiVersion: kubelet.config.k8s.io/v1\nkind: CredentialProviderConfig\n"
 #define VERSION "credentialprovider.kubelet.k8s.io/v1"

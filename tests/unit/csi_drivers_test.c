@@ -3,10 +3,10 @@
 
 #include "common/mem.h"
 #include "common/uv/uv_env.h"
-#include "nodeagent/csi_drivers.h"
-#include "nodeagent/csi_messages.h"
-#include "nodeagent/csi_node.h"
-#include "nodeagent/host.h"
+#include "nodeagent/volume/csi_drivers.h"
+#include "nodeagent/volume/csi_messages.h"
+#include "nodeagent/volume/csi_node.h"
+#include "nodeagent/host/host.h"
 #include "tests/support/grpc_server.h"
 
 #include <signal.h>

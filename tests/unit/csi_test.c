@@ -1,10 +1,10 @@
 /* What storage drivers are asked, and what is remembered of their volumes. */
 #include "tests/test.h"
 
-#include "nodeagent/csi_messages.h"
-#include "nodeagent/csi_records.h"
-#include "nodeagent/csi_requests.h"
-#include "nodeagent/host.h"
+#include "nodeagent/volume/csi_messages.h"
+#include "nodeagent/volume/csi_records.h"
+#include "nodeagent/volume/csi_requests.h"
+#include "nodeagent/host/host.h"
 
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
-/* nodeagent/eviction.h: thresholds as people write them, when they count, and who goes first. */
+/* nodeagent/node/eviction.h: thresholds as people write them, when they count, and who goes first. */
 #include "tests/test.h"
 
-#include "nodeagent/eviction.h"
+#include "nodeagent/node/eviction.h"
 
 static void thresholds(void **state)
 {

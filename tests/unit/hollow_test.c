@@ -3,7 +3,7 @@
 
 #include "common/encoding/json.h"
 #include "common/kube/object.h"
-#include "nodeagent/hollow_parts.h"
+#include "nodeagent/hollow/parts.h"
 
 static const char pod[] =
     "{\"kind\":\"Pod\",\"apiVersion\":\"v1\",\"metadata\":{\"name\":\"web\",\"namespace\":\"shop\",\"uid\":\"u-1\","

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "common/mem.h"
-#include "nodeagent/host.h"
+#include "nodeagent/host/host.h"
 
 #define DEPTH 200 /* more than are removed in one go */
 

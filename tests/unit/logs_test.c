@@ -6,9 +6,9 @@
 
 #include "common/err.h"
 #include "common/mem.h"
-#include "nodeagent/host.h"
-#include "nodeagent/log_reader.h"
-#include "nodeagent/logs.h"
+#include "nodeagent/host/host.h"
+#include "nodeagent/server/log_reader.h"
+#include "nodeagent/host/logs.h"
 
 static void frames_lines(void **state)
 {

@@ -1,10 +1,10 @@
-/* nodeagent/manifest.h: from the text that somebody wrote to the pods that the node runs, and back to the API's. */
+/* nodeagent/node/manifest.h: from the text that somebody wrote to the pods that the node runs, and back to the API's. */
 #include "tests/test.h"
 
 #include <stdio.h>
 
 #include "common/mem.h"
-#include "nodeagent/manifest.h"
+#include "nodeagent/node/manifest.h"
 
 struct told {
     int count;

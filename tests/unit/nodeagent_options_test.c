@@ -6,9 +6,9 @@
 
 #include "common/mem.h"
 #include "common/uv/uv_env.h"
-#include "nodeagent/agent.h"
-#include "nodeagent/cgroup_node.h"
-#include "nodeagent/host.h"
+#include "nodeagent/node/agent.h"
+#include "nodeagent/node/cgroup_node.h"
+#include "nodeagent/host/host.h"
 #include "nodeagent/options.h"
 
 static char *no_variable(const char *name)

@@ -4,9 +4,9 @@
 
 #include <signal.h>
 
-#include "nodeagent/cgroup.h"
-#include "nodeagent/oci_image.h"
-#include "nodeagent/oci_spec.h"
+#include "nodeagent/runtime/cgroup.h"
+#include "nodeagent/host/oci_image.h"
+#include "nodeagent/runtime/oci_spec.h"
 
 #define PASSWD "# comment\nroot:x:0:0::/:/bin/sh\nbroken:x::\n\napp:x:999:998::/:/bin/sh\nlater:x:999:7::/:/bin/sh\n"
 #define GROUP "root:x:0:\nstaff:x:50:other,app\napp:x:998:app\napplication:x:60:application\nwheel:x:10:root"

@@ -2,8 +2,8 @@
 #include "tests/test.h"
 
 #include "common/mem.h"
-#include "nodeagent/pod_admission_rules.h"
-#include "nodeagent/report.h"
+#include "nodeagent/node/pod_admission_rules.h"
+#include "nodeagent/node/report.h"
 
 #define NODE                                                                                                           \
     "{'metadata':{'name':'n','labels':{'disk':'ssd'}},'spec':{'taints':[{'key':'a','effect':'NoSchedule'}]},"          \

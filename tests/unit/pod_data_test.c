@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "common/mem.h"
-#include "nodeagent/host.h"
-#include "nodeagent/volume_files.h"
+#include "nodeagent/host/host.h"
+#include "nodeagent/volume/volume_files.h"
 
 #define POD                                                                                                                      \
     "{\"metadata\":{\"namespace\":\"n\",\"name\":\"p\",\"uid\":\"u\",\"labels\":{\"a\":\"b\"}},\"spec\":{\"volumes\":["           \

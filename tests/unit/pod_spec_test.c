@@ -2,10 +2,10 @@
 
 #include <stdio.h>
 
-#include "nodeagent/image_ref.h"
-#include "nodeagent/oci_spec.h"
-#include "nodeagent/pod_etc.h"
-#include "nodeagent/pod_spec.h"
+#include "nodeagent/image/image_ref.h"
+#include "nodeagent/runtime/oci_spec.h"
+#include "nodeagent/runtime/pod_etc.h"
+#include "nodeagent/pod/pod_spec.h"
 
 static const char *lookup(void *arg, struct slice name)
 {

@@ -7,8 +7,8 @@
 #include <stdio.h>
 
 #include "common/mem.h"
-#include "nodeagent/oci_spec.h"
-#include "nodeagent/pod_support.h"
+#include "nodeagent/runtime/oci_spec.h"
+#include "nodeagent/pod/pod_support.h"
 
 static struct pod *parsed(const char *spec)
 {

@@ -3,8 +3,8 @@
 #include <signal.h>
 
 #include "common/mem.h"
-#include "nodeagent/pod_status.h"
-#include "nodeagent/pod_sync.h"
+#include "nodeagent/worker/pod_status.h"
+#include "nodeagent/worker/pod_sync.h"
 
 struct fixture {
     struct pod *pod;

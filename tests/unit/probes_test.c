@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "common/mem.h"
-#include "nodeagent/probes.h"
+#include "nodeagent/worker/probes.h"
 
 static struct pod *parse(const char *meta, const char *container)
 {

@@ -1,8 +1,8 @@
 /* What a node says of itself, and when it says that it cannot start pods. */
 #include "tests/test.h"
 
-#include "nodeagent/health.h"
-#include "nodeagent/report.h"
+#include "nodeagent/node/health.h"
+#include "nodeagent/node/report.h"
 
 static const struct json *condition(const struct json *status, const char *type)
 {

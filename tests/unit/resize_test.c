@@ -5,8 +5,8 @@
 #include "apiserver/verbs/resize.h"
 #include "common/kube/amounts.h"
 #include "common/mem.h"
-#include "nodeagent/pod_status.h"
-#include "nodeagent/pod_sync.h"
+#include "nodeagent/worker/pod_status.h"
+#include "nodeagent/worker/pod_sync.h"
 #include "scheduler/digest.h"
 
 /* --- the API --- */

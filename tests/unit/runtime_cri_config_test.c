@@ -3,9 +3,9 @@
 
 #include <stdio.h>
 
-#include "nodeagent/host.h"
-#include "nodeagent/runtime_cri_config.h"
-#include "nodeagent/runtime_cri_messages.h"
+#include "nodeagent/host/host.h"
+#include "nodeagent/cri/config.h"
+#include "nodeagent/cri/messages.h"
 
 struct row {
     const char *pod, *container; /* members of the spec, with a ',' at their end; "": none */

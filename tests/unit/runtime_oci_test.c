@@ -10,10 +10,10 @@
 
 #include "common/mem.h"
 #include "common/uv/uv_env.h"
-#include "nodeagent/host.h"
-#include "nodeagent/image.h"
-#include "nodeagent/runtime_oci.h"
-#include "nodeagent/runtime_work.h"
+#include "nodeagent/host/host.h"
+#include "nodeagent/image/image.h"
+#include "nodeagent/oci/runtime_oci.h"
+#include "nodeagent/runtime/runtime_work.h"
 #include "tests/unit/claim_answers.h"
 
 #define IMAGES "build/test-images" /* as many as it needs: `make images` adds others to build/images */

@@ -2,7 +2,7 @@
  */
 #include "tests/test.h"
 
-#include "nodeagent/server_auth.h"
+#include "nodeagent/server/server_auth.h"
 #include "tests/unit/direct_store.h"
 #include "tests/unit/fake_http.h"
 

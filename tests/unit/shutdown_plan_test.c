@@ -1,7 +1,7 @@
 #include "tests/test.h"
 
 #include "common/mem.h"
-#include "nodeagent/shutdown_plan.h"
+#include "nodeagent/node/shutdown_plan.h"
 
 static void says_what_is_wrong(void **state)
 {

@@ -3,7 +3,7 @@
 
 #include "common/encoding/json.h"
 #include "common/mem.h"
-#include "nodeagent/usage.h"
+#include "nodeagent/node/usage.h"
 
 static void reads_both_versions_of_cgroups(void **state)
 {

@@ -1,9 +1,9 @@
 /* What stands behind a pod's claim, and when the folder of a volume may be removed. */
 #include "tests/unit/claim_answers.h"
 
-#include "nodeagent/volume_claim.h"
-#include "nodeagent/volume_reclaim.h"
-#include "nodeagent/volumes.h"
+#include "nodeagent/volume/volume_claim.h"
+#include "nodeagent/node/volume_reclaim.h"
+#include "nodeagent/volume/volumes.h"
 
 #define POD(volume)                                                                                                    \
     "{\"metadata\":{\"namespace\":\"ns\",\"name\":\"p\",\"uid\":\"u\"},\"spec\":{\"nodeName\":\"n\",\"volumes\":[{"    \

@@ -1,0 +1,921 @@
+/* See runtime_cri.h. A call is a short chain of steps; each step is a question to the runtime or a process of ours, and
+ * its completion starts the next. */
+#include "common/base.h"
+#include "nodeagent/cri/cri.h"
+
+#include <signal.h>
+#include <stdio.h>
+
+#include "common/encoding/base64.h"
+#include "nodeagent/runtime/cgroup.h"
+#include "nodeagent/image/credential_providers.h"
+#include "nodeagent/image/credentials.h"
+#include "nodeagent/image/image_ref.h"
+#include "nodeagent/cri/config.h"
+#include "nodeagent/cri/parts.h"
+#include "nodeagent/runtime/runtime_left.h"
+
+#define STOP_TIMEOUT_MS 15000
+#define PULL_TIMEOUT_MS (24 * 60 * 60 * 1000) /* the runtime knows whether a pull makes progress */
+#define EXEC_ANSWER_MS 10000                  /* from the end of a command to the runtime's answer */
+
+struct call {
+    struct runtime_work w;
+    struct runtime_cri *rt;
+    struct list link;
+    struct deferred deferred;
+    struct timer timer;
+    struct grpc_ask ask;
+    bool asking;
+    void (*then)(struct call *c, int status); /* with the answer in ask.answer */
+    void (*got)(struct call *c, int status);  /* the image */
+    struct json_doc *doc;                     /* of what is kept from step to step */
+    struct json *image, *sandboxes, *config, *logins;
+    struct credential_query query;
+    size_t next, login_index;
+    char *folder, *id, *log_folder;
+    struct buf output;
+    int status;
+    uint64_t began_ns;
+};
+
+/* --- ends of calls --- */
+
+static void on_finish(struct deferred *d)
+{
+    struct call *c = container_of(d, struct call, deferred);
+    struct runtime_call *request = c->w.request;
+    struct err err = c->w.err;
+    int status = c->status;
+    struct buf output = c->output; /* lent to `done` */
+    runtime_counts_add(&c->rt->counts, request->verb, status, clock_monotonic_ns(&c->rt->env->clock) - c->began_ns);
+    list_remove(&c->link);
+    loop_timer_stop(&c->rt->env->loop, &c->timer);
+    json_doc_free(c->doc);
+    runtime_work_release(&c->w);
+    mem_free(c);
+    request->impl = NULL;
+    request->done(request, status, status == 0 ? NULL : &err);
+    buf_release(&output);
+}
+
+static void finish(struct call *c, int status)
+{
+    c->status = status;
+    loop_defer(&c->rt->env->loop, &c->deferred);
+}
+
+static void finish_work(struct runtime_work *w, int status) { finish(container_of(w, struct call, w), status); }
+
+/* --- questions --- */
+
+static void on_answer(struct grpc_ask *a, int status, const struct err *why)
+{
+    struct call *c = a->data;
+    c->asking = false;
+    if (why != NULL)
+        c->w.err = *why;
+    c->then(c, status);
+}
+
+static void ask(struct call *c, const struct grpc_method *method, const struct json *request, unsigned timeout_ms,
+                void (*then)(struct call *c, int status))
+{
+    c->then = then;
+    c->asking = true;
+    c->ask = (struct grpc_ask){.done = on_answer, .data = c};
+    grpc_ask_start(c->rt->env, &c->ask, runtime_cri_socket(c->rt, method), method, request, timeout_ms);
+}
+
+/* What the runtime calls invalid is a refusal like any other: ERR_INVALID is for what the pod asks for. */
+static void answered(struct call *c, int status)
+{
+    const bool is_refusal = status == ERR_INVALID || status == ERR_NOT_FOUND;
+    finish(c, is_refusal ? ERR_UNAVAILABLE : status);
+}
+
+static char *text_of(struct call *c, const char *key)
+{
+    return arena_strdup(&c->w.arena, json_string(json_get(c->ask.answer, key)));
+}
+
+/* --- images --- */
+
+static struct json *image_request(struct call *c)
+{
+    struct image_ref ref;
+    struct json *request = json_new_object(c->doc);
+    const char *image = runtime_work_container(&c->w)->image;
+    json_set_str(c->doc, json_ensure_object(c->doc, request, "image"), "image",
+                 image_ref_parse(image, &ref, NULL) == 0 ? ref.name : image);
+    return request;
+}
+
+static void on_image_status(struct call *c, int status);
+
+static void login_try(struct call *c);
+
+static void on_pulled(struct call *c, int status)
+{
+    const char *image = runtime_work_container(&c->w)->image;
+    if (status < 0 && status != ERR_CANCELED && ++c->login_index < json_size(c->logins)) {
+        login_try(c);
+        return;
+    }
+    if (status < 0) {
+        (void)err_wrap(&c->w.err, ERR_UNAVAILABLE, "failed to pull image \"%s\"", image);
+        credential_query_explain(&c->query, &c->w.err);
+        runtime_work_pull_failed(&c->w);
+        c->got(c, status == ERR_CANCELED ? status : ERR_UNAVAILABLE);
+        return;
+    }
+    c->w.request->pulled = true;
+    cri_images_changed(c->rt->images);
+    ask(c, &cri_image_status, image_request(c), c->rt->request_ms, on_image_status);
+}
+
+static void login_try(struct call *c)
+{
+    struct json *request = image_request(c);
+    if (c->login_index < json_size(c->logins))
+        json_set(c->doc, request, "auth", json_copy(c->doc, json_element(c->logins, c->login_index)));
+    ask(c, &cri_image_pull, request, PULL_TIMEOUT_MS, on_pulled);
+}
+
+static void on_provided(struct credential_query *q)
+{
+    struct call *c = container_of(q, struct call, query);
+    c->logins = credentials_lookup(c->doc, buf_slice(&q->keyring), &q->ref);
+    buf_release(&q->keyring);
+    if (c->w.canceled)
+        on_pulled(c, err_set(&c->w.err, ERR_CANCELED, "canceled"));
+    else
+        login_try(c);
+}
+
+static void image_pull(struct call *c)
+{
+    c->query.env = c->rt->env;
+    c->query.providers = c->rt->providers;
+    c->query.done = on_provided;
+    buf_append_slice(&c->query.keyring, runtime_work_credentials(&c->w));
+    credential_query_start(&c->query);
+}
+
+static void on_image_status(struct call *c, int status)
+{
+    const struct pod_container *container = runtime_work_container(&c->w);
+    const struct json *image = json_get(c->ask.answer, "image");
+    const struct slice id = json_string(json_get(image, "id"));
+    if (status < 0) {
+        c->got(c, ERR_UNAVAILABLE);
+    } else if (id.size > 0) {
+        c->image = json_copy(c->doc, image);
+        (void)snprintf(c->w.request->image_id, sizeof c->w.request->image_id, "%.*s", SLICE_ARGS(id));
+        cri_image_digest_ref(image, container->image, c->w.request->image_ref);
+        cri_images_used(c->rt->images, c->w.request->image_id);
+        c->got(c, 0);
+    } else if (container->pull == POD_PULL_NEVER || c->w.request->pulled) {
+        c->got(c, err_set(&c->w.err, ERR_NOT_FOUND, "Container image \"%s\" is not present with pull policy of Never",
+                          container->image));
+    } else {
+        image_pull(c);
+    }
+}
+
+/* c->image from then on, and the request's image_id. */
+static void image_get(struct call *c, bool anew, void (*then)(struct call *c, int status))
+{
+    c->got = then;
+    if (image_ref_parse(runtime_work_container(&c->w)->image, &c->query.ref, &c->w.err) < 0)
+        finish(c, ERR_INVALID);
+    else if (anew)
+        image_pull(c);
+    else
+        ask(c, &cri_image_status, image_request(c), c->rt->request_ms, on_image_status);
+}
+
+static void call_image(struct call *c) { image_get(c, runtime_work_container(&c->w)->pull == POD_PULL_ALWAYS, finish); }
+
+/* --- RUNTIME_VOLUMES_WRITE --- */
+
+static void volumes_write(struct call *c)
+{
+    const bool is_refresh = c->rt->place.mounts_of(&c->rt->place, c->w.request->pod->uid) > 0;
+    int rv = cri_config_check_volumes(c->w.request->pod, &c->w.err);
+    if (rv == 0)
+        rv = runtime_work_volumes_put(&c->w);
+    if (rv < 0 || is_refresh)
+        finish(c, rv);
+    else
+        runtime_work_volumes_finish(&c->w, finish_work);
+}
+
+/* --- RUNTIME_SANDBOX_START --- */
+
+static struct json *sandbox_config(struct call *c)
+{
+    struct buf resolver = {0};
+    const struct pod *p = c->w.request->pod;
+    char *cgroup = cgroup_path_of(c->rt->cgroup_root, p, NULL);
+    char *logs = runtime_log_folder(c->rt->place.root, p->namespace, p->name, p->uid, "");
+    (void)host_read_file(runtime_work_pod_folder(&c->w, "/etc/resolv.conf"), 0, RUNTIME_STATE_BYTES_MAX, &resolver,
+                         NULL);
+    const struct cri_config_options o = {.pod = p,
+                                         .node = c->rt->node,
+                                         .cgroup = arena_printf(&c->w.arena, "/%s", cgroup),
+                                         .logs = logs,
+                                         .host = &c->rt->place.facts,
+                                         .hostname = runtime_work_hostname(&c->w),
+                                         .resolver = buf_slice(&resolver)};
+    struct json *config = cri_config_sandbox(c->doc, &o);
+    mem_free(cgroup);
+    mem_free(logs);
+    buf_release(&resolver);
+    return config;
+}
+
+/* Last: an agent that finds its address takes it for whole. */
+static void sandbox_end(struct runtime_work *w, int status)
+{
+    finish_work(w, status < 0 ? status : runtime_work_pod_write(w, w->request->address));
+}
+
+static void on_sandbox_status(struct call *c, int status)
+{
+    const struct json *said = json_get(c->ask.answer, "status");
+    const struct slice address = json_string_at(said, "network.ip"),
+                       second = json_string_at(json_element(json_at(said, "network.additional_ips"), 0), "ip");
+    const int pid = cri_info_pid(c->ask.answer);
+    char text[32];
+    if (status < 0) {
+        answered(c, status);
+        return;
+    }
+    if (c->w.request->pod->host_network)
+        (void)snprintf(c->w.request->address, sizeof c->w.request->address, "%s", c->rt->place.node_ip);
+    else
+        (void)snprintf(c->w.request->address, sizeof c->w.request->address, "%.*s%s%.*s", SLICE_ARGS(address),
+                       second.size > 0 ? "," : "", (int)second.size, second.size > 0 ? second.data : "");
+    (void)snprintf(text, sizeof text, "%d", pid);
+    int rv = c->w.request->address[0] != '\0'
+                 ? host_write_file(arena_printf(&c->w.arena, "%s/pid", c->folder), slice_str(text), 0640, &c->w.err)
+                 : err_set(&c->w.err, ERR_UNAVAILABLE, "the container runtime gave the pod no address");
+    const struct runtime_found found = {.uid = c->w.request->pod->uid};
+    (void)cri_watch_new(c->rt, &found, c->id, c->folder, pid);
+    if (rv == 0)
+        rv = runtime_work_etc_write(&c->w);
+    if (rv == 0)
+        rv = runtime_work_volumes_put(&c->w);
+    if (rv < 0)
+        finish(c, rv);
+    else
+        runtime_work_volumes_finish(&c->w, sandbox_end);
+}
+
+static void on_sandbox_runs(struct call *c, int status)
+{
+    if (status < 0) {
+        answered(c, status);
+        return;
+    }
+    c->id = text_of(c, "id");
+    int rv = host_write_file(arena_printf(&c->w.arena, "%s/id", c->folder), slice_str(c->id), 0640, &c->w.err);
+    if (rv < 0)
+        finish(c, rv);
+    else
+        ask(c, &cri_sandbox_status, cri_by_id(c->doc, c->id), c->rt->request_ms, on_sandbox_status);
+}
+
+/* After a failure the worker asks for SANDBOX_STOP before it tries again. */
+static void sandbox_start(struct call *c)
+{
+    const struct pod *p = c->w.request->pod;
+    char *logs = runtime_log_folder(c->rt->place.root, p->namespace, p->name, p->uid, "");
+    struct json *request = json_new_object(c->doc);
+    c->folder = runtime_work_pod_folder(&c->w, "/sandbox");
+    int rv = cri_config_check(p, &c->w.err);
+    if (rv == 0)
+        rv = runtime_work_hostname_check(&c->w);
+    if (rv == 0)
+        rv = host_remove_tree(c->folder, &c->w.err);
+    if (rv == 0)
+        rv = host_mkdirs(c->folder, 0700, &c->w.err);
+    if (rv == 0)
+        rv = host_mkdirs(logs, 0755, &c->w.err);
+    mem_free(logs);
+    if (rv == 0)
+        rv = runtime_work_pod_write(&c->w, "");
+    if (rv == 0)
+        rv = runtime_work_etc_write(&c->w); /* the sandbox's name servers; addresses follow */
+    if (rv == 0)
+        rv = cgroup_pod_make(c->rt->cgroup_root, p, c->rt->place.pod_pids_max, &c->w.err);
+    if (rv == 0)
+        rv = host_memory_open(runtime_work_pod_folder(&c->w, "/" HOST_MEMORY), &c->w.err);
+    if (rv < 0) {
+        finish(c, rv);
+        return;
+    }
+    json_set(c->doc, request, "config", sandbox_config(c));
+    ask(c, &cri_sandbox_run, request, 2 * c->rt->request_ms, on_sandbox_runs);
+}
+
+/* --- RUNTIME_SANDBOX_STOP --- */
+
+static void sandbox_next(struct call *c);
+
+/* What is mounted for the pod goes, and its cgroup. */
+static void sandbox_clear(struct call *c)
+{
+    char *cgroup = cgroup_path_of(c->rt->cgroup_root, c->w.request->pod, NULL);
+    size_t n = 1;
+    host_cgroup_kill(cgroup); /* of another runtime, if the node had one before */
+    c->w.argv[n++] = "remove";
+    c->w.argv[n++] = "--unmount";
+    c->w.argv[n++] = runtime_work_pod_folder(&c->w, "");
+    c->w.argv[n++] = "--cgroup";
+    c->w.argv[n++] = arena_strdup(&c->w.arena, slice_str(cgroup));
+    mem_free(cgroup);
+    runtime_work_help(&c->w, n, finish_work);
+}
+
+static void on_sandbox_removed(struct call *c, int status)
+{
+    if (status < 0 && status != ERR_NOT_FOUND)
+        answered(c, status);
+    else
+        sandbox_next(c);
+}
+
+static void sandbox_remove(struct call *c)
+{
+    loop_timer_stop(&c->rt->env->loop, &c->timer);
+    ask(c, &cri_sandbox_remove, json_element(c->sandboxes, c->next++), c->rt->request_ms, on_sandbox_removed);
+}
+
+void runtime_cri_stop_waits_check(struct runtime_cri *rt, const char *uid)
+{
+    if (cri_watch_any(rt, uid))
+        return;
+    LIST_FOR_EACH(at, &rt->calls)
+    {
+        struct call *c = container_of(at, struct call, link);
+        if (c->w.request->verb == RUNTIME_SANDBOX_STOP && timer_armed(&c->timer) &&
+            strcmp(c->w.request->pod->uid, uid) == 0)
+            sandbox_remove(c);
+    }
+}
+
+static void on_stop_timeout(struct timer *t)
+{
+    struct call *c = container_of(t, struct call, timer);
+    finish(c, err_set(&c->w.err, ERR_TIMEOUT, "containers of pod %s/%s did not end within %d s of SIGKILL",
+                      c->w.request->pod->namespace, c->w.request->pod->name, STOP_TIMEOUT_MS / 1000));
+}
+
+/* How its containers ended is noted before the runtime forgets them. */
+static void on_sandbox_stopped(struct call *c, int status)
+{
+    const char *uid = c->w.request->pod->uid;
+    if (status < 0 && status != ERR_NOT_FOUND) {
+        answered(c, status);
+        return;
+    }
+    if (!cri_watch_any(c->rt, uid)) {
+        sandbox_remove(c);
+        return;
+    }
+    loop_timer_start(&c->rt->env->loop, &c->timer, STOP_TIMEOUT_MS);
+    LIST_FOR_EACH(at, &c->rt->watches)
+    {
+        struct cri_watch *w = container_of(at, struct cri_watch, link);
+        if (strcmp(w->uid, uid) == 0)
+            cri_watch_look(w);
+    }
+}
+
+static void sandbox_next(struct call *c)
+{
+    if (c->next < json_size(c->sandboxes))
+        ask(c, &cri_sandbox_stop, json_element(c->sandboxes, c->next), c->rt->request_ms, on_sandbox_stopped);
+    else
+        sandbox_clear(c);
+}
+
+static void on_sandboxes(struct call *c, int status)
+{
+    if (status < 0) {
+        answered(c, status);
+        return;
+    }
+    c->sandboxes = json_copy(c->doc, json_get(c->ask.answer, "items"));
+    sandbox_next(c);
+}
+
+static struct json *by_labels(struct call *c, const char *container)
+{
+    struct json *request = json_new_object(c->doc), *labels = json_new_object(c->doc);
+    json_set_str(c->doc, labels, CRI_POD_UID, c->w.request->pod->uid);
+    json_set_str(c->doc, labels, CRI_NODE, c->rt->node);
+    if (container != NULL)
+        json_set_str(c->doc, labels, CRI_CONTAINER_NAME, container);
+    json_set(c->doc, json_ensure_object(c->doc, request, "filter"), "label_selector", labels);
+    return request;
+}
+
+static void sandbox_stop(struct call *c)
+{
+    ask(c, &cri_sandbox_list, by_labels(c, NULL), c->rt->request_ms, on_sandboxes);
+}
+
+static void pod_remove(struct call *c) { runtime_work_pod_remove(&c->w, finish_work); }
+
+/* --- RUNTIME_CONTAINER_START --- */
+
+/* A container's status has the runtime's own message, without "rpc error: code = Unknown desc = " before it. */
+static void refusal_unwrap(struct call *c)
+{
+    static const char mark[] = " desc = ";
+    char *message = c->w.err.message;
+    const char *at = strncmp(message, "rpc error: ", strlen("rpc error: ")) == 0 ? strstr(message, mark) : NULL;
+    if (at != NULL)
+        memmove(message, at + strlen(mark), strlen(at + strlen(mark)) + 1);
+}
+
+/* A container that the runtime refuses to start is the container's own fault, and was an attempt. */
+static void on_refused(struct call *c, int status)
+{
+    (void)status; /* it goes with its sandbox at the latest */
+    finish(c, ERR_UNAVAILABLE);
+}
+
+static void started_tell(struct call *c, const char *runtime)
+{
+    struct runtime_call *r = c->w.request;
+    r->started_ms = runtime_left_number(c->folder, "started");
+    runtime_left_user(c->folder, r->user);
+    (void)snprintf(r->container_id, sizeof r->container_id, "%s://%s", runtime, c->id);
+}
+
+static const char *runtime_name(struct call *c)
+{
+    struct slice version = slice_str(runtime_cri_version(c->rt));
+    return arena_strdup(&c->w.arena, slice_cut(&version, ':'));
+}
+
+/* containerd reports the user from version 2 on. The response omits a UID or GID of 0. */
+static int user_note(struct call *c, const struct json *said)
+{
+    struct json *user = json_copy(c->doc, json_at(said, "user.linux"));
+    if (user == NULL)
+        return 0;
+    json_set_int(c->doc, user, "uid", json_int_at(user, "uid", 0));
+    json_set_int(c->doc, user, "gid", json_int_at(user, "gid", 0));
+    return runtime_json_write(arena_printf(&c->w.arena, "%s/" HOST_USER, c->folder), user, &c->w.err);
+}
+
+static void on_container_status(struct call *c, int status)
+{
+    const struct json *said = json_get(c->ask.answer, "status");
+    const int64_t started_ms = json_int_at(said, "started_at", 0) / 1000000;
+    char text[32];
+    if (status < 0) { /* it may run: the next try removes it first */
+        answered(c, status);
+        return;
+    }
+    (void)snprintf(text, sizeof text, "%lld",
+                   (long long)(started_ms > 0 ? started_ms : clock_wall_ms(&c->rt->env->clock)));
+    int rv = user_note(c, said);
+    if (rv == 0)
+        rv = host_write_file(arena_printf(&c->w.arena, "%s/started", c->folder), slice_str(text), 0640, &c->w.err);
+    if (rv < 0) {
+        finish(c, rv);
+        return;
+    }
+    started_tell(c, runtime_name(c));
+    const struct runtime_found found = {.uid = c->w.request->pod->uid,
+                                        .container = runtime_work_container(&c->w)->name,
+                                        .image_id = c->w.request->image_id,
+                                        .attempt = c->w.request->attempt};
+    const bool runs = json_int_at(said, "state", 0) == CRI_RUNNING;
+    (void)cri_watch_new(c->rt, &found, c->id, c->folder, runs ? cri_info_pid(c->ask.answer) : 0);
+    finish(c, 0);
+}
+
+static void on_container_started(struct call *c, int status)
+{
+    if (status == 0) {
+        ask(c, &cri_container_status, cri_by_id(c->doc, c->id), c->rt->request_ms, on_container_status);
+        return;
+    }
+    if (status == ERR_TIMEOUT || status == ERR_CANCELED || c->ask.call.code == GRPC_STATUS_NONE) {
+        answered(c, status); /* the runtime is down, and nobody knows */
+        return;
+    }
+    refusal_unwrap(c);
+    struct err why = c->w.err;
+    if (runtime_work_attempt_unstarted(&c->w, c->folder) < 0)
+        log_warn(c->rt->env->log, "an attempt to start a container cannot be noted", "id=%s folder=%s", c->id,
+                 c->folder);
+    started_tell(c, runtime_name(c));
+    c->w.request->unstarted = true;
+    c->w.err = why;
+    ask(c, &cri_container_remove, cri_by_id(c->doc, c->id), c->rt->request_ms, on_refused);
+}
+
+static void on_container_created(struct call *c, int status)
+{
+    if (status < 0) {
+        refusal_unwrap(c);
+        answered(c, status);
+        return;
+    }
+    c->id = text_of(c, "id");
+    const char *log_file = arena_printf(&c->w.arena, "%s/%u.log", c->log_folder, c->w.request->attempt);
+    const struct runtime_attempt attempt = {.folder = c->folder,
+                                            .id = c->id,
+                                            .image_id = c->w.request->image_id,
+                                            .log_file = log_file,
+                                            .runtime = runtime_name(c)};
+    int rv = runtime_work_attempt_note(&c->w, &attempt);
+    if (rv == 0)
+        rv = host_symlink(log_file, arena_printf(&c->w.arena, "%s/log", c->folder), &c->w.err);
+    if (rv < 0)
+        finish(c, rv);
+    else
+        ask(c, &cri_container_start, cri_by_id(c->doc, c->id), c->rt->request_ms, on_container_started);
+}
+
+static void container_create(struct call *c)
+{
+    struct json *request = json_new_object(c->doc);
+    struct cri_watch *sandbox = cri_watch_find(c->rt, c->w.request->pod->uid, NULL);
+    if (sandbox == NULL) {
+        finish(c, err_set(&c->w.err, ERR_UNAVAILABLE, "the pod's sandbox is gone"));
+        return;
+    }
+    json_set_str(c->doc, request, "pod_sandbox_id", sandbox->id);
+    json_set(c->doc, request, "config", c->config);
+    json_set(c->doc, request, "sandbox_config", sandbox_config(c));
+    ask(c, &cri_container_create, request, c->rt->request_ms, on_container_created);
+}
+
+static void on_staged(struct runtime_work *w, int status)
+{
+    struct call *c = container_of(w, struct call, w);
+    if (status < 0)
+        finish(c, status);
+    else
+        container_create(c);
+}
+
+/* c->config, from what the pod wants and its volumes are. */
+static int container_config(struct call *c)
+{
+    const struct pod_container *container = runtime_work_container(&c->w);
+    struct binds b = {.folder = c->folder};
+    int rv = runtime_work_binds(&c->w, &b);
+    if (rv == 0 && c->w.request->pod->strict_groups && !c->rt->place.features.strict_groups)
+        rv = err_set(&c->w.err, ERR_INVALID,
+                     "supplementalGroupsPolicy Strict is not supported by the container runtime");
+    const struct cri_watch *target =
+        container->target == NULL ? NULL : cri_watch_find(c->rt, c->w.request->pod->uid, container->target);
+    if (rv == 0 && container->target != NULL && target == NULL)
+        rv = err_set(&c->w.err, ERR_UNAVAILABLE, "target container \"%s\" does not run", container->target);
+    char *seccomp_path = runtime_seccomp_path(c->rt->place.root, container);
+    const struct cri_config_options o = {.pod = c->w.request->pod,
+                                         .seccomp_path = seccomp_path,
+                                         .container = container,
+                                         .node = c->rt->node,
+                                         .host = &c->rt->place.facts,
+                                         .attempt = c->w.request->attempt,
+                                         .image = c->image,
+                                         .target = target == NULL ? NULL : target->id,
+                                         .data = c->w.request->fetched,
+                                         .facts = runtime_work_facts(&c->w),
+                                         .binds = b.binds,
+                                         .bind_count = b.count,
+                                         .devices = b.devices,
+                                         .device_count = b.device_count,
+                                         .ret_skipped = &c->w.request->skipped_variables};
+    if (rv == 0)
+        rv = cri_config_container(c->doc, &o, &c->config, &c->w.err);
+    mem_free(seccomp_path);
+    return rv;
+}
+
+static void on_container_image(struct call *c, int status)
+{
+    static const char *const lists[] = {HOST_SUBPATHS, HOST_MEMORY};
+    struct host_stat st;
+    bool has_lists = false;
+    int rv = status;
+    if (rv == 0)
+        rv = host_mkdirs(c->folder, 0700, &c->w.err);
+    if (rv == 0)
+        rv = host_mkdirs(c->log_folder, 0755, &c->w.err);
+    if (rv == 0)
+        rv = container_config(c);
+    if (rv < 0) {
+        finish(c, rv);
+        return;
+    }
+    for (size_t i = 0; i < ARRAY_LEN(lists); i++)
+        has_lists |= host_stat(arena_printf(&c->w.arena, "%s/%s.json", c->folder, lists[i]), &st) == 0;
+    if (!has_lists) {
+        container_create(c);
+        return;
+    }
+    c->w.argv[1] = "stage";
+    c->w.argv[2] = c->folder;
+    runtime_work_help(&c->w, 3, on_staged);
+}
+
+/* What was begun and did not start: the runtime keeps its name. */
+static void old_next(struct call *c, int status)
+{
+    (void)status; /* whether the name is free is told when it is taken */
+    if (c->next < json_size(c->sandboxes))
+        ask(c, &cri_container_remove, json_element(c->sandboxes, c->next++), c->rt->request_ms, old_next);
+    else
+        image_get(c, false, on_container_image);
+}
+
+static void on_room(struct runtime_work *w, int status)
+{
+    struct call *c = container_of(w, struct call, w);
+    if (status < 0)
+        finish(c, status);
+    else
+        old_next(c, 0);
+}
+
+static void on_begun(struct call *c, int status)
+{
+    if (status == 0 && json_int_at(c->ask.answer, "status.started_at", 0) > 0)
+        on_container_status(c, status);
+    else if (status < 0 && status != ERR_NOT_FOUND)
+        answered(c, status);
+    else
+        runtime_work_attempt_begin(&c->w, on_room);
+}
+
+/* The runtime may have started this very attempt when the agent was killed, or after it was given up on: then it is the
+ * one, and no other follows. */
+static void on_old(struct call *c, int status)
+{
+    const struct cri_watch *sandbox = cri_watch_find(c->rt, c->w.request->pod->uid, NULL);
+    if (status < 0) {
+        answered(c, status);
+        return;
+    }
+    c->sandboxes = json_copy(c->doc, json_get(c->ask.answer, "containers"));
+    struct json_iterator at = json_iterate(c->sandboxes);
+    while (json_next(&at) && sandbox != NULL) {
+        const int64_t state = json_int_at(at.value, "state", 0);
+        if ((state != CRI_RUNNING && state != CRI_EXITED) ||
+            json_int_at(at.value, "metadata.attempt", 0) != c->w.request->attempt ||
+            !slice_is(json_string(json_get(at.value, "pod_sandbox_id")), sandbox->id))
+            continue;
+        c->id = arena_strdup(&c->w.arena, json_string(json_get(at.value, "id")));
+        (void)snprintf(c->w.request->image_id, sizeof c->w.request->image_id, "%.*s",
+                       SLICE_ARGS(json_string(json_get(at.value, "image_ref"))));
+        ask(c, &cri_container_status, cri_by_id(c->doc, c->id), c->rt->request_ms, on_begun);
+        return;
+    }
+    runtime_work_attempt_begin(&c->w, on_room);
+}
+
+static void container_start(struct call *c)
+{
+    const struct pod *p = c->w.request->pod;
+    struct host_stat st;
+    char *logs =
+        runtime_log_folder(c->rt->place.root, p->namespace, p->name, p->uid, runtime_work_container(&c->w)->name);
+    c->log_folder = arena_strdup(&c->w.arena, slice_str(logs));
+    c->folder = runtime_work_attempt_folder(&c->w, c->w.request->attempt);
+    mem_free(logs);
+    if (host_stat(c->folder, &st) == 0)
+        ask(c, &cri_container_list, by_labels(c, runtime_work_container(&c->w)->name), c->rt->request_ms, on_old);
+    else
+        runtime_work_attempt_begin(&c->w, on_room);
+}
+
+/* --- of a container that runs --- */
+
+/* NULL: the call has its end. */
+static struct cri_watch *watch_of(struct call *c)
+{
+    struct cri_watch *w = cri_watch_find(c->rt, c->w.request->pod->uid, runtime_work_container(&c->w)->name);
+    if (w == NULL)
+        finish(c, c->w.request->verb == RUNTIME_CONTAINER_SIGNAL
+                      ? 0
+                      : err_set(&c->w.err, ERR_UNAVAILABLE, "the container does not run"));
+    return w;
+}
+
+static void container_signal(struct call *c)
+{
+    struct cri_watch *w = watch_of(c);
+    if (w == NULL)
+        return;
+    cri_watch_stop(w, c->w.request->signal);
+    finish(c, 0);
+}
+
+static void container_resize(struct call *c)
+{
+    struct cri_watch *w = watch_of(c);
+    if (w == NULL)
+        return;
+    struct json *request = cri_by_id(c->doc, w->id);
+    json_set(c->doc, request, "linux",
+             cri_config_resources(c->doc, c->w.request->pod, runtime_work_container(&c->w), &c->rt->place.facts));
+    ask(c, &cri_container_update, request, c->rt->request_ms, answered);
+}
+
+static void pod_limit(struct call *c)
+{
+    finish(c, cgroup_pod_limit(c->rt->cgroup_root, c->w.request->pod, c->w.request->unlimited, &c->w.err));
+}
+
+/* How a runtime says that a command took too long differs: the clock decides. Nobody knows how it went where the
+ * runtime has said nothing to this question, and to no other one since. */
+static void on_exec(struct call *c, int status)
+{
+    static const char *const streams[] = {"stdout", "stderr"};
+    struct runtime_call *r = c->w.request;
+    const uint64_t took_ms = (clock_monotonic_ns(&c->rt->env->clock) - c->began_ns) / 1000000;
+    for (size_t i = 0; i < ARRAY_LEN(streams) && status == 0; i++)
+        (void)base64_decode(json_string(json_get(c->ask.answer, streams[i])), &c->output); /* our own reader's */
+    r->output = slice_of(c->output.data, MIN(c->output.size, (size_t)RUNTIME_OUTPUT_MAX));
+    r->exit_code = (int)json_int_at(c->ask.answer, "exit_code", 0);
+    const bool is_silent = status < 0 && !c->w.canceled && c->ask.call.code == GRPC_STATUS_NONE;
+    if (is_silent && !cri_monitor_heard(c->rt->monitor, c->began_ns / 1000000 + r->timeout_ms)) {
+        finish(c, ERR_CONNECT);
+        return;
+    }
+    if (status < 0 && (status == ERR_TIMEOUT || status == ERR_CANCELED || took_ms >= r->timeout_ms))
+        status = err_set(&c->w.err, ERR_TIMEOUT, "command timed out");
+    answered(c, status);
+}
+
+static void container_exec(struct call *c)
+{
+    struct cri_watch *w = c->w.request->command == NULL ? NULL : watch_of(c);
+    if (c->w.request->command == NULL)
+        finish(c, err_set(&c->w.err, ERR_INVALID, "no command to run"));
+    if (w == NULL)
+        return;
+    struct json *request = cri_by_id(c->doc, w->id), *words = json_new_array(c->doc);
+    for (const char *const *at = c->w.request->command; *at != NULL; at++)
+        json_append(words, json_new_str(c->doc, *at));
+    json_set(c->doc, request, "cmd", words);
+    json_set_int(c->doc, request, "timeout", (c->w.request->timeout_ms + 999) / 1000);
+    ask(c, &cri_exec_sync, request, c->w.request->timeout_ms + EXEC_ANSWER_MS, on_exec);
+}
+
+/* --- life --- */
+
+static void cri_cancel(void *impl, struct runtime_call *request)
+{
+    (void)impl;
+    struct call *c = request->impl;
+    if (c == NULL)
+        return;
+    if (c->asking)
+        grpc_ask_cancel(&c->ask);
+    else if (request->verb == RUNTIME_VOLUMES_WRITE && c->w.helped != NULL && !c->w.canceled)
+        proc_run_kill(&c->rt->env->proc, &c->w.run);
+    credential_query_cancel(&c->query);
+    c->w.canceled = true;
+}
+
+static void cri_call(void *impl, struct runtime_call *request)
+{
+    static void (*const verbs[])(struct call *c) = {
+        [RUNTIME_SANDBOX_START] = sandbox_start,
+        [RUNTIME_SANDBOX_STOP] = sandbox_stop,
+        [RUNTIME_POD_REMOVE] = pod_remove,
+        [RUNTIME_IMAGE] = call_image,
+        [RUNTIME_CONTAINER_START] = container_start,
+        [RUNTIME_CONTAINER_SIGNAL] = container_signal,
+        [RUNTIME_CONTAINER_EXEC] = container_exec,
+        [RUNTIME_CONTAINER_RESIZE] = container_resize,
+        [RUNTIME_POD_LIMITS] = pod_limit,
+        [RUNTIME_VOLUMES_WRITE] = volumes_write,
+    };
+    struct runtime_cri *rt = impl;
+    ASSERT(request->verb < ARRAY_LEN(verbs));
+    ASSERT(request->pod != NULL);
+    struct call *c = NEW(struct call);
+    c->rt = rt;
+    c->w.place = &rt->place;
+    c->w.request = request;
+    c->doc = json_doc_new();
+    request->impl = c;
+    deferred_init(&c->deferred, on_finish);
+    timer_init(&c->timer, on_stop_timeout);
+    list_push_back(&rt->calls, &c->link);
+    c->began_ns = clock_monotonic_ns(&rt->env->clock);
+    verbs[request->verb](c);
+}
+
+static const struct runtime_ops cri_ops = {
+    .call = cri_call,
+    .cancel = cri_cancel,
+    .stream_start = runtime_cri_stream_start,
+    .stream_write = runtime_cri_stream_write,
+    .stream_input_end = runtime_cri_stream_input_end,
+    .stream_pause = runtime_cri_stream_pause,
+    .stream_resize = runtime_cri_stream_resize,
+    .stream_cancel = runtime_cri_stream_cancel,
+    .recover = runtime_cri_recover,
+};
+
+/* They are among the agent's own mounts, and stay there when it ends. */
+static int mounts_of(const struct runtime_place *p, const char *uid)
+{
+    char *folder = mem_printf("%s/run/%s/" HOST_MEMORY, p->root, uid);
+    const int pid = host_memory_here(folder);
+    mem_free(folder);
+    return pid;
+}
+
+static void runtime_free(struct runtime_cri *rt)
+{
+    while (!list_empty(&rt->watches))
+        cri_watch_free(LIST_FIRST(&rt->watches, struct cri_watch, link));
+    cri_monitor_free(rt->monitor);
+    cri_images_free(rt->images);
+    runtime_counts_release(&rt->counts);
+    runtime_place_release(&rt->place);
+    mem_free(rt->socket);
+    mem_free(rt->image_socket);
+    mem_free(rt->cgroup_root);
+    mem_free(rt->node);
+    mem_free(rt);
+}
+
+static void on_closed(struct deferred *d)
+{
+    struct runtime_cri *rt = container_of(d, struct runtime_cri, closing);
+    void (*closed)(void *arg) = rt->closed;
+    void *arg = rt->closed_arg;
+    runtime_free(rt);
+    closed(arg);
+}
+
+void runtime_cri_close(struct runtime_cri *rt, void (*closed)(void *arg), void *arg)
+{
+    ASSERT(list_empty(&rt->calls));
+    ASSERT(list_empty(&rt->streams));
+    rt->closed = closed;
+    rt->closed_arg = arg;
+    LIST_FOR_EACH(at, &rt->questions)
+    cri_question_cancel(container_of(at, struct cri_question, link));
+    if (list_empty(&rt->questions))
+        loop_defer(&rt->env->loop, &rt->closing);
+}
+
+int runtime_cri_new(struct env *env, const struct runtime_cri_options *o, struct runtime *ret,
+                    struct runtime_cri **ret_cri, struct err *reterr)
+{
+    struct runtime_cri *rt = NEW(struct runtime_cri);
+    const struct runtime_place_options place = {o->root,           o->self,        o->node_ip,      o->cluster_dns,
+                                                o->cluster_domain, o->resolv_conf, o->pod_pids_max, o->reserved};
+    rt->env = env;
+    rt->providers = o->providers;
+    rt->events = o->events;
+    rt->changed = o->changed;
+    rt->request_ms = o->request_ms;
+    rt->socket = mem_strdup(o->endpoint);
+    rt->image_socket = mem_strdup(o->image_endpoint);
+    rt->cgroup_root = mem_strdup(o->cgroup_root);
+    rt->node = mem_strdup(o->node);
+    rt->place.mounts_of = mounts_of;
+    list_init(&rt->watches);
+    list_init(&rt->calls);
+    list_init(&rt->streams);
+    list_init(&rt->questions);
+    deferred_init(&rt->closing, on_closed);
+    runtime_counts_init(&rt->counts);
+    int rv = runtime_place_init(&rt->place, env, &place, reterr);
+    if (rv < 0) {
+        runtime_free(rt);
+        return rv;
+    }
+    rt->monitor = cri_monitor_new(rt, o->network);
+    rt->images = cri_images_new(rt, o->gc_high_percent, o->gc_low_percent);
+    *ret = (struct runtime){&cri_ops, rt, &rt->place.features};
+    *ret_cri = rt;
+    return 0;
+}
+
+void runtime_cri_metrics(const struct runtime_cri *rt, struct buf *out)
+{
+    size_t pods = 0, containers = 0;
+    LIST_FOR_EACH(at, (struct list *)&rt->watches)
+    *(container_of(at, struct cri_watch, link)->container == NULL ? &pods : &containers) += 1;
+    runtime_counts_print(&rt->counts, pods, containers, out);
+}

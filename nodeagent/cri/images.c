@@ -1,0 +1,275 @@
+/* The runtime's images: what the Node tells of them, and room on their disk.
+ *
+ *   every minute, and when one was pulled ──▶ ListImages ──▶ ImageFsInfo ──▶ (the disk is full) ListContainers
+ *                                                 ▲                                    │
+ *                                                 └─────────── RemoveImage ◀───────────┘  one at a time */
+#include "common/base.h"
+#include "nodeagent/cri/parts.h"
+
+#include <stdio.h>
+
+#include "common/map.h"
+#include "nodeagent/image/image_collect.h"
+#include "nodeagent/image/image_layout.h"
+#include "nodeagent/runtime/image_node.h"
+
+#define SOON_MS 1000
+
+struct cri_images {
+    struct runtime_cri *rt;
+    unsigned high_percent, low_percent;
+    struct timer timer;
+    struct cri_question question;
+    struct json_doc *doc;
+    struct json *list; /* as ListImages has it, in `doc`; NULL: not known yet */
+    struct map used;   /* id → when it was needed last, monotonic */
+    bool making_room, told;
+};
+
+void cri_images_used(struct cri_images *i, const char *id)
+{
+    uint64_t *at = map_get(&i->used, slice_str(id));
+    if (at == NULL) {
+        at = NEW(uint64_t);
+        (void)map_put(&i->used, slice_str(id), at);
+    }
+    *at = clock_monotonic_ms(&i->rt->env->clock);
+}
+
+/* One image may have come from several repositories: the container's own is preferred. */
+void cri_image_digest_ref(const struct json *image, const char *name, char ret[IMAGE_DIGEST_REF_SIZE])
+{
+    struct image_ref wanted, ref;
+    ret[0] = '\0';
+    struct json_iterator at = json_iterate(json_get(image, "repo_digests"));
+    while (image_ref_parse(name, &wanted, NULL) == 0 && json_next(&at)) {
+        if (json_string(at.value).size == 0 || image_ref_parse(json_string(at.value).data, &ref, NULL) < 0)
+            continue;
+        const bool is_wanted = strcmp(ref.repository, wanted.repository) == 0;
+        if (ret[0] == '\0' || is_wanted)
+            (void)snprintf(ret, IMAGE_DIGEST_REF_SIZE, "%s@%s", ref.repository, ref.digest);
+        if (is_wanted && (wanted.digest[0] == '\0' || strcmp(ref.digest, wanted.digest) == 0))
+            return;
+    }
+}
+
+static void rest(struct cri_images *i)
+{
+    i->making_room = false;
+    loop_timer_start(&i->rt->env->loop, &i->timer, IMAGE_COLLECT_MS);
+}
+
+void cri_images_changed(struct cri_images *i)
+{
+    if (!cri_question_open(&i->question))
+        loop_timer_start(&i->rt->env->loop, &i->timer, SOON_MS);
+}
+
+void runtime_cri_make_room(struct runtime_cri *rt) { cri_images_changed(rt->images); }
+
+/* --- room --- */
+
+static bool is_used(const struct json *containers, struct slice id)
+{
+    struct json_iterator at = json_iterate(json_get(containers, "containers"));
+    while (json_next(&at))
+        if (slice_equal(json_string(json_get(at.value, "image_ref")), id) ||
+            slice_equal(json_string_at(at.value, "image.image"), id))
+            return true;
+    return false;
+}
+
+/* Sandboxes are made of it, which no list of containers shows. */
+static bool is_of_sandboxes(const struct cri_images *i, const struct json *image)
+{
+    struct json_iterator at = json_iterate(json_get(image, "repo_tags"));
+    while (json_next(&at))
+        if (slice_is(json_string(at.value), cri_monitor_sandbox_image(i->rt->monitor)))
+            return true;
+    return json_bool_at(image, "pinned", false);
+}
+
+/* No registry could bring it back. */
+static bool is_imported(const struct map *imported, const struct json *image)
+{
+    static const char *const keys[] = {"repo_tags", "repo_digests"};
+    for (size_t k = 0; k < ARRAY_LEN(keys); k++)
+        for (struct json_iterator at = json_iterate(json_get(image, keys[k])); json_next(&at);)
+            if (map_get(imported, json_string(at.value)) != NULL)
+                return true;
+    return false;
+}
+
+static void imported_read(struct cri_images *i, struct map *ret)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *index = NULL;
+    char *layout = mem_printf("%s/" IMAGE_PINNED, i->rt->place.root);
+    (void)image_layout_index(layout, d, &index, NULL); /* nothing was imported */
+    for (struct json_iterator at = json_iterate(json_get(index, "manifests")); json_next(&at);)
+        (void)map_put(ret, image_layout_name(at.value), i);
+    mem_free(layout);
+    json_doc_free(d);
+}
+
+/* The image that was needed last the longest ago, and that may go; empty: none. */
+static struct slice victim(struct cri_images *i, const struct json *containers)
+{
+    struct map imported = {0};
+    imported_read(i, &imported);
+    struct slice oldest = {0};
+    const uint64_t now = clock_monotonic_ms(&i->rt->env->clock);
+    uint64_t oldest_ms = UINT64_MAX;
+    struct json_iterator at = json_iterate(i->list);
+    while (json_next(&at)) {
+        const struct slice id = json_string(json_get(at.value, "id"));
+        const uint64_t *known = map_get(&i->used, id), when = known == NULL ? 0 : *known;
+        const bool is_fresh = when > 0 && now - when < IMAGE_COLLECT_AGE_MS;
+        if (id.size == 0 || when >= oldest_ms || is_fresh || is_used(containers, id) || is_of_sandboxes(i, at.value) ||
+            is_imported(&imported, at.value))
+            continue;
+        oldest = id;
+        oldest_ms = when;
+    }
+    map_release(&imported);
+    return oldest;
+}
+
+static void look(struct timer *t);
+
+static void on_removed(struct cri_question *q, int status, const struct err *why)
+{
+    struct cri_images *i = container_of(q, struct cri_images, question);
+    if (status < 0) {
+        log_warn(i->rt->env->log, "an image was not removed", "why=%s", why->message);
+        rest(i);
+        return;
+    }
+    look(&i->timer);
+}
+
+static void on_containers(struct cri_question *q, int status, const struct err *why)
+{
+    struct cri_images *i = container_of(q, struct cri_images, question);
+    struct json_doc *d = json_doc_new();
+    struct json *request = json_new_object(d);
+    const struct slice id = status < 0 ? (struct slice){0} : victim(i, q->ask.answer);
+    (void)why; /* the monitor tells of a runtime that is down */
+    if (id.size == 0) {
+        if (!i->told && status == 0)
+            log_warn(i->rt->env->log, "the images' disk is full, and no image can go", "percent=%u", i->high_percent);
+        i->told = status == 0;
+        rest(i);
+    } else {
+        log_info(i->rt->env->log, "an image goes to make room", "id=%.*s", SLICE_ARGS(id));
+        json_set_string(d, json_ensure_object(d, request, "image"), "image", id);
+        q->done = on_removed;
+        cri_question_ask(i->rt, q, &cri_image_remove, request, i->rt->request_ms);
+    }
+    json_doc_free(d);
+}
+
+static unsigned percent_used(const char *folder)
+{
+    struct host_usage u;
+    if (host_usage(folder, &u, NULL) < 0 || u.disk_total_bytes == 0)
+        return 0;
+    return (unsigned)((u.disk_total_bytes - u.disk_free_bytes) * 100 / u.disk_total_bytes);
+}
+
+static void on_disk(struct cri_question *q, int status, const struct err *why)
+{
+    struct cri_images *i = container_of(q, struct cri_images, question);
+    const struct json *disk = json_element(json_get(q->ask.answer, "image_filesystems"), 0);
+    const struct slice folder = json_string_at(disk, "fs_id.mountpoint");
+    const unsigned percent = status < 0 || folder.size == 0 ? 0 : percent_used(folder.data);
+    (void)why;                                /* as above */
+    if (!cri_monitor_knows(i->rt->monitor)) { /* which image sandboxes need */
+        loop_timer_start(&i->rt->env->loop, &i->timer, SOON_MS);
+        return;
+    }
+    if (percent < (i->making_room ? i->low_percent + 1 : i->high_percent)) {
+        i->told = false;
+        rest(i);
+        return;
+    }
+    struct json_doc *d = json_doc_new();
+    i->making_room = true;
+    q->done = on_containers;
+    cri_question_ask(i->rt, q, &cri_container_list, json_new_object(d), i->rt->request_ms);
+    json_doc_free(d);
+}
+
+/* --- the list --- */
+
+static void on_list(struct cri_question *q, int status, const struct err *why)
+{
+    struct cri_images *i = container_of(q, struct cri_images, question);
+    (void)why; /* as above */
+    if (status < 0) {
+        rest(i);
+        return;
+    }
+    struct json_doc *d = json_doc_new();
+    struct json *list = json_copy(d, json_get(q->ask.answer, "images"));
+    const bool same = i->list != NULL && json_equal(i->list, list);
+    json_doc_free(i->doc);
+    i->doc = d;
+    i->list = list;
+    if (!same)
+        i->rt->changed(i->rt->events.arg);
+    q->done = on_disk;
+    cri_question_ask(i->rt, q, &cri_image_disk, json_new_object(d), i->rt->request_ms);
+}
+
+static void look(struct timer *t)
+{
+    struct cri_images *i = container_of(t, struct cri_images, timer);
+    struct json_doc *d = json_doc_new();
+    i->question.done = on_list;
+    cri_question_ask(i->rt, &i->question, &cri_image_list, json_new_object(d), i->rt->request_ms);
+    json_doc_free(d);
+}
+
+struct json *runtime_cri_images(const struct runtime_cri *rt, struct json_doc *d, size_t max)
+{
+    static const char *const keys[] = {"repo_digests", "repo_tags"};
+    struct json *images = json_new_array(d);
+    struct json_iterator at = json_iterate(rt->images->list);
+    while (json_next(&at) && json_size(images) < max) {
+        struct json *image = json_new_object(d), *names = json_new_array(d);
+        for (size_t k = 0; k < ARRAY_LEN(keys); k++) {
+            struct json_iterator name = json_iterate(json_get(at.value, keys[k]));
+            while (json_next(&name))
+                json_append(names, json_copy(d, name.value));
+        }
+        json_set(d, image, "names", names);
+        json_set_int(d, image, "sizeBytes", json_int_at(at.value, "size", 0));
+        json_append(images, image);
+    }
+    return images;
+}
+
+struct cri_images *cri_images_new(struct runtime_cri *rt, unsigned high_percent, unsigned low_percent)
+{
+    struct cri_images *i = NEW(struct cri_images);
+    i->rt = rt;
+    i->high_percent = high_percent;
+    i->low_percent = low_percent;
+    timer_init(&i->timer, look);
+    loop_timer_start(&rt->env->loop, &i->timer, 0);
+    return i;
+}
+
+void cri_images_free(struct cri_images *i)
+{
+    struct map_entry *e;
+    if (i == NULL)
+        return;
+    loop_timer_stop(&i->rt->env->loop, &i->timer);
+    for (size_t k = 0; (e = map_next(&i->used, &k)) != NULL;)
+        mem_free(e->value);
+    map_release(&i->used);
+    json_doc_free(i->doc);
+    mem_free(i);
+}

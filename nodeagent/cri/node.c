@@ -1,0 +1,328 @@
+/* What concerns no pod alone: the runtime's state and version, its network, and sandboxes that nobody wants any more.
+ *
+ *   Status ──▶ Version ──▶ Status every 5 s
+ *                            └──▶ once, beside it: ListPodSandbox ──▶ leftovers: Stop, Remove, one after the other */
+#include "common/base.h"
+#include "nodeagent/cri/parts.h"
+
+#include <stdio.h>
+
+#include "nodeagent/cri/config.h"
+
+#define LOOK_MS 5000
+#define SILENT_MS 30000 /* a runtime that says nothing for so long is down, as it is for a kubelet */
+#define CNI_FOLDER "/etc/cni/net.d"
+#define CNI_FILE "10-keelson.conflist"
+
+struct cri_monitor {
+    struct runtime_cri *rt;
+    struct buf network; /* that the agent would give to pods */
+    struct timer timer;
+    struct cri_question question, sweep;
+    uint64_t heard_ms; /* when it answered last, monotonic */
+    bool known;        /* the first Status has been answered, or has failed */
+    bool swept;        /* leftovers were looked for */
+    bool has_systemd;  /* make cgroups: the agent makes those of pods as folders, and the two do not go together */
+    char trouble[ERR_MESSAGE_MAX], version[128], sandbox_image[256], network_folder[256];
+    struct json_doc *doc; /* of the leftovers */
+    struct json *leftovers;
+    size_t next;
+};
+
+/* --- questions --- */
+
+const char *runtime_cri_socket(const struct runtime_cri *rt, const struct grpc_method *method)
+{
+    return strstr(method->path, ".ImageService/") != NULL ? rt->image_socket : rt->socket;
+}
+
+static void on_answer(struct grpc_ask *a, int status, const struct err *why)
+{
+    struct cri_question *q = a->data;
+    struct runtime_cri *rt = q->rt;
+    list_remove(&q->link);
+    q->rt = NULL;
+    if (rt->closed == NULL)
+        q->done(q, status, why);
+    else if (list_empty(&rt->questions))
+        loop_defer(&rt->env->loop, &rt->closing);
+}
+
+void cri_question_ask(struct runtime_cri *rt, struct cri_question *q, const struct grpc_method *method,
+                      const struct json *request, unsigned timeout_ms)
+{
+    ASSERT(!cri_question_open(q));
+    q->rt = rt;
+    list_push_back(&rt->questions, &q->link);
+    q->ask = (struct grpc_ask){.done = on_answer, .data = q};
+    grpc_ask_start(rt->env, &q->ask, runtime_cri_socket(rt, method), method, request, timeout_ms);
+}
+
+void cri_question_cancel(struct cri_question *q)
+{
+    if (cri_question_open(q))
+        grpc_ask_cancel(&q->ask);
+}
+
+struct json *cri_by_id(struct json_doc *d, const char *id)
+{
+    struct json *request = json_new_object(d);
+    json_set_str(d, request, "id", id);
+    json_set_bool(d, request, "verbose", true);
+    return request;
+}
+
+/* {"info": {"info": "{\"pid\": 123, …}"}} */
+int cri_info_pid(const struct json *answer)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *info = NULL;
+    const struct slice text = json_string_at(answer, "info.info");
+    const int64_t pid = text.size > 0 && json_parse(d, text, &info, NULL) == 0 ? json_int_at(info, "pid", 0) : 0;
+    json_doc_free(d);
+    return pid > 1 && pid < INT32_MAX ? (int)pid : 0;
+}
+
+/* --- the network --- */
+
+/* Where nobody has told the runtime of a network, it gets the one that the agent would give to pods. */
+static void network_give(struct cri_monitor *m)
+{
+    char *file = mem_printf("%s/" CNI_FILE, m->network_folder);
+    struct buf there = {0};
+    struct err err;
+    netns_conf_find(m->network_folder, &there);
+    const bool has_some = there.size > 0;
+    int rv = has_some ? 0 : host_mkdirs(m->network_folder, 0755, &err);
+    if (rv == 0 && !has_some)
+        rv = host_write_file(file, buf_slice(&m->network), 0644, &err);
+    if (rv < 0)
+        log_warn(m->rt->env->log, "the container runtime has no network, and cannot be given one", "why=%s",
+                 err.message);
+    else if (!has_some)
+        log_info(m->rt->env->log, "the container runtime had no network and got one", "file=%s", file);
+    buf_release(&there);
+    mem_free(file);
+}
+
+/* containerd tells its configuration; others may not. */
+static void config_read(struct cri_monitor *m, const struct json *status)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *config = NULL;
+    const struct slice text = json_string_at(status, "info.config");
+    if (text.size > 0 && json_parse(d, text, &config, NULL) < 0)
+        config = NULL;
+    const struct slice folder = json_string_at(config, "cni.confDir");
+    const struct json *runtime =
+        json_get_slice(json_at(config, "containerd.runtimes"), json_string_at(config, "containerd.defaultRuntimeName"));
+    m->has_systemd = json_bool_at(runtime, "options.SystemdCgroup", false);
+    (void)snprintf(m->sandbox_image, sizeof m->sandbox_image, "%.*s",
+                   SLICE_ARGS(json_string(json_get(config, "sandboxImage"))));
+    (void)snprintf(m->network_folder, sizeof m->network_folder, "%.*s", SLICE_ARGS(folder));
+    if (folder.size == 0)
+        (void)snprintf(m->network_folder, sizeof m->network_folder, CNI_FOLDER);
+    json_doc_free(d);
+}
+
+bool cri_monitor_knows(const struct cri_monitor *m) { return m->network_folder[0] != '\0'; }
+bool cri_monitor_heard(const struct cri_monitor *m, uint64_t since_ms) { return m->heard_ms >= since_ms; }
+const char *cri_monitor_sandbox_image(const struct cri_monitor *m) { return m->sandbox_image; }
+
+/* --- its state --- */
+
+static void trouble_set(struct cri_monitor *m, const char *text)
+{
+    struct runtime_cri *rt = m->rt;
+    const bool changed = (*text == '\0') != (m->trouble[0] == '\0') || !m->known;
+    if (changed && *text != '\0')
+        log_warn(rt->env->log, "the container runtime does not serve", "why=%s", text);
+    else if (changed)
+        log_info(rt->env->log, "the container runtime serves", "socket=%s", rt->socket);
+    (void)snprintf(m->trouble, sizeof m->trouble, "%s", text);
+    m->known = true;
+    if (changed)
+        rt->changed(rt->events.arg);
+}
+
+/* The first condition that does not hold, in the kubelet's words. */
+static void conditions_read(struct cri_monitor *m, const struct json *status)
+{
+    char text[ERR_MESSAGE_MAX] = "";
+    config_read(m, status);
+    struct json_iterator at = json_iterate(json_at(status, "status.conditions"));
+    while (json_next(&at)) {
+        const struct slice type = json_string(json_get(at.value, "type")),
+                           reason = json_string(json_get(at.value, "reason"));
+        const struct slice message = json_string(json_get(at.value, "message"));
+        const bool is_network = slice_is(type, "NetworkReady");
+        if (json_bool_at(at.value, "status", false) || *text != '\0' ||
+            (!is_network && !slice_is(type, "RuntimeReady")))
+            continue;
+        (void)snprintf(text, sizeof text, "container runtime %snot ready: %.*s=false reason:%.*s message:%.*s",
+                       is_network ? "network " : "", SLICE_ARGS(type), SLICE_ARGS(reason), SLICE_ARGS(message));
+        if (is_network && slice_is(reason, "NetworkPluginNotReady"))
+            network_give(m);
+    }
+    if (*text == '\0' && m->has_systemd)
+        (void)snprintf(text, sizeof text,
+                       "container runtime has SystemdCgroup = true in its configuration: it has to be false");
+    trouble_set(m, text);
+}
+
+static void rest(struct cri_monitor *m)
+{
+    loop_timer_start(&m->rt->env->loop, &m->timer, m->trouble[0] == '\0' ? LOOK_MS : CRI_RETRY_MS);
+}
+
+/* --- leftovers --- */
+
+static void leftover_next(struct cri_monitor *m);
+
+static void on_leftover_removed(struct cri_question *q, int status, const struct err *why)
+{
+    struct cri_monitor *m = container_of(q, struct cri_monitor, sweep);
+    if (status < 0)
+        log_warn(m->rt->env->log, "a sandbox of a pod that is gone was not removed", "why=%s", why->message);
+    leftover_next(m);
+}
+
+static void on_leftover_stopped(struct cri_question *q, int status, const struct err *why)
+{
+    struct cri_monitor *m = container_of(q, struct cri_monitor, sweep);
+    const struct json *sandbox = json_element(m->leftovers, m->next - 1);
+    if (status < 0) {
+        on_leftover_removed(q, status, why);
+        return;
+    }
+    q->done = on_leftover_removed;
+    cri_question_ask(m->rt, q, &cri_sandbox_remove, sandbox, m->rt->request_ms);
+}
+
+/* One whose pod has a folder here is its worker's. */
+static void leftover_next(struct cri_monitor *m)
+{
+    while (m->next < json_size(m->leftovers)) {
+        struct host_stat st;
+        const struct json *sandbox = json_element(m->leftovers, m->next++);
+        char *folder =
+            mem_printf("%s/run/%.*s", m->rt->place.root, SLICE_ARGS(json_string_at(sandbox, "metadata.uid")));
+        const bool is_left = host_stat(folder, &st) == ERR_NOT_FOUND;
+        mem_free(folder);
+        if (!is_left)
+            continue;
+        m->sweep.done = on_leftover_stopped;
+        cri_question_ask(m->rt, &m->sweep, &cri_sandbox_stop, sandbox, m->rt->request_ms);
+        return;
+    }
+}
+
+static void on_sandboxes(struct cri_question *q, int status, const struct err *why)
+{
+    struct cri_monitor *m = container_of(q, struct cri_monitor, sweep);
+    if (status < 0)
+        log_warn(m->rt->env->log, "the runtime's sandboxes are not known; again soon", "why=%s", why->message);
+    m->swept = status == 0;
+    m->leftovers = json_copy(m->doc, json_get(q->ask.answer, "items"));
+    leftover_next(m);
+}
+
+/* --- the way --- */
+
+static void on_version(struct cri_question *q, int status, const struct err *why)
+{
+    struct cri_monitor *m = container_of(q, struct cri_monitor, question);
+    if (status < 0)
+        trouble_set(m, why->message);
+    else
+        (void)snprintf(m->version, sizeof m->version, "%.*s://%.*s",
+                       SLICE_ARGS(json_string(json_get(q->ask.answer, "runtime_name"))),
+                       SLICE_ARGS(json_string(json_get(q->ask.answer, "runtime_version"))));
+    loop_timer_start(&m->rt->env->loop, &m->timer, status < 0 ? CRI_RETRY_MS : 0);
+}
+
+static void sandboxes_ask(struct cri_monitor *m)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *request = json_new_object(d), *labels = json_new_object(d);
+    json_set_str(d, labels, CRI_NODE, m->rt->node);
+    json_set(d, json_ensure_object(d, request, "filter"), "label_selector", labels);
+    m->sweep.done = on_sandboxes;
+    cri_question_ask(m->rt, &m->sweep, &cri_sandbox_list, request, m->rt->request_ms);
+    json_doc_free(d);
+}
+
+static unsigned silent_ms(const struct cri_monitor *m) { return MIN(m->rt->request_ms, (unsigned)SILENT_MS); }
+
+/* Pods run on the default handler, which has no name. */
+static struct runtime_features features_read(const struct json *answer)
+{
+    struct runtime_features f = {.strict_groups = json_bool_at(answer, "features.supplemental_groups_policy", false)};
+    for (struct json_iterator at = json_iterate(json_get(answer, "runtime_handlers")); json_next(&at);)
+        if (json_string_at(at.value, "name").size == 0)
+            f.recursive_read_only = json_bool_at(at.value, "features.recursive_read_only_mounts", false);
+    return f;
+}
+
+static void on_status(struct cri_question *q, int status, const struct err *why)
+{
+    struct cri_monitor *m = container_of(q, struct cri_monitor, question);
+    if (status == 0) {
+        m->heard_ms = clock_monotonic_ms(&m->rt->env->clock);
+        m->rt->place.features = features_read(q->ask.answer);
+    }
+    if (status < 0) {
+        char text[ERR_MESSAGE_MAX + 32];
+        (void)snprintf(text, sizeof text, "container runtime is down: %s", why->message);
+        trouble_set(m, text);
+    } else if (m->version[0] != '\0') {
+        conditions_read(m, q->ask.answer);
+    }
+    if (status == 0 && m->version[0] == '\0') {
+        struct json_doc *d = json_doc_new();
+        q->done = on_version;
+        cri_question_ask(m->rt, q, &cri_version, json_new_object(d), silent_ms(m));
+        json_doc_free(d);
+        return;
+    }
+    if (status == 0 && !m->swept && !cri_question_open(&m->sweep))
+        sandboxes_ask(m);
+    rest(m);
+}
+
+static void look(struct timer *t)
+{
+    struct cri_monitor *m = container_of(t, struct cri_monitor, timer);
+    struct json_doc *d = json_doc_new();
+    m->question.done = on_status;
+    cri_question_ask(m->rt, &m->question, &cri_status, cri_by_id(d, ""), silent_ms(m));
+    json_doc_free(d);
+}
+
+struct cri_monitor *cri_monitor_new(struct runtime_cri *rt, const struct netns_options *network)
+{
+    struct cri_monitor *m = NEW(struct cri_monitor);
+    m->rt = rt;
+    netns_conflist_print(network, &m->network);
+    m->doc = json_doc_new();
+    timer_init(&m->timer, look);
+    loop_timer_start(&rt->env->loop, &m->timer, 0);
+    return m;
+}
+
+void cri_monitor_free(struct cri_monitor *m)
+{
+    if (m == NULL)
+        return;
+    loop_timer_stop(&m->rt->env->loop, &m->timer);
+    json_doc_free(m->doc);
+    buf_release(&m->network);
+    mem_free(m);
+}
+
+const char *runtime_cri_trouble(const struct runtime_cri *rt)
+{
+    return rt->monitor->trouble[0] == '\0' ? NULL : rt->monitor->trouble;
+}
+
+const char *runtime_cri_version(const struct runtime_cri *rt) { return rt->monitor->version; }

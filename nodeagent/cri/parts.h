@@ -1,0 +1,106 @@
+/* Shared by the files of runtime_cri. */
+#ifndef NODEAGENT_CRI_PARTS_H
+#define NODEAGENT_CRI_PARTS_H
+
+#include "common/list.h"
+#include "nodeagent/runtime/runtime_counts.h"
+#include "nodeagent/cri/cri.h"
+#include "nodeagent/cri/messages.h"
+#include "nodeagent/runtime/runtime_work.h"
+
+#define CRI_RETRY_MS 1000
+
+struct cri_monitor;
+struct cri_images;
+
+/* A question that no caller waits for: closing ends it. */
+struct cri_question {
+    void (*done)(struct cri_question *q, int status, const struct err *why); /* as of grpc_ask; never after close */
+    struct grpc_ask ask;
+    struct runtime_cri *rt; /* while it is open; this and what follows is of runtime_cri_node.c */
+    struct list link;
+};
+
+struct runtime_cri {
+    struct env *env;
+    struct runtime_place place;
+    char *socket, *image_socket, *cgroup_root, *node;
+    struct credential_providers *providers;
+    struct runtime_events events;
+    void (*changed)(void *arg);
+    unsigned request_ms; /* the longest that an answer may take which a runtime has at once */
+    struct list watches, calls, streams, questions;
+    struct runtime_counts counts;
+    struct cri_monitor *monitor;
+    struct cri_images *images;
+    struct cri_question layers;
+    uint64_t layers_at_ms;     /* when they were asked for, monotonic */
+    void (*closed)(void *arg); /* NULL: it is not closing */
+    void *closed_arg;
+    struct deferred closing;
+};
+
+/* One container that runs, as far as is known, or the sandbox of a pod. */
+struct cri_watch {
+    struct runtime_cri *rt;
+    struct list link;
+    char *uid, *container; /* container NULL: the sandbox */
+    char *id, *folder, *image;
+    unsigned attempt;
+    struct proc_watch process; /* pid 0: not watched */
+    bool gone;                 /* its process is */
+    struct timer timer;
+    struct cri_question status, stop;
+    int wanted, sent;     /* signals; 0: none */
+    bool over;            /* told; it is being removed */
+    uint64_t layer_bytes; /* of its own files, as the runtime told last */
+};
+
+/* runtime_cri_watch.c */
+/* `pid` 0: not known. Texts are copied. */
+struct cri_watch *cri_watch_new(struct runtime_cri *rt, const struct runtime_found *f, const char *id,
+                                const char *folder, int pid);
+struct cri_watch *cri_watch_find(const struct runtime_cri *rt, const char *uid, const char *container);
+bool cri_watch_any(const struct runtime_cri *rt, const char *uid);
+void cri_watch_stop(struct cri_watch *w, int signal); /* goes on until the container has ended */
+void cri_watch_look(struct cri_watch *w);             /* now: it should have ended */
+void cri_watch_free(struct cri_watch *w);
+/* Of struct runtime_ops. */
+int runtime_cri_recover(void *impl, void (*found)(void *arg, const struct runtime_found *f), void *arg,
+                        struct err *reterr);
+
+/* runtime_cri.c: nothing of this pod is watched any more: whoever stops it may have waited for that. */
+void runtime_cri_stop_waits_check(struct runtime_cri *rt, const char *uid);
+
+/* runtime_cri_node.c */
+void cri_question_ask(struct runtime_cri *rt, struct cri_question *q, const struct grpc_method *method,
+                      const struct json *request, unsigned timeout_ms);
+static inline bool cri_question_open(const struct cri_question *q) { return q->rt != NULL; }
+void cri_question_cancel(struct cri_question *q); /* harmless when it is not open */
+const char *runtime_cri_socket(const struct runtime_cri *rt, const struct grpc_method *method);
+struct cri_monitor *cri_monitor_new(struct runtime_cri *rt, const struct netns_options *network);
+void cri_monitor_free(struct cri_monitor *m);
+bool cri_monitor_knows(const struct cri_monitor *m);                    /* the runtime has told of itself */
+bool cri_monitor_heard(const struct cri_monitor *m, uint64_t since_ms); /* it has answered since then, monotonic */
+const char *cri_monitor_sandbox_image(const struct cri_monitor *m);     /* "": the runtime does not tell */
+/* The process id in the `info` of a status; 0: the runtime does not tell. */
+int cri_info_pid(const struct json *answer);
+struct json *cri_by_id(struct json_doc *d, const char *id); /* {"id": id, "verbose": true} */
+
+/* runtime_cri_images.c */
+struct cri_images *cri_images_new(struct runtime_cri *rt, unsigned high_percent, unsigned low_percent);
+void cri_images_free(struct cri_images *i);
+void cri_images_used(struct cri_images *i, const char *id); /* somebody needs this image now */
+/* "REPOSITORY@sha256:…" of an image of ImageStatus that a container calls `name`; "": it was not pulled. */
+void cri_image_digest_ref(const struct json *image, const char *name, char ret[IMAGE_DIGEST_REF_SIZE]);
+void cri_images_changed(struct cri_images *i); /* there may be others: the list is read again soon */
+
+/* runtime_cri_stream.c */
+void runtime_cri_stream_start(void *impl, struct runtime_stream *s);
+void runtime_cri_stream_write(struct runtime_stream *s, struct slice bytes);
+void runtime_cri_stream_input_end(struct runtime_stream *s);
+void runtime_cri_stream_pause(struct runtime_stream *s, bool paused);
+void runtime_cri_stream_resize(struct runtime_stream *s, unsigned width, unsigned height);
+void runtime_cri_stream_cancel(struct runtime_stream *s);
+
+#endif

@@ -1,0 +1,434 @@
+/* Flowing streams of a CRI runtime: it names a server of its own, which serves them once, over SPDY/3.1, as a kubelet
+ * does.
+ *
+ *   Exec, Attach or PortForward ──(URL)──▶ connected, streams are open ──(all of them have ended)──▶ over */
+#include "common/base.h"
+#include "nodeagent/cri/parts.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/http/http_dial.h"
+#include "common/http/spdy.h"
+#include "nodeagent/runtime/runtime_left.h"
+
+#define END_ASK_MS 20
+#define CAUSE_BYTES_MAX ((size_t)300)
+#define ERROR_BYTES_MAX 65536 /* of how it ended */
+#define EXEC_PROTOCOL "v4.channel.k8s.io"
+#define FORWARD_PROTOCOL "portforward.k8s.io"
+
+enum channel { CHANNEL_ERROR, CHANNEL_INPUT, CHANNEL_OUTPUT, CHANNEL_ERRORS, CHANNEL_SIZE, CHANNEL_COUNT };
+
+struct stream {
+    struct runtime_cri *rt;
+    struct runtime_stream *request;
+    struct list link;
+    struct grpc_ask ask;
+    struct http_dial dial;
+    struct http_tunnel tunnel;
+    struct spdy *spdy;
+    struct buf waiting; /* what is written before the connection is there: frames */
+    struct buf said;    /* of the error stream */
+    char *address, *target;
+    struct http_header headers[4];
+    bool is_open[CHANNEL_COUNT];   /* streams that are served */
+    bool is_ended[CHANNEL_COUNT];  /* by the runtime */
+    bool is_closed[CHANNEL_COUNT]; /* by us */
+    bool asking, dialing, connected, paused, canceled;
+    char *id, *folder; /* of a container that is attached to */
+    int64_t connected_ms;
+    bool heard; /* something of it */
+    struct timer timer;
+    struct deferred finished;
+    int status;
+    struct err err;
+};
+
+static uint32_t number_of(enum channel c) { return (uint32_t)c * 2 + 1; } /* a client's are odd */
+
+/* --- the end --- */
+
+static void on_finished(struct deferred *d)
+{
+    struct stream *s = container_of(d, struct stream, finished);
+    struct runtime_stream *request = s->request;
+    struct err err = s->err;
+    const int status = s->status;
+    list_remove(&s->link);
+    spdy_free(s->spdy);
+    buf_release(&s->waiting);
+    buf_release(&s->said);
+    mem_free(s->address);
+    mem_free(s->target);
+    mem_free(s->id);
+    mem_free(s->folder);
+    mem_free(s);
+    request->impl = NULL;
+    request->done(request, status, status == 0 ? NULL : &err);
+}
+
+static void finish(struct stream *s, int status)
+{
+    s->status = s->canceled ? err_set(&s->err, ERR_CANCELED, "nobody listens any more") : status;
+    loop_defer(&s->rt->env->loop, &s->finished);
+}
+
+/* Go's errors tell the cause last: "while this: while that: refused". What is too long loses its beginning. */
+static struct slice cause_of(struct slice text)
+{
+    while (text.size > CAUSE_BYTES_MAX) {
+        const char *next = memmem(text.data, text.size, ": ", 2);
+        if (next == NULL)
+            break;
+        text = slice_from(text, (size_t)(next - text.data) + 2);
+    }
+    return text;
+}
+
+/* The error stream has a Status of the API for a command, words for a port, and nothing where all went well. */
+static int verdict(struct stream *s)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *said = NULL;
+    const struct slice text = buf_slice(&s->said);
+    int rv = 0;
+    if (text.size > 0 && s->request->port > 0) {
+        const struct slice cause = cause_of(text);
+        rv = err_set(&s->err, ERR_UNAVAILABLE, "%.*s", (int)MIN(cause.size, CAUSE_BYTES_MAX), cause.data);
+    } else if (text.size > 0 && json_parse(d, text, &said, NULL) == 0 &&
+               !slice_is(json_string(json_get(said, "status")), "Success")) {
+        const struct json *cause = json_element(json_at(said, "details.causes"), 0);
+        const struct slice code = json_string(json_get(cause, "message"));
+        if (slice_is(json_string(json_get(said, "reason")), "NonZeroExitCode") && code.size > 0)
+            s->request->exit_code = (int)strtol(code.data, NULL, 10);
+        else
+            rv = err_set(&s->err, ERR_UNAVAILABLE, "%.*s", SLICE_ARGS(json_string(json_get(said, "message"))));
+    }
+    json_doc_free(d);
+    return rv;
+}
+
+static bool is_over(const struct stream *s)
+{
+    static const enum channel theirs[] = {CHANNEL_ERROR, CHANNEL_OUTPUT, CHANNEL_ERRORS};
+    for (size_t i = 0; i < ARRAY_LEN(theirs); i++)
+        if (s->is_open[theirs[i]] && !s->is_ended[theirs[i]])
+            return false;
+    return true;
+}
+
+/* --- from the runtime --- */
+
+static void send(struct stream *s, struct buf *frames)
+{
+    if (s->connected)
+        http_tunnel_write(&s->tunnel, buf_slice(frames));
+    else
+        buf_append_slice(&s->waiting, buf_slice(frames));
+    s->request->input_bytes_pending = s->connected ? s->tunnel.pending_bytes : s->waiting.size;
+    buf_release(frames);
+}
+
+static void put(struct stream *s, enum channel c, struct slice bytes, bool last)
+{
+    struct buf out = {0};
+    if (!s->is_open[c] || s->is_closed[c] || s->canceled)
+        return;
+    s->is_closed[c] = last;
+    spdy_put_data(number_of(c), last, bytes, &out);
+    send(s, &out);
+}
+
+static enum channel input_of(const struct stream *s) { return s->request->port > 0 ? CHANNEL_OUTPUT : CHANNEL_INPUT; }
+
+static void on_event(struct stream *s, const struct spdy_event *e)
+{
+    struct buf out = {0};
+    const size_t channel = (e->stream - 1) / 2;
+    const bool is_ours = e->stream % 2 == 1 && channel < CHANNEL_COUNT;
+    if (e->kind == SPDY_PING && e->number % 2 == 0) { /* the others answer ours */
+        spdy_put_ping(e->number, &out);
+        send(s, &out);
+    }
+    if (!is_ours || (e->kind != SPDY_DATA && e->kind != SPDY_RESET && e->kind != SPDY_REPLY))
+        return;
+    if (channel == CHANNEL_ERROR && s->said.size + e->bytes.size <= ERROR_BYTES_MAX) {
+        buf_append_slice(&s->said, e->bytes); /* which only data has */
+    } else if (e->bytes.size > 0 && !s->canceled) {
+        s->heard = true;
+        s->request->on_output(s->request, channel == CHANNEL_ERRORS, e->bytes);
+    }
+    s->is_ended[channel] |= e->last || e->kind == SPDY_RESET;
+    if (s->request->port > 0 &&
+        s->is_ended[CHANNEL_OUTPUT]) /* the runtime waits for our end before it says how it went */
+        put(s, CHANNEL_OUTPUT, (struct slice){0}, true);
+}
+
+static void on_read(struct http_tunnel *t, struct slice bytes)
+{
+    struct stream *s = t->data;
+    struct spdy_event e;
+    int rv = 1;
+    spdy_feed(s->spdy, bytes);
+    while ((rv = spdy_next(s->spdy, &e, NULL)) == 1)
+        on_event(s, &e);
+    if (rv < 0 || is_over(s))
+        http_tunnel_close(t, true);
+}
+
+static void on_drain(struct http_tunnel *t)
+{
+    struct stream *s = t->data;
+    s->request->input_bytes_pending = 0;
+    s->request->on_drained(s->request);
+}
+
+static void end_ask(struct stream *s);
+static void on_end_timer(struct timer *t) { end_ask(container_of(t, struct stream, timer)); }
+
+/* A runtime attaches to what has just ended as if it ran. Clients then want an error: they go on with its log. */
+static void on_end(struct grpc_ask *a, int status, const struct err *why)
+{
+    struct stream *s = a->data;
+    struct host_stat st;
+    char path[32];
+    struct runtime_exit exit = {0};
+    const int pid = cri_info_pid(a->answer);
+    (void)why; /* it has been removed, and its exit is noted; or the runtime is down, and nobody knows */
+    (void)snprintf(path, sizeof path, "/proc/%d", pid);
+    s->asking = false;
+    if (status == 0 && json_int_at(a->answer, "status.state", 0) == CRI_RUNNING && pid > 0 && !s->canceled &&
+        host_stat(path, &st) == ERR_NOT_FOUND) { /* the runtime has not heard yet */
+        loop_timer_start(&s->rt->env->loop, &s->timer, END_ASK_MS);
+        return;
+    }
+    if (status == 0)
+        exit.finished_ms = json_int_at(a->answer, "status.finished_at", 0) / 1000000;
+    else
+        (void)runtime_left_exit(s->folder, &exit);
+    const bool was_over = exit.finished_ms > 0 && exit.finished_ms <= s->connected_ms;
+    finish(s, was_over ? err_set(&s->err, ERR_UNAVAILABLE, "the container has ended") : 0);
+}
+
+static void end_ask(struct stream *s)
+{
+    struct json_doc *d = json_doc_new();
+    s->asking = true;
+    s->ask = (struct grpc_ask){.done = on_end, .data = s};
+    grpc_ask_start(s->rt->env, &s->ask, s->rt->socket, &cri_container_status, cri_by_id(d, s->id), s->rt->request_ms);
+    json_doc_free(d);
+}
+
+static void on_close(struct http_tunnel *t)
+{
+    struct stream *s = t->data;
+    int rv = verdict(s);
+    s->connected = false;
+    if (rv == 0 && !is_over(s))
+        rv = err_set(&s->err, ERR_UNAVAILABLE, "the container runtime ended the connection");
+    if (rv < 0 || s->id == NULL || s->heard || s->canceled)
+        finish(s, rv);
+    else
+        end_ask(s);
+}
+
+/* --- the connection --- */
+
+static void open_stream(struct stream *s, enum channel c, const char *type, struct buf *out)
+{
+    char port[16];
+    (void)snprintf(port, sizeof port, "%u", s->request->port);
+    const struct spdy_header headers[] = {
+        {SLICE("streamtype"), slice_str(type)}, {SLICE("port"), slice_str(port)}, {SLICE("requestid"), SLICE("0")}};
+    s->is_open[c] = true;
+    spdy_put_open(s->spdy, number_of(c), false, headers, s->request->port > 0 ? ARRAY_LEN(headers) : 1, out);
+}
+
+static void on_answered(struct http_dial *dial, int status, const struct err *why)
+{
+    static const struct http_tunnel_callbacks callbacks = {on_read, on_drain, on_close};
+    struct stream *s = dial->data;
+    s->dialing = false;
+    if (status < 0) {
+        s->err = *why;
+        finish(s, err_wrap(&s->err, ERR_UNAVAILABLE, "the container runtime's streams"));
+        return;
+    }
+    if (dial->http_status != 101) {
+        finish(s, err_set(&s->err, ERR_UNAVAILABLE, "the container runtime's streams: HTTP status %d: %.*s",
+                          dial->http_status, (int)MIN(dial->body.size, (size_t)300),
+                          dial->body.data == NULL ? "" : dial->body.data));
+        return;
+    }
+    s->tunnel.callbacks = &callbacks;
+    s->tunnel.data = s;
+    s->connected = true;
+    s->connected_ms = clock_wall_ms(&s->rt->env->clock);
+    if (s->canceled) {
+        http_tunnel_close(&s->tunnel, false);
+        return;
+    }
+    struct buf waiting = s->waiting;
+    s->waiting = (struct buf){0};
+    send(s, &waiting);
+    if (s->paused)
+        http_tunnel_pause(&s->tunnel, true);
+}
+
+/* "http://127.0.0.1:41234/exec/TOKEN" */
+static int url_take(struct stream *s, struct slice url)
+{
+    if (!slice_has_prefix(url, SLICE("http://")))
+        return err_set(
+            &s->err, ERR_UNAVAILABLE,
+            "the container runtime serves streams at \"%.*s\": only plain HTTP is understood (enable_tls_streaming)",
+            SLICE_ARGS(url));
+    struct slice rest = slice_from(url, strlen("http://")), address = slice_cut(&rest, '/');
+    s->address = mem_slice_dup(address);
+    s->target = mem_printf("/%.*s", SLICE_ARGS(rest));
+    return 0;
+}
+
+static void on_url(struct grpc_ask *a, int status, const struct err *why)
+{
+    struct stream *s = a->data;
+    s->asking = false;
+    if (status == 0)
+        status = url_take(s, json_string(json_get(a->answer, "url")));
+    else
+        s->err = *why;
+    if (status < 0 || s->canceled) {
+        finish(s, status < 0 ? ERR_UNAVAILABLE : 0);
+        return;
+    }
+    s->headers[0] = (struct http_header){SLICE("Connection"), SLICE("Upgrade")};
+    s->headers[1] = (struct http_header){SLICE("Upgrade"), SLICE("SPDY/3.1")};
+    s->headers[2] = (struct http_header){SLICE("X-Stream-Protocol-Version"),
+                                         s->request->port > 0 ? SLICE(FORWARD_PROTOCOL) : SLICE(EXEC_PROTOCOL)};
+    s->headers[3] = (struct http_header){SLICE("Content-Length"), SLICE("0")};
+    s->dialing = true;
+    s->dial = (struct http_dial){.env = s->rt->env,
+                                 .address = s->address,
+                                 .method = "POST",
+                                 .target = slice_str(s->target),
+                                 .headers = s->headers,
+                                 .header_count = ARRAY_LEN(s->headers),
+                                 .answered = on_answered,
+                                 .data = s,
+                                 .tunnel = &s->tunnel};
+    http_dial_start(&s->dial);
+}
+
+/* --- the request --- */
+
+static void streams_open(struct stream *s, bool input, bool terminal)
+{
+    struct buf out = {0};
+    open_stream(s, CHANNEL_ERROR, "error", &out);
+    if (s->request->port > 0) {
+        /* Its one stream has both directions. */
+        open_stream(s, CHANNEL_OUTPUT, "data", &out);
+        send(s, &out);
+        return;
+    }
+    if (input)
+        open_stream(s, CHANNEL_INPUT, "stdin", &out);
+    open_stream(s, CHANNEL_OUTPUT, "stdout", &out);
+    if (!terminal)
+        open_stream(s, CHANNEL_ERRORS, "stderr", &out);
+    if (terminal)
+        open_stream(s, CHANNEL_SIZE, "resize", &out);
+    send(s, &out);
+}
+
+static void ask(struct stream *s, const struct cri_watch *w)
+{
+    const struct runtime_stream *r = s->request;
+    struct json_doc *d = json_doc_new();
+    struct json *request = cri_by_id(d, w->id), *words = json_new_array(d);
+    const struct pod_container *container = r->port > 0 ? NULL : &r->pod->containers[r->index];
+    const bool attach = r->port == 0 && r->command == NULL;
+    const bool terminal = attach ? container->tty : r->terminal;
+    const bool input = r->input && (!attach || container->has_stdin);
+    if (r->port > 0)
+        json_append(words, json_new_int(d, r->port));
+    for (const char *const *at = r->command; at != NULL && *at != NULL; at++)
+        json_append(words, json_new_str(d, *at));
+    json_set(d, request, r->port > 0 ? "port" : "cmd", words);
+    json_set_bool(d, request, "tty", terminal);
+    json_set_bool(d, request, "stdin", input);
+    json_set_bool(d, request, "stdout", true);
+    json_set_bool(d, request, "stderr", !terminal);
+    streams_open(s, input, terminal);
+    s->id = attach ? mem_strdup(w->id) : NULL;
+    s->folder = attach ? mem_strdup(w->folder) : NULL;
+    s->asking = true;
+    s->ask = (struct grpc_ask){.done = on_url, .data = s};
+    grpc_ask_start(s->rt->env, &s->ask, s->rt->socket,
+                   r->port > 0 ? &cri_port_forward
+                   : attach    ? &cri_attach
+                               : &cri_exec,
+                   request, s->rt->request_ms);
+    json_doc_free(d);
+}
+
+void runtime_cri_stream_start(void *impl, struct runtime_stream *request)
+{
+    struct stream *s = NEW(struct stream);
+    s->rt = impl;
+    s->request = request;
+    s->spdy = spdy_new();
+    request->impl = s;
+    request->input_bytes_pending = 0;
+    deferred_init(&s->finished, on_finished);
+    timer_init(&s->timer, on_end_timer);
+    list_push_back(&s->rt->streams, &s->link);
+    const struct cri_watch *w = cri_watch_find(
+        s->rt, request->pod->uid, request->port > 0 ? NULL : request->pod->containers[request->index].name);
+    if (w == NULL)
+        finish(s, err_set(&s->err, ERR_UNAVAILABLE, "the container does not run"));
+    else
+        ask(s, w);
+}
+
+void runtime_cri_stream_write(struct runtime_stream *request, struct slice bytes)
+{
+    put(request->impl, input_of(request->impl), bytes, false);
+}
+
+void runtime_cri_stream_input_end(struct runtime_stream *request)
+{
+    put(request->impl, input_of(request->impl), (struct slice){0}, true);
+}
+
+void runtime_cri_stream_pause(struct runtime_stream *request, bool paused)
+{
+    struct stream *s = request->impl;
+    s->paused = paused;
+    if (s->connected)
+        http_tunnel_pause(&s->tunnel, paused);
+}
+
+void runtime_cri_stream_resize(struct runtime_stream *request, unsigned width, unsigned height)
+{
+    char text[64];
+    (void)snprintf(text, sizeof text, "{\"Width\":%u,\"Height\":%u}\n", width, height);
+    put(request->impl, CHANNEL_SIZE, slice_str(text), false);
+}
+
+/* The connection ends; what that means to the command is the runtime's to say. */
+void runtime_cri_stream_cancel(struct runtime_stream *request)
+{
+    struct stream *s = request->impl;
+    if (s->canceled)
+        return;
+    s->canceled = true;
+    if (s->asking)
+        grpc_ask_cancel(&s->ask);
+    else if (s->dialing)
+        http_dial_cancel(&s->dial);
+    else if (s->connected)
+        http_tunnel_close(&s->tunnel, false);
+    /* else it is about to be over */
+}

@@ -1,0 +1,348 @@
+/* One container, or sandbox, from its start to its end:
+ *
+ *   its process has ended ──▶ the runtime is asked for its status ──▶ (running still) asked again soon
+ *                                                                └──▶ (ended) noted and told ──▶ removed ──▶ forgotten
+ *
+ * Signals go their own way beside that, again and again until the container has ended. */
+#include "common/base.h"
+#include "nodeagent/cri/parts.h"
+
+#include <signal.h>
+#include <stdio.h>
+
+#include "nodeagent/host/logs.h"
+#include "nodeagent/runtime/runtime_left.h"
+
+#define SOON_MS 20
+#define LOG_LOOK_MS 10000
+#define LAYERS_KEEP_MS 5000
+#define STOP_MAX_S 86400 /* from TERM to the runtime's own KILL: the pod's worker sends it long before */
+
+static void watch_free(struct cri_watch *w)
+{
+    struct runtime_cri *rt = w->rt;
+    char *uid = w->uid;
+    loop_timer_stop(&rt->env->loop, &w->timer);
+    if (w->process.pid > 0)
+        proc_unwatch(&rt->env->proc, &w->process);
+    list_remove(&w->link);
+    mem_free(w->container);
+    mem_free(w->id);
+    mem_free(w->folder);
+    mem_free(w->image);
+    mem_free(w);
+    if (rt->closed == NULL)
+        runtime_cri_stop_waits_check(rt, uid);
+    mem_free(uid);
+}
+
+void cri_watch_free(struct cri_watch *w) { watch_free(w); }
+
+static void forget(struct cri_watch *w)
+{
+    if (w->over && !cri_question_open(&w->status) && !cri_question_open(&w->stop))
+        watch_free(w);
+}
+
+static void again(struct cri_watch *w, unsigned delay_ms) { loop_timer_start(&w->rt->env->loop, &w->timer, delay_ms); }
+
+/* --- the end --- */
+
+static void on_removed(struct cri_question *q, int status, const struct err *why)
+{
+    struct cri_watch *w = container_of(q, struct cri_watch, status);
+    if (status < 0 && status != ERR_NOT_FOUND) /* it goes with its sandbox */
+        log_warn(w->rt->env->log, "a container that ended was not removed", "id=%s why=%s", w->id, why->message);
+    forget(w);
+}
+
+/* `status` NULL: the runtime does not know it any more. */
+static void ended(struct cri_watch *w, const struct json *status)
+{
+    struct runtime_cri *rt = w->rt;
+    const int64_t now_ms = clock_wall_ms(&rt->env->clock);
+    const int64_t finished_ms = json_int_at(status, "finished_at", 0) / 1000000;
+    struct runtime_exit exit = {.code = (int)json_int_at(status, "exit_code", 0),
+                                .oom_killed = slice_is(json_string(json_get(status, "reason")), "OOMKilled"),
+                                .finished_ms = finished_ms > 0 ? finished_ms : now_ms};
+    struct err err;
+    if (status == NULL && w->container != NULL)
+        exit = (struct runtime_exit){.code = 137, .unknown = true, .finished_ms = now_ms};
+    w->over = true;
+    if (runtime_left_exit_write(w->folder, &exit, &err) < 0)
+        log_warn(rt->env->log, "how a container ended cannot be noted", "id=%s why=%s", w->id, err.message);
+    (void)runtime_left_exit(w->folder, &exit); /* with its last words */
+    rt->events.ended(rt->events.arg, w->uid, w->container, w->attempt, &exit);
+    cri_question_cancel(&w->stop);
+    if (w->container == NULL || status == NULL) { /* a sandbox is removed when the pod is stopped */
+        forget(w);
+        return;
+    }
+    struct json_doc *d = json_doc_new();
+    w->status.done = on_removed;
+    cri_question_ask(rt, &w->status, &cri_container_remove, cri_by_id(d, w->id), rt->request_ms);
+    json_doc_free(d);
+}
+
+/* --- its process --- */
+
+static void on_exited(struct proc_watch *process, const struct proc_exit *exit)
+{
+    (void)exit; /* the runtime knows better */
+    struct cri_watch *w = process->data;
+    process->pid = 0;
+    w->gone = true;
+    cri_watch_look(w);
+}
+
+static void process_watch(struct cri_watch *w, int pid)
+{
+    if (pid <= 0 || w->process.pid > 0 || w->gone)
+        return;
+    w->process = (struct proc_watch){.pid = pid, .exited = on_exited, .data = w};
+    proc_watch(&w->rt->env->proc, &w->process);
+}
+
+static void on_status(struct cri_question *q, int status, const struct err *why)
+{
+    struct cri_watch *w = container_of(q, struct cri_watch, status);
+    const struct json *said = json_get(q->ask.answer, "status");
+    const int64_t state = json_int_at(said, "state", 0);
+    (void)why; /* the monitor tells of a runtime that is down */
+    if (status == ERR_NOT_FOUND) {
+        ended(w, NULL);
+        return;
+    }
+    if (status < 0) {
+        again(w, CRI_RETRY_MS);
+        return;
+    }
+    if (w->container == NULL ? state == CRI_SANDBOX_NOT_READY : state == CRI_EXITED || state == CRI_UNKNOWN) {
+        ended(w, said);
+        return;
+    }
+    process_watch(w, cri_info_pid(q->ask.answer));
+    again(w, w->gone ? SOON_MS : w->process.pid > 0 ? LOG_LOOK_MS : CRI_RETRY_MS);
+}
+
+void cri_watch_look(struct cri_watch *w)
+{
+    if (w->over || cri_question_open(&w->status)) /* it goes on from there */
+        return;
+    struct json_doc *d = json_doc_new();
+    loop_timer_stop(&w->rt->env->loop, &w->timer);
+    w->status.done = on_status;
+    cri_question_ask(w->rt, &w->status, w->container == NULL ? &cri_sandbox_status : &cri_container_status,
+                     cri_by_id(d, w->id), w->rt->request_ms);
+    json_doc_free(d);
+}
+
+/* --- its log --- */
+
+static void on_reopened(struct cri_question *q, int status, const struct err *why)
+{
+    struct cri_watch *w = container_of(q, struct cri_watch, status);
+    if (status < 0)
+        log_warn(w->rt->env->log, "a container goes on with the log that was put aside", "id=%s why=%s", w->id,
+                 why->message);
+    again(w, w->gone ? SOON_MS : LOG_LOOK_MS);
+}
+
+/* As long as the agent's own shims have them. True: the runtime is being told. */
+static bool log_rotate(struct cri_watch *w)
+{
+    struct host_stat st;
+    struct buf path = {0};
+    struct json_doc *d = json_doc_new();
+    char *link = mem_printf("%s/log", w->folder);
+    const bool is_long = w->container != NULL && host_read_link(link, &path) == 0 && host_stat(path.data, &st) == 0 &&
+                         st.size_bytes > LOGS_FILE_MAX;
+    for (int i = LOGS_FILES_MAX - 1; i >= 1 && is_long; i--) {
+        char *from = i == 1 ? mem_strdup(path.data) : mem_printf("%s.%d", path.data, i - 1);
+        char *to = mem_printf("%s.%d", path.data, i);
+        (void)host_rename(from, to, NULL); /* absent at first */
+        mem_free(from);
+        mem_free(to);
+    }
+    if (is_long) {
+        w->status.done = on_reopened;
+        cri_question_ask(w->rt, &w->status, &cri_container_reopen_log, cri_by_id(d, w->id), w->rt->request_ms);
+    }
+    buf_release(&path);
+    mem_free(link);
+    json_doc_free(d);
+    return is_long;
+}
+
+static void stop_send(struct cri_watch *w);
+
+static void on_timer(struct timer *t)
+{
+    struct cri_watch *w = container_of(t, struct cri_watch, timer);
+    if (w->over || cri_question_open(&w->status))
+        return;
+    if (w->wanted != 0 && !cri_question_open(&w->stop))
+        stop_send(w);
+    if (w->process.pid == 0)
+        cri_watch_look(w);
+    else if (!log_rotate(w))
+        again(w, LOG_LOOK_MS);
+}
+
+/* --- signals --- */
+
+static void on_stopped(struct cri_question *q, int status, const struct err *why)
+{
+    struct cri_watch *w = container_of(q, struct cri_watch, stop);
+    (void)why;
+    if (w->over) {
+        forget(w);
+        return;
+    }
+    if (w->wanted != w->sent) {
+        stop_send(w);
+        return;
+    }
+    if (status == 0 || status == ERR_NOT_FOUND)
+        cri_watch_look(w);
+    else
+        again(w, CRI_RETRY_MS); /* which sends it anew */
+}
+
+static void stop_send(struct cri_watch *w)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *request = cri_by_id(d, w->id);
+    w->sent = w->wanted;
+    w->stop.done = on_stopped;
+    json_set_int(d, request, "timeout", w->sent == SIGKILL ? 0 : STOP_MAX_S);
+    cri_question_ask(w->rt, &w->stop, &cri_container_stop, request,
+                     w->sent == SIGKILL ? w->rt->request_ms : STOP_MAX_S * 1000);
+    json_doc_free(d);
+}
+
+void cri_watch_stop(struct cri_watch *w, int signal)
+{
+    w->wanted = signal;
+    if (w->over)
+        return;
+    if (cri_question_open(&w->stop))
+        cri_question_cancel(&w->stop); /* it waits for the end of a TERM; then the next one is sent */
+    else
+        stop_send(w);
+}
+
+/* --- life --- */
+
+struct cri_watch *cri_watch_new(struct runtime_cri *rt, const struct runtime_found *f, const char *id,
+                                const char *folder, int pid)
+{
+    struct cri_watch *w = NEW(struct cri_watch);
+    w->rt = rt;
+    w->uid = mem_strdup(f->uid);
+    w->container = mem_strdup(f->container);
+    w->id = mem_strdup(id);
+    w->folder = mem_strdup(folder);
+    w->image = mem_strdup(f->image_id == NULL ? "" : f->image_id);
+    w->attempt = f->attempt;
+    timer_init(&w->timer, on_timer);
+    list_push_back(&rt->watches, &w->link);
+    process_watch(w, pid);
+    again(w, pid > 0 ? LOG_LOOK_MS : 0);
+    return w;
+}
+
+struct cri_watch *cri_watch_find(const struct runtime_cri *rt, const char *uid, const char *container)
+{
+    LIST_FOR_EACH(at, (struct list *)&rt->watches)
+    {
+        struct cri_watch *w = container_of(at, struct cri_watch, link);
+        const bool is_it =
+            container == NULL ? w->container == NULL : w->container != NULL && strcmp(w->container, container) == 0;
+        if (is_it && !w->over && strcmp(w->uid, uid) == 0)
+            return w;
+    }
+    return NULL;
+}
+
+bool cri_watch_any(const struct runtime_cri *rt, const char *uid)
+{
+    LIST_FOR_EACH(at, (struct list *)&rt->watches)
+    if (strcmp(container_of(at, struct cri_watch, link)->uid, uid) == 0)
+        return true;
+    return false;
+}
+
+/* --- what containers write --- */
+
+static void on_layers(struct cri_question *q, int status, const struct err *why)
+{
+    struct runtime_cri *rt = container_of(q, struct runtime_cri, layers);
+    struct json_iterator i = json_iterate(json_get(q->ask.answer, "stats"));
+    (void)status; /* the monitor tells of a runtime that is down; what was known stays */
+    (void)why;
+    while (json_next(&i)) {
+        const struct slice id = json_string_at(i.value, "attributes.id");
+        LIST_FOR_EACH(at, &rt->watches)
+        {
+            struct cri_watch *w = container_of(at, struct cri_watch, link);
+            if (slice_is(id, w->id))
+                w->layer_bytes = (uint64_t)json_int_at(i.value, "writable_layer.used_bytes.value", 0);
+        }
+    }
+}
+
+uint64_t runtime_cri_layers(struct runtime_cri *rt, const char *uid, const char *container)
+{
+    uint64_t bytes = 0;
+    const uint64_t now_ms = clock_monotonic_ms(&rt->env->clock);
+    if (!cri_question_open(&rt->layers) && (rt->layers_at_ms == 0 || now_ms - rt->layers_at_ms >= LAYERS_KEEP_MS)) {
+        struct json_doc *d = json_doc_new();
+        rt->layers_at_ms = now_ms;
+        rt->layers.done = on_layers;
+        cri_question_ask(rt, &rt->layers, &cri_container_stats, json_new_object(d), rt->request_ms);
+        json_doc_free(d);
+    }
+    LIST_FOR_EACH(at, &rt->watches)
+    {
+        const struct cri_watch *w = container_of(at, struct cri_watch, link);
+        if (strcmp(w->uid, uid) == 0 && w->container != NULL &&
+            (container == NULL || strcmp(w->container, container) == 0))
+            bytes += w->layer_bytes;
+    }
+    return bytes;
+}
+
+/* --- recovery --- */
+
+/* Whether it still runs is asked at once; until the runtime answers, it does. */
+static bool adopt(void *arg, const struct runtime_found *f, const char *id, const char *folder)
+{
+    struct runtime_cri *rt = arg;
+    struct runtime_exit exit;
+    struct buf own = {0};
+    char *file = mem_printf("%s/id", folder);
+    if (f->container == NULL && host_read_file(file, 0, RUNTIME_STATE_BYTES_MAX, &own, NULL) < 0)
+        buf_reset(&own);
+    const char *name = f->container != NULL ? id : own.size == 0 ? "" : own.data;
+    const bool runs = *name != '\0' && (f->container == NULL || f->started_ms > 0) && !runtime_left_exit(folder, &exit);
+    if (runs)
+        (void)cri_watch_new(rt, f, name, folder, 0);
+    mem_free(file);
+    buf_release(&own);
+    return runs;
+}
+
+int runtime_cri_recover(void *impl, void (*found)(void *arg, const struct runtime_found *f), void *arg,
+                        struct err *reterr)
+{
+    struct runtime_cri *rt = impl;
+    const struct runtime_left_options o = {.env = rt->env,
+                                           .root = rt->place.root,
+                                           .program = "containerd",
+                                           .adopt = adopt,
+                                           .adopt_arg = rt,
+                                           .found = found,
+                                           .found_arg = arg};
+    return runtime_left_find(&o, reterr);
+}

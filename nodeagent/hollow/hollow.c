@@ -1,0 +1,215 @@
+/* The nodes themselves. They begin one after the other over the time between two renewals of a Lease, so that the
+ * renewals, too, come evenly. */
+#include "common/base.h"
+
+#include "nodeagent/hollow/hollow.h"
+
+#include "common/kube/client/process.h"
+#include "common/mem.h"
+#include "nodeagent/hollow/parts.h"
+#include "nodeagent/node/report.h"
+
+#include <arpa/inet.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define NODE_NETWORK 0xc6120000u /* 198.18.0.0/15 */
+#define POD_NETWORK 0x64400000u  /* 100.64.0.0/10 */
+/* Thousands of nodes have something to say at once. On a connection each, the handshakes alone would take longer than
+ * any of them waits. */
+#define CALLS_MAX 32
+#define BEGIN_TICK_MS 20
+#define BEGIN_MS_EACH 4 /* so that an apiserver has time for others beside the registrations */
+#define CPUS 32
+#define MEMORY_BYTES ((uint64_t)256 << 30)
+#define DISK_BYTES ((uint64_t)1 << 40)
+
+struct hollow {
+    struct env *env;
+    struct kube_client *client;
+    struct hollow_nodes nodes;
+    struct hollow_pods *pods;
+    size_t begun, open;
+    uint64_t began_ms;
+    struct timer begin;
+    void (*closed)(void *arg);
+    void *closed_arg;
+};
+
+bool hollow_wanted(int argc, char **argv)
+{
+    for (int i = 1; i < argc; i++)
+        if (strcmp(argv[i], "--hollow") == 0 || strncmp(argv[i], "--hollow=", strlen("--hollow=")) == 0)
+            return true;
+    return false;
+}
+
+struct hollow_node *hollow_find(const struct hollow_nodes *n, struct slice name)
+{
+    const size_t prefix = strlen(n->prefix);
+    size_t index = 0;
+    if (name.size < prefix + 2 || name.size > prefix + 6 || memcmp(name.data, n->prefix, prefix) != 0 ||
+        name.data[prefix] != '-')
+        return NULL;
+    for (size_t i = prefix + 1; i < name.size; i++) {
+        if (name.data[i] < '0' || name.data[i] > '9')
+            return NULL;
+        index = index * 10 + (size_t)(name.data[i] - '0');
+    }
+    return index < n->count && slice_is(name, n->list[index].name) ? &n->list[index] : NULL;
+}
+
+static void address_text(uint32_t address, char ret[16])
+{
+    const struct in_addr a = {htonl(address)};
+    (void)inet_ntop(AF_INET, &a, ret, 16); /* fits */
+}
+
+static void name_nodes(struct hollow_nodes *n)
+{
+    n->list = mem_zalloc(n->count * sizeof *n->list);
+    for (uint32_t i = 0; i < n->count; i++) {
+        struct hollow_node *one = &n->list[i];
+        char first[16];
+        (void)snprintf(one->name, sizeof one->name, "%s-%u", n->prefix, i); /* fits: see start() */
+        (void)snprintf(one->user, sizeof one->user, "system:node:%s", one->name);
+        address_text(NODE_NETWORK + i + 1, one->address);
+        one->first = POD_NETWORK + i * HOLLOW_ADDRESSES;
+        address_text(one->first, first);
+        (void)snprintf(one->pod_cidr, sizeof one->pod_cidr, "%s/24", first);
+    }
+}
+
+static struct json *no_images(void *arg, struct json_doc *d, size_t max)
+{
+    (void)arg;
+    (void)max;
+    return json_new_array(d);
+}
+
+static void begin_node(struct hollow *h, struct hollow_node *n)
+{
+    struct report_options o = {
+        .env = h->env,
+        .client = h->client,
+        .as_node = n->user,
+        .images = no_images,
+        .facts = {.name = n->name,
+                  .node_ip = n->address,
+                  .pod_cidr = n->pod_cidr,
+                  .runtime_version = "hollow://1",
+                  .agent_version = "v1.32.0",
+                  .port = 10250,
+                  .host = {.os_image = "Linux",
+                           .kernel = "hollow",
+                           .architecture = "amd64",
+                           .cpu_count = CPUS,
+                           .memory_bytes = MEMORY_BYTES,
+                           .disk_bytes = DISK_BYTES}},
+    };
+    n->report = report_new(&o);
+    h->open++;
+}
+
+static void begin_some(struct timer *t)
+{
+    struct hollow *h = container_of(t, struct hollow, begin);
+    const uint64_t span_ms = MAX((uint64_t)REPORT_LEASE_MS, (uint64_t)h->nodes.count * BEGIN_MS_EACH);
+    const uint64_t past_ms = clock_monotonic_ms(&h->env->clock) - h->began_ms;
+    const size_t due = (size_t)MIN((uint64_t)h->nodes.count, past_ms * h->nodes.count / span_ms + 1);
+    while (h->begun < due)
+        begin_node(h, &h->nodes.list[h->begun++]);
+    if (h->begun < h->nodes.count)
+        loop_timer_start(&h->env->loop, &h->begin, BEGIN_TICK_MS);
+    else
+        log_info(h->env->log, "all hollow nodes have begun", "nodes=%zu", h->nodes.count);
+}
+
+/* --- process --- */
+
+struct flags_of_hollow {
+    int64_t count;
+    const char *prefix;
+    struct hollow hollow;
+};
+
+static int start(void *component, struct kube_process *p, struct err *reterr)
+{
+    struct flags_of_hollow *f = component;
+    struct hollow *h = &f->hollow;
+    if (f->count < 1 || f->count > HOLLOW_NODES_MAX)
+        return err_set(reterr, ERR_BAD_REQUEST, "--hollow %lld: 1 to %d nodes", (long long)f->count, HOLLOW_NODES_MAX);
+    if (strlen(f->prefix) == 0 || strlen(f->prefix) > HOLLOW_NAME_MAX - 8)
+        return err_set(reterr, ERR_BAD_REQUEST, "--name '%s': 1 to %d characters before the nodes' numbers", f->prefix,
+                       HOLLOW_NAME_MAX - 8);
+    h->env = p->env;
+    h->client = p->client;
+    h->nodes = (struct hollow_nodes){.prefix = f->prefix, .count = (size_t)f->count};
+    name_nodes(&h->nodes);
+    h->pods = hollow_pods_new(h->env, h->client, &h->nodes);
+    h->began_ms = clock_monotonic_ms(&h->env->clock);
+    timer_init(&h->begin, begin_some);
+    loop_timer_start(&h->env->loop, &h->begin, 0);
+    return 0;
+}
+
+static bool ready(void *component)
+{
+    const struct hollow *h = &((struct flags_of_hollow *)component)->hollow;
+    return h->begun == h->nodes.count && hollow_pods_synced(h->pods);
+}
+
+static void metrics(void *component, struct buf *out)
+{
+    const struct hollow *h = &((struct flags_of_hollow *)component)->hollow;
+    buf_printf(out, "# TYPE hollow_nodes gauge\nhollow_nodes %zu\n", h->begun);
+    hollow_pods_metrics(h->pods, out);
+}
+
+static void one_closed(void *arg)
+{
+    struct hollow *h = arg;
+    if (--h->open > 0)
+        return;
+    mem_free(h->nodes.list);
+    h->closed(h->closed_arg);
+}
+
+static void close_hollow(void *component, void (*closed)(void *arg), void *arg)
+{
+    struct hollow *h = &((struct flags_of_hollow *)component)->hollow;
+    h->closed = closed;
+    h->closed_arg = arg;
+    loop_timer_stop(&h->env->loop, &h->begin);
+    h->open++; /* the pods */
+    for (size_t i = 0; i < h->begun; i++)
+        report_close(h->nodes.list[i].report, one_closed, h);
+    hollow_pods_close(h->pods, one_closed, h);
+}
+
+int hollow_main(int argc, char **argv)
+{
+    struct flags_of_hollow f = {.prefix = "hollow"};
+    const struct flag flags[] = {
+        {.name = "hollow", .type = FLAG_INT, .target = &f.count, .help = "number of nodes"},
+        {.name = "name",
+         .type = FLAG_TEXT,
+         .target = &f.prefix,
+         .help = "what their names begin with: NAME-0, NAME-1 …"},
+        {0},
+    };
+    const struct kube_process_spec spec = {
+        .component = "nodeagent",
+        .usage =
+            "nodeagent --hollow: nodes without containers, whose pods count as running\n"
+            "usage: nodeagent --hollow N --apiservers URL,URL --ca FILE --cert FILE --key FILE (an administrator's)",
+        .listen_http = "127.0.0.1:10249",
+        .calls_max = CALLS_MAX,
+        .flags = flags,
+        .start = start,
+        .ready = ready,
+        .metrics = metrics,
+        .close = close_hollow,
+    };
+    return kube_process_main(&spec, &f, argc, argv);
+}

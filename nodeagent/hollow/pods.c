@@ -1,0 +1,313 @@
+/* The pods of all hollow nodes: one cache, one queue. Level-triggered: a pod that does not run yet is told to, one that
+ * is not to run for ever to have ended well, and one that is being deleted is let go. */
+#include "common/base.h"
+
+#include "common/env/clock.h"
+#include "common/encoding/json_scan.h"
+#include "common/kube/client/digest.h"
+#include "common/kube/client/informer.h"
+#include "common/kube/path.h"
+#include "common/kube/client/workqueue.h"
+#include "common/list.h"
+#include "common/mem.h"
+#include "nodeagent/hollow/parts.h"
+
+#include <arpa/inet.h>
+#include <stdio.h>
+
+#define CALLS_MAX 64 /* under way at a time */
+
+struct hollow_pods {
+    struct env *env;
+    struct kube_client *client;
+    const struct hollow_nodes *nodes;
+    struct informer *informer;
+    struct workqueue *queue;
+    struct list calls;
+    uint64_t started, removed;
+    void (*closed)(void *arg);
+    void *closed_arg;
+};
+
+struct pod_call {
+    struct kube_call call;
+    struct hollow_pods *pods;
+    struct list link;
+    char *key;
+    bool deletes;
+};
+
+/* --- pure --- */
+
+void hollow_digest(struct slice pod, struct buf *out)
+{
+    enum { NAME, NAMESPACE, UID, VERSION, DELETED, NODE, POLICY, CONTAINERS, PHASE, IP, PATHS };
+    static const char *const paths[PATHS] = {
+        [NAME] = "metadata.name",
+        [NAMESPACE] = "metadata.namespace",
+        [UID] = "metadata.uid",
+        [VERSION] = "metadata.resourceVersion",
+        [DELETED] = "metadata.deletionTimestamp",
+        [NODE] = "spec.nodeName",
+        [POLICY] = "spec.restartPolicy",
+        [CONTAINERS] = "spec.containers",
+        [PHASE] = "status.phase",
+        [IP] = "status.podIP",
+    };
+    struct slice v[PATHS];
+    if (json_pick(pod, paths, PATHS, v, NULL) != 0) {
+        buf_append_slice(out, pod); /* whoever checks it says what is wrong */
+        return;
+    }
+    buf_append_char(out, '{');
+    digest_open(out, "\"metadata\"", '{');
+    digest_put(out, "\"name\"", v[NAME]);
+    digest_put(out, "\"namespace\"", v[NAMESPACE]);
+    digest_put(out, "\"uid\"", v[UID]);
+    digest_put(out, "\"resourceVersion\"", v[VERSION]);
+    digest_put(out, "\"deletionTimestamp\"", v[DELETED]);
+    buf_append_char(out, '}');
+    digest_open(out, "\"spec\"", '{');
+    digest_put(out, "\"nodeName\"", v[NODE]);
+    if (!slice_is(v[PHASE], "\"Running\"")) { /* what is told of it once */
+        digest_put(out, "\"restartPolicy\"", v[POLICY]);
+        digest_put(out, "\"containers\"", v[CONTAINERS]);
+    }
+    buf_append_char(out, '}');
+    digest_open(out, "\"status\"", '{');
+    digest_put(out, "\"phase\"", v[PHASE]);
+    digest_put(out, "\"podIP\"", v[IP]);
+    buf_append_str(out, "}}");
+}
+
+static size_t address_index(const struct hollow_node *n, struct slice address)
+{
+    char text[16] = "";
+    struct in_addr at;
+    if (address.size == 0 || address.size >= sizeof text)
+        return HOLLOW_ADDRESSES;
+    memcpy(text, address.data, address.size);
+    if (inet_pton(AF_INET, text, &at) != 1)
+        return HOLLOW_ADDRESSES;
+    return MIN(ntohl(at.s_addr) - n->first, (uint32_t)HOLLOW_ADDRESSES);
+}
+
+void hollow_address_mark(struct hollow_node *n, struct slice address, bool taken)
+{
+    const size_t i = address_index(n, address);
+    if (i == HOLLOW_ADDRESSES)
+        return;
+    const uint64_t bit = (uint64_t)1 << (i % 64);
+    n->taken[i / 64] = taken ? n->taken[i / 64] | bit : n->taken[i / 64] & ~bit;
+}
+
+bool hollow_address_take(struct hollow_node *n, char ret[16])
+{
+    for (uint32_t i = 1; i < HOLLOW_ADDRESSES - 1; i++) {
+        if (n->taken[i / 64] >> (i % 64) & 1)
+            continue;
+        n->taken[i / 64] |= (uint64_t)1 << (i % 64);
+        const struct in_addr address = {htonl(n->first + i)};
+        (void)inet_ntop(AF_INET, &address, ret, 16); /* fits */
+        return true;
+    }
+    return false;
+}
+
+static void put_condition(struct json_doc *d, struct json *list, const char *type, bool holds, const char *now)
+{
+    struct json *c = json_new_object(d);
+    json_set_str(d, c, "type", type);
+    json_set_str(d, c, "status", holds ? "True" : "False");
+    json_set_str(d, c, "lastTransitionTime", now);
+    json_append(list, c);
+}
+
+static void put_container(struct json_doc *d, struct json *list, const struct json *container, bool ends,
+                          const char *now)
+{
+    struct json *c = json_new_object(d);
+    struct slice image = json_string_at(container, "image");
+    json_set_string(d, c, "name", json_string_at(container, "name"));
+    json_set_string(d, c, "image", image);
+    json_set_string(d, c, "imageID", image);
+    json_set_bool(d, c, "ready", !ends);
+    json_set_bool(d, c, "started", !ends);
+    json_set_int(d, c, "restartCount", 0);
+    struct json *state = json_ensure_object(d, c, ends ? "state.terminated" : "state.running");
+    json_set_str(d, state, "startedAt", now);
+    if (ends) {
+        json_set_int(d, state, "exitCode", 0);
+        json_set_str(d, state, "reason", "Completed");
+        json_set_str(d, state, "finishedAt", now);
+    }
+    json_append(list, c);
+}
+
+static struct json *addresses(struct json_doc *d, const char *address)
+{
+    struct json *list = json_new_array(d), *one = json_new_object(d);
+    json_set_str(d, one, "ip", address);
+    json_append(list, one);
+    return list;
+}
+
+void hollow_running(struct slice kept, const char *address, const char *node_address, int64_t now_us, struct buf *out)
+{
+    static const char *const conditions[] = {"Initialized", "PodReadyToStartContainers", "Ready", "ContainersReady"};
+    char now[TIME_TEXT_MAX];
+    struct json_doc *d = json_doc_new();
+    struct json *pod = NULL, *patch = json_new_object(d);
+    struct json *status = json_ensure_object(d, patch, "status"), *list = json_new_array(d), *told = json_new_array(d);
+    int code = json_parse(d, kept, &pod, NULL);
+    ASSERT(code == 0); /* a cache has read it */
+    time_format(now_us, 0, now);
+    json_set_string(d, json_ensure_object(d, patch, "metadata"), "uid", json_string_at(pod, "metadata.uid"));
+    struct slice policy = json_string_at(pod, "spec.restartPolicy");
+    const bool ends = policy.size > 0 && !slice_is(policy, "Always");
+    json_set_str(d, status, "phase", ends ? "Succeeded" : "Running");
+    for (size_t i = 0; i < ARRAY_LEN(conditions); i++)
+        put_condition(d, told, conditions[i], i == 0 || !ends, now);
+    json_set(d, status, "conditions", told);
+    json_set_str(d, status, "hostIP", node_address);
+    json_set(d, status, "hostIPs", addresses(d, node_address));
+    json_set_str(d, status, "podIP", address);
+    json_set(d, status, "podIPs", addresses(d, address));
+    json_set_str(d, status, "startTime", now);
+    struct json_iterator i = json_iterate(json_at(pod, "spec.containers"));
+    while (json_next(&i))
+        put_container(d, list, i.value, ends, now);
+    json_set(d, status, "containerStatuses", list);
+    json_print(patch, out);
+    json_doc_free(d);
+}
+
+/* --- driver --- */
+
+static void finish_close(struct hollow_pods *p)
+{
+    if (p->closed == NULL || p->informer != NULL || !list_empty(&p->calls))
+        return;
+    void (*closed)(void *arg) = p->closed;
+    void *arg = p->closed_arg;
+    workqueue_free(p->queue);
+    mem_free(p);
+    closed(arg);
+}
+
+static void done(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct pod_call *c = call->data;
+    struct hollow_pods *p = c->pods;
+    (void)body;
+    const bool gone = status == ERR_NOT_FOUND || status == ERR_CONFLICT; /* the cache will tell what is there now */
+    if (status != 0 && !gone && status != ERR_CANCELED)
+        log_warn(p->env->log, "a pod could not be reported; again soon", "pod=%s why=\"%s\"", c->key, why->message);
+    if (status == 0)
+        *(c->deletes ? &p->removed : &p->started) += 1;
+    if (p->closed == NULL)
+        workqueue_done(p->queue, slice_str(c->key), status == 0 || gone);
+    list_remove(&c->link);
+    mem_free(c->key);
+    mem_free(c);
+    finish_close(p);
+}
+
+static void let_go(struct pod_call *c, const struct object *o, const char *path)
+{
+    char *options = mem_printf("{\"kind\":\"DeleteOptions\",\"apiVersion\":\"v1\",\"gracePeriodSeconds\":0,"
+                               "\"preconditions\":{\"uid\":\"%s\"}}",
+                               o->uid);
+    c->deletes = true;
+    kube_delete(c->pods->client, &c->call, path, slice_str(options));
+    mem_free(options);
+}
+
+static void run(struct pod_call *c, const struct object *o, struct hollow_node *n, const char *path)
+{
+    char address[16], *status = mem_printf("%s/status", path);
+    struct buf patch = {0};
+    if (o->ip.size > 0 && o->ip.size < sizeof address)
+        (void)snprintf(address, sizeof address, "%.*s", SLICE_ARGS(o->ip));
+    else if (!hollow_address_take(n, address))
+        (void)snprintf(address, sizeof address, "%s",
+                       n->address); /* more pods than a node may have: as if on its network */
+    hollow_running(bytes_slice(o->json), address, n->address, clock_wall_ms(&c->pods->env->clock) * 1000, &patch);
+    kube_patch(c->pods->client, &c->call, status, KUBE_PATCH_STRATEGIC, buf_slice(&patch));
+    buf_release(&patch);
+    mem_free(status);
+}
+
+static void work(void *arg, struct slice key)
+{
+    struct hollow_pods *p = arg;
+    const struct object *o = informer_get(p->informer, key);
+    struct hollow_node *n = o == NULL ? NULL : hollow_find(p->nodes, o->node);
+    if (n == NULL || (!o->deleting && (o->running || o->ended))) {
+        workqueue_done(p->queue, key, true);
+        return;
+    }
+    struct pod_call *c = NEW(struct pod_call);
+    char *path = kube_path("/api/v1/namespaces/%.*s/pods/%.*s", SLICE_ARGS(o->namespace), SLICE_ARGS(o->name));
+    *c = (struct pod_call){.call = {.done = done, .data = c, .as_node = n->user}, .pods = p, .key = mem_slice_dup(key)};
+    list_push_back(&p->calls, &c->link);
+    if (o->deleting)
+        let_go(c, o, path);
+    else
+        run(c, o, n, path);
+    mem_free(path);
+}
+
+static void changed(void *arg, struct object *old, struct object *new)
+{
+    struct hollow_pods *p = arg;
+    const struct object *o = new != NULL ? new : old;
+    struct hollow_node *n = hollow_find(p->nodes, o->node);
+    if (n == NULL)
+        return;
+    hollow_address_mark(n, o->ip, new != NULL);
+    if (new != NULL && (new->deleting || (!new->running && !new->ended)))
+        workqueue_add(p->queue, slice_str(new->key));
+}
+
+struct hollow_pods *hollow_pods_new(struct env *env, struct kube_client *client, const struct hollow_nodes *nodes)
+{
+    struct hollow_pods *p = NEW(struct hollow_pods);
+    *p = (struct hollow_pods){.env = env, .client = client, .nodes = nodes};
+    list_init(&p->calls);
+    p->queue = workqueue_new(env, CALLS_MAX, work, p);
+    p->informer = informer_new(client, &(struct informer_options){.path = "/api/v1/pods",
+                                                                  .field_selector = "spec.nodeName!=",
+                                                                  .digest = hollow_digest,
+                                                                  .changed = changed,
+                                                                  .arg = p});
+    return p;
+}
+
+bool hollow_pods_synced(const struct hollow_pods *p) { return informer_synced(p->informer); }
+
+void hollow_pods_metrics(const struct hollow_pods *p, struct buf *out)
+{
+    buf_printf(out,
+               "# TYPE hollow_pods_started_total counter\nhollow_pods_started_total %llu\n"
+               "# TYPE hollow_pods_removed_total counter\nhollow_pods_removed_total %llu\n"
+               "# TYPE hollow_pods_waiting gauge\nhollow_pods_waiting %zu\n",
+               (unsigned long long)p->started, (unsigned long long)p->removed, workqueue_length(p->queue));
+}
+
+static void informer_closed(void *arg)
+{
+    struct hollow_pods *p = arg;
+    p->informer = NULL;
+    finish_close(p);
+}
+
+void hollow_pods_close(struct hollow_pods *p, void (*closed)(void *arg), void *arg)
+{
+    p->closed = closed;
+    p->closed_arg = arg;
+    workqueue_pause(p->queue, true);
+    LIST_FOR_EACH(node, &p->calls)
+    kube_cancel(p->client, &container_of(node, struct pod_call, link)->call);
+    informer_close(p->informer, informer_closed, p);
+}

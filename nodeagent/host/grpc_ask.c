@@ -1,0 +1,40 @@
+#include "common/base.h"
+#include "nodeagent/host/grpc_ask.h"
+
+#include "common/mem.h"
+
+static void on_done(struct grpc_call *c, int status, const struct err *why)
+{
+    struct grpc_ask *a = c->data;
+    struct json_doc *d = json_doc_new();
+    struct err err;
+    int rv = status;
+    a->answer = NULL;
+    if (status == 0 && (rv = protobuf_read(d, a->method->response, buf_slice(&c->response), &a->answer, &err)) < 0) {
+        (void)err_wrap(&err, rv, "the answer to %s", a->method->path);
+        why = &err;
+    }
+    buf_release(&c->response);
+    buf_release(&a->message);
+    mem_free(a->address);
+    a->done(a, rv, why); /* which may ask anew */
+    json_doc_free(d);
+}
+
+void grpc_ask_start(struct env *env, struct grpc_ask *a, const char *socket, const struct grpc_method *method,
+                    const struct json *request, unsigned timeout_ms)
+{
+    a->method = method;
+    a->message = (struct buf){0};
+    a->address = mem_printf("unix:%s", socket);
+    protobuf_write(method->request, request, &a->message);
+    a->call = (struct grpc_call){.address = a->address,
+                                 .method = method->path,
+                                 .request = buf_slice(&a->message),
+                                 .timeout_ms = timeout_ms,
+                                 .done = on_done,
+                                 .data = a};
+    grpc_call_start(env, &a->call);
+}
+
+void grpc_ask_cancel(struct grpc_ask *a) { grpc_call_cancel(&a->call); }

@@ -1,0 +1,32 @@
+/* Asks a service of this machine over gRPC, on a unix socket: messages are JSON trees, by the tables of a method. */
+#ifndef NODEAGENT_HOST_GRPC_ASK_H
+#define NODEAGENT_HOST_GRPC_ASK_H
+
+#include "common/base.h"
+#include "common/env/env.h"
+#include "common/http/grpc.h"
+#include "common/encoding/json.h"
+#include "common/encoding/wire/protobuf.h"
+
+struct grpc_method {
+    const char *path;
+    const struct protobuf_message *request, *response;
+};
+
+struct grpc_ask {
+    void (*done)(struct grpc_ask *a, int status, const struct err *why); /* as of grpc_call */
+    void *data;                                                          /* of the caller */
+    struct json *answer;                                                 /* while `done` runs */
+
+    struct grpc_call call; /* this and what follows is of grpc_ask.c */
+    const struct grpc_method *method;
+    char *address;
+    struct buf message;
+};
+
+/* `socket` is a path. `request` is needed during the call only. */
+void grpc_ask_start(struct env *env, struct grpc_ask *a, const char *socket, const struct grpc_method *method,
+                    const struct json *request, unsigned timeout_ms);
+void grpc_ask_cancel(struct grpc_ask *a); /* `done` follows */
+
+#endif

@@ -1,0 +1,92 @@
+/* The profile `keelson-default`, which containers with the AppArmor profile RuntimeDefault get: what a container has no
+ * business with in /proc and /sys, and no mounts. It is loaded into the kernel when the first of them starts, and again
+ * when its text has changed: the kernel keeps the profile of an earlier release until the next boot. */
+#include "common/base.h"
+#include "nodeagent/host/host.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define LOADED "/sys/kernel/security/apparmor/profiles"
+#define LOADED_TEXT                                                                                                    \
+    "/run/keelson-default.apparmor" /* what was loaded last; like the profile, it is gone after a boot */
+#define LOADED_BYTES_MAX (1 << 20)
+#define PARSER_MISSING 127
+
+static const char profile[] =
+    "profile " HOST_APPARMOR_DEFAULT " flags=(attach_disconnected, mediate_deleted) {\n"
+    "  capability,\n  file,\n  network,\n  umount,\n"
+    /* AppArmor 4 gives the runtimes profiles of their own, under which they send the stop signal. */
+    "  signal (receive) peer=unconfined,\n  signal (receive) peer=crun,\n  signal (receive) peer=runc,\n"
+    "  signal (send, receive) peer=" HOST_APPARMOR_DEFAULT ",\n"
+    "  ptrace peer=" HOST_APPARMOR_DEFAULT ",\n"
+    "  deny mount,\n"
+    "  deny /proc/{kcore,kmem,mem,sysrq-trigger} rwklx,\n"
+    "  deny /proc/sys/kernel/{core_pattern,modprobe,hotplug} wklx,\n"
+    "  deny /sys/{firmware,kernel/security,fs/bpf}/** rwklx,\n"
+    "  deny /sys/kernel/{debug,tracing}/** rwklx,\n"
+    "}\n";
+
+static bool is_loaded(void)
+{
+    struct buf text = {0};
+    const bool is =
+        host_read_file(LOADED, 0, LOADED_BYTES_MAX, &text, NULL) == 0 && text.size > 0 &&
+        memmem(text.data, text.size, HOST_APPARMOR_DEFAULT " (", strlen(HOST_APPARMOR_DEFAULT " (")) != NULL;
+    buf_release(&text);
+    return is;
+}
+
+static bool is_current(void)
+{
+    struct buf text = {0};
+    const bool is =
+        host_read_file(LOADED_TEXT, 0, sizeof profile, &text, NULL) == 0 && slice_is(buf_slice(&text), profile);
+    buf_release(&text);
+    return is;
+}
+
+static void parser_become(int input) __attribute__((noreturn));
+static void parser_become(int input)
+{
+    const int null_fd = open("/dev/null", O_RDWR | O_CLOEXEC);
+    sigset_t none;
+    sigemptyset(&none);
+    (void)sigprocmask(SIG_SETMASK, &none, NULL);
+    (void)dup2(input, 0);
+    (void)dup2(null_fd, 1);
+    (void)dup2(null_fd, 2);
+    (void)execlp("apparmor_parser", "apparmor_parser", "--replace", "--skip-cache", (char *)NULL);
+    _exit(PARSER_MISSING);
+}
+
+int host_apparmor_load(struct err *reterr)
+{
+    int ends[2], status = 0;
+    if (is_loaded() && is_current())
+        return 0;
+    if (pipe2(ends, O_CLOEXEC) != 0)
+        return err_set_errno(reterr, errno, "make a pipe");
+    const bool written =
+        write(ends[1], profile, sizeof profile - 1) == (ssize_t)(sizeof profile - 1); /* less than a pipe holds */
+    (void)close(ends[1]);
+    const pid_t pid = fork();
+    if (pid == 0)
+        parser_become(ends[0]);
+    (void)close(ends[0]);
+    while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
+        ;
+    if (written && pid > 0 && WIFEXITED(status) && WEXITSTATUS(status) == 0) {
+        (void)host_write_file(LOADED_TEXT, slice_str(profile), 0644, NULL); /* else it is loaded again */
+        return 0;
+    }
+    return err_set(reterr, ERR_INVALID, "the AppArmor profile RuntimeDefault cannot be loaded%s",
+                   WIFEXITED(status) && WEXITSTATUS(status) == PARSER_MISSING
+                       ? ": apparmor_parser is missing (Debian: apparmor)"
+                       : "");
+}

@@ -1,0 +1,192 @@
+/* The directories that pods, CSI drivers and log shippers know from a kubelet. Their contents are stored in the node's
+ * directory and bind-mounted. host_linux_mounts.c calls this when an agent starts.
+ *
+ *   a node that has the machine to itself, in the machine's mounts:
+ *       /var/lib/kubelet/{plugins,plugins_registry,pods} and /var/log/{pods,containers}
+ *   a node that shares the machine, in its own mounts:
+ *       /var/lib/kubelet and /var/log as a whole; the machine's /var/lib/kubelet is read-only at ROOT/machine-kubelet
+ */
+#include "common/base.h"
+#include "nodeagent/host/host.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/mem.h"
+
+#define MACHINE_KUBELET "machine-kubelet"
+#define SELF_BOUND "kubelet-self-bound" /* a file in the node's directory: the mount at HOST_KUBELET is the agent's */
+
+struct directory {
+    const char *own, *there; /* relative to the node's directory; absolute */
+    unsigned mode;
+};
+
+static const struct directory whole_kubelet = {"kubelet", HOST_KUBELET, 0755}, whole_logs = {"logs", HOST_LOGS, 0755};
+static const struct directory kubelet_parts[] = {
+    {"kubelet/plugins", HOST_KUBELET "/plugins", 0750},
+    {"kubelet/plugins_registry", HOST_KUBELET "/plugins_registry", 0750},
+    {"kubelet/pods", HOST_KUBELET "/pods", 0750},
+};
+static const struct directory log_parts[] = {
+    {"logs/pods", HOST_LOGS "/pods", 0755},
+    {"logs/containers", HOST_LOGS "/containers", 0755},
+};
+
+static bool is_same_file(const char *a, const char *b)
+{
+    struct stat x, y;
+    return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
+}
+
+static bool is_bound(const char *root, const struct directory *d)
+{
+    char *own = mem_printf("%s/%s", root, d->own);
+    const bool is = is_same_file(own, d->there);
+    mem_free(own);
+    return is;
+}
+
+static int own_make(const char *root, const struct directory *parts, size_t count, struct err *reterr)
+{
+    int rv = 0;
+    for (size_t i = 0; i < count && rv == 0; i++) {
+        char *own = mem_printf("%s/%s", root, parts[i].own);
+        rv = host_mkdirs(own, parts[i].mode, reterr);
+        mem_free(own);
+    }
+    return rv;
+}
+
+/* A peer group of its own: a volume that is mounted below it must not appear in the node's directory, which
+ * `keelson down` removes. */
+static int bind_shared(const char *from, const char *to, struct err *reterr)
+{
+    if (mount(from, to, NULL, MS_BIND, NULL) != 0 || mount("none", to, NULL, MS_PRIVATE, NULL) != 0 ||
+        mount("none", to, NULL, MS_SHARED, NULL) != 0)
+        return err_set_errno(reterr, errno, "mount %s at %s", from, to);
+    return 0;
+}
+
+static int bind_each(const char *root, const struct directory *parts, size_t count, struct err *reterr)
+{
+    int rv = own_make(root, parts, count, reterr);
+    for (size_t i = 0; i < count && rv == 0; i++) {
+        if (is_bound(root, &parts[i]))
+            continue;
+        char *own = mem_printf("%s/%s", root, parts[i].own);
+        rv = host_mkdirs(parts[i].there, parts[i].mode, reterr);
+        if (rv == 0)
+            rv = bind_shared(own, parts[i].there, reterr);
+        mem_free(own);
+    }
+    return rv;
+}
+
+bool host_namespace_is_machines(const char *kind)
+{
+    char own[64], first[64];
+    (void)snprintf(own, sizeof own, "/proc/self/ns/%s", kind);
+    (void)snprintf(first, sizeof first, "/proc/1/ns/%s", kind);
+    return is_same_file(own, first);
+}
+
+/* --- /var/log --- */
+
+int host_directories_logs(const char *root, bool has_machine, struct err *reterr)
+{
+    if (has_machine)
+        return bind_each(root, log_parts, ARRAY_LEN(log_parts), reterr);
+    const int rv = own_make(root, log_parts, ARRAY_LEN(log_parts), reterr);
+    return rv < 0 ? rv : bind_each(root, &whole_logs, 1, reterr);
+}
+
+/* --- /var/lib/kubelet --- */
+
+/* With systemd every mount is shared already. */
+static int kubelet_share(const char *root, struct err *reterr)
+{
+    if (host_mount_is_shared(HOST_KUBELET))
+        return 0;
+    char *marker = mem_printf("%s/" SELF_BOUND, root);
+    int rv = host_write_file(marker, (struct slice){0}, 0644, reterr);
+    mem_free(marker);
+    return rv < 0 ? rv : bind_shared(HOST_KUBELET, HOST_KUBELET, reterr);
+}
+
+static int machine_kubelet_keep(const char *root, struct err *reterr)
+{
+    char *path = mem_printf("%s/" MACHINE_KUBELET, root);
+    int rv = host_mkdirs(path, 0755, reterr);
+    if (rv == 0 &&
+        (mount(HOST_KUBELET, path, NULL, MS_BIND, NULL) != 0 || mount("none", path, NULL, MS_PRIVATE, NULL) != 0 ||
+         mount("none", path, NULL, MS_BIND | MS_REMOUNT | MS_RDONLY, NULL) != 0))
+        rv = err_set_errno(reterr, errno, "mount %s at %s", HOST_KUBELET, path);
+    mem_free(path);
+    return rv;
+}
+
+int host_directories_kubelet(const char *root, bool has_machine, struct err *reterr)
+{
+    if (is_bound(root, &whole_kubelet)) /* by an earlier agent; drivers have their volumes in it */
+        return 0;
+    int rv = host_mkdirs(HOST_KUBELET, 0755, reterr);
+    if (rv == 0)
+        rv = own_make(root, kubelet_parts, ARRAY_LEN(kubelet_parts), reterr);
+    if (rv == 0)
+        rv = has_machine ? kubelet_share(root, reterr) : machine_kubelet_keep(root, reterr);
+    if (rv < 0)
+        return rv;
+    return has_machine ? bind_each(root, kubelet_parts, ARRAY_LEN(kubelet_parts), reterr)
+                       : bind_each(root, &whole_kubelet, 1, reterr);
+}
+
+char *host_kubelet_file(const char *root, const char *name)
+{
+    static const char *const places[] = {"kubelet", MACHINE_KUBELET};
+    for (size_t i = 0; i < ARRAY_LEN(places); i++) {
+        char *path = mem_printf("%s/%s/%s", root, places[i], name);
+        if (access(path, F_OK) == 0)
+            return path;
+        mem_free(path);
+    }
+    return mem_printf(HOST_KUBELET "/%s", name);
+}
+
+/* --- `nodeagent leave ROOT` --- */
+
+/* Returns whether one was mounted. */
+static bool unbind_each(const char *root, const struct directory *parts, size_t count)
+{
+    bool any = false;
+    for (size_t i = 0; i < count; i++)
+        if (is_bound(root, &parts[i]) && host_unmount_below(parts[i].there, NULL) == 0) {
+            (void)rmdir(parts[i].there); /* it stays if it has files of others */
+            any = true;
+        }
+    return any;
+}
+
+int host_leave_main(int argc, char **argv)
+{
+    if (argc != 2)
+        return 2;
+    const char *root = argv[1];
+    char *marker = mem_printf("%s/" SELF_BOUND, root), *kept = mem_printf("%s/" MACHINE_KUBELET, root);
+    (void)unbind_each(root, log_parts, ARRAY_LEN(log_parts));
+    (void)host_unmount_below(kept, NULL); /* mostly it has ended with the node's own mounts */
+    if (is_bound(root, &whole_kubelet)) {
+        (void)host_unmount_below(HOST_KUBELET, NULL); /* removing the node's directory reports what is left */
+    } else if (unbind_each(root, kubelet_parts, ARRAY_LEN(kubelet_parts))) {
+        if (unlink(marker) == 0)
+            (void)umount2(HOST_KUBELET, MNT_DETACH); /* the same */
+        (void)rmdir(HOST_KUBELET);                   /* it stays if it has the administrator's files */
+    }
+    mem_free(marker);
+    mem_free(kept);
+    return 0;
+}

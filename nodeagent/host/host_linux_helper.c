@@ -1,0 +1,87 @@
+/* Work of the agent that may take long, as processes of their own: whoever walks the files of users does not hold up
+ * the loop. See host.h for what they are called with. Errors go to standard error as one line. */
+#include "common/base.h"
+#include "nodeagent/host/host.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+static int complain(const struct err *err)
+{
+    (void)fprintf(stderr, "%s\n", err->message);
+    return 1;
+}
+
+/* --- remove --- */
+
+static int remove_main(int argc, char **argv)
+{
+    struct err err;
+    int status = 0;
+    for (int i = 1; i < argc; i++) {
+        int rv = 0;
+        if (strcmp(argv[i], "--cgroup") == 0 && i + 1 < argc)
+            host_cgroup_remove(argv[++i]);
+        else if (strcmp(argv[i], "--unmount") == 0 && i + 1 < argc)
+            rv = host_unmount_below(argv[++i], &err);
+        else
+            rv = host_remove_tree(argv[i], &err);
+        if (rv < 0)
+            status = complain(&err);
+    }
+    return status;
+}
+
+/* --- stage --- */
+
+/* What a shim does among its own mounts, for containers whose runtime looks for it among ours. */
+static int stage_main(int argc, char **argv)
+{
+    struct err err;
+    if (argc != 2)
+        return 2;
+    const int mounts = host_machine_mounts(&err);
+    int rv = mounts < 0 ? mounts : host_memory_volumes_mount(argv[1], &err);
+    if (rv == 0)
+        rv = host_subpaths_mount(argv[1], mounts, mounts, &err);
+    if (rv == 0)
+        return 0;
+    (void)complain(&err);
+    return rv == ERR_INVALID ? HOST_HELPER_INVALID : 1;
+}
+
+/* --- what ends with the agent --- */
+
+/* What it had half done, the next agent begins anew, and the two must not meet. */
+static void end_with_parent(void) { (void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0); }
+
+static int with_agent_main(int argc, char **argv)
+{
+    if (argc < 2)
+        return 2;
+    end_with_parent();
+    (void)execvp(argv[1], argv + 1);
+    (void)fprintf(stderr, "cannot run %s: %s\n", argv[1], strerror(errno));
+    return 127;
+}
+
+int host_helper_main(int argc, char **argv)
+{
+    static const struct {
+        const char *name;
+        int (*main)(int argc, char **argv);
+    } helpers[] = {
+        {"shim", host_shim_main},       {"remove", remove_main},         {"unpack", host_unpack_main},
+        {"mount", host_mount_main},     {"forward", host_forward_main},  {"reclaim", host_reclaim_main},
+        {"own", host_own_main},         {"mounts-of", host_mounts_main}, {"measure", host_measure_main},
+        {"inhibit", host_inhibit_main}, {"stage", stage_main},           {"with-agent", with_agent_main},
+        {"leave", host_leave_main},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(helpers) && argc > 1; i++)
+        if (strcmp(argv[1], helpers[i].name) == 0)
+            return helpers[i].main(argc - 1, argv + 1);
+    return -1;
+}

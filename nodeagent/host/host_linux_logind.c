@@ -1,0 +1,204 @@
+/* `nodeagent inhibit MS`: has the machine's end wait for up to MS, by a delay lock of logind, and tells when it comes.
+ *
+ *   logind ──PrepareForShutdown──▶ this process ──"shutdown"──▶ agent
+ *      ◀──── the lock is closed ────       ◀────── "go" ──────┘
+ *
+ * It ends with its standard input, and the lock with it: no machine waits for an agent that is gone.
+ *
+ * The library is loaded here alone. Each container has a process of this program, and would pay for it. */
+#include "common/base.h"
+#include "nodeagent/host/host.h"
+
+#include <dlfcn.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <systemd/sd-bus.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/mem.h"
+
+#define LIBRARY "libsystemd.so.0"
+#define LOGIND "org.freedesktop.login1", "/org/freedesktop/login1", "org.freedesktop.login1.Manager"
+#define SYSTEMD "org.freedesktop.systemd1", "/org/freedesktop/systemd1", "org.freedesktop.systemd1.Manager"
+#define CONFIG_FOLDER "/etc/systemd/logind.conf.d"
+#define CONFIG_FILE CONFIG_FOLDER "/99-keelson.conf"
+#define RELOAD_MS 5000
+#define RELOAD_LOOK_MS 50
+
+/* Those functions that are called, by their names. */
+#define BUS_CALLS(X)                                                                                                   \
+    X(sd_bus_open_system)                                                                                              \
+    X(sd_bus_call_method)                                                                                              \
+    X(sd_bus_get_property_trivial)                                                                                     \
+    X(sd_bus_match_signal)                                                                                             \
+    X(sd_bus_message_read)                                                                                             \
+    X(sd_bus_message_unref)                                                                                            \
+    X(sd_bus_process)                                                                                                  \
+    X(sd_bus_get_fd)
+#define MEMBER(name) __typeof__(&(name)) name;
+
+struct inhibitor {
+    struct {
+        BUS_CALLS(MEMBER)
+    } calls;
+    sd_bus *bus;
+    int lock; /* -1: none */
+    uint64_t wanted_us;
+};
+
+static int library_load(struct inhibitor *n)
+{
+    void *library = dlopen(LIBRARY, RTLD_NOW);
+    if (library == NULL)
+        return -1;
+#define LOAD(name)                                                                                                     \
+    *(void **)&n->calls.name = dlsym(library, #name);                                                                  \
+    if (n->calls.name == NULL)                                                                                         \
+        return -1;
+    BUS_CALLS(LOAD)
+    return 0;
+}
+
+static void tell(const char *line)
+{
+    (void)printf("%s\n", line);
+    (void)fflush(stdout); /* an agent that is gone closes standard input, too */
+}
+
+/* --- how long it waits --- */
+
+static int limit_read(struct inhibitor *n, uint64_t *ret_us)
+{
+    return n->calls.sd_bus_get_property_trivial(n->bus, LOGIND, "InhibitDelayMaxUSec", NULL, 't', ret_us);
+}
+
+/* logind waits 5 s unless it is told otherwise, and reads that anew when it is asked to. */
+static void limit_raise(struct inhibitor *n)
+{
+    char text[128];
+    const struct timespec pause = {0, RELOAD_LOOK_MS * 1000000L};
+    uint64_t limit_us = 0;
+    struct err err = {0};
+    if (limit_read(n, &limit_us) < 0 || limit_us >= n->wanted_us)
+        return;
+    (void)snprintf(text, sizeof text,
+                   "# Written by keelson's nodeagent, for pods to end.\n[Login]\nInhibitDelayMaxSec=%llu\n",
+                   (unsigned long long)((n->wanted_us + 999999) / 1000000)); /* fits */
+    int rv = host_mkdirs(CONFIG_FOLDER, 0755, &err);
+    if (rv == 0)
+        rv = host_write_file(CONFIG_FILE, slice_str(text), 0644, &err);
+    if (rv == 0)
+        rv = n->calls.sd_bus_call_method(n->bus, SYSTEMD, "KillUnit", NULL, NULL, "ssi", "systemd-logind.service",
+                                         "main", SIGHUP);
+    for (int waited = 0; rv >= 0 && limit_us < n->wanted_us && waited < RELOAD_MS; waited += RELOAD_LOOK_MS) {
+        (void)nanosleep(&pause, NULL); /* nothing tells when it has read it */
+        (void)limit_read(n, &limit_us);
+    }
+    if (limit_us < n->wanted_us) {
+        (void)snprintf(text, sizeof text, "logind waits %llu s (InhibitDelayMaxSec)",
+                       (unsigned long long)(limit_us / 1000000));
+        tell(text);
+    }
+}
+
+/* --- the lock --- */
+
+static int lock_take(struct inhibitor *n)
+{
+    sd_bus_message *reply = NULL;
+    int fd = -1;
+    if (n->lock >= 0)
+        return 0;
+    int rv = n->calls.sd_bus_call_method(n->bus, LOGIND, "Inhibit", NULL, &reply, "ssss", "shutdown", "keelson",
+                                         "pods end in order", "delay");
+    if (rv >= 0)
+        rv = n->calls.sd_bus_message_read(reply, "h", &fd);
+    if (rv >= 0)
+        n->lock = fcntl(fd, F_DUPFD_CLOEXEC, 3); /* the message takes its own along */
+    n->calls.sd_bus_message_unref(reply);
+    return rv < 0 ? rv : n->lock < 0 ? -errno : 0;
+}
+
+static void lock_release(struct inhibitor *n)
+{
+    if (n->lock >= 0)
+        (void)close(n->lock);
+    n->lock = -1;
+}
+
+static int on_prepare(sd_bus_message *m, void *data, sd_bus_error *error)
+{
+    struct inhibitor *n = data;
+    int begins = 0;
+    (void)error;
+    if (n->calls.sd_bus_message_read(m, "b", &begins) < 0)
+        return 0;
+    if (!begins && lock_take(n) < 0)
+        return -EIO; /* ends the process, and the agent starts another one */
+    tell(begins ? HOST_INHIBIT_SHUTDOWN : HOST_INHIBIT_CANCELED);
+    return 0;
+}
+
+static int begin(struct inhibitor *n)
+{
+    int ends = 0;
+    uint64_t limit_us;
+    int rv = n->calls.sd_bus_open_system(&n->bus);
+    if (rv >= 0)
+        rv = limit_read(n, &limit_us);
+    if (rv < 0)
+        return rv;
+    limit_raise(n);
+    rv = n->calls.sd_bus_match_signal(n->bus, NULL, LOGIND, "PrepareForShutdown", on_prepare, n);
+    if (rv >= 0)
+        rv = lock_take(n);
+    if (rv < 0)
+        return rv;
+    tell(HOST_INHIBIT_READY);
+    /* It may have begun before this agent did. */
+    if (n->calls.sd_bus_get_property_trivial(n->bus, LOGIND, "PreparingForShutdown", NULL, 'b', &ends) >= 0 && ends)
+        tell(HOST_INHIBIT_SHUTDOWN);
+    return 0;
+}
+
+/* 0: the agent is gone; else what became of the bus. */
+static int serve(struct inhibitor *n)
+{
+    struct pollfd fds[] = {{.fd = STDIN_FILENO, .events = POLLIN},
+                           {.fd = n->calls.sd_bus_get_fd(n->bus), .events = POLLIN}};
+    for (;;) {
+        int rv;
+        char line[16];
+        while ((rv = n->calls.sd_bus_process(n->bus, NULL)) > 0)
+            ;
+        if (rv < 0)
+            return rv;
+        if (poll(fds, ARRAY_LEN(fds), -1) < 0 && errno != EINTR)
+            return -errno;
+        if (fds[0].revents == 0)
+            continue;
+        if (read(STDIN_FILENO, line, sizeof line) <= 0)
+            return 0;
+        lock_release(n); /* it says but one thing */
+    }
+}
+
+int host_inhibit_main(int argc, char **argv)
+{
+    struct inhibitor n = {.lock = -1, .wanted_us = argc < 2 ? 0 : strtoull(argv[1], NULL, 10) * 1000};
+    if (library_load(&n) < 0) {
+        (void)fprintf(stderr, "%s: %s\n", LIBRARY, dlerror());
+        return 1;
+    }
+    int rv = begin(&n);
+    if (rv >= 0)
+        rv = serve(&n);
+    if (rv < 0)
+        (void)fprintf(stderr, "logind: %s\n", strerror(-rv));
+    return rv < 0 ? 1 : 0;
+}

@@ -1,0 +1,107 @@
+/* What a pod keeps in memory. It is mounted in the mount namespace of the sandbox's shim alone: no agent has to live
+ * for it, no other pod holds on to it, and it ends with the pod's processes, however they end. */
+#include "common/base.h"
+#include "nodeagent/host/host.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <stdio.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <sys/statfs.h>
+#include <sys/utsname.h>
+#include <unistd.h>
+
+#include "common/encoding/json.h"
+#include "common/mem.h"
+
+#define LIST_BYTES_MAX (1024 * 1024)
+#define TMPFS_MAGIC 0x01021994
+
+static int memory_mount(const char *path, unsigned long flags, const char *options, struct err *reterr)
+{
+    if (mount("tmpfs", path, "tmpfs", flags, options) != 0)
+        return err_set_errno(reterr, errno, "mount memory at %s", path);
+    return 0;
+}
+
+/* Swap would put secrets on disk. Kernels before 6.4 do not know the option, and would log an error for every pod. */
+static int unswappable_mount(const char *path, unsigned long flags, const char *options, struct err *reterr)
+{
+    struct utsname kernel;
+    if (uname(&kernel) != 0 || strverscmp(kernel.release, "6.4") < 0)
+        return memory_mount(path, flags, options, reterr);
+    char *with = mem_printf("%s,noswap", options);
+    const int rv = memory_mount(path, flags, with, NULL);
+    mem_free(with);
+    return rv == 0 ? 0 : memory_mount(path, flags, options, reterr);
+}
+
+int host_memory_open(const char *folder, struct err *reterr)
+{
+    char *shm = mem_printf("%s/" HOST_MEMORY_SHM, folder);
+    int rv = host_mkdirs(folder, 0700, reterr);
+    if (rv == 0)
+        rv = unswappable_mount(folder, MS_NOSUID | MS_NODEV, "mode=0700", reterr);
+    if (rv == 0)
+        rv = host_mkdirs(shm, 01777, reterr);
+    if (rv == 0)
+        rv = memory_mount(shm, MS_NOSUID | MS_NODEV | MS_NOEXEC, "mode=1777,size=64m", reterr);
+    mem_free(shm);
+    return rv;
+}
+
+int host_memory_join(int pid, struct err *reterr)
+{
+    char path[64];
+    (void)snprintf(path, sizeof path, "/proc/%d/ns/mnt", pid);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int rv = fd >= 0 && setns(fd, CLONE_NEWNS) == 0
+                 ? 0
+                 : err_set_errno(reterr, errno, "enter the mounts of the pod's sandbox");
+    if (fd >= 0)
+        (void)close(fd); /* nothing was written */
+    return rv;
+}
+
+static bool is_memory(const char *path)
+{
+    struct statfs fs;
+    struct stat here, above;
+    char *parent = mem_printf("%s/..", path);
+    bool is = statfs(path, &fs) == 0 && fs.f_type == TMPFS_MAGIC && stat(path, &here) == 0 &&
+              stat(parent, &above) == 0 && here.st_dev != above.st_dev;
+    mem_free(parent);
+    return is;
+}
+
+int host_memory_here(const char *folder) { return is_memory(folder) ? (int)getpid() : 0; }
+
+static int volume_mount(const struct json *volume, struct err *reterr)
+{
+    char options[96];
+    const char *path = json_string(json_get(volume, "path")).data;
+    int64_t size = json_int_at(volume, "size", -1), gid = json_int_at(volume, "gid", -1);
+    if (path == NULL)
+        return err_set(reterr, ERR_CORRUPT, HOST_MEMORY ".json is not the agent's");
+    if (is_memory(path))
+        return 0;
+    int n = gid < 0 ? snprintf(options, sizeof options, "mode=01777")
+                    : snprintf(options, sizeof options, "mode=03777,gid=%lld", (long long)gid);
+    if (size >= 0)
+        (void)snprintf(options + n, sizeof options - (size_t)n, ",size=%lld", (long long)size);
+    return unswappable_mount(path, 0, options, reterr);
+}
+
+int host_memory_volumes_mount(const char *folder, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *list = NULL;
+    int rv = host_list_read(folder, HOST_MEMORY, LIST_BYTES_MAX, d, &list, reterr);
+    struct json_iterator at = json_iterate(list);
+    while (rv == 0 && json_next(&at))
+        rv = volume_mount(at.value, reterr);
+    json_doc_free(d);
+    return rv;
+}

@@ -1,0 +1,56 @@
+/* `nodeagent mount` (host.h): a file system from elsewhere, for one pod. It is mounted among the mounts of the pod's
+ * sandbox, as is what the pod has in memory: it ends with the pod, however that ends, and no other pod holds on to it.
+ */
+#include "common/base.h"
+#include "nodeagent/host/host.h"
+
+#include <errno.h>
+#include <sched.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/mem.h"
+
+/* Mounts of our own, which end with this process: to find out whether it can be mounted at all. */
+static int mounts_try(struct err *reterr)
+{
+    if (unshare(CLONE_NEWNS) == 0 && mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0)
+        return 0;
+    return err_set_errno(reterr, errno, "make a mount namespace");
+}
+
+static bool is_mounted(const char *path)
+{
+    struct stat here, above;
+    char *parent = mem_printf("%s/..", path);
+    bool is = stat(path, &here) == 0 && stat(parent, &above) == 0 && here.st_dev != above.st_dev;
+    mem_free(parent);
+    return is;
+}
+
+/* mount PID TYPE SOURCE OPTIONS TARGET: the program mount.TYPE knows what the type needs. */
+int host_mount_main(int argc, char **argv)
+{
+    struct err err;
+    if (argc != 6 || argv[3][0] == '-')
+        return 2;
+    const char *target = argv[5];
+    int pid = (int)strtol(argv[1], NULL, 10);
+    int rv = pid > 0 ? host_memory_join(pid, &err) : mounts_try(&err);
+    if (rv == 0)
+        rv = host_mkdirs(target, 0755, &err);
+    if (rv < 0) {
+        (void)fprintf(stderr, "%s\n", err.message);
+        return 1;
+    }
+    if (is_mounted(target))
+        return 0;
+    char *program = mem_printf("mount.%s", argv[2]);
+    const char *command[] = {program, argv[3], target, "-o", argv[4], NULL};
+    (void)execvp(program, (char *const *)command);
+    (void)fprintf(stderr, "cannot run %s: is it installed? (%s)\n", program, strerror(errno));
+    return 1; /* and with it goes `program` */
+}

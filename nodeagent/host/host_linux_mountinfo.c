@@ -1,0 +1,54 @@
+/* What /proc/self/mountinfo says about the mount that a path is on (see host.h). Unlike statvfs(3), this sends no
+ * request to the file system, so a network volume whose server is down does not block the agent.
+ *
+ *   36 35 98:0 / /mnt rw,nosuid shared:1 - ext4 /dev/sda rw */
+#include "common/base.h"
+#include "nodeagent/host/host.h"
+
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#define MOUNTS_BYTES_MAX ((size_t)16 * 1024 * 1024)
+#define FIELDS_BEFORE_OPTIONS 5
+
+/* The mount's line from its options on; empty if there is none. `table` is read if it is empty. */
+static struct slice mount_find(const char *path, struct buf *table)
+{
+    struct statx st;
+    if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_MNT_ID, &st) != 0 ||
+        (table->size == 0 && host_read_file("/proc/self/mountinfo", 0, MOUNTS_BYTES_MAX, table, NULL) < 0))
+        return (struct slice){0};
+    for (struct slice rest = buf_slice(table); rest.size > 0;) {
+        struct slice line = slice_cut(&rest, '\n');
+        if (strtoull(line.data, NULL, 10) != st.stx_mnt_id)
+            continue;
+        for (int i = 0; i < FIELDS_BEFORE_OPTIONS; i++)
+            (void)slice_cut(&line, ' ');
+        return line;
+    }
+    return (struct slice){0};
+}
+
+bool host_mount_is_shared(const char *path)
+{
+    struct buf table = {0};
+    const struct slice line = mount_find(path, &table);
+    const bool is = line.size > 0 && memmem(line.data, line.size, " shared:", strlen(" shared:")) != NULL;
+    buf_release(&table);
+    return is;
+}
+
+unsigned host_restrictions(const char *path, struct buf *table)
+{
+    struct slice line = mount_find(path, table);
+    unsigned found = 0;
+    for (struct slice options = slice_cut(&line, ' '); options.size > 0;) {
+        const struct slice option = slice_cut(&options, ',');
+        found |= slice_is(option, "noexec")   ? HOST_NO_EXEC
+                 : slice_is(option, "nosuid") ? HOST_NO_SUID
+                 : slice_is(option, "nodev")  ? HOST_NO_DEVICES
+                                              : 0U;
+    }
+    return found;
+}

@@ -1,0 +1,177 @@
+/* The mounts of this node. They are a namespace of their own, so that no mount of a pod is left on the machine when
+ * the node ends, and outlive the agent by a process that does nothing else: what storage drivers have mounted is there
+ * for the next one.
+ *
+ *   agent ─ joins ─▶ holder's namespace ◀─ shares /var/lib/kubelet ─ drivers' containers
+ *                            └─ slaves: the shims of pods */
+#include "common/base.h"
+#include "nodeagent/host/host.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/mem.h"
+
+#define MOUNTS_BYTES_MAX (16 * 1024 * 1024)
+#define HOLDER "mounts-of" /* first argument of the holder: nobody else has it */
+
+/* What systemd becomes to end the machine: it asks whoever is left to end, and waits 90 s for those who do not. */
+static bool machine_ends(void)
+{
+    struct buf name = {0};
+    bool ends = host_read_file("/proc/1/comm", 0, 32, &name, NULL) == 0 &&
+                slice_has_prefix(buf_slice(&name), slice_str("systemd-shutdow"));
+    buf_release(&name);
+    return ends;
+}
+
+/* `nodeagent mounts-of ROOT` */
+int host_mounts_main(int argc, char **argv)
+{
+    sigset_t all;
+    (void)argc;
+    (void)argv;
+    (void)sigfillset(&all);
+    (void)sigprocmask(SIG_BLOCK, &all, NULL); /* it ends by KILL, or with the machine */
+    while (sigwaitinfo(&all, NULL) != SIGTERM || !machine_ends())
+        ;
+    return 0;
+}
+
+static int holder_find(const char *file, const char *root)
+{
+    struct buf text = {0};
+    int pid = host_read_file(file, 0, 32, &text, NULL) == 0 && text.size > 0 ? (int)strtol(text.data, NULL, 10) : 0;
+    char *argument = pid > 0 ? host_process_argument(pid, HOLDER) : NULL;
+    bool is_ours = argument != NULL && strcmp(argument, root) == 0;
+    mem_free(argument);
+    buf_release(&text);
+    return is_ours ? pid : 0;
+}
+
+static int holder_start(const char *file, const char *root, struct err *reterr)
+{
+    char self[PATH_MAX], text[32];
+    int rv = host_self_program(self, sizeof self, reterr);
+    if (rv < 0)
+        return rv;
+    pid_t pid = fork();
+    if (pid == 0) {
+        int null_fd = open("/dev/null", O_RDWR | O_CLOEXEC);
+        for (int fd = 0; fd < 3 && null_fd >= 0; fd++)
+            (void)dup2(null_fd, fd);
+        (void)setsid();
+        if (chdir("/") == 0)
+            (void)execl(self, self, HOLDER, root, NULL);
+        _exit(127);
+    }
+    if (pid < 0)
+        return err_set_errno(reterr, errno, "start the holder of this node's mounts");
+    (void)snprintf(text, sizeof text, "%d", (int)pid);
+    return host_write_file(file, slice_str(text), 0644, reterr);
+}
+
+/* "/a\\040b" → "/a b": what mountinfo has in place of blanks. */
+static void unescape(char *path)
+{
+    char *to = path;
+    for (const char *at = path; *at != '\0'; to++) {
+        const bool coded = at[0] == '\\' && at[1] >= '0' && at[1] <= '3' && at[2] != '\0' && at[3] != '\0';
+        const int byte = coded ? (at[1] - '0') << 6 | (at[2] - '0') << 3 | (at[3] - '0') : *at;
+        *to = (char)byte;
+        at += coded ? 4 : 1;
+    }
+    *to = '\0';
+}
+
+/* What was mounted last goes first. */
+int host_unmount_below(const char *path, struct err *reterr)
+{
+    struct buf text = {0};
+    const size_t size = strlen(path);
+    int rv = host_read_file("/proc/self/mountinfo", 0, MOUNTS_BYTES_MAX, &text, reterr);
+    while (rv == 0 && text.size > 0) {
+        const char *newline = memrchr(text.data, '\n', text.size - 1);
+        const size_t begin = newline == NULL ? 0 : (size_t)(newline - text.data) + 1;
+        struct slice line = slice_from(buf_slice(&text), begin);
+        for (int i = 0; i < 4; i++) /* "36 35 98:0 / /mnt …" */
+            (void)slice_cut(&line, ' ');
+        char *target = mem_slice_dup(slice_cut(&line, ' '));
+        unescape(target);
+        if (strncmp(target, path, size) == 0 && (target[size] == '/' || target[size] == '\0') &&
+            umount2(target, MNT_DETACH) != 0 && errno != EINVAL && errno != ENOENT) /* it went with another one */
+            rv = err_set_errno(reterr, errno, "unmount %s", target);
+        mem_free(target);
+        text.size = begin;
+    }
+    buf_release(&text);
+    return rv;
+}
+
+static int join(int pid, struct err *reterr)
+{
+    char *here = getcwd(NULL, 0);
+    int rv = host_memory_join(pid, reterr);
+    if (rv == 0 && here != NULL && chdir(here) != 0)
+        rv = err_set_errno(reterr, errno, "enter %s", here);
+    free(here);
+    return rv;
+}
+
+/* Unlike the rest of the node's mounts, HOST_KUBELET stays a peer of the machine's: what a driver mounts there is also
+ * seen by one that enters the machine's mounts. */
+static int private_mounts_on_machine(const char *root, struct err *reterr)
+{
+    int rv = host_directories_kubelet(root, true, reterr);
+    if (rv < 0)
+        return rv;
+    const int tree = open_tree(AT_FDCWD, HOST_KUBELET, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_RECURSIVE);
+    if (tree < 0)
+        return err_set_errno(reterr, errno, "clone the mounts at %s", HOST_KUBELET);
+    rv = host_private_mounts(reterr);
+    if (rv == 0 && move_mount(tree, "", AT_FDCWD, HOST_KUBELET, MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_SYMLINKS) != 0)
+        rv = err_set_errno(reterr, errno, "mount %s", HOST_KUBELET);
+    (void)close(tree);
+    return rv;
+}
+
+static int private_mounts_beside_others(const char *root, struct err *reterr)
+{
+    const int rv = host_private_mounts(reterr);
+    return rv < 0 ? rv : host_directories_kubelet(root, false, reterr);
+}
+
+/* Nodes that share a machine need network namespaces of their own. */
+static bool has_machine(void) { return host_namespace_is_machines("net"); }
+
+int host_mounts_enter(const char *root, struct err *reterr)
+{
+    char *file = mem_printf("%s/mounts.pid", root);
+    const int pid = holder_find(file, root);
+    int rv = has_machine() ? host_directories_logs(root, true, reterr) : 0;
+    if (rv == 0 && pid > 0)
+        rv = join(pid, reterr);
+    else if (rv == 0)
+        rv = has_machine() ? private_mounts_on_machine(root, reterr) : private_mounts_beside_others(root, reterr);
+    if (rv == 0) /* also in the mounts of an older agent, which the machine's may not reach */
+        rv = host_directories_logs(root, has_machine(), reterr);
+    if (rv == 0 && pid == 0)
+        rv = holder_start(file, root, reterr);
+    mem_free(file);
+    return rv;
+}
+
+int host_mounts_share(const char *root, struct err *reterr)
+{
+    const bool on_machine = has_machine() || host_namespace_is_machines("mnt"); /* whose /var/log is never covered */
+    const int rv = host_directories_kubelet(root, on_machine, reterr);
+    return rv < 0 ? rv : host_directories_logs(root, on_machine, reterr);
+}

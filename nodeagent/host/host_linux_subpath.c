@@ -1,0 +1,180 @@
+/* What the subPaths of a container name, as its mounts get it. A volume belongs to containers, which may turn any name
+ * in it into a link at any moment: so the kernel resolves the path below the volume's folder in one go, and the
+ * descriptor that it gives is what is mounted. */
+#include "common/base.h"
+#include "nodeagent/host/host.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/openat2.h>
+#include <sched.h>
+#include <stdlib.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "common/encoding/json.h"
+#include "common/mem.h"
+
+#define LIST_BYTES_MAX (1024 * 1024)
+#define RACES_MAX 64 /* names that changed while they were looked up, before it is given up */
+
+static void fd_close(const int *fd)
+{
+    if (*fd >= 0)
+        (void)close(*fd); /* it only named a place */
+}
+#define PLACE_FD __attribute__((cleanup(fd_close)))
+
+/* A descriptor that names `path` below `root`, through links that stay there; or -errno. */
+static int open_below(int root, const char *path, int flags)
+{
+    struct open_how how = {.flags = (unsigned)(flags | O_PATH | O_CLOEXEC),
+                           .resolve = RESOLVE_BENEATH | RESOLVE_NO_MAGICLINKS};
+    for (int tries = 0; tries < RACES_MAX; tries++) {
+        long fd = syscall(SYS_openat2, root, path, &how, sizeof how);
+        if (fd >= 0)
+            return (int)fd;
+        if (errno != EAGAIN && errno != EINTR)
+            return -errno;
+    }
+    return -EAGAIN;
+}
+
+/* A new folder `name` in `parent`, whose group it keeps; or -errno. */
+static int make_folder(int parent, const char *name, mode_t mode)
+{
+    struct stat st;
+    bool is_ours = mkdirat(parent, name, mode) == 0;
+    if (!is_ours && errno != EEXIST)
+        return -errno;
+    int made PLACE_FD = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (made < 0 || fstat(made, &st) != 0)
+        return -errno;
+    if (is_ours && fchmod(made, (st.st_mode & 07000) | mode) != 0) /* the umask has no say */
+        return -errno;
+    return fcntl(made, F_DUPFD_CLOEXEC, 0);
+}
+
+/* `path` below `root`, its missing folders made. Each is looked up from the root, as the whole is: a link may lead up.
+ */
+static int reach(int root, const char *path)
+{
+    struct stat volume; /* as under a kubelet, what is made is no more open than the volume itself */
+    if (fstat(root, &volume) != 0)
+        return -errno;
+    char *copy = mem_strdup(path);
+    int at = open_below(root, ".", O_DIRECTORY);
+    for (char *part = copy, *end; at >= 0 && *part != '\0'; part = end) {
+        end = strchrnul(part, '/');
+        char after = *end;
+        *end = '\0';
+        int next = open_below(root, copy, 0);
+        if (next == -ENOENT && *part != '\0')
+            next = make_folder(at, part, volume.st_mode & 07777);
+        (void)close(at);
+        at = next;
+        *end = after;
+        end += after == '/';
+    }
+    mem_free(copy);
+    return at;
+}
+
+static int target_make(const char *target, bool is_folder, struct err *reterr)
+{
+    return is_folder ? host_mkdirs(target, 0755, reterr) : host_write_file(target, (struct slice){0}, 0644, reterr);
+}
+
+/* The mounts at `path` below `root`, on their own, for mount_put; or an error. */
+static int mount_get(const char *root, const char *path, struct err *reterr)
+{
+    int volume PLACE_FD = open(root, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (volume < 0)
+        return err_set_errno(reterr, errno, "open %s", root);
+    int place PLACE_FD = reach(volume, path);
+    if (place == -EXDEV || place == -ELOOP)
+        return err_set(reterr, ERR_INVALID, "it leads out of its volume through a symbolic link");
+    if (place < 0)
+        return err_set_errno(reterr, -place, "open it in its volume");
+    int tree = open_tree(place, "", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH | AT_RECURSIVE);
+    return tree >= 0 ? tree : err_set_errno(reterr, errno, "look at it");
+}
+
+static int mount_put(int tree, const char *target, struct err *reterr)
+{
+    struct stat st;
+    if (fstat(tree, &st) != 0)
+        return err_set_errno(reterr, errno, "look at it");
+    int rv = target_make(target, S_ISDIR(st.st_mode), reterr);
+    if (rv < 0)
+        return rv;
+    return move_mount(tree, "", AT_FDCWD, target, MOVE_MOUNT_F_EMPTY_PATH) == 0
+               ? 0
+               : err_set_errno(reterr, errno, "mount it");
+}
+
+/* As mount_get, of the mounts that the machine itself has: ours are copies, and what is mounted in those stays in them.
+ */
+static int machine_mount_get(int machine, const char *root, const char *path, struct err *reterr)
+{
+    int here PLACE_FD = open(".", O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int ours PLACE_FD = open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC);
+    if (here < 0 || ours < 0 || setns(machine, CLONE_NEWNS) != 0)
+        return err_set_errno(reterr, errno, "enter the mounts of the machine");
+    int tree = mount_get(root, path, reterr);
+    if (setns(ours, CLONE_NEWNS) == 0 && fchdir(here) == 0)
+        return tree;
+    int number = errno;
+    fd_close(&tree);
+    return err_set_errno(reterr, number, "leave the mounts of the machine");
+}
+
+static int bind_below(const char *root, const char *path, int machine, const char *target, struct err *reterr)
+{
+    int tree PLACE_FD = machine >= 0 ? machine_mount_get(machine, root, path, reterr) : mount_get(root, path, reterr);
+    int rv = tree < 0 ? tree : mount_put(tree, target, reterr);
+    if (rv == 0 && machine >= 0 && !host_mount_is_shared(target))
+        return err_set(reterr, ERR_INVALID, "%s is on no shared mount, as mountPropagation Bidirectional needs it",
+                       root);
+    return rv;
+}
+
+static bool is_of_kubelet(const char *path)
+{
+    size_t size = strlen(HOST_KUBELET);
+    return strncmp(path, HOST_KUBELET, size) == 0 && (path[size] == '/' || path[size] == '\0');
+}
+
+int host_subpaths_mount(const char *folder, int machine_mounts, int node_mounts, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *list = NULL;
+    char *file = mem_printf("%s/" HOST_SUBPATHS ".json", folder);
+    char *targets = mem_printf("%s/" HOST_SUBPATHS, folder);
+    int rv = host_list_read(folder, HOST_SUBPATHS, LIST_BYTES_MAX, d, &list, reterr);
+    if (rv == 0 && list != NULL)
+        rv = host_mkdirs(targets, 0700, reterr);
+    struct json_iterator at = json_iterate(list);
+    for (size_t i = 0; rv == 0 && json_next(&at); i++) {
+        const char *volume = json_string(json_get(at.value, "volume")).data,
+                   *root = json_string(json_get(at.value, "root")).data;
+        const char *path = json_string(json_get(at.value, "path")).data;
+        char *target = mem_printf("%s/" HOST_SUBPATHS "/%zu", folder, i);
+        bool shared = json_bool_at(at.value, "shared", false);
+        int mounts = root != NULL && is_of_kubelet(root) ? node_mounts : machine_mounts;
+        if (volume == NULL || root == NULL || path == NULL)
+            rv = err_set(reterr, ERR_CORRUPT, "%s is not the agent's", file);
+        else if (shared && mounts < 0)
+            rv = err_set(reterr, ERR_INVALID, "volume %s: the agent has no descriptor of the machine's mounts", volume);
+        else if ((rv = bind_below(root, path, shared ? mounts : -1, target, reterr)) < 0)
+            (void)err_wrap(reterr, rv, "failed to prepare %s%s%svolume %s", *path == '\0' ? "" : "subPath ", path,
+                           *path == '\0' ? "" : " of ", volume);
+        mem_free(target);
+    }
+    mem_free(file);
+    mem_free(targets);
+    json_doc_free(d);
+    return rv;
+}

@@ -1,0 +1,283 @@
+/* Folders that containers write to. Any name in them may become a link, or a mount, at any moment: they are walked by
+ * descriptors, each opened below the one before it, through no link and into no other mount. Run as `nodeagent
+ * reclaim`, `own` and `measure` (host.h), because there may be any number of files. */
+#include "common/base.h"
+#include "nodeagent/host/host.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <linux/openat2.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#define REMOVE_DEPTH_MAX 64 /* what lies deeper is moved up first */
+#define LIFT_NAMES_MAX 1000
+#define NEED_FILES_MAX 10000 /* a container's start waits for this search */
+#define OWN_DEPTH_MAX 400    /* two descriptors each, of the 1024 that a process has */
+
+static void fd_close(const int *fd)
+{
+    if (*fd >= 0)
+        (void)close(*fd); /* it was read only */
+}
+#define TREE_FD __attribute__((cleanup(fd_close)))
+
+static void folder_close(DIR **folder)
+{
+    if (*folder != NULL)
+        (void)closedir(*folder);
+}
+#define TREE_FOLDER __attribute__((cleanup(folder_close)))
+
+/* `name` in `parent`, and nothing that it leads to; -1 and errno: EXDEV, another mount; ELOOP, a link. */
+static int open_in(int parent, const char *name, int flags)
+{
+    struct open_how how = {.flags = (unsigned)(flags | O_CLOEXEC), .resolve = RESOLVE_NO_SYMLINKS | RESOLVE_NO_XDEV};
+    return (int)syscall(SYS_openat2, parent, name, &how, sizeof how);
+}
+
+static DIR *folder_open(int parent, const char *name)
+{
+    int fd = open_in(parent, name, O_RDONLY | O_DIRECTORY);
+    DIR *folder = fd < 0 ? NULL : fdopendir(fd);
+    if (folder == NULL && fd >= 0)
+        (void)close(fd);
+    return folder;
+}
+
+/* The next name; NULL at the end, and with errno after a failure. */
+static const char *folder_next(DIR *folder)
+{
+    const struct dirent *entry;
+    do {
+        errno = 0;
+        entry = readdir(folder);
+    } while (entry != NULL && (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0));
+    return entry == NULL ? NULL : entry->d_name;
+}
+
+/* --- removing --- */
+
+/* What is too deep comes right below `top`, whose next round finds it. Its number makes the name one that is free. */
+static int lift(int top, int parent, const char *name)
+{
+    char up[64];
+    struct stat st;
+    if (fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) != 0)
+        return errno;
+    for (unsigned i = 0; i < LIFT_NAMES_MAX; i++) {
+        (void)snprintf(up, sizeof up, ".deep-%llu-%u", (unsigned long long)st.st_ino, i);
+        if (renameat(parent, name, top, up) == 0)
+            return 0;
+        if (errno != ENOTEMPTY && errno != EEXIST && errno != ENOTDIR)
+            return errno;
+    }
+    return EEXIST;
+}
+
+static int empty(int top, int parent, const char *name, unsigned depth); /* 0 or an errno */
+
+static int remove_in(int top, int parent, const char *name, unsigned depth)
+{
+    if (unlinkat(parent, name, 0) == 0 || errno == ENOENT)
+        return 0;
+    if (errno != EISDIR)
+        return errno;
+    int rv = unlinkat(parent, name, AT_REMOVEDIR) == 0 ? 0 : errno;
+    if (rv != ENOTEMPTY)
+        return rv;
+    if (depth == REMOVE_DEPTH_MAX)
+        return lift(top, parent, name);
+    rv = empty(top, parent, name, depth);
+    return rv != 0 || unlinkat(parent, name, AT_REMOVEDIR) == 0 ? rv : errno;
+}
+
+static int empty(int top, int parent, const char *name, unsigned depth)
+{
+    DIR *folder TREE_FOLDER = folder_open(parent, name);
+    int rv = folder == NULL ? errno : 0;
+    for (const char *next; rv == 0 && (next = folder_next(folder)) != NULL;)
+        rv = remove_in(top, dirfd(folder), next, depth + 1);
+    return rv != 0 ? rv : errno;
+}
+
+int host_volume_remove(const char *folder, const char *name, struct err *reterr)
+{
+    int root TREE_FD = open(folder, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (root < 0) /* a disk that is not there now still has the volume */
+        return err_set_errno(reterr, errno, "open %s", folder);
+    int top TREE_FD = open_in(root, name, O_RDONLY | O_DIRECTORY);
+    if (top < 0 && errno == ENOENT)
+        return 0;
+    int rv = top < 0 ? errno : 0;
+    while (rv == 0 && unlinkat(root, name, AT_REMOVEDIR) != 0) /* again while there was something to lift */
+        rv = errno == ENOTEMPTY ? empty(top, top, ".", 0) : errno;
+    return rv == 0 || rv == ENOENT ? 0 : err_set_errno(reterr, rv, "remove %s/%s", folder, name);
+}
+
+int host_reclaim_main(int argc, char **argv)
+{
+    struct err err;
+    if (argc != 3 || strchr(argv[2], '/') != NULL || argv[2][0] == '.' || argv[2][0] == '\0')
+        return 2;
+    if (host_volume_remove(argv[1], argv[2], &err) == 0)
+        return 0;
+    (void)fprintf(stderr, "%s\n", err.message);
+    return 1;
+}
+
+/* --- giving to a group --- */
+
+/* The kubelet's. What is made in a folder belongs to the group, too. */
+static mode_t mode_wanted(const struct stat *st)
+{
+    return (st->st_mode & 07777) | 0660 | (S_ISDIR(st->st_mode) ? S_ISGID | 0110 : 0);
+}
+
+static int own_one(gid_t gid, int place, const struct stat *st)
+{
+    char path[64];
+    if (fchownat(place, "", (uid_t)-1, gid, AT_EMPTY_PATH) != 0)
+        return errno;
+    if (S_ISLNK(st->st_mode))
+        return 0;
+    (void)snprintf(path, sizeof path, "/proc/self/fd/%d", place); /* O_PATH descriptors have no fchmod */
+    return chmod(path, mode_wanted(st)) == 0 ? 0 : errno;
+}
+
+/* A folder comes after what is in it: one that is right was done to its end. */
+static int own(gid_t gid, int place, unsigned depth)
+{
+    struct stat st;
+    if (fstat(place, &st) != 0)
+        return errno;
+    if (S_ISDIR(st.st_mode)) {
+        DIR *folder TREE_FOLDER = depth == OWN_DEPTH_MAX ? NULL : folder_open(place, ".");
+        if (folder == NULL)
+            return depth == OWN_DEPTH_MAX ? ENAMETOOLONG : errno;
+        for (const char *next; (next = folder_next(folder)) != NULL;) {
+            int below TREE_FD = open_in(dirfd(folder), next, O_PATH | O_NOFOLLOW);
+            int rv = below >= 0 ? own(gid, below, depth + 1) : errno == ENOENT || errno == EXDEV ? 0 : errno;
+            if (rv != 0)
+                return rv;
+        }
+        if (errno != 0)
+            return errno;
+    }
+    return own_one(gid, place, &st);
+}
+
+/* own GID always|once PATH */
+int host_own_main(int argc, char **argv)
+{
+    struct err err;
+    struct stat st = {0};
+    if (argc != 4)
+        return 2;
+    gid_t gid = (gid_t)strtoul(argv[1], NULL, 10);
+    int place TREE_FD = open(argv[3], O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int rv = place < 0 || fstat(place, &st) != 0 ? errno : 0;
+    bool is_right = rv == 0 && st.st_gid == gid && (st.st_mode & 07777) == mode_wanted(&st);
+    if (rv == 0 && !(is_right && strcmp(argv[2], "once") == 0))
+        rv = own(gid, place, 0);
+    if (rv == 0)
+        return 0;
+    (void)err_set_errno(&err, rv, "give %s to the group %s", argv[3], argv[1]);
+    (void)fprintf(stderr, "%s\n", err.message);
+    return 1;
+}
+
+/* --- which files depend on a group --- */
+
+static bool needs_group(int place, const struct host_group_need *need, unsigned depth, size_t *files_left)
+{
+    struct stat st;
+    if (fstat(place, &st) != 0 || S_ISLNK(st.st_mode))
+        return false;
+    const bool only_group = (st.st_mode >> 3 & ~st.st_mode & 07) != 0;
+    if (st.st_gid == need->gid && st.st_uid != need->uid && only_group)
+        return true;
+    if (*files_left == 0 || depth == OWN_DEPTH_MAX)
+        return true; /* what was not looked at may need it */
+    --*files_left;
+    DIR *folder TREE_FOLDER = S_ISDIR(st.st_mode) ? folder_open(place, ".") : NULL;
+    for (const char *next; folder != NULL && (next = folder_next(folder)) != NULL;) {
+        int below TREE_FD = open_in(dirfd(folder), next, O_PATH | O_NOFOLLOW);
+        if (below >= 0 && needs_group(below, need, depth + 1, files_left))
+            return true;
+    }
+    return false;
+}
+
+bool host_volume_needs_group(const char *path, const struct host_group_need *need)
+{
+    struct statx st;
+    size_t files_left = NEED_FILES_MAX;
+    int place TREE_FD = open(path, O_PATH | O_CLOEXEC);
+    if (place < 0 || statx(place, "", AT_EMPTY_PATH, STATX_BTIME, &st) != 0)
+        return false;
+    const bool is_newer = (st.stx_mask & STATX_BTIME) != 0 &&
+                          st.stx_btime.tv_sec * 1000 + st.stx_btime.tv_nsec / 1000000 >= need->before_ms;
+    return !is_newer && needs_group(place, need, 0, &files_left);
+}
+
+/* --- measuring --- */
+
+static uint64_t measure(int place, unsigned depth, uint64_t *inodes)
+{
+    struct stat st;
+    uint64_t bytes = 0;
+    if (fstat(place, &st) != 0)
+        return 0; /* gone meanwhile */
+    ++*inodes;
+    if (S_ISDIR(st.st_mode) && depth < OWN_DEPTH_MAX) {
+        DIR *folder TREE_FOLDER = folder_open(place, ".");
+        for (const char *next; folder != NULL && (next = folder_next(folder)) != NULL;) {
+            int below TREE_FD = open_in(dirfd(folder), next, O_PATH | O_NOFOLLOW);
+            bytes += below < 0 ? 0 : measure(below, depth + 1, inodes);
+        }
+    }
+    /* A file with several names is found several times. */
+    return bytes + (S_ISDIR(st.st_mode) || st.st_nlink == 0 ? 0 : (uint64_t)st.st_blocks * 512 / st.st_nlink);
+}
+
+/* Prints "CAPACITY AVAILABLE USED INODES INODES_FREE INODES_USED", or "-". What is used is that of the directory's tree
+ * or of its whole filesystem. The line is flushed, because the next path may block until the process is killed. */
+static void print_stats(const char *path, bool tree)
+{
+    struct statvfs fs;
+    int place TREE_FD = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (place < 0 || fstatvfs(place, &fs) != 0) {
+        (void)puts("-");
+    } else {
+        uint64_t inodes = tree ? 0 : fs.f_files - fs.f_ffree;
+        const uint64_t used = tree ? measure(place, 0, &inodes) : (fs.f_blocks - fs.f_bfree) * fs.f_frsize;
+        (void)printf("%" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 "\n",
+                     (uint64_t)fs.f_blocks * fs.f_frsize, (uint64_t)fs.f_bavail * fs.f_frsize, used,
+                     (uint64_t)fs.f_files, (uint64_t)fs.f_ffree, inodes);
+    }
+    (void)fflush(stdout);
+}
+
+/* measure PATH…: a line for each with the bytes of disk that its files take. After --tree or --filesystem, a
+ * path gets the line of print_stats. */
+int host_measure_main(int argc, char **argv)
+{
+    for (int i = 1; i < argc; i++) {
+        const bool tree = strcmp(argv[i], "--tree") == 0;
+        uint64_t inodes = 0;
+        if ((tree || strcmp(argv[i], "--filesystem") == 0) && i + 1 < argc) {
+            print_stats(argv[++i], tree);
+            continue;
+        }
+        int place TREE_FD = open(argv[i], O_PATH | O_DIRECTORY | O_CLOEXEC);
+        (void)printf("%llu\n", (unsigned long long)(place < 0 ? 0 : measure(place, 0, &inodes)));
+    }
+    return 0;
+}

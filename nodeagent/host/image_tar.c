@@ -1,0 +1,160 @@
+/* See image_tar.h. */
+#include "common/base.h"
+#include "nodeagent/host/image_tar.h"
+
+#include <archive.h>
+#include <archive_entry.h>
+#include <dlfcn.h>
+#include <iconv.h>
+#include <langinfo.h>
+
+#include "common/mem.h"
+
+#define LIBRARY "libarchive.so.13"
+#define READ_BYTES 65536
+
+/* clang-format off */
+#define FUNCTIONS(X) \
+    X(read_new) X(read_free) X(read_open_fd) X(read_next_header) X(read_data_block) X(error_string) \
+    X(read_support_format_tar) X(read_support_format_empty) X(read_support_filter_gzip) \
+    X(read_support_filter_zstd) X(read_support_filter_xz) X(read_support_filter_bzip2) X(entry_pathname) \
+    X(entry_hardlink) X(entry_symlink) X(entry_mode) X(entry_uid) X(entry_gid) X(entry_mtime) X(entry_mtime_nsec) \
+    X(entry_rdev) X(entry_size) X(entry_xattr_reset) X(entry_xattr_next)
+/* clang-format on */
+
+struct image_tar {
+    struct archive *archive;
+    struct archive_entry *entry;
+#define X(name) __typeof__(archive_##name) *(name);
+    FUNCTIONS(X)
+#undef X
+};
+
+/* It stays loaded: the process does nothing else. */
+static int library_load(struct image_tar *t, struct err *reterr)
+{
+    const struct {
+        const char *name;
+        void *to;
+    } symbols[] = {
+#define X(name) {"archive_" #name, (void *)&t->name},
+        FUNCTIONS(X)
+#undef X
+    };
+    void *library = dlopen(LIBRARY, RTLD_NOW | RTLD_LOCAL);
+    for (size_t i = 0; i < ARRAY_LEN(symbols); i++) {
+        void *symbol = library == NULL ? NULL : dlsym(library, symbols[i].name);
+        if (symbol == NULL)
+            return err_set(reterr, ERR_UNAVAILABLE, "install the package libarchive13: %s", dlerror());
+        memcpy(symbols[i].to, (void *)&symbol, sizeof symbol);
+    }
+    return 0;
+}
+
+/* libarchive converts names with iconv, whose first use reads a list of modules and loads some. After a chroot those
+ * would be the image's. */
+static void iconv_prepare(void)
+{
+    iconv_t converter = iconv_open(nl_langinfo(CODESET), "UTF-8");
+    if ((intptr_t)converter != -1)
+        (void)iconv_close(converter);
+}
+
+static int damaged(struct image_tar *t, struct err *reterr)
+{
+    const char *why = t->error_string(t->archive);
+    return err_set(reterr, ERR_CORRUPT, "not a tar archive, or a damaged one: %s", why == NULL ? "truncated" : why);
+}
+
+int image_tar_open(int fd, struct image_tar **ret, struct err *reterr)
+{
+    struct image_tar *t = NEW(struct image_tar);
+    int rv = library_load(t, reterr);
+    if (rv == 0) {
+        int (*const supports[])(struct archive *) = {t->read_support_format_tar,  t->read_support_format_empty,
+                                                     t->read_support_filter_gzip, t->read_support_filter_zstd,
+                                                     t->read_support_filter_xz,   t->read_support_filter_bzip2};
+        iconv_prepare();
+        t->archive = t->read_new();
+        ASSERT(t->archive != NULL);
+        for (size_t i = 0; i < ARRAY_LEN(supports); i++)
+            (void)supports[i](t->archive); /* an archive that needs a missing one is reported as unrecognized */
+        rv = t->read_open_fd(t->archive, fd, READ_BYTES) == ARCHIVE_OK ? 0 : damaged(t, reterr);
+    }
+    if (rv < 0)
+        image_tar_free(t);
+    else
+        *ret = t;
+    return rv;
+}
+
+void image_tar_free(struct image_tar *t)
+{
+    if (t != NULL && t->archive != NULL)
+        (void)t->read_free(t->archive); /* it was only read */
+    mem_free(t);
+}
+
+static bool type_of(unsigned mode, enum image_tar_type *ret)
+{
+    static const struct {
+        unsigned format;
+        enum image_tar_type type;
+    } types[] = {{AE_IFREG, IMAGE_TAR_FILE},  {AE_IFLNK, IMAGE_TAR_SYMLINK},   {AE_IFCHR, IMAGE_TAR_CHAR},
+                 {AE_IFBLK, IMAGE_TAR_BLOCK}, {AE_IFDIR, IMAGE_TAR_DIRECTORY}, {AE_IFIFO, IMAGE_TAR_FIFO}};
+    for (size_t i = 0; i < ARRAY_LEN(types); i++)
+        if ((mode & AE_IFMT) == types[i].format) {
+            *ret = types[i].type;
+            return true;
+        }
+    return false;
+}
+
+int image_tar_next(struct image_tar *t, struct image_tar_entry *ret, struct err *reterr)
+{
+    const int status = t->read_next_header(t->archive, &t->entry);
+    if (status == ARCHIVE_EOF)
+        return 0;
+    if (status != ARCHIVE_OK &&
+        status != ARCHIVE_WARN) /* it warns of names that are not ASCII, and keeps their bytes */
+        return damaged(t, reterr);
+    const char *hard_link = t->entry_hardlink(t->entry);
+    struct image_tar_entry e = {
+        .type = IMAGE_TAR_HARD_LINK,
+        .name = t->entry_pathname(t->entry),
+        .link = hard_link != NULL ? hard_link : t->entry_symlink(t->entry),
+        .mode = t->entry_mode(t->entry),
+        .uid = t->entry_uid(t->entry),
+        .gid = t->entry_gid(t->entry),
+        .mtime_s = t->entry_mtime(t->entry),
+        .mtime_ns = t->entry_mtime_nsec(t->entry),
+        .device = t->entry_rdev(t->entry),
+        .size_bytes = t->entry_size(t->entry),
+    };
+    if (e.name == NULL || (hard_link == NULL && !type_of((unsigned)e.mode, &e.type)) ||
+        (e.type == IMAGE_TAR_SYMLINK && e.link == NULL) || e.uid < 0 || e.gid < 0 || e.uid >= UINT32_MAX ||
+        e.gid >= UINT32_MAX)
+        return err_set(reterr, ERR_CORRUPT, "entry %.200s has an invalid name, type or owner",
+                       e.name == NULL ? "" : e.name);
+    (void)t->entry_xattr_reset(t->entry); /* their number */
+    *ret = e;
+    return 1;
+}
+
+int image_tar_piece(struct image_tar *t, int64_t *ret_offset, struct slice *ret, struct err *reterr)
+{
+    const void *bytes = NULL;
+    size_t size = 0;
+    const int status = t->read_data_block(t->archive, &bytes, &size, ret_offset);
+    *ret = slice_of(bytes, size);
+    return status == ARCHIVE_OK ? 1 : status == ARCHIVE_EOF ? 0 : damaged(t, reterr);
+}
+
+bool image_tar_xattr(struct image_tar *t, const char **ret_name, struct slice *ret_value)
+{
+    const void *bytes = NULL;
+    size_t size = 0;
+    const bool has_one = t->entry_xattr_next(t->entry, ret_name, &bytes, &size) == ARCHIVE_OK;
+    *ret_value = slice_of(bytes, size);
+    return has_one;
+}

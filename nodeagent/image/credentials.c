@@ -1,0 +1,260 @@
+#include "common/base.h"
+#include "nodeagent/image/credentials.h"
+
+#include <fnmatch.h>
+#include <stdio.h>
+
+#include "common/encoding/base64.h"
+#include "common/map.h"
+#include "common/mem.h"
+
+/* A keyring is {OWNER: [ENTRY…], "helpers": true}, an entry {"key": "HOST/PATH", "login": {…}}. */
+static const char *const owners[] = {"pod", "node", "provided"};
+
+/* "https://HOST/v2/PATH" → "HOST/PATH" */
+static struct json *key_of(struct json_doc *d, struct slice text)
+{
+    static const struct slice schemes[] = {SLICE("https://"), SLICE("http://")};
+    for (size_t i = 0; i < ARRAY_LEN(schemes); i++)
+        if (slice_has_prefix(text, schemes[i]))
+            text = slice_from(text, schemes[i].size);
+    const size_t slash = slice_find(text, '/');
+    struct slice path = slice_from(text, slash);
+    if (slice_has_prefix(path, SLICE("/v1/")) || slice_has_prefix(path, SLICE("/v2/")))
+        path = slice_from(path, 3);
+    char *key = mem_printf("%.*s%.*s", (int)slash, text.data, path.size > 1 ? (int)path.size : 0, path.data);
+    struct json *value = json_new_str(d, key);
+    mem_free(key);
+    return value;
+}
+
+/* `auth` wins over `username` and `password`. */
+static struct json *login_of(struct json_doc *d, const struct json *entry)
+{
+    static const char *const keys[][2] = {{"username", "username"},
+                                          {"password", "password"},
+                                          {"identitytoken", "identity_token"},
+                                          {"registrytoken", "registry_token"}};
+    struct json *login = json_new_object(d);
+    struct buf auth = {0}, text = {0};
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++)
+        if (json_string(json_get(entry, keys[i][0])).size > 0)
+            json_set_string(d, login, keys[i][1], json_string(json_get(entry, keys[i][0])));
+    const struct slice coded = json_string(json_get(entry, "auth"));
+    for (size_t i = 0; i < coded.size; i++)
+        if (coded.data[i] != '\n' && coded.data[i] != '\r') /* base64(1) wraps its lines */
+            buf_append_char(&auth, coded.data[i]);
+    if (auth.size > 0 && base64_decode(buf_slice(&auth), &text) == 0 && json_utf8(buf_slice(&text))) {
+        struct slice password = buf_slice(&text), user = slice_cut(&password, ':');
+        if (password.data != NULL) {
+            json_set_string(d, login, "username", user);
+            json_set_string(d, login, "password", password);
+        }
+    }
+    if (json_get(login, "identity_token") != NULL && json_string(json_get(login, "password")).size == 0)
+        (void)json_remove(login, "username"); /* containerd would ignore the token */
+    buf_release(&auth);
+    buf_release(&text);
+    return login;
+}
+
+static void entries_add(struct json_doc *d, struct json *entries, const struct json *auths)
+{
+    struct json_iterator i = json_iterate(auths);
+    while (json_next(&i)) {
+        struct json *entry = json_new_object(d), *login = login_of(d, i.value);
+        if (i.key.size == 0 || json_size(login) == 0)
+            continue;
+        json_set(d, entry, "key", key_of(d, i.key));
+        json_set(d, entry, "login", login);
+        json_append(entries, entry);
+    }
+}
+
+/* Returns the parsed file. */
+static struct json *add(struct json_doc *d, struct json *entries, struct slice text, bool wrapped)
+{
+    struct json *file = NULL;
+    if (text.size == 0 || json_parse(d, text, &file, NULL) != 0)
+        return NULL;
+    entries_add(d, entries, wrapped ? json_get(file, "auths") : file);
+    return file;
+}
+
+void credentials_build(const struct pod *p, const struct pod_data *fetched, struct slice node_file, struct buf *out)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *keyring = json_new_object(d), *of_pod = json_new_array(d), *of_node = json_new_array(d);
+    struct arena arena = {0};
+    for (size_t i = 0; fetched != NULL && i < p->pull_secret_count; i++) {
+        const struct pod_ref *r = pod_data_find(fetched, POD_REF_SECRET, p->pull_secrets[i]);
+        struct slice text;
+        if (r == NULL || r->tree == NULL)
+            continue;
+        if (pod_data_value(r, SLICE(".dockerconfigjson"), &arena, &text))
+            (void)add(d, of_pod, text, true);
+        else if (pod_data_value(r, SLICE(".dockercfg"), &arena, &text))
+            (void)add(d, of_pod, text, false);
+    }
+    const struct json *file = add(d, of_node, node_file, true);
+    const bool helpers =
+        json_size(json_get(file, "credHelpers")) > 0 || json_string(json_get(file, "credsStore")).size > 0;
+    const bool invalid = file == NULL && node_file.size > 0;
+    json_set(d, keyring, "pod", of_pod);
+    json_set(d, keyring, "node", of_node);
+    json_set_bool(d, keyring, "helpers", helpers);
+    json_set_bool(d, keyring, "invalid", invalid);
+    if (json_size(of_pod) + json_size(of_node) > 0 || helpers || invalid)
+        json_print(keyring, out);
+    arena_clear(&arena);
+    json_doc_free(d);
+}
+
+const char *credentials_missing(const struct pod *p, const struct pod_data *fetched)
+{
+    for (size_t i = 0; i < p->pull_secret_count; i++) {
+        const struct pod_ref *r = fetched == NULL ? NULL : pod_data_find(fetched, POD_REF_SECRET, p->pull_secrets[i]);
+        if (r == NULL || r->tree == NULL)
+            return p->pull_secrets[i];
+    }
+    return NULL;
+}
+
+static struct json *keyring_parse(struct json_doc *d, struct slice text)
+{
+    struct json *keyring = NULL;
+    return text.size > 0 && json_parse(d, text, &keyring, NULL) == 0 ? keyring : NULL;
+}
+
+void credentials_add_provided(struct buf *keyring, const struct json *auth)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *k = keyring_parse(d, buf_slice(keyring));
+    if (k == NULL)
+        k = json_new_object(d);
+    if (json_get(k, "provided") == NULL)
+        json_set(d, k, "provided", json_new_array(d));
+    entries_add(d, json_get(k, "provided"), auth);
+    buf_reset(keyring);
+    json_print(k, keyring);
+    json_doc_free(d);
+}
+
+const char *credentials_warning(struct slice keyring)
+{
+    struct json_doc *d = json_doc_new();
+    const struct json *k = keyring_parse(d, keyring);
+    const char *warning = json_bool_at(k, "invalid", false) ? "the node's config.json is not valid JSON and is ignored"
+                          : json_bool_at(k, "helpers", false)
+                              ? "credHelpers and credsStore in the node's config.json are ignored"
+                              : NULL;
+    json_doc_free(d);
+    return warning;
+}
+
+void credentials_note(struct err *pull_error, const char *note)
+{
+    ASSERT(strlen(note) + sizeof " ()" <= sizeof pull_error->message);
+    const size_t at = MIN(strlen(pull_error->message), sizeof pull_error->message - strlen(note) - sizeof " ()");
+    (void)snprintf(pull_error->message + at, sizeof pull_error->message - at, " (%s)", note);
+}
+
+/* --- matching --- */
+
+bool credentials_match(struct slice pattern, const char *repository)
+{
+    struct slice key = pattern, target = slice_str(repository);
+    struct slice key_port = slice_cut(&key, '/'), port = slice_cut(&target, '/');
+    struct slice globs = slice_cut(&key_port, ':'), labels = slice_cut(&port, ':');
+    bool same = slice_equal(key_port, port) && (key.size == 0 || slice_has_prefix(target, key));
+    while (same && globs.size > 0 && labels.size > 0) {
+        char *glob = mem_slice_dup(slice_cut(&globs, '.')), *label = mem_slice_dup(slice_cut(&labels, '.'));
+        same = fnmatch(glob, label, 0) == 0;
+        mem_free(glob);
+        mem_free(label);
+    }
+    return same && globs.size == 0 && labels.size == 0;
+}
+
+static struct slice key_in(const struct json *entry) { return json_string(json_get(entry, "key")); }
+
+/* Keys in reverse order, which puts longer paths first and wildcards last; equal keys in the order of their Secrets. */
+static size_t matching(const struct json *entries, const char *repository, const struct json **ret)
+{
+    size_t count = 0;
+    struct json_iterator i = json_iterate(entries);
+    while (json_next(&i)) {
+        if (!credentials_match(key_in(i.value), repository))
+            continue;
+        size_t at = count;
+        for (; at > 0 && slice_compare(key_in(ret[at - 1]), key_in(i.value)) < 0; at--)
+            ret[at] = ret[at - 1];
+        ret[at] = i.value;
+        count = MIN(count + 1, (size_t)CREDENTIALS_TRIED_MAX);
+    }
+    return count;
+}
+
+struct json *credentials_lookup(struct json_doc *d, struct slice keyring, const struct image_ref *ref)
+{
+    const struct json *k = keyring_parse(d, keyring), *found[CREDENTIALS_TRIED_MAX + 1];
+    struct json *logins = json_new_array(d);
+    for (size_t o = 0; o < ARRAY_LEN(owners); o++) {
+        size_t count = matching(json_get(k, owners[o]), ref->repository, found);
+        if (count == 0 && strcmp(ref->registry, "docker.io") == 0) /* the key that `docker login` writes */
+            count = matching(json_get(k, owners[o]), "index.docker.io/", found);
+        for (size_t i = 0; i < count; i++) {
+            bool is_new = true;
+            for (struct json_iterator at = json_iterate(logins); is_new && json_next(&at);)
+                is_new = !json_equal(at.value, json_get(found[i], "login"));
+            if (is_new)
+                json_append(logins, json_copy(d, json_get(found[i], "login")));
+        }
+    }
+    return logins;
+}
+
+/* --- for skopeo --- */
+
+void credentials_basic(const struct json *login, struct buf *out)
+{
+    struct buf text = {0};
+    buf_append_slice(&text, json_string(json_get(login, "username")));
+    buf_append_char(&text, ':');
+    buf_append_slice(&text, json_string(json_get(login, "password")));
+    base64_append(out, buf_slice(&text));
+    buf_release(&text);
+}
+
+static void authfile_add(struct json_doc *d, struct json *auths, struct map *keys, struct slice key,
+                         const struct json *login)
+{
+    if (login == NULL || map_get(keys, key) != NULL)
+        return;
+    struct buf basic = {0};
+    struct json *entry = json_new_object(d);
+    credentials_basic(login, &basic);
+    json_set_string(d, entry, "auth", buf_slice(&basic));
+    if (json_get(login, "identity_token") != NULL)
+        json_set(d, entry, "identitytoken", json_copy(d, json_get(login, "identity_token")));
+    json_add_slice(d, auths, key, entry);
+    (void)map_put(keys, key, entry);
+    buf_release(&basic);
+}
+
+/* skopeo takes the most specific key, and none is more specific than the repository. */
+void credentials_authfile(struct slice keyring, const struct image_ref *ref, const struct json *login, struct buf *out)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *k = keyring_parse(d, keyring), *file = json_new_object(d),
+                *auths = json_ensure_object(d, file, "auths");
+    struct map keys = {0};
+    authfile_add(d, auths, &keys, slice_str(ref->repository), login);
+    for (size_t i = 0; i < ARRAY_LEN(owners); i++)
+        for (struct json_iterator at = json_iterate(json_get(k, owners[i])); json_next(&at);)
+            authfile_add(d, auths, &keys, key_in(at.value), json_get(at.value, "login"));
+    if (json_size(auths) > 0)
+        json_print(file, out);
+    map_release(&keys);
+    json_doc_free(d);
+}

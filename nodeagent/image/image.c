@@ -1,0 +1,670 @@
+/* See image.h. Each request has a job:
+ *
+ *            present                                            another job unpacks that layer
+ *   begin ──────────────▶ UNPACKING, layer by layer ──▶ over     ◀──▶ LAYER_WAIT
+ *     └─(absent)─▶ PULL_WAIT ─▶ PULLING ──▶ begin
+ *
+ * A job that waits for an image that is being pulled shares the result, an error too, if it has the same credentials.
+ * With others it pulls by itself afterwards: the registry decides for each pod whether it may have the image. */
+#include "common/base.h"
+#include "nodeagent/image/image.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/map.h"
+#include "common/mem.h"
+#include "common/crypto/tls.h"
+#include "nodeagent/host/host.h"
+#include "nodeagent/image/image_layout.h"
+#include "nodeagent/image/image_pull.h"
+
+#define FRESH ".new" /* behind the name of a layer: it is being unpacked */
+#define URLS_MAX 1024
+#define CHAIN_HEX 32
+
+struct image_store {
+    struct env *env;
+    char *root, *own, *imported, *preloaded, *layers, *self;
+    char architecture[32];
+    bool insecure_registry;
+    unsigned pull_stall_ms;
+    struct credential_providers *providers;
+    struct map urls; /* canonical name → URL of its manifest at the last pull */
+    struct list jobs;
+    uint64_t discard_count;        /* names what download_discard moves */
+    uint64_t pull_count;           /* names their folders */
+    struct image_collect *collect; /* NULL: nobody asked for it */
+};
+
+enum job_state { JOB_PULL_WAIT, JOB_PULLING, JOB_LAYER_WAIT, JOB_UNPACKING, JOB_OVER };
+
+struct layer {
+    char digest[IMAGE_DIGEST_HEX + 1];
+    const char *directory; /* its name, once it is unpacked */
+};
+
+struct job {
+    struct image_store *store;
+    struct image_request *request;
+    struct list link;
+    enum job_state state;
+    struct image_ref ref;
+    struct proc_run run;
+    const char *argv[8];
+    struct arena arena; /* of its texts */
+    struct image_pull *pull;
+    const char *layout;             /* where the image was found */
+    char source[IMAGE_DIGEST_SIZE]; /* its digest in the registry, if it was pulled; else "" */
+    struct layer *layers;           /* bottom first */
+    size_t layer_count, layer_next;
+    bool canceled;
+    struct deferred deferred;
+    struct err err;
+    int status;
+};
+
+static void begin(struct job *j);
+static void pulls_start(struct image_store *s);
+
+static void on_over(struct deferred *d)
+{
+    struct job *j = container_of(d, struct job, deferred);
+    struct image_request *r = j->request;
+    struct err err = j->err;
+    int status = j->status;
+    if (status == 0 && j->store->collect != NULL)
+        image_collect_used(j->store->collect, r->id);
+    list_remove(&j->link);
+    arena_clear(&j->arena);
+    mem_free(j);
+    r->done(r, status, status == 0 ? NULL : &err);
+}
+
+static void finish(struct job *j, int status)
+{
+    j->state = JOB_OVER;
+    j->status = status;
+    loop_defer(&j->store->env->loop, &j->deferred);
+}
+
+/* --- find --- */
+
+static int manifest_take(struct job *j, const struct json *manifest, struct err *reterr)
+{
+    const struct json *layers = json_get(manifest, "layers");
+    j->layers = arena_alloc(&j->arena, MIN(json_size(layers), (size_t)IMAGE_LAYERS_MAX) * sizeof *j->layers);
+    j->layer_count = j->layer_next = 0;
+    struct json_iterator at = json_iterate(layers);
+    while (json_next(&at)) {
+        struct slice digest = json_string(json_get(at.value, "digest"));
+        if (!image_digest_valid(digest) || j->layer_count == IMAGE_LAYERS_MAX)
+            return err_set(reterr, ERR_CORRUPT, "image %s: at most %d layers with sha256 digests can be used",
+                           j->ref.name, IMAGE_LAYERS_MAX);
+        memcpy(j->layers[j->layer_count++].digest, digest.data + 7, IMAGE_DIGEST_HEX);
+    }
+    return j->layer_count > 0 ? 0 : err_set(reterr, ERR_CORRUPT, "image %s has no layers", j->ref.name);
+}
+
+static int take(struct job *j, const struct json *entry, struct json_doc *d)
+{
+    struct image_request *r = j->request;
+    struct json *manifest, *config;
+    int rv = image_layout_manifest(j->layout, image_layout_digest(entry), j->store->architecture, d, &manifest, &j->err);
+    if (rv == 0)
+        rv = manifest_take(j, manifest, &j->err);
+    struct slice id = rv == 0 ? json_string_at(manifest, "config.digest") : (struct slice){0};
+    if (rv == 0)
+        rv = image_layout_blob(j->layout, id, d, &config, &j->err);
+    if (rv < 0)
+        return rv == ERR_NOT_FOUND ? ERR_CORRUPT : rv;
+    r->doc = d;
+    r->config = config;
+    (void)snprintf(r->id, sizeof r->id, "%.*s", SLICE_ARGS(id));
+    const struct slice source = image_layout_source(entry);
+    if (j->layout == j->store->own && source.size > 0)
+        (void)snprintf(j->source, sizeof j->source, "%.*s", SLICE_ARGS(source));
+    const char *digest = j->ref.digest[0] != '\0' ? j->ref.digest : j->source;
+    if (digest[0] != '\0')
+        (void)snprintf(r->digest_ref, sizeof r->digest_ref, "%s@%s", j->ref.repository, digest);
+    return 0;
+}
+
+/* 0 and the request filled in, ERR_NOT_FOUND, or what is wrong with the image. The latest pull or import wins. */
+static int find(struct job *j)
+{
+    const char *layouts[] = {j->store->own, j->store->imported, j->store->preloaded};
+    const struct json *found = NULL;
+    struct json_doc *d = json_doc_new();
+    struct image_request *r = j->request;
+    json_doc_free(r->doc);
+    r->doc = NULL;
+    r->config = NULL;
+    r->digest_ref[0] = j->source[0] = '\0';
+    for (size_t i = 0; i < (r->pull == POD_PULL_ALWAYS ? 1 : ARRAY_LEN(layouts)); i++) {
+        const struct json *entry = image_layout_find(layouts[i], &j->ref, d);
+        if (entry != NULL && (found == NULL || image_layout_added_ms(entry) > image_layout_added_ms(found))) {
+            found = entry;
+            j->layout = layouts[i];
+        }
+    }
+    struct json_doc *kept = json_doc_new(); /* without the indexes */
+    const int rv = found == NULL ? ERR_NOT_FOUND : take(j, found, kept);
+    if (rv < 0)
+        json_doc_free(kept);
+    json_doc_free(d);
+    return rv;
+}
+
+/* --- unpack --- */
+
+static void unpack_next(struct job *j);
+
+static bool is_being_unpacked(const struct image_store *s, const char *layer)
+{
+    LIST_FOR_EACH(at, (struct list *)&s->jobs)
+    {
+        const struct job *other = container_of(at, struct job, link);
+        if (other->state == JOB_UNPACKING && strcmp(other->layers[other->layer_next].digest, layer) == 0)
+            return true;
+    }
+    return false;
+}
+
+static void layer_waits_check(struct image_store *s)
+{
+    LIST_FOR_EACH(at, &s->jobs)
+    {
+        struct job *j = container_of(at, struct job, link);
+        if (j->state == JOB_LAYER_WAIT)
+            unpack_next(j);
+    }
+}
+
+/* Removing a large download would block the event loop, so the collector's helper does it. */
+static void download_discard(struct image_store *s, const char *path)
+{
+    char *gone = mem_printf("%s/download-%lld-%llu" IMAGE_COLLECT_GONE, s->layers, (long long)clock_wall_ms(&s->env->clock),
+                            (unsigned long long)s->discard_count++);
+    if (s->collect != NULL && host_rename(path, gone, NULL) == 0)
+        image_collect_discarded(s->collect);
+    else
+        (void)host_remove_tree(path, NULL); /* a later sweep, or the next agent, removes what is left */
+    mem_free(gone);
+}
+
+/* What does not unpack is damaged on disk: the next request pulls the image again. */
+static void image_forget(struct job *j, const char *layer)
+{
+    struct json_doc *d = json_doc_new();
+    char *blob = mem_printf("%s/blobs/sha256/%s", j->layout, layer);
+    struct slice digest = image_layout_digest(image_layout_find(j->layout, &j->ref, d));
+    if (digest.size > 0)
+        (void)image_layout_drop(j->layout, digest, NULL); /* then it fails again, and says so */
+    download_discard(j->store, blob);
+    mem_free(blob);
+    json_doc_free(d);
+}
+
+/* What was not unpacked to its end is removed soon. */
+static int layer_discard(struct image_store *s, const char *layer)
+{
+    char *fresh = mem_printf("%s/%s" FRESH, s->layers, layer);
+    char *gone = mem_printf("%s/%s" IMAGE_COLLECT_GONE, s->layers, layer);
+    int rv = host_rename(fresh, gone, NULL);
+    mem_free(fresh);
+    mem_free(gone);
+    return rv;
+}
+
+static bool is_full(const struct buf *errors)
+{
+    return errors->size > 0 && strstr(errors->data, "No space left on device") != NULL;
+}
+
+/* The name of the next layer's directory if it inherits from the layers below. */
+static const char *chained_name(struct job *j)
+{
+    struct buf chain = {0};
+    char hex[TLS_SHA256_TEXT];
+    for (size_t i = 0; i <= j->layer_next; i++)
+        buf_append_str(&chain, j->layers[i].digest);
+    tls_sha256_text(buf_slice(&chain), hex);
+    buf_release(&chain);
+    return arena_printf(&j->arena, "%s-%.*s", j->layers[j->layer_next].digest, CHAIN_HEX, hex);
+}
+
+/* The layers that are unpacked so far, topmost first. Overlayfs refuses a directory that is named twice; the upper
+ * occurrence covers all that the lower one has. */
+static void layers_print(const struct job *j, struct buf *out)
+{
+    for (size_t i = j->layer_next; i > 0; i--) {
+        bool is_repeated = false;
+        for (size_t above = i; above < j->layer_next; above++)
+            is_repeated |= strcmp(j->layers[above].directory, j->layers[i - 1].directory) == 0;
+        if (!is_repeated)
+            buf_printf(out, "%s%s", out->size == 0 ? "" : ":", j->layers[i - 1].directory);
+    }
+}
+
+/* Who fails for want of room tries again: then there may be more. */
+static void make_room_for(struct job *j, int status)
+{
+    if (status < 0 && strcasestr(j->err.message, "no space left on device") != NULL)
+        image_store_make_room(j->store);
+}
+
+static void on_unpacked(struct proc_run *run, int status, const struct proc_exit *exit)
+{
+    struct job *j = run->data;
+    struct image_store *s = j->store;
+    const char *layer = j->layers[j->layer_next].digest;
+    const bool inherits = slice_has_prefix(buf_slice(&run->output), SLICE(HOST_UNPACK_INHERITS));
+    char *fresh = mem_printf("%s/%s" FRESH, s->layers, layer);
+    char *final = mem_printf("%s/%s", s->layers, inherits ? chained_name(j) : layer);
+    int rv = status;
+    if (status < 0)
+        j->err = run->err;
+    else if (is_full(&run->errors))
+        rv = err_set(&j->err, ERR_NO_SPACE, "failed to pull image \"%s\": unpack layer %.12s: no space left on device",
+                     j->ref.name, layer);
+    else if (exit->code != 0 || exit->signal != 0)
+        rv = err_set(&j->err, ERR_CORRUPT, "failed to pull image \"%s\": unpack layer %.12s: %.*s", j->ref.name, layer,
+                     (int)MIN(run->errors.size, (size_t)200), run->errors.data == NULL ? "" : run->errors.data);
+    if (rv == 0)
+        rv = host_rename(fresh, final, &j->err);
+    else if (j->layout == s->own)
+        image_forget(j, layer);
+    if (rv < 0)
+        (void)layer_discard(s, layer); /* mostly it has removed itself */
+    make_room_for(j, rv);
+    mem_free(fresh);
+    mem_free(final);
+    buf_release(&run->output);
+    buf_release(&run->errors);
+    if (rv < 0)
+        finish(j, rv);
+    else
+        unpack_next(j);
+    layer_waits_check(s);
+}
+
+static void unpack_start(struct job *j, const char *layer)
+{
+    struct image_store *s = j->store;
+    struct buf lower = {0};
+    layers_print(j, &lower);
+    const char *argv[] = {s->self, "unpack", arena_printf(&j->arena, "%s/blobs/sha256/%s", j->layout, layer),
+                          arena_printf(&j->arena, "%s/%s" FRESH, s->layers, layer), s->layers,
+                          arena_strdup(&j->arena, buf_slice(&lower)), NULL};
+    buf_release(&lower);
+    memcpy(j->argv, argv, sizeof argv);
+    j->state = JOB_UNPACKING;
+    j->run = (struct proc_run){.argv = j->argv, .stdout_fd = -1, .stderr_fd = -1, .timeout_ms = IMAGE_UNPACK_TIMEOUT_MS, .done = on_unpacked, .data = j};
+    proc_run(&s->env->proc, &j->run);
+}
+
+static bool is_unpacked(const struct image_store *s, const char *name)
+{
+    struct host_stat st;
+    char *path = mem_printf("%s/%s", s->layers, name);
+    const bool there = host_stat(path, &st) == 0;
+    mem_free(path);
+    return there;
+}
+
+static void unpack_next(struct job *j)
+{
+    struct image_store *s = j->store;
+    j->state = JOB_LAYER_WAIT;
+    for (; j->layer_next < j->layer_count; j->layer_next++) {
+        struct layer *layer = &j->layers[j->layer_next];
+        layer->directory = layer->digest;
+        if (is_unpacked(s, layer->directory))
+            continue;
+        layer->directory = chained_name(j);
+        if (is_unpacked(s, layer->directory))
+            continue;
+        if (!is_being_unpacked(s, layer->digest))
+            unpack_start(j, layer->digest);
+        return;
+    }
+    layers_print(j, &j->request->layers);
+    finish(j, 0);
+}
+
+/* --- pull --- */
+
+static void urls_release(struct image_store *s)
+{
+    struct map_entry *e;
+    for (size_t i = 0; (e = map_next(&s->urls, &i)) != NULL;)
+        mem_free(e->value);
+    map_release(&s->urls);
+}
+
+/* An unchanged image is added again only to win over one that was imported meanwhile. */
+static int pull_store(struct job *j)
+{
+    struct image_store *s = j->store;
+    const struct image_pull *p = j->pull;
+    struct json_doc *d = json_doc_new();
+    struct json *index = NULL;
+    struct image_layout_addition a = {.name = j->ref.digest[0] == '\0' ? j->ref.name : j->ref.canonical,
+                                      .source = p->digest,
+                                      .now_ms = clock_wall_ms(&s->env->clock)};
+    int rv = p->unchanged ? 0 : image_layout_index(p->layout, d, &index, &j->err);
+    a.entry = p->unchanged ? image_layout_find(s->own, &j->ref, d) : json_element(json_get(index, "manifests"), 0);
+    if (rv == 0 && (!p->unchanged || image_layout_find(s->imported, &j->ref, d) != NULL))
+        rv = image_layout_add(s->own, &a, &j->err);
+    if (s->urls.size >= URLS_MAX)
+        urls_release(s);
+    mem_free(map_put(&s->urls, slice_str(j->ref.canonical), mem_strdup(p->url)));
+    json_doc_free(d);
+    return rv;
+}
+
+/* The image that `j` waited for has come, or not. */
+static void pull_over(struct job *j, int status)
+{
+    j->request->pulled = status == 0;
+    if (status < 0)
+        finish(j, status);
+    else
+        begin(j);
+}
+
+static void on_pulled(struct image_pull *p, int status)
+{
+    struct job *j = p->data;
+    struct image_store *s = j->store;
+    j->err = p->err;
+    const int rv = status < 0 ? status : pull_store(j);
+    if (status < 0) /* it may have parts of layers */
+        download_discard(s, p->layout);
+    else
+        (void)host_remove_tree(p->layout, NULL); /* an index: the next start of the agent clears it away else */
+    make_room_for(j, rv);
+    LIST_FOR_EACH(at, &s->jobs)
+    {
+        struct job *other = container_of(at, struct job, link);
+        if (j->canceled || other->state != JOB_PULL_WAIT || strcmp(other->ref.canonical, j->ref.canonical) != 0 ||
+            !slice_equal(other->request->credentials, j->request->credentials))
+            continue; /* the next in the row pulls */
+        other->err = j->err;
+        pull_over(other, rv);
+    }
+    pull_over(j, rv);
+    image_collect_pull_ended(s->collect);
+    pulls_start(s);
+}
+
+static void pull_start(struct job *j)
+{
+    struct image_store *s = j->store;
+    const char *url = map_get(&s->urls, slice_str(j->ref.canonical));
+    (void)find(j); /* what is there by now need not be downloaded; what is damaged is replaced */
+    j->pull = arena_alloc(&j->arena, sizeof *j->pull);
+    /* An index of its own for each: skopeo does not share one with another skopeo. Blobs are the store's. */
+    *j->pull = (struct image_pull){.env = s->env,
+                                   .self = s->self,
+                                   .blobs = arena_printf(&j->arena, "%s/blobs", s->own),
+                                   .layout = arena_printf(&j->arena, "%s/pulls/%llu", s->own, (unsigned long long)s->pull_count++),
+                                   .insecure = s->insecure_registry,
+                                   .stall_ms = s->pull_stall_ms,
+                                   .ref = &j->ref,
+                                   .credentials = j->request->credentials,
+                                   .providers = s->providers,
+                                   .known_digest = j->source,
+                                   .done = on_pulled,
+                                   .data = j};
+    (void)snprintf(j->pull->url, sizeof j->pull->url, "%s", url == NULL ? "" : url);
+    j->state = JOB_PULLING;
+    image_pull_start(j->pull);
+}
+
+/* Has this image, or its registry, as many pulls as it may have? */
+static bool must_wait(const struct job *j)
+{
+    size_t all = 0, same_registry = 0;
+    LIST_FOR_EACH(at, (struct list *)&j->store->jobs)
+    {
+        const struct job *other = container_of(at, struct job, link);
+        if (other->state != JOB_PULLING)
+            continue;
+        if (strcmp(other->ref.canonical, j->ref.canonical) == 0)
+            return true;
+        all++;
+        same_registry += strcmp(other->ref.registry, j->ref.registry) == 0;
+    }
+    return all >= IMAGE_PULLS_MAX || same_registry >= IMAGE_PULLS_OF_REGISTRY_MAX;
+}
+
+static void pulls_start(struct image_store *s)
+{
+    LIST_FOR_EACH(at, &s->jobs)
+    {
+        struct job *j = container_of(at, struct job, link);
+        if (j->state == JOB_PULL_WAIT && !must_wait(j))
+            pull_start(j);
+    }
+}
+
+/* --- requests --- */
+
+static void begin(struct job *j)
+{
+    struct image_request *r = j->request;
+    int rv = r->pull == POD_PULL_ALWAYS && !r->pulled ? ERR_NOT_FOUND : find(j);
+    if (rv == 0)
+        unpack_next(j);
+    else if (rv != ERR_NOT_FOUND)
+        finish(j, rv);
+    else if (r->pull == POD_PULL_NEVER)
+        finish(j, err_set(&j->err, ERR_NOT_FOUND, "Container image \"%s\" is not present with pull policy of Never",
+                          r->image));
+    else if (r->pulled)
+        finish(j, err_set(&j->err, ERR_CORRUPT, "image %s is not in the store after its pull", j->ref.name));
+    else
+        j->state = JOB_PULL_WAIT;
+}
+
+void image_ensure(struct image_store *s, struct image_request *r)
+{
+    struct job *j = NEW(struct job);
+    j->store = s;
+    j->request = r;
+    r->pulled = false;
+    r->layers = (struct buf){0};
+    r->doc = NULL;
+    r->config = NULL;
+    deferred_init(&j->deferred, on_over);
+    list_push_back(&s->jobs, &j->link);
+    int rv = image_ref_parse(r->image, &j->ref, &j->err);
+    if (rv < 0) {
+        finish(j, rv);
+        return;
+    }
+    begin(j);
+    pulls_start(s);
+}
+
+void image_cancel(struct image_store *s, struct image_request *r)
+{
+    LIST_FOR_EACH (at, &s->jobs) {
+        struct job *j = container_of(at, struct job, link);
+        if (j->request != r)
+            continue;
+        j->canceled = true;
+        if (j->state == JOB_PULL_WAIT || j->state == JOB_LAYER_WAIT)
+            finish(j, err_set(&j->err, ERR_CANCELED, "canceled"));
+        else if (j->state == JOB_PULLING)
+            image_pull_cancel(j->pull);
+    }
+}
+
+/* --- making room --- */
+
+static bool job_has_image(void *arg, const char *id)
+{
+    struct image_store *s = arg;
+    LIST_FOR_EACH(at, &s->jobs)
+    {
+        const struct job *j = container_of(at, struct job, link);
+        if (j->layer_count > 0 && strcmp(j->request->id, id) == 0)
+            return true;
+    }
+    return false;
+}
+
+static bool job_has_layer(void *arg, const char *name)
+{
+    struct image_store *s = arg;
+    LIST_FOR_EACH(at, &s->jobs)
+    {
+        const struct job *j = container_of(at, struct job, link);
+        for (size_t i = 0; i < j->layer_count; i++)
+            if (strncmp(j->layers[i].digest, name, IMAGE_DIGEST_HEX) == 0)
+                return true;
+    }
+    return false;
+}
+
+static bool has_pulls(void *arg)
+{
+    struct image_store *s = arg;
+    LIST_FOR_EACH(at, &s->jobs)
+    if (container_of(at, struct job, link)->state == JOB_PULLING)
+        return true;
+    return false;
+}
+
+void image_store_collect(struct image_store *s, const struct image_users *users, unsigned high_percent,
+                         unsigned low_percent)
+{
+    struct image_collect_options o = {.env = s->env,
+                                      .root = s->root,
+                                      .layout = s->own,
+                                      .layers = s->layers,
+                                      .self = s->self,
+                                      .users = {{job_has_image, job_has_layer, s}, *users},
+                                      .pulls = has_pulls,
+                                      .high_percent = high_percent,
+                                      .low_percent = low_percent};
+    ASSERT(s->collect == NULL);
+    s->collect = image_collect_new(&o);
+}
+
+void image_store_make_room(struct image_store *s)
+{
+    if (s->collect != NULL)
+        image_collect_force(s->collect);
+}
+
+void image_store_collect_now(struct image_store *s, void (*done)(void *arg), void *arg)
+{
+    image_collect_run(s->collect, done, arg);
+}
+
+const char *image_store_layers(const struct image_store *s) { return s->layers; }
+
+static struct json *image_describe(const struct image_store *s, const char *layout, const struct json *entry, struct json_doc *d)
+{
+    struct json_doc *scratch = json_doc_new();
+    struct json *image = json_new_object(d), *names = json_new_array(d), *manifest = NULL;
+    const struct slice name = image_layout_name(entry), source = image_layout_source(entry);
+    struct image_ref ref;
+    if (layout == s->own && source.size > 0 && image_ref_parse(name.data, &ref, NULL) == 0 && ref.digest[0] == '\0') {
+        char *by_digest = mem_printf("%s@%.*s", ref.repository, SLICE_ARGS(source));
+        json_append(names, json_new_str(d, by_digest));
+        mem_free(by_digest);
+    }
+    json_append(names, json_new_string(d, name));
+    (void)image_layout_manifest(layout, image_layout_digest(entry), s->architecture, scratch, &manifest, NULL); /* size 0 */
+    json_set(d, image, "names", names);
+    json_set_int(d, image, "sizeBytes", image_manifest_size(manifest));
+    json_doc_free(scratch);
+    return image;
+}
+
+struct json *image_store_list(struct image_store *s, struct json_doc *d, size_t max)
+{
+    const char *layouts[] = {s->own, s->imported, s->preloaded};
+    struct json *images = json_new_array(d), *index;
+    for (size_t i = 0; i < ARRAY_LEN(layouts); i++) {
+        if (layouts[i] == NULL || image_layout_index(layouts[i], d, &index, NULL) < 0)
+            continue; /* as in image_layout_find */
+        struct json_iterator at = json_iterate(json_get(index, "manifests"));
+        while (json_next(&at) && json_size(images) < max)
+            if (image_layout_name(at.value).size > 0)
+                json_append(images, image_describe(s, layouts[i], at.value, d));
+    }
+    return images;
+}
+
+static void on_layer_left(void *arg, const char *name)
+{
+    const size_t size = strlen(name);
+    char *layer = mem_strdup(name);
+    if (size > strlen(FRESH) && strcmp(name + size - strlen(FRESH), FRESH) == 0) {
+        layer[size - strlen(FRESH)] = '\0';
+        (void)layer_discard(arg, layer);
+    }
+    mem_free(layer);
+}
+
+int image_store_new(struct env *env, const struct image_store_options *o, struct image_store **ret, struct err *reterr)
+{
+    struct image_store *s = NEW(struct image_store);
+    s->env = env;
+    s->root = mem_strdup(o->root);
+    s->own = mem_printf("%s/images", o->root);
+    s->imported = mem_printf("%s/" IMAGE_IMPORTED, o->root);
+    s->layers = mem_printf("%s/layers", o->root);
+    s->preloaded = mem_strdup(o->preloaded);
+    s->self = mem_strdup(o->self);
+    s->insecure_registry = o->insecure_registry;
+    s->pull_stall_ms = o->pull_stall_ms == 0 ? IMAGE_PULL_STALL_MS : o->pull_stall_ms;
+    s->providers = o->providers;
+    list_init(&s->jobs);
+    struct host_facts facts = {0};
+    char *pulls = mem_printf("%s/pulls", s->own);
+    int rv = host_mkdirs(s->layers, 0700, reterr);
+    if (rv == 0)
+        rv = host_remove_tree(pulls, reterr); /* indices of pulls that an earlier agent began */
+    if (rv == 0)
+        rv = host_list(s->layers, on_layer_left, s, reterr);
+    if (rv == 0)
+        rv = host_facts(s->root, &facts, reterr);
+    (void)snprintf(s->architecture, sizeof s->architecture, "%s", facts.architecture);
+    mem_free(pulls);
+    if (rv == 0 && s->preloaded != NULL) {
+        struct json_doc *d = json_doc_new();
+        struct json *index;
+        if ((rv = image_layout_index(s->preloaded, d, &index, reterr)) < 0)
+            (void)err_wrap(reterr, rv, "--images %s is no OCI layout (run tools/images.sh)", s->preloaded);
+        json_doc_free(d);
+    }
+    if (rv < 0) {
+        image_store_free(s);
+        return rv;
+    }
+    *ret = s;
+    return 0;
+}
+
+void image_store_free(struct image_store *s)
+{
+    if (s == NULL)
+        return;
+    ASSERT(list_empty(&s->jobs));
+    image_collect_free(s->collect);
+    mem_free(s->root);
+    urls_release(s);
+    mem_free(s->own);
+    mem_free(s->imported);
+    mem_free(s->layers);
+    mem_free(s->preloaded);
+    mem_free(s->self);
+    mem_free(s);
+}

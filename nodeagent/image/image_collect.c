@@ -1,0 +1,316 @@
+/* One victim at a time: it leaves the index and its unpacked layers are renamed, so that nobody finds them any more;
+ * then a helper removes the files, and the disk is looked at again. */
+#include "common/base.h"
+#include "nodeagent/image/image_collect.h"
+
+#include <stdio.h>
+
+#include "common/map.h"
+#include "common/mem.h"
+#include "nodeagent/host/host.h"
+#include "nodeagent/image/image_layout.h"
+
+#define REMOVED_MAX 512 /* files and folders of one round; what is more goes in the next */
+#define REMOVE_TIMEOUT_MS 600000
+
+struct image_collect {
+    struct image_collect_options o;
+    struct timer timer;
+    struct map used; /* id → when it was needed last, monotonic */
+    struct proc_run run;
+    struct arena arena; /* of one round */
+    const char **argv;
+    size_t argc;
+    bool running, removing, closed, told;
+    bool low;           /* the disk was full when this run began */
+    bool forced;        /* the next round frees space in any case */
+    bool blobs_unswept; /* a pull was in progress at the last sweep */
+    void (*done)(void *arg);
+    void *done_arg;
+};
+
+static void round_begin(struct image_collect *c);
+
+/* --- who needs what --- */
+
+static bool image_is_used(const struct image_collect *c, const char *id)
+{
+    for (size_t i = 0; i < ARRAY_LEN(c->o.users); i++)
+        if (c->o.users[i].image != NULL && c->o.users[i].image(c->o.users[i].arg, id))
+            return true;
+    return false;
+}
+
+static bool layer_is_used(const struct image_collect *c, const char *name)
+{
+    for (size_t i = 0; i < ARRAY_LEN(c->o.users); i++)
+        if (c->o.users[i].layer != NULL && c->o.users[i].layer(c->o.users[i].arg, name))
+            return true;
+    return false;
+}
+
+static uint64_t used_ms(const struct image_collect *c, const char *id)
+{
+    const uint64_t *at = map_get(&c->used, slice_str(id));
+    return at == NULL ? 0 : *at;
+}
+
+void image_collect_used(struct image_collect *c, const char *id)
+{
+    uint64_t *at = map_get(&c->used, slice_str(id));
+    if (at == NULL) {
+        at = NEW(uint64_t);
+        (void)map_put(&c->used, slice_str(id), at);
+    }
+    *at = clock_monotonic_ms(&c->o.env->clock);
+}
+
+/* --- a round --- */
+
+/* The image that was needed last the longest ago, and that may go; empty: none. */
+static struct slice victim(const struct image_collect *c, const struct json *index, struct json_doc *d)
+{
+    struct slice oldest = {0};
+    uint64_t oldest_ms = UINT64_MAX, now = clock_monotonic_ms(&c->o.env->clock);
+    struct json_iterator at = json_iterate(json_get(index, "manifests"));
+    while (json_next(&at)) {
+        struct slice digest = json_string(json_get(at.value, "digest"));
+        struct json *manifest;
+        const char *id = "";
+        if (image_layout_blob(c->o.layout, digest, d, &manifest, NULL) == 0)
+            id = json_string_at(manifest, "config.digest").data;
+        uint64_t when = id == NULL ? 0 : used_ms(c, id);
+        bool is_fresh = when > 0 && now - when < IMAGE_COLLECT_AGE_MS;
+        if (when >= oldest_ms || is_fresh || (id != NULL && image_is_used(c, id)))
+            continue;
+        oldest = digest;
+        oldest_ms = when;
+    }
+    return oldest;
+}
+
+static void remove_path(struct image_collect *c, const char *path)
+{
+    if (c->argc < REMOVED_MAX)
+        c->argv[c->argc++] = path;
+}
+
+/* Nobody finds it from here on. */
+static void remove_layer(struct image_collect *c, const char *name)
+{
+    char *from = arena_printf(&c->arena, "%s/%s", c->o.layers, name),
+         *to = arena_printf(&c->arena, "%s" IMAGE_COLLECT_GONE, from);
+    if (!layer_is_used(c, name) && host_rename(from, to, NULL) == 0) /* absent: never unpacked */
+        remove_path(c, to);
+}
+
+struct sweep {
+    struct image_collect *c;
+    const struct map *needed;
+    const struct map *only; /* the layers that are looked at; NULL: all */
+};
+
+static void sweep_blob(void *arg, const char *name)
+{
+    struct sweep *s = arg;
+    char *digest = arena_printf(&s->c->arena, "sha256:%s", name);
+    if (image_digest_valid(slice_str(digest)) && map_get(s->needed, slice_str(digest)) == NULL)
+        remove_path(s->c, arena_printf(&s->c->arena, "%s/blobs/sha256/%s", s->c->o.layout, name));
+}
+
+static void sweep_layer(void *arg, const char *name)
+{
+    struct sweep *s = arg;
+    const struct slice digest = slice_str(arena_printf(&s->c->arena, "sha256:%.*s", IMAGE_DIGEST_HEX, name));
+    const bool is_published = image_digest_valid(digest) && strchr(name, '.') == NULL; /* DIGEST or DIGEST-HASH */
+    if (is_published && map_get(s->needed, digest) == NULL && (s->only == NULL || map_get(s->only, digest) != NULL))
+        remove_layer(s->c, name);
+}
+
+static void sweep_gone(void *arg, const char *name)
+{
+    struct image_collect *c = arg;
+    if (slice_has_suffix(slice_str(name), SLICE(IMAGE_COLLECT_GONE)))
+        remove_path(c, arena_printf(&c->arena, "%s/%s", c->o.layers, name));
+}
+
+/* An image, with what only it needs; without one, layers that no image of the node's own layout needs. */
+static void round_plan(struct image_collect *c, bool removes_image)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *index = NULL;
+    struct map needed = {0};
+    (void)image_layout_index(c->o.layout, d, &index, NULL); /* none before the first pull */
+    struct slice image = removes_image ? victim(c, index, d) : (struct slice){0};
+    image_layout_needs(c->o.layout, index, image, d, &needed);
+    struct sweep s = {.c = c, .needed = &needed};
+    if (image.size > 0) {
+        struct json *manifest = NULL;
+        struct err err;
+        (void)image_layout_blob(c->o.layout, image, d, &manifest, NULL); /* unreadable: it goes without its layers */
+        if (image_layout_drop(c->o.layout, image, &err) < 0) {
+            log_warn(c->o.env->log, "an image cannot be removed", "why=%s", err.message);
+        } else {
+            log_info(c->o.env->log, "image removed to make room", "digest=%.*s", SLICE_ARGS(image));
+            struct map own = {0};
+            struct json_iterator at = json_iterate(json_get(manifest, "layers"));
+            while (json_next(&at))
+                (void)map_put(&own, json_string(json_get(at.value, "digest")), c);
+            (void)host_list(c->o.layers, sweep_layer, &(struct sweep){c, &needed, &own}, NULL);
+            map_release(&own);
+        }
+    } else {
+        (void)host_list(c->o.layers, sweep_layer, &s, NULL);
+    }
+    c->blobs_unswept = c->o.pulls(c->o.users[0].arg);
+    if (!c->blobs_unswept)
+        (void)host_list(arena_printf(&c->arena, "%s/blobs/sha256", c->o.layout), sweep_blob, &s,
+                        NULL); /* none before the first pull */
+    map_release(&needed);
+    json_doc_free(d);
+}
+
+static unsigned percent_used(const struct image_collect *c)
+{
+    struct host_usage usage;
+    if (host_usage(c->o.root, &usage, NULL) < 0 || usage.disk_total_bytes == 0)
+        return 0;
+    return (unsigned)(100 - usage.disk_free_bytes * 100 / usage.disk_total_bytes);
+}
+
+static void over(struct image_collect *c)
+{
+    void (*done)(void *arg) = c->done;
+    c->running = false;
+    c->done = NULL;
+    loop_timer_start(&c->o.env->loop, &c->timer, IMAGE_COLLECT_MS);
+    if (done != NULL)
+        done(c->done_arg);
+}
+
+static void round_end(struct image_collect *c)
+{
+    arena_clear(&c->arena);
+    c->arena = (struct arena){0};
+    buf_release(&c->run.output);
+    buf_release(&c->run.errors);
+}
+
+static void collect_free(struct image_collect *c)
+{
+    struct map_entry *e;
+    for (size_t i = 0; (e = map_next(&c->used, &i)) != NULL;)
+        mem_free(e->value);
+    map_release(&c->used);
+    mem_free(c);
+}
+
+static void on_removed(struct proc_run *run, int status, const struct proc_exit *exit)
+{
+    struct image_collect *c = run->data;
+    c->removing = false;
+    bool failed = status < 0 || exit->code != 0 || exit->signal != 0;
+    if (failed && !c->closed)
+        log_warn(c->o.env->log, "not all of an image was removed", "why=%.*s", (int)MIN(run->errors.size, (size_t)200),
+                 run->errors.data == NULL ? "" : run->errors.data);
+    round_end(c);
+    if (c->closed)
+        collect_free(c);
+    else if (failed)
+        over(c);
+    else
+        round_begin(c);
+}
+
+/* True once for each request. Blobs cannot be swept during a pull. */
+static bool sweep_is_wanted(struct image_collect *c)
+{
+    struct host_stat st;
+    const char *path = arena_printf(&c->arena, "%s/" IMAGE_COLLECT_WANTED, c->o.root);
+    return !c->o.pulls(c->o.users[0].arg) &&
+           (c->blobs_unswept || (host_stat(path, &st) == 0 && host_remove_empty(path, NULL) == 0));
+}
+
+static void round_begin(struct image_collect *c)
+{
+    unsigned percent = percent_used(c);
+    const bool wants_room = c->forced || (c->low && percent > c->o.low_percent);
+    c->forced = false;
+    c->argv = arena_alloc(&c->arena, (REMOVED_MAX + 1) * sizeof *c->argv);
+    c->argc = 0;
+    remove_path(c, c->o.self);
+    remove_path(c, "remove");
+    (void)host_list(c->o.layers, sweep_gone, c, NULL); /* the store's own: it is there */
+    if (wants_room || sweep_is_wanted(c))
+        round_plan(c, wants_room);
+    if (c->argc == 2) {
+        if (wants_room && !c->told)
+            log_warn(c->o.env->log, "room is wanted on the disk, and no image is unused", "used_percent=%u folder=%s",
+                     percent, c->o.root);
+        c->told = wants_room;
+        round_end(c);
+        over(c);
+        return;
+    }
+    c->argv[c->argc] = NULL;
+    c->removing = true;
+    c->run = (struct proc_run){.argv = c->argv,
+                               .stdout_fd = -1,
+                               .stderr_fd = -1,
+                               .timeout_ms = REMOVE_TIMEOUT_MS,
+                               .done = on_removed,
+                               .data = c};
+    proc_run(&c->o.env->proc, &c->run);
+}
+
+void image_collect_run(struct image_collect *c, void (*done)(void *arg), void *arg)
+{
+    ASSERT(!c->running);
+    loop_timer_stop(&c->o.env->loop, &c->timer);
+    c->running = true;
+    c->done = done;
+    c->done_arg = arg;
+    c->low = percent_used(c) >= c->o.high_percent;
+    round_begin(c);
+}
+
+void image_collect_force(struct image_collect *c)
+{
+    c->forced = true;
+    if (!c->running)
+        image_collect_run(c, NULL, NULL);
+}
+
+void image_collect_pull_ended(struct image_collect *c)
+{
+    if (c != NULL && c->blobs_unswept && !c->running)
+        image_collect_run(c, NULL, NULL);
+}
+
+/* A run in progress finds it in its next round. */
+void image_collect_discarded(struct image_collect *c)
+{
+    if (!c->running)
+        loop_timer_start(&c->o.env->loop, &c->timer, 0);
+}
+
+static void on_timer(struct timer *t) { image_collect_run(container_of(t, struct image_collect, timer), NULL, NULL); }
+
+struct image_collect *image_collect_new(const struct image_collect_options *o)
+{
+    struct image_collect *c = NEW(struct image_collect);
+    c->o = *o;
+    timer_init(&c->timer, on_timer);
+    loop_timer_start(&o->env->loop, &c->timer, IMAGE_COLLECT_MS);
+    return c;
+}
+
+void image_collect_free(struct image_collect *c)
+{
+    if (c == NULL)
+        return;
+    loop_timer_stop(&c->o.env->loop, &c->timer);
+    c->closed = true;
+    if (!c->removing)
+        collect_free(c);
+}

@@ -1,0 +1,25 @@
+/* Reads an archive of `docker save` or an OCI layout into a layout of its own, with only this machine's platform and
+ * every blob verified. It waits for the disk, so only `nodeagent image` (image_command.c) calls it. */
+#ifndef NODEAGENT_IMAGE_IMAGE_IMPORT_H
+#define NODEAGENT_IMAGE_IMAGE_IMPORT_H
+
+#include "common/base.h"
+#include "common/err.h"
+#include "common/encoding/json.h"
+
+#define IMAGE_IMPORT_NAMES_MAX 1024
+
+struct image_import_options {
+    const char *source;  /* a directory, a tar file in any compression that layers may have, a pipe, or "-" */
+    const char *name;    /* replaces the names in it; NULL: none */
+    const char *scratch; /* an empty directory; the caller removes it */
+    const char *layout;  /* in `scratch`: the result */
+    const char *self;    /* this program, for its helpers (host.h) */
+    const char *architecture;
+};
+
+/* `*ret` is the `manifests` of the result's index, in `d`: one entry for each name. An entry's member `source` is the
+ * digest that the image had in the input, that of an index of platforms if it was one. */
+int image_import(const struct image_import_options *o, struct json_doc *d, struct json **ret, struct err *reterr);
+
+#endif

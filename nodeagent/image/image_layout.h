@@ -1,0 +1,56 @@
+/* OCI image layouts on this node's disk: index.json and blobs/sha256. Everything in them is checked as it is read. */
+#ifndef NODEAGENT_IMAGE_IMAGE_LAYOUT_H
+#define NODEAGENT_IMAGE_IMAGE_LAYOUT_H
+
+#include "common/base.h"
+#include "common/err.h"
+#include "common/encoding/json.h"
+#include "common/map.h"
+#include "nodeagent/image/image_ref.h"
+
+#define IMAGE_DIGEST_HEX 64
+#define IMAGE_INDEX_DEPTH_MAX 4
+#define IMAGE_FULL_NAME_KEY                                                                                            \
+    "io.containerd.image.name" /* an annotation; where it is set, the OCI name is only the tag */
+
+/* The index, in `d`. ERR_NOT_FOUND: there is no layout; ERR_CORRUPT names the file. */
+int image_layout_index(const char *layout, struct json_doc *d, struct json **ret, struct err *reterr);
+/* A manifest or configuration by its digest, "sha256:…". */
+int image_layout_blob(const char *layout, struct slice digest, struct json_doc *d, struct json **ret,
+                      struct err *reterr);
+bool image_digest_valid(struct slice digest);
+
+/* The manifest that `digest` names, or the one for Linux on `architecture` if it names an index of platforms.
+ * ERR_NOT_FOUND: a blob is missing. ERR_FORMAT: the index has no such platform. */
+int image_layout_manifest(const char *layout, struct slice digest, const char *architecture, struct json_doc *d,
+                          struct json **ret, struct err *reterr);
+const struct json *image_index_platform(const struct json *index, const char *architecture); /* its entry; NULL: none */
+bool image_entry_is_for(const struct json *entry, const char *architecture); /* it names that platform */
+/* Adds the digest of every blob that the images of the index need, but for the manifest `without`. */
+void image_layout_needs(const char *layout, const struct json *index, struct slice without, struct json_doc *d,
+                        struct map *ret);
+int64_t image_manifest_size(const struct json *manifest); /* bytes of its layers, as they are stored */
+
+/* Of an entry of the index. */
+struct slice image_layout_name(const struct json *entry);
+struct slice image_layout_digest(const struct json *entry); /* of its blob */
+struct slice
+image_layout_source(const struct json *entry);           /* its digest in the registry or archive; empty: not known */
+int64_t image_layout_added_ms(const struct json *entry); /* wall; 0: not known */
+bool image_layout_matches(const struct json *entry, const struct image_ref *ref);
+/* The entry, in `d`; NULL: none, or no layout. */
+const struct json *image_layout_find(const char *layout, const struct image_ref *ref, struct json_doc *d);
+
+/* Changes of the index take a lock, because `nodeagent image` makes some while the agent runs. */
+struct image_layout_addition {
+    const struct json *entry; /* of another index; blobs are not looked at */
+    const char *name;         /* replaces the entries that mean the same */
+    const char *source;       /* "": not known */
+    int64_t now_ms;
+};
+int image_layout_add(const char *layout, const struct image_layout_addition *a, struct err *reterr);
+int image_layout_drop(const char *layout, struct slice digest, struct err *reterr); /* every name of that manifest */
+int image_layout_untag(const char *layout, const struct image_ref *ref,
+                       struct err *reterr); /* the entries that match */
+
+#endif

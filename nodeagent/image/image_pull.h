@@ -1,0 +1,62 @@
+/* One pull of one image. image.c starts it and adds the result to the node's layout.
+ *
+ * The credential providers are asked first. Then,
+ *   for each login:  HEAD ──other digest, or failure──▶ RESOLVE ──other digest──▶ COPY
+ *                     └─ same digest: unchanged           ├─ same digest: unchanged
+ *                                                         └─ failure: the next login
+ *
+ * RESOLVE downloads the manifest, because a copy into an OCI layout does not report the registry's digest. */
+#ifndef NODEAGENT_IMAGE_IMAGE_PULL_H
+#define NODEAGENT_IMAGE_IMAGE_PULL_H
+
+#include "common/base.h"
+#include "common/env/env.h"
+#include "nodeagent/image/credential_providers.h"
+#include "nodeagent/image/image_head.h"
+
+enum image_pull_state { IMAGE_PULL_PROVIDERS, IMAGE_PULL_HEAD, IMAGE_PULL_RESOLVE, IMAGE_PULL_COPY };
+
+/* Embedded by the caller; zero-initialised but for the first part, which is borrowed until `done`. */
+struct image_pull {
+    struct env *env;
+    const char *self;   /* this program, for its helpers (host.h) */
+    const char *blobs;  /* the directory that all pulls share */
+    const char *layout; /* a new directory: gets the index */
+    bool insecure;
+    unsigned stall_ms; /* it fails after so long without progress */
+    const struct image_ref *ref;
+    struct slice credentials;                       /* a keyring of credentials.h */
+    struct credential_providers *providers;         /* NULL: none */
+    const char *known_digest;                       /* the registry's digest of the copy that the node has; "": none */
+    void (*done)(struct image_pull *p, int status); /* never inside a call; `err` has the reason */
+    void *data;
+
+    char url[1024];                 /* of the manifest. The caller passes that of the last pull, or "" */
+    char digest[IMAGE_DIGEST_SIZE]; /* the registry's; "": not known */
+    bool unchanged;                 /* nothing was copied */
+    struct err err;
+
+    enum image_pull_state state;
+    struct credential_query query;
+    struct image_head head;
+    struct proc_run run;
+    const char *argv[20];
+    struct arena arena;
+    struct json_doc *doc;
+    struct json *logins;
+    size_t login_index;
+    int authfile;
+    struct timer timer;
+    struct deferred deferred;
+    uint64_t progress, progress_at_ms;
+    bool canceled, stalled;
+    int status;
+};
+
+void image_pull_start(struct image_pull *p);
+void image_pull_cancel(struct image_pull *p); /* `done` follows, mostly with ERR_CANCELED */
+
+/* The reason in what skopeo wrote to standard error. */
+struct slice image_pull_reason(struct slice errors);
+
+#endif

@@ -1,0 +1,88 @@
+/* Shared by nodeagent.c and server.c. */
+#ifndef NODEAGENT_AGENT_H
+#define NODEAGENT_AGENT_H
+
+#include "common/fair_share.h"
+#include "common/kube/client/informer.h"
+#include "common/list.h"
+#include "common/map.h"
+#include "nodeagent/node/cgroup_node.h"
+#include "nodeagent/worker/events.h"
+#include "nodeagent/node/evictor.h"
+#include "nodeagent/node/health.h"
+#include "nodeagent/image/image.h"
+#include "nodeagent/nodeagent.h"
+#include "nodeagent/node/pod_admission.h"
+#include "nodeagent/worker/pod_worker.h"
+#include "nodeagent/node/report.h"
+#include "nodeagent/cri/cri.h"
+#include "nodeagent/oci/runtime_oci.h"
+#include "nodeagent/node/shutdown.h"
+#include "nodeagent/node/static_pods.h"
+#include "nodeagent/node/stats.h"
+#include "nodeagent/node/volume_reclaim.h"
+
+#define AGENT_WORKERS_MAX 512 /* pods on one node, leaving ones included */
+#define AGENT_STREAMS_MAX 512 /* of log streams, of sessions and of port-forward clients; a namespace gets half */
+
+struct nodeagent {
+    struct env *env;
+    char *name, *node_ip, *root, *volumes_folder, *pod_cidr;
+    struct kube_client *client;
+    struct events *events;
+    struct credential_providers *providers; /* NULL: none */
+    struct image_store *images;
+    struct csi *csi;
+    struct runtime runtime;
+    struct runtime_oci *oci; /* its own; NULL: `cri` is there, and `images` NULL */
+    struct runtime_cri *cri;
+    bool runtime_was_down;
+    struct netns_repair *netns_repair;
+    void (*runtime_closed)(void *arg);
+    char *runtime_program, *runtime_version; /* of its own */
+    struct informer *pods;
+    struct pod_admission *admission; /* NULL once it is closed */
+    struct static_pods *static_pods;
+    struct volume_reclaim *reclaim;
+    struct health health;
+    struct cgroup_node *cgroups;
+    struct stats *stats;        /* what its containers use */
+    struct evictor *evictor;    /* NULL once it is closed */
+    struct shutdown *shutdown;  /* NULL: nobody waits for pods then */
+    struct report *report;      /* NULL until the runtime has told its version */
+    struct report_options report_options;
+    struct proc_run version_run;
+    struct timer version_timer; /* until it is asked again */
+    const char *version_argv[3];
+    struct pod_worker_options worker_options;
+    struct map workers; /* uid → struct pod_worker */
+    struct map services; /* see pod_data.h; of namespaces that have pods here */
+    struct metrics *metrics;  /* those that have no other owner */
+    struct server_auth *auth; /* of its port; NULL until the first request */
+    struct list log_streams;
+    struct fair_pool log_shares, session_shares, forward_shares; /* by the pod's namespace */
+    struct list sessions; /* of exec and attach, streams.c */
+    size_t session_count;
+    void (*sessions_closed)(struct nodeagent *a); /* once none is left; NULL: not closing */
+    struct list forwards; /* clients of port-forward, forward.c */
+    size_t forward_count;
+    void (*forwards_closed)(struct nodeagent *a); /* as of sessions */
+    void (*closed)(void *arg);
+    void *closed_arg;
+    bool closing;
+    size_t workers_closing;
+};
+
+struct pod_worker *agent_worker_named(struct nodeagent *a, struct slice namespace, struct slice name);
+void agent_server_close(struct nodeagent *a); /* ends every log stream */
+
+/* For agent_runtime.c: the next step of closing, once nobody reports any more. */
+void agent_report_closed(void *agent);
+void agent_retry(struct nodeagent *a); /* no pod waits any longer for what the runtime did not do */
+
+/* For static_pods.c. */
+void agent_run(struct nodeagent *a, const char *uid, struct pod *p); /* takes `p` */
+void agent_mirrored(struct nodeagent *a, const char *uid, const char *mirror); /* its status goes to the pod `mirror` */
+void agent_pods_known(struct nodeagent *a); /* by every source but the API, which may be, too */
+
+#endif

@@ -1,0 +1,245 @@
+#include "common/base.h"
+#include "nodeagent/node/agent_runtime.h"
+
+#include <stdio.h>
+
+#include "common/mem.h"
+#include "nodeagent/runtime/cgroup.h"
+#include "nodeagent/image/credential_providers.h"
+#include "nodeagent/runtime/netns_repair.h"
+
+#define VERSION_TIMEOUT_MS 10000
+#define VERSION_AGAIN_MS 10000
+
+/* --- the agent's own --- */
+
+static int own_open(struct nodeagent *a, const struct nodeagent_options *o, const struct runtime_oci_options *oci,
+                    struct err *reterr)
+{
+    const struct image_store_options images = {.root = a->root,
+                                               .preloaded = o->images,
+                                               .self = o->self,
+                                               .insecure_registry = o->insecure_registry,
+                                               .providers = a->providers};
+    int rv = image_store_new(a->env, &images, &a->images, reterr);
+    if (rv < 0)
+        return rv;
+    struct runtime_oci_options with_images = *oci;
+    with_images.images = a->images;
+    a->runtime_program = mem_strdup(o->runtime);
+    rv = runtime_oci_new(a->env, &with_images, &a->runtime, &a->oci, reterr);
+    if (rv < 0)
+        return rv;
+    struct image_users users = runtime_oci_image_users(a->oci);
+    image_store_collect(a->images, &users, o->gc_high_percent, o->gc_low_percent);
+    return 0;
+}
+
+/* "crun version 1.8.1\n…" → "crun://1.8.1". A node is not registered, and does not report, before its runtime runs. */
+static void on_version(struct proc_run *run, int status, const struct proc_exit *exit)
+{
+    struct nodeagent *a = run->data;
+    struct slice rest = buf_slice(&run->output), line = slice_cut(&rest, '\n');
+    (void)slice_cut(&line, ' ');
+    (void)slice_cut(&line, ' ');
+    bool runs = status == 0 && exit->code == 0 && exit->signal == 0;
+    if (runs && !a->closing) {
+        a->runtime_version = mem_printf("%s://%.*s", a->runtime_program, SLICE_ARGS(line));
+        a->report_options.facts.runtime_version = a->runtime_version;
+        a->report = report_new(&a->report_options);
+    } else if (!a->closing) {
+        const char *why = status < 0 ? run->err.message : exit->signal != 0 ? "it hangs" : "it ended with an error";
+        if (!a->runtime_was_down)
+            log_error(a->env->log, "the runtime does not run: is it installed? The node does not report before it does",
+                      "runtime=%s why=%s", a->runtime_program, why);
+        a->runtime_was_down = true;
+        loop_timer_start(&a->env->loop, &a->version_timer, VERSION_AGAIN_MS);
+    }
+    a->version_argv[0] = NULL;
+    buf_release(&run->output);
+    buf_release(&run->errors);
+    if (a->closing)
+        agent_report_closed(a);
+}
+
+static void version_ask(struct nodeagent *a)
+{
+    a->version_argv[0] = a->runtime_program;
+    a->version_argv[1] = "--version";
+    a->version_run = (struct proc_run){.argv = a->version_argv,
+                                       .stdout_fd = -1,
+                                       .stderr_fd = -1,
+                                       .timeout_ms = VERSION_TIMEOUT_MS,
+                                       .done = on_version,
+                                       .data = a};
+    proc_run(&a->env->proc, &a->version_run);
+}
+
+static void on_version_timer(struct timer *t)
+{
+    struct nodeagent *a = container_of(t, struct nodeagent, version_timer);
+    if (!a->closing)
+        version_ask(a);
+}
+
+/* --- the machine's --- */
+
+/* A Node is reported also while the runtime is down: it says so. */
+static void on_changed(void *arg)
+{
+    struct nodeagent *a = arg;
+    const bool is_known = *runtime_cri_version(a->cri) != '\0' || runtime_cri_trouble(a->cri) != NULL;
+    const bool is_down = runtime_cri_trouble(a->cri) != NULL;
+    if (a->closing || !is_known)
+        return;
+    if (a->runtime_was_down && !is_down) /* what failed meanwhile says nothing of the node, or of its pods */
+        agent_retry(a);
+    a->runtime_was_down = is_down;
+    a->report_options.facts.runtime_version = runtime_cri_version(a->cri); /* which it learns in place */
+    if (a->report == NULL)
+        a->report = report_new(&a->report_options);
+    else
+        report_changed(a->report);
+}
+
+/* --- either --- */
+
+int agent_runtime_open(struct nodeagent *a, const struct nodeagent_options *o, const struct runtime_events *events,
+                       struct err *reterr)
+{
+    const struct runtime_oci_options oci = {
+        .root = a->root,
+        .program = o->runtime,
+        .self = o->self,
+        .cgroup_root = o->cgroup_root,
+        .node_ip = o->node_ip,
+        .pause_image = o->pause_image,
+        .cluster_dns = o->cluster_dns,
+        .cluster_domain = o->cluster_domain,
+        .resolv_conf = o->resolv_conf,
+        .pod_pids_max = o->pod_pids_max,
+        .reserved = o->reserved,
+        .network = {.root = a->root,
+                    .pod_cidr = o->pod_cidr,
+                    .plugins = o->cni_plugins,
+                    .conf_dir = o->cni_conf_dir,
+                    .mtu = host_pod_mtu(o->node_ip, o->tunnel_bytes)},
+        .events = *events,
+        .request_ms = o->runtime_request_ms,
+        .machine_mounts = o->machine_mounts,
+    };
+    const int rv = o->provider_config == NULL ? 0
+                                              : credential_providers_new(a->env, o->provider_config,
+                                                                         o->provider_directory, &a->providers, reterr);
+    if (rv < 0)
+        return rv;
+    a->netns_repair = netns_repair_new(a->env, &oci.network, o->runtime_endpoint != NULL);
+    if (o->runtime_endpoint == NULL)
+        return own_open(a, o, &oci, reterr);
+    const struct runtime_cri_options cri = {
+        .root = a->root,
+        .self = o->self,
+        .endpoint = o->runtime_endpoint,
+        .image_endpoint = o->image_endpoint == NULL ? o->runtime_endpoint : o->image_endpoint,
+        .cgroup_root = o->cgroup_root,
+        .node = a->name,
+        .node_ip = o->node_ip,
+        .cluster_dns = o->cluster_dns,
+        .cluster_domain = o->cluster_domain,
+        .resolv_conf = o->resolv_conf,
+        .pod_pids_max = o->pod_pids_max,
+        .reserved = o->reserved,
+        .network = &oci.network,
+        .gc_high_percent = o->gc_high_percent,
+        .gc_low_percent = o->gc_low_percent,
+        .request_ms = o->runtime_request_ms,
+        .providers = a->providers,
+        .events = *events,
+        .changed = on_changed,
+    };
+    return runtime_cri_new(a->env, &cri, &a->runtime, &a->cri, reterr);
+}
+
+static void on_repair_stopped(void *arg)
+{
+    struct nodeagent *a = arg;
+    struct runtime_cri *cri = a->cri;
+    a->cri = NULL;
+    if (cri != NULL)
+        runtime_cri_close(cri, a->runtime_closed, a);
+    else
+        a->runtime_closed(a);
+}
+
+void agent_runtime_close(struct nodeagent *a, void (*closed)(void *arg))
+{
+    loop_timer_stop(&a->env->loop, &a->version_timer);
+    a->runtime_closed = closed;
+    netns_repair_stop(a->netns_repair, on_repair_stopped, a);
+}
+
+void agent_runtime_free(struct nodeagent *a)
+{
+    netns_repair_free(a->netns_repair);
+    runtime_oci_free(a->oci);
+    image_store_free(a->images);
+    credential_providers_free(a->providers);
+    mem_free(a->runtime_program);
+    mem_free(a->runtime_version);
+}
+
+void agent_runtime_report(struct nodeagent *a)
+{
+    timer_init(&a->version_timer, on_version_timer);
+    if (a->cri == NULL)
+        version_ask(a);
+    /* else on_changed */
+}
+
+struct json *agent_runtime_images(void *agent, struct json_doc *d, size_t max)
+{
+    const struct nodeagent *a = agent;
+    return a->cri != NULL ? runtime_cri_images(a->cri, d, max) : image_store_list(a->images, d, max);
+}
+
+void agent_runtime_make_room(struct nodeagent *a)
+{
+    if (a->cri != NULL)
+        runtime_cri_make_room(a->cri);
+    else
+        image_store_make_room(a->images);
+}
+
+const char *agent_runtime_trouble(const struct nodeagent *a)
+{
+    return a->cri == NULL ? NULL : runtime_cri_trouble(a->cri);
+}
+
+void agent_runtime_metrics(const struct nodeagent *a, struct buf *out)
+{
+    if (a->cri != NULL)
+        runtime_cri_metrics(a->cri, out);
+    else
+        runtime_oci_metrics(a->oci, out);
+}
+
+uint64_t agent_runtime_layers(const struct nodeagent *a, const char *uid, const char *container)
+{
+    return a->cri == NULL ? 0 : runtime_cri_layers(a->cri, uid, container);
+}
+
+char *agent_runtime_attempt_directory(const struct nodeagent *a, const struct pod_worker *w, const char *container)
+{
+    if (!pod_worker_runs(w, container))
+        return NULL;
+    return mem_printf("%s/run/%s/containers/%s/%u", a->root, pod_worker_uid(w), container,
+                      pod_worker_attempts(w, container) - 1);
+}
+
+/* A runtime of the machine names it after its own id. */
+char *agent_runtime_cgroup(const struct nodeagent *a, const char *cgroup_root, const struct pod_worker *w,
+                           const char *container)
+{
+    const char *id = a->cri == NULL ? NULL : strstr(pod_worker_container_id(w, container), "://");
+    return cgroup_path_of(cgroup_root, pod_worker_pod(w), id == NULL ? container : id + strlen("://"));
+}

@@ -1,0 +1,135 @@
+#include "common/base.h"
+#include "nodeagent/node/eviction.h"
+
+#include "common/duration.h"
+#include "common/kube/quantity.h"
+#include "common/mem.h"
+
+#define CRITICAL_PRIORITY 2000000000
+#define GRACE_S_MAX 86400
+
+static const struct {
+    const char *name;
+    enum eviction_resource resource;
+} signals[] = {
+    {"memory.available", EVICTION_MEMORY},   {"nodefs.available", EVICTION_DISK},
+    {"nodefs.inodesFree", EVICTION_INODES},  {"imagefs.available", EVICTION_DISK},
+    {"imagefs.inodesFree", EVICTION_INODES}, /* images are on the node's disk */
+    {"pid.available", EVICTION_PIDS},
+};
+
+static int parse_amount(struct slice text, struct eviction_threshold *t, struct err *reterr)
+{
+    struct quantity q;
+    const bool percent = text.size > 0 && text.data[text.size - 1] == '%';
+    if (percent)
+        text.size--;
+    if (quantity_parse(text, &q, reterr) != 0 || q.nano <= 0 || (percent && quantity_value(q) > 100))
+        return err_set(reterr, ERR_BAD_REQUEST, "%.*s is no amount that can be left of %s", SLICE_ARGS(text),
+                       t->signal);
+    t->percent = percent ? (unsigned)quantity_value(q) : 0;
+    t->amount = percent ? 0 : (uint64_t)quantity_value(q);
+    return 0;
+}
+
+static int parse_list(const char *text, bool soft, struct eviction *ret, struct err *reterr)
+{
+    struct slice rest = slice_str(text);
+    while (rest.size > 0) {
+        struct slice amount = slice_cut(&rest, ','), name = slice_cut(&amount, '<');
+        struct eviction_threshold *t = &ret->list[ret->count];
+        if (ret->count == EVICTION_THRESHOLDS_MAX)
+            return err_set(reterr, ERR_BAD_REQUEST, "at most %d thresholds are taken", EVICTION_THRESHOLDS_MAX);
+        *t = (struct eviction_threshold){.soft = soft};
+        for (size_t i = 0; i < ARRAY_LEN(signals); i++)
+            if (slice_is(slice_trim(name), signals[i].name)) {
+                t->signal = signals[i].name;
+                t->resource = signals[i].resource;
+            }
+        if (t->signal == NULL)
+            return err_set(reterr, ERR_BAD_REQUEST,
+                           "%.*s is none of memory.available, nodefs.available, nodefs.inodesFree, "
+                           "imagefs.available, imagefs.inodesFree, pid.available",
+                           SLICE_ARGS(name));
+        if (parse_amount(slice_trim(amount), t, reterr) != 0)
+            return ERR_BAD_REQUEST;
+        ret->count++;
+    }
+    return 0;
+}
+
+static int parse_grace(const char *text, struct eviction *ret, struct err *reterr)
+{
+    struct slice rest = slice_str(text);
+    while (rest.size > 0) {
+        struct slice time = slice_cut(&rest, ','), name = slice_cut(&time, '=');
+        char *text_of_time = mem_slice_dup(slice_trim(time));
+        const int64_t s = duration_parse_s(text_of_time, GRACE_S_MAX);
+        mem_free(text_of_time);
+        if (s < 0)
+            return err_set(reterr, ERR_BAD_REQUEST, "%.*s is no time, like 1m30s", SLICE_ARGS(time));
+        for (size_t i = 0; i < ret->count; i++)
+            if (ret->list[i].soft && slice_is(slice_trim(name), ret->list[i].signal))
+                ret->list[i].grace_ms = (uint64_t)s * 1000 + 1; /* 0 stands for none given */
+    }
+    for (size_t i = 0; i < ret->count; i++)
+        if (ret->list[i].soft && ret->list[i].grace_ms == 0)
+            return err_set(reterr, ERR_BAD_REQUEST, "the soft threshold of %s wants a grace period",
+                           ret->list[i].signal);
+    return 0;
+}
+
+int eviction_parse(const char *hard, const char *soft, const char *soft_grace, struct eviction *ret, struct err *reterr)
+{
+    *ret = (struct eviction){0};
+    int rv = parse_list(hard, false, ret, reterr);
+    if (rv == 0)
+        rv = parse_list(soft, true, ret, reterr);
+    return rv == 0 ? parse_grace(soft_grace, ret, reterr) : rv;
+}
+
+uint64_t eviction_amount(const struct eviction_threshold *t, uint64_t capacity)
+{
+    return t->percent > 0 ? capacity / 100 * t->percent : t->amount;
+}
+
+const struct eviction_threshold *
+eviction_look(struct eviction *e, const struct eviction_reading readings[EVICTION_RESOURCES], uint64_t now_ms)
+{
+    const struct eviction_threshold *due = NULL;
+    for (size_t i = 0; i < e->count; i++) {
+        struct eviction_threshold *t = &e->list[i];
+        const struct eviction_reading *r = &readings[t->resource];
+        if (r->capacity == 0 || r->available >= eviction_amount(t, r->capacity)) {
+            t->crossed_ms = 0;
+            continue;
+        }
+        t->crossed_ms = t->crossed_ms == 0 ? now_ms : t->crossed_ms;
+        if (now_ms - t->crossed_ms < t->grace_ms)
+            continue;
+        e->seen_ms[t->resource] = now_ms;
+        if (due == NULL || (due->soft && !t->soft))
+            due = t;
+    }
+    return due;
+}
+
+bool eviction_pressure(const struct eviction *e, enum eviction_resource r, uint64_t now_ms)
+{
+    return e->seen_ms[r] != 0 && now_ms - e->seen_ms[r] <= e->transition_ms;
+}
+
+bool eviction_goes_first(const struct eviction_pod *a, const struct eviction_pod *b)
+{
+    const bool a_exceeds = a->used > a->requested, b_exceeds = b->used > b->requested;
+    if (a_exceeds != b_exceeds)
+        return a_exceeds;
+    if (a->priority != b->priority)
+        return a->priority < b->priority;
+    return (int64_t)(a->used - a->requested) > (int64_t)(b->used - b->requested);
+}
+
+bool eviction_spares(const struct pod *p)
+{
+    return p->is_static || json_int_at(p->tree, "spec.priority", 0) >= CRITICAL_PRIORITY;
+}

@@ -1,0 +1,158 @@
+#include "common/base.h"
+#include "nodeagent/node/manifest.h"
+
+#include <stdio.h>
+
+#include "common/env/clock.h"
+#include "common/mem.h"
+#include "common/crypto/sha256.h"
+#include "common/encoding/yaml.h"
+
+#define SOURCE "kubernetes.io/config.source"
+#define SEEN "kubernetes.io/config.seen"
+#define HASH "kubernetes.io/config.hash"
+#define UID_BYTES 16
+
+static void uid_of(const struct json *pod, const struct manifest_source *s, char ret_uid[2 * UID_BYTES + 1])
+{
+    struct sha256 *hash = sha256_new();
+    struct buf text = {0};
+    uint8_t sum[SHA256_SIZE];
+    json_print(pod, &text);
+    sha256_add(hash, slice_str(s->where));
+    sha256_add(hash, slice_of("", 1));
+    sha256_add(hash, buf_slice(&text));
+    sha256_end(hash, sum);
+    for (size_t i = 0; i < UID_BYTES; i++)
+        (void)snprintf(ret_uid + 2 * i, 3, "%02x", sum[i]);
+    buf_release(&text);
+}
+
+/* No taint of the node ends such a pod, since nobody would bring it back elsewhere. */
+static void tolerate_all(struct json_doc *d, struct json *spec)
+{
+    struct json *list = json_get(spec, "tolerations"), *all = json_new_object(d);
+    if (json_type(list) != JSON_ARRAY) {
+        list = json_new_array(d);
+        json_set(d, spec, "tolerations", list);
+    }
+    json_set_str(d, all, "operator", "Exists");
+    json_set_str(d, all, "effect", "NoExecute");
+    json_append(list, all);
+}
+
+/* Takes `pod` as it was written. Those of a PodList need not say what they are. */
+static int complete(struct json_doc *d, struct json *pod, bool listed, const struct manifest_source *s, char *ret_uid,
+                    struct err *reterr)
+{
+    if (listed && json_get(pod, "kind") == NULL && json_type(pod) == JSON_OBJECT) {
+        json_set_str(d, pod, "apiVersion", "v1");
+        json_set_str(d, pod, "kind", "Pod");
+    }
+    struct json *meta = json_get(pod, "metadata"), *spec = json_get(pod, "spec");
+    const struct slice name = json_string(json_get(meta, "name"));
+    char seen[TIME_TEXT_MAX];
+    if (!slice_is(json_string(json_get(pod, "kind")), "Pod") ||
+        !slice_is(json_string(json_get(pod, "apiVersion")), "v1"))
+        return err_set(reterr, ERR_INVALID, "it is no Pod of v1");
+    if (name.size == 0 || json_size(json_get(spec, "containers")) == 0)
+        return err_set(reterr, ERR_INVALID, "a pod wants a name and a container");
+    uid_of(pod, s, ret_uid);
+    char *whole = mem_printf("%.*s-%s", SLICE_ARGS(name), s->node);
+    json_set_str(d, meta, "name", whole);
+    mem_free(whole);
+    if (json_string(json_get(meta, "namespace")).size == 0)
+        json_set_str(d, meta, "namespace", "default");
+    json_set_str(d, meta, "uid", ret_uid);
+    time_format(s->now_us, 6, seen);
+    struct json *notes = json_get(meta, "annotations");
+    if (json_type(notes) != JSON_OBJECT) {
+        notes = json_new_object(d);
+        json_set(d, meta, "annotations", notes);
+    }
+    json_set_str(d, notes, HASH, ret_uid);
+    json_set_str(d, notes, SOURCE, s->kind);
+    json_set_str(d, notes, SEEN, seen);
+    json_set_str(d, spec, "nodeName", s->node);
+    if (json_get(spec, "enableServiceLinks") == NULL) /* it starts whether or not there is an API to ask for them */
+        json_set_bool(d, spec, "enableServiceLinks", false);
+    tolerate_all(d, spec);
+    (void)json_remove(pod, "status");
+    return 0;
+}
+
+static void tell(const struct json *pod, const char *uid, manifest_pod_fn *each, void *arg)
+{
+    struct buf json = {0};
+    const struct json *meta = json_get(pod, "metadata");
+    char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(json_string(json_get(meta, "namespace"))),
+                           SLICE_ARGS(json_string(json_get(meta, "name"))));
+    json_print(pod, &json);
+    each(arg, key, uid, buf_slice(&json));
+    buf_release(&json);
+    mem_free(key);
+}
+
+int manifest_read(struct slice text, const struct manifest_source *s, manifest_pod_fn *each, void *arg,
+                  struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct buf json = {0};
+    struct json *tree = NULL, *list = json_new_array(d);
+    char(*uids)[2 * UID_BYTES + 1] = NULL;
+    int rv = yaml_to_json(text, &json, reterr);
+    if (rv == 0)
+        rv = json_parse(d, buf_slice(&json), &tree, reterr);
+    const bool several = json_type(json_get(tree, "items")) == JSON_ARRAY;
+    if (rv == 0 && !several)
+        json_append(list, json_copy(d, tree));
+    const struct json *pods = several ? json_get(tree, "items") : list;
+    uids = mem_zalloc((json_size(pods) + 1) * sizeof *uids);
+    struct json_iterator i = json_iterate(pods);
+    while (rv == 0 && json_next(&i))
+        rv = complete(d, i.value, several, s, uids[i.position - 1], reterr);
+    i = json_iterate(pods);
+    while (rv == 0 && json_next(&i))
+        tell(i.value, uids[i.position - 1], each, arg);
+    mem_free(uids);
+    buf_release(&json);
+    json_doc_free(d);
+    return rv;
+}
+
+static struct json *parsed(struct json_doc *d, struct slice json)
+{
+    struct json *pod = NULL;
+    const int rv = json_parse(d, json, &pod, NULL);
+    ASSERT(rv == 0); /* it was printed here */
+    return pod;
+}
+
+void manifest_mirror(struct slice json, const char *node, struct slice node_uid, struct buf *out)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *pod = parsed(d, json), *meta = json_get(pod, "metadata");
+    struct json *owner = json_new_object(d), *owners = json_new_array(d);
+    json_set_string(d, json_get(meta, "annotations"), MANIFEST_MIRROR, json_string(json_get(meta, "uid")));
+    (void)json_remove(meta, "uid");
+    json_set_str(d, owner, "apiVersion", "v1");
+    json_set_str(d, owner, "kind", "Node");
+    json_set_str(d, owner, "name", node);
+    json_set_string(d, owner, "uid", node_uid);
+    json_set_bool(d, owner, "controller", true);
+    json_append(owners, owner);
+    json_set(d, meta, "ownerReferences", owners);
+    json_print(pod, out);
+    json_doc_free(d);
+}
+
+void manifest_ended(struct slice json, int64_t now_us, struct buf *out)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *pod = parsed(d, json);
+    char now[TIME_TEXT_MAX];
+    time_format(now_us, 0, now);
+    json_set_str(d, json_get(pod, "metadata"), "deletionTimestamp", now);
+    json_print(pod, out);
+    json_doc_free(d);
+}

@@ -1,0 +1,423 @@
+/* See pod_admission.h. New pods are decided one at a time, oldest first.
+ *
+ *   QUEUED ──does not fit──▶ CHECKING ──the Node was read──▶ CHECKED ──does not fit──▶ REJECTED: its status is written
+ *     └─fits─▶ worker ◀── PREEMPTING ◀──others must go────────┴─fits─▶ worker
+ *
+ * A rejection or preemption cannot be undone, and the watch may lag behind what the scheduler has seen. So both are
+ * decided on a Node that was read after the pod came. */
+#include "common/base.h"
+#include "nodeagent/node/pod_admission.h"
+
+#include "common/kube/path.h"
+#include "common/mem.h"
+#include "nodeagent/node/agent.h"
+#include "nodeagent/node/pod_admission_rules.h"
+#include "nodeagent/worker/pod_status.h"
+
+#define RETRY_MS 1000
+#define PREEMPTION_EXTRA_MS 15000 /* beyond the victims' grace period */
+#define PREEMPTED "Preempted in order to admit critical pod"
+
+enum state { QUEUED, CHECKING, CHECKED, PREEMPTING, REJECTED, STATE_COUNT };
+
+static const bool moves[STATE_COUNT][STATE_COUNT] = {
+    [QUEUED] = {[CHECKING] = true},
+    [CHECKING] = {[CHECKED] = true, [QUEUED] = true},
+    [CHECKED] = {[PREEMPTING] = true, [REJECTED] = true},
+};
+
+struct candidate {
+    struct list link; /* in `queue`, or in `rejected` until its status is written */
+    enum state state;
+    struct pod *pod;
+    int64_t created_us;
+    uint64_t preempts_until_ms;
+    char *status; /* the patch that rejects it */
+};
+
+struct pod_admission {
+    struct nodeagent *a;
+    struct informer *nodes;
+    struct map candidates; /* uid → struct candidate; a rejected one stays until the watch shows that it has failed */
+    struct list queue, rejected;
+    struct buf read_node; /* of the last read; empty: there was no Node */
+    struct kube_call call;
+    bool calling;
+    char *writing; /* uid of the pod whose status the call writes */
+    uint64_t retry_at_ms;
+    struct timer timer;
+    void (*closed)(void *arg);
+    void *closed_arg;
+};
+
+static void move(struct candidate *c, enum state to)
+{
+    ASSERT(moves[c->state][to]);
+    c->state = to;
+}
+
+static uint64_t now_ms(const struct pod_admission *m) { return clock_monotonic_ms(&m->a->env->clock); }
+
+void pod_admission_wake(struct pod_admission *m)
+{
+    if (m != NULL && m->closed == NULL)
+        loop_timer_start(&m->a->env->loop, &m->timer, 0);
+}
+
+/* Returns its pod. */
+static struct pod *candidate_remove(struct pod_admission *m, struct candidate *c)
+{
+    struct pod *p = c->pod;
+    (void)map_remove(&m->candidates, slice_str(p->uid));
+    list_remove(&c->link);
+    mem_free(c->status);
+    mem_free(c);
+    return p;
+}
+
+static void admit(struct pod_admission *m, struct candidate *c)
+{
+    struct pod *p = candidate_remove(m, c);
+    agent_run(m->a, p->uid, p);
+}
+
+/* --- the node --- */
+
+struct json *pod_admission_node_object(const struct pod_admission *m, struct json_doc *d)
+{
+    struct json *node = NULL;
+    const struct object *o = m == NULL ? NULL : informer_get(m->nodes, slice_str(m->a->name));
+    return o != NULL && json_parse(d, bytes_slice(o->json), &node, NULL) == 0 ? node : NULL;
+}
+
+/* Before the Node is registered, or has a status, what the agent is about to report counts. */
+static struct json *node_as_read(const struct pod_admission *m, struct json_doc *d)
+{
+    const struct report_facts *facts = &m->a->report_options.facts;
+    struct json *node = NULL;
+    if (m->read_node.size == 0 || json_parse(d, buf_slice(&m->read_node), &node, NULL) < 0)
+        node = report_node(d, facts);
+    report_put_allocatable(d, json_ensure_object(d, node, "status"), facts);
+    return node;
+}
+
+/* The scheduler gives a pod's resources away once the API shows it as terminated, whichever client has set that. */
+static bool is_active(const struct pod_admission *m, const struct pod_worker *w, struct arena *arena)
+{
+    if (pod_worker_is_over(w))
+        return false;
+    const struct pod *p = pod_worker_pod(w);
+    const struct object *o = informer_get(m->a->pods, slice_str(arena_printf(arena, "%s/%s", p->namespace, p->name)));
+    return p->is_static || o == NULL || !o->ended;
+}
+
+static struct pod_admission_verdict judge(struct pod_admission *m, const struct pod *p, const struct json *object,
+                                          struct arena *arena)
+{
+    const struct nodeagent *a = m->a;
+    const struct pod **pods = arena_alloc(arena, (a->workers.size + 1) * sizeof(const struct pod *));
+    struct pod_admission_node node = {
+        .object = object,
+        .apparmor = a->report_options.facts.host.apparmor,
+        .memory_pressure = evictor_pressure(a->evictor, EVICTION_MEMORY),
+        .disk_pressure = evictor_pressure(a->evictor, EVICTION_DISK) || evictor_pressure(a->evictor, EVICTION_INODES),
+        .pid_pressure = evictor_pressure(a->evictor, EVICTION_PIDS),
+        .pods = pods,
+    };
+    struct map_entry *e;
+    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;)
+        if (is_active(m, e->value, arena))
+            pods[node.pod_count++] = pod_worker_pod(e->value);
+    return pod_admission_judge(p, &node, arena);
+}
+
+static void on_node(void *arg, struct object *old, struct object *new)
+{
+    struct pod_admission *m = arg;
+    struct json_doc *d = json_doc_new();
+    (void)old;
+    if (new != NULL && m->a->report != NULL &&
+        !m->a->closing &&report_put_extended(d, json_new_object(d), pod_admission_node_object(m, d)))
+        report_changed(m->a->report);
+    json_doc_free(d);
+}
+
+/* --- calls, one at a time --- */
+
+static void on_informer_closed(void *arg)
+{
+    struct pod_admission *m = arg;
+    void (*closed)(void *arg) = m->closed;
+    void *closed_arg = m->closed_arg;
+    struct map_entry *e;
+    for (size_t i = 0; (e = map_next(&m->candidates, &i)) != NULL;)
+        pod_free(candidate_remove(m, e->value));
+    map_release(&m->candidates);
+    buf_release(&m->read_node);
+    mem_free(m);
+    closed(closed_arg);
+}
+
+static void call_ended(struct pod_admission *m, bool succeeded, const struct err *why)
+{
+    m->calling = false;
+    if (m->closed != NULL) {
+        informer_close(m->nodes, on_informer_closed, m);
+        return;
+    }
+    if (!succeeded) {
+        log_warn(m->a->env->log, "a request for the admission of a pod failed; retrying", "why=%s", why->message);
+        m->retry_at_ms = now_ms(m) + RETRY_MS;
+    }
+    pod_admission_wake(m);
+}
+
+static void on_node_read(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct pod_admission *m = call->data;
+    const bool is_known = status == 0 || status == ERR_NOT_FOUND;
+    if (is_known)
+        buf_reset(&m->read_node);
+    if (status == 0)
+        buf_append_slice(&m->read_node, body);
+    LIST_FOR_EACH(at, &m->queue)
+    {
+        struct candidate *c = container_of(at, struct candidate, link);
+        if (c->state == CHECKING)
+            move(c, is_known ? CHECKED : QUEUED);
+    }
+    call_ended(m, is_known, why);
+}
+
+static void node_read(struct pod_admission *m)
+{
+    char *path = kube_path("/api/v1/nodes/%s", m->a->name);
+    LIST_FOR_EACH(at, &m->queue)
+    {
+        struct candidate *c = container_of(at, struct candidate, link);
+        if (c->state == QUEUED)
+            move(c, CHECKING);
+    }
+    m->calling = true;
+    m->call = (struct kube_call){.done = on_node_read, .data = m};
+    kube_get(m->a->client, &m->call, path);
+    mem_free(path);
+}
+
+/* A status that was not taken goes to the end of the list, so that it stops no other. */
+static void on_status_written(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct pod_admission *m = call->data;
+    struct candidate *c = map_get(&m->candidates, slice_str(m->writing));
+    const bool is_done = status == 0 || status == ERR_NOT_FOUND || c == NULL;
+    (void)body;
+    if (c != NULL) {
+        list_remove(&c->link);
+        list_init(&c->link);
+    }
+    if (!is_done)
+        list_push_back(&m->rejected, &c->link);
+    mem_free(m->writing);
+    m->writing = NULL;
+    call_ended(m, is_done, why);
+}
+
+static void status_write(struct pod_admission *m, const struct candidate *c)
+{
+    char *path = kube_path("/api/v1/namespaces/%s/pods/%s/status", c->pod->namespace, c->pod->name);
+    m->calling = true;
+    m->writing = mem_strdup(c->pod->uid);
+    m->call = (struct kube_call){.done = on_status_written, .data = m};
+    kube_patch(m->a->client, &m->call, path, KUBE_PATCH_MERGE, slice_str(c->status));
+    mem_free(path);
+}
+
+/* --- verdicts --- */
+
+static void reject(struct pod_admission *m, struct candidate *c, const struct pod_admission_verdict *v,
+                   struct arena *arena)
+{
+    const struct pod *p = c->pod;
+    const struct events_subject subject = {"Pod", p->namespace, p->name, p->uid, NULL};
+    struct json_doc *d = json_doc_new();
+    struct json *patch = json_new_object(d), *status = json_ensure_object(d, patch, "status");
+    struct buf text = {0};
+    char now[TIME_TEXT_MAX];
+    time_format(clock_wall_ms(&m->a->env->clock) * 1000, 0, now);
+    json_set_str(d, json_ensure_object(d, patch, "metadata"), "uid", p->uid);
+    json_set_str(d, status, "phase", "Failed");
+    json_set_str(d, status, "reason", v->reason);
+    json_set_str(d, status, "message", arena_printf(arena, "Pod was rejected: %s", v->message));
+    json_set_str(d, status, "startTime", now);
+    json_print(patch, &text);
+    json_doc_free(d);
+    c->status = text.data;
+    move(c, REJECTED);
+    list_remove(&c->link);
+    list_push_back(&m->rejected, &c->link);
+    log_info(m->a->env->log, "pod rejected", "pod=%s/%s reason=%s", p->namespace, p->name, v->reason);
+    events_post(m->a->events, &subject, true, v->reason, "%s", v->message);
+}
+
+/* Returns the longest grace period. */
+static int64_t preempt(struct pod_admission *m, const struct pod *p, const struct pod_admission_verdict *v)
+{
+    int64_t grace_ms = 0;
+    for (size_t i = 0; i < v->victim_count; i++) {
+        const struct pod *victim = v->victims[i];
+        log_warn(m->a->env->log, "pod preempted", "pod=%s/%s for=%s/%s", victim->namespace, victim->name, p->namespace,
+                 p->name);
+        grace_ms = MAX(grace_ms, victim->grace_ms);
+        pod_worker_end(map_get(&m->a->workers, slice_str(victim->uid)), POD_STATUS_PREEMPTING, PREEMPTED,
+                       victim->grace_ms);
+    }
+    return grace_ms;
+}
+
+static bool victims_remain(const struct pod_admission *m)
+{
+    struct map_entry *e;
+    for (size_t i = 0; (e = map_next(&m->a->workers, &i)) != NULL;)
+        if (pod_worker_is_being_evicted(e->value))
+            return true;
+    return false;
+}
+
+/* False: it has to wait, and those behind it with it. */
+static bool decide(struct pod_admission *m, struct candidate *c)
+{
+    struct arena arena = {0};
+    struct json_doc *d = json_doc_new();
+    const struct json *node = c->state == CHECKED ? node_as_read(m, d) : pod_admission_node_object(m, d);
+    const struct pod_admission_verdict v =
+        node == NULL ? (struct pod_admission_verdict){0} : judge(m, c->pod, node, &arena);
+    const bool fits = node != NULL && v.reason == NULL && v.victim_count == 0, goes_on = fits || c->state == CHECKED;
+    if (fits) {
+        admit(m, c);
+    } else if (c->state == CHECKED && v.reason != NULL) {
+        reject(m, c, &v, &arena);
+    } else if (c->state == CHECKED) {
+        c->preempts_until_ms = now_ms(m) + (uint64_t)preempt(m, c->pod, &v) + PREEMPTION_EXTRA_MS;
+        move(c, PREEMPTING);
+    }
+    json_doc_free(d);
+    arena_clear(&arena);
+    return goes_on;
+}
+
+/* One pod in each iteration of the loop. */
+static void on_timer(struct timer *t)
+{
+    struct pod_admission *m = container_of(t, struct pod_admission, timer);
+    struct candidate *c = list_empty(&m->queue) ? NULL : container_of(m->queue.next, struct candidate, link);
+    const uint64_t now = now_ms(m);
+    uint64_t again_at_ms = UINT64_MAX;
+    bool wants_node = false;
+    if (m->a->closing || !informer_synced(m->a->pods)) /* those that run already come first */
+        return;
+    if (c != NULL && c->state == PREEMPTING) {
+        const bool waits = now < c->preempts_until_ms && victims_remain(m);
+        again_at_ms = waits ? c->preempts_until_ms : now;
+        if (!waits)
+            admit(m, c);
+    } else if (c != NULL && c->state != CHECKING) {
+        wants_node = !decide(m, c);
+        again_at_ms = wants_node ? UINT64_MAX : now;
+    }
+    if (!m->calling && (wants_node || !list_empty(&m->rejected))) {
+        if (now < m->retry_at_ms)
+            again_at_ms = MIN(again_at_ms, m->retry_at_ms);
+        else if (wants_node)
+            node_read(m);
+        else
+            status_write(m, container_of(m->rejected.next, struct candidate, link));
+    }
+    if (again_at_ms != UINT64_MAX)
+        loop_timer_start(&m->a->env->loop, t, again_at_ms - now);
+}
+
+/* --- what comes in --- */
+
+static void enqueue(struct pod_admission *m, const struct object *o, struct pod *p)
+{
+    struct candidate *c = NEW(struct candidate);
+    struct list *next = &m->queue;
+    *c = (struct candidate){.state = QUEUED, .pod = p, .created_us = o->created_us};
+    for (; !informer_synced(m->a->pods) && next->prev != &m->queue;
+         next = next->prev) /* a list is in the order of names */
+        if (container_of(next->prev, struct candidate, link)->created_us <= c->created_us)
+            break;
+    list_push_back(next, &c->link);
+    (void)map_put(&m->candidates, slice_str(p->uid), c);
+    pod_admission_wake(m);
+}
+
+void pod_admission_gone(struct pod_admission *m, const char *uid)
+{
+    struct candidate *c = map_get(&m->candidates, slice_str(uid));
+    if (c == NULL)
+        return;
+    pod_free(candidate_remove(m, c));
+    pod_admission_wake(m);
+}
+
+void pod_admission_update(struct pod_admission *m, const struct object *o, struct pod *p)
+{
+    struct candidate *c = map_get(&m->candidates, slice_str(o->uid));
+    const bool has_worker = map_get(&m->a->workers, slice_str(o->uid)) != NULL;
+    const bool was_accepted = has_worker || json_at(p->tree, "status.startTime") != NULL;
+    if (o->ended && !o->deleting && !has_worker) { /* workers are limited, and rejected pods may be thousands */
+        pod_admission_gone(m, o->uid);
+        pod_free(p);
+    } else if (o->deleting || was_accepted) {
+        pod_admission_gone(m, o->uid);
+        agent_run(m->a, o->uid, p);
+    } else if (c != NULL) {
+        pod_free(c->pod);
+        c->pod = p;
+    } else {
+        enqueue(m, o, p);
+    }
+}
+
+void pod_admission_static(struct pod_admission *m, const struct pod *p)
+{
+    struct arena arena = {0};
+    struct json_doc *d = json_doc_new();
+    struct json *node = pod_admission_node_object(m, d);
+    if (node != NULL && informer_synced(m->a->pods)) {
+        report_put_allocatable(d, json_ensure_object(d, node, "status"), &m->a->report_options.facts);
+        const struct pod_admission_verdict v = judge(m, p, node, &arena);
+        (void)preempt(m, p, &v); /* it does not wait for them */
+    }
+    json_doc_free(d);
+    arena_clear(&arena);
+}
+
+/* --- life --- */
+
+struct pod_admission *pod_admission_new(struct nodeagent *a)
+{
+    struct pod_admission *m = NEW(struct pod_admission);
+    char *selector = mem_printf("metadata.name=%s", a->name);
+    const struct informer_options nodes = {
+        .path = "/api/v1/nodes", .field_selector = selector, .changed = on_node, .arg = m};
+    m->a = a;
+    list_init(&m->queue);
+    list_init(&m->rejected);
+    timer_init(&m->timer, on_timer);
+    m->nodes = informer_new(a->client, &nodes);
+    mem_free(selector);
+    return m;
+}
+
+void pod_admission_close(struct pod_admission *m, void (*closed)(void *arg), void *arg)
+{
+    m->closed = closed;
+    m->closed_arg = arg;
+    loop_timer_stop(&m->a->env->loop, &m->timer);
+    if (m->calling)
+        kube_cancel(m->a->client, &m->call);
+    else
+        informer_close(m->nodes, on_informer_closed, m);
+}

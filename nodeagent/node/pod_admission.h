@@ -1,0 +1,26 @@
+/* The gate between the API's pods and the workers. A new pod is admitted (pod_admission_rules.h) before it gets a
+ * worker; a rejected one fails without one. A pod that any agent has accepted before is never checked again.
+ * nodeagent.c feeds it. It also watches the node's own Node. */
+#ifndef NODEAGENT_NODE_POD_ADMISSION_H
+#define NODEAGENT_NODE_POD_ADMISSION_H
+
+#include "common/base.h"
+#include "common/kube/object.h"
+#include "nodeagent/pod/pod_spec.h"
+
+struct pod_admission;
+struct nodeagent;
+
+struct pod_admission *pod_admission_new(struct nodeagent *a);
+void pod_admission_close(struct pod_admission *m, void (*closed)(void *arg), void *arg); /* and frees it */
+
+/* A pod was added or changed; `p` is `o` parsed, and is taken. agent_run follows, in the call or later, or never. */
+void pod_admission_update(struct pod_admission *m, const struct object *o, struct pod *p);
+void pod_admission_gone(struct pod_admission *m, const char *uid);
+/* A new static pod is never rejected, but others may have to make way for it. */
+void pod_admission_static(struct pod_admission *m, const struct pod *p);
+void pod_admission_wake(struct pod_admission *m); /* the list of pods is complete, or a pod has terminated */
+
+struct json *pod_admission_node_object(const struct pod_admission *m, struct json_doc *d); /* NULL: not known */
+
+#endif

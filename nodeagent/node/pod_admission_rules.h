@@ -1,0 +1,28 @@
+/* Whether the node takes a pod, and which pods make way for a critical one. The checks, their order, reasons and
+ * messages are those of a kubelet. Pure; pod_admission.c calls it. */
+#ifndef NODEAGENT_NODE_POD_ADMISSION_RULES_H
+#define NODEAGENT_NODE_POD_ADMISSION_RULES_H
+
+#include "common/base.h"
+#include "common/mem.h"
+#include "nodeagent/pod/pod_spec.h"
+
+struct pod_admission_node {
+    const struct json *object; /* the Node */
+    bool apparmor;
+    bool memory_pressure, disk_pressure, pid_pressure;
+    const struct pod *const *pods; /* admitted, and not terminated yet */
+    size_t pod_count;
+};
+
+struct pod_admission_verdict {
+    const char *reason, *message; /* NULL: admitted */
+    const struct pod **victims;   /* that must terminate first */
+    size_t victim_count;
+};
+
+/* The verdict lives in `arena`. */
+struct pod_admission_verdict pod_admission_judge(const struct pod *p, const struct pod_admission_node *node,
+                                                 struct arena *arena);
+
+#endif

@@ -1,0 +1,503 @@
+/*            found, or made                 every 10 s
+ *   REGISTER ──────────────▶ STATUS ──▶ REST ─────────▶ LEASE ──▶ REST … (STATUS again on change or after 5 min)
+ *      ▲ 404 on the way: the Node was deleted │             │
+ *      └──────────────────────────────────────┴─────────────┘  The Lease goes with its Node: where it is gone, the Node is
+ *                                                 asked for first. Each failure is tried again after a second, in the same state. */
+#include "common/base.h"
+#include "nodeagent/host/addresses.h"
+#include "nodeagent/node/report.h"
+
+#include <stdio.h>
+
+#include "common/kube/path.h"
+#include "common/kube/quantity.h"
+#include "common/mem.h"
+
+#define LEASE_SECONDS 40
+#define MEMORY_LOW_BYTES (100LL * 1024 * 1024)
+#define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
+
+enum report_state { REPORT_REGISTER, REPORT_CREATE, REPORT_LEASE, REPORT_LEASE_CREATE, REPORT_STATUS, REPORT_REST, REPORT_STATE_COUNT };
+
+static const bool moves[REPORT_STATE_COUNT][REPORT_STATE_COUNT] = {
+    [REPORT_REGISTER] = {[REPORT_CREATE] = true, [REPORT_STATUS] = true},
+    [REPORT_CREATE] = {[REPORT_STATUS] = true, [REPORT_REGISTER] = true},
+    [REPORT_STATUS] = {[REPORT_LEASE] = true, [REPORT_REGISTER] = true},
+    [REPORT_LEASE] = {[REPORT_REST] = true, [REPORT_LEASE_CREATE] = true, [REPORT_REGISTER] = true},
+    [REPORT_LEASE_CREATE] = {[REPORT_REST] = true, [REPORT_LEASE] = true},
+    [REPORT_REST] = {[REPORT_LEASE] = true, [REPORT_STATUS] = true},
+};
+
+struct report {
+    struct report_options o;
+    enum report_state state;
+    struct kube_call call;
+    bool calling, told;
+    bool stale;        /* report_changed came meanwhile */
+    bool seen;         /* the Node was there since the last rest */
+    char node_uid[64]; /* "": not known */
+    struct timer timer;
+    char *written; /* the status last accepted */
+    struct buf sending;
+    uint64_t written_at_ms, rested_at_ms;
+    void (*closed)(void *arg);
+    void *closed_arg;
+};
+
+/* --- pure --- */
+
+static int put_taint(struct json_doc *d, struct json *taints, struct slice text, struct err *reterr)
+{
+    struct json *taint = json_new_object(d);
+    const size_t colon = slice_find(text, ':');
+    struct slice effect = colon < text.size ? slice_from(text, colon + 1) : (struct slice){0}, value = {text.data, colon};
+    const struct slice key = slice_cut(&value, '=');
+    if (key.size == 0 || (!slice_is(effect, "NoSchedule") && !slice_is(effect, "PreferNoSchedule") && !slice_is(effect, "NoExecute")))
+        return err_set(reterr, ERR_BAD_REQUEST, "%.*s is no taint: key=value:NoSchedule, PreferNoSchedule or NoExecute", SLICE_ARGS(text));
+    json_set_string(d, taint, "key", key);
+    if (value.size > 0)
+        json_set_string(d, taint, "value", value);
+    json_set_string(d, taint, "effect", effect);
+    json_append(taints, taint);
+    return 0;
+}
+
+int report_mark(struct json_doc *d, struct json *node, const char *labels, const char *taints, struct err *reterr)
+{
+    struct slice rest = slice_str(labels == NULL ? "" : labels);
+    while (rest.size > 0) {
+        struct slice value = slice_cut(&rest, ',');
+        const bool pair = slice_find(value, '=') < value.size;
+        const struct slice key = slice_cut(&value, '=');
+        if (!pair || key.size == 0)
+            return err_set(reterr, ERR_BAD_REQUEST, "%.*s is no label: key=value is needed", SLICE_ARGS(key));
+        json_set_slice(d, json_ensure_object(d, node, "metadata.labels"), key, json_new_string(d, value));
+    }
+    struct json *list = json_new_array(d);
+    int rv = 0;
+    for (rest = slice_str(taints == NULL ? "" : taints); rv == 0 && rest.size > 0;)
+        rv = put_taint(d, list, slice_cut(&rest, ','), reterr);
+    if (json_size(list) > 0)
+        json_set(d, json_ensure_object(d, node, "spec"), "taints", list);
+    return rv;
+}
+
+struct json *report_node(struct json_doc *d, const struct report_facts *f)
+{
+    struct json *node = json_new_object(d), *meta = json_ensure_object(d, node, "metadata");
+    struct json *labels = json_ensure_object(d, meta, "labels"), *spec = json_ensure_object(d, node, "spec");
+    struct json *cidrs = json_new_array(d);
+    json_set_str(d, node, "apiVersion", "v1");
+    json_set_str(d, node, "kind", "Node");
+    json_set_str(d, meta, "name", f->name);
+    json_set_str(d, labels, "beta.kubernetes.io/arch", f->host.architecture);
+    json_set_str(d, labels, "beta.kubernetes.io/os", "linux");
+    json_set_str(d, labels, "kubernetes.io/arch", f->host.architecture);
+    json_set_str(d, labels, "kubernetes.io/hostname", f->name);
+    json_set_str(d, labels, "kubernetes.io/os", "linux");
+    if (f->volumes_folder != NULL)
+        json_set_str(d, json_ensure_object(d, meta, "annotations"), REPORT_VOLUMES_FOLDER, f->volumes_folder);
+    json_set_string(d, spec, "podCIDR", addresses_first(f->pod_cidr));
+    for (struct slice rest = slice_str(f->pod_cidr); rest.size > 0;)
+        json_append(cidrs, json_new_string(d, slice_cut(&rest, ',')));
+    json_set(d, spec, "podCIDRs", cidrs);
+    ASSERT(report_mark(d, node, f->labels, f->taints, NULL) == 0); /* the command line was refused otherwise */
+    return node;
+}
+
+int report_reserve(const char *text, struct report_amounts *r, struct err *reterr)
+{
+    struct slice rest = slice_str(text);
+    while (rest.size > 0) {
+        struct slice amount = slice_cut(&rest, ','), name = slice_cut(&amount, '=');
+        struct quantity q;
+        if (quantity_parse(amount, &q, reterr) != 0 || q.nano < 0)
+            return err_set(reterr, ERR_BAD_REQUEST, "%.*s=%.*s is no amount that can be reserved", SLICE_ARGS(name), SLICE_ARGS(amount));
+        if (slice_is(name, "cpu"))
+            r->cpu_milli += (uint64_t)quantity_milli(q);
+        else if (slice_is(name, "memory"))
+            r->memory_bytes += (uint64_t)quantity_value(q);
+        else if (slice_is(name, "ephemeral-storage"))
+            r->disk_bytes += (uint64_t)quantity_value(q);
+        else
+            return err_set(reterr, ERR_BAD_REQUEST, "%.*s cannot be reserved: cpu, memory and ephemeral-storage can", SLICE_ARGS(name));
+    }
+    return 0;
+}
+
+static uint64_t without(uint64_t all, uint64_t reserved) { return all - MIN(all, reserved); }
+
+static struct report_amounts capacity_of(const struct report_facts *f)
+{
+    return (struct report_amounts){(uint64_t)f->host.cpu_count * 1000, f->host.memory_bytes, f->host.disk_bytes};
+}
+
+struct report_amounts report_allocatable(const struct report_facts *f)
+{
+    const struct report_amounts all = capacity_of(f), *r = &f->reserved;
+    return (struct report_amounts){without(all.cpu_milli, r->cpu_milli), without(all.memory_bytes, r->memory_bytes + MEMORY_LOW_BYTES),
+                                    without(all.disk_bytes, r->disk_bytes)};
+}
+
+static void put_resources(struct json_doc *d, struct json *status, const char *key, const struct report_amounts *amounts, unsigned pods_max)
+{
+    struct json *r = json_ensure_object(d, status, key);
+    const uint64_t cpu_milli = amounts->cpu_milli;
+    char text[64];
+    if (cpu_milli % 1000 == 0)
+        (void)snprintf(text, sizeof text, "%llu", (unsigned long long)(cpu_milli / 1000));
+    else
+        (void)snprintf(text, sizeof text, "%llum", (unsigned long long)cpu_milli);
+    json_set_str(d, r, "cpu", text);
+    (void)snprintf(text, sizeof text, "%lluKi", (unsigned long long)(amounts->disk_bytes / 1024));
+    json_set_str(d, r, "ephemeral-storage", text);
+    (void)snprintf(text, sizeof text, "%lluKi", (unsigned long long)(amounts->memory_bytes / 1024));
+    json_set_str(d, r, "memory", text);
+    (void)snprintf(text, sizeof text, "%u", pods_max);
+    json_set_str(d, r, "pods", text);
+}
+
+static unsigned pods_max_of(const struct report_facts *f) { return f->pods_max > 0 ? f->pods_max : REPORT_PODS_MAX; }
+
+void report_put_allocatable(struct json_doc *d, struct json *status, const struct report_facts *f)
+{
+    const struct report_amounts allocatable = report_allocatable(f);
+    put_resources(d, status, "allocatable", &allocatable, pods_max_of(f));
+}
+
+bool report_put_extended(struct json_doc *d, struct json *allocatable, const struct json *node)
+{
+    const struct json *capacity = json_at(node, "status.capacity"), *stored = json_at(node, "status.allocatable");
+    const size_t before = json_size(allocatable);
+    for (struct json_iterator at = json_iterate(capacity); json_next(&at);)
+        if (slice_find(at.key, '/') < at.key.size && !json_same(at.value, json_get_slice(stored, at.key)))
+            json_add_slice(d, allocatable, at.key, json_copy(d, at.value));
+    for (struct json_iterator at = json_iterate(stored); json_next(&at);)
+        if (slice_find(at.key, '/') < at.key.size && json_get_slice(capacity, at.key) == NULL)
+            json_add_slice(d, allocatable, at.key, json_new_null(d));
+    return json_size(allocatable) > before;
+}
+
+static const struct json *condition_of(const struct json *previous, const char *type)
+{
+    struct json_iterator at = json_iterate(json_get(previous, "conditions"));
+    while (json_next(&at))
+        if (slice_is(json_string(json_get(at.value, "type")), type))
+            return at.value;
+    return NULL;
+}
+
+static void put_condition(struct json_doc *d, struct json *conditions, const struct json *previous, const char *type,
+                          bool holds, const char *reason, const char *message, const char *now)
+{
+    struct json *c = json_new_object(d);
+    const struct json *before = condition_of(previous, type);
+    const char *status = holds ? "True" : "False";
+    json_set_str(d, c, "type", type);
+    json_set_str(d, c, "status", status);
+    json_set_str(d, c, "lastHeartbeatTime", now);
+    if (slice_is(json_string(json_get(before, "status")), status))
+        json_set_string(d, c, "lastTransitionTime", json_string(json_get(before, "lastTransitionTime")));
+    else
+        json_set_str(d, c, "lastTransitionTime", now);
+    json_set_str(d, c, "reason", reason);
+    json_set_str(d, c, "message", message);
+    json_append(conditions, c);
+}
+
+static void put_conditions(struct json_doc *d, struct json *status, const struct report_facts *f, int64_t now_ms,
+                           const struct json *previous)
+{
+    struct json *conditions = json_new_array(d);
+    char now[TIME_TEXT_MAX];
+    time_format(now_ms * 1000, 0, now);
+    bool memory = f->pressure[EVICTION_MEMORY];
+    bool disk = f->pressure[EVICTION_DISK] || f->pressure[EVICTION_INODES];
+    bool pids = f->pressure[EVICTION_PIDS];
+    put_condition(d, conditions, previous, "MemoryPressure", memory,
+                  memory ? "KubeletHasInsufficientMemory" : "KubeletHasSufficientMemory",
+                  memory ? "kubelet has insufficient memory available" : "kubelet has sufficient memory available", now);
+    put_condition(d, conditions, previous, "DiskPressure", disk, disk ? "KubeletHasDiskPressure" : "KubeletHasNoDiskPressure",
+                  disk ? "kubelet has disk pressure" : "kubelet has no disk pressure", now);
+    put_condition(d, conditions, previous, "PIDPressure", pids, pids ? "KubeletHasInsufficientPID" : "KubeletHasSufficientPID",
+                  pids ? "kubelet has insufficient PID available" : "kubelet has sufficient PID available", now);
+    char message[ERR_MESSAGE_MAX + 64] = "kubelet is posting ready status";
+    if (f->trouble != NULL)
+        (void)snprintf(message, sizeof message, "pods do not start on this node: %s", f->trouble);
+    if (f->ends)
+        (void)snprintf(message, sizeof message, "node is shutting down");
+    const bool ready = f->trouble == NULL && !f->ends;
+    put_condition(d, conditions, previous, "Ready", ready, ready ? "KubeletReady" : "KubeletNotReady",
+                  message, now);
+    json_set(d, status, "conditions", conditions);
+}
+
+static void put_address(struct json_doc *d, struct json *addresses, const char *type, struct slice address)
+{
+    struct json *a = json_new_object(d);
+    json_set_str(d, a, "type", type);
+    json_set_string(d, a, "address", address);
+    json_append(addresses, a);
+}
+
+static void put_info(struct json_doc *d, struct json *status, const struct report_facts *f)
+{
+    struct json *info = json_ensure_object(d, status, "nodeInfo");
+    json_set_str(d, info, "machineID", f->host.machine_id);
+    json_set_str(d, info, "systemUUID", f->host.system_uuid);
+    json_set_str(d, info, "bootID", f->host.boot_id);
+    json_set_str(d, info, "kernelVersion", f->host.kernel);
+    json_set_str(d, info, "osImage", f->host.os_image);
+    json_set_str(d, info, "containerRuntimeVersion", f->runtime_version);
+    json_set_str(d, info, "kubeletVersion", f->agent_version);
+    json_set_str(d, info, "kubeProxyVersion", "");
+    json_set_str(d, info, "operatingSystem", "linux");
+    json_set_str(d, info, "architecture", f->host.architecture);
+}
+
+struct json *report_status(struct json_doc *d, const struct report_facts *f, int64_t now_ms, struct json *images,
+                           const struct json *previous)
+{
+    struct json *status = json_new_object(d), *addresses = json_new_array(d);
+    const struct report_amounts capacity = capacity_of(f);
+    put_resources(d, status, "capacity", &capacity, pods_max_of(f));
+    report_put_allocatable(d, status, f);
+    put_conditions(d, status, f, now_ms, previous);
+    for (struct slice rest = slice_str(f->node_ip); rest.size > 0;)
+        put_address(d, addresses, "InternalIP", slice_cut(&rest, ','));
+    put_address(d, addresses, "Hostname", slice_str(f->name));
+    json_set(d, status, "addresses", addresses);
+    json_set_int(d, json_ensure_object(d, status, "daemonEndpoints.kubeletEndpoint"), "Port", f->port);
+    put_info(d, status, f);
+    json_set(d, status, "images", images);
+    return status;
+}
+
+struct json *report_lease(struct json_doc *d, const char *name, const char *node_uid, int64_t now_ms)
+{
+    char now[TIME_TEXT_MAX];
+    struct json *lease = json_new_object(d), *meta = json_ensure_object(d, lease, "metadata");
+    struct json *spec = json_ensure_object(d, lease, "spec");
+    time_format(now_ms * 1000, 6, now);
+    json_set_str(d, lease, "apiVersion", "coordination.k8s.io/v1");
+    json_set_str(d, lease, "kind", "Lease");
+    json_set_str(d, meta, "name", name);
+    json_set_str(d, meta, "namespace", "kube-node-lease");
+    if (*node_uid != '\0') {
+        struct json *owners = json_new_array(d), *owner = json_new_object(d);
+        json_set_str(d, owner, "apiVersion", "v1");
+        json_set_str(d, owner, "kind", "Node");
+        json_set_str(d, owner, "name", name);
+        json_set_str(d, owner, "uid", node_uid);
+        json_append(owners, owner);
+        json_set(d, meta, "ownerReferences", owners);
+    }
+    json_set_str(d, spec, "holderIdentity", name);
+    json_set_int(d, spec, "leaseDurationSeconds", LEASE_SECONDS);
+    json_set_str(d, spec, "renewTime", now);
+    return lease;
+}
+
+/* --- driver --- */
+
+static void step(struct report *r);
+
+static void move(struct report *r, enum report_state to)
+{
+    ASSERT(moves[r->state][to]);
+    r->state = to;
+}
+
+static void finish_close(struct report *r)
+{
+    void (*closed)(void *arg) = r->closed;
+    void *arg = r->closed_arg;
+    mem_free(r->written);
+    buf_release(&r->sending);
+    mem_free(r);
+    closed(arg);
+}
+
+static void advance(struct report *r)
+{
+    static const enum report_state next[] = {
+        [REPORT_REGISTER] = REPORT_STATUS, [REPORT_CREATE] = REPORT_STATUS,    [REPORT_STATUS] = REPORT_LEASE,
+        [REPORT_LEASE] = REPORT_REST,      [REPORT_LEASE_CREATE] = REPORT_REST,
+    };
+    if (r->state == REPORT_STATUS) {
+        mem_free(r->written);
+        r->written = mem_slice_dup(buf_slice(&r->sending));
+        r->written_at_ms = clock_monotonic_ms(&r->o.env->clock);
+        if (!r->told)
+            log_line(r->o.env->log, r->o.as_node != NULL ? LOG_DEBUG : LOG_INFO, "node is registered", "name=%s",
+                     r->o.facts.name); /* who is many nodes tells of all at once */
+        r->told = true;
+    }
+    move(r, next[r->state]);
+}
+
+static void node_seen(struct report *r, struct slice body)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *node = NULL;
+    struct slice uid = json_parse(d, body, &node, NULL) == 0 ? json_string_at(node, "metadata.uid") : (struct slice){0};
+    r->seen = true;
+    if (uid.size > 0 && uid.size < sizeof r->node_uid)
+        (void)snprintf(r->node_uid, sizeof r->node_uid, "%.*s", SLICE_ARGS(uid));
+    json_doc_free(d);
+}
+
+static void on_done(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct report *r = call->data;
+    r->calling = false;
+    if (status == 0 && (r->state == REPORT_REGISTER || r->state == REPORT_CREATE || r->state == REPORT_STATUS))
+        node_seen(r, body);
+    if (r->closed != NULL) {
+        finish_close(r);
+        return;
+    }
+    if (status == 0 || (status == ERR_EXISTS && (r->state == REPORT_CREATE || r->state == REPORT_LEASE_CREATE))) {
+        advance(r);
+    } else if (status == ERR_NOT_FOUND && r->state == REPORT_REGISTER) {
+        move(r, REPORT_CREATE);
+    } else if (status == ERR_NOT_FOUND && r->state == REPORT_LEASE) {
+        move(r, r->seen ? REPORT_LEASE_CREATE : REPORT_REGISTER);
+    } else {
+        log_warn(r->o.env->log, "the API did not take what the node reports; again soon", "name=%s why=%s", r->o.facts.name,
+                 why->message);
+        if (status == ERR_NOT_FOUND && r->state == REPORT_STATUS)
+            move(r, REPORT_REGISTER);
+        loop_timer_start(&r->o.env->loop, &r->timer, REPORT_RETRY_MS);
+        return;
+    }
+    step(r);
+}
+
+static void send(struct report *r, const char *method, const char *path, struct json *body)
+{
+    r->calling = true;
+    r->call = (struct kube_call){.done = on_done, .data = r, .as_node = r->o.as_node};
+    buf_reset(&r->sending);
+    json_print(body, &r->sending);
+    if (strcmp(method, "POST") == 0)
+        kube_create(r->o.client, &r->call, path, buf_slice(&r->sending));
+    else
+        kube_patch(r->o.client, &r->call, path, KUBE_PATCH_MERGE, buf_slice(&r->sending));
+}
+
+static bool extended_follow(struct report *r, struct json_doc *d, struct json *allocatable)
+{
+    return r->o.node != NULL && report_put_extended(d, allocatable, r->o.node(r->o.arg, d));
+}
+
+static struct json *status_body(struct report *r, struct json_doc *d)
+{
+    struct json *before = NULL, *body = json_new_object(d);
+    if (r->written != NULL)
+        (void)json_parse(d, slice_str(r->written), &before, NULL); /* our own text */
+    for (size_t i = 0; r->o.pressure != NULL && i < EVICTION_RESOURCES; i++)
+        r->o.facts.pressure[i] = r->o.pressure(r->o.arg, (enum eviction_resource)i);
+    if (r->o.ends != NULL)
+        r->o.facts.ends = r->o.ends(r->o.arg);
+    if (r->o.trouble != NULL)
+        r->o.facts.trouble = r->o.trouble(r->o.arg);
+    json_set(d, body, "status", report_status(d, &r->o.facts, clock_wall_ms(&r->o.env->clock),
+                                              r->o.images(r->o.arg, d, REPORT_IMAGES_MAX), json_get(before, "status")));
+    (void)extended_follow(r, d, json_at(body, "status.allocatable"));
+    struct json *volumes = r->o.volumes_in_use == NULL ? NULL : r->o.volumes_in_use(r->o.arg, d);
+    if (r->o.volumes_in_use != NULL)
+        json_set(d, json_get(body, "status"), "volumesInUse", json_size(volumes) > 0 ? volumes : json_new_null(d));
+    return body;
+}
+
+/* Has a condition's status changed since the last write? Heartbeat times alone do not count. */
+static bool status_changed(struct report *r)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *before = NULL;
+    bool changed = r->written == NULL || json_parse(d, slice_str(r->written), &before, NULL) < 0;
+    struct json *body = status_body(r, d);
+    struct json_iterator at = json_iterate(json_at(body, "status.conditions"));
+    while (!changed && json_next(&at)) {
+        struct slice type = json_string(json_get(at.value, "type"));
+        const struct json *old = condition_of(json_get(before, "status"), type.data);
+        changed = !slice_equal(json_string(json_get(old, "status")), json_string(json_get(at.value, "status")));
+    }
+    changed = changed || extended_follow(r, d, json_new_object(d)) ||
+              !json_equal(json_at(body, "status.images"), json_at(before, "status.images")) ||
+              !json_equal(json_at(body, "status.volumesInUse"), json_at(before, "status.volumesInUse"));
+    json_doc_free(d);
+    return changed;
+}
+
+static void step(struct report *r)
+{
+    struct json_doc *d = json_doc_new();
+    char *node = kube_path("/api/v1/nodes/%s", r->o.facts.name), *status = mem_printf("%s/status", node);
+    char *lease = kube_path(LEASES "/%s", r->o.facts.name);
+    switch (r->state) {
+    case REPORT_REGISTER: {
+        struct json *body = json_new_object(d), *meta = json_get(report_node(d, &r->o.facts), "metadata");
+        (void)json_remove(meta, "name");
+        json_set(d, body, "metadata", json_copy(d, meta));
+        send(r, "PATCH", node, body);
+        break;
+    }
+    case REPORT_CREATE: send(r, "POST", "/api/v1/nodes", report_node(d, &r->o.facts)); break;
+    case REPORT_STATUS: send(r, "PATCH", status, status_body(r, d)); break;
+    case REPORT_LEASE: send(r, "PATCH", lease, report_lease(d, r->o.facts.name, r->node_uid, clock_wall_ms(&r->o.env->clock))); break;
+    case REPORT_LEASE_CREATE: send(r, "POST", LEASES, report_lease(d, r->o.facts.name, r->node_uid, clock_wall_ms(&r->o.env->clock))); break;
+    default:
+        r->seen = false;
+        r->rested_at_ms = clock_monotonic_ms(&r->o.env->clock);
+        loop_timer_start(&r->o.env->loop, &r->timer, r->stale ? 0 : REPORT_LEASE_MS);
+        r->stale = false;
+    }
+    json_doc_free(d);
+    mem_free(node);
+    mem_free(status);
+    mem_free(lease);
+}
+
+static void on_timer(struct timer *t)
+{
+    struct report *r = container_of(t, struct report, timer);
+    if (r->state == REPORT_REST) {
+        uint64_t now = clock_monotonic_ms(&r->o.env->clock);
+        /* Stopped for longer than a Lease lasts: the control plane has called this node Unknown meanwhile. */
+        bool slept = now - r->rested_at_ms >= LEASE_SECONDS * 1000;
+        bool due = slept || now - r->written_at_ms >= REPORT_STATUS_MS;
+        move(r, due || status_changed(r) ? REPORT_STATUS : REPORT_LEASE);
+    }
+    step(r);
+}
+
+struct report *report_new(const struct report_options *o)
+{
+    struct report *r = NEW(struct report);
+    r->o = *o;
+    r->state = REPORT_REGISTER;
+    timer_init(&r->timer, on_timer);
+    step(r);
+    return r;
+}
+
+void report_changed(struct report *r)
+{
+    if (r->state == REPORT_REST && r->closed == NULL)
+        loop_timer_start(&r->o.env->loop, &r->timer, 0);
+    else
+        r->stale = true;
+}
+
+void report_close(struct report *r, void (*closed)(void *arg), void *arg)
+{
+    r->closed = closed;
+    r->closed_arg = arg;
+    loop_timer_stop(&r->o.env->loop, &r->timer);
+    if (r->calling)
+        kube_cancel(r->o.client, &r->call);
+    else
+        finish_close(r);
+}

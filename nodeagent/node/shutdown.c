@@ -1,0 +1,234 @@
+#include "common/base.h"
+#include "nodeagent/node/shutdown.h"
+
+#include <stdio.h>
+
+#include "common/mem.h"
+#include "nodeagent/node/agent.h"
+#include "nodeagent/host/host.h"
+
+#define RETRY_MS 60000
+#define KILL_MS 1000U
+#define TERMINATED "Pod was terminated in response to imminent node shutdown."
+#define LINES_MAX 4096
+
+enum shutdown_state { SHUTDOWN_WATCHING, SHUTDOWN_ENDING, SHUTDOWN_OVER };
+
+struct shutdown {
+    struct nodeagent *a;
+    struct shutdown_plan plan;
+    enum shutdown_state state;
+    size_t group;       /* of ENDING */
+    struct timer timer; /* of ENDING: its time is up. While there is no helper: start one */
+    struct proc_session session;
+    bool runs, told; /* the helper; that there is no logind */
+    char *self, period[32];
+    const char *argv[4];
+    struct buf lines, errors;
+    void (*closed)(void *arg);
+    void *closed_arg;
+};
+
+/* --- pods --- */
+
+static bool group_runs(const struct shutdown *s)
+{
+    struct map_entry *e;
+    for (size_t i = 0; (e = map_next(&s->a->workers, &i)) != NULL;)
+        if (pod_worker_is_ending(e->value))
+            return true;
+    return false;
+}
+
+/* The last of it is for those that have to be killed. */
+static int64_t grace_of(const struct shutdown_group *g) { return g->grace_ms - MIN(g->grace_ms / 10, KILL_MS); }
+
+static void group_begin(struct shutdown *s)
+{
+    const struct shutdown_group *g = &s->plan.groups[s->group];
+    struct map_entry *e;
+    size_t count = 0;
+    for (size_t i = 0; (e = map_next(&s->a->workers, &i)) != NULL;) {
+        const struct pod *p = pod_worker_pod(e->value);
+        if (p == NULL || pod_worker_is_over(e->value) || shutdown_group_of(&s->plan, p) != s->group)
+            continue;
+        pod_worker_end(e->value, "Terminated", TERMINATED, grace_of(g));
+        count++;
+    }
+    log_info(s->a->env->log, "pods end before the machine does", "priority=%lld pods=%zu grace_ms=%u",
+             (long long)g->priority, count, g->grace_ms);
+    loop_timer_start(&s->a->env->loop, &s->timer, g->grace_ms);
+}
+
+static void groups_go_on(struct shutdown *s)
+{
+    if (++s->group < s->plan.count) {
+        group_begin(s);
+        shutdown_pod_ended(s); /* there may be none in it */
+        return;
+    }
+    s->state = SHUTDOWN_OVER;
+    loop_timer_stop(&s->a->env->loop, &s->timer);
+    log_info(s->a->env->log, "the machine may end now", "%s", "");
+    if (s->runs)
+        proc_session_write(&s->a->env->proc, &s->session, SLICE(HOST_INHIBIT_GO));
+}
+
+void shutdown_pod_ended(struct shutdown *s)
+{
+    if (s != NULL && s->state == SHUTDOWN_ENDING && !group_runs(s))
+        groups_go_on(s);
+}
+
+/* It may run already, when this agent has begun in the middle of it. */
+void shutdown_pod_came(struct shutdown *s, struct pod_worker *w)
+{
+    if (!shutdown_is_near(s) || pod_worker_is_over(w))
+        return;
+    if (pod_worker_has_sandbox(w))
+        pod_worker_end(w, "Terminated", TERMINATED,
+                       grace_of(&s->plan.groups[shutdown_group_of(&s->plan, pod_worker_pod(w))]));
+    else
+        pod_worker_end(w, "NodeShutdown", "Pod was rejected as the node is shutting down.", 0);
+}
+
+static void begin(struct shutdown *s)
+{
+    if (s->state != SHUTDOWN_WATCHING)
+        return;
+    s->state = SHUTDOWN_ENDING;
+    s->group = 0;
+    if (s->a->report != NULL)
+        report_changed(s->a->report);
+    group_begin(s);
+    shutdown_pod_ended(s);
+}
+
+static void cancel(struct shutdown *s)
+{
+    if (s->state == SHUTDOWN_WATCHING)
+        return;
+    s->state = SHUTDOWN_WATCHING;
+    loop_timer_stop(&s->a->env->loop, &s->timer);
+    log_info(s->a->env->log, "the machine goes on after all", "%s", "");
+    if (s->a->report != NULL)
+        report_changed(s->a->report);
+}
+
+bool shutdown_is_near(const struct shutdown *s) { return s != NULL && s->state != SHUTDOWN_WATCHING; }
+
+/* --- the helper --- */
+
+static void on_output(struct proc_session *session, bool is_error, struct slice bytes)
+{
+    struct shutdown *s = session->data;
+    struct buf *to = is_error ? &s->errors : &s->lines;
+    if (to->size + bytes.size > LINES_MAX)
+        buf_reset(to);
+    buf_append_slice(to, bytes);
+    for (char *end;
+         !is_error && s->closed == NULL && to->size > 0 && (end = memchr(to->data, '\n', to->size)) != NULL;) {
+        const struct slice line = slice_of(to->data, (size_t)(end - to->data));
+        const bool starts = slice_is(line, HOST_INHIBIT_SHUTDOWN), ends = slice_is(line, HOST_INHIBIT_CANCELED);
+        if (slice_is(line, HOST_INHIBIT_READY))
+            log_info(s->a->env->log, "the machine's end waits for pods", "most_ms=%s", s->period);
+        else if (!starts && !ends)
+            log_warn(s->a->env->log, "the machine's end will not wait long enough for pods", "why=%.*s",
+                     SLICE_ARGS(line));
+        buf_consume(to, line.size + 1);
+        s->told = false;
+        if (starts)
+            begin(s);
+        else if (ends)
+            cancel(s);
+    }
+}
+
+static void shutdown_free(struct shutdown *s)
+{
+    buf_release(&s->lines);
+    buf_release(&s->errors);
+    mem_free(s->self);
+    mem_free(s);
+}
+
+static void finish_close(struct shutdown *s)
+{
+    void (*closed)(void *arg) = s->closed;
+    void *arg = s->closed_arg;
+    shutdown_free(s);
+    closed(arg);
+}
+
+static void on_helper_ended(struct proc_session *session, int status, const struct proc_exit *exit)
+{
+    struct shutdown *s = session->data;
+    const struct slice why = status < 0 ? slice_str(session->err.message) : slice_trim(buf_slice(&s->errors));
+    (void)exit;
+    s->runs = false;
+    if (s->closed != NULL) {
+        finish_close(s);
+        return;
+    }
+    if (!s->told)
+        log_warn(s->a->env->log, "no logind tells when this machine ends: pods will not end in order then", "why=%.*s",
+                 SLICE_ARGS(why));
+    s->told = true;
+    buf_reset(&s->errors);
+    if (s->state != SHUTDOWN_ENDING) /* whose timer it is */
+        loop_timer_start(&s->a->env->loop, &s->timer, RETRY_MS);
+}
+
+static void helper_start(struct shutdown *s)
+{
+    s->runs = true;
+    s->session = (struct proc_session){
+        .argv = s->argv, .input = true, .on_output = on_output, .done = on_helper_ended, .data = s};
+    proc_session_start(&s->a->env->proc, &s->session);
+}
+
+static void on_timer(struct timer *timer)
+{
+    struct shutdown *s = container_of(timer, struct shutdown, timer);
+    if (s->state == SHUTDOWN_ENDING) {
+        log_warn(s->a->env->log, "pods did not end in time; the next ones end now", "priority=%lld",
+                 (long long)s->plan.groups[s->group].priority);
+        groups_go_on(s);
+    } else if (!s->runs) {
+        helper_start(s);
+    }
+}
+
+/* --- life --- */
+
+struct shutdown *shutdown_new(const struct shutdown_options *o)
+{
+    if (o->plan.count == 0)
+        return NULL;
+    struct shutdown *s = NEW(struct shutdown);
+    s->a = o->agent;
+    s->plan = o->plan;
+    s->self = mem_strdup(o->self);
+    (void)snprintf(s->period, sizeof s->period, "%llu", (unsigned long long)shutdown_plan_ms(&s->plan)); /* fits */
+    s->argv[0] = s->self;
+    s->argv[1] = "inhibit";
+    s->argv[2] = s->period;
+    timer_init(&s->timer, on_timer);
+    helper_start(s);
+    return s;
+}
+
+void shutdown_close(struct shutdown *s, void (*closed)(void *arg), void *arg)
+{
+    if (s == NULL) {
+        closed(arg);
+        return;
+    }
+    s->closed = closed;
+    s->closed_arg = arg;
+    loop_timer_stop(&s->a->env->loop, &s->timer);
+    if (s->runs)
+        proc_session_input_end(&s->a->env->proc, &s->session); /* it ends by that */
+    else
+        finish_close(s);
+}

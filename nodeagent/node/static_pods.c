@@ -1,0 +1,531 @@
+/* A pod:     runs ──(its manifest is gone, or another)──▶ ends ──(nothing is left)──▶ gone, or the other one runs
+ *
+ * A mirror, per key: what the API shows is compared with what runs whenever either changes, and one call at a time
+ * makes them alike. */
+#include "common/base.h"
+#include "nodeagent/node/static_pods.h"
+
+#include <stdio.h>
+
+#include "common/encoding/json_scan.h"
+#include "common/kube/path.h"
+#include "common/mem.h"
+#include "nodeagent/node/agent.h"
+#include "nodeagent/host/host.h"
+#include "nodeagent/node/manifest.h"
+
+#define MIRROR_AGAIN_MS 2000 /* after a call that failed */
+#define URL_TIMEOUT_MS 10000
+
+enum source { FOLDER, SENT, URL, SOURCES };
+
+struct static_pod {
+    char *key, *uid, *file; /* file: in which it stands; "" for those of the URL */
+    struct buf json;
+    enum source source;
+    bool listed; /* in what is being read */
+    bool ending;
+    char *next_uid; /* of the one that takes its place when it has ended; NULL: none */
+    struct buf next;
+};
+
+struct mirror {
+    struct static_pods *of;
+    char *key;
+    bool calling;
+    struct kube_call call;
+    struct timer again;
+};
+
+struct static_pods {
+    struct nodeagent *a;
+    char *places[SOURCES]; /* NULL: there is none */
+    unsigned every_ms[SOURCES];
+    struct timer timers[SOURCES];
+    bool url_known, url_open, closing;
+    struct http_call fetch;
+    struct map pods;    /* key → struct static_pod */
+    struct map mirrors; /* key → struct mirror, while there is something to do or to show */
+    const char *file;   /* being read */
+    enum source source;
+    void (*closed)(void *arg);
+    void *closed_arg;
+};
+
+static int64_t now_us(const struct static_pods *s) { return clock_wall_ms(&s->a->env->clock) * 1000; }
+
+/* --- pods --- */
+
+static void run(struct static_pods *s, const struct static_pod *p, struct slice json)
+{
+    struct pod *pod;
+    struct err err;
+    if (pod_parse(json, &pod, &err) < 0) {
+        log_error(s->a->env->log, "a pod of a manifest cannot be run", "pod=%s why=%s", p->key, err.message);
+        return;
+    }
+    pod->is_static = true;
+    agent_run(s->a, p->uid, pod);
+}
+
+static void end(struct static_pods *s, struct static_pod *p)
+{
+    struct buf ended = {0};
+    if (p->ending)
+        return;
+    p->ending = true;
+    manifest_ended(buf_slice(&p->json), now_us(s), &ended);
+    run(s, p, buf_slice(&ended));
+    buf_release(&ended);
+    if (map_get(&s->a->workers, slice_str(p->uid)) == NULL) /* it could not be run at all */
+        static_pods_ended(s, p->uid);
+}
+
+static void pod_release(struct static_pod *p)
+{
+    mem_free(p->key);
+    mem_free(p->uid);
+    mem_free(p->file);
+    mem_free(p->next_uid);
+    buf_release(&p->json);
+    buf_release(&p->next);
+    mem_free(p);
+}
+
+static void begin(struct static_pods *s, struct static_pod *p, char *uid, struct buf json)
+{
+    mem_free(p->uid);
+    buf_release(&p->json);
+    p->uid = uid;
+    p->json = json;
+    p->ending = false;
+    log_info(s->a->env->log, "a pod of a manifest", "pod=%s uid=%s from=%s", p->key, p->uid,
+             p->source == URL ? s->places[URL] : p->file);
+    run(s, p, buf_slice(&p->json));
+    static_pods_seen(s, p->key);
+}
+
+static void on_pod(void *arg, const char *key, const char *uid, struct slice json)
+{
+    struct static_pods *s = arg;
+    struct static_pod *p = map_get(&s->pods, slice_str(key));
+    struct buf text = {0};
+    if (p != NULL && (p->source != s->source || strcmp(p->file, s->file) != 0)) {
+        log_warn(s->a->env->log, "two manifests have one pod; the first is run", "pod=%s first=%s other=%s", key,
+                 p->file, s->file);
+        return;
+    }
+    buf_append_slice(&text, json);
+    if (p == NULL) {
+        p = NEW(struct static_pod);
+        p->key = mem_strdup(key);
+        p->file = mem_strdup(s->file);
+        p->source = s->source;
+        p->listed = true;
+        (void)map_put(&s->pods, slice_str(key), p);
+        begin(s, p, mem_strdup(uid), text);
+        return;
+    }
+    p->listed = true;
+    if (strcmp(p->uid, uid) == 0 && !p->ending) {
+        buf_release(&text);
+        return;
+    }
+    mem_free(p->next_uid);
+    buf_release(&p->next);
+    p->next_uid = mem_strdup(uid);
+    p->next = text;
+    end(s, p);
+}
+
+void static_pods_ended(struct static_pods *s, const char *uid)
+{
+    struct map_entry *e;
+    for (size_t i = 0; (e = map_next(&s->pods, &i)) != NULL;) {
+        struct static_pod *p = e->value;
+        if (strcmp(p->uid, uid) != 0 || !p->ending)
+            continue;
+        if (p->next_uid != NULL) {
+            char *next = p->next_uid;
+            struct buf json = p->next;
+            p->next_uid = NULL;
+            p->next = (struct buf){0};
+            begin(s, p, next, json);
+            return;
+        }
+        char *key = mem_strdup(p->key);
+        (void)map_remove(&s->pods, slice_str(key));
+        pod_release(p);
+        static_pods_seen(s, key);
+        mem_free(key);
+        return;
+    }
+}
+
+/* --- sources --- */
+
+static void listing_begin(struct static_pods *s, enum source source)
+{
+    struct map_entry *e;
+    s->source = source;
+    for (size_t i = 0; (e = map_next(&s->pods, &i)) != NULL;)
+        ((struct static_pod *)e->value)->listed = false;
+}
+
+/* What could not be read says nothing of its pods: they stay as they are. */
+static void keep_those_of(struct static_pods *s, const char *file)
+{
+    struct map_entry *e;
+    for (size_t i = 0; (e = map_next(&s->pods, &i)) != NULL;) {
+        struct static_pod *p = e->value;
+        p->listed |= p->source == s->source && strcmp(p->file, file) == 0;
+    }
+}
+
+static void listing_end(struct static_pods *s)
+{
+    struct map_entry *e;
+    for (size_t i = 0; (e = map_next(&s->pods, &i)) != NULL;) {
+        struct static_pod *p = e->value;
+        if (p->source != s->source || p->listed)
+            continue;
+        mem_free(p->next_uid);
+        buf_release(&p->next);
+        p->next_uid = NULL;
+        end(s, p);
+    }
+}
+
+static int take(struct static_pods *s, struct slice text, const char *where, struct err *reterr)
+{
+    static const char *const kinds[SOURCES] = {"file", "api", "http"};
+    const struct manifest_source source = {s->a->name, kinds[s->source], where, now_us(s)};
+    return manifest_read(text, &source, on_pod, s, reterr);
+}
+
+static void read_file(void *arg, const char *name)
+{
+    struct static_pods *s = arg;
+    struct host_stat st;
+    struct buf text = {0};
+    struct err err;
+    char *path = mem_printf("%s/%s", s->places[s->source], name);
+    s->file = name;
+    if (*name != '.' && host_stat(path, &st) == 0 && !st.is_folder) {
+        int rv = st.size_bytes <= MANIFEST_BYTES_MAX
+                     ? host_read_file(path, 0, MANIFEST_BYTES_MAX, &text, &err)
+                     : err_set(&err, ERR_TOO_LARGE, "it has more than %d bytes", MANIFEST_BYTES_MAX);
+        if (rv == 0)
+            rv = take(s, buf_slice(&text), path, &err);
+        if (rv != 0) {
+            log_warn(s->a->env->log, "a manifest is not taken", "file=%s why=%s", path, err.message);
+            keep_those_of(s, name);
+        }
+    }
+    buf_release(&text);
+    mem_free(path);
+}
+
+static void read_folder(struct static_pods *s, enum source source)
+{
+    struct err err;
+    listing_begin(s, source);
+    const int rv = host_list(s->places[source], read_file, s, &err);
+    if (rv == 0 || rv == ERR_NOT_FOUND) /* then there is none */
+        listing_end(s);
+    else
+        log_warn(s->a->env->log, "the manifests cannot be read", "why=%s", err.message);
+    loop_timer_start(&s->a->env->loop, &s->timers[source], s->every_ms[source]);
+}
+
+static void on_fetched(struct http_call *call, int status, const struct err *why)
+{
+    struct static_pods *s = call->data;
+    struct err err;
+    int rv = status != 0 ? status : 0;
+    s->url_open = false;
+    if (rv == 0 && call->http_status != 200)
+        rv = err_set(&err, ERR_UNAVAILABLE, "the answer is %d", call->http_status);
+    if (rv == 0) {
+        listing_begin(s, URL);
+        s->file = "";
+        rv = take(s, buf_slice(&call->response), s->places[URL], &err);
+        if (rv == 0)
+            listing_end(s);
+    }
+    if (rv != 0 && !s->closing)
+        log_warn(s->a->env->log, "no manifest from the URL", "url=%s why=%s", s->places[URL],
+                 status != 0 ? why->message : err.message);
+    buf_release(&call->response);
+    buf_release(&call->content_type);
+    if (s->closed != NULL) {
+        s->closed(s->closed_arg);
+        return;
+    }
+    if (rv == 0 && !s->url_known) {
+        s->url_known = true;
+        agent_pods_known(s->a);
+    }
+    loop_timer_start(&s->a->env->loop, &s->timers[URL], s->every_ms[URL]);
+}
+
+static void fetch(struct timer *t)
+{
+    struct static_pods *s = container_of(t, struct static_pods, timers[URL]);
+    s->url_open = true;
+    s->fetch = (struct http_call){.method = "GET",
+                                  .url = s->places[URL],
+                                  .timeout_ms = URL_TIMEOUT_MS,
+                                  .body_bytes_max = MANIFEST_BYTES_MAX,
+                                  .done = on_fetched,
+                                  .data = s};
+    http_call_start(&s->a->env->http, &s->fetch);
+}
+
+static void read_manifests(struct timer *t)
+{
+    read_folder(container_of(t, struct static_pods, timers[FOLDER]), FOLDER);
+}
+static void read_sent(struct timer *t) { read_folder(container_of(t, struct static_pods, timers[SENT]), SENT); }
+
+/* --- what a client sends --- */
+
+static void note_key(void *arg, const char *key, const char *uid, struct slice json)
+{
+    char **ret_key = arg;
+    (void)uid;
+    (void)json;
+    mem_free(*ret_key);
+    *ret_key = mem_strdup(key);
+}
+
+static char *file_of(const struct static_pods *s, struct slice key)
+{
+    char *path = mem_printf("%s/%.*s.json", s->places[SENT], SLICE_ARGS(key));
+    for (char *at = path + strlen(s->places[SENT]) + 1; *at != '\0'; at++)
+        *at = *at == '/' ? '_' : *at; /* which no name has */
+    return path;
+}
+
+int static_pods_post(struct static_pods *s, struct slice manifest, struct err *reterr)
+{
+    const struct manifest_source source = {"", "api", "", now_us(s)};
+    char *key = NULL;
+    int rv = manifest_read(manifest, &source, note_key, &key, reterr);
+    if (rv == 0 && key == NULL)
+        rv = err_set(reterr, ERR_INVALID, "there is no pod in it");
+    if (rv == 0)
+        rv = host_mkdirs(s->places[SENT], 0700, reterr);
+    if (rv == 0) {
+        char *path = file_of(s, slice_of(key, strlen(key) - 1)); /* its name ends with that of no node */
+        rv = host_write_file(path, manifest, 0600, reterr);
+        mem_free(path);
+    }
+    mem_free(key);
+    if (rv == 0)
+        read_folder(s, SENT);
+    return rv;
+}
+
+int static_pods_take_back(struct static_pods *s, struct slice key, struct err *reterr)
+{
+    struct host_stat st;
+    char *path = file_of(s, key);
+    int rv = host_stat(path, &st);
+    if (rv != 0)
+        rv = err_set(reterr, ERR_NOT_FOUND, "no pod %.*s was sent to this node", SLICE_ARGS(key));
+    if (rv == 0)
+        rv = host_remove_empty(path, reterr);
+    mem_free(path);
+    if (rv == 0)
+        read_folder(s, SENT);
+    return rv;
+}
+
+/* --- mirrors --- */
+
+static struct slice mirrored(const struct object *pod)
+{
+    static const char *const paths[] = {"metadata.annotations"};
+    struct slice notes, name, value;
+    if (json_pick(bytes_slice(pod->json), paths, 1, &notes, NULL) != 0 || notes.data == NULL)
+        return (struct slice){NULL, 0};
+    for (size_t at = 0; json_pick_member(notes, &at, &name, &value);)
+        if (slice_is(json_unquoted(name), MANIFEST_MIRROR))
+            return json_unquoted(value);
+    return (struct slice){NULL, 0};
+}
+
+bool static_pods_is_mirror(const struct object *pod) { return mirrored(pod).data != NULL; }
+
+static void mirror_release(struct mirror *m)
+{
+    loop_timer_stop(&m->of->a->env->loop, &m->again);
+    (void)map_remove(&m->of->mirrors, slice_str(m->key));
+    mem_free(m->key);
+    mem_free(m);
+}
+
+static void on_called(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct mirror *m = call->data;
+    struct static_pods *s = m->of;
+    (void)body;
+    m->calling = false;
+    if (s->closing)
+        return;
+    /* The cache shows soon what has changed. */
+    if (status != 0 && status != ERR_NOT_FOUND && status != ERR_EXISTS)
+        log_warn(s->a->env->log, "the API does not show a pod of a manifest yet", "pod=%s why=%s", m->key,
+                 why->message);
+    loop_timer_start(&s->a->env->loop, &m->again, MIRROR_AGAIN_MS);
+}
+
+static void on_node(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct mirror *m = call->data;
+    struct static_pods *s = m->of;
+    const struct static_pod *p = map_get(&s->pods, slice_str(m->key));
+    static const char *const paths[] = {"metadata.uid"};
+    struct slice uid = {NULL, 0};
+    struct buf pod = {0};
+    if (status != 0 || s->closing || p == NULL || p->ending || json_pick(body, paths, 1, &uid, NULL) != 0) {
+        on_called(call, status, body, why); /* a node that is not registered yet is no news */
+        return;
+    }
+    struct slice namespace = slice_str(p->key);
+    namespace = slice_cut(&namespace, '/');
+    char *path = kube_path("/api/v1/namespaces/%.*s/pods", SLICE_ARGS(namespace));
+    manifest_mirror(buf_slice(&p->json), s->a->name, json_unquoted(uid), &pod);
+    m->call = (struct kube_call){.done = on_called, .data = m};
+    kube_create(s->a->client, &m->call, path, buf_slice(&pod));
+    buf_release(&pod);
+    mem_free(path);
+}
+
+static void make(struct mirror *m)
+{
+    char *path = kube_path("/api/v1/nodes/%s", m->of->a->name);
+    m->calling = true;
+    m->call = (struct kube_call){.done = on_node, .data = m};
+    kube_get(m->of->a->client, &m->call, path);
+    mem_free(path);
+}
+
+static void unmake(struct mirror *m, const struct object *pod)
+{
+    char *path = kube_path("/api/v1/namespaces/%.*s/pods/%.*s", SLICE_ARGS(pod->namespace), SLICE_ARGS(pod->name));
+    char *options = mem_printf("{\"kind\":\"DeleteOptions\",\"apiVersion\":\"v1\",\"gracePeriodSeconds\":0,"
+                               "\"preconditions\":{\"uid\":\"%s\"}}",
+                               pod->uid);
+    m->calling = true;
+    m->call = (struct kube_call){.done = on_called, .data = m};
+    kube_delete(m->of->a->client, &m->call, path, slice_str(options));
+    mem_free(path);
+    mem_free(options);
+}
+
+static void sync(struct mirror *m)
+{
+    struct static_pods *s = m->of;
+    const struct static_pod *p = map_get(&s->pods, slice_str(m->key));
+    const struct object *shown = informer_get(s->a->pods, slice_str(m->key));
+    if (m->calling || s->closing)
+        return;
+    const struct slice of = shown == NULL ? (struct slice){NULL, 0} : mirrored(shown);
+    if (p == NULL && of.data == NULL)
+        mirror_release(m);
+    else if (shown == NULL)
+        make(m);
+    else if (of.data == NULL)
+        log_warn(s->a->env->log, "the API has a pod of its own with the name of a manifest's", "pod=%s", m->key);
+    else if (p == NULL ? static_pods_known(s) : !slice_is(of, p->uid) || shown->deleting)
+        unmake(m, shown);
+    else if (p != NULL)
+        agent_mirrored(s->a, p->uid, shown->uid);
+}
+
+static void on_again(struct timer *t) { sync(container_of(t, struct mirror, again)); }
+
+void static_pods_seen(struct static_pods *s, const char *key)
+{
+    struct mirror *m = map_get(&s->mirrors, slice_str(key));
+    if (s->closing || s->a->pods == NULL || !informer_synced(s->a->pods))
+        return;
+    if (m == NULL) {
+        m = NEW(struct mirror);
+        m->of = s;
+        m->key = mem_strdup(key);
+        timer_init(&m->again, on_again);
+        (void)map_put(&s->mirrors, slice_str(key), m);
+    }
+    sync(m);
+}
+
+void static_pods_seen_all(struct static_pods *s)
+{
+    struct map_entry *e;
+    for (size_t i = 0; (e = map_next(&s->pods, &i)) != NULL;)
+        static_pods_seen(s, ((struct static_pod *)e->value)->key);
+    for (size_t i = 0; (e = map_next(informer_objects(s->a->pods), &i)) != NULL;)
+        if (static_pods_is_mirror(e->value))
+            static_pods_seen(s, ((struct object *)e->value)->key);
+}
+
+/* --- life --- */
+
+bool static_pods_known(const struct static_pods *s) { return s->places[URL] == NULL || s->url_known; }
+
+struct static_pods *static_pods_new(const struct static_pods_options *o)
+{
+    static void (*const fires[SOURCES])(struct timer *t) = {read_manifests, read_sent, fetch};
+    struct static_pods *s = NEW(struct static_pods);
+    s->a = o->agent;
+    s->places[FOLDER] = o->folder == NULL ? mem_printf("%s/manifests", s->a->root) : mem_strdup(o->folder);
+    s->places[SENT] = mem_printf("%s/sent", s->a->root);
+    s->places[URL] = o->url == NULL ? NULL : mem_strdup(o->url);
+    s->every_ms[FOLDER] = s->every_ms[SENT] = o->folder_every_ms;
+    s->every_ms[URL] = o->url_every_ms;
+    for (size_t i = 0; i < SOURCES; i++) {
+        timer_init(&s->timers[i], fires[i]);
+        if (s->places[i] != NULL)
+            fires[i](&s->timers[i]);
+    }
+    return s;
+}
+
+void static_pods_close(struct static_pods *s, void (*closed)(void *arg), void *arg)
+{
+    struct map_entry *e;
+    s->closing = true;
+    for (size_t i = 0; i < SOURCES; i++)
+        loop_timer_stop(&s->a->env->loop, &s->timers[i]);
+    for (size_t i = 0; (e = map_next(&s->mirrors, &i)) != NULL;)
+        loop_timer_stop(&s->a->env->loop, &((struct mirror *)e->value)->again);
+    if (!s->url_open) {
+        closed(arg);
+        return;
+    }
+    s->closed = closed;
+    s->closed_arg = arg;
+    http_call_cancel(&s->a->env->http, &s->fetch);
+}
+
+void static_pods_free(struct static_pods *s)
+{
+    struct map_entry *e;
+    if (s == NULL)
+        return;
+    for (size_t i = 0; (e = map_next(&s->pods, &i)) != NULL;)
+        pod_release(e->value);
+    for (size_t i = 0; (e = map_next(&s->mirrors, &i)) != NULL;) {
+        struct mirror *m = e->value;
+        mem_free(m->key);
+        mem_free(m);
+    }
+    map_release(&s->pods);
+    map_release(&s->mirrors);
+    for (size_t i = 0; i < SOURCES; i++)
+        mem_free(s->places[i]);
+    mem_free(s);
+}

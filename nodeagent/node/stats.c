@@ -1,0 +1,249 @@
+#include "common/base.h"
+#include "nodeagent/node/stats.h"
+
+#include "common/mem.h"
+#include "common/crypto/pki_csr.h"
+#include "common/crypto/tls.h"
+#include "nodeagent/node/agent.h"
+#include "nodeagent/node/agent_runtime.h"
+#include "nodeagent/runtime/cgroup.h"
+#include "nodeagent/node/disk_stats.h"
+#include "nodeagent/host/host.h"
+#include "nodeagent/node/pod_walk.h"
+#include "nodeagent/oci/runtime_oci_parts.h"
+
+#include <inttypes.h>
+
+struct stats {
+    struct nodeagent *agent;
+    char *cgroup_root;
+    struct map meters; /* path of a cgroup, and which attempt of its container → struct meter * */
+    uint64_t looks;
+    struct disk_stats *disks;
+    struct tls *client_tls, *server_tls;
+    struct timer timer;
+    struct pod_walk look;
+};
+
+struct meter {
+    struct usage_meter usage;
+    uint64_t look; /* the last one that found it */
+};
+
+static bool read_cpu(const char *path, struct buf *text, uint64_t *ret_ns)
+{
+    int version = host_cgroup_version();
+    buf_reset(text);
+    return host_cgroup_read("cpuacct", path, version == 2 ? "cpu.stat" : "cpuacct.usage", text, NULL) == 0 &&
+           usage_read_cpu(version, buf_slice(text), ret_ns);
+}
+
+static bool read_memory(const char *path, struct buf *text, uint64_t *ret_bytes)
+{
+    int version = host_cgroup_version();
+    const char *file = version == 2 ? "memory.current" : "memory.usage_in_bytes";
+    buf_reset(text);
+    if (host_cgroup_read("memory", path, file, text, NULL) != 0)
+        return false;
+    size_t charged = text->size;
+    return host_cgroup_read("memory", path, "memory.stat", text, NULL) == 0 &&
+           usage_read_memory(version, slice_of(text->data, charged), slice_from(buf_slice(text), charged), ret_bytes);
+}
+
+/* The root has no figures of its own in every version: a kubelet, too, takes what is not available. */
+static bool read_node(const struct stats *s, struct buf *text, struct usage_reading *ret)
+{
+    struct host_usage usage;
+    uint64_t all = s->agent->report_options.facts.host.memory_bytes;
+    if (host_usage(s->agent->root, &usage, NULL) != 0 || !read_cpu("", text, &ret->cpu_ns))
+        return false;
+    ret->memory_bytes = all - MIN(all, usage.memory_available_bytes);
+    return true;
+}
+
+/* The meter of a cgroup, made at its first look. Restarts of a container are told apart: its cgroup begins anew. */
+static struct usage_meter *meter_of(struct stats *s, const char *path, const struct usage_entry *e, bool look)
+{
+    char *key = mem_printf("%s@%lld", path, (long long)e->started_ms);
+    struct meter *m = map_get(&s->meters, slice_str(key));
+    if (m == NULL && look) {
+        m = NEW(struct meter);
+        (void)map_put(&s->meters, slice_str(key), m);
+    }
+    if (m != NULL)
+        m->look = s->looks;
+    mem_free(key);
+    return m == NULL ? NULL : &m->usage;
+}
+
+static bool read_cgroup(const struct stats *s, const char *path, struct usage_reading *ret)
+{
+    struct buf text = {0};
+    bool read = *path == '\0' ? read_node(s, &text, ret)
+                              : read_cpu(path, &text, &ret->cpu_ns) && read_memory(path, &text, &ret->memory_bytes);
+    buf_release(&text);
+    return read;
+}
+
+/* Looks at one cgroup for the rates to come (`ret` NULL), or adds it to the report. False: it cannot be read. */
+static bool measure(struct stats *s, const char *path, struct usage_entry *e, struct usage_report *ret)
+{
+    struct usage_meter young = {0}, *m = meter_of(s, path, e, ret == NULL);
+    e->at_ms = clock_wall_ms(&s->agent->env->clock);
+    e->reading.at_ms = clock_monotonic_ms(&s->agent->env->clock);
+    if (!read_cgroup(s, path, &e->reading)) {
+        if (ret != NULL)
+            ret->failed = true; /* it may have ended just now */
+        return false;
+    }
+    uint64_t age_ms = e->started_ms == 0 ? UINT64_MAX : (uint64_t)MAX(e->at_ms - e->started_ms, (int64_t)0);
+    if (ret == NULL || m == NULL)
+        usage_meter_look(m == NULL ? &young : m, &e->reading, age_ms);
+    if (ret != NULL) {
+        e->nanocores = usage_meter_rate(m == NULL ? &young : m, &e->reading, &e->window_ms);
+        usage_report_add(ret, e);
+    }
+    return true;
+}
+
+void stats_measure_pod(struct stats *s, const struct pod_worker *w, struct usage_report *ret)
+{
+    const struct pod *p = pod_worker_pod(w);
+    bool told = false;
+    for (size_t i = 0; p != NULL && i < p->container_count; i++) {
+        const char *name = p->containers[i].name;
+        struct usage_entry e = {.namespace = p->namespace, .pod = p->name, .uid = p->uid};
+        if (!pod_worker_runs(w, name))
+            continue;
+        if (!told) {
+            char *path = cgroup_path_of(s->cgroup_root, p, NULL);
+            bool read = measure(s, path, &e, ret);
+            mem_free(path);
+            if (!read)
+                return;
+            told = true;
+        }
+        e = (struct usage_entry){.namespace = p->namespace,
+                                 .pod = p->name,
+                                 .uid = p->uid,
+                                 .container = name,
+                                 .started_ms = pod_worker_started_ms(w, name)};
+        char *path = agent_runtime_cgroup(s->agent, s->cgroup_root, w, name);
+        (void)measure(s, path, &e, ret); /* told as scrape_error */
+        mem_free(path);
+    }
+}
+
+void stats_measure_node(struct stats *s, struct usage_report *ret)
+{
+    (void)measure(s, "", &(struct usage_entry){0}, ret); /* reported as scrape_error */
+}
+
+void stats_report(struct stats *s, struct usage_report *ret)
+{
+    struct map_entry *e;
+    *ret = (struct usage_report){.node = s->agent->name};
+    for (size_t i = 0; (e = map_next(&s->agent->workers, &i)) != NULL;)
+        stats_measure_pod(s, e->value, ret);
+}
+
+/* --- the periodic look --- */
+
+static void look_at_pod(struct pod_walk *walk, const struct pod_worker *w)
+{
+    stats_measure_pod(container_of(walk, struct stats, look), w, NULL);
+}
+
+static void look_finish(struct pod_walk *walk)
+{
+    struct stats *s = container_of(walk, struct stats, look);
+    struct map_entry *e;
+    pod_walk_stop(walk);
+    stats_measure_node(s, NULL);
+    for (size_t i = 0; (e = map_next(&s->meters, &i)) != NULL;) {
+        struct meter *m = e->value;
+        if (m->look == s->looks)
+            continue;
+        (void)map_remove(&s->meters, map_key(e));
+        mem_free(m);
+    }
+    loop_timer_start(&s->agent->env->loop, &s->timer, USAGE_WINDOW_MS);
+}
+
+static void look_begin(struct timer *t)
+{
+    struct stats *s = container_of(t, struct stats, timer);
+    s->looks++;
+    pod_walk_start(&s->look);
+}
+
+/* --- networks, claims and certificates --- */
+
+bool stats_read_network(const struct nodeagent *a, const struct pod *p, struct buf *text)
+{
+    char *sandbox = mem_printf("%s/run/%s/sandbox", a->root, p->uid);
+    const int pid = p->host_network ? 0 : runtime_oci_pid(sandbox, "pid");
+    char *path = mem_printf("/proc/%d/net/dev", pid);
+    buf_reset(text);
+    const bool read = pid > 0 && host_read_file(path, 0, STATS_NETWORK_BYTES_MAX, text, NULL) == 0;
+    mem_free(sandbox);
+    mem_free(path);
+    return read;
+}
+
+static void print_lifetime(const struct stats *s, const char *side, const struct tls *tls, struct buf *out)
+{
+    int64_t until_s;
+    if (tls == NULL || pki_certificate_until(tls_own(tls).certificate, &until_s, NULL) != 0)
+        return;
+    buf_printf(
+        out,
+        "# HELP kubelet_certificate_manager_%s_ttl_seconds Time until the certificate in use expires.\n"
+        "# TYPE kubelet_certificate_manager_%s_ttl_seconds gauge\nkubelet_certificate_manager_%s_ttl_seconds %" PRId64
+        "\n",
+        side, side, side, until_s - clock_wall_ms(&s->agent->env->clock) / 1000);
+}
+
+void stats_print_metrics(struct stats *s, struct buf *out)
+{
+    disk_stats_refresh(s->disks);
+    disk_stats_print_claims(s->disks, out);
+    print_lifetime(s, "client", s->client_tls, out);
+    print_lifetime(s, "server", s->server_tls, out);
+}
+
+/* --- life cycle --- */
+
+struct stats *stats_new(struct nodeagent *a, const struct nodeagent_options *o)
+{
+    struct stats *s = NEW(struct stats);
+    s->agent = a;
+    s->cgroup_root = mem_strdup(o->cgroup_root);
+    s->disks = disk_stats_new(a, o->self);
+    s->client_tls = o->tls == NULL ? NULL : tls_ref(o->tls);
+    s->server_tls = o->server_tls == NULL ? NULL : tls_ref(o->server_tls);
+    s->look = (struct pod_walk){.agent = a, .visit = look_at_pod, .finish = look_finish};
+    timer_init(&s->timer, look_begin);
+    loop_timer_start(&a->env->loop, &s->timer, 0);
+    return s;
+}
+
+const char *stats_cgroup_root(const struct stats *s) { return s->cgroup_root; }
+
+struct disk_stats *stats_disks(const struct stats *s) { return s->disks; }
+
+void stats_close(struct stats *s, void (*closed)(void *arg), void *arg)
+{
+    struct map_entry *e;
+    disk_stats_close(s->disks, closed, arg);
+    tls_unref(s->client_tls);
+    tls_unref(s->server_tls);
+    loop_timer_stop(&s->agent->env->loop, &s->timer);
+    if (s->looks > 0)
+        pod_walk_stop(&s->look);
+    for (size_t i = 0; (e = map_next(&s->meters, &i)) != NULL;)
+        mem_free(e->value);
+    map_release(&s->meters);
+    mem_free(s->cgroup_root);
+    mem_free(s);
+}

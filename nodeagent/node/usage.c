@@ -1,0 +1,323 @@
+#include "common/base.h"
+#include "nodeagent/node/usage.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "common/env/clock.h"
+#include "common/encoding/json.h"
+#include "common/mem.h"
+
+/* --- files of cgroups --- */
+
+static bool number_of(struct slice text, uint64_t *ret)
+{
+    char digits[24];
+    char *end;
+    size_t n = MIN(text.size, sizeof digits - 1);
+    if (n == 0)
+        return false;
+    memcpy(digits, text.data, n);
+    digits[n] = '\0';
+    *ret = strtoull(digits, &end, 10);
+    return end != digits;
+}
+
+/* "name 123" on a line of its own. */
+bool usage_line(struct slice text, const char *name, uint64_t *ret)
+{
+    while (text.size > 0) {
+        struct slice line = slice_cut(&text, '\n'), word = slice_cut(&line, ' ');
+        if (slice_is(word, name))
+            return number_of(line, ret);
+    }
+    return false;
+}
+
+bool usage_read_cpu(int cgroup_version, struct slice text, uint64_t *ret_ns)
+{
+    uint64_t n;
+    bool found = cgroup_version == 2 ? usage_line(text, "usage_usec", &n) : number_of(text, &n);
+    if (found)
+        *ret_ns = cgroup_version == 2 ? n * 1000 : n;
+    return found;
+}
+
+bool usage_read_memory(int cgroup_version, struct slice charged, struct slice stat, uint64_t *ret_bytes)
+{
+    uint64_t all, idle;
+    if (!number_of(charged, &all) ||
+        !usage_line(stat, cgroup_version == 2 ? "inactive_file" : "total_inactive_file", &idle))
+        return false;
+    *ret_bytes = all - MIN(all, idle);
+    return true;
+}
+
+/* --- disks and networks --- */
+
+static struct slice next_word(struct slice *rest)
+{
+    *rest = slice_trim(*rest);
+    return slice_cut(rest, ' ');
+}
+
+bool usage_read_filesystem(struct slice line, struct usage_filesystem *ret)
+{
+    uint64_t *const places[] = {&ret->bytes.total,  &ret->bytes.free,  &ret->bytes.used,
+                                &ret->inodes.total, &ret->inodes.free, &ret->inodes.used};
+    for (size_t i = 0; i < ARRAY_LEN(places); i++)
+        if (!number_of(next_word(&line), places[i]))
+            return false;
+    return true;
+}
+
+void usage_print_filesystem(const struct usage_filesystem *u, struct buf *out)
+{
+    char time[TIME_TEXT_MAX];
+    time_format(u->at_ms * 1000, 0, time);
+    buf_printf(out,
+               "\"time\":\"%s\",\"availableBytes\":%" PRIu64 ",\"capacityBytes\":%" PRIu64 ",\"usedBytes\":%" PRIu64
+               ",\"inodesFree\":%" PRIu64 ",\"inodes\":%" PRIu64 ",\"inodesUsed\":%" PRIu64,
+               time, u->bytes.free, u->bytes.total, u->bytes.used, u->inodes.free, u->inodes.total, u->inodes.used);
+}
+
+/* "  eth0: BYTES PACKETS ERRORS DROPPED fifo frame compressed multicast BYTES PACKETS ERRORS DROPPED …" */
+bool usage_next_interface(struct slice *rest, struct usage_interface *ret)
+{
+    while (rest->size > 0) {
+        struct slice line = slice_cut(rest, '\n');
+        uint64_t n[12];
+        size_t count = 0;
+        ret->name = slice_trim(slice_cut(&line, ':'));
+        while (count < ARRAY_LEN(n) && number_of(next_word(&line), &n[count]))
+            count++;
+        if (count < ARRAY_LEN(n))
+            continue;
+        memcpy(ret->received, n, sizeof ret->received);
+        memcpy(ret->sent, n + 8, sizeof ret->sent);
+        return true;
+    }
+    return false;
+}
+
+static void print_interface(const struct usage_interface *i, struct buf *out)
+{
+    buf_append_str(out, "\"name\":");
+    json_print_string(i->name, out);
+    buf_printf(out, ",\"rxBytes\":%" PRIu64 ",\"rxErrors\":%" PRIu64 ",\"txBytes\":%" PRIu64 ",\"txErrors\":%" PRIu64,
+               i->received[0], i->received[2], i->sent[0], i->sent[2]);
+}
+
+void usage_print_network(struct slice text, int64_t at_ms, struct buf *out)
+{
+    struct usage_interface i, usual = {.name = {0}};
+    char time[TIME_TEXT_MAX];
+    const char *comma = "";
+    time_format(at_ms * 1000, 0, time);
+    buf_printf(out, ",\"network\":{\"time\":\"%s\",\"interfaces\":[", time);
+    while (usage_next_interface(&text, &i)) {
+        if (slice_is(i.name, "lo") || slice_has_prefix(i.name, SLICE("veth")) || !json_utf8(i.name))
+            continue;
+        if (slice_is(i.name, "eth0"))
+            usual = i;
+        buf_printf(out, "%s{", comma);
+        print_interface(&i, out);
+        buf_append_char(out, '}');
+        comma = ",";
+    }
+    buf_append_str(out, usual.name.size > 0 ? "]," : "]");
+    if (usual.name.size > 0)
+        print_interface(&usual, out);
+    buf_append_char(out, '}');
+}
+
+/* The entry of the device "MAJOR:MINOR", added if there is space; NULL: there is none, or the word is no device. */
+static struct usage_io *device_of(struct slice word, struct usage_io *all, size_t *count, size_t max)
+{
+    uint64_t major, minor;
+    if (!number_of(slice_cut(&word, ':'), &major) || !number_of(word, &minor))
+        return NULL;
+    for (size_t i = 0; i < *count; i++)
+        if (all[i].major == major && all[i].minor == minor)
+            return &all[i];
+    if (*count == max)
+        return NULL;
+    all[*count] = (struct usage_io){.major = (unsigned)major, .minor = (unsigned)minor};
+    return &all[(*count)++];
+}
+
+/* Version 2: "8:0 rbytes=1 wbytes=2 rios=3 wios=4 …". Version 1: "8:0 Read 1", and a line for Write. */
+size_t usage_read_io(int cgroup_version, struct slice text, struct slice operations, struct usage_io *ret, size_t max)
+{
+    size_t count = 0;
+    while (text.size > 0 || operations.size > 0) {
+        const bool bytes = text.size > 0;
+        struct slice line = slice_cut(bytes ? &text : &operations, '\n');
+        struct usage_io *io = device_of(next_word(&line), ret, &count, max);
+        while (io != NULL && line.size > 0) {
+            struct slice value = next_word(&line);
+            const struct slice key = slice_cut(&value, '=');
+            uint64_t *place = slice_is(key, "rbytes") || (bytes && slice_is(key, "Read"))    ? &io->read_bytes
+                              : slice_is(key, "wbytes") || (bytes && slice_is(key, "Write")) ? &io->written_bytes
+                              : slice_is(key, "rios") || slice_is(key, "Read")               ? &io->reads
+                              : slice_is(key, "wios") || slice_is(key, "Write")              ? &io->writes
+                                                                                             : NULL;
+            if (place != NULL)
+                (void)number_of(cgroup_version == 2 ? value : next_word(&line), place); /* else it stays 0 */
+        }
+    }
+    return count;
+}
+
+/* --- rates --- */
+
+void usage_meter_look(struct usage_meter *m, const struct usage_reading *now, uint64_t age_ms)
+{
+    m->older = m->seen ? m->newer : *now;
+    if (!m->seen && age_ms < 2 * (uint64_t)USAGE_WINDOW_MS)
+        m->older = (struct usage_reading){.at_ms = now->at_ms - MIN(age_ms, now->at_ms)};
+    m->newer = *now;
+    m->seen = true;
+}
+
+uint64_t usage_meter_rate(const struct usage_meter *m, const struct usage_reading *now, uint64_t *ret_window_ms)
+{
+    *ret_window_ms = m->seen && now->at_ms > m->older.at_ms ? now->at_ms - m->older.at_ms : 0;
+    if (*ret_window_ms == 0 || now->cpu_ns < m->older.cpu_ns)
+        return 0;
+    return (now->cpu_ns - m->older.cpu_ns) * 1000 / *ret_window_ms;
+}
+
+/* --- reports --- */
+
+void usage_report_add(struct usage_report *r, const struct usage_entry *e)
+{
+    if (r->count == r->capacity) {
+        r->capacity = MAX((size_t)32, r->capacity * 2);
+        r->entries = mem_realloc(r->entries, r->capacity * sizeof *r->entries);
+    }
+    struct usage_entry *added = &r->entries[r->count++];
+    *added = *e;
+    const char **names[] = {&added->namespace, &added->pod, &added->uid, &added->container};
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        if (*names[i] != NULL)
+            *names[i] = arena_strdup(&r->names, slice_str(*names[i]));
+}
+
+void usage_report_release(struct usage_report *r)
+{
+    for (size_t i = 0; i < r->count; i++)
+        mem_free(r->entries[i].more);
+    mem_free(r->entries);
+    arena_clear(&r->names);
+    *r = (struct usage_report){0};
+}
+
+enum subject { OF_NODE, OF_POD, OF_CONTAINER };
+enum value { CPU, MEMORY, STARTED };
+
+static const struct metric_row {
+    const char *name, *type, *help;
+    enum subject of;
+    enum value value;
+} rows[] = {
+    {"container_cpu_usage_seconds_total", "counter", "Processor time that the container has used", OF_CONTAINER, CPU},
+    {"container_memory_working_set_bytes", "gauge", "Working set of the container", OF_CONTAINER, MEMORY},
+    {"container_start_time_seconds", "gauge", "When the container started, since 1970", OF_CONTAINER, STARTED},
+    {"node_cpu_usage_seconds_total", "counter", "Processor time that the node has used", OF_NODE, CPU},
+    {"node_memory_working_set_bytes", "gauge", "Working set of the node", OF_NODE, MEMORY},
+    {"pod_cpu_usage_seconds_total", "counter", "Processor time that the pod has used", OF_POD, CPU},
+    {"pod_memory_working_set_bytes", "gauge", "Working set of the pod", OF_POD, MEMORY},
+};
+
+static enum subject subject_of(const struct usage_entry *e)
+{
+    return e->pod == NULL ? OF_NODE : e->container == NULL ? OF_POD : OF_CONTAINER;
+}
+
+/* Names of Kubernetes have nothing in them that would have to be escaped. */
+static void print_sample(const struct metric_row *row, const struct usage_entry *e, struct buf *out)
+{
+    buf_append_str(out, row->name);
+    if (row->of == OF_CONTAINER)
+        buf_printf(out, "{container=\"%s\",namespace=\"%s\",pod=\"%s\"}", e->container, e->namespace, e->pod);
+    else if (row->of == OF_POD)
+        buf_printf(out, "{namespace=\"%s\",pod=\"%s\"}", e->namespace, e->pod);
+    if (row->value == CPU)
+        buf_printf(out, " %" PRIu64 ".%06" PRIu64, e->reading.cpu_ns / 1000000000,
+                   e->reading.cpu_ns % 1000000000 / 1000);
+    else if (row->value == MEMORY)
+        buf_printf(out, " %" PRIu64, e->reading.memory_bytes);
+    else
+        buf_printf(out, " %" PRId64 ".%03" PRId64, e->started_ms / 1000, e->started_ms % 1000);
+    buf_printf(out, " %" PRId64 "\n", e->at_ms);
+}
+
+void usage_print_metrics(const struct usage_report *r, struct buf *out)
+{
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        buf_printf(out, "# HELP %s %s\n# TYPE %s %s\n", rows[i].name, rows[i].help, rows[i].name, rows[i].type);
+        for (size_t n = 0; n < r->count; n++)
+            if (subject_of(&r->entries[n]) == rows[i].of)
+                print_sample(&rows[i], &r->entries[n], out);
+    }
+    buf_printf(out,
+               "# HELP scrape_error 1 if there was an error while getting container metrics, 0 otherwise\n"
+               "# TYPE scrape_error gauge\nscrape_error %d\n",
+               r->failed);
+}
+
+/* `windowMilliseconds`, over which usageNanoCores is, is ours: a kubelet does not say it. */
+static void print_usage(const struct usage_entry *e, struct buf *out)
+{
+    char time[TIME_TEXT_MAX];
+    time_format(e->at_ms * 1000, 3, time);
+    buf_printf(out, "\"cpu\":{\"time\":\"%s\",", time);
+    if (e->window_ms > 0)
+        buf_printf(out, "\"usageNanoCores\":%" PRIu64 ",\"windowMilliseconds\":%" PRIu64 ",", e->nanocores,
+                   e->window_ms);
+    buf_printf(out,
+               "\"usageCoreNanoSeconds\":%" PRIu64 "},\"memory\":{\"time\":\"%s\",\"workingSetBytes\":%" PRIu64 "}",
+               e->reading.cpu_ns, time, e->reading.memory_bytes);
+    buf_append_slice(out, slice_str(e->more));
+}
+
+static void print_entry(const struct usage_entry *e, struct buf *out)
+{
+    char time[TIME_TEXT_MAX];
+    if (e->container == NULL) {
+        buf_printf(out, "{\"podRef\":{\"name\":\"%s\",\"namespace\":\"%s\",\"uid\":\"%s\"},", e->pod, e->namespace,
+                   e->uid);
+        print_usage(e, out);
+        buf_append_str(out, ",\"containers\":[");
+        return;
+    }
+    time_format(e->started_ms * 1000, 0, time);
+    buf_printf(out, "{\"name\":\"%s\",\"startTime\":\"%s\",", e->container, time);
+    print_usage(e, out);
+    buf_append_char(out, '}');
+}
+
+void usage_print_summary(const struct usage_report *r, struct buf *out)
+{
+    bool in_pod = false;
+    buf_printf(out, "{\"node\":{\"nodeName\":\"%s\"", r->node);
+    for (size_t i = 0; i < r->count; i++)
+        if (subject_of(&r->entries[i]) == OF_NODE) {
+            buf_append_char(out, ',');
+            print_usage(&r->entries[i], out);
+        }
+    buf_append_str(out, "},\"pods\":[");
+    for (size_t i = 0; i < r->count; i++) {
+        enum subject of = subject_of(&r->entries[i]);
+        if (of == OF_NODE)
+            continue;
+        if (of == OF_POD && in_pod)
+            buf_append_str(out, "]},");
+        else if (of == OF_CONTAINER && subject_of(&r->entries[i - 1]) == OF_CONTAINER)
+            buf_append_char(out, ',');
+        in_pod = true;
+        print_entry(&r->entries[i], out);
+    }
+    buf_append_str(out, in_pod ? "]}]}\n" : "]}\n");
+}

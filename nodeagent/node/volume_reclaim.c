@@ -1,0 +1,273 @@
+/*            a folder is to go          removed               taken, or not
+ *   RESTING ────────────────▶ REMOVING ────────▶ TELLING ─────────────────▶ RESTING
+ *      ▲                          └── failed ──────────────────────────────────┘
+ *
+ * One volume at a time. What failed comes again after a while, and holds up no other. */
+#include "common/base.h"
+#include "nodeagent/node/volume_reclaim.h"
+
+#include "common/kube/client/informer.h"
+#include "common/kube/path.h"
+#include "common/mem.h"
+#include "nodeagent/host/host.h"
+#include "nodeagent/volume/volume_claim.h"
+#include "nodeagent/volume/volumes.h"
+
+#define REMOVE_TIMEOUT_MS 600000 /* the next try goes on where this one ended */
+
+enum reclaim_state { RECLAIM_RESTING, RECLAIM_REMOVING, RECLAIM_TELLING };
+
+struct volume_reclaim {
+    struct env *env;
+    struct kube_client *client;
+    struct events *events;
+    char *self, *made, *folder_of_all;
+    struct informer *volumes; /* those whose folder is on this node; NULL: closed */
+    enum reclaim_state state;
+    struct map failed;                   /* names of volumes, until the timer */
+    char *name, *uid, *version, *folder; /* of the volume at hand */
+    struct proc_run run;
+    const char *argv[5];
+    struct kube_call call;
+    struct timer timer;
+    struct deferred deferred;
+    void (*closed)(void *arg);
+    void *closed_arg;
+    bool closing;
+};
+
+/* --- pure --- */
+
+/* Its path ends with its name, and its name with the uid of its claim: no other path was made for it. */
+static bool is_made_for_claim(const char *path, const char *name, const char *uid)
+{
+    size_t path_size = strlen(path), name_size = strlen(name);
+    return strncmp(name, "pvc-", 4) == 0 && *uid != '\0' && strcmp(name + 4, uid) == 0 && path[0] == '/' &&
+           path_size > name_size + 1 && path[path_size - name_size - 1] == '/' &&
+           strcmp(path + path_size - name_size, name) == 0 && pod_path_descends(path + 1);
+}
+
+const char *volume_reclaim_folder(const struct json *volume)
+{
+    const struct json *meta = json_get(volume, "metadata"), *spec = json_get(volume, "spec");
+    const struct json *holders = json_get(meta, "finalizers");
+    const char *path = json_string_at(spec, "hostPath.path").data, *name = json_string_at(meta, "name").data;
+    const char *uid = json_string_at(spec, "claimRef.uid").data;
+    bool is_free = json_get(meta, "deletionTimestamp") != NULL && json_size(holders) == 1 &&
+                   slice_is(json_string(json_element(holders, 0)), LOCAL_PATH_PROVISIONER);
+    bool is_ours =
+        slice_is(json_string(json_get(json_get(meta, "annotations"), VOLUME_PROVISIONED_BY)), LOCAL_PATH_PROVISIONER) &&
+        slice_is(json_string_at(spec, "persistentVolumeReclaimPolicy"), "Delete");
+    return is_free && is_ours && path != NULL && name != NULL && uid != NULL && is_made_for_claim(path, name, uid)
+               ? path
+               : NULL;
+}
+
+/* --- one volume --- */
+
+static void forget(struct volume_reclaim *r)
+{
+    mem_free(r->name);
+    mem_free(r->uid);
+    mem_free(r->version);
+    mem_free(r->folder);
+    r->name = r->uid = r->version = r->folder = NULL;
+}
+
+static void rest(struct volume_reclaim *r)
+{
+    forget(r);
+    r->state = RECLAIM_RESTING;
+    if (!r->closing)
+        loop_defer(&r->env->loop, &r->deferred);
+}
+
+static void failed(struct volume_reclaim *r, const char *why)
+{
+    struct events_subject s = {"PersistentVolume", "", r->name, r->uid, NULL};
+    log_warn(r->env->log, "the folder of a volume was not removed; again later", "folder=%s why=%s", r->folder, why);
+    events_post(r->events, &s, true, "VolumeFailedDelete", "%s was not removed: %s", r->folder, why);
+    (void)map_put(&r->failed, slice_str(r->name), r);
+    if (!timer_armed(&r->timer))
+        loop_timer_start(&r->env->loop, &r->timer, VOLUME_RECLAIM_RETRY_MS);
+}
+
+static void reclaim_free(struct volume_reclaim *r)
+{
+    forget(r);
+    map_release(&r->failed);
+    mem_free(r->self);
+    mem_free(r->made);
+    mem_free(r->folder_of_all);
+    mem_free(r);
+}
+
+static void on_volumes_closed(void *arg)
+{
+    struct volume_reclaim *r = arg;
+    void (*closed)(void *arg) = r->closed;
+    void *closed_arg = r->closed_arg;
+    r->volumes = NULL;
+    if (r->state != RECLAIM_REMOVING) /* else on_removed does */
+        reclaim_free(r);
+    closed(closed_arg);
+}
+
+static void on_told(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct volume_reclaim *r = call->data;
+    (void)body;
+    if (status < 0 && status != ERR_NOT_FOUND && status != ERR_CANCELED)
+        failed(r, why->message);
+    rest(r);
+    if (r->closing)
+        informer_close(r->volumes, on_volumes_closed, r);
+}
+
+/* Under its version: whatever else has come to hold the volume is not taken away. */
+static void tell(struct volume_reclaim *r)
+{
+    char *path = kube_path("/api/v1/persistentvolumes/%s", r->name);
+    char *body = mem_printf("{\"metadata\":{\"uid\":\"%s\",\"resourceVersion\":\"%s\",\"finalizers\":null}}", r->uid,
+                            r->version);
+    r->state = RECLAIM_TELLING;
+    r->call = (struct kube_call){.done = on_told, .data = r};
+    kube_patch(r->client, &r->call, path, KUBE_PATCH_MERGE, slice_str(body));
+    mem_free(path);
+    mem_free(body);
+}
+
+/* See VOLUMES_MADE. One that is left behind does no harm: no other volume gets the name. */
+static void unmark(const struct volume_reclaim *r)
+{
+    char *mark = mem_printf("%s/%s", r->made, r->name);
+    (void)host_remove_tree(mark, NULL);
+    mem_free(mark);
+}
+
+static void on_removed(struct proc_run *run, int status, const struct proc_exit *exit)
+{
+    struct volume_reclaim *r = run->data;
+    bool removed = status == 0 && exit->code == 0 && exit->signal == 0;
+    if (!removed && !r->closing) {
+        struct slice rest = buf_slice(&run->errors), line = slice_cut(&rest, '\n');
+        char *why = status < 0       ? mem_strdup(run->err.message)
+                    : line.size == 0 ? mem_strdup("it takes long")
+                                     : mem_slice_dup(line);
+        failed(r, why);
+        mem_free(why);
+    }
+    buf_release(&run->output);
+    buf_release(&run->errors);
+    if (r->closing && r->volumes == NULL) {
+        reclaim_free(r);
+    } else if (r->closing) {
+        r->state = RECLAIM_RESTING;
+    } else if (removed) {
+        unmark(r);
+        tell(r);
+    } else {
+        rest(r);
+    }
+}
+
+static bool is_below(const char *path, const char *root, const char *name)
+{
+    size_t size = strlen(root);
+    return strncmp(path, root, size) == 0 && path[size] == '/' && strcmp(path + size + 1, name) == 0;
+}
+
+/* A folder may have any number of files: a process of its own removes it. */
+static void remove_begin(struct volume_reclaim *r, const struct object *volume, const char *folder)
+{
+    r->name = mem_slice_dup(volume->name);
+    r->uid = mem_strdup(volume->uid);
+    r->version = mem_strdup(volume->resource_version);
+    r->folder = mem_strdup(folder);
+    if (!is_below(folder, r->folder_of_all, r->name)) {
+        failed(r, "volumes of this node are elsewhere (--volumes-folder)");
+        forget(r);
+        return;
+    }
+    log_info(r->env->log, "removing the folder of a deleted volume", "folder=%s", folder);
+    r->state = RECLAIM_REMOVING;
+    r->argv[0] = r->self;
+    r->argv[1] = "reclaim";
+    r->argv[2] = r->folder_of_all;
+    r->argv[3] = r->name;
+    r->run = (struct proc_run){.argv = r->argv,
+                               .stdout_fd = -1,
+                               .stderr_fd = -1,
+                               .timeout_ms = REMOVE_TIMEOUT_MS,
+                               .done = on_removed,
+                               .data = r};
+    proc_run(&r->env->proc, &r->run);
+}
+
+/* --- which --- */
+
+static void look(struct deferred *d)
+{
+    struct volume_reclaim *r = container_of(d, struct volume_reclaim, deferred);
+    struct map_entry *e;
+    for (size_t i = 0; r->state == RECLAIM_RESTING && (e = map_next(informer_objects(r->volumes), &i)) != NULL;) {
+        const struct object *volume = e->value;
+        if (!volume->deleting || map_get(&r->failed, volume->name) != NULL)
+            continue;
+        struct json_doc *doc = json_doc_new();
+        const char *folder = volume_reclaim_folder(object_tree(volume, doc));
+        if (folder != NULL)
+            remove_begin(r, volume, folder);
+        json_doc_free(doc);
+    }
+}
+
+static void on_changed(void *arg, struct object *old, struct object *new)
+{
+    struct volume_reclaim *r = arg;
+    (void)old;
+    if (new != NULL &&new->deleting && r->state == RECLAIM_RESTING && !r->closing)
+        loop_defer(&r->env->loop, &r->deferred);
+}
+
+static void on_timer(struct timer *t)
+{
+    struct volume_reclaim *r = container_of(t, struct volume_reclaim, timer);
+    map_release(&r->failed);
+    r->failed = (struct map){0};
+    loop_defer(&r->env->loop, &r->deferred);
+}
+
+/* --- life --- */
+
+struct volume_reclaim *volume_reclaim_new(const struct volume_reclaim_options *o)
+{
+    struct volume_reclaim *r = NEW(struct volume_reclaim);
+    r->env = o->env;
+    r->client = o->client;
+    r->events = o->events;
+    r->self = mem_strdup(o->self);
+    r->made = mem_printf("%s/" VOLUMES_MADE, o->root);
+    r->folder_of_all = mem_strdup(o->folder);
+    timer_init(&r->timer, on_timer);
+    deferred_init(&r->deferred, look);
+    char *selector = mem_printf("spec.nodeName=%s", o->node);
+    struct informer_options volumes = {
+        .path = "/api/v1/persistentvolumes", .field_selector = selector, .changed = on_changed, .arg = r};
+    r->volumes = informer_new(r->client, &volumes);
+    mem_free(selector);
+    return r;
+}
+
+void volume_reclaim_close(struct volume_reclaim *r, void (*closed)(void *arg), void *arg)
+{
+    r->closing = true;
+    r->closed = closed;
+    r->closed_arg = arg;
+    loop_timer_stop(&r->env->loop, &r->timer);
+    loop_undefer(&r->env->loop, &r->deferred);
+    if (r->state == RECLAIM_TELLING)
+        kube_cancel(r->client, &r->call);
+    else
+        informer_close(r->volumes, on_volumes_closed, r);
+}

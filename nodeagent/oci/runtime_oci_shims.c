@@ -1,0 +1,230 @@
+/* The shims: one watch for each, what they left when their container ended, and which of them are there when an agent starts. */
+#include "common/base.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/mem.h"
+#include "nodeagent/runtime/runtime_left.h"
+#include "nodeagent/oci/runtime_oci_parts.h"
+
+#define VOLUMES_BYTES_MAX (4 * 1024 * 1024)
+
+/* --- watching shims --- */
+
+static void shim_free(struct shim_watch *w)
+{
+    list_remove(&w->link);
+    mem_free(w->uid);
+    mem_free(w->container);
+    mem_free(w->id);
+    mem_free(w->folder);
+    mem_free(w->layers);
+    mem_free(w->image);
+    mem_free(w->volumes);
+    buf_release(&w->cleanup.output);
+    buf_release(&w->cleanup.errors);
+    arena_clear(&w->arena);
+    mem_free(w);
+}
+
+static void shim_report(struct shim_watch *w, const struct runtime_exit *exit)
+{
+    struct runtime_oci *rt = w->rt;
+    char *uid = w->uid, *container = w->container;
+    unsigned attempt = w->attempt;
+    w->uid = w->container = NULL;
+    shim_free(w);
+    rt->events.ended(rt->events.arg, uid, container, attempt, exit);
+    runtime_oci_stop_waits_check(rt, uid);
+    mem_free(uid);
+    mem_free(container);
+}
+
+static void on_cleaned_up(struct proc_run *run, int status, const struct proc_exit *exit)
+{
+    (void)exit;
+    struct shim_watch *w = run->data;
+    if (status == ERR_CANCELED) {
+        shim_free(w);
+        return;
+    }
+    struct runtime_exit unknown = {.code = 137, .unknown = true, .finished_ms = clock_wall_ms(&w->rt->env->clock)};
+    shim_report(w, &unknown);
+}
+
+int runtime_oci_sandbox_shim(const struct runtime_place *place, const char *uid)
+{
+    char *folder = mem_printf("%s/run/%s/sandbox", place->root, uid);
+    int pid = runtime_oci_pid(folder, "shim.pid");
+    bool lives = host_process_is(pid, folder);
+    mem_free(folder);
+    return lives ? pid : 0;
+}
+
+int runtime_oci_shim_beginning(const char *folder)
+{
+    const int pid = runtime_oci_pid(folder, "shim.pid");
+    return runtime_left_number(folder, "started") == 0 && host_process_is(pid, folder) ? pid : 0;
+}
+
+struct below {
+    struct runtime_oci *rt;
+    const char *folder;
+    bool of_attempts; /* else of containers, which have them */
+};
+
+static void shim_give_up(struct runtime_oci *rt, const char *folder)
+{
+    const int pid = runtime_oci_shim_beginning(folder);
+    if (pid > 0)
+        proc_kill(&rt->env->proc, pid, SIGKILL);
+}
+
+static void give_up_below(void *arg, const char *name)
+{
+    const struct below *a = arg;
+    char *folder = mem_printf("%s/%s", a->folder, name);
+    struct below attempts = {.rt = a->rt, .folder = folder, .of_attempts = true};
+    if (a->of_attempts)
+        shim_give_up(a->rt, folder);
+    else
+        (void)host_list(folder, give_up_below, &attempts, NULL); /* vanished: no attempts */
+    mem_free(folder);
+}
+
+void runtime_oci_shims_give_up(struct runtime_oci *rt, const char *uid)
+{
+    char *sandbox = mem_printf("%s/run/%s/sandbox", rt->place.root, uid);
+    char *containers = mem_printf("%s/run/%s/containers", rt->place.root, uid);
+    struct below a = {.rt = rt, .folder = containers};
+    shim_give_up(rt, sandbox);
+    (void)host_list(containers, give_up_below, &a, NULL); /* none was begun */
+    mem_free(sandbox);
+    mem_free(containers);
+}
+
+char *runtime_oci_config(const struct runtime_oci *rt, const char *uid, const char *container, unsigned attempt, struct arena *arena)
+{
+    struct host_stat st;
+    char *older = arena_printf(arena, "%s/run/%s/containers/%s/%u/config.json", rt->place.root, uid, container, attempt);
+    if (host_stat(older, &st) == 0) /* of an older agent; ours is a link into memory that we do not see */
+        return older;
+    return arena_printf(arena, "%s/config/%s.json", runtime_memory_of(&rt->place, uid, arena), container);
+}
+
+/* The sandbox's state is on disk, as is that of containers that an older agent has started. */
+static const char *state_of(const struct runtime_oci *rt, const char *uid, const char *id, struct arena *arena)
+{
+    struct host_stat st;
+    bool on_disk = strcmp(uid, id) == 0 || host_stat(arena_printf(arena, "%s/%s", rt->state, id), &st) == 0;
+    return on_disk ? rt->state : arena_printf(arena, "%s/runtime", runtime_memory_of(&rt->place, uid, arena));
+}
+
+size_t runtime_oci_argv(const struct runtime_oci *rt, const char *uid, const char *id, const char **argv, struct arena *arena)
+{
+    size_t n = 0;
+    argv[n++] = rt->program;
+    argv[n++] = "--root";
+    argv[n++] = state_of(rt, uid, id, arena);
+    if (strcmp(rt->program, "crun") == 0)
+        argv[n++] = "--cgroup-manager=cgroupfs";
+    return n;
+}
+
+static void on_shim_ended(struct proc_watch *watch, const struct proc_exit *exit)
+{
+    (void)exit;
+    struct shim_watch *w = watch->data;
+    struct runtime_exit ended;
+    if (runtime_left_exit(w->folder, &ended)) {
+        shim_report(w, &ended);
+        return;
+    }
+    /* The shim itself was killed: the container may still run, but nobody reads its output or would see its end. */
+    log_warn(w->rt->env->log, "shim ended without a status", "id=%s", w->id);
+    size_t n = runtime_oci_argv(w->rt, w->uid, w->id, w->argv, &w->arena);
+    w->argv[n++] = "delete";
+    w->argv[n++] = "--force";
+    w->argv[n++] = w->id;
+    w->argv[n] = NULL;
+    w->cleanup = (struct proc_run){.argv = w->argv, .stdout_fd = -1, .stderr_fd = -1, .timeout_ms = w->rt->request_ms,
+                                   .done = on_cleaned_up, .data = w};
+    proc_run(&w->rt->env->proc, &w->cleanup);
+}
+
+/* NULL where it has none. */
+static char *volumes_read(const char *folder)
+{
+    struct buf text = {0};
+    char *path = mem_printf("%s/" HOST_IMAGES ".json", folder);
+    (void)host_read_file(path, 0, VOLUMES_BYTES_MAX, &text, NULL); /* most have none */
+    char *list = text.size == 0 ? NULL : mem_slice_dup(buf_slice(&text));
+    mem_free(path);
+    buf_release(&text);
+    return list;
+}
+
+void runtime_oci_shim_watch(struct runtime_oci *rt, int pid, const char *uid, const char *container, unsigned attempt,
+                            const char *id, const char *folder, const char *image)
+{
+    struct shim_watch *w = NEW(struct shim_watch);
+    w->rt = rt;
+    w->uid = mem_strdup(uid);
+    w->container = mem_strdup(container);
+    w->id = mem_strdup(id);
+    w->folder = mem_strdup(folder);
+    w->layers = host_process_argument(pid, "--layers");
+    w->image = mem_strdup(image);
+    w->volumes = container == NULL ? volumes_read(folder) : NULL;
+    w->users = container == NULL ? host_users_of(runtime_oci_pid(folder, "pid")) : 0;
+    w->attempt = attempt;
+    w->watch = (struct proc_watch){.pid = pid, .exited = on_shim_ended, .data = w};
+    list_push_back(&rt->shims, &w->link);
+    proc_watch(&rt->env->proc, &w->watch);
+}
+
+int runtime_oci_pid(const char *folder, const char *name)
+{
+    const int64_t pid = runtime_left_number(folder, name);
+    return pid > 1 && pid < INT32_MAX ? (int)pid : 0;
+}
+
+void runtime_oci_shims_free(struct runtime_oci *rt)
+{
+    LIST_FOR_EACH (at, &rt->shims) {
+        struct shim_watch *w = container_of(at, struct shim_watch, link);
+        if (w->cleanup.impl != NULL)
+            continue; /* its own completion frees it */
+        proc_unwatch(&rt->env->proc, &w->watch);
+        shim_free(w);
+    }
+}
+
+/* --- recovery --- */
+
+static bool adopt(void *arg, const struct runtime_found *f, const char *id, const char *folder)
+{
+    struct runtime_oci *rt = arg;
+    int pid = runtime_oci_pid(folder, "shim.pid");
+    bool runs = pid > 0 && host_process_is(pid, folder);
+    if (runs && f->container != NULL && f->started_ms == 0) /* whether it will run is known to who starts this attempt */
+        return false;
+    if (runs)
+        runtime_oci_shim_watch(rt, pid, f->uid, f->container, f->attempt, id, folder, f->image_id == NULL ? "" : f->image_id);
+    return runs;
+}
+
+int runtime_oci_recover(void *impl, void (*found)(void *arg, const struct runtime_found *f), void *arg, struct err *reterr)
+{
+    struct runtime_oci *rt = impl;
+    const struct runtime_left_options o = {.env = rt->env,
+                                           .root = rt->place.root,
+                                           .program = rt->program,
+                                           .adopt = adopt,
+                                           .adopt_arg = rt,
+                                           .found = found,
+                                           .found_arg = arg};
+    return runtime_left_find(&o, reterr);
+}

@@ -1,0 +1,55 @@
+/* The environment of a container, and what the downward API tells it about itself: pure. */
+#ifndef NODEAGENT_ENVIRONMENT_H
+#define NODEAGENT_ENVIRONMENT_H
+
+#include "common/base.h"
+#include "common/map.h"
+#include "common/mem.h"
+#include "nodeagent/pod/pod_data.h"
+#include "nodeagent/pod/pod_spec.h"
+
+struct environment_facts {
+    const char *pod_ip, *host_ip;
+    int64_t cpu_milli, memory_bytes, disk_bytes; /* allocatable on the node: what a container without limits may use */
+};
+
+struct environment_options {
+    const struct pod *pod;
+    const struct pod_container *container; /* NULL: the sandbox */
+    const struct json *image;              /* its configuration */
+    bool is_own;                           /* without what the runtime adds: the image's, PATH and HOSTNAME */
+    const struct pod_data *data;           /* NULL: nothing was fetched */
+    const char *hostname;
+    struct environment_facts facts;
+};
+
+/* Of all variables and arguments of one container, replaced values included. execve takes at most 6 MiB. */
+#define ENVIRONMENT_BYTES_MAX ((size_t)8 * 1024 * 1024)
+
+struct environment {
+    struct arena arena; /* of all texts */
+    const char **names, **values;
+    size_t count, capacity;
+    struct map places;  /* name → its index in `names`, as a size_t in the arena */
+    size_t bytes;       /* counted against ENVIRONMENT_BYTES_MAX */
+    size_t skipped;     /* keys of envFrom that are no names of variables */
+};
+
+/* In the kubelet's order: image, services, envFrom, env. ERR_INVALID with the kubelet's words where a source is missing.
+ * Release also after a failure. */
+int environment_build(struct environment *e, const struct environment_options *o, struct err *reterr);
+void environment_release(struct environment *e);
+const char *environment_get(void *environment, struct slice name); /* NULL when it is not set */
+/* `text` with its $(VARIABLES) replaced, in the arena of `e`. It is "" once the limit is exceeded: call environment_check
+ * after the last one. */
+const char *environment_expand(struct environment *e, const char *text);
+int environment_check(const struct environment *e, struct err *reterr); /* ERR_INVALID beyond ENVIRONMENT_BYTES_MAX */
+
+/* The value of a fieldRef ("metadata.labels['a']", "status.podIP"; "metadata.labels" whole as for files), in `arena`;
+ * NULL when there is no such field. */
+const char *downward_field(const struct pod *p, const struct environment_facts *facts, const char *field, struct arena *arena);
+/* The value of a resourceFieldRef; `own`: the container that asks, NULL for volumes. */
+int downward_resource(const struct pod *p, const struct pod_container *own, const struct environment_facts *facts,
+                      const struct pod_resource_field *f, int64_t *ret, struct err *reterr);
+
+#endif

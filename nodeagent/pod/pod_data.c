@@ -1,0 +1,391 @@
+#include "common/base.h"
+#include "nodeagent/pod/pod_data.h"
+
+#include "common/kube/path.h"
+#include "common/map.h"
+#include "common/mem.h"
+
+#define TOKEN_FRESH_PERCENT 80 /* of its life; then it is asked for anew */
+
+/* --- what is referred to --- */
+
+static bool add(struct pod_data *d, enum pod_ref_kind kind, const char *name, int64_t expiration_s)
+{
+    if (pod_data_find(d, kind, name) != NULL)
+        return true;
+    if (d->count == POD_REFS_MAX)
+        return false;
+    if (d->count == d->capacity) { /* most pods refer to three things */
+        d->capacity = d->capacity == 0 ? 4 : d->capacity * 2;
+        d->refs = mem_realloc(d->refs, d->capacity * sizeof *d->refs);
+    }
+    d->refs[d->count++] = (struct pod_ref){
+        .kind = kind, .name = arena_strdup(&d->arena, slice_str(name)), .expiration_s = expiration_s, .status = ERR_UNAVAILABLE};
+    return true;
+}
+
+static bool add_container(struct pod_data *d, const struct pod_container *c)
+{
+    bool fits = true;
+    for (size_t i = 0; i < c->env_count; i++)
+        if (c->env[i].from == POD_ENV_CONFIG_MAP || c->env[i].from == POD_ENV_SECRET)
+            fits &= add(d, c->env[i].from == POD_ENV_SECRET ? POD_REF_SECRET : POD_REF_CONFIG_MAP, c->env[i].object, 0);
+    for (size_t i = 0; i < c->env_all_count; i++)
+        fits &= add(d, c->env_all[i].secret ? POD_REF_SECRET : POD_REF_CONFIG_MAP, c->env_all[i].object, 0);
+    return fits;
+}
+
+static bool add_volume(struct pod_data *d, const struct pod_volume *v)
+{
+    bool fits = true;
+    for (size_t i = 0; i < v->source_count; i++) {
+        const struct pod_source *s = &v->sources[i];
+        if (s->kind == POD_SOURCE_TOKEN)
+            fits &= add(d, POD_REF_TOKEN, s->audience == NULL ? "" : s->audience, s->expiration_s);
+        else if (s->kind != POD_SOURCE_DOWNWARD)
+            fits &= add(d, s->kind == POD_SOURCE_SECRET ? POD_REF_SECRET : POD_REF_CONFIG_MAP, s->object, 0);
+    }
+    if (v->kind == POD_VOLUME_CLAIM)
+        fits &= add(d, POD_REF_CLAIM, v->claim, 0);
+    return fits;
+}
+
+int pod_data_new(const struct pod *p, struct pod_data **ret, struct err *reterr)
+{
+    struct pod_data *d = NEW(struct pod_data);
+    bool fits = p->is_static || add(d, POD_REF_MASTER, "kubernetes", 0); /* a static one may start before there is an API */
+    if (p->service_links)
+        fits &= add(d, POD_REF_SERVICES, "", 0);
+    for (size_t i = 0; i < p->pull_secret_count && fits; i++)
+        fits &= add(d, POD_REF_SECRET, p->pull_secrets[i], 0);
+    for (size_t i = 0; i < p->container_count; i++)
+        fits &= add_container(d, &p->containers[i]);
+    for (size_t i = 0; i < p->volume_count; i++)
+        fits &= add_volume(d, &p->volumes[i]) && (p->volumes[i].kind != POD_VOLUME_CLAIM || add(d, POD_REF_NODE, p->node_name, 0));
+    if (!fits) {
+        pod_data_free(d);
+        return err_set(reterr, ERR_TOO_LARGE, "the pod refers to more than %d ConfigMaps, Secrets, tokens and claims", POD_REFS_MAX);
+    }
+    *ret = d;
+    return 0;
+}
+
+void pod_data_free(struct pod_data *d)
+{
+    if (d == NULL)
+        return;
+    for (size_t i = 0; i < d->count; i++)
+        json_doc_free(d->refs[i].doc);
+    mem_free(d->refs);
+    arena_clear(&d->arena);
+    mem_free(d);
+}
+
+void pod_data_drop_services(struct pod_data *d)
+{
+    size_t kept = 0;
+    for (size_t i = 0; d != NULL && i < d->count; i++) {
+        struct pod_ref *r = &d->refs[i];
+        if (r->kind != POD_REF_SERVICES && r->kind != POD_REF_MASTER)
+            d->refs[kept++] = *r;
+        else
+            json_doc_free(r->doc);
+    }
+    if (d != NULL)
+        d->count = kept;
+}
+
+struct pod_ref *pod_data_find(const struct pod_data *d, enum pod_ref_kind kind, const char *name)
+{
+    for (size_t i = 0; d != NULL && i < d->count; i++)
+        if (d->refs[i].kind == kind && strcmp(d->refs[i].name, name) == 0)
+            return &d->refs[i];
+    return NULL;
+}
+
+/* --- reading --- */
+
+static int digit_of(char c)
+{
+    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    const char *at = c == '\0' ? NULL : strchr(digits, c);
+    return at == NULL ? -1 : (int)(at - digits);
+}
+
+/* RFC 4648 section 4; line breaks are skipped. False for anything else that is no digit. */
+static bool base64_read(struct slice text, struct arena *arena, struct slice *ret)
+{
+    char *out = arena_alloc(arena, text.size + 1);
+    size_t size = 0;
+    uint32_t bits = 0, held = 0;
+    for (size_t i = 0; i < text.size && text.data[i] != '='; i++) {
+        int digit = digit_of(text.data[i]);
+        if (digit < 0 && text.data[i] != '\n' && text.data[i] != '\r')
+            return false;
+        if (digit < 0)
+            continue;
+        bits = bits << 6 | (uint32_t)digit;
+        held += 6;
+        if (held >= 8) {
+            held -= 8;
+            out[size++] = (char)(bits >> held & 0xff);
+        }
+    }
+    *ret = slice_of(out, size);
+    return true;
+}
+
+bool pod_data_decode(const struct pod_ref *r, const struct json *member, struct arena *arena, struct slice *ret)
+{
+    if (json_type(member) != JSON_STRING)
+        return false;
+    if (r->kind == POD_REF_SECRET)
+        return base64_read(json_string(member), arena, ret);
+    *ret = arena_slice(arena, json_string(member));
+    return true;
+}
+
+bool pod_data_value(const struct pod_ref *r, struct slice key, struct arena *arena, struct slice *ret)
+{
+    if (pod_data_decode(r, json_get_slice(json_get(r->tree, "data"), key), arena, ret))
+        return true;
+    const struct json *binary = r->kind == POD_REF_SECRET ? NULL : json_get_slice(json_get(r->tree, "binaryData"), key);
+    return json_type(binary) == JSON_STRING && base64_read(json_string(binary), arena, ret);
+}
+
+/* Where each kind is, and what it is called when it is missing. */
+static const struct {
+    const char *word, *resource;
+    bool named;   /* by the pod's author, who is told when there is none */
+    bool cluster; /* in no namespace */
+} kinds[] = {
+    [POD_REF_CONFIG_MAP] = {"configmap", "configmaps", true, false},
+    [POD_REF_SECRET] = {"secret", "secrets", true, false},
+    [POD_REF_TOKEN] = {"token for audience", NULL, false, false},
+    [POD_REF_SERVICES] = {"services", "services", false, false},
+    [POD_REF_MASTER] = {"service", "services", false, false},
+    [POD_REF_CLAIM] = {"persistentvolumeclaim", "persistentvolumeclaims", true, false},
+    [POD_REF_VOLUME] = {"persistentvolume", "persistentvolumes", true, true},
+    [POD_REF_NODE] = {"node", "nodes", true, true},
+};
+
+int pod_data_check(const struct pod_data *d, enum pod_ref_kind kind, const char *name, struct err *reterr)
+{
+    const struct pod_ref *r = pod_data_find(d, kind, name);
+    if (r != NULL && r->tree != NULL)
+        return 0;
+    if (r == NULL || r->status == 0)
+        return err_set(reterr, ERR_UNAVAILABLE, "%s \"%s\" was not fetched", kinds[kind].word, name);
+    if (r->status == ERR_NOT_FOUND && kinds[kind].named)
+        return err_set(reterr, ERR_NOT_FOUND, "%s \"%s\" not found", kinds[kind].word, name);
+    return err_set(reterr, r->status, "%s", r->why.message);
+}
+
+/* --- fetching --- */
+
+static void fetch_next(struct pod_fetch *f);
+
+static void on_over(struct deferred *d)
+{
+    struct pod_fetch *f = container_of(d, struct pod_fetch, deferred);
+    f->done(f);
+}
+
+/* The one Service that is everybody's stands under no namespace. */
+static struct slice services_key(const struct pod_fetch *f, const struct pod_ref *r)
+{
+    return slice_str(r->kind == POD_REF_MASTER ? "" : f->pod->namespace);
+}
+
+static void services_remember(struct pod_fetch *f, const struct pod_ref *r)
+{
+    struct buf text = {0};
+    json_print(r->tree, &text);
+    mem_free(map_put(f->services, services_key(f, r), mem_slice_dup(buf_slice(&text))));
+    buf_release(&text);
+}
+
+static void services_recall(struct pod_fetch *f, struct pod_ref *r)
+{
+    const char *text = map_get(f->services, services_key(f, r));
+    if (text == NULL)
+        return;
+    json_doc_free(r->doc);
+    r->doc = json_doc_new();
+    r->status = json_parse(r->doc, slice_str(text), &r->tree, &r->why); /* our own text */
+}
+
+/* Not there is an answer; not reachable is none, and then an old answer is better. */
+static void keep_old(struct pod_fetch *f, struct pod_ref *r)
+{
+    struct pod_ref *old = pod_data_find(f->before, r->kind, r->name);
+    if (r->status == 0 || r->status == ERR_NOT_FOUND || r->status == ERR_FORBIDDEN)
+        return;
+    if (r->kind == POD_REF_SERVICES || r->kind == POD_REF_MASTER)
+        services_recall(f, r);
+    if (old == NULL || old->tree == NULL || r->tree != NULL)
+        return;
+    r->doc = old->doc;
+    r->tree = old->tree;
+    r->renew_at_ms = old->renew_at_ms;
+    r->status = 0;
+    old->doc = NULL;
+    old->tree = NULL;
+}
+
+/* A claim names its volume. Where there is no room for that, whoever looks for it is told that it was not fetched. */
+static void follow(struct pod_fetch *f, const struct pod_ref *r)
+{
+    struct slice volume = json_string_at(r->tree, "spec.volumeName");
+    if (r->kind == POD_REF_CLAIM && volume.size > 0)
+        (void)add(f->result, POD_REF_VOLUME, volume.data, 0);
+}
+
+/* What containers are told of Services; each pod that starts has all of them for a while. */
+static void keep_addresses(struct pod_ref *r)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *list = json_new_object(d), *items = json_new_array(d);
+    struct json_iterator at = json_iterate(json_get(r->tree, "items"));
+    while (json_next(&at)) {
+        const struct json *ports = json_at(at.value, "spec.ports");
+        struct json *service = json_new_object(d), *spec = json_ensure_object(d, service, "spec");
+        json_set_string(d, json_ensure_object(d, service, "metadata"), "name", json_string_at(at.value, "metadata.name"));
+        json_set_string(d, spec, "clusterIP", json_string_at(at.value, "spec.clusterIP"));
+        if (ports != NULL) /* a name of outside needs none */
+            json_set(d, spec, "ports", json_copy(d, ports));
+        json_append(items, service);
+    }
+    json_set(d, list, "items", items);
+    json_doc_free(r->doc);
+    r->doc = d;
+    r->tree = list;
+}
+
+static void answer_take(struct pod_fetch *f, struct pod_ref *r, struct slice body)
+{
+    r->doc = json_doc_new();
+    r->status = json_parse(r->doc, body, &r->tree, &r->why);
+    if (r->status < 0)
+        r->tree = NULL;
+    if (r->kind == POD_REF_SERVICES && r->tree != NULL)
+        keep_addresses(r);
+    if ((r->kind == POD_REF_SERVICES || r->kind == POD_REF_MASTER) && r->tree != NULL)
+        services_remember(f, r);
+    if (r->kind == POD_REF_TOKEN)
+        r->renew_at_ms = clock_monotonic_ms(&f->env->clock) + (uint64_t)r->expiration_s * 10 * TOKEN_FRESH_PERCENT;
+}
+
+static void on_answer(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct pod_fetch *f = call->data;
+    struct pod_ref *r = &f->result->refs[f->next++];
+    f->calling = false;
+    r->status = status;
+    if (status == 0)
+        answer_take(f, r, body);
+    else if (why != NULL)
+        r->why = *why;
+    keep_old(f, r);
+    follow(f, r);
+    fetch_next(f);
+}
+
+static bool token_is_fresh(struct pod_fetch *f, struct pod_ref *r)
+{
+    const struct pod_ref *old = pod_data_find(f->before, r->kind, r->name);
+    if (r->kind != POD_REF_TOKEN || old == NULL || old->tree == NULL || old->renew_at_ms <= clock_monotonic_ms(&f->env->clock))
+        return false;
+    keep_old(f, r);
+    return true;
+}
+
+void pod_token_ask(struct kube_client *client, struct kube_call *call, const struct pod *p, const char *audience, int64_t expiration_s)
+{
+    struct json_doc *d = json_doc_new();
+    struct buf body = {0};
+    struct json *ask = json_new_object(d), *spec = json_ensure_object(d, ask, "spec");
+    json_set_str(d, ask, "kind", "TokenRequest");
+    json_set_str(d, ask, "apiVersion", "authentication.k8s.io/v1");
+    if (*audience != '\0') {
+        struct json *audiences = json_new_array(d);
+        json_append(audiences, json_new_str(d, audience));
+        json_set(d, spec, "audiences", audiences);
+    }
+    json_set_int(d, spec, "expirationSeconds", expiration_s);
+    struct json *bound = json_ensure_object(d, spec, "boundObjectRef");
+    json_set_str(d, bound, "kind", "Pod");
+    json_set_str(d, bound, "apiVersion", "v1");
+    json_set_str(d, bound, "name", p->name);
+    json_set_str(d, bound, "uid", p->uid);
+    json_print(ask, &body);
+    char *path = kube_path("/api/v1/namespaces/%s/serviceaccounts/%s/token", p->namespace, p->service_account);
+    kube_create(client, call, path, buf_slice(&body));
+    mem_free(path);
+    buf_release(&body);
+    json_doc_free(d);
+}
+
+static void ask(struct pod_fetch *f, const struct pod_ref *r)
+{
+    const char *namespace = r->kind == POD_REF_MASTER ? "default" : f->pod->namespace;
+    struct buf path = {0};
+    f->calling = true;
+    f->call = (struct kube_call){.done = on_answer, .data = f};
+    if (r->kind == POD_REF_TOKEN) {
+        pod_token_ask(f->client, &f->call, f->pod, r->name, r->expiration_s);
+        return;
+    }
+    if (kinds[r->kind].cluster)
+        kube_path_append(&path, "/api/v1/%s", kinds[r->kind].resource);
+    else
+        kube_path_append(&path, "/api/v1/namespaces/%s/%s", namespace, kinds[r->kind].resource);
+    if (r->kind != POD_REF_SERVICES)
+        kube_path_append(&path, "/%s", r->name);
+    kube_get(f->client, &f->call, path.data);
+    buf_release(&path);
+}
+
+static void fetch_next(struct pod_fetch *f)
+{
+    while (f->next < f->result->count) {
+        struct pod_ref *r = &f->result->refs[f->next];
+        if (!f->late && !token_is_fresh(f, r)) {
+            ask(f, r);
+            return;
+        }
+        if (f->late && r->tree == NULL) {
+            r->status = err_set(&r->why, ERR_TIMEOUT, "the API did not answer within %d s", POD_FETCH_MAX_MS / 1000);
+            keep_old(f, r);
+            follow(f, r);
+        }
+        f->next++;
+    }
+    loop_timer_stop(&f->env->loop, &f->timer);
+    loop_defer(&f->env->loop, &f->deferred);
+}
+
+void pod_fetch_cancel(struct pod_fetch *f)
+{
+    f->late = true;
+    if (f->calling)
+        kube_cancel(f->client, &f->call);
+}
+
+static void on_late(struct timer *t) { pod_fetch_cancel(container_of(t, struct pod_fetch, timer)); }
+
+void pod_fetch_start(struct pod_fetch *f, struct env *env, struct kube_client *client, const struct pod *p, struct pod_data *d,
+                     struct pod_data *before)
+{
+    f->env = env;
+    f->client = client;
+    f->pod = p;
+    f->result = d;
+    f->before = before;
+    f->next = 0;
+    f->calling = f->late = false;
+    timer_init(&f->timer, on_late);
+    deferred_init(&f->deferred, on_over);
+    loop_timer_start(&env->loop, &f->timer, POD_FETCH_MAX_MS);
+    fetch_next(f);
+}

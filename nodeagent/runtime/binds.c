@@ -1,0 +1,273 @@
+#include "common/base.h"
+#include "nodeagent/runtime/binds.h"
+
+#include "common/buf.h"
+#include "nodeagent/host/host.h"
+#include "nodeagent/runtime/runtime_work.h"
+#include "nodeagent/volume/volumes.h"
+
+static const struct pod_volume *volume_named(const struct pod *p, const char *name)
+{
+    for (size_t i = 0; i < p->volume_count; i++)
+        if (strcmp(p->volumes[i].name, name) == 0)
+            return &p->volumes[i];
+    return NULL;
+}
+
+/* subPathExpr: with the variables of the container. */
+static int sub_path_expand(struct binds *b, const char *text, const char **ret, struct err *reterr)
+{
+    struct environment *e = &b->environment;
+    struct environment_options o = {.pod = b->pod,
+                                    .container = b->container,
+                                    .image = b->image,
+                                    .data = b->fetched,
+                                    .hostname = b->pod->hostname,
+                                    .facts = b->facts};
+    int rv = e->count > 0 ? 0 : environment_build(e, &o, reterr); /* once for all mounts; it has at least PATH */
+    if (rv == 0) {
+        *ret = arena_strdup(b->arena, slice_str(environment_expand(e, text)));
+        rv = environment_check(e, reterr);
+    }
+    if (rv == 0 && (**ret == '\0' || !pod_path_descends(*ret) || strstr(*ret, "$(") != NULL))
+        rv =
+            err_set(reterr, ERR_INVALID,
+                    "subPathExpr %s gives '%.200s': it must be relative, without '..', of known variables", text, *ret);
+    return rv;
+}
+
+/* The part that the shim will have mounted there: of the volume, or of the machine's own mounts. */
+static int sub_path_list(struct binds *b, const struct pod_mount *m, const char **source, struct err *reterr)
+{
+    bool is_shared = m->propagation == POD_MOUNTS_SHARED;
+    const char *path = m->sub_path == NULL ? "" : m->sub_path;
+    int rv = m->expand ? sub_path_expand(b, m->sub_path, &path, reterr) : 0;
+    if (rv < 0 || (*path == '\0' && !is_shared))
+        return rv;
+    struct json *part = json_new_object(b->doc);
+    json_set_str(b->doc, part, "volume", m->volume);
+    json_set_str(b->doc, part, "root", *source);
+    json_set_str(b->doc, part, "path", path);
+    json_set_bool(b->doc, part, "shared", is_shared);
+    *source = arena_printf(b->arena, "%s/" HOST_SUBPATHS "/%zu", b->folder, json_size(b->subpaths));
+    json_append(b->subpaths, part);
+    return 0;
+}
+
+/* The volume `name`, which the container wants as a disk or as files. */
+static int volume_get(const struct volumes *volumes, const char *name, bool as_block, struct pod_volume *ret,
+                      struct err *reterr)
+{
+    const struct pod_volume *v = volume_named(volumes->pod, name);
+    if (v == NULL)
+        return err_set(reterr, ERR_INVALID, "volume %s cannot be mounted", name);
+    int rv = volumes_resolve(volumes, v, ret, reterr);
+    if (rv == 0 && ret->is_block != as_block)
+        return err_set(reterr, ERR_INVALID, "volume %s has volumeMode %s, but is specified in %s", name,
+                       as_block ? "Filesystem" : "Block", as_block ? "volumeDevices" : "volumeMounts");
+    return rv;
+}
+
+static int bind_volume(struct binds *b, const struct volumes *volumes, const struct pod_mount *m, struct err *reterr)
+{
+    struct pod_volume real;
+    const char *source = "";
+    int rv = volume_get(volumes, m->volume, false, &real, reterr);
+    if (rv == 0)
+        rv = volumes_source(volumes, &real, &source, reterr);
+    /* crun would mount it without the options that the administrator gave the file system. */
+    const bool is_of_node =
+        rv == 0 && (real.kind == POD_VOLUME_HOST_PATH || real.kind == POD_VOLUME_LOCAL || real.kind == POD_VOLUME_CSI);
+    const unsigned restrictions = is_of_node ? host_restrictions(source, &b->mounts) : 0;
+    if (rv == 0 && m->recursive == POD_RECURSIVE_ALWAYS && !b->can_recurse)
+        rv = err_set(
+            reterr, ERR_INVALID,
+            "volume \"%s\" requested recursive read-only mode, but it is not supported by the container runtime",
+            m->volume);
+    if (rv == 0 && m->propagation == POD_MOUNTS_SHARED && real.kind != POD_VOLUME_HOST_PATH &&
+        real.kind != POD_VOLUME_LOCAL)
+        rv = err_set(reterr, ERR_INVALID,
+                     "mountPropagation Bidirectional of volume %s: only a hostPath or local volume is the machine's",
+                     m->volume);
+    if (rv == 0 && (m->sub_path != NULL || m->propagation == POD_MOUNTS_SHARED))
+        rv = sub_path_list(b, m, &source, reterr);
+    if (rv < 0)
+        return rv;
+    const bool is_image = real.kind == POD_VOLUME_IMAGE;
+    b->binds[b->count++] =
+        (struct oci_bind){.source = source,
+                          .target = m->path,
+                          .read_only = m->read_only || real.read_only || real.kind == POD_VOLUME_FILES,
+                          .propagation = m->propagation,
+                          .recursive = m->recursive != POD_RECURSIVE_NEVER && b->can_recurse,
+                          .restrictions = is_image ? HOST_NO_EXEC : restrictions,
+                          .has_pod_owners = is_image};
+    if (!is_image && real.kind != POD_VOLUME_FILES)
+        b->written[b->written_count++] = source;
+    return 0;
+}
+
+static int add_device(struct binds *b, const struct volumes *volumes, const struct pod_device *d, struct err *reterr)
+{
+    struct pod_volume real;
+    struct host_stat disk;
+    const char *source = "";
+    int rv = volume_get(volumes, d->volume, true, &real, reterr);
+    if (rv == 0)
+        rv = volumes_source(volumes, &real, &source, reterr);
+    if (rv == 0 && host_stat(source, &disk) < 0)
+        rv = err_set(reterr, ERR_UNAVAILABLE, "%s is gone", source);
+    if (rv == 0 && !disk.is_block) /* a driver may say so and do otherwise */
+        rv = err_set(reterr, ERR_UNAVAILABLE, "%s is no disk", source);
+    if (rv == 0)
+        b->devices[b->device_count++] = (struct oci_device){d->path,  disk.major,     disk.minor, disk.mode, disk.uid,
+                                                            disk.gid, real.read_only, source,     false};
+    return rv;
+}
+
+static const struct oci_bind *bind_at(const struct binds *b, const char *target)
+{
+    for (size_t i = 0; i < b->count; i++)
+        if (strcmp(b->binds[i].target, target) == 0)
+            return &b->binds[i];
+    return NULL;
+}
+
+/* In a read-only volume at /etc the runtime cannot create a mount point, so only files that exist there are covered. */
+static void bind_etc(struct binds *b)
+{
+    static const char *const names[] = {"hosts", "hostname", "resolv.conf"};
+    const struct oci_bind *etc = bind_at(b, "/etc");
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        struct host_stat st;
+        const char *target = arena_printf(b->arena, "/etc/%s", names[i]);
+        const bool has_place = etc == NULL || !etc->read_only ||
+                               host_stat(arena_printf(b->arena, "%s/%s", etc->source, names[i]), &st) == 0;
+        if (has_place && bind_at(b, target) == NULL)
+            b->binds[b->count++] = (struct oci_bind){.source = arena_printf(b->arena, "%s%s", b->pod_folder, target),
+                                                     .target = target,
+                                                     .read_only = i > 0 && b->container->read_only_root};
+    }
+}
+
+static void bind_image_volumes(struct binds *b, const struct json *volumes)
+{
+    for (struct json_iterator at = json_iterate(volumes); json_next(&at);) {
+        const char *target = pod_path_clean(b->arena, at.key);
+        if (bind_at(b, target) != NULL || strcmp(target, "/") == 0)
+            continue;
+        const char *source = arena_printf(b->arena, "%s/image-volumes/%zu", b->folder, b->image_volume_count);
+        b->binds[b->count] = (struct oci_bind){.source = source, .target = target, .has_pod_owners = true};
+        b->image_volumes[b->image_volume_count++] = b->binds[b->count++];
+    }
+}
+
+static size_t depth_of(const char *path)
+{
+    size_t depth = 0;
+    for (; *path != '\0'; path++)
+        depth += *path == '/' && path[1] != '\0';
+    return depth;
+}
+
+/* The runtime mounts in the order of the list, and a later mount would hide those nested in it. The sort is stable. */
+static void binds_sort(struct binds *b)
+{
+    size_t *depths = arena_alloc(b->arena, b->count * sizeof *depths);
+    for (size_t i = 0; i < b->count; i++) {
+        const struct oci_bind bind = b->binds[i];
+        const size_t depth = depth_of(bind.target);
+        size_t at = i;
+        for (; at > 0 && depths[at - 1] > depth; at--) {
+            b->binds[at] = b->binds[at - 1];
+            depths[at] = depths[at - 1];
+        }
+        b->binds[at] = bind;
+        depths[at] = depth;
+    }
+}
+
+static int list_write(const struct binds *b, const char *name, const struct json *list, struct err *reterr)
+{
+    struct buf text = {0};
+    if (json_size(list) == 0)
+        return 0;
+    json_print(list, &text);
+    int rv = host_write_file(arena_printf(b->arena, "%s/%s.json", b->folder, name), buf_slice(&text), 0640, reterr);
+    buf_release(&text);
+    return rv;
+}
+
+static int volumes_bind(struct binds *b, struct err *reterr)
+{
+    int rv = 0;
+    b->doc = json_doc_new();
+    b->subpaths = json_new_array(b->doc);
+    b->memory = json_new_array(b->doc);
+    struct volumes volumes = {.pod = b->pod,
+                              .fetched = b->fetched,
+                              .facts = b->facts,
+                              .root = b->root,
+                              .pod_folder = b->pod_folder,
+                              .arena = b->arena,
+                              .doc = b->doc,
+                              .in_memory = b->memory};
+    for (size_t i = 0; i < b->container->mount_count && rv == 0; i++)
+        rv = bind_volume(b, &volumes, &b->container->mounts[i], reterr);
+    for (size_t i = 0; i < b->container->device_count && rv == 0; i++)
+        rv = add_device(b, &volumes, &b->container->devices[i], reterr);
+    if (rv == 0)
+        rv = list_write(b, HOST_SUBPATHS, b->subpaths, reterr);
+    if (rv == 0)
+        rv = list_write(b, HOST_MEMORY, b->memory, reterr);
+    json_doc_free(b->doc);
+    return rv;
+}
+
+static int stage(struct binds *b, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *list = json_new_array(d);
+    for (size_t i = 0; i < b->count; i++) {
+        struct json *entry = json_new_object(d);
+        json_set_str(d, entry, "source", b->binds[i].source);
+        json_set_bool(d, entry, "mapped", !b->binds[i].has_pod_owners);
+        json_append(list, entry);
+        b->binds[i].source = arena_printf(b->arena, HOST_STAGE "/%zu", i);
+    }
+    int rv = list_write(b, HOST_STAGED, list, reterr);
+    json_doc_free(d);
+    return rv;
+}
+
+int binds_build(struct binds *b, struct err *reterr)
+{
+    enum { OWN = 5 }; /* below /etc, /dev/shm, and the file for last words */
+    const struct json *image_volumes = json_at(b->image, "config.Volumes");
+    const size_t count = b->container->mount_count + json_size(image_volumes);
+    if (count > BINDS_MAX)
+        return err_set(reterr, ERR_INVALID, "container %s has more than %d volume mounts and image VOLUMEs",
+                       b->container->name, BINDS_MAX);
+    b->binds = arena_alloc(b->arena, (count + OWN) * sizeof *b->binds);
+    b->image_volumes = arena_alloc(b->arena, json_size(image_volumes) * sizeof *b->image_volumes);
+    b->written = arena_alloc(b->arena, b->container->mount_count * sizeof *b->written);
+    b->devices = arena_alloc(b->arena, (b->container->device_count + 1) * sizeof *b->devices);
+    int rv = volumes_bind(b, reterr);
+    const unsigned shm_restrictions =
+        b->pod->host_ipc ? host_restrictions(b->shm, &b->mounts) : HOST_NO_EXEC | HOST_NO_SUID | HOST_NO_DEVICES;
+    buf_release(&b->mounts);
+    environment_release(&b->environment);
+    if (rv < 0)
+        return rv;
+    bind_image_volumes(b, image_volumes);
+    bind_etc(b);
+    if (b->shm != NULL && bind_at(b, "/dev/shm") == NULL)
+        b->binds[b->count++] =
+            (struct oci_bind){.source = b->shm, .target = "/dev/shm", .restrictions = shm_restrictions};
+    char *message = arena_printf(b->arena, "%s/" RUNTIME_MESSAGE_FILE, b->folder);
+    b->binds[b->count++] =
+        (struct oci_bind){.source = message, .target = pod_path_clean(b->arena, slice_str(b->container->message_path))};
+    binds_sort(b);
+    rv = host_write_file(message, (struct slice){0}, 0666, reterr);
+    return rv == 0 && b->own_users ? stage(b, reterr) : rv;
+}

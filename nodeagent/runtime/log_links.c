@@ -1,0 +1,104 @@
+/* See log_links.h. */
+#include "common/base.h"
+#include "nodeagent/runtime/log_links.h"
+
+#include <limits.h>
+
+#include "common/mem.h"
+#include "common/crypto/tls.h"
+#include "nodeagent/host/host.h"
+
+#define ID_HEX 64
+
+/* Relative to the directory of logs. */
+char *log_pod_directory(const char *namespace, const char *pod, const char *uid)
+{
+    const size_t others = strlen(namespace) + strlen(uid) + strlen("__");
+    return mem_printf("%s_%.*s_%s", namespace, (int)(NAME_MAX - MIN(others, (size_t)NAME_MAX)), pod, uid);
+}
+
+static char *log_path(const struct log_link *l)
+{
+    char *pod = log_pod_directory(l->namespace, l->pod, l->uid);
+    char *path = l->container == NULL ? mem_printf("/pods/%s/", pod)
+                                      : mem_printf("/pods/%s/%s/%u.log", pod, l->container, l->attempt);
+    mem_free(pod);
+    return path;
+}
+
+/* Shippers parse the name and expect 64 hexadecimal digits, which the ids of the agent's own runtime are not. */
+static char *link_path(const struct log_link *l, const char *id)
+{
+    char hex[TLS_SHA256_TEXT];
+    tls_sha256_text(slice_str(id), hex);
+    const bool is_hex = strlen(id) == ID_HEX && strspn(id, "0123456789abcdef") == ID_HEX;
+    char *name = mem_printf("%s_%s_%s-%s", l->pod, l->namespace, l->container, is_hex ? id : hex);
+    char *path = mem_printf("%s/logs/containers/%.*s.log", l->root, (int)(NAME_MAX - strlen(".log")), name);
+    mem_free(name);
+    return path;
+}
+
+int log_links_add(const struct log_link *l, const char *container_id, struct err *reterr)
+{
+    struct host_stat st;
+    char *log = log_path(l), *link = link_path(l, container_id);
+    char *file = mem_printf("%s/logs%s", l->root, log), *target = mem_printf(HOST_LOGS "%s", log);
+    char *directory = mem_printf("%s/logs/containers", l->root);
+    int rv = host_mkdirs(directory, 0755, reterr);
+    if (rv == 0 && host_stat(file, &st) == ERR_NOT_FOUND)
+        rv = host_write_file(file, (struct slice){0}, 0640, reterr);
+    if (rv == 0)
+        rv = host_symlink(target, link, reterr);
+    char *texts[] = {log, link, file, target, directory};
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++)
+        mem_free(texts[i]);
+    return rv;
+}
+
+struct removal {
+    const char *root, *directory;
+    const char *pod, *log; /* NULL: links whose log is gone */
+};
+
+static bool is_removed(const struct removal *r, const char *target)
+{
+    struct host_stat st;
+    if (strncmp(target, HOST_LOGS, strlen(HOST_LOGS)) != 0)
+        return false;
+    target += strlen(HOST_LOGS);
+    if (r->log != NULL)
+        return strncmp(target, r->log, strlen(r->log)) == 0;
+    char *file = mem_printf("%s/logs%s", r->root, target);
+    const bool is_gone = host_stat(file, &st) == ERR_NOT_FOUND;
+    mem_free(file);
+    return is_gone;
+}
+
+static void on_link(void *arg, const char *name)
+{
+    const struct removal *r = arg;
+    if (r->pod != NULL && strncmp(name, r->pod, MIN(strlen(r->pod), NAME_MAX - strlen(".log"))) != 0)
+        return;
+    struct buf target = {0};
+    char *path = mem_printf("%s/%s", r->directory, name);
+    if (host_read_link(path, &target) == 0 && is_removed(r, target.data))
+        (void)host_remove_empty(path, NULL); /* the next agent sweeps it */
+    buf_release(&target);
+    mem_free(path);
+}
+
+static void links_remove(const char *root, const char *pod, const char *log)
+{
+    char *directory = mem_printf("%s/logs/containers", root);
+    (void)host_list(directory, on_link, &(struct removal){root, directory, pod, log}, NULL); /* no container yet */
+    mem_free(directory);
+}
+
+void log_links_remove(const struct log_link *l)
+{
+    char *log = log_path(l);
+    links_remove(l->root, l->pod, log);
+    mem_free(log);
+}
+
+void log_links_sweep(const char *root) { links_remove(root, NULL, NULL); }

@@ -1,0 +1,517 @@
+/*   add:     first plugin ─▶ … ─▶ last ─▶ done          remove:   last plugin ─▶ … ─▶ first ─▶ done
+ * Each gets what the one before has answered. One that fails, as portmap does for a host port that cannot be had, fails the
+ * add; the caller's removal then clears all of it away. */
+#include "common/base.h"
+#include "nodeagent/runtime/netns.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/ip.h"
+#include "common/encoding/json.h"
+#include "common/kube/quantity.h"
+#include "common/mem.h"
+#include "nodeagent/host/host.h"
+
+#define RECORD_BYTES_MAX (1024 * 1024)
+#define RATE_MIN 1000 /* bits per second; both limits are Kubernetes' */
+#define RATE_MAX 1000000000000000
+#define BURST_BITS_MIN (8 * 128 * 1024) /* more than one offloaded TCP segment */
+
+/* --- the network: a name and its plugins --- */
+
+static struct json *bridge_of(const struct netns_options *o, struct json_doc *d)
+{
+    struct json *conf = json_new_object(d), *ranges = json_new_array(d), *routes = json_new_array(d);
+    char *folder = mem_printf("%s/cni", o->root);
+    json_set_str(d, conf, "type", "bridge");
+    json_set_str(d, conf, "bridge", HOST_POD_BRIDGE);
+    json_set_bool(d, conf, "isGateway", true);
+    json_set_bool(d, conf, "hairpinMode", true);
+    json_set_bool(d, conf, "ipMasq", false);
+    if (o->mtu > 0)
+        json_set_int(d, conf, "mtu", o->mtu);
+    struct json *ipam = json_ensure_object(d, conf, "ipam");
+    json_set_str(d, ipam, "type", "host-local");
+    json_set_str(d, ipam, "dataDir", folder);
+    for (struct slice rest = slice_str(o->pod_cidr); rest.size > 0;) {
+        const struct slice cidr = slice_cut(&rest, ',');
+        struct json *range = json_new_array(d), *subnet = json_new_object(d), *route = json_new_object(d);
+        json_set_string(d, subnet, "subnet", cidr);
+        json_append(range, subnet);
+        json_append(ranges, range);
+        json_set_str(d, route, "dst", slice_find(cidr, ':') < cidr.size ? "::/0" : "0.0.0.0/0");
+        json_append(routes, route);
+    }
+    json_set(d, ipam, "ranges", ranges);
+    json_set(d, ipam, "routes", routes);
+    mem_free(folder);
+    return conf;
+}
+
+static struct json *own_network(const struct netns_options *o, struct json_doc *d)
+{
+    struct json *list = json_new_object(d), *plugins = json_new_array(d), *ports = json_new_object(d), *bandwidth = json_new_object(d);
+    json_set_str(d, bandwidth, "type", "bandwidth");
+    json_set_bool(d, json_ensure_object(d, bandwidth, "capabilities"), "bandwidth", true);
+    json_set_str(d, ports, "type", "portmap");
+    json_set_bool(d, json_ensure_object(d, ports, "capabilities"), "portMappings", true);
+    json_append(plugins, bridge_of(o, d));
+    json_append(plugins, ports);
+    json_append(plugins, bandwidth);
+    json_set_str(d, list, "cniVersion", "0.4.0");
+    json_set_str(d, list, "name", "keelson");
+    json_set(d, list, "plugins", plugins);
+    return list;
+}
+
+void netns_conflist_print(const struct netns_options *o, struct buf *out)
+{
+    struct json_doc *d = json_doc_new();
+    json_print_pretty(own_network(o, d), out);
+    json_doc_free(d);
+}
+
+/* The first by name, as everybody has it who calls plugins. */
+static void on_file(void *arg, const char *name)
+{
+    static const struct slice kinds[] = {SLICE(".conf"), SLICE(".conflist"), SLICE(".json")};
+    struct buf *first = arg;
+    for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
+        if (!slice_has_suffix(slice_str(name), kinds[i]) || (first->size > 0 && strcmp(first->data, name) <= 0))
+            continue;
+        buf_reset(first);
+        buf_append_str(first, name);
+    }
+}
+
+void netns_conf_find(const char *folder, struct buf *ret)
+{
+    buf_reset(ret);
+    (void)host_list(folder, on_file, ret, NULL); /* it may not be there yet */
+}
+
+static int chosen_network(struct netns_call *c)
+{
+    struct buf name = {0}, text = {0};
+    struct json *conf = NULL, *plugins = json_new_array(c->doc);
+    netns_conf_find(c->o->conf_dir, &name);
+    int rv = name.size > 0 ? 0 : err_set(&c->err, ERR_UNAVAILABLE, "no network is configured in %s yet", c->o->conf_dir);
+    char *file = mem_printf("%s/%s", c->o->conf_dir, name.size > 0 ? name.data : "");
+    if (rv == 0)
+        rv = host_read_file(file, 0, RECORD_BYTES_MAX, &text, &c->err);
+    if (rv == 0 && json_parse(c->doc, buf_slice(&text), &conf, &c->err) != 0)
+        rv = err_wrap(&c->err, ERR_UNAVAILABLE, "%s", file);
+    if (rv == 0 && json_get(conf, "plugins") == NULL) { /* a single one */
+        json_append(plugins, json_copy(c->doc, conf));
+        json_set(c->doc, conf, "plugins", plugins);
+    }
+    if (rv == 0 && (json_size(json_get(conf, "plugins")) == 0 || json_string_at(conf, "name").size == 0))
+        rv = err_set(&c->err, ERR_UNAVAILABLE, "%s: a name and plugins are needed", file);
+    c->network = conf;
+    mem_free(file);
+    buf_release(&name);
+    buf_release(&text);
+    return rv;
+}
+
+/* --- what is kept until the pod is gone, so that also a later agent can take it away --- */
+
+/* ports-ID, bandwidth-ID: host ports and rate limits in the agent's own network. network-ID: the network that was chosen, with its arguments. */
+static char *record_file(const struct netns_call *c, const char *what) { return mem_printf("%s/cni/%s-%s", c->o->root, what, c->id); }
+
+static int record_write(struct netns_call *c)
+{
+    struct buf text = {0};
+    char *file = record_file(c, c->own ? "ports" : "network"), *folder = mem_printf("%s/cni", c->o->root);
+    struct json *record = json_new_object(c->doc);
+    int rv = host_mkdirs(folder, 0755, &c->err);
+    json_set(c->doc, record, "network", json_copy(c->doc, c->network));
+    json_set_str(c->doc, record, "args", c->args);
+    if (c->ports != NULL)
+        json_set(c->doc, record, "ports", json_copy(c->doc, c->ports));
+    if (c->result != NULL)
+        json_set(c->doc, record, "result", json_copy(c->doc, c->result));
+    if (c->bandwidth != NULL)
+        json_set(c->doc, record, "bandwidth", json_copy(c->doc, c->bandwidth));
+    if (rv == 0 && c->own && c->bandwidth != NULL) {
+        char *limits = record_file(c, "bandwidth");
+        json_print(c->bandwidth, &text);
+        rv = host_write_file(limits, buf_slice(&text), 0600, &c->err);
+        buf_reset(&text);
+        mem_free(limits);
+    }
+    if (rv == 0 && (!c->own || c->ports != NULL)) {
+        json_print(c->own ? c->ports : record, &text);
+        rv = host_write_file(file, buf_slice(&text), 0600, &c->err);
+    }
+    mem_free(file);
+    mem_free(folder);
+    buf_release(&text);
+    return rv;
+}
+
+static struct json *record_read(struct netns_call *c, const char *what)
+{
+    struct buf text = {0};
+    struct json *record = NULL;
+    char *file = record_file(c, what);
+    if (host_read_file(file, 0, RECORD_BYTES_MAX, &text, NULL) == 0) /* absent: there is none */
+        (void)json_parse(c->doc, buf_slice(&text), &record, NULL);   /* what does not parse is nothing of ours */
+    mem_free(file);
+    buf_release(&text);
+    return record;
+}
+
+static int record_remove(struct netns_call *c)
+{
+    char *file = record_file(c, c->own ? "ports" : "network"), *limits = record_file(c, "bandwidth");
+    int rv = host_remove_tree(file, &c->err);
+    if (rv == 0)
+        rv = host_remove_tree(limits, &c->err);
+    mem_free(file);
+    mem_free(limits);
+    return rv;
+}
+
+static bool has_record(const struct netns_call *c) { return !c->own || c->ports != NULL || c->bandwidth != NULL; }
+
+/* The burst is a tenth of a second. containerd passes 4 Gbit, within which no limit applies. */
+static int bandwidth_read(struct netns_call *c, const struct json *annotations)
+{
+    static const struct {
+        const char *annotation, *rate, *burst;
+    } rows[] = {{"kubernetes.io/ingress-bandwidth", "ingressRate", "ingressBurst"},
+                {"kubernetes.io/egress-bandwidth", "egressRate", "egressBurst"}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const struct json *text = json_get(annotations, rows[i].annotation);
+        struct quantity q;
+        if (text == NULL)
+            continue;
+        const int64_t rate = quantity_parse(json_string(text), &q, NULL) == 0 ? quantity_value(q) : 0;
+        if (rate < RATE_MIN || rate > RATE_MAX)
+            return err_set(&c->err, ERR_BAD_REQUEST, "annotation %s: a rate from 1k to 1P bits per second is needed, such as 10M",
+                           rows[i].annotation);
+        if (c->bandwidth == NULL)
+            c->bandwidth = json_new_object(c->doc);
+        json_set_int(c->doc, c->bandwidth, rows[i].rate, rate);
+        json_set_int(c->doc, c->bandwidth, rows[i].burst, MIN(MAX(rate / 10, (int64_t)BURST_BITS_MIN), (int64_t)UINT32_MAX));
+    }
+    return 0;
+}
+
+static struct json *ports_of(const struct pod *p, struct json_doc *d)
+{
+    struct json *mappings = json_new_array(d);
+    for (size_t i = 0; i < p->port_count; i++) {
+        struct json *mapping = json_new_object(d);
+        json_set_int(d, mapping, "hostPort", p->ports[i].host_port);
+        json_set_int(d, mapping, "containerPort", p->ports[i].container_port);
+        json_set_str(d, mapping, "protocol", p->ports[i].protocol);
+        if (*p->ports[i].host_ip != '\0')
+            json_set_str(d, mapping, "hostIP", p->ports[i].host_ip);
+        json_append(mappings, mapping);
+    }
+    return mappings;
+}
+
+/* --- one plugin --- */
+
+static void run_release(struct netns_call *c)
+{
+    for (size_t i = 0; i < ARRAY_LEN(c->environment); i++)
+        mem_free(c->environment[i]);
+    mem_free(c->program);
+    buf_release(&c->conf);
+    buf_release(&c->run.output);
+    buf_release(&c->run.errors);
+}
+
+static void finish(struct netns_call *c, int status)
+{
+    if (status == 0 && !c->portmap_only && c->adding && !c->own)
+        status = record_write(c);
+    else if (status == 0 && !c->portmap_only && !c->adding && has_record(c))
+        status = record_remove(c);
+    json_doc_free(c->doc);
+    mem_free(c->id);
+    mem_free(c->args);
+    c->done(c, status, status == 0 ? NULL : &c->err);
+}
+
+/* Of [{"address": "10.244.1.2/24"}, …]; false: there is none. */
+static bool read_addresses(const struct json *ips, char ret[ADDRESSES_TEXT_MAX])
+{
+    struct json_iterator i = json_iterate(ips);
+    size_t size = 0;
+    ret[0] = '\0';
+    while (json_next(&i)) {
+        struct slice address = json_string_at(i.value, "address");
+        address.size = slice_find(address, '/');
+        if (address.size == 0 || size + 1 + address.size >= ADDRESSES_TEXT_MAX)
+            return false;
+        size += (size_t)snprintf(ret + size, ADDRESSES_TEXT_MAX - size, "%s%.*s", size == 0 ? "" : ",", SLICE_ARGS(address));
+    }
+    return size > 0;
+}
+
+/* A plugin answers with {"ips": [{"address": "10.244.1.2/24"}]}, or {"msg": …} and an exit code. */
+static int answer_read(struct netns_call *c, const struct proc_exit *exit)
+{
+    struct json *answer = NULL;
+    int rv = c->run.output.size == 0 ? 0 : json_parse(c->doc, buf_slice(&c->run.output), &answer, NULL);
+    if (exit->signal != 0)
+        return err_set(&c->err, ERR_TIMEOUT, "network plugin gave no answer within %d s", NETNS_TIMEOUT_MS / 1000);
+    if (exit->code != 0) {
+        struct slice message = json_string(json_get(answer, "msg"));
+        return err_set(&c->err, ERR_UNAVAILABLE, "network plugin: %.*s", (int)MIN(message.size, (size_t)300),
+                       message.data == NULL ? "no message" : message.data);
+    }
+    if (c->adding && rv == 0 && answer != NULL)
+        c->result = answer;
+    return 0;
+}
+
+static void put_conf(const struct netns_call *c, const struct json *plugin, struct buf *out)
+{
+    struct json *conf = json_copy(c->doc, plugin);
+    json_set_string(c->doc, conf, "cniVersion", json_string_at(c->network, "cniVersion"));
+    json_set_string(c->doc, conf, "name", json_string_at(c->network, "name"));
+    if (c->result != NULL)
+        json_set(c->doc, conf, "prevResult", json_copy(c->doc, c->result));
+    const struct {
+        const char *name;
+        const struct json *value;
+    } capabilities[] = {{"portMappings", c->ports}, {"bandwidth", c->bandwidth}, {"io.kubernetes.cri.pod-annotations", c->annotations}};
+    for (size_t i = 0; i < ARRAY_LEN(capabilities); i++)
+        if (capabilities[i].value != NULL && json_bool(json_get(json_get(plugin, "capabilities"), capabilities[i].name), false))
+            json_set(c->doc, json_ensure_object(c->doc, conf, "runtimeConfig"), capabilities[i].name, json_copy(c->doc, capabilities[i].value));
+    json_print(conf, out);
+}
+
+/* The folders stand with ':' between them, as CNI_PATH has it. */
+static char *program_of(const struct netns_call *c, struct slice type)
+{
+    struct host_stat st;
+    for (struct slice rest = slice_str(c->o->plugins); rest.size > 0;) {
+        const struct slice folder = slice_cut(&rest, ':');
+        char *program = mem_printf("%.*s/%.*s", SLICE_ARGS(folder), SLICE_ARGS(type));
+        if (host_stat(program, &st) == 0)
+            return program;
+        mem_free(program);
+    }
+    return NULL;
+}
+
+static void on_done(struct proc_run *run, int status, const struct proc_exit *exit);
+
+static void run_plugin(struct netns_call *c, const struct json *plugin)
+{
+    struct host_stat st;
+    char namespace[64];
+    const struct slice type = json_string_at(plugin, "type");
+    c->program = type.size == 0 || slice_find(type, '/') < type.size ? NULL : program_of(c, type);
+    if (c->program == NULL) {
+        finish(c, err_set(&c->err, ERR_UNAVAILABLE, "network plugin \"%.*s\" is not in %s", SLICE_ARGS(type), c->o->plugins));
+        return;
+    }
+    (void)snprintf(namespace, sizeof namespace, "/proc/%d/ns/net", c->pid);
+    bool alive = c->pid > 0 && host_stat(namespace, &st) == 0;
+    c->environment[0] = mem_printf("CNI_COMMAND=%s", c->adding ? "ADD" : "DEL");
+    c->environment[1] = mem_printf("CNI_CONTAINERID=%s", c->id);
+    /* portmap enters no namespace, but an ADD has to name one. */
+    c->environment[2] = mem_printf("CNI_NETNS=%s", alive || c->portmap_only ? namespace : "");
+    c->environment[3] = mem_strdup("CNI_IFNAME=eth0");
+    c->environment[4] = mem_printf("CNI_PATH=%s", c->o->plugins);
+    c->environment[5] = mem_printf("CNI_ARGS=%s", c->args);
+    c->environment[6] = mem_strdup("PATH=/usr/sbin:/usr/bin:/sbin:/bin");
+    c->environment[7] = NULL;
+    c->argv[0] = c->program;
+    c->argv[1] = NULL;
+    c->conf = (struct buf){0};
+    put_conf(c, plugin, &c->conf);
+    c->run = (struct proc_run){.argv = c->argv, .environment = (const char *const *)c->environment,
+                               .input = buf_slice(&c->conf), .stdout_fd = -1, .stderr_fd = -1,
+                               .timeout_ms = NETNS_TIMEOUT_MS, .done = on_done, .data = c};
+    proc_run(&c->env->proc, &c->run);
+}
+
+/* In the agent's own network a plugin is not called for nothing. */
+static bool is_skipped(const struct netns_call *c, struct slice type)
+{
+    if (c->portmap_only)
+        return !slice_is(type, "portmap");
+    return c->own && ((c->ports == NULL && slice_is(type, "portmap")) || (c->bandwidth == NULL && slice_is(type, "bandwidth")));
+}
+
+/* The next one, or the end. */
+static void go_on(struct netns_call *c)
+{
+    const struct json *plugins = json_get(c->network, "plugins"), *plugin = NULL;
+    const size_t count = json_size(plugins);
+    while (plugin == NULL && c->called < count) {
+        plugin = json_element(plugins, c->adding ? c->called : count - 1 - c->called);
+        c->called++;
+        if (is_skipped(c, json_string_at(plugin, "type")))
+            plugin = NULL;
+    }
+    if (plugin != NULL)
+        run_plugin(c, plugin);
+    else if (c->adding && !read_addresses(json_get(c->result, "ips"), c->address))
+        finish(c, err_set(&c->err, ERR_UNAVAILABLE, "network plugin gave no address"));
+    else
+        finish(c, 0);
+}
+
+static void on_done(struct proc_run *run, int status, const struct proc_exit *exit)
+{
+    struct netns_call *c = run->data;
+    if (status < 0)
+        c->err = run->err;
+    else
+        status = answer_read(c, exit);
+    run_release(c);
+    if (status == 0)
+        go_on(c);
+    else
+        finish(c, status);
+}
+
+static void begin(struct env *env, const struct netns_options *o, const char *id, struct netns_call *c)
+{
+    c->env = env;
+    c->o = o;
+    c->id = mem_strdup(id);
+    c->doc = json_doc_new();
+    c->network = c->result = c->ports = c->bandwidth = c->annotations = NULL;
+    c->portmap_only = false;
+    c->args = NULL;
+    c->called = 0;
+    c->pid = 0;
+}
+
+void netns_add(struct env *env, const struct netns_options *o, const char *id, int pid, const struct pod *p, struct netns_call *c)
+{
+    begin(env, o, id, c);
+    c->adding = true;
+    c->own = o->conf_dir == NULL;
+    c->pid = pid;
+    c->args = mem_printf("IgnoreUnknown=1;K8S_POD_NAMESPACE=%s;K8S_POD_NAME=%s;K8S_POD_INFRA_CONTAINER_ID=%s;K8S_POD_UID=%s",
+                         p->namespace, p->name, id, p->uid);
+    if (p->port_count > 0)
+        c->ports = ports_of(p, c->doc);
+    const struct json *annotations = json_at(p->tree, "metadata.annotations");
+    int rv = bandwidth_read(c, annotations);
+    if (annotations != NULL && !c->own)
+        c->annotations = json_copy(c->doc, annotations);
+    if (c->own)
+        c->network = own_network(o, c->doc);
+    else if (rv == 0)
+        rv = chosen_network(c);
+    if (rv == 0 && has_record(c)) /* before the first rule is made */
+        rv = record_write(c);
+    if (rv == 0)
+        go_on(c);
+    else
+        finish(c, rv);
+}
+
+void netns_remove(struct env *env, const struct netns_options *o, const char *id, struct netns_call *c)
+{
+    begin(env, o, id, c);
+    struct json *record = record_read(c, "network");
+    c->adding = false;
+    c->own = record == NULL;
+    c->args = mem_slice_dup(json_string_at(record, "args"));
+    c->network = c->own ? own_network(o, c->doc) : json_get(record, "network");
+    c->ports = c->own ? record_read(c, "ports") : json_get(record, "ports");
+    c->bandwidth = c->own ? record_read(c, "bandwidth") : json_get(record, "bandwidth");
+    c->result = json_get(record, "result");
+    go_on(c);
+}
+
+/* --- for netns_repair.c --- */
+
+struct finding {
+    const struct netns_options *o;
+    struct json_doc *doc;
+    struct json *pods;
+};
+
+static void on_record(void *arg, const char *name)
+{
+    struct finding *f = arg;
+    const bool own = slice_has_prefix(slice_str(name), SLICE("ports-"));
+    if (!own && !slice_has_prefix(slice_str(name), SLICE("network-")))
+        return;
+    struct netns_call c = {.o = f->o, .doc = f->doc, .id = mem_strdup(strchr(name, '-') + 1)};
+    struct json *record = record_read(&c, own ? "ports" : "network"), *pod = own ? json_new_object(f->doc) : record;
+    if (own && record != NULL) {
+        json_set(f->doc, pod, "network", own_network(f->o, f->doc));
+        json_set(f->doc, pod, "ports", record);
+    }
+    if (json_get(pod, "ports") != NULL) {
+        char *file = record_file(&c, own ? "ports" : "network");
+        json_set_str(f->doc, pod, "id", c.id);
+        json_set_str(f->doc, pod, "file", file);
+        json_append(f->pods, pod);
+        mem_free(file);
+    }
+    mem_free(c.id);
+}
+
+/* The record of the own network has no addresses. host-local has a file for each one, which begins with the pod's id. */
+static void on_lease(void *arg, const char *name)
+{
+    struct finding *f = arg;
+    struct buf text = {0};
+    struct ip address;
+    char *file = mem_printf("%s/cni/keelson/%s", f->o->root, name);
+    const bool is_lease = ip_read(slice_str(name), &address) && host_read_file(file, 0, RECORD_BYTES_MAX, &text, NULL) == 0;
+    struct slice rest = buf_slice(&text), id = slice_trim(slice_cut(&rest, '\r')), cidrs = slice_str(f->o->pod_cidr);
+    struct slice length = slice_cut(&cidrs, ',');
+    if (is_lease && (slice_find(length, ':') < length.size) != (ip_family(&address) == IP_V6))
+        length = cidrs;
+    (void)slice_cut(&length, '/');
+    for (size_t i = 0; is_lease && i < json_size(f->pods); i++) {
+        struct json *pod = json_element(f->pods, i);
+        if (!slice_equal(json_string_at(pod, "id"), id))
+            continue;
+        struct json *result = json_ensure_object(f->doc, pod, "result"), *ip = json_new_object(f->doc);
+        char *with_length = mem_printf("%s/%.*s", name, SLICE_ARGS(length));
+        if (json_get(result, "ips") == NULL)
+            json_set(f->doc, result, "ips", json_new_array(f->doc));
+        json_set_string(f->doc, result, "cniVersion", json_string_at(pod, "network.cniVersion"));
+        json_set_str(f->doc, ip, "version", ip_family(&address) == IP_V6 ? "6" : "4");
+        json_set_str(f->doc, ip, "address", with_length);
+        json_append(json_get(result, "ips"), ip);
+        mem_free(with_length);
+    }
+    mem_free(file);
+    buf_release(&text);
+}
+
+struct json *netns_host_ports(const struct netns_options *o, struct json_doc *d)
+{
+    struct finding f = {o, d, json_new_array(d)};
+    char *records = mem_printf("%s/cni", o->root), *leases = mem_printf("%s/cni/keelson", o->root);
+    (void)host_list(records, on_record, &f, NULL); /* absent before the first pod */
+    if (json_size(f.pods) > 0)
+        (void)host_list(leases, on_lease, &f, NULL); /* absent in another network */
+    mem_free(records);
+    mem_free(leases);
+    return f.pods;
+}
+
+void netns_call_portmap(struct env *env, const struct netns_options *o, const struct json *pod, bool adding, struct netns_call *c)
+{
+    begin(env, o, json_string_at(pod, "id").data, c);
+    c->adding = adding;
+    c->own = false;
+    c->portmap_only = true;
+    c->args = mem_slice_dup(json_string_at(pod, "args"));
+    c->network = json_copy(c->doc, json_get(pod, "network"));
+    c->ports = json_copy(c->doc, json_get(pod, "ports"));
+    c->result = json_copy(c->doc, json_get(pod, "result"));
+    go_on(c);
+}

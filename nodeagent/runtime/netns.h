@@ -1,0 +1,61 @@
+/* Addresses of pods, by CNI's plugins, run in the agent's own network namespace (the node's): bridge and host-local, and portmap
+ * for pods with host ports; or those of a network that the node's owner has chosen. A pod's
+ * namespace is named by its sandbox's first process, which keeps it open: when that process ends, the namespace and
+ * both ends of its veth are gone, and nothing on the machine has to be cleaned up. */
+#ifndef NODEAGENT_NETNS_H
+#define NODEAGENT_NETNS_H
+
+#include "common/base.h"
+#include "common/env/env.h"
+#include "common/err.h"
+#include "common/encoding/json.h"
+#include "nodeagent/host/addresses.h"
+#include "nodeagent/pod/pod_spec.h"
+
+#define NETNS_TIMEOUT_MS 30000
+
+struct netns_options {
+    const char *root;     /* the node's own folder, for the address store */
+    const char *pod_cidr; /* "10.244.1.0/24", or one of each family with ',' */
+    const char *plugins;  /* folders of the CNI plugins, with ':' between them */
+    const char *conf_dir; /* its first file says which network pods get; NULL: the agent's own */
+    unsigned mtu;         /* of pods' interfaces; 0: as the machine makes them */
+};
+
+struct netns_call {
+    void (*done)(struct netns_call *c, int status, const struct err *why);
+    void *data;
+    char address[ADDRESSES_TEXT_MAX]; /* of an add */
+
+    struct env *env; /* of this file, like all that follows */
+    const struct netns_options *o;
+    struct proc_run run;
+    struct json_doc *doc;                 /* of the next three */
+    struct json *network, *ports, *result; /* result: what the last plugin of an add has answered; NULL: nobody has */
+    struct json *bandwidth, *annotations;  /* for plugins with these capabilities; NULL: none */
+    size_t called;                        /* plugins so far */
+    struct buf conf;
+    const char *argv[2];
+    char *environment[8], *program, *id, *args;
+    int pid;
+    struct err err;
+    bool adding, own; /* own: the network is the agent's */
+    bool portmap_only;
+};
+
+/* `id` names the sandbox; `pid` its first process; `p` is needed during the call only. */
+void netns_add(struct env *env, const struct netns_options *o, const char *id, int pid, const struct pod *p, struct netns_call *c);
+/* The name of the file that counts in a folder of CNI's configuration; empty: there is none. */
+void netns_conf_find(const char *folder, struct buf *ret);
+/* The same network as a list of plugins, for another runtime that calls them itself. */
+void netns_conflist_print(const struct netns_options *o, struct buf *out);
+/* Gives address and ports back. Harmless when there are none. */
+void netns_remove(struct env *env, const struct netns_options *o, const char *id, struct netns_call *c);
+
+/* The pods that have host ports, from the agent's records: an array of {id, file, network, ports, result}. `file` exists
+ * until the pod is removed. */
+struct json *netns_host_ports(const struct netns_options *o, struct json_doc *d);
+/* Calls portmap alone for one of those. Changes no record. */
+void netns_call_portmap(struct env *env, const struct netns_options *o, const struct json *pod, bool adding, struct netns_call *c);
+
+#endif

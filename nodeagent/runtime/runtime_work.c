@@ -1,0 +1,449 @@
+#include "common/base.h"
+#include "nodeagent/runtime/runtime_work.h"
+
+#include <signal.h>
+#include <stdio.h>
+
+#include "common/encoding/json.h"
+#include "nodeagent/image/credentials.h"
+#include "nodeagent/runtime/log_links.h"
+#include "nodeagent/host/logs.h"
+#include "nodeagent/runtime/pod_etc.h"
+#include "nodeagent/runtime/runtime_left.h"
+
+#define HELPER_TIMEOUT_MS 600000
+#define ATTEMPTS_KEPT 2
+#define HOSTNAME_BYTES_MAX 64 /* the kernel's limit */
+#define CREDENTIALS_FILE_BYTES_MAX (1024 * 1024)
+#define RESOLVED_UPSTREAMS "/run/systemd/resolve/resolv.conf"
+
+/* --- the node --- */
+
+static void node_credentials_read(const struct runtime_place *p, struct buf *out)
+{
+    char *path = host_kubelet_file(p->root, "config.json");
+    (void)host_read_file(path, 0, CREDENTIALS_FILE_BYTES_MAX, out, NULL); /* mostly there is none */
+    mem_free(path);
+}
+
+int runtime_place_init(struct runtime_place *p, struct env *env, const struct runtime_place_options *o,
+                       struct err *reterr)
+{
+    p->env = env;
+    p->root = mem_strdup(o->root);
+    p->self = mem_strdup(o->self);
+    p->node_ip = mem_strdup(o->node_ip);
+    p->cluster_dns = mem_strdup(o->cluster_dns);
+    p->cluster_domain = mem_strdup(o->cluster_domain == NULL ? "cluster.local" : o->cluster_domain);
+    struct buf file = {0}, keyring = {0};
+    node_credentials_read(p, &file);
+    credentials_build(NULL, NULL, buf_slice(&file), &keyring);
+    const char *warning = credentials_warning(buf_slice(&keyring));
+    if (warning != NULL)
+        log_warn(env->log, "credentials of the node have no effect", "why=%s", warning);
+    buf_release(&file);
+    buf_release(&keyring);
+    p->resolv_conf = mem_strdup(o->resolv_conf);
+    p->pod_pids_max = o->pod_pids_max;
+    p->reserved = o->reserved;
+    return host_facts(p->root, &p->facts, reterr);
+}
+
+void runtime_place_release(struct runtime_place *p)
+{
+    mem_free(p->root);
+    mem_free(p->self);
+    mem_free(p->node_ip);
+    mem_free(p->cluster_dns);
+    mem_free(p->cluster_domain);
+    mem_free(p->resolv_conf);
+}
+
+void runtime_work_release(struct runtime_work *w)
+{
+    buf_release(&w->run.output);
+    buf_release(&w->run.errors);
+    arena_clear(&w->arena);
+}
+
+/* --- files --- */
+
+const struct pod_container *runtime_work_container(const struct runtime_work *w)
+{
+    return &w->request->pod->containers[w->request->index];
+}
+
+char *runtime_work_pod_folder(struct runtime_work *w, const char *below)
+{
+    return arena_printf(&w->arena, "%s/run/%s%s", w->place->root, w->request->pod->uid, below);
+}
+
+char *runtime_work_attempt_folder(struct runtime_work *w, unsigned attempt)
+{
+    return arena_printf(&w->arena, "%s/run/%s/containers/%s/%u", w->place->root, w->request->pod->uid,
+                        runtime_work_container(w)->name, attempt);
+}
+
+char *runtime_log_folder(const char *root, const char *namespace, const char *name, const char *uid,
+                         const char *container)
+{
+    char *pod = log_pod_directory(namespace, name, uid);
+    char *path = mem_printf("%s/logs/pods/%s%s%s", root, pod, *container == '\0' ? "" : "/", container);
+    mem_free(pod);
+    return path;
+}
+
+char *runtime_seccomp_path(const char *root, const struct pod_container *c)
+{
+    if (c->seccomp_file == NULL)
+        return NULL;
+    char *name = mem_printf("seccomp/%s", c->seccomp_file), *path = host_kubelet_file(root, name);
+    mem_free(name);
+    return path;
+}
+
+static struct log_link log_link_of(const struct runtime_work *w, const char *container, unsigned attempt)
+{
+    const struct pod *p = w->request->pod;
+    return (struct log_link){w->place->root, p->namespace, p->name, p->uid, container, attempt};
+}
+
+char *runtime_memory_of(const struct runtime_place *p, const char *uid, struct arena *arena)
+{
+    return arena_printf(arena, "/proc/%d/root%s/run/%s/" HOST_MEMORY, p->mounts_of(p, uid), p->root, uid);
+}
+
+struct slice runtime_words(const struct buf *text)
+{
+    struct slice words = buf_slice(text);
+    while (words.size > 0 && strchr(" \n", words.data[words.size - 1]) != NULL)
+        words.size--;
+    return words;
+}
+
+int runtime_json_write(const char *path, struct json *object, struct err *reterr)
+{
+    struct buf text = {0};
+    json_print(object, &text);
+    int rv = host_write_file(path, buf_slice(&text), 0640, reterr);
+    buf_release(&text);
+    return rv;
+}
+
+int runtime_work_pod_write(struct runtime_work *w, const char *address)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *object = json_new_object(d);
+    const struct pod *p = w->request->pod;
+    json_set_str(d, object, "namespace", p->namespace);
+    json_set_str(d, object, "name", p->name);
+    json_set_str(d, object, "uid", p->uid);
+    json_set_int(d, object, "qos", (int64_t)p->qos);
+    json_set_str(d, object, "address", address);
+    int rv = runtime_json_write(runtime_work_pod_folder(w, "/pod.json"), object, &w->err);
+    json_doc_free(d);
+    return rv;
+}
+
+const char *runtime_work_hostname(struct runtime_work *w)
+{
+    const struct pod *p = w->request->pod;
+    return p->host_network ? w->place->facts.hostname : pod_hostname(p, w->place->cluster_domain, &w->arena);
+}
+
+int runtime_work_hostname_check(struct runtime_work *w)
+{
+    const char *name = runtime_work_hostname(w);
+    return strlen(name) <= HOSTNAME_BYTES_MAX
+               ? 0
+               : err_set(&w->err, ERR_INVALID,
+                         "failed to construct FQDN from pod hostname and cluster domain, FQDN %s is too long (%d "
+                         "characters is the max, %zu characters requested)",
+                         name, HOSTNAME_BYTES_MAX, strlen(name));
+}
+
+/* A pod cannot reach systemd-resolved's stub on the node's loopback, so it gets the servers behind the stub. */
+static int node_resolver_read(const char *configured, struct buf *out, struct err *reterr)
+{
+    struct host_stat st;
+    if (configured != NULL)
+        return *configured == '\0' ? 0 : host_read_file(configured, 0, RUNTIME_STATE_BYTES_MAX, out, reterr);
+    (void)host_read_file("/etc/resolv.conf", 0, RUNTIME_STATE_BYTES_MAX, out, NULL); /* it may be missing */
+    if (!pod_resolver_is_stub(buf_slice(out)) || host_stat(RESOLVED_UPSTREAMS, &st) < 0)
+        return 0;
+    buf_reset(out);
+    return host_read_file(RESOLVED_UPSTREAMS, 0, RUNTIME_STATE_BYTES_MAX, out, reterr);
+}
+
+/* A node without such files of its own adds nothing to them. */
+int runtime_work_etc_write(struct runtime_work *w)
+{
+    struct buf hosts = {0}, resolver = {0}, node_hosts = {0}, node_resolver = {0};
+    char *hostname = arena_printf(&w->arena, "%s\n", runtime_work_hostname(w));
+    struct pod_etc_options o = {.pod = w->request->pod,
+                                .address = w->request->address,
+                                .cluster_dns = w->place->cluster_dns,
+                                .cluster_domain = w->place->cluster_domain};
+    (void)host_read_file("/etc/hosts", 0, RUNTIME_STATE_BYTES_MAX, &node_hosts, NULL);
+    int rv = node_resolver_read(w->place->resolv_conf, &node_resolver, &w->err);
+    o.node_file = buf_slice(&node_hosts);
+    pod_hosts_build(&o, &hosts);
+    o.node_file = buf_slice(&node_resolver);
+    w->request->notice = pod_resolver_build(&o, &resolver);
+    const struct {
+        const char *path;
+        struct slice content;
+    } files[] = {{"/etc/hosts", buf_slice(&hosts)},
+                 {"/etc/hostname", slice_str(hostname)},
+                 {"/etc/resolv.conf", buf_slice(&resolver)}};
+    if (rv == 0)
+        rv = host_mkdirs(runtime_work_pod_folder(w, "/etc"), 0755, &w->err);
+    for (size_t i = 0; i < ARRAY_LEN(files) && rv == 0; i++)
+        rv = host_write_file(runtime_work_pod_folder(w, files[i].path), files[i].content, 0644, &w->err);
+    buf_release(&hosts);
+    buf_release(&resolver);
+    buf_release(&node_hosts);
+    buf_release(&node_resolver);
+    return rv;
+}
+
+/* --- helpers: removing, and the slow part of volumes --- */
+
+static void on_helped(struct proc_run *run, int status, const struct proc_exit *exit)
+{
+    struct runtime_work *w = run->data;
+    struct slice words = runtime_words(&run->errors);
+    int rv = status;
+    if (status < 0)
+        w->err = run->err;
+    else if (w->canceled)
+        rv = err_set(&w->err, ERR_CANCELED, "nobody wants it any more");
+    else if (exit->code != 0 || exit->signal != 0)
+        rv = err_set(&w->err, exit->code == HOST_HELPER_INVALID ? ERR_INVALID : ERR_IO, "%.*s",
+                     (int)MIN(words.size, (size_t)400), words.data == NULL ? "it takes too long" : words.data);
+    for (char *at = w->err.message; rv < 0 && *at != '\0'; at++)
+        *at = *at == '\n' ? ' ' : *at;
+    buf_release(&run->output);
+    buf_release(&run->errors);
+    w->helped(w, rv);
+}
+
+void runtime_work_help(struct runtime_work *w, size_t n, void (*then)(struct runtime_work *w, int status))
+{
+    w->helped = then;
+    w->argv[0] = w->place->self;
+    w->argv[n] = NULL;
+    buf_release(&w->run.output); /* of the process before */
+    buf_release(&w->run.errors);
+    w->run = (struct proc_run){.argv = w->argv,
+                               .stdout_fd = -1,
+                               .stderr_fd = -1,
+                               .timeout_ms = HELPER_TIMEOUT_MS,
+                               .done = on_helped,
+                               .data = w};
+    proc_run(&w->place->env->proc, &w->run);
+}
+
+void runtime_work_remove(struct runtime_work *w, const char *const *paths, const char *cgroup,
+                         void (*then)(struct runtime_work *w, int status))
+{
+    size_t n = 1;
+    w->argv[n++] = "remove";
+    if (cgroup != NULL) {
+        w->argv[n++] = "--cgroup";
+        w->argv[n++] = cgroup;
+    }
+    for (; *paths != NULL; paths++) {
+        ASSERT(n + 3 < ARRAY_LEN(w->argv));
+        w->argv[n++] = "--unmount"; /* a runtime that had the pod before may have left mounts */
+        w->argv[n++] = *paths;
+        w->argv[n++] = *paths;
+    }
+    runtime_work_help(w, n, then);
+}
+
+void runtime_work_pod_remove(struct runtime_work *w, void (*then)(struct runtime_work *w, int status))
+{
+    const struct pod *p = w->request->pod;
+    char *logs = runtime_log_folder(w->place->root, p->namespace, p->name, p->uid, "");
+    const char *paths[] = {runtime_work_pod_folder(w, ""), arena_strdup(&w->arena, slice_str(logs)), NULL};
+    const struct log_link links = log_link_of(w, NULL, 0);
+    mem_free(logs);
+    log_links_remove(&links);
+    runtime_work_remove(w, paths, NULL, then);
+}
+
+/* --- what containers are made with --- */
+
+struct environment_facts runtime_work_facts(const struct runtime_work *w)
+{
+    const struct report_amounts allocatable =
+        report_allocatable(&(struct report_facts){.host = w->place->facts, .reserved = w->place->reserved});
+    return (struct environment_facts){.pod_ip = w->request->address,
+                                      .host_ip = w->place->node_ip,
+                                      .cpu_milli = (int64_t)allocatable.cpu_milli,
+                                      .memory_bytes = (int64_t)allocatable.memory_bytes,
+                                      .disk_bytes = (int64_t)allocatable.disk_bytes};
+}
+
+struct slice runtime_work_credentials(struct runtime_work *w)
+{
+    struct buf own = {0}, all = {0};
+    node_credentials_read(w->place, &own);
+    credentials_build(w->request->pod, w->request->fetched, buf_slice(&own), &all);
+    struct slice copy = arena_slice(&w->arena, buf_slice(&all));
+    buf_release(&own);
+    buf_release(&all);
+    return copy;
+}
+
+/* --- volumes --- */
+
+static struct volumes volumes_of(struct runtime_work *w)
+{
+    return (struct volumes){.pod = w->request->pod,
+                            .fetched = w->request->fetched,
+                            .facts = runtime_work_facts(w),
+                            .root = w->place->root,
+                            .pod_folder = runtime_work_pod_folder(w, ""),
+                            .sandbox = w->place->mounts_of(w->place, w->request->pod->uid),
+                            .arena = &w->arena};
+}
+
+int runtime_work_volumes_put(struct runtime_work *w)
+{
+    char stamp[TIME_TEXT_MAX];
+    struct volumes v = volumes_of(w);
+    if (v.sandbox == 0)
+        return volumes_prepare(&v, &w->err);
+    time_format(clock_wall_ms(&w->place->env->clock) * 1000, 6, stamp);
+    for (char *at = stamp; *at != '\0'; at++)
+        if (strchr("-:TZ", *at) != NULL)
+            *at = '_';
+    v.stamp = stamp;
+    v.memory = runtime_memory_of(w->place, w->request->pod->uid, &w->arena);
+    return volumes_mount(&v, &w->err);
+}
+
+static void volumes_go_on(struct runtime_work *w, int status)
+{
+    struct volumes v = volumes_of(w);
+    size_t count = status < 0 ? 0 : volumes_slow(&v, &w->next_volume, w->argv + 1);
+    if (status < 0)
+        (void)volumes_failed(&w->request->pod->volumes[w->next_volume - 1], status, &w->err);
+    if (count > 0)
+        runtime_work_help(w, 1 + count, volumes_go_on);
+    else
+        w->finished(w, status);
+}
+
+void runtime_work_volumes_finish(struct runtime_work *w, void (*then)(struct runtime_work *w, int status))
+{
+    w->finished = then;
+    w->next_volume = 0;
+    volumes_go_on(w, 0);
+}
+
+/* --- attempts --- */
+
+void runtime_work_attempt_begin(struct runtime_work *w, void (*then)(struct runtime_work *w, int status))
+{
+    const struct pod *p = w->request->pod;
+    const char *name = runtime_work_container(w)->name, *paths[LOGS_FILES_MAX + 3];
+    const char *folder = runtime_work_attempt_folder(w, w->request->attempt);
+    unsigned attempt = w->request->attempt;
+    struct host_stat st;
+    size_t n = 0;
+    if (host_stat(folder, &st) == 0) {
+        const struct log_link link = log_link_of(w, name, attempt); /* the container gets another id */
+        log_links_remove(&link);
+        paths[n++] = folder;
+    }
+    if (attempt >= ATTEMPTS_KEPT) {
+        char *logs = runtime_log_folder(w->place->root, p->namespace, p->name, p->uid, name);
+        char *log = arena_printf(&w->arena, "%s/%u.log", logs, attempt - ATTEMPTS_KEPT);
+        const struct log_link link = log_link_of(w, name, attempt - ATTEMPTS_KEPT);
+        log_links_remove(&link);
+        paths[n++] = runtime_work_attempt_folder(w, attempt - ATTEMPTS_KEPT);
+        paths[n++] = log;
+        for (int i = 1; i < LOGS_FILES_MAX; i++)
+            paths[n++] = arena_printf(&w->arena, "%s.%d", log, i);
+        mem_free(logs);
+    }
+    paths[n] = NULL;
+    if (n == 0)
+        then(w, 0);
+    else
+        runtime_work_remove(w, paths, NULL, then);
+}
+
+int runtime_work_binds(struct runtime_work *w, struct binds *b)
+{
+    const struct pod *p = w->request->pod;
+    struct host_stat st;
+    b->pod = p;
+    b->container = runtime_work_container(w);
+    b->root = w->place->root;
+    b->pod_folder = runtime_work_pod_folder(w, "");
+    b->arena = &w->arena;
+    b->fetched = w->request->fetched;
+    b->facts = runtime_work_facts(w);
+    b->can_recurse = w->place->features.recursive_read_only;
+    if (p->host_ipc)
+        b->shm = "/dev/shm";
+    else if (host_stat(arena_printf(&w->arena, "%s/" HOST_MEMORY_SHM, runtime_memory_of(w->place, p->uid, &w->arena)),
+                       &st) == 0)
+        b->shm = runtime_work_pod_folder(w, "/" HOST_MEMORY "/" HOST_MEMORY_SHM);
+    return binds_build(b, &w->err);
+}
+
+int runtime_work_attempt_note(struct runtime_work *w, const struct runtime_attempt *a)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *object = json_new_object(d);
+    json_set_str(d, object, "id", a->id);
+    json_set_str(d, object, "image", a->image_id);
+    if (w->request->image_ref[0] != '\0')
+        json_set_str(d, object, "imageRef", w->request->image_ref);
+    json_set_str(d, object, "name", runtime_work_container(w)->image);
+    if (a->runtime != NULL)
+        json_set_str(d, object, "runtime", a->runtime);
+    if (a->stop_signal > 0)
+        json_set_int(d, object, "stopSignal", a->stop_signal);
+    if (runtime_work_container(w)->message_from_log)
+        json_set_str(d, object, "messageLog", a->log_file);
+    int rv = runtime_json_write(arena_printf(&w->arena, "%s/meta.json", a->folder), object, &w->err);
+    json_doc_free(d);
+    const struct log_link link = log_link_of(w, runtime_work_container(w)->name, w->request->attempt);
+    return rv < 0 ? rv : log_links_add(&link, a->id, &w->err);
+}
+
+int runtime_work_stop_signal(const char *folder)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *meta = NULL;
+    (void)host_list_read(folder, "meta", RUNTIME_STATE_BYTES_MAX, d, &meta, NULL); /* unreadable: the default */
+    const int signal = (int)json_int_at(meta, "stopSignal", SIGTERM);
+    json_doc_free(d);
+    return signal;
+}
+
+int runtime_work_attempt_unstarted(struct runtime_work *w, const char *folder)
+{
+    char text[32];
+    const int64_t now_ms = clock_wall_ms(&w->place->env->clock);
+    const struct runtime_exit exit = {.code = RUNTIME_UNSTARTED_CODE, .unstarted = true, .finished_ms = now_ms};
+    const char *message = arena_printf(&w->arena, "%s/" RUNTIME_MESSAGE_FILE, folder);
+    int rv = host_write_file(message, slice_str(w->err.message), 0640, NULL);
+    if (rv == 0)
+        rv = runtime_left_exit_write(folder, &exit, NULL);
+    (void)snprintf(text, sizeof text, "%lld", (long long)now_ms);
+    return rv == 0 ? host_write_file(arena_printf(&w->arena, "%s/started", folder), slice_str(text), 0640, NULL) : rv;
+}
+
+void runtime_work_pull_failed(struct runtime_work *w)
+{
+    const char *warning = credentials_warning(runtime_work_credentials(w));
+    if (warning != NULL)
+        credentials_note(&w->err, warning);
+}

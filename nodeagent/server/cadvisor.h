@@ -1,0 +1,14 @@
+/* What containers and pods use, as Prometheus text with the names that cAdvisor gave it: dashboards and alerts ask for
+ * these. */
+#ifndef NODEAGENT_SERVER_CADVISOR_H
+#define NODEAGENT_SERVER_CADVISOR_H
+
+#include "common/env/http.h"
+
+struct nodeagent;
+
+/* Reads a few files of each running container's cgroup, in time slices, and responds. The HTTP server must be closed
+ * before the agent, which ends a scrape in progress. */
+void cadvisor_serve(struct nodeagent *a, struct http_exchange *x);
+
+#endif

@@ -1,0 +1,95 @@
+#include "common/base.h"
+#include "nodeagent/server/log_reader.h"
+
+#include "common/mem.h"
+#include "nodeagent/host/host.h"
+#include "nodeagent/host/logs.h"
+
+#define TAIL_BYTES_MAX (4 * 1024 * 1024) /* how far back the last lines are looked for */
+
+static char *name_of(const struct log_reader *r, int age)
+{
+    return age == 0 ? mem_strdup(r->path) : mem_printf("%s.%d", r->path, age);
+}
+
+static bool is_there(const struct log_reader *r, int age, struct host_stat *ret)
+{
+    char *name = name_of(r, age);
+    bool there = host_stat(name, ret) == 0;
+    mem_free(name);
+    return there;
+}
+
+/* Which file is ours by now: 0 the newest; -1: none, it was rotated out or not made yet. */
+static int age_of(const struct log_reader *r)
+{
+    struct host_stat st;
+    for (int age = 0; r->inode != 0 && age < LOGS_FILES_MAX; age++)
+        if (is_there(r, age, &st) && st.inode == r->inode && st.size_bytes >= r->offset)
+            return age;
+    return -1;
+}
+
+void log_reader_open(struct log_reader *r, const char *path, int64_t tail_lines)
+{
+    struct host_stat st;
+    struct buf tail = {0};
+    *r = (struct log_reader){.path = mem_strdup(path)};
+    if (host_stat(path, &st) != 0)
+        return;
+    r->inode = st.inode;
+    if (tail_lines < 0)
+        return;
+    uint64_t from = st.size_bytes > TAIL_BYTES_MAX ? st.size_bytes - TAIL_BYTES_MAX : 0;
+    if (host_read_file(path, from, TAIL_BYTES_MAX, &tail, NULL) == 0)
+        r->offset = from + logs_tail_offset(buf_slice(&tail), tail_lines);
+    buf_release(&tail);
+}
+
+void log_reader_close(struct log_reader *r) { mem_free(r->path); }
+
+/* What is there from our place on; nothing where the files changed their names meanwhile: then it was another's. */
+static size_t read_at(struct log_reader *r, int age, size_t bytes_max, struct buf *out, bool *ret_moved)
+{
+    struct host_stat st;
+    size_t before = out->size;
+    char *name = name_of(r, age);
+    (void)host_read_file(name, r->offset, bytes_max, out, NULL); /* gone: as below */
+    mem_free(name);
+    *ret_moved = !is_there(r, age, &st) || st.inode != r->inode;
+    if (*ret_moved)
+        out->size = before;
+    r->offset += out->size - before;
+    return out->size - before;
+}
+
+/* The next newer file; the oldest there is where ours has gone. */
+static bool next_file(struct log_reader *r, int age)
+{
+    struct host_stat st;
+    for (int next = age < 0 ? LOGS_FILES_MAX - 1 : age - 1; next >= 0; next--)
+        if (is_there(r, next, &st)) {
+            r->inode = st.inode;
+            r->offset = 0;
+            return true;
+        }
+    return false;
+}
+
+size_t log_reader_read(struct log_reader *r, size_t bytes_max, struct buf *out, bool *ret_next)
+{
+    *ret_next = false;
+    for (int tries = 0; tries < 2 * LOGS_FILES_MAX; tries++) { /* each either reads, or is a rotation later */
+        int age = age_of(r);
+        bool moved = false;
+        size_t got = age < 0 ? 0 : read_at(r, age, bytes_max, out, &moved);
+        if (got > 0)
+            return got;
+        if (moved)
+            continue;
+        if (age == 0 || !next_file(r, age))
+            return 0;
+        *ret_next = true;
+    }
+    return 0;
+}

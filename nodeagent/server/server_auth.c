@@ -1,0 +1,322 @@
+/*  request ──(token)──▶ TokenReview ──▶ SubjectAccessReview (one for each subresource, until one is allowed) ──▶ served
+ *     ├──(other client certificate)──────▲
+ *     └──(certificate of an apiserver or an administrator)──▶ served, also while no apiserver is reachable */
+#include "common/base.h"
+#include "nodeagent/server/server_auth.h"
+
+#include "common/fair_share.h"
+#include "common/list.h"
+#include "common/map.h"
+#include "common/mem.h"
+#include "common/crypto/tls.h"
+
+#include <strings.h>
+
+#define APISERVER_NAME "kube-apiserver-kubelet-client"
+#define REVIEW_BYTES_MAX (64 * 1024)
+
+struct review_kind {
+    const char *path, *grants;
+    unsigned granted_ms, refused_ms; /* how long a verdict is cached */
+};
+
+static const struct review_kind token_review = {"/apis/authentication.k8s.io/v1/tokenreviews", "authenticated", 120000,
+                                                30000};
+static const struct review_kind access_review = {"/apis/authorization.k8s.io/v1/subjectaccessreviews", "allowed",
+                                                 300000, 30000};
+
+struct verdict {
+    uint64_t until_ms;
+    char status[]; /* of the review, as JSON */
+};
+
+struct server_auth {
+    struct server_auth_options options;
+    /* By the hash of the review, so that no token is kept. They are apart so that wrong tokens evict no grant. */
+    struct map granted, refused;
+    struct list waiting;
+    size_t waiting_count;
+};
+
+struct check {
+    struct server_auth *auth; /* NULL: it was freed */
+    struct http_exchange *x;  /* NULL: the client has left */
+    struct list link;
+    struct json_doc *doc;
+    const struct json *user; /* a UserInfo; NULL: not authenticated yet */
+    const char *verb, *subresources[3];
+    size_t tried; /* subresources that were refused */
+    const struct review_kind *kind;
+    char key[TLS_SHA256_TEXT];
+    struct kube_call call;
+};
+
+/* --- what a request needs --- */
+
+static bool is_privileged(const struct net_peer *peer)
+{
+    bool found = peer != NULL && strcmp(peer->common_name, APISERVER_NAME) == 0;
+    for (size_t i = 0; peer != NULL && i < peer->organization_count; i++)
+        found |= strcmp(peer->organizations[i], "system:masters") == 0;
+    return found;
+}
+
+static bool is_below(struct slice path, const char *root)
+{
+    return slice_has_prefix(path, slice_str(root)) && (path.size == strlen(root) || path.data[strlen(root)] == '/');
+}
+
+static void attributes_read(struct check *c, const struct http_request *r)
+{
+    /* A WebSocket opens with GET. A kubelet therefore lets "get" of nodes/proxy, which monitoring has, run commands. */
+    const bool connects =
+        is_below(r->path, "/exec") || is_below(r->path, "/attach") || is_below(r->path, "/portForward");
+    c->verb = connects || slice_is(r->method, "POST") ? "create" : "get";
+    c->subresources[0] = is_below(r->path, "/metrics") ? "metrics"
+                         : is_below(r->path, "/stats") ? "stats"
+                         : is_below(r->path, "/pods")  ? "pods"
+                                                       : "proxy";
+    c->subresources[1] = is_below(r->path, "/pods") ? "proxy" : NULL;
+}
+
+static const struct json *user_of_certificate(struct json_doc *d, const struct net_peer *peer)
+{
+    if (peer == NULL || peer->common_name[0] == '\0' || !json_utf8(slice_str(peer->common_name)))
+        return NULL;
+    struct json *user = json_new_object(d), *groups = json_new_array(d);
+    for (size_t i = 0; i < peer->organization_count; i++)
+        if (json_utf8(slice_str(peer->organizations[i])))
+            json_append(groups, json_new_str(d, peer->organizations[i]));
+    json_append(groups, json_new_str(d, "system:authenticated"));
+    json_set_str(d, user, "username", peer->common_name);
+    json_set(d, user, "groups", groups);
+    return user;
+}
+
+static struct slice bearer_token(const struct http_request *r)
+{
+    struct slice token = http_header_get(r->headers, r->header_count, "Authorization");
+    const struct slice scheme = slice_cut(&token, ' ');
+    const bool bearer = scheme.size == 6 && strncasecmp(scheme.data, "Bearer", 6) == 0;
+    return bearer && json_utf8(token) ? slice_trim(token) : (struct slice){0};
+}
+
+static struct json *access_spec(const struct check *c)
+{
+    static const char *const copied[][2] = {
+        {"username", "user"}, {"uid", "uid"}, {"groups", "groups"}, {"extra", "extra"}};
+    struct json *spec = json_new_object(c->doc), *about = json_ensure_object(c->doc, spec, "resourceAttributes");
+    for (size_t i = 0; i < ARRAY_LEN(copied); i++)
+        if (json_get(c->user, copied[i][0]) != NULL)
+            json_set(c->doc, spec, copied[i][1], json_copy(c->doc, json_get(c->user, copied[i][0])));
+    json_set_str(c->doc, about, "verb", c->verb);
+    json_set_str(c->doc, about, "version", "v1");
+    json_set_str(c->doc, about, "resource", "nodes");
+    json_set_str(c->doc, about, "subresource", c->subresources[c->tried]);
+    json_set_str(c->doc, about, "name", c->auth->options.node);
+    return spec;
+}
+
+/* --- the cache --- */
+
+static const struct json *cache_get(struct server_auth *s, const char *key, struct json_doc *d)
+{
+    struct map *m = map_get(&s->granted, slice_str(key)) != NULL ? &s->granted : &s->refused;
+    const struct verdict *v = map_get(m, slice_str(key));
+    struct json *status = NULL;
+    if (v != NULL && clock_monotonic_ms(&s->options.env->clock) >= v->until_ms)
+        mem_free(map_remove(m, slice_str(key)));
+    else if (v != NULL)
+        (void)json_parse(d, slice_str(v->status), &status, NULL); /* it was printed from a tree */
+    return status;
+}
+
+static void cache_put(struct server_auth *s, const struct check *c, const struct json *status)
+{
+    const bool granted = json_bool_at(status, c->kind->grants, false);
+    struct map *m = granted ? &s->granted : &s->refused;
+    struct buf text = {0};
+    size_t oldest = 0;
+    json_print(status, &text);
+    struct verdict *v = mem_alloc(sizeof *v + text.size + 1);
+    v->until_ms = clock_monotonic_ms(&s->options.env->clock) + (granted ? c->kind->granted_ms : c->kind->refused_ms);
+    memcpy(v->status, text.data, text.size + 1);
+    buf_release(&text);
+    mem_free(map_remove(granted ? &s->refused : &s->granted, slice_str(c->key)));
+    mem_free(map_put(m, slice_str(c->key), v));
+    if (m->size > SERVER_AUTH_CACHE_MAX)
+        mem_free(map_remove(m, map_key(map_next(m, &oldest))));
+}
+
+static void cache_release(struct map *m)
+{
+    struct map_entry *e;
+    for (size_t i = 0; (e = map_next(m, &i)) != NULL;)
+        mem_free(e->value);
+    map_release(m);
+}
+
+/* --- one request --- */
+
+static void respond(struct http_exchange *x, int status, const char *text)
+{
+    const struct http_header type = {SLICE("Content-Type"), SLICE("text/plain; charset=utf-8")};
+    http_respond(x, status, &type, 1, slice_str(text), NULL);
+}
+
+/* Frees the check and returns its exchange, which may be NULL. */
+static struct http_exchange *check_end(struct check *c)
+{
+    struct http_exchange *x = c->x;
+    if (x != NULL)
+        x->gone = NULL;
+    json_doc_free(c->doc);
+    mem_free(c);
+    return x;
+}
+
+static void forbid(struct check *c)
+{
+    char *text = mem_printf("Forbidden (user=%.*s, verb=%s, resource=nodes, subresource(s)=[%s%s])\n",
+                            SLICE_ARGS(json_string_at(c->user, "username")), c->verb, c->subresources[0],
+                            c->subresources[1] == NULL ? "" : " proxy");
+    respond(check_end(c), 403, text);
+    mem_free(text);
+}
+
+static void review(struct check *c, const struct review_kind *kind, struct json *spec);
+
+static void decide(struct check *c, const struct json *status)
+{
+    const struct server_auth_options *o = &c->auth->options;
+    const bool granted = json_bool_at(status, c->kind->grants, false);
+    if (c->kind == &token_review && granted) {
+        c->user = json_get(status, "user");
+        review(c, &access_review, access_spec(c));
+    } else if (c->kind == &token_review) {
+        respond(check_end(c), 401, "Unauthorized");
+    } else if (granted) {
+        o->allowed(o->arg, check_end(c));
+    } else if (c->subresources[++c->tried] != NULL) {
+        review(c, &access_review, access_spec(c));
+    } else {
+        forbid(c);
+    }
+}
+
+static void reviewed(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct check *c = call->data;
+    struct json *response = NULL;
+    if (c->auth == NULL) {
+        (void)check_end(c); /* it was responded to */
+        return;
+    }
+    list_remove(&c->link);
+    c->auth->waiting_count--;
+    if (status == 0)
+        (void)json_parse(c->doc, body, &response, NULL); /* else there is no verdict */
+    const struct json *verdict = json_get(response, "status");
+    if (verdict != NULL)
+        cache_put(c->auth, c, verdict);
+    else
+        log_warn(c->auth->options.env->log, "cannot review a request", "path=%s why=\"%s\"", c->kind->path,
+                 status != 0 ? why->message : "the response has no status");
+    if (c->x == NULL)
+        (void)check_end(c); /* the client has left */
+    else if (verdict == NULL)
+        respond(check_end(c), 500, "Authorization error: the apiserver did not review the request\n");
+    else
+        decide(c, verdict);
+}
+
+static void review(struct check *c, const struct review_kind *kind, struct json *spec)
+{
+    struct server_auth *s = c->auth;
+    struct json *object = json_new_object(c->doc);
+    struct buf body = {0};
+    json_set(c->doc, object, "spec", spec);
+    json_print(object, &body);
+    c->kind = kind;
+    tls_sha256_text(buf_slice(&body), c->key);
+    const struct json *cached = cache_get(s, c->key, c->doc);
+    if (cached != NULL) {
+        decide(c, cached);
+    } else if (s->waiting_count == SERVER_AUTH_REVIEWS_MAX) {
+        respond(check_end(c), 429, "too many requests wait for their authorization; try again later\n");
+    } else {
+        s->waiting_count++;
+        list_push_back(&s->waiting, &c->link);
+        c->call = (struct kube_call){.done = reviewed, .data = c, .gives_up = true, .body_bytes_max = REVIEW_BYTES_MAX};
+        kube_create(s->options.client, &c->call, kind->path, buf_slice(&body));
+    }
+    buf_release(&body);
+}
+
+static void on_gone(struct http_exchange *x) { ((struct check *)x->data)->x = NULL; }
+
+static void check_begin(struct server_auth *s, struct http_exchange *x)
+{
+    const struct slice token = bearer_token(&x->request);
+    struct check *c = NEW(struct check);
+    c->auth = s;
+    c->x = x;
+    c->doc = json_doc_new();
+    c->user = user_of_certificate(c->doc, x->request.peer);
+    x->data = c;
+    x->gone = on_gone;
+    attributes_read(c, &x->request);
+    if (c->user == NULL && token.size == 0) {
+        respond(check_end(c), 401, "Unauthorized");
+    } else if (is_below(x->request.path, "/pods") && !slice_is(x->request.method, "GET")) {
+        /* No kubelet takes static pods here, so no role was written with that in mind. */
+        respond(check_end(c), 403, "Forbidden: static pods need an administrator's client certificate\n");
+    } else if (c->user != NULL) {
+        review(c, &access_review, access_spec(c));
+    } else {
+        struct json *spec = json_new_object(c->doc);
+        json_set_string(c->doc, spec, "token", token);
+        review(c, &token_review, spec);
+    }
+}
+
+void server_auth_check(struct server_auth *s, struct http_exchange *x)
+{
+    if (is_privileged(x->request.peer))
+        s->options.allowed(s->options.arg, x);
+    else
+        check_begin(s, x);
+}
+
+void server_auth_identify(void *unused, const struct http_request *head, struct http_caller *ret)
+{
+    (void)unused;
+    *ret = is_privileged(head->peer) ? (struct http_caller){.trust = HTTP_CALLER_AUTHENTICATED, .percent = FAIR_EXEMPT}
+                                     : (struct http_caller){.trust = HTTP_CALLER_REFUSED, .percent = FAIR_HALF};
+}
+
+struct server_auth *server_auth_new(const struct server_auth_options *o)
+{
+    struct server_auth *s = NEW(struct server_auth);
+    s->options = *o;
+    list_init(&s->waiting);
+    return s;
+}
+
+void server_auth_free(struct server_auth *s)
+{
+    if (s == NULL)
+        return;
+    LIST_FOR_EACH(node, &s->waiting)
+    {
+        struct check *c = container_of(node, struct check, link);
+        if (c->x != NULL)
+            respond(c->x, 503, "the node agent is shutting down\n");
+        c->x = NULL;
+        c->auth = NULL;
+        kube_cancel(s->options.client, &c->call);
+    }
+    cache_release(&s->granted);
+    cache_release(&s->refused);
+    mem_free(s);
+}

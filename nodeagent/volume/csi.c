@@ -1,0 +1,390 @@
+/* A call is a task, which goes through the pod's volumes one after the other, and for each through a table of steps.
+ * Every step is one question: to the API, to the driver, or to a process of ours. Two tasks never have the same volume
+ * at hand:
+ *
+ *   next volume ──▶ waiting, while another task has it ──▶ step ──▶ step … ──▶ next volume … ──▶ over
+ *                                                           └── failed, or canceled ───────────▶ over */
+#include "common/base.h"
+#include "nodeagent/volume/csi_parts.h"
+
+#include "common/kube/attachment.h"
+#include "common/mem.h"
+#include "common/crypto/tls.h"
+#include "nodeagent/volume/csi_node.h"
+#include "nodeagent/host/host.h"
+#include "nodeagent/volume/volumes.h"
+
+#define STATS_TIMEOUT_MS 30000
+
+static void go_on(struct csi_task *t);
+
+/* --- ends --- */
+
+static void task_wake(struct csi_task *t) { loop_defer(&t->csi->env->loop, &t->deferred); }
+
+/* Another task may have waited for this volume. */
+static void volume_leave(struct csi_task *t)
+{
+    t->has_volume = false;
+    json_doc_free(t->doc);
+    t->doc = NULL;
+    arena_clear(&t->arena);
+    LIST_FOR_EACH(at, &t->csi->tasks)
+    {
+        struct csi_task *other = container_of(at, struct csi_task, link);
+        if (other->waits_for == CSI_FOR_VOLUME)
+            task_wake(other);
+    }
+}
+
+static void end(struct csi_task *t, int status)
+{
+    t->over = true;
+    t->status = status;
+    t->waits_for = CSI_FOR_NOTHING;
+    task_wake(t);
+}
+
+void csi_step_failed(struct csi_task *t, const struct err *why)
+{
+    t->why = *why;
+    if (t->has_volume)
+        (void)err_wrap(&t->why, why->code, "%s failed for volume \"%s\" : driver %s",
+                       t->record == NULL ? "MountVolume.SetUp" : "UnmountVolume.TearDown", t->volume.volume,
+                       t->volume.driver);
+    end(t, why->code);
+}
+
+static void task_finish(struct csi_task *t)
+{
+    struct csi_call *call = t->call;
+    struct err why = t->why;
+    int status = t->status;
+    if (t->has_volume)
+        volume_leave(t);
+    list_remove(&t->link);
+    json_doc_free(t->doc);
+    arena_clear(&t->arena);
+    mem_free(t);
+    call->impl = NULL;
+    call->done(call, status, status == 0 ? NULL : &why);
+}
+
+/* The step at hand was answered. */
+void csi_step_over(struct csi_task *t)
+{
+    t->waits_for = CSI_FOR_NOTHING;
+    t->step++;
+    go_on(t);
+}
+
+/* --- one volume after the other --- */
+
+/* What the driver took back is forgotten. */
+static int record_drop(struct csi_task *t, struct err *reterr)
+{
+    struct csi_records *records = &t->csi->records;
+    bool was_last = csi_records_users(records, t->volume.driver, t->volume.handle, NULL) == 1;
+    int rv = was_last && t->v.staging != NULL
+                 ? csi_records_unstaged(records, t->volume.driver, t->volume.handle, reterr)
+                 : 0;
+    if (rv == 0)
+        rv = csi_records_remove(records, t->record, reterr);
+    if (rv == 0 && was_last && t->csi->changed != NULL)
+        t->csi->changed(t->csi->arg);
+    return rv;
+}
+
+/* Of the pod's volumes from *index on the next one that a driver has. One that cannot be looked up is told by
+ * volumes_prepare. */
+static bool volume_find(const struct pod *p, const struct pod_data *fetched, struct arena *arena, size_t *index,
+                        struct pod_volume *ret)
+{
+    const struct volumes v = {.pod = p, .fetched = fetched, .arena = arena};
+    for (; *index < p->volume_count; (*index)++)
+        if (volumes_resolve(&v, &p->volumes[*index], ret, NULL) == 0 && ret->kind == POD_VOLUME_CSI)
+            return true;
+    return false;
+}
+
+static bool pick_to_mount(struct csi_task *t)
+{
+    const struct pod *p = t->call->pod;
+    struct pod_volume real;
+    char hash[TLS_SHA256_TEXT];
+    if (!volume_find(p, t->call->fetched, &t->arena, &t->next_volume, &real))
+        return false;
+    const struct pod_volume *own = &p->volumes[t->next_volume];
+    bool ephemeral = own->kind == POD_VOLUME_CSI;
+    const struct pod_ref *claim = ephemeral ? NULL : pod_data_find(t->call->fetched, POD_REF_CLAIM, own->claim);
+    struct slice driver = json_string_at(real.spec, "csi.driver"),
+                 handle = json_string_at(real.spec, "csi.volumeHandle");
+    tls_sha256_text(slice_str(arena_printf(&t->arena, "%s%s", p->uid, real.name)), hash);
+    t->volume = (struct csi_record){
+        .uid = (char *)p->uid,
+        .volume = (char *)real.spec_name,
+        .driver = arena_strdup(&t->arena, driver),
+        .handle = ephemeral ? arena_printf(&t->arena, "csi-%s", hash) : arena_strdup(&t->arena, handle),
+        .attachment = attachment_name(&t->arena, driver, handle, slice_str(t->csi->node)),
+        .ephemeral = ephemeral,
+    };
+    t->claim = claim == NULL ? NULL : claim->tree;
+    t->v = (struct csi_volume){.spec = real.spec,
+                               .read_only =
+                                   real.read_only || (ephemeral && json_bool_at(real.spec, "csi.readOnly", false))};
+    return true;
+}
+
+static bool pick_to_unmount(struct csi_task *t)
+{
+    t->record = csi_records_of(&t->csi->records, t->call->pod->uid);
+    if (t->record == NULL)
+        return false;
+    t->volume = *t->record;
+    t->v = (struct csi_volume){0};
+    return true;
+}
+
+static bool is_taken(const struct csi_task *t)
+{
+    LIST_FOR_EACH(at, &t->csi->tasks)
+    {
+        const struct csi_task *other = container_of(at, struct csi_task, link);
+        if (other != t && other->has_volume && strcmp(other->volume.driver, t->volume.driver) == 0 &&
+            strcmp(other->volume.handle, t->volume.handle) == 0)
+            return true;
+    }
+    return false;
+}
+
+static void volume_begin(struct csi_task *t)
+{
+    arena_clear(&t->arena);
+    t->waits_for = CSI_FOR_NOTHING;
+    if (!(t->steps == csi_unmount_steps ? pick_to_unmount(t) : pick_to_mount(t))) {
+        end(t, 0);
+        return;
+    }
+    if (is_taken(t)) {
+        t->waits_for = CSI_FOR_VOLUME;
+        return;
+    }
+    t->has_volume = true;
+    t->doc = json_doc_new();
+    t->step = t->tokens = 0;
+    t->looks = 0;
+    memset(t->objects, 0, sizeof t->objects);
+    t->v.pod = t->call->pod;
+    t->v.handle = t->volume.handle;
+    t->v.ephemeral = t->volume.ephemeral;
+    t->v.target = csi_records_target(&t->arena, t->csi->records.folder, t->volume.uid, t->volume.volume);
+    go_on(t);
+}
+
+static void volume_over(struct csi_task *t)
+{
+    struct err err;
+    if (t->record != NULL && record_drop(t, &err) < 0) {
+        csi_step_failed(t, &err);
+        return;
+    }
+    t->next_volume++;
+    volume_leave(t);
+    volume_begin(t);
+}
+
+/* A driver may come and go between two steps. */
+static void go_on(struct csi_task *t)
+{
+    struct err err;
+    if (t->canceled) {
+        err = t->why;
+        csi_step_failed(t, &err);
+        return;
+    }
+    t->v.driver = csi_drivers_find(t->csi->drivers, slice_str(t->volume.driver));
+    if (t->v.driver == NULL) {
+        (void)err_set(&err, ERR_UNAVAILABLE, "it is not registered on this node: its pod does not run, or is starting");
+        csi_step_failed(t, &err);
+        return;
+    }
+    bool can_stage = csi_driver_can(t->v.driver, CSI_STAGES) && !t->volume.ephemeral;
+    t->v.staging =
+        can_stage ? csi_records_staging(&t->arena, t->csi->records.folder, t->volume.driver, t->volume.handle) : NULL;
+    t->v.object = t->objects[CSI_OBJECT_DRIVER];
+    t->v.attachment = t->objects[CSI_OBJECT_ATTACHMENT];
+    if (t->v.object != NULL && !csi_needs_attachment(t))
+        t->volume.attachment = "";
+    bool is_known = t->record == NULL && t->step > 0; /* the first step of mounting asks for the CSIDriver */
+    if (is_known && csi_check_mode(&t->v, &err) < 0) {
+        csi_step_failed(t, &err);
+        return;
+    }
+    while (t->steps[t->step].begin != NULL && !t->steps[t->step].wanted(t))
+        t->step++;
+    if (t->steps[t->step].begin != NULL)
+        t->steps[t->step].begin(t);
+    else
+        volume_over(t);
+}
+
+/* --- calls --- */
+
+static void on_turn(struct deferred *d)
+{
+    struct csi_task *t = container_of(d, struct csi_task, deferred);
+    if (t->over)
+        task_finish(t);
+    else
+        volume_begin(t);
+}
+
+static void task_new(struct csi *s, struct csi_call *c, const struct csi_step *steps)
+{
+    struct csi_task *t = NEW(struct csi_task);
+    t->csi = s;
+    t->call = c;
+    t->steps = steps;
+    c->impl = t;
+    deferred_init(&t->deferred, on_turn);
+    timer_init(&t->timer, csi_look_again);
+    list_push_back(&s->tasks, &t->link);
+    task_wake(t);
+}
+
+void csi_mount(struct csi *s, struct csi_call *c) { task_new(s, c, csi_mount_steps); }
+void csi_refresh(struct csi *s, struct csi_call *c) { task_new(s, c, csi_refresh_steps); }
+void csi_unmount(struct csi *s, struct csi_call *c) { task_new(s, c, csi_unmount_steps); }
+
+void csi_cancel(struct csi_call *c)
+{
+    struct csi_task *t = c->impl;
+    if (t == NULL || t->over || t->canceled)
+        return;
+    t->canceled = true;
+    (void)err_set(&t->why, ERR_CANCELED, "nobody waits for it any more");
+    switch (t->waits_for) {
+    case CSI_FOR_API: kube_cancel(t->csi->client, &t->kube); break;
+    case CSI_FOR_DRIVER: grpc_ask_cancel(&t->ask); break;
+    case CSI_FOR_GROUP: proc_run_kill(&t->csi->env->proc, &t->run); break;
+    default: loop_timer_stop(&t->csi->env->loop, &t->timer); end(t, ERR_CANCELED);
+    }
+}
+
+bool csi_wanted(const struct pod *p, const struct pod_data *fetched)
+{
+    struct arena arena = {0};
+    struct pod_volume real;
+    size_t index = 0;
+    bool found = volume_find(p, fetched, &arena, &index, &real);
+    arena_clear(&arena);
+    return found;
+}
+
+bool csi_holds(const struct csi *s, const char *uid) { return csi_records_of(&s->records, uid) != NULL; }
+
+const char *csi_next_holder(const struct csi *s, size_t *index)
+{
+    size_t at = 0;
+    LIST_FOR_EACH(link, (struct list *)&s->records.all)
+    if (at++ == *index) {
+        (*index)++;
+        return container_of(link, struct csi_record, link)->uid;
+    }
+    return NULL;
+}
+
+struct json *csi_in_use(const struct csi *s, struct json_doc *d)
+{
+    struct json *list = json_new_array(d), *seen = json_new_object(d);
+    struct arena arena = {0};
+    LIST_FOR_EACH(at, (struct list *)&s->records.all)
+    {
+        const struct csi_record *r = container_of(at, struct csi_record, link);
+        const char *name = attachment_volume(&arena, slice_str(r->driver), slice_str(r->handle));
+        if (*r->attachment == '\0' || json_get(seen, name) != NULL)
+            continue;
+        json_set_bool(d, seen, name, true);
+        json_append(list, json_new_str(d, name));
+    }
+    arena_clear(&arena);
+    return list;
+}
+
+/* --- life --- */
+
+static void on_drivers_changed(void *arg) { csi_node_changed(((struct csi *)arg)->tells); }
+
+static void on_odd_record(void *arg, const char *path)
+{
+    log_warn(((struct csi *)arg)->env->log, "a record of a mounted volume cannot be read; the volume is left as it is",
+             "file=%s", path);
+}
+
+struct csi *csi_new(const struct csi_options *o)
+{
+    struct csi *s = NEW(struct csi);
+    char *registry = mem_printf("%s/plugins_registry", o->folder);
+    struct csi_drivers_options drivers = {.env = o->env, .folder = registry, .changed = on_drivers_changed, .arg = s};
+    s->env = o->env;
+    s->client = o->client;
+    s->node = mem_strdup(o->node);
+    s->self = mem_strdup(o->self);
+    s->changed = o->changed;
+    s->arg = o->arg;
+    list_init(&s->tasks);
+    csi_records_init(&s->records, o->folder, on_odd_record, s);
+    s->drivers = csi_drivers_new(&drivers);
+    s->tells = csi_node_new(s->env, s->client, s->node, s->drivers);
+    mem_free(registry);
+    return s;
+}
+
+static void on_drivers_closed(void *arg)
+{
+    struct csi *s = arg;
+    void (*closed)(void *arg) = s->closed;
+    void *closed_arg = s->closed_arg;
+    csi_records_release(&s->records);
+    mem_free(s->node);
+    mem_free(s->self);
+    mem_free(s);
+    closed(closed_arg);
+}
+
+static void on_tells_closed(void *arg)
+{
+    struct csi *s = arg;
+    csi_drivers_close(s->drivers, on_drivers_closed, s);
+}
+
+void csi_close(struct csi *s, void (*closed)(void *arg), void *arg)
+{
+    ASSERT(list_empty(&s->tasks));
+    s->closed = closed;
+    s->closed_arg = arg;
+    csi_node_close(s->tells, on_tells_closed, s);
+}
+
+bool csi_ask_stats(struct csi *s, struct grpc_ask *ask, const char *uid, const char *volume)
+{
+    LIST_FOR_EACH(node, &s->records.all)
+    {
+        const struct csi_record *r = container_of(node, struct csi_record, link);
+        if (strcmp(r->uid, uid) != 0 || strcmp(r->volume, volume) != 0)
+            continue;
+        const struct csi_driver *driver = csi_drivers_find(s->drivers, slice_str(r->driver));
+        if (driver == NULL || !csi_driver_can(driver, CSI_HAS_STATS))
+            return false;
+        struct arena arena = {0};
+        struct json_doc *d = json_doc_new();
+        struct json *request = json_new_object(d);
+        json_set_str(d, request, "volume_id", r->handle);
+        json_set_str(d, request, "volume_path", csi_records_target(&arena, s->records.folder, uid, volume));
+        grpc_ask_start(s->env, ask, driver->socket, &csi_volume_stats, request, STATS_TIMEOUT_MS);
+        json_doc_free(d);
+        arena_clear(&arena);
+        return true;
+    }
+    return false;
+}

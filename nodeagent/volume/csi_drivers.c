@@ -1,0 +1,384 @@
+/* One plugin is one socket in the folder:
+ *
+ *   ASK_INFO ──▶ ASK_NODE ──▶ ASK_ABILITIES ──▶ TELL ──▶ KNOWN ──┐ the socket is another one, or gone
+ *      ▲ └───────────┴── refused ──┴──▶ TELL ──▶ RESTING         │
+ *      └─────────── after a while ────────────────┘ ◀────────────┘
+ *
+ * A driver whose socket file was left behind by a crash is asked again and again, ever more seldom. */
+#include "common/base.h"
+#include "nodeagent/volume/csi_drivers.h"
+
+#include "common/mem.h"
+#include "nodeagent/volume/csi_messages.h"
+#include "nodeagent/host/host.h"
+
+#define ASK_TIMEOUT_MS 10000
+#define REST_MAX_MS 60000
+#define DRIVER_NAME_MAX 63
+
+enum plugin_state { ASK_INFO, ASK_NODE, ASK_ABILITIES, TELL, KNOWN, RESTING, PLUGIN_STATE_COUNT };
+
+static const bool moves[PLUGIN_STATE_COUNT][PLUGIN_STATE_COUNT] = {
+    [ASK_INFO] = {[ASK_NODE] = true, [TELL] = true, [RESTING] = true},
+    [ASK_NODE] = {[ASK_ABILITIES] = true, [TELL] = true},
+    [ASK_ABILITIES] = {[TELL] = true},
+    [TELL] = {[KNOWN] = true, [RESTING] = true},
+    [KNOWN] = {[ASK_INFO] = true},
+    [RESTING] = {[ASK_INFO] = true},
+};
+
+struct plugin {
+    struct csi_drivers *all;
+    struct list link;
+    char *file;
+    uint64_t inode;
+    enum plugin_state state;
+    struct csi_driver driver;
+    struct json_doc *doc; /* of the driver's topology */
+    bool usable;          /* the driver is complete */
+    bool seen, gone;      /* by the look at hand; gone: freed when its question is over */
+    struct grpc_ask ask;
+    struct err why; /* why it is not taken */
+    uint64_t rest_ms, again_at_ms;
+};
+
+struct csi_drivers {
+    struct env *env;
+    char *folder;
+    void (*changed)(void *arg);
+    void *arg;
+    struct list plugins;
+    size_t count;
+    struct timer timer;
+    bool told_first, closing;
+    void (*closed)(void *arg);
+    void *closed_arg;
+};
+
+static bool is_asking(const struct plugin *p) { return p->state <= TELL; }
+
+static void move(struct plugin *p, enum plugin_state to)
+{
+    ASSERT(moves[p->state][to]);
+    p->state = to;
+}
+
+/* --- what is known --- */
+
+const struct csi_driver *csi_drivers_next(const struct csi_drivers *d, size_t *index)
+{
+    size_t at = 0;
+    LIST_FOR_EACH(link, (struct list *)&d->plugins)
+    {
+        const struct plugin *p = container_of(link, struct plugin, link);
+        if (at++ < *index || !p->usable)
+            continue;
+        *index = at;
+        return &p->driver;
+    }
+    return NULL;
+}
+
+const struct csi_driver *csi_drivers_find(const struct csi_drivers *d, struct slice name)
+{
+    const struct csi_driver *driver;
+    for (size_t i = 0; (driver = csi_drivers_next(d, &i)) != NULL;)
+        if (slice_is(name, driver->name))
+            return driver;
+    return NULL;
+}
+
+static void driver_forget(struct plugin *p)
+{
+    mem_free(p->driver.name);
+    mem_free(p->driver.socket);
+    mem_free(p->driver.node_id);
+    json_doc_free(p->doc);
+    p->driver = (struct csi_driver){0};
+    p->doc = NULL;
+    p->usable = false;
+}
+
+static void plugin_free(struct plugin *p)
+{
+    struct csi_drivers *d = p->all;
+    bool was_usable = p->usable;
+    list_remove(&p->link);
+    d->count--;
+    driver_forget(p);
+    mem_free(p->file);
+    mem_free(p);
+    if (was_usable && !d->closing)
+        d->changed(d->arg);
+}
+
+static void check_closed(struct csi_drivers *d)
+{
+    if (!d->closing || !list_empty(&d->plugins))
+        return;
+    void (*closed)(void *arg) = d->closed;
+    void *arg = d->closed_arg;
+    mem_free(d->folder);
+    mem_free(d);
+    closed(arg);
+}
+
+/* --- questions --- */
+
+static void ask(struct plugin *p);
+
+static void refuse(struct plugin *p, const char *why)
+{
+    (void)err_set(&p->why, ERR_INVALID, "%s", why);
+    move(p, TELL);
+}
+
+static bool name_is_good(struct slice name)
+{
+    for (size_t i = 0; i < name.size; i++)
+        if (strchr("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-", name.data[i]) == NULL)
+            return false;
+    return name.size > 0 && name.size <= DRIVER_NAME_MAX && name.data[0] != '.';
+}
+
+static bool has_our_version(const struct json *versions)
+{
+    struct json_iterator at = json_iterate(versions);
+    while (json_next(&at)) {
+        struct slice text = json_string(at.value);
+        if (slice_has_prefix(text, SLICE("1.")) || slice_has_prefix(text, SLICE("v1.")))
+            return true;
+    }
+    return false;
+}
+
+static void info_take(struct plugin *p, const struct json *info)
+{
+    struct slice name = json_string_at(info, "name"), endpoint = json_string_at(info, "endpoint");
+    const struct csi_driver *other = csi_drivers_find(p->all, name);
+    if (!slice_is(json_string_at(info, "type"), "CSIPlugin"))
+        refuse(p, "only plugins of type CSIPlugin are served");
+    else if (!name_is_good(name))
+        refuse(p, "its name is not one of a driver");
+    else if (!has_our_version(json_get(info, "supported_versions")))
+        refuse(p, "it does not speak version 1 of CSI");
+    else if (other != NULL)
+        refuse(p, "another driver has its name");
+    else {
+        p->driver.name = mem_slice_dup(name);
+        p->driver.socket = endpoint.size > 0 ? mem_slice_dup(endpoint) : mem_printf("%s/%s", p->all->folder, p->file);
+        move(p, ASK_NODE);
+    }
+}
+
+static void node_take(struct plugin *p, const struct json *info)
+{
+    const struct json *segments = json_at(info, "accessible_topology.segments");
+    if (json_string_at(info, "node_id").size == 0) {
+        refuse(p, "it has no id for this node");
+        return;
+    }
+    p->doc = json_doc_new();
+    p->driver.node_id = mem_slice_dup(json_string_at(info, "node_id"));
+    p->driver.volumes_max = MAX(json_int_at(info, "max_volumes_per_node", 0), (int64_t)0);
+    p->driver.topology = json_copy(p->doc, segments);
+    move(p, ASK_ABILITIES);
+}
+
+static void abilities_take(struct plugin *p, const struct json *answer)
+{
+    struct json_iterator at = json_iterate(json_get(answer, "capabilities"));
+    while (json_next(&at)) {
+        int64_t ability = json_int_at(at.value, "rpc.type", 0);
+        if (ability > 0 && ability <= CSI_ABILITY_MAX)
+            p->driver.abilities |= (uint32_t)1 << ability;
+    }
+    p->usable = true;
+    move(p, TELL);
+}
+
+static void rest(struct plugin *p)
+{
+    struct csi_drivers *d = p->all;
+    driver_forget(p);
+    p->rest_ms = MIN(MAX(p->rest_ms * 2, (uint64_t)CSI_LOOK_MS), (uint64_t)REST_MAX_MS);
+    p->again_at_ms = clock_monotonic_ms(&d->env->clock) + p->rest_ms;
+    log_warn(d->env->log, "a storage driver is not registered; again later", "socket=%s why=%s", p->file,
+             p->why.message);
+    move(p, RESTING);
+    d->changed(d->arg); /* it may have been known before */
+}
+
+static void told(struct plugin *p, int status, const struct err *why)
+{
+    if (status == 0 && p->usable) {
+        struct csi_drivers *d = p->all;
+        p->rest_ms = 0;
+        log_info(d->env->log, "a storage driver is registered", "name=%s socket=%s node_id=%s", p->driver.name,
+                 p->driver.socket, p->driver.node_id);
+        move(p, KNOWN);
+        d->changed(d->arg);
+        return;
+    }
+    if (status < 0 && p->why.code == 0)
+        p->why = *why;
+    rest(p);
+}
+
+static void on_answer(struct grpc_ask *a, int status, const struct err *why)
+{
+    struct plugin *p = a->data;
+    struct csi_drivers *d = p->all;
+    if (p->gone) {
+        plugin_free(p);
+        check_closed(d);
+        return;
+    }
+    if (p->state == TELL) {
+        told(p, status, why);
+        return;
+    }
+    if (status < 0 && p->state == ASK_INFO) { /* nobody is there to be told */
+        p->why = *why;
+        rest(p);
+        return;
+    }
+    if (status < 0)
+        refuse(p, why->message);
+    else if (p->state == ASK_INFO)
+        info_take(p, a->answer);
+    else if (p->state == ASK_NODE)
+        node_take(p, a->answer);
+    else
+        abilities_take(p, a->answer);
+    ask(p);
+}
+
+static void ask(struct plugin *p)
+{
+    static const struct grpc_method *const methods[] = {
+        [ASK_INFO] = &csi_registration_info,
+        [ASK_NODE] = &csi_node_info,
+        [ASK_ABILITIES] = &csi_node_capabilities,
+        [TELL] = &csi_registration_status,
+    };
+    struct json_doc *d = json_doc_new();
+    struct json *request = json_new_object(d);
+    bool of_driver = p->state == ASK_NODE || p->state == ASK_ABILITIES;
+    char *registration = mem_printf("%s/%s", p->all->folder, p->file);
+    ASSERT(is_asking(p));
+    if (p->state == TELL) {
+        json_set_bool(d, request, "plugin_registered", p->usable);
+        json_set_str(d, request, "error", p->why.message);
+    }
+    p->ask = (struct grpc_ask){.done = on_answer, .data = p};
+    grpc_ask_start(p->all->env, &p->ask, of_driver ? p->driver.socket : registration, methods[p->state], request,
+                   ASK_TIMEOUT_MS);
+    mem_free(registration);
+    json_doc_free(d);
+}
+
+static void begin(struct plugin *p)
+{
+    driver_forget(p);
+    p->why = (struct err){0};
+    if (p->state != ASK_INFO) /* else it is new */
+        move(p, ASK_INFO);
+    ask(p);
+}
+
+/* --- the folder --- */
+
+static struct plugin *plugin_named(struct csi_drivers *d, const char *file)
+{
+    LIST_FOR_EACH(link, &d->plugins)
+    if (strcmp(container_of(link, struct plugin, link)->file, file) == 0)
+        return container_of(link, struct plugin, link);
+    return NULL;
+}
+
+static void see(void *arg, const char *file)
+{
+    struct csi_drivers *d = arg;
+    struct host_stat st;
+    char *path = mem_printf("%s/%s", d->folder, file);
+    bool is_one = file[0] != '.' && host_stat(path, &st) == 0 && st.is_socket;
+    struct plugin *p = is_one ? plugin_named(d, file) : NULL;
+    mem_free(path);
+    if (!is_one || (p == NULL && d->count == CSI_DRIVERS_MAX))
+        return;
+    if (p == NULL) {
+        p = NEW(struct plugin);
+        p->all = d;
+        p->file = mem_strdup(file);
+        list_push_back(&d->plugins, &p->link);
+        d->count++;
+        p->inode = st.inode;
+        begin(p);
+    }
+    p->seen = true;
+    bool is_new = p->inode != st.inode, is_due = clock_monotonic_ms(&d->env->clock) >= p->again_at_ms;
+    if (!is_asking(p) && (is_new || (p->state == RESTING && is_due))) {
+        p->inode = st.inode;
+        begin(p);
+    }
+}
+
+static void plugin_drop(struct plugin *p)
+{
+    if (is_asking(p)) {
+        p->gone = true;
+        grpc_ask_cancel(&p->ask);
+    } else {
+        plugin_free(p);
+    }
+}
+
+static void look(struct timer *t)
+{
+    struct csi_drivers *d = container_of(t, struct csi_drivers, timer);
+    bool asking = false;
+    LIST_FOR_EACH(link, &d->plugins)
+    container_of(link, struct plugin, link)->seen = false;
+    (void)host_list(d->folder, see, d, NULL); /* missing: nobody has been here */
+    LIST_FOR_EACH(link, &d->plugins)
+    {
+        struct plugin *p = container_of(link, struct plugin, link);
+        asking |= is_asking(p);
+        if (!p->seen && !p->gone)
+            plugin_drop(p);
+    }
+    loop_timer_start(&d->env->loop, &d->timer, CSI_LOOK_MS);
+    if (!asking && !d->told_first) {
+        d->told_first = true;
+        d->changed(d->arg);
+    }
+}
+
+struct csi_drivers *csi_drivers_new(const struct csi_drivers_options *o)
+{
+    struct csi_drivers *d = NEW(struct csi_drivers);
+    d->env = o->env;
+    d->folder = mem_strdup(o->folder);
+    d->changed = o->changed;
+    d->arg = o->arg;
+    list_init(&d->plugins);
+    timer_init(&d->timer, look);
+    loop_timer_start(&d->env->loop, &d->timer, 0);
+    return d;
+}
+
+void csi_drivers_close(struct csi_drivers *d, void (*closed)(void *arg), void *arg)
+{
+    d->closing = true;
+    d->closed = closed;
+    d->closed_arg = arg;
+    loop_timer_stop(&d->env->loop, &d->timer);
+    LIST_FOR_EACH(link, &d->plugins)
+    {
+        struct plugin *p = container_of(link, struct plugin, link);
+        if (!p->gone)
+            plugin_drop(p);
+    }
+    check_closed(d);
+}

@@ -1,0 +1,25 @@
+/* Tells the API which storage drivers this node has: the CSINode of its name, an annotation and the drivers' labels on
+ * the Node. */
+#ifndef NODEAGENT_VOLUME_CSI_NODE_H
+#define NODEAGENT_VOLUME_CSI_NODE_H
+
+#include "common/base.h"
+#include "common/kube/client/client.h"
+#include "nodeagent/volume/csi_drivers.h"
+
+#define CSI_NODE_RETRY_MS 2000
+#define CSI_NODE_RENEW_MS 300000 /* a Node that was deleted takes its CSINode along */
+#define CSI_NODE_IDS "csi.volume.kubernetes.io/nodeid"
+
+/* Pure. `drivers` is spec.drivers; `labels` the Node's. */
+struct json *csi_node_drivers(struct json_doc *doc, const struct csi_drivers *d);
+struct json *csi_node_metadata(struct json_doc *doc, const struct csi_drivers *d);
+
+struct csi_node;
+
+struct csi_node *csi_node_new(struct env *env, struct kube_client *client, const char *name,
+                              const struct csi_drivers *d);
+void csi_node_changed(struct csi_node *n);                                     /* the drivers did */
+void csi_node_close(struct csi_node *n, void (*closed)(void *arg), void *arg); /* and frees it */
+
+#endif

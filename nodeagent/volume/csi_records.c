@@ -1,0 +1,216 @@
+#include "common/base.h"
+#include "nodeagent/volume/csi_records.h"
+
+#include "common/crypto/tls.h"
+#include "nodeagent/host/host.h"
+
+#define RECORD_BYTES_MAX 65536
+#define RECORD_FILE "vol_data.json"
+
+/* --- where things are --- */
+
+static char *folder_of(struct arena *arena, const char *folder, const char *uid, const char *volume)
+{
+    return arena_printf(arena, "%s/pods/%s/volumes/kubernetes.io~csi/%s", folder, uid, volume);
+}
+
+char *csi_records_target(struct arena *arena, const char *folder, const char *uid, const char *volume)
+{
+    return arena_printf(arena, "%s/mount", folder_of(arena, folder, uid, volume));
+}
+
+char *csi_records_staging(struct arena *arena, const char *folder, const char *driver, const char *handle)
+{
+    char hash[TLS_SHA256_TEXT];
+    tls_sha256_text(slice_str(handle), hash);
+    return arena_printf(arena, "%s/plugins/kubernetes.io/csi/%s/%s/globalmount", folder, driver, hash);
+}
+
+/* --- in memory --- */
+
+static void record_free(struct csi_record *record)
+{
+    list_remove(&record->link);
+    mem_free(record->uid);
+    mem_free(record->volume);
+    mem_free(record->driver);
+    mem_free(record->handle);
+    mem_free(record->attachment);
+    mem_free(record);
+}
+
+static struct csi_record *find(const struct csi_records *r, const char *uid, const char *volume)
+{
+    LIST_FOR_EACH(at, (struct list *)&r->all)
+    {
+        struct csi_record *record = container_of(at, struct csi_record, link);
+        if (strcmp(record->uid, uid) == 0 && (volume == NULL || strcmp(record->volume, volume) == 0))
+            return record;
+    }
+    return NULL;
+}
+
+static void keep(struct csi_records *r, const struct csi_record *texts)
+{
+    struct csi_record *record = NEW(struct csi_record);
+    record->uid = mem_strdup(texts->uid);
+    record->volume = mem_strdup(texts->volume);
+    record->driver = mem_strdup(texts->driver);
+    record->handle = mem_strdup(texts->handle);
+    record->attachment = mem_strdup(texts->attachment);
+    record->ephemeral = texts->ephemeral;
+    record->staged = texts->staged;
+    list_push_back(&r->all, &record->link);
+}
+
+struct csi_record *csi_records_of(const struct csi_records *r, const char *uid) { return find(r, uid, NULL); }
+
+size_t csi_records_users(const struct csi_records *r, const char *driver, const char *handle, bool *ret_staged)
+{
+    size_t count = 0;
+    bool staged = false;
+    LIST_FOR_EACH(at, (struct list *)&r->all)
+    {
+        const struct csi_record *record = container_of(at, struct csi_record, link);
+        bool is_user = strcmp(record->driver, driver) == 0 && strcmp(record->handle, handle) == 0;
+        count += is_user;
+        staged |= is_user && record->staged;
+    }
+    if (ret_staged != NULL)
+        *ret_staged = staged;
+    return count;
+}
+
+/* --- on disk --- */
+
+int csi_records_add(struct csi_records *r, const struct csi_record *texts, struct err *reterr)
+{
+    struct arena arena = {0};
+    struct json_doc *d = json_doc_new();
+    struct json *o = json_new_object(d);
+    struct buf text = {0};
+    struct csi_record *known = find(r, texts->uid, texts->volume);
+    if (known != NULL) {
+        known->staged = texts->staged;
+        json_doc_free(d);
+        return 0;
+    }
+    const char *folder = folder_of(&arena, r->folder, texts->uid, texts->volume);
+    json_set_str(d, o, "specVolID", texts->volume);
+    json_set_str(d, o, "volumeHandle", texts->handle);
+    json_set_str(d, o, "driverName", texts->driver);
+    json_set_str(d, o, "attachmentID", texts->attachment);
+    json_set_str(d, o, "volumeLifecycleMode", texts->ephemeral ? "Ephemeral" : "Persistent");
+    json_print(o, &text);
+    int rv = host_mkdirs(folder, 0750, reterr);
+    if (rv == 0)
+        rv = host_write_file(arena_printf(&arena, "%s/" RECORD_FILE, folder), buf_slice(&text), 0600, reterr);
+    if (rv == 0)
+        keep(r, texts);
+    buf_release(&text);
+    json_doc_free(d);
+    arena_clear(&arena);
+    return rv;
+}
+
+/* The file goes last: until then, whatever ends us, a later agent knows of the volume. */
+int csi_records_remove(struct csi_records *r, struct csi_record *record, struct err *reterr)
+{
+    struct arena arena = {0};
+    const char *folder = folder_of(&arena, r->folder, record->uid, record->volume);
+    int rv = host_remove_empty(arena_printf(&arena, "%s/mount", folder), reterr);
+    if (rv == 0)
+        rv = host_remove_empty(arena_printf(&arena, "%s/" RECORD_FILE, folder), reterr);
+    if (rv == 0)
+        rv = host_remove_empty(folder, reterr);
+    if (rv == 0) {
+        char *pod = arena_printf(&arena, "%s/pods/%s", r->folder, record->uid);
+        record_free(record);
+        /* Not empty: it has other volumes. */
+        (void)host_remove_empty(arena_printf(&arena, "%s/volumes/kubernetes.io~csi", pod), NULL);
+        (void)host_remove_empty(arena_printf(&arena, "%s/volumes", pod), NULL);
+        (void)host_remove_empty(pod, NULL);
+    }
+    arena_clear(&arena);
+    return rv;
+}
+
+int csi_records_unstaged(const struct csi_records *r, const char *driver, const char *handle, struct err *reterr)
+{
+    struct arena arena = {0};
+    char *folder = csi_records_staging(&arena, r->folder, driver, handle);
+    int rv = host_remove_empty(folder, reterr);
+    *strrchr(folder, '/') = '\0';
+    if (rv == 0)
+        rv = host_remove_empty(folder, reterr);
+    arena_clear(&arena);
+    return rv;
+}
+
+/* --- what an earlier agent left --- */
+
+struct reading {
+    struct csi_records *records;
+    struct arena arena;
+    const char *uid;
+    void (*odd)(void *arg, const char *path);
+    void *arg;
+};
+
+static bool record_read(struct reading *r, struct json_doc *d, const char *path, const char *volume)
+{
+    struct buf text = {0};
+    struct json *o = NULL;
+    bool read =
+        host_read_file(path, 0, RECORD_BYTES_MAX, &text, NULL) == 0 && json_parse(d, buf_slice(&text), &o, NULL) == 0;
+    const char *driver = json_string_at(o, "driverName").data, *handle = json_string_at(o, "volumeHandle").data;
+    const char *attachment = json_string_at(o, "attachmentID").data;
+    struct csi_record record = {.uid = (char *)r->uid,
+                                .volume = (char *)volume,
+                                .driver = (char *)driver,
+                                .handle = (char *)handle,
+                                .attachment = (char *)(attachment == NULL ? "" : attachment),
+                                .ephemeral = slice_is(json_string_at(o, "volumeLifecycleMode"), "Ephemeral")};
+    buf_release(&text);
+    if (!read || driver == NULL || handle == NULL || strchr(driver, '/') != NULL)
+        return false;
+    keep(r->records, &record);
+    return true;
+}
+
+static void read_volume(void *arg, const char *name)
+{
+    struct reading *r = arg;
+    struct json_doc *d = json_doc_new();
+    const char *path =
+        arena_printf(&r->arena, "%s/" RECORD_FILE, folder_of(&r->arena, r->records->folder, r->uid, name));
+    if (!record_read(r, d, path, name))
+        r->odd(r->arg, path);
+    json_doc_free(d);
+}
+
+static void read_pod(void *arg, const char *name)
+{
+    struct reading *r = arg;
+    r->uid = name;
+    /* Most pods have none. */
+    (void)host_list(arena_printf(&r->arena, "%s/pods/%s/volumes/kubernetes.io~csi", r->records->folder, name),
+                    read_volume, r, NULL);
+}
+
+void csi_records_init(struct csi_records *r, const char *folder, void (*odd)(void *arg, const char *path), void *arg)
+{
+    struct reading reading = {.records = r, .odd = odd, .arg = arg};
+    r->folder = mem_strdup(folder);
+    list_init(&r->all);
+    (void)host_list(arena_printf(&reading.arena, "%s/pods", folder), read_pod, &reading,
+                    NULL); /* missing: nothing is mounted */
+    arena_clear(&reading.arena);
+}
+
+void csi_records_release(struct csi_records *r)
+{
+    LIST_FOR_EACH(at, &r->all)
+    record_free(container_of(at, struct csi_record, link));
+    mem_free(r->folder);
+}

@@ -1,0 +1,401 @@
+#include "common/base.h"
+#include "nodeagent/volume/csi_parts.h"
+
+#include "common/env/http.h"
+#include "common/kube/path.h"
+#include "common/kube/quantity.h"
+#include "common/mem.h"
+#include "nodeagent/host/host.h"
+
+#define DRIVER_TIMEOUT_MS 120000 /* the kubelet's */
+#define GROUP_TIMEOUT_MS 600000
+#define ATTACH_LOOK_MS 250
+#define ATTACH_LOOKS_MAX 20 /* then it is told, and the pod's worker tries again */
+#define TOKEN_SECONDS 3600  /* where the driver does not say */
+#define STORAGE "/apis/storage.k8s.io/v1"
+
+/* --- asking the API --- */
+
+static void on_object(struct kube_call *call, int status, struct slice body, const struct err *why);
+
+static void object_ask(struct csi_task *t, enum csi_object which, const char *path)
+{
+    t->asked = which;
+    t->waits_for = CSI_FOR_API;
+    t->kube = (struct kube_call){.done = on_object, .data = t};
+    kube_get(t->csi->client, &t->kube, path);
+}
+
+static void ask_for_driver(struct csi_task *t)
+{
+    object_ask(t, CSI_OBJECT_DRIVER, arena_printf(&t->arena, STORAGE "/csidrivers/%s", t->volume.driver));
+}
+
+static void ask_for_attachment(struct csi_task *t)
+{
+    object_ask(t, CSI_OBJECT_ATTACHMENT,
+               arena_printf(&t->arena, STORAGE "/volumeattachments/%s", t->volume.attachment));
+}
+
+static const struct json *secret_ref(const struct csi_task *t, enum csi_object which)
+{
+    static const char *const paths[CSI_OBJECT_COUNT] = {[CSI_OBJECT_STAGE_SECRET] = "csi.nodeStageSecretRef",
+                                                        [CSI_OBJECT_PUBLISH_SECRET] = "csi.nodePublishSecretRef",
+                                                        [CSI_OBJECT_EXPAND_SECRET] = "csi.nodeExpandSecretRef"};
+    ASSERT(paths[which] != NULL);
+    return json_at(t->v.spec, paths[which]);
+}
+
+static void ask_for_secret(struct csi_task *t, enum csi_object which)
+{
+    const struct json *ref = secret_ref(t, which);
+    const struct slice namespace =
+        t->v.ephemeral ? slice_str(t->call->pod->namespace) : json_string_at(ref, "namespace");
+    char *path = kube_path("/api/v1/namespaces/%.*s/secrets/%.*s", SLICE_ARGS(namespace),
+                           SLICE_ARGS(json_string_at(ref, "name")));
+    object_ask(t, which, path);
+    mem_free(path);
+}
+
+static void ask_for_stage_secret(struct csi_task *t) { ask_for_secret(t, CSI_OBJECT_STAGE_SECRET); }
+static void ask_for_publish_secret(struct csi_task *t) { ask_for_secret(t, CSI_OBJECT_PUBLISH_SECRET); }
+static void ask_for_expand_secret(struct csi_task *t) { ask_for_secret(t, CSI_OBJECT_EXPAND_SECRET); }
+
+/* Drivers get a Secret's values as texts. */
+static const struct json *secrets_of(struct csi_task *t, enum csi_object which)
+{
+    struct json *all = json_new_object(t->doc);
+    struct pod_ref ref = {.kind = POD_REF_SECRET, .tree = t->objects[which]};
+    struct json_iterator at = json_iterate(json_get(ref.tree, "data"));
+    while (json_next(&at)) {
+        struct slice value;
+        if (pod_data_value(&ref, at.key, &t->arena, &value))
+            json_set_slice(t->doc, all, at.key, json_new_string(t->doc, value));
+    }
+    return all;
+}
+
+static bool is_attached(const struct csi_task *t)
+{
+    return json_bool_at(t->objects[CSI_OBJECT_ATTACHMENT], "status.attached", false) &&
+           json_at(t->objects[CSI_OBJECT_ATTACHMENT], "metadata.deletionTimestamp") == NULL;
+}
+
+void csi_look_again(struct timer *timer)
+{
+    struct csi_task *t = container_of(timer, struct csi_task, timer);
+    ask_for_attachment(t);
+}
+
+/* The controllers and the driver's attacher need a moment. */
+static void attachment_wait(struct csi_task *t)
+{
+    struct err err;
+    struct slice said = json_string_at(t->objects[CSI_OBJECT_ATTACHMENT], "status.attachError.message");
+    if (said.size > 0)
+        (void)err_set(&err, ERR_UNAVAILABLE, "the volume cannot be attached: %.*s", SLICE_ARGS(said));
+    else if (t->looks < ATTACH_LOOKS_MAX) {
+        t->looks++;
+        t->waits_for = CSI_FOR_TIMER;
+        loop_timer_start(&t->csi->env->loop, &t->timer, ATTACH_LOOK_MS);
+        return;
+    } else
+        (void)err_set(&err, ERR_UNAVAILABLE, "the volume is not attached to this node yet");
+    csi_step_failed(t, &err);
+}
+
+static void on_object(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct csi_task *t = call->data;
+    struct err err;
+    enum csi_object which = t->asked;
+    bool may_be_missing = which == CSI_OBJECT_DRIVER || which == CSI_OBJECT_ATTACHMENT;
+    int rv = status == 0 ? json_parse(t->doc, body, &t->objects[which], &err) : status;
+    if (status < 0)
+        err = *why;
+    if (rv < 0)
+        t->objects[which] = NULL;
+    if (t->canceled || (rv < 0 && !(rv == ERR_NOT_FOUND && may_be_missing)))
+        csi_step_failed(t, t->canceled ? &t->why : &err);
+    else if (which == CSI_OBJECT_ATTACHMENT && !is_attached(t))
+        attachment_wait(t);
+    else
+        csi_step_over(t);
+}
+
+/* --- tokens of the pod's account --- */
+
+static const struct json *token_wish(const struct csi_task *t)
+{
+    return json_element(json_at(t->objects[CSI_OBJECT_DRIVER], "spec.tokenRequests"), t->tokens);
+}
+
+static void on_token(struct kube_call *call, int status, struct slice body, const struct err *why);
+
+static void ask_for_token(struct csi_task *t)
+{
+    const struct json *wish = token_wish(t);
+    struct slice audience = json_string_at(wish, "audience");
+    t->waits_for = CSI_FOR_API;
+    t->kube = (struct kube_call){.done = on_token, .data = t};
+    pod_token_ask(t->csi->client, &t->kube, t->call->pod, audience.data == NULL ? "" : audience.data,
+                  json_int_at(wish, "expirationSeconds", TOKEN_SECONDS));
+}
+
+/* One after the other; the driver gets them by their audiences. */
+static void on_token(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct csi_task *t = call->data;
+    struct json *answer = NULL, *token;
+    struct err err;
+    int rv = status == 0 ? json_parse(t->doc, body, &answer, &err) : status;
+    if (status < 0)
+        err = *why;
+    if (t->canceled || rv < 0) {
+        csi_step_failed(t, t->canceled ? &t->why : &err);
+        return;
+    }
+    struct slice audience = json_string_at(token_wish(t), "audience");
+    token = json_new_object(t->doc);
+    json_set_string(t->doc, token, "token", json_string_at(answer, "status.token"));
+    json_set_string(t->doc, token, "expirationTimestamp", json_string_at(answer, "status.expirationTimestamp"));
+    if (t->tokens == 0)
+        t->v.tokens = json_new_object(t->doc);
+    json_set_slice(t->doc, t->v.tokens, audience.data == NULL ? SLICE("") : audience, token);
+    t->tokens++;
+    if (token_wish(t) != NULL)
+        ask_for_token(t);
+    else
+        csi_step_over(t);
+}
+
+/* --- asking the driver --- */
+
+static void on_asked(struct grpc_ask *a, int status, const struct err *why)
+{
+    struct csi_task *t = a->data;
+    if (status < 0)
+        csi_step_failed(t, why);
+    else
+        csi_step_over(t);
+}
+
+static void driver_ask(struct csi_task *t, const struct grpc_method *method, const struct json *request)
+{
+    t->waits_for = CSI_FOR_DRIVER;
+    t->ask = (struct grpc_ask){.done = on_asked, .data = t};
+    grpc_ask_start(t->csi->env, &t->ask, t->v.driver->socket, method, request, DRIVER_TIMEOUT_MS);
+}
+
+/* From here on something may be mounted, whatever the driver answers. */
+static bool is_noted(struct csi_task *t)
+{
+    struct err err;
+    bool is_new = csi_records_users(&t->csi->records, t->volume.driver, t->volume.handle, NULL) == 0;
+    int rv = csi_records_add(&t->csi->records, &t->volume, &err);
+    if (rv == 0 && t->v.staging != NULL)
+        rv = host_mkdirs(t->v.staging, 0750, &err);
+    if (rv < 0)
+        csi_step_failed(t, &err);
+    else if (is_new && t->csi->changed != NULL)
+        t->csi->changed(t->csi->arg);
+    return rv == 0;
+}
+
+static void stage(struct csi_task *t)
+{
+    t->v.secrets = secrets_of(t, CSI_OBJECT_STAGE_SECRET);
+    if (is_noted(t))
+        driver_ask(t, &csi_stage, csi_stage_request(t->doc, &t->v));
+}
+
+static void publish(struct csi_task *t)
+{
+    t->v.secrets = secrets_of(t, CSI_OBJECT_PUBLISH_SECRET);
+    t->volume.staged = t->v.staging != NULL;
+    if (is_noted(t))
+        driver_ask(t, &csi_publish, csi_publish_request(t->doc, &t->v));
+}
+
+static void unpublish(struct csi_task *t)
+{
+    struct json *request = json_new_object(t->doc);
+    json_set_str(t->doc, request, "volume_id", t->volume.handle);
+    json_set_str(t->doc, request, "target_path", t->v.target);
+    driver_ask(t, &csi_unpublish, request);
+}
+
+static void unstage(struct csi_task *t)
+{
+    struct json *request = json_new_object(t->doc);
+    json_set_str(t->doc, request, "volume_id", t->volume.handle);
+    json_set_str(t->doc, request, "staging_target_path", t->v.staging);
+    driver_ask(t, &csi_unstage, request);
+}
+
+/* --- volumes that have grown --- */
+
+static bool size_at(const struct json *v, const char *path, struct quantity *ret)
+{
+    return quantity_parse(json_string_at(v, path), ret, NULL) == 0;
+}
+
+/* Somebody has made the volume larger, and its claim does not say so yet: the driver has to see to what is on it. */
+static bool has_grown(const struct csi_task *t)
+{
+    struct quantity volume, claim;
+    return csi_driver_can(t->v.driver, CSI_EXPANDS) && size_at(t->v.spec, "capacity.storage", &volume) &&
+           size_at(t->claim, "status.capacity.storage", &claim) && quantity_compare(claim, volume) < 0;
+}
+
+static void expand(struct csi_task *t)
+{
+    struct quantity size;
+    (void)size_at(t->v.spec, "capacity.storage", &size); /* has_grown has read it */
+    t->v.secrets = secrets_of(t, CSI_OBJECT_EXPAND_SECRET);
+    driver_ask(t, &csi_expand, csi_expand_request(t->doc, &t->v, quantity_value(size)));
+}
+
+static void on_size_told(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct csi_task *t = call->data;
+    (void)body;
+    if (status < 0)
+        csi_step_failed(t, why);
+    else
+        csi_step_over(t);
+}
+
+static void tell_size(struct csi_task *t)
+{
+    struct json_doc *d = t->doc;
+    struct json *body = json_new_object(d), *status = json_ensure_object(d, body, "status"),
+                *conditions = json_new_array(d);
+    struct json_iterator at = json_iterate(json_at(t->claim, "status.conditions"));
+    struct buf text = {0};
+    while (json_next(&at)) {
+        struct slice type = json_string_at(at.value, "type");
+        if (!slice_is(type, "Resizing") && !slice_is(type, "FileSystemResizePending"))
+            json_append(conditions, json_copy(d, at.value));
+    }
+    json_set_string(d, json_ensure_object(d, status, "capacity"), "storage",
+                    json_string_at(t->v.spec, "capacity.storage"));
+    json_set(d, status, "conditions", conditions);
+    json_set(d, json_ensure_object(d, status, "allocatedResourceStatuses"), "storage", json_new_null(d));
+    json_print(body, &text);
+    t->waits_for = CSI_FOR_API;
+    t->kube = (struct kube_call){.done = on_size_told, .data = t};
+    char *path = kube_path("/api/v1/namespaces/%s/persistentvolumeclaims/%.*s/status", t->call->pod->namespace,
+                           SLICE_ARGS(json_string_at(t->claim, "metadata.name")));
+    kube_patch(t->csi->client, &t->kube, path, KUBE_PATCH_MERGE, buf_slice(&text));
+    mem_free(path);
+    buf_release(&text);
+}
+
+/* --- the pod's group --- */
+
+static void on_given(struct proc_run *run, int status, const struct proc_exit *exit)
+{
+    struct csi_task *t = run->data;
+    struct err err = run->err;
+    int rv = status;
+    struct slice rest = buf_slice(&run->errors), words = slice_cut(&rest, '\n');
+    if (status == 0 && (exit->code != 0 || exit->signal != 0))
+        rv = err_set(&err, ERR_IO, "give it to the pod's group: %.*s", (int)MIN(words.size, (size_t)400),
+                     words.data == NULL ? "" : words.data);
+    buf_release(&run->output);
+    buf_release(&run->errors);
+    if (rv < 0 || t->canceled)
+        csi_step_failed(t, rv < 0 ? &err : &t->why);
+    else
+        csi_step_over(t);
+}
+
+static void give_to_group(struct csi_task *t)
+{
+    struct slice policy = json_string_at(t->call->pod->tree, "spec.securityContext.fsGroupChangePolicy");
+    const char *argv[] = {t->csi->self,
+                          "own",
+                          arena_printf(&t->arena, "%lld", (long long)t->call->pod->fs_group),
+                          slice_is(policy, "OnRootMismatch") ? "once" : "always",
+                          t->v.target,
+                          NULL};
+    _Static_assert(sizeof argv == sizeof t->argv, "room for the arguments");
+    memcpy(t->argv, argv, sizeof argv);
+    t->waits_for = CSI_FOR_GROUP;
+    t->run = (struct proc_run){
+        .argv = t->argv, .stdout_fd = -1, .stderr_fd = -1, .timeout_ms = GROUP_TIMEOUT_MS, .done = on_given, .data = t};
+    proc_run(&t->csi->env->proc, &t->run);
+}
+
+/* --- the steps of a volume --- */
+
+static bool always(const struct csi_task *t)
+{
+    (void)t;
+    return true;
+}
+bool csi_needs_attachment(const struct csi_task *t)
+{
+    return !t->v.ephemeral && json_bool_at(t->objects[CSI_OBJECT_DRIVER], "spec.attachRequired", true);
+}
+static bool stages(const struct csi_task *t) { return t->v.staging != NULL; }
+/* Once for all pods of the node. */
+static bool is_first_user(const struct csi_task *t)
+{
+    bool staged;
+    (void)csi_records_users(&t->csi->records, t->volume.driver, t->volume.handle, &staged);
+    return stages(t) && !staged;
+}
+static bool has_stage_secret(const struct csi_task *t)
+{
+    return is_first_user(t) && secret_ref(t, CSI_OBJECT_STAGE_SECRET) != NULL;
+}
+static bool has_publish_secret(const struct csi_task *t) { return secret_ref(t, CSI_OBJECT_PUBLISH_SECRET) != NULL; }
+static bool has_expand_secret(const struct csi_task *t)
+{
+    return has_grown(t) && secret_ref(t, CSI_OBJECT_EXPAND_SECRET) != NULL;
+}
+static bool has_tokens(const struct csi_task *t) { return token_wish(t) != NULL; }
+static bool has_group(const struct csi_task *t) { return csi_wants_group(&t->v); }
+static bool is_last_user(const struct csi_task *t)
+{
+    struct host_stat st;
+    return stages(t) && csi_records_users(&t->csi->records, t->volume.driver, t->volume.handle, NULL) == 1 &&
+           host_stat(t->v.staging, &st) == 0;
+}
+
+static bool is_repeated(const struct csi_task *t)
+{
+    return json_bool_at(t->objects[CSI_OBJECT_DRIVER], "spec.requiresRepublish", false);
+}
+static bool is_repeated_attached(const struct csi_task *t) { return is_repeated(t) && csi_needs_attachment(t); }
+static bool is_repeated_with_secret(const struct csi_task *t) { return is_repeated(t) && has_publish_secret(t); }
+static bool is_repeated_with_tokens(const struct csi_task *t) { return is_repeated(t) && has_tokens(t); }
+
+const struct csi_step csi_mount_steps[] = {
+    {always, ask_for_driver},
+    {csi_needs_attachment, ask_for_attachment},
+    {has_stage_secret, ask_for_stage_secret},
+    {has_publish_secret, ask_for_publish_secret},
+    {has_tokens, ask_for_token},
+    {is_first_user, stage},
+    {always, publish},
+    {has_group, give_to_group},
+    {has_expand_secret, ask_for_expand_secret},
+    {has_grown, expand},
+    {has_grown, tell_size},
+    {NULL, NULL},
+};
+const struct csi_step csi_refresh_steps[] = {
+    {always, ask_for_driver},
+    {is_repeated_attached, ask_for_attachment},
+    {is_repeated_with_secret, ask_for_publish_secret},
+    {is_repeated_with_tokens, ask_for_token},
+    {is_repeated, publish},
+    {has_expand_secret, ask_for_expand_secret},
+    {has_grown, expand},
+    {has_grown, tell_size},
+    {NULL, NULL},
+};
+const struct csi_step csi_unmount_steps[] = {{always, unpublish}, {is_last_user, unstage}, {NULL, NULL}};

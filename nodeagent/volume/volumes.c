@@ -1,0 +1,293 @@
+#include "common/base.h"
+#include "nodeagent/volume/volumes.h"
+
+#include "nodeagent/runtime/cgroup.h"
+#include "nodeagent/volume/csi_records.h"
+#include "nodeagent/host/host.h"
+#include "nodeagent/volume/volume_claim.h"
+#include "nodeagent/volume/volume_files.h"
+
+/* Of the pod itself. */
+static const char *own_folder(const struct volumes *v, const struct pod_volume *volume)
+{
+    return arena_printf(v->arena, "%s/volumes/%s", v->pod_folder, volume->name);
+}
+
+/* --- emptyDir --- */
+
+/* The shim mounts it. */
+static void memory_list(const struct volumes *v, const struct pod_volume *volume, const char *path)
+{
+    struct json *entry = json_new_object(v->doc);
+    json_set_str(v->doc, entry, "path", path);
+    /* Its pages count as the pod's memory, so it is no larger than that. */
+    const int64_t limits[] = {volume->size_limit_bytes, cgroup_pod_limits(v->pod).memory_limit_bytes,
+                              v->facts.memory_bytes};
+    for (size_t i = 0; i < ARRAY_LEN(limits); i++)
+        if (limits[i] > 0)
+            json_set_int(v->doc, entry, "size", MIN(limits[i], json_int_at(entry, "size", INT64_MAX)));
+    if (v->pod->fs_group >= 0)
+        json_set_int(v->doc, entry, "gid", v->pod->fs_group);
+    json_append(v->in_memory, entry);
+}
+
+static int empty_source(const struct volumes *v, const struct pod_volume *volume, const char **ret, struct err *reterr)
+{
+    *ret = own_folder(v, volume);
+    int rv = host_mkdirs(*ret, 0777, reterr);
+    if (rv == 0 && volume->in_memory)
+        memory_list(v, volume, *ret);
+    if (rv == 0 && !volume->in_memory && v->pod->fs_group >= 0)
+        rv = host_give_group(*ret, v->pod->fs_group, false, reterr);
+    return rv;
+}
+
+/* --- hostPath, local --- */
+
+/* See VOLUMES_MADE. */
+static int provisioned_prepare(const struct volumes *v, const struct pod_volume *volume, struct err *reterr)
+{
+    struct host_stat st;
+    const char *folder = arena_printf(v->arena, "%s/" VOLUMES_MADE, v->root), *slash = strrchr(volume->path, '/');
+    const char *mark = arena_printf(v->arena, "%s/%s", folder, slash == NULL ? volume->path : slash + 1);
+    bool was_made = host_stat(mark, &st) == 0;
+    int there = host_stat(volume->path, &st);
+    if (there == ERR_NOT_FOUND && was_made)
+        return err_set(reterr, ERR_UNAVAILABLE, "%s is gone: is its disk mounted?", volume->path);
+    int rv = there == ERR_NOT_FOUND ? host_mkdirs(volume->path, volume->default_mode, reterr) : 0;
+    if (rv == 0 && !was_made)
+        rv = host_mkdirs(folder, 0700, reterr);
+    return rv == 0 && !was_made ? host_write_file(mark, (struct slice){0}, 0600, reterr) : rv;
+}
+
+static const char *type_text(const char *type)
+{
+    static const char *const texts[][2] = {{"Directory", "directory"},
+                                           {"File", "file"},
+                                           {"Socket", "socket file"},
+                                           {"CharDevice", "character device"},
+                                           {"BlockDevice", "block device"}};
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++)
+        if (strncmp(type, texts[i][0], strlen(texts[i][0])) == 0)
+            return texts[i][1];
+    return type;
+}
+
+/* The API's hostPath types: what must be there, and what is made when it is not. */
+static int host_path_prepare(const struct volumes *v, const struct pod_volume *volume, struct err *reterr)
+{
+    struct host_stat st = {0};
+    const char *path = volume->path, *type = volume->path_type;
+    if (volume->is_provisioned)
+        return provisioned_prepare(v, volume, reterr);
+    int there = host_stat(path, &st);
+    if (strcmp(type, "DirectoryOrCreate") == 0 && there == ERR_NOT_FOUND)
+        return host_mkdirs(path, volume->default_mode, reterr);
+    if (strcmp(type, "FileOrCreate") == 0 && there == ERR_NOT_FOUND)
+        return host_write_file(path, (struct slice){0}, 0644, reterr);
+    if (*type == '\0' && there == ERR_NOT_FOUND)
+        return host_mkdirs(path, volume->default_mode, reterr); /* as runtimes make missing bind sources */
+    bool fits = strncmp(type, "Directory", 9) == 0 ? st.is_folder
+                : strncmp(type, "File", 4) == 0    ? !st.is_folder && !st.is_socket && !st.is_block && !st.is_char
+                : strcmp(type, "Socket") == 0      ? st.is_socket
+                : strcmp(type, "CharDevice") == 0  ? st.is_char
+                : strcmp(type, "BlockDevice") == 0 ? st.is_block
+                                                   : true;
+    if (there < 0 && (there != ERR_NOT_FOUND || volume->kind == POD_VOLUME_LOCAL))
+        return err_set(reterr, there, "%s %s", path, there == ERR_NOT_FOUND ? "does not exist" : "cannot be read");
+    if (there < 0 || !fits)
+        return err_set(reterr, ERR_INVALID, "hostPath type check failed: %s is not a %s", path, type_text(type));
+    return 0;
+}
+
+static int host_path_source(const struct volumes *v, const struct pod_volume *volume, const char **ret,
+                            struct err *reterr)
+{
+    *ret = volume->path;
+    return host_path_prepare(v, volume, reterr);
+}
+
+/* Kubernetes gives local volumes to the pod's group, and leaves hostPath alone. */
+static size_t local_slow(const struct volumes *v, const struct pod_volume *volume, const char **argv)
+{
+    struct slice policy = json_string_at(v->pod->tree, "spec.securityContext.fsGroupChangePolicy");
+    if (v->sandbox > 0 || v->pod->fs_group < 0 || volume->read_only || volume->is_block)
+        return 0;
+    const char *group = arena_printf(v->arena, "%lld", (long long)v->pod->fs_group);
+    const char *own[] = {"own", group, slice_is(policy, "OnRootMismatch") ? "once" : "always", volume->path};
+    memcpy(argv, own, sizeof own);
+    return ARRAY_LEN(own);
+}
+
+/* --- nfs --- */
+
+/* mount.nfs would take such a server for an option. */
+static int nfs_prepare(const struct volumes *v, const struct pod_volume *volume, struct err *reterr)
+{
+    (void)v;
+    return volume->path[0] != '-' ? 0 : err_set(reterr, ERR_INVALID, "the NFS server must not begin with '-'");
+}
+
+/* Without a sandbox only to see whether it can be done. mount.nfs need not try for minutes: the pod's worker tries
+ * again. */
+static size_t nfs_slow(const struct volumes *v, const struct pod_volume *volume, const char **argv)
+{
+    const char *options = arena_printf(v->arena, "%s,retry=0%s%s", volume->read_only ? "ro" : "rw",
+                                       *volume->options == '\0' ? "" : ",", volume->options);
+    const char *mount[] = {
+        "mount", arena_printf(v->arena, "%d", v->sandbox), "nfs", volume->path, options, own_folder(v, volume)};
+    _Static_assert(ARRAY_LEN(mount) == VOLUMES_ARGV_MAX, "room for the longest one");
+    memcpy(argv, mount, sizeof mount);
+    return ARRAY_LEN(mount);
+}
+
+static int nfs_source(const struct volumes *v, const struct pod_volume *volume, const char **ret, struct err *reterr)
+{
+    (void)reterr;
+    *ret = own_folder(v, volume);
+    return 0;
+}
+
+/* --- csi --- */
+
+/* Mounted before the pod gets its sandbox, whose mounts begin as copies of the agent's. */
+static int csi_source(const struct volumes *v, const struct pod_volume *volume, const char **ret, struct err *reterr)
+{
+    (void)reterr;
+    *ret = csi_records_target(v->arena, HOST_KUBELET, v->pod->uid, volume->spec_name);
+    return 0;
+}
+
+/* --- image --- */
+
+/* The sandbox's shim has mounted it. */
+static int image_source(const struct volumes *v, const struct pod_volume *volume, const char **ret, struct err *reterr)
+{
+    (void)reterr;
+    *ret = own_folder(v, volume);
+    return 0;
+}
+
+/* --- files made from API objects --- */
+
+/* They are in the sandbox's memory: before there is one, what they are made of is checked only. */
+static int files_put(const struct volumes *v, const struct pod_volume *volume, const char *folder, struct err *reterr)
+{
+    struct volume_files files = {0};
+    int rv = volume_files_build(&files, v->pod, volume, v->fetched, &v->facts, reterr);
+    if (rv == 0 && folder != NULL)
+        rv = volume_files_write(&files, folder, v->stamp, reterr);
+    volume_files_release(&files);
+    return rv;
+}
+
+static int files_prepare(const struct volumes *v, const struct pod_volume *volume, struct err *reterr)
+{
+    return files_put(v, volume, NULL, reterr);
+}
+
+/* Pods of an older agent have them on disk, like emptyDir volumes. */
+static bool files_on_disk(const struct volumes *v, const struct pod_volume *volume)
+{
+    struct host_stat st;
+    return host_stat(arena_printf(v->arena, "%s/volumes/%s/..data", v->pod_folder, volume->name), &st) == 0;
+}
+
+static int files_mount(const struct volumes *v, const struct pod_volume *volume, struct err *reterr)
+{
+    const char *folder = files_on_disk(v, volume) ? v->pod_folder : v->memory;
+    return files_put(v, volume, arena_printf(v->arena, "%s/volumes/%s", folder, volume->name), reterr);
+}
+
+static int files_source(const struct volumes *v, const struct pod_volume *volume, const char **ret, struct err *reterr)
+{
+    (void)reterr;
+    *ret = arena_printf(v->arena, "%s%s/volumes/%s", v->pod_folder, files_on_disk(v, volume) ? "" : "/" HOST_MEMORY,
+                        volume->name);
+    return 0;
+}
+
+/* --- the table --- */
+
+static const struct volume_type {
+    int (*prepare)(const struct volumes *v, const struct pod_volume *volume,
+                   struct err *reterr); /* NULL: nothing to do */
+    int (*mount)(const struct volumes *v, const struct pod_volume *volume,
+                 struct err *reterr); /* NULL: nothing to do */
+    size_t (*slow)(const struct volumes *v, const struct pod_volume *volume,
+                   const char **argv); /* how many; NULL: nothing to do */
+    int (*source)(const struct volumes *v, const struct pod_volume *volume, const char **ret, struct err *reterr);
+} types[] = {
+    [POD_VOLUME_EMPTY_DIR] = {NULL, NULL, NULL, empty_source},
+    [POD_VOLUME_HOST_PATH] = {host_path_prepare, NULL, NULL, host_path_source},
+    [POD_VOLUME_LOCAL] = {host_path_prepare, NULL, local_slow, host_path_source},
+    [POD_VOLUME_NFS] = {nfs_prepare, NULL, nfs_slow, nfs_source},
+    [POD_VOLUME_CSI] = {NULL, NULL, NULL, csi_source}, /* csi.c does the rest */
+    [POD_VOLUME_FILES] = {files_prepare, files_mount, NULL, files_source},
+    [POD_VOLUME_IMAGE] = {NULL, NULL, NULL, image_source}, /* volume_images.c does the rest */
+    [POD_VOLUME_CLAIM] = {NULL, NULL, NULL, NULL},         /* never resolved to */
+};
+
+int volumes_resolve(const struct volumes *v, const struct pod_volume *volume, struct pod_volume *ret,
+                    struct err *reterr)
+{
+    *ret = *volume;
+    if (volume->kind == POD_VOLUME_UNSUPPORTED)
+        return err_set(reterr, ERR_INVALID, "volume %s cannot be mounted", volume->name);
+    int rv =
+        volume->kind == POD_VOLUME_CLAIM ? volume_claim_resolve(v->pod, volume, v->fetched, v->arena, ret, reterr) : 0;
+    return rv == 0 ? 0
+                   : err_wrap(reterr, rv,
+                              "Unable to attach or mount volumes: unmounted volumes=[%s], unattached volumes=[]",
+                              volume->name);
+}
+
+int volumes_failed(const struct pod_volume *volume, int code, struct err *reterr)
+{
+    return err_wrap(reterr, code, "MountVolume.SetUp failed for volume \"%s\" ", volume->name);
+}
+
+int volumes_prepare(const struct volumes *v, struct err *reterr)
+{
+    for (size_t i = 0; i < v->pod->volume_count; i++) {
+        const struct pod_volume *volume = &v->pod->volumes[i];
+        struct pod_volume real;
+        int rv = volumes_resolve(v, volume, &real, reterr);
+        if (rv == 0 && volume->kind == POD_VOLUME_CLAIM)
+            rv = volume_claim_is_open(v->pod, volume, v->fetched, reterr);
+        if (rv < 0)
+            return rv;
+        if (types[real.kind].prepare != NULL && (rv = types[real.kind].prepare(v, &real, reterr)) < 0)
+            return volumes_failed(&real, rv, reterr);
+    }
+    return 0;
+}
+
+int volumes_mount(const struct volumes *v, struct err *reterr)
+{
+    for (size_t i = 0; i < v->pod->volume_count; i++) {
+        const struct pod_volume *volume = &v->pod->volumes[i];
+        int rv = types[volume->kind].mount == NULL ? 0 : types[volume->kind].mount(v, volume, reterr);
+        if (rv < 0)
+            return volumes_failed(volume, rv, reterr);
+    }
+    return 0;
+}
+
+size_t volumes_slow(const struct volumes *v, size_t *index, const char **argv)
+{
+    while (*index < v->pod->volume_count) {
+        struct pod_volume real;
+        if (volumes_resolve(v, &v->pod->volumes[(*index)++], &real, NULL) < 0) /* told by volumes_prepare */
+            continue;
+        size_t count = types[real.kind].slow == NULL ? 0 : types[real.kind].slow(v, &real, argv);
+        if (count > 0)
+            return count;
+    }
+    return 0;
+}
+
+int volumes_source(const struct volumes *v, const struct pod_volume *real, const char **ret, struct err *reterr)
+{
+    return types[real->kind].source(v, real, ret, reterr);
+}

@@ -1,0 +1,284 @@
+#include "common/base.h"
+#include "nodeagent/host/addresses.h"
+#include "nodeagent/worker/handler.h"
+
+#include "common/http/http_route.h"
+#include "common/encoding/wire/protobuf_flat.h"
+
+#include <stdio.h>
+
+#define USER_AGENT "kube-probe/1.32"
+#define HOOK_USER_AGENT "kube-lifecycle/1.32"
+#define REQUESTS_MAX 10 /* of one run: Go's limit for redirects */
+
+static void on_finished(struct deferred *d)
+{
+    struct handler *h = container_of(d, struct handler, deferred);
+    char message[HANDLER_MESSAGE_MAX];
+    memcpy(message, h->message, sizeof message);
+    arena_clear(&h->arena);
+    h->open = false;
+    h->done(h, h->ok && !h->canceled, message);
+}
+
+static void finish(struct handler *h, bool ok)
+{
+    h->ok = ok;
+    loop_timer_stop(&h->env->loop, &h->timer);
+    loop_defer(&h->env->loop, &h->deferred);
+}
+
+/* --- a command --- */
+
+static void on_exec(struct runtime_call *call, int status, const struct err *why)
+{
+    struct handler *h = call->data;
+    if (status < 0)
+        (void)snprintf(h->message, sizeof h->message, "%s", why->message);
+    else
+        (void)snprintf(h->message, sizeof h->message, "%.*s", SLICE_ARGS(call->output));
+    h->unknown = status == ERR_CONNECT;
+    finish(h, status == 0 && call->exit_code == 0);
+}
+
+static void exec_start(struct handler *h, const struct handler_options *o)
+{
+    h->exec = (struct runtime_call){.verb = RUNTIME_CONTAINER_EXEC, .pod = o->pod, .index = o->index, .attempt = o->attempt,
+                                    .command = o->what->command, .timeout_ms = o->timeout_ms, .done = on_exec, .data = h};
+    runtime_call(h->runtime, &h->exec);
+}
+
+/* --- an HTTP request --- */
+
+static void on_body(struct http_call *call, struct slice bytes)
+{
+    (void)call; /* the status alone counts */
+    (void)bytes;
+}
+
+/* A space or a byte beyond ASCII is not allowed in a request line. */
+static char *url_escaped(struct handler *h, struct slice url)
+{
+    struct buf text = {0};
+    for (size_t i = 0; i < url.size; i++) {
+        const unsigned char c = (unsigned char)url.data[i];
+        buf_printf(&text, c == ' ' || c > '~' ? "%%%02X" : "%c", c);
+    }
+    char *escaped = arena_strdup(&h->arena, buf_slice(&text));
+    buf_release(&text);
+    return escaped;
+}
+
+/* As a kubelet, it follows redirects on the same host only. Any other redirect counts as a success. NULL: none to follow. */
+static const char *redirect_of(struct handler *h)
+{
+    struct http_target from, to;
+    struct buf text = {0};
+    const int status = h->http.http_status;
+    const bool redirects = status == 301 || status == 302 || status == 303 || status == 307 || status == 308;
+    if (!redirects || h->location.size == 0 || h->canceled || !http_target_parse(h->http.url, &from))
+        return NULL;
+    http_route_resolve(&from, buf_slice(&h->location), &text);
+    const char *url = url_escaped(h, buf_slice(&text));
+    buf_release(&text);
+    return http_target_parse(url, &to) && strcmp(to.host, from.host) == 0 ? url : NULL;
+}
+
+static void on_answer(struct http_call *call, int status, const struct err *why);
+
+static void request_start(struct handler *h, const char *url, size_t header_count)
+{
+    const uint64_t now_ms = clock_monotonic_ms(&h->env->clock);
+    h->requests++;
+    h->http = (struct http_call){.method = "GET", .url = url, .headers = h->headers, .header_count = header_count, .unverified = true,
+                                 .timeout_ms = h->deadline_ms > now_ms ? (unsigned)(h->deadline_ms - now_ms) : 1,
+                                 .location = &h->location, .on_data = on_body, .done = on_answer, .data = h};
+    http_call_start(&h->env->http, &h->http);
+}
+
+static void on_answer(struct http_call *call, int status, const struct err *why)
+{
+    struct handler *h = call->data;
+    const char *next = redirect_of(h);
+    buf_release(&call->response);
+    buf_release(&call->content_type);
+    buf_release(&h->location);
+    if (next != NULL && h->requests < REQUESTS_MAX) {
+        request_start(h, next, call->header_count);
+        return;
+    }
+    if (next != NULL)
+        (void)snprintf(h->message, sizeof h->message, "Get \"%.500s\": stopped after %d redirects", next, REQUESTS_MAX);
+    else if (status < 0 && call->http_status == 0)
+        (void)snprintf(h->message, sizeof h->message, "Get \"%s\": %s", call->url, why->message);
+    else if (call->http_status < 200 || call->http_status >= 400)
+        (void)snprintf(h->message, sizeof h->message, "HTTP probe failed with statuscode: %d", call->http_status);
+    finish(h, next == NULL && call->http_status >= 200 && call->http_status < 400);
+}
+
+static bool is_plain(struct slice text)
+{
+    for (size_t i = 0; i < text.size; i++)
+        if ((unsigned char)text.data[i] < ' ' || text.data[i] == 127)
+            return false;
+    return true;
+}
+
+/* The asked-for headers stand before ours, which stand only where none of that name was asked for. */
+static bool headers_fill(struct handler *h, const struct json *asked, bool is_hook)
+{
+    const struct http_header own[] = {{SLICE("User-Agent"), slice_str(is_hook ? HOOK_USER_AGENT : USER_AGENT)},
+                                      {SLICE("Accept"), SLICE("*/*")}, {SLICE("Connection"), SLICE("close")}};
+    struct json_iterator at = json_iterate(asked);
+    size_t n = 0;
+    while (json_next(&at)) {
+        struct slice name = json_string(json_get(at.value, "name")), value = json_string(json_get(at.value, "value"));
+        if (n + ARRAY_LEN(own) == HANDLER_HEADERS_MAX || !is_plain(name) || !is_plain(value))
+            return false;
+        h->headers[n++] = (struct http_header){arena_slice(&h->arena, name), arena_slice(&h->arena, value)};
+    }
+    size_t asked_count = n;
+    for (size_t i = 0; i < ARRAY_LEN(own); i++)
+        if (http_header_get(h->headers, asked_count, own[i].name.data).data == NULL)
+            h->headers[n++] = own[i];
+    h->http.header_count = 0;
+    for (size_t i = 0; i < n; i++) /* an empty one of ours is how a pod asks for none */
+        if (h->headers[i].value.size > 0 || http_header_get(own, ARRAY_LEN(own), h->headers[i].name.data).data == NULL)
+            h->headers[h->http.header_count++] = h->headers[i];
+    return true;
+}
+
+static void http_start(struct handler *h, const struct handler_options *o)
+{
+    const struct pod_handler *what = o->what;
+    const char *host = what->host == NULL ? o->address : what->host;
+    const char *url = arena_printf(&h->arena, "%s://%s%s%s", what->https ? "https" : "http", addresses_port(&h->arena, host, what->port),
+                                   what->path[0] == '/' ? "" : "/", url_escaped(h, slice_str(what->path)));
+    if (what->port == 0 || !is_plain(slice_str(url)) || !headers_fill(h, what->headers, o->is_hook)) {
+        (void)snprintf(h->message, sizeof h->message, "httpGet names no usable port, path or headers");
+        finish(h, false);
+        return;
+    }
+    h->requests = 0;
+    h->deadline_ms = clock_monotonic_ms(&h->env->clock) + o->timeout_ms;
+    request_start(h, url, h->http.header_count);
+}
+
+/* --- a connection --- */
+
+static void on_open(struct net_conn *c)
+{
+    struct handler *h = c->data;
+    h->ok = true;
+    net_close(&h->env->net, c, false);
+}
+
+static void on_read(struct net_conn *c, struct slice bytes)
+{
+    (void)c;
+    (void)bytes;
+}
+
+static void on_close(struct net_conn *c, const struct err *why)
+{
+    struct handler *h = c->data;
+    if (!h->ok)
+        (void)snprintf(h->message, sizeof h->message, "%s", why->message);
+    finish(h, h->ok);
+}
+
+static void tcp_start(struct handler *h, const struct handler_options *o)
+{
+    static const struct net_conn_callbacks callbacks = {.on_open = on_open, .on_read = on_read, .on_close = on_close};
+    struct net_connect_options to = {.timeout_ms = o->timeout_ms};
+    if (o->what->port == 0) {
+        (void)snprintf(h->message, sizeof h->message, "tcpSocket names no port of the container");
+        finish(h, false);
+        return;
+    }
+    to.address = addresses_port(&h->arena, o->what->host == NULL ? o->address : o->what->host, o->what->port);
+    h->conn = (struct net_conn){.callbacks = &callbacks, .data = h};
+    net_connect(&h->env->net, &h->conn, &to);
+}
+
+/* --- gRPC's health protocol --- */
+
+static void on_health(struct grpc_call *c, int status, const struct err *why)
+{
+    static const char *const names[] = {"UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"};
+    struct handler *h = c->data;
+    struct proto_reader r = proto_reader(buf_slice(&c->response));
+    struct proto_field f;
+    uint64_t said = 0;
+    while (proto_next(&r, &f))
+        said = f.number == 1 ? f.value : said;
+    const bool serves = status == 0 && !r.bad && said == 1;
+    if (status != 0)
+        (void)snprintf(h->message, sizeof h->message, "%s", why->message);
+    else if (!serves)
+        (void)snprintf(h->message, sizeof h->message, "service unhealthy (responded with \"%s\")",
+                       said < ARRAY_LEN(names) ? names[said] : "something unheard of");
+    buf_release(&c->response);
+    finish(h, serves);
+}
+
+static void grpc_start(struct handler *h, const struct handler_options *o)
+{
+    struct buf message = {0};
+    if (o->what->port == 0) {
+        (void)snprintf(h->message, sizeof h->message, "grpc names no port of the container");
+        finish(h, false);
+        return;
+    }
+    proto_put_bytes(&message, 1, slice_str(o->what->service));
+    h->grpc = (struct grpc_call){.address = addresses_port(&h->arena, o->address, o->what->port),
+                                 .method = "/grpc.health.v1.Health/Check",
+                                 .request = arena_slice(&h->arena, buf_slice(&message)),
+                                 .timeout_ms = o->timeout_ms,
+                                 .done = on_health,
+                                 .data = h};
+    buf_release(&message);
+    grpc_call_start(h->env, &h->grpc);
+}
+
+static void on_slept(struct timer *t) { finish(container_of(t, struct handler, timer), true); }
+
+void handler_start(struct handler *h, const struct handler_options *o)
+{
+    ASSERT(!h->open);
+    h->open = true;
+    h->ok = h->canceled = h->unknown = false;
+    h->env = o->env;
+    h->runtime = o->runtime;
+    h->kind = o->what->kind;
+    h->message[0] = '\0';
+    timer_init(&h->timer, on_slept);
+    deferred_init(&h->deferred, on_finished);
+    switch (h->kind) {
+    case POD_HANDLER_EXEC: exec_start(h, o); break;
+    case POD_HANDLER_HTTP: http_start(h, o); break;
+    case POD_HANDLER_TCP: tcp_start(h, o); break;
+    case POD_HANDLER_GRPC: grpc_start(h, o); break;
+    case POD_HANDLER_SLEEP: loop_timer_start(&h->env->loop, &h->timer, (uint64_t)o->what->sleep_s * 1000); break;
+    default: finish(h, true);
+    }
+}
+
+void handler_cancel(struct handler *h)
+{
+    if (!h->open || h->canceled)
+        return;
+    h->canceled = true;
+    if (!list_empty(&h->deferred.link))
+        return; /* it is over: only `done` is left */
+    switch (h->kind) {
+    case POD_HANDLER_EXEC: runtime_cancel(h->runtime, &h->exec); break;
+    case POD_HANDLER_HTTP: http_call_cancel(&h->env->http, &h->http); break;
+    case POD_HANDLER_TCP:
+        if (!h->ok)
+            net_close(&h->env->net, &h->conn, false);
+        break;
+    case POD_HANDLER_GRPC: grpc_call_cancel(&h->grpc); break;
+    default: finish(h, false);
+    }
+}

@@ -1,0 +1,65 @@
+/* One worker per pod uid: feeds pod_sync with what is wanted and what is, and carries its actions out one at a time. */
+#ifndef NODEAGENT_POD_WORKER_H
+#define NODEAGENT_POD_WORKER_H
+
+#include "common/base.h"
+#include "common/env/env.h"
+#include "common/kube/client/client.h"
+#include "common/metrics.h"
+#include "nodeagent/volume/csi.h"
+#include "nodeagent/worker/events.h"
+#include "nodeagent/worker/pod_sync.h"
+#include "nodeagent/runtime/runtime.h"
+
+struct pod_worker;
+
+struct pod_worker_options {
+    struct env *env;
+    struct runtime *runtime;
+    struct kube_client *client;
+    struct events *events;
+    struct csi *csi; /* NULL: no storage drivers */
+    struct map *services; /* see pod_data.h */
+    struct metric *action_seconds; /* of each runtime action of a pod; may be NULL */
+    const char *host_ip;
+    void (*forgotten)(void *arg, struct pod_worker *w); /* nothing is left: free it, in this call or later */
+    bool (*claim_used)(void *arg, const struct pod *p, const char *claim); /* by another pod that runs here */
+    enum pod_resize (*resize_judge)(void *arg, const struct pod *p, char *why); /* as pod_resize_judge */
+    void (*sandbox_tried)(void *arg, const char *uid, const struct err *why); /* why it did not start; NULL: it did */
+    void (*ended)(void *arg); /* of a pod that the node does not keep: pod_worker_is_ending may be false now */
+    void *arg;
+}; /* must outlive the workers */
+
+struct pod_worker *pod_worker_new(const struct pod_worker_options *o, const char *uid);
+const char *pod_worker_uid(const struct pod_worker *w);
+
+void pod_worker_found(struct pod_worker *w, const struct runtime_found *f); /* before the first update or gone */
+void pod_worker_update(struct pod_worker *w, struct pod *p);                /* takes `p` */
+void pod_worker_mirrored(struct pod_worker *w, const char *uid);            /* of a static pod: the API's in its place */
+void pod_worker_gone(struct pod_worker *w);                                 /* the API has no such pod */
+void pod_worker_retry(struct pod_worker *w); /* the runtime serves again: what it did not do is tried now */
+void pod_worker_ended(struct pod_worker *w, const char *container, unsigned attempt, const struct runtime_exit *exit);
+
+/* The pod fails, and ends within `grace_ms` or its own grace period, whichever is shorter. `reason`, a literal, is its status's. */
+void pod_worker_end(struct pod_worker *w, const char *reason, const char *why, int64_t grace_ms);
+
+bool pod_worker_has_sandbox(const struct pod_worker *w);
+bool pod_worker_is_over(const struct pod_worker *w);          /* Succeeded, Failed, or about to be */
+bool pod_worker_is_being_evicted(const struct pod_worker *w); /* and still has something of the node */
+bool pod_worker_is_ending(const struct pod_worker *w);        /* the same, or the API is just being told */
+
+/* Does nothing new from now on; `closed` when no call of it is open. Containers run on. */
+void pod_worker_close(struct pod_worker *w, void (*closed)(void *arg), void *arg);
+void pod_worker_free(struct pod_worker *w); /* forgotten or closed */
+
+/* For the log server: the current pod, NULL before the first update; attempts of a container, 0 when unknown. */
+const struct pod *pod_worker_pod(const struct pod_worker *w);
+const struct pod_data *pod_worker_data(const struct pod_worker *w); /* NULL before the first fetch */
+void pod_worker_print_probes(const struct pod_worker *w, struct buf *out); /* as probes_print_counts */
+unsigned pod_worker_attempts(const struct pod_worker *w, const char *container);
+bool pod_worker_runs(const struct pod_worker *w, const char *container);
+const char *pod_worker_container_id(const struct pod_worker *w, const char *container); /* "": it has not started yet */
+int64_t pod_worker_started_ms(const struct pod_worker *w, const char *container); /* wall; of one that runs */
+bool pod_worker_uses(const struct pod_worker *w, const char *namespace, const char *claim); /* it has that volume now */
+
+#endif
