@@ -2,7 +2,7 @@
 
 #include "common/kube/client/leader.h"
 #include "controllers/controllers.h"
-#include "controllers/runtime.h"
+#include "controllers/engine/runtime.h"
 
 struct controllers {
     struct env *env;

@@ -5,11 +5,11 @@
 #include "common/base.h"
 #include "common/env/env.h"
 #include "common/kube/client/client.h"
-#include "controllers/address_pool.h"
-#include "controllers/controller.h"
-#include "controllers/plan.h"
-#include "controllers/pod_networks.h"
-#include "controllers/signer.h"
+#include "controllers/framework/address_pool.h"
+#include "controllers/framework/controller.h"
+#include "controllers/framework/plan.h"
+#include "controllers/framework/pod_networks.h"
+#include "controllers/framework/signer.h"
 
 struct controllers;
 

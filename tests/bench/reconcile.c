@@ -3,8 +3,8 @@
 #include "tests/test.h"
 
 #include "common/encoding/json_scan.h"
-#include "controllers/digest.h"
-#include "controllers/resource.h"
+#include "controllers/framework/digest.h"
+#include "controllers/framework/resource.h"
 #include "tests/support/fake_view.h"
 
 #include <malloc.h>

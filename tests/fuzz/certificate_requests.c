@@ -5,7 +5,7 @@
 #include "common/encoding/base64.h"
 #include "common/crypto/pki.h"
 #include "controllers/controllers.h"
-#include "controllers/csr.h"
+#include "controllers/auth/csr.h"
 #include "tests/unit/csr_samples.h"
 
 #include <stdlib.h>

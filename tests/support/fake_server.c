@@ -2,7 +2,7 @@
 
 #include "apiserver/fields/patch.h"
 #include "common/mem.h"
-#include "controllers/resource.h"
+#include "controllers/framework/resource.h"
 #include "tests/support/fake_server.h"
 
 #include <stdio.h>

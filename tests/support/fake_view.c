@@ -2,7 +2,7 @@
 
 #include "common/encoding/json_scan.h"
 #include "common/mem.h"
-#include "controllers/resource.h"
+#include "controllers/framework/resource.h"
 #include "tests/support/fake_view.h"
 
 #include <stdio.h>

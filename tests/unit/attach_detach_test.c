@@ -2,7 +2,7 @@
 #include "tests/test.h"
 
 #include "common/kube/attachment.h"
-#include "controllers/volumes.h"
+#include "controllers/storage/volumes.h"
 #include "tests/support/fake_view.h"
 
 #define ATTACHMENTS "volumeattachments.storage.k8s.io"

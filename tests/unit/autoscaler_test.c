@@ -3,7 +3,7 @@
 
 #include "common/env/clock.h"
 #include "common/mem.h"
-#include "controllers/autoscaler.h"
+#include "controllers/autoscaling/autoscaler.h"
 #include "tests/support/fake_view.h"
 
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #include "tests/unit/direct_http.h"
 
 #include "common/kube/client/client.h"
-#include "controllers/runtime.h"
+#include "controllers/engine/runtime.h"
 
 #define KINDS 5
 #define STREAM "/keelson.io/v1/metadata"

@@ -3,7 +3,7 @@
 #include "tests/test.h"
 
 #include "common/mem.h"
-#include "controllers/learned.h"
+#include "controllers/engine/learned.h"
 
 #define RESOURCE(plural, kind, scope)                                                                                  \
     "{\"resource\":\"" plural "\",\"responseKind\":{\"kind\":\"" kind "\"},\"scope\":\"" scope                         \

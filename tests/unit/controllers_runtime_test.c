@@ -3,7 +3,7 @@
 #include "common/uv/http_server.h"
 #include "common/mem.h"
 #include "common/uv/uv_env.h"
-#include "controllers/runtime.h"
+#include "controllers/engine/runtime.h"
 
 #include <stdio.h>
 

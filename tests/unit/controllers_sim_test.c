@@ -12,8 +12,8 @@
 #include "tests/unit/controllers_sim_volumes.h"
 
 #include "common/crypto/pki.h"
-#include "controllers/address_pool.h"
-#include "controllers/signer.h"
+#include "controllers/framework/address_pool.h"
+#include "controllers/framework/signer.h"
 #include "tests/support/pki_fixture.h"
 
 static const struct subject *const subjects[] = {

@@ -2,8 +2,8 @@
 
 #include "apiserver/kinds/kinds.h"
 #include "common/env/clock.h"
-#include "controllers/digest.h"
-#include "controllers/resource.h"
+#include "controllers/framework/digest.h"
+#include "controllers/framework/resource.h"
 #include "tests/support/fake_view.h"
 
 #define SET_META "\"metadata\":{\"name\":\"web-x\",\"namespace\":\"ns\",\"uid\":\"rs1\",\"resourceVersion\":\"5\",\"generation\":2}"
@@ -986,7 +986,7 @@ static void every_stored_kind_is_known(void **state)
             continue;
         const struct resource *r = resource_of_kind(slice_str(kinds_api_version(*k, version)), slice_str((*k)->name));
         if (r == NULL)
-            fail_msg("controllers/resource.c lacks %s %s", version, (*k)->name);
+            fail_msg("controllers/framework/resource.c lacks %s %s", version, (*k)->name);
         assert_string_equal(r->plural, (*k)->plural);
         assert_int_equal(r->namespaced, (*k)->namespaced);
     }

@@ -7,7 +7,7 @@
 #include "common/crypto/pki.h"
 #include "common/crypto/pki_request.h"
 #include "common/text_file.h"
-#include "controllers/csr.h"
+#include "controllers/auth/csr.h"
 #include "tests/support/fake_view.h"
 #include "tests/support/pki_fixture.h"
 #include "tests/unit/csr_samples.h"

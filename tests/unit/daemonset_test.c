@@ -1,7 +1,7 @@
 /* A DaemonSet among its nodes: where it runs, and how an update goes from node to node. */
 #include "tests/test.h"
 
-#include "controllers/daemonset.h"
+#include "controllers/apps/daemonset.h"
 #include "tests/support/fake_view.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* Claims that pods bring along. */
 #include "tests/test.h"
 
-#include "controllers/volumes.h"
+#include "controllers/storage/volumes.h"
 #include "tests/support/fake_view.h"
 
 #define TEMPLATE                                                                                                       \

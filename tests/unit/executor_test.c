@@ -4,8 +4,8 @@
 #include "common/mem.h"
 #include "common/crypto/pki_csr.h"
 #include "common/uv/uv_env.h"
-#include "controllers/executor.h"
-#include "controllers/resource.h"
+#include "controllers/engine/executor.h"
+#include "controllers/framework/resource.h"
 
 #include <stdio.h>
 

@@ -1,6 +1,6 @@
 #include "tests/test.h"
 
-#include "controllers/resource.h"
+#include "controllers/framework/resource.h"
 #include "tests/support/fake_view.h"
 
 #define GOING(finalizer) "\"deletionTimestamp\":\"2023-11-14T22:13:00Z\",\"finalizers\":[\"" finalizer "\",\"mine\"],"

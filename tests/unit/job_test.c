@@ -2,7 +2,7 @@
 #include "tests/test.h"
 
 #include "common/env/clock.h"
-#include "controllers/job.h"
+#include "controllers/batch/job.h"
 #include "tests/support/fake_view.h"
 
 #include <stdio.h>

@@ -2,7 +2,7 @@
 #include "tests/test.h"
 
 #include "common/mem.h"
-#include "controllers/volumes.h"
+#include "controllers/storage/volumes.h"
 #include "tests/support/fake_server.h"
 
 #include <stdio.h>

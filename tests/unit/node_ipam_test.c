@@ -1,7 +1,7 @@
 /* Which network nodes get for their pods. */
 #include "tests/test.h"
 
-#include "controllers/pod_networks.h"
+#include "controllers/framework/pod_networks.h"
 #include "tests/support/fake_view.h"
 
 static const struct pod_networks *networks(const char *text)

@@ -1,7 +1,7 @@
 #include "tests/test.h"
 
 #include "common/env/clock.h"
-#include "controllers/node_zone.h"
+#include "controllers/node/node_zone.h"
 #include "tests/support/fake_view.h"
 
 /* `silent_s`: for how long it has not been ready; `evicted_s`: since when its pods are to go; -1: not at all. */

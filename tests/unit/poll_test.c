@@ -1,7 +1,7 @@
 /* What is listed at intervals: only what is needed, and nothing old is kept. */
 #include "tests/test.h"
 
-#include "controllers/poll.h"
+#include "controllers/engine/poll.h"
 #include "tests/unit/direct_store.h"
 
 #include <stdio.h>

@@ -2,7 +2,7 @@
 #include "tests/test.h"
 
 #include "common/mem.h"
-#include "controllers/resource.h"
+#include "controllers/framework/resource.h"
 #include "tests/support/fake_view.h"
 
 #define KEY "ns/q"

@@ -1,7 +1,7 @@
 /* The history of templates that StatefulSets and DaemonSets keep. */
 #include "tests/test.h"
 
-#include "controllers/revisions.h"
+#include "controllers/apps/revisions.h"
 #include "tests/support/fake_view.h"
 
 #define LABEL "controller.kubernetes.io/hash"

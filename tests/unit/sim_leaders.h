@@ -7,7 +7,7 @@
 #include "tests/unit/direct_http.h"
 
 #include "common/kube/client/client.h"
-#include "controllers/runtime.h"
+#include "controllers/engine/runtime.h"
 #include "scheduler/session.h"
 
 struct sim {

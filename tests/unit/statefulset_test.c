@@ -1,7 +1,7 @@
 /* A StatefulSet: who comes, who goes and who waits, for each state of its members. */
 #include "tests/test.h"
 
-#include "controllers/statefulset.h"
+#include "controllers/apps/statefulset.h"
 #include "tests/support/fake_view.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* Who still needs a claim or a volume that is being deleted. */
 #include "tests/test.h"
 
-#include "controllers/volumes.h"
+#include "controllers/storage/volumes.h"
 #include "tests/support/fake_view.h"
 
 #define LATER_US 2000000

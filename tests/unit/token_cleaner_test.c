@@ -4,8 +4,8 @@
 #include "common/encoding/base64.h"
 #include "common/env/clock.h"
 #include "common/mem.h"
-#include "controllers/digest.h"
-#include "controllers/resource.h"
+#include "controllers/framework/digest.h"
+#include "controllers/framework/resource.h"
 #include "tests/support/fake_view.h"
 
 static void which_go(void **state)

@@ -1,0 +1,393 @@
+/* daemonset: one pod of a template on every node that fits, replaced node by node when the template changes. */
+#include "common/base.h"
+
+#include "common/encoding/json_scan.h"
+#include "controllers/framework/claim.h"
+#include "controllers/controllers.h"
+#include "controllers/apps/daemonset.h"
+#include "controllers/framework/pods.h"
+#include "controllers/apps/revisions.h"
+#include "controllers/framework/template.h"
+
+#include <stdlib.h>
+
+#define HASH_LABEL "controller-revision-hash"
+#define GENERATION_LABEL "pod-template-generation"
+#define BURST 250 /* pods made or removed in one plan */
+#define FAILED_REST_US                                                                                                 \
+    5000000 /* so old a failed pod is before it is replaced, so that one that always fails costs little */
+
+struct daemon_pod {
+    struct object *object;
+    struct slice node;
+};
+
+struct daemons {
+    const struct view *view;
+    struct plan *plan;
+    const struct json *set;
+    struct json *spec;       /* of its pods */
+    struct slice hash;       /* that pods of today's template have */
+    struct daemon_pod *pods; /* by node, oldest first */
+    size_t count, capacity;
+    int64_t min_ready_s, surge, unavailable; /* how many may be so during an update */
+    bool rolling, moved; /* moved: something was made or removed: an update waits until that shows */
+    int64_t desired, current, ready, available, updated, misscheduled;
+    int64_t lacking, extra; /* of nodes, while an update looks at them one by one */
+};
+
+/* --- keys --- */
+
+static void pod_keys(const struct view *v, struct object *pod, controller_add_fn *add, void *arg)
+{
+    if (pod->controller_uid != NULL)
+        controller_owner_key(pod, "DaemonSet", add, arg);
+    else if (!pod->deleting)
+        claim_keys(v, "daemonsets.apps", pod, add, arg);
+}
+
+static bool pod_matters(const struct object *old, const struct object *new)
+{
+    return !slice_equal(old->node, new->node) || pod_counts_differently(old, new);
+}
+
+struct adding {
+    controller_add_fn *add;
+    void *arg;
+};
+
+static void add_set(void *arg, struct object *set)
+{
+    const struct adding *a = arg;
+    a->add(a->arg, slice_str(set->key));
+}
+
+static void node_keys(const struct view *v, struct object *node, controller_add_fn *add, void *arg)
+{
+    (void)node;
+    view_each(v, "daemonsets.apps", add_set, &(struct adding){add, arg});
+}
+
+/* Heartbeats do not: what a node is and keeps away, does. */
+static bool node_matters(const struct object *old, const struct object *new)
+{
+    static const char *const paths[] = {"spec.taints"};
+    struct slice was = {NULL, 0}, is = {NULL, 0};
+    (void)json_pick(bytes_slice(old->json), paths, 1, &was, NULL);
+    (void)json_pick(bytes_slice(new->json), paths, 1, &is, NULL);
+    return old->labels_hash != new->labels_hash || !slice_equal(was, is);
+}
+
+static void revision_keys(const struct view *v, struct object *revision, controller_add_fn *add, void *arg)
+{
+    (void)v;
+    controller_owner_key(revision, "DaemonSet", add, arg);
+}
+
+static const struct controller_watch daemonset_watches[] = {
+    {.resource = "daemonsets.apps"},
+    {.resource = "pods", .keys = pod_keys, .matters = pod_matters},
+    {.resource = "nodes", .keys = node_keys, .matters = node_matters},
+    {.resource = "controllerrevisions.apps", .keys = revision_keys},
+    {0},
+};
+
+/* --- its pods --- */
+
+static void add_pod(void *arg, struct object *pod)
+{
+    struct daemons *s = arg;
+    if (pod->deleting && pod->ended)
+        return; /* nothing runs there any more */
+    if (s->count == s->capacity) {
+        s->capacity = MAX((size_t)16, s->capacity * 2);
+        s->pods = mem_realloc(s->pods, s->capacity * sizeof *s->pods);
+    }
+    s->pods[s->count++] = (struct daemon_pod){pod, daemonset_node_of(s->plan->doc, pod)};
+}
+
+static int by_node(const void *x, const void *y)
+{
+    const struct daemon_pod *a = x, *b = y;
+    int order = slice_compare(a->node, b->node);
+    if (order == 0)
+        order = (a->object->created_us > b->object->created_us) - (a->object->created_us < b->object->created_us);
+    return order != 0 ? order : strcmp(a->object->key, b->object->key);
+}
+
+/* The first of those of a node, and how many there are. */
+static struct daemon_pod *pods_on(const struct daemons *s, struct slice node, size_t *ret_count)
+{
+    size_t low = 0, high = s->count;
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        if (slice_compare(s->pods[middle].node, node) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    for (*ret_count = 0; low + *ret_count < s->count && slice_equal(s->pods[low + *ret_count].node, node);)
+        ++*ret_count;
+    return s->pods + low;
+}
+
+static bool is_updated(const struct daemons *s, const struct object *pod)
+{
+    return slice_equal(object_label(pod, SLICE(HASH_LABEL)), s->hash);
+}
+
+static bool is_available(struct daemons *s, const struct object *pod)
+{
+    return pod_available(pod, s->min_ready_s, s->view->wall_us, &s->plan->again_ms);
+}
+
+static bool has_room(struct daemons *s)
+{
+    s->plan->cut = s->plan->cut || s->plan->count >= 2 * BURST;
+    return !s->plan->cut;
+}
+
+static void create(struct daemons *s, struct slice node)
+{
+    struct json_doc *d = s->plan->doc;
+    if (!has_room(s))
+        return;
+    struct json *pod = pod_of_template(d, s->set, json_at(s->set, "spec.template"));
+    struct json *metadata = json_get(pod, "metadata"), *spec = json_copy(d, s->spec);
+    struct json *labels = json_ensure_object(d, metadata, "labels");
+    struct slice generation =
+        json_string(json_get(json_at(s->set, "metadata.annotations"), "deprecated.daemonset.template.generation"));
+    json_set_str(d, metadata, "generateName",
+                 arena_printf(&s->plan->arena, "%.*s-", SLICE_ARGS(json_string_at(s->set, "metadata.name"))));
+    json_set_string(d, labels, HASH_LABEL, s->hash);
+    if (generation.size > 0)
+        json_set_string(d, labels, GENERATION_LABEL, generation);
+    daemonset_pin(d, spec, node);
+    json_set(d, pod, "spec", spec);
+    plan_create(s->plan, "pods", json_string_at(s->set, "metadata.namespace"), pod);
+    plan_told(s->plan, &(struct plan_told){s->set, "daemonset-controller", "SuccessfulCreate", "Created pod: ", true,
+                                           "FailedCreate", "Error creating: "});
+    s->moved = true;
+}
+
+static void delete(struct daemons *s, const struct object *pod, const char *reason, const char *text)
+{
+    s->moved = true;
+    if (pod->deleting || !has_room(s))
+        return;
+    plan_delete(s->plan, "pods", pod->namespace, pod->name, pod->uid);
+    char *message = arena_printf(&s->plan->arena, "%s%.*s", text, SLICE_ARGS(pod->name));
+    plan_told(s->plan, &(struct plan_told){s->set, "daemonset-controller", reason, message, false, NULL, NULL});
+}
+
+static void delete_surplus(struct daemons *s, const struct object *pod)
+{
+    delete (s, pod, "SuccessfulDelete", "Deleted pod: ");
+}
+
+/* --- one node --- */
+
+/* Pods that ended go, so that others take their place. */
+static void replace_ended(struct daemons *s, const struct object *pod)
+{
+    int64_t rest_us = pod->created_us + FAILED_REST_US - s->view->wall_us;
+    if (rest_us > 0)
+        s->plan->again_ms = s->plan->again_ms == 0 ? (uint64_t)rest_us / 1000 + 1
+                                                   : MIN(s->plan->again_ms, (uint64_t)rest_us / 1000 + 1);
+    else
+        delete (s, pod, "FailedDaemonPod", "Found failed daemon pod, will try to kill it: ");
+}
+
+/* Where one runs too many: the oldest stays; in an update with surge the oldest of each template, until the new one has
+ * taken over. */
+static void thin_out(struct daemons *s, struct daemon_pod *pods, size_t n)
+{
+    const struct object *new = NULL, *old = NULL;
+    for (size_t i = 0; i < n; i++) {
+        const struct object *pod = pods[i].object;
+        if (pod->deleting || pod->ended)
+            continue;
+        const struct object **kept = s->surge > 0 && is_updated(s, pod) ? &new : &old;
+        if (*kept != NULL)
+            delete_surplus(s, pod);
+        else
+            *kept = pod;
+    }
+    if (new != NULL && old != NULL && (old->ready != OBJECT_READY || is_available(s, new)))
+        delete_surplus(s, old);
+}
+
+static void look_at_node(void *arg, struct object *node)
+{
+    struct daemons *s = arg;
+    size_t n;
+    enum daemon_place place = node->deleting ? DAEMON_NOWHERE : daemonset_place(s->plan->doc, s->spec, node);
+    struct daemon_pod *pods = pods_on(s, node->name, &n);
+    s->desired += place == DAEMON_RUNS;
+    s->misscheduled += place != DAEMON_RUNS && n > 0;
+    if (place == DAEMON_RUNS && n > 0) {
+        const struct object *first = pods[0].object;
+        s->current++;
+        s->ready += first->ready == OBJECT_READY;
+        s->available += is_available(s, first);
+        s->updated += is_updated(s, first);
+    }
+    if (place == DAEMON_RUNS && n == 0)
+        create(s, node->name);
+    for (size_t i = 0; i < n; i++) {
+        if (place == DAEMON_NOWHERE)
+            delete_surplus(s, pods[i].object);
+        else if (pods[i].object->ended)
+            replace_ended(s, pods[i].object);
+    }
+    if (place != DAEMON_NOWHERE && n > 1)
+        thin_out(s, pods, n);
+}
+
+/* A pod that waits for a node that is gone. */
+static void drop_lost(struct daemons *s)
+{
+    for (size_t i = 0; i < s->count; i++)
+        if (s->pods[i].object->node.size == 0 && s->pods[i].node.size > 0 &&
+            view_get(s->view, "nodes", s->pods[i].node) == NULL)
+            delete_surplus(s, s->pods[i].object);
+}
+
+/* --- updates --- */
+
+/* The pod of today's template and the one of an older template on a node; false: there are too many of one. */
+static bool old_and_new(const struct daemons *s, struct daemon_pod *pods, size_t n, const struct object **ret_old,
+                        const struct object **ret_new)
+{
+    *ret_old = *ret_new = NULL;
+    for (size_t i = 0; i < n; i++) {
+        const struct object **which = is_updated(s, pods[i].object) ? ret_new : ret_old;
+        if (pods[i].object->deleting)
+            continue;
+        if (*which != NULL)
+            return false;
+        *which = pods[i].object;
+    }
+    return true;
+}
+
+/* Old pods that serve nobody go at once; of the others as many as may be missing. `serving`: is it the turn of those?
+ */
+static void update_in_place(struct daemons *s, struct daemon_pod *pods, size_t n, bool serving)
+{
+    const struct object *old, *new;
+    bool clear = old_and_new(s, pods, n, &old, &new);
+    if (!serving) {
+        bool lacks = !clear || (old == NULL) == (new == NULL) || (new != NULL && !is_available(s, new));
+        s->lacking += lacks;
+        if (!lacks && old != NULL && !is_available(s, old)) {
+            s->lacking++;
+            delete_surplus(s, old);
+        }
+    } else if (clear && old != NULL && new == NULL &&is_available(s, old) && s->lacking < s->unavailable) {
+        s->lacking++;
+        delete_surplus(s, old);
+    }
+}
+
+/* A new pod is made beside the old one, which goes when the new one serves. */
+static void update_with_surge(struct daemons *s, struct daemon_pod *pods, size_t n, bool serving)
+{
+    const struct object *old, *new;
+    bool clear = old_and_new(s, pods, n, &old, &new);
+    if (!serving) {
+        s->extra += !clear || (old != NULL && new != NULL && !is_available(s, new));
+        if (clear && old != NULL && new != NULL &&is_available(s, new))
+            delete_surplus(s, old);
+        else if (clear && old != NULL && new == NULL && !is_available(s, old))
+            create(s, pods[0].node);
+    } else if (clear && old != NULL && new == NULL &&is_available(s, old) && s->extra < s->surge) {
+        s->extra++;
+        create(s, pods[0].node);
+    }
+}
+
+static void update(struct daemons *s)
+{
+    for (int serving = 0; serving < 2; serving++) {
+        for (size_t i = 0, n; i < s->count; i += n) {
+            for (n = 1; i + n < s->count && slice_equal(s->pods[i].node, s->pods[i + n].node);)
+                n++;
+            (s->surge > 0 ? update_with_surge : update_in_place)(s, s->pods + i, n, serving == 1);
+        }
+    }
+}
+
+/* --- the whole --- */
+
+static bool has_pods(const void *arg, const struct revision *one)
+{
+    const struct daemons *s = arg;
+    struct slice hash = object_label(one->object, SLICE(HASH_LABEL));
+    for (size_t i = 0; i < s->count; i++)
+        if (slice_equal(object_label(s->pods[i].object, SLICE(HASH_LABEL)), hash))
+            return true;
+    return false;
+}
+
+static void read_strategy(struct daemons *s, int64_t nodes)
+{
+    const struct json *rolling = json_at(s->set, "spec.updateStrategy.rollingUpdate");
+    const struct json *unavailable = json_get(rolling, "maxUnavailable");
+    s->rolling = !slice_is(json_string_at(s->set, "spec.updateStrategy.type"), "OnDelete");
+    s->surge = s->rolling ? count_or_percent(json_get(rolling, "maxSurge"), nodes, true) : 0;
+    s->unavailable = unavailable == NULL ? 1 : count_or_percent(unavailable, nodes, true);
+    if (s->surge == 0 && s->unavailable == 0)
+        s->unavailable = 1; /* a small share of few nodes */
+}
+
+static void write_status(struct daemons *s, int64_t collisions)
+{
+    struct json_doc *d = s->plan->doc;
+    struct json *status = json_copy(d, json_get(s->set, "status"));
+    status = status != NULL ? status : json_new_object(d);
+    json_set_int(d, status, "currentNumberScheduled", s->current);
+    json_set_int(d, status, "numberMisscheduled", s->misscheduled);
+    json_set_int(d, status, "desiredNumberScheduled", s->desired);
+    json_set_int(d, status, "numberReady", s->ready);
+    json_set_int(d, status, "observedGeneration", json_int_at(s->set, "metadata.generation", 0));
+    set_count(d, status, "updatedNumberScheduled", s->updated);
+    set_count(d, status, "numberAvailable", s->available);
+    set_count(d, status, "numberUnavailable", s->desired - s->available);
+    set_count(d, status, "collisionCount", collisions);
+    plan_status(s->plan, "daemonsets.apps", s->set, status);
+}
+
+static void daemonset_reconcile(const struct view *v, struct slice key, struct plan *plan)
+{
+    struct object *o = view_get(v, "daemonsets.apps", key);
+    const struct selector *selector = o == NULL ? NULL : cache_selector(o);
+    if (selector == NULL || selector->count == 0 || o->deleting)
+        return; /* without a selector it would have every pod, or none; validation refuses both */
+    struct daemons s = {.view = v, .plan = plan, .set = object_tree(o, plan->doc)};
+    struct revisions revisions;
+    size_t claims = claim_owned(v, plan, "pods", s.set, selector, add_pod, &s);
+    revisions_sync(v, plan, s.set, selector, HASH_LABEL, &revisions);
+    if (claims == 0 && revisions.update != NULL) {
+        s.spec = daemonset_spec(plan->doc, json_at(s.set, "spec.template"));
+        s.hash = object_label(revisions.update->object, SLICE(HASH_LABEL));
+        s.min_ready_s = json_int_at(s.set, "spec.minReadySeconds", 0);
+        if (s.count > 1)
+            qsort(s.pods, s.count, sizeof *s.pods, by_node);
+        read_strategy(&s, 100); /* whether there is a surge: how large it is depends on the nodes */
+        view_each(v, "nodes", look_at_node, &s);
+        read_strategy(&s, s.desired);
+        drop_lost(&s);
+        if (s.rolling && !s.moved)
+            update(&s);
+        revisions_clean_up(&revisions, plan, s.set, has_pods, &s);
+        write_status(&s, revisions.collisions);
+    }
+    mem_free(s.pods);
+}
+
+const struct controller controller_daemonset = {
+    .name = "daemonset",
+    .watches = daemonset_watches,
+    .reconcile = daemonset_reconcile,
+};

@@ -1,0 +1,212 @@
+/* disruption: how many of a budget's pods may be disturbed now. The apiserver takes one off `disruptionsAllowed` for
+ * each eviction and notes the pod in `disruptedPods`; here the count is made anew from what the caches show. A noted
+ * pod counts as unhealthy until it is seen going, or until it should long have gone. */
+#include "common/base.h"
+
+#include "common/env/clock.h"
+#include "common/encoding/json_scan.h"
+#include "common/map.h"
+#include "controllers/framework/claim.h"
+#include "controllers/controllers.h"
+#include "controllers/framework/pods.h"
+
+#include <stdlib.h>
+
+#define BUDGETS "poddisruptionbudgets.policy"
+#define COMPONENT "controllermanager"
+#define ALLOWED "DisruptionAllowed"
+#define DELETION_TIMEOUT_US                                                                                            \
+    (120 * INT64_C(1000000)) /* an eviction that came to nothing is forgotten, as Kubernetes does */
+
+/* Who scales pods. A ReplicaSet that a Deployment has is scaled by it. */
+static const struct {
+    const char *api_version, *kind, *resource;
+} scales[] = {
+    {"apps/v1", "Deployment", "deployments.apps"},
+    {"apps/v1", "ReplicaSet", "replicasets.apps"},
+    {"apps/v1", "StatefulSet", "statefulsets.apps"},
+    {"v1", "ReplicationController", "replicationcontrollers"},
+};
+
+static void pod_keys(const struct view *v, struct object *pod, void (*add)(void *arg, struct slice key), void *arg)
+{
+    claim_keys(v, BUDGETS, pod, add, arg);
+}
+
+static void workload_keys(const struct view *v, struct object *o, controller_add_fn *add, void *arg)
+{
+    claim_keys_of_template(v, BUDGETS, o, add, arg);
+}
+
+static const struct controller_watch disruption_watches[] = {
+    {.resource = BUDGETS},
+    {.resource = "pods", .keys = pod_keys, .matters = pod_counts_differently},
+    {.resource = "deployments.apps", .keys = workload_keys},
+    {.resource = "replicasets.apps", .keys = workload_keys},
+    {.resource = "statefulsets.apps", .keys = workload_keys},
+    {.resource = "replicationcontrollers", .keys = workload_keys},
+    {0},
+};
+
+/* What is counted for one budget. */
+struct counting {
+    const struct view *view;
+    struct plan *plan;
+    struct object *object;
+    const struct json *budget;
+    struct json *disrupted; /* those still waited for */
+    int64_t pods, healthy, scale;
+    bool scaled;              /* the expected count is the scale of the pods' controllers */
+    struct map counted;       /* uids of those whose scale is in `scale` */
+    const char *error;        /* why the scale is not known; NULL: it is */
+};
+
+/* The object that a reference names; NULL: another of that name, or of a kind that has no scale. */
+static struct object *scaled_object(struct counting *c, const struct object_owner *owner)
+{
+    for (size_t i = 0; i < ARRAY_LEN(scales); i++) {
+        if (!slice_is(owner->kind, scales[i].kind) || !slice_is(owner->api_version, scales[i].api_version))
+            continue;
+        char *key = arena_printf(&c->plan->arena, "%.*s/%.*s", SLICE_ARGS(c->object->namespace), SLICE_ARGS(owner->name));
+        struct object *o = view_get(c->view, scales[i].resource, slice_str(key));
+        return o != NULL && slice_is(owner->uid, o->uid) ? o : NULL;
+    }
+    return NULL;
+}
+
+static bool counted_before(struct counting *c, struct slice uid) { return map_put(&c->counted, uid, c) != NULL; }
+
+static int64_t scale_of(const struct object *o)
+{
+    static const char *const paths[] = {"spec.replicas"};
+    struct slice text;
+    bool there = json_pick(bytes_slice(o->json), paths, 1, &text, NULL) == 0 && text.size > 0;
+    return there ? strtoll(text.data, NULL, 10) : 1;
+}
+
+/* A pod without a controller adds nothing to what is expected. */
+static void add_scale(struct counting *c, const struct object *pod)
+{
+    const struct object_owner *controller = object_controller(pod);
+    if (controller == NULL || c->error != NULL || counted_before(c, controller->uid))
+        return;
+    const struct object *owner = scaled_object(c, controller);
+    const struct object_owner *above = owner == NULL ? NULL : object_controller(owner);
+    if (above != NULL && slice_is(above->kind, "Deployment")) {
+        owner = scaled_object(c, above);
+        if (counted_before(c, above->uid))
+            return; /* through another of its sets */
+    }
+    if (owner == NULL)
+        c->error = arena_printf(&c->plan->arena, "found no controllers for pod \"%.*s\"", SLICE_ARGS(pod->name));
+    else
+        c->scale += scale_of(owner);
+}
+
+/* An eviction that the apiserver has let through and whose deletion is not seen yet. */
+static bool awaited(struct counting *c, const struct object *pod)
+{
+    const struct json *when = json_get_slice(json_at(c->budget, "status.disruptedPods"), pod->name);
+    int64_t us;
+    if (when == NULL || time_parse(json_string(when), &us) != 0)
+        return false;
+    int64_t left_us = us + DELETION_TIMEOUT_US - c->view->wall_us;
+    if (left_us <= 0) {
+        char *text =
+            arena_printf(&c->plan->arena, "Pod was expected by PDB %s to be deleted but it wasn't", c->object->key);
+        plan_event(c->plan, plan_about(c->plan, "pods", pod), COMPONENT, "Warning", "NotDeleted", text, c->view->wall_us);
+        return false;
+    }
+    uint64_t left_ms = (uint64_t)left_us / 1000 + 1;
+    c->plan->again_ms = c->plan->again_ms == 0 ? left_ms : MIN(c->plan->again_ms, left_ms);
+    json_set_slice(c->plan->doc, c->disrupted, pod->name, json_copy(c->plan->doc, when));
+    return true;
+}
+
+static void count_pod(void *arg, struct object *pod)
+{
+    struct counting *c = arg;
+    c->pods++;
+    c->healthy += !pod->deleting && !awaited(c, pod) && pod->ready == OBJECT_READY;
+    if (c->scaled)
+        add_scale(c, pod);
+}
+
+static int64_t desired(const struct counting *c, int64_t expected)
+{
+    const struct json *most = json_at(c->budget, "spec.maxUnavailable");
+    if (most != NULL)
+        return MAX(expected - count_or_percent(most, expected, true), INT64_C(0));
+    return count_or_percent(json_at(c->budget, "spec.minAvailable"), expected, true);
+}
+
+static struct json *status_copy(struct counting *c)
+{
+    struct json *status = json_copy(c->plan->doc, json_get(c->budget, "status"));
+    return status != NULL ? status : json_new_object(c->plan->doc);
+}
+
+/* Nothing may go while it is not known how much there should be. */
+static void fail_safe(struct counting *c)
+{
+    struct json_doc *d = c->plan->doc;
+    struct json *status = status_copy(c);
+    const struct json *before = condition_find(status, ALLOWED);
+    if (!slice_is(json_string_at(before, "message"), c->error)) {
+        char *text = arena_printf(&c->plan->arena, "Failed to calculate the number of expected pods: %s", c->error);
+        plan_event(c->plan, c->budget, COMPONENT, "Warning", "CalculateExpectedPodCountFailed", text, c->view->wall_us);
+    }
+    json_set_int(d, status, "disruptionsAllowed", 0);
+    struct json *is = condition_set(d, status, ALLOWED, "False", "SyncFailed", c->error, c->view->wall_us);
+    json_set_int(d, is, "observedGeneration", json_int_at(status, "observedGeneration", 0));
+    plan_status(c->plan, BUDGETS, c->budget, status);
+}
+
+static void write_status(struct counting *c)
+{
+    struct json_doc *d = c->plan->doc;
+    struct json *status = status_copy(c);
+    int64_t expected = c->scaled ? c->scale : c->pods, generation = json_int_at(c->budget, "metadata.generation", 0);
+    int64_t wanted = desired(c, expected), allowed = expected > 0 ? MAX(c->healthy - wanted, INT64_C(0)) : 0;
+    bool news =
+        json_int_at(status, "observedGeneration", 0) != generation || json_int_at(status, "expectedPods", 0) > 0;
+    if (c->pods == 0 && news)
+        plan_event(c->plan, c->budget, COMPONENT, "Normal", "NoPods", "No matching pods found", c->view->wall_us);
+    json_set_int(d, status, "observedGeneration", generation);
+    json_set_int(d, status, "disruptionsAllowed", allowed);
+    json_set_int(d, status, "currentHealthy", c->healthy);
+    json_set_int(d, status, "desiredHealthy", wanted);
+    json_set_int(d, status, "expectedPods", expected);
+    if (json_size(c->disrupted) > 0)
+        json_set(d, status, "disruptedPods", c->disrupted);
+    else
+        json_remove(status, "disruptedPods");
+    struct json *is = condition_set(d, status, ALLOWED, allowed > 0 ? "True" : "False",
+                                    allowed > 0 ? "SufficientPods" : "InsufficientPods", "", c->view->wall_us);
+    json_set_int(d, is, "observedGeneration", generation);
+    plan_status(c->plan, BUDGETS, c->budget, status);
+}
+
+static void disruption_reconcile(const struct view *v, struct slice key, struct plan *plan)
+{
+    struct object *o = view_get(v, BUDGETS, key);
+    if (o == NULL || o->deleting)
+        return;
+    struct counting c = {.view = v,
+                         .plan = plan,
+                         .object = o,
+                         .budget = object_tree(o, plan->doc),
+                         .disrupted = json_new_object(plan->doc)};
+    const struct json *least = json_at(c.budget, "spec.minAvailable");
+    c.scaled = json_at(c.budget, "spec.maxUnavailable") != NULL || json_type(least) == JSON_STRING;
+    /* Without a selector it has no pods; an empty one has all of the namespace. */
+    if (cache_selector(o) != NULL)
+        view_matching(v, "pods", o->namespace, cache_selector(o), count_pod, &c);
+    if (c.error != NULL)
+        fail_safe(&c);
+    else
+        write_status(&c);
+    map_release(&c.counted);
+}
+
+const struct controller controller_disruption = {"disruption", disruption_watches, disruption_reconcile};

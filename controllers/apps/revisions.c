@@ -1,0 +1,146 @@
+#include "common/base.h"
+
+#include "common/saturate.h"
+#include "controllers/framework/claim.h"
+#include "controllers/controllers.h"
+#include "controllers/apps/revisions.h"
+#include "controllers/framework/template.h"
+
+#include <stdlib.h>
+
+#define HISTORY_LIMIT 10 /* where the set says nothing */
+
+struct collecting {
+    struct plan *plan;
+    struct revision *list;
+    size_t count, capacity;
+};
+
+static void collect(void *arg, struct object *o)
+{
+    struct collecting *c = arg;
+    if (o->deleting)
+        return;
+    if (c->count == c->capacity) {
+        c->capacity = MAX((size_t)16, c->capacity * 2);
+        c->list = mem_realloc(c->list, c->capacity * sizeof *c->list);
+    }
+    struct json *tree = object_tree(o, c->plan->doc);
+    c->list[c->count++] = (struct revision){o, tree, json_int_at(tree, "revision", 0)};
+}
+
+static int older(const void *x, const void *y)
+{
+    const struct revision *a = x, *b = y;
+    return a->number != b->number ? (a->number > b->number) - (a->number < b->number)
+                                  : strcmp(a->object->key, b->object->key);
+}
+
+/* A strategic merge patch of the set that brings the template back: what `kubectl rollout undo` sends. */
+static struct json *data_of(struct json_doc *d, const struct json *set)
+{
+    struct json *data = json_new_object(d);
+    struct json *template = json_copy(d, json_at(set, "spec.template"));
+    json_set_str(d, template, "$patch", "replace");
+    json_set(d, json_ensure_object(d, data, "spec"), "template", template);
+    return data;
+}
+
+static void create(struct plan *p, const struct json *set, const char *hash_label, const char *hash, const char *name,
+                   struct json *data, int64_t number)
+{
+    struct json_doc *d = p->doc;
+    struct json *revision = json_new_object(d);
+    json_set_str(d, revision, "apiVersion", "apps/v1");
+    json_set_str(d, revision, "kind", "ControllerRevision");
+    struct json *metadata = json_ensure_object(d, revision, "metadata");
+    json_set_str(d, metadata, "name", name);
+    json_set_string(d, metadata, "namespace", json_string_at(set, "metadata.namespace"));
+    struct json *labels = json_copy(d, json_at(set, "spec.template.metadata.labels"));
+    labels = labels != NULL ? labels : json_new_object(d);
+    json_set_str(d, labels, hash_label, hash);
+    json_set(d, metadata, "labels", labels);
+    struct json *annotations =
+        json_copy(d, json_at(set, "metadata.annotations")); /* kubernetes.io/change-cause above all */
+    if (annotations != NULL)
+        json_set(d, metadata, "annotations", annotations);
+    json_set(d, metadata, "ownerReferences", controller_reference(d, set));
+    json_set(d, revision, "data", data);
+    json_set_int(d, revision, "revision", number);
+    plan_create(p, "controllerrevisions.apps", json_string_at(set, "metadata.namespace"), revision);
+}
+
+/* A name that another template has leads to the next one, told by the count of collisions. */
+static void create_next(const struct view *v, struct plan *p, const struct json *set, const char *hash_label,
+                        struct json *data, int64_t number, struct revisions *r)
+{
+    struct slice namespace = json_string_at(set, "metadata.namespace"), owner = json_string_at(set, "metadata.name");
+    for (;; r->collisions++) {
+        char hash[TEMPLATE_HASH_BYTES];
+        template_hash(data, r->collisions, hash);
+        char *name = arena_printf(&p->arena, "%.*s-%s", SLICE_ARGS(owner), hash);
+        char *key = arena_printf(&p->arena, "%.*s/%s", SLICE_ARGS(namespace), name);
+        if (view_get(v, "controllerrevisions.apps", slice_str(key)) != NULL)
+            continue;
+        create(p, set, hash_label, hash, name, data, number);
+        return;
+    }
+}
+
+void revisions_sync(const struct view *v, struct plan *p, const struct json *set, const struct selector *s,
+                    const char *hash_label, struct revisions *ret)
+{
+    struct collecting c = {.plan = p};
+    size_t claims = claim_owned(v, p, "controllerrevisions.apps", set, s, collect, &c);
+    if (c.count > 1)
+        qsort(c.list, c.count, sizeof *c.list, older);
+    *ret = (struct revisions){.count = c.count, .collisions = json_int_at(set, "status.collisionCount", 0)};
+    ret->list = arena_dup(&p->arena, c.list, c.count * sizeof *c.list);
+    mem_free(c.list);
+    if (claims > 0 || json_at(set, "metadata.deletionTimestamp") != NULL)
+        return;
+    struct json *data = data_of(p->doc, set);
+    int64_t newest = ret->count == 0 ? 0 : ret->list[ret->count - 1].number, next = saturate_add(newest, 1);
+    for (size_t i = ret->count; i-- > 0 && ret->update == NULL;)
+        if (json_equal(json_get(ret->list[i].tree, "data"), data))
+            ret->update = &ret->list[i];
+    if (ret->update == NULL) {
+        create_next(v, p, set, hash_label, data, next, ret);
+    } else if (ret->update->number < newest) { /* an old template is in use again */
+        struct json *body = json_copy(p->doc, ret->update->tree);
+        json_set_int(p->doc, body, "revision", next);
+        plan_update(p, "controllerrevisions.apps", ret->update->object->namespace, ret->update->object->name, NULL,
+                    body);
+        ret->update->number = next;
+    }
+}
+
+struct revision *revisions_find(const struct revisions *r, struct slice name)
+{
+    for (size_t i = 0; i < r->count; i++)
+        if (slice_equal(r->list[i].object->name, name))
+            return &r->list[i];
+    return NULL;
+}
+
+struct json *revision_template(struct plan *p, const struct revision *r)
+{
+    struct json *template = json_copy(p->doc, json_at(r->tree, "data.spec.template"));
+    json_remove(template, "$patch");
+    return template;
+}
+
+void revisions_clean_up(const struct revisions *r, struct plan *p, const struct json *set,
+                        bool (*used)(const void *arg, const struct revision *one), const void *arg)
+{
+    int64_t limit = json_int_at(set, "spec.revisionHistoryLimit", HISTORY_LIMIT), idle = 0;
+    for (size_t i = 0; i < r->count; i++)
+        idle += &r->list[i] != r->update && !used(arg, &r->list[i]);
+    for (size_t i = 0; i < r->count && idle > limit; i++) {
+        const struct object *o = r->list[i].object;
+        if (&r->list[i] == r->update || used(arg, &r->list[i]))
+            continue;
+        plan_delete(p, "controllerrevisions.apps", o->namespace, o->name, o->uid);
+        idle--;
+    }
+}

@@ -1,0 +1,292 @@
+/* statefulset: pods with a number each, that keep name and claims when they are replaced. They come from the lowest
+ * number up and go from the highest down, one after the other unless podManagementPolicy is Parallel.
+ *
+ * No two pods have one identity at the same time: the name is the identity, and a pod keeps its name until its node has
+ * said that it ended, or somebody has said that the node is gone. */
+#include "common/base.h"
+
+#include "controllers/framework/claim.h"
+#include "controllers/controllers.h"
+#include "controllers/framework/pods.h"
+#include "controllers/apps/revisions.h"
+#include "controllers/apps/statefulset.h"
+
+#include <stdlib.h>
+
+#define BURST 250 /* pods made or removed in one plan */
+
+struct member {
+    struct object *pod;
+    int64_t ordinal;
+};
+
+struct stateful {
+    const struct view *view;
+    struct plan *plan;
+    const struct json *set;
+    struct revisions revisions;
+    const struct revision *current, *update; /* from where to where an update goes; the same when there is none */
+    struct member *members;                  /* by number */
+    size_t count, capacity;
+    int64_t start, end; /* numbers that it shall have: from, and up to without */
+    int64_t partition, unavailable, min_ready_s;
+    bool ordered;
+};
+
+/* --- keys --- */
+
+static void pod_keys(const struct view *v, struct object *pod, controller_add_fn *add, void *arg)
+{
+    if (pod->controller_uid != NULL)
+        controller_owner_key(pod, "StatefulSet", add, arg);
+    else if (!pod->deleting)
+        claim_keys(v, "statefulsets.apps", pod, add, arg);
+}
+
+static bool pod_matters(const struct object *old, const struct object *new)
+{
+    return old->running != new->running || pod_counts_differently(old, new);
+}
+
+static void revision_keys(const struct view *v, struct object *revision, controller_add_fn *add, void *arg)
+{
+    (void)v;
+    controller_owner_key(revision, "StatefulSet", add, arg);
+}
+
+static const struct controller_watch statefulset_watches[] = {
+    {.resource = "statefulsets.apps"},
+    {.resource = "pods", .keys = pod_keys, .matters = pod_matters},
+    {.resource = "controllerrevisions.apps", .keys = revision_keys},
+    {.resource = "persistentvolumeclaims", .keys = controller_no_keys},
+    {0},
+};
+
+/* --- its members --- */
+
+static bool is_member(const struct json *set, const struct object *pod) { return statefulset_ordinal(set, pod) >= 0; }
+
+static void add_member(void *arg, struct object *pod)
+{
+    struct stateful *s = arg;
+    if (s->count == s->capacity) {
+        s->capacity = MAX((size_t)16, s->capacity * 2);
+        s->members = mem_realloc(s->members, s->capacity * sizeof *s->members);
+    }
+    s->members[s->count++] = (struct member){pod, statefulset_ordinal(s->set, pod)};
+}
+
+static int by_ordinal(const void *x, const void *y)
+{
+    const struct member *a = x, *b = y;
+    return (a->ordinal > b->ordinal) - (a->ordinal < b->ordinal);
+}
+
+static bool is_wanted(const struct stateful *s, const struct member *m)
+{
+    return m->ordinal >= s->start && m->ordinal < s->end;
+}
+
+static bool is_healthy(struct stateful *s, const struct object *pod)
+{
+    return !pod->deleting && pod->running && pod_available(pod, s->min_ready_s, s->view->wall_us, &s->plan->again_ms);
+}
+
+static bool is_of(const struct object *pod, const struct revision *r)
+{
+    return slice_equal(object_label(pod, SLICE(STATEFULSET_REVISION_LABEL)), r->object->name);
+}
+
+static bool has_room(struct stateful *s)
+{
+    s->plan->cut = s->plan->cut || s->plan->count >= 2 * BURST;
+    return !s->plan->cut;
+}
+
+/* Members below the partition stay what they were, also when they are made anew. */
+static void create(struct stateful *s, int64_t ordinal)
+{
+    struct json_doc *d = s->plan->doc;
+    const struct revision *r = ordinal < s->start + s->partition ? s->current : s->update;
+    struct slice set = json_string_at(s->set, "metadata.name");
+    if (!has_room(s) || !statefulset_claims(s->view, s->plan, s->set, ordinal))
+        return;
+    char *made = arena_printf(&s->plan->arena, "create Pod %.*s-%lld in StatefulSet %.*s successful", SLICE_ARGS(set),
+                              (long long)ordinal, SLICE_ARGS(set));
+    char *failed =
+        arena_printf(&s->plan->arena, "create Pod %.*s-%lld in StatefulSet %.*s failed error: ", SLICE_ARGS(set),
+                     (long long)ordinal, SLICE_ARGS(set));
+    plan_create(s->plan, "pods", json_string_at(s->set, "metadata.namespace"),
+                statefulset_pod(d, s->set, revision_template(s->plan, r), r->object->name, ordinal));
+    plan_told(s->plan, &(struct plan_told){s->set, "statefulset-controller", "SuccessfulCreate", made, false,
+                                           "FailedCreate", failed});
+}
+
+static void delete(struct stateful *s, const struct object *pod, const char *reason)
+{
+    struct slice set = json_string_at(s->set, "metadata.name");
+    if (pod->deleting || !has_room(s))
+        return;
+    plan_delete(s->plan, "pods", pod->namespace, pod->name, pod->uid);
+    char *message = arena_printf(&s->plan->arena, "delete Pod %.*s in StatefulSet %.*s successful",
+                                 SLICE_ARGS(pod->name), SLICE_ARGS(set));
+    plan_told(s->plan, &(struct plan_told){s->set, "statefulset-controller", reason, message, false, NULL, NULL});
+}
+
+/* --- steps: each is true when the next one may begin --- */
+
+/* Every number has its pod, and in order each one serves before the next is made. */
+static bool fill(struct stateful *s)
+{
+    size_t at = 0;
+    bool whole = true;
+    while (at < s->count && s->members[at].ordinal < s->start)
+        at++;
+    for (int64_t ordinal = s->start; ordinal < s->end && !s->plan->cut; ordinal++) {
+        const struct object *pod = at < s->count && s->members[at].ordinal == ordinal ? s->members[at++].pod : NULL;
+        if (pod == NULL)
+            create(s, ordinal);
+        else if (pod->ended)
+            delete (s, pod, "RecreatingFailedPod");
+        else if (!pod->running && !pod->deleting)
+            (void)statefulset_claims(s->view, s->plan, s->set, ordinal); /* somebody may have removed one */
+        bool serves = pod != NULL && !pod->ended && is_healthy(s, pod);
+        whole = whole && serves;
+        if (s->ordered && !serves)
+            return false;
+    }
+    return !s->plan->cut && (whole || !s->ordered);
+}
+
+static bool retain(struct stateful *s)
+{
+    bool settled = true;
+    for (size_t i = 0; i < s->count; i++)
+        settled &= statefulset_retain(s->view, s->plan, s->set, s->members[i].pod, s->members[i].ordinal,
+                                      !is_wanted(s, &s->members[i]));
+    return settled;
+}
+
+/* What is too much goes, the highest number first. In order, one that serves waits for unhealthy ones below it. */
+static bool shrink(struct stateful *s)
+{
+    size_t first_unhealthy = s->count;
+    for (size_t i = s->count; i-- > 0;)
+        if (!is_healthy(s, s->members[i].pod))
+            first_unhealthy = i;
+    for (size_t i = s->count; i-- > 0;) {
+        const struct object *pod = s->members[i].pod;
+        if (is_wanted(s, &s->members[i]))
+            continue;
+        if (s->ordered && (pod->deleting || (!is_healthy(s, pod) && i != first_unhealthy)))
+            return false;
+        delete (s, pod, "SuccessfulDelete");
+        if (s->ordered)
+            return false;
+    }
+    return !s->plan->cut;
+}
+
+/* Members of an older template go, the highest number first, as long as no more than allowed are missing. */
+static void update(struct stateful *s)
+{
+    int64_t missing = 0;
+    for (size_t i = s->count; i-- > 0 && missing < s->unavailable;) {
+        const struct member *m = &s->members[i];
+        if (!is_wanted(s, m) || m->ordinal < s->start + s->partition)
+            continue;
+        if (!is_of(m->pod, s->update) && !m->pod->deleting) {
+            delete (s, m->pod, "SuccessfulDelete");
+            missing++;
+        } else {
+            missing += !is_healthy(s, m->pod);
+        }
+    }
+}
+
+/* --- the whole --- */
+
+static void write_status(struct stateful *s)
+{
+    struct json_doc *d = s->plan->doc;
+    int64_t wanted = s->end - s->start, replicas = 0, ready = 0, available = 0, current = 0, updated = 0;
+    for (size_t i = 0; i < s->count; i++) {
+        const struct object *pod = s->members[i].pod;
+        bool serves = pod->running && pod->ready == OBJECT_READY;
+        replicas += !pod->ended;
+        ready += serves;
+        available += serves && pod_available(pod, s->min_ready_s, s->view->wall_us, &s->plan->again_ms);
+        current += !pod->deleting && is_of(pod, s->current);
+        updated += !pod->deleting && is_of(pod, s->update);
+    }
+    if (updated == wanted && ready == wanted && replicas == wanted) {
+        s->current = s->update;
+        current = updated;
+    }
+    struct json *status = json_copy(d, json_get(s->set, "status"));
+    status = status != NULL ? status : json_new_object(d);
+    json_set_int(d, status, "replicas", replicas);
+    json_set_int(d, status, "availableReplicas", available);
+    set_count(d, status, "readyReplicas", ready);
+    set_count(d, status, "currentReplicas", current);
+    set_count(d, status, "updatedReplicas", updated);
+    set_count(d, status, "collisionCount", s->revisions.collisions);
+    json_set_string(d, status, "currentRevision", s->current->object->name);
+    json_set_string(d, status, "updateRevision", s->update->object->name);
+    json_set_int(d, status, "observedGeneration", json_int_at(s->set, "metadata.generation", 0));
+    plan_status(s->plan, "statefulsets.apps", s->set, status);
+}
+
+static bool has_pods(const void *arg, const struct revision *one)
+{
+    const struct stateful *s = arg;
+    bool used = one == s->current;
+    for (size_t i = 0; i < s->count && !used; i++)
+        used = is_of(s->members[i].pod, one);
+    return used;
+}
+
+static void read_spec(struct stateful *s)
+{
+    const struct json *rolling = json_at(s->set, "spec.updateStrategy.rollingUpdate");
+    const struct json *unavailable = json_get(rolling, "maxUnavailable");
+    int64_t replicas = json_int_at(s->set, "spec.replicas", 1);
+    s->start = json_int_at(s->set, "spec.ordinals.start", 0);
+    s->end = s->start + replicas;
+    s->partition = json_int_at(rolling, "partition", 0);
+    s->unavailable = unavailable == NULL ? 1 : MAX(count_or_percent(unavailable, replicas, true), (int64_t)1);
+    s->min_ready_s = json_int_at(s->set, "spec.minReadySeconds", 0);
+    s->ordered = !slice_is(json_string_at(s->set, "spec.podManagementPolicy"), "Parallel");
+    s->update = s->revisions.update;
+    s->current = revisions_find(&s->revisions, json_string_at(s->set, "status.currentRevision"));
+    if (s->current == NULL)
+        s->current = s->update;
+}
+
+static void statefulset_reconcile(const struct view *v, struct slice key, struct plan *plan)
+{
+    struct object *o = view_get(v, "statefulsets.apps", key);
+    const struct selector *selector = o == NULL ? NULL : cache_selector(o);
+    if (selector == NULL || selector->count == 0 || o->deleting)
+        return; /* without a selector it would have every pod, or none; validation refuses both */
+    struct stateful s = {.view = v, .plan = plan, .set = object_tree(o, plan->doc)};
+    size_t claims = claim_owned_if(v, plan, "pods", s.set, selector, is_member, add_member, &s);
+    revisions_sync(v, plan, s.set, selector, "controller.kubernetes.io/hash", &s.revisions);
+    if (claims == 0 && s.revisions.update != NULL) {
+        read_spec(&s);
+        if (s.count > 1)
+            qsort(s.members, s.count, sizeof *s.members, by_ordinal);
+        write_status(&s);
+        if (retain(&s) && fill(&s) && shrink(&s) &&
+            !slice_is(json_string_at(s.set, "spec.updateStrategy.type"), "OnDelete"))
+            update(&s);
+        revisions_clean_up(&s.revisions, plan, s.set, has_pods, &s);
+    }
+    mem_free(s.members);
+}
+
+const struct controller controller_statefulset = {
+    .name = "statefulset",
+    .watches = statefulset_watches,
+    .reconcile = statefulset_reconcile,
+};

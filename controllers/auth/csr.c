@@ -1,0 +1,122 @@
+#include "common/base.h"
+
+#include "common/encoding/base64.h"
+#include "controllers/controllers.h"
+#include "controllers/auth/csr.h"
+
+bool csr_is(const struct json *csr, const char *condition)
+{
+    const struct json *c = condition_find(json_get(csr, "status"), condition);
+    return c != NULL && !slice_is(json_string_at(c, "status"), "False");
+}
+
+bool csr_is_issued(const struct json *csr) { return json_string_at(csr, "status.certificate").size > 0; }
+
+int csr_read(const struct json *csr, struct arena *arena, struct buf *ret_pem, struct pki_csr *ret, struct err *reterr)
+{
+    if (base64_decode(json_string_at(csr, "spec.request"), ret_pem) != 0)
+        return err_set(reterr, ERR_BAD_REQUEST, "the request is not base64");
+    return pki_csr_read(buf_slice(ret_pem), arena, ret, reterr);
+}
+
+/* --- what each signer signs --- */
+
+static bool uses(const struct json *csr, const char *usage)
+{
+    struct json_iterator i = json_iterate(json_at(csr, "spec.usages"));
+    while (json_next(&i))
+        if (slice_is(json_string(i.value), usage))
+            return true;
+    return false;
+}
+
+/* Exactly these, of which "key encipherment" may be missing: keys that are not RSA's have no use for it. */
+static int judge_usages(const struct json *csr, const char *purpose, struct err *reterr)
+{
+    size_t n = 2u + uses(csr, "key encipherment");
+    if (uses(csr, purpose) && uses(csr, "digital signature") && json_size(json_at(csr, "spec.usages")) == n)
+        return 0;
+    bool client = strcmp(purpose, "client auth") == 0; /* told in the order of the alphabet */
+    return err_set(reterr, ERR_INVALID, "usages did not match [%sdigital signature key encipherment%s]",
+                   client ? "client auth " : "", client ? "" : " server auth");
+}
+
+static int judge_node(const struct pki_csr *asked, struct err *reterr)
+{
+    if (asked->organization_count != 1 || strcmp(asked->organizations[0], "system:nodes") != 0)
+        return err_set(reterr, ERR_INVALID, "subject organization is not system:nodes");
+    if (!slice_has_prefix(slice_str(asked->common_name), SLICE("system:node:")))
+        return err_set(reterr, ERR_INVALID, "subject common name does not begin with system:node:");
+    if (asked->email_count > 0)
+        return err_set(reterr, ERR_INVALID, "Email subjectAltNames are not allowed");
+    if (asked->uri_count > 0)
+        return err_set(reterr, ERR_INVALID, "URI subjectAltNames are not allowed");
+    return 0;
+}
+
+static int judge_kubelet_client(const struct json *csr, const struct pki_csr *asked, struct err *reterr)
+{
+    int code = judge_node(asked, reterr);
+    if (code == 0 && asked->dns_name_count > 0)
+        code = err_set(reterr, ERR_INVALID, "DNS subjectAltNames are not allowed");
+    if (code == 0 && asked->address_count > 0)
+        code = err_set(reterr, ERR_INVALID, "IP subjectAltNames are not allowed");
+    return code != 0 ? code : judge_usages(csr, "client auth", reterr);
+}
+
+static int judge_kubelet_serving(const struct json *csr, const struct pki_csr *asked, struct err *reterr)
+{
+    int code = judge_node(asked, reterr);
+    if (code == 0 && asked->dns_name_count + asked->address_count == 0)
+        code = err_set(reterr, ERR_INVALID, "DNS or IP subjectAltName is required");
+    return code != 0 ? code : judge_usages(csr, "server auth", reterr);
+}
+
+/* Any subject: who approves has looked at it. */
+static int judge_client(const struct json *csr, const struct pki_csr *asked, struct err *reterr)
+{
+    struct json_iterator i = json_iterate(json_at(csr, "spec.usages"));
+    (void)asked;
+    while (json_next(&i)) {
+        struct slice usage = json_string(i.value);
+        if (!slice_is(usage, "client auth") && !slice_is(usage, "digital signature") &&
+            !slice_is(usage, "key encipherment"))
+            return err_set(reterr, ERR_INVALID, "invalid usage for client certificate: %.*s", SLICE_ARGS(usage));
+    }
+    return uses(csr, "client auth")
+               ? 0
+               : err_set(reterr, ERR_INVALID, "missing required usage for client certificate: client auth");
+}
+
+static int judge_nothing(const struct json *csr, const struct pki_csr *asked, struct err *reterr)
+{
+    (void)csr, (void)asked, (void)reterr;
+    return 0;
+}
+
+static const struct {
+    const char *name;
+    int (*judge)(const struct json *csr, const struct pki_csr *asked, struct err *reterr);
+} signers[] = {
+    {CSR_CLIENT_SIGNER, judge_client},
+    {CSR_KUBELET_SIGNER, judge_kubelet_client},
+    {CSR_SERVING_SIGNER, judge_kubelet_serving},
+    {"kubernetes.io/legacy-unknown", judge_nothing},
+};
+
+bool csr_signer_is_ours(struct slice signer)
+{
+    for (size_t i = 0; i < ARRAY_LEN(signers); i++)
+        if (slice_is(signer, signers[i].name))
+            return true;
+    return false;
+}
+
+int csr_judge(const struct json *csr, const struct pki_csr *asked, struct err *reterr)
+{
+    struct slice signer = json_string_at(csr, "spec.signerName");
+    for (size_t i = 0; i < ARRAY_LEN(signers); i++)
+        if (slice_is(signer, signers[i].name))
+            return signers[i].judge(csr, asked, reterr);
+    return err_set(reterr, ERR_INVALID, "%.*s signs by itself", SLICE_ARGS(signer));
+}

@@ -1,0 +1,153 @@
+/* csr-approving: a node's request for its own kubelet's client certificate needs no person: who may create the
+ * subresource `selfnodeclient` (a node that renews its own) or `nodeclient` (who brings up nodes) has it approved. So
+ * has a node that may create `selfnodeserver`, which is keelson's own, for the certificate that its kubelet serves
+ * with, and one that may create `selfnodecomponent` for the client certificates of its netproxy and its ingress. */
+#include "common/base.h"
+
+#include "common/kube/host_names.h"
+#include "controllers/controllers.h"
+#include "controllers/auth/csr.h"
+#include "controllers/auth/csr_names.h"
+
+#define ASK_AGAIN_MS 60000 /* rights may come later than the request */
+
+/* An empty cache would make every name look unused, so the controller waits for all that csr_names_check reads. */
+static const struct controller_watch approving_watches[] = {
+    {.resource = CSRS},
+    {.resource = "nodes", .keys = controller_no_keys, .matters = controller_never},
+    {.resource = "services", .keys = controller_no_keys, .matters = controller_never},
+    {.resource = "endpoints", .keys = controller_no_keys, .matters = controller_never},
+    {.resource = "namespaces", .keys = controller_no_keys, .matters = controller_never},
+    {.resource = "configmaps", .keys = controller_no_keys, .matters = controller_never},
+    {0},
+};
+
+/* May who made the request create certificatesigningrequests/`subresource`? */
+static struct json *question(struct json_doc *d, const struct json *csr, const char *subresource)
+{
+    static const char *const asked[][2] = {
+        {"username", "user"}, {"uid", "uid"}, {"groups", "groups"}, {"extra", "extra"}};
+    struct json *review = json_new_object(d), *spec = json_ensure_object(d, review, "spec");
+    json_set_str(d, review, "apiVersion", "authorization.k8s.io/v1");
+    json_set_str(d, review, "kind", "SubjectAccessReview");
+    for (size_t i = 0; i < ARRAY_LEN(asked); i++) {
+        const struct json *value = json_get(json_get(csr, "spec"), asked[i][0]);
+        if (value != NULL)
+            json_set(d, spec, asked[i][1], json_copy(d, value));
+    }
+    struct json *resource = json_ensure_object(d, spec, "resourceAttributes");
+    json_set_str(d, resource, "group", "certificates.k8s.io");
+    json_set_str(d, resource, "version", "*");
+    json_set_str(d, resource, "resource", "certificatesigningrequests");
+    json_set_str(d, resource, "subresource", subresource);
+    json_set_str(d, resource, "verb", "create");
+    return review;
+}
+
+static struct json *approved(const struct view *v, struct json_doc *d, const struct json *csr, const char *reason,
+                             const char *message)
+{
+    struct json *body = json_copy(d, csr);
+    (void)condition_set(d, json_ensure_object(d, body, "status"), "Approved", "True", reason, message, v->wall_us);
+    return body;
+}
+
+/* The node that made the request; empty if another user did. */
+static struct slice requesting_node(const struct json *csr)
+{
+    const struct slice user = json_string_at(csr, "spec.username"), prefix = SLICE("system:node:");
+    return slice_has_prefix(user, prefix) ? slice_from(user, prefix.size) : SLICE("");
+}
+
+/* Is it the client certificate of the netproxy, the ingress or the API load balancer of the node that asks? */
+static bool is_of_own_component(const struct json *csr, const struct pki_csr *asked)
+{
+    const struct slice node = requesting_node(csr), user = slice_str(asked->common_name);
+    if (node.size == 0 || asked->organization_count != 1 ||
+        asked->dns_name_count + asked->address_count + asked->email_count + asked->uri_count > 0)
+        return false;
+    const struct slice group = slice_str(asked->organizations[0]);
+    return (slice_is(group, HOST_NETPROXY) || slice_is(group, HOST_INGRESS) || slice_is(group, HOST_BALANCE)) &&
+           user.size > group.size && slice_has_prefix(user, group) && user.data[group.size] == ':' &&
+           slice_equal(slice_from(user, group.size + 1), node);
+}
+
+/* Every release of `keelson` asks for the node's name, but needs only the address. A kubelet must get all that it asks
+ * for, or it repeats its request without end. */
+static bool does_without_name(const struct json *csr, const struct pki_csr *asked)
+{
+    return asked->dns_name_count == 1 && asked->address_count == 1 &&
+           slice_is(json_string_at(csr, "metadata.generateName"), HOST_REQUEST_PREFIX);
+}
+
+/* The reason for approving a server certificate. NULL: the request stays pending, so that an administrator can still
+ * approve it or confirm its names. */
+static const char *serving_reason(const struct view *v, struct plan *plan, const struct object *o,
+                                  const struct json *csr, const struct pki_csr *asked)
+{
+    struct err why;
+    struct pki_csr address = *asked;
+    address.dns_name = NULL;
+    address.dns_name_count = 0;
+    if (csr_names_check(v, requesting_node(csr), csr, asked, &why) == 0)
+        return "AutoApproved";
+    if (does_without_name(csr, asked) && csr_names_check(v, requesting_node(csr), csr, &address, &why) == 0)
+        return CSR_APPROVED_ADDRESS;
+    plan_event_once(plan, plan_about(plan, CSRS, o), "csr-approving", "Warning", "NotAutoApproved", why.message,
+                    v->wall_us);
+    plan->again_ms = ASK_AGAIN_MS;
+    return NULL;
+}
+
+static void approve(const struct view *v, struct plan *plan, const struct object *o, const struct json *csr,
+                    const struct pki_csr *asked)
+{
+    const struct slice signer = json_string_at(csr, "spec.signerName");
+    const bool own = slice_is(json_string_at(csr, "spec.username"), asked->common_name);
+    const char *serving = slice_is(signer, CSR_SERVING_SIGNER) && own ? serving_reason(v, plan, o, csr, asked) : NULL;
+    const struct {
+        bool applies;
+        const char *subresource, *message;
+    } rows[] = {
+        {serving != NULL, "selfnodeserver",
+         "Auto approving self kubelet server certificate after SubjectAccessReview."},
+        {slice_is(signer, CSR_KUBELET_SIGNER) && own, "selfnodeclient",
+         "Auto approving self kubelet client certificate after SubjectAccessReview."},
+        {slice_is(signer, CSR_KUBELET_SIGNER), "nodeclient",
+         "Auto approving kubelet client certificate after SubjectAccessReview."},
+        {slice_is(signer, CSR_CLIENT_SIGNER) && is_of_own_component(csr, asked), "selfnodecomponent",
+         "Auto approving node component client certificate after SubjectAccessReview."},
+    };
+    struct plan_review reviews[ARRAY_LEN(rows)];
+    size_t n = 0;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        if (rows[i].applies)
+            reviews[n++] = (struct plan_review){
+                question(plan->doc, csr, rows[i].subresource),
+                approved(v, plan->doc, csr, serving != NULL ? serving : "AutoApproved", rows[i].message)};
+    if (n == 0)
+        return;
+    plan_update(plan, CSRS, o->namespace, o->name, "approval", reviews[0].body);
+    plan_if_allowed(plan, reviews, n);
+    plan->again_ms = ASK_AGAIN_MS;
+}
+
+static void approving_reconcile(const struct view *v, struct slice key, struct plan *plan)
+{
+    struct object *o = view_get(v, CSRS, key);
+    const struct json *csr = o == NULL || o->deleting ? NULL : object_tree(o, plan->doc);
+    struct buf pem = {0};
+    struct pki_csr asked;
+    if (csr == NULL || csr_is_issued(csr) || csr_is(csr, "Approved") || csr_is(csr, "Denied") ||
+        !csr_signer_is_ours(json_string_at(csr, "spec.signerName")))
+        return;
+    if (csr_read(csr, &plan->arena, &pem, &asked, NULL) == 0 && csr_judge(csr, &asked, NULL) == 0)
+        approve(v, plan, o, csr, &asked);
+    buf_release(&pem);
+}
+
+const struct controller controller_csr_approving = {
+    .name = "csr-approving",
+    .watches = approving_watches,
+    .reconcile = approving_reconcile,
+};

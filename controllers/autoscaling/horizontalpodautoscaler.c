@@ -1,0 +1,405 @@
+/* horizontalpodautoscaler: as many pods as their metrics ask for. It decides after each list of metrics, every 15 s.
+ *
+ * Nothing is remembered here: what the metrics wanted lately, and by how many pods the number was changed, stand in the
+ * object's annotations, so that a new leader goes on where its predecessor stopped. They come with the status, in one
+ * write. */
+#include "common/base.h"
+
+#include "common/env/clock.h"
+#include "controllers/autoscaling/autoscaler.h"
+#include "controllers/controllers.h"
+#include "controllers/framework/resource.h"
+
+#include <inttypes.h>
+
+#define RESOURCE "horizontalpodautoscalers.autoscaling"
+#define COMPONENT "horizontal-pod-autoscaler"
+#define WANTED "keelson.io/recommendations"
+#define CHANGED "keelson.io/replica-changes"
+
+struct autoscaler {
+    const struct view *view;
+    struct plan *plan;
+    const struct json *tree, *spec;
+    struct json *status, *annotations; /* the new ones, copies */
+    const char *resource;              /* what is scaled */
+    struct object *target;
+    const struct json *scale;     /* where its numbers stand: in itself, or in the Scale of a custom resource */
+    struct selector own_selector; /* of such a Scale */
+    const struct selector *selector;
+    struct autoscaler_pace pace;
+};
+
+/* --- keys --- */
+
+struct adding {
+    controller_add_fn *add;
+    void *arg;
+};
+
+static void add_one(void *arg, struct object *o)
+{
+    const struct adding *a = arg;
+    a->add(a->arg, slice_str(o->key));
+}
+
+static void all_keys(const struct view *v, struct object *o, controller_add_fn *add, void *arg)
+{
+    (void)o; /* there is none: a list has come */
+    view_each(v, RESOURCE, add_one, &(struct adding){add, arg});
+}
+
+static const struct controller_watch autoscaler_watches[] = {
+    {.resource = "pods.metrics.k8s.io", .keys = all_keys, .spare = true},
+    {.resource = AUTOSCALER_SCALES, .keys = controller_no_keys, .spare = true},
+    {.resource = RESOURCE, .keys = controller_no_keys},
+    {.resource = "pods", .keys = controller_no_keys},
+    {.resource = "deployments.apps", .keys = controller_no_keys},
+    {.resource = "replicasets.apps", .keys = controller_no_keys},
+    {.resource = "replicationcontrollers", .keys = controller_no_keys},
+    {.resource = "statefulsets.apps", .keys = controller_no_keys},
+    {0},
+};
+
+/* --- what it says --- */
+
+static void set(struct autoscaler *a, const char *type, bool is, const char *reason, const char *message)
+{
+    condition_set(a->plan->doc, a->status, type, is ? "True" : "False", reason, message, a->view->wall_us);
+}
+
+/* Said again every 15 s, and told once. */
+static void warn(struct autoscaler *a, const char *reason, const char *message)
+{
+    plan_event_once(a->plan, a->tree, COMPONENT, "Warning", reason, message, a->view->wall_us);
+}
+
+static void note(struct autoscaler *a, const char *annotation, const struct autoscaler_notes *notes)
+{
+    struct buf text = {0};
+    autoscaler_notes_print(notes, &text);
+    if (text.size > 0)
+        json_set_string(a->plan->doc, a->annotations, annotation, buf_slice(&text));
+    else
+        (void)json_remove(a->annotations, annotation); /* absent is as good */
+    buf_release(&text);
+}
+
+static void write_status(struct autoscaler *a)
+{
+    struct json_doc *d = a->plan->doc;
+    const struct json *annotations = json_at(a->tree, "metadata.annotations");
+    if (json_equal(json_get(a->tree, "status"), a->status) &&
+        (json_equal(annotations, a->annotations) || json_size(annotations) + json_size(a->annotations) == 0))
+        return;
+    struct json *body = json_copy(d, a->tree);
+    json_set(d, body, "status", a->status);
+    json_set(d, json_ensure_object(d, body, "metadata"), "annotations", a->annotations);
+    plan_update(a->plan, RESOURCE, json_string_at(a->tree, "metadata.namespace"),
+                json_string_at(a->tree, "metadata.name"), "status", body);
+    plan_waits(a->plan); /* what it says has been done by then */
+}
+
+/* --- whom it scales --- */
+
+/* A custom resource of the kind; NULL: none is known. */
+static const struct resource *custom_of(const struct view *v, const struct json *reference)
+{
+    const struct resource *r =
+        resources_of_kind(v->resources, json_string_at(reference, "apiVersion"), json_string_at(reference, "kind"));
+    return r == NULL || resource_find(r->name) != NULL ? NULL : r;
+}
+
+struct scales {
+    const struct view *view;
+    struct arena *arena;
+    const char **paths;
+    size_t count, most;
+};
+
+static void add_scale(void *arg, struct object *o)
+{
+    struct scales *all = arg;
+    struct json_doc *d = json_doc_new();
+    const struct json *reference = json_at(object_tree(o, d), "spec.scaleTargetRef");
+    const struct resource *r = custom_of(all->view, reference);
+    if (r != NULL && all->count < all->most)
+        all->paths[all->count++] =
+            resource_path(all->arena, r, o->namespace, json_string_at(reference, "name"), "scale");
+    json_doc_free(d);
+}
+
+size_t autoscaler_scales(const struct view *v, struct arena *arena, const char **ret_paths, size_t most)
+{
+    struct scales all = {v, arena, ret_paths, 0, most};
+    view_each(v, RESOURCE, add_scale, &all);
+    return all.count;
+}
+
+static const char *resource_of(const struct json *reference)
+{
+    struct slice version = json_string_at(reference, "apiVersion"), kind = json_string_at(reference, "kind");
+    struct slice group = slice_find(version, '/') < version.size ? slice_cut(&version, '/') : SLICE("");
+    for (const struct controller_watch *w = autoscaler_watches + 4; w->resource != NULL; w++) {
+        const struct resource *r = resource_find(w->resource);
+        struct slice own = slice_str(r->api_version);
+        own = slice_find(own, '/') < own.size ? slice_cut(&own, '/') : SLICE("");
+        if (slice_is(kind, r->kind) && slice_equal(group, own)) /* whichever version of the group */
+            return r->name;
+    }
+    return NULL;
+}
+
+static struct object *target_of(const struct autoscaler *a, const struct json *tree, const char *resource)
+{
+    const char *key = arena_printf(&a->plan->arena, "%.*s/%.*s", SLICE_ARGS(json_string_at(tree, "metadata.namespace")),
+                                   SLICE_ARGS(json_string_at(tree, "spec.scaleTargetRef.name")));
+    return resource == NULL ? NULL : view_get(a->view, resource, slice_str(key));
+}
+
+/* Of a custom resource the Scale tells how many pods there are and which. */
+static void read_scale(struct autoscaler *a)
+{
+    struct json_doc *d = a->plan->doc;
+    if (resource_find(a->resource) != NULL) {
+        a->scale = object_tree(a->target, d);
+        a->selector = cache_selector(a->target);
+        return;
+    }
+    const char *key = arena_printf(&a->plan->arena, "%.*s/%s:%.*s", SLICE_ARGS(a->target->namespace), a->resource,
+                                   SLICE_ARGS(a->target->name));
+    const struct object *scale = view_get(a->view, AUTOSCALER_SCALES, slice_str(key));
+    a->scale = scale == NULL ? NULL : object_tree(scale, d);
+    if (json_string_at(a->scale, "status.selector").size > 0 &&
+        selector_parse_labels(json_string_at(a->scale, "status.selector"), &a->own_selector, NULL) == 0)
+        a->selector = &a->own_selector;
+}
+
+static const char *why_no_scale(const struct autoscaler *a, const struct json *reference)
+{
+    struct arena *arena = &a->plan->arena;
+    if (a->resource == NULL)
+        return arena_printf(arena, "no scale of kind \"%.*s\" in version \"%.*s\" is known",
+                            SLICE_ARGS(json_string_at(reference, "kind")),
+                            SLICE_ARGS(json_string_at(reference, "apiVersion")));
+    return arena_printf(arena, a->target == NULL ? "%s \"%.*s\" not found" : "the scale of %s \"%.*s\" cannot be read",
+                        a->resource, SLICE_ARGS(json_string_at(reference, "name")));
+}
+
+static bool find_target(struct autoscaler *a)
+{
+    const struct json *reference = json_get(a->spec, "scaleTargetRef");
+    const struct resource *custom = custom_of(a->view, reference);
+    a->resource = resource_of(reference);
+    a->resource = a->resource == NULL && custom != NULL ? custom->name : a->resource;
+    a->target = target_of(a, a->tree, a->resource);
+    if (a->target != NULL)
+        read_scale(a);
+    if (a->scale != NULL) {
+        set(a, "AbleToScale", true, "SucceededGetScale",
+            "the HPA controller was able to get the target's current scale");
+        return true;
+    }
+    const char *why = why_no_scale(a, reference);
+    set(a, "AbleToScale", false, "FailedGetScale",
+        arena_printf(&a->plan->arena, "the HPA controller was unable to get the target's current scale: %s", why));
+    warn(a, "FailedGetScale", why);
+    return false;
+}
+
+/* --- how many pods the metrics want --- */
+
+struct wishes {
+    struct autoscaler_wish most, wrong; /* the largest one, and the first that failed */
+    size_t count, failed;
+    struct json *statuses;
+};
+
+static void ask_all(struct autoscaler *a, const struct selector *selector, struct wishes *w)
+{
+    const struct autoscaler_target target = {.view = a->view,
+                                             .plan = a->plan,
+                                             .namespace = a->target->namespace,
+                                             .selector = selector,
+                                             .replicas = a->pace.replicas};
+    struct json_iterator i = json_iterate(json_get(a->spec, "metrics"));
+    while (json_next(&i)) {
+        struct autoscaler_wish one;
+        autoscaler_ask(&target, i.value, &one);
+        w->count++;
+        if (one.reason != NULL) {
+            w->wrong = w->failed++ == 0 ? one : w->wrong;
+            warn(a, one.reason, one.message);
+            continue;
+        }
+        json_append(w->statuses, one.status);
+        if (w->most.name == NULL || one.replicas > w->most.replicas)
+            w->most = one;
+    }
+}
+
+/* Looks for other autoscalers of the same pods: they would pull at them in turns. */
+struct rivals {
+    const struct autoscaler *of;
+    const struct selector *mine, *theirs;
+    bool meet;
+    struct buf names;
+};
+
+static void look_at_pod(void *arg, struct object *pod)
+{
+    struct rivals *r = arg;
+    r->meet = r->meet || object_matches(pod, r->theirs);
+}
+
+static void look_at_rival(void *arg, struct object *o)
+{
+    struct rivals *r = arg;
+    const struct autoscaler *a = r->of;
+    const struct json *tree = object_tree(o, a->plan->doc);
+    const struct object *target = target_of(a, tree, resource_of(json_at(tree, "spec.scaleTargetRef")));
+    r->theirs = target == NULL ? NULL : cache_selector(target);
+    r->meet = false;
+    if (r->theirs != NULL && !o->deleting)
+        view_matching(a->view, "pods", o->namespace, r->mine, look_at_pod, r);
+    if (r->meet)
+        buf_printf(&r->names, "%s%s", r->names.size > 0 ? " " : "", o->key);
+}
+
+static bool is_alone(struct autoscaler *a, const struct selector *selector)
+{
+    struct rivals r = {.of = a, .mine = selector};
+    view_in(a->view, RESOURCE, a->target->namespace, look_at_rival, &r);
+    bool alone = slice_find(buf_slice(&r.names), ' ') == r.names.size; /* it is among them itself */
+    if (!alone) {
+        const char *why = arena_printf(&a->plan->arena, "pods of %s %s are controlled by multiple HPAs: [%.*s]",
+                                       a->resource, a->target->key, SLICE_ARGS(buf_slice(&r.names)));
+        set(a, "ScalingActive", false, "AmbiguousSelector", why);
+        warn(a, "AmbiguousSelector", why);
+    }
+    buf_release(&r.names);
+    return alone;
+}
+
+/* False: nobody knows. A metric that is missing might want more pods: nothing goes down without it. */
+static bool want(struct autoscaler *a, struct wishes *w)
+{
+    const struct selector *selector = a->selector;
+    struct arena *arena = &a->plan->arena;
+    if (selector == NULL) {
+        set(a, "ScalingActive", false, "InvalidSelector", "the HPA target's scale is missing a selector");
+        warn(a, "SelectorRequired", "selector is required");
+        return false;
+    }
+    if (!is_alone(a, selector))
+        return false;
+    ask_all(a, selector, w);
+    if (w->failed == w->count || (w->failed > 0 && w->most.replicas < a->pace.replicas)) {
+        set(a, "ScalingActive", false, w->wrong.reason != NULL ? w->wrong.reason : "FailedGetResourceMetric",
+            arena_printf(arena, "the HPA was unable to compute the replica count: %s",
+                         w->wrong.message != NULL ? w->wrong.message : "there are no metrics"));
+        warn(a, "FailedComputeMetricsReplicas",
+             arena_printf(arena, "invalid metrics (%zu invalid out of %zu), first error is: failed to get %s value: %s",
+                          w->failed, w->count, w->wrong.what != NULL ? w->wrong.what : "metric",
+                          w->wrong.message != NULL ? w->wrong.message : "there are no metrics"));
+        return false;
+    }
+    set(a, "ScalingActive", true, "ValidMetricFound",
+        arena_printf(arena, "the HPA was able to successfully calculate a replica count from %s", w->most.name));
+    return true;
+}
+
+/* --- the step --- */
+
+static void scale(struct autoscaler *a, int64_t replicas, const char *reason)
+{
+    struct arena *arena = &a->plan->arena;
+    char now[TIME_TEXT_MAX];
+    char *text = arena_printf(arena, "New size: %" PRId64 "; reason: %s", replicas, reason);
+    plan_scale(a->plan, a->resource, a->target, replicas);
+    plan_told(a->plan, &(struct plan_told){a->tree, COMPONENT, "SuccessfulRescale", text, false, "FailedRescale",
+                                           arena_printf(arena, "%s; error: ", text)});
+    set(a, "AbleToScale", true, "SucceededRescale",
+        arena_printf(arena, "the HPA controller was able to update the target scale to %" PRId64, replicas));
+    time_format(a->view->wall_us, 0, now);
+    json_set_str(a->plan->doc, a->status, "lastScaleTime", now);
+    autoscaler_moved(&a->pace, replicas);
+}
+
+static int64_t follow(struct autoscaler *a, const struct wishes *w)
+{
+    struct autoscaler_step step;
+    int64_t now = a->pace.replicas;
+    autoscaler_move(&a->pace, w->most.replicas, &step);
+    set(a, "AbleToScale", true, step.able_reason, step.able_message);
+    set(a, "ScalingLimited", step.limited, step.limited_reason, step.limited_message);
+    if (step.replicas != now)
+        scale(a, step.replicas,
+              step.replicas < now ? "All metrics below target"
+                                  : arena_printf(&a->plan->arena, "%s above target", w->most.name));
+    return step.replicas;
+}
+
+/* Returns how many pods there shall be; -1: nobody knows. */
+static int64_t decide(struct autoscaler *a, struct wishes *w)
+{
+    const struct autoscaler_pace *p = &a->pace;
+    if (p->replicas == 0 && p->least != 0) {
+        set(a, "ScalingActive", false, "ScalingDisabled",
+            "scaling is disabled since the replica count of the target is zero");
+        return 0;
+    }
+    if (p->replicas >= p->least && p->replicas <= p->most)
+        return want(a, w) ? follow(a, w) : -1;
+    bool above = p->replicas > p->most;
+    int64_t replicas = above ? p->most : p->least;
+    scale(a, replicas,
+          above ? "Current number of replicas above Spec.MaxReplicas"
+                : "Current number of replicas below Spec.MinReplicas");
+    return replicas;
+}
+
+static void read_pace(struct autoscaler *a)
+{
+    struct autoscaler_pace *p = &a->pace;
+    p->replicas = json_int_at(a->scale, "spec.replicas", resource_find(a->resource) != NULL ? 1 : 0);
+    p->least = json_int_at(a->spec, "minReplicas", 1);
+    p->most = json_int_at(a->spec, "maxReplicas", 1);
+    p->now_s = a->view->wall_us / 1000000;
+    p->behavior = json_get(a->spec, "behavior");
+    autoscaler_notes_read(json_string(json_get(a->annotations, WANTED)), &p->wanted);
+    autoscaler_notes_read(json_string(json_get(a->annotations, CHANGED)), &p->changed);
+}
+
+static void autoscaler_reconcile(const struct view *v, struct slice key, struct plan *plan)
+{
+    struct object *o = view_get(v, RESOURCE, key);
+    struct json_doc *d = plan->doc;
+    if (o == NULL || o->deleting)
+        return;
+    struct autoscaler a = {.view = v, .plan = plan, .tree = object_tree(o, d)};
+    a.spec = json_get(a.tree, "spec");
+    a.status = json_copy(d, json_get(a.tree, "status"));
+    a.status = a.status != NULL ? a.status : json_new_object(d);
+    a.annotations = json_copy(d, json_at(a.tree, "metadata.annotations"));
+    a.annotations = a.annotations != NULL ? a.annotations : json_new_object(d);
+    if (find_target(&a)) {
+        struct wishes w = {.statuses = json_new_array(d)};
+        read_pace(&a);
+        int64_t before = a.pace.replicas, replicas = decide(&a, &w);
+        set_count(d, a.status, "currentReplicas", before);
+        if (replicas >= 0)
+            json_set_int(d, a.status, "desiredReplicas", replicas);
+        json_set(d, a.status, "currentMetrics", json_size(w.statuses) > 0 ? w.statuses : json_new_null(d));
+        note(&a, WANTED, &a.pace.wanted);
+        note(&a, CHANGED, &a.pace.changed);
+    }
+    selector_release(&a.own_selector);
+    write_status(&a);
+}
+
+const struct controller controller_horizontalpodautoscaler = {
+    .name = "horizontalpodautoscaler",
+    .watches = autoscaler_watches,
+    .reconcile = autoscaler_reconcile,
+};

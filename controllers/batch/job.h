@@ -1,0 +1,63 @@
+/* What the parts of the job controller share: one reconcile's state, and the steps over it. */
+#ifndef CONTROLLERS_BATCH_JOB_H
+#define CONTROLLERS_BATCH_JOB_H
+
+#include "common/base.h"
+#include "controllers/controllers.h"
+#include "controllers/batch/index_set.h"
+
+#define JOB_FINALIZER "batch.kubernetes.io/job-tracking" /* on each pod until it is counted */
+#define JOB_INDEX "batch.kubernetes.io/job-completion-index"
+#define JOB_FAILURES "batch.kubernetes.io/job-index-failure-count"
+#define JOB_COMPONENT "job-controller"
+
+enum job_pod_state {
+    JOB_POD_ACTIVE,
+    JOB_POD_GOING, /* deleted, and it counts when it has ended (podReplacementPolicy: Failed) */
+    JOB_POD_SUCCEEDED,
+    JOB_POD_FAILED, /* otherwise also a deleted one: nobody may ever say how it ended */
+};
+
+struct job_pod {
+    struct object *object;
+    enum job_pod_state state;
+    int64_t index;    /* of an Indexed Job; -1: none */
+    int64_t failures; /* of its index before it, where these are counted by index */
+    bool tracked;     /* has the finalizer */
+};
+
+/* What podFailurePolicy says of a failed pod. */
+enum job_failure { JOB_FAILURE_COUNTS, JOB_FAILURE_IGNORED, JOB_FAILURE_ENDS_INDEX, JOB_FAILURE_ENDS_JOB };
+
+struct job {
+    const struct view *view;
+    struct plan *plan;
+    struct object *object;
+    const struct json *tree, *spec;
+    struct json *status; /* the new one, a copy */
+    struct job_pod *pods;
+    size_t count, capacity;
+    bool indexed, suspended, replace_failed_only;
+    int64_t parallelism, completions, backoff_limit, index_limit, failed_indexes_max; /* -1: not said */
+    int64_t active, ready, terminating;
+    int64_t succeeded, failed;                       /* all that are known of, counted or on the way to be */
+    bool uncounted;                                  /* some are still on the way */
+    struct index_set completed, given_up;            /* indexes */
+    const char *end_type, *end_reason, *end_message; /* the condition that it ends with; NULL: it goes on */
+};
+
+/* job_pods.c */
+void job_pods_collect(struct job *j, const struct selector *s, size_t *ret_claims);
+void job_pods_release(struct job *j, const struct job_pod *p); /* takes the finalizer away */
+void job_pods_remove(struct job *j, int64_t wanted); /* active ones beyond that; they do not count as failures */
+void job_pods_create(struct job *j, int64_t n);
+void job_pods_end(struct job *j); /* all active ones, because the Job is over */
+
+/* job_count.c: counts each ended pod once, whatever is lost between. */
+void job_count(struct job *j);
+
+/* job_policy.c: pure. */
+enum job_failure job_failure_of(const struct json *spec, const struct json *pod, int64_t *ret_rule, char **ret_why);
+void job_judge(struct job *j); /* sets end_type and what goes with it */
+
+#endif

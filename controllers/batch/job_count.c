@@ -1,0 +1,142 @@
+/* Each pod that ended counts once, whoever crashes when. Between its end and the count it is in one of two places:
+ *
+ *   ended, with finalizer ──status──▶ named in the status ──patch──▶ without finalizer ──status──▶ counted
+ *
+ * A pod cannot vanish before it is named, and is counted only when its finalizer is gone, in the write that takes its
+ * name out. Of an Indexed Job's successes the set of indexes is the count, so these need no names. */
+#include "common/base.h"
+
+#include "controllers/batch/job.h"
+
+#define NAMES_MAX 500 /* in one status */
+
+static bool names(const struct json *list, const char *uid)
+{
+    struct json_iterator i = json_iterate(list);
+    while (json_next(&i))
+        if (slice_is(json_string(i.value), uid))
+            return true;
+    return false;
+}
+
+static bool is_tracked(const struct job *j, struct slice uid)
+{
+    for (size_t i = 0; i < j->count; i++)
+        if (j->pods[i].tracked && slice_is(uid, j->pods[i].object->uid))
+            return true;
+    return false;
+}
+
+/* Those named before who lost their finalizer are counted; the others stay named. */
+static struct json *settle(struct job *j, const struct json *before, int64_t *counter)
+{
+    struct json *list = json_new_array(j->plan->doc);
+    struct json_iterator i = json_iterate(before);
+    while (json_next(&i)) {
+        if (is_tracked(j, json_string(i.value)))
+            json_append(list, json_copy(j->plan->doc, i.value));
+        else
+            ++*counter;
+    }
+    return list;
+}
+
+/* Where failures are counted by index, a failed pod stays known until its successor has taken its number over. */
+static bool is_succeeded_by_another(const struct job *j, const struct job_pod *p)
+{
+    if (j->index_limit < 0 || index_set_has(&j->given_up, p->index) || index_set_has(&j->completed, p->index))
+        return true;
+    for (size_t i = 0; i < j->count; i++)
+        if (j->pods[i].index == p->index && j->pods[i].failures > p->failures)
+            return true;
+    return j->end_type != NULL || j->object->deleting;
+}
+
+static void count_success(struct job *j, const struct job_pod *p, const struct json *named,
+                          const struct index_set *before, struct json *list)
+{
+    bool valid = p->index >= 0 && p->index < j->completions;
+    if (j->indexed) {
+        if (valid)
+            index_set_add(&j->completed, p->index);
+        if (!valid || index_set_has(before, p->index))
+            job_pods_release(j, p);
+    } else if (names(named, p->object->uid)) {
+        job_pods_release(j, p);
+    } else if (json_size(list) < NAMES_MAX) {
+        json_append(list, json_new_string(j->plan->doc, slice_str(p->object->uid)));
+    }
+}
+
+static void count_failure(struct job *j, const struct job_pod *p, const struct json *named, struct json *list)
+{
+    int64_t rule = 0;
+    char *why = NULL;
+    enum job_failure what = JOB_FAILURE_COUNTS;
+    if (json_get(j->spec, "podFailurePolicy") != NULL && p->object->ended)
+        what = job_failure_of(j->spec, object_tree(p->object, j->plan->doc), &rule, &why);
+    if (what == JOB_FAILURE_ENDS_JOB && j->end_type == NULL) {
+        j->end_type = "Failed";
+        j->end_reason = "PodFailurePolicy";
+        j->end_message = arena_printf(&j->plan->arena, "%s of pod %s matching FailJob rule at index %lld", why,
+                                      p->object->key, (long long)rule);
+    }
+    mem_free(why);
+    if (what == JOB_FAILURE_IGNORED) {
+        job_pods_release(j, p);
+        return;
+    }
+    if (j->index_limit >= 0 && p->index >= 0 && p->index < j->completions &&
+        (what == JOB_FAILURE_ENDS_INDEX || p->failures >= j->index_limit) && !index_set_has(&j->completed, p->index))
+        index_set_add(&j->given_up, p->index);
+    if (!names(named, p->object->uid)) {
+        if (json_size(list) < NAMES_MAX)
+            json_append(list, json_new_string(j->plan->doc, slice_str(p->object->uid)));
+    } else if (is_succeeded_by_another(j, p)) {
+        job_pods_release(j, p);
+    }
+}
+
+static void set_indexes(struct job *j, const char *name, const struct index_set *s)
+{
+    struct buf text = {0};
+    index_set_print(s, &text);
+    if (text.size > 0)
+        json_set_string(j->plan->doc, j->status, name, buf_slice(&text));
+    buf_release(&text);
+}
+
+void job_count(struct job *j)
+{
+    struct json_doc *d = j->plan->doc;
+    const struct json *old = json_get(j->tree, "status"), *named = json_get(old, "uncountedTerminatedPods");
+    const struct json *named_succeeded = json_get(named, "succeeded"), *named_failed = json_get(named, "failed");
+    int64_t succeeded = json_int_at(old, "succeeded", 0), failed = json_int_at(old, "failed", 0);
+    struct json *new_succeeded = settle(j, named_succeeded, &succeeded), *new_failed = settle(j, named_failed, &failed);
+    struct index_set before;
+    index_set_parse(json_string_at(old, "completedIndexes"), MAX(j->completions, (int64_t)0), &before);
+    for (size_t i = 0; i < j->count; i++) {
+        if (j->pods[i].tracked && j->pods[i].state == JOB_POD_SUCCEEDED)
+            count_success(j, &j->pods[i], named_succeeded, &before, new_succeeded);
+        else if (j->pods[i].tracked && j->pods[i].state == JOB_POD_FAILED)
+            count_failure(j, &j->pods[i], named_failed, new_failed);
+    }
+    index_set_release(&before);
+    if (j->indexed) {
+        succeeded = index_set_size(&j->completed);
+        set_indexes(j, "completedIndexes", &j->completed);
+    }
+    if (j->index_limit >= 0)
+        set_indexes(j, "failedIndexes", &j->given_up);
+    struct json *uncounted = json_new_object(d);
+    if (json_size(new_succeeded) > 0)
+        json_set(d, uncounted, "succeeded", new_succeeded);
+    if (json_size(new_failed) > 0)
+        json_set(d, uncounted, "failed", new_failed);
+    j->uncounted = json_size(uncounted) > 0;
+    j->succeeded = succeeded + (int64_t)json_size(new_succeeded);
+    j->failed = failed + (int64_t)json_size(new_failed);
+    set_count(d, j->status, "succeeded", succeeded);
+    set_count(d, j->status, "failed", failed);
+    json_set(d, j->status, "uncountedTerminatedPods", uncounted);
+}

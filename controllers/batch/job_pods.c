@@ -1,0 +1,254 @@
+/* The pods of a Job: which there are, and how they are made and removed. */
+#include "common/base.h"
+
+#include "common/encoding/json_scan.h"
+#include "common/saturate.h"
+#include "controllers/framework/claim.h"
+#include "controllers/batch/job.h"
+#include "controllers/framework/pods.h"
+#include "controllers/framework/template.h"
+
+#include <stdlib.h>
+
+#define BURST 250 /* pods made or removed in one plan */
+#define BACK_OFF_MS 10000
+#define BACK_OFF_MAX_MS 600000
+
+static int64_t label_number(const struct object *o, const char *label)
+{
+    struct slice text = object_label(o, slice_str(label));
+    return text.size == 0 ? -1 : strtoll(text.data, NULL, 10);
+}
+
+static bool is_tracked(const struct object *o)
+{
+    static const char *const paths[] = {"metadata.finalizers"};
+    struct slice list;
+    return o->finalizers && json_pick(bytes_slice(o->json), paths, 1, &list, NULL) == 0 &&
+           memmem(list.data, list.size, JOB_FINALIZER, strlen(JOB_FINALIZER)) != NULL;
+}
+
+static int64_t failures_before(const struct object *o)
+{
+    static const char *const paths[] = {"metadata.annotations"};
+    struct slice annotations, name, value;
+    if (json_pick(bytes_slice(o->json), paths, 1, &annotations, NULL) == 0 && annotations.size > 0)
+        for (size_t at = 0; json_pick_member(annotations, &at, &name, &value);)
+            if (slice_is(name, "\"" JOB_FAILURES "\""))
+                return saturate_int32(strtoll(value.data + 1, NULL, 10));
+    return 0;
+}
+
+static void add_pod(void *arg, struct object *o)
+{
+    struct job *j = arg;
+    if (j->count == j->capacity) {
+        j->capacity = MAX((size_t)16, j->capacity * 2);
+        j->pods = mem_realloc(j->pods, j->capacity * sizeof *j->pods);
+    }
+    struct job_pod *p = &j->pods[j->count++];
+    *p = (struct job_pod){.object = o, .tracked = is_tracked(o), .index = j->indexed ? label_number(o, JOB_INDEX) : -1};
+    p->state = o->succeeded                            ? JOB_POD_SUCCEEDED
+               : o->ended                              ? JOB_POD_FAILED
+               : !o->deleting                          ? JOB_POD_ACTIVE
+               : j->replace_failed_only || !p->tracked ? JOB_POD_GOING
+                                                       : JOB_POD_FAILED;
+    p->failures = j->index_limit >= 0 ? failures_before(o) : 0;
+    j->active += p->state == JOB_POD_ACTIVE;
+    j->ready += p->state == JOB_POD_ACTIVE && o->ready == OBJECT_READY;
+    j->terminating += o->deleting && !o->ended;
+}
+
+void job_pods_collect(struct job *j, const struct selector *s, size_t *ret_claims)
+{
+    *ret_claims = claim_owned(j->view, j->plan, "pods", j->tree, s, add_pod, j);
+}
+
+void job_pods_release(struct job *j, const struct job_pod *p)
+{
+    static const char *const paths[] = {"metadata.finalizers"};
+    struct slice text;
+    struct json *list = NULL;
+    bool there = false;
+    if (!p->tracked || json_pick(bytes_slice(p->object->json), paths, 1, &text, NULL) != 0 ||
+        json_parse(j->plan->doc, text, &list, NULL) != 0)
+        return;
+    struct json_iterator i = json_iterate(list);
+    while (json_next(&i))
+        if (slice_is(json_string(i.value), JOB_FINALIZER)) {
+            json_iterator_remove(&i);
+            there = true;
+        }
+    if (there)
+        plan_patch_metadata(j->plan, "pods", p->object, "finalizers", json_size(list) > 0 ? list : NULL);
+}
+
+/* --- removing --- */
+
+static bool has_room(struct job *j)
+{
+    j->plan->cut = j->plan->cut || j->plan->count >= 3 * BURST;
+    return !j->plan->cut;
+}
+
+static void delete(struct job *j, const struct object *o)
+{
+    plan_delete(j->plan, "pods", o->namespace, o->name, o->uid);
+    char *message = arena_printf(&j->plan->arena, "Deleted pod: %.*s", SLICE_ARGS(o->name));
+    plan_told(j->plan, &(struct plan_told){j->tree, JOB_COMPONENT, "SuccessfulDelete", message, false, NULL, NULL});
+}
+
+void job_pods_end(struct job *j)
+{
+    for (size_t i = 0; i < j->count && has_room(j); i++)
+        if (j->pods[i].state == JOB_POD_ACTIVE)
+            delete (j, j->pods[i].object);
+}
+
+static const struct job_pod *find(const struct job *j, const struct object *o)
+{
+    size_t i = 0;
+    while (j->pods[i].object != o)
+        i++;
+    return &j->pods[i];
+}
+
+void job_pods_remove(struct job *j, int64_t wanted)
+{
+    struct pod_list list = {0};
+    size_t first = j->plan->count;
+    for (size_t i = 0; i < j->count; i++)
+        if (j->pods[i].state == JOB_POD_ACTIVE)
+            pod_list_add(&list, j->pods[i].object);
+    pod_list_sort_for_deletion(&list);
+    size_t n = MIN(list.count > (size_t)wanted ? list.count - (size_t)wanted : 0, (size_t)BURST);
+    for (size_t i = 0; i < n; i++)
+        job_pods_release(j, find(j, list.pods[i]));
+    for (size_t i = 0; i < n; i++) {
+        delete (j, list.pods[i]);
+        if (i == 0 && j->plan->count > first)
+            plan_waits(j->plan); /* until nobody would count them */
+    }
+    j->plan->cut = j->plan->cut || n == BURST;
+    pod_list_release(&list);
+}
+
+/* --- making --- */
+
+/* Pods that fail one after the other come ever later. 0, or how long to wait. */
+static uint64_t back_off(const struct job *j, int64_t index)
+{
+    int64_t last_success = 0, last_failure = 0, failures = 0;
+    for (size_t i = 0; i < j->count; i++)
+        if (j->pods[i].state == JOB_POD_SUCCEEDED && (index < 0 || j->pods[i].index == index))
+            last_success = MAX(last_success, j->pods[i].object->ready_since_us);
+    for (size_t i = 0; i < j->count; i++) {
+        const struct job_pod *p = &j->pods[i];
+        if (p->state != JOB_POD_FAILED || (index >= 0 && p->index != index) || p->object->ready_since_us < last_success)
+            continue;
+        failures++;
+        last_failure = MAX(last_failure, MAX(p->object->ready_since_us, p->object->created_us));
+    }
+    if (failures == 0)
+        return 0;
+    int64_t wait_ms = MIN((int64_t)BACK_OFF_MS << MIN(failures - 1, (int64_t)10), (int64_t)BACK_OFF_MAX_MS);
+    int64_t left_ms = wait_ms - (j->view->wall_us - last_failure) / 1000;
+    return left_ms > 0 ? (uint64_t)left_ms : 0;
+}
+
+static void tell_index(struct json_doc *d, struct json *containers)
+{
+    struct json_iterator i = json_iterate(containers);
+    while (json_next(&i)) {
+        struct json *env = json_get(i.value, "env"), *variable = json_new_object(d);
+        struct json_iterator k = json_iterate(env);
+        bool there = false;
+        while (json_next(&k))
+            there = there || slice_is(json_string_at(k.value, "name"), "JOB_COMPLETION_INDEX");
+        if (there)
+            continue;
+        if (json_type(env) != JSON_ARRAY)
+            json_set(d, i.value, "env", env = json_new_array(d));
+        json_set_str(d, variable, "name", "JOB_COMPLETION_INDEX");
+        json_set_str(d, json_ensure_object(d, variable, "valueFrom.fieldRef"), "fieldPath",
+                     "metadata.labels['" JOB_INDEX "']");
+        json_append(env, variable);
+    }
+}
+
+static struct json *new_pod(struct job *j, int64_t index, int64_t failures)
+{
+    struct json_doc *d = j->plan->doc;
+    struct json *pod = pod_of_template(d, j->tree, json_get(j->spec, "template"));
+    struct json *metadata = json_get(pod, "metadata"), *spec = json_get(pod, "spec");
+    struct slice job = json_string_at(j->tree, "metadata.name");
+    struct json *finalizers = json_get(metadata, "finalizers");
+    if (json_type(finalizers) != JSON_ARRAY)
+        json_set(d, metadata, "finalizers", finalizers = json_new_array(d));
+    json_append(finalizers, json_new_string(d, SLICE(JOB_FINALIZER)));
+    if (index < 0) {
+        json_set_str(d, metadata, "generateName", arena_printf(&j->plan->arena, "%.*s-", SLICE_ARGS(job)));
+        return pod;
+    }
+    char *text = arena_printf(&j->plan->arena, "%lld", (long long)index);
+    json_set_str(d, json_ensure_object(d, metadata, "labels"), JOB_INDEX, text);
+    json_set_str(d, json_ensure_object(d, metadata, "annotations"), JOB_INDEX, text);
+    if (j->index_limit >= 0)
+        json_set_str(d, json_get(metadata, "annotations"), JOB_FAILURES,
+                     arena_printf(&j->plan->arena, "%lld", (long long)failures));
+    json_set_str(d, metadata, "generateName", arena_printf(&j->plan->arena, "%.*s-%s-", SLICE_ARGS(job), text));
+    json_set_str(d, spec, "hostname", arena_printf(&j->plan->arena, "%.*s-%s", SLICE_ARGS(job), text));
+    tell_index(d, json_get(spec, "containers"));
+    tell_index(d, json_get(spec, "initContainers"));
+    return pod;
+}
+
+static void create(struct job *j, int64_t index, int64_t failures)
+{
+    plan_create(j->plan, "pods", json_string_at(j->tree, "metadata.namespace"), new_pod(j, index, failures));
+    plan_told(j->plan, &(struct plan_told){j->tree, JOB_COMPONENT, "SuccessfulCreate", "Created pod: ", true,
+                                           "FailedCreate", "Error creating: "});
+}
+
+static void again_in(struct job *j, uint64_t ms)
+{
+    j->plan->again_ms = j->plan->again_ms == 0 ? ms : MIN(j->plan->again_ms, ms);
+}
+
+/* The lowest indexes that are neither done nor given up nor worked on. */
+static void create_indexed(struct job *j, int64_t n)
+{
+    struct index_set busy = {0};
+    for (size_t i = 0; i < j->count; i++)
+        if (j->pods[i].index >= 0 && (j->pods[i].state == JOB_POD_ACTIVE || j->pods[i].state == JOB_POD_GOING))
+            index_set_add(&busy, j->pods[i].index);
+    for (int64_t index = 0; index < j->completions && n > 0 && has_room(j); index++) {
+        int64_t failures = 0;
+        if (index_set_has(&busy, index) || index_set_has(&j->completed, index) || index_set_has(&j->given_up, index))
+            continue;
+        for (size_t i = 0; i < j->count && j->index_limit >= 0; i++)
+            if (j->pods[i].index == index)
+                failures = MAX(failures, j->pods[i].failures + (j->pods[i].state == JOB_POD_FAILED));
+        uint64_t wait_ms = j->index_limit >= 0 ? back_off(j, index) : 0;
+        if (wait_ms > 0)
+            again_in(j, wait_ms);
+        else
+            create(j, index, failures);
+        n--;
+    }
+    index_set_release(&busy);
+}
+
+void job_pods_create(struct job *j, int64_t n)
+{
+    uint64_t wait_ms = j->index_limit >= 0 ? 0 : back_off(j, -1);
+    if (wait_ms > 0) {
+        again_in(j, wait_ms);
+        return;
+    }
+    if (j->indexed)
+        create_indexed(j, MIN(n, (int64_t)BURST));
+    for (int64_t i = 0; !j->indexed && i < MIN(n, (int64_t)BURST); i++)
+        create(j, -1, 0);
+    j->plan->cut = j->plan->cut || n > BURST;
+}

@@ -1,0 +1,611 @@
+#include "common/base.h"
+
+#include "common/encoding/base64.h"
+#include "common/fair_share.h"
+#include "common/encoding/json_scan.h"
+#include "common/kube/names.h"
+#include "common/kube/path.h"
+#include "common/kube/client/share.h"
+#include "common/kube/client/workqueue.h"
+#include "common/list.h"
+#include "common/crypto/pki_csr.h"
+#include "controllers/engine/executor.h"
+#include "controllers/framework/resource.h"
+
+#include <stdlib.h>
+
+#define CALLS_MAX 64           /* requests under way at once; one namespace gets half */
+#define CONTROLLER_PERCENT 300 /* three quarters: more than a namespace, so that one cannot stall a controller */
+#define CALLS_MORE 6        /* beyond as many as there were before: each new connection is some milliseconds of work */
+#define CALLS_COLD_MS 60000 /* connections that were idle for so long may be closed */
+#define CREATES_MAX 16      /* times that one create is sent: within 12 seconds */
+#define CREATE_REST_MAX_MS 2000u
+#define GONE_MAX 4096 /* owners known to be gone */
+#define REVIEWS "/apis/authorization.k8s.io/v1/subjectaccessreviews"
+#define SETTLE_MS 10000 /* how long a plan waits for the caches to show what was done */
+
+struct executor {
+    struct env *env;
+    struct kube_client *client;
+    struct informer *const *caches;
+    size_t in_flight, warm;                    /* requests; as many as had connections to go by */
+    struct fair_pool by_tenant, by_controller; /* both count every request */
+    uint64_t ended_ms;                         /* the last one */
+    struct map gone;                           /* owners that the server did not show: no uid ever comes back */
+    struct list executions;
+    struct list turns; /* those that could begin another action */
+    struct deferred begin, look;
+    bool stopped;
+};
+
+/* What a cache must show: a version at least so new, or that an object is gone or going. */
+struct expectation {
+    size_t resource;
+    uint64_t version;
+    const char *key, *uid; /* uid NULL: the version counts */
+};
+
+struct action_call {
+    struct execution *execution;
+    size_t action; /* index: the plan may grow meanwhile */
+    size_t looked; /* owners or collections that were looked at */
+    unsigned sent;
+    bool unsure; /* one try of a create got no answer */
+    struct timer again;
+    const char *name; /* of what it creates */
+    struct kube_call call;
+    struct fair_claim of_tenant, of_controller;
+    struct list link;
+};
+
+static struct plan_action *action_of(const struct action_call *c) { return &c->execution->plan->actions[c->action]; }
+
+static int64_t wall_us(const struct executor *e) { return clock_wall_ms(&e->env->clock) * 1000; }
+
+/* --- waiting for the caches --- */
+
+static bool is_shown(const struct executor *e, const struct expectation *x)
+{
+    struct informer *cache = e->caches[x->resource];
+    if (cache == NULL)
+        return true; /* nobody looks at it */
+    if (x->uid == NULL)
+        return informer_version(cache) >= x->version;
+    const struct object *o = informer_get(cache, slice_str(x->key));
+    return o == NULL || o->deleting || strcmp(o->uid, x->uid) != 0;
+}
+
+/* What was shown once stays so: each is looked at until then. */
+static bool is_settled(struct execution *x)
+{
+    while (x->expectations_met < x->expectation_count && is_shown(x->executor, &x->expectations[x->expectations_met]))
+        x->expectations_met++;
+    return x->expectations_met == x->expectation_count;
+}
+
+static void end(struct execution *x)
+{
+    struct loop *loop = &x->executor->env->loop;
+    loop_timer_stop(loop, &x->settle);
+    list_remove(&x->link);
+    list_remove(&x->turn);
+    mem_free(x->expectations);
+    x->done(x, x->failed);
+}
+
+static void waited_too_long(struct timer *t)
+{
+    struct execution *x = container_of(t, struct execution, settle);
+    log_warn(x->executor->env->log, "caches did not show what was done", "controller=%s key=%s", x->controller, x->key);
+    end(x);
+}
+
+static void look_at_caches(struct deferred *d)
+{
+    struct executor *e = container_of(d, struct executor, look);
+    LIST_FOR_EACH(node, &e->executions)
+    {
+        struct execution *x = container_of(node, struct execution, link);
+        if (x->settling && is_settled(x))
+            end(x);
+    }
+}
+
+void executor_caches_moved(struct executor *e) { loop_defer(&e->env->loop, &e->look); }
+
+/* Versions of one resource are one expectation: the latest. */
+static void expect(struct execution *x, struct expectation e)
+{
+    for (size_t i = x->expectation_count; e.uid == NULL && i > 0; i--) {
+        struct expectation *known = &x->expectations[i - 1];
+        if (known->uid == NULL && known->resource == e.resource) {
+            known->version = MAX(known->version, e.version);
+            return;
+        }
+    }
+    if ((x->expectation_count & (x->expectation_count - 1)) == 0) /* full: its room is a power of two */
+        x->expectations = mem_realloc(x->expectations, MAX(x->expectation_count * 2, (size_t)1) * sizeof e);
+    x->expectations[x->expectation_count++] = e;
+}
+
+static void expect_effect(struct execution *x, const struct plan_action *a, struct slice body)
+{
+    static const char *const paths[] = {"metadata.resourceVersion", "metadata.name"};
+    bool cached =
+        resource_find(a->resource) != NULL; /* of a learned one nothing is planned that its next event would not mend */
+    struct expectation e = {.resource = cached ? resource_index(a->resource) : 0};
+    struct slice v[ARRAY_LEN(paths)], name = {0};
+    if (a->kind == PLAN_DELETE) {
+        e.key = a->key;
+        e.uid = a->uid;
+    } else {
+        if (json_pick(body, paths, ARRAY_LEN(paths), v, NULL) != 0 || v[0].size < 2)
+            return;
+        e.version = strtoull(v[0].data + 1, NULL, 10);
+        name = v[1].size < 2 ? name : slice_of(v[1].data + 1, v[1].size - 2);
+    }
+    if (cached)
+        expect(x, e);
+    if (a->told != NULL)
+        plan_tell(x->plan, a->told, name, NULL, wall_us(x->executor));
+}
+
+/* --- one action --- */
+
+static void advance(struct execution *x);
+
+/* What was to go is gone, or is another one by now. */
+static bool is_gone(const struct plan_action *a, int status)
+{
+    switch (a->kind) {
+    case PLAN_DELETE: return status == ERR_NOT_FOUND || (status == ERR_CONFLICT && !a->exact);
+    case PLAN_DELETE_COLLECTION:
+    case PLAN_FINALIZE: return status == ERR_NOT_FOUND;
+    default: return false;
+    }
+}
+
+static void fail(struct execution *x, const struct plan_action *a, int status, const struct err *why)
+{
+    x->failed = true;
+    if (a->told != NULL && status != ERR_CANCELED)
+        plan_tell(x->plan, a->told, (struct slice){0}, why->message, wall_us(x->executor));
+    if (status == ERR_CONFLICT || status == ERR_CANCELED)
+        return;
+    log_warn(x->executor->env->log, "action failed", "controller=%s key=%s reason=\"%s\"", x->controller, x->key,
+             why->message);
+    if (x->plan->failures.size < PLAN_FAILURES_BYTES_MAX)
+        buf_printf(&x->plan->failures, "%s\n", why->message);
+}
+
+static struct execution *call_end(struct action_call *c)
+{
+    struct execution *x = c->execution;
+    struct executor *e = x->executor;
+    list_remove(&c->link);
+    fair_leave(&c->of_tenant);
+    fair_leave(&c->of_controller);
+    mem_free(c);
+    x->in_flight--;
+    e->warm = MAX(e->warm, e->in_flight);
+    e->in_flight--;
+    e->ended_ms = clock_monotonic_ms(&e->env->clock);
+    return x;
+}
+
+static void action_end(struct action_call *c, int status, struct slice body, const struct err *why)
+{
+    const struct plan_action a = *action_of(c);
+    struct execution *x = call_end(c);
+    if (status != 0 && !is_gone(&a, status) && a.kind != PLAN_EVENT)
+        fail(x, &a, status, why);
+    else if (a.kind != PLAN_EVENT && a.kind != PLAN_DELETE_COLLECTION)
+        expect_effect(x, &a, body);
+    advance(x);
+}
+
+static void action_done(struct kube_call *call, int status, struct slice body, const struct err *why);
+
+/* Puts the certificate into the body. */
+static int sign(const struct action_call *c, struct err *reterr)
+{
+    struct plan_action *a = action_of(c);
+    struct json_doc *d = c->execution->plan->doc;
+    struct buf pem = {0}, text = {0};
+    int code = pki_csr_sign(a->signing, wall_us(c->execution->executor) / 1000000, &pem, reterr);
+    if (code == 0) {
+        base64_append(&text, buf_slice(&pem));
+        json_set_string(d, json_ensure_object(d, a->body, "status"), "certificate", buf_slice(&text));
+    }
+    buf_release(&pem);
+    buf_release(&text);
+    return code;
+}
+
+/* --- creates --- */
+
+static void send(struct action_call *c);
+
+/* As the server would name it; but then an object whose create got no answer could not be found again, and there would
+ * soon be one too many. */
+static void name_new(struct action_call *c, const struct plan_action *a)
+{
+    struct plan *plan = c->execution->plan;
+    struct json *metadata = json_get(a->body, "metadata");
+    const struct slice base = json_string_at(metadata, "generateName");
+    char suffix[NAME_SUFFIX_SIZE + 1];
+    if (base.size == 0 && json_string_at(metadata, "name").size == 0)
+        return; /* a question, not an object */
+    name_suffix(&c->execution->executor->env->random, suffix);
+    if (c->name == NULL && base.size == 0)
+        c->name = arena_strdup(&plan->arena, json_string_at(metadata, "name"));
+    else if (c->name == NULL)
+        c->name = arena_printf(&plan->arena, "%.*s%s", (int)MIN(base.size, (size_t)NAME_BASE_MAX), base.data, suffix);
+    json_set_str(plan->doc, metadata, "name", c->name); /* the next create may have the same body */
+}
+
+static void sent_again(struct timer *t)
+{
+    struct action_call *c = container_of(t, struct action_call, again);
+    struct err why;
+    if (!c->execution->executor->stopped) {
+        send(c);
+        return;
+    }
+    err_set(&why, ERR_CANCELED, "%s: canceled", action_of(c)->path);
+    action_end(c, ERR_CANCELED, (struct slice){0}, &why);
+}
+
+/* Its first try made it: what the caches have to show. */
+static void read_created(struct action_call *c)
+{
+    struct buf path = {0};
+    buf_append_str(&path, action_of(c)->path);
+    kube_path_append(&path, "/%s", c->name);
+    c->sent = CREATES_MAX;
+    c->call = (struct kube_call){.done = action_done, .data = c, .accept = KUBE_METADATA};
+    kube_get(c->execution->executor->client, &c->call, path.data);
+    buf_release(&path);
+}
+
+static bool says_nothing(int status)
+{
+    return status == ERR_EOF || status == ERR_TIMEOUT || status == ERR_INTERNAL || status == ERR_CONNECT ||
+           status == ERR_UNAVAILABLE || status == ERR_BUSY;
+}
+
+/* True: nobody knows whether it is there, and it is asked for once more, by its name. */
+static bool create_again(struct action_call *c, int status)
+{
+    struct executor *e = c->execution->executor;
+    const struct plan_action *a = action_of(c);
+    const bool named = json_string_at(a->body, "metadata.generateName").size > 0;
+    if (a->kind != PLAN_CREATE || e->stopped || c->sent == CREATES_MAX)
+        return false;
+    c->unsure |= status == ERR_EOF || status == ERR_TIMEOUT || status == ERR_INTERNAL;
+    if (status == ERR_EXISTS && c->unsure) {
+        read_created(c);
+    } else if (status == ERR_EXISTS && named) {
+        c->name = NULL;
+        send(c);
+    } else if (c->unsure && says_nothing(status)) {
+        loop_timer_start(&e->env->loop, &c->again, MIN(c->sent * c->sent * 10, CREATE_REST_MAX_MS));
+    } else {
+        return false;
+    }
+    return true;
+}
+
+static void action_done(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    if (!create_again(call->data, status))
+        action_end(call->data, status, body, why);
+}
+
+static void send(struct action_call *c)
+{
+    struct kube_client *client = c->execution->executor->client;
+    struct buf text = {0};
+    struct err why;
+    const struct plan_action *a = action_of(c);
+    int code = a->signing == NULL ? 0 : sign(c, &why);
+    if (code != 0) {
+        action_end(c, code, (struct slice){0}, &why);
+        return;
+    }
+    if (a->kind == PLAN_CREATE)
+        name_new(c, a);
+    c->sent++;
+    json_print(a->body, &text);
+    struct slice body = buf_slice(&text);
+    c->call = (struct kube_call){.done = action_done, .data = c};
+    switch (a->kind) {
+    case PLAN_CREATE:
+    case PLAN_EVENT: kube_create(client, &c->call, a->path, body); break;
+    case PLAN_FINALIZE:
+    case PLAN_UPDATE: kube_update(client, &c->call, a->path, body); break;
+    case PLAN_PATCH: kube_patch(client, &c->call, a->path, KUBE_PATCH_MERGE, body); break;
+    case PLAN_PATCH_STATUS: kube_patch(client, &c->call, a->path, KUBE_PATCH_STRATEGIC, body); break;
+    case PLAN_DELETE:
+    case PLAN_DELETE_COLLECTION: kube_delete(client, &c->call, a->path, body); break;
+    }
+    buf_release(&text);
+}
+
+/* --- looks at the server itself, whatever the caches show --- */
+
+static void look_further(struct action_call *c);
+
+/* Ten thousand pods of one ReplicaSet ask for it once. By path and uid: a reference may lie about either. */
+static bool known_gone(struct executor *e, const struct plan_owner *owner, bool learn)
+{
+    if (owner->uid == NULL)
+        return false; /* a name may come back */
+    char *key = mem_printf("%s %s", owner->uid, owner->path);
+    bool known = map_get(&e->gone, slice_str(key)) != NULL;
+    if (learn && !known) {
+        if (e->gone.size >= GONE_MAX)
+            map_release(&e->gone);
+        map_put(&e->gone, slice_str(key), e);
+    }
+    mem_free(key);
+    return known;
+}
+
+static void owner_seen(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct action_call *c = call->data;
+    const struct plan_owner *owner = &action_of(c)->owners[c->looked];
+    struct object *o = NULL;
+    if (status != 0 && status != ERR_NOT_FOUND) {
+        action_end(c, status, body, why);
+        return;
+    }
+    bool lives =
+        status == 0 && object_new(body, &o, NULL) == 0 && (owner->uid == NULL || strcmp(o->uid, owner->uid) == 0);
+    object_unref(o);
+    if (lives) {
+        advance(call_end(c)); /* nothing to be done */
+        return;
+    }
+    (void)known_gone(c->execution->executor, owner, true);
+    c->looked++;
+    look_further(c);
+}
+
+/* A namespace is let go only when nothing is shown in it. */
+static void collection_seen(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    static const char *const paths[] = {"items"};
+    struct action_call *c = call->data;
+    struct slice items, one;
+    size_t at = 0;
+    if (status == 0)
+        status = json_pick(body, paths, 1, &items, NULL);
+    if (status != 0 && status != ERR_NOT_FOUND) {
+        struct err bad;
+        err_set(&bad, status, "%s: no list", action_of(c)->empty[c->looked]);
+        action_end(c, status, body, why != NULL ? why : &bad);
+    } else if (status == 0 && json_pick_element(items, &at, &one)) {
+        advance(call_end(c)); /* the plan says when to look again */
+    } else {
+        c->looked++;
+        look_further(c);
+    }
+}
+
+/* One that is allowed is sent with the body that goes with the question. */
+static void reviewed(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    static const char *const paths[] = {"status.allowed"};
+    struct action_call *c = call->data;
+    struct plan_action *a = action_of(c);
+    struct slice allowed = {0};
+    if (status != 0) {
+        action_end(c, status, body, why);
+    } else if (json_pick(body, paths, 1, &allowed, NULL) == 0 && slice_is(allowed, "true")) {
+        a->body = a->reviews[c->looked].body;
+        a->reviews = NULL;
+        look_further(c);
+    } else if (++c->looked < a->review_count) {
+        look_further(c);
+    } else {
+        advance(call_end(c)); /* nothing to be done */
+    }
+}
+
+static void ask(struct action_call *c)
+{
+    struct buf text = {0};
+    json_print(action_of(c)->reviews[c->looked].question, &text);
+    c->call = (struct kube_call){.done = reviewed, .data = c};
+    kube_create(c->execution->executor->client, &c->call, REVIEWS, buf_slice(&text));
+    buf_release(&text);
+}
+
+static void look_further(struct action_call *c)
+{
+    struct kube_client *client = c->execution->executor->client;
+    const struct plan_action *a = action_of(c);
+    if (c->execution->executor->stopped) {
+        struct err why;
+        err_set(&why, ERR_CANCELED, "%s: canceled", a->path);
+        action_end(c, ERR_CANCELED, (struct slice){0}, &why);
+        return;
+    }
+    if (a->reviews != NULL) {
+        ask(c);
+        return;
+    }
+    while (a->empty == NULL && c->looked < a->owner_count &&
+           known_gone(c->execution->executor, &a->owners[c->looked], false))
+        c->looked++;
+    c->call = (struct kube_call){.done = a->empty != NULL ? collection_seen : owner_seen, .data = c};
+    if (a->empty != NULL && a->empty[c->looked] != NULL) {
+        char *limited = mem_printf("%s?limit=1", a->empty[c->looked]);
+        c->call.accept = KUBE_METADATA_LIST;
+        kube_get(client, &c->call, limited);
+        mem_free(limited);
+    } else if (a->empty == NULL && c->looked < a->owner_count) {
+        c->call.accept = KUBE_METADATA;
+        kube_get(client, &c->call, a->owners[c->looked].path);
+    } else {
+        send(c);
+    }
+}
+
+/* --- whose turn it is --- */
+
+/* The next action to begin, or NULL: all have begun, or one waits for the others. */
+static const struct plan_action *next_action(struct execution *x)
+{
+    while (x->next < x->plan->count && x->failed && !x->plan->actions[x->next].always)
+        x->next++;
+    if (x->executor->stopped || x->next == x->plan->count)
+        return NULL;
+    const struct plan_action *a = &x->plan->actions[x->next];
+    return a->waits && x->in_flight > 0 ? NULL : a;
+}
+
+static void begin_action(struct execution *x)
+{
+    struct action_call *c = NEW(struct action_call);
+    c->execution = x;
+    c->action = x->next++;
+    timer_init(&c->again, sent_again);
+    list_push_back(&x->calls, &c->link);
+    x->in_flight++;
+    x->executor->in_flight++;
+    fair_join(&x->executor->by_tenant, workqueue_tenant(slice_str(x->key)), FAIR_HALF, &c->of_tenant);
+    fair_join(&x->executor->by_controller, slice_str(x->controller), CONTROLLER_PERCENT, &c->of_controller);
+    fair_force(&c->of_tenant, 1);
+    fair_force(&c->of_controller, 1);
+    look_further(c);
+}
+
+static size_t calls_max(struct executor *e)
+{
+    if (e->in_flight == 0 && clock_monotonic_ms(&e->env->clock) - e->ended_ms > CALLS_COLD_MS)
+        e->warm = 0;
+    return MIN(e->warm + CALLS_MORE, (size_t)CALLS_MAX);
+}
+
+/* A namespace's first call ignores the slow start, which advances only when calls end. */
+static bool may_call(struct executor *e, const struct execution *x)
+{
+    const struct slice tenant = workqueue_tenant(slice_str(x->key));
+    return (e->in_flight < calls_max(e) ? fair_allows(&e->by_tenant, tenant, FAIR_HALF, 1)
+                                        : fair_held(&e->by_tenant, tenant) == 0) &&
+           fair_allows(&e->by_controller, slice_str(x->controller), CONTROLLER_PERCENT, 1);
+}
+
+/* One action of each plan in turn, so that a long one holds up nobody. Plans beyond their share keep their place. */
+static void begin_actions(struct deferred *d)
+{
+    struct executor *e = container_of(d, struct executor, begin);
+    struct share share = share_begin(e->env);
+    struct list passed;
+    list_init(&passed);
+    while (e->in_flight < CALLS_MAX && !list_empty(&e->turns)) {
+        struct execution *x = container_of(e->turns.next, struct execution, turn);
+        list_remove(&x->turn);
+        if (next_action(x) == NULL)
+            continue; /* it has failed, or waits, since it got its turn */
+        if (!may_call(e, x)) {
+            list_push_back(&passed, &x->turn);
+            continue;
+        }
+        list_push_back(&e->turns, &x->turn); /* first: the action may fail at once, and end `x` */
+        begin_action(x);
+        if (share_is_over(&share)) {
+            loop_defer(&e->env->loop, &e->begin);
+            break;
+        }
+    }
+    list_splice(&passed, &e->turns);
+    list_splice(&e->turns, &passed);
+}
+
+static void advance(struct execution *x)
+{
+    struct executor *e = x->executor;
+    if (next_action(x) != NULL) {
+        if (list_empty(&x->turn))
+            list_push_back(&e->turns, &x->turn);
+    } else if (x->in_flight == 0) {
+        x->settling = true;
+        if (e->stopped || is_settled(x))
+            end(x);
+        else
+            loop_timer_start(&e->env->loop, &x->settle, SETTLE_MS);
+    }
+    if (!list_empty(&e->turns))
+        loop_defer(&e->env->loop, &e->begin);
+}
+
+void executor_run(struct executor *e, struct execution *x)
+{
+    x->executor = e;
+    timer_init(&x->settle, waited_too_long);
+    list_init(&x->calls);
+    list_init(&x->turn);
+    list_push_back(&e->executions, &x->link);
+    advance(x);
+}
+
+struct executor *executor_new(struct env *env, struct kube_client *client, struct informer *const *caches)
+{
+    struct executor *e = NEW(struct executor);
+    e->env = env;
+    e->client = client;
+    e->caches = caches;
+    e->by_tenant.capacity = e->by_controller.capacity = CALLS_MAX;
+    list_init(&e->executions);
+    list_init(&e->turns);
+    deferred_init(&e->begin, begin_actions);
+    deferred_init(&e->look, look_at_caches);
+    return e;
+}
+
+void executor_stop(struct executor *e)
+{
+    e->stopped = true;
+    LIST_FOR_EACH(node, &e->executions)
+    {
+        struct execution *x = container_of(node, struct execution, link);
+        LIST_FOR_EACH(call, &x->calls)
+        {
+            struct action_call *c = container_of(call, struct action_call, link);
+            if (timer_armed(&c->again))
+                loop_timer_start(&e->env->loop, &c->again, 0);
+            else
+                kube_cancel(e->client, &c->call);
+        }
+        if (x->in_flight == 0)
+            end(x);
+    }
+}
+
+void executor_metrics(const struct executor *e, struct buf *out)
+{
+    size_t waiting = 0;
+    LIST_FOR_EACH(node, &e->turns)
+    waiting++;
+    buf_printf(out,
+               "# TYPE controllers_calls_in_flight gauge\ncontrollers_calls_in_flight %zu\n"
+               "# TYPE controllers_plans_waiting gauge\ncontrollers_plans_waiting %zu\n",
+               e->in_flight, waiting);
+}
+
+bool executor_is_idle(const struct executor *e) { return list_empty(&e->executions); }
+
+void executor_free(struct executor *e)
+{
+    if (e == NULL)
+        return;
+    ASSERT(executor_is_idle(e));
+    loop_undefer(&e->env->loop, &e->begin);
+    loop_undefer(&e->env->loop, &e->look);
+    map_release(&e->gone);
+    mem_free(e);
+}

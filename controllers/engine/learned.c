@@ -1,0 +1,267 @@
+#include "common/base.h"
+
+#include "common/encoding/json.h"
+#include "common/kube/path.h"
+#include "common/mem.h"
+#include "controllers/engine/learned.h"
+
+#define LOOK_SOON_MS 50 /* definitions mostly come in bunches */
+#define LOOK_AGAIN_MS 2000
+#define LOOK_SILENT_MS                                                                                                 \
+    5000 /* while a server is away: the apiserver may know of its return later than its APIService says */
+#define LEARNED_MAX 2000 /* of an older apiserver each has a watch, and a connection for it (gather.h) */
+
+static const struct resource_seen metadata = {.metadata_only = true};
+
+struct learner {
+    struct env *env;
+    struct kube_client *client;
+    struct learner_hooks hooks;
+    struct kube_call call;
+    struct timer soon;
+    struct deferred end;
+    struct learned_rows rows;
+    bool asking, again;
+    bool patient;              /* `soon` is set for a server that is away */
+    void (*closed)(void *arg); /* NULL: it goes on */
+    void *closed_arg;
+};
+
+void learned_free(struct learned *l)
+{
+    arena_clear(&l->names);
+    mem_free(l);
+}
+
+static bool has_verb(const struct json *resource, const char *verb)
+{
+    struct json_iterator i = json_iterate(json_get(resource, "verbs"));
+    while (json_next(&i))
+        if (slice_is(json_string(i.value), verb))
+            return true;
+    return false;
+}
+
+/* While a document is read there may be two: the one that it has, and the one in another version that goes. */
+static struct learned *find(const struct learned_rows *rows, const char *name)
+{
+    struct learned *found = NULL;
+    for (size_t i = 0; i < rows->count && (found == NULL || !found->served); i++)
+        if (strcmp(rows->list[i]->resource.name, name) == 0)
+            found = rows->list[i];
+    return found;
+}
+
+static const char *api_path(struct arena *arena, struct slice group, struct slice version)
+{
+    char *path = kube_path("/apis/%.*s/%.*s", SLICE_ARGS(group), SLICE_ARGS(version));
+    const char *copy = arena_strdup(arena, slice_str(path));
+    mem_free(path);
+    return copy;
+}
+
+static struct learned *learned_new(struct slice group, struct slice version, const struct json *resource)
+{
+    struct learned *l = NEW(struct learned);
+    struct slice plural = json_string_at(resource, "resource");
+    l->resource = (struct resource){
+        .name = arena_printf(&l->names, "%.*s.%.*s", SLICE_ARGS(plural), SLICE_ARGS(group)),
+        .api = api_path(&l->names, group, version),
+        .plural = arena_strdup(&l->names, plural),
+        .api_version = arena_printf(&l->names, "%.*s/%.*s", SLICE_ARGS(group), SLICE_ARGS(version)),
+        .kind = arena_strdup(&l->names, json_string_at(resource, "responseKind.kind")),
+        .namespaced = slice_is(json_string_at(resource, "scope"), "Namespaced"),
+        .seen = &metadata,
+    };
+    return l;
+}
+
+static void add(struct learned_rows *rows, struct learned *l)
+{
+    if (rows->count == rows->capacity) {
+        rows->capacity = MAX(rows->capacity * 2, (size_t)16);
+        rows->list = mem_realloc(rows->list, rows->capacity * sizeof(struct learned *));
+    }
+    rows->list[rows->count++] = l;
+    rows->resources.learned = (const struct resource *const *)(void *)rows->list;
+    rows->resources.count = rows->count;
+}
+
+/* The objects of "events" under another name. Nobody owns them, and there are more of them than of all else. */
+static bool is_known_otherwise(const char *name) { return strcmp(name, "events.events.k8s.io") == 0; }
+
+/* In the first version that has it, which is the preferred one. What cannot be watched and deleted is nobody's content.
+ */
+static void read_resource(struct learned_rows *rows, struct slice group, struct slice version,
+                          const struct json *resource, const struct learner_hooks *hooks)
+{
+    if (!has_verb(resource, "list") || !has_verb(resource, "watch") || !has_verb(resource, "delete"))
+        return;
+    struct learned *l = learned_new(group, version, resource), *known = find(rows, l->resource.name);
+    if (resource_find(l->resource.name) != NULL || is_known_otherwise(l->resource.name) ||
+        (known != NULL && known->served)) {
+        learned_free(l);
+        return;
+    }
+    bool same = known != NULL && strcmp(known->resource.api, l->resource.api) == 0 &&
+                known->resource.namespaced == l->resource.namespaced &&
+                strcmp(known->resource.kind, l->resource.kind) == 0;
+    if (same) {
+        known->served = true;
+        learned_free(l);
+        return;
+    }
+    if (rows->count >= LEARNED_MAX) {
+        rows->left_out++;
+        learned_free(l);
+        return;
+    }
+    l->served = true; /* another one of that name is left without, and goes */
+    add(rows, l);
+    hooks->came(hooks->arg, l);
+}
+
+/* Its server is away: what it had counts on, and nothing new does. */
+static void keep_version(struct learned_rows *rows, struct slice group, struct slice version)
+{
+    char *api_version = mem_printf("%.*s/%.*s", SLICE_ARGS(group), SLICE_ARGS(version));
+    for (size_t i = 0; i < rows->count; i++)
+        if (strcmp(rows->list[i]->resource.api_version, api_version) == 0)
+            rows->list[i]->served = true;
+    buf_printf(&rows->silent, "%s%s\n", rows->silent.size == 0 ? "\n" : "", api_version);
+    mem_free(api_version);
+}
+
+static void read_version(struct learned_rows *rows, struct slice group, const struct json *version,
+                         const struct learner_hooks *hooks)
+{
+    struct slice name = json_string_at(version, "version");
+    struct json_iterator resource = json_iterate(json_get(version, "resources"));
+    if (slice_is(json_string_at(version, "freshness"), "Stale"))
+        keep_version(rows, group, name);
+    else
+        while (json_next(&resource))
+            read_resource(rows, group, name, resource.value, hooks);
+}
+
+static void drop_unserved(struct learned_rows *rows, const struct learner_hooks *hooks)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < rows->count; i++) {
+        struct learned *l = rows->list[i];
+        if (l->served)
+            rows->list[n++] = l;
+        else
+            hooks->went(hooks->arg, l);
+    }
+    rows->count = rows->resources.count = n;
+}
+
+int learned_read(struct learned_rows *rows, struct slice document, const struct learner_hooks *hooks)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *tree = NULL;
+    int code = json_parse(d, document, &tree, NULL);
+    if (code == 0 && !slice_is(json_string_at(tree, "kind"), "APIGroupDiscoveryList"))
+        code = ERR_BAD_REQUEST;
+    for (size_t i = 0; code == 0 && i < rows->count; i++)
+        rows->list[i]->served = false;
+    rows->left_out = 0;
+    if (code == 0)
+        buf_reset(&rows->silent);
+    struct json_iterator group = json_iterate(json_get(tree, "items"));
+    while (code == 0 && json_next(&group)) {
+        struct json_iterator version = json_iterate(json_get(group.value, "versions"));
+        while (json_next(&version))
+            read_version(rows, json_string_at(group.value, "metadata.name"), version.value, hooks);
+    }
+    if (code == 0) {
+        drop_unserved(rows, hooks);
+        rows->resources.silent = rows->silent.size > 0 ? rows->silent.data : NULL;
+    }
+    json_doc_free(d);
+    return code;
+}
+
+static void answered(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct learner *l = call->data;
+    l->asking = false;
+    if (l->closed != NULL) {
+        loop_defer(&l->env->loop, &l->end);
+        return;
+    }
+    if (status == 0)
+        status = learned_read(&l->rows, body, &l->hooks);
+    if (status != 0)
+        log_warn(l->env->log, "cannot learn which resources there are", "why=\"%s\"",
+                 why == NULL ? err_text(status) : why->message);
+    if (l->rows.left_out > 0)
+        log_warn(l->env->log,
+                 "more custom resources than controllers watch: the others are no owners and no dependents",
+                 "watched=%d others=%zu", LEARNED_MAX, l->rows.left_out);
+    if (status != 0 || l->again)
+        loop_timer_start(&l->env->loop, &l->soon, status != 0 ? LOOK_AGAIN_MS : LOOK_SOON_MS);
+    else if ((l->patient = l->rows.resources.silent != NULL))
+        loop_timer_start(&l->env->loop, &l->soon, LOOK_SILENT_MS);
+    l->again = false;
+}
+
+static void ask(struct timer *t)
+{
+    struct learner *l = container_of(t, struct learner, soon);
+    l->asking = true;
+    l->patient = false;
+    l->call = (struct kube_call){
+        .done = answered, .data = l, .accept = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"};
+    kube_get(l->client, &l->call, "/apis");
+}
+
+void learner_look(struct learner *l)
+{
+    if (l->asking)
+        l->again = true;
+    else if (!timer_armed(&l->soon) || l->patient) {
+        l->patient = false;
+        loop_timer_start(&l->env->loop, &l->soon, LOOK_SOON_MS);
+    }
+}
+
+static void ended(struct deferred *d)
+{
+    struct learner *l = container_of(d, struct learner, end);
+    l->closed(l->closed_arg);
+}
+
+struct learner *learner_new(struct env *env, struct kube_client *client, const struct learner_hooks *hooks)
+{
+    struct learner *l = NEW(struct learner);
+    l->env = env;
+    l->client = client;
+    l->hooks = *hooks;
+    timer_init(&l->soon, ask);
+    deferred_init(&l->end, ended);
+    learner_look(l);
+    return l;
+}
+
+const struct learned_rows *learner_rows(const struct learner *l) { return &l->rows; }
+
+void learner_close(struct learner *l, void (*closed)(void *arg), void *arg)
+{
+    l->closed = closed;
+    l->closed_arg = arg;
+    l->rows.count = l->rows.resources.count = 0;
+    loop_timer_stop(&l->env->loop, &l->soon);
+    if (l->asking)
+        kube_cancel(l->client, &l->call);
+    else
+        loop_defer(&l->env->loop, &l->end);
+}
+
+void learner_free(struct learner *l)
+{
+    mem_free(l->rows.list);
+    buf_release(&l->rows.silent);
+    mem_free(l);
+}

@@ -1,0 +1,152 @@
+#include "common/base.h"
+
+#include "common/encoding/json.h"
+#include "common/encoding/json_scan.h"
+#include "common/mem.h"
+#include "controllers/engine/poll.h"
+
+struct poll_list {
+    struct poll *poll;
+    struct kube_call call;
+    const char *path; /* in `paths` */
+    bool asking;
+};
+
+struct poll {
+    struct env *env;
+    struct kube_client *client;
+    struct poll_options options;
+    struct cache cache, coming; /* what is read by now; takes the place of the first when all lists are there */
+    struct timer timer;
+    struct poll_list lists[POLL_LISTS_MAX];
+    size_t asking;
+    struct arena paths;
+    struct deferred end;
+    void (*closed)(void *arg); /* NULL: it goes on */
+    void *closed_arg;
+};
+
+/* A Scale by itself, "/apis/GROUP/VERSION/namespaces/NAMESPACE/RESOURCE/NAME/scale": those of different resources may
+ * have one name. */
+static void fill_scale(struct cache *c, const char *path, struct slice body)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *tree = NULL;
+    struct object *o;
+    struct buf text = {0};
+    struct slice rest = slice_str(path), part[7];
+    for (size_t i = 0; i < ARRAY_LEN(part); i++)
+        part[i] = slice_cut(&rest, '/');
+    if (json_parse(d, body, &tree, NULL) == 0 && slice_is(json_string_at(tree, "kind"), "Scale")) {
+        char *name = mem_printf("%.*s.%.*s:%.*s", SLICE_ARGS(part[6]), SLICE_ARGS(part[2]),
+                                SLICE_ARGS(json_string_at(tree, "metadata.name")));
+        json_set_str(d, json_get(tree, "metadata"), "name", name);
+        json_print(tree, &text);
+        if (object_new(buf_slice(&text), &o, NULL) == 0)
+            object_unref(cache_put(c, o));
+        mem_free(name);
+    }
+    buf_release(&text);
+    json_doc_free(d);
+}
+
+static void fill(struct cache *c, const char *path, struct slice body)
+{
+    static const char *const paths[] = {"items"};
+    struct slice items = {NULL, 0}, one;
+    struct object *o;
+    size_t at = 0;
+    if (json_check(body, NULL) != 0 || json_pick(body, paths, 1, &items, NULL) != 0)
+        return; /* no list: as if it had failed */
+    if (items.size == 0)
+        fill_scale(c, path, body);
+    while (json_pick_element(items, &at, &one))
+        if (object_new(one, &o, NULL) == 0)
+            object_unref(cache_put(c, o));
+}
+
+static void take_over(struct poll *p)
+{
+    cache_release(&p->cache);
+    p->cache = p->coming;
+    p->coming = (struct cache){.indexed = true};
+}
+
+static void listed(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct poll_list *l = call->data;
+    struct poll *p = l->poll;
+    l->asking = false;
+    p->asking--;
+    if (status == 0)
+        fill(&p->coming, l->path, body);
+    else if (p->closed == NULL)
+        log_warn(p->env->log, "a list failed", "path=%s why=\"%s\"", l->path, why->message);
+    if (p->asking > 0)
+        return;
+    if (p->closed != NULL) {
+        loop_defer(&p->env->loop, &p->end);
+        return;
+    }
+    take_over(p);
+    p->options.read(p->options.arg);
+}
+
+static void ask(struct timer *t)
+{
+    struct poll *p = container_of(t, struct poll, timer);
+    const char *paths[POLL_LISTS_MAX];
+    loop_timer_start(&p->env->loop, &p->timer, p->options.every_ms);
+    if (p->asking > 0)
+        return;
+    arena_clear(&p->paths);
+    p->asking = p->options.lists(p->options.arg, &p->paths, paths);
+    ASSERT(p->asking <= POLL_LISTS_MAX);
+    if (p->asking == 0)
+        take_over(p); /* of nothing */
+    for (size_t i = 0; i < p->asking; i++) {
+        struct poll_list *l = &p->lists[i];
+        *l = (struct poll_list){.poll = p, .path = paths[i], .asking = true};
+        l->call = (struct kube_call){.done = listed, .data = l, .timeout_ms = p->options.every_ms, .gives_up = true};
+        kube_get(p->client, &l->call, l->path);
+    }
+}
+
+static void free_poll(struct deferred *d)
+{
+    struct poll *p = container_of(d, struct poll, end);
+    void (*closed)(void *arg) = p->closed;
+    void *arg = p->closed_arg;
+    cache_release(&p->cache);
+    cache_release(&p->coming);
+    arena_clear(&p->paths);
+    mem_free(p);
+    closed(arg);
+}
+
+struct poll *poll_new(struct env *env, struct kube_client *client, const struct poll_options *o)
+{
+    struct poll *p = NEW(struct poll);
+    p->env = env;
+    p->client = client;
+    p->options = *o;
+    p->cache.indexed = p->coming.indexed = true;
+    timer_init(&p->timer, ask);
+    deferred_init(&p->end, free_poll);
+    loop_timer_start(&env->loop, &p->timer, o->every_ms);
+    return p;
+}
+
+struct cache *poll_cache(struct poll *p) { return &p->cache; }
+
+void poll_close(struct poll *p, void (*closed)(void *arg), void *arg)
+{
+    p->closed = closed;
+    p->closed_arg = arg;
+    loop_timer_stop(&p->env->loop, &p->timer);
+    if (p->asking == 0)
+        loop_defer(&p->env->loop, &p->end);
+    for (size_t i = 0; i < POLL_LISTS_MAX; i++)
+        if (p->lists[i].asking)
+            kube_cancel(p->client, &p->lists[i].call);
+}

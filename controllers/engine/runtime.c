@@ -1,0 +1,654 @@
+/* A controller starts when the caches that it needs are filled: then it looks at every object once, a share of each
+ * loop turn, and from then on at what changes. */
+#include "common/base.h"
+
+#include "common/kube/client/informer.h"
+#include "common/kube/client/share.h"
+#include "common/kube/client/workqueue.h"
+#include "common/list.h"
+#include "controllers/controllers.h"
+#include "controllers/engine/executor.h"
+#include "controllers/engine/gather.h"
+#include "controllers/engine/learned.h"
+#include "controllers/engine/poll.h"
+#include "controllers/framework/resource.h"
+#include "controllers/engine/runtime.h"
+
+#define DEFINITIONS "customresourcedefinitions.apiextensions.k8s.io"
+#define API_SERVICES "apiservices.apiregistration.k8s.io"
+#define JOBS_MAX 128      /* plans of one controller under way at once; one namespace gets half */
+#define RESYNC_MS 600000  /* between two looks at every object */
+/* A key whose reconcile took so long rests: for forty times as long while that is less than anybody feels, and for ten
+ * times as long at least. So a set whose pods change by the thousand is not counted anew for each of them. */
+#define COSTLY_NS 250000
+#define REST_UNFELT_MS 100
+#define RESOURCES_MAX 128
+#define EXTRA_BEGIN_MS 10 /* the same, of resources that were learned: there may be a thousand */
+#define BEGIN_MS 4       /* between the beginnings of two caches: each has a connection of its own to make */
+#define INTERESTS_MAX 64 /* watches of one resource */
+
+/* The table: one row each. */
+static const struct controller *const controllers_table[] = {
+    &controller_attach_detach,
+    &controller_clusterrole_aggregation,
+    &controller_cronjob,
+    &controller_csr_approving,
+    &controller_csr_cleaner,
+    &controller_csr_signing,
+    &controller_daemonset,
+    &controller_deployment,
+    &controller_disruption,
+    &controller_endpoints,
+    &controller_endpointslice,
+    &controller_endpointslice_mirror,
+    &controller_ephemeral_volume,
+    &controller_garbage,
+    &controller_horizontalpodautoscaler,
+    &controller_job,
+    &controller_load_balancer,
+    &controller_local_path,
+    &controller_namespace,
+    &controller_node_ipam,
+    &controller_node_lifecycle,
+    &controller_persistentvolume_binder,
+    &controller_persistentvolume_expander,
+    &controller_pod_gc,
+    &controller_replicaset,
+    &controller_replication_controller,
+    &controller_resourcequota,
+    &controller_root_ca,
+    &controller_service_account,
+    &controller_service_account_token,
+    &controller_statefulset,
+    &controller_storage_protection,
+    &controller_taint_eviction,
+    &controller_terminated_pod_gc,
+    &controller_token_cleaner,
+    &controller_ttl_after_finished,
+};
+
+struct runner {
+    struct controller_runtime *runtime;
+    const struct controller *controller;
+    struct workqueue *queue;
+    struct map failures; /* key → those of its last plan, as text; of keys whose last one went well there is none */
+    size_t missing; /* caches that it needs and that are not filled */
+    bool started;
+    size_t resource, at; /* where its look at every object is; watched_count(): at its end */
+    struct deferred look;
+};
+
+/* Who watches a resource, and by which row. */
+struct interest {
+    struct runner *runner;
+    const struct controller_watch *watch;
+};
+
+struct watched {
+    struct controller_runtime *runtime;
+    const struct resource *resource;
+    size_t index; /* of resource_at; not of a learned one */
+    struct interest interests[INTERESTS_MAX];
+    size_t count;
+};
+
+/* A resource that was learned. */
+struct extra {
+    struct learned *learned;
+    struct informer *informer;
+    struct watched watched;
+};
+
+struct controller_runtime {
+    struct env *env;
+    struct kube_client *client;
+    struct informer *informers[RESOURCES_MAX]; /* by index of resource_at; NULL: not cached */
+    struct poll *polls[RESOURCES_MAX];         /* of those that are not watched */
+    struct watched watched[RESOURCES_MAX];
+    struct runner runners[ARRAY_LEN(controllers_table)];
+    struct learner *learner;
+    struct gather *gather; /* feeds what was learned */
+    size_t filling; /* learned ones whose caches are not filled yet */
+    struct executor *executor;
+    struct view view;
+    struct timer resync, begin;
+    size_t begun; /* resources whose caches have begun to fill */
+    size_t informers_open; /* polls, too */
+    bool closing;
+    struct deferred closed_turn;
+    void (*closed)(void *arg);
+    void *closed_arg;
+};
+
+/* One reconcile whose plan is under way. */
+struct job {
+    struct execution execution;
+    struct runner *runner;
+    char *key;
+};
+
+/* The table's come first, then the learned ones. */
+static size_t watched_count(const struct controller_runtime *r) { return resource_cache_count() + learner_rows(r->learner)->count; }
+
+static struct extra *extra_at(const struct controller_runtime *r, size_t index)
+{
+    return learner_rows(r->learner)->list[index - resource_cache_count()]->data;
+}
+
+static const struct watched *watched_at(const struct controller_runtime *r, size_t index)
+{
+    return index < resource_cache_count() ? &r->watched[index] : &extra_at(r, index)->watched;
+}
+
+static struct informer *informer_at(const struct controller_runtime *r, size_t index)
+{
+    return index < resource_cache_count() ? r->informers[index] : extra_at(r, index)->informer;
+}
+
+/* NULL: it has not begun, or the resource went meanwhile. */
+static struct informer *learned_informer(const struct controller_runtime *r, const char *resource)
+{
+    const struct resource *found = resources_find(r->view.resources, resource);
+    if (found == NULL)
+        return NULL;
+    const struct extra *e = container_of((struct resource *)(uintptr_t)found, struct learned, resource)->data;
+    return e->informer;
+}
+
+static struct cache *view_cache(const struct view *v, const char *resource)
+{
+    struct controller_runtime *r = v->impl;
+    if (resource_find(resource) == NULL) {
+        struct informer *learned = learned_informer(r, resource);
+        return learned == NULL ? NULL : informer_cache(learned);
+    }
+    size_t index = resource_index(resource);
+    struct informer *i = r->informers[index];
+    if (r->polls[index] != NULL)
+        return poll_cache(r->polls[index]);
+    return i == NULL ? NULL : informer_cache(i);
+}
+
+static uint64_t view_version(const struct view *v, const char *resource)
+{
+    const struct controller_runtime *r = v->impl;
+    const struct informer *i = resource_find(resource) == NULL ? learned_informer(r, resource) : r->informers[resource_index(resource)];
+    return i == NULL ? 0 : informer_version(i);
+}
+
+/* --- changes → keys --- */
+
+static void add_to_queue(void *arg, struct slice key) { workqueue_add(arg, key); }
+
+static void tell(struct controller_runtime *r, const struct interest *i, const struct resource *resource, struct object *o)
+{
+    const struct controller_watch *w = i->watch;
+    struct workqueue *queue = i->runner->queue;
+    if (w->keys_of != NULL)
+        w->keys_of(&r->view, resource->name, o, add_to_queue, queue);
+    else if (w->keys != NULL)
+        w->keys(&r->view, o, add_to_queue, queue);
+    else
+        workqueue_add(queue, slice_str(o->key));
+}
+
+/* What an object was leads to other keys than what it is: another owner, other labels. */
+static bool has_moved(const struct object *old, const struct object *new)
+{
+    if (old->labels_hash != new->labels_hash || old->owner_count != new->owner_count)
+        return true;
+    for (size_t i = 0; i < old->owner_count; i++)
+        if (!slice_equal(old->owners[i].uid, new->owners[i].uid))
+            return true;
+    return false;
+}
+
+static void changed(void *arg, struct object *old, struct object *new)
+{
+    struct watched *w = arg;
+    struct controller_runtime *r = w->runtime;
+    if (r->closing)
+        return;
+    if (strcmp(w->resource->name, DEFINITIONS) == 0 || strcmp(w->resource->name, API_SERVICES) == 0)
+        learner_look(r->learner);
+    bool moved = old != NULL && (new == NULL || strcmp(old->uid, new->uid) != 0 || has_moved(old, new));
+    for (size_t n = 0; n < w->count; n++) {
+        const struct interest *i = &w->interests[n];
+        if (!i->runner->started ||
+            (old != NULL && new != NULL && !moved && i->watch->matters != NULL && !i->watch->matters(old, new)))
+            continue;
+        if (moved)
+            tell(r, i, w->resource, old);
+        if (new != NULL)
+            tell(r, i, w->resource, new);
+    }
+    executor_caches_moved(r->executor);
+}
+
+/* Where there is an object that needs them; everywhere when that is more than a few namespaces. */
+static size_t lists_needed(void *arg, struct arena *arena, const char *ret_paths[POLL_LISTS_MAX])
+{
+    const struct watched *w = arg;
+    const struct resource *polled = resource_at(w->index);
+    const struct informer *i = w->runtime->informers[resource_index(polled->seen->needed_for)];
+    struct map namespaces = {0};
+    struct map_entry *e;
+    size_t n = 0;
+    if (polled->seen->paths != NULL)
+        return polled->seen->paths(&w->runtime->view, arena, ret_paths, POLL_LISTS_MAX);
+    for (size_t at = 0; i != NULL && (e = map_next(informer_objects(i), &at)) != NULL;)
+        (void)map_put(&namespaces, ((const struct object *)e->value)->namespace, arg); /* several may be in one */
+    if (namespaces.size > POLL_LISTS_MAX)
+        ret_paths[n++] = resource_path(arena, polled, (struct slice){0}, (struct slice){0}, NULL);
+    else
+        for (size_t at = 0; (e = map_next(&namespaces, &at)) != NULL;)
+            ret_paths[n++] = resource_path(arena, polled, map_key(e), (struct slice){0}, NULL);
+    map_release(&namespaces);
+    return n;
+}
+
+static void polled(void *arg)
+{
+    const struct watched *w = arg;
+    for (size_t n = 0; n < w->count; n++)
+        if (w->interests[n].runner->started)
+            tell(w->runtime, &w->interests[n], w->resource, NULL);
+}
+
+/* --- a look at every object --- */
+
+static void look_at_all(struct deferred *d)
+{
+    struct runner *runner = container_of(d, struct runner, look);
+    struct controller_runtime *r = runner->runtime;
+    struct share share = share_begin(r->env);
+    for (; runner->resource < watched_count(r); runner->resource++, runner->at = 0) {
+        const struct watched *w = watched_at(r, runner->resource);
+        const struct informer *cache = informer_at(r, runner->resource);
+        struct map_entry *e;
+        bool watches = false;
+        for (size_t n = 0; cache != NULL && n < w->count; n++) /* one that it can spare may not have begun */
+            watches = watches || w->interests[n].runner == runner;
+        /* An object that comes or goes meanwhile is told of by itself. */
+        while (watches && (e = map_next(informer_objects(cache), &runner->at)) != NULL) {
+            for (size_t n = 0; n < w->count; n++)
+                if (w->interests[n].runner == runner)
+                    tell(r, &w->interests[n], w->resource, e->value);
+            if (share_is_over(&share)) {
+                loop_defer(&r->env->loop, &runner->look);
+                return;
+            }
+        }
+    }
+}
+
+static void begin_look(struct runner *runner)
+{
+    runner->resource = runner->at = 0;
+    loop_defer(&runner->runtime->env->loop, &runner->look);
+}
+
+static void resync(struct timer *t)
+{
+    struct controller_runtime *r = container_of(t, struct controller_runtime, resync);
+    for (size_t i = 0; i < ARRAY_LEN(controllers_table); i++)
+        if (r->runners[i].started)
+            begin_look(&r->runners[i]);
+    loop_timer_start(&r->env->loop, &r->resync, RESYNC_MS);
+}
+
+static void start_runner(struct runner *runner)
+{
+    struct controller_runtime *r = runner->runtime;
+    size_t started = 0;
+    runner->started = true;
+    workqueue_pause(runner->queue, false);
+    begin_look(runner);
+    for (size_t i = 0; i < ARRAY_LEN(controllers_table); i++)
+        started += r->runners[i].started;
+    log_debug(r->env->log, "controller starts", "controller=%s", runner->controller->name);
+    if (started == ARRAY_LEN(controllers_table))
+        log_info(r->env->log, "caches are filled, all controllers run", "controllers=%zu", started);
+}
+
+static void synced(void *arg)
+{
+    const struct watched *w = arg;
+    for (size_t n = 0; n < w->count; n++) {
+        struct runner *runner = w->interests[n].runner;
+        if (!w->interests[n].watch->spare && --runner->missing == 0)
+            start_runner(runner);
+    }
+    executor_caches_moved(w->runtime->executor);
+}
+
+/* --- keys → plans --- */
+
+static void end_if_closed(struct controller_runtime *r)
+{
+    if (r->closing && r->informers_open == 0 && executor_is_idle(r->executor))
+        loop_defer(&r->env->loop, &r->closed_turn);
+}
+
+static void reconciled(struct runner *runner, struct slice key, const struct plan *plan, bool failed)
+{
+    struct controller_runtime *r = runner->runtime;
+    mem_free(plan->failures.size > 0 ? map_put(&runner->failures, key, mem_slice_dup(buf_slice(&plan->failures)))
+                                     : map_remove(&runner->failures, key));
+    if (!r->closing && plan->again_ms > 0 && !failed)
+        workqueue_add_after(runner->queue, key, plan->again_ms);
+    workqueue_done(runner->queue, key, !failed);
+    if (!r->closing && plan->cut && !failed)
+        workqueue_add(runner->queue, key);
+}
+
+static void job_done(struct execution *x, bool failed)
+{
+    struct job *job = x->data;
+    struct controller_runtime *r = job->runner->runtime;
+    reconciled(job->runner, slice_str(job->key), x->plan, failed);
+    plan_free(x->plan);
+    mem_free(job->key);
+    mem_free(job);
+    end_if_closed(r);
+}
+
+static void work(void *arg, struct slice key)
+{
+    struct runner *runner = arg;
+    struct controller_runtime *r = runner->runtime;
+    struct plan *plan = plan_new();
+    plan->resources = r->view.resources;
+    r->view.wall_us = clock_wall_ms(&r->env->clock) * 1000;
+    const char *failures = map_get(&runner->failures, key);
+    r->view.failures = slice_str(failures == NULL ? "" : failures);
+    uint64_t began_ns = clock_monotonic_ns(&r->env->clock);
+    runner->controller->reconcile(&r->view, key, plan);
+    uint64_t took_ns = clock_monotonic_ns(&r->env->clock) - began_ns;
+    if (took_ns >= COSTLY_NS)
+        workqueue_rest(runner->queue, key, MAX(took_ns / 100000, MIN(took_ns / 25000, (uint64_t)REST_UNFELT_MS)));
+    if (plan->count == 0) {                           /* most often there is nothing to do */
+        char *copy = arena_strdup(&plan->arena, key); /* the queue's own goes with the end of the work */
+        reconciled(runner, slice_str(copy), plan, false);
+        plan_free(plan);
+        return;
+    }
+    struct job *job = NEW(struct job);
+    job->runner = runner;
+    job->key = mem_slice_dup(key);
+    job->execution = (struct execution){
+        .controller = runner->controller->name, .key = job->key, .plan = plan, .done = job_done, .data = job};
+    executor_run(r->executor, &job->execution);
+}
+
+/* --- beginning and end --- */
+
+static void find_interests(struct runner *runner, struct watched *w)
+{
+    const char *name = w->resource->name;
+    bool learned = w->index >= resource_cache_count(); /* nobody waits for it */
+    for (const struct controller_watch *row = runner->controller->watches; row->resource != NULL; row++) {
+        const bool any = strcmp(row->resource, "*") == 0 && (learned || w->index < resource_count()) && resource_is_stored(w->resource);
+        if (strcmp(row->resource, name) != 0 && !any)
+            continue;
+        ASSERT(w->count < INTERESTS_MAX);
+        w->interests[w->count++] = (struct interest){runner, row};
+        runner->missing += !row->spare && !learned;
+    }
+}
+
+static void start_informer(struct controller_runtime *r, size_t index)
+{
+    const struct resource *resource = resource_at(index);
+    struct arena arena = {0};
+    struct informer_options o = {
+        .path = resource_path(&arena, resource, (struct slice){0}, (struct slice){0}, NULL),
+        .newest = true, /* what the leader before us did must be in it */
+        .indexed = true,
+        .field_selector = resource->seen->fields,
+        .metadata_only = resource->seen->metadata_only,
+        .selects = resource->seen->selects,
+        .digest = resource->seen->digest,
+        .changed = changed,
+        .synced = synced,
+        .arg = &r->watched[index],
+    };
+    r->informers_open++;
+    r->informers[index] = informer_new(r->client, &o);
+    arena_clear(&arena);
+}
+
+/* --- what is learned meanwhile --- */
+
+/* Who watches everything may have passed by an owner of this kind, or a dependent. */
+static void extra_synced(void *arg)
+{
+    const struct watched *w = arg;
+    struct controller_runtime *r = w->runtime;
+    if (r->closing || --r->filling > 0)
+        return;
+    for (size_t n = 0; n < w->count; n++)
+        if (w->interests[n].runner->started && !w->interests[n].watch->spare)
+            begin_look(w->interests[n].runner);
+    executor_caches_moved(r->executor);
+}
+
+/* Its cache begins when its turn has come: a thousand connections at once would leave the leader's lease waiting. */
+static void learned_came(void *arg, struct learned *l)
+{
+    struct controller_runtime *r = arg;
+    struct extra *e = l->data = NEW(struct extra);
+    e->learned = l;
+    e->watched = (struct watched){.runtime = r, .resource = &l->resource, .index = SIZE_MAX};
+    for (size_t n = 0; n < ARRAY_LEN(controllers_table); n++)
+        find_interests(&r->runners[n], &e->watched);
+    r->filling++;
+    if (!timer_armed(&r->begin))
+        loop_timer_start(&r->env->loop, &r->begin, EXTRA_BEGIN_MS);
+}
+
+/* What aggregated servers have is in no stream. */
+static bool is_custom(const struct controller_runtime *r, const struct extra *e)
+{
+    return informer_get(r->informers[resource_index(DEFINITIONS)], slice_str(e->watched.resource->name)) != NULL;
+}
+
+static void start_extra(struct controller_runtime *r, struct extra *e)
+{
+    struct arena arena = {0};
+    struct informer_options o = {
+        .path = resource_path(&arena, e->watched.resource, (struct slice){0}, (struct slice){0}, NULL),
+        .newest = true,
+        .indexed = true,
+        .fed = is_custom(r, e),
+        .metadata_only = true,
+        .changed = changed,
+        .synced = extra_synced,
+        .arg = &e->watched,
+    };
+    r->informers_open++;
+    e->informer = informer_new(r->client, &o);
+    gather_add(r->gather, e->watched.resource->name, e->informer);
+    arena_clear(&arena);
+}
+
+static void begin_extra(struct controller_runtime *r)
+{
+    const struct learned_rows *rows = learner_rows(r->learner);
+    bool connects = !informer_synced(r->informers[resource_index(DEFINITIONS)]); /* not known yet: later */
+    size_t i = 0;
+    for (; i < rows->count && !connects; i++) {
+        struct extra *e = rows->list[i]->data;
+        if (e->informer != NULL)
+            continue;
+        start_extra(r, e);
+        connects = !informer_is_fed(e->informer);
+    }
+    if (i < rows->count)
+        loop_timer_start(&r->env->loop, &r->begin, EXTRA_BEGIN_MS);
+}
+
+static void extra_free(struct extra *e)
+{
+    learned_free(e->learned);
+    mem_free(e);
+}
+
+static void extra_closed(void *arg)
+{
+    struct extra *e = arg;
+    struct controller_runtime *r = e->watched.runtime;
+    extra_free(e);
+    r->informers_open--;
+    end_if_closed(r);
+}
+
+static void learned_went(void *arg, struct learned *l)
+{
+    struct controller_runtime *r = arg;
+    struct extra *e = l->data;
+    r->filling -= e->informer != NULL && informer_synced(e->informer) ? 0 : 1;
+    if (e->informer == NULL) {
+        extra_free(e);
+        return;
+    }
+    gather_remove(r->gather, l->resource.name);
+    informer_close(e->informer, extra_closed, e);
+}
+
+static void learner_closed(void *arg)
+{
+    struct controller_runtime *r = arg;
+    r->informers_open--;
+    end_if_closed(r);
+}
+
+static void start_poll(struct controller_runtime *r, size_t index)
+{
+    struct poll_options o = {
+        .every_ms = resource_at(index)->seen->every_ms,
+        .lists = lists_needed,
+        .read = polled,
+        .arg = &r->watched[index],
+    };
+    r->informers_open++;
+    r->polls[index] = poll_new(r->env, r->client, &o);
+}
+
+static void begin_next(struct timer *t)
+{
+    struct controller_runtime *r = container_of(t, struct controller_runtime, begin);
+    while (r->begun < resource_cache_count() && resource_at(r->begun)->seen == NULL)
+        r->begun++;
+    if (r->begun == resource_cache_count()) {
+        begin_extra(r);
+        return;
+    }
+    (resource_is_stored(resource_at(r->begun)) ? start_informer : start_poll)(r, r->begun);
+    r->begun++;
+    loop_timer_start(&r->env->loop, &r->begin, BEGIN_MS);
+}
+
+static void runtime_free(struct deferred *d)
+{
+    struct controller_runtime *r = container_of(d, struct controller_runtime, closed_turn);
+    void (*closed)(void *arg) = r->closed;
+    void *arg = r->closed_arg;
+    for (size_t i = 0; i < ARRAY_LEN(controllers_table); i++) {
+        struct map_entry *e;
+        for (size_t at = 0; (e = map_next(&r->runners[i].failures, &at)) != NULL;)
+            mem_free(e->value);
+        map_release(&r->runners[i].failures);
+        workqueue_free(r->runners[i].queue);
+    }
+    executor_free(r->executor);
+    learner_free(r->learner);
+    mem_free(r);
+    closed(arg);
+}
+
+struct controller_runtime *controller_runtime_new(struct env *env, const struct controller_runtime_options *o)
+{
+    ASSERT(resource_cache_count() <= RESOURCES_MAX);
+    struct controller_runtime *r = NEW(struct controller_runtime);
+    r->env = env;
+    r->client = o->client;
+    r->view = (struct view){.cache = view_cache, .version = view_version, .root_ca = o->root_ca, .signer = o->signer, .pool = o->pool, .pod_networks = o->pod_networks, .finished_pods = o->finished_pods, .impl = r};
+    r->executor = executor_new(env, o->client, r->informers);
+    timer_init(&r->resync, resync);
+    deferred_init(&r->closed_turn, runtime_free);
+    for (size_t i = 0; i < ARRAY_LEN(controllers_table); i++) {
+        struct runner *runner = &r->runners[i];
+        *runner = (struct runner){.runtime = r, .controller = controllers_table[i], .resource = SIZE_MAX};
+        runner->queue = workqueue_new(env, JOBS_MAX, work, runner);
+        workqueue_share(runner->queue);
+        workqueue_pause(runner->queue, true);
+        deferred_init(&runner->look, look_at_all);
+    }
+    for (size_t i = 0; i < resource_cache_count(); i++) {
+        r->watched[i].runtime = r;
+        r->watched[i].index = i;
+        r->watched[i].resource = resource_at(i);
+        for (size_t n = 0; resource_at(i)->seen != NULL && n < ARRAY_LEN(controllers_table); n++)
+            find_interests(&r->runners[n], &r->watched[i]);
+    }
+    r->learner = learner_new(env, o->client, &(struct learner_hooks){.came = learned_came, .went = learned_went, .arg = r});
+    r->view.resources = &learner_rows(r->learner)->resources; /* also of groups whose server is away */
+    r->gather = gather_new(o->client);
+    r->informers_open += 2;
+    timer_init(&r->begin, begin_next);
+    loop_timer_start(&env->loop, &r->begin, 0);
+    loop_timer_start(&env->loop, &r->resync, RESYNC_MS);
+    return r;
+}
+
+void controller_runtime_trust(struct controller_runtime *r, struct slice root_ca)
+{
+    r->view.root_ca = root_ca;
+    loop_timer_start(&r->env->loop, &r->resync, 0);
+}
+
+void controller_runtime_metrics(const struct controller_runtime *r, struct buf *out)
+{
+    size_t objects = 0;
+    struct named_queue queues[ARRAY_LEN(controllers_table)];
+    for (size_t i = 0; i < ARRAY_LEN(queues); i++)
+        queues[i] = (struct named_queue){r->runners[i].controller->name, workqueue_stats(r->runners[i].queue)};
+    workqueue_metrics(queues, ARRAY_LEN(queues), clock_monotonic_ns(&r->env->clock), out);
+    for (size_t i = 0; i < watched_count(r); i++)
+        objects += informer_at(r, i) == NULL ? 0 : informer_objects(informer_at(r, i))->size;
+    buf_printf(out, "# TYPE controllers_cached_objects gauge\ncontrollers_cached_objects %zu\n", objects);
+    executor_metrics(r->executor, out);
+}
+
+static void informer_closed(void *arg)
+{
+    struct controller_runtime *r = arg;
+    r->informers_open--;
+    end_if_closed(r);
+}
+
+void controller_runtime_close(struct controller_runtime *r, void (*closed)(void *arg), void *arg)
+{
+    r->closing = true;
+    r->closed = closed;
+    r->closed_arg = arg;
+    loop_timer_stop(&r->env->loop, &r->resync);
+    loop_timer_stop(&r->env->loop, &r->begin);
+    for (size_t i = 0; i < ARRAY_LEN(controllers_table); i++) {
+        workqueue_pause(r->runners[i].queue, true);
+        loop_undefer(&r->env->loop, &r->runners[i].look);
+    }
+    executor_stop(r->executor);
+    for (size_t i = 0; i < learner_rows(r->learner)->count; i++)
+        learned_went(r, learner_rows(r->learner)->list[i]);
+    learner_close(r->learner, learner_closed, r);
+    gather_close(r->gather, learner_closed, r);
+    for (size_t i = 0; i < resource_cache_count(); i++) {
+        if (r->informers[i] != NULL)
+            informer_close(r->informers[i], informer_closed, r);
+        if (r->polls[i] != NULL)
+            poll_close(r->polls[i], informer_closed, r);
+    }
+    end_if_closed(r);
+}

@@ -1,0 +1,117 @@
+#include "common/base.h"
+
+#include "common/encoding/json_scan.h"
+#include "controllers/framework/claim.h"
+#include "controllers/controllers.h"
+
+struct claiming {
+    struct plan *plan;
+    const char *resource;
+    const struct json *owner;
+    struct slice uid;
+    const struct selector *selector;
+    struct object_match last; /* by the selector */
+    size_t planned;
+    bool (*fits)(const struct json *owner, const struct object *o); /* NULL: all do */
+    cache_each_fn *each;
+    void *arg;
+};
+
+static void release(struct claiming *c, struct object *o)
+{
+    plan_disown(c->plan, c->resource, o, c->uid);
+    c->planned++;
+}
+
+static void adopt(struct claiming *c, struct object *o)
+{
+    struct json_doc *d = c->plan->doc;
+    struct json *list = controller_reference(d, c->owner);
+    struct json_iterator i = json_iterate(object_owners(o, d));
+    while (json_next(&i))
+        json_append(list, json_copy(d, i.value));
+    plan_patch_metadata(c->plan, c->resource, o, "ownerReferences", list);
+    c->planned++;
+}
+
+static bool belongs(struct claiming *c, const struct object *o)
+{
+    return object_matches_next(o, c->selector, &c->last) && (c->fits == NULL || c->fits(c->owner, o));
+}
+
+static void owned_one(void *arg, struct object *o)
+{
+    struct claiming *c = arg;
+    if (o->controller_uid == NULL || !slice_is(c->uid, o->controller_uid))
+        return;
+    if (belongs(c, o))
+        c->each(c->arg, o);
+    else if (!o->deleting)
+        release(c, o);
+}
+
+static void orphan_one(void *arg, struct object *o)
+{
+    if (o->controller_uid == NULL && !o->deleting && !o->ended && belongs(arg, o))
+        adopt(arg, o);
+}
+
+size_t claim_owned(const struct view *v, struct plan *p, const char *resource, const struct json *owner,
+                   const struct selector *s, cache_each_fn *each, void *arg)
+{
+    return claim_owned_if(v, p, resource, owner, s, NULL, each, arg);
+}
+
+size_t claim_owned_if(const struct view *v, struct plan *p, const char *resource, const struct json *owner,
+                      const struct selector *s, bool (*fits)(const struct json *owner, const struct object *o),
+                      cache_each_fn *each, void *arg)
+{
+    struct claiming c = {.plan = p,
+                         .resource = resource,
+                         .owner = owner,
+                         .uid = json_string_at(owner, "metadata.uid"),
+                         .selector = s,
+                         .fits = fits,
+                         .each = each,
+                         .arg = arg};
+    view_owned(v, resource, c.uid, owned_one, &c);
+    if (json_at(owner, "metadata.deletionTimestamp") == NULL) /* an owner that goes away adopts nothing more */
+        view_matching(v, resource, json_string_at(owner, "metadata.namespace"), s, orphan_one, &c);
+    return c.planned;
+}
+
+struct adding {
+    controller_add_fn *add;
+    void *arg;
+};
+
+static void add_if_it_stays(void *arg, struct object *owner)
+{
+    struct adding *a = arg;
+    if (!owner->deleting)
+        a->add(a->arg, slice_str(owner->key));
+}
+
+void claim_keys(const struct view *v, const char *resource, const struct object *labelled, controller_add_fn *add,
+                void *arg)
+{
+    view_selecting(v, resource, labelled, add_if_it_stays, &(struct adding){add, arg});
+}
+
+void claim_keys_of_template(const struct view *v, const char *resource, const struct object *workload,
+                            controller_add_fn *add, void *arg)
+{
+    static const char *const paths[] = {"spec.template.metadata.labels"};
+    struct slice labels;
+    struct buf text = {0};
+    struct object *pod;
+    if (json_pick(bytes_slice(workload->json), paths, 1, &labels, NULL) != 0 || labels.size == 0)
+        labels = SLICE("{}");
+    buf_printf(&text, "{\"metadata\":{\"name\":\"a-pod\",\"namespace\":\"%.*s\",\"labels\":%.*s}}",
+               SLICE_ARGS(workload->namespace), SLICE_ARGS(labels));
+    if (object_new(buf_slice(&text), &pod, NULL) == 0) {
+        claim_keys(v, resource, pod, add, arg);
+        object_unref(pod);
+    }
+    buf_release(&text);
+}

@@ -1,0 +1,29 @@
+/* Who belongs to a controller owner: what names it and fits its selector. What fits and has no controller is adopted,
+ * what fits no longer is released (Kubernetes' ControllerRefManager). */
+#ifndef CONTROLLERS_CLAIM_H
+#define CONTROLLERS_CLAIM_H
+
+#include "common/base.h"
+#include "common/kube/selector.h"
+#include "controllers/framework/controller.h"
+#include "controllers/framework/plan.h"
+
+/* Calls `each` for every object of `resource` that `owner` has and `s` matches. The number of adoptions and releases it
+ * planned instead: after these the key is reconciled again. */
+size_t claim_owned(const struct view *v, struct plan *p, const char *resource, const struct json *owner,
+                   const struct selector *s, cache_each_fn *each, void *arg);
+
+/* The same of those for which `fits` holds: others are neither adopted nor kept. */
+size_t claim_owned_if(const struct view *v, struct plan *p, const char *resource, const struct json *owner,
+                      const struct selector *s, bool (*fits)(const struct json *owner, const struct object *o),
+                      cache_each_fn *each, void *arg);
+
+/* The keys of those in `resource` that select `labelled` and are not going: same namespace, selector matching. */
+void claim_keys(const struct view *v, const char *resource, const struct object *labelled, controller_add_fn *add,
+                void *arg);
+
+/* The same for the labels of the template that a workload makes its pods of. */
+void claim_keys_of_template(const struct view *v, const char *resource, const struct object *workload,
+                            controller_add_fn *add, void *arg);
+
+#endif

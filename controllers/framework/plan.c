@@ -1,0 +1,316 @@
+#include "common/base.h"
+
+#include "common/encoding/json_scan.h"
+#include "common/kube/event.h"
+#include "common/kube/object.h"
+#include "common/map.h"
+#include "common/crypto/pki_csr.h"
+#include "controllers/framework/plan.h"
+#include "controllers/framework/resource.h"
+
+struct plan *plan_new(void)
+{
+    struct plan *p = NEW(struct plan);
+    p->doc = json_doc_new();
+    return p;
+}
+
+void plan_free(struct plan *p)
+{
+    if (p == NULL)
+        return;
+    json_doc_free(p->doc);
+    arena_clear(&p->arena);
+    buf_release(&p->failures);
+    mem_free(p->actions);
+    mem_free(p);
+}
+
+static struct plan_action *append(struct plan *p)
+{
+    if (p->count == p->capacity) {
+        p->capacity = MAX((size_t)4, p->capacity * 2);
+        p->actions = mem_realloc(p->actions, p->capacity * sizeof p->actions[0]);
+    }
+    return &p->actions[p->count++];
+}
+
+/* The next free action, or NULL (and the plan marked as cut) when it is full. */
+static struct plan_action *add(struct plan *p, enum plan_kind kind, const char *resource, struct slice namespace,
+                               struct slice name, const char *subresource)
+{
+    if (p->count == PLAN_ACTIONS_MAX) {
+        p->cut = true;
+        return NULL;
+    }
+    const struct resource *r = resources_find(p->resources, resource);
+    ASSERT(r != NULL);
+    struct plan_action *a = append(p);
+    /* A learned one may go before the plan has ended. */
+    *a = (struct plan_action){.kind = kind,
+                              .resource = resource_find(resource) == r ? r->name : arena_strdup(&p->arena, slice_str(r->name))};
+    a->path = resource_path(&p->arena, r, namespace, name, subresource);
+    if (name.size > 0 && namespace.size > 0)
+        a->key = arena_printf(&p->arena, "%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
+    else if (name.size > 0)
+        a->key = arena_strdup(&p->arena, name);
+    return a;
+}
+
+void plan_create(struct plan *p, const char *resource, struct slice namespace, struct json *body)
+{
+    struct plan_action *a = add(p, PLAN_CREATE, resource, namespace, (struct slice){0}, NULL);
+    if (a != NULL)
+        a->body = body;
+}
+
+void plan_told(struct plan *p, const struct plan_told *told)
+{
+    if (!p->cut && p->count > 0)
+        p->actions[p->count - 1].told = arena_dup(&p->arena, told, sizeof *told);
+}
+
+void plan_without_grace(struct plan *p)
+{
+    if (!p->cut && p->count > 0)
+        json_set_int(p->doc, p->actions[p->count - 1].body, "gracePeriodSeconds", 0);
+}
+
+void plan_exact(struct plan *p, const struct object *o)
+{
+    if (p->cut || p->count == 0)
+        return;
+    struct plan_action *a = &p->actions[p->count - 1];
+    const char *where = a->kind == PLAN_DELETE ? "preconditions" : "metadata";
+    json_set_str(p->doc, json_ensure_object(p->doc, a->body, where), "resourceVersion", o->resource_version);
+    a->exact = true;
+}
+
+static struct plan_tally *tally_of(struct plan *p, const char *reason)
+{
+    for (size_t i = 0; i < ARRAY_LEN(p->tallies); i++) {
+        struct plan_tally *t = &p->tallies[i];
+        if (t->reason == NULL)
+            t->reason = reason;
+        if (strcmp(t->reason, reason) == 0)
+            return t;
+    }
+    return NULL;
+}
+
+/* One event stands for all that are told beyond the first ones: it goes out when they have all ended. */
+static bool told_together(struct plan *p, struct plan_tally *t)
+{
+    if (t == NULL || ++t->count <= PLAN_TOLD_MAX + 1)
+        return false;
+    if (t->rest < p->count)
+        json_set_int(p->doc, p->actions[t->rest].body, "count", t->count - PLAN_TOLD_MAX);
+    return true;
+}
+
+void plan_tell(struct plan *p, const struct plan_told *told, struct slice name, const char *error, int64_t wall_us)
+{
+    size_t before = p->count;
+    const char *reason = error == NULL ? told->reason : told->failed_reason;
+    if (reason == NULL)
+        return;
+    struct plan_tally *t = tally_of(p, reason);
+    if (told_together(p, t))
+        return;
+    bool rest = t != NULL && t->count > PLAN_TOLD_MAX;
+    const char *prefix = rest ? "(combined from similar events): " : "";
+    char *text = error == NULL ? arena_printf(&p->arena, "%s%s%.*s", prefix, told->text, told->names ? (int)name.size : 0, name.data)
+                               : arena_printf(&p->arena, "%s%s%s", prefix, told->failed_text, error);
+    plan_event(p, told->about, told->component, error == NULL ? "Normal" : "Warning", reason, text, wall_us);
+    if (rest)
+        t->rest = before;
+    if (p->count > before) {
+        p->actions[before].always = true;
+        p->actions[before].waits = rest;
+    }
+}
+
+void plan_update(struct plan *p, const char *resource, struct slice namespace, struct slice name, const char *subresource,
+                 struct json *body)
+{
+    const struct resource *r = resources_find(p->resources, resource);
+    ASSERT(r != NULL && r->seen != NULL);
+    ASSERT(!r->seen->metadata_only && r->seen->digest == NULL); /* an update writes all of it, and must know all of it */
+    struct plan_action *a = add(p, PLAN_UPDATE, resource, namespace, name, subresource);
+    if (a != NULL)
+        a->body = body;
+}
+
+void plan_patch(struct plan *p, const char *resource, struct slice namespace, struct slice name, struct json *body)
+{
+    struct plan_action *a = add(p, PLAN_PATCH, resource, namespace, name, NULL);
+    if (a != NULL)
+        a->body = body;
+}
+
+void plan_scale(struct plan *p, const char *resource, const struct object *o, int64_t replicas)
+{
+    struct plan_action *a = add(p, PLAN_PATCH, resource, o->namespace, o->name, "scale");
+    if (a == NULL)
+        return;
+    a->body = json_new_object(p->doc);
+    json_set_str(p->doc, json_ensure_object(p->doc, a->body, "metadata"), "resourceVersion", o->resource_version);
+    json_set_int(p->doc, json_ensure_object(p->doc, a->body, "spec"), "replicas", replicas);
+}
+
+void plan_patch_metadata(struct plan *p, const char *resource, const struct object *o, const char *member, struct json *value)
+{
+    struct json *body = json_new_object(p->doc), *metadata = json_ensure_object(p->doc, body, "metadata");
+    json_set_str(p->doc, metadata, "resourceVersion", o->resource_version);
+    json_set(p->doc, metadata, member, value != NULL ? value : json_new_null(p->doc));
+    plan_patch(p, resource, o->namespace, o->name, body);
+}
+
+struct json *object_owners(const struct object *o, struct json_doc *d)
+{
+    static const char *const paths[] = {"metadata.ownerReferences"};
+    struct slice text;
+    struct json *owners = NULL;
+    if (json_pick(bytes_slice(o->json), paths, 1, &text, NULL) != 0 || text.size == 0 || json_parse(d, text, &owners, NULL) != 0)
+        return NULL;
+    return owners;
+}
+
+void plan_disown(struct plan *p, const char *resource, const struct object *o, struct slice owner_uid)
+{
+    struct json *owners = object_owners(o, p->doc);
+    struct json_iterator i = json_iterate(owners);
+    while (json_next(&i))
+        if (slice_equal(json_string_at(i.value, "uid"), owner_uid))
+            json_iterator_remove(&i);
+    plan_patch_metadata(p, resource, o, "ownerReferences", json_size(owners) > 0 ? owners : NULL);
+}
+
+void plan_patch_status(struct plan *p, const char *resource, const struct object *o, struct json *status)
+{
+    struct plan_action *a = add(p, PLAN_PATCH_STATUS, resource, o->namespace, o->name, "status");
+    if (a == NULL)
+        return;
+    a->body = json_new_object(p->doc);
+    json_set(p->doc, a->body, "status", status);
+}
+
+struct json *plan_about(struct plan *p, const char *resource, const struct object *o)
+{
+    const struct resource *r = resources_find(p->resources, resource);
+    struct json *about = json_new_object(p->doc), *metadata = json_ensure_object(p->doc, about, "metadata");
+    ASSERT(r != NULL);
+    json_set_str(p->doc, about, "apiVersion", r->api_version);
+    json_set_str(p->doc, about, "kind", r->kind);
+    json_set_string(p->doc, metadata, "name", o->name);
+    if (o->namespace.size > 0)
+        json_set_string(p->doc, metadata, "namespace", o->namespace);
+    json_set_str(p->doc, metadata, "uid", o->uid);
+    json_set_str(p->doc, metadata, "resourceVersion", o->resource_version);
+    return about;
+}
+
+static struct json *delete_options(struct plan *p, const char *uid, const char *propagation)
+{
+    struct json *options = json_new_object(p->doc);
+    json_set_str(p->doc, options, "kind", "DeleteOptions");
+    json_set_str(p->doc, options, "apiVersion", "v1");
+    json_set_str(p->doc, options, "propagationPolicy", propagation);
+    if (uid != NULL)
+        json_set_str(p->doc, json_ensure_object(p->doc, options, "preconditions"), "uid", uid);
+    return options;
+}
+
+void plan_delete_with(struct plan *p, const char *resource, struct slice namespace, struct slice name, const char *uid,
+                      const char *propagation)
+{
+    struct plan_action *a = add(p, PLAN_DELETE, resource, namespace, name, NULL);
+    if (a == NULL)
+        return;
+    a->uid = arena_strdup(&p->arena, slice_str(uid));
+    a->body = delete_options(p, uid, propagation);
+}
+
+void plan_delete(struct plan *p, const char *resource, struct slice namespace, struct slice name, const char *uid)
+{
+    plan_delete_with(p, resource, namespace, name, uid, "Background");
+}
+
+void plan_delete_collection(struct plan *p, const char *resource, struct slice namespace)
+{
+    struct plan_action *a = add(p, PLAN_DELETE_COLLECTION, resource, namespace, (struct slice){0}, NULL);
+    if (a != NULL)
+        a->body = delete_options(p, NULL, "Background");
+}
+
+void plan_finalize(struct plan *p, struct slice name, struct json *body, const char *const *empty)
+{
+    struct plan_action *a = add(p, PLAN_FINALIZE, "namespaces", (struct slice){0}, name, "finalize");
+    if (a == NULL)
+        return;
+    a->body = body;
+    a->empty = empty;
+    a->waits = true;
+}
+
+void plan_if_gone(struct plan *p, const struct plan_owner *owners, size_t owner_count)
+{
+    if (p->cut || p->count == 0)
+        return;
+    p->actions[p->count - 1].owners = owners;
+    p->actions[p->count - 1].owner_count = owner_count;
+}
+
+void plan_if_allowed(struct plan *p, const struct plan_review *reviews, size_t review_count)
+{
+    if (p->cut || p->count == 0)
+        return;
+    p->actions[p->count - 1].reviews = arena_dup(&p->arena, reviews, review_count * sizeof reviews[0]);
+    p->actions[p->count - 1].review_count = review_count;
+}
+
+void plan_signed(struct plan *p, const struct pki_signing *signing)
+{
+    if (!p->cut && p->count > 0)
+        p->actions[p->count - 1].signing = arena_dup(&p->arena, signing, sizeof *signing);
+}
+
+void plan_waits(struct plan *p)
+{
+    if (!p->cut && p->count > 0)
+        p->actions[p->count - 1].waits = true;
+}
+
+void plan_always(struct plan *p)
+{
+    if (!p->cut && p->count > 0)
+        p->actions[p->count - 1].always = true;
+}
+
+void plan_event(struct plan *p, const struct json *object, const char *component, const char *type, const char *reason,
+                const char *message, int64_t wall_us)
+{
+    if (p->count == PLAN_ACTIONS_MAX)
+        return; /* an event never pushes work out */
+    struct event_facts facts = {
+        .component = component, .type = type, .reason = reason, .message = message, .wall_us = wall_us, .salt = p->count,
+    };
+    struct plan_action *a = append(p);
+    *a = (struct plan_action){.kind = PLAN_EVENT, .body = event_new(p->doc, object, &facts)};
+    a->path = resource_path(&p->arena, resource_find("events"), json_string_at(a->body, "metadata.namespace"),
+                            (struct slice){0}, NULL);
+}
+
+/* Its name is made of what it says, so that the server refuses the second one. */
+void plan_event_once(struct plan *p, const struct json *object, const char *component, const char *type, const char *reason,
+                     const char *message, int64_t wall_us)
+{
+    size_t before = p->count;
+    plan_event(p, object, component, type, reason, message, wall_us);
+    if (p->count == before)
+        return;
+    char *said = arena_printf(&p->arena, "%.*s %s %s", SLICE_ARGS(json_string_at(object, "metadata.uid")), reason, message);
+    char *name = arena_printf(&p->arena, "%.*s.%016llx", SLICE_ARGS(json_string_at(object, "metadata.name")),
+                              (unsigned long long)hash_bytes(slice_str(said)));
+    json_set_str(p->doc, json_get(p->actions[before].body, "metadata"), "name", name);
+}

@@ -1,0 +1,82 @@
+#include "common/base.h"
+
+#include "common/mem.h"
+#include "controllers/framework/pods.h"
+
+#include <stdlib.h>
+
+void pod_list_add(void *list, struct object *pod)
+{
+    struct pod_list *l = list;
+    if (pod->deleting || pod->ended)
+        return;
+    if (l->count == l->capacity) {
+        l->capacity = MAX((size_t)8, l->capacity * 2);
+        l->pods = mem_realloc(l->pods, l->capacity * sizeof l->pods[0]);
+    }
+    l->pods[l->count++] = pod;
+}
+
+void pod_list_release(struct pod_list *l)
+{
+    mem_free(l->pods);
+    *l = (struct pod_list){0};
+}
+
+bool pod_available(const struct object *pod, int64_t min_ready_s, int64_t wall_us, uint64_t *again_ms)
+{
+    bool ready = pod->ready == OBJECT_READY;
+    if (!ready || min_ready_s == 0)
+        return ready;
+    int64_t left_us = pod->ready_since_us + min_ready_s * 1000000 - wall_us;
+    if (left_us <= 0)
+        return true;
+    uint64_t left_ms = (uint64_t)left_us / 1000 + 1;
+    *again_ms = *again_ms == 0 ? left_ms : MIN(*again_ms, left_ms);
+    return false;
+}
+
+bool pod_has_labels(const struct object *pod, const struct json *labels)
+{
+    struct json_iterator i = json_iterate(labels);
+    while (json_next(&i)) {
+        struct slice value = object_label(pod, i.key);
+        if (value.data == NULL || !slice_equal(value, json_string(i.value)))
+            return false;
+    }
+    return true;
+}
+
+bool pod_counts_differently(const struct object *old, const struct object *new)
+{
+    return old->ready != new->ready || old->ready_since_us != new->ready_since_us || old->ended != new->ended ||
+           old->deleting != new->deleting || old->labels_hash != new->labels_hash;
+}
+
+static int compare(int64_t a, int64_t b) { return (a > b) - (a < b); }
+
+static int cheaper_to_lose(const void *x, const void *y)
+{
+    const struct object *a = *(struct object *const *)x, *b = *(struct object *const *)y;
+    bool ready = a->ready == OBJECT_READY;
+    int order = compare(a->node.size > 0, b->node.size > 0);
+    if (order == 0)
+        order = compare(a->running, b->running);
+    if (order == 0)
+        order = compare(ready, b->ready == OBJECT_READY);
+    if (order == 0)
+        order = compare(a->deletion_cost, b->deletion_cost);
+    if (order == 0 && ready)
+        order = compare(b->ready_since_us, a->ready_since_us);
+    if (order == 0)
+        order = compare(b->restarts, a->restarts);
+    if (order == 0)
+        order = compare(b->created_us, a->created_us);
+    return order != 0 ? order : strcmp(a->key, b->key);
+}
+
+void pod_list_sort_for_deletion(struct pod_list *l)
+{
+    if (l->count > 1)
+        qsort(l->pods, l->count, sizeof(struct object *), cheaper_to_lose);
+}

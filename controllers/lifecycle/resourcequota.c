@@ -1,0 +1,148 @@
+/* resourcequota: what a namespace uses of its quotas, counted anew whenever something comes, goes or changes what it
+ * needs. The apiserver charges what is made (write_quota.c); here is found out what was given back. */
+#include "common/base.h"
+
+#include "common/kube/quota.h"
+#include "controllers/controllers.h"
+#include "controllers/framework/resource.h"
+
+#include <stdlib.h>
+
+#define QUOTAS "resourcequotas"
+#define SETTLED_US 1000000 /* a quota that stood so long has no charge that a cache has not seen */
+#define AGAIN_MS 100
+
+static void add_quota(void *adder, struct object *o) { controller_add_key(adder, o); }
+
+static void quotas_of(const struct view *v, struct object *o, controller_add_fn *add, void *arg)
+{
+    struct controller_adder adder = {add, arg};
+    view_in(v, QUOTAS, o->namespace, add_quota, &adder);
+}
+
+static void quotas_of_any(const struct view *v, const char *resource, struct object *o, controller_add_fn *add,
+                          void *arg)
+{
+    (void)resource;
+    if (o->namespace.size > 0)
+        quotas_of(v, o, add, arg);
+}
+
+static bool needs_less(const struct object *old, const struct object *new)
+{
+    return old->ended != new->ended || old->deleting != new->deleting || !slice_equal(old->containers, new->containers);
+}
+
+static const struct controller_watch quota_watches[] = {
+    {.resource = QUOTAS},
+    {.resource = "pods", .keys = quotas_of, .matters = needs_less},
+    {.resource = "services", .keys = quotas_of},
+    {.resource = "persistentvolumeclaims", .keys = quotas_of},
+    {.resource = "*", .keys_of = quotas_of_any, .matters = controller_never},
+    {0},
+};
+
+struct counting {
+    const struct view *view;
+    struct plan *plan;
+    const char *resource;
+    const struct json *spec;
+    struct amounts *used; /* has an entry for each bound that is counted */
+};
+
+static void count(void *arg, struct object *o)
+{
+    struct counting *c = arg;
+    struct json_doc *d = json_doc_new();
+    struct quota_object one = {.resource = c->resource, .now_us = c->view->wall_us};
+    if (!quota_counts_objects_alone(c->resource))
+        one.tree = object_tree(o, d);
+    if (quota_takes(c->spec, &one)) {
+        struct amounts own = quota_usage(&c->plan->arena, &one);
+        for (size_t i = 0; i < own.count; i++)
+            if (amounts_get(c->used, own.list[i].name) != NULL)
+                amounts_add(c->used, own.list[i].name, own.list[i].is);
+    }
+    json_doc_free(d);
+}
+
+static bool is_bounded(const struct json *hard, const char *resource)
+{
+    struct json_iterator i = json_iterate(hard);
+    while (json_next(&i))
+        if (quota_counts(resource, i.key))
+            return true;
+    return false;
+}
+
+/* The bounds that count objects of the resource get their entries. */
+static void enter(const struct json *hard, const char *resource, struct amounts *used)
+{
+    struct json_iterator i = json_iterate(hard);
+    while (json_next(&i))
+        if (quota_counts(resource, i.key))
+            amounts_set(used, i.key, (struct quantity){0, QUANTITY_DECIMAL});
+}
+
+/* While a cache fills, which those of custom resources do when the controllers run already, what was counted before
+ * stays. */
+static bool keep(const struct view *v, const struct json *quota, const char *resource, struct amounts *used)
+{
+    if (v->version == NULL || v->version(v, resource) > 0)
+        return false;
+    struct json_iterator i = json_iterate(json_at(quota, "status.used"));
+    struct quantity amount;
+    while (json_next(&i))
+        if (quota_counts(resource, i.key) && json_get_slice(json_at(quota, "spec.hard"), i.key) != NULL &&
+            quantity_parse(json_string(i.value), &amount, NULL) == 0)
+            amounts_set(used, i.key, amount);
+    return true;
+}
+
+/* A charge is written together with its object. So a cache that is as new as the quota has all that was charged; of an
+ * older one the quota has to have stood for a while. */
+static bool is_seen(const struct view *v, const struct object *quota, const char *resource)
+{
+    return v->version == NULL || v->version(v, resource) >= strtoull(quota->resource_version, NULL, 10) ||
+           v->wall_us - quota->seen_us >= SETTLED_US;
+}
+
+/* Bounds that nobody counts, such as objects of a kind that is not served, are not in force. */
+static struct json *in_force(struct json_doc *d, const struct json *hard, const struct amounts *used)
+{
+    struct json *bounds = json_new_object(d);
+    struct json_iterator i = json_iterate(hard);
+    while (json_next(&i))
+        if (amounts_get(used, i.key) != NULL)
+            json_set_slice(d, bounds, i.key, json_copy(d, i.value));
+    return bounds;
+}
+
+static void quota_reconcile(const struct view *v, struct slice key, struct plan *plan)
+{
+    struct object *o = view_get(v, QUOTAS, key);
+    if (o == NULL || o->deleting)
+        return;
+    const struct json *quota = object_tree(o, plan->doc), *hard = json_at(quota, "spec.hard");
+    struct amounts used = {.memory = &plan->arena};
+    struct counting c = {v, plan, NULL, json_get(quota, "spec"), &used};
+    for (size_t i = 0; i < resources_count(v->resources); i++) {
+        const struct resource *r = resources_at(v->resources, i);
+        if (!r->namespaced || r->seen == NULL || r->seen->every_ms > 0 || !is_bounded(hard, r->name) ||
+            keep(v, quota, r->name, &used))
+            continue;
+        enter(hard, r->name, &used);
+        if (!is_seen(v, o, r->name)) {
+            plan->again_ms = AGAIN_MS;
+            return;
+        }
+        c.resource = r->name;
+        view_in(v, r->name, o->namespace, count, &c);
+    }
+    struct json *status = json_new_object(plan->doc);
+    json_set(plan->doc, status, "hard", in_force(plan->doc, hard, &used));
+    json_set(plan->doc, status, "used", amounts_to_json(&used, plan->doc));
+    plan_status(plan, QUOTAS, quota, status);
+}
+
+const struct controller controller_resourcequota = {"resourcequota", quota_watches, quota_reconcile};

@@ -1,0 +1,366 @@
+/* service-loadbalancer: Services of type LoadBalancer get an address of the pool, and a node that answers for it on its
+ * network: the node's proxy takes the address when the annotation names it. All of them are one key, for an address is
+ * nobody else's. Without a pool only what an earlier one has left is let go. */
+#include "common/base.h"
+
+#include "common/encoding/json_scan.h"
+#include "common/map.h"
+#include "common/mem.h"
+#include "controllers/framework/address_pool.h"
+#include "controllers/controllers.h"
+#include "controllers/network/service_pods.h"
+
+#include <stdlib.h>
+
+#define COMPONENT "service-controller"
+#define FINALIZER "service.kubernetes.io/load-balancer-cleanup"
+#define NODE_ANNOTATION "keelson.io/load-balancer-node"
+#define OWN_CLASS "keelson.io/address-pool"
+#define EXCLUDED SLICE("node.kubernetes.io/exclude-from-external-load-balancers")
+#define SLICES "endpointslices.discovery.k8s.io"
+
+/* --- whose turn it is --- */
+
+static bool is_balanced(const struct object *service)
+{
+    static const char *const paths[] = {"spec.type"};
+    struct slice type;
+    return json_pick(bytes_slice(service->json), paths, 1, &type, NULL) == 0 && slice_is(type, "\"LoadBalancer\"");
+}
+
+static void add_pool(const struct view *v, controller_add_fn *add, void *arg)
+{
+    if (v->pool != NULL)
+        add(arg, SLICE("pool"));
+}
+
+static void service_keys(const struct view *v, struct object *service, controller_add_fn *add, void *arg)
+{
+    if (service->finalizers)
+        add(arg, SLICE("pool"));
+    else if (is_balanced(service))
+        add_pool(v, add, arg);
+}
+
+static void node_keys(const struct view *v, struct object *node, controller_add_fn *add, void *arg)
+{
+    (void)node;
+    add_pool(v, add, arg);
+}
+
+static bool node_matters(const struct object *old, const struct object *new)
+{
+    return old->ready != new->ready || old->deleting != new->deleting || old->labels_hash != new->labels_hash;
+}
+
+/* Where endpoints are says who may answer under externalTrafficPolicy Local. */
+static void slice_keys(const struct view *v, struct object *slice, controller_add_fn *add, void *arg)
+{
+    struct slice name = object_label(slice, SLICE("kubernetes.io/service-name"));
+    char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(slice->namespace), (int)name.size, name.size == 0 ? "" : name.data);
+    const struct object *service = v->pool == NULL ? NULL : view_get(v, "services", slice_str(key));
+    if (service != NULL && is_balanced(service))
+        add_pool(v, add, arg);
+    mem_free(key);
+}
+
+static const struct controller_watch balancer_watches[] = {
+    {.resource = "services", .keys = service_keys},
+    {.resource = "nodes", .keys = node_keys, .matters = node_matters},
+    {.resource = SLICES, .keys = slice_keys},
+    {0},
+};
+
+/* --- what there is --- */
+
+struct objects {
+    struct object **list;
+    size_t count, capacity;
+};
+
+struct balanced {
+    struct object *object;
+    const struct json *service;
+    uint32_t address; /* 0: none */
+    const char *why;  /* it has none */
+};
+
+struct balancing {
+    const struct view *view;
+    struct plan *plan;
+    struct objects services, nodes;
+    struct map taken; /* addresses, as four bytes */
+    size_t range;     /* and `next`: where the search for a free one goes on */
+    uint64_t next;
+};
+
+static void append(struct objects *o, struct object *one)
+{
+    if (o->count == o->capacity) {
+        o->capacity = MAX((size_t)16, o->capacity * 2);
+        o->list = mem_realloc(o->list, o->capacity * sizeof o->list[0]);
+    }
+    o->list[o->count++] = one;
+}
+
+static void take_service(void *arg, struct object *o)
+{
+    struct balancing *b = arg;
+    if (o->finalizers || is_balanced(o))
+        append(&b->services, o);
+}
+
+static void take_node(void *arg, struct object *o)
+{
+    struct balancing *b = arg;
+    if (o->ready == OBJECT_READY && !o->deleting && object_label(o, EXCLUDED).data == NULL)
+        append(&b->nodes, o);
+}
+
+static int by_key(const void *a, const void *b)
+{
+    const struct object *const *x = a, *const *y = b;
+    return strcmp((*x)->key, (*y)->key);
+}
+
+/* Who was there first chooses first. */
+static int by_age(const void *a, const void *b)
+{
+    const struct object *const *x = a, *const *y = b;
+    return (*x)->created_us != (*y)->created_us ? ((*x)->created_us > (*y)->created_us ? 1 : -1) : by_key(a, b);
+}
+
+static struct slice node_of(const struct json *service)
+{
+    return json_string(json_get(json_at(service, "metadata.annotations"), NODE_ANNOTATION));
+}
+
+static bool has_finalizer(const struct json *service)
+{
+    struct json_iterator i = json_iterate(json_at(service, "metadata.finalizers"));
+    while (json_next(&i))
+        if (slice_is(json_string(i.value), FINALIZER))
+            return true;
+    return false;
+}
+
+static bool is_ours(const struct json *service)
+{
+    struct slice class = json_string_at(service, "spec.loadBalancerClass");
+    return slice_is(json_string_at(service, "spec.type"), "LoadBalancer") &&
+           (class.size == 0 || slice_is(class, OWN_CLASS));
+}
+
+/* --- addresses --- */
+
+static bool take(struct balancing *b, uint32_t address)
+{
+    struct slice key = slice_of((const char *)&address, sizeof address);
+    return address_pool_has(b->view->pool, address) && map_get(&b->taken, key) == NULL &&
+           map_put(&b->taken, key, b) == NULL;
+}
+
+/* What it has it keeps, unless it asks for another one. */
+static void keep_address(struct balancing *b, struct balanced *s)
+{
+    struct slice wanted = json_string_at(s->service, "spec.loadBalancerIP"),
+                 has = json_string_at(json_element(json_at(s->service, "status.loadBalancer.ingress"), 0), "ip");
+    uint32_t address;
+    if ((wanted.size == 0 || slice_equal(wanted, has)) && address_parse(has, &address) && take(b, address))
+        s->address = address;
+}
+
+/* What it still shows is not free before that is written: a node may answer for it. One that is deleted and only held
+ * by others has let go. */
+static void keep_from_others(struct balancing *b, const struct balanced *s)
+{
+    struct slice has = json_string_at(json_element(json_at(s->service, "status.loadBalancer.ingress"), 0), "ip");
+    uint32_t address;
+    if (s->address == 0 && (!s->object->deleting || node_of(s->service).data != NULL) && address_parse(has, &address))
+        (void)take(b, address);
+}
+
+/* The lowest free one. What was passed over is taken, so that nobody looks at it again. */
+static bool take_next(struct balancing *b, uint32_t *ret)
+{
+    const struct address_pool *pool = b->view->pool;
+    for (; b->range < pool->count; b->range++, b->next = 0)
+        for (b->next = MAX(b->next, (uint64_t)pool->ranges[b->range].first); b->next <= pool->ranges[b->range].last;
+             b->next++)
+            if (take(b, (uint32_t)b->next)) {
+                *ret = (uint32_t)b->next;
+                return true;
+            }
+    return false;
+}
+
+static void choose_address(struct balancing *b, struct balanced *s)
+{
+    struct slice wanted = json_string_at(s->service, "spec.loadBalancerIP");
+    uint32_t address;
+    if (!service_families(s->service).has[IP_V4]) {
+        s->why = "the pool has addresses of IPv4, and the Service is of IPv6 alone";
+        return;
+    }
+    if (wanted.size > 0) {
+        if (address_parse(wanted, &address) && take(b, address))
+            s->address = address;
+        else
+            s->why =
+                arena_printf(&b->plan->arena, "the address %.*s is taken, or none of the pool", SLICE_ARGS(wanted));
+        return;
+    }
+    if (!take_next(b, &s->address))
+        s->why = "no address of the pool is free";
+}
+
+/* --- the node that answers for an address --- */
+
+struct serving {
+    const struct object *service;
+    struct json_doc *doc;
+    struct map nodes; /* with a ready endpoint */
+};
+
+static void take_slice(void *arg, struct object *slice)
+{
+    struct serving *s = arg;
+    if (!slice_equal(object_label(slice, SLICE("kubernetes.io/service-name")), s->service->name))
+        return;
+    struct json_iterator i = json_iterate(json_get(object_tree(slice, s->doc), "endpoints"));
+    while (json_next(&i)) {
+        struct slice node = json_string_at(i.value, "nodeName");
+        if (node.size > 0 && json_bool_at(i.value, "conditions.ready", true))
+            (void)map_put(&s->nodes, node, s); /* one may serve twice */
+    }
+}
+
+/* The one that has it, as long as it can; else one that the address picks, so that addresses spread. */
+static struct slice elect(const struct balancing *b, const struct balanced *s)
+{
+    bool local = slice_is(json_string_at(s->service, "spec.externalTrafficPolicy"), "Local");
+    struct serving serving = {.service = s->object, .doc = b->plan->doc};
+    struct slice now = node_of(s->service), elected = SLICE("");
+    size_t n = 0;
+    if (local)
+        view_in(b->view, SLICES, s->object->namespace, take_slice, &serving);
+    const struct object **can = arena_alloc(&b->plan->arena, (b->nodes.count + 1) * sizeof can[0]);
+    for (size_t i = 0; i < b->nodes.count; i++)
+        if (!local || map_get(&serving.nodes, b->nodes.list[i]->name) != NULL)
+            can[n++] = b->nodes.list[i];
+    if (n > 0)
+        elected = can[s->address % n]->name;
+    for (size_t i = 0; i < n; i++)
+        if (slice_equal(can[i]->name, now))
+            elected = now;
+    map_release(&serving.nodes);
+    return elected;
+}
+
+/* --- writing --- */
+
+/* True when there was something to write. */
+static bool write_metadata(struct plan *p, const struct balanced *s, bool balanced, struct slice node)
+{
+    struct json_doc *d = p->doc;
+    if (has_finalizer(s->service) == balanced &&
+        (balanced ? slice_equal(node_of(s->service), node) : node_of(s->service).data == NULL))
+        return false;
+    struct json *body = json_new_object(d), *metadata = json_ensure_object(d, body, "metadata"),
+                *finalizers = json_new_array(d);
+    struct json_iterator i = json_iterate(json_at(s->service, "metadata.finalizers"));
+    while (json_next(&i))
+        if (!slice_is(json_string(i.value), FINALIZER))
+            json_append(finalizers, json_copy(d, i.value));
+    if (balanced)
+        json_append(finalizers, json_new_str(d, FINALIZER));
+    json_set_str(d, metadata, "resourceVersion", s->object->resource_version);
+    json_set(d, metadata, "finalizers", finalizers);
+    json_set(d, json_ensure_object(d, metadata, "annotations"), NODE_ANNOTATION,
+             balanced ? json_new_string(d, node) : json_new_null(d));
+    plan_patch(p, "services", s->object->namespace, s->object->name, body);
+    plan_always(p);
+    return true;
+}
+
+/* True when the address is another one than it was. */
+static bool write_address(struct plan *p, const struct balanced *s)
+{
+    struct json_doc *d = p->doc;
+    const struct json *before = json_at(s->service, "status.loadBalancer.ingress");
+    struct slice has = json_string_at(json_element(before, 0), "ip");
+    char text[ADDRESS_TEXT_MAX] = "";
+    if (s->address != 0)
+        address_print(s->address, text);
+    if (s->address == 0 ? json_size(before) == 0 : json_size(before) == 1 && slice_is(has, text))
+        return false;
+    struct json *status = json_new_object(d), *balancer = json_ensure_object(d, status, "loadBalancer");
+    struct json *ingress = json_new_array(d), *one = json_new_object(d);
+    json_set_str(d, one, "ip", text);
+    json_append(ingress, one);
+    json_set(d, balancer, "ingress", s->address == 0 ? json_new_null(d) : ingress);
+    plan_patch_status(p, "services", s->object, status);
+    plan_exact(p, s->object); /* it may want none any more */
+    plan_always(p);
+    return true;
+}
+
+static void balance(struct balancing *b, struct balanced *s)
+{
+    const struct json *about = plan_about(b->plan, "services", s->object);
+    if (s->address == 0)
+        choose_address(b, s);
+    /* The address follows when the finalizer is seen: a Service that lacks it would keep its address for ever. */
+    if (write_metadata(b->plan, s, true, s->address == 0 ? SLICE("") : elect(b, s)))
+        return;
+    if (write_address(b->plan, s) && s->address != 0)
+        plan_event(b->plan, about, COMPONENT, "Normal", "EnsuredLoadBalancer", "Ensured load balancer",
+                   b->view->wall_us);
+    if (s->why != NULL)
+        plan_event_once(b->plan, about, COMPONENT, "Warning", "SyncLoadBalancerFailed",
+                        arena_printf(&b->plan->arena, "Error syncing load balancer: %s", s->why), b->view->wall_us);
+}
+
+/* A finalizer of that name may be another one's: ours is where our annotation is, or, with a pool, no other class. The
+ * annotation goes last, and with it what says that the rest is still to be done. */
+static void let_go(const struct view *v, struct plan *p, struct balanced *s)
+{
+    bool mine = node_of(s->service).data != NULL || (v->pool != NULL && is_ours(s->service));
+    s->address = 0;
+    if (mine && (s->object->deleting || !write_address(p, s)))
+        (void)write_metadata(p, s, false, SLICE(""));
+}
+
+static void balancer_reconcile(const struct view *v, struct slice key, struct plan *plan)
+{
+    struct balancing b = {.view = v, .plan = plan};
+    (void)key;
+    view_each(v, "services", take_service, &b);
+    view_each(v, "nodes", take_node, &b);
+    if (b.services.count > 0)
+        qsort(b.services.list, b.services.count, sizeof b.services.list[0], by_age);
+    if (b.nodes.count > 0)
+        qsort(b.nodes.list, b.nodes.count, sizeof b.nodes.list[0], by_key);
+    struct balanced *all = arena_alloc(&plan->arena, (b.services.count + 1) * sizeof all[0]);
+    for (size_t i = 0; i < b.services.count; i++) {
+        all[i] = (struct balanced){.object = b.services.list[i], .service = object_tree(b.services.list[i], plan->doc)};
+        if (v->pool != NULL && is_ours(all[i].service) && !all[i].object->deleting)
+            keep_address(&b, &all[i]);
+    }
+    for (size_t i = 0; v->pool != NULL && i < b.services.count; i++)
+        keep_from_others(&b, &all[i]);
+    for (size_t i = 0; i < b.services.count; i++)
+        if (!is_ours(all[i].service) || all[i].object->deleting)
+            let_go(v, plan, &all[i]);
+        else if (v->pool != NULL)
+            balance(&b, &all[i]);
+    map_release(&b.taken);
+    mem_free(b.services.list);
+    mem_free(b.nodes.list);
+}
+
+const struct controller controller_load_balancer = {
+    .name = "service-loadbalancer",
+    .watches = balancer_watches,
+    .reconcile = balancer_reconcile,
+};

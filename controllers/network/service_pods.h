@@ -1,0 +1,64 @@
+/* The pods behind a Service, as endpoints and endpointslice controllers both see them. */
+#ifndef CONTROLLERS_SERVICE_PODS_H
+#define CONTROLLERS_SERVICE_PODS_H
+
+#include "common/base.h"
+#include "common/ip.h"
+#include "controllers/framework/controller.h"
+#include "controllers/framework/plan.h"
+
+#define SERVICE_PODS_MAX 10000 /* behind one Service; more are left out */
+
+struct service_pod {
+    const struct object *object;
+    size_t ports; /* index of the list of what the Service's ports are on this pod */
+    /* For the caller. */
+    bool placed[IP_FAMILIES];
+    struct slice hint;
+};
+
+/* Pods that name their ports alike have one list. */
+struct service_pods {
+    struct service_pod *pods; /* by key */
+    size_t count, capacity;
+    struct json **ports; /* [{name, port, protocol, appProtocol}], in the plan's doc */
+    size_t ports_count;
+    struct service_shape *shapes;
+    size_t shape_count;
+};
+
+/* Pods with an address that have not ended; those being deleted only with `terminating`. `o` is the Service, `service`
+ * its tree. */
+void service_pods_collect(struct service_pods *l, const struct view *v, struct plan *plan, const struct object *o,
+                          const struct json *service, bool terminating);
+void service_pods_release(struct service_pods *l);
+
+/* {kind, namespace, name, uid} of a pod. */
+struct json *service_pod_reference(struct json_doc *d, const struct object *pod);
+/* The name that a pod has in the Service's domain; empty: none. */
+struct slice service_pod_hostname(const struct object *service, const struct object *pod);
+
+/* The pod's address of that family; empty: it has none. */
+struct slice service_pod_address(const struct object *pod, enum ip_family f);
+
+/* Of which families the endpoints of a Service are. */
+struct service_families {
+    bool has[IP_FAMILIES];
+    bool said;            /* by the Service itself; else they are what there may be */
+    enum ip_family first; /* what older readers, who know one address, are told of */
+};
+struct service_families service_families(const struct json *service);
+
+/* Has a selector, so that its endpoints are made here; and is not a mere alias of a name. */
+bool service_selects(const struct json *service);
+bool service_is_headless(const struct json *service);
+
+/* Adds the keys of the Services that select the pod by its labels. */
+void service_keys_of_pod(const struct view *v, struct object *pod, controller_add_fn *add, void *arg);
+/* Does what an endpoint shows differ? */
+bool service_pod_matters(const struct object *old, const struct object *new);
+
+/* Equal lists of ports: name, port, protocol and appProtocol, absent as good as empty. */
+bool service_ports_equal(const struct json *a, const struct json *b);
+
+#endif

@@ -1,0 +1,141 @@
+/* node-ipam: a Node without addresses for its pods gets the lowest free part of each of the cluster's pod networks, and
+ * keeps it as long as it is there. All nodes are one key, for a network is nobody else's. Without --allocate-node-cidrs
+ * nodes bring their own. */
+#include "common/base.h"
+
+#include "common/encoding/json_scan.h"
+#include "common/mem.h"
+#include "controllers/controllers.h"
+#include "controllers/framework/pod_networks.h"
+
+#define COMPONENT "cidrAllocator"
+
+static void ipam_keys(const struct view *v, struct object *node, controller_add_fn *add, void *arg)
+{
+    (void)node;
+    if (v->pod_networks != NULL)
+        add(arg, SLICE("nodes"));
+}
+
+/* What a node has does not change. */
+static const struct controller_watch ipam_watches[] = {
+    {.resource = "nodes", .keys = ipam_keys, .matters = controller_never}, {0}};
+
+/* The parts of one network. */
+struct parts {
+    const struct ip_range *all;
+    unsigned bits;
+    size_t count, next;
+    bool *taken;
+};
+
+struct networks {
+    struct parts list[IP_FAMILIES];
+    size_t count;
+};
+
+/* Text of `node`'s list; empty: it has none. Older nodes may have the one field only. */
+static struct slice cidrs_of(const struct object *node)
+{
+    static const char *const paths[] = {"spec.podCIDRs", "spec.podCIDR"};
+    struct slice v[ARRAY_LEN(paths)];
+    if (json_pick(bytes_slice(node->json), paths, ARRAY_LEN(paths), v, NULL) != 0)
+        return (struct slice){0};
+    return v[0].size > strlen("[]") ? v[0] : v[1].size > strlen("\"\"") ? v[1] : (struct slice){0};
+}
+
+static void take_part(struct networks *n, struct slice cidr)
+{
+    struct ip_range has;
+    if (!ip_network_read(cidr, &has))
+        return;
+    for (size_t i = 0; i < n->count; i++) {
+        struct parts *p = &n->list[i];
+        if (!ip_range_has(p->all, &has.first))
+            continue;
+        const size_t last = ip_range_has(p->all, &has.last) ? ip_part_number(p->all, p->bits, &has.last) : p->count - 1;
+        for (size_t k = ip_part_number(p->all, p->bits, &has.first); k <= last; k++)
+            p->taken[k] = true;
+    }
+}
+
+static void take(void *arg, struct object *node)
+{
+    struct slice list = cidrs_of(node), one;
+    if (list.size > 0 && list.data[0] != '[')
+        take_part(arg, json_unquoted(list));
+    for (size_t at = 0; list.size > 0 && list.data[0] == '[' && json_pick_element(list, &at, &one);)
+        take_part(arg, json_unquoted(one));
+}
+
+static const char *next_free(struct parts *p, struct arena *arena)
+{
+    char text[IP_NETWORK_TEXT_MAX];
+    while (p->next < p->count && p->taken[p->next])
+        p->next++;
+    if (p->next == p->count)
+        return NULL;
+    const struct ip_range part = ip_part(p->all, p->bits, (uint32_t)p->next);
+    ip_network_print(&part, text);
+    return arena_strdup(arena, slice_str(text));
+}
+
+/* A part of each network, or none at all: what a node has does not change. */
+static void give(const struct view *v, struct plan *plan, const struct object *node, struct networks *n)
+{
+    struct json *body = json_new_object(plan->doc), *spec = json_ensure_object(plan->doc, body, "spec");
+    struct json *list = json_new_array(plan->doc);
+    for (size_t i = 0; i < n->count; i++) {
+        const char *cidr = next_free(&n->list[i], &plan->arena);
+        if (cidr == NULL) {
+            plan_event_once(plan, plan_about(plan, "nodes", node), COMPONENT, "Warning", "CIDRNotAvailable",
+                            "The pod network has no addresses left for this node's pods.", v->wall_us);
+            return;
+        }
+        json_append(list, json_new_str(plan->doc, cidr));
+    }
+    for (size_t i = 0; i < n->count; i++)
+        n->list[i].next++;
+    json_set_str(plan->doc, json_ensure_object(plan->doc, body, "metadata"), "resourceVersion", node->resource_version);
+    json_set_string(plan->doc, spec, "podCIDR", json_string(json_element(list, 0)));
+    json_set(plan->doc, spec, "podCIDRs", list);
+    plan_patch(plan, "nodes", node->namespace, node->name, body);
+    plan_always(plan);
+}
+
+struct giving {
+    const struct view *view;
+    struct plan *plan;
+    struct networks *networks;
+};
+
+static void give_if_none(void *arg, struct object *node)
+{
+    const struct giving *g = arg;
+    if (!node->deleting && cidrs_of(node).size == 0)
+        give(g->view, g->plan, node, g->networks);
+}
+
+static void ipam_reconcile(const struct view *v, struct slice key, struct plan *plan)
+{
+    struct networks n = {.count = 0};
+    (void)key;
+    if (v->pod_networks == NULL)
+        return;
+    for (; n.count < v->pod_networks->count; n.count++) {
+        const struct ip_range *all = &v->pod_networks->list[n.count].all;
+        const unsigned bits = v->pod_networks->list[n.count].node_bits;
+        struct parts *p = &n.list[n.count];
+        *p = (struct parts){.all = all, .bits = bits, .count = (size_t)1 << (bits - ip_network_bits(all))};
+        p->taken = arena_alloc(&plan->arena, p->count * sizeof p->taken[0]);
+        memset(p->taken, 0, p->count * sizeof p->taken[0]);
+    }
+    view_each(v, "nodes", take, &n);
+    view_each(v, "nodes", give_if_none, &(struct giving){v, plan, &n});
+}
+
+const struct controller controller_node_ipam = {
+    .name = "node-ipam",
+    .watches = ipam_watches,
+    .reconcile = ipam_reconcile,
+};

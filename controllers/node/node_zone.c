@@ -1,0 +1,78 @@
+/* Kubernetes' rates: one node of a zone in 10 s; one in 100 s while more than 55 % of a zone of more than 50 nodes are
+ * not ready, none in a smaller one; none at all when no node of the cluster is ready. A zone none of whose nodes is
+ * ready loses them at the usual rate. Nothing is remembered: the taints say when the last one's turn was, and of those
+ * that wait it is the turn of the one that has waited longest. */
+#include "common/base.h"
+
+#include "controllers/node/node_zone.h"
+
+#define USUAL_MS 10000
+#define REDUCED_MS 100000
+#define LARGE_ZONE 50
+#define MOST_PERCENT 55
+#define LOOK_AGAIN_MS 10000 /* things may have changed by then */
+
+struct zone {
+    const struct object *node; /* who asks */
+    struct slice region, name;
+    bool any_ready;       /* in the whole cluster */
+    size_t ready, silent; /* in the zone */
+    size_t ahead;         /* those that wait there for longer */
+    int64_t last_us;      /* when the last one's turn was */
+};
+
+static struct slice region_of(const struct object *node)
+{
+    return object_label(node, SLICE("topology.kubernetes.io/region"));
+}
+static struct slice zone_of(const struct object *node)
+{
+    return object_label(node, SLICE("topology.kubernetes.io/zone"));
+}
+
+static bool waits_longer(const struct object *a, const struct object *b)
+{
+    return a->ready_since_us != b->ready_since_us ? a->ready_since_us < b->ready_since_us : strcmp(a->key, b->key) < 0;
+}
+
+static void count(void *arg, struct object *node)
+{
+    struct zone *z = arg;
+    bool ready = node->ready == OBJECT_READY;
+    z->any_ready = z->any_ready || ready;
+    if (!slice_equal(zone_of(node), z->name) || !slice_equal(region_of(node), z->region))
+        return;
+    z->ready += ready;
+    z->silent += !ready;
+    z->last_us = MAX(z->last_us, node->silenced_us);
+    z->ahead += !ready && node->silenced_us == 0 && waits_longer(node, z->node);
+}
+
+/* Between two nodes of the zone, in ms; 0: no more go. */
+static uint64_t pace(const struct zone *z)
+{
+    size_t total = z->ready + z->silent;
+    if (z->ready == 0 || z->silent <= 2 || z->silent * 100 < total * MOST_PERCENT)
+        return USUAL_MS;
+    return total > LARGE_ZONE ? REDUCED_MS : 0;
+}
+
+bool node_zone_evicts(const struct view *v, const struct object *node, uint64_t *ret_again_ms)
+{
+    struct zone z = {.node = node, .region = region_of(node), .name = zone_of(node)};
+    view_each(v, "nodes", count, &z);
+    uint64_t pace_ms = pace(&z);
+    *ret_again_ms = LOOK_AGAIN_MS;
+    if (!z.any_ready)
+        return false;
+    if (node->silenced_us != 0)
+        return true; /* its turn has been */
+    if (pace_ms == 0)
+        return false;
+    int64_t left_ms = (z.last_us - v->wall_us) / 1000 + (int64_t)pace_ms;
+    if (z.ahead == 0 && left_ms <= 0)
+        return true;
+    if (z.ahead == 0)
+        *ret_again_ms = MIN((uint64_t)left_ms + 1, (uint64_t)LOOK_AGAIN_MS);
+    return false;
+}

@@ -1,0 +1,258 @@
+/* local-path: the provisioner of volumes that are folders of a node. The claim's first pod has been given a node; the
+ * volume is a folder there, and holds later pods to that node. The node's agent makes the folder when a pod mounts it,
+ * and removes it when the volume is being deleted under the policy Delete: it takes the finalizer away when that is
+ * done. Whatever else is to happen to the finalizer happens here, and leaves the folder alone.
+ *
+ * Keys are those of claims ("namespace/name") and of volumes ("name"). */
+#include "common/base.h"
+
+#include "common/kube/selector.h"
+#include "controllers/controllers.h"
+#include "controllers/framework/resource.h"
+#include "controllers/storage/volumes.h"
+
+#define COMPONENT LOCAL_PATH_PROVISIONER
+#define FOLDER "keelson.io/volumes-folder" /* annotation of a Node: where its volumes are */
+#define HOSTNAME "kubernetes.io/hostname"
+#define FOLDER_MS 2000 /* between two looks at a node that has not told its folder yet */
+
+/* --- keys --- */
+
+static void add_if_going(void *adder, struct object *volume)
+{
+    if (volume->deleting && volume->finalizers)
+        controller_add_key(adder, volume);
+}
+
+static void node_keys(const struct view *v, struct object *node, controller_add_fn *add, void *arg)
+{
+    if (view_get(v, "nodes", node->name) == NULL)
+        view_each(v, VOLUMES, add_if_going, &(struct controller_adder){add, arg});
+}
+
+static const struct controller_watch local_path_watches[] = {
+    {.resource = CLAIMS},
+    {.resource = VOLUMES},
+    {.resource = CLASSES, .keys = controller_no_keys},
+    {.resource = "nodes", .keys = node_keys, .matters = controller_never}, /* but that it comes or goes */
+    {0},
+};
+
+/* --- a volume for a claim --- */
+
+struct provisioning {
+    const struct view *view;
+    struct plan *plan;
+    const struct object *object;
+    const struct json *claim, *class;
+};
+
+static bool is_once(const struct json *modes)
+{
+    struct json_iterator i = json_iterate(modes);
+    bool once = json_size(modes) > 0;
+    while (json_next(&i))
+        once = once &&
+               (slice_is(json_string(i.value), "ReadWriteOnce") || slice_is(json_string(i.value), "ReadWriteOncePod"));
+    return once;
+}
+
+/* What is asked for and a folder of one node cannot be; NULL: nothing. */
+static const char *impossible(const struct provisioning *p)
+{
+    const struct json *spec = json_get(p->claim, "spec");
+    if (!volume_class_waits(p->class))
+        return "the class needs volumeBindingMode WaitForFirstConsumer, which gives the volume its node";
+    if (json_size(json_get(p->class, "parameters")) > 0)
+        return "the class has parameters, and this provisioner knows none";
+    if (json_size(json_get(p->class, "mountOptions")) > 0)
+        return "a folder of a node has no mount options, and the class has some";
+    if (!is_once(json_get(spec, "accessModes")))
+        return "only the access modes ReadWriteOnce and ReadWriteOncePod are supported";
+    if (slice_is(json_string_at(spec, "volumeMode"), "Block"))
+        return "block volumes are not supported";
+    if (json_get(spec, "selector") != NULL)
+        return "claim.spec.selector is not supported";
+    if (json_get(spec, "dataSource") != NULL || json_get(spec, "dataSourceRef") != NULL)
+        return "data sources are not supported";
+    return NULL;
+}
+
+static char *failure(const struct provisioning *p, const char *why)
+{
+    return arena_printf(&p->plan->arena, "failed to provision volume with StorageClass \"%.*s\": %s",
+                        SLICE_ARGS(json_string_at(p->class, "metadata.name")), why);
+}
+
+static void refuse(const struct provisioning *p, const char *why)
+{
+    plan_event_once(p->plan, p->claim, COMPONENT, "Warning", "ProvisioningFailed", failure(p, why), p->view->wall_us);
+}
+
+/* Nodes write their own annotations: what is no plain path from the root is not passed on. */
+static bool is_folder(struct slice path)
+{
+    struct slice rest = slice_from(path, path.size > 0);
+    bool plain = path.size > 1 && path.data[0] == '/';
+    while (plain && rest.data != NULL) {
+        struct slice part = slice_cut(&rest, '/');
+        plain = part.size > 0 && !slice_is(part, ".") && !slice_is(part, "..");
+    }
+    return plain;
+}
+
+static struct slice hostname_of(const struct object *node)
+{
+    struct slice label = object_label(node, SLICE(HOSTNAME));
+    return label.size > 0 ? label : node->name;
+}
+
+static struct json *volume_on(const struct provisioning *p, const struct object *node, struct slice folder,
+                              const char *name)
+{
+    struct json_doc *d = p->plan->doc;
+    struct json *volume = NULL;
+    const struct json *claim = p->claim;
+    struct slice policy = json_string_at(p->class, "reclaimPolicy");
+    char *text = arena_printf(
+        &p->plan->arena,
+        "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolume\",\"metadata\":{\"name\":\"%s\",\"annotations\":{"
+        "\"" PROVISIONED_BY "\":\"" LOCAL_PATH_PROVISIONER "\"},\"finalizers\":[\"" VOLUME_PROTECTION "\","
+        "\"" LOCAL_PATH_PROVISIONER "\"]},\"spec\":{\"volumeMode\":\"Filesystem\",\"hostPath\":{"
+        "\"type\":\"DirectoryOrCreate\"},\"claimRef\":{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\"},"
+        "\"nodeAffinity\":{\"required\":{\"nodeSelectorTerms\":[{\"matchExpressions\":[{\"key\":\"" HOSTNAME "\","
+        "\"operator\":\"In\",\"values\":[\"%.*s\"]}]}]}}}}",
+        name, SLICE_ARGS(hostname_of(node)));
+    int rv = json_parse(d, slice_str(text), &volume, NULL);
+    ASSERT(rv == 0); /* names and labels have nothing that JSON escapes */
+    struct json *spec = json_get(volume, "spec"), *ref = json_get(spec, "claimRef");
+    json_set_str(d, json_get(spec, "hostPath"), "path",
+                 arena_printf(&p->plan->arena, "%.*s/%s", SLICE_ARGS(folder), name));
+    json_set_string(d, json_ensure_object(d, spec, "capacity"), "storage",
+                    json_string_at(claim, "spec.resources.requests.storage"));
+    json_set(d, spec, "accessModes", json_copy(d, json_at(claim, "spec.accessModes")));
+    json_set_string(d, spec, "storageClassName", volume_class_name(claim));
+    json_set_string(d, spec, "persistentVolumeReclaimPolicy", policy.size > 0 ? policy : SLICE("Delete"));
+    json_set_string(d, ref, "namespace", json_string_at(claim, "metadata.namespace"));
+    json_set_string(d, ref, "name", json_string_at(claim, "metadata.name"));
+    json_set_string(d, ref, "uid", json_string_at(claim, "metadata.uid"));
+    return volume;
+}
+
+static void provision_on(const struct provisioning *p, const struct object *node)
+{
+    struct slice folder = volume_annotation(object_tree(node, p->plan->doc), FOLDER);
+    if (!is_folder(folder)) {
+        refuse(p, arena_printf(&p->plan->arena, "node \"%.*s\" tells no folder for volumes in its annotation " FOLDER,
+                               SLICE_ARGS(node->name)));
+        p->plan->again_ms = FOLDER_MS;
+        return;
+    }
+    char *name = arena_printf(&p->plan->arena, "pvc-%s", p->object->uid);
+    plan_create(p->plan, VOLUMES, (struct slice){0}, volume_on(p, node, folder, name));
+    plan_told(p->plan, &(struct plan_told){p->claim, COMPONENT, "ProvisioningSucceeded",
+                                           arena_printf(&p->plan->arena, "Successfully provisioned volume %s", name),
+                                           false, "ProvisioningFailed", failure(p, "")});
+}
+
+static void if_node_is_gone(struct plan *plan, struct slice name)
+{
+    struct plan_owner *node = arena_alloc(&plan->arena, sizeof *node);
+    *node = (struct plan_owner){
+        .path = resource_path(&plan->arena, resource_find("nodes"), (struct slice){0}, name, NULL),
+    };
+    plan_if_gone(plan, node, 1);
+}
+
+/* The scheduler chooses anew when the annotation is gone. */
+static void give_node_back(const struct provisioning *p, struct slice name)
+{
+    struct json *annotations = json_new_object(p->plan->doc);
+    json_set(p->plan->doc, annotations, SELECTED_NODE, json_new_null(p->plan->doc));
+    plan_patch_metadata(p->plan, CLAIMS, p->object, "annotations", annotations);
+    if_node_is_gone(p->plan, name);
+    p->plan->again_ms = FOLDER_MS; /* it may be our cache that does not know the node yet */
+}
+
+static void claim_reconcile(const struct provisioning *p)
+{
+    struct slice name = volume_annotation(p->claim, SELECTED_NODE);
+    if (!slice_is(json_string_at(p->class, "provisioner"), LOCAL_PATH_PROVISIONER) ||
+        json_string_at(p->claim, "spec.volumeName").size > 0 || volume_annotation(p->claim, BIND_COMPLETED).size > 0 ||
+        volume_for_claim(p->view, p->claim, !volume_class_waits(p->class)) != NULL)
+        return; /* somebody else's, or the binder's by now */
+    const struct object *node = view_get(p->view, "nodes", name);
+    const char *why = impossible(p);
+    if (why != NULL)
+        refuse(p, why);
+    else if (name.size > 0 && node == NULL)
+        give_node_back(p, name);
+    else if (node != NULL)
+        provision_on(p, node);
+}
+
+/* --- the end of a volume --- */
+
+static struct slice hostname_in(const struct json *volume)
+{
+    const struct json *terms = json_at(volume, "spec.nodeAffinity.required.nodeSelectorTerms");
+    struct json_iterator i = json_iterate(json_get(json_element(terms, 0), "matchExpressions"));
+    while (json_next(&i))
+        if (slice_is(json_string_at(i.value, "key"), HOSTNAME))
+            return json_string(json_element(json_get(i.value, "values"), 0));
+    return (struct slice){0};
+}
+
+static void found(void *arg, struct object *o)
+{
+    (void)o;
+    *(bool *)arg = true;
+}
+
+static bool has_node(const struct view *v, struct plan *plan, struct slice hostname)
+{
+    char key[] = HOSTNAME, *value = arena_strdup(&plan->arena, hostname);
+    struct selector_term term = {.key = key, .operator= SELECTOR_EQUAL, .values = &value, .value_count = 1};
+    bool there = view_get(v, "nodes", hostname) != NULL;
+    if (!there)
+        view_matching(v, "nodes", (struct slice){0}, &(struct selector){&term, 1}, found, &there);
+    return there;
+}
+
+static void volume_end(const struct view *v, const struct object *o, struct plan *plan)
+{
+    const struct json *volume = object_tree(o, plan->doc);
+    struct json *rest = volume_finalizers_without(plan->doc, volume, LOCAL_PATH_PROVISIONER);
+    struct slice hostname = hostname_in(volume);
+    bool deletes = slice_is(json_string_at(volume, "spec.persistentVolumeReclaimPolicy"), "Delete");
+    if (rest == NULL || json_size(rest) > 0 || (deletes && has_node(v, plan, hostname)))
+        return; /* it is in use, or the agent's */
+    plan_patch_metadata(plan, VOLUMES, o, "finalizers", NULL);
+    if (!deletes)
+        return;
+    char *text = arena_printf(&plan->arena, "node \"%.*s\" is gone: its folder %.*s was not removed",
+                              SLICE_ARGS(hostname), SLICE_ARGS(json_string_at(volume, "spec.hostPath.path")));
+    plan_told(plan, &(struct plan_told){volume, COMPONENT, "VolumeFolderLeft", text, false, NULL, NULL});
+    if (hostname.size > 0)
+        if_node_is_gone(plan, hostname);
+}
+
+static void local_path_reconcile(const struct view *v, struct slice key, struct plan *plan)
+{
+    bool of_claim = slice_find(key, '/') < key.size;
+    const struct object *o = view_get(v, of_claim ? CLAIMS : VOLUMES, key);
+    if (o == NULL || o->deleting == of_claim)
+        return;
+    if (!of_claim) {
+        volume_end(v, o, plan);
+        return;
+    }
+    const struct json *claim = object_tree(o, plan->doc);
+    claim_reconcile(&(struct provisioning){v, plan, o, claim, volume_class(v, plan, claim)});
+}
+
+const struct controller controller_local_path = {
+    .name = "local-path",
+    .watches = local_path_watches,
+    .reconcile = local_path_reconcile,
+};

@@ -1,0 +1,344 @@
+/* persistentvolume-binder: claims and volumes find each other. Each side names the other, in this order, so that
+ * whoever stops in between leaves something that the next look completes:
+ *
+ *   1. the volume's claimRef, with the claim's uid: nobody else takes the volume;
+ *   2. the claim's volumeName and the annotation bind-completed: the claim never takes another volume;
+ *   3. the phases of both.
+ *
+ * Keys are those of claims ("namespace/name") and of volumes ("name"); the volume's half is persistentvolume_phase.c.
+ */
+#include "common/base.h"
+
+#include "common/encoding/json_scan.h"
+#include "controllers/controllers.h"
+#include "controllers/framework/resource.h"
+#include "controllers/storage/volumes.h"
+
+#define COMPONENT "persistentvolume-controller"
+
+struct binding {
+    const struct view *view;
+    struct plan *plan;
+    const struct json *claim;
+};
+
+/* --- keys --- */
+
+static void claim_keys(const struct view *v, struct object *claim, controller_add_fn *add, void *arg)
+{
+    add(arg, slice_str(claim->key));
+    view_claiming(v, VOLUMES, claim->namespace, claim->name, controller_add_key, &(struct controller_adder){add, arg});
+}
+
+struct waiting {
+    struct controller_adder adder;
+    struct slice volume; /* of those that name one only who names this; empty: none of them */
+};
+
+static void add_if_waiting(void *arg, struct object *claim)
+{
+    static const char *const paths[] = {"spec.volumeName"};
+    struct waiting *w = arg;
+    struct slice name;
+    if (json_pick(bytes_slice(claim->json), paths, 1, &name, NULL) != 0)
+        return;
+    bool names_it = name.size == w->volume.size + 2 && slice_has_prefix(slice_from(name, 1), w->volume);
+    if (name.size <= 2 || names_it)
+        controller_add_key(&w->adder, claim);
+}
+
+static bool is_free(const struct object *volume)
+{
+    static const char *const paths[] = {"status.phase"};
+    struct slice phase;
+    return volume->claim_count == 0 && !volume->deleting &&
+           json_pick(bytes_slice(volume->json), paths, 1, &phase, NULL) == 0 && slice_is(phase, "\"Available\"");
+}
+
+static void volume_keys(const struct view *v, struct object *volume, controller_add_fn *add, void *arg)
+{
+    add(arg, slice_str(volume->key));
+    for (size_t i = 0; i < volume->claim_count; i++) {
+        char *key =
+            mem_printf("%.*s/%.*s", SLICE_ARGS(volume->claims[i].namespace), SLICE_ARGS(volume->claims[i].name));
+        add(arg, slice_str(key));
+        mem_free(key);
+    }
+    if (is_free(volume) && view_get(v, VOLUMES, volume->name) == volume)
+        view_each(v, CLAIMS, add_if_waiting, &(struct waiting){{add, arg}, volume->name});
+}
+
+static void class_keys(const struct view *v, struct object *class, controller_add_fn *add, void *arg)
+{
+    (void)class;
+    view_each(v, CLAIMS, add_if_waiting, &(struct waiting){.adder = {add, arg}});
+}
+
+static const struct controller_watch binder_watches[] = {
+    {.resource = CLAIMS, .keys = claim_keys},
+    {.resource = VOLUMES, .keys = volume_keys},
+    {.resource = CLASSES, .keys = class_keys},
+    {0},
+};
+
+/* --- steps --- */
+
+static void tell(struct binding *b, const char *type, const char *reason, const char *message)
+{
+    plan_event_once(b->plan, b->claim, COMPONENT, type, reason, message, b->view->wall_us);
+}
+
+static bool is_in(const struct binding *b, const char *phase)
+{
+    return slice_is(json_string_at(b->claim, "status.phase"), phase);
+}
+
+/* `volume` NULL: it has none. What a bound claim holds may have grown since. */
+static void set_status(struct binding *b, const char *phase, const struct json *volume)
+{
+    struct json_doc *d = b->plan->doc;
+    struct json *status = json_copy(d, json_get(b->claim, "status"));
+    status = status != NULL ? status : json_new_object(d);
+    json_set_str(d, status, "phase", phase);
+    if (volume == NULL) {
+        (void)json_remove(status, "accessModes");
+        (void)json_remove(status, "capacity");
+    } else {
+        json_set(d, status, "accessModes", json_copy(d, json_at(volume, "spec.accessModes")));
+        if (!is_in(b, "Bound") || json_get(status, "capacity") == NULL)
+            json_set(d, status, "capacity", json_copy(d, json_at(volume, "spec.capacity")));
+    }
+    plan_status(b->plan, CLAIMS, b->claim, status);
+}
+
+/* True when it was written. */
+static bool name_the_claim(struct binding *b, const struct json *volume)
+{
+    struct json_doc *d = b->plan->doc;
+    const struct json *ref = json_at(volume, "spec.claimRef");
+    struct slice uid = json_string_at(b->claim, "metadata.uid"), name = json_string_at(volume, "metadata.name");
+    if (slice_equal(json_string_at(ref, "uid"), uid))
+        return false;
+    struct json *body = json_copy(d, volume), *now = json_ensure_object(d, body, "spec.claimRef");
+    json_set_str(d, now, "apiVersion", "v1");
+    json_set_str(d, now, "kind", "PersistentVolumeClaim");
+    json_set_string(d, now, "namespace", json_string_at(b->claim, "metadata.namespace"));
+    json_set_string(d, now, "name", json_string_at(b->claim, "metadata.name"));
+    json_set_string(d, now, "uid", uid);
+    json_set_string(d, now, "resourceVersion", json_string_at(b->claim, "metadata.resourceVersion"));
+    if (ref == NULL)
+        volume_annotate(d, body, BOUND_BY_CONTROLLER, "yes");
+    plan_update(b->plan, VOLUMES, (struct slice){0}, name, NULL, body);
+    return true;
+}
+
+static bool name_the_volume(struct binding *b, const struct json *volume)
+{
+    struct json_doc *d = b->plan->doc;
+    struct slice name = json_string_at(volume, "metadata.name"), named = json_string_at(b->claim, "spec.volumeName");
+    if (slice_equal(named, name) && volume_annotation(b->claim, BIND_COMPLETED).size > 0)
+        return false;
+    struct json *body = json_copy(d, b->claim);
+    json_set_string(d, json_ensure_object(d, body, "spec"), "volumeName", name);
+    volume_annotate(d, body, BIND_COMPLETED, "yes");
+    if (named.size == 0)
+        volume_annotate(d, body, BOUND_BY_CONTROLLER, "yes");
+    plan_update(b->plan, CLAIMS, json_string_at(b->claim, "metadata.namespace"),
+                json_string_at(b->claim, "metadata.name"), NULL, body);
+    plan_waits(b->plan);
+    return true;
+}
+
+static void bind(struct binding *b, const struct object *o)
+{
+    const struct json *volume = object_tree(o, b->plan->doc);
+    bool written = name_the_claim(b, volume);
+    written = name_the_volume(b, volume) || written;
+    if (!written) /* a write of the status needs the version that the others have made */
+        set_status(b, "Bound", volume);
+}
+
+/* --- a claim that no volume satisfies --- */
+
+static void choose_default(void *arg, struct object *o)
+{
+    const struct object **best = arg;
+    struct json_doc *d = json_doc_new();
+    const struct json *class = object_tree(o, d);
+    bool is_default = slice_is(volume_annotation(class, "storageclass.kubernetes.io/is-default-class"), "true") ||
+                      slice_is(volume_annotation(class, "storageclass.beta.kubernetes.io/is-default-class"), "true");
+    json_doc_free(d);
+    if (is_default && (*best == NULL || o->created_us > (*best)->created_us ||
+                       (o->created_us == (*best)->created_us && slice_compare(o->name, (*best)->name) < 0)))
+        *best = o;
+}
+
+/* A claim that is older than the default class gets it belatedly; one that names "" wants none. */
+static bool give_class(struct binding *b)
+{
+    const struct object *class = NULL;
+    if (volume_class_name(b->claim).size > 0 || json_at(b->claim, "spec.storageClassName") != NULL)
+        return false;
+    view_each(b->view, CLASSES, choose_default, &class);
+    if (class == NULL)
+        return false;
+    struct json *body = json_copy(b->plan->doc, b->claim);
+    json_set_string(b->plan->doc, json_ensure_object(b->plan->doc, body, "spec"), "storageClassName", class->name);
+    plan_update(b->plan, CLAIMS, json_string_at(b->claim, "metadata.namespace"),
+                json_string_at(b->claim, "metadata.name"), NULL, body);
+    return true;
+}
+
+/* Provisioners that are programs of their own wait for these annotations; old ones for the first. */
+static void ask_provisioner(struct binding *b, struct slice provisioner)
+{
+    static const char *const names[] = {"volume.beta.kubernetes.io/storage-provisioner",
+                                        "volume.kubernetes.io/storage-provisioner"};
+    struct json *body = json_copy(b->plan->doc, b->claim);
+    char *name = arena_strdup(&b->plan->arena, provisioner);
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        volume_annotate(b->plan->doc, body, names[i], name);
+    if (!json_equal(body, b->claim))
+        plan_update(b->plan, CLAIMS, json_string_at(b->claim, "metadata.namespace"),
+                    json_string_at(b->claim, "metadata.name"), NULL, body);
+    tell(b, "Normal", "ExternalProvisioning",
+         arena_printf(&b->plan->arena,
+                      "Waiting for a volume to be created either by the external provisioner '%s' or manually by the "
+                      "system administrator. If volume creation is delayed, please verify that the provisioner is "
+                      "running and correctly registered.",
+                      name));
+}
+
+/* What local_path.c makes needs nothing from here. */
+static void provision(struct binding *b, const struct json *class)
+{
+    struct slice name = volume_class_name(b->claim), provisioner = json_string_at(class, "provisioner");
+    if (class == NULL)
+        tell(b, "Warning", "ProvisioningFailed",
+             arena_printf(&b->plan->arena, "storageclass.storage.k8s.io \"%.*s\" not found", SLICE_ARGS(name)));
+    else if (slice_has_prefix(provisioner, SLICE("kubernetes.io/")))
+        tell(b, "Warning", "ProvisioningFailed",
+             arena_printf(&b->plan->arena, "no volume plugin matched name: %.*s", SLICE_ARGS(provisioner)));
+    else if (!slice_is(provisioner, LOCAL_PATH_PROVISIONER))
+        ask_provisioner(b, provisioner);
+}
+
+static void wait_for_volume(struct binding *b, const struct json *class)
+{
+    if (give_class(b))
+        return;
+    if (volume_class_waits(class) && volume_annotation(b->claim, SELECTED_NODE).size == 0)
+        tell(b, "Normal", "WaitForFirstConsumer", "waiting for first consumer to be created before binding");
+    else if (volume_class_name(b->claim).size > 0)
+        provision(b, class);
+    else
+        tell(b, "Normal", "FailedBinding",
+             "no persistent volumes available for this claim and no storage class is set");
+}
+
+/* --- the whole --- */
+
+/* The claim's author has chosen. */
+static void bind_named(struct binding *b, struct slice name)
+{
+    const struct object *o = view_get(b->view, VOLUMES, name);
+    const struct json *volume = o == NULL ? NULL : object_tree(o, b->plan->doc);
+    bool free = json_at(volume, "spec.claimRef") == NULL;
+    const char *mismatch = volume == NULL || !free ? NULL : volume_mismatch(volume, b->claim);
+    if (mismatch != NULL)
+        tell(b, "Warning", "VolumeMismatch",
+             arena_printf(&b->plan->arena, "Cannot bind to requested volume \"%.*s\": %s", SLICE_ARGS(name), mismatch));
+    else if (volume != NULL && !free && !volume_is_for(volume, b->claim))
+        tell(b, "Warning", "FailedBinding",
+             arena_printf(&b->plan->arena, "volume \"%.*s\" already bound to a different claim.", SLICE_ARGS(name)));
+    else if (volume != NULL && !o->deleting)
+        bind(b, o);
+}
+
+/* The status first, if a look at the server shows the same: our cache of volumes may be behind the one of claims. The
+ * event follows when that is seen. */
+static void lose(struct binding *b, const char *reason, const char *message)
+{
+    struct slice name = json_string_at(b->claim, "spec.volumeName");
+    if (is_in(b, "Lost")) {
+        tell(b, "Warning", reason, message);
+        return;
+    }
+    set_status(b, "Lost", NULL);
+    if (name.size == 0 || view_get(b->view, VOLUMES, name) != NULL)
+        return;
+    struct plan_owner *volume = arena_alloc(&b->plan->arena, sizeof *volume);
+    *volume = (struct plan_owner){
+        .path = resource_path(&b->plan->arena, resource_find(VOLUMES), (struct slice){0}, name, NULL),
+    };
+    plan_if_gone(b->plan, volume, 1);
+}
+
+/* It has had its volume: there will be no other. */
+static void keep_bound(struct binding *b, struct slice name)
+{
+    const struct object *o = view_get(b->view, VOLUMES, name);
+    const struct json *volume = o == NULL ? NULL : object_tree(o, b->plan->doc);
+    if (name.size == 0)
+        lose(b, "ClaimLost", "Bound claim has lost reference to PersistentVolume. Data on the volume is lost!");
+    else if (volume == NULL)
+        lose(b, "ClaimLost", "Bound claim has lost its PersistentVolume. Data on the volume is lost!");
+    else if (json_at(volume, "spec.claimRef") == NULL || volume_is_for(volume, b->claim))
+        bind(b, o);
+    else
+        lose(b, "ClaimMisbound", "Two claims are bound to the same volume, this one is bound incorrectly");
+}
+
+/* A volume that is deleted before the claim has taken it would wait for that claim for ever. Only here it is known that
+ * the claim is not being bound to it. */
+static void let_go_if_going(void *arg, struct object *o)
+{
+    struct binding *b = arg;
+    const struct json *volume = object_tree(o, b->plan->doc);
+    if (o->deleting &&
+        slice_equal(json_string_at(volume, "spec.claimRef.uid"), json_string_at(b->claim, "metadata.uid")))
+        volume_unbind(b->plan, o, volume);
+}
+
+static void claim_reconcile(struct binding *b)
+{
+    struct slice name = json_string_at(b->claim, "spec.volumeName");
+    if (volume_annotation(b->claim, BIND_COMPLETED).size > 0) {
+        keep_bound(b, name);
+        return;
+    }
+    if (!is_in(b, "Pending")) {
+        set_status(b, "Pending", NULL);
+        return;
+    }
+    view_claiming(b->view, VOLUMES, json_string_at(b->claim, "metadata.namespace"),
+                  json_string_at(b->claim, "metadata.name"), let_go_if_going, b);
+    if (b->plan->count > 0)
+        return;
+    if (name.size > 0) {
+        bind_named(b, name);
+        return;
+    }
+    const struct json *class = volume_class(b->view, b->plan, b->claim);
+    const struct object *volume = volume_for_claim(b->view, b->claim, !volume_class_waits(class));
+    if (volume != NULL)
+        bind(b, volume);
+    else
+        wait_for_volume(b, class);
+}
+
+static void binder_reconcile(const struct view *v, struct slice key, struct plan *plan)
+{
+    bool of_claim = slice_find(key, '/') < key.size;
+    const struct object *o = view_get(v, of_claim ? CLAIMS : VOLUMES, key);
+    if (o != NULL && !of_claim)
+        volume_reconcile(v, o, plan);
+    else if (o != NULL && !o->deleting)
+        claim_reconcile(&(struct binding){v, plan, object_tree(o, plan->doc)});
+}
+
+const struct controller controller_persistentvolume_binder = {
+    .name = "persistentvolume-binder",
+    .watches = binder_watches,
+    .reconcile = binder_reconcile,
+};

@@ -1,0 +1,133 @@
+/* The volume's half of binding: its phase follows from what its claim says, and when the claim is gone, its reclaim
+ * policy decides. Nothing is given up before the server itself has shown that there is no such claim: our cache of
+ * claims may be behind the one of volumes.
+ *
+ *   Available → Bound → Released → gone (Delete), or kept until somebody takes the claimRef away (Retain)
+ *                              ↘ Failed (nobody can delete it, or Recycle): kept as well */
+#include "common/base.h"
+
+#include "common/env/clock.h"
+#include "controllers/controllers.h"
+#include "controllers/framework/resource.h"
+#include "controllers/storage/volumes.h"
+
+#define COMPONENT "persistentvolume-controller"
+
+struct half {
+    const struct view *view;
+    struct plan *plan;
+    const struct object *object;
+    const struct json *volume;
+};
+
+static bool is_in(const struct half *h, const char *phase)
+{
+    return slice_is(json_string_at(h->volume, "status.phase"), phase);
+}
+
+static void set_phase(struct half *h, const char *phase, const char *message)
+{
+    struct json_doc *d = h->plan->doc;
+    char now[TIME_TEXT_MAX];
+    if (is_in(h, phase))
+        return;
+    struct json *status = json_new_object(d);
+    time_format(h->view->wall_us, 0, now);
+    json_set_str(d, status, "phase", phase);
+    json_set_str(d, status, "lastPhaseTransitionTime", now);
+    if (message != NULL)
+        json_set_str(d, status, "message", message);
+    plan_status(h->plan, VOLUMES, h->volume, status);
+}
+
+/* Behind the action planned last: only if the claim is not there. */
+static void if_claim_is_gone(struct half *h)
+{
+    struct plan_owner *claim = arena_alloc(&h->plan->arena, sizeof *claim);
+    const struct json *ref = json_at(h->volume, "spec.claimRef");
+    *claim = (struct plan_owner){
+        .path = resource_path(&h->plan->arena, resource_find(CLAIMS), json_string_at(ref, "namespace"),
+                              json_string_at(ref, "name"), NULL),
+        .uid = arena_strdup(&h->plan->arena, json_string_at(ref, "uid")),
+    };
+    plan_if_gone(h->plan, claim, 1);
+}
+
+static void fail(struct half *h, const char *reason, const char *message)
+{
+    if (is_in(h, "Failed"))
+        return;
+    set_phase(h, "Failed", message);
+    plan_event_once(h->plan, h->volume, COMPONENT, "Warning", reason, message, h->view->wall_us);
+}
+
+/* The provisioner of a volume deletes what is behind it: an outside one when it sees the phase Released, ours when it
+ * sees the object going. */
+static void reclaim(struct half *h, bool claim_gone)
+{
+    struct slice policy = json_string_at(h->volume, "spec.persistentVolumeReclaimPolicy");
+    struct slice provisioner = volume_annotation(h->volume, PROVISIONED_BY);
+    if (slice_is(policy, "Recycle")) {
+        fail(h, "VolumeFailedRecycle", "No recycler plugin found for the volume!");
+    } else if (slice_is(policy, "Delete") && provisioner.size == 0) {
+        fail(h, "VolumeFailedDelete", "no deletable volume plugin matched");
+    } else if (slice_is(policy, "Delete") && slice_is(provisioner, LOCAL_PATH_PROVISIONER) && !h->object->deleting) {
+        plan_delete(h->plan, VOLUMES, h->object->namespace, h->object->name, h->object->uid);
+        plan_exact(h->plan, h->object); /* its policy may just have become Retain */
+        if (claim_gone)
+            if_claim_is_gone(h);
+    }
+}
+
+/* Released first and reclaimed in a later plan: whoever patched the policy before the claim went is seen by then. */
+static void release(struct half *h, bool claim_gone)
+{
+    size_t before = h->plan->count;
+    if (is_in(h, "Released") || is_in(h, "Failed")) {
+        reclaim(h, claim_gone);
+        return;
+    }
+    set_phase(h, "Released", NULL);
+    if (claim_gone && h->plan->count > before)
+        if_claim_is_gone(h);
+}
+
+void volume_unbind(struct plan *plan, const struct object *o, const struct json *volume)
+{
+    struct json *body = json_copy(plan->doc, volume);
+    if (volume_annotation(volume, BOUND_BY_CONTROLLER).size > 0) {
+        (void)json_remove(json_get(body, "spec"), "claimRef");
+        (void)json_remove(json_at(body, "metadata.annotations"), BOUND_BY_CONTROLLER);
+    } else {
+        (void)json_remove(json_at(body, "spec.claimRef"), "uid");
+        (void)json_remove(json_at(body, "spec.claimRef"), "resourceVersion");
+    }
+    plan_update(plan, VOLUMES, o->namespace, o->name, NULL, body);
+}
+
+void volume_reconcile(const struct view *v, const struct object *o, struct plan *plan)
+{
+    struct half h = {v, plan, o, object_tree(o, plan->doc)};
+    const struct json *ref = json_at(h.volume, "spec.claimRef");
+    struct slice uid = json_string_at(ref, "uid");
+    if (uid.size == 0) {
+        set_phase(&h, "Available", NULL); /* to everybody, or to the claim that it is kept for */
+        return;
+    }
+    char *key = arena_printf(&plan->arena, "%.*s/%.*s", SLICE_ARGS(json_string_at(ref, "namespace")),
+                             SLICE_ARGS(json_string_at(ref, "name")));
+    const struct object *claim = view_get(v, CLAIMS, slice_str(key));
+    if (claim == NULL || !slice_is(uid, claim->uid)) {
+        release(&h, true);
+        return;
+    }
+    struct slice name = json_string_at(object_tree(claim, plan->doc), "spec.volumeName");
+    bool made_for_it = volume_annotation(h.volume, PROVISIONED_BY).size > 0 &&
+                       slice_is(json_string_at(h.volume, "spec.persistentVolumeReclaimPolicy"), "Delete");
+    if (slice_equal(name, o->name))
+        set_phase(&h, "Bound", NULL);
+    else if (name.size > 0 && made_for_it)
+        release(&h, false); /* it was never used: a claim keeps its first volume */
+    else if (name.size > 0)
+        volume_unbind(h.plan, o, h.volume);
+}

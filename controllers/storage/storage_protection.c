@@ -1,0 +1,79 @@
+/* storage-protection: a claim that is being deleted stays while a pod on a node uses it, a volume while it is bound.
+ * The apiserver gives both their finalizer when they are made; here they get what they lack, and lose it at the end.
+ *
+ * Keys are those of claims ("namespace/name") and of volumes ("name"). */
+#include "common/base.h"
+
+#include "controllers/controllers.h"
+#include "controllers/storage/volumes.h"
+
+#define SETTLE_US 1000000 /* a pod that was placed before the claim's deletion is in our cache by then */
+
+/* Only a pod that is gone changes anything. Claims that were made for it (ephemeral volumes) it owns. */
+static void pod_keys(const struct view *v, struct object *pod, controller_add_fn *add, void *arg)
+{
+    if (view_get(v, "pods", slice_str(pod->key)) == pod)
+        return;
+    for (size_t i = 0; i < pod->claim_count; i++) {
+        char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(pod->claims[i].namespace), SLICE_ARGS(pod->claims[i].name));
+        add(arg, slice_str(key));
+        mem_free(key);
+    }
+    view_owned(v, CLAIMS, slice_str(pod->uid), controller_add_key, &(struct controller_adder){add, arg});
+}
+
+static const struct controller_watch protection_watches[] = {
+    {.resource = CLAIMS},
+    {.resource = VOLUMES},
+    {.resource = "pods", .keys = pod_keys, .matters = controller_never},
+    {0},
+};
+
+/* No agent starts a pod whose claim is going: who has no node yet does not count. */
+static void count_placed(void *arg, struct object *pod) { *(size_t *)arg += pod->node.size > 0; }
+
+static bool claim_in_use(const struct view *v, const struct object *claim)
+{
+    size_t users = 0;
+    claim_each_user(v, claim, count_placed, &users);
+    return users > 0;
+}
+
+/* Also while its claim is about to be bound to it. */
+static bool volume_in_use(const struct json *volume)
+{
+    struct slice phase = json_string_at(volume, "status.phase");
+    return slice_is(phase, "Bound") || (json_string_at(volume, "spec.claimRef.uid").size > 0 &&
+                                        !slice_is(phase, "Released") && !slice_is(phase, "Failed"));
+}
+
+static void protection_reconcile(const struct view *v, struct slice key, struct plan *plan)
+{
+    bool of_claim = slice_find(key, '/') < key.size;
+    const char *resource = of_claim ? CLAIMS : VOLUMES, *name = of_claim ? CLAIM_PROTECTION : VOLUME_PROTECTION;
+    const struct object *o = view_get(v, resource, key);
+    if (o == NULL)
+        return;
+    const struct json *tree = object_tree(o, plan->doc);
+    struct json *rest = volume_finalizers_without(plan->doc, tree, name);
+    if (!o->deleting && rest == NULL) {
+        struct json *all = json_copy(plan->doc, json_at(tree, "metadata.finalizers"));
+        all = all != NULL ? all : json_new_array(plan->doc);
+        json_append(all, json_new_str(plan->doc, name));
+        plan_patch_metadata(plan, resource, o, "finalizers", all);
+        return;
+    }
+    if (!o->deleting || rest == NULL || (of_claim ? claim_in_use(v, o) : volume_in_use(tree)))
+        return;
+    int64_t left_us = of_claim ? o->seen_us + SETTLE_US - v->wall_us : 0;
+    if (left_us > 0 && left_us <= SETTLE_US) /* more: the clock was set back */
+        plan->again_ms = (uint64_t)left_us / 1000 + 1;
+    else
+        plan_patch_metadata(plan, resource, o, "finalizers", json_size(rest) > 0 ? rest : NULL);
+}
+
+const struct controller controller_storage_protection = {
+    .name = "storage-protection",
+    .watches = protection_watches,
+    .reconcile = protection_reconcile,
+};

@@ -1,0 +1,180 @@
+#include "common/base.h"
+
+#include "common/kube/quantity.h"
+#include "common/kube/selector.h"
+#include "common/map.h"
+#include "controllers/storage/volumes.h"
+
+struct slice volume_annotation(const struct json *object, const char *name)
+{
+    return json_string(json_get(json_at(object, "metadata.annotations"), name));
+}
+
+void volume_annotate(struct json_doc *d, struct json *object, const char *name, const char *value)
+{
+    json_set_str(d, json_ensure_object(d, object, "metadata.annotations"), name, value);
+}
+
+void claim_each_user(const struct view *v, const struct object *claim, cache_each_fn *each, void *arg)
+{
+    const struct object_owner *owner = object_controller(claim);
+    view_claiming(v, "pods", claim->namespace, claim->name, each, arg);
+    if (owner == NULL || !slice_is(owner->kind, "Pod"))
+        return;
+    char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(claim->namespace), SLICE_ARGS(owner->name));
+    struct object *pod = view_get(v, "pods", slice_str(key));
+    if (pod != NULL && slice_is(owner->uid, pod->uid))
+        each(arg, pod);
+    mem_free(key);
+}
+
+struct json *volume_finalizers_without(struct json_doc *d, const struct json *object, const char *name)
+{
+    struct json *rest = json_copy(d, json_at(object, "metadata.finalizers"));
+    struct json_iterator i = json_iterate(rest);
+    bool had = false;
+    while (json_next(&i))
+        if (slice_is(json_string(i.value), name)) {
+            json_iterator_remove(&i);
+            had = true;
+        }
+    return had ? rest : NULL;
+}
+
+struct slice volume_class_name(const struct json *object)
+{
+    struct slice old = volume_annotation(object, "volume.beta.kubernetes.io/storage-class");
+    return old.size > 0 ? old : json_string_at(object, "spec.storageClassName");
+}
+
+const struct json *volume_class(const struct view *v, struct plan *p, const struct json *claim)
+{
+    const struct object *class = view_get(v, CLASSES, volume_class_name(claim));
+    return class == NULL ? NULL : object_tree(class, p->doc);
+}
+
+bool volume_class_waits(const struct json *class)
+{
+    return slice_is(json_string_at(class, "volumeBindingMode"), "WaitForFirstConsumer");
+}
+
+bool volume_is_for(const struct json *volume, const struct json *claim)
+{
+    const struct json *ref = json_at(volume, "spec.claimRef");
+    struct slice uid = json_string_at(ref, "uid");
+    return ref != NULL && slice_equal(json_string_at(ref, "name"), json_string_at(claim, "metadata.name")) &&
+           slice_equal(json_string_at(ref, "namespace"), json_string_at(claim, "metadata.namespace")) &&
+           (uid.size == 0 || slice_equal(uid, json_string_at(claim, "metadata.uid")));
+}
+
+static struct quantity quantity_at(const struct json *object, const char *path)
+{
+    struct quantity q = {.nano = 0};
+    (void)quantity_parse(json_string_at(object, path), &q, NULL); /* what is none counts as nothing */
+    return q;
+}
+
+static bool has_mode(const struct json *modes, const struct json *wanted)
+{
+    struct json_iterator i = json_iterate(modes);
+    while (json_next(&i))
+        if (json_equal(i.value, wanted))
+            return true;
+    return false;
+}
+
+static bool has_modes(const struct json *volume, const struct json *claim)
+{
+    struct json_iterator i = json_iterate(json_at(claim, "spec.accessModes"));
+    while (json_next(&i))
+        if (!has_mode(json_at(volume, "spec.accessModes"), i.value))
+            return false;
+    return true;
+}
+
+static bool is_block(const struct json *object) { return slice_is(json_string_at(object, "spec.volumeMode"), "Block"); }
+
+static bool is_large_enough(const struct json *volume, const struct json *claim)
+{
+    return quantity_compare(quantity_at(volume, "spec.capacity.storage"),
+                            quantity_at(claim, "spec.resources.requests.storage")) >= 0;
+}
+
+const char *volume_mismatch(const struct json *volume, const struct json *claim)
+{
+    if (!is_large_enough(volume, claim))
+        return "requested PV is too small";
+    if (!slice_equal(volume_class_name(volume), volume_class_name(claim)))
+        return "storageClassName does not match";
+    if (is_block(volume) != is_block(claim))
+        return "incompatible volumeMode";
+    return has_modes(volume, claim) ? NULL : "incompatible accessMode";
+}
+
+/* --- the choice --- */
+
+struct choice {
+    const struct json *claim;
+    struct selector selector; /* of labels; empty: all */
+    struct object *best;
+    struct quantity size;
+    size_t modes;
+    uint64_t order;
+};
+
+/* Nobody asks for more of a volume that its owner has kept for a claim by name: not for its class either. */
+static void try_kept(void *arg, struct object *o)
+{
+    struct choice *c = arg;
+    struct json_doc *d = json_doc_new();
+    const struct json *volume = object_tree(o, d);
+    if (c->best == NULL && !o->deleting && volume_is_for(volume, c->claim) && is_large_enough(volume, c->claim) &&
+        is_block(volume) == is_block(c->claim) && has_modes(volume, c->claim))
+        c->best = o;
+    json_doc_free(d);
+}
+
+/* Of equally good ones each claim prefers another: many claims that come at once do not all reach for the same. */
+static uint64_t order_of(const struct json *claim, const struct object *volume)
+{
+    return hash_bytes(json_string_at(claim, "metadata.uid")) * 31 ^ hash_bytes(volume->name);
+}
+
+static bool is_better(const struct choice *c, struct quantity size, size_t modes, uint64_t order)
+{
+    int larger = quantity_compare(size, c->size);
+    return c->best == NULL || larger < 0 ||
+           (larger == 0 && (modes < c->modes || (modes == c->modes && order < c->order)));
+}
+
+static void try_free(void *arg, struct object *o)
+{
+    struct choice *c = arg;
+    if (o->claim_count > 0 || o->deleting || !object_matches(o, &c->selector))
+        return;
+    struct json_doc *d = json_doc_new();
+    const struct json *volume = object_tree(o, d);
+    struct quantity size = quantity_at(volume, "spec.capacity.storage");
+    size_t modes = json_size(json_at(volume, "spec.accessModes"));
+    uint64_t order = order_of(c->claim, o);
+    if (slice_is(json_string_at(volume, "status.phase"), "Available") && volume_mismatch(volume, c->claim) == NULL &&
+        is_better(c, size, modes, order)) {
+        c->best = o;
+        c->size = size;
+        c->modes = modes;
+        c->order = order;
+    }
+    json_doc_free(d);
+}
+
+struct object *volume_for_claim(const struct view *v, const struct json *claim, bool free)
+{
+    struct choice c = {.claim = claim};
+    const struct json *selector = json_at(claim, "spec.selector");
+    view_claiming(v, VOLUMES, json_string_at(claim, "metadata.namespace"), json_string_at(claim, "metadata.name"),
+                  try_kept, &c);
+    if (c.best == NULL && free && (selector == NULL || selector_from_json(selector, &c.selector, NULL) == 0))
+        view_each(v, VOLUMES, try_free, &c);
+    selector_release(&c.selector);
+    return c.best;
+}
