@@ -2,7 +2,7 @@
 
 #include "apiserver/command_line.h"
 #include "apiserver/fields/limits.h"
-#include "apiserver/kinds/service_networks.h"
+#include "apiserver/kinds/network/service_networks.h"
 #include "common/process/flags.h"
 
 #include <stdio.h>

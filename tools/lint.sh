@@ -56,7 +56,7 @@ apiserver/request/request.h apiserver/apiserver.h
 apiserver/request/request.h apiserver/auth/authn.h
 apiserver/request/request.h apiserver/auth/authz.h
 apiserver/request/request.h apiserver/auth/rbac.h
-apiserver/kinds/certificatesigningrequest.c apiserver/auth/authz.h
+apiserver/kinds/auth/certificatesigningrequest.c apiserver/auth/authz.h
 apiserver/fields/apply.c apiserver/kinds/kinds.h
 apiserver/fields/convert.c apiserver/kinds/kinds.h
 apiserver/fields/format.c apiserver/request/request.h

@@ -2,7 +2,7 @@
 
 #include "apiserver/auth/node_audience.h"
 #include "apiserver/kinds/kinds.h"
-#include "apiserver/kinds/pod_uses.h"
+#include "apiserver/kinds/core/pod_uses.h"
 #include "common/map.h"
 
 struct search {

@@ -4,7 +4,7 @@
 #define APISERVER_NODE_GRAPH_H
 
 #include "apiserver/cache/watch_cache.h"
-#include "apiserver/kinds/pod_uses.h"
+#include "apiserver/kinds/core/pod_uses.h"
 #include "common/base.h"
 #include "common/env/env.h"
 

@@ -6,7 +6,7 @@
 #include "apiserver/auth/node_audience.h"
 #include "apiserver/auth/node_authz.h"
 #include "apiserver/fields/lookup.h"
-#include "apiserver/kinds/pod_uses.h"
+#include "apiserver/kinds/core/pod_uses.h"
 #include "apiserver/request/admit.h"
 #include "common/encoding/base64.h"
 #include "common/kube/host_names.h"

@@ -5,7 +5,7 @@
 #include "apiserver/fields/schema.h"
 #include "apiserver/fields/version.h"
 #include "apiserver/kinds/kinds.h"
-#include "apiserver/kinds/types.h"
+#include "apiserver/kinds/shared/types.h"
 #include "common/mem.h"
 
 #include <stdio.h>

@@ -3,7 +3,7 @@
 #include "apiserver/custom/custom.h"
 #include "apiserver/fields/json_path.h"
 #include "apiserver/kinds/custom_kinds.h"
-#include "apiserver/kinds/types.h"
+#include "apiserver/kinds/shared/types.h"
 #include "common/kube/list_limits.h"
 #include "common/map.h"
 

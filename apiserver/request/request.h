@@ -13,7 +13,7 @@
 #include "apiserver/fields/schema.h"
 #include "apiserver/fields/status.h"
 #include "apiserver/kinds/kinds.h"
-#include "apiserver/kinds/service_networks.h"
+#include "apiserver/kinds/network/service_networks.h"
 #include "apiserver/request/browser_token.h"
 #include "apiserver/request/counts.h"
 #include "apiserver/request/pretty.h"

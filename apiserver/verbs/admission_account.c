@@ -2,7 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/kinds/kinds.h"
-#include "apiserver/kinds/pod_uses.h"
+#include "apiserver/kinds/core/pod_uses.h"
 #include "apiserver/verbs/admission.h"
 #include "common/buf.h"
 

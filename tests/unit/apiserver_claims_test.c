@@ -4,7 +4,7 @@
 
 #include "apiserver/fields/check.h"
 #include "apiserver/kinds/kinds.h"
-#include "apiserver/kinds/service_networks.h"
+#include "apiserver/kinds/network/service_networks.h"
 #include "apiserver/write/claims.h"
 #include "common/mem.h"
 

@@ -5,7 +5,7 @@ static const char *networks; /* of the apiserver of the test */
 
 #include "tests/unit/api_expect.h"
 
-#include "apiserver/kinds/service_networks.h"
+#include "apiserver/kinds/network/service_networks.h"
 
 #define SERVICES "/api/v1/namespaces/default/services"
 #define MAKE(NAME, SPEC) "POST " SERVICES, "{'metadata':{'name':'" NAME "'},'spec':{" SPEC "'ports':[{'port':80}]}}"

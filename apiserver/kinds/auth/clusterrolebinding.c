@@ -1,0 +1,55 @@
+/* ClusterRoleBinding, rbac.authorization.k8s.io/v1. */
+#include "common/base.h"
+
+#include "apiserver/fields/check.h"
+#include "apiserver/fields/columns.h"
+#include "apiserver/fields/names.h"
+#include "apiserver/kinds/shared/types.h"
+
+static const struct field fields_cluster_role_binding[] = {
+    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "metadata",
+     .type = FIELD_OBJECT,
+     .object = &type_object_meta,
+     .proto = 1,
+     .flags = FIELD_ALWAYS,
+     .doc = "Name, namespace, labels and what else every object carries."},
+    {.name = "subjects",
+     .type = FIELD_OBJECT,
+     .shape = FIELD_LIST,
+     .object = &type_subject,
+     .proto = 2,
+     .doc = "Who gets them."},
+    {.name = "roleRef",
+     .type = FIELD_OBJECT,
+     .object = &type_role_ref,
+     .proto = 3,
+     .flags = FIELD_ALWAYS | FIELD_ZERO,
+     .doc = "The role; never changes."},
+    {.name = NULL},
+};
+static void check_object(struct check *c, const struct json *v) { check_role_ref(c, v, false); }
+
+static const struct type type_cluster_role_binding = {.name = "ClusterRoleBinding",
+                                                      .doc = "Grants a cluster role's rights everywhere.",
+                                                      .fields = fields_cluster_role_binding,
+                                                      .check = check_object};
+
+const struct kind kind_clusterrolebinding = {
+    .group = "rbac.authorization.k8s.io",
+    .version = "v1",
+    .name = "ClusterRoleBinding",
+    .plural = "clusterrolebindings",
+    .singular = "clusterrolebinding",
+    .namespaced = false,
+    .storage_prefix = "clusterrolebindings",
+    .verbs = "create,delete,deletecollection,get,list,patch,update,watch",
+    .type = &type_cluster_role_binding,
+    .check_name = name_check_path_segment,
+    .no_generation = true,
+    .update_creates = true,
+    .columns = binding_columns,
+    .row = binding_row,
+    .check_update = check_role_ref_update,
+};

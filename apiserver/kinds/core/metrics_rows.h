@@ -1,0 +1,36 @@
+/* What NodeMetrics and PodMetrics have in common. */
+#ifndef APISERVER_KINDS_CORE_METRICS_ROWS_H
+#define APISERVER_KINDS_CORE_METRICS_ROWS_H
+
+#include "apiserver/fields/columns.h"
+#include "apiserver/kinds/shared/types.h"
+
+#define METRICS_FIELDS                                                                                                 \
+    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},                                              \
+        {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version the object is written in."},            \
+        {.name = "metadata",                                                                                           \
+         .type = FIELD_OBJECT,                                                                                         \
+         .object = &type_object_meta,                                                                                  \
+         .proto = 1,                                                                                                   \
+         .flags = FIELD_ALWAYS,                                                                                        \
+         .doc = "Name and labels of what was measured."},                                                              \
+        {.name = "timestamp",                                                                                          \
+         .type = FIELD_TIME,                                                                                           \
+         .proto = 2,                                                                                                   \
+         .flags = FIELD_REQUIRED,                                                                                      \
+         .doc = "When it was measured."},                                                                              \
+        {.name = "window",                                                                                             \
+         .type = FIELD_DURATION,                                                                                       \
+         .proto = 3,                                                                                                   \
+         .flags = FIELD_REQUIRED,                                                                                      \
+         .doc = "How long until then the use of processors is counted over."}
+
+static const struct column metrics_columns[] = {
+    {.name = "Name", .type = "string", .format = "name", .doc = "Name of what was measured."},
+    {.name = "cpu", .type = "string", .doc = "Processors in use."},
+    {.name = "memory", .type = "string", .doc = "Memory in use."},
+    {.name = "Window", .type = "string", .format = "duration", .doc = "How long processors were counted over."},
+    {.name = NULL},
+};
+
+#endif

@@ -1,0 +1,42 @@
+/* NodeMetrics, metrics.k8s.io/v1beta1: never stored; cluster/usage.c asks the nodes when it is read. */
+#include "common/base.h"
+
+#include "apiserver/kinds/core/metrics_rows.h"
+
+static const struct field fields_node_metrics[] = {
+    METRICS_FIELDS,
+    {.name = "usage",
+     .type = FIELD_QUANTITY,
+     .shape = FIELD_MAP,
+     .proto = 4,
+     .flags = FIELD_REQUIRED,
+     .doc = "Processors and memory in use."},
+    {.name = NULL},
+};
+static const struct type type_node_metrics = {
+    .name = "NodeMetrics", .doc = "What a node uses.", .fields = fields_node_metrics};
+
+static void row(const struct json *o, const struct column_now *now, struct cells *out)
+{
+    (void)now; /* what is read has no age */
+    cells_add(out, json_string_at(o, "metadata.name"));
+    cells_add(out, json_string_at(o, "usage.cpu"));
+    cells_add(out, json_string_at(o, "usage.memory"));
+    cells_add(out, json_string_at(o, "window"));
+}
+
+/* kubectl finds it by its kind; by this name it would take it for a Node. */
+const struct kind kind_nodemetrics = {
+    .group = "metrics.k8s.io",
+    .version = "v1beta1",
+    .name = "NodeMetrics",
+    .plural = "nodes",
+    .singular = "",
+    .namespaced = false,
+    .verbs = "get,list",
+    .type = &type_node_metrics,
+    .columns = metrics_columns,
+    .row = row,
+    .never_stored = true,
+    .no_generation = true,
+};

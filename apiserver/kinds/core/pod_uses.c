@@ -1,0 +1,67 @@
+#include "common/base.h"
+
+#include "apiserver/kinds/core/pod_uses.h"
+#include "common/buf.h"
+
+/* Members that name an object, wherever they stand: volumes, projected sources, environment. */
+static const struct {
+    const char *member, *name;
+    enum pod_use use;
+} users[] = {
+    {"secret", "secretName", POD_USES_SECRET},
+    {"secret", "name", POD_USES_SECRET},
+    {"secretRef", "name", POD_USES_SECRET},
+    {"secretKeyRef", "name", POD_USES_SECRET},
+    {"nodePublishSecretRef", "name", POD_USES_SECRET},
+    {"azureFile", "secretName", POD_USES_SECRET},
+    {"imagePullSecrets", "name", POD_USES_SECRET},
+    {"configMap", "name", POD_USES_CONFIG_MAP},
+    {"configMapRef", "name", POD_USES_CONFIG_MAP},
+    {"configMapKeyRef", "name", POD_USES_CONFIG_MAP},
+    {"persistentVolumeClaim", "claimName", POD_USES_CLAIM},
+};
+
+struct search {
+    struct slice pod;
+    void (*see)(void *arg, enum pod_use use, struct slice name);
+    void *arg;
+};
+
+static void tell(const struct search *s, enum pod_use use, struct slice name)
+{
+    if (name.size > 0)
+        s->see(s->arg, use, name);
+}
+
+/* A volume that is made for the pod: its claim has the names of both. */
+static void look_at_ephemeral(const struct search *s, const struct json *volume)
+{
+    struct buf name = {0};
+    if (json_type(json_get(volume, "ephemeral")) != JSON_OBJECT)
+        return;
+    buf_printf(&name, "%.*s-%.*s", SLICE_ARGS(s->pod), SLICE_ARGS(json_string_at(volume, "name")));
+    tell(s, POD_USES_CLAIM, buf_slice(&name));
+    buf_release(&name);
+}
+
+/* `member`: the one that the value, or the list it stands in, is of. No deeper than JSON is read. */
+static void look(const struct search *s, struct slice member, const struct json *value)
+{
+    struct json_iterator i = json_iterate(value);
+    bool list = json_type(value) == JSON_ARRAY;
+    for (size_t n = 0; n < ARRAY_LEN(users) && !list; n++)
+        if (slice_is(member, users[n].member))
+            tell(s, users[n].use, json_string_at(value, users[n].name));
+    if (!list && slice_is(member, "volumes"))
+        look_at_ephemeral(s, value);
+    while (json_next(&i))
+        if (json_type(i.value) == JSON_OBJECT || json_type(i.value) == JSON_ARRAY)
+            look(s, list ? member : i.key, i.value);
+}
+
+void pod_uses(const struct json *spec, struct slice pod, void (*see)(void *arg, enum pod_use use, struct slice name),
+              void *arg)
+{
+    struct search s = {pod, see, arg};
+    look(&s, SLICE("spec"), spec);
+}

@@ -1,0 +1,72 @@
+/* PodMetrics, metrics.k8s.io/v1beta1: never stored; cluster/usage.c asks the nodes when it is read. */
+#include "common/base.h"
+
+#include "apiserver/kinds/core/metrics_rows.h"
+#include "common/kube/quantity.h"
+
+static const struct field fields_container_metrics[] = {
+    {.name = "name", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "Name of the container."},
+    {.name = "usage",
+     .type = FIELD_QUANTITY,
+     .shape = FIELD_MAP,
+     .proto = 2,
+     .flags = FIELD_REQUIRED,
+     .doc = "Processors and memory in use."},
+    {.name = NULL},
+};
+static const struct type type_container_metrics = {
+    .name = "ContainerMetrics", .doc = "What a container uses.", .fields = fields_container_metrics};
+
+static const struct field fields_pod_metrics[] = {
+    METRICS_FIELDS,
+    {.name = "containers",
+     .type = FIELD_OBJECT,
+     .shape = FIELD_LIST,
+     .object = &type_container_metrics,
+     .proto = 4,
+     .flags = FIELD_REQUIRED,
+     .doc = "Of each container."},
+    {.name = NULL},
+};
+static const struct type type_pod_metrics = {
+    .name = "PodMetrics", .doc = "What the containers of a pod use.", .fields = fields_pod_metrics};
+
+static void sum_cell(const struct json *o, const char *path, struct cells *out)
+{
+    struct quantity sum = {0}, one;
+    struct buf text = {0};
+    struct json_iterator i = json_iterate(json_get(o, "containers"));
+    while (json_next(&i))
+        if (quantity_parse(json_string_at(i.value, path), &one, NULL) == 0) {
+            sum.nano += one.nano;
+            sum.format = one.format;
+        }
+    quantity_print(sum, &text);
+    cells_add(out, buf_slice(&text));
+    buf_release(&text);
+}
+
+static void row(const struct json *o, const struct column_now *now, struct cells *out)
+{
+    (void)now; /* what is read has no age */
+    cells_add(out, json_string_at(o, "metadata.name"));
+    sum_cell(o, "usage.cpu", out);
+    sum_cell(o, "usage.memory", out);
+    cells_add(out, json_string_at(o, "window"));
+}
+
+/* kubectl finds it by its kind; by this name it would take it for a Pod. */
+const struct kind kind_podmetrics = {
+    .group = "metrics.k8s.io",
+    .version = "v1beta1",
+    .name = "PodMetrics",
+    .plural = "pods",
+    .singular = "",
+    .namespaced = true,
+    .verbs = "get,list",
+    .type = &type_pod_metrics,
+    .columns = metrics_columns,
+    .row = row,
+    .never_stored = true,
+    .no_generation = true,
+};

@@ -1,0 +1,67 @@
+/* What the rows of a pod's spec ask of its values: one function a rule, by subject in the files rules_*.c. Private to
+ * kinds/. Rules that a missing value breaks as well (FIELD_JUDGED) take NULL. */
+#ifndef APISERVER_KINDS_SHARED_POD_RULES_H
+#define APISERVER_KINDS_SHARED_POD_RULES_H
+
+#include "apiserver/fields/kind.h"
+#include "common/base.h"
+
+/* rules_env.c: environment, and what a pod tells its containers of itself. */
+void check_config_key(struct check *c, const struct json *v);
+void check_env_field(struct check *c, const struct json *v);
+void check_env_resource(struct check *c, const struct json *v);
+void check_env_from(struct check *c, const struct json *v);
+void check_file_field(struct check *c, const struct json *v);
+void check_file_resource(struct check *c, const struct json *v);
+void check_reference_name(struct check *c, const struct json *v);
+
+/* rules_ports.c: ports, probes, names and addresses. */
+void check_container_port(struct check *c, const struct json *v);
+void check_port_or_name(struct check *c, const struct json *v);
+void check_http_header(struct check *c, const struct json *v);
+void check_readiness(struct check *c, const struct json *v);
+void check_sleep(struct check *c, const struct json *v);
+void check_search_domain(struct check *c, const struct json *v);
+void check_dns_option(struct check *c, const struct json *v);
+void check_pod_dns(struct check *c, const struct json *spec);
+void check_pod_ports(struct check *c, const struct json *spec);
+
+/* rules_security.c: users, groups, rights, kernel parameters. */
+void check_id(struct check *c, const struct json *v);
+void check_seccomp(struct check *c, const struct json *v);
+void check_app_armor(struct check *c, const struct json *v);
+void check_rights(struct check *c, const struct json *v);
+void check_sysctls(struct check *c, const struct json *v);
+
+/* rules_placement.c: tolerations, affinity, spreading. */
+void check_affinity_term(struct check *c, const struct json *v);
+void check_node_fields(struct check *c, const struct json *v);
+void check_skew(struct check *c, const struct json *v);
+void check_spread(struct check *c, const struct json *v);
+void check_spreads(struct check *c, const struct json *v);
+
+/* rules_pod_update.c */
+void check_pod_update(struct check *c, const struct json *object, const struct json *old);
+
+/* rules_pod_annotations.c */
+void check_pod_annotations(struct check *c, const struct json *pod);
+void check_template_annotations(struct check *c, const struct json *template);
+
+/* rules_pod_os.c */
+void check_pod_os(struct check *c, const struct json *spec);
+
+/* rules_volumes.c */
+void check_absolute_path(struct check *c, const struct json *v);
+void check_disk_partition(struct check *c, const struct json *v);
+void check_file_path(struct check *c, const struct json *v);
+void check_no_way_up(struct check *c, const struct json *v);
+void check_downward_file(struct check *c, const struct json *v);
+void check_fc(struct check *c, const struct json *v);
+void check_projection(struct check *c, const struct json *v);
+void check_token_seconds(struct check *c, const struct json *v);
+void check_lun(struct check *c, const struct json *v);
+
+/* A reference to an object of the same namespace, to be inlined: its name must be there, or be a name as well. */
+extern const struct type type_needed_reference, type_needed_object_reference, type_judged_reference;
+
+#endif

@@ -1,0 +1,135 @@
+/* Environment variables from elsewhere, and what a pod tells its containers of itself: by variables or by files. */
+#include "common/base.h"
+
+#include "apiserver/fields/check.h"
+#include "apiserver/fields/names.h"
+#include "apiserver/kinds/shared/pod_rules.h"
+#include "apiserver/kinds/shared/types.h"
+
+#include <ctype.h>
+
+void check_config_key(struct check *c, const struct json *v)
+{
+    struct err why;
+    if (json_string(v).size > 0 && name_check_config_key(json_string(v), &why) != 0)
+        check_fail(c, CHECK_INVALID, v, "%s", why.message);
+}
+
+void check_reference_name(struct check *c, const struct json *v)
+{
+    struct err why;
+    struct slice name = v == NULL ? SLICE("") : json_string(v);
+    if (name_check_subdomain(name, &why) != 0)
+        check_fail_text(c, CHECK_INVALID, name, "%s", why.message);
+}
+
+void check_env_from(struct check *c, const struct json *v)
+{
+    struct json_iterator i = json_iterate(v);
+    while (json_next(&i)) {
+        size_t n =
+            (json_get(i.value, "configMapRef") != NULL ? 1u : 0u) + (json_get(i.value, "secretRef") != NULL ? 1u : 0u);
+        if (n == 0)
+            check_fail_text(c, CHECK_INVALID, SLICE(""), "must specify one of: `configMapRef` or `secretRef`");
+        else if (n > 1)
+            check_fail_text(c, CHECK_INVALID, SLICE(""), "may not have more than one field specified at a time");
+    }
+}
+
+/* --- fields of the pod --- */
+
+/* x of metadata.labels['x']; data NULL: the path names a field as a whole. */
+static struct slice subscript(struct slice path)
+{
+    size_t open = slice_find(path, '[');
+    if (path.size < open + 4 || path.data[open + 1] != '\'' || path.data[path.size - 2] != '\'' ||
+        path.data[path.size - 1] != ']')
+        return (struct slice){0};
+    return slice_of(path.data + open + 2, path.size - open - 4);
+}
+
+/* What is no field of a pod at all, the path's own row tells (check_field_path). */
+static void check_field(struct check *c, const struct json *v, const char *const *allowed)
+{
+    struct slice path = json_string_at(v, "fieldPath"), key = subscript(path);
+    struct buf name = {0};
+    struct err why;
+    buf_append_slice(&name, key);
+    for (size_t i = 0; i < name.size && slice_has_prefix(path, SLICE("metadata.annotations")); i++)
+        name.data[i] = (char)tolower((unsigned char)name.data[i]);
+    if (key.data != NULL && name_check_qualified(buf_slice(&name), &why) != 0)
+        check_fail_text(c, CHECK_INVALID, buf_slice(&name), "%s", why.message);
+    if (key.data == NULL && is_pod_field(path) && !is_one_of(path, allowed))
+        check_fail_one_of_at(c, "fieldPath", json_get(v, "fieldPath"), allowed);
+    buf_release(&name);
+}
+
+void check_env_field(struct check *c, const struct json *v)
+{
+    static const char *const allowed[] = {
+        "metadata.name", "metadata.namespace", "metadata.uid", "spec.nodeName", "spec.serviceAccountName",
+        "status.hostIP", "status.hostIPs",     "status.podIP", "status.podIPs", NULL};
+    check_field(c, v, allowed);
+}
+
+void check_file_field(struct check *c, const struct json *v)
+{
+    static const char *const allowed[] = {"metadata.annotations", "metadata.labels", "metadata.name",
+                                          "metadata.namespace",   "metadata.uid",    NULL};
+    check_field(c, v, allowed);
+}
+
+/* --- requests and limits --- */
+
+static const char *const sizes[] = {"1",   "1k",  "1M",  "1G",  "1T",  "1P",  "1E",
+                                    "1Ki", "1Mi", "1Gi", "1Ti", "1Pi", "1Ei", NULL};
+static const char *const shares[] = {"1m", "1", NULL};
+
+/* `name` is "limits.cpu" or the like: the unit that its amount is told in. */
+static void check_divisor(struct check *c, struct slice name, struct slice divisor)
+{
+    static const struct {
+        const char *resource, *word;
+        const char *const *units;
+        const char *text;
+    } rules[] = {{"cpu", "cpu", shares, "1m and 1"},
+                 {"memory", "memory", sizes, "1, 1k, 1M, 1G, 1T, 1P, 1E, 1Ki, 1Mi, 1Gi, 1Ti, 1Pi, 1Ei"},
+                 {"ephemeral-storage", "local ephemeral storage", sizes,
+                  "1, 1k, 1M, 1G, 1T, 1P, 1E, 1Ki, 1Mi, 1Gi, 1Ti, 1Pi, 1Ei"},
+                 {"hugepages-", "hugepages", sizes, "1, 1k, 1M, 1G, 1T, 1P, 1E, 1Ki, 1Mi, 1Gi, 1Ti, 1Pi, 1Ei"}};
+    struct slice resource = slice_from(name, MIN(slice_find(name, '.') + 1, name.size));
+    for (size_t i = 0; i < ARRAY_LEN(rules); i++)
+        if (slice_has_prefix(resource, slice_str(rules[i].resource)) && divisor.size > 0 && !slice_is(divisor, "0") &&
+            !is_one_of(divisor, rules[i].units))
+            check_fail_text_at(c, "divisor", CHECK_INVALID, name,
+                               "only divisor's values %s are supported with the %s resource", rules[i].text,
+                               rules[i].word);
+}
+
+static void check_resource(struct check *c, const struct json *v)
+{
+    static const char *const allowed[] = {"limits.cpu",
+                                          "limits.ephemeral-storage",
+                                          "limits.memory",
+                                          "requests.cpu",
+                                          "requests.ephemeral-storage",
+                                          "requests.memory",
+                                          NULL};
+    struct slice name = json_string_at(v, "resource");
+    bool pages =
+        slice_has_prefix(name, SLICE("limits.hugepages-")) || slice_has_prefix(name, SLICE("requests.hugepages-"));
+    if (name.size > 0 && !pages && !is_one_of(name, allowed))
+        check_fail_one_of_at(c, "resource", json_get(v, "resource"), allowed);
+    check_divisor(c, name, json_string_at(v, "divisor"));
+}
+
+void check_env_resource(struct check *c, const struct json *v) { check_resource(c, v); }
+
+/* A file is no container's: it has to say whose resources it tells. */
+void check_file_resource(struct check *c, const struct json *v)
+{
+    if (json_string_at(v, "containerName").size == 0)
+        check_fail_at(c, "containerName", CHECK_REQUIRED, NULL, "%s", "");
+    else
+        check_resource(c, v);
+}

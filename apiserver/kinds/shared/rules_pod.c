@@ -1,0 +1,242 @@
+/* Rules across the containers, volumes and settings of one pod. */
+#include "common/base.h"
+
+#include "apiserver/fields/check.h"
+#include "apiserver/kinds/shared/pod_rules.h"
+#include "apiserver/kinds/shared/types.h"
+#include "common/kube/list_limits.h"
+#include "common/map.h"
+
+void begin_pod_spec(struct check *c, const struct json *v) { c->pod_spec = v; }
+void begin_pod(struct check *c, const struct json *v)
+{
+    (void)v;
+    c->pod = true;
+}
+
+static void check_length(struct check *c, const struct json *v, const char *list, size_t most)
+{
+    const size_t mark = check_enter(c, list);
+    check_at_most(c, json_get(v, list), most);
+    check_leave(c, mark);
+}
+
+static void check_mounts(struct check *c, const struct json *container, const struct map *volumes)
+{
+    struct map paths = {0};
+    check_length(c, container, "volumeMounts", CONTAINER_MOUNTS_MAX);
+    check_length(c, container, "volumeDevices", CONTAINER_MOUNTS_MAX);
+    size_t mark = check_enter(c, "volumeMounts");
+    struct json_iterator m = json_iterate(json_get(container, "volumeMounts"));
+    while (json_next(&m)) {
+        size_t index = check_enter_index(c, m.position - 1);
+        const struct json *name = json_get(m.value, "name"), *path = json_get(m.value, "mountPath");
+        if (json_string(name).size > 0 && map_get(volumes, json_string(name)) == NULL)
+            check_fail_at(c, "name", CHECK_NOT_FOUND, name, "%s", "");
+        if (json_string(path).size > 0 && map_put(&paths, json_string(path), c) != NULL)
+            check_fail_at(c, "mountPath", CHECK_INVALID, path, "must be unique");
+        check_leave(c, index);
+    }
+    check_leave(c, mark);
+    map_release(&paths);
+}
+
+static void check_port_names(struct check *c, const struct json *container)
+{
+    struct map names = {0};
+    size_t mark = check_enter(c, "ports");
+    struct json_iterator p = json_iterate(json_get(container, "ports"));
+    while (json_next(&p)) {
+        const struct json *name = json_get(p.value, "name");
+        size_t index = check_enter_index(c, p.position - 1);
+        if (json_string(name).size > 0 && map_put(&names, json_string(name), c) != NULL)
+            check_fail_at(c, "name", CHECK_DUPLICATE, name, "%s", "");
+        check_leave(c, index);
+    }
+    check_leave(c, mark);
+    map_release(&names);
+}
+
+/* A raw device is a claim's; and it is no folder as well. */
+static void check_devices(struct check *c, const struct json *container, const struct map *volumes)
+{
+    struct map names = {0}, paths = {0};
+    struct json_iterator i = json_iterate(json_get(container, "volumeDevices"));
+    while (json_next(&i)) {
+        const struct json *name = json_get(i.value, "name"), *path = json_get(i.value, "devicePath");
+        const struct json *volume = map_get(volumes, json_string(name));
+        size_t mark = check_enter(c, "volumeDevices");
+        (void)check_enter_index(c, i.position - 1); /* left with `mark` */
+        if (json_string(name).size > 0 && map_put(&names, json_string(name), c) != NULL)
+            check_fail_at(c, "name", CHECK_INVALID, name, "must be unique");
+        if (json_string(name).size > 0 && volume == NULL)
+            check_fail_at(c, "name", CHECK_NOT_FOUND, name, "%s", "");
+        else if (volume != NULL && json_get(volume, "persistentVolumeClaim") == NULL &&
+                 json_get(volume, "ephemeral") == NULL && json_get(volume, "metadata") == NULL)
+            check_fail_at(c, "name", CHECK_INVALID, name,
+                          "can only use volume source type of PersistentVolumeClaim or Ephemeral for block mode");
+        if (json_string(path).size > 0 && map_put(&paths, json_string(path), c) != NULL)
+            check_fail_at(c, "devicePath", CHECK_INVALID, path, "must be unique");
+        check_leave(c, mark);
+    }
+    i = json_iterate(json_get(container, "volumeMounts"));
+    while (json_next(&i)) {
+        const struct json *name = json_get(i.value, "name");
+        size_t mark = check_enter(c, "volumeMounts");
+        (void)check_enter_index(c, i.position - 1); /* left with `mark` */
+        if (json_string(name).size > 0 && map_get(&names, json_string(name)) != NULL)
+            check_fail_at(c, "name", CHECK_INVALID, name, "must not already exist in volumeDevices");
+        check_leave(c, mark);
+    }
+    map_release(&names);
+    map_release(&paths);
+}
+
+/* Who never starts again cannot do so for other resources. */
+static void check_resize_policies(struct check *c, const struct json *container)
+{
+    struct json_iterator i = json_iterate(json_get(container, "resizePolicy"));
+    while (json_next(&i)) {
+        size_t mark = check_enter(c, "resizePolicy");
+        if (slice_is(json_string_at(c->pod_spec, "restartPolicy"), "Never") &&
+            slice_is(json_string_at(i.value, "restartPolicy"), "RestartContainer"))
+            check_fail_text(c, CHECK_INVALID, SLICE("RestartContainer"),
+                            "must be 'NotRequired' when `restartPolicy` is 'Never'");
+        check_leave(c, mark);
+    }
+}
+
+/* What only init containers may say, and what they may say only when they go on beside the others. */
+static void check_role(struct check *c, const struct json *container, bool init)
+{
+    static const char *const lasting[] = {"lifecycle", "livenessProbe", "readinessProbe", "startupProbe"};
+    static const char *const policies[] = {"Always", NULL};
+    const struct json *policy = json_get(container, "restartPolicy");
+    check_resize_policies(c, container);
+    if (policy != NULL && !init)
+        check_fail_at(c, "restartPolicy", CHECK_FORBIDDEN, NULL, "may not be set for non-init containers");
+    if (policy != NULL && init && !slice_is(json_string(policy), "Always"))
+        check_fail_one_of_at(c, "restartPolicy", policy, policies);
+    for (size_t i = 0; i < ARRAY_LEN(lasting) && init && !slice_is(json_string(policy), "Always"); i++)
+        if (json_get(container, lasting[i]) != NULL)
+            check_fail_at(c, lasting[i], CHECK_FORBIDDEN, NULL,
+                          "may not be set for init containers without restartPolicy=Always");
+}
+
+#define NOT_EPHEMERAL "cannot be set for an Ephemeral Container"
+
+/* Nothing may depend on an ephemeral container. A subPath is a bind mount that would stay until the pod is gone. */
+static void check_ephemeral_fields(struct check *c, const struct json *container)
+{
+    static const char *const fields[] = {"ports",          "resources",    "resizePolicy", "livenessProbe",
+                                         "readinessProbe", "startupProbe", "lifecycle"};
+    static const char *const sub_paths[] = {"subPath", "subPathExpr"};
+    for (size_t k = 0; k < ARRAY_LEN(fields); k++) {
+        const struct json *v = json_get(container, fields[k]);
+        if (v != NULL && (strcmp(fields[k], "resources") != 0 || json_size(v) > 0))
+            check_fail_at(c, fields[k], CHECK_FORBIDDEN, NULL, NOT_EPHEMERAL);
+    }
+    struct json_iterator m = json_iterate(json_get(container, "volumeMounts"));
+    while (json_next(&m)) {
+        const size_t mark = check_enter(c, "volumeMounts");
+        (void)check_enter_index(c, m.position - 1); /* left with `mark` */
+        for (size_t k = 0; k < ARRAY_LEN(sub_paths); k++)
+            if (json_string_at(m.value, sub_paths[k]).size > 0)
+                check_fail_at(c, sub_paths[k], CHECK_FORBIDDEN, NULL, NOT_EPHEMERAL);
+        check_leave(c, mark);
+    }
+}
+
+/* `others`: the names of the containers and init containers. */
+static void check_ephemeral_containers(struct check *c, const struct json *v, const struct map *volumes,
+                                       const struct map *others)
+{
+    struct json_iterator i = json_iterate(json_get(v, "ephemeralContainers"));
+    while (json_next(&i)) {
+        const struct json *name = json_get(i.value, "name"), *target = json_get(i.value, "targetContainerName");
+        const size_t mark = check_enter(c, "ephemeralContainers");
+        (void)check_enter_index(c, i.position - 1); /* left with `mark` */
+        check_mounts(c, i.value, volumes);
+        check_devices(c, i.value, volumes);
+        if (json_string(name).size > 0 && map_get(others, json_string(name)) != NULL)
+            check_fail_at(c, "name", CHECK_DUPLICATE, name, "%s", "");
+        if (json_string(target).size > 0 && map_get(others, json_string(target)) == NULL)
+            check_fail_at(c, "targetContainerName", CHECK_NOT_FOUND, target, "%s", "");
+        check_ephemeral_fields(c, i.value);
+        check_leave(c, mark);
+    }
+}
+
+static void check_containers(struct check *c, const struct json *v, const struct map *volumes)
+{
+    static const char *const lists[] = {"containers", "initContainers"};
+    struct map names = {0};
+    for (size_t l = 0; l < ARRAY_LEN(lists); l++) {
+        size_t list = check_enter(c, lists[l]);
+        struct json_iterator i = json_iterate(json_get(v, lists[l]));
+        while (json_next(&i)) {
+            size_t index = check_enter_index(c, i.position - 1);
+            check_mounts(c, i.value, volumes);
+            check_devices(c, i.value, volumes);
+            check_port_names(c, i.value);
+            check_role(c, i.value, l == 1);
+            /* Within one list the engine has seen duplicates already. */
+            struct slice name = json_string_at(i.value, "name");
+            if (name.size > 0 && map_get(&names, name) != NULL && map_get(&names, name) != lists[l])
+                check_fail_at(c, "name", CHECK_DUPLICATE, json_get(i.value, "name"), "%s", "");
+            map_put(&names, name, (void *)(uintptr_t)lists[l]);
+            check_leave(c, index);
+        }
+        check_leave(c, list);
+    }
+    check_ephemeral_containers(c, v, volumes, &names);
+    map_release(&names);
+}
+
+/* Its users are nobody in namespaces of the machine, and may use none of its disks. Kubernetes has the fields' names
+ * so. */
+static void check_own_users(struct check *c, const struct json *v)
+{
+    static const struct {
+        const char *field, *shown;
+    } shared[] = {{"hostNetwork", "hostNetwork"}, {"hostPID", "HostPID"}, {"hostIPC", "HostIPC"}};
+    static const char *const lists[] = {"containers", "initContainers"};
+    for (size_t i = 0; i < ARRAY_LEN(shared); i++)
+        if (json_bool_at(v, shared[i].field, false))
+            check_fail_at(c, shared[i].shown, CHECK_FORBIDDEN, NULL, "when `hostUsers` is false");
+    for (size_t l = 0; l < ARRAY_LEN(lists); l++) {
+        struct json_iterator i = json_iterate(json_get(v, lists[l]));
+        while (json_next(&i)) {
+            size_t mark = check_enter(c, lists[l]);
+            (void)check_enter_index(c, i.position - 1); /* left with `mark` */
+            if (json_size(json_get(i.value, "volumeDevices")) > 0)
+                check_fail_at(c, "volumeDevices", CHECK_FORBIDDEN, NULL, "when `hostUsers` is false");
+            check_leave(c, mark);
+        }
+    }
+}
+
+void check_pod_spec(struct check *c, const struct json *v)
+{
+    struct map volumes = {0}; /* by name: a volume, or the template of a claim */
+    struct json_iterator i = json_iterate(json_get(v, "volumes"));
+    while (json_next(&i))
+        map_put(&volumes, json_string_at(i.value, "name"), i.value);
+    i = json_iterate(c->claim_templates);
+    while (json_next(&i))
+        map_put(&volumes, json_string_at(i.value, "metadata.name"), i.value);
+    check_length(c, v, "volumes", POD_VOLUMES_MAX);
+    check_containers(c, v, &volumes);
+    map_release(&volumes);
+    check_pod_ports(c, v);
+    check_pod_dns(c, v);
+    check_pod_os(c, v);
+    if (json_bool_at(v, "shareProcessNamespace", false) && json_bool_at(v, "hostPID", false))
+        check_fail_at(c, "securityContext.shareProcessNamespace", CHECK_INVALID, json_get(v, "shareProcessNamespace"),
+                      "ShareProcessNamespace and HostPID cannot both be enabled");
+    if (!json_bool_at(v, "hostUsers", true))
+        check_own_users(c, v);
+    if (!c->pod && json_size(json_get(v, "ephemeralContainers")) > 0)
+        check_fail_at(c, "ephemeralContainers", CHECK_FORBIDDEN, NULL,
+                      "ephemeral containers not allowed in pod template");
+}

@@ -1,0 +1,114 @@
+/* Names and amounts of resources, and how requests and limits go together. */
+#include "common/base.h"
+
+#include "apiserver/fields/check.h"
+#include "apiserver/fields/lookup.h"
+#include "apiserver/fields/names.h"
+#include "apiserver/kinds/shared/types.h"
+#include "common/kube/quantity.h"
+
+static bool is_pages(struct slice name) { return slice_has_prefix(name, SLICE("hugepages-")); }
+
+static bool is_container_resource(struct slice name)
+{
+    static const char *const names[] = {"cpu", "memory", "ephemeral-storage", NULL};
+    return is_one_of(name, names) || is_pages(name);
+}
+
+/* Kubernetes' own; all others are devices and the like, of which a node has a whole number that nobody shares. */
+static bool is_native(struct slice name)
+{
+    return slice_find(name, '/') == name.size || text_has(name, "kubernetes.io/");
+}
+
+/* What is requested of them is what there is. */
+static bool is_exact(struct slice name) { return !is_native(name) || is_pages(name); }
+
+/* As Go shows a resource.Quantity of thousandths. */
+static void check_whole(struct check *c, const struct json *v, struct quantity q)
+{
+    struct buf shown = {0};
+    if (quantity_milli(q) % 1000 == 0)
+        return;
+    buf_printf(
+        &shown,
+        "resource.Quantity{i:resource.int64Amount{value:%lld, scale:-3}, d:resource.infDecAmount{Dec:(*inf.Dec)(nil)}, "
+        "s:\"%.*s\", Format:\"DecimalSI\"}",
+        (long long)quantity_milli(q), SLICE_ARGS(json_string(v)));
+    check_fail_shown(c, "", CHECK_INVALID, shown.data, "must be an integer");
+    buf_release(&shown);
+}
+
+void check_resources(struct check *c, const struct json *v)
+{
+    struct json_iterator i = json_iterate(v);
+    while (json_next(&i)) {
+        struct quantity q;
+        struct err why;
+        size_t mark = check_enter_key(c, i.key);
+        if (name_check_qualified(i.key, &why) != 0)
+            check_fail_text(c, CHECK_INVALID, i.key, "%s", why.message);
+        if (quantity_parse(json_string(i.value), &q, NULL) == 0) {
+            if (q.nano < 0)
+                check_fail(c, CHECK_INVALID, i.value, "must be greater than or equal to 0");
+            if (!is_native(i.key))
+                check_whole(c, i.value, q);
+        }
+        check_leave(c, mark);
+    }
+}
+
+void check_container_resource(struct check *c, struct slice name)
+{
+    if (slice_find(name, '/') < name.size || is_container_resource(name))
+        return;
+    check_fail_text(c, CHECK_INVALID, name, "must be a standard resource type or fully qualified");
+    check_fail_text(c, CHECK_INVALID, name, "must be a standard resource for containers");
+}
+
+void check_container_resources(struct check *c, const struct json *v)
+{
+    struct json_iterator i = json_iterate(v);
+    while (json_next(&i)) {
+        size_t mark = check_enter_key(c, i.key);
+        check_container_resource(c, i.key);
+        check_leave(c, mark);
+    }
+    check_resources(c, v);
+}
+
+static void check_request(struct check *c, struct slice name, const struct json *v, struct slice bound)
+{
+    struct quantity request, limit;
+    if (bound.data == NULL && is_exact(name))
+        check_fail_at(c, "limits", CHECK_REQUIRED, NULL, "Limit must be set for non overcommitable resources");
+    if (bound.data == NULL || quantity_parse(json_string(v), &request, NULL) != 0 ||
+        quantity_parse(bound, &limit, NULL) != 0)
+        return;
+    int order = quantity_compare(request, limit);
+    if (order != 0 && is_exact(name))
+        check_fail_at(c, "requests", CHECK_INVALID, v, "must be equal to %.*s limit of %.*s", SLICE_ARGS(name),
+                      SLICE_ARGS(bound));
+    else if (order > 0)
+        check_fail_at(c, "requests", CHECK_INVALID, v, "must be less than or equal to %.*s limit of %.*s",
+                      SLICE_ARGS(name), SLICE_ARGS(bound));
+}
+
+void check_requests(struct check *c, const struct json *v)
+{
+    static const char *const lists[] = {"limits", "requests"};
+    struct json_iterator i = json_iterate(json_get(v, "requests"));
+    bool pages = false, others = false;
+    const struct json *limits = json_get(v, "limits");
+    while (json_next(&i))
+        check_request(c, i.key, i.value, json_string(json_get_slice(limits, i.key)));
+    for (size_t l = 0; l < ARRAY_LEN(lists); l++) {
+        i = json_iterate(json_get(v, lists[l]));
+        while (json_next(&i)) {
+            pages |= is_pages(i.key);
+            others |= slice_is(i.key, "cpu") || slice_is(i.key, "memory");
+        }
+    }
+    if (pages && !others)
+        check_fail(c, CHECK_FORBIDDEN, NULL, "HugePages require cpu or memory");
+}

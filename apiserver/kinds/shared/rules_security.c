@@ -1,0 +1,114 @@
+/* Users, groups, profiles and kernel parameters of pods and containers. */
+#include "common/base.h"
+
+#include "apiserver/fields/check.h"
+#include "apiserver/fields/lookup.h"
+#include "apiserver/kinds/shared/pod_rules.h"
+#include "apiserver/kinds/shared/types.h"
+
+#define SYSCTL_BYTES_MAX 253
+#define PROFILE_BYTES_MAX 4095
+
+void check_id(struct check *c, const struct json *v)
+{
+    if (json_int_or(v, 0) < 0 || json_int_or(v, 0) > INT32_MAX)
+        check_fail(c, CHECK_INVALID, v, "must be between 0 and %d, inclusive", INT32_MAX);
+}
+
+void check_seccomp(struct check *c, const struct json *v)
+{
+    const struct json *profile = json_get(v, "localhostProfile");
+    struct slice type = json_string_at(v, "type");
+    size_t mark = check_enter(c, "localhostProfile");
+    if (slice_is(type, "Localhost") && profile == NULL) {
+        check_fail(c, CHECK_REQUIRED, NULL, "must be set when seccomp type is Localhost");
+    } else if (slice_is(type, "Localhost")) {
+        check_inner_path(c, profile);
+    } else if (profile != NULL) {
+        struct buf shown = {0};
+        buf_printf(&shown, "core.SeccompProfile{Type:\"%.*s\", LocalhostProfile:\"%.*s\"}", SLICE_ARGS(type),
+                   SLICE_ARGS(json_string(profile)));
+        check_fail_shown(c, "", CHECK_INVALID, shown.data, "can only be set when seccomp type is Localhost");
+        buf_release(&shown);
+    }
+    check_leave(c, mark);
+}
+
+void check_app_armor(struct check *c, const struct json *v)
+{
+    const struct json *profile = json_get(v, "localhostProfile");
+    struct slice name = json_string(profile);
+    if (!slice_is(json_string_at(v, "type"), "Localhost")) {
+        if (profile != NULL)
+            check_fail_at(c, "localhostProfile", CHECK_INVALID, profile,
+                          "can only be set when AppArmor type is Localhost");
+        return;
+    }
+    if (is_blank(name) && slice_trim(name).size == name.size)
+        check_fail_at(c, "localhostProfile", CHECK_REQUIRED, NULL, "must be set when AppArmor type is Localhost");
+    else if (slice_trim(name).size != name.size)
+        check_fail_at(c, "localhostProfile", CHECK_INVALID, profile, "must not be padded with whitespace");
+    if (name.size > PROFILE_BYTES_MAX)
+        check_fail_at(c, "localhostProfile", CHECK_TOO_LONG, NULL, "may not be more than %d bytes", PROFILE_BYTES_MAX);
+}
+
+void check_rights(struct check *c, const struct json *v)
+{
+    if (json_bool_at(v, "allowPrivilegeEscalation", true))
+        return;
+    if (json_bool_at(v, "privileged", false))
+        check_fail_shown(c, "", CHECK_INVALID, "core.SecurityContext{Privileged:true, AllowPrivilegeEscalation:false}",
+                         "cannot set `allowPrivilegeEscalation` to false and `privileged` to true");
+    if (list_has(json_at(v, "capabilities.add"), "CAP_SYS_ADMIN"))
+        check_fail_shown(c, "", CHECK_INVALID, "core.SecurityContext{AllowPrivilegeEscalation:false}",
+                         "cannot set `allowPrivilegeEscalation` to false and `capabilities.Add` CAP_SYS_ADMIN");
+}
+
+/* --- kernel parameters --- */
+
+/* Words of small letters, digits, '-' and '_', with '.' or '/' between them. */
+static bool is_sysctl(struct slice name)
+{
+    bool inside = false, ends = false; /* of a word; with a letter or a digit */
+    for (size_t i = 0; i < name.size; i++) {
+        char c = name.data[i];
+        bool letter = (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9');
+        if (c == '.' || c == '/' ? !ends : !letter && !(inside && (c == '-' || c == '_')))
+            return false;
+        inside = ends = letter;
+        inside |= c == '-' || c == '_';
+    }
+    return ends && name.size <= SYSCTL_BYTES_MAX;
+}
+
+/* The pod would change them for the whole node. */
+static void check_shared_sysctl(struct check *c, const struct json *name)
+{
+    static const char *const shared[] = {"kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue."};
+    if (json_bool_at(c->pod_spec, "hostNetwork", false) && slice_has_prefix(json_string(name), SLICE("net.")))
+        check_fail(c, CHECK_INVALID, name, "may not be specified when 'hostNetwork' is true");
+    for (size_t i = 0; i < ARRAY_LEN(shared) && json_bool_at(c->pod_spec, "hostIPC", false); i++)
+        if (slice_has_prefix(json_string(name), slice_str(shared[i])))
+            check_fail(c, CHECK_INVALID, name, "may not be specified when 'hostIPC' is true");
+}
+
+void check_sysctls(struct check *c, const struct json *v)
+{
+    struct seen seen = {0};
+    struct json_iterator i = json_iterate(v);
+    while (json_next(&i)) {
+        const struct json *name = json_get(i.value, "name");
+        size_t mark = check_enter_index(c, i.position - 1);
+        (void)check_enter(c, "name"); /* left with `mark` */
+        if (json_string(name).size > 0 && !is_sysctl(json_string(name)))
+            check_fail(c, CHECK_INVALID, name,
+                       "must have at most %d characters and match regex "
+                       "^([a-z0-9]([-_a-z0-9]*[a-z0-9])?[\\./])*[a-z0-9]([-_a-z0-9]*[a-z0-9])?$",
+                       SYSCTL_BYTES_MAX);
+        else if (json_string(name).size > 0 && seen_before(&seen, name))
+            check_fail(c, CHECK_DUPLICATE, name, "%s", "");
+        check_shared_sysctl(c, name);
+        check_leave(c, mark);
+    }
+    seen_release(&seen);
+}

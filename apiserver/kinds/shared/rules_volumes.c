@@ -1,0 +1,83 @@
+/* Paths, numbers and unions of the volumes of a pod. */
+#include "common/base.h"
+
+#include "apiserver/fields/check.h"
+#include "apiserver/kinds/shared/pod_rules.h"
+#include "apiserver/kinds/shared/types.h"
+
+#define TOKEN_SECONDS_MIN 600
+#define TOKEN_SECONDS_MAX ((int64_t)1 << 32)
+
+void check_absolute_path(struct check *c, const struct json *v)
+{
+    struct slice path = json_string(v);
+    if (path.size > 0 && path.data[0] != '/')
+        check_fail(c, CHECK_INVALID, v, "must be an absolute path");
+}
+
+void check_no_way_up(struct check *c, const struct json *v)
+{
+    struct slice rest = json_string(v);
+    while (rest.data != NULL)
+        if (slice_is(slice_cut(&rest, '/'), "..")) {
+            check_fail(c, CHECK_INVALID, v, "must not contain '..'");
+            return;
+        }
+}
+
+/* A file below a volume that the node agent fills: names with two dots at their beginning are its own. */
+void check_file_path(struct check *c, const struct json *v)
+{
+    struct slice path = json_string(v);
+    check_inner_path(c, v);
+    if (slice_has_prefix(path, SLICE("..")) && path.size > 2 && path.data[2] != '/')
+        check_fail(c, CHECK_INVALID, v, "must not start with '..'");
+}
+
+void check_disk_partition(struct check *c, const struct json *v)
+{
+    if (json_int_or(v, 0) < 0 || json_int_or(v, 0) > 255)
+        check_fail(c, CHECK_INVALID, v, "must be between 1 and 255, inclusive");
+}
+
+void check_lun(struct check *c, const struct json *v)
+{
+    if (json_int_or(v, 0) < 0 || json_int_or(v, 0) > 255)
+        check_fail(c, CHECK_INVALID, v, "must be between 0 and 255, inclusive");
+}
+
+void check_fc(struct check *c, const struct json *v)
+{
+    const struct json *names = json_get(v, "targetWWNs"), *ids = json_get(v, "wwids");
+    if (json_size(names) == 0 && json_size(ids) == 0)
+        check_fail_at(c, "targetWWNs", CHECK_REQUIRED, NULL, "must specify either targetWWNs or wwids, but not both");
+    if (json_size(names) > 0 && json_size(ids) > 0)
+        check_fail_at(c, "targetWWNs", CHECK_INVALID, names,
+                      "targetWWNs and wwids can not be specified simultaneously");
+    if (json_size(names) > 0 && json_get(v, "lun") == NULL)
+        check_fail_at(c, "lun", CHECK_REQUIRED, NULL, "lun is required if targetWWNs is specified");
+}
+
+void check_downward_file(struct check *c, const struct json *v)
+{
+    bool field = json_get(v, "fieldRef") != NULL, resource = json_get(v, "resourceFieldRef") != NULL;
+    if (field && resource)
+        check_fail_text(c, CHECK_INVALID, SLICE("resource"),
+                        "fieldRef and resourceFieldRef can not be specified simultaneously");
+    if (!field && !resource)
+        check_fail(c, CHECK_REQUIRED, NULL, "one of fieldRef and resourceFieldRef is required");
+}
+
+void check_projection(struct check *c, const struct json *v)
+{
+    if (json_size(v) > 1)
+        check_fail(c, CHECK_FORBIDDEN, NULL, "may not specify more than 1 volume type per source");
+}
+
+void check_token_seconds(struct check *c, const struct json *v)
+{
+    if (json_int_or(v, 0) < TOKEN_SECONDS_MIN)
+        check_fail(c, CHECK_INVALID, v, "may not specify a duration less than 10 minutes");
+    if (json_int_or(v, 0) > TOKEN_SECONDS_MAX)
+        check_fail(c, CHECK_INVALID, v, "may not specify a duration larger than 2^32 seconds");
+}
