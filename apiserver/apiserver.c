@@ -2,11 +2,11 @@
 #include "common/base.h"
 
 #include "apiserver/audit/audit.h"
-#include "apiserver/auth/node_authz.h"
+#include "apiserver/auth/authz/node_authz.h"
 #include "apiserver/auth/servers.h"
 #include "apiserver/flow/flow.h"
 #include "apiserver/request/request.h"
-#include "apiserver/verbs/review.h"
+#include "apiserver/verbs/admission/review.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 

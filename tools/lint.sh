@@ -53,14 +53,14 @@ raftstore/api/store_api.h raftstore/state/lease.h"
 rooms apiserver ". ui write explain read discovery cluster proxy audit encryption flow auth request verbs cache kinds custom fields" \
 "apiserver/auth/signers.c apiserver/write/write_parts.h
 apiserver/request/request.h apiserver/apiserver.h
-apiserver/request/request.h apiserver/auth/authn.h
-apiserver/request/request.h apiserver/auth/authz.h
-apiserver/request/request.h apiserver/auth/rbac.h
-apiserver/kinds/auth/certificatesigningrequest.c apiserver/auth/authz.h
-apiserver/fields/apply.c apiserver/kinds/kinds.h
+apiserver/request/request.h apiserver/auth/authn/authn.h
+apiserver/request/request.h apiserver/auth/authz/authz.h
+apiserver/request/request.h apiserver/auth/authz/rbac.h
+apiserver/kinds/auth/certificatesigningrequest.c apiserver/auth/authz/authz.h
+apiserver/fields/managed/apply.c apiserver/kinds/kinds.h
 apiserver/fields/convert.c apiserver/kinds/kinds.h
-apiserver/fields/format.c apiserver/request/request.h
-apiserver/fields/managed.c apiserver/kinds/kinds.h"
+apiserver/fields/print/format.c apiserver/request/request.h
+apiserver/fields/managed/managed.c apiserver/kinds/kinds.h"
 
 # Each library has one home.
 home() { # header pattern, allowed files

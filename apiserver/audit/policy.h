@@ -2,7 +2,7 @@
 #ifndef APISERVER_AUDIT_POLICY_H
 #define APISERVER_AUDIT_POLICY_H
 
-#include "apiserver/auth/authz.h"
+#include "apiserver/auth/authz/authz.h"
 #include "common/base.h"
 #include "common/err.h"
 

@@ -2,11 +2,11 @@
  * sort of token is tried until one knows it. A credential that nobody accepts is 401, none is system:anonymous. */
 #include "common/base.h"
 
-#include "apiserver/auth/authn.h"
-#include "apiserver/auth/bootstrap_token.h"
+#include "apiserver/auth/authn/authn.h"
+#include "apiserver/auth/authn/bootstrap_token.h"
 #include "apiserver/auth/settings.h"
-#include "apiserver/auth/token_file.h"
-#include "apiserver/auth/token_webhook.h"
+#include "apiserver/auth/authn/token_file.h"
+#include "apiserver/auth/authn/token_webhook.h"
 #include "apiserver/request/request.h"
 
 #include <strings.h>

@@ -1,7 +1,7 @@
 /* Reviews: questions about users and access. A body comes, its status is filled in, nothing is stored. */
 #include "common/base.h"
 
-#include "apiserver/auth/modes.h"
+#include "apiserver/auth/authz/modes.h"
 #include "apiserver/request/admit.h"
 
 /* Kinds that only ask about the caller need no more than a name. */

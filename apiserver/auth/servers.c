@@ -1,9 +1,9 @@
 #include "common/base.h"
 
-#include "apiserver/auth/modes.h"
+#include "apiserver/auth/authz/modes.h"
 #include "apiserver/auth/servers.h"
 #include "apiserver/auth/settings.h"
-#include "apiserver/auth/webhook.h"
+#include "apiserver/auth/remote/webhook.h"
 #include "apiserver/request/request.h"
 #include "common/mem.h"
 

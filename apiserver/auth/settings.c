@@ -1,9 +1,9 @@
 #include "common/base.h"
 
-#include "apiserver/auth/authentication_config.h"
-#include "apiserver/auth/modes.h"
+#include "apiserver/auth/authn/authentication_config.h"
+#include "apiserver/auth/authz/modes.h"
 #include "apiserver/auth/settings.h"
-#include "apiserver/auth/token_file.h"
+#include "apiserver/auth/authn/token_file.h"
 #include "common/text_file.h"
 #include "common/crypto/tls.h"
 

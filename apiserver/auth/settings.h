@@ -2,10 +2,10 @@
 #ifndef APISERVER_SETTINGS_H
 #define APISERVER_SETTINGS_H
 
-#include "apiserver/auth/authz.h"
-#include "apiserver/auth/endpoint.h"
-#include "apiserver/auth/front_proxy.h"
-#include "apiserver/auth/oidc.h"
+#include "apiserver/auth/authz/authz.h"
+#include "apiserver/auth/remote/endpoint.h"
+#include "apiserver/auth/authn/front_proxy.h"
+#include "apiserver/auth/authn/oidc.h"
 #include "common/base.h"
 #include "common/err.h"
 #include "common/mem.h"

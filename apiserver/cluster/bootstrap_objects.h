@@ -2,7 +2,7 @@
 #ifndef APISERVER_BOOTSTRAP_OBJECTS_H
 #define APISERVER_BOOTSTRAP_OBJECTS_H
 
-#include "apiserver/auth/front_proxy.h"
+#include "apiserver/auth/authn/front_proxy.h"
 #include "common/base.h"
 #include "common/buf.h"
 

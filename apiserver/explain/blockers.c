@@ -6,7 +6,7 @@
 
 #include "apiserver/explain/finalizers.h"
 #include "apiserver/explain/survey.h"
-#include "apiserver/fields/managed.h"
+#include "apiserver/fields/managed/managed.h"
 #include "apiserver/kinds/core/pod_uses.h"
 #include "apiserver/proxy/extension.h"
 #include "common/map.h"

@@ -3,7 +3,7 @@
 #ifndef APISERVER_FLOW_MATCH_H
 #define APISERVER_FLOW_MATCH_H
 
-#include "apiserver/auth/authz.h"
+#include "apiserver/auth/authz/authz.h"
 #include "common/base.h"
 #include "common/encoding/json.h"
 #include "common/mem.h"

@@ -3,7 +3,7 @@
 #ifndef APISERVER_FLOW_SHARES_H
 #define APISERVER_FLOW_SHARES_H
 
-#include "apiserver/auth/authz.h"
+#include "apiserver/auth/authz/authz.h"
 #include "common/base.h"
 
 #define SHARE_PENDING_NAME "system:unverified" /* callers whose token a webhook or an issuer has yet to confirm */

@@ -1,7 +1,7 @@
 #include "common/base.h"
 
 #include "apiserver/custom/custom.h"
-#include "apiserver/fields/json_path.h"
+#include "apiserver/fields/print/json_path.h"
 #include "apiserver/kinds/custom_kinds.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/kube/list_limits.h"

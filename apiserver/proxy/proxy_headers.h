@@ -2,7 +2,7 @@
 #ifndef APISERVER_PROXY_HEADERS_H
 #define APISERVER_PROXY_HEADERS_H
 
-#include "apiserver/auth/authz.h"
+#include "apiserver/auth/authz/authz.h"
 #include "common/base.h"
 #include "common/buf.h"
 #include "common/env/http.h"

@@ -4,7 +4,7 @@
 
 #include "apiserver/cache/continue_token.h"
 #include "apiserver/encryption/vault.h"
-#include "apiserver/fields/columns.h"
+#include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/convert.h"
 #include "apiserver/flow/flow.h"
 #include "apiserver/request/request.h"

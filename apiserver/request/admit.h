@@ -3,7 +3,7 @@
 #define APISERVER_ADMIT_H
 
 #include "apiserver/request/request.h"
-#include "apiserver/verbs/admission.h"
+#include "apiserver/verbs/admission/admission.h"
 
 /* Begins the write of an object of kind `k` that is not stored, and reads it from the body. Sets the failure. */
 int unstored_parse(struct api_request *r, const struct kind *k);

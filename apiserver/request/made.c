@@ -1,6 +1,6 @@
 #include "common/base.h"
 
-#include "apiserver/fields/columns.h"
+#include "apiserver/fields/print/columns.h"
 #include "apiserver/request/made.h"
 
 static void whole(const struct kind *k, struct slice members, struct buf *out)

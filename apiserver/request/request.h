@@ -3,9 +3,9 @@
 #define APISERVER_REQUEST_H
 
 #include "apiserver/apiserver.h"
-#include "apiserver/auth/authn.h"
-#include "apiserver/auth/authz.h"
-#include "apiserver/auth/rbac.h"
+#include "apiserver/auth/authn/authn.h"
+#include "apiserver/auth/authz/authz.h"
+#include "apiserver/auth/authz/rbac.h"
 #include "apiserver/cache/converter.h"
 #include "apiserver/cache/registry.h"
 #include "apiserver/cache/watch_cache.h"

@@ -1,8 +1,8 @@
 #include "common/base.h"
 
 #include "apiserver/fields/lookup.h"
-#include "apiserver/fields/managed.h"
-#include "apiserver/fields/patch.h"
+#include "apiserver/fields/managed/managed.h"
+#include "apiserver/fields/patch/patch.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/resize.h"
 #include "apiserver/verbs/subresource.h"

@@ -1,12 +1,12 @@
 /* Creating, replacing, patching and applying: the order in which an object is decoded, filled, admitted and judged. */
 #include "common/base.h"
 
-#include "apiserver/fields/apply.h"
+#include "apiserver/fields/managed/apply.h"
 #include "apiserver/fields/convert.h"
 #include "apiserver/fields/go_text.h"
 #include "apiserver/fields/limits.h"
-#include "apiserver/fields/patch.h"
-#include "apiserver/verbs/admission.h"
+#include "apiserver/fields/patch/patch.h"
+#include "apiserver/verbs/admission/admission.h"
 #include "apiserver/verbs/subresource.h"
 #include "apiserver/verbs/verbs_parts.h"
 #include "common/mem.h"

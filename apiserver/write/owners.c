@@ -2,7 +2,7 @@
  * delete it; and who has an owner wait for the object needs the owner's finalizers. Off unless asked for. */
 #include "common/base.h"
 
-#include "apiserver/verbs/admission.h"
+#include "apiserver/verbs/admission/admission.h"
 #include "apiserver/write/write_parts.h"
 
 static bool may_delete(const struct api_request *r)

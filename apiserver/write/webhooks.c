@@ -8,7 +8,7 @@
 #include "common/base.h"
 
 #include "apiserver/proxy/webhook_server.h"
-#include "apiserver/verbs/webhook.h"
+#include "apiserver/verbs/admission/webhook.h"
 #include "apiserver/write/write_parts.h"
 #include "common/mem.h"
 

@@ -11,8 +11,8 @@
 
 #include "apiserver/audit/audit.h"
 #include "apiserver/fields/convert.h"
-#include "apiserver/verbs/pod_warnings.h"
-#include "apiserver/verbs/unserved.h"
+#include "apiserver/verbs/admission/pod_warnings.h"
+#include "apiserver/verbs/admission/unserved.h"
 #include "apiserver/write/write_parts.h"
 #include "common/kube/names.h"
 #include "common/mem.h"

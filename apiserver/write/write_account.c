@@ -2,7 +2,7 @@
  * namespace, is waited for a while. */
 #include "common/base.h"
 
-#include "apiserver/verbs/admission.h"
+#include "apiserver/verbs/admission/admission.h"
 #include "apiserver/write/write_parts.h"
 #include "common/mem.h"
 

@@ -1,7 +1,7 @@
 /* The classes that an object may be given one of, from the cache. */
 #include "common/base.h"
 
-#include "apiserver/verbs/admission.h"
+#include "apiserver/verbs/admission/admission.h"
 #include "apiserver/write/write_parts.h"
 #include "common/mem.h"
 

@@ -7,7 +7,7 @@
  * parsed */
 #include "common/base.h"
 
-#include "apiserver/fields/apply.h"
+#include "apiserver/fields/managed/apply.h"
 #include "apiserver/write/write_parts.h"
 #include "common/mem.h"
 

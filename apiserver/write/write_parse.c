@@ -2,8 +2,8 @@
  */
 #include "common/base.h"
 
-#include "apiserver/verbs/admission.h"
-#include "apiserver/fields/managed.h"
+#include "apiserver/verbs/admission/admission.h"
+#include "apiserver/fields/managed/managed.h"
 #include "apiserver/cache/continue_token.h"
 #include "apiserver/write/write_parts.h"
 #include "common/kube/query.h"

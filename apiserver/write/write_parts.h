@@ -2,9 +2,9 @@
 #ifndef APISERVER_WRITE_PARTS_H
 #define APISERVER_WRITE_PARTS_H
 
-#include "apiserver/fields/patch.h"
+#include "apiserver/fields/patch/patch.h"
 #include "apiserver/request/request.h"
-#include "apiserver/verbs/review.h"
+#include "apiserver/verbs/admission/review.h"
 #include "common/map.h"
 
 enum write_kind {

@@ -2,7 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/audit/audit.h"
-#include "apiserver/verbs/admission_policy.h"
+#include "apiserver/verbs/admission/admission_policy.h"
 #include "apiserver/write/write_parts.h"
 #include "common/mem.h"
 

@@ -2,7 +2,7 @@
  * key that signs tokens stays with the apiservers, and no right lets a client ask for one without an end. */
 #include "common/base.h"
 
-#include "apiserver/auth/secret_token.h"
+#include "apiserver/auth/authn/secret_token.h"
 #include "apiserver/write/write_parts.h"
 #include "common/encoding/base64.h"
 #include "common/mem.h"

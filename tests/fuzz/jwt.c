@@ -2,9 +2,9 @@
  * claims of a correctly signed token, as the claims of an OpenID Connect token, and as a JSON Web Key. */
 #include "tests/fuzz/fuzz.h"
 
-#include "apiserver/auth/oidc_claims.h"
+#include "apiserver/auth/authn/oidc_claims.h"
 #include "apiserver/auth/settings.h"
-#include "apiserver/auth/token_file.h"
+#include "apiserver/auth/authn/token_file.h"
 #include "apiserver/request/request.h"
 #include "common/encoding/base64.h"
 #include "common/crypto/jwt.h"

@@ -6,7 +6,7 @@
 #define FIXTURE_TOKENS true
 #include "tests/unit/sim_leaders.h"
 
-#include "apiserver/fields/patch.h"
+#include "apiserver/fields/patch/patch.h"
 #include "tests/samples/node.h"
 #include "tests/samples/samples.h"
 

@@ -1,6 +1,6 @@
 #include "tests/test.h"
 
-#include "apiserver/fields/patch.h"
+#include "apiserver/fields/patch/patch.h"
 #include "common/mem.h"
 #include "controllers/framework/resource.h"
 #include "tests/support/fake_server.h"

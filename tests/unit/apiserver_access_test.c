@@ -3,7 +3,7 @@
 #include "tests/test.h"
 
 #include "apiserver/apiserver.h"
-#include "apiserver/auth/rbac.h"
+#include "apiserver/auth/authz/rbac.h"
 #include "common/encoding/base64.h"
 #include "common/encoding/json.h"
 #include "common/crypto/jwt.h"

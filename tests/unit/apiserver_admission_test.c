@@ -1,7 +1,7 @@
 /* Admission plugins as tables: what the cluster has, what is asked, what is decided. Wanted texts are Kubernetes'. */
 #include "tests/unit/api_expect.h"
 
-#include "apiserver/verbs/admission.h"
+#include "apiserver/verbs/admission/admission.h"
 
 #define NS "/api/v1/namespaces/default"
 #define POD(rest) "{'metadata':{'name':'p'},'spec':{'containers':[{'name':'c','image':'i'" rest "}]}}"

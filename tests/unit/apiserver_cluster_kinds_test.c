@@ -3,10 +3,10 @@
  * show. */
 #include "tests/test.h"
 
-#include "apiserver/auth/authz.h"
+#include "apiserver/auth/authz/authz.h"
 #include "apiserver/cluster/bootstrap_objects.h"
 #include "apiserver/cluster/bootstrap_parts.h"
-#include "apiserver/fields/columns.h"
+#include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/verbs.h"
 #include "common/buf.h"

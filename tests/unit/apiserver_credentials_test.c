@@ -2,12 +2,12 @@
  * tokens, bootstrap tokens, OpenID Connect, webhook tokens, the authenticating proxy and anonymous requests. */
 #include "tests/test.h"
 
-#include "apiserver/auth/authentication_config.h"
-#include "apiserver/auth/bootstrap_token.h"
-#include "apiserver/auth/modes.h"
+#include "apiserver/auth/authn/authentication_config.h"
+#include "apiserver/auth/authn/bootstrap_token.h"
+#include "apiserver/auth/authz/modes.h"
 #include "apiserver/auth/settings.h"
-#include "apiserver/auth/token_file.h"
-#include "apiserver/auth/token_webhook.h"
+#include "apiserver/auth/authn/token_file.h"
+#include "apiserver/auth/authn/token_webhook.h"
 #include "common/encoding/base64.h"
 #include "common/env/clock.h"
 

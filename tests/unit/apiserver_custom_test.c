@@ -3,9 +3,9 @@
 #include "tests/test.h"
 
 #include "apiserver/cache/registry.h"
-#include "apiserver/fields/columns.h"
+#include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/convert.h"
-#include "apiserver/fields/json_path.h"
+#include "apiserver/fields/print/json_path.h"
 #include "apiserver/kinds/custom_status.h"
 #include "apiserver/verbs/verbs.h"
 #include "common/buf.h"

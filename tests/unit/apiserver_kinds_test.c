@@ -3,7 +3,7 @@
 #include "tests/unit/api_fixture.h"
 
 #include "apiserver/fields/check.h"
-#include "apiserver/fields/columns.h"
+#include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/kinds.h"
 #include "common/kube/cron.h"
 

@@ -3,7 +3,7 @@
  * first module with an opinion"), and its webhook mode. */
 #include "tests/test.h"
 
-#include "apiserver/auth/modes.h"
+#include "apiserver/auth/authz/modes.h"
 #include "apiserver/auth/settings.h"
 
 static struct auth_settings auth;

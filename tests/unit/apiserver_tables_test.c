@@ -2,8 +2,8 @@
 #include "tests/support/json_text.h"
 
 #include "apiserver/cache/watch_cache.h"
-#include "apiserver/fields/columns.h"
-#include "apiserver/fields/patch.h"
+#include "apiserver/fields/print/columns.h"
+#include "apiserver/fields/patch/patch.h"
 #include "apiserver/fields/proto.h"
 #include "apiserver/fields/schema.h"
 #include "apiserver/kinds/kinds.h"

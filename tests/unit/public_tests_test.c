@@ -2,11 +2,11 @@
  * beside it, or where KEELSON_PUBLIC_TESTS says (tests/data/README.md); without them the cases are skipped. */
 #include "tests/test.h"
 
-#include "apiserver/fields/patch.h"
+#include "apiserver/fields/patch/patch.h"
 #include "apiserver/fields/proto.h"
 #include "apiserver/fields/schema.h"
 #include "apiserver/kinds/kinds.h"
-#include "apiserver/verbs/pod_security.h"
+#include "apiserver/verbs/admission/pod_security.h"
 #include "common/buf.h"
 #include "common/encoding/yaml.h"
 

@@ -3,7 +3,7 @@
  */
 #include "common/base.h"
 
-#include "apiserver/fields/columns.h"
+#include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/convert.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/kinds/shared/types.h"

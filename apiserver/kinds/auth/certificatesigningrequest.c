@@ -3,9 +3,9 @@
 #include "common/base.h"
 
 #include "apiserver/fields/lookup.h"
-#include "apiserver/auth/authz.h"
+#include "apiserver/auth/authz/authz.h"
 #include "apiserver/fields/check.h"
-#include "apiserver/fields/columns.h"
+#include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/kube/host_names.h"

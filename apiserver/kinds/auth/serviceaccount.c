@@ -2,7 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
-#include "apiserver/fields/columns.h"
+#include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_service_account[] = {

@@ -1,7 +1,7 @@
 /* ComponentStatus, core/v1: read-only and never stored; components.c asks the components when it is read. */
 #include "common/base.h"
 
-#include "apiserver/fields/columns.h"
+#include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_component_condition[] = {

@@ -1,7 +1,7 @@
 /* Event, core/v1. */
 #include "common/base.h"
 
-#include "apiserver/fields/columns.h"
+#include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/shared/types.h"
 

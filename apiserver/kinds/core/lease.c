@@ -1,7 +1,7 @@
 /* Lease, coordination.k8s.io/v1. */
 #include "common/base.h"
 
-#include "apiserver/fields/columns.h"
+#include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_lease_spec[] = {

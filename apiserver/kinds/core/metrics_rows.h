@@ -2,7 +2,7 @@
 #ifndef APISERVER_KINDS_CORE_METRICS_ROWS_H
 #define APISERVER_KINDS_CORE_METRICS_ROWS_H
 
-#include "apiserver/fields/columns.h"
+#include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/shared/types.h"
 
 #define METRICS_FIELDS                                                                                                 \

@@ -2,9 +2,9 @@
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
-#include "apiserver/fields/columns.h"
+#include "apiserver/fields/print/columns.h"
 #include "common/encoding/base64.h"
-#include "apiserver/fields/patch.h"
+#include "apiserver/fields/patch/patch.h"
 #include "apiserver/kinds/shared/types.h"
 
 #define SECRET_BYTES_MAX (1024 * 1024)

@@ -2,7 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
-#include "apiserver/fields/columns.h"
+#include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/shared/types.h"
 

@@ -3,7 +3,7 @@
 
 #include "apiserver/custom/custom.h"
 #include "apiserver/fields/check.h"
-#include "apiserver/fields/json_path.h"
+#include "apiserver/fields/print/json_path.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/shared/types.h"

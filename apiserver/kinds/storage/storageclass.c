@@ -3,7 +3,7 @@
 
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/check.h"
-#include "apiserver/fields/columns.h"
+#include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/shared/types.h"
 

@@ -1,0 +1,105 @@
+#include "common/base.h"
+
+#include "apiserver/auth/authn/front_proxy.h"
+#include "common/encoding/json.h"
+
+#include <ctype.h>
+#include <strings.h>
+
+static bool same_name(struct slice a, struct slice b)
+{
+    return a.size == b.size && strncasecmp(a.data, b.data, a.size) == 0;
+}
+
+static bool allowed(const struct front_proxy *p, const char *name)
+{
+    struct slice rest = slice_str(p->allowed_names);
+    bool found = rest.size == 0;
+    while (rest.size > 0 && !found)
+        found = slice_is(slice_cut(&rest, ','), name);
+    return found;
+}
+
+/* The first header of the list that has a value. */
+static struct slice user_name(const struct front_proxy *p, const struct http_request *q)
+{
+    for (struct slice rest = slice_str(p->user_headers); rest.size > 0;) {
+        struct slice name = slice_trim(slice_cut(&rest, ','));
+        for (size_t i = 0; i < q->header_count; i++) {
+            if (same_name(q->headers[i].name, name) && q->headers[i].value.size > 0)
+                return q->headers[i].value;
+        }
+    }
+    return (struct slice){NULL, 0};
+}
+
+static int add_groups(const struct front_proxy *p, const struct http_request *q, struct json_doc *d, struct user *u,
+                      struct err *reterr)
+{
+    for (struct slice rest = slice_str(p->group_headers); rest.size > 0;) {
+        struct slice name = slice_trim(slice_cut(&rest, ','));
+        for (size_t i = 0; i < q->header_count; i++) {
+            if (!same_name(q->headers[i].name, name))
+                continue;
+            if (u->group_count == USER_GROUPS_MAX - 1)
+                return err_set(reterr, ERR_UNAUTHORIZED, "a user of more than %d groups", USER_GROUPS_MAX - 1);
+            user_add_group(u, d, q->headers[i].value);
+        }
+    }
+    return 0;
+}
+
+/* What stands behind the prefix is the key, in small letters and with escapes, as no header's name has all characters.
+ */
+static void add_extra(struct json_doc *d, struct json *extra, struct slice name, struct slice value)
+{
+    struct buf small = {0}, key = {0};
+    for (size_t i = 0; i < name.size; i++)
+        buf_append_char(&small, (char)tolower((unsigned char)name.data[i]));
+    if (http_percent_decode(buf_slice(&small), false, &key) != 0) {
+        buf_reset(&key);
+        buf_append_slice(&key, buf_slice(&small)); /* as it is, as Kubernetes takes it */
+    }
+    struct json *list = json_get_slice(extra, buf_slice(&key));
+    if (list == NULL) {
+        list = json_new_array(d);
+        json_set_slice(d, extra, buf_slice(&key), list);
+        list = json_get_slice(extra, buf_slice(&key));
+    }
+    json_append(list, json_new_string(d, value));
+    buf_release(&small);
+    buf_release(&key);
+}
+
+static const struct json *extra_of(const struct front_proxy *p, const struct http_request *q, struct json_doc *d)
+{
+    struct json *extra = json_new_object(d);
+    for (struct slice rest = slice_str(p->extra_prefixes); rest.size > 0;) {
+        struct slice prefix = slice_trim(slice_cut(&rest, ','));
+        for (size_t i = 0; i < q->header_count; i++) {
+            struct slice name = q->headers[i].name;
+            if (name.size > prefix.size && strncasecmp(name.data, prefix.data, prefix.size) == 0)
+                add_extra(d, extra, slice_from(name, prefix.size), q->headers[i].value);
+        }
+    }
+    return json_size(extra) > 0 ? extra : NULL;
+}
+
+int front_proxy_user(const struct front_proxy *p, const struct http_request *q, struct json_doc *d, struct user *ret,
+                     struct err *reterr)
+{
+    const char *proxy = q->peer == NULL ? NULL : q->peer->proxy;
+    if (proxy == NULL)
+        return ERR_NOT_FOUND;
+    if (!allowed(p, proxy))
+        return err_set(reterr, ERR_UNAUTHORIZED, "x509: subject with cn=%s is not in the allowed list", proxy);
+    struct user u = {.name = user_name(p, q)};
+    if (u.name.size == 0)
+        return ERR_NOT_FOUND;
+    int code = add_groups(p, q, d, &u, reterr);
+    if (code != 0)
+        return code;
+    u.extra = extra_of(p, q, d);
+    *ret = u;
+    return 0;
+}

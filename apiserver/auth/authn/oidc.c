@@ -1,0 +1,230 @@
+/*   configuration ──▶ keys ──▶ resting ──refresh, or an unknown key──▶ keys
+ *        ▲              │
+ *        └──a pause─────┴── what fails is tried again; the keys that were there stay */
+#include "common/base.h"
+
+#include "apiserver/auth/authn/oidc.h"
+#include "common/crypto/jwt.h"
+#include "common/mem.h"
+
+#include <stdio.h>
+
+struct oidc {
+    struct env *env;
+    const struct oidc_issuer *issuer;
+    void (*idle)(void *arg);
+    void *arg;
+    char key[ANSWER_KEY_MAX];           /* of its fetches among what a request has asked for */
+    char *configuration_url, *keys_url; /* keys_url: NULL until the configuration was read */
+    struct jwt_key *keys[OIDC_KEYS_MAX];
+    char *ids[OIDC_KEYS_MAX];
+    size_t key_count;
+    struct http_call http;
+    struct answer *fetch; /* under way, or about to be as somebody waits for it; NULL: neither */
+    bool asking;
+    struct timer next;
+    uint64_t fetched_ms; /* when the last one ended */
+    bool closing;
+};
+
+static void fetch(struct oidc *o);
+static void due(struct timer *t) { fetch(container_of(t, struct oidc, next)); }
+
+struct oidc *oidc_new(struct env *env, const struct oidc_issuer *issuer, void (*idle)(void *arg), void *arg)
+{
+    struct oidc *o = NEW(struct oidc);
+    size_t size = strlen(issuer->url);
+    size -= size > 0 && issuer->url[size - 1] == '/';
+    o->env = env;
+    o->issuer = issuer;
+    o->idle = idle;
+    o->arg = arg;
+    (void)snprintf(o->key, sizeof o->key, "oidc %p", (void *)o); /* fits */
+    o->configuration_url = issuer->discovery != NULL
+                               ? mem_strdup(issuer->discovery)
+                               : mem_printf("%.*s/.well-known/openid-configuration", (int)size, issuer->url);
+    timer_init(&o->next, due);
+    loop_timer_start(&env->loop, &o->next, 0);
+    return o;
+}
+
+static void keys_drop(struct oidc *o)
+{
+    for (size_t i = 0; i < o->key_count; i++) {
+        jwt_key_free(o->keys[i]);
+        mem_free(o->ids[i]);
+    }
+    o->key_count = 0;
+}
+
+bool oidc_open(const struct oidc *o) { return o->fetch != NULL; }
+
+void oidc_free(struct oidc *o)
+{
+    ASSERT(o->fetch == NULL);
+    keys_drop(o);
+    mem_free(o->configuration_url);
+    mem_free(o->keys_url);
+    mem_free(o);
+}
+
+static void ask(struct oidc *o);
+
+static void fetch_over(struct oidc *o, const struct err *why)
+{
+    struct answer *a = o->fetch;
+    o->fetch = NULL;
+    o->asking = false;
+    o->fetched_ms = clock_monotonic_ms(&o->env->clock);
+    if (why != NULL && !o->closing)
+        log_warn(o->env->log, "the keys of an issuer of tokens cannot be fetched", "issuer=%s why=\"%s\"",
+                 o->issuer->url, why->message);
+    if (!o->closing)
+        loop_timer_start(&o->env->loop, &o->next, why == NULL ? OIDC_REFRESH_MS : OIDC_AGAIN_MS);
+    answer_come(a);
+    answer_unref(a);
+    if (o->closing)
+        o->idle(o->arg);
+}
+
+static int take_configuration(struct oidc *o, const struct json *answer, struct err *reterr)
+{
+    struct slice url = json_string_at(answer, "jwks_uri");
+    if (!slice_is(json_string_at(answer, "issuer"), o->issuer->url))
+        return err_set(reterr, ERR_BAD_REQUEST, "%s is of another issuer", o->configuration_url);
+    if (!slice_has_prefix(url, SLICE("https://")))
+        return err_set(reterr, ERR_BAD_REQUEST, "%s names no jwks_uri with https", o->configuration_url);
+    o->keys_url = mem_slice_dup(url);
+    return 0;
+}
+
+static bool is_wanted(const struct oidc *o, const struct jwt_key *key)
+{
+    const char *wanted = o->issuer->algorithms;
+    return wanted == NULL || http_token_listed(slice_str(wanted), jwt_key_algorithm(key));
+}
+
+/* Keys for other algorithms stand among them; tokens under those are refused. */
+static int take_keys(struct oidc *o, const struct json *answer, struct err *reterr)
+{
+    struct json_iterator i = json_iterate(json_get(answer, "keys"));
+    if (json_type(json_get(answer, "keys")) != JSON_ARRAY)
+        return err_set(reterr, ERR_BAD_REQUEST, "%s has no keys", o->keys_url);
+    keys_drop(o);
+    while (json_next(&i) && o->key_count < OIDC_KEYS_MAX) {
+        struct jwt_key *key = NULL;
+        if (jwt_key_read(i.value, &key, NULL) != 0)
+            continue;
+        if (is_wanted(o, key)) {
+            o->keys[o->key_count] = key;
+            o->ids[o->key_count++] = mem_slice_dup(json_string_at(i.value, "kid"));
+        } else {
+            jwt_key_free(key);
+        }
+    }
+    return 0;
+}
+
+static void answered(struct http_call *c, int status, const struct err *why)
+{
+    struct oidc *o = container_of(c, struct oidc, http);
+    struct json_doc *d = json_doc_new();
+    struct json *answer = NULL;
+    struct err reason = {.code = 0};
+    bool keys = o->keys_url != NULL;
+    int code = status;
+    if (status != 0)
+        reason = *why;
+    else if (c->http_status != 200)
+        code = err_set(&reason, ERR_UNAVAILABLE, "%s answers %d", c->url, c->http_status);
+    else if ((code = json_parse(d, buf_slice(&c->response), &answer, &reason)) == 0)
+        code = keys ? take_keys(o, answer, &reason) : take_configuration(o, answer, &reason);
+    buf_release(&c->response);
+    buf_release(&c->content_type);
+    json_doc_free(d);
+    if (code != 0 || keys || o->closing)
+        fetch_over(o, code == 0 ? NULL : &reason);
+    else
+        ask(o);
+}
+
+static void ask(struct oidc *o)
+{
+    o->http = (struct http_call){.method = "GET",
+                                 .url = o->keys_url != NULL ? o->keys_url : o->configuration_url,
+                                 .tls = o->issuer->tls,
+                                 .external = true,
+                                 .timeout_ms = OIDC_CALL_MS,
+                                 .body_bytes_max = OIDC_ANSWER_BYTES_MAX,
+                                 .done = answered};
+    http_call_start(&o->env->http, &o->http);
+}
+
+static void fetch(struct oidc *o)
+{
+    if (o->asking || o->closing)
+        return;
+    if (o->fetch == NULL)
+        o->fetch = answer_new(o->key);
+    o->asking = true;
+    ask(o);
+}
+
+void oidc_close(struct oidc *o)
+{
+    o->closing = true;
+    loop_timer_stop(&o->env->loop, &o->next);
+    if (o->asking)
+        http_call_cancel(&o->env->http, &o->http);
+    else if (o->fetch != NULL)
+        fetch_over(o, NULL);
+}
+
+/* The claims' text of a token that one of the keys signed. A token may leave out which. */
+static bool verify(const struct oidc *o, struct slice token, struct slice id, struct buf *claims)
+{
+    for (size_t i = 0; i < o->key_count; i++) {
+        buf_reset(claims);
+        if ((id.size == 0 || slice_is(id, o->ids[i])) && jwt_verify(o->keys[i], token, claims, NULL) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Keys change: whoever brings a token under one that we do not have waits for the next fetch, once. Fetches that tokens
+ * ask for keep a distance. */
+static void want_keys(struct oidc *o, struct asked *asked)
+{
+    if (asked == NULL || o->closing || asked_find(asked, o->key) != NULL)
+        return;
+    if (o->fetch == NULL) {
+        uint64_t now = clock_monotonic_ms(&o->env->clock),
+                 from = o->fetched_ms == 0 ? now : o->fetched_ms + OIDC_PAUSE_MS;
+        o->fetch = answer_new(o->key);
+        loop_timer_start(&o->env->loop, &o->next, from > now ? from - now : 0);
+    }
+    (void)asked_add(asked, o->fetch); /* without room for it the token is refused */
+}
+
+int oidc_token(struct oidc *o, struct slice token, struct asked *asked, struct json_doc *d, struct user *ret,
+               struct err *reterr)
+{
+    struct buf head = {0}, claims = {0};
+    struct json *head_tree = NULL, *tree = NULL;
+    int code = jwt_look(token, &head, &claims) == 0 && json_parse(d, buf_slice(&head), &head_tree, NULL) == 0 &&
+                       json_parse(d, buf_slice(&claims), &tree, NULL) == 0 &&
+                       slice_is(json_string_at(tree, "iss"), o->issuer->url)
+                   ? 0
+                   : ERR_NOT_FOUND;
+    if (code == 0 && !verify(o, token, json_string_at(head_tree, "kid"), &claims)) {
+        want_keys(o, asked);
+        code = err_set(reterr, ERR_UNAUTHORIZED, "oidc: none of the issuer's keys has signed the token");
+    }
+    if (code == 0)
+        code = json_parse(d, buf_slice(&claims), &tree, reterr) != 0
+                   ? err_set(reterr, ERR_UNAUTHORIZED, "oidc: damaged claims")
+                   : oidc_user(o->issuer, tree, clock_wall_ms(&o->env->clock) / 1000, d, ret, reterr);
+    buf_release(&head);
+    buf_release(&claims);
+    return code;
+}

@@ -1,0 +1,84 @@
+#include "common/base.h"
+
+#include "apiserver/auth/authn/secret_token.h"
+#include "apiserver/request/request.h"
+#include "common/encoding/base64.h"
+#include "common/crypto/jwt.h"
+
+#define TYPE "kubernetes.io/service-account-token"
+#define NAME_ANNOTATION "kubernetes.io/service-account.name"
+#define UID_ANNOTATION "kubernetes.io/service-account.uid"
+#define CLAIM "kubernetes.io/serviceaccount/"
+
+static const struct json *find(struct api_request *r, const struct kind *k, struct slice namespace, struct slice name)
+{
+    struct buf key = {0};
+    struct json *tree = NULL;
+    buf_printf(&key, "%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
+    struct cached *o = watch_cache_get(r->api->caches[kinds_index(k)], buf_slice(&key));
+    if (o != NULL && (o->deleting || json_parse(r->doc, bytes_slice(o->json), &tree, NULL) != 0))
+        tree = NULL;
+    buf_release(&key);
+    return tree;
+}
+
+static const struct json *find_account(struct api_request *r, struct slice namespace, struct slice name,
+                                       struct slice uid)
+{
+    const struct json *account = name.size == 0 ? NULL : find(r, &kind_serviceaccount, namespace, name);
+    return uid.size > 0 && slice_equal(json_string_at(account, "metadata.uid"), uid) ? account : NULL;
+}
+
+bool secret_token_make(struct api_request *r, const struct json *secret, struct buf *ret_token)
+{
+    const struct json *annotations = json_at(secret, "metadata.annotations");
+    struct slice namespace = json_string_at(secret, "metadata.namespace"),
+                 name = json_string(json_get(annotations, NAME_ANNOTATION)),
+                 uid = json_string(json_get(annotations, UID_ANNOTATION));
+    if (r->api->token_key == NULL || !slice_is(json_string_at(secret, "type"), TYPE) ||
+        json_string_at(secret, "data.token").size > 0 || find_account(r, namespace, name, uid) == NULL)
+        return false;
+    struct json *claims = json_new_object(r->doc);
+    struct buf text = {0};
+    buf_printf(&text, "system:serviceaccount:%.*s:%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
+    json_set_str(r->doc, claims, "iss", SECRET_TOKEN_ISSUER);
+    json_set_string(r->doc, claims, CLAIM "namespace", namespace);
+    json_set_string(r->doc, claims, CLAIM "secret.name", json_string_at(secret, "metadata.name"));
+    json_set_string(r->doc, claims, CLAIM "service-account.name", name);
+    json_set_string(r->doc, claims, CLAIM "service-account.uid", uid);
+    json_set_string(r->doc, claims, "sub", buf_slice(&text));
+    buf_reset(&text);
+    json_print(claims, &text);
+    int code = jwt_sign(r->api->token_key, buf_slice(&text), ret_token, NULL);
+    buf_release(&text);
+    return code == 0;
+}
+
+/* Of a Secret that was made anew under the old name, the old token does not hold. */
+static bool holds(const struct json *secret, struct slice token)
+{
+    struct buf own = {0};
+    bool same = slice_is(json_string_at(secret, "type"), TYPE) &&
+                base64_decode(json_string_at(secret, "data.token"), &own) == 0 && slice_equal(buf_slice(&own), token);
+    buf_release(&own);
+    return same;
+}
+
+int secret_token_check(struct api_request *r, struct slice token, const struct json *claims, struct json **ret,
+                       struct err *reterr)
+{
+    struct slice namespace = json_string(json_get(claims, CLAIM "namespace")),
+                 secret = json_string(json_get(claims, CLAIM "secret.name")),
+                 name = json_string(json_get(claims, CLAIM "service-account.name")),
+                 uid = json_string(json_get(claims, CLAIM "service-account.uid"));
+    if (!holds(find(r, &kind_secret, namespace, secret), token))
+        return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: its secret does not have it any more");
+    if (find_account(r, namespace, name, uid) == NULL)
+        return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: its serviceaccount does not exist any more");
+    struct json *own = json_new_object(r->doc), *account = json_ensure_object(r->doc, own, "serviceaccount");
+    json_set_string(r->doc, own, "namespace", namespace);
+    json_set_string(r->doc, account, "name", name);
+    json_set_string(r->doc, account, "uid", uid);
+    *ret = own;
+    return 0;
+}

@@ -1,0 +1,118 @@
+#include "common/base.h"
+
+#include "apiserver/auth/authn/token_file.h"
+#include "common/map.h"
+#include "common/mem.h"
+#include "common/crypto/tls.h"
+
+struct holder {
+    struct slice name, uid, groups; /* as they stand in the file: with commas */
+};
+
+struct token_file {
+    struct arena memory;
+    struct map users; /* by the SHA-256 of their token: how long a look-up takes tells nothing about it */
+};
+
+#define COLUMNS 4 /* further ones are ignored, as Kubernetes does */
+
+/* One field as of RFC 4180: plain up to the next comma, or in quotes, where two of them stand for one. */
+static int take_field(struct slice *line, struct buf *out, struct err *reterr)
+{
+    buf_reset(out);
+    buf_append(out, "", 0);
+    if (line->size == 0 || line->data[0] != '"') {
+        buf_append_slice(out, slice_cut(line, ','));
+        return 0;
+    }
+    for (size_t i = 1; i < line->size; i++) {
+        if (line->data[i] != '"') {
+            buf_append_char(out, line->data[i]);
+        } else if (i + 1 < line->size && line->data[i + 1] == '"') {
+            buf_append_char(out, line->data[i++]);
+        } else {
+            struct slice rest = slice_from(*line, i + 1);
+            if (rest.size > 0 && rest.data[0] != ',')
+                return err_set(reterr, ERR_BAD_REQUEST, "text behind a quoted field");
+            *line = rest.size == 0 ? (struct slice){NULL, 0} : slice_from(rest, 1);
+            return 0;
+        }
+    }
+    return err_set(reterr, ERR_BAD_REQUEST, "a quote that does not end");
+}
+
+static size_t count_groups(struct slice list)
+{
+    size_t n = 0;
+    for (; list.size > 0; n++)
+        (void)slice_cut(&list, ','); /* only how many there are */
+    return n;
+}
+
+static int add_line(struct token_file *f, struct slice line, struct err *reterr)
+{
+    struct buf fields[COLUMNS] = {{0}};
+    struct holder *u = arena_alloc(&f->memory, sizeof *u);
+    char key[TLS_SHA256_TEXT];
+    size_t n = 0;
+    int code = 0;
+    for (; line.data != NULL && n < COLUMNS && code == 0; n++)
+        code = take_field(&line, &fields[n], reterr);
+    if (code == 0 && n < 3)
+        code = err_set(reterr, ERR_BAD_REQUEST, "at least 3 columns (token, user name, user uid), found %zu", n);
+    if (code == 0 && (fields[0].size == 0 || fields[1].size == 0))
+        code = err_set(reterr, ERR_BAD_REQUEST, "an empty token or user name");
+    if (code == 0 && count_groups(buf_slice(&fields[3])) >= USER_GROUPS_MAX) /* one more comes with every user */
+        code = err_set(reterr, ERR_BAD_REQUEST, "more than %d groups", USER_GROUPS_MAX - 1);
+    if (code == 0) {
+        u->name = arena_slice(&f->memory, buf_slice(&fields[1]));
+        u->uid = arena_slice(&f->memory, buf_slice(&fields[2]));
+        u->groups = arena_slice(&f->memory, buf_slice(&fields[3]));
+        tls_sha256_text(buf_slice(&fields[0]), key);
+    }
+    if (code == 0 && map_put(&f->users, slice_str(key), u) != NULL)
+        code = err_set(reterr, ERR_BAD_REQUEST, "a token that stood there before");
+    for (size_t i = 0; i < COLUMNS; i++)
+        buf_release(&fields[i]);
+    return code;
+}
+
+int token_file_parse(struct slice text, struct token_file **ret, struct err *reterr)
+{
+    struct token_file *f = NEW(struct token_file);
+    int code = 0, number = 1;
+    for (; text.data != NULL && code == 0; number++) {
+        struct slice line = slice_cut(&text, '\n');
+        if (line.size > 0 && line.data[line.size - 1] == '\r')
+            line.size--;
+        if (line.size > 0 && (code = add_line(f, line, reterr)) != 0)
+            (void)err_wrap(reterr, code, "line %d", number); /* the same code */
+    }
+    if (code == 0)
+        *ret = f;
+    else
+        token_file_free(f);
+    return code;
+}
+
+void token_file_free(struct token_file *f)
+{
+    if (f == NULL)
+        return;
+    map_release(&f->users);
+    arena_clear(&f->memory);
+    mem_free(f);
+}
+
+bool token_file_user(const struct token_file *f, struct slice token, struct json_doc *d, struct user *ret)
+{
+    char key[TLS_SHA256_TEXT];
+    tls_sha256_text(token, key);
+    const struct holder *u = map_get(&f->users, slice_str(key));
+    if (u == NULL)
+        return false;
+    *ret = (struct user){.name = u->name, .uid = u->uid};
+    for (struct slice rest = u->groups; rest.size > 0;)
+        user_add_group(ret, d, slice_cut(&rest, ','));
+    return true;
+}

@@ -1,0 +1,65 @@
+#include "common/base.h"
+
+#include "apiserver/auth/authn/token_webhook.h"
+#include "apiserver/auth/remote/webhook.h"
+#include "common/encoding/json.h"
+
+void token_review_make(const char *version, struct slice token, const char *audience, struct buf *out)
+{
+    buf_printf(out,
+               "{\"kind\":\"TokenReview\",\"apiVersion\":\"authentication.k8s.io/%s\",\"spec\":{\"token\":", version);
+    json_print_string(token, out);
+    buf_append_str(out, ",\"audiences\":[");
+    json_print_string(slice_str(audience), out);
+    buf_append_str(out, "]}}");
+}
+
+static bool is_for(const struct json *audiences, const char *audience)
+{
+    struct json_iterator i = json_iterate(audiences);
+    bool found = json_size(audiences) == 0; /* a server that knows nothing of audiences */
+    while (!found && json_next(&i))
+        found = slice_is(json_string(i.value), audience);
+    return found;
+}
+
+int token_review_read(struct slice answer, const char *audience, struct json_doc *d, struct user *ret,
+                      struct err *reterr)
+{
+    struct json *review = NULL;
+    if (json_parse(d, answer, &review, NULL) != 0) /* it was checked when it came */
+        return ERR_NOT_FOUND;
+    const struct json *about = json_at(review, "status.user"), *extra = json_get(about, "extra");
+    struct slice error = json_string_at(review, "status.error");
+    if (!json_bool_at(review, "status.authenticated", false))
+        return error.size == 0 ? ERR_NOT_FOUND : err_set(reterr, ERR_UNAUTHORIZED, "%.*s", SLICE_ARGS(error));
+    if (!is_for(json_at(review, "status.audiences"), audience))
+        return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: it is for another audience");
+    struct user u = {.name = json_string_at(about, "username"),
+                     .uid = json_string_at(about, "uid"),
+                     .extra = json_type(extra) == JSON_OBJECT && json_size(extra) > 0 ? extra : NULL};
+    if (u.name.size == 0)
+        return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: the webhook names no user");
+    struct json_iterator i = json_iterate(json_get(about, "groups"));
+    while (json_next(&i)) {
+        if (u.group_count == USER_GROUPS_MAX - 1) /* one more comes with every user */
+            return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: more than %d groups", USER_GROUPS_MAX - 1);
+        user_add_group(&u, d, json_string(i.value));
+    }
+    *ret = u;
+    return 0;
+}
+
+int token_webhook(struct webhook *w, const char *version, struct slice token, const char *audience, struct asked *asked,
+                  struct json_doc *d, struct user *ret, struct err *reterr)
+{
+    struct buf review = {0};
+    token_review_make(version, token, audience, &review);
+    const struct answer *answer = webhook_ask(w, buf_slice(&review), asked);
+    buf_release(&review);
+    if (answer == NULL)
+        return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: the webhook was not asked");
+    if (answer->text.size == 0)
+        return err_set(reterr, ERR_UNAUTHORIZED, "%s", answer->why.data);
+    return token_review_read(buf_slice(&answer->text), audience, d, ret, reterr);
+}

@@ -1,0 +1,264 @@
+#include "common/base.h"
+
+#include "apiserver/auth/authz/node_authz.h"
+#include "apiserver/kinds/kinds.h"
+#include "common/encoding/json.h"
+#include "common/kube/host_names.h"
+
+#define READ "get,list,watch"
+#define LEASES_NAMESPACE "kube-node-lease"
+
+struct question {
+    const struct node_authz *z;
+    struct slice node;
+    const struct attributes *a;
+};
+
+static enum node_answer no(struct buf *why, const char *text)
+{
+    if (why != NULL)
+        buf_append_str(why, text);
+    return NODE_NO;
+}
+
+static enum node_answer related(const struct question *q, bool found, struct buf *why)
+{
+    if (found)
+        return NODE_YES;
+    if (why != NULL)
+        buf_printf(why, "no relationship found between node '%.*s' and this object", SLICE_ARGS(q->node));
+    return NODE_UNSURE;
+}
+
+static enum node_answer used(const struct question *q, enum pod_use use, struct buf *why)
+{
+    if (q->a->namespace.size == 0)
+        return no(why, "can only read namespaced object of this type");
+    if (q->a->name.size == 0)
+        return no(why, "No Object name found");
+    return related(q, node_graph_uses(q->z->graph, q->node, use, q->a->namespace, q->a->name), why);
+}
+
+static enum node_answer used_config_map(const struct question *q, struct buf *why)
+{
+    return used(q, POD_USES_CONFIG_MAP, why);
+}
+static enum node_answer used_claim(const struct question *q, struct buf *why) { return used(q, POD_USES_CLAIM, why); }
+static enum node_answer used_account(const struct question *q, struct buf *why)
+{
+    return used(q, POD_USES_ACCOUNT, why);
+}
+
+static struct json *tree_of(struct json_doc *d, const struct watch_cache *c, struct slice key)
+{
+    struct json *tree = NULL;
+    const struct cached *o = watch_cache_get(c, key);
+    return o != NULL && json_parse(d, bytes_slice(o->json), &tree, NULL) == 0 ? tree : NULL;
+}
+
+/* --- through a claim's volume --- */
+
+struct volume_search {
+    const struct question *q;
+    struct json_doc *doc;
+};
+
+/* Does a volume's source name the Secret, which lies in `namespace` where the source does not say? */
+static bool names_secret(const struct json *source, struct slice namespace, const struct attributes *a)
+{
+    struct json_iterator i = json_iterate(source);
+    while (json_next(&i)) {
+        struct slice name = json_string_at(i.value, "name"), own = json_string_at(i.value, "namespace");
+        /* secretRef, nodePublishSecretRef, …; what is for the controller alone no node needs. */
+        bool reference = i.key.size >= strlen("secretRef") && !slice_has_prefix(i.key, SLICE("controller")) &&
+                         slice_is(slice_from(i.key, i.key.size - strlen("ecretRef")), "ecretRef");
+        if (reference && slice_equal(name, a->name) && slice_equal(own.size > 0 ? own : namespace, a->namespace))
+            return true;
+        struct slice file = json_string_at(i.value, "secretName"), where = json_string_at(i.value, "secretNamespace");
+        if (slice_is(i.key, "azureFile") && slice_equal(file, a->name) &&
+            slice_equal(where.size > 0 ? where : namespace, a->namespace))
+            return true;
+        if (json_type(i.value) == JSON_OBJECT && names_secret(i.value, namespace, a))
+            return true;
+    }
+    return false;
+}
+
+static bool claim_needs_secret(void *arg, struct slice namespace, struct slice name)
+{
+    const struct volume_search *s = arg;
+    struct buf key = {0};
+    buf_printf(&key, "%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
+    struct slice volume = json_string_at(tree_of(s->doc, s->q->z->claims, buf_slice(&key)), "spec.volumeName");
+    buf_release(&key);
+    return volume.size > 0 &&
+           names_secret(json_get(tree_of(s->doc, s->q->z->volumes, volume), "spec"), namespace, s->q->a);
+}
+
+static enum node_answer used_secret(const struct question *q, struct buf *why)
+{
+    enum node_answer answer = used(q, POD_USES_SECRET, NULL);
+    if (answer == NODE_UNSURE) {
+        struct volume_search s = {q, json_doc_new()};
+        bool found = node_graph_any(q->z->graph, q->node, POD_USES_CLAIM, claim_needs_secret, &s);
+        json_doc_free(s.doc);
+        return related(q, found, why);
+    }
+    return answer == NODE_NO ? used(q, POD_USES_SECRET, why) : answer;
+}
+
+/* A folder of this node, which its agent removes. */
+static bool is_own_folder(const struct question *q)
+{
+    const struct cached *volume = watch_cache_get(q->z->volumes, q->a->name);
+    return volume != NULL && slice_equal(cached_field(&kind_persistentvolume, volume, SLICE("spec.nodeName")), q->node);
+}
+
+static enum node_answer own_folder(const struct question *q, struct buf *why)
+{
+    if (q->a->selected_node.size > 0 && slice_equal(q->a->selected_node, q->node))
+        return NODE_YES;
+    if (q->a->name.size == 0)
+        return no(why, "can only list/watch persistentvolumes with spec.nodeName field selector");
+    return related(q, is_own_folder(q), why);
+}
+
+static enum node_answer used_volume(const struct question *q, struct buf *why)
+{
+    if (is_own_folder(q))
+        return NODE_YES;
+    struct json_doc *d = json_doc_new();
+    const struct json *claim = json_at(tree_of(d, q->z->volumes, q->a->name), "spec.claimRef");
+    bool found = claim != NULL && node_graph_uses(q->z->graph, q->node, POD_USES_CLAIM,
+                                                  json_string_at(claim, "namespace"), json_string_at(claim, "name"));
+    json_doc_free(d);
+    return related(q, found, why);
+}
+
+static enum node_answer own_attachment(const struct question *q, struct buf *why)
+{
+    struct json_doc *d = json_doc_new();
+    bool own = slice_equal(json_string_at(tree_of(d, q->z->attachments, q->a->name), "spec.nodeName"), q->node);
+    json_doc_free(d);
+    return related(q, own, why);
+}
+
+/* --- pods, and what has the node's name --- */
+
+static enum node_answer own_pod(const struct question *q, struct buf *why)
+{
+    struct buf key = {0};
+    if (q->a->selected_node.size > 0 && slice_equal(q->a->selected_node, q->node))
+        return NODE_YES;
+    if (q->a->name.size == 0 || q->a->namespace.size == 0)
+        return no(why, "can only list/watch pods with spec.nodeName field selector");
+    buf_printf(&key, "%.*s/%.*s", SLICE_ARGS(q->a->namespace), SLICE_ARGS(q->a->name));
+    const struct cached *pod = watch_cache_get(q->z->pods, buf_slice(&key));
+    buf_release(&key);
+    return related(q, pod != NULL && slice_equal(cached_field(&kind_pod, pod, SLICE("spec.nodeName")), q->node), why);
+}
+
+static enum node_answer own_node(const struct question *q, struct buf *why)
+{
+    if (slice_equal(q->a->name, q->node))
+        return NODE_YES;
+    if (why != NULL)
+        buf_printf(why, "node '%.*s' cannot read %s%.*s%s, only its own Node object", SLICE_ARGS(q->node),
+                   q->a->name.size == 0 ? "all nodes" : "'", SLICE_ARGS(q->a->name), q->a->name.size == 0 ? "" : "'");
+    return NODE_NO;
+}
+
+static enum node_answer own_lease(const struct question *q, struct buf *why)
+{
+    if (!slice_is(q->a->namespace, LEASES_NAMESPACE))
+        return no(why, "can only access leases in the \"" LEASES_NAMESPACE "\" system namespace");
+    /* The name of a new one is known when it is made. */
+    return slice_is(q->a->verb, "create") || slice_equal(q->a->name, q->node)
+               ? NODE_YES
+               : no(why, "can only access node lease with the same name as the requesting node");
+}
+
+static enum node_answer own_csi_node(const struct question *q, struct buf *why)
+{
+    return slice_is(q->a->verb, "create") || slice_equal(q->a->name, q->node)
+               ? NODE_YES
+               : no(why, "can only access CSINode with the same name as the requesting node");
+}
+
+static const struct row {
+    const char *group, *resource, *subresource, *verbs;
+    enum node_answer (*condition)(const struct question *q, struct buf *why); /* what it asks beyond; NULL: nothing */
+} rows[] = {
+    {"", "secrets", "", READ, used_secret},
+    {"", "configmaps", "", READ, used_config_map},
+    {"", "persistentvolumeclaims", "", "get", used_claim},
+    {"", "persistentvolumeclaims", "status", "update,patch", used_claim},
+    {"", "persistentvolumes", "", "get", used_volume},
+    {"", "persistentvolumes", "", "list,watch,patch", own_folder},
+    {"", "serviceaccounts", "", "get", used_account},
+    {"", "serviceaccounts", "token", "create", used_account},
+    {"", "pods", "", READ, own_pod},
+    {"", "pods", "", "create,delete", NULL},
+    {"", "pods", "status", "update,patch", NULL},
+    {"", "pods", "eviction", "create", NULL},
+    {"", "nodes", "", READ, own_node},
+    {"", "nodes", "", "create,update,patch", NULL},
+    {"", "nodes", "status", "update,patch", NULL},
+    {"", "services", "", READ, NULL},
+    {"", "endpoints", "", "get", NULL},
+    {"", "events", "", "create,update,patch", NULL},
+    {"coordination.k8s.io", "leases", "", "get,create,update,patch,delete", own_lease},
+    {"storage.k8s.io", "csinodes", "", "get,create,update,patch,delete", own_csi_node},
+    {"storage.k8s.io", "csidrivers", "", READ, NULL},
+    {"storage.k8s.io", "volumeattachments", "", "get", own_attachment},
+    {"node.k8s.io", "runtimeclasses", "", READ, NULL},
+    {"certificates.k8s.io", "certificatesigningrequests", "", "create," READ, NULL},
+    {"authentication.k8s.io", "tokenreviews", "", "create", NULL},
+    {"authorization.k8s.io", "subjectaccessreviews", "", "create", NULL},
+    {"authorization.k8s.io", "localsubjectaccessreviews", "", "create", NULL},
+};
+
+static bool identity(const struct user *u, struct slice prefix, struct slice group, struct slice *ret_name)
+{
+    if (!slice_has_prefix(u->name, prefix) || u->name.size == prefix.size || !user_in_group(u, group))
+        return false;
+    *ret_name = slice_from(u->name, prefix.size);
+    return true;
+}
+
+bool node_identity(const struct user *u, struct slice *ret_name)
+{
+    return identity(u, SLICE("system:node:"), SLICE("system:nodes"), ret_name);
+}
+
+bool netproxy_identity(const struct user *u, struct slice *ret_node)
+{
+    return identity(u, SLICE(HOST_NETPROXY ":"), SLICE(HOST_NETPROXY), ret_node);
+}
+
+static bool has_verb(const char *verbs, struct slice verb)
+{
+    struct slice rest = slice_str(verbs);
+    while (rest.data != NULL)
+        if (slice_equal(slice_cut(&rest, ','), verb))
+            return true;
+    return false;
+}
+
+enum node_answer node_authz(const struct node_authz *z, const struct user *u, const struct attributes *a,
+                            struct buf *why)
+{
+    struct question q = {.z = z, .a = a};
+    if (a->is_resource && netproxy_identity(u, &q.node) && slice_is(a->verb, "patch") && a->group.size == 0 &&
+        slice_is(a->resource, "nodes") && a->subresource.size == 0 && slice_equal(a->name, q.node))
+        return NODE_YES;
+    if (!a->is_resource || !node_identity(u, &q.node))
+        return NODE_NO;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const struct row *row = &rows[i];
+        if (slice_is(a->group, row->group) && slice_is(a->resource, row->resource) &&
+            slice_is(a->subresource, row->subresource) && has_verb(row->verbs, a->verb))
+            return row->condition == NULL ? NODE_YES : row->condition(&q, why);
+    }
+    return NODE_NO;
+}

@@ -1,0 +1,253 @@
+/*   waiting ──cache is whole──▶ counting ──last pod──▶ whole
+ *      ▲───────────────────── cache begins anew ◀────────┘
+ *
+ * At every moment the numbers are those of the pods whose keys lie before `next`. So an event of such a pod takes the
+ * state before it out and puts the one behind it in, and any other event is left to the counting that is still to
+ * come. Nothing is kept of a single pod. */
+#include "common/base.h"
+
+#include "apiserver/auth/authz/node_graph.h"
+#include "apiserver/kinds/kinds.h"
+#include "common/encoding/json_scan.h"
+#include "common/map.h"
+#include "common/mem.h"
+
+#define PODS_A_TURN 100     /* some 3 ms */
+#define CACHE_WAIT_MS 60000 /* then it is waited for again */
+
+struct node_graph {
+    struct env *env;
+    struct watch_cache *pods;
+    struct cache_watcher watcher;
+    struct cache_wait wait;
+    struct deferred more;
+    struct map nodes; /* name → struct node_uses */
+    struct buf next;  /* meaningless once `whole` */
+    bool whole;
+};
+
+struct node_uses {
+    struct map counts; /* use_key → struct use_count */
+};
+
+struct use_count {
+    size_t pods; /* or places in them */
+};
+
+/* One pod being counted in (`by` 1) or out (-1). */
+struct counting {
+    struct node_uses *node;
+    struct slice namespace;
+    int by;
+};
+
+static void use_key(enum pod_use use, struct slice namespace, struct slice name, struct buf *out)
+{
+    buf_reset(out);
+    buf_printf(out, "%c/", 'a' + (int)use);
+    buf_append_slice(out, namespace); /* %.*s would stop at a NUL */
+    buf_append_char(out, '/');
+    buf_append_slice(out, name);
+}
+
+static void count_use(void *arg, enum pod_use use, struct slice name)
+{
+    const struct counting *c = arg;
+    struct buf key = {0};
+    use_key(use, c->namespace, name, &key);
+    struct use_count *n = map_get(&c->node->counts, buf_slice(&key));
+    if (n == NULL && c->by > 0) {
+        n = NEW(struct use_count);
+        (void)map_put(&c->node->counts, buf_slice(&key), n); /* there was none */
+    }
+    ASSERT(n != NULL); /* what goes was counted */
+    n->pods += (size_t)c->by;
+    if (n->pods == 0)
+        mem_free(map_remove(&c->node->counts, buf_slice(&key)));
+    buf_release(&key);
+}
+
+static struct slice node_of(const struct cached *pod) { return cached_field(&kind_pod, pod, SLICE("spec.nodeName")); }
+
+static struct node_uses *uses_of(struct node_graph *g, struct slice node)
+{
+    struct node_uses *u = map_get(&g->nodes, node);
+    if (u == NULL) {
+        u = NEW(struct node_uses);
+        (void)map_put(&g->nodes, node, u); /* there was none */
+    }
+    return u;
+}
+
+static void count_pod(struct node_graph *g, const struct cached *pod, int by)
+{
+    struct slice node = node_of(pod);
+    struct json *tree = NULL;
+    if (node.size == 0)
+        return;
+    struct json_doc *d = json_doc_new();
+    struct bytes *text = cached_json(pod);
+    int code = json_parse(d, bytes_slice(text), &tree, NULL);
+    ASSERT(code == 0); /* the cache has read it */
+    bytes_unref(text);
+    struct counting c = {uses_of(g, node), pod->namespace, by};
+    struct slice account = json_string_at(tree, "spec.serviceAccountName");
+    pod_uses(json_get(tree, "spec"), pod->name, count_use, &c);
+    if (account.size > 0) /* a mirror pod has none, and a node can create one in any namespace */
+        count_use(&c, POD_USES_ACCOUNT, account);
+    if (c.node->counts.size == 0) {
+        map_release(&c.node->counts);
+        mem_free(map_remove(&g->nodes, node));
+    }
+    json_doc_free(d);
+}
+
+static void forget(struct node_graph *g)
+{
+    struct map_entry *node, *use;
+    for (size_t i = 0; (node = map_next(&g->nodes, &i)) != NULL;) {
+        struct node_uses *u = node->value;
+        for (size_t k = 0; (use = map_next(&u->counts, &k)) != NULL;)
+            mem_free(use->value);
+        map_release(&u->counts);
+        mem_free(u);
+    }
+    map_release(&g->nodes);
+    g->nodes = (struct map){.entries = NULL};
+    buf_reset(&g->next);
+    g->whole = false;
+}
+
+/* Most events of a pod are of its status. */
+static bool same_spec(const struct cached *a, const struct cached *b)
+{
+    static const char *const paths[] = {"spec"};
+    struct slice one, other;
+    struct bytes *first = cached_json(a), *second = cached_json(b);
+    bool same = json_pick(bytes_slice(first), paths, 1, &one, NULL) == 0 &&
+                json_pick(bytes_slice(second), paths, 1, &other, NULL) == 0 && slice_equal(one, other);
+    bytes_unref(first);
+    bytes_unref(second);
+    return same;
+}
+
+static void follow(struct node_graph *g, const struct cache_event *e)
+{
+    bool counted = g->whole || slice_compare(cached_key(e->object), buf_slice(&g->next)) < 0;
+    if (!counted || (e->previous != NULL && !e->is_delete && same_spec(e->previous, e->object)))
+        return;
+    if (e->previous != NULL)
+        count_pod(g, e->previous, -1);
+    if (!e->is_delete)
+        count_pod(g, e->object, 1);
+}
+
+static void begin(struct node_graph *g);
+
+static void wake(struct cache_watcher *w)
+{
+    struct node_graph *g = container_of(w, struct node_graph, watcher);
+    struct cache_event *e;
+    bool lost = false;
+    while ((e = watch_cache_next(g->pods, w, &lost)) != NULL)
+        follow(g, e);
+    if (lost)
+        begin(g);
+}
+
+static void on_lost(struct cache_watcher *w, int64_t oldest)
+{
+    (void)oldest;
+    begin(container_of(w, struct node_graph, watcher));
+}
+
+static void count_more(struct deferred *d)
+{
+    struct node_graph *g = container_of(d, struct node_graph, more);
+    struct selection all = {.namespace = {NULL, 0}};
+    struct cache_page page;
+    watch_cache_select(g->pods, &all, buf_slice(&g->next), PODS_A_TURN, &page);
+    for (size_t i = 0; i < page.count; i++) {
+        count_pod(g, page.objects[i], 1);
+        cached_unref(page.objects[i]);
+    }
+    mem_free(page.objects);
+    buf_reset(&g->next);
+    g->whole = page.next == NULL;
+    if (!g->whole) {
+        buf_append_slice(&g->next, cached_key(page.next));
+        loop_defer(&g->env->loop, &g->more);
+    }
+}
+
+static void cache_is_there(struct cache_wait *wait, int status)
+{
+    struct node_graph *g = container_of(wait, struct node_graph, wait);
+    if (status == 0 && watch_cache_join(g->pods, &g->watcher, watch_cache_revision(g->pods), NULL) == 0)
+        loop_defer(&g->env->loop, &g->more);
+    else
+        begin(g);
+}
+
+static void begin(struct node_graph *g)
+{
+    node_graph_stop(g);
+    forget(g);
+    watch_cache_wait(g->pods, &g->wait, 0, CACHE_WAIT_MS);
+}
+
+struct node_graph *node_graph_new(struct env *env, struct watch_cache *pods)
+{
+    struct node_graph *g = NEW(struct node_graph);
+    g->env = env;
+    g->pods = pods;
+    g->watcher = (struct cache_watcher){.wake = wake, .lost = on_lost};
+    g->wait.done = cache_is_there;
+    list_init(&g->watcher.link);
+    deferred_init(&g->more, count_more);
+    begin(g);
+    return g;
+}
+
+void node_graph_stop(struct node_graph *g)
+{
+    watch_cache_leave(&g->watcher);
+    watch_cache_wait_cancel(&g->wait);
+    loop_undefer(&g->env->loop, &g->more);
+}
+
+void node_graph_free(struct node_graph *g)
+{
+    if (g == NULL)
+        return;
+    forget(g);
+    buf_release(&g->next);
+    mem_free(g);
+}
+
+bool node_graph_whole(const struct node_graph *g) { return g->whole; }
+
+bool node_graph_uses(const struct node_graph *g, struct slice node, enum pod_use use, struct slice namespace,
+                     struct slice name)
+{
+    const struct node_uses *u = map_get(&g->nodes, node);
+    struct buf key = {0};
+    use_key(use, namespace, name, &key);
+    bool found = u != NULL && map_get(&u->counts, buf_slice(&key)) != NULL;
+    buf_release(&key);
+    return found;
+}
+
+bool node_graph_any(const struct node_graph *g, struct slice node, enum pod_use use,
+                    bool (*see)(void *arg, struct slice namespace, struct slice name), void *arg)
+{
+    const struct node_uses *u = map_get(&g->nodes, node);
+    struct map_entry *e;
+    bool seen = false;
+    for (size_t i = 0; u != NULL && !seen && (e = map_next(&u->counts, &i)) != NULL;) {
+        struct slice name = slice_from(map_key(e), 2);
+        struct slice namespace = slice_cut(&name, '/');
+        seen = e->key[0] == 'a' + (int)use && see(arg, namespace, name);
+    }
+    return seen;
+}

@@ -1,0 +1,373 @@
+/* How far the writes of a node go, which its rights (node_authz.c) leave open: its own Node but for taints, owners and
+ * the labels that others steer pods by; its own Lease; its own pods; tokens for those. Kubernetes calls it
+ * NodeRestriction, and the words are its own. */
+#include "common/base.h"
+
+#include "apiserver/auth/authz/node_audience.h"
+#include "apiserver/auth/authz/node_authz.h"
+#include "apiserver/fields/lookup.h"
+#include "apiserver/kinds/core/pod_uses.h"
+#include "apiserver/request/admit.h"
+#include "common/encoding/base64.h"
+#include "common/kube/host_names.h"
+#include "common/crypto/pki_csr.h"
+
+#include <stdio.h>
+
+#define MIRROR "kubernetes.io/config.mirror"
+#define FOLDER_HELD "keelson.io/local-path"
+
+static struct slice name_of(const struct json *object) { return json_string_at(object, "metadata.name"); }
+static struct slice host_of(const struct json *pod) { return json_string_at(pod, "spec.nodeName"); }
+
+static bool values_differ(const struct json *x, const struct json *y)
+{
+    return json_size(x) + json_size(y) > 0 && (x == NULL || y == NULL || !json_equal(x, y));
+}
+
+static bool differ(const struct json *a, const struct json *b, const char *path)
+{
+    return values_differ(json_at(a, path), json_at(b, path));
+}
+
+static const struct json *find(struct api_request *r, const struct kind *k, struct slice name)
+{
+    return write_view(r)->get(write_view(r), k, r->route.namespace, name);
+}
+
+/* --- its Node --- */
+
+static bool is_domain(struct slice name, const char *domain)
+{
+    struct slice end = slice_str(domain);
+    return slice_equal(name, end) || (name.size > end.size && name.data[name.size - end.size - 1] == '.' &&
+                                      slice_equal(slice_from(name, name.size - end.size), end));
+}
+
+/* Labels of Kubernetes' own domains are for others to set, but for those that tell what the node is. */
+static bool label_allowed(struct slice key)
+{
+    static const char *const told[] = {
+        "kubernetes.io/hostname",
+        "kubernetes.io/os",
+        "kubernetes.io/arch",
+        "topology.kubernetes.io/zone",
+        "topology.kubernetes.io/region",
+        "failure-domain.beta.kubernetes.io/zone",
+        "node.kubernetes.io/instance-type",
+        "failure-domain.beta.kubernetes.io/region",
+        "beta.kubernetes.io/os",
+        "beta.kubernetes.io/arch",
+        "beta.kubernetes.io/instance-type",
+    };
+    for (size_t i = 0; i < ARRAY_LEN(told); i++)
+        if (slice_is(key, told[i]))
+            return true;
+    struct slice name = key, domain = slice_cut(&name, '/');
+    if (name.data == NULL || is_domain(domain, "kubelet.kubernetes.io") || is_domain(domain, "node.kubernetes.io"))
+        return true;
+    return !is_domain(domain, "kubernetes.io") && !is_domain(domain, "k8s.io");
+}
+
+/* Labels of `a` that `b` has not, or has otherwise, and that a node may not touch. */
+static void forbidden_labels(const struct json *a, const struct json *b, bool both, struct buf *out)
+{
+    struct json_iterator i = json_iterate(a);
+    while (json_next(&i)) {
+        const struct json *other = json_get_slice(b, i.key);
+        bool touched = other == NULL || (both && !json_equal(i.value, other));
+        if (touched && !label_allowed(i.key))
+            buf_printf(out, "%s%.*s", out->size == 0 ? "" : ", ", SLICE_ARGS(i.key));
+    }
+}
+
+static int check_node(struct api_request *r, struct slice node, const struct json *object, const struct json *old)
+{
+    struct slice name = name_of(object == NULL ? old : object);
+    struct buf labels = {0};
+    int code = 0;
+    if (!slice_equal(name, node))
+        return request_forbid(r, name, "node \"%.*s\" is not allowed to modify node \"%.*s\"", SLICE_ARGS(node),
+                              SLICE_ARGS(name));
+    if (object == NULL)
+        return 0;
+    if (json_at(object, "spec.configSource") != NULL && differ(object, old, "spec.configSource"))
+        return request_forbid(r, name, "node \"%.*s\" is not allowed to set configSource", SLICE_ARGS(node));
+    if (old != NULL && differ(object, old, "spec.taints"))
+        return request_forbid(r, name, "node \"%.*s\" is not allowed to modify taints", SLICE_ARGS(node));
+    if (differ(object, old, "metadata.ownerReferences"))
+        return request_forbid(r, name, "node \"%.*s\" is not allowed to modify ownerReferences", SLICE_ARGS(node));
+    const struct json *now = r->route.sub != NULL && old != NULL ? write_requested_labels(r)
+                                                                 : json_at(object, "metadata.labels"),
+                      *was = json_at(old, "metadata.labels");
+    forbidden_labels(now, was, true, &labels);
+    forbidden_labels(was, now, false, &labels);
+    if (labels.size > 0)
+        code = request_forbid(r, name, "node \"%.*s\" is not allowed to %s: %s", SLICE_ARGS(node),
+                              old == NULL ? "set the following labels" : "modify labels", labels.data);
+    buf_release(&labels);
+    return code;
+}
+
+static struct json *without_network_annotations(struct json_doc *d, const struct json *node)
+{
+    struct json *copy = json_copy(d, node), *meta = json_get(copy, "metadata");
+    (void)json_remove(json_get(meta, "annotations"), HOST_POD_NETWORK_ANNOTATION); /* absent is as good */
+    (void)json_remove(json_get(meta, "annotations"), HOST_WIREGUARD_ANNOTATION);
+    if (json_size(json_get(meta, "annotations")) == 0)
+        (void)json_remove(meta, "annotations");
+    (void)json_remove(meta, "managedFields");
+    return copy;
+}
+
+static int check_netproxy(struct api_request *r, const struct json *object, const struct json *old)
+{
+    return object != NULL && old != NULL &&
+                   json_equal(without_network_annotations(r->doc, object), without_network_annotations(r->doc, old))
+               ? 0
+               : request_forbid(r, r->route.name,
+                                "netproxy can only change the annotations " HOST_POD_NETWORK_ANNOTATION
+                                " and " HOST_WIREGUARD_ANNOTATION);
+}
+
+/* --- its pods --- */
+
+static void note_use(void *arg, enum pod_use use, struct slice name)
+{
+    static const char *const words[] = {[POD_USES_SECRET] = "secrets",
+                                        [POD_USES_CONFIG_MAP] = "configmaps",
+                                        [POD_USES_CLAIM] = "persistentvolumeclaims"};
+    const char **ret_word = arg;
+    (void)name;
+    *ret_word = words[use];
+}
+
+static bool owned_by(const struct json *pod, struct slice node)
+{
+    const struct json *owners = json_at(pod, "metadata.ownerReferences"), *owner = json_element(owners, 0);
+    return json_size(owners) == 1 && slice_is(json_string_at(owner, "kind"), "Node") &&
+           slice_is(json_string_at(owner, "apiVersion"), "v1") && slice_equal(json_string_at(owner, "name"), node) &&
+           json_bool_at(owner, "controller", false) && !json_bool_at(owner, "blockOwnerDeletion", false);
+}
+
+/* The API objects that a pod refers to beside those of pod_uses; NULL: none. */
+static const char *other_reference(const struct json *spec)
+{
+    struct json_iterator volume = json_iterate(json_get(spec, "volumes"));
+    while (json_next(&volume)) {
+        if (json_get(volume.value, "csi") != NULL)
+            return "csidrivers (via CSI volumes)";
+        if (json_get(volume.value, "glusterfs") != NULL)
+            return "endpoints (via glusterFS volumes)";
+        struct json_iterator source = json_iterate(json_at(volume.value, "projected.sources"));
+        while (json_next(&source)) {
+            if (json_get(source.value, "serviceAccountToken") != NULL)
+                return "serviceaccounts (via projected volumes)";
+            if (json_get(source.value, "clusterTrustBundle") != NULL)
+                return "clustertrustbundles";
+        }
+    }
+    return json_size(json_get(spec, "resourceClaims")) > 0 ? "resourceclaims" : NULL;
+}
+
+static int check_owner_uid(struct api_request *r, struct slice node, const struct json *pod)
+{
+    const struct slice given = json_string_at(json_element(json_at(pod, "metadata.ownerReferences"), 0), "uid");
+    const struct json *owner = find(r, &kind_node, node);
+    if (owner == NULL)
+        return failure_not_found(&r->failure, &kind_node, node);
+    const struct slice uid = json_string_at(owner, "metadata.uid");
+    return slice_equal(given, uid) ? 0
+                                   : request_forbid(r, name_of(pod), "node %.*s UID mismatch: expected %.*s got %.*s",
+                                                    SLICE_ARGS(node), SLICE_ARGS(given), SLICE_ARGS(uid));
+}
+
+/* A node makes mirrors of pods that it was told of in files; through one it must get at nothing else. */
+static int check_mirror(struct api_request *r, struct slice node, const struct json *pod)
+{
+    const char *used = json_string_at(pod, "spec.serviceAccountName").size > 0 ? "a service account" : NULL;
+    struct slice name = name_of(pod);
+    if (json_get(json_at(pod, "metadata.annotations"), MIRROR) == NULL)
+        return request_forbid(r, name,
+                              "pod does not have \"" MIRROR "\" annotation, node \"%.*s\" can only create mirror pods",
+                              SLICE_ARGS(node));
+    if (!slice_equal(host_of(pod), node))
+        return request_forbid(r, name, "node \"%.*s\" can only create pods with spec.nodeName set to itself",
+                              SLICE_ARGS(node));
+    if (!owned_by(pod, node))
+        return request_forbid(r, name, "node \"%.*s\" can only create pods with an owner reference set to itself",
+                              SLICE_ARGS(node));
+    if (used == NULL)
+        pod_uses(json_get(pod, "spec"), name, note_use, &used);
+    if (used == NULL)
+        used = other_reference(json_get(pod, "spec"));
+    return used == NULL
+               ? check_owner_uid(r, node, pod)
+               : request_forbid(r, name, "node \"%.*s\" can not create pods that reference %s", SLICE_ARGS(node), used);
+}
+
+static int check_pod(struct api_request *r, struct slice node, const struct json *object, const struct json *old)
+{
+    const char *sub = r->route.sub == NULL ? "" : r->route.sub->name;
+    if (old == NULL)
+        return check_mirror(r, node, object);
+    const bool status = strcmp(sub, "status") == 0;
+    if (*sub != '\0' && !status && strcmp(sub, "eviction") != 0) /* whatever roles are bound to nodes */
+        return request_forbid(r, name_of(old),
+                              "unexpected pod subresource \"%s\", only 'status' and 'eviction' are allowed", sub);
+    if (*sub == '\0' && object != NULL)
+        return request_forbid(r, name_of(old),
+                              "unexpected operation \"UPDATE\", node \"%.*s\" can only create and delete mirror pods",
+                              SLICE_ARGS(node));
+    if (status && differ(object, old, "status.resourceClaimStatuses"))
+        return request_forbid(r, name_of(old), "node \"%.*s\" cannot update resource claim statuses", SLICE_ARGS(node));
+    if (status && slice_equal(host_of(old), node) &&
+        values_differ(write_requested_labels(r), json_at(old, "metadata.labels")))
+        return request_forbid(r, name_of(old), "node \"%.*s\" cannot update labels through pod status",
+                              SLICE_ARGS(node));
+    if (slice_equal(host_of(old), node))
+        return 0;
+    if (strcmp(sub, "eviction") == 0) /* Kubernetes has no quotes here */
+        return request_forbid(r, name_of(old), "node %.*s can only evict pods with spec.nodeName set to itself",
+                              SLICE_ARGS(node));
+    const char *what = object == NULL ? "delete pods" : "update pod status for pods";
+    return request_forbid(r, name_of(old), "node \"%.*s\" can only %s with spec.nodeName set to itself",
+                          SLICE_ARGS(node), what);
+}
+
+/* --- what has its name, and claims of its pods --- */
+
+static int check_named(struct api_request *r, struct slice node, const struct json *object, const struct json *old)
+{
+    struct slice name = name_of(object == NULL ? old : object);
+    return slice_equal(name, node)
+               ? 0
+               : request_forbid(r, name, "can only access %s with the same name as the requesting node",
+                                r->route.kind == &kind_lease ? "node lease" : "CSINode");
+}
+
+static int check_claim(struct api_request *r, struct slice node, const struct json *object, const struct json *old)
+{
+    static const char *const own[] = {"capacity", "conditions", "allocatedResources", "allocatedResourceStatuses"};
+    if (r->route.sub == NULL)
+        return request_forbid(r, name_of(object == NULL ? old : object), "may only update PVC status");
+    struct json *now = json_copy(r->doc, json_get(object, "status")), *was = json_copy(r->doc, json_get(old, "status"));
+    for (size_t i = 0; i < ARRAY_LEN(own); i++) {
+        (void)json_remove(now, own[i]); /* absent is as good */
+        (void)json_remove(was, own[i]);
+    }
+    return json_size(now) == json_size(was) && (json_size(now) == 0 || json_equal(now, was)) &&
+                   !differ(object, old, "metadata.annotations")
+               ? 0
+               : request_forbid(
+                     r, name_of(object),
+                     "node \"%.*s\" is not allowed to update fields other than status.capacity and status.conditions",
+                     SLICE_ARGS(node));
+}
+
+/* That the folder of a deleted one is gone is all that a node says of a volume. */
+static int check_volume(struct api_request *r, struct slice node, const struct json *object, const struct json *old)
+{
+    struct json *now = json_copy(r->doc, object), *was = json_copy(r->doc, old), *meta = json_get(was, "metadata");
+    struct json_iterator i = json_iterate(json_get(meta, "finalizers"));
+    while (json_next(&i))
+        if (slice_is(json_string(i.value), FOLDER_HELD))
+            json_iterator_remove(&i);
+    if (json_size(json_get(meta, "finalizers")) == 0)
+        (void)json_remove(meta, "finalizers"); /* absent is as good */
+    (void)json_remove(meta, "managedFields");
+    (void)json_remove(json_get(now, "metadata"), "managedFields");
+    return json_get(meta, "deletionTimestamp") != NULL && json_equal(now, was)
+               ? 0
+               : request_forbid(r, name_of(old),
+                                "node \"%.*s\" can only remove the finalizer " FOLDER_HELD
+                                " of a volume that is being deleted",
+                                SLICE_ARGS(node));
+}
+
+/* The kubelet signers issue a node's identity, so a node may ask them for its own only. */
+static int check_certificate_request(struct api_request *r, struct slice node, const struct json *csr)
+{
+    const struct slice signer = json_string_at(csr, "spec.signerName");
+    struct buf pem = {0};
+    struct arena arena = {0};
+    struct pki_csr asked = {0};
+    if (!slice_is(signer, "kubernetes.io/kubelet-serving") &&
+        !slice_is(signer, "kubernetes.io/kube-apiserver-client-kubelet"))
+        return 0;
+    const bool own = base64_decode(json_string_at(csr, "spec.request"), &pem) == 0 &&
+                     pki_csr_read(buf_slice(&pem), &arena, &asked, NULL) == 0 &&
+                     slice_is(r->user.name, asked.common_name);
+    arena_clear(&arena);
+    buf_release(&pem);
+    return own ? 0
+               : request_forbid(r, name_of(csr), "can only create a node CSR with CN=system:node:%.*s",
+                                SLICE_ARGS(node));
+}
+
+int node_restriction_check(struct api_request *r, const struct json *object, const struct json *old)
+{
+    const struct kind *k = r->route.kind;
+    struct slice node;
+    if (k == &kind_node && netproxy_identity(&r->user, &node))
+        return check_netproxy(r, object, old);
+    if (!node_identity(&r->user, &node))
+        return 0;
+    if (k == &kind_node)
+        return check_node(r, node, object, old);
+    if (k == &kind_pod)
+        return check_pod(r, node, object, old);
+    if (k == &kind_persistentvolumeclaim)
+        return check_claim(r, node, object, old);
+    if (k == &kind_persistentvolume && object != NULL && old != NULL)
+        return check_volume(r, node, object, old);
+    if (k == &kind_certificatesigningrequest && old == NULL)
+        return check_certificate_request(r, node, object);
+    return k == &kind_lease || k == &kind_csinode ? check_named(r, node, object, old) : 0;
+}
+
+/* Roles can allow further audiences, as image credential providers need. */
+static int check_audience(struct api_request *r, const struct json *pod, const struct json *audiences)
+{
+    const struct slice audience = json_size(audiences) == 0 ? SLICE("") : json_string(json_element(audiences, 0));
+    const struct attributes a = {.is_resource = true,
+                                 .verb = SLICE("request-serviceaccounts-token-audience"),
+                                 .version = SLICE("v1"),
+                                 .resource = audience,
+                                 .namespace = r->route.namespace,
+                                 .name = r->route.name};
+    if (json_size(audiences) > 1)
+        return request_forbid(r, r->route.name, "node may only request 0 or 1 audiences");
+    if (pod_names_audience(write_view(r), pod, audience) || authorizer_allows(&r->api->authorizer, &r->user, &a, NULL))
+        return 0;
+    return request_forbid(
+        r, r->route.name,
+        "audience \"%.*s\" not found in pod spec volume, %.*s is not authorized to request tokens for "
+        "this audience",
+        SLICE_ARGS(audience), SLICE_ARGS(r->user.name));
+}
+
+int node_restriction_token(struct api_request *r, const struct json *token_request)
+{
+    const struct json *ref = json_at(token_request, "spec.boundObjectRef");
+    struct slice node, pod = json_string_at(ref, "name");
+    if (!node_identity(&r->user, &node))
+        return 0;
+    if (!slice_is(json_string_at(ref, "kind"), "Pod") || !slice_is(json_string_at(ref, "apiVersion"), "v1") ||
+        pod.size == 0)
+        return request_forbid(r, r->route.name, "node requested token not bound to a pod");
+    if (json_string_at(ref, "uid").size == 0)
+        return request_forbid(r, r->route.name, "node requested token with a pod binding without a uid");
+    const struct json *o = find(r, &kind_pod, pod);
+    if (o == NULL)
+        return failure_not_found(&r->failure, &kind_pod, pod);
+    if (!slice_equal(json_string_at(ref, "uid"), json_string_at(o, "metadata.uid")))
+        return request_forbid(
+            r, r->route.name,
+            "the UID in the bound object reference (%.*s) does not match the UID in record. The object "
+            "might have been deleted and then recreated",
+            SLICE_ARGS(json_string_at(ref, "uid")));
+    if (!slice_equal(host_of(o), node))
+        return request_forbid(r, r->route.name, "node requested token bound to a pod scheduled on a different node");
+    return check_audience(r, o, json_at(token_request, "spec.audiences"));
+}

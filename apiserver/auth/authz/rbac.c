@@ -1,0 +1,258 @@
+#include "common/base.h"
+
+#include "apiserver/auth/remote/parsed_cache.h"
+#include "apiserver/auth/authz/rbac.h"
+#include "common/encoding/json.h"
+#include "common/kube/aggregation.h"
+#include "common/kube/host_names.h"
+#include "common/map.h"
+#include "common/mem.h"
+
+struct binding {
+    const struct json *object;
+    struct slice namespace; /* empty: cluster-wide */
+};
+
+struct rbac {
+    struct parsed_cache roles, cluster_roles, role_bindings, cluster_role_bindings;
+    struct json *no_rules;
+    struct json_doc *doc;        /* of `no_rules` and `aggregated` */
+    struct map aggregated;       /* name of a ClusterRole → the rules that it aggregates */
+    uint64_t aggregated_changes; /* of the ClusterRoles' cache, when `doc` was created */
+};
+
+static void aggregated_reset(struct rbac *r)
+{
+    map_release(&r->aggregated);
+    json_doc_free(r->doc);
+    r->aggregated = (struct map){.entries = NULL};
+    r->doc = json_doc_new();
+    r->no_rules = json_new_array(r->doc);
+    r->aggregated_changes = watch_cache_changes(r->cluster_roles.cache);
+}
+
+struct rbac *rbac_new(const struct rbac_caches *caches)
+{
+    struct rbac *r = NEW(struct rbac);
+    r->roles.cache = caches->roles;
+    r->cluster_roles.cache = caches->cluster_roles;
+    r->role_bindings.cache = caches->role_bindings;
+    r->cluster_role_bindings.cache = caches->cluster_role_bindings;
+    aggregated_reset(r);
+    return r;
+}
+
+void rbac_free(struct rbac *r)
+{
+    if (r == NULL)
+        return;
+    parsed_cache_release(&r->roles);
+    parsed_cache_release(&r->cluster_roles);
+    parsed_cache_release(&r->role_bindings);
+    parsed_cache_release(&r->cluster_role_bindings);
+    map_release(&r->aggregated);
+    json_doc_free(r->doc);
+    mem_free(r);
+}
+
+/* What is written in an aggregated role is what a controller saw a moment ago: what counts is what the roles that it
+ * picks say now. */
+static const struct json *aggregated_rules(struct rbac *r, struct parsed_list roles, size_t which, struct slice name)
+{
+    struct json *rules = map_get(&r->aggregated, name);
+    if (rules == NULL) {
+        rules = aggregation_rules(r->doc, roles.trees, roles.count, which);
+        (void)map_put(&r->aggregated, name, rules); /* there was none */
+    }
+    return rules;
+}
+
+const struct json *rbac_role_rules(struct rbac *r, struct slice kind, struct slice namespace, struct slice name)
+{
+    const bool local = slice_is(kind, "Role");
+    if (local ? namespace.size == 0 : !slice_is(kind, "ClusterRole"))
+        return NULL;
+    if (r->aggregated_changes != watch_cache_changes(r->cluster_roles.cache))
+        aggregated_reset(r);
+    const struct parsed_list roles =
+        local ? parsed_cache_list(&r->roles, namespace) : parsed_cache_list(&r->cluster_roles, SLICE(""));
+    const size_t which = parsed_list_find(roles, name);
+    if (which == roles.count)
+        return NULL;
+    if (json_get(roles.trees[which], "aggregationRule") != NULL)
+        return aggregated_rules(r, roles, which, name);
+    const struct json *rules = json_get(roles.trees[which], "rules");
+    return rules != NULL ? rules : r->no_rules;
+}
+
+static bool list_has(const struct json *list, struct slice value)
+{
+    struct json_iterator i = json_iterate(list);
+    while (json_next(&i)) {
+        if (slice_equal(json_string(i.value), value) || slice_is(json_string(i.value), "*"))
+            return true;
+    }
+    return false;
+}
+
+/* "pods", "pods/log", "*", "*\/log". */
+static bool resource_fits(const struct json *list, const struct attributes *a)
+{
+    struct json_iterator i = json_iterate(list);
+    while (json_next(&i)) {
+        struct slice sub = json_string(i.value);
+        struct slice name = slice_cut(&sub, '/');
+        bool any = slice_is(name, "*");
+        if (any && sub.data == NULL)
+            return true;
+        if ((any || slice_equal(name, a->resource)) &&
+            (sub.data == NULL ? a->subresource.size == 0 : sub.size > 0 && slice_equal(sub, a->subresource)))
+            return true;
+    }
+    return false;
+}
+
+static bool path_fits(const struct json *list, struct slice path)
+{
+    struct json_iterator i = json_iterate(list);
+    while (json_next(&i)) {
+        struct slice one = json_string(i.value);
+        bool prefix = one.size > 0 && one.data[one.size - 1] == '*';
+        if (prefix ? slice_has_prefix(path, slice_of(one.data, one.size - 1)) : slice_equal(one, path))
+            return true;
+    }
+    return false;
+}
+
+bool rbac_rule_allows(const struct json *rule, const struct attributes *a)
+{
+    if (!list_has(json_get(rule, "verbs"), a->verb))
+        return false;
+    if (!a->is_resource)
+        return path_fits(json_get(rule, "nonResourceURLs"), a->path);
+    const struct json *names = json_get(rule, "resourceNames");
+    if (!list_has(json_get(rule, "apiGroups"), a->group) || !resource_fits(json_get(rule, "resources"), a))
+        return false;
+    struct json_iterator i = json_iterate(names);
+    bool named = json_size(names) == 0;
+    while (!named && json_next(&i))
+        named = a->name.size > 0 && slice_equal(json_string(i.value), a->name);
+    return named;
+}
+
+static bool subject_is(const struct json *s, const struct user *u, struct slice namespace)
+{
+    struct slice kind = json_string_at(s, "kind"), name = json_string_at(s, "name");
+    if (slice_is(kind, "User"))
+        return slice_equal(name, u->name);
+    if (slice_is(kind, "Group"))
+        return user_in_group(u, name);
+    struct slice rest = u->name, own = json_string_at(s, "namespace");
+    if (!slice_is(kind, "ServiceAccount") || !slice_has_prefix(rest, SLICE("system:serviceaccount:")))
+        return false;
+    rest = slice_from(rest, strlen("system:serviceaccount:"));
+    return slice_equal(slice_cut(&rest, ':'), own.size > 0 ? own : namespace) && slice_equal(rest, name);
+}
+
+static const struct json *binding_subject(const struct binding *b, const struct user *u)
+{
+    struct json_iterator i = json_iterate(json_get(b->object, "subjects"));
+    while (json_next(&i)) {
+        if (subject_is(i.value, u, b->namespace))
+            return i.value;
+    }
+    return NULL;
+}
+
+/* Iterates over the bindings that name a user: the ClusterRoleBindings, then the RoleBindings of one namespace. */
+struct user_bindings {
+    const struct user *user;
+    struct slice namespace;
+    struct parsed_list cluster, local;
+    size_t at;
+    struct binding binding; /* the current one, and its subject that matched */
+    const struct json *subject;
+};
+
+static struct user_bindings bindings_of(struct rbac *r, const struct user *u, struct slice namespace)
+{
+    struct user_bindings i = {
+        .user = u, .namespace = namespace, .cluster = parsed_cache_list(&r->cluster_role_bindings, SLICE(""))};
+    if (namespace.size > 0)
+        i.local = parsed_cache_list(&r->role_bindings, namespace);
+    return i;
+}
+
+static bool bindings_next(struct user_bindings *i)
+{
+    for (i->subject = NULL; i->subject == NULL && i->at < i->cluster.count + i->local.count; i->at++) {
+        i->binding = i->at < i->cluster.count
+                         ? (struct binding){i->cluster.trees[i->at], SLICE("")}
+                         : (struct binding){i->local.trees[i->at - i->cluster.count], i->namespace};
+        i->subject = binding_subject(&i->binding, i->user);
+        if (i->subject != NULL &&
+            json_get(json_at(i->binding.object, "metadata.annotations"), HOST_OLDER_RELEASES_ANNOTATION) != NULL)
+            i->subject = NULL;
+    }
+    return i->subject != NULL;
+}
+
+static const struct json *binding_rules(struct rbac *r, const struct binding *b)
+{
+    return rbac_role_rules(r, json_string_at(b->object, "roleRef.kind"), b->namespace,
+                           json_string_at(b->object, "roleRef.name"));
+}
+
+static void explain(const struct binding *b, const struct json *subject, struct buf *out)
+{
+    bool cluster = b->namespace.size == 0;
+    buf_printf(out, "RBAC: allowed by %sRoleBinding \"%.*s", cluster ? "Cluster" : "",
+               SLICE_ARGS(json_string_at(b->object, "metadata.name")));
+    if (!cluster)
+        buf_printf(out, "/%.*s", SLICE_ARGS(b->namespace));
+    buf_printf(out, "\" of %.*s \"%.*s\" to %.*s \"%.*s", SLICE_ARGS(json_string_at(b->object, "roleRef.kind")),
+               SLICE_ARGS(json_string_at(b->object, "roleRef.name")), SLICE_ARGS(json_string_at(subject, "kind")),
+               SLICE_ARGS(json_string_at(subject, "name")));
+    if (json_string_at(subject, "namespace").size > 0)
+        buf_printf(out, "/%.*s", SLICE_ARGS(json_string_at(subject, "namespace")));
+    buf_append_char(out, '"');
+}
+
+bool rbac_allows(struct rbac *r, const struct user *u, const struct attributes *a, struct buf *reason)
+{
+    struct user_bindings b = bindings_of(r, u, a->is_resource ? a->namespace : SLICE(""));
+    while (bindings_next(&b)) {
+        struct json_iterator i = json_iterate(binding_rules(r, &b.binding));
+        while (json_next(&i)) {
+            if (!rbac_rule_allows(i.value, a))
+                continue;
+            if (reason != NULL)
+                explain(&b.binding, b.subject, reason);
+            return true;
+        }
+    }
+    return false;
+}
+
+void rbac_dangling(struct rbac *r, const struct user *u, const struct attributes *a, struct buf *out)
+{
+    struct user_bindings b = bindings_of(r, u, a->is_resource ? a->namespace : SLICE(""));
+    while (bindings_next(&b)) {
+        if (binding_rules(r, &b.binding) != NULL)
+            continue;
+        bool role = slice_is(json_string_at(b.binding.object, "roleRef.kind"), "Role");
+        buf_printf(out, "%s%s.rbac.authorization.k8s.io \"%.*s\" not found", out->size == 0 ? "RBAC: " : ", ",
+                   role ? "role" : "clusterrole", SLICE_ARGS(json_string_at(b.binding.object, "roleRef.name")));
+    }
+}
+
+void rbac_rules(struct rbac *r, const struct user *u, struct slice namespace,
+                void (*rule)(void *arg, const struct json *policy_rule), void *arg)
+{
+    struct user_bindings b = bindings_of(r, u, namespace);
+    while (bindings_next(&b)) {
+        struct json_iterator i = json_iterate(binding_rules(r, &b.binding));
+        while (json_next(&i))
+            rule(arg, i.value);
+    }
+}

@@ -1,0 +1,250 @@
+/*   posted ──2xx──▶ here, kept ──its time is over──▶ gone
+ *     │ ▲
+ *     │ └──pause── 429, 5xx, hung up; at most WEBHOOK_TRIES
+ *     └──anything else──▶ here without a text, not kept
+ */
+#include "common/base.h"
+
+#include "apiserver/auth/remote/webhook.h"
+#include "common/encoding/json.h"
+#include "common/map.h"
+#include "common/mem.h"
+#include "common/crypto/tls.h"
+
+#include <stdio.h>
+
+_Static_assert(TLS_SHA256_TEXT <= ANSWER_KEY_MAX, "a question's hash is its key");
+
+struct kept {
+    struct list link; /* in the order in which they came */
+    struct answer *answer;
+    uint64_t until_ms; /* 0: not here yet */
+};
+
+struct question {
+    struct http_call http;
+    struct webhook *webhook;
+    struct kept *kept;
+    struct list link;
+    struct timer again;
+    struct buf body;
+    struct http_header headers[3];
+    unsigned tries, pause_ms;
+};
+
+struct webhook {
+    struct env *env;
+    struct webhook_options options;
+    struct map by_key; /* of kept: by what is asked */
+    struct list kept, questions;
+    struct metric *answered, *failed, *found;
+    bool closing;
+};
+
+static struct metric *counter(const struct webhook_options *o, const char *what, const char *help)
+{
+    char name[128];
+    (void)snprintf(name, sizeof name, "apiserver_webhook_%s_total{webhook=\"%s\"}", what, o->name); /* bounded words */
+    return metrics_counter(o->metrics, name, help);
+}
+
+struct webhook *webhook_new(struct env *env, const struct webhook_options *o)
+{
+    struct webhook *w = NEW(struct webhook);
+    w->env = env;
+    w->options = *o;
+    w->answered = counter(o, "answers", "Answers of a webhook for authentication or authorization.");
+    w->failed = counter(o, "failures", "Questions that it did not answer.");
+    w->found = counter(o, "kept", "Questions that an answer was kept for.");
+    list_init(&w->kept);
+    list_init(&w->questions);
+    return w;
+}
+
+static void forget(struct webhook *w, struct kept *k)
+{
+    (void)map_remove(&w->by_key, slice_str(k->answer->key)); /* it is there */
+    list_remove(&k->link);
+    answer_unref(k->answer);
+    mem_free(k);
+}
+
+bool webhook_open(const struct webhook *w) { return w != NULL && !list_empty(&w->questions); }
+
+void webhook_free(struct webhook *w)
+{
+    if (w == NULL)
+        return;
+    ASSERT(list_empty(&w->questions));
+    LIST_FOR_EACH(node, &w->kept)
+    forget(w, container_of(node, struct kept, link));
+    map_release(&w->by_key);
+    mem_free(w);
+}
+
+static void question_over(struct question *q)
+{
+    struct webhook *w = q->webhook;
+    struct kept *k = q->kept;
+    struct answer *a = answer_ref(k->answer);
+    loop_timer_stop(&w->env->loop, &q->again);
+    list_remove(&q->link);
+    buf_release(&q->http.response);
+    buf_release(&q->http.content_type);
+    buf_release(&q->body);
+    mem_free(q);
+    if (a->text.size == 0)
+        forget(w, k); /* who waits has it; who comes later asks anew */
+    answer_come(a);
+    answer_unref(a);
+    if (w->closing && !webhook_open(w))
+        w->options.idle(w->options.arg);
+}
+
+/* The review with its status, as JSON; how long it is kept depends on what it says. */
+static int take(struct question *q, struct err *reterr)
+{
+    struct webhook *w = q->webhook;
+    struct json_doc *d = json_doc_new();
+    struct json *review = NULL;
+    int code = json_parse(d, buf_slice(&q->http.response), &review, reterr);
+    if (code == 0 && json_type(json_get(review, "status")) != JSON_OBJECT)
+        code = err_set(reterr, ERR_BAD_REQUEST, "the answer has no status");
+    if (code == 0) {
+        unsigned keep = json_bool_at(review, w->options.says_yes, false) ? w->options.yes_ms : w->options.no_ms;
+        q->kept->until_ms = clock_monotonic_ms(&w->env->clock) + keep;
+        buf_append_slice(&q->kept->answer->text, buf_slice(&q->http.response));
+    }
+    json_doc_free(d);
+    return code;
+}
+
+static void send(struct question *q)
+{
+    q->tries++;
+    buf_reset(&q->http.response);
+    http_call_start(&q->webhook->env->http, &q->http);
+}
+
+static void send_again(struct timer *t) { send(container_of(t, struct question, again)); }
+
+static bool is_worth_another(const struct question *q, int status)
+{
+    int http = q->http.http_status;
+    return !q->webhook->closing && q->tries < WEBHOOK_TRIES &&
+           (status == ERR_EOF || (status == 0 && (http == 429 || http >= 500)));
+}
+
+static void answered(struct http_call *c, int status, const struct err *why)
+{
+    struct question *q = container_of(c, struct question, http);
+    struct webhook *w = q->webhook;
+    struct err reason = {.code = 0};
+    if (is_worth_another(q, status)) {
+        loop_timer_start(&w->env->loop, &q->again, q->pause_ms);
+        q->pause_ms += q->pause_ms / 2;
+        return;
+    }
+    if (status != 0)
+        reason = *why;
+    else if (c->http_status < 200 || c->http_status > 299)
+        status = err_set(&reason, ERR_UNAVAILABLE, "%s answers %d", c->url, c->http_status);
+    else
+        status = take(q, &reason);
+    metric_add(status == 0 ? w->answered : w->failed, 1);
+    if (status != 0)
+        buf_append_str(&q->kept->answer->why, reason.message);
+    if (status != 0 && !w->closing)
+        log_warn(w->env->log, "a webhook did not answer", "webhook=%s why=\"%s\"", w->options.name, reason.message);
+    question_over(q);
+}
+
+static void ask(struct webhook *w, struct kept *k, struct slice review)
+{
+    struct question *q = NEW(struct question);
+    const struct endpoint *e = w->options.endpoint;
+    q->webhook = w;
+    q->kept = k;
+    q->pause_ms = WEBHOOK_AGAIN_MS;
+    timer_init(&q->again, send_again);
+    buf_append_slice(&q->body, review);
+    q->headers[0] = (struct http_header){SLICE("Content-Type"), SLICE("application/json")};
+    q->headers[1] = (struct http_header){SLICE("Accept"), SLICE("application/json")};
+    if (e->authorization != NULL)
+        q->headers[2] = (struct http_header){SLICE("Authorization"), slice_str(e->authorization)};
+    q->http = (struct http_call){.method = "POST",
+                                 .url = e->url,
+                                 .headers = q->headers,
+                                 .header_count = e->authorization == NULL ? 2 : 3,
+                                 .body = buf_slice(&q->body),
+                                 .tls = e->tls,
+                                 .unverified = e->unverified,
+                                 .external = true,
+                                 .timeout_ms = WEBHOOK_CALL_MS,
+                                 .body_bytes_max = WEBHOOK_ANSWER_BYTES_MAX,
+                                 .done = answered};
+    list_push_back(&w->questions, &q->link);
+    send(q);
+}
+
+void webhook_close(struct webhook *w)
+{
+    if (w == NULL)
+        return;
+    w->closing = true;
+    LIST_FOR_EACH(node, &w->questions)
+    {
+        struct question *q = container_of(node, struct question, link);
+        if (timer_armed(&q->again))
+            question_over(q);
+        else
+            http_call_cancel(&w->env->http, &q->http);
+    }
+}
+
+/* Those that came first go first. What is under way stays: it is bounded by the requests that wait for it. */
+static void make_room(struct webhook *w)
+{
+    LIST_FOR_EACH(node, &w->kept)
+    {
+        struct kept *k = container_of(node, struct kept, link);
+        if (w->by_key.size < WEBHOOK_ANSWERS_MAX)
+            return;
+        if (k->answer->here)
+            forget(w, k);
+    }
+}
+
+static struct kept *kept_new(struct webhook *w, const char key[TLS_SHA256_TEXT])
+{
+    struct kept *k = NEW(struct kept);
+    make_room(w);
+    k->answer = answer_new(key);
+    (void)map_put(&w->by_key, slice_str(k->answer->key), k); /* nothing was there */
+    list_push_back(&w->kept, &k->link);
+    return k;
+}
+
+const struct answer *webhook_ask(struct webhook *w, struct slice review, struct asked *asked)
+{
+    char key[TLS_SHA256_TEXT];
+    if (asked == NULL || w->closing)
+        return NULL;
+    tls_sha256_text(review, key);
+    /* One that the request has waited for counts for it, however short it is kept. */
+    const struct answer *own = asked_find(asked, key);
+    if (own != NULL)
+        return own;
+    struct kept *k = map_get(&w->by_key, slice_str(key));
+    if (k != NULL && k->answer->here && clock_monotonic_ms(&w->env->clock) >= k->until_ms) {
+        forget(w, k);
+        k = NULL;
+    }
+    if (k != NULL && k->answer->here)
+        metric_add(w->found, 1);
+    if (k == NULL && asked->count < ASKED_MAX) {
+        k = kept_new(w, key);
+        ask(w, k, review);
+    }
+    return k != NULL && asked_add(asked, k->answer) && k->answer->here ? k->answer : NULL;
+}

@@ -1,0 +1,133 @@
+/* One table, in Kubernetes' order: those that change objects run in it, then those that judge. */
+#include "common/base.h"
+
+#include "apiserver/verbs/admission/admission.h"
+#include "common/mem.h"
+
+#include <stdio.h>
+
+static const struct admission_plugin plugins[] = {
+    {"NamespaceLifecycle", false, NULL, NULL}, /* a condition of every write (write_commit.c) */
+    {"LimitPodHardAntiAffinityTopology", true, NULL, admission_topology},
+    {"LimitRanger", false, admission_limits_change, admission_limits_judge},
+    {"ServiceAccount", false, admission_service_account, NULL},
+    {"NodeRestriction", false, NULL, NULL}, /* who writes decides: auth/node_restriction.c */
+    {"TaintNodesByCondition", false, admission_taint, NULL},
+    {"AlwaysPullImages", true, admission_pull_change, admission_pull_judge},
+    {"PodSecurity", false, NULL, admission_security},
+    {"Priority", false, admission_priority_change, admission_priority_judge},
+    {"DefaultTolerationSeconds", false, admission_tolerations, NULL},
+    {"DefaultStorageClass", false, admission_storage_class, NULL},
+    {"StorageObjectInUseProtection", false, admission_protection, NULL},
+    {"PersistentVolumeClaimResize", false, NULL, admission_resize},
+    {"RuntimeClass", false, admission_runtime_change, admission_runtime_judge},
+    {"CertificateApproval", false, NULL, NULL}, /* who writes decides: write/signers.c */
+    {"CertificateSigning", false, NULL, NULL},
+    {"ClusterTrustBundleAttest", false, NULL, NULL}, /* there is no such kind in v1 */
+    {"CertificateSubjectRestriction", false, NULL, admission_certificate},
+    {"DefaultIngressClass", false, admission_ingress_class, NULL},
+    {"OwnerReferencesPermissionEnforcement", true, NULL, NULL}, /* who writes decides: write/owners.c */
+    {"DenyServiceExternalIPs", true, NULL, admission_external_ips},
+    /* Stages of their own, or conditions of the transaction: */
+    {"MutatingAdmissionWebhook", false, NULL, NULL},
+    {"ValidatingAdmissionPolicy", false, NULL, admission_expressions},
+    {"ValidatingAdmissionWebhook", false, NULL, NULL},
+    {"ResourceQuota", false, NULL, NULL},
+};
+_Static_assert(ARRAY_LEN(plugins) <= 64, "one bit each");
+
+static uint64_t usual(void)
+{
+    uint64_t all = 0;
+    for (size_t i = 0; i < ARRAY_LEN(plugins); i++)
+        all |= (uint64_t)!plugins[i].off << i;
+    return all;
+}
+
+static uint64_t running(const struct admission *a) { return a->v->view == NULL ? usual() : a->v->view->plugins; }
+
+int admission_change(const struct admission *a, struct failure *f)
+{
+    uint64_t on = running(a);
+    int code = 0;
+    for (size_t i = 0; i < ARRAY_LEN(plugins) && code == 0; i++)
+        if (plugins[i].change != NULL && (on >> i & 1) != 0)
+            code = plugins[i].change(a, f);
+    return code;
+}
+
+int admission_judge(const struct admission *a, struct failure *f)
+{
+    uint64_t on = running(a);
+    int code = 0;
+    for (size_t i = 0; i < ARRAY_LEN(plugins) && code == 0; i++)
+        if (plugins[i].judge != NULL && (on >> i & 1) != 0)
+            code = plugins[i].judge(a, f);
+    return code;
+}
+
+int admission_forbid(const struct admission *a, struct failure *f, const char *format, ...)
+{
+    struct buf text = {0};
+    struct slice name = json_string_at(a->object, "metadata.name");
+    char *why = NULL;
+    va_list args;
+    va_start(args, format);
+    int size = vasprintf(&why, format, args);
+    va_end(args);
+    ASSERT(size >= 0); /* out of memory ends the process */
+    kind_resource_text(a->v->kind, &text);
+    buf_printf(&text, " \"%.*s\" is forbidden: %s", SLICE_ARGS(name), why);
+    mem_free(why);
+    failure_about(f, a->v->kind, name);
+    int code = failure_set_text(f, ERR_FORBIDDEN, buf_slice(&text));
+    buf_release(&text);
+    return code;
+}
+
+/* --- flags --- */
+
+static size_t find(struct slice name)
+{
+    size_t i = 0;
+    while (i < ARRAY_LEN(plugins) && !slice_is(name, plugins[i].name))
+        i++;
+    return i;
+}
+
+static int parse(const char *flag, const char *names, uint64_t *ret, struct err *reterr)
+{
+    struct slice rest = slice_str(names == NULL ? "" : names);
+    *ret = 0;
+    while (rest.size > 0) {
+        struct slice name = slice_cut(&rest, ',');
+        size_t i = find(name);
+        if (i == ARRAY_LEN(plugins))
+            return err_set(reterr, ERR_BAD_REQUEST, "--%s plugin \"%.*s\" is unknown", flag, SLICE_ARGS(name));
+        *ret |= (uint64_t)1 << i;
+    }
+    return 0;
+}
+
+int admission_plugins_parse(const char *enabled, const char *disabled, uint64_t *ret, struct err *reterr)
+{
+    uint64_t on, off;
+    int code = parse("enable-admission-plugins", enabled, &on, reterr);
+    if (code == 0)
+        code = parse("disable-admission-plugins", disabled, &off, reterr);
+    if (code != 0)
+        return code;
+    for (size_t i = 0; i < ARRAY_LEN(plugins); i++)
+        if ((on & off) >> i & 1)
+            return err_set(reterr, ERR_BAD_REQUEST,
+                           "%s in enable-admission-plugins and disable-admission-plugins overlapped", plugins[i].name);
+    *ret = (usual() | on) & ~off;
+    return 0;
+}
+
+bool admission_plugin_runs(uint64_t running_ones, const char *name)
+{
+    size_t i = find(slice_str(name));
+    ASSERT(i < ARRAY_LEN(plugins));
+    return (running_ones >> i & 1) != 0;
+}

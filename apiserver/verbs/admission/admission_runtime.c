@@ -1,0 +1,95 @@
+/* RuntimeClass: what its pods need beyond their containers, and the nodes that have it. */
+#include "common/base.h"
+
+#include "apiserver/kinds/kinds.h"
+#include "apiserver/verbs/admission/admission.h"
+#include "common/kube/amounts.h"
+
+static int find(const struct admission *a, const struct json **ret, struct failure *f)
+{
+    const struct admission_view *view = a->v->view;
+    struct slice name = json_string_at(a->object, "spec.runtimeClassName");
+    *ret = NULL;
+    if (name.size == 0 || view == NULL)
+        return 0;
+    *ret = view->get(view, &kind_runtimeclass, (struct slice){NULL, 0}, name);
+    if (*ret == NULL)
+        return admission_forbid(a, f, "pod rejected: RuntimeClass \"%.*s\" not found", SLICE_ARGS(name));
+    return 0;
+}
+
+/* By value: 1 and 1000m are one amount. */
+static bool same_amounts(const struct json *x, const struct json *y)
+{
+    struct arena memory = {0};
+    struct amounts a = amounts_from_json(&memory, x), b = amounts_from_json(&memory, y);
+    bool same = a.count == b.count;
+    for (size_t i = 0; i < a.count && same; i++) {
+        const struct quantity *other = amounts_get(&b, a.list[i].name);
+        same = other != NULL && quantity_compare(*other, a.list[i].is) == 0;
+    }
+    arena_clear(&memory);
+    return same;
+}
+
+static int select_nodes(const struct admission *a, struct json *spec, const struct json *selector, struct failure *f)
+{
+    struct json_iterator i = json_iterate(selector);
+    while (json_next(&i)) {
+        const struct json *own = json_get_slice(json_get(spec, "nodeSelector"), i.key);
+        if (own != NULL && !json_equal(own, i.value))
+            return admission_forbid(
+                a, f, "conflict: runtimeClass.scheduling.nodeSelector[%.*s] = %.*s; pod.spec.nodeSelector[%.*s] = %.*s",
+                SLICE_ARGS(i.key), SLICE_ARGS(json_string(i.value)), SLICE_ARGS(i.key), SLICE_ARGS(json_string(own)));
+        json_set_slice(a->d, json_ensure_object(a->d, spec, "nodeSelector"), i.key, json_copy(a->d, i.value));
+    }
+    return 0;
+}
+
+static void tolerate(const struct admission *a, struct json *spec, const struct json *tolerations)
+{
+    struct json_iterator i = json_iterate(tolerations);
+    while (json_next(&i)) {
+        bool has = false;
+        struct json_iterator own = json_iterate(json_get(spec, "tolerations"));
+        while (json_next(&own))
+            has |= json_equal(own.value, i.value);
+        if (json_type(json_get(spec, "tolerations")) != JSON_ARRAY)
+            json_set(a->d, spec, "tolerations", json_new_array(a->d));
+        if (!has)
+            json_append(json_get(spec, "tolerations"), json_copy(a->d, i.value));
+    }
+}
+
+int admission_runtime_change(const struct admission *a, struct failure *f)
+{
+    const struct json *class;
+    if (a->v->kind != &kind_pod || a->old != NULL || find(a, &class, f) != 0)
+        return f->code;
+    if (class == NULL)
+        return 0;
+    struct json *spec = json_ensure_object(a->d, a->object, "spec");
+    const struct json *overhead = json_at(class, "overhead.podFixed"), *own = json_get(spec, "overhead");
+    if (overhead != NULL && own != NULL && !same_amounts(overhead, own))
+        return admission_forbid(a, f, "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead");
+    if (overhead != NULL)
+        json_set(a->d, spec, "overhead", json_copy(a->d, overhead));
+    int code = select_nodes(a, spec, json_at(class, "scheduling.nodeSelector"), f);
+    if (code == 0)
+        tolerate(a, spec, json_at(class, "scheduling.tolerations"));
+    return code;
+}
+
+int admission_runtime_judge(const struct admission *a, struct failure *f)
+{
+    const struct json *class;
+    if (a->v->kind != &kind_pod || a->old != NULL || a->v->view == NULL || find(a, &class, f) != 0)
+        return f->code;
+    const struct json *overhead = json_at(class, "overhead.podFixed"), *own = json_at(a->object, "spec.overhead");
+    if (overhead != NULL && !same_amounts(overhead, own))
+        return admission_forbid(a, f, "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead");
+    if (overhead == NULL && own != NULL)
+        return admission_forbid(a, f,
+                                "pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead");
+    return 0;
+}

@@ -1,0 +1,214 @@
+/* PodSecurity: a namespace's labels say which level its pods must keep to, and of which it warns, or
+ * tells the audit log. */
+#include "common/base.h"
+
+#include "apiserver/kinds/kinds.h"
+#include "apiserver/verbs/admission/admission.h"
+#include "apiserver/verbs/admission/pod_security.h"
+#include "apiserver/verbs/admission/unserved.h"
+#include "common/mem.h"
+
+#define PREFIX "pod-security.kubernetes.io/"
+#define PODS_MAX 1000 /* that are looked at when a namespace gets stricter */
+
+struct policy {
+    struct security_policy enforce, warn, audit;
+};
+
+typedef struct slice label_fn(const void *arg, const char *key);
+
+/* What is not said is privileged and the latest; who says only `enforce` is warned of templates by it, too. */
+static struct policy policy_of(label_fn *label, const void *arg)
+{
+    const struct security_policy any = {SECURITY_PRIVILEGED, SECURITY_LATEST};
+    struct policy p = {any, any, any};
+    struct slice level = label(arg, PREFIX "enforce"), version = label(arg, PREFIX "enforce-version"),
+                 warn = label(arg, PREFIX "warn"), warn_version = label(arg, PREFIX "warn-version");
+    bool good = level.data != NULL && security_level_parse(level, &p.enforce.level);
+    if (version.data != NULL)
+        (void)security_version_parse(version, &p.enforce.version); /* the latest where it cannot be read */
+    if (warn.data != NULL && !security_level_parse(warn, &p.warn.level))
+        p.warn.level = SECURITY_PRIVILEGED;
+    if (warn_version.data != NULL)
+        (void)security_version_parse(warn_version, &p.warn.version); /* the same */
+    if (warn.data == NULL && good && p.enforce.level > SECURITY_PRIVILEGED) {
+        p.warn.level = p.enforce.level;
+        if (warn_version.data == NULL)
+            p.warn.version = p.enforce.version;
+    }
+    level = label(arg, PREFIX "audit");
+    version = label(arg, PREFIX "audit-version");
+    if (level.data != NULL && !security_level_parse(level, &p.audit.level))
+        p.audit.level = SECURITY_PRIVILEGED;
+    if (version.data != NULL)
+        (void)security_version_parse(version, &p.audit.version);
+    return p;
+}
+
+/* --- pods, and what makes them --- */
+
+static struct slice label_of_namespace(const void *arg, const char *key)
+{
+    const struct admission *a = arg;
+    return a->v->view->label(a->v->view, a->v->namespace, key);
+}
+
+/* An update matters only where it changes what runs: images, and containers that come. */
+static bool runs_the_same(const struct admission *a)
+{
+    static const char *const lists[] = {"containers", "initContainers", "ephemeralContainers"};
+    if (a->old == NULL)
+        return false;
+    for (size_t l = 0; l < ARRAY_LEN(lists); l++) {
+        const struct json *now = json_get(json_get(a->object, "spec"), lists[l]),
+                          *was = json_get(json_get(a->old, "spec"), lists[l]);
+        if (json_size(now) != json_size(was))
+            return false;
+        struct json_iterator i = json_iterate(now), k = json_iterate(was);
+        while (json_next(&i) && json_next(&k))
+            if (!slice_equal(json_string_at(i.value, "image"), json_string_at(k.value, "image")))
+                return false;
+    }
+    return true;
+}
+
+/* "violates PodSecurity "baseline:latest": …"; false: it does not. */
+static bool violates(struct security_policy p, const struct json *pod, const char *how, struct buf *out)
+{
+    struct buf why = {0};
+    bool good = p.level == SECURITY_PRIVILEGED || security_allows(p, pod, true, &why);
+    if (!good) {
+        buf_printf(out, "%s PodSecurity \"", how);
+        security_policy_print(p, out);
+        buf_printf(out, "\": %s", why.data);
+    }
+    buf_release(&why);
+    return !good;
+}
+
+static void log_policy(const struct remarks *r, const struct policy *p, const struct json *pod, bool enforce)
+{
+    struct buf text = {0};
+    if (r->all == NULL)
+        return;
+    security_policy_print(p->enforce, &text);
+    if (enforce)
+        remark(r, PREFIX "enforce-policy", buf_slice(&text));
+    buf_reset(&text);
+    if (violates(p->audit, pod, "would violate", &text))
+        remark(r, PREFIX "audit-violations", buf_slice(&text));
+    buf_release(&text);
+}
+
+static int judge_pod(const struct admission *a, const struct json *pod, bool enforce, struct failure *f)
+{
+    struct policy p = policy_of(label_of_namespace, a);
+    struct buf text = {0};
+    int code = 0;
+    log_policy(&a->v->remarks, &p, pod, enforce);
+    if (enforce && violates(p.enforce, pod, "violates", &text))
+        code = admission_forbid(a, f, "%s", text.data);
+    else if (a->v->notes != NULL && violates(p.warn, pod, "would violate", &text))
+        strict_note(a->v->notes, mem_strdup(text.data));
+    buf_release(&text);
+    return code;
+}
+
+/* --- the labels themselves --- */
+
+static struct slice label_of_object(const void *arg, const char *key)
+{
+    return json_string(json_get(json_at(arg, "metadata.labels"), key));
+}
+
+static void check_labels(struct check *c, const struct json *namespace)
+{
+    static const char *const levels[] = {PREFIX "enforce", PREFIX "audit", PREFIX "warn"}, *const versions[] = {
+                                                                                               PREFIX "enforce-version",
+                                                                                               PREFIX "audit-version",
+                                                                                               PREFIX "warn-version"};
+    for (size_t i = 0; i < 2 * ARRAY_LEN(levels); i++) {
+        const char *key = i % 2 == 0 ? levels[i / 2] : versions[i / 2];
+        struct slice value = label_of_object(namespace, key);
+        enum security_level level;
+        int version;
+        if (value.data == NULL ||
+            (i % 2 == 0 ? security_level_parse(value, &level) : security_version_parse(value, &version)))
+            continue;
+        size_t mark = check_enter(c, "metadata.labels");
+        (void)check_enter_key(c, slice_str(key)); /* left together */
+        check_fail_text(c, CHECK_INVALID, value, "%s",
+                        i % 2 == 0 ? "must be one of privileged, baseline, restricted"
+                                   : "must be \"latest\" or \"v1.x\"");
+        check_leave(c, mark);
+    }
+}
+
+/* The pods that are there stay; what is wrong with them is told, each sort once. */
+static void warn_of_pods(const struct admission *a, struct security_policy p)
+{
+    const struct admission_view *view = a->v->view;
+    const struct json *const *pods;
+    struct slice name = json_string_at(a->object, "metadata.name");
+    struct strict found = {.count = 0};
+    size_t n = view->list(view, &kind_pod, name, NULL, &pods);
+    struct buf why = {0};
+    if (n > PODS_MAX)
+        strict_note(a->v->notes, mem_printf("new PodSecurity enforce level only checked against the first %d of %zu "
+                                            "existing pods",
+                                            PODS_MAX, n));
+    for (size_t i = 0; i < MIN(n, (size_t)PODS_MAX); i++) {
+        buf_reset(&why);
+        if (!security_allows(p, pods[i], false, &why))
+            strict_note(&found, mem_printf("%.*s: %s", SLICE_ARGS(json_string_at(pods[i], "metadata.name")), why.data));
+    }
+    if (found.count > 0) {
+        buf_reset(&why);
+        security_policy_print(p, &why);
+        strict_note(a->v->notes,
+                    mem_printf("existing pods in namespace \"%.*s\" violate the new PodSecurity enforce level \"%s\"",
+                               SLICE_ARGS(name), why.data));
+    }
+    for (size_t i = 0; i < found.count; i++)
+        strict_note(a->v->notes, mem_strdup(found.texts[i]));
+    strict_release(&found);
+    buf_release(&why);
+}
+
+static int judge_namespace(const struct admission *a, struct failure *f)
+{
+    struct check before = {.count = 0};
+    check_labels(&f->check, a->object);
+    check_labels(&before, a->old);
+    bool news = f->check.count > before.count; /* bad ones from earlier may stay */
+    check_clear(&before);
+    if (news)
+        return failure_invalid(f, a->v->kind, json_string_at(a->object, "metadata.name"));
+    check_clear(&f->check);
+    struct security_policy now = policy_of(label_of_object, a->object).enforce,
+                           was = policy_of(label_of_object, a->old).enforce;
+    bool stricter = now.level > was.level || (now.level == was.level && now.version != was.version);
+    if (a->old != NULL && stricter && now.level != SECURITY_PRIVILEGED && a->v->notes != NULL)
+        warn_of_pods(a, now);
+    return 0;
+}
+
+int admission_security(const struct admission *a, struct failure *f)
+{
+    const char *sub = a->v->subresource, *path = unserved_pod_spec(a->v->kind);
+    if (a->v->view == NULL)
+        return 0;
+    if (a->v->kind == &kind_namespace)
+        return sub == NULL ? judge_namespace(a, f) : 0;
+    if (a->v->kind == &kind_pod) {
+        bool writes_spec = sub == NULL || strcmp(sub, "ephemeralcontainers") == 0 || strcmp(sub, "resize") == 0;
+        return writes_spec && !runs_the_same(a) ? judge_pod(a, a->object, true, f) : 0;
+    }
+    if (path == NULL || sub != NULL)
+        return 0;
+    /* A template stands around its spec. */
+    char *template = mem_slice_dup(slice_of(path, strlen(path) - strlen(".spec")));
+    int code = judge_pod(a, json_at(a->object, template), false, f);
+    mem_free(template);
+    return code;
+}

@@ -1,0 +1,279 @@
+/* Expressions of policies and webhooks. Each is compiled once and kept by its text and the variables it was compiled
+ * with: policies change rarely, requests come all the time. */
+#include "common/base.h"
+
+#include "apiserver/kinds/kinds.h"
+#include "apiserver/verbs/admission/review.h"
+#include "common/map.h"
+#include "common/mem.h"
+
+#define KEPT_MAX 4096 /* then all are thrown away, and those in use compiled again */
+
+struct expression {
+    struct cel_program *program; /* NULL: it does not compile */
+    struct buf errors;
+};
+
+struct expressions {
+    struct map by_text; /* → struct expression * */
+    size_t count;
+};
+
+struct expressions *expressions_new(void) { return NEW(struct expressions); }
+
+static void forget(struct expressions *e)
+{
+    struct map_entry *entry;
+    for (size_t i = 0; (entry = map_next(&e->by_text, &i)) != NULL;) {
+        struct expression *one = entry->value;
+        cel_program_free(one->program);
+        buf_release(&one->errors);
+        mem_free(one);
+    }
+    map_release(&e->by_text);
+    e->by_text = (struct map){0};
+    e->count = 0;
+}
+
+void expressions_free(struct expressions *e)
+{
+    if (e == NULL)
+        return;
+    forget(e);
+    mem_free(e);
+}
+
+static const struct expression *compiled(struct evaluation *v, struct slice text)
+{
+    struct expressions *e = v->kept;
+    struct buf key = {0};
+    for (size_t i = VARIABLES_GIVEN; i < v->count; i++)
+        buf_printf(&key, "%s\n", v->variables[i].name);
+    buf_append_char(&key, '\n');
+    buf_append_slice(&key, text);
+    struct expression *one = map_get(&e->by_text, buf_slice(&key));
+    if (one == NULL) {
+        struct cel_options o = {.variables = v->variables, .variables_count = v->count};
+        one = NEW(struct expression);
+        if (cel_compile(text, &o, &one->program, &one->errors) != 0)
+            one->program = NULL;
+        (void)map_put(&e->by_text, buf_slice(&key), one); /* there was none */
+        e->count++;
+    }
+    buf_release(&key);
+    return one;
+}
+
+/* --- one evaluation --- */
+
+static const struct cel_type *type_named(const char *name)
+{
+    const struct cel_type *t = NULL;
+    bool known = cel_type_named(slice_str(name), &t);
+    ASSERT(known);
+    return t;
+}
+
+/* In the order of their values in evaluation_begin. */
+static size_t declare_given(struct cel_variable *ret)
+{
+    static const char *const names[] = {"object", "oldObject", "request", "params", "namespaceObject"};
+    size_t n = 0;
+    for (; n < ARRAY_LEN(names); n++)
+        ret[n] = (struct cel_variable){names[n], NULL};
+    ret[n++] = (struct cel_variable){"authorizer", type_named("kubernetes.authorization.Authorizer")};
+    ret[n++] =
+        (struct cel_variable){"authorizer.requestResource", type_named("kubernetes.authorization.ResourceCheck")};
+    ASSERT(n == VARIABLES_GIVEN);
+    return n;
+}
+
+void evaluation_begin(struct evaluation *e, const struct review *q, const struct kind *as, const struct json *params)
+{
+    const struct json *namespace = q->namespace.size == 0 || q->view == NULL
+                                       ? NULL
+                                       : q->view->get(q->view, &kind_namespace, (struct slice){NULL, 0}, q->namespace);
+    if (q->expressions->count >= KEPT_MAX) /* now, while no value points into a program */
+        forget(q->expressions);
+    e->kept = q->expressions;
+    e->arena = (struct arena){0};
+    cel_run_begin(&e->run, &e->arena, CEL_COST_MAX);
+    e->resource = (struct cel_access){.group = slice_str(as->group),
+                                      .resource = slice_str(as->plural),
+                                      .subresource = slice_str(q->subresource == NULL ? "" : q->subresource),
+                                      .namespace = q->namespace,
+                                      .name = q->name};
+    const struct json *const given[] = {review_as(q, as, q->object), review_as(q, as, q->old), review_request(q, as),
+                                        params, namespace};
+    e->count = declare_given(e->variables);
+    for (size_t i = 0; i < ARRAY_LEN(given); i++)
+        e->values[i] = cel_from_json(&e->run, given[i], cel_type_plain(CEL_DYN));
+    e->values[ARRAY_LEN(given)] = cel_authorizer_value(&e->run, q->authorizer);
+    e->values[ARRAY_LEN(given) + 1] = cel_resource_check_value(&e->run, q->authorizer, &e->resource);
+}
+
+void evaluation_end(struct evaluation *e)
+{
+    cel_run_end(&e->run);
+    arena_clear(&e->arena);
+}
+
+bool evaluate(struct evaluation *e, struct slice expression, struct cel_value *ret, struct buf *why)
+{
+    const struct expression *one = compiled(e, expression);
+    if (one->program == NULL) {
+        buf_printf(why, "compilation error: compilation failed: %s", one->errors.data);
+        return false;
+    }
+    *ret = cel_eval(&e->run, one->program, e->values);
+    if (ret->kind != CEL_ERROR)
+        return true;
+    buf_printf(why, "expression '%.*s' resulted in error: %.*s", SLICE_ARGS(expression), SLICE_ARGS(ret->text));
+    return false;
+}
+
+void evaluation_add(struct evaluation *e, struct slice name, struct slice expression)
+{
+    struct buf why = {0};
+    struct cel_value v = {.kind = CEL_NULL};
+    if (e->count == ARRAY_LEN(e->variables))
+        return;
+    const struct expression *one = compiled(e, expression);
+    if (one->program == NULL)
+        (void)evaluate(e, expression, &v, &why); /* tells why not */
+    else if ((v = cel_eval(&e->run, one->program, e->values)).kind == CEL_ERROR)
+        buf_printf(&why, "composited variable \"%.*s\" fails to evaluate: %.*s", SLICE_ARGS(name), SLICE_ARGS(v.text));
+    if (why.size > 0)
+        v = cel_error(arena_strdup(&e->arena, buf_slice(&why)));
+    e->variables[e->count] = (struct cel_variable){arena_printf(&e->arena, "variables.%.*s", SLICE_ARGS(name)), NULL};
+    e->values[e->count++] = v;
+    buf_release(&why);
+}
+
+enum conditions review_conditions(struct evaluation *e, const struct json *conditions, struct buf *why)
+{
+    struct buf errors = {0};
+    size_t failed = 0;
+    enum conditions all = CONDITIONS_HOLD;
+    struct json_iterator i = json_iterate(conditions);
+    while (all != CONDITIONS_FAIL && json_next(&i)) {
+        struct cel_value v = {.kind = CEL_NULL};
+        buf_append_str(&errors, failed > 0 ? ", " : "");
+        if (!evaluate(e, json_string_at(i.value, "expression"), &v, &errors))
+            failed++;
+        else if (v.kind != CEL_BOOL || !v.boolean)
+            all = CONDITIONS_FAIL;
+    }
+    if (all == CONDITIONS_HOLD && failed > 0) {
+        buf_printf(why, failed > 1 ? "[%s]" : "%s", errors.data);
+        all = CONDITIONS_ERROR;
+    }
+    buf_release(&errors);
+    return all;
+}
+
+/* --- when they are written --- */
+
+struct checking {
+    struct check *check;
+    struct cel_variable variables[VARIABLES_GIVEN + 1];
+    size_t count;
+};
+
+/* What is given, but for `params` where the policy names none. */
+static void checking_begin(struct checking *c, struct check *check, bool params)
+{
+    *c = (struct checking){.check = check};
+    size_t n = declare_given(c->variables);
+    for (size_t i = 0; i < n; i++)
+        if (params || strcmp(c->variables[i].name, "params") != 0)
+            c->variables[c->count++] = c->variables[i];
+}
+
+struct wanted {
+    enum cel_kind kinds[2]; /* CEL_DYN first: anything */
+    const char *text;
+};
+static const struct wanted anything = {{CEL_DYN, CEL_DYN}, ""}, truth = {{CEL_BOOL, CEL_BOOL}, "bool"},
+                           words = {{CEL_STRING, CEL_STRING}, "string"},
+                           note = {{CEL_STRING, CEL_NULL}, "one of [string null_type]"};
+
+/* `ret`: the program, for who wants to know more of it; NULL: nobody does. */
+static void check_one(struct checking *c, struct slice text, const struct wanted *wanted, struct cel_program **ret)
+{
+    struct cel_options o = {.variables = c->variables, .variables_count = c->count};
+    struct cel_program *program = NULL;
+    struct buf errors = {0};
+    if (cel_compile(text, &o, &program, &errors) != 0) {
+        check_fail_text(c->check, CHECK_INVALID, text, "compilation failed: %s", errors.data);
+        program = NULL;
+    } else {
+        const struct cel_type *gives = cel_program_type(program);
+        struct buf got = {0};
+        cel_type_print(gives, &got);
+        if (wanted->kinds[0] != CEL_DYN && gives->kind != CEL_DYN && gives->kind != wanted->kinds[0] &&
+            gives->kind != wanted->kinds[1])
+            check_fail_text(c->check, CHECK_INVALID, text, "must evaluate to %s but got %s", wanted->text, got.data);
+        buf_release(&got);
+    }
+    buf_release(&errors);
+    if (ret != NULL)
+        *ret = program;
+    else
+        cel_program_free(program);
+}
+
+/* `member` of each element. */
+static void check_list(struct checking *c, const struct json *list, const char *path, const char *member,
+                       const struct wanted *wanted)
+{
+    struct json_iterator i = json_iterate(list);
+    while (json_next(&i)) {
+        struct slice text = json_string_at(i.value, member);
+        size_t mark = check_enter(c->check, path);
+        (void)check_enter_index(c->check, i.position - 1); /* left together */
+        (void)check_enter(c->check, member);
+        if (text.size > 0)
+            check_one(c, text, wanted, NULL);
+        check_leave(c->check, mark);
+    }
+}
+
+void expressions_check_conditions(struct check *check, const struct json *list, const char *path)
+{
+    struct checking c;
+    checking_begin(&c, check, false);
+    check_list(&c, list, path, "expression", &truth);
+}
+
+/* Each variable knows those before it, with their types. */
+void expressions_check_policy(struct check *check, const struct json *spec)
+{
+    struct checking c;
+    struct cel_program *programs[VARIABLES_MAX];
+    struct cel_field fields[VARIABLES_MAX];
+    struct cel_type all = {.kind = CEL_OBJECT, .name = "kubernetes.variables", .fields = fields};
+    struct arena names = {0};
+    size_t count = 0;
+    checking_begin(&c, check, json_get(spec, "paramKind") != NULL);
+    check_list(&c, json_get(spec, "matchConditions"), "spec.matchConditions", "expression", &truth);
+    c.variables[c.count++] = (struct cel_variable){"variables", &all};
+    struct json_iterator i = json_iterate(json_get(spec, "variables"));
+    while (json_next(&i) && count < VARIABLES_MAX) {
+        size_t mark = check_enter(check, "spec.variables");
+        (void)check_enter_index(check, i.position - 1); /* left together */
+        (void)check_enter(check, "expression");
+        check_one(&c, json_string_at(i.value, "expression"), &anything, &programs[count]);
+        check_leave(check, mark);
+        fields[count] = (struct cel_field){.name = arena_strdup(&names, json_string_at(i.value, "name")),
+                                           .type = programs[count] == NULL ? cel_type_plain(CEL_DYN)
+                                                                           : cel_program_type(programs[count])};
+        all.fields_count = ++count;
+    }
+    check_list(&c, json_get(spec, "validations"), "spec.validations", "expression", &truth);
+    check_list(&c, json_get(spec, "validations"), "spec.validations", "messageExpression", &words);
+    check_list(&c, json_get(spec, "auditAnnotations"), "spec.auditAnnotations", "valueExpression", &note);
+    while (count > 0)
+        cel_program_free(programs[--count]);
+    arena_clear(&names);
+}

@@ -1,0 +1,317 @@
+#include "common/base.h"
+
+#include "apiserver/fields/lookup.h"
+#include "apiserver/kinds/kinds.h"
+#include "apiserver/verbs/admission/pod_warnings.h"
+#include "common/encoding/base64.h"
+#include "common/kube/quantity.h"
+#include "common/mem.h"
+#include "common/crypto/pki.h"
+
+static const struct {
+    const char *label, *since, *instead;
+} old_labels[] = {
+    {"beta.kubernetes.io/arch", "v1.14", "kubernetes.io/arch"},
+    {"beta.kubernetes.io/os", "v1.14", "kubernetes.io/os"},
+    {"failure-domain.beta.kubernetes.io/region", "v1.17", "topology.kubernetes.io/region"},
+    {"failure-domain.beta.kubernetes.io/zone", "v1.17", "topology.kubernetes.io/zone"},
+    {"beta.kubernetes.io/instance-type", "v1.17", "node.kubernetes.io/instance-type"},
+};
+
+static void note_labels(const struct json *selector, const char *path, struct strict *notes)
+{
+    for (size_t i = 0; i < ARRAY_LEN(old_labels); i++)
+        if (json_get(selector, old_labels[i].label) != NULL)
+            strict_note(notes, mem_printf("%s.nodeSelector[%s]: deprecated since %s; use \"%s\" instead", path,
+                                          old_labels[i].label, old_labels[i].since, old_labels[i].instead));
+}
+
+/* Of the elements with one value of a member all but the first. */
+static void note_twins(const struct json *list, const char *path, const char *list_name, const char *member,
+                       struct strict *notes)
+{
+    struct seen seen = {0};
+    struct json_iterator i = json_iterate(list);
+    while (json_next(&i)) {
+        struct slice value = json_string_at(i.value, member);
+        if (seen_text_before(&seen, value))
+            strict_note(notes, mem_printf("%s.%s[%zu].%s: duplicate %s \"%.*s\"", path, list_name, i.position - 1,
+                                          member, member, SLICE_ARGS(value)));
+        else if (value.size == 0 && strcmp(member, "name") == 0)
+            strict_note(notes,
+                        mem_printf("%s.%s[%zu].%s: invalid empty name \"\"", path, list_name, i.position - 1, member));
+    }
+    seen_release(&seen);
+}
+
+/* Bytes come whole: `100m` of memory is a tenth of a byte. */
+static void note_fractions(const struct json *amounts, const char *path, const char *name, struct strict *notes)
+{
+    static const char *const bytes[] = {"memory", "ephemeral-storage"};
+    for (size_t i = 0; i < ARRAY_LEN(bytes); i++) {
+        struct quantity q;
+        struct slice text = json_string(json_get(amounts, bytes[i]));
+        if (text.size > 0 && quantity_parse(text, &q, NULL) == 0 && quantity_milli(q) % 1000 != 0)
+            strict_note(notes, mem_printf("%s.%s[%s]: fractional byte value \"%.*s\" is invalid, must be an integer",
+                                          path, name, bytes[i], SLICE_ARGS(text)));
+    }
+}
+
+/* A second definition is fine where it builds on the first: PATH=$(PATH):/more. */
+static void note_hidden(const struct json *env, const char *path, struct strict *notes)
+{
+    struct seen seen = {0};
+    struct json_iterator i = json_iterate(env);
+    while (json_next(&i)) {
+        struct slice name = json_string_at(i.value, "name"), value = json_string_at(i.value, "value");
+        if (!seen_text_before(&seen, name))
+            continue;
+        char *reference = mem_printf("$(%.*s)", SLICE_ARGS(name));
+        const void *found = value.size == 0 ? NULL : memmem(value.data, value.size, reference, strlen(reference));
+        if (found == NULL || slice_is(value, reference) || json_get(i.value, "valueFrom") != NULL)
+            strict_note(notes, mem_printf("%s.env[%zu]: hides previous definition of \"%.*s\"", path, i.position - 1,
+                                          SLICE_ARGS(name)));
+        mem_free(reference);
+    }
+    seen_release(&seen);
+}
+
+static void note_container(const struct json *container, const char *path, struct strict *notes)
+{
+    note_fractions(json_at(container, "resources.limits"), path, "resources.limits", notes);
+    note_fractions(json_at(container, "resources.requests"), path, "resources.requests", notes);
+    note_hidden(json_get(container, "env"), path, notes);
+}
+
+static void note_key(const struct json *key, const char *path, struct strict *notes)
+{
+    for (size_t i = 0; i < ARRAY_LEN(old_labels); i++)
+        if (slice_is(json_string(key), old_labels[i].label))
+            strict_note(notes, mem_printf("%s: %s is deprecated since %s; use \"%s\" instead", path,
+                                          old_labels[i].label, old_labels[i].since, old_labels[i].instead));
+}
+
+/* People who leave it out mean every pod. */
+static void note_selector(const struct json *term, char *at, struct strict *notes)
+{
+    if (json_get(term, "labelSelector") == NULL)
+        strict_note(notes, mem_printf("%s.labelSelector: a null labelSelector results in matching no pod", at));
+    mem_free(at);
+}
+
+static void note_neighbours(const struct json *spec, const char *path, struct strict *notes)
+{
+    static const char *const lists[] = {"affinity.podAffinity", "affinity.podAntiAffinity"};
+    static const char required[] = "requiredDuringSchedulingIgnoredDuringExecution",
+                      preferred[] = "preferredDuringSchedulingIgnoredDuringExecution";
+    for (size_t l = 0; l < ARRAY_LEN(lists); l++) {
+        const struct json *terms = json_at(spec, lists[l]);
+        struct json_iterator i = json_iterate(json_get(terms, required));
+        while (json_next(&i))
+            note_selector(i.value, mem_printf("%s.%s.%s[%zu]", path, lists[l], required, i.position - 1), notes);
+        i = json_iterate(json_get(terms, preferred));
+        while (json_next(&i))
+            note_selector(json_get(i.value, "podAffinityTerm"),
+                          mem_printf("%s.%s.%s[%zu].podAffinityTerm", path, lists[l], preferred, i.position - 1),
+                          notes);
+    }
+}
+
+static void note_placement(const struct json *spec, const char *path, struct strict *notes)
+{
+    static const char terms[] =
+        "affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms";
+    struct json_iterator i = json_iterate(json_at(spec, terms));
+    while (json_next(&i)) {
+        struct json_iterator e = json_iterate(json_get(i.value, "matchExpressions"));
+        while (json_next(&e)) {
+            char *at = mem_printf("%s.%s[%zu].matchExpressions[%zu].key", path, terms, i.position - 1, e.position - 1);
+            note_key(json_get(e.value, "key"), at, notes);
+            mem_free(at);
+        }
+    }
+    i = json_iterate(json_get(spec, "topologySpreadConstraints"));
+    while (json_next(&i)) {
+        char *at = mem_printf("%s.topologySpreadConstraints[%zu].topologyKey", path, i.position - 1);
+        note_key(json_get(i.value, "topologyKey"), at, notes);
+        mem_free(at);
+        note_selector(i.value, mem_printf("%s.topologySpreadConstraints[%zu]", path, i.position - 1), notes);
+    }
+}
+
+/* Sources of volumes that Kubernetes has given up. */
+static const struct {
+    const char *source, *shown; /* shown: in the warning */
+    bool pods_only;
+    const char *text;
+} old_sources[] = {
+    {"gitRepo", "gitRepo", true, "deprecated in v1.11"},
+    {"photonPersistentDisk", "photonPersistentDisk", false, "deprecated in v1.11, non-functional in v1.16+"},
+    {"scaleIO", "scaleIO", false, "deprecated in v1.16, non-functional in v1.22+"},
+    {"flocker", "flocker", true, "deprecated in v1.22, non-functional in v1.25+"},
+    {"quobyte", "quobyte", true, "deprecated in v1.22, non-functional in v1.25+"},
+    {"storageos", "storageOS", false, "deprecated in v1.22, non-functional in v1.25+"},
+    {"glusterfs", "glusterfs", false, "deprecated in v1.25, non-functional in v1.26+"},
+    {"cephfs", "cephfs", false, "deprecated in v1.28, non-functional in v1.31+"},
+    {"rbd", "rbd", false, "deprecated in v1.28, non-functional in v1.31+"},
+};
+
+static void note_source(const struct json *volume, const char *path, bool pod, struct strict *notes)
+{
+    for (size_t i = 0; i < ARRAY_LEN(old_sources); i++)
+        if (json_get(volume, old_sources[i].source) != NULL && (pod || !old_sources[i].pods_only))
+            strict_note(notes, mem_printf("%s.%s: %s", path, old_sources[i].shown, old_sources[i].text));
+}
+
+static const char *const container_lists[] = {"initContainers", "containers", "ephemeralContainers"};
+
+/* Of two containers that listen on one port only one gets it. Each port is compared with each, hence only the first. */
+static void note_ports(const struct json *spec, const char *path, struct strict *notes)
+{
+    struct {
+        const struct json *port;
+        const char *list;
+        size_t container, index;
+    } all[100];
+    size_t n = 0;
+    for (size_t l = 0; l < ARRAY_LEN(container_lists); l++) {
+        struct json_iterator c = json_iterate(json_get(spec, container_lists[l]));
+        while (json_next(&c)) {
+            struct json_iterator p = json_iterate(json_get(c.value, "ports"));
+            while (n < ARRAY_LEN(all) && json_next(&p)) {
+                int64_t host_port = json_int_at(p.value, "hostPort", 0);
+                struct slice host_ip = json_string_at(p.value, "hostIP");
+                for (size_t i = 0; i < n; i++) {
+                    const struct json *other = all[i].port;
+                    if (json_int_at(other, "containerPort", 0) != json_int_at(p.value, "containerPort", 0) ||
+                        !slice_equal(json_string_at(other, "protocol"), json_string_at(p.value, "protocol")))
+                        continue;
+                    int64_t other_port = json_int_at(other, "hostPort", 0);
+                    struct slice other_ip = json_string_at(other, "hostIP");
+                    const char *what = NULL;
+                    if (host_port == other_port && slice_equal(host_ip, other_ip))
+                        what = "duplicate";
+                    else if (host_port == 0 || other_port == 0)
+                        what = "overlapping";
+                    else if (host_port == other_port && (host_ip.size == 0 || other_ip.size == 0))
+                        what = "dangerously ambiguous";
+                    if (what != NULL)
+                        strict_note(notes, mem_printf("%s.%s[%zu].ports[%zu]: %s port definition with "
+                                                      "%s.%s[%zu].ports[%zu]",
+                                                      path, container_lists[l], c.position - 1, p.position - 1, what,
+                                                      path, all[i].list, all[i].container, all[i].index));
+                }
+                all[n].port = p.value;
+                all[n].list = container_lists[l];
+                all[n].container = c.position - 1;
+                all[n++].index = p.position - 1;
+            }
+        }
+    }
+}
+
+static void pod_warnings(const struct json *spec, const char *path, struct strict *notes)
+{
+    note_placement(spec, path, notes);
+    struct json_iterator v = json_iterate(json_get(spec, "volumes"));
+    while (json_next(&v)) {
+        char *at = mem_printf("%s.volumes[%zu]", path, v.position - 1);
+        note_source(v.value, at, true, notes);
+        mem_free(at);
+    }
+    note_labels(json_get(spec, "nodeSelector"), path, notes);
+    note_twins(json_get(spec, "hostAliases"), path, "hostAliases", "ip", notes);
+    note_twins(json_get(spec, "imagePullSecrets"), path, "imagePullSecrets", "name", notes);
+    note_fractions(json_get(spec, "overhead"), path, "overhead", notes);
+    for (size_t l = 0; l < ARRAY_LEN(container_lists); l++) {
+        struct json_iterator i = json_iterate(json_get(spec, container_lists[l]));
+        while (json_next(&i)) {
+            char *at = mem_printf("%s.%s[%zu]", path, container_lists[l], i.position - 1);
+            note_container(i.value, at, notes);
+            mem_free(at);
+        }
+    }
+    note_ports(spec, path, notes);
+    if (json_int_at(spec, "terminationGracePeriodSeconds", 0) < 0)
+        strict_note(notes,
+                    mem_printf("%s.terminationGracePeriodSeconds: must be >= 0; negative values are invalid and will "
+                               "be treated as 1",
+                               path));
+    note_neighbours(spec, path, notes);
+}
+
+/* --- annotations that became fields, or mean nothing any more --- */
+
+static const struct {
+    const char *name; /* one that ends with '/' is the beginning of names */
+    bool volume;      /* of claims and volumes; else of pods */
+    const char *text;
+} old_annotations[] = {
+    {"scheduler.alpha.kubernetes.io/critical-pod", false,
+     "non-functional in v1.16+; use the \"priorityClassName\" field instead"},
+    {"seccomp.security.alpha.kubernetes.io/pod", false,
+     "non-functional in v1.27+; use the \"seccompProfile\" field instead"},
+    {"container.seccomp.security.alpha.kubernetes.io/", false,
+     "non-functional in v1.27+; use the \"seccompProfile\" field instead"},
+    {"container.apparmor.security.beta.kubernetes.io/", false,
+     "deprecated since v1.30; use the \"appArmorProfile\" field instead"},
+    {"volume.beta.kubernetes.io/storage-class", true,
+     "deprecated since v1.8; use \"storageClassName\" attribute instead"},
+    {"volume.beta.kubernetes.io/mount-options", true, "deprecated since v1.31; use \"mountOptions\" attribute instead"},
+};
+
+static void note_annotations(const struct json *metadata, const char *path, bool volume, struct strict *notes)
+{
+    struct json_iterator i = json_iterate(json_get(metadata, "annotations"));
+    while (json_next(&i))
+        for (size_t k = 0; k < ARRAY_LEN(old_annotations); k++) {
+            struct slice name = slice_str(old_annotations[k].name);
+            bool begins = name.data[name.size - 1] == '/' && slice_has_prefix(i.key, name);
+            if (old_annotations[k].volume == volume && (begins || slice_equal(i.key, name)))
+                strict_note(notes,
+                            mem_printf("%s.annotations[%.*s]: %s", path, SLICE_ARGS(i.key), old_annotations[k].text));
+        }
+}
+
+/* kubernetes.io/tls: a server that reads it would not start. */
+static void note_pair(const struct json *secret, struct strict *notes)
+{
+    const struct json *data = json_get(secret, "data");
+    struct buf certificate = {0}, key = {0};
+    struct err why;
+    if (base64_decode(json_string(json_get_slice(data, SLICE("tls.crt"))), &certificate) == 0 &&
+        base64_decode(json_string(json_get_slice(data, SLICE("tls.key"))), &key) == 0 &&
+        pki_check_pair(buf_slice(&certificate), buf_slice(&key), &why) != 0)
+        strict_note(notes, mem_strdup(why.message));
+    buf_release(&certificate);
+    buf_release(&key);
+}
+
+void object_warnings(const struct kind *kind, const struct json *object, const char *pod_spec, struct strict *notes)
+{
+    if (pod_spec != NULL) {
+        char *metadata = mem_printf("%.*smetadata", (int)(strlen(pod_spec) - strlen("spec")), pod_spec);
+        note_annotations(json_at(object, metadata), metadata, false, notes);
+        pod_warnings(json_at(object, pod_spec), pod_spec, notes);
+        mem_free(metadata);
+    }
+    if (kind == &kind_secret && slice_is(json_string_at(object, "type"), "kubernetes.io/tls"))
+        note_pair(object, notes);
+    if (kind == &kind_ingress && json_at(object, "spec.ingressClassName") == NULL &&
+        json_get_slice(json_at(object, "metadata.annotations"), SLICE("kubernetes.io/ingress.class")) != NULL)
+        strict_note(notes, mem_strdup("annotation \"kubernetes.io/ingress.class\" is deprecated, please use "
+                                      "'spec.ingressClassName' instead"));
+    if (kind == &kind_service && json_string_at(object, "spec.externalName").size > 0 &&
+        !slice_is(json_string_at(object, "spec.type"), "ExternalName"))
+        strict_note(notes, mem_strdup("spec.externalName is ignored when spec.type is not \"ExternalName\""));
+    if (kind == &kind_persistentvolume || kind == &kind_persistentvolumeclaim)
+        note_annotations(json_get(object, "metadata"), "metadata", true, notes);
+    if (kind == &kind_persistentvolume)
+        note_source(json_get(object, "spec"), "spec", false, notes);
+    if (kind == &kind_persistentvolume &&
+        slice_is(json_string_at(object, "spec.persistentVolumeReclaimPolicy"), "Recycle"))
+        strict_note(
+            notes,
+            mem_strdup("spec.persistentVolumeReclaimPolicy: The Recycle reclaim policy is deprecated. Instead, the "
+                       "recommended approach is to use dynamic provisioning."));
+}

@@ -1,0 +1,188 @@
+#include "common/base.h"
+
+#include "apiserver/fields/convert.h"
+#include "apiserver/kinds/kinds.h"
+#include "apiserver/verbs/admission/review.h"
+#include "common/kube/selector.h"
+
+#define GROUP "admissionregistration.k8s.io"
+
+bool review_is_exempt(const struct review *q) { return strcmp(q->kind->group, GROUP) == 0; }
+
+/* --- rules --- */
+
+static bool has(const struct json *list, const char *text)
+{
+    struct json_iterator i = json_iterate(list);
+    while (json_next(&i))
+        if (slice_is(json_string(i.value), text) || slice_is(json_string(i.value), "*"))
+            return true;
+    return false;
+}
+
+/* "pods", "pods/status", "pods/" "*", "*" without subresources, "*" "/" "*". */
+static bool names_resource(const struct json *list, const struct kind *k, const char *subresource)
+{
+    struct json_iterator i = json_iterate(list);
+    while (json_next(&i)) {
+        struct slice sub = json_string(i.value), resource = slice_cut(&sub, '/');
+        if ((slice_is(resource, "*") || slice_is(resource, k->plural)) &&
+            (slice_is(sub, "*") ||
+             slice_is(sub.data == NULL ? SLICE("") : sub, subresource == NULL ? "" : subresource)))
+            return true;
+    }
+    return false;
+}
+
+static bool has_name(const struct json *list, struct slice name)
+{
+    struct json_iterator i = json_iterate(list);
+    bool found = json_size(list) == 0;
+    while (json_next(&i))
+        found |= slice_equal(json_string(i.value), name);
+    return found;
+}
+
+static bool rule_matches(const struct review *q, const struct json *rule, const struct kind *k)
+{
+    struct slice scope = json_string_at(rule, "scope");
+    bool here = scope.size == 0 || slice_is(scope, "*") || slice_is(scope, k->namespaced ? "Namespaced" : "Cluster");
+    return here && has(json_get(rule, "operations"), q->operation) && has(json_get(rule, "apiGroups"), k->group) &&
+           has(json_get(rule, "apiVersions"), k->version) &&
+           names_resource(json_get(rule, "resources"), k, q->subresource) &&
+           has_name(json_get(rule, "resourceNames"), q->name);
+}
+
+/* The version asked for comes first; then, where others are equivalent, each that the objects have, too. */
+static const struct kind *any_rule(const struct review *q, const struct json *rules, bool equivalent)
+{
+    const struct kind *const *all = kinds_all();
+    struct json_iterator i = json_iterate(rules);
+    while (json_next(&i))
+        if (rule_matches(q, i.value, q->kind))
+            return q->kind;
+    for (size_t k = 0; equivalent && all[k] != NULL; k++) {
+        if (all[k] == q->kind || kinds_stored(all[k]) != kinds_stored(q->kind))
+            continue;
+        i = json_iterate(rules);
+        while (json_next(&i))
+            if (rule_matches(q, i.value, all[k]))
+                return all[k];
+    }
+    return NULL;
+}
+
+/* --- selectors --- */
+
+static bool is_empty(const struct json *selector)
+{
+    return json_size(json_get(selector, "matchLabels")) + json_size(json_get(selector, "matchExpressions")) == 0;
+}
+
+static struct slice namespace_label(void *arg, struct slice key)
+{
+    const struct review *q = arg;
+    char name[512];
+    if (key.size >= sizeof name)
+        return (struct slice){NULL, 0};
+    memcpy(name, key.data, key.size);
+    name[key.size] = '\0';
+    return q->view->label(q->view, q->namespace, name);
+}
+
+/* What lies in no namespace is always meant, but for namespaces, which have labels of their own. */
+static bool in_namespace(const struct review *q, const struct json *selector)
+{
+    struct selector s = {0};
+    bool is = true;
+    if (is_empty(selector) || (q->kind != &kind_namespace && q->namespace.size == 0) ||
+        selector_from_json(selector, &s, NULL) != 0)
+        return true;
+    if (q->kind == &kind_namespace)
+        is = selector_matches_json(&s, json_at(q->object != NULL ? q->object : q->old, "metadata.labels"));
+    else
+        is = selector_matches(&s, namespace_label, (void *)(uintptr_t)q);
+    selector_release(&s);
+    return is;
+}
+
+/* Either of both objects is enough, so that nobody gets around a rule by changing a label. */
+static bool selects(const struct review *q, const struct json *selector)
+{
+    struct selector s = {0};
+    if (is_empty(selector) || selector_from_json(selector, &s, NULL) != 0)
+        return true;
+    bool is = (q->object != NULL && selector_matches_json(&s, json_at(q->object, "metadata.labels"))) ||
+              (q->old != NULL && selector_matches_json(&s, json_at(q->old, "metadata.labels")));
+    selector_release(&s);
+    return is;
+}
+
+bool review_matches(const struct review *q, const struct json *criteria, const char *rules, const struct kind **ret_as)
+{
+    const struct json *wanted = json_get(criteria, rules), *except = json_get(criteria, "excludeResourceRules");
+    bool equivalent = !slice_is(json_string_at(criteria, "matchPolicy"), "Exact");
+    *ret_as = json_size(wanted) == 0 ? q->kind : any_rule(q, wanted, equivalent);
+    return *ret_as != NULL && any_rule(q, except, equivalent) == NULL &&
+           in_namespace(q, json_get(criteria, "namespaceSelector")) && selects(q, json_get(criteria, "objectSelector"));
+}
+
+/* --- what they see --- */
+
+const struct json *review_as(const struct review *q, const struct kind *as, const struct json *object)
+{
+    struct json *shown = NULL;
+    if (object == NULL || as->stored_as == NULL || q->body != NULL)
+        return object;
+    return convert_from_stored(as, q->d, object, &shown, NULL) == 0 ? shown : object;
+}
+
+static struct json *triple(const struct review *q, const char *group, const char *version, const char *name,
+                           const char *value)
+{
+    struct json *o = json_new_object(q->d);
+    json_set_str(q->d, o, "group", group);
+    json_set_str(q->d, o, "version", version);
+    json_set_str(q->d, o, name, value);
+    return o;
+}
+
+/* Of the objects: "autoscaling/v1 Scale" where the endpoint takes something else than its kind. */
+static struct json *kind_of(const struct review *q, const struct kind *as)
+{
+    struct slice rest = slice_str(q->body), version = slice_cut(&rest, ' '), group = SLICE("");
+    if (q->body == NULL)
+        return triple(q, as->group, as->version, "kind", as->name);
+    if (slice_find(version, '/') < version.size)
+        group = slice_cut(&version, '/');
+    struct json *o = json_new_object(q->d);
+    json_set_string(q->d, o, "group", group);
+    json_set_string(q->d, o, "version", version);
+    json_set_string(q->d, o, "kind", rest);
+    return o;
+}
+
+struct json *review_request(const struct review *q, const struct kind *as)
+{
+    struct json_doc *d = q->d;
+    struct json *o = json_new_object(d);
+    json_set(d, o, "kind", kind_of(q, as));
+    json_set(d, o, "resource", triple(q, as->group, as->version, "resource", as->plural));
+    if (q->subresource != NULL)
+        json_set_str(d, o, "subResource", q->subresource);
+    json_set(d, o, "requestKind", kind_of(q, q->kind));
+    json_set(d, o, "requestResource", triple(q, q->kind->group, q->kind->version, "resource", q->kind->plural));
+    if (q->subresource != NULL)
+        json_set_str(d, o, "requestSubResource", q->subresource);
+    if (q->name.size > 0)
+        json_set_string(d, o, "name", q->name);
+    if (q->namespace.size > 0)
+        json_set_string(d, o, "namespace", q->namespace);
+    json_set_str(d, o, "operation", q->operation);
+    if (q->user != NULL)
+        json_set(d, o, "userInfo", json_share(d, q->user));
+    json_set_bool(d, o, "dryRun", q->dry_run);
+    if (q->options != NULL)
+        json_set(d, o, "options", json_share(d, q->options));
+    return o;
+}
