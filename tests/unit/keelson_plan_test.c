@@ -1,7 +1,7 @@
 /* The launcher is a program, not a library: its pure part is compiled in here. */
 #include "tests/test.h"
 
-#include "tools/keelson/keelson_plan.c"
+#include "tools/keelson/cluster/keelson_plan.c"
 
 static const uint64_t ids[] = {1, 2, 3, 4, 5, 6, 7};
 

@@ -1,7 +1,7 @@
 /* keelson: makes clusters, and looks after them. One row per verb. */
 #include "common/base.h"
-#include "tools/keelson/keelson_authorities.h"
-#include "tools/keelson/keelson_settings.h"
+#include "tools/keelson/install/keelson_authorities.h"
+#include "tools/keelson/cluster/keelson_settings.h"
 
 #include <stdio.h>
 

@@ -1,0 +1,156 @@
+/* Who leads: each store is asked about itself, and the API for the Leases of controllers and scheduler, all at once. */
+#include "common/base.h"
+#include "tools/keelson/cluster/keelson.h"
+
+#include <stdio.h>
+
+#include "common/encoding/json.h"
+#include "common/crypto/tls.h"
+#include "common/uv/uv_env.h"
+#include "raftstore/client.h"
+
+#define ASK_MS 2000
+
+struct asking;
+
+struct store_question {
+    struct asking *asking;
+    const struct member *member;
+    struct store_client *client;
+    struct store_call call;
+    uint64_t term; /* in which it leads; 0: it does not */
+};
+
+struct lease_question {
+    struct asking *asking;
+    struct http_call call;
+    char url[192], *name; /* of the holder */
+    size_t name_size;
+};
+
+struct asking {
+    struct uv_env *uv;
+    unsigned open; /* questions; then clients that are being closed */
+    struct store_question stores[KEELSON_MASTERS_MAX];
+    struct lease_question leases[2];
+};
+
+static void over(struct asking *a)
+{
+    if (--a->open == 0)
+        uv_env_stop(a->uv);
+}
+
+static void client_closed(void *arg) { over(arg); }
+
+static void store_answered(struct store_call *call, int status, const struct err *why)
+{
+    struct store_question *q = container_of(call, struct store_question, call);
+    (void)why; /* who does not answer does not lead */
+    if (status == 0 && call->status.role == STORE_LEADER)
+        q->term = call->header.term;
+    over(q->asking);
+}
+
+static void ask_store(struct asking *a, struct store_question *q, const struct member *m, struct tls *tls)
+{
+    char address[64];
+    const char *endpoint = address;
+    plan_store_address(m, address, sizeof address);
+    *q = (struct store_question){.asking = a, .member = m, .call = {.done = store_answered}};
+    q->client = store_client_new(
+        uv_env_env(a->uv),
+        &(struct store_client_options){.endpoints = &endpoint, .endpoint_count = 1, .pinned = true, .tls = tls});
+    a->open++;
+    store_status(q->client, &q->call, ASK_MS);
+}
+
+static void lease_answered(struct http_call *call, int status, const struct err *why)
+{
+    struct lease_question *q = call->data;
+    struct json_doc *d = json_doc_new();
+    struct json *lease;
+    (void)why;
+    if (status == 0 && call->http_status == 200 && json_parse(d, buf_slice(&call->response), &lease, NULL) == 0)
+        (void)snprintf(q->name, q->name_size, "%.*s", SLICE_ARGS(json_string_at(lease, "spec.holderIdentity")));
+    json_doc_free(d);
+    buf_release(&call->response);
+    buf_release(&call->content_type);
+    over(q->asking);
+}
+
+static void ask_lease(struct asking *a, struct lease_question *q, const struct cluster *c, const char *lease,
+                      struct tls *tls)
+{
+    char endpoint[64];
+    plan_endpoint(c, endpoint, sizeof endpoint);
+    (void)snprintf(q->url, sizeof q->url, "https://%s/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/%s",
+                   endpoint, lease);
+    q->asking = a;
+    q->call = (struct http_call){
+        .method = "GET", .url = q->url, .tls = tls, .timeout_ms = ASK_MS, .done = lease_answered, .data = q};
+    a->open++;
+    http_call_start(&uv_env_env(a->uv)->http, &q->call);
+}
+
+struct tls *cluster_identity(const struct cluster *c, const char *ca, const char *name, struct err *reterr)
+{
+    char paths[3][600];
+    struct tls *tls = NULL;
+    (void)snprintf(paths[1], sizeof paths[1], "%s/pki/%s.key", c->folder, name);
+    (void)snprintf(paths[2], sizeof paths[2], "%s/pki/%s.crt", c->folder, ca);
+    /* A renewal renames the key first. Its certificate is FILE.crt.next until the second rename, which may come now. */
+    static const char *const endings[] = {"crt", "crt.next", "crt"};
+    for (size_t i = 0; i < ARRAY_LEN(endings); i++) {
+        (void)snprintf(paths[0], sizeof paths[0], "%s/pki/%s.%s", c->folder, name, endings[i]);
+        if (tls_new(&(struct tls_options){.certificate_file = paths[0], .key_file = paths[1], .ca_file = paths[2]},
+                    &tls, NULL) == 0)
+            return tls;
+    }
+    (void)err_set(reterr, ERR_TLS, "the certificates in %s/pki cannot be read", c->folder);
+    return NULL;
+}
+
+static void close_clients(struct asking *a)
+{
+    for (size_t i = 0; i < ARRAY_LEN(a->stores); i++) {
+        if (a->stores[i].client == NULL)
+            continue;
+        a->open++;
+        store_client_close(a->stores[i].client, client_closed, a);
+    }
+    if (a->open > 0)
+        uv_env_run(a->uv, NULL, NULL);
+}
+
+void leaders_find(const struct cluster *c, struct leaders *ret)
+{
+    struct asking a = {.uv = uv_env_new("keelson", LOG_ERROR + 1)};
+    struct tls *store = cluster_identity(c, "store-ca", "store-client", NULL),
+               *admin = cluster_identity(c, "ca", "admin", NULL);
+    uint64_t term = 0;
+    *ret = (struct leaders){0};
+    uv_env_add_http(a.uv);
+    for (unsigned i = 0; i < c->masters && store != NULL; i++)
+        ask_store(&a, &a.stores[i], &c->members[i], store);
+    a.leases[0].name = ret->controllers;
+    a.leases[0].name_size = sizeof ret->controllers;
+    a.leases[1].name = ret->scheduler;
+    a.leases[1].name_size = sizeof ret->scheduler;
+    if (admin != NULL) {
+        ask_lease(&a, &a.leases[0], c, "kube-controller-manager", admin);
+        ask_lease(&a, &a.leases[1], c, "kube-scheduler", admin);
+    }
+    if (a.open > 0)
+        uv_env_run(a.uv, NULL, NULL);
+    close_clients(&a);
+    for (unsigned i = 0; i < c->masters; i++) {
+        if (a.stores[i].term <= term)
+            continue; /* who was cut off may believe that it still leads, in an older term */
+        term = a.stores[i].term;
+        (void)snprintf(ret->store, sizeof ret->store, "%s", a.stores[i].member->name);
+    }
+    uv_env_free(a.uv);
+    tls_unref(store);
+    tls_unref(admin);
+}

@@ -1,0 +1,816 @@
+/* Names, addresses, ports and command lines of a cluster: pure. */
+#include "common/base.h"
+#include "tools/keelson/install/keelson_authorities.h"
+#include "tools/keelson/cluster/keelson_settings.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/encoding/json.h"
+#include "common/map.h"
+#include "common/mem.h"
+
+#define PORTS_PER_MASTER 10
+
+enum port { PORT_API, PORT_PEER, PORT_CLIENT, PORT_STORE_HTTP, PORT_CONTROLLERS, PORT_SCHEDULER };
+static const unsigned ports[KEELSON_PORTS] = {6443, 2380, 2379, 2381, 10257, 10259};
+
+void plan_tag(const char *folder, char tag[8])
+{
+    (void)snprintf(tag, 8, "%06llx", (unsigned long long)(hash_bytes(slice_str(folder)) & 0xffffff));
+}
+
+int plan_subnet(const char *tag, struct slice routes, unsigned *ret, struct err *reterr)
+{
+    unsigned first = (unsigned)(strtoul(tag, NULL, 16) % 254);
+    for (unsigned i = 0; i < 254; i++) {
+        char four[32], six[32];
+        unsigned x = (first + i) % 254 + 1;
+        (void)snprintf(four, sizeof four, "172.30.%u.", x);
+        (void)snprintf(six, sizeof six, "fd00:172:30:%u::", x);
+        if (routes.size == 0 || (memmem(routes.data, routes.size, four, strlen(four)) == NULL &&
+                                 memmem(routes.data, routes.size, six, strlen(six)) == NULL)) {
+            *ret = x;
+            return 0;
+        }
+    }
+    return err_set(reterr, ERR_NO_SPACE, "no free network: all of 172.30.1.0/24 to 172.30.254.0/24 are in use here");
+}
+
+static void member_add(struct cluster *c, enum member_kind kind, unsigned number, uint64_t id)
+{
+    static const char *const names[] = {"master", "node", "balance"};
+    static const unsigned first[] = {10, 100, 254};
+    struct member *m = &c->members[c->member_count++];
+    m->kind = kind;
+    m->number = number;
+    if (kind == MEMBER_BALANCE)
+        (void)snprintf(m->name, sizeof m->name, "%s", names[kind]);
+    else
+        (void)snprintf(m->name, sizeof m->name, "%s-%u", names[kind], number);
+    if (c->networked)
+        (void)snprintf(m->address, sizeof m->address, c->ipv6 ? "fd00:172:30:%u::%u" : "172.30.%u.%u", c->subnet,
+                       first[kind] + number);
+    else
+        (void)snprintf(m->address, sizeof m->address, "127.0.0.1");
+    if (kind == MEMBER_MASTER)
+        (void)snprintf(m->store_id, sizeof m->store_id, "%016llx", (unsigned long long)id);
+}
+
+int plan_members(struct cluster *c, unsigned masters, unsigned nodes, const uint64_t *ids, struct err *reterr)
+{
+    if (masters != 1 && masters != 3 && masters != 5)
+        return err_set(reterr, ERR_BAD_REQUEST, "--masters %u: 1, 3 or 5", masters);
+    if (nodes > KEELSON_NODES_MAX)
+        return err_set(reterr, ERR_BAD_REQUEST, "--nodes %u: at most %d", nodes, KEELSON_NODES_MAX);
+    c->masters = masters;
+    c->nodes = nodes;
+    c->member_count = 0;
+    for (unsigned i = 1; i <= masters; i++)
+        member_add(c, MEMBER_MASTER, i, ids[i - 1]);
+    for (unsigned i = 1; i <= nodes; i++)
+        member_add(c, MEMBER_NODE, i, 0);
+    member_add(c, MEMBER_BALANCE, 0, 0);
+    (void)snprintf(c->id, sizeof c->id, "%016llx%016llx", (unsigned long long)ids[masters],
+                   (unsigned long long)ids[masters + 1]);
+    return 0;
+}
+
+void plan_host(struct cluster *c, bool master, bool node, const char *address, uint64_t store_id)
+{
+    const struct {
+        bool there;
+        enum member_kind kind;
+        const char *name, *address;
+    } rows[] = {{master, MEMBER_MASTER, "master", address},
+                {node, MEMBER_NODE, "node", address},
+                {c->witness, MEMBER_WITNESS, "witness", address},
+                {true, MEMBER_BALANCE, "balance", "127.0.0.1"}};
+    c->installed = true;
+    c->certificate_s = CERTIFICATE_S_USUAL;
+    c->backup_s = BACKUP_S_USUAL;
+    if (address[0] != '\0') /* else it is told by cluster.json */
+        c->ipv6 = strchr(address, ':') != NULL;
+    if (c->pod_network[0] == '\0')
+        (void)snprintf(c->pod_network, sizeof c->pod_network, c->ipv6 ? POD_NETWORK_IPV6 : POD_NETWORK_USUAL);
+    c->masters = master;
+    c->nodes = node;
+    c->member_count = 0;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        if (!rows[i].there)
+            continue;
+        struct member *m = &c->members[c->member_count++];
+        *m = (struct member){.kind = rows[i].kind};
+        (void)snprintf(m->name, sizeof m->name, "%s", rows[i].name);
+        (void)snprintf(m->address, sizeof m->address, "%s", rows[i].address);
+        if (m->kind == MEMBER_MASTER || m->kind == MEMBER_WITNESS)
+            (void)snprintf(m->store_id, sizeof m->store_id, "%016llx", (unsigned long long)store_id);
+    }
+}
+
+const char *plan_title(const struct cluster *c, const struct member *m) { return c->installed ? c->host : m->name; }
+
+const struct member *plan_find(const struct cluster *c, const char *name)
+{
+    for (size_t i = 0; i < c->member_count; i++)
+        if (strcmp(c->members[i].name, name) == 0)
+            return &c->members[i];
+    return NULL;
+}
+
+/* --- names --- */
+
+void plan_netns(const struct cluster *c, const struct member *m, char *text, size_t size)
+{
+    (void)snprintf(text, size, "kn%s-%s", c->tag, m->name);
+}
+
+void plan_veth(const struct cluster *c, const struct member *m, char *text, size_t size)
+{
+    (void)snprintf(text, size, "kn%s%c%u", c->tag, m->kind == MEMBER_MASTER ? 'm' : 'n', m->number);
+}
+
+void plan_bridge(const struct cluster *c, char *text, size_t size) { (void)snprintf(text, size, "kn%sbr", c->tag); }
+
+void plan_address6(const struct cluster *c, const struct member *m, char *text, size_t size)
+{
+    const char *last = m == NULL ? "254" : strrchr(m->address, c->ipv6 ? ':' : '.') + 1;
+    (void)snprintf(text, size, "fd00:172:30:%u::%s", c->subnet, last);
+}
+
+void plan_pods6(const struct member *m, char *text, size_t size)
+{
+    (void)snprintf(text, size, "fd00:10:244:%x::/64", plan_pod_subnet(m));
+}
+
+const char *plan_dns_address(const struct cluster *c) { return c->ipv6 ? KEELSON_DNS_ADDRESS6 : KEELSON_DNS_ADDRESS; }
+
+void plan_cgroup(const struct cluster *c, const struct member *m, char *text, size_t size)
+{
+    if (c->installed) { /* one host, unless others are played on it */
+        bool usual = strcmp(c->folder, KEELSON_STATE_DIR) == 0;
+        (void)snprintf(text, size, "keelson%s%s", usual ? "" : "-", usual ? "" : c->tag);
+        return;
+    }
+    (void)snprintf(text, size, "keelson-%s%s%s", c->tag, m == NULL ? "" : "/", m == NULL ? "" : m->name);
+}
+
+static unsigned port_of(const struct member *m, enum port which)
+{
+    return m->port_base == 0 ? ports[which] : m->port_base + (unsigned)which;
+}
+
+static void host_port(const char *host, unsigned port, char *text, size_t size)
+{
+    ip_host_port(slice_str(host), port, text, size);
+}
+
+void plan_endpoint(const struct cluster *c, char *text, size_t size)
+{
+    const struct member *m = plan_find(c, "balance");
+    host_port(m->address, port_of(m, PORT_API), text, size);
+}
+
+void plan_public_endpoint(const struct cluster *c, char *text, size_t size)
+{
+    if (c->installed) /* a name, or an address that moves, outlives the first master */
+        host_port(c->public_name[0] != '\0'       ? c->public_name
+                  : c->virtual_address[0] != '\0' ? c->virtual_address
+                                                  : c->members[0].address,
+                  ports[PORT_API], text, size);
+    else
+        plan_endpoint(c, text, size);
+}
+
+void plan_store_address(const struct member *m, char *text, size_t size)
+{
+    host_port(m->address, port_of(m, PORT_CLIENT), text, size);
+}
+
+void plan_api_address(const struct member *m, char *text, size_t size)
+{
+    host_port(m->address, port_of(m, PORT_API), text, size);
+}
+
+/* --- command lines --- */
+
+static void arg(struct process_plan *p, const char *format, ...) PRINTF_ARGS(2, 3);
+static void arg(struct process_plan *p, const char *format, ...)
+{
+    char text[4096];
+    va_list arguments;
+    va_start(arguments, format);
+    int n = vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    ASSERT(n >= 0 && (size_t)n < sizeof text);
+    ASSERT(p->argc < KEELSON_ARGS_MAX - 1);
+    p->argv[p->argc++] = mem_strdup(text);
+}
+
+static void flag_file(struct process_plan *p, const char *flag, const struct cluster *c, const char *file)
+{
+    arg(p, "--%s", flag);
+    arg(p, "%s/pki/%s", c->folder, file);
+}
+
+/* "https://a:6443,https://b:6443", or with ids before each: "id=a:2380,…" */
+static void masters_list(const struct cluster *c, enum port which, bool ids, const char *scheme, struct buf *out)
+{
+    for (unsigned i = 0; i < c->masters; i++) {
+        const struct member *m = &c->members[i];
+        char address[80];
+        host_port(m->address, port_of(m, which), address, sizeof address);
+        buf_printf(out, "%s%s%s%s%s", i == 0 ? "" : ",", ids ? m->store_id : "", ids ? "=" : "", scheme, address);
+    }
+}
+
+static void flag_list(struct process_plan *p, const char *flag, const struct cluster *c, enum port which, bool ids,
+                      const char *scheme)
+{
+    struct buf text = {0};
+    masters_list(c, which, ids, scheme, &text);
+    arg(p, "--%s", flag);
+    arg(p, "%s", text.data);
+    buf_release(&text);
+}
+
+static void flag_address(struct process_plan *p, const char *flag, const char *host, unsigned port)
+{
+    char address[80];
+    host_port(host, port, address, sizeof address);
+    arg(p, "--%s", flag);
+    arg(p, "%s", address);
+}
+
+/* An installed host reaches the masters by its own relay, wherever they are. */
+static void flag_apiservers(struct process_plan *p, const struct cluster *c)
+{
+    char endpoint[80];
+    if (!c->installed) {
+        flag_list(p, "apiservers", c, PORT_API, false, "https://");
+        return;
+    }
+    plan_endpoint(c, endpoint, sizeof endpoint);
+    arg(p, "--apiservers");
+    arg(p, "https://%s", endpoint);
+}
+
+/* "{master}" in a word is the master's name: for files that each process needs of its own. */
+static void more_words(struct process_plan *p, const struct member *m, const char *words)
+{
+    static const char place[] = "{master}";
+    for (struct slice rest = slice_str(words); rest.size > 0 && p->argc < KEELSON_ARGS_MAX - 1;) {
+        struct slice word = slice_cut(&rest, ' ');
+        const char *at = word.size == 0 ? NULL : memmem(word.data, word.size, place, strlen(place));
+        if (at != NULL)
+            arg(p, "%.*s%s%.*s", (int)(at - word.data), word.data, m->name,
+                SLICE_ARGS(slice_from(word, (size_t)(at - word.data) + strlen(place))));
+        else if (word.size > 0)
+            arg(p, "%.*s", SLICE_ARGS(word));
+    }
+}
+
+static void plan_raftstore(const struct cluster *c, const struct member *m, struct process_plan *p)
+{
+    char file[64];
+    arg(p, "--member-id");
+    arg(p, "%s", m->store_id);
+    arg(p, "--cluster-id");
+    arg(p, "%s", c->id);
+    if (c->stores[0] != '\0') {
+        arg(p, "--join");
+        arg(p, "%s", c->stores);
+    } else {
+        flag_list(p, "members", c, PORT_PEER, true, "");
+        flag_list(p, "clients", c, PORT_CLIENT, true, "");
+    }
+    flag_address(p, "listen-peer", m->address, port_of(m, PORT_PEER));
+    flag_address(p, "listen-client", m->address, port_of(m, PORT_CLIENT));
+    flag_address(p, "listen-http", "127.0.0.1", port_of(m, PORT_STORE_HTTP));
+    arg(p, "--data");
+    arg(p, "%s/data/%s/store", c->folder, m->name);
+    flag_file(p, "ca", c, "store-ca.crt");
+    (void)snprintf(file, sizeof file, "store-%s.crt", m->name);
+    flag_file(p, "cert", c, file);
+    (void)snprintf(file, sizeof file, "store-%s.key", m->name);
+    flag_file(p, "key", c, file);
+    arg(p, "--name");
+    arg(p, "%s", plan_title(c, m));
+    arg(p, "--peer-name");
+    arg(p, "keelson:store-members");
+    arg(p, "--roles"); /* clients: the apiservers, rsctl of who keeps the cluster, and a witness that gets new
+                          authorities */
+    arg(p,
+        "o:keelson:store-members=member,o:keelson:store-members=readwrite:" EXCHANGE_KEYS
+        ",o:keelson:store-clients=readwrite,o:keelson:store-clients=maintenance%s%s",
+        c->store_roles[0] == '\0' ? "" : ",", c->store_roles);
+    if (c->exists && c->stores[0] == '\0')
+        arg(p, "--existing");
+    if (m->kind == MEMBER_WITNESS)
+        arg(p, "--witness");
+    if (c->handed != NULL) { /* gone with its cluster anyway, and often in memory */
+        arg(p, "--unsafe-no-fsync");
+        arg(p, "--segment-bytes");
+        arg(p, "1m");
+        arg(p, "--space-floor");
+        arg(p, "16m");
+    }
+    more_words(p, m, c->store_arguments);
+}
+
+static void plan_apiserver(const struct cluster *c, const struct member *m, struct process_plan *p)
+{
+    static const char *const who[] = {"--requestheader-username-headers=X-Remote-User",
+                                      "--requestheader-group-headers=X-Remote-Group",
+                                      "--requestheader-extra-headers-prefix=X-Remote-Extra-"};
+    char file[64];
+    flag_address(p, "listen", m->address, port_of(m, PORT_API));
+    flag_address(p, "advertise", m->address, port_of(m, PORT_API));
+    flag_list(p, "store", c, PORT_CLIENT, false, "");
+    flag_file(p, "store-ca", c, "store-ca.crt");
+    flag_file(p, "store-cert", c, "store-client.crt");
+    flag_file(p, "store-key", c, "store-client.key");
+    (void)snprintf(file, sizeof file, "apiserver-%s.crt", m->name);
+    flag_file(p, "tls-cert", c, file);
+    (void)snprintf(file, sizeof file, "apiserver-%s.key", m->name);
+    flag_file(p, "tls-key", c, file);
+    flag_file(p, "client-ca", c, "ca.crt");
+    flag_file(p, "service-account-key-file", c, "service-account.key");
+    flag_file(p, "kubelet-ca", c, "ca.crt");
+    flag_file(p, "kubelet-cert", c, "apiserver-kubelet-client.crt");
+    flag_file(p, "kubelet-key", c, "apiserver-kubelet-client.key");
+    flag_file(p, "proxy-client-cert-file", c, "front-proxy-client.crt");
+    flag_file(p, "proxy-client-key-file", c, "front-proxy-client.key");
+    flag_file(p, "requestheader-client-ca-file", c, "front-proxy-ca.crt");
+    for (size_t i = 0; i < ARRAY_LEN(who); i++)
+        arg(p, "%s", who[i]);
+    if (c->dual_stack || c->ipv6) {
+        arg(p, "--service-cluster-ip-range");
+        arg(p, c->ipv6 ? KEELSON_SERVICE_NETWORK6 : KEELSON_SERVICE_NETWORKS);
+    }
+    if (c->installed) {
+        arg(p, "--enable-bootstrap-token-auth");
+        arg(p, "--shutdown-delay-duration"); /* two looks of every host's relay */
+        arg(p, "500ms");
+    }
+    more_words(p, m, c->apiserver_arguments);
+}
+
+static void plan_client(const struct cluster *c, const struct member *m, struct process_plan *p, const char *user,
+                        enum port health)
+{
+    char file[64];
+    flag_apiservers(p, c);
+    flag_file(p, "ca", c, "ca.crt");
+    (void)snprintf(file, sizeof file, "%s.crt", user);
+    flag_file(p, "cert", c, file);
+    (void)snprintf(file, sizeof file, "%s.key", user);
+    flag_file(p, "key", c, file);
+    flag_address(p, "listen-http", "127.0.0.1", port_of(m, health));
+    arg(p, "--identity");
+    arg(p, "%s", plan_title(c, m));
+}
+
+static void plan_nodeagent(const struct cluster *c, const struct member *m, struct process_plan *p)
+{
+    const bool both = c->dual_stack && !c->installed;
+    char file[64], cgroup[64], address6[64], pods6[64];
+    plan_cgroup(c, m, cgroup, sizeof cgroup);
+    plan_address6(c, m, address6, sizeof address6);
+    plan_pods6(m, pods6, sizeof pods6);
+    arg(p, "--name");
+    arg(p, "%s", plan_title(c, m));
+    arg(p, "--node-ip");
+    arg(p, "%s%s%s", m->address, both ? "," : "", both ? address6 : "");
+    flag_apiservers(p, c);
+    flag_file(p, "ca", c, "ca.crt");
+    (void)snprintf(file, sizeof file, "%s.crt", m->name);
+    flag_file(p, "cert", c, file);
+    (void)snprintf(file, sizeof file, "%s.key", m->name);
+    flag_file(p, "key", c, file);
+    flag_address(p, "listen", m->address, 10250);
+    (void)snprintf(file, sizeof file, "kubelet-%s.crt", m->name);
+    flag_file(p, "server-cert", c, file);
+    (void)snprintf(file, sizeof file, "kubelet-%s.key", m->name);
+    flag_file(p, "server-key", c, file);
+    arg(p, "--root");
+    arg(p, "%s/data/%s", c->folder, m->name);
+    arg(p, "--pod-cidr");
+    if (c->installed)
+        arg(p, "%s", c->pod_cidr);
+    else if (c->ipv6)
+        arg(p, "%s", pods6);
+    else
+        arg(p, "10.244.%u.0/24%s%s", plan_pod_subnet(m), both ? "," : "", both ? pods6 : "");
+    if (m->kind == MEMBER_MASTER) {
+        arg(p, "--register-with-taints");
+        arg(p, KEELSON_MASTER_ROLE ":NoSchedule");
+    }
+    arg(p, "--images");
+    arg(p, "%s", c->images);
+    arg(p, "--cgroup-root");
+    arg(p, "%s", cgroup);
+    arg(p, "--cluster-dns");
+    arg(p, "%s", plan_dns_address(c));
+    if (c->installed && strcmp(c->pod_network, "none") == 0) {
+        arg(p, "--cni-conf-dir");
+        arg(p, "/etc/cni/net.d");
+    } else if (c->installed && strcmp(c->pod_network, "routes") != 0) {
+        arg(p, "--tunnel-bytes"); /* in time: a host of another subnet may join later */
+        arg(p, strcmp(c->pod_network, "wireguard") == 0 ? "60" : "50");
+    }
+}
+
+static void flag_identity(struct process_plan *p, const struct cluster *c, const char *name)
+{
+    arg(p, "--cert");
+    arg(p, "%s/pki/%s.crt", c->folder, name);
+    arg(p, "--key");
+    arg(p, "%s/pki/%s.key", c->folder, name);
+}
+
+static void plan_netproxy(const struct cluster *c, const struct member *m, struct process_plan *p)
+{
+    arg(p, "--node-name");
+    arg(p, "%s", plan_title(c, m));
+    flag_apiservers(p, c);
+    flag_file(p, "ca", c, "ca.crt");
+    char own[64];
+    (void)snprintf(own, sizeof own, "netproxy%s%s", c->installed ? "" : "-", c->installed ? "" : m->name);
+    flag_identity(p, c, c->own_identities ? own : c->installed ? "node" : "kube-proxy");
+    flag_address(p, "listen-http", m->address, 10256);
+    arg(p, "--node-ip");
+    arg(p, "%s", m->address);
+    const bool both = c->installed ? strchr(c->pod_cidr, ',') != NULL : c->dual_stack;
+    arg(p, "--cluster-cidr"); /* what the pods of an installed host have, its masters have said */
+    arg(p, c->ipv6 ? KEELSON_POD_NETWORK6 : both ? KEELSON_POD_NETWORKS : KEELSON_POD_NETWORK);
+    arg(p, "--dns-address");
+    arg(p, "%s", plan_dns_address(c));
+    if (c->installed && strcmp(c->pod_network, "none") != 0) {
+        arg(p, "--pod-network");
+        arg(p, "%s", c->pod_network);
+    }
+    if (!c->installed) /* the launcher makes the routes, but only between its own hosts */
+        arg(p, "--masquerade-pods");
+}
+
+bool plan_routes_only(const struct cluster *c)
+{
+    return c->installed && c->masters > 0 && c->nodes == 0 && strcmp(c->pod_network, "none") != 0;
+}
+
+/* A master of an older release has no certificate for it yet. That of the controllers may write keelson-masters. */
+static void plan_master_netproxy(const struct cluster *c, const struct member *m, struct process_plan *p)
+{
+    arg(p, "--master-ip");
+    arg(p, "%s", m->address);
+    flag_apiservers(p, c);
+    flag_file(p, "ca", c, "ca.crt");
+    flag_identity(p, c, c->own_identities ? "netproxy" : "controller-manager");
+    flag_address(p, "listen-http", m->address, 10256);
+    arg(p, "--cluster-cidr");
+    arg(p, c->ipv6 ? KEELSON_POD_NETWORK6 : c->dual_stack ? KEELSON_POD_NETWORKS : KEELSON_POD_NETWORK);
+    arg(p, "--pod-network");
+    arg(p, "%s", c->pod_network);
+}
+
+static void plan_ingress(const struct cluster *c, const struct member *m, struct process_plan *p)
+{
+    arg(p, "--node-name");
+    arg(p, "%s", plan_title(c, m));
+    flag_apiservers(p, c);
+    flag_file(p, "ca", c, "ca.crt");
+    flag_identity(p, c, !c->installed || c->own_identities ? "ingress" : "node");
+    flag_address(p, "listen-http", m->address, 10254);
+    arg(p, "--state");
+    arg(p, "%s/data/%s/ingress", c->folder, m->name);
+    if (c->ipv6) {
+        arg(p, "--address");
+        arg(p, "::");
+    }
+    if (c->installed) {
+        arg(p, "--node-selector");
+        arg(p, KEELSON_INGRESS_LABEL);
+    }
+    more_words(p, m, c->ingress_arguments);
+}
+
+static void plan_balance(const struct cluster *c, const struct member *m, struct process_plan *p)
+{
+    const bool borrows = c->installed && c->masters == 0 && !c->own_identities; /* until the masters issue its own */
+    char own[80];
+    arg(p, "balance");
+    arg(p, "--listen");
+    plan_api_address(m, own, sizeof own);
+    if (c->masters > 0 && c->virtual_address[0] != '\0')
+        arg(p, "%s,%s:%u", own, c->virtual_address, port_of(m, PORT_API));
+    else
+        arg(p, "%s", own);
+    if (c->installed) {
+        arg(p, "--targets");
+        arg(p, "%s", c->apiservers);
+        arg(p, "--learned");
+        arg(p, "%s/apiservers", c->folder);
+    } else {
+        flag_list(p, "targets", c, PORT_API, false, "");
+        arg(p, "--resting");
+        arg(p, KEELSON_RESTING, c->folder);
+    }
+    flag_file(p, "ca", c, "ca.crt");
+    flag_identity(p, c, borrows ? "node" : "balance");
+}
+
+/* Forwards the members' queries to the servers of the machine's resolv.conf (keelson_uplink.c). */
+static void plan_dns_relay(const struct member *m, struct process_plan *p)
+{
+    static const char *const words[] = {KEELSON_DNSMASQ,     "--keep-in-foreground", "--conf-file=/dev/null",
+                                        "--pid-file=",       "--log-facility=-",     "--no-hosts",
+                                        "--bind-interfaces", "--cache-size=0"};
+    *p = (struct process_plan){.name = "dns-relay"};
+    for (size_t i = 0; i < ARRAY_LEN(words); i++)
+        arg(p, "%s", words[i]);
+    arg(p, "--listen-address=%s", m->address);
+    arg(p, "--port=%d", KEELSON_DNS_RELAY_PORT);
+}
+
+static struct process_plan *begin(const struct cluster *c, struct process_plan *all, size_t *count, const char *name,
+                                  const char *program)
+{
+    struct process_plan *p = &all[(*count)++];
+    *p = (struct process_plan){.name = name};
+    arg(p, "%s/%s", c->programs, program);
+    return p;
+}
+
+size_t plan_master(const struct cluster *c, const struct member *m, struct process_plan ret[KEELSON_PROCESSES_MAX])
+{
+    size_t n = 0;
+    plan_raftstore(c, m, begin(c, ret, &n, "raftstore", "raftstore"));
+    plan_apiserver(c, m, begin(c, ret, &n, "apiserver", "apiserver"));
+    plan_client(c, m, begin(c, ret, &n, "controllers", "controllers"), "controller-manager", PORT_CONTROLLERS);
+    flag_file(&ret[n - 1], "cluster-signing-cert-file", c, "ca.crt");
+    flag_file(&ret[n - 1], "cluster-signing-key-file", c, "ca.key");
+    if (c->balances && c->networked) { /* beyond the last node's */
+        arg(&ret[n - 1], "--load-balancer-addresses");
+        arg(&ret[n - 1], "172.30.%u.180-172.30.%u.250", c->subnet, c->subnet);
+    }
+    if (c->installed) {
+        arg(&ret[n - 1], "--cluster-signing-duration"); /* nodes ask for theirs without saying how long */
+        arg(&ret[n - 1], "%us", c->certificate_s);
+        arg(&ret[n - 1], "--allocate-node-cidrs");
+        arg(&ret[n - 1], "--cluster-cidr");
+        arg(&ret[n - 1], c->ipv6 ? KEELSON_POD_NETWORK6 : c->dual_stack ? KEELSON_POD_NETWORKS : KEELSON_POD_NETWORK);
+    }
+    plan_client(c, m, begin(c, ret, &n, "scheduler", "scheduler"), "scheduler", PORT_SCHEDULER);
+    return n;
+}
+
+bool plan_has_node(const struct cluster *c, const struct member *m)
+{
+    return m->kind == MEMBER_NODE || (m->kind == MEMBER_MASTER && c->static_masters);
+}
+
+unsigned plan_pod_subnet(const struct member *m) { return m->number + (m->kind == MEMBER_MASTER ? 200 : 0); }
+
+size_t plan_processes(const struct cluster *c, const struct member *m, struct process_plan ret[KEELSON_PROCESSES_MAX])
+{
+    size_t n = 0;
+    if (plan_has_node(c, m)) {
+        plan_nodeagent(c, m, begin(c, ret, &n, "nodeagent", "nodeagent"));
+        plan_netproxy(c, m, begin(c, ret, &n, "netproxy", "netproxy"));
+        if (c->ingress && m->kind == MEMBER_NODE)
+            plan_ingress(c, m, begin(c, ret, &n, "ingress", "ingress"));
+    } else if (m->kind == MEMBER_BALANCE) {
+        if (!c->witness)
+            plan_balance(c, m, begin(c, ret, &n, "balance", "keelson"));
+        if (c->dns_relay)
+            plan_dns_relay(m, &ret[n++]);
+        if (c->kept || c->installed) { /* it renews certificates, too */
+            struct process_plan *keeper = begin(c, ret, &n, "keeper", "keelson");
+            arg(keeper, "keep");
+            arg(keeper, "--dir");
+            arg(keeper, "%s", c->folder);
+        }
+    } else if (m->kind == MEMBER_WITNESS) {
+        plan_raftstore(c, m, begin(c, ret, &n, "raftstore", "raftstore"));
+    } else {
+        n = plan_master(c, m, ret);
+        if (plan_routes_only(c))
+            plan_master_netproxy(c, m, begin(c, ret, &n, "netproxy", "netproxy"));
+    }
+    return n;
+}
+
+void plan_release(struct process_plan *p)
+{
+    for (size_t i = 0; i < p->argc; i++)
+        mem_free(p->argv[i]);
+    p->argc = 0;
+}
+
+/* --- files --- */
+
+static void host_print(const struct cluster *c, struct json_doc *d, struct json *installed)
+{
+    json_set_str(d, installed, "host", c->host);
+    json_set_str(d, installed, "publicName", c->public_name);
+    if (c->virtual_address[0] != '\0')
+        json_set_str(d, installed, "virtualAddress", c->virtual_address);
+    json_set_str(d, installed, "apiservers", c->apiservers);
+    json_set_str(d, installed, "stores", c->stores);
+    json_set_str(d, installed, "podCIDR", c->pod_cidr);
+    json_set_str(d, installed, "podNetwork", c->pod_network);
+    json_set_bool(d, installed, "exists", c->exists);
+    json_set_bool(d, installed, "units", c->units);
+    if (c->witness)
+        json_set_bool(d, installed, "witness", true);
+    json_set_int(d, installed, "certificateSeconds", c->certificate_s);
+    json_set_int(d, installed, "backupSeconds", c->backup_s);
+    json_set_str(d, installed, "backupCommand", c->backup_command);
+}
+
+void plan_print(const struct cluster *c, struct buf *out)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *object = json_new_object(d), *members = json_new_array(d);
+    json_set_int(d, object, "format", 1);
+    json_set_str(d, object, "folder", c->folder);
+    json_set_str(d, object, "programs", c->programs);
+    json_set_str(d, object, "images", c->images);
+    json_set_str(d, object, "id", c->id);
+    if (c->store_roles[0] != '\0')
+        json_set_str(d, object, "storeRoles", c->store_roles);
+    if (c->store_arguments[0] != '\0')
+        json_set_str(d, object, "storeArguments", c->store_arguments);
+    if (c->apiserver_arguments[0] != '\0')
+        json_set_str(d, object, "apiserverArguments", c->apiserver_arguments);
+    json_set_bool(d, object, "networked", c->networked);
+    json_set_bool(d, object, "kept", c->kept);
+    if (c->balances)
+        json_set_bool(d, object, "loadBalancer", true);
+    if (c->dns_relay)
+        json_set_bool(d, object, "dnsRelay", true);
+    if (c->static_masters)
+        json_set_bool(d, object, "staticMasters", true);
+    if (c->dual_stack)
+        json_set_bool(d, object, "dualStack", true);
+    if (c->ipv6)
+        json_set_bool(d, object, "ipv6", true);
+    if (c->ingress)
+        json_set_bool(d, object, "ingress", true);
+    if (c->ingress_arguments[0] != '\0')
+        json_set_str(d, object, "ingressArguments", c->ingress_arguments);
+    json_set_int(d, object, "subnet", c->subnet);
+    json_set_int(d, object, "masters", c->masters);
+    json_set_int(d, object, "nodes", c->nodes);
+    if (c->installed)
+        host_print(c, d, json_ensure_object(d, object, "installed"));
+    for (size_t i = 0; i < c->member_count; i++) {
+        struct json *m = json_new_object(d);
+        json_set_str(d, m, "name", c->members[i].name);
+        json_set_str(d, m, "address", c->members[i].address);
+        json_set_str(d, m, "storeId", c->members[i].store_id);
+        json_set_int(d, m, "portBase", c->members[i].port_base);
+        json_append(members, m);
+    }
+    json_set(d, object, "members", members);
+    json_print_pretty(object, out);
+    json_doc_free(d);
+}
+
+static bool text_take(const struct json *object, const char *key, char *text, size_t size)
+{
+    struct slice s = json_string(json_get(object, key));
+    if (s.data == NULL || s.size >= size)
+        return false;
+    memcpy(text, s.data, s.size + 1);
+    return true;
+}
+
+bool pod_network_is(const char *text)
+{
+    static const char *const all[] = {POD_NETWORK_USUAL, "routes", "vxlan", "wireguard", "none"};
+    for (size_t i = 0; i < ARRAY_LEN(all); i++)
+        if (strcmp(text, all[i]) == 0)
+            return true;
+    return false;
+}
+
+static bool host_take(const struct json *installed, struct cluster *c)
+{
+    c->exists = json_bool_at(installed, "exists", false);
+    c->units = json_bool_at(installed, "units", false);
+    const int64_t valid_s = json_int_at(installed, "certificateSeconds", CERTIFICATE_S_USUAL);
+    const int64_t backup_s = json_int_at(installed, "backupSeconds", BACKUP_S_USUAL);
+    c->certificate_s = (unsigned)valid_s;
+    c->backup_s = (unsigned)backup_s;
+    return valid_s >= CERTIFICATE_S_MIN && valid_s <= CERTIFICATE_S_MAX &&
+           (backup_s == 0 || (backup_s >= BACKUP_S_MIN && backup_s <= BACKUP_S_MAX)) &&
+           (json_get(installed, "virtualAddress") == NULL ||
+            text_take(installed, "virtualAddress", c->virtual_address, sizeof c->virtual_address)) &&
+           (json_get(installed, "podNetwork") == NULL ||
+            (text_take(installed, "podNetwork", c->pod_network, sizeof c->pod_network) &&
+             pod_network_is(c->pod_network))) &&
+           (json_get(installed, "backupCommand") == NULL ||
+            text_take(installed, "backupCommand", c->backup_command, sizeof c->backup_command)) &&
+           text_take(installed, "host", c->host, sizeof c->host) &&
+           text_take(installed, "publicName", c->public_name, sizeof c->public_name) &&
+           text_take(installed, "apiservers", c->apiservers, sizeof c->apiservers) &&
+           text_take(installed, "stores", c->stores, sizeof c->stores) &&
+           text_take(installed, "podCIDR", c->pod_cidr, sizeof c->pod_cidr);
+}
+
+static bool members_take(const struct json *list, struct cluster *c)
+{
+    struct json_iterator at = json_iterate(list);
+    for (size_t i = 0; json_next(&at); i++) {
+        if (i >= c->member_count || !slice_is(json_string(json_get(at.value, "name")), c->members[i].name) ||
+            !text_take(at.value, "address", c->members[i].address, sizeof c->members[i].address) ||
+            !text_take(at.value, "storeId", c->members[i].store_id, sizeof c->members[i].store_id))
+            return false;
+        c->members[i].port_base = (unsigned)json_int_at(at.value, "portBase", 0);
+    }
+    return json_size(list) == c->member_count;
+}
+
+int plan_parse(struct slice text, struct cluster *c, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *object;
+    uint64_t ids[KEELSON_MASTERS_MAX + 2] = {0};
+    int rv = json_parse(d, text, &object, reterr);
+    if (rv == 0 && json_int_at(object, "format", 0) != 1)
+        rv = err_set(reterr, ERR_FORMAT, "unknown format");
+    if (rv == 0) {
+        c->networked = json_bool_at(object, "networked", false);
+        c->kept = json_bool_at(object, "kept", false); /* one that the released version made has no such process */
+        c->balances = json_bool_at(object, "loadBalancer", false);
+        c->dns_relay = json_bool_at(object, "dnsRelay", false);
+        c->static_masters = json_bool_at(object, "staticMasters", false);
+        c->dual_stack = json_bool_at(object, "dualStack", false);
+        c->ipv6 = json_bool_at(object, "ipv6", false);
+        c->ingress = json_bool_at(object, "ingress", false);
+        c->subnet = (unsigned)json_int_at(object, "subnet", 0);
+        c->witness = json_bool_at(json_get(object, "installed"), "witness", false);
+        if (json_get(object, "installed") != NULL)
+            plan_host(c, json_int_at(object, "masters", 0) != 0, json_int_at(object, "nodes", 0) != 0, "", 0);
+        else
+            rv = plan_members(c, (unsigned)json_int_at(object, "masters", 0), (unsigned)json_int_at(object, "nodes", 0),
+                              ids, reterr);
+    }
+    if (rv == 0 &&
+        (!text_take(object, "folder", c->folder, sizeof c->folder) || !text_take(object, "id", c->id, sizeof c->id) ||
+         !text_take(object, "programs", c->programs, sizeof c->programs) ||
+         !text_take(object, "images", c->images, sizeof c->images) ||
+         (json_get(object, "storeRoles") != NULL &&
+          !text_take(object, "storeRoles", c->store_roles, sizeof c->store_roles)) ||
+         (json_get(object, "storeArguments") != NULL &&
+          !text_take(object, "storeArguments", c->store_arguments, sizeof c->store_arguments)) ||
+         (json_get(object, "apiserverArguments") != NULL &&
+          !text_take(object, "apiserverArguments", c->apiserver_arguments, sizeof c->apiserver_arguments)) ||
+         (json_get(object, "ingressArguments") != NULL &&
+          !text_take(object, "ingressArguments", c->ingress_arguments, sizeof c->ingress_arguments)) ||
+         (c->installed && !host_take(json_get(object, "installed"), c)) ||
+         !members_take(json_get(object, "members"), c)))
+        rv = err_set(reterr, ERR_CORRUPT, "a field is missing or wrong");
+    if (rv == 0)
+        plan_tag(c->folder, c->tag);
+    else
+        rv = err_wrap(reterr, ERR_CORRUPT, "cluster.json is damaged (remove the folder after ending what runs)");
+    json_doc_free(d);
+    return rv;
+}
+
+static void put_base64(struct buf *out, const char *key, struct slice bytes)
+{
+    buf_printf(out, "    %s: ", key);
+    base64_append(out, bytes);
+    buf_append_char(out, '\n');
+}
+
+void plan_authority(struct slice ca, struct buf *out) { put_base64(out, "certificate-authority-data", ca); }
+
+void plan_kubeconfig(const struct kubeconfig *k, struct buf *out)
+{
+    buf_printf(out,
+               "apiVersion: v1\nkind: Config\ncurrent-context: keelson\nclusters:\n- name: keelson\n  cluster:\n"
+               "    server: https://%s\n",
+               k->endpoint);
+    plan_authority(k->ca, out);
+    buf_printf(out, "users:\n- name: \"%s\"\n  user:\n", k->user);
+    put_base64(out, "client-certificate-data", k->certificate);
+    put_base64(out, "client-key-data", k->key);
+    buf_printf(out, "contexts:\n- name: keelson\n  context:\n    cluster: keelson\n    user: \"%s\"\n", k->user);
+}
+
+void plan_rsctl_env(const struct cluster *c, struct buf *out)
+{
+    buf_append_str(out, "export RSCTL_ENDPOINTS=");
+    masters_list(c, PORT_CLIENT, false, "", out);
+    buf_printf(out,
+               "\nexport RSCTL_CACERT='%s/pki/store-ca.crt'\nexport RSCTL_CERT='%s/pki/store-client.crt'\n"
+               "export RSCTL_KEY='%s/pki/store-client.key'\n",
+               c->folder, c->folder, c->folder);
+    buf_printf(out, "case \":$PATH:\" in *':%s:'*) ;; *) export PATH=\"$PATH\":'%s' ;; esac\n", c->programs,
+               c->programs);
+}

@@ -1,0 +1,38 @@
+/* What an installed cluster was told about its certificates and backups, in seconds; and kubeconfigs. */
+#ifndef TOOLS_KEELSON_SETTINGS_H
+#define TOOLS_KEELSON_SETTINGS_H
+
+#include "common/base.h"
+#include "tools/keelson/cluster/keelson.h"
+
+#define CERTIFICATE_S_MIN 60
+#define CERTIFICATE_S_MAX (10 * 365 * 86400) /* as long as the authorities are */
+#define CERTIFICATE_S_USUAL (365 * 86400)
+#define BACKUP_S_MIN 10
+#define BACKUP_S_MAX (365 * 86400)
+#define BACKUP_S_USUAL (6 * 3600)
+
+#define POD_NETWORK_USUAL "auto"
+#define POD_NETWORK_IPV6 "routes" /* tunnels are between addresses of IPv4 */
+#define POD_NETWORK_HELP                                                                                               \
+    "between hosts: auto (routes on one link, VXLAN elsewhere), routes, vxlan or wireguard; none: that of "            \
+    "/etc/cni/net.d; the same on all"
+
+/* --- keelson_plan.c --- */
+bool pod_network_is(const char *text); /* one that there is */
+struct kubeconfig {
+    const char *endpoint, *user; /* endpoint: HOST:PORT */
+    struct slice ca, certificate, key;
+};
+void plan_kubeconfig(const struct kubeconfig *k, struct buf *out);
+
+/* --- verbs --- */
+#define KEELSON_KUBECONFIG_USAGE "kubeconfig [--user ann] [--group dev] [--valid 8h]"
+int keelson_kubeconfig(struct keelson_args a);
+#define KEELSON_SNAPSHOT_USAGE "snapshot save FILE | restore FILE --key KEY [--address IP] [--pods]"
+int keelson_snapshot(struct keelson_args a);
+#define KEELSON_STATUS_USAGE "status [-o json] [--dir .cluster]"
+#define KEELSON_RECOVER_USAGE "recover"
+int keelson_recover(struct keelson_args a);
+
+#endif

@@ -1,0 +1,158 @@
+/* An installed host under systemd: one unit a process, keelson-NAME.service, which runs `keelson run NAME`. What runs
+ * does so after a boot, too; what `keelson stop` ended stays so until `keelson start`. */
+#include "common/base.h"
+#include "tools/keelson/cluster/keelson.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "common/mem.h"
+#include "tools/keelson/cluster/keelson_sandbox.h"
+
+#define UNIT_SIZE 64
+
+static void unit_name(const char *process, char text[UNIT_SIZE])
+{
+    (void)snprintf(text, UNIT_SIZE, "keelson-%s.service", process);
+}
+
+bool units_wanted(const char *folder)
+{
+    struct buf text = {0};
+    if (strcmp(folder, KEELSON_STATE_DIR) != 0 || access("/run/systemd/system", F_OK) != 0)
+        return false;
+    bool there = host_output(&text, NULL, "systemctl", "show", "-p", "LoadState", "--value",
+                             "keelson-raftstore.service", NULL) == 0 &&
+                 slice_has_prefix(buf_slice(&text), SLICE("loaded"));
+    buf_release(&text);
+    return there;
+}
+
+/* "ActiveState=active\nMainPID=17\n…"; a property that is missing is "". */
+static struct slice property(const struct buf *all, const char *name)
+{
+    struct slice rest = buf_slice(all);
+    while (rest.size > 0) {
+        struct slice line = slice_cut(&rest, '\n'), value = line;
+        if (slice_is(slice_cut(&value, '='), name))
+            return value;
+    }
+    return (struct slice){0};
+}
+
+enum process_state unit_state(const char *process, int *ret_pid, unsigned *ret_restarts)
+{
+    char unit[UNIT_SIZE];
+    struct buf all = {0};
+    enum process_state state = PROCESS_STOPPED;
+    unit_name(process, unit);
+    if (host_output(&all, NULL, "systemctl", "show", "-p", "ActiveState,MainPID,NRestarts", unit, NULL) == 0) {
+        int pid = (int)strtol(property(&all, "MainPID").data, NULL, 10); /* a line's end ends a number */
+        state = pid > 0                                               ? PROCESS_RUNNING
+                : slice_is(property(&all, "ActiveState"), "inactive") ? PROCESS_STOPPED
+                                                                      : PROCESS_DIED;
+        if (ret_pid != NULL)
+            *ret_pid = pid;
+        if (ret_restarts != NULL)
+            *ret_restarts = (unsigned)strtoul(property(&all, "NRestarts").data, NULL, 10);
+    }
+    buf_release(&all);
+    return state;
+}
+
+/* A unit is started once its process is ready, which the caller waits for by other means. */
+int unit_start(const char *process, struct err *reterr)
+{
+    char unit[UNIT_SIZE];
+    unit_name(process, unit);
+    int rv = sandbox_install(process, reterr);
+    if (rv == 0)
+        rv = host_run(reterr, "systemctl", "-q", "enable", unit, NULL);
+    return rv == 0 ? host_run(reterr, "systemctl", "--no-block", "start", unit, NULL) : rv;
+}
+
+int unit_end(const char *process, bool kill, struct err *reterr)
+{
+    char unit[UNIT_SIZE];
+    unit_name(process, unit);
+    if (kill) /* nothing to kill is as good */
+        (void)host_run(NULL, "systemctl", "kill", "--kill-who=main", "--signal=KILL", unit, NULL);
+    int rv = host_run(reterr, "systemctl", "stop", unit, NULL);
+    if (rv == 0)
+        sandbox_remove(process);
+    if (kill) /* else it stands among the failed ones for good */
+        (void)host_run(NULL, "systemctl", "reset-failed", unit, NULL);
+    return rv == 0 ? host_run(reterr, "systemctl", "-q", "disable", unit, NULL) : rv;
+}
+
+void unit_log(const char *process, unsigned lines, struct buf *out)
+{
+    char unit[UNIT_SIZE], count[16];
+    unit_name(process, unit);
+    (void)snprintf(count, sizeof count, "%u", lines);
+    (void)host_output(out, NULL, "journalctl", "-q", "--no-pager", "-o", "cat", "-n", count, "-u", unit, NULL);
+}
+
+/* Becomes the process, in the place of this one. */
+static int become(const struct cluster *c, const struct process_plan *p)
+{
+    struct err err;
+    if (chdir(c->folder) == 0)
+        (void)execv(p->argv[0], p->argv);
+    (void)err_set_errno(&err, errno, "start %s", p->argv[0]);
+    return complain(&err);
+}
+
+static int prepare(const struct cluster *c, const struct member *m, const struct process_plan *p)
+{
+    struct err err;
+    return sandbox_prepare(c, m, p, &err) == 0 ? 0 : complain(&err);
+}
+
+int keelson_run(struct keelson_args a)
+{
+    struct cluster c = {0};
+    const char *name = NULL, *folder = cluster_folder(), *prepared = getenv(SANDBOX_VARIABLE);
+    bool prepares = false, finishes = false;
+    const struct flag flags[] = {
+        {.name = "prepare",
+         .type = FLAG_BOOL,
+         .target = &prepares,
+         .help = "do not run it, but copy its command line and credentials for the user of its systemd unit"},
+        {.name = "finish",
+         .type = FLAG_BOOL,
+         .target = &finishes,
+         .help = "do not run it, but stop the processes of an older release that it has replaced"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "directory of the cluster"},
+        {0}};
+    struct buf known = {0};
+    struct err err;
+    if (prepared != NULL && a.told == NULL && a.argc == 2) { /* the unit does not see cluster.json */
+        (void)sandbox_execute(prepared, &err);
+        return complain(&err);
+    }
+    int rv = cluster_open(a, flags, KEELSON_RUN_USAGE, &folder, &c, &name);
+    if (rv >= 0)
+        return rv;
+    for (size_t i = 0; rv < 0 && i < c.member_count; i++) {
+        struct process_plan plans[KEELSON_PROCESSES_MAX];
+        size_t count = plan_processes(&c, &c.members[i], plans);
+        for (size_t j = 0; j < count; j++) {
+            if (rv < 0 && c.installed && strcmp(plans[j].name, name) == 0)
+                rv = prepares   ? prepare(&c, &c.members[i], &plans[j])
+                     : finishes ? sandbox_finish(&c, &c.members[i], name)
+                                : become(&c, &plans[j]);
+            buf_printf(&known, "%s%s", known.size > 0 ? ", " : "", plans[j].name);
+            plan_release(&plans[j]);
+        }
+    }
+    if (rv < 0 && c.installed)
+        (void)fprintf(stderr, "keelson: this host has no %s: it has %s\n", name, known.data);
+    else if (rv < 0)
+        (void)fprintf(stderr, "keelson: the cluster in %s is no installed host's: keelson start starts its members\n",
+                      c.folder);
+    buf_release(&known);
+    return rv < 0 ? 1 : rv;
+}

@@ -1,0 +1,573 @@
+/* balance: one address in front of the masters. A TCP relay that knows nothing of what it carries: it asks each replica
+ * for /readyz every 200 ms, gives new connections to ready ones in turn, and cuts the connections of one that does not
+ * answer, so that clients come back to a living one at once. It never uses a replica of an older epoch than the newest
+ * that it has seen (keelson_epoch.h). */
+#include "common/base.h"
+#include "tools/keelson/install/keelson_epoch.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#include "common/env/clock.h"
+#include "common/process/flags.h"
+#include "common/encoding/json.h"
+#include "common/list.h"
+#include "common/mem.h"
+#include "common/crypto/tls.h"
+#include "common/process/tls_watch.h"
+#include "common/uv/uv_env.h"
+#include "common/uv/uv_notify.h"
+
+#define TARGETS_MAX 9
+#define LISTENERS_MAX 2 /* loopback, and the virtual address of the masters */
+#define PROBE_MS 200
+#define LEARN_MIN_MS 1000
+#define DRAIN_MS 3000 /* requests under way may end after a signal */
+#define LEARN_MAX_MS 60000
+#define PROBE_TIMEOUT_MS 1000
+#define FAILURES_UNTIL_DEAD 2 /* of probes in a row that found nobody */
+#define CONNECTIONS_MAX 4096
+#define QUIET_MS 100 /* after an answer: nobody is waiting for one */
+#define TURNS_MIN 3  /* of a client that keeps its connection: the first two are the handshake and one request */
+#define PENDING_BYTES_MAX (256 * 1024)
+#define CONNECT_TIMEOUT_MS 1000
+
+enum target_state { TARGET_UNKNOWN, TARGET_READY, TARGET_UNREADY, TARGET_DEAD, TARGET_OBSOLETE };
+
+struct balance;
+
+struct target {
+    struct balance *balance;
+    char address[64], url[112];
+    enum target_state state;
+    unsigned failures;
+    struct timer timer;
+    struct http_call call;
+    bool calling;
+    struct list pairs;
+};
+
+struct pair {
+    struct balance *balance;
+    struct net_conn client, server;
+    bool client_open, server_open, server_connected; /* not yet closed; connected */
+    struct target *target;
+    uint64_t answered_ms; /* when the server said something last; 0: the client has spoken since */
+    unsigned turns;       /* so many times the client has spoken after an answer */
+    unsigned tried;       /* bit set of targets */
+    struct buf held;      /* from the client, before the server is there */
+    struct list link;
+};
+
+struct balance {
+    const char *resting; /* file that names the target that is about to leave; NULL: none ever does */
+    const char *learned; /* file of the masters that the API named last; NULL: the targets stay as they are */
+    uint64_t epoch;      /* the newest that any target has had */
+    struct timer learn, drain;
+    unsigned learn_ms; /* until it is asked again: longer and longer while nothing changes */
+    struct http_call asking;
+    char learn_url[160];
+    bool asks;
+    struct uv_env *uv;
+    struct env *env;
+    struct net_listener listeners[LISTENERS_MAX];
+    size_t listening; /* how many of them are open */
+    struct tls *tls;
+    struct tls_watch credentials;
+    struct target targets[TARGETS_MAX];
+    size_t target_count, connections;
+    unsigned turn;
+    bool closing;
+};
+
+/* --- relaying --- */
+
+static void pair_connect(struct pair *p);
+static void close_check(struct balance *b);
+
+static void pair_check(struct pair *p)
+{
+    if (p->client_open || p->server_open)
+        return;
+    struct balance *b = p->balance;
+    b->connections--;
+    list_remove(&p->link);
+    buf_release(&p->held);
+    mem_free(p);
+    close_check(b);
+}
+
+static void other_close(struct pair *p, bool flush)
+{
+    struct net *net = &p->balance->env->net;
+    if (p->client_open)
+        net_close(net, &p->client, flush);
+    if (p->server_open)
+        net_close(net, &p->server, flush);
+}
+
+static void forward(struct pair *p, struct net_conn *from, struct net_conn *to, struct slice bytes)
+{
+    struct net *net = &p->balance->env->net;
+    net_write(net, to, &bytes, 1);
+    if (to->write_bytes_pending > PENDING_BYTES_MAX)
+        net_read_pause(net, from, true);
+}
+
+static void on_client_open(struct net_conn *c) { (void)c; } /* waits for its server */
+
+static void on_client_read(struct net_conn *c, struct slice bytes)
+{
+    struct pair *p = c->data;
+    p->turns += p->turns == 0 || p->answered_ms != 0;
+    p->answered_ms = 0;
+    if (p->server_connected) {
+        forward(p, &p->client, &p->server, bytes);
+        return;
+    }
+    buf_append_slice(&p->held, bytes);
+    if (p->held.size > PENDING_BYTES_MAX)
+        net_read_pause(&p->balance->env->net, c, true);
+}
+
+static void on_client_close(struct net_conn *c, const struct err *why)
+{
+    (void)why;
+    struct pair *p = c->data;
+    p->client_open = false;
+    other_close(p, true);
+    pair_check(p);
+}
+
+static void on_client_drain(struct net_conn *c)
+{
+    struct pair *p = c->data;
+    if (p->server_open && p->server_connected)
+        net_read_pause(&p->balance->env->net, &p->server, false);
+}
+
+static void on_server_open(struct net_conn *c)
+{
+    struct pair *p = c->data;
+    p->server_connected = true;
+    if (p->held.size > 0) {
+        struct slice held = buf_slice(&p->held);
+        net_write(&p->balance->env->net, c, &held, 1);
+        buf_release(&p->held);
+    }
+    if (p->client_open)
+        net_read_pause(&p->balance->env->net, &p->client, false);
+}
+
+static void on_server_read(struct net_conn *c, struct slice bytes)
+{
+    struct pair *p = c->data;
+    p->answered_ms = clock_monotonic_ms(&p->balance->env->clock);
+    if (p->client_open)
+        forward(p, &p->server, &p->client, bytes);
+}
+
+static void on_server_drain(struct net_conn *c)
+{
+    struct pair *p = c->data;
+    if (p->client_open)
+        net_read_pause(&p->balance->env->net, &p->client, false);
+}
+
+static void on_server_close(struct net_conn *c, const struct err *why)
+{
+    (void)why;
+    struct pair *p = c->data;
+    bool connected = p->server_connected;
+    p->server_open = p->server_connected = false;
+    if (!connected && p->client_open && !p->balance->closing) {
+        pair_connect(p); /* nothing was sent yet: the next one */
+        return;
+    }
+    other_close(p, true);
+    pair_check(p);
+}
+
+static const struct net_conn_callbacks client_callbacks = {
+    .on_open = on_client_open, .on_read = on_client_read, .on_close = on_client_close, .on_drain = on_client_drain};
+static const struct net_conn_callbacks server_callbacks = {
+    .on_open = on_server_open, .on_read = on_server_read, .on_close = on_server_close, .on_drain = on_server_drain};
+
+/* Ready ones in turn, then any that is not known to be dead, then the dead. After a recovery, one that has not
+ * responded may be an old master that has just booted. */
+static struct target *target_choose(struct balance *b, unsigned tried)
+{
+    static const enum target_state order[] = {TARGET_READY, TARGET_UNKNOWN, TARGET_UNREADY, TARGET_DEAD};
+    unsigned turn = b->turn++;
+    for (size_t o = 0; o < ARRAY_LEN(order); o++)
+        for (size_t i = 0; i < b->target_count; i++) {
+            if (b->epoch > 0 && (order[o] == TARGET_UNKNOWN || order[o] == TARGET_DEAD))
+                break;
+            size_t at = (turn + i) % b->target_count;
+            if (b->targets[at].state == order[o] && (tried >> at & 1) == 0)
+                return &b->targets[at];
+        }
+    return NULL;
+}
+
+static void pair_connect(struct pair *p)
+{
+    struct balance *b = p->balance;
+    struct target *t = target_choose(b, p->tried);
+    if (t == NULL) {
+        other_close(p, false);
+        pair_check(p);
+        return;
+    }
+    p->tried |= 1U << (t - b->targets);
+    p->target = t;
+    list_remove(&p->link);
+    list_push_back(&t->pairs, &p->link);
+    p->server = (struct net_conn){.callbacks = &server_callbacks, .data = p};
+    p->server_open = true;
+    struct net_connect_options o = {.address = t->address, .timeout_ms = CONNECT_TIMEOUT_MS, .patient = true};
+    net_connect(&b->env->net, &p->server, &o);
+}
+
+static struct net_conn *on_accept(struct net_listener *l)
+{
+    struct balance *b = l->data;
+    if (b->connections >= CONNECTIONS_MAX || b->closing)
+        return NULL;
+    struct pair *p = NEW(struct pair);
+    b->connections++;
+    p->balance = b;
+    list_init(&p->link);
+    p->client = (struct net_conn){.callbacks = &client_callbacks, .data = p};
+    p->client_open = true;
+    pair_connect(p);
+    return &p->client;
+}
+
+/* --- probing --- */
+
+static void cut(struct target *t)
+{
+    LIST_FOR_EACH(at, &t->pairs)
+    {
+        struct pair *p = container_of(at, struct pair, link);
+        if (p->server_connected)
+            other_close(p, false);
+    }
+}
+
+/* Whoever works on a master says so before: it gets no new connections, and loses those that clients keep for later. */
+static bool rests(const struct target *t)
+{
+    struct buf text = {0};
+    const char *file = t->balance->resting;
+    const bool there = file != NULL && access(file, R_OK) == 0 && file_read(file, &text, NULL) == 0 &&
+                       slice_is(buf_slice(&text), t->address);
+    buf_release(&text);
+    return there;
+}
+
+static void let_go(struct target *t)
+{
+    const uint64_t now_ms = clock_monotonic_ms(&t->balance->env->clock);
+    LIST_FOR_EACH(at, &t->pairs)
+    {
+        struct pair *p = container_of(at, struct pair, link);
+        if (p->server_connected && p->turns >= TURNS_MIN && p->answered_ms != 0 && now_ms - p->answered_ms >= QUIET_MS)
+            other_close(p, true);
+    }
+}
+
+static void state_set(struct target *t, enum target_state state)
+{
+    static const char *const texts[] = {"unknown", "ready", "not ready", "dead", "obsolete"};
+    if (t->state == state)
+        return;
+    t->state = state;
+    log_info(t->balance->env->log, "apiserver", "address=%s state=%s", t->address, texts[state]);
+    if (state == TARGET_DEAD || state == TARGET_OBSOLETE)
+        cut(t);
+    if (t->balance->learned != NULL && !t->balance->asks) {
+        t->balance->learn_ms = LEARN_MIN_MS;
+        loop_timer_start(&t->balance->env->loop, &t->balance->learn, PROBE_MS);
+    }
+}
+
+static void close_check(struct balance *b)
+{
+    bool calling = false;
+    for (size_t i = 0; i < b->target_count; i++)
+        calling |= b->targets[i].calling;
+    if (b->closing && !calling && b->connections == 0 && b->listening == 0)
+        uv_env_stop(b->uv);
+}
+
+/* A newer epoch makes all other targets obsolete at once, not only at their next probe. */
+static void epoch_take(struct target *t, uint64_t epoch)
+{
+    struct balance *b = t->balance;
+    struct err err;
+    if (epoch <= b->epoch)
+        return;
+    b->epoch = epoch;
+    if (b->learned != NULL && epoch_save(b->learned, b->epoch, &err) != 0)
+        log_warn(b->env->log, "cannot save the cluster's epoch", "why=\"%s\"", err.message);
+    for (size_t i = 0; i < b->target_count; i++)
+        if (&b->targets[i] != t && b->targets[i].state != TARGET_DEAD)
+            state_set(&b->targets[i], TARGET_OBSOLETE);
+}
+
+static void on_probed(struct http_call *call, int status, const struct err *why)
+{
+    (void)why;
+    struct target *t = call->data;
+    t->calling = false;
+    const uint64_t epoch = status == 0 ? epoch_of(buf_slice(&call->response)) : 0;
+    buf_release(&call->response);
+    buf_release(&call->content_type);
+    if (t->balance->closing) {
+        close_check(t->balance);
+        return;
+    }
+    epoch_take(t, epoch);
+    t->failures = status < 0 ? t->failures + 1 : 0;
+    const bool resting = rests(t);
+    if (resting)
+        let_go(t);
+    if (status == 0 && epoch < t->balance->epoch)
+        state_set(t, TARGET_OBSOLETE);
+    else if (status == 0)
+        state_set(t, call->http_status == 200 && !resting ? TARGET_READY : TARGET_UNREADY);
+    else if (status == ERR_CONNECT || t->failures >= FAILURES_UNTIL_DEAD)
+        state_set(t, TARGET_DEAD);
+    loop_timer_start(&t->balance->env->loop, &t->timer, PROBE_MS);
+}
+
+static void on_probe(struct timer *timer)
+{
+    struct target *t = container_of(timer, struct target, timer);
+    t->calling = true;
+    t->call = (struct http_call){.method = "GET",
+                                 .url = t->url,
+                                 .tls = t->balance->tls,
+                                 .timeout_ms = PROBE_TIMEOUT_MS,
+                                 .shares = true,
+                                 .done = on_probed,
+                                 .data = t};
+    http_call_start(&t->balance->env->http, &t->call);
+}
+
+/* --- masters that come and go --- */
+
+static int target_add(struct balance *b, struct slice address, struct err *reterr)
+{
+    if (b->target_count == TARGETS_MAX || address.size == 0 || address.size >= sizeof b->targets[0].address)
+        return err_set(reterr, ERR_BAD_REQUEST, "--targets: 1 to %d of HOST:PORT are needed", TARGETS_MAX);
+    struct target *t = &b->targets[b->target_count++];
+    t->balance = b;
+    list_init(&t->pairs);
+    (void)snprintf(t->address, sizeof t->address, "%.*s", SLICE_ARGS(address));
+    (void)snprintf(t->url, sizeof t->url, "https://%.*s/readyz?store-id", SLICE_ARGS(address));
+    timer_init(&t->timer, on_probe);
+    loop_timer_start(&b->env->loop, &t->timer, 0);
+    return 0;
+}
+
+static bool target_known(const struct balance *b, struct slice address)
+{
+    for (size_t i = 0; i < b->target_count; i++)
+        if (slice_is(address, b->targets[i].address))
+            return true;
+    return false;
+}
+
+/* One that has left stays a target, found dead, until this process starts anew: its address may come back. */
+static void learn(struct balance *b, struct slice answer)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *endpoints = NULL;
+    struct buf all = {0};
+    (void)json_parse(d, answer, &endpoints, NULL); /* no JSON names nobody */
+    struct json_iterator i = json_iterate(json_get(json_element(json_get(endpoints, "subsets"), 0), "addresses"));
+    while (json_next(&i)) {
+        char address[80];
+        ip_host_port(json_string_at(i.value, "ip"), 6443, address, sizeof address);
+        buf_printf(&all, "%s%s", all.size > 0 ? "," : "", address);
+        if (!target_known(b, slice_str(address)) && target_add(b, slice_str(address), NULL) == 0)
+            b->learn_ms = LEARN_MIN_MS;
+    }
+    if (all.size > 0)
+        (void)file_write(b->learned, buf_slice(&all), 0644, NULL); /* the next look writes it again */
+    buf_release(&all);
+    json_doc_free(d);
+}
+
+static void on_learned(struct http_call *call, int status, const struct err *why)
+{
+    struct balance *b = call->data;
+    (void)why; /* nobody serves now */
+    b->asks = false;
+    if (status == 0 && call->http_status == 200 && !b->closing)
+        learn(b, buf_slice(&call->response));
+    buf_release(&call->response);
+    buf_release(&call->content_type);
+    if (!b->closing)
+        loop_timer_start(&b->env->loop, &b->learn, b->learn_ms);
+    b->learn_ms = MIN(b->learn_ms * 2, (unsigned)LEARN_MAX_MS);
+}
+
+static void on_learn(struct timer *timer)
+{
+    struct balance *b = container_of(timer, struct balance, learn);
+    const struct target *t = target_choose(b, 0);
+    if (t == NULL || t->state != TARGET_READY) {
+        loop_timer_start(&b->env->loop, timer, PROBE_MS);
+        return;
+    }
+    (void)snprintf(b->learn_url, sizeof b->learn_url, "https://%s/api/v1/namespaces/default/endpoints/kubernetes",
+                   t->address);
+    b->asks = true;
+    b->asking = (struct http_call){.method = "GET",
+                                   .url = b->learn_url,
+                                   .tls = b->tls,
+                                   .timeout_ms = PROBE_TIMEOUT_MS,
+                                   .done = on_learned,
+                                   .data = b};
+    http_call_start(&b->env->http, &b->asking);
+}
+
+/* --- life --- */
+
+static void on_listener_closed(struct net_listener *l)
+{
+    struct balance *b = l->data;
+    b->listening--;
+    close_check(b);
+}
+
+static void on_signal(void *arg)
+{
+    struct balance *b = arg;
+    if (b->closing)
+        return;
+    b->closing = true;
+    loop_timer_start(&b->env->loop, &b->drain, DRAIN_MS);
+    for (size_t i = b->listening; i > 0; i--)
+        net_listener_close(&b->env->net, &b->listeners[i - 1]);
+    loop_timer_stop(&b->env->loop, &b->learn);
+    if (b->asks)
+        http_call_cancel(&b->env->http, &b->asking);
+    for (size_t i = 0; i < b->target_count; i++) {
+        loop_timer_stop(&b->env->loop, &b->targets[i].timer);
+        if (b->targets[i].calling)
+            http_call_cancel(&b->env->http, &b->targets[i].call);
+    }
+    close_check(b);
+}
+
+/* What lasts longer than a request ends with the process. */
+static void drained(struct timer *timer) { uv_env_stop(container_of(timer, struct balance, drain)->uv); }
+
+static int targets_add(struct balance *b, const char *list, struct err *reterr)
+{
+    struct slice rest = slice_str(list);
+    while (rest.size > 0) {
+        struct slice one = slice_cut(&rest, ',');
+        int rv = target_known(b, one) ? 0 : target_add(b, one, reterr);
+        if (rv != 0)
+            return rv;
+    }
+    return b->target_count > 0 ? 0 : err_set(reterr, ERR_BAD_REQUEST, "--targets is missing: see keelson --help");
+}
+
+/* Those behind the first one may be another machine's for now. */
+static int listen_all(struct balance *b, const char *addresses, struct err *reterr)
+{
+    int rv = 0;
+    for (struct slice rest = slice_str(addresses); rv == 0 && rest.size > 0;) {
+        struct slice one = slice_cut(&rest, ',');
+        if (b->listening == LISTENERS_MAX)
+            return err_set(reterr, ERR_BAD_REQUEST, "--listen: at most %d of HOST:PORT", LISTENERS_MAX);
+        struct net_listener *l = &b->listeners[b->listening];
+        char *address = mem_slice_dup(one);
+        *l = (struct net_listener){.on_accept = on_accept, .on_close = on_listener_closed, .data = b};
+        rv = net_listen(&b->env->net, l,
+                        &(struct net_listen_options){
+                            .address = address, .patient = true, .shared = true, .absent = b->listening > 0},
+                        reterr);
+        b->listening += rv == 0;
+        mem_free(address);
+    }
+    return rv;
+}
+
+static bool is_listening(void *arg) { return ((struct balance *)arg)->listening > 0; }
+
+int keelson_balance(struct keelson_args a)
+{
+    const char *listen = NULL, *targets = "", *ca = NULL, *cert = NULL, *key = NULL, *learned = NULL, *resting = NULL;
+    const struct flag flags[] = {
+        {.name = "listen",
+         .type = FLAG_TEXT,
+         .target = &listen,
+         .help = "HOST:PORT to serve; behind a ',' one that this machine may get later"},
+        {.name = "targets", .type = FLAG_TEXT, .target = &targets, .help = "HOST:PORT of the apiservers, with ','"},
+        {.name = "learned",
+         .type = FLAG_TEXT,
+         .target = &learned,
+         .help = "file of masters that the API names: read at the start, and kept up to date"},
+        {.name = "resting",
+         .type = FLAG_TEXT,
+         .target = &resting,
+         .help = "file that names one that gets no new connections, while it is there"},
+        {.name = "ca", .type = FLAG_TEXT, .target = &ca, .help = "CA of the cluster (PEM)"},
+        {.name = "cert", .type = FLAG_TEXT, .target = &cert, .help = "client certificate for /readyz"},
+        {.name = "key", .type = FLAG_TEXT, .target = &key, .help = "its key"},
+        {0},
+    };
+    struct flags_result result;
+    struct err err;
+    if (take_flags(a, flags, &result, &err) < 0)
+        return complain(&err) + 1;
+    flags_release(&result);
+    if (listen == NULL || ca == NULL) {
+        (void)fprintf(stderr, "keelson: balance needs --listen, --targets and --ca: see keelson --help\n");
+        return 2;
+    }
+    struct balance *b = NEW(struct balance);
+    b->resting = resting;
+    struct tls_options files = {.certificate_file = cert, .key_file = key, .ca_file = ca};
+    int rv = tls_new(&files, &b->tls, &err);
+    if (rv < 0)
+        goto out;
+    b->uv = uv_env_new("balance", LOG_INFO);
+    uv_env_add_http(b->uv);
+    b->env = uv_env_env(b->uv);
+    timer_init(&b->drain, drained);
+    tls_watch_start(&b->credentials, b->env);
+    tls_watch_add(&b->credentials, b->tls);
+    rv = listen_all(b, listen, &err);
+    if (rv == 0)
+        rv = targets_add(b, targets, &err);
+    if (rv == 0 && learned != NULL) {
+        struct buf known = {0};
+        if (file_read(learned, &known, NULL) == 0)
+            rv = targets_add(b, known.data, &err);
+        buf_release(&known);
+        b->learned = learned;
+        b->epoch = epoch_load(learned);
+        b->learn_ms = LEARN_MIN_MS;
+        timer_init(&b->learn, on_learn);
+        loop_timer_start(&b->env->loop, &b->learn, PROBE_MS);
+    }
+    if (rv == 0) {
+        uv_notify_start(b->uv, is_listening, b);
+        uv_env_run(b->uv, on_signal, b);
+    }
+out:
+    tls_watch_stop(&b->credentials);
+    tls_unref(b->tls);
+    if (rv < 0)
+        (void)complain(&err);
+    return rv < 0 ? 1 : 0; /* memory and connections go with the process */
+}

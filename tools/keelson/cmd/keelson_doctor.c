@@ -1,0 +1,431 @@
+/* doctor: names what is wrong with this machine and its cluster, each with its remedy. One row a question; each tells
+ * nothing when all is well. */
+#include "common/base.h"
+#include "tools/keelson/install/keelson_address.h"
+#include "tools/keelson/cluster/keelson_api.h"
+#include "tools/keelson/cmd/keelson_doctor.h"
+#include "tools/keelson/cluster/keelson_members.h"
+#include "tools/keelson/install/keelson_serving.h"
+#include "tools/keelson/cluster/keelson_settings.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+#include <sys/statvfs.h>
+#include <sys/timex.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/mem.h"
+#include "common/crypto/pki_csr.h"
+#include "common/crypto/tls.h"
+
+#define SYNCS 20
+#define SYNC_MS_MAX 20.0 /* the store waits for each write of a majority */
+#define DAYS_LEFT_MIN 30
+#define BEHIND_MAX 10000 /* entries */
+#define UNREACHED "webhooks, aggregated API servers and proxied requests may fail on this master"
+#define NAMED_MAX 5 /* of many alike */
+
+void doctor_report(struct doctor *d, const char *remedy, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    (void)vprintf(format, args);
+    va_end(args);
+    (void)printf("\n    %s\n", remedy);
+    d->found++;
+}
+
+void doctor_note(const char *advice, const char *format, ...)
+{
+    va_list args;
+    (void)printf("note: ");
+    va_start(args, format);
+    (void)vprintf(format, args);
+    va_end(args);
+    (void)printf("\n    %s\n", advice);
+}
+
+/* --- the machine --- */
+
+static bool on_path(const char *program)
+{
+    const char *path = getenv("PATH");
+    for (struct slice rest = slice_str(path == NULL ? "/usr/sbin:/usr/bin:/sbin:/bin" : path); rest.size > 0;) {
+        struct slice folder = slice_cut(&rest, ':');
+        char *file = mem_printf("%.*s/%s", SLICE_ARGS(folder), program);
+        bool there = access(file, X_OK) == 0;
+        mem_free(file);
+        if (there)
+            return true;
+    }
+    return false;
+}
+
+static void programs(struct doctor *d)
+{
+    static const struct {
+        const char *name, *package;
+    } needed[] = {{"ip", "iproute2"}, {"crun", "crun"}, {"skopeo", "skopeo"}, {"sysctl", "procps"}};
+    for (size_t i = 0; d->c->nodes > 0 && i < ARRAY_LEN(needed); i++)
+        if (!on_path(needed[i].name))
+            doctor_report(d, "install it: apt install the package of that name (ip: iproute2, sysctl: procps)",
+                          "%s is missing, which nodes need", needed[i].name);
+    if (d->c->ingress && access(KEELSON_HAPROXY, X_OK) != 0)
+        doctor_report(d, "apt install haproxy", KEELSON_HAPROXY " is missing, which takes requests for Ingresses");
+    if ((d->c->nodes > 0 || plan_routes_only(d->c)) && strcmp(d->c->pod_network, "wireguard") == 0 && !on_path("wg"))
+        doctor_report(d, "apt install wireguard-tools", "wg is missing: this host reaches no pod of another host");
+    if (d->c->nodes > 0 && access("/usr/lib/cni/bridge", X_OK) != 0)
+        doctor_report(d, "apt install containernetworking-plugins",
+                      "the CNI plugins are missing in /usr/lib/cni: pods get no network");
+}
+
+static void forwarding(struct doctor *d)
+{
+    struct buf text = {0};
+    if (d->c->nodes > 0 && file_read("/proc/sys/net/ipv4/ip_forward", &text, NULL) == 0 && text.data[0] == '0')
+        doctor_report(d, "sysctl -w net.ipv4.ip_forward=1, and the same line in /etc/sysctl.d/keelson.conf",
+                      "this machine forwards no packets: pods reach no other host");
+    buf_reset(&text);
+    if (strchr(d->c->pod_cidr, ',') != NULL && file_read("/proc/sys/net/ipv6/conf/all/forwarding", &text, NULL) == 0 &&
+        text.data[0] == '0')
+        doctor_report(d, "sysctl -w net.ipv6.conf.all.forwarding=1, and the same line in /etc/sysctl.d/keelson.conf",
+                      "this machine forwards no packets of IPv6: pods reach no other host by it");
+    buf_release(&text);
+}
+
+/* Then a container's memory limit covers swap. cgroup v2 always does since Linux 6.1. */
+static bool accounts_swap(void)
+{
+    return access("/sys/fs/cgroup/cgroup.controllers", F_OK) == 0 ||
+           access("/sys/fs/cgroup/memory/memory.memsw.limit_in_bytes", F_OK) == 0;
+}
+
+static void swap(struct doctor *d)
+{
+    struct buf text = {0};
+    (void)file_read("/proc/swaps", &text, NULL); /* absent without CONFIG_SWAP */
+    struct slice devices = buf_slice(&text);
+    (void)slice_cut(&devices, '\n'); /* the heading */
+    const bool is_on = slice_trim(devices).size > 0;
+    const struct slice first = slice_cut(&devices, ' ');
+    if (is_on && d->c->nodes > 0 && !accounts_swap())
+        doctor_report(d, "boot with swapaccount=1; or swapoff -a, and remove it from /etc/fstab",
+                      "swap is on (%.*s) and cgroups do not account for it: containers swap instead of being stopped "
+                      "at their memory limit",
+                      SLICE_ARGS(first));
+    else if (is_on)
+        doctor_note("encrypt it; or swapoff -a, and remove it from /etc/fstab",
+                    "swap is on (%.*s): Secrets in memory can be written to it%s", SLICE_ARGS(first),
+                    d->c->masters > 0 ? ", and a store that is paged out responds late and causes elections" : "");
+    buf_release(&text);
+}
+
+static void space(struct doctor *d)
+{
+    struct statvfs fs;
+    if (statvfs(d->c->folder, &fs) != 0 || fs.f_blocks == 0)
+        return;
+    const unsigned percent = (unsigned)(fs.f_bavail * 100 / fs.f_blocks);
+    const uint64_t free_mb = (uint64_t)fs.f_bavail * fs.f_frsize >> 20;
+    if (percent < 10 || free_mb < 1024)
+        doctor_report(d, "delete logs, unused images or old backups; the store refuses writes on a full disk",
+                      "%llu MB are free where %s is (%u %%)", (unsigned long long)free_mb, d->c->folder, percent);
+}
+
+static int by_size(const void *a, const void *b)
+{
+    const double x = *(const double *)a, y = *(const double *)b;
+    return (x > y) - (x < y);
+}
+
+static double now_ms(void)
+{
+    struct timespec t;
+    (void)clock_gettime(CLOCK_MONOTONIC, &t); /* always there */
+    return (double)t.tv_sec * 1e3 + (double)t.tv_nsec / 1e6;
+}
+
+static void syncs(struct doctor *d)
+{
+    static const char page[4096];
+    double ms[SYNCS];
+    size_t n = 0;
+    char *path = mem_printf("%s/.doctor", d->c->folder);
+    int fd = d->c->masters == 0 ? -1 : open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    for (; fd >= 0 && n < SYNCS; n++) {
+        const double began = now_ms();
+        if (write(fd, page, sizeof page) != (ssize_t)sizeof page || fdatasync(fd) != 0)
+            break;
+        ms[n] = now_ms() - began;
+    }
+    if (fd >= 0) {
+        (void)close(fd);
+        (void)unlink(path);
+    }
+    mem_free(path);
+    if (n < SYNCS)
+        return;
+    qsort(ms, SYNCS, sizeof ms[0], by_size);
+    if (ms[SYNCS / 2] > SYNC_MS_MAX)
+        doctor_report(d,
+                      "put the store on a disk of its own, or on a faster one: each write of the cluster waits for it",
+                      "the disk takes %.0f ms to sync 4 KiB", ms[SYNCS / 2]);
+}
+
+static void time_set(struct doctor *d)
+{
+    struct timex t = {.modes = 0};
+    if (adjtimex(&t) == TIME_ERROR && (t.status & STA_UNSYNC) != 0)
+        doctor_report(d, "timedatectl set-ntp true, or run chrony: certificates and Leases go by the clock",
+                      "the clock of this machine is not synchronized");
+}
+
+static void files(struct doctor *d)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_max < 65536)
+        doctor_report(d, "raise the hard limit: LimitNOFILE= of the unit, or /etc/security/limits.conf",
+                      "processes may open %llu files at most: each watch and each pod takes some",
+                      (unsigned long long)limit.rlim_max);
+}
+
+/* --- this host's part of the cluster --- */
+
+static void certificates(struct doctor *d)
+{
+    char *folder = mem_printf("%s/pki", d->c->folder);
+    DIR *all = opendir(folder);
+    for (const struct dirent *e; all != NULL && (e = readdir(all)) != NULL;) {
+        struct buf pem = {0};
+        int64_t until = 0;
+        char *path = mem_printf("%s/%s", folder, e->d_name);
+        if (slice_has_suffix(slice_str(e->d_name), SLICE(".crt")) && file_read(path, &pem, NULL) == 0 &&
+            pki_certificate_until(buf_slice(&pem), &until, NULL) == 0 && until - time(NULL) < DAYS_LEFT_MIN * 86400)
+            doctor_report(d, "it is renewed by itself while this host runs: look into the log of keelson keep",
+                          "the certificate %s expires in %lld days", path, (long long)(until - time(NULL)) / 86400);
+        mem_free(path);
+        buf_release(&pem);
+    }
+    if (all != NULL)
+        (void)closedir(all);
+    mem_free(folder);
+}
+
+static void processes(struct doctor *d)
+{
+    for (size_t i = 0; i < d->c->member_count; i++) {
+        struct process_plan plans[KEELSON_PROCESSES_MAX];
+        size_t count = plan_processes(d->c, &d->c->members[i], plans);
+        for (size_t j = 0; j < count; j++) {
+            const char *member = d->c->members[i].name;
+            if (process_state(d->c, &d->c->members[i], plans[j].name, NULL) == PROCESS_DIED)
+                doctor_report(d, "keelson logs shows its last log lines; keelson start starts it again",
+                              "%s of %s has ended by itself", plans[j].name, member);
+            else if (restarts_of(d->c, &d->c->members[i], plans[j].name) >= 5)
+                doctor_report(d, "its log says why it exits", "%s of %s was started again %u times", plans[j].name,
+                              member, restarts_of(d->c, &d->c->members[i], plans[j].name));
+            plan_release(&plans[j]);
+        }
+    }
+}
+
+/* Services, DNS and Ingresses on this machine's nodes. */
+static void proxies(struct doctor *d)
+{
+    static const struct {
+        const char *name, *effect;
+        unsigned port;
+    } rows[] = {{"netproxy", "Services and DNS may not answer there", 10256},
+                {"ingress", "requests for Ingresses may not be answered there", 10254}};
+    for (size_t i = 0; i < d->c->member_count * ARRAY_LEN(rows); i++) {
+        const struct member *m = &d->c->members[i / ARRAY_LEN(rows)];
+        const char *name = rows[i % ARRAY_LEN(rows)].name;
+        struct json_doc *doc = json_doc_new();
+        struct json *answer;
+        struct err err;
+        char address[80];
+        ip_host_port(slice_str(m->address), rows[i % ARRAY_LEN(rows)].port, address, sizeof address);
+        const bool is_its = m->kind == MEMBER_NODE || (m->kind == MEMBER_MASTER && plan_routes_only(d->c));
+        if (is_its &&
+            process_state(d->c, m, name, NULL) == PROCESS_RUNNING) { /* a unit's state is that of any member */
+            struct api *a = api_open(&(struct api_options){.address = address, .plain = true});
+            if (api_ask(a, "GET", "/readyz", NULL, doc, &answer, &err) != 200)
+                doctor_report(d, "keelson logs and its name say more; it goes on trying by itself",
+                              "%s of %s is not ready, so %s: %s", name, plan_title(d->c, m),
+                              plan_has_node(d->c, m) ? rows[i % ARRAY_LEN(rows)].effect : UNREACHED, err.message);
+            api_close(a);
+        }
+        json_doc_free(doc);
+    }
+}
+
+static void master_routes(struct doctor *d)
+{
+    const struct member *m = &d->c->members[0];
+    if (!d->c->installed || d->c->masters == 0 || d->c->nodes > 0 ||
+        process_state(d->c, m, "apiserver", NULL) != PROCESS_RUNNING)
+        return;
+    if (!plan_routes_only(d->c))
+        doctor_report(
+            d, "route the pod network to this host, or join it again with --pods so that the network plugin runs here",
+            "with --pod-network none a master without pods has no routes to pods, so " UNREACHED);
+    else if (process_state(d->c, m, "netproxy", NULL) == PROCESS_STOPPED)
+        doctor_report(d, "keelson upgrade starts it", "netproxy does not run, so " UNREACHED);
+}
+
+static void virtual_address(struct doctor *d)
+{
+    struct err err;
+    if (d->c->masters > 0 && d->c->virtual_address[0] != '\0' &&
+        virtual_address_check(d->c->virtual_address, NULL, &err) != 0)
+        doctor_report(d, "set another virtualAddress in cluster.json of each master", "%s", err.message);
+}
+
+static void masters(struct doctor *d)
+{
+    struct members_state s;
+    struct err err;
+    unsigned voters = 0;
+    if (d->c->masters == 0 && !d->c->witness)
+        return;
+    if (members_look(d->c, &s, &err) != 0) {
+        doctor_report(d, "start it: keelson start; keelson status shows what does not run", "%s", err.message);
+        return;
+    }
+    for (size_t i = 0; i < s.count; i++) {
+        voters += !s.list[i].learns;
+        if (!s.list[i].answers)
+            doctor_report(d, "start it, or take it out for good: keelson master remove",
+                          "the master %s (%s) does not answer", s.list[i].name, s.list[i].address);
+        else if (s.list[i].lag > BEHIND_MAX)
+            doctor_report(d, "it catches up by itself; when it does not, its disk or network is too slow",
+                          "the master %s is %llu entries behind", s.list[i].name, (unsigned long long)s.list[i].lag);
+    }
+    if (member_needed(&s) != NULL)
+        doctor_report(d, "start it", "nothing can be written before %s is back: it alone has what was written last",
+                      member_needed(&s));
+    if (voters == 2)
+        doctor_report(d, "let one more join, if only as a witness: keelson token --master",
+                      "two masters stand still as soon as one of them is lost");
+}
+
+/* --- what the API tells --- */
+
+static struct json *ask(struct doctor *d, struct json_doc *doc, const char *path)
+{
+    struct json *answer = NULL;
+    struct err err;
+    return d->api != NULL && api_ask(d->api, "GET", path, NULL, doc, &answer, &err) == 200 ? answer : NULL;
+}
+
+static void api(struct doctor *d)
+{
+    struct json_doc *doc = json_doc_new();
+    struct json *answer;
+    struct err err;
+    if (d->c->witness) { /* it has no certificate for that */
+        json_doc_free(doc);
+        return;
+    }
+    if (d->api == NULL)
+        doctor_report(d, "its files are in the directory pki", "the certificates of this cluster cannot be read");
+    else if (api_ask(d->api, "GET", "/readyz", NULL, doc, &answer, &err) != 200) {
+        doctor_report(d, "a majority of the masters has to run, and to reach each other", "the API does not answer: %s",
+                      err.message);
+        api_close(d->api); /* the questions behind this one would wait in vain */
+        d->api = NULL;
+    }
+    json_doc_free(doc);
+}
+
+static void nodes(struct doctor *d)
+{
+    struct json_doc *doc = json_doc_new();
+    struct json_iterator i = json_iterate(json_get(ask(d, doc, "/api/v1/nodes"), "items"));
+    while (json_next(&i)) {
+        const struct json *ready = condition_of(i.value, "Ready");
+        if (!slice_is(json_string_at(ready, "status"), "True"))
+            doctor_report(d, "keelson doctor on that host says more; kubectl delete node, when it is gone for good",
+                          "the node %.*s is not Ready: %.*s", SLICE_ARGS(json_string_at(i.value, "metadata.name")),
+                          SLICE_ARGS(json_string_at(ready, "message")));
+        const struct slice mode =
+            json_string(json_get(json_at(i.value, "metadata.annotations"), "keelson.io/pod-network"));
+        if (d->c->installed && (d->c->nodes > 0 || plan_routes_only(d->c)) && !slice_is(mode, d->c->pod_network) &&
+            (mode.size > 0 || strcmp(d->c->pod_network, POD_NETWORK_USUAL) != 0))
+            doctor_report(
+                d,
+                "set the same podNetwork in cluster.json of all hosts; then keelson stop node and keelson start node "
+                "(master, on a master without pods)",
+                "pods of this host and of %.*s do not reach each other: their hosts differ in --pod-network",
+                SLICE_ARGS(json_string_at(i.value, "metadata.name")));
+    }
+    json_doc_free(doc);
+}
+
+static void pods(struct doctor *d)
+{
+    struct json_doc *doc = json_doc_new();
+    struct json_iterator i =
+        json_iterate(json_get(ask(d, doc, "/api/v1/pods?limit=500&fieldSelector=status.phase%3DPending"), "items"));
+    unsigned waiting = 0;
+    while (json_next(&i)) {
+        const struct json *placed = condition_of(i.value, "PodScheduled");
+        if (slice_is(json_string_at(placed, "status"), "False") && ++waiting <= NAMED_MAX)
+            doctor_report(
+                d, "keelson why pod/NAME -n NAMESPACE says which node lacks what",
+                "the pod %.*s/%.*s is on no node: %.*s", SLICE_ARGS(json_string_at(i.value, "metadata.namespace")),
+                SLICE_ARGS(json_string_at(i.value, "metadata.name")), SLICE_ARGS(json_string_at(placed, "message")));
+    }
+    if (waiting > NAMED_MAX)
+        (void)printf("and %u more pods\n", waiting - NAMED_MAX);
+    json_doc_free(doc);
+}
+
+static void (*const questions[])(struct doctor *d) = {
+    programs,
+    forwarding,
+    doctor_firewalls,
+    doctor_mtu,
+    swap,
+    space,
+    syncs,
+    time_set,
+    files,
+    certificates,
+    processes,
+    proxies,
+    master_routes,
+    virtual_address,
+    masters,
+    api,
+    nodes,
+    doctor_serving,
+    pods,
+};
+
+int keelson_doctor(struct keelson_args a)
+{
+    struct cluster c = {0};
+    char address[80];
+    int rv = cluster_args(a, KEELSON_DOCTOR_USAGE, &c, NULL);
+    if (rv >= 0)
+        return rv;
+    /* A node's own certificate cannot list Nodes. */
+    const char *identity = !c.installed || c.masters > 0 ? "admin" : c.own_identities ? "netproxy" : "node";
+    struct tls *tls = c.witness ? NULL : cluster_identity(&c, "ca", identity, NULL);
+    plan_endpoint(&c, address, sizeof address);
+    struct doctor d = {.c = &c,
+                       .api = tls == NULL ? NULL : api_open(&(struct api_options){.address = address, .tls = tls})};
+    for (size_t i = 0; i < ARRAY_LEN(questions); i++)
+        questions[i](&d);
+    api_close(d.api);
+    tls_unref(tls);
+    if (d.found == 0)
+        (void)printf("nothing is wrong\n");
+    return d.found == 0 ? 0 : 3;
+}

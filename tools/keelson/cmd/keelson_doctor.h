@@ -1,0 +1,23 @@
+/* What the checks of keelson doctor share. keelson_doctor.c has their table. */
+#ifndef TOOLS_KEELSON_DOCTOR_H
+#define TOOLS_KEELSON_DOCTOR_H
+
+#include "common/base.h"
+#include "tools/keelson/cluster/keelson_api.h"
+
+struct doctor {
+    const struct cluster *c;
+    struct api *api; /* NULL: the API is unreachable */
+    unsigned found;
+};
+
+/* Prints a problem and its remedy. */
+void doctor_report(struct doctor *d, const char *remedy, const char *format, ...) PRINTF_ARGS(3, 4);
+/* The same for something that is good to know. It does not change the exit code. */
+void doctor_note(const char *advice, const char *format, ...) PRINTF_ARGS(2, 3);
+
+/* keelson_doctor_network.c */
+void doctor_firewalls(struct doctor *d);
+void doctor_mtu(struct doctor *d);
+
+#endif

@@ -1,0 +1,400 @@
+/* up --ephemeral: a control plane for somebody's tests, which ends with who asked for it and leaves nothing behind.
+ *
+ * Its folder lies in memory where there is room, and is locked by this process and by all that it starts: whoever holds
+ * the lock lives. The janitor waits for the lock and removes the folder, so that a kill -9 leaves nothing either;
+ * should that be killed too, the next one who starts a cluster sweeps. The processes of the cluster end with this one,
+ * and this one with its parent.
+ *
+ * Their ports are bound here before any of them runs, and handed over. So clusters that start at the same moment never
+ * meet, and a process that is up before the one it needs waits for an answer instead of trying again and again. */
+#include "common/base.h"
+#include "tools/keelson/cluster/keelson.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <linux/close_range.h>
+#include <linux/magic.h>
+#include <netinet/in.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/statfs.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define NAME_PREFIX "keelson-ephemeral-"
+#define MEMORY_FOLDER "/dev/shm"
+#define MEMORY_FREE_MIN (512ull * 1024 * 1024) /* containers often have 64 MB there */
+#define PORT_FIRST 20000u                      /* below those that the kernel gives to clients */
+#define PORT_LAST 32000u
+#define PORTS_STEP 10u
+#define FOLDER_TRIES 100
+#define BACKLOG 1024
+#define HANDED_FD 3 /* where a started process finds its first socket (common/uv/uv_inherit.h) */
+#define ASIDE_FD 200
+
+struct handed {
+    int sockets[KEELSON_PORTS];
+    int lock;   /* of the folder */
+    int keeper; /* who must live: this process */
+};
+
+/* Which of the ports are whose. Nobody holds another one's: the port of a process that has ended refuses. */
+static const struct share {
+    const char *process;
+    unsigned first, count;
+} shares[] = {{"raftstore", 1, 3}, {"apiserver", 0, 1}, {"controllers", 4, 1}, {"scheduler", 5, 1}};
+
+static const struct share *share_of(const char *process)
+{
+    for (size_t i = 0; i < ARRAY_LEN(shares); i++)
+        if (strcmp(shares[i].process, process) == 0)
+            return &shares[i];
+    return NULL;
+}
+
+/* --- the folder --- */
+
+/* What a cluster left whose janitor was killed with it. */
+static void sweep(const char *base)
+{
+    char pattern[600];
+    glob_t found;
+    (void)snprintf(pattern, sizeof pattern, "%s/" NAME_PREFIX "*", base);
+    if (glob(pattern, 0, NULL, &found) != 0)
+        return;
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        struct stat st;
+        int fd = open(found.gl_pathv[i], O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+        if (fd >= 0 && fstat(fd, &st) == 0 && st.st_uid == geteuid() && flock(fd, LOCK_EX | LOCK_NB) == 0)
+            folder_remove(found.gl_pathv[i]);
+        if (fd >= 0)
+            (void)close(fd);
+    }
+    globfree(&found);
+}
+
+static const char *choose_base(void)
+{
+    struct statfs fs;
+    if (statfs(MEMORY_FOLDER, &fs) == 0 && fs.f_type == TMPFS_MAGIC && access(MEMORY_FOLDER, W_OK | X_OK) == 0 &&
+        (unsigned long long)fs.f_bavail * (unsigned long long)fs.f_bsize >= MEMORY_FREE_MIN)
+        return MEMORY_FOLDER;
+    const char *base = getenv("TMPDIR");
+    return base == NULL || base[0] == '\0' ? "/tmp" : base;
+}
+
+/* Made and locked. Somebody who sweeps may take it for left over in between: then the next one. */
+static int folder_lock(struct cluster *c, int *ret_lock, struct err *reterr)
+{
+    const char *base = choose_base();
+    for (int i = 0; i < FOLDER_TRIES; i++) {
+        char path[400];
+        if (snprintf(path, sizeof path, "%s/" NAME_PREFIX "XXXXXX", base) >= (int)sizeof path || mkdtemp(path) == NULL)
+            return err_set_errno(reterr, errno, "make a folder in %s (TMPDIR names another place)", base);
+        int lock = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        if (lock >= 0 && flock(lock, LOCK_EX | LOCK_NB) == 0 && access(path, F_OK) == 0) {
+            char *absolute = realpath(path, NULL);
+            const bool fits =
+                absolute != NULL && strlen(absolute) < sizeof c->folder - 64 && strpbrk(absolute, " ',\"\n") == NULL;
+            if (fits)
+                (void)snprintf(c->folder, sizeof c->folder, "%s", absolute);
+            else
+                folder_remove(path);
+            free(absolute);
+            *ret_lock = lock;
+            return fits ? 0
+                        : err_set(reterr, ERR_BAD_REQUEST,
+                                  "folder %s: too long, or with spaces, quotes or commas: set TMPDIR to another", base);
+        }
+        if (lock >= 0)
+            (void)close(lock);
+    }
+    return err_set(reterr, ERR_BUSY, "no folder of our own in %s", base);
+}
+
+/* --- the kubeconfig where the user wants it: a link to ours --- */
+
+static bool link_is_ours(const char *link, const char *folder)
+{
+    char target[600];
+    const ssize_t n = readlink(link, target, sizeof target - 1);
+    if (n < 0)
+        return false;
+    target[n] = '\0';
+    return strncmp(target, folder, strlen(folder)) == 0;
+}
+
+static void link_remove(const char *link, const char *folder)
+{
+    if (link != NULL && link_is_ours(link, folder))
+        (void)unlink(link); /* gone is as good */
+}
+
+static int link_make(const char *link, const char *folder, struct err *reterr)
+{
+    char target[600];
+    (void)snprintf(target, sizeof target, "%s/admin.kubeconfig", folder);
+    return link == NULL || symlink(target, link) == 0 ? 0 : err_set_errno(reterr, errno, "make --kubeconfig %s", link);
+}
+
+/* Nobody's file is replaced, but for a link into a cluster that is gone. */
+static int link_check(const char *link, struct err *reterr)
+{
+    struct stat st;
+    if (link == NULL || lstat(link, &st) != 0)
+        return 0;
+    char target[600] = "";
+    if (S_ISLNK(st.st_mode) && access(link, F_OK) != 0 && readlink(link, target, sizeof target - 1) > 0 &&
+        strstr(target, "/" NAME_PREFIX) != NULL && unlink(link) == 0)
+        return 0;
+    return err_set(reterr, ERR_CONFLICT, "--kubeconfig %s is there already: remove it, or name another file", link);
+}
+
+/* A process of its own session, so that no signal of a terminal reaches it. It gets the lock when the last one has
+ * ended. */
+static pid_t janitor_start(const struct cluster *c, const char *kubeconfig)
+{
+    (void)fflush(stdout);
+    pid_t pid = fork();
+    if (pid != 0)
+        return pid;
+    const int ignored[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGPIPE};
+    for (size_t i = 0; i < ARRAY_LEN(ignored); i++)
+        (void)signal(ignored[i], SIG_IGN);
+    (void)setsid();
+    (void)syscall(SYS_close_range, 0U, ~0U, 0U); /* the lock among them, and what our caller waits for the end of */
+    int fd = open(c->folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    while (fd >= 0 && flock(fd, LOCK_EX) != 0 && errno == EINTR) {
+    }
+    link_remove(kubeconfig, c->folder);
+    folder_remove(c->folder);
+    _exit(0);
+}
+
+/* --- ports --- */
+
+static int listen_on(unsigned port)
+{
+    struct sockaddr_in address = {
+        .sin_family = AF_INET, .sin_port = htons((uint16_t)port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd >= 0 && (bind(fd, (struct sockaddr *)&address, sizeof address) != 0 || listen(fd, BACKLOG) != 0)) {
+        (void)close(fd);
+        return -1;
+    }
+    return fd;
+}
+
+static void close_all(int *fds, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        (void)close(fds[i]);
+}
+
+/* A run of ports that nobody else has, from a place that others hardly begin at. */
+static int ports_take(struct handed *h, unsigned *ret_base, struct err *reterr)
+{
+    unsigned start = 0;
+    const unsigned runs = (PORT_LAST - PORT_FIRST) / PORTS_STEP;
+    int rv = random_bytes(&start, sizeof start, reterr);
+    if (rv != 0)
+        return rv;
+    for (unsigned i = 0; i < runs; i++) {
+        const unsigned base = PORT_FIRST + (start % runs + i) % runs * PORTS_STEP;
+        size_t taken = 0;
+        while (taken < KEELSON_PORTS && (h->sockets[taken] = listen_on(base + (unsigned)taken)) >= 0)
+            taken++;
+        if (taken == KEELSON_PORTS) {
+            *ret_base = base;
+            return 0;
+        }
+        close_all(h->sockets, taken);
+    }
+    return err_set(reterr, ERR_ADDRESS_IN_USE, "no free ports on 127.0.0.1 between %u and %u", PORT_FIRST, PORT_LAST);
+}
+
+void sockets_hand(const int *fds, size_t count)
+{
+    char text[24];
+    for (size_t i = 0; i < count; i++) /* first out of the way: the numbers wanted may be in use among them */
+        (void)dup2(fds[i], ASIDE_FD + (int)i);
+    for (size_t i = 0; i < count; i++) {
+        (void)dup2(ASIDE_FD + (int)i, HANDED_FD + (int)i);
+        (void)close(ASIDE_FD + (int)i);
+    }
+    (void)snprintf(text, sizeof text, "%d", (int)getpid());
+    (void)setenv("LISTEN_PID", text, 1);
+    (void)snprintf(text, sizeof text, "%zu", count);
+    (void)setenv("LISTEN_FDS", text, 1);
+}
+
+void handed_take(const struct handed *h, const char *process)
+{
+    int fds[KEELSON_PORTS + 1];
+    const struct share *share = share_of(process);
+    ASSERT(share != NULL);
+    if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != h->keeper)
+        _exit(126); /* who would have ended this process has ended already */
+    memcpy(fds, h->sockets + share->first, share->count * sizeof fds[0]);
+    fds[share->count] = h->lock; /* no socket: it only stays open */
+    sockets_hand(fds, share->count + 1);
+}
+
+/* --- the cluster --- */
+
+static int plan(struct cluster *c, struct err *reterr)
+{
+    uint64_t ids[3];
+    int rv = random_bytes(ids, sizeof ids, reterr);
+    if (rv != 0)
+        return rv;
+    plan_tag(c->folder, c->tag);
+    rv = programs_find(c, reterr);
+    return rv == 0 ? plan_members(c, 1, 0, ids, reterr) : rv;
+}
+
+static int make_files(struct cluster *c, struct err *reterr)
+{
+    char data[600];
+    (void)snprintf(data, sizeof data, "%s/data/%s", c->folder, c->members[0].name);
+    int rv = folders_make(c, reterr);
+    if (rv == 0)
+        rv = folder_make(data, 0700, reterr);
+    if (rv == 0)
+        rv = certificates_make(c, reterr);
+    if (rv == 0)
+        rv = front_proxy_make(c, reterr);
+    return rv == 0 ? files_make(c, reterr) : rv;
+}
+
+/* Store and apiserver, or those that are their clients and have nothing to do before. */
+static int start(const struct cluster *c, bool clients, struct handed *h, struct err *reterr)
+{
+    struct process_plan plans[KEELSON_PROCESSES_MAX];
+    const size_t count = plan_processes(c, &c->members[0], plans);
+    int rv = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct share *share = share_of(plans[i].name);
+        if (rv == 0 && (i >= 2) == clients) {
+            rv = process_start(c, &c->members[0], &plans[i], reterr);
+            close_all(h->sockets + share->first, share->count);
+        }
+        plan_release(&plans[i]);
+    }
+    return rv;
+}
+
+/* Until somebody wants the end, or a process has ended by itself: then its last words are the error. */
+static int wait_end(const struct cluster *c, int parent, struct err *reterr)
+{
+    struct process_plan plans[KEELSON_PROCESSES_MAX];
+    struct pollfd fds[2 + KEELSON_PROCESSES_MAX];
+    sigset_t ends;
+    const struct member *m = &c->members[0];
+    const size_t count = plan_processes(c, m, plans);
+    int rv = 0;
+    (void)sigemptyset(&ends);
+    (void)sigaddset(&ends, SIGINT);
+    (void)sigaddset(&ends, SIGTERM);
+    (void)sigaddset(&ends, SIGHUP);
+    (void)sigprocmask(SIG_BLOCK, &ends, NULL);
+    fds[0] = (struct pollfd){.fd = signalfd(-1, &ends, SFD_CLOEXEC), .events = POLLIN};
+    fds[1] = (struct pollfd){.fd = parent, .events = POLLIN};
+    for (size_t i = 0; i < count; i++) {
+        int pid = 0;
+        const bool runs = process_state(c, m, plans[i].name, &pid) == PROCESS_RUNNING;
+        fds[2 + i] = (struct pollfd){.fd = runs ? (int)syscall(SYS_pidfd_open, pid, 0) : -1, .events = POLLIN};
+    }
+    while (poll(fds, 2 + count, -1) < 0 && errno == EINTR) {
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (rv == 0 && fds[0].revents == 0 && fds[1].revents == 0 && fds[2 + i].revents != 0) {
+            struct buf tail = {0};
+            log_tail(c, m, plans[i].name, 5, &tail);
+            rv = err_set(reterr, ERR_UNAVAILABLE, "%s has ended, and the cluster with it; its last words:\n%s",
+                         plans[i].name, tail.size == 0 ? "(none)" : tail.data);
+            buf_release(&tail);
+        }
+        plan_release(&plans[i]);
+    }
+    return rv;
+}
+
+/* *ret -1: nobody whose end could be seen, as for the first process of a container. */
+static int watch_parent(int *ret, struct err *reterr)
+{
+    const pid_t parent = getppid();
+    *ret = parent <= 1 ? -1 : (int)syscall(SYS_pidfd_open, parent, 0);
+    return getppid() == parent ? 0 : err_set(reterr, ERR_CANCELED, "who wanted this cluster has ended");
+}
+
+static int run(struct cluster *c, struct handed *handed, const char *kubeconfig, int parent, struct err *reterr)
+{
+    unsigned base = 0;
+    char endpoint[64];
+    int rv = plan(c, reterr);
+    if (rv == 0)
+        rv = ports_take(handed, &base, reterr);
+    if (rv < 0)
+        return rv;
+    for (size_t i = 0; i < c->member_count; i++) /* no relay stands before the only master */
+        c->members[i].port_base = base;
+    c->handed = handed;
+    rv = make_files(c, reterr);
+    if (rv == 0)
+        rv = start(c, false, handed, reterr);
+    if (rv == 0)
+        rv = wait_ready(c, reterr);
+    if (rv == 0)
+        rv = start(c, true, handed, reterr);
+    if (rv == 0)
+        rv = link_make(kubeconfig, c->folder, reterr);
+    if (rv == 0) {
+        plan_endpoint(c, endpoint, sizeof endpoint);
+        (void)printf("ready: https://%s\nexport KUBECONFIG=%s/admin.kubeconfig\n", endpoint, c->folder);
+        (void)fflush(stdout);
+        rv = wait_end(c, parent, reterr);
+    }
+    (void)member_end(c, &c->members[0], SIGKILL, true,
+                     NULL);                  /* what it cannot end holds the lock, and the folder stays */
+    while (waitpid(-1, NULL, WNOHANG) > 0) { /* what had ended by itself */
+    }
+    return rv;
+}
+
+int ephemeral_up(struct cluster *c, const char *kubeconfig, struct err *reterr)
+{
+    struct handed handed = {.keeper = (int)getpid()};
+    char link[4096 + 600];
+    int parent = -1, rv = watch_parent(&parent, reterr);
+    if (kubeconfig != NULL) { /* whoever removes it may stand elsewhere */
+        char *here = kubeconfig[0] == '/' ? NULL : getcwd(NULL, 0);
+        (void)snprintf(link, sizeof link, "%s%s%s", here == NULL ? "" : here, here == NULL ? "" : "/", kubeconfig);
+        free(here);
+        kubeconfig = link;
+    }
+    sweep(choose_base());
+    if (rv == 0)
+        rv = link_check(kubeconfig, reterr);
+    if (rv == 0)
+        rv = folder_lock(c, &handed.lock, reterr);
+    if (rv < 0)
+        return rv;
+    const pid_t janitor = janitor_start(c, kubeconfig);
+    rv = run(c, &handed, kubeconfig, parent, reterr);
+    (void)close(handed.lock);
+    if (janitor > 0)
+        (void)waitpid(janitor, NULL, 0);
+    link_remove(kubeconfig, c->folder); /* where there was no janitor, or it was killed */
+    folder_remove(c->folder);
+    return rv;
+}

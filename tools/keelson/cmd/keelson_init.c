@@ -1,0 +1,291 @@
+/* init: this host becomes the first master of a new cluster. Run again after it was cut short, it goes on. And token,
+ * which prints what other hosts join with. */
+#include "common/base.h"
+#include "tools/keelson/install/keelson_address.h"
+#include "tools/keelson/install/keelson_backup.h"
+#include "tools/keelson/pki/keelson_certificates.h"
+#include "tools/keelson/install/keelson_identities.h"
+#include "tools/keelson/install/keelson_install.h"
+#include "tools/keelson/install/keelson_token.h"
+
+#include <stdio.h>
+
+#include "common/duration.h"
+#include "common/process/flags.h"
+#include "common/mem.h"
+#include "common/crypto/pki_request.h"
+#include "common/crypto/tls.h"
+
+#define RBAC "/apis/rbac.authorization.k8s.io/v1/"
+#define ROLE_OF "\"roleRef\":{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":\"ClusterRole\",\"name\":"
+#define GROUP "\"subjects\":[{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":\"Group\",\"name\":"
+#define BINDING(name, role, group)                                                                                     \
+    {RBAC "clusterrolebindings",                                                                                       \
+     "{\"metadata\":{\"name\":\"" name "\"}," ROLE_OF "\"" role "\"}," GROUP "\"" group "\"}]}"}
+
+/* What hosts may do who join, and nodes afterwards. */
+static const struct {
+    const char *path, *object;
+} rights[] = {
+    BINDING("keelson:nodes-ask-for-certificates", "system:node-bootstrapper", "system:bootstrappers:keelson:nodes"),
+    BINDING("keelson:nodes-get-certificates", "system:certificates.k8s.io:certificatesigningrequests:nodeclient",
+            "system:bootstrappers:keelson:nodes"),
+    BINDING("keelson:nodes-renew-certificates", "system:certificates.k8s.io:certificatesigningrequests:selfnodeclient",
+            "system:nodes"),
+    {RBAC "clusterroles", "{\"metadata\":{\"name\":\"keelson:node-server\"},\"rules\":[{\"apiGroups\":["
+                          "\"certificates.k8s.io\"],\"resources\":[\"certificatesigningrequests/selfnodeserver\"],"
+                          "\"verbs\":[\"create\"]}]}"},
+    BINDING("keelson:nodes-serve", "keelson:node-server", "system:nodes"),
+    {RBAC "namespaces/kube-public/roles",
+     "{\"metadata\":{\"name\":\"keelson:cluster-info\"},\"rules\":[{\"apiGroups\":["
+     "\"\"],\"resources\":[\"configmaps\"],\"resourceNames\":[\"cluster-info\"],"
+     "\"verbs\":[\"get\"]}]}"},
+    {RBAC "namespaces/kube-public/rolebindings",
+     "{\"metadata\":{\"name\":\"keelson:cluster-info\"},\"roleRef\":{\"apiGroup\":\"rbac.authorization.k8s.io\","
+     "\"kind\":"
+     "\"Role\",\"name\":\"keelson:cluster-info\"},\"subjects\":[{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":"
+     "\"User\",\"name\":\"system:anonymous\"}]}"},
+    /* Each host's relay asks which masters there are. */
+    {RBAC "namespaces/default/roles",
+     "{\"metadata\":{\"name\":\"keelson:masters\"},\"rules\":[{\"apiGroups\":[\"\"],"
+     "\"resources\":[\"endpoints\"],\"resourceNames\":[\"kubernetes\"],\"verbs\":[\"get\"]}]}"},
+    {RBAC "namespaces/default/rolebindings",
+     "{\"metadata\":{\"name\":\"keelson:masters\"},\"roleRef\":{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":"
+     "\"Role\",\"name\":\"keelson:masters\"},\"subjects\":[{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":"
+     "\"User\",\"name\":\"keelson-balance\"}]}"},
+};
+
+/* Where hosts that know nobody yet find the authority, as kubeadm's do. */
+int install_publish_authority(struct api *a, const struct cluster *c, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *map = json_new_object(d), *answer;
+    struct buf ca = {0}, kubeconfig = {0}, text = {0};
+    char address[320];
+    plan_public_endpoint(c, address, sizeof address);
+    int rv = pki_read(c, "ca.crt", &ca, reterr);
+    buf_printf(&kubeconfig,
+               "apiVersion: v1\nkind: Config\nclusters:\n- name: \"\"\n  cluster:\n    server: https://%s\n", address);
+    if (rv == 0)
+        plan_authority(buf_slice(&ca), &kubeconfig);
+    json_set_str(d, json_ensure_object(d, map, "metadata"), "name", "cluster-info");
+    json_set_string(d, json_ensure_object(d, map, "data"), "kubeconfig", buf_slice(&kubeconfig));
+    json_print(map, &text);
+    if (rv == 0)
+        rv = api_make(a, "/api/v1/namespaces/kube-public/configmaps", text.data, reterr);
+    if (rv == 0) { /* one that is there may name others */
+        int status =
+            api_ask(a, "PATCH", "/api/v1/namespaces/kube-public/configmaps/cluster-info", map, d, &answer, reterr);
+        rv = status < 0 ? status : status >= 300 ? reterr->code : 0;
+    }
+    buf_release(&ca);
+    buf_release(&kubeconfig);
+    buf_release(&text);
+    json_doc_free(d);
+    return rv;
+}
+
+static int publish(struct api *a, const struct cluster *c, struct err *reterr)
+{
+    struct buf dns = {0};
+    dns_service_print(c, &dns);
+    int rv = api_make(a, "/api/v1/namespaces/kube-system/services", dns.data, reterr);
+    buf_release(&dns);
+    if (rv == 0) /* before nodes may ask for server certificates */
+        rv = permissions_publish(a, c, reterr);
+    for (size_t i = 0; rv == 0 && i < ARRAY_LEN(rights); i++)
+        rv = api_make(a, rights[i].path, rights[i].object, reterr);
+    return rv == 0 ? install_publish_authority(a, c, reterr) : rv;
+}
+
+/* The line that another host is given. */
+static int print_join(struct api *a, const struct cluster *c, bool master, unsigned valid_s, struct err *reterr)
+{
+    struct join_token token;
+    struct buf ca = {0}, text = {0};
+    char hash[PKI_HASH_TEXT], address[320];
+    plan_public_endpoint(c, address, sizeof address);
+    int rv = pki_read(c, "ca.crt", &ca, reterr);
+    if (rv == 0)
+        rv = pki_key_hash(buf_slice(&ca), hash, reterr);
+    if (rv == 0)
+        rv = token_create(a, c, master, valid_s, &token, reterr);
+    if (rv == 0) {
+        token_print(&token, &text);
+        const bool told =
+            master || strcmp(c->pod_network, POD_NETWORK_USUAL) == 0; /* masters are, by those there are */
+        (void)printf("  keelson join https://%s --token %s --ca-hash sha256:%s%s%s%s\n", address, text.data, hash,
+                     told ? "" : " --pod-network ", told ? "" : c->pod_network, master ? " --master" : "");
+    }
+    buf_release(&ca);
+    buf_release(&text);
+    return rv;
+}
+
+int install_finish(struct cluster *c, struct err *reterr)
+{
+    const bool first = !c->exists;
+    char key[ARCHIVE_KEY_TEXT];
+    struct tls *tls;
+    struct api *a = install_admin(c, &tls, reterr);
+    int rv = a == NULL ? ERR_TLS : publish(a, c, reterr);
+    if (rv == 0)
+        rv = install_await_masters(a, reterr);
+    if (rv == 0 && c->nodes > 0 && c->pod_cidr[0] == '\0') {
+        rv = install_claim_pods(a, c, reterr);
+        if (rv == 0)
+            rv = cluster_save(c, reterr);
+        if (rv == 0)
+            rv = install_start(c, reterr);
+    }
+    c->exists = true;
+    if (rv == 0)
+        rv = cluster_save(c, reterr);
+    if (rv == 0)
+        rv = backup_key_make(c, key, reterr);
+    if (rv == 0) {
+        char own[80];
+        ip_host_port(slice_str(c->members[0].address), 6443, own, sizeof own);
+        (void)printf("ready: https://%s\nexport KUBECONFIG=%s/admin.kubeconfig\n\n", own, c->folder);
+        if (first)
+            (void)printf(
+                "Backups are of use only with this key, which is in none of them (it is in %s/backup.key). Keep it "
+                "elsewhere:\n  %s\n\n",
+                c->folder, key);
+        (void)printf("Two more masters make the cluster survive the loss of one. On each, within an hour:\n");
+        rv = print_join(a, c, true, TOKEN_MASTER_S, reterr);
+    }
+    if (rv == 0) {
+        (void)printf("On hosts that are to run pods, within a day:\n");
+        rv = print_join(a, c, false, TOKEN_NODE_S, reterr);
+    }
+    api_close(a);
+    tls_unref(tls);
+    return rv;
+}
+
+int keelson_init(struct keelson_args a)
+{
+    struct install_options o = {.folder = KEELSON_STATE_DIR, .master = true};
+    const char *name = "", *virtual_address = "";
+    const char *valid = "8760h", *every = "6h", *command = "";
+    bool dual_stack = false;
+    const struct flag flags[] = {
+        {.name = "certificates-valid",
+         .type = FLAG_TEXT,
+         .target = &valid,
+         .help = "how long, such as 2160h; they are renewed by themselves when two thirds are over"},
+        {.name = "backup-every", .type = FLAG_TEXT, .target = &every, .help = "such as 1h; 0s: never"},
+        {.name = "backup-command",
+         .type = FLAG_TEXT,
+         .target = &command,
+         .help = "copies each backup elsewhere, such as 'rclone copy {} remote:'; {} is its file"},
+        {.name = "name", .type = FLAG_TEXT, .target = &name, .help = "a DNS name that leads to all masters"},
+        {.name = "virtual-address",
+         .type = FLAG_TEXT,
+         .target = &virtual_address,
+         .help = "one that no machine has, of the masters' network: a healthy master has it at any time"},
+        {.name = "address", .type = FLAG_TEXT, .target = &o.address, .help = "of this host, as others reach it"},
+        {.name = "host", .type = FLAG_TEXT, .target = &o.host, .help = "what its Node is called; the host's name"},
+        {.name = "pods", .type = FLAG_BOOL, .target = &o.node, .help = "this master runs pods, too"},
+        {.name = "pod-network", .type = FLAG_TEXT, .target = &o.pod_network, .help = POD_NETWORK_HELP},
+        {.name = "dual-stack",
+         .type = FLAG_BOOL,
+         .target = &dual_stack,
+         .help = "Services and pods have addresses of IPv6 beside those of IPv4"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &o.folder, .help = "folder of this host's part of the cluster"},
+        {0},
+    };
+    struct flags_result result;
+    struct cluster c = {0};
+    struct err err;
+    if (take_flags(a, flags, &result, &err) < 0)
+        return complain(&err) + 1;
+    const bool stray = result.argument_count > 0 || strlen(name) >= sizeof c.public_name;
+    flags_release(&result);
+    if (stray)
+        return complain_usage(KEELSON_INIT_USAGE);
+    const int64_t valid_s = duration_parse_s(valid, CERTIFICATE_S_MAX);
+    if (valid_s < CERTIFICATE_S_MIN) {
+        (void)fprintf(
+            stderr, "keelson: --certificates-valid %s: a time from 1m to ten years is needed, such as 8760h\n", valid);
+        return 2;
+    }
+    const int64_t every_s = duration_parse_s(every, BACKUP_S_MAX);
+    if (every_s < 0 || (every_s > 0 && every_s < BACKUP_S_MIN)) {
+        (void)fprintf(stderr, "keelson: --backup-every %s: a time from 10s to a year is needed, such as 6h, or 0s\n",
+                      every);
+        return 2;
+    }
+    if (strlen(command) >= sizeof c.backup_command || (command[0] != '\0' && strstr(command, "{}") == NULL)) {
+        (void)fprintf(stderr,
+                      "keelson: --backup-command: {} has to stand where the file's name belongs, as in 'rclone copy {} "
+                      "remote:', and at most %zu letters in all\n",
+                      sizeof c.backup_command - 1);
+        return 2;
+    }
+    struct cluster known = {0}; /* of a command that is run again the address is in use, by this very cluster */
+    if (virtual_address[0] != '\0' && cluster_load(o.folder, &known, NULL) != 0 &&
+        virtual_address_is_free(virtual_address, &err) != 0)
+        return complain(&err);
+    int rv = install_begin(&o, &c, &err);
+    if (rv == 1 && (c.masters == 0 || c.stores[0] != '\0')) {
+        (void)fprintf(stderr, "keelson: this host has joined a cluster already (%s)\n", c.folder);
+        return 1;
+    }
+    if (rv == 1)
+        (void)printf("going on with what was begun in %s\n", c.folder);
+    if (rv == 0 && c.ipv6 && (dual_stack || virtual_address[0] != '\0'))
+        rv = err_set(&err, ERR_BAD_REQUEST, "%s needs a host with IPv4, and this one is %s",
+                     dual_stack ? "--dual-stack" : "--virtual-address", c.members[0].address);
+    if (rv == 0) {
+        (void)snprintf(c.public_name, sizeof c.public_name, "%s", name);
+        (void)snprintf(c.virtual_address, sizeof c.virtual_address, "%s", virtual_address);
+        ip_host_port(slice_str(c.members[0].address), 6443, c.apiservers, sizeof c.apiservers);
+        c.dual_stack = dual_stack;
+        c.certificate_s = (unsigned)valid_s;
+        c.backup_s = (unsigned)every_s;
+        (void)snprintf(c.backup_command, sizeof c.backup_command, "%s", command);
+        (void)printf("making the cluster's authorities\n");
+        rv = certificates_make(&c, &err);
+        if (rv == 0)
+            rv = front_proxy_make(&c, &err);
+        if (rv == 0)
+            rv = files_make(&c, &err);
+    }
+    if (rv >= 0)
+        rv = install_start(&c, &err);
+    if (rv == 0)
+        rv = install_finish(&c, &err);
+    return rv == 0 ? 0 : complain(&err);
+}
+
+int keelson_token(struct keelson_args a)
+{
+    const char *folder = KEELSON_STATE_DIR;
+    bool master = false;
+    unsigned valid_ms = FLAG_MS_NONE;
+    const struct flag flags[] = {
+        {.name = "master", .type = FLAG_BOOL, .target = &master, .help = "for one more master, valid for an hour"},
+        {.name = "valid", .type = FLAG_MS, .target = &valid_ms, .help = "how long; a node's for a day"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "folder of this host's part of the cluster"},
+        {0},
+    };
+    struct cluster c = {0};
+    struct err err;
+    int rv = cluster_open(a, flags, KEELSON_TOKEN_USAGE, &folder, &c, NULL);
+    if (rv >= 0)
+        return rv;
+    struct tls *tls = NULL;
+    struct api *api = c.installed && c.masters > 0 ? install_admin(&c, &tls, NULL) : NULL;
+    rv = api == NULL ? err_set(&err, ERR_BAD_REQUEST,
+                               "tokens are made on a master that keelson init or join --master installed")
+                     : print_join(api, &c, master,
+                                  valid_ms > 0 && valid_ms != FLAG_MS_NONE ? valid_ms / 1000
+                                  : master                                 ? TOKEN_MASTER_S
+                                                                           : TOKEN_NODE_S,
+                                  &err);
+    api_close(api);
+    tls_unref(tls);
+    return rv == 0 ? 0 : complain(&err);
+}

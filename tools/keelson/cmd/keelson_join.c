@@ -1,0 +1,337 @@
+/* join: this host becomes a node of a cluster, or one more master. Run again after it was cut short, it goes on.
+ *
+ *   find the authority, by its hash ──▶ a node: have certificates signed, with the token
+ *                                   ├─▶ a master: take the authorities, which the token opens, and sign by itself
+ *                                   └─▶ a witness: the same, but it keeps the store's authority alone
+ *   ──▶ take addresses for pods ──▶ start */
+#include "common/base.h"
+#include "tools/keelson/pki/keelson_certificates.h"
+#include "tools/keelson/install/keelson_identities.h"
+#include "tools/keelson/install/keelson_install.h"
+#include "tools/keelson/install/keelson_token.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/encoding/base64.h"
+#include "common/process/flags.h"
+#include "common/mem.h"
+#include "common/crypto/pki_request.h"
+#include "common/crypto/tls.h"
+#include "common/encoding/yaml.h"
+
+#define CLOCK_S 60 /* clocks may be so far apart */
+
+struct joining {
+    struct cluster *c;
+    char address[320]; /* of a master, HOST:PORT */
+    const char *hash;
+    struct join_token token;
+    struct buf ca;
+};
+
+/* --- the authority --- */
+
+static int take_authority(struct joining *j, const struct json *map, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *config = NULL;
+    struct buf text = {0};
+    char hash[PKI_HASH_TEXT];
+    const struct json *cluster = NULL;
+    if (yaml_to_json(json_string_at(map, "data.kubeconfig"), &text, NULL) == 0 &&
+        json_parse(d, buf_slice(&text), &config, NULL) == 0)
+        cluster = json_get(json_element(json_get(config, "clusters"), 0), "cluster");
+    int rv = base64_decode(json_string(json_get(cluster, "certificate-authority-data")), &j->ca) == 0 && j->ca.size > 0
+                 ? pki_key_hash(buf_slice(&j->ca), hash, reterr)
+                 : err_set(reterr, ERR_CORRUPT, "%s does not name its authority", j->address);
+    if (rv == 0 && strcmp(hash, j->hash) != 0)
+        rv = err_set(reterr, ERR_IDENTITY, "--ca-hash: who answers at %s is not the cluster that the hash belongs to",
+                     j->address);
+    buf_release(&text);
+    json_doc_free(d);
+    return rv;
+}
+
+/* Whoever answers is asked for the authority, and believed once its hash is right. */
+static int find_authority(struct joining *j, struct err *reterr)
+{
+    struct api *a = api_open(&(struct api_options){.address = j->address});
+    struct json_doc *d = json_doc_new();
+    struct json *map;
+    int status = api_ask(a, "GET", "/api/v1/namespaces/kube-public/configmaps/cluster-info", NULL, d, &map, reterr);
+    int rv = status < 0 ? status : status != 200 ? reterr->code : take_authority(j, map, reterr);
+    if (rv == 0) {
+        char *path = mem_printf("%s/pki/ca.crt", j->c->folder);
+        rv = file_write(path, buf_slice(&j->ca), 0644, reterr);
+        mem_free(path);
+    }
+    json_doc_free(d);
+    api_close(a);
+    return rv;
+}
+
+/* --- a node --- */
+
+static int check_clock(int64_t since_s, struct err *reterr)
+{
+    const int64_t late = since_s - time(NULL);
+    return llabs(late) <= CLOCK_S
+               ? 0
+               : err_set(reterr, ERR_BAD_REQUEST,
+                         "the clock of this host is %lld minutes %s the cluster's: set it (timedatectl set-ntp true), "
+                         "and run this again",
+                         (llabs(late) + 30) / 60, late > 0 ? "behind" : "ahead of");
+}
+
+/* One that was off until its certificates ended. */
+static bool is_locked_out(const struct cluster *c)
+{
+    struct life life;
+    return c->masters == 0 && !c->witness &&
+           (certificate_life(c, "node", &life, NULL) != 0 || life.until_s <= time(NULL));
+}
+
+/* The approver compares the address with the request's source, and a relay such as the virtual address would replace
+ * that. So the request goes straight to an apiserver, and to `relay` only if none is reachable. */
+static int serving_certificate(const struct cluster *c, struct tls *tls, struct api *relay, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *health;
+    struct api *direct = NULL;
+    int64_t since_s;
+    for (struct slice rest = slice_str(c->apiservers); direct == NULL && rest.size > 0;) {
+        char *address = mem_slice_dup(slice_cut(&rest, ','));
+        direct = api_open(&(struct api_options){.address = address, .tls = tls});
+        if (api_ask(direct, "GET", "/readyz", NULL, d, &health, reterr) != 200) {
+            api_close(direct);
+            direct = NULL;
+        }
+        mem_free(address);
+    }
+    const int rv = node_certificate(direct != NULL ? direct : relay, c, "kubelet-node", true, &since_s, reterr);
+    api_close(direct);
+    json_doc_free(d);
+    return rv;
+}
+
+static int join_node(struct joining *j, struct err *reterr)
+{
+    struct buf text = {0};
+    int64_t since_s = 0;
+    token_print(&j->token, &text);
+    struct api *a = api_open(&(struct api_options){.address = j->address, .ca = j->ca.data, .token = text.data});
+    (void)printf("asking for this node's certificates\n");
+    int rv = node_certificate(a, j->c, "node", false, &since_s, reterr);
+    if (rv == 0)
+        rv = check_clock(since_s, reterr);
+    api_close(a);
+    buf_release(&text);
+    struct tls *tls = rv == 0 ? cluster_identity(j->c, "ca", "node", reterr) : NULL;
+    if (tls == NULL)
+        return rv != 0 ? rv : ERR_TLS;
+    a = api_open(&(struct api_options){.address = j->address, .tls = tls});
+    rv = install_learn_masters(a, j->c, reterr);
+    if (rv == 0)
+        rv = install_claim_pods(a, j->c, reterr);
+    if (rv == 0)
+        rv = serving_certificate(j->c, tls, a, reterr);
+    if (rv == 0)
+        identities_join(a, j->c);
+    j->c->stores[0] = '\0';
+    api_close(a);
+    tls_unref(tls);
+    return rv;
+}
+
+/* --- one more master, or a witness --- */
+
+static int take_authorities(struct joining *j, struct err *reterr)
+{
+    struct buf text = {0};
+    struct join_token plain = j->token;
+    plain.key[0] = '\0'; /* that part stays here */
+    token_print(&plain, &text);
+    struct api *a = api_open(&(struct api_options){.address = j->address, .ca = j->ca.data, .token = text.data});
+    (void)printf("taking the cluster's authorities\n");
+    int rv = token_take_authorities(a, &j->token, j->c, reterr);
+    api_close(a);
+    buf_release(&text);
+    return rv == 0 ? certificates_issue(j->c, reterr) : rv;
+}
+
+static void remove_pki(const struct cluster *c, const char *file)
+{
+    char *path = mem_printf("%s/pki/%s", c->folder, file);
+    (void)unlink(path); /* absent is as good */
+    mem_free(path);
+}
+
+/* The masters' addresses are an administrator's to ask for; a small host is not to be one for longer than that. */
+static int join_witness(struct joining *j, struct err *reterr)
+{
+    static const struct leaf admin = {"admin", "kubernetes-admin", "system:masters", NULL, "ca", false, true};
+    int rv = take_authorities(j, reterr);
+    if (rv == 0)
+        rv = leaf_issue(j->c, &admin, reterr);
+    struct tls *tls = rv == 0 ? cluster_identity(j->c, "ca", "admin", reterr) : NULL;
+    if (rv == 0 && tls == NULL)
+        rv = ERR_TLS;
+    if (rv == 0) {
+        struct api *a = api_open(&(struct api_options){.address = j->address, .tls = tls});
+        rv = install_learn_masters(a, j->c, reterr);
+        if (rv == 0)
+            rv = reserved_publish(a, j->c, reterr);
+        api_close(a);
+    }
+    tls_unref(tls);
+    static const char *const files[] = {"ca.key", "admin.crt", "admin.key"};
+    for (size_t i = 0; i < ARRAY_LEN(files); i++)
+        remove_pki(j->c, files[i]);
+    return rv;
+}
+
+static int join_master(struct joining *j, struct err *reterr)
+{
+    int rv = take_authorities(j, reterr);
+    if (rv == 0)
+        rv = front_proxy_make(j->c, reterr);
+    struct tls *tls = rv == 0 ? cluster_identity(j->c, "ca", "admin", reterr) : NULL;
+    if (tls == NULL)
+        return rv != 0 ? rv : ERR_TLS;
+    struct api *a = api_open(&(struct api_options){.address = j->address, .tls = tls});
+    rv = install_learn_masters(a, j->c, reterr);
+    if (rv == 0) { /* its own, too, which serves soon */
+        char own[80], *others = mem_strdup(j->c->apiservers);
+        ip_host_port(slice_str(j->c->members[0].address), 6443, own, sizeof own);
+        (void)snprintf(j->c->apiservers, sizeof j->c->apiservers, "%s,%s", own, others);
+        mem_free(others);
+    }
+    if (rv == 0)
+        rv = permissions_publish(a, j->c, reterr);
+    if (rv == 0 && j->c->nodes > 0)
+        rv = install_claim_pods(a, j->c, reterr);
+    api_close(a);
+    tls_unref(tls);
+    return rv == 0 ? files_make(j->c, reterr) : rv;
+}
+
+/* --- the verb --- */
+
+static int take_url(const char *url, char *ret, size_t size, struct err *reterr)
+{
+    static const char scheme[] = "https://";
+    struct slice rest = slice_str(url);
+    if (slice_has_prefix(rest, SLICE(scheme)))
+        rest = slice_from(rest, sizeof scheme - 1);
+    while (rest.size > 0 && rest.data[rest.size - 1] == '/')
+        rest.size--;
+    if (rest.size == 0 || rest.size > size - 6 || memchr(rest.data, '/', rest.size) != NULL)
+        return err_set(reterr, ERR_BAD_REQUEST, "%s: a master's address is needed, such as https://10.0.0.11:6443",
+                       url);
+    const bool has_port = rest.data[0] == '[' ? rest.data[rest.size - 1] != ']' : slice_find(rest, ':') < rest.size;
+    (void)snprintf(ret, size, "%.*s%s", SLICE_ARGS(rest), has_port ? "" : ":6443");
+    return 0;
+}
+
+/* What an earlier command has begun here is gone on with only if it was for the same cluster. */
+static int same_cluster(const struct joining *j, struct err *reterr)
+{
+    struct buf ca = {0};
+    char hash[PKI_HASH_TEXT] = "";
+    int rv = pki_read(j->c, "ca.crt", &ca, reterr);
+    if (rv == 0)
+        rv = pki_key_hash(buf_slice(&ca), hash, reterr);
+    if (rv == 0 && strcmp(hash, j->hash) != 0)
+        rv = err_set(reterr, ERR_EXISTS,
+                     "this host belongs to another cluster: keelson down takes it out, with its data");
+    buf_release(&ca);
+    return rv == 0 ? 1 : rv;
+}
+
+static int join(const struct install_options *o, struct joining *j, struct err *reterr)
+{
+    int rv = install_begin(o, j->c, reterr);
+    if (rv == 1 && is_locked_out(j->c)) {
+        (void)printf("this host has joined, and its certificates have ended since\n");
+        rv = 0;
+    }
+    if (rv == 1)
+        rv = same_cluster(j, reterr);
+    if (rv == 1)
+        (void)printf("this host has joined: starting what does not run\n");
+    if (rv == 0) {
+        rv = find_authority(j, reterr);
+        if (rv == 0)
+            rv = o->master ? join_master(j, reterr) : o->witness ? join_witness(j, reterr) : join_node(j, reterr);
+        if (rv == 0)
+            rv = cluster_save(j->c, reterr);
+    }
+    if (rv >= 0)
+        rv = install_start(j->c, reterr);
+    if (rv == 0) {
+        j->c->exists = true;
+        rv = cluster_save(j->c, reterr);
+    }
+    return rv;
+}
+
+int keelson_join(struct keelson_args a)
+{
+    struct install_options o = {.folder = KEELSON_STATE_DIR};
+    struct cluster c = {0};
+    struct joining j = {.c = &c, .hash = ""};
+    const char *token = "";
+    bool pods = false;
+    const struct flag flags[] = {
+        {.name = "token", .type = FLAG_TEXT, .target = &token, .help = "as keelson init or keelson token printed it"},
+        {.name = "ca-hash", .type = FLAG_TEXT, .target = &j.hash, .help = "of the cluster's authority: sha256:…"},
+        {.name = "master", .type = FLAG_BOOL, .target = &o.master, .help = "one more master"},
+        {.name = "witness",
+         .type = FLAG_BOOL,
+         .target = &o.witness,
+         .help = "no master, but the third vote of two: a small host will do"},
+        {.name = "pods", .type = FLAG_BOOL, .target = &pods, .help = "this master runs pods, too"},
+        {.name = "address", .type = FLAG_TEXT, .target = &o.address, .help = "of this host, as others reach it"},
+        {.name = "host", .type = FLAG_TEXT, .target = &o.host, .help = "what its Node is called; the host's name"},
+        {.name = "pod-network", .type = FLAG_TEXT, .target = &o.pod_network, .help = POD_NETWORK_HELP},
+        {.name = "dir", .type = FLAG_TEXT, .target = &o.folder, .help = "folder of this host's part of the cluster"},
+        {0},
+    };
+    struct flags_result result;
+    struct err err;
+    if (take_flags(a, flags, &result, &err) < 0)
+        return complain(&err) + 1;
+    const bool one = result.argument_count == 1 && strncmp(j.hash, "sha256:", 7) == 0;
+    int rv = one ? take_url(result.arguments[0], j.address, sizeof j.address, &err) : 0;
+    flags_release(&result);
+    if (!one)
+        return complain_usage(KEELSON_JOIN_USAGE);
+    j.hash += 7;
+    o.node = pods || (!o.master && !o.witness);
+    o.ipv6 = j.address[0] == '[';
+    if (rv == 0 && o.witness && (o.master || pods))
+        rv = err_set(&err, ERR_BAD_REQUEST, "--witness: such a host runs nothing else");
+    if (rv == 0 && (o.master || o.witness) && o.pod_network != NULL)
+        rv = err_set(&err, ERR_BAD_REQUEST, "--pod-network: masters take it from those that there are");
+    if (rv == 0)
+        rv = token_parse(token, &j.token, &err);
+    if (rv == 0 && (o.master || o.witness) != (j.token.key[0] != '\0'))
+        rv = err_set(&err, ERR_BAD_REQUEST,
+                     o.master || o.witness
+                         ? "--token: this one is for nodes: keelson token --master prints a master's"
+                         : "--token: this one is for a master: add --master, or --witness, or take a node's");
+    if (rv == 0)
+        rv = join(&o, &j, &err);
+    buf_release(&j.ca);
+    if (rv != 0)
+        return complain(&err);
+    (void)printf("joined: %s is a %s\n", c.host,
+                 c.witness        ? "witness"
+                 : c.masters == 0 ? "node"
+                 : c.nodes == 0   ? "master"
+                                  : "master that runs pods");
+    return 0;
+}

@@ -1,0 +1,187 @@
+/* keep: starts again what has ended by itself, whatever part of the cluster it is, and on installed hosts sees to what
+ * has to be done now and then. Runs beside the balancer.
+ *
+ *   running ──ended──▶ waiting ──back-off over──▶ started again ──▶ running
+ *
+ * Who is stopped or killed by keelson has no pid file any more, and is left alone; so is everything while another
+ * keelson works on the cluster, and a cluster that fault scripts break on purpose (its folder `nemesis`): they start
+ * again what they killed. */
+#include "common/base.h"
+#include "tools/keelson/install/keelson_address.h"
+#include "tools/keelson/install/keelson_authorities.h"
+#include "tools/keelson/install/keelson_backup.h"
+#include "tools/keelson/pki/keelson_certificates.h"
+#include "tools/keelson/install/keelson_identities.h"
+#include "tools/keelson/cluster/keelson_sandbox.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/process/flags.h"
+#include "common/mem.h"
+
+#define LOOK_MS 250
+#define COPIES_MS 1000 /* between two refreshes of the units' credentials */
+#define BACKOFF_MIN_MS 1000
+#define BACKOFF_MAX_MS 60000
+#define CHORE_AGAIN_S 4  /* after it has failed once; then twice as long each time, up to 8 minutes */
+#define OLDER_NODES_S 10 /* a node that was rolled back waits so long for its permissions */
+#define WELL_MS 60000    /* who has run for so long begins with the shortest wait again */
+
+struct kept {
+    uint64_t due_ms;   /* 0: it runs, or was stopped */
+    uint64_t began_ms; /* when it was last started again */
+    unsigned backoff_ms;
+};
+
+static uint64_t now_ms(void)
+{
+    struct timespec t;
+    (void)clock_gettime(CLOCK_MONOTONIC, &t); /* always there */
+    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
+}
+
+static void start_again(const struct cluster *c, const struct member *m, const struct process_plan *p, struct kept *k)
+{
+    struct err err;
+    int lock = cluster_try_lock(c->folder);
+    if (lock < 0)
+        return;                                               /* the next look */
+    if (process_state(c, m, p->name, NULL) == PROCESS_DIED) { /* still so, now that nobody else works here */
+        unsigned count = restarts_add(c, m, p->name);
+        int rv = process_start(c, m, p, &err);
+        (void)fprintf(stderr, "%s of %s had ended: %s (%u times so far)\n", p->name, m->name,
+                      rv == 0 ? "started again" : err.message, count);
+    }
+    (void)close(lock);
+    k->began_ms = now_ms();
+    k->due_ms = 0;
+}
+
+static void look(const struct cluster *c, const struct member *m, const struct process_plan *p, struct kept *k)
+{
+    uint64_t now = now_ms();
+    if (process_state(c, m, p->name, NULL) != PROCESS_DIED) {
+        k->due_ms = 0;
+        return;
+    }
+    if (k->due_ms == 0) {
+        bool well = k->began_ms == 0 || now - k->began_ms >= WELL_MS;
+        k->backoff_ms = well ? BACKOFF_MIN_MS : MIN(k->backoff_ms * 2, (unsigned)BACKOFF_MAX_MS);
+        k->due_ms = now + k->backoff_ms;
+    }
+    if (now >= k->due_ms)
+        start_again(c, m, p, k);
+}
+
+/* --- what has to be done now and then --- */
+
+/* Runs in a process of its own, as it may have to wait for others: who ends meanwhile is started again all the same. */
+struct chore {
+    int64_t (*due_s)(const struct cluster *c); /* 0: nothing is to be done, as things are */
+    int (*run)(const struct cluster *c, struct err *reterr);
+    int64_t pause_s; /* after it has succeeded; 0: due_s decides */
+    int64_t next_s;  /* 0: to be asked */
+    unsigned failures;
+    pid_t pid; /* 0: it does not run */
+};
+
+static void chore_look(const struct cluster *c, struct chore *w)
+{
+    if (w->pid != 0)
+        return;
+    if (w->next_s == 0)
+        w->next_s = w->due_s(c);
+    if (w->next_s == 0 || time(NULL) < w->next_s)
+        return;
+    w->pid = fork();
+    if (w->pid == 0) {
+        struct err err;
+        (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* else it could write into a folder that is being removed */
+        int rv = w->run(c, &err);
+        _exit(rv == 0 ? 0 : complain(&err));
+    }
+    w->pid = MAX(w->pid, 0); /* not now, then: the next look */
+}
+
+static void chore_ended(struct chore *w, int status)
+{
+    const bool failed = !WIFEXITED(status) || WEXITSTATUS(status) != 0;
+    w->pid = 0;
+    w->failures = failed ? w->failures + 1 : 0;
+    const int64_t pause_s = failed ? CHORE_AGAIN_S << MIN(w->failures - 1, 7u) : w->pause_s;
+    w->next_s = pause_s > 0 ? time(NULL) + pause_s : 0;
+}
+
+static void reap(struct chore *chores, size_t count)
+{
+    int status;
+    pid_t pid;
+    while ((pid = waitpid(-1, &status, WNOHANG)) > 0) /* others were started again from here */
+        for (size_t i = 0; i < count; i++)
+            if (chores[i].pid == pid)
+                chore_ended(&chores[i], status);
+}
+
+/* Not a chore: it is too frequent for a process of its own, and a back-off would delay a renewed certificate. */
+static void refresh_copies(const struct cluster *c, bool *failing)
+{
+    struct err err;
+    const bool failed = sandboxes_refresh(c, &err) != 0;
+    if (failed && !*failing)
+        (void)complain(&err);
+    *failing = failed;
+}
+
+static bool broken_on_purpose(const struct cluster *c)
+{
+    char *path = mem_printf("%s/nemesis", c->folder);
+    bool there = access(path, F_OK) == 0;
+    mem_free(path);
+    return there;
+}
+
+int keelson_keep(struct keelson_args a)
+{
+    struct cluster c = {0};
+    struct kept kept[KEELSON_MEMBERS_MAX][KEELSON_PROCESSES_MAX] = {0};
+    struct chore chores[] = {{.due_s = renewal_due_s, .run = renewal_run},
+                             {.due_s = exchange_due_s, .run = exchange_follow},
+                             {.due_s = virtual_address_due_s, .run = virtual_address_run},
+                             {.due_s = identities_due_s, .run = identities_run},
+                             {.due_s = permissions_due_s, .run = permissions_publish_run, .pause_s = INT32_MAX},
+                             {.due_s = permissions_due_s, .run = permissions_follow_run, .pause_s = OLDER_NODES_S},
+                             {.due_s = backup_due_s, .run = backup_run}};
+    int rv = cluster_args(a, "keep [--dir .cluster]", &c, NULL);
+    if (rv >= 0)
+        return rv;
+    bool copies_fail = false;
+    for (unsigned looks = 0;; looks++) {
+        (void)nanosleep(&(struct timespec){.tv_nsec = LOOK_MS * 1000000l}, NULL);
+        reap(chores, ARRAY_LEN(chores));
+        if (broken_on_purpose(&c))
+            continue;
+        struct err err;
+        struct cluster now = {0};
+        if (cluster_load(c.folder, &now, &err) != 0)
+            return err.code == ERR_NOT_FOUND ? 0 : complain(&err);
+        now.exists = true;
+        if (looks % (COPIES_MS / LOOK_MS) == 0)
+            refresh_copies(&now, &copies_fail);
+        for (size_t i = 0; now.installed && i < ARRAY_LEN(chores); i++)
+            chore_look(&now, &chores[i]);
+        for (size_t i = 0; now.kept && i < now.member_count; i++) {
+            struct process_plan plans[KEELSON_PROCESSES_MAX];
+            size_t count = plan_processes(&now, &now.members[i], plans);
+            for (size_t j = 0; j < count; j++) {
+                look(&now, &now.members[i], &plans[j], &kept[i][j]);
+                plan_release(&plans[j]);
+            }
+        }
+    }
+}

@@ -1,0 +1,65 @@
+/* kubeconfig: on a master, a new one for an administrator or for a person. It names a master as others reach it. */
+#include "common/base.h"
+#include "tools/keelson/pki/keelson_certificates.h"
+
+#include <ctype.h>
+#include <stdio.h>
+
+#include "common/duration.h"
+#include "common/process/flags.h"
+#include "common/mem.h"
+
+/* What is in a file as it stands has to be no syntax of it. */
+static bool is_plain(const char *name)
+{
+    for (const char *at = name; *at != '\0'; at++)
+        if (!isalnum((unsigned char)*at) && strchr("-_.@:+", *at) == NULL)
+            return false;
+    return isalnum((unsigned char)name[0]) && strlen(name) < 64;
+}
+
+static int print(const struct cluster *c, const char *user, const char *group, int64_t valid_s, struct err *reterr)
+{
+    struct buf ca = {0}, certificate = {0}, key = {0}, text = {0};
+    char endpoint[320];
+    plan_public_endpoint(c, endpoint, sizeof endpoint);
+    int rv = pki_read(c, "ca.crt", &ca, reterr);
+    if (rv == 0)
+        rv = person_issue(c, user, group, valid_s, &certificate, &key, reterr);
+    if (rv == 0) {
+        plan_kubeconfig(&(struct kubeconfig){endpoint, user, buf_slice(&ca), buf_slice(&certificate), buf_slice(&key)},
+                        &text);
+        (void)printf("%s", text.data);
+    }
+    buf_release(&ca);
+    buf_release(&certificate);
+    buf_release(&key);
+    buf_release(&text);
+    return rv;
+}
+
+int keelson_kubeconfig(struct keelson_args a)
+{
+    const char *folder = KEELSON_STATE_DIR, *user = NULL, *group = NULL, *valid = NULL;
+    const struct flag flags[] = {
+        {.name = "user", .type = FLAG_TEXT, .target = &user, .help = "a person, who may do what roles allow"},
+        {.name = "group", .type = FLAG_TEXT, .target = &group, .help = "one that the person is in"},
+        {.name = "valid", .type = FLAG_TEXT, .target = &valid, .help = "how long: nobody can withdraw it earlier"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "folder of this host's part of the cluster"},
+        {0},
+    };
+    struct cluster c = {0};
+    struct err err;
+    int rv = cluster_open(a, flags, KEELSON_KUBECONFIG_USAGE, &folder, &c, NULL);
+    if (rv >= 0)
+        return rv;
+    const int64_t valid_s = valid == NULL ? CERTIFICATE_S_USUAL : duration_parse_s(valid, CERTIFICATE_S_MAX);
+    if (valid_s < CERTIFICATE_S_MIN || (user != NULL && !is_plain(user)) || (group != NULL && !is_plain(group)))
+        return complain_usage(KEELSON_KUBECONFIG_USAGE
+                              " (names of letters, digits and -_.@:+; a time from 1m to 87600h)");
+    rv = c.masters == 0                  ? err_set(&err, ERR_BAD_REQUEST, "this host is no master: run this on one")
+         : user == NULL && group != NULL ? err_set(&err, ERR_BAD_REQUEST, "--group goes with --user")
+         : user == NULL                  ? print(&c, "kubernetes-admin", "system:masters", valid_s, &err)
+                                         : print(&c, user, group, valid_s, &err);
+    return rv == 0 ? 0 : complain(&err);
+}

@@ -1,0 +1,142 @@
+/* master: who they are, and one who leaves for good. */
+#include "common/base.h"
+#include "tools/keelson/install/keelson_identities.h"
+#include "tools/keelson/install/keelson_install.h"
+#include "tools/keelson/cluster/keelson_members.h"
+
+#include <stdio.h>
+
+#include "common/crypto/tls.h"
+
+const char *member_role(const struct member_state *m)
+{
+    return !m->answers  ? "no answer"
+           : m->leads   ? "leader"
+           : m->learns  ? "joining"
+           : m->witness ? "witness"
+                        : "follower";
+}
+
+const char *member_needed(const struct members_state *s)
+{
+    for (size_t i = 0; i < s->count; i++)
+        if (s->needed != 0 && s->list[i].id == s->needed)
+            return s->list[i].name;
+    return NULL;
+}
+
+static int print_members(const struct members_state *s)
+{
+    size_t width = 22;
+    for (size_t i = 0; i < s->count; i++)
+        width = MAX(width, strlen(s->list[i].address)); /* of IPv6 they are longer */
+    (void)printf("%-20s %-*s %-10s %8s\n", "MASTER", (int)width, "STORE", "ROLE", "BEHIND");
+    for (size_t i = 0; i < s->count; i++) {
+        const struct member_state *m = &s->list[i];
+        (void)printf("%-20s %-*s %-10s %8llu\n", m->name, (int)width, m->address, member_role(m),
+                     (unsigned long long)m->lag);
+    }
+    if (member_needed(s) != NULL)
+        (void)printf("nothing can be written before %s is back: it alone has what was written last\n",
+                     member_needed(s));
+    return 0;
+}
+
+/* Their hosts are whom people know; a member's own number tells two of one name apart. */
+static const struct member_state *find(const struct members_state *s, const char *name)
+{
+    for (size_t i = 0; i < s->count; i++)
+        if (strcmp(s->list[i].name, name) == 0)
+            return &s->list[i];
+    return NULL;
+}
+
+/* Nodes keep a tunnel to each master in this ConfigMap (netproxy/routes.c). The keys are IPv4 addresses. */
+static void remove_tunnel(const struct cluster *c, const struct member_state *m)
+{
+    char address[sizeof m->address];
+    struct tls *tls;
+    struct err err;
+    struct api *a = install_admin(c, &tls, &err);
+    struct json_doc *d = json_doc_new();
+    struct json *patch = json_new_object(d), *answer;
+    (void)snprintf(address, sizeof address, "%.*s", (int)strcspn(m->address, ":"), m->address);
+    json_set(d, json_ensure_object(d, patch, "data"), address, json_new_null(d));
+    const int status = a == NULL ? ERR_TLS
+                                 : api_ask(a, "PATCH", "/api/v1/namespaces/kube-system/configmaps/keelson-masters",
+                                           patch, d, &answer, &err);
+    if (status != 200 && status != 404)
+        (void)fprintf(stderr,
+                      "keelson: cannot remove %s from the ConfigMap kube-system/keelson-masters, so nodes keep their "
+                      "tunnel to it: %s\n",
+                      address, err.message);
+    json_doc_free(d);
+    api_close(a);
+    tls_unref(tls);
+}
+
+/* Otherwise the host could not join again as a node. */
+static void release_address(const struct cluster *c, const char *name)
+{
+    struct tls *tls;
+    struct err err;
+    struct api *a = install_admin(c, &tls, &err);
+    if (a == NULL || reserved_remove(a, name, &err) != 0)
+        (void)fprintf(stderr, "keelson: cannot remove %s from the ConfigMap kube-system/" HOST_RESERVED_NAMES ": %s\n",
+                      name, err.message);
+    api_close(a);
+    tls_unref(tls);
+}
+
+static int remove_one(const struct cluster *c, const struct members_state *s, const char *name)
+{
+    const struct member_state *m = find(s, name);
+    struct err err;
+    if (m == NULL) {
+        (void)fprintf(stderr, "keelson: there is no master %s: keelson master list names them\n", name);
+        return 1;
+    }
+    if (strcmp(name, c->host) == 0) {
+        (void)fprintf(stderr, "keelson: this host is %s: run this on another master, and then keelson down here\n",
+                      name);
+        return 1;
+    }
+    if (members_remove(c, m->id, &err) != 0)
+        return complain(&err);
+    if (c->installed && !c->ipv6 && !m->witness)
+        remove_tunnel(c, m);
+    if (c->installed)
+        release_address(c, m->name);
+    (void)printf("%s is no master any more%s\n", name, m->answers ? ": run keelson down there" : "");
+    return 0;
+}
+
+int members_print(const struct cluster *c)
+{
+    struct members_state s;
+    struct err err;
+    return members_look(c, &s, &err) == 0 ? print_members(&s) : complain(&err);
+}
+
+int keelson_master(struct keelson_args a)
+{
+    const bool lists = a.argc > 1 && strcmp(a.argv[1], "list") == 0,
+               removes = a.argc > 1 && strcmp(a.argv[1], "remove") == 0;
+    struct cluster c = {0};
+    struct members_state s;
+    const char *name = NULL;
+    struct err err;
+    if (!lists && !removes && a.told == NULL)
+        return complain_usage(KEELSON_MASTER_USAGE);
+    int rv = cluster_args((struct keelson_args){a.argc - 1, a.argv + 1, a.told}, KEELSON_MASTER_USAGE, &c,
+                          removes ? &name : NULL);
+    if (rv >= 0)
+        return rv;
+    if (c.masters == 0 && !(c.witness && lists)) {
+        (void)fprintf(stderr, "keelson: this host is a node: ask a master\n");
+        return 1;
+    }
+    if (members_look(&c, &s, &err) != 0)
+        return complain(&err);
+    return removes ? remove_one(&c, &s, name) : print_members(&s);
+}

@@ -1,0 +1,131 @@
+/* node drain: no new pods come to a node, and those that are there go, as disruption budgets allow. Those of DaemonSets
+ * and static ones stay, as with kubectl drain. node resume lets pods come again. */
+#include "common/base.h"
+#include "tools/keelson/cluster/keelson.h"
+#include "tools/keelson/cluster/keelson_api.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#include "common/env/http.h"
+#include "common/kube/path.h"
+#include "common/mem.h"
+#include "common/crypto/tls.h"
+
+#define DRAIN_S 600
+#define MIRROR "kubernetes.io/config.mirror"
+
+static int close_node(struct api *a, const char *name, bool closed, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *node, *answer;
+    char *path = kube_path("/api/v1/nodes/%s", name);
+    int status = 409;
+    for (int tries = 0; status == 409 && tries < 10; tries++) { /* nodes report themselves all the time */
+        status = api_ask(a, "GET", path, NULL, d, &node, reterr);
+        if (status != 200)
+            break;
+        json_set_bool(d, json_ensure_object(d, node, "spec"), "unschedulable", closed);
+        status = api_ask(a, "PUT", path, node, d, &answer, reterr);
+    }
+    mem_free(path);
+    json_doc_free(d);
+    return status < 0 ? status : status < 300 ? 0 : reterr->code;
+}
+
+static bool stays(const struct json *pod)
+{
+    struct json_iterator i = json_iterate(json_at(pod, "metadata.ownerReferences"));
+    struct slice phase = json_string_at(pod, "status.phase");
+    while (json_next(&i))
+        if (slice_is(json_string_at(i.value, "kind"), "DaemonSet"))
+            return true;
+    return json_get(json_at(pod, "metadata.annotations"), MIRROR) != NULL || slice_is(phase, "Succeeded") ||
+           slice_is(phase, "Failed");
+}
+
+/* Asks for each to go that has not been asked. Returns how many are still there; < 0: ERR_*. */
+static int evict_all(struct api *a, const char *name, struct buf *last, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *list, *answer;
+    int left = 0;
+    char *path = kube_path("/api/v1/pods?fieldSelector=spec.nodeName%%3D%s", name);
+    int status = api_ask(a, "GET", path, NULL, d, &list, reterr);
+    struct json_iterator i = json_iterate(json_get(list, "items"));
+    while (status == 200 && json_next(&i)) {
+        struct slice pod = json_string_at(i.value, "metadata.name"), ns = json_string_at(i.value, "metadata.namespace");
+        struct err why;
+        if (stays(i.value))
+            continue;
+        left++;
+        if (json_string_at(i.value, "metadata.deletionTimestamp").size > 0)
+            continue;
+        char *evictions = kube_path("/api/v1/namespaces/%.*s/pods/%.*s/eviction", SLICE_ARGS(ns), SLICE_ARGS(pod));
+        struct json *eviction = json_new_object(d), *metadata = json_ensure_object(d, eviction, "metadata");
+        json_set_str(d, eviction, "apiVersion", "policy/v1");
+        json_set_str(d, eviction, "kind", "Eviction");
+        json_set_string(d, metadata, "name", pod);
+        json_set_string(d, metadata, "namespace", ns);
+        int answered = api_ask(a, "POST", evictions, eviction, d, &answer, &why);
+        if (answered >= 200 && answered < 300) {
+            (void)printf("%.*s/%.*s goes\n", SLICE_ARGS(ns), SLICE_ARGS(pod));
+        } else if (answered != 404) { /* a budget, mostly: asked again */
+            buf_reset(last);
+            buf_printf(last, "%.*s/%.*s stays: %s", SLICE_ARGS(ns), SLICE_ARGS(pod), why.message);
+        }
+        mem_free(evictions);
+    }
+    mem_free(path);
+    json_doc_free(d);
+    return status == 200 ? left : status < 0 ? status : reterr->code;
+}
+
+static int drain(struct api *a, const char *name, struct err *reterr)
+{
+    struct buf last = {0};
+    const time_t end = time(NULL) + DRAIN_S;
+    int left = close_node(a, name, true, reterr);
+    if (left == 0)
+        (void)printf("no new pods come to %s\n", name);
+    while (left >= 0 && (left = evict_all(a, name, &last, reterr)) > 0) {
+        (void)fflush(stdout);
+        if (time(NULL) >= end)
+            left = err_set(reterr, ERR_TIMEOUT, "%d pods are left on %s after %d minutes%s%s", left, name, DRAIN_S / 60,
+                           last.size == 0 ? "" : ": ", last.size == 0 ? "" : last.data);
+        else
+            (void)nanosleep(&(struct timespec){.tv_sec = 1}, NULL);
+    }
+    buf_release(&last);
+    return left;
+}
+
+int keelson_node(struct keelson_args a)
+{
+    const bool drains = a.argc > 1 && strcmp(a.argv[1], "drain") == 0,
+               resumes = a.argc > 1 && strcmp(a.argv[1], "resume") == 0;
+    struct cluster c = {0};
+    const char *name = NULL;
+    char address[80];
+    struct err err;
+    if (!drains && !resumes && a.told == NULL)
+        return complain_usage(KEELSON_NODE_USAGE);
+    int rv = cluster_args((struct keelson_args){a.argc - 1, a.argv + 1, a.told}, KEELSON_NODE_USAGE, &c, &name);
+    if (rv >= 0)
+        return rv;
+    struct tls *tls = cluster_identity(&c, "ca", "admin", NULL);
+    if (tls == NULL) {
+        (void)fprintf(stderr, "keelson: this needs an administrator's certificate: run it on a master\n");
+        return 1;
+    }
+    plan_endpoint(&c, address, sizeof address);
+    struct api *api = api_open(&(struct api_options){.address = address, .tls = tls});
+    rv = drains ? drain(api, name, &err) : close_node(api, name, false, &err);
+    api_close(api);
+    tls_unref(tls);
+    if (rv != 0)
+        return complain(&err);
+    (void)printf(drains ? "%s is empty: keelson node resume %s lets pods come again\n" : "pods come to %s again\n",
+                 name, name);
+    return 0;
+}

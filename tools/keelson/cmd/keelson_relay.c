@@ -1,0 +1,161 @@
+/* A newer relay takes the place of the one that runs, and nobody's request ends for it.
+ *
+ * On installed hosts both listen beside each other, and the old one ends when its requests have. The relay of a cluster
+ * that keelson up made may be of a release whose port nobody else can have and that cuts all its connections when it
+ * ends. So the new one gets that very socket, and the old one, which still takes some of the connections, is ended in a
+ * moment in which it has none: it is halted, looked at, and sent on if that was no such moment. */
+#include "common/base.h"
+#include "tools/keelson/cmd/keelson_upgrade.h"
+
+#include <dirent.h>
+#include <netinet/in.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/uv/uv_net.h"
+
+#define IDLE_TRIES 2000 /* to find it without a connection; who watches through it is cut after them */
+#define IDLE_TRY_NS 5000000
+
+static void pause_ns(long ns) { (void)nanosleep(&(struct timespec){.tv_nsec = ns}, NULL); }
+
+/* --- sockets of another process --- */
+
+struct relay_sockets {
+    int listener; /* ours now, or -1 */
+    unsigned connections;
+};
+
+static bool is_at(int fd, const struct sockaddr_storage *wanted)
+{
+    struct sockaddr_storage bound = {0};
+    socklen_t size = sizeof bound;
+    if (getsockname(fd, (struct sockaddr *)&bound, &size) != 0 || bound.ss_family != wanted->ss_family ||
+        (bound.ss_family != AF_INET && bound.ss_family != AF_INET6) || uv_net_port(&bound) != uv_net_port(wanted))
+        return false;
+    return bound.ss_family == AF_INET ? ((const struct sockaddr_in *)&bound)->sin_addr.s_addr ==
+                                            ((const struct sockaddr_in *)wanted)->sin_addr.s_addr
+                                      : memcmp(&((const struct sockaddr_in6 *)&bound)->sin6_addr,
+                                               &((const struct sockaddr_in6 *)wanted)->sin6_addr, 16) == 0;
+}
+
+static bool listens(int fd)
+{
+    int yes = 0;
+    socklen_t size = sizeof yes;
+    return getsockopt(fd, SOL_SOCKET, SO_ACCEPTCONN, &yes, &size) == 0 && yes == 1;
+}
+
+static struct relay_sockets look_into(int pid, const struct sockaddr_storage *address)
+{
+    struct relay_sockets found = {.listener = -1};
+    char path[64];
+    (void)snprintf(path, sizeof path, "/proc/%d/fd", pid);
+    const int process = (int)syscall(SYS_pidfd_open, pid, 0);
+    DIR *all = opendir(path);
+    for (const struct dirent *e; process >= 0 && all != NULL && (e = readdir(all)) != NULL;) {
+        const int fd = (int)syscall(SYS_pidfd_getfd, process, (int)strtol(e->d_name, NULL, 10), 0);
+        const bool at = fd >= 0 && is_at(fd, address), first = at && listens(fd) && found.listener < 0;
+        found.connections += at && !listens(fd);
+        if (first)
+            found.listener = fd;
+        else if (fd >= 0)
+            (void)close(fd);
+    }
+    if (all != NULL)
+        (void)closedir(all);
+    if (process >= 0)
+        (void)close(process);
+    return found;
+}
+
+/* --- a relay that somebody else's release may have started --- */
+
+static void end_when_idle(int pid, const struct sockaddr_storage *address)
+{
+    for (int i = 0; i < IDLE_TRIES; i++) {
+        (void)kill(pid, SIGSTOP);
+        const struct relay_sockets now = look_into(pid, address);
+        if (now.listener >= 0)
+            (void)close(now.listener);
+        if (now.connections == 0)
+            break;
+        (void)kill(pid, SIGCONT);
+        pause_ns(IDLE_TRY_NS);
+    }
+    (void)kill(pid, SIGKILL); /* also where it is halted */
+}
+
+static int take_over(const struct cluster *c, const struct member *m, const struct process_plan *p, int old,
+                     struct err *reterr)
+{
+    char endpoint[64];
+    struct sockaddr_storage address = {0};
+    plan_endpoint(c, endpoint, sizeof endpoint);
+    const int rv_address = uv_net_address(endpoint, &address, reterr);
+    if (rv_address != 0)
+        return rv_address;
+    const struct relay_sockets sockets = look_into(old, &address);
+    if (sockets.listener < 0) { /* this machine does not give it away: then connections fail for a moment */
+        (void)kill(old, SIGTERM);
+        return process_start(c, m, p, reterr);
+    }
+    struct cluster with = *c;
+    with.relay_socket = sockets.listener;
+    const int rv = process_start(&with, m, p, reterr);
+    (void)close(sockets.listener);
+    if (rv == 0)
+        end_when_idle(old, &address);
+    return rv;
+}
+
+/* --- one of an installed host --- */
+
+static unsigned listeners(void)
+{
+    struct buf text = {0};
+    unsigned n = 0;
+    (void)file_read("/proc/net/tcp", &text, NULL); /* none is seen then, and the wait ends by its time */
+    for (struct slice rest = buf_slice(&text); rest.size > 0;) {
+        struct slice line = slice_cut(&rest, '\n');
+        n += memmem(line.data, line.size, "0100007F:192B 00000000:0000 0A", 30) != NULL; /* 127.0.0.1:6443, listening */
+    }
+    buf_release(&text);
+    return n;
+}
+
+/* The new one listens beside the old one before that ends. */
+static int start_beside(const struct cluster *c, const struct member *m, const struct process_plan *p, int old,
+                        bool awaits, struct err *reterr)
+{
+    const unsigned before = listeners();
+    const int rv = process_start(c, m, p, reterr);
+    for (int n = 0; rv == 0 && awaits && n < 100 && listeners() <= before; n++)
+        pause_ns(50000000);
+    if (rv == 0)
+        (void)kill(old, SIGTERM);
+    return rv;
+}
+
+int relay_replace(const struct cluster *c, const struct member *m, struct err *reterr)
+{
+    struct process_plan plans[KEELSON_PROCESSES_MAX];
+    const size_t count = plan_processes(c, m, plans);
+    int rv = 0;
+    (void)printf("replacing the relay\n");
+    (void)fflush(stdout);
+    for (size_t i = 0; i < count; i++) {
+        int old = 0;
+        const bool runs = process_state(c, m, plans[i].name, &old) == PROCESS_RUNNING;
+        if (rv == 0 && runs && process_is_old(old, plans[i].argv[0]))
+            rv = c->installed || i > 0 ? start_beside(c, m, &plans[i], old, i == 0, reterr)
+                                       : take_over(c, m, &plans[i], old, reterr);
+        plan_release(&plans[i]);
+    }
+    return rv;
+}

@@ -1,0 +1,470 @@
+/* pki rotate-ca: exchanges the authorities of a cluster while it serves (keelson_authorities.h). This process only says
+ * how far each host shall go, and waits for it: masters one after the other, then all nodes. What was begun is in the
+ * cluster, so that the command goes on wherever and whenever it is run again.
+ *
+ *   new authorities ──▶ trust ──▶ issue ──(people fetch new kubeconfigs)──▶ --finish: alone ──▶ over */
+#include "common/base.h"
+#include "tools/keelson/install/keelson_authorities.h"
+
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/env/clock.h"
+#include "common/process/flags.h"
+#include "common/mem.h"
+#include "common/crypto/pki.h"
+#include "common/crypto/pki_request.h"
+#include "common/crypto/tls.h"
+#include "tools/keelson/pki/keelson_certificates.h"
+#include "tools/keelson/install/keelson_install.h"
+#include "tools/keelson/cluster/keelson_members.h"
+
+#define RBAC_PUBLIC "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-public/"
+#define WAIT_S 300 /* for one more host: a node looks once a minute while it knows of no exchange */
+#define NAMED_MAX 200
+#define LOOKS 4 /* more, for masters that do not answer */
+
+static const char role[] =
+    "{\"metadata\":{\"name\":\"keelson:authorities\"},\"rules\":[{\"apiGroups\":[\"\"],\"resources\":[\"configmaps\"],"
+    "\"resourceNames\":[\"" EXCHANGE_NAME "\"],\"verbs\":[\"get\"]}]}";
+static const char binding[] =
+    "{\"metadata\":{\"name\":\"keelson:authorities\"},\"roleRef\":{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":"
+    "\"Role\",\"name\":\"keelson:authorities\"},\"subjects\":[{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":"
+    "\"Group\",\"name\":\"system:nodes\"}]}";
+
+struct exchange {
+    const struct cluster *c;
+    struct api *api;
+    struct members_state masters;
+    struct json_doc *d;
+    struct json *data; /* of the ConfigMap, as last read; NULL: there is none */
+};
+
+static int code_of(int status, const struct err *why) { return status < 0 ? status : status >= 300 ? why->code : 0; }
+
+static void pause_s(int s) { (void)nanosleep(&(struct timespec){.tv_sec = s}, NULL); }
+
+/* --- what is there --- */
+
+static int read_data(struct exchange *e, struct err *reterr)
+{
+    struct json *map;
+    json_doc_free(e->d);
+    e->d = json_doc_new();
+    e->data = NULL;
+    int status = api_ask(e->api, "GET", EXCHANGE_MAPS "/" EXCHANGE_NAME, NULL, e->d, &map, reterr);
+    if (status == 200)
+        e->data = json_ensure_object(e->d, map, "data");
+    return status == 404 ? 0 : code_of(status, reterr);
+}
+
+static int set_data(const struct exchange *e, const char *key, const char *value, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *patch = json_new_object(d), *answer;
+    json_set_str(d, json_ensure_object(d, patch, "data"), key, value);
+    int status = api_ask(e->api, "PATCH", EXCHANGE_MAPS "/" EXCHANGE_NAME, patch, d, &answer, reterr);
+    json_doc_free(d);
+    return code_of(status, reterr);
+}
+
+static bool is_master(const struct exchange *e, struct slice host)
+{
+    for (size_t i = 0; i < e->masters.count; i++)
+        if (slice_is(host, e->masters.list[i].name))
+            return true;
+    return false;
+}
+
+/* --- new authorities --- */
+
+static int make_one(const struct cluster *c, size_t at, struct json_doc *d, struct json *all, struct err *reterr)
+{
+    const char *name, *file = exchange_authority(at, &name);
+    struct json *one = json_ensure_object(d, all, file);
+    struct buf text = {0}, cross = {0};
+    char files[4][64], other[64], title[96];
+    (void)snprintf(files[0], sizeof files[0], "%s.crt", file);
+    (void)snprintf(other, sizeof other, "%s.made", file);
+    (void)snprintf(files[1], sizeof files[1], "%s.made.crt", file);
+    (void)snprintf(files[2], sizeof files[2], "%s.made.key", file);
+    /* Another name than the old one's: some look for an authority by it alone. */
+    (void)snprintf(title, sizeof title, "%s %llx", name, (unsigned long long)time(NULL));
+    char *certificate = mem_printf("%s/pki/%s.crt", c->folder, file),
+         *key = mem_printf("%s/pki/%s.key", c->folder, file);
+    int rv = authority_make(c, other, title, reterr);
+    if (rv == 0)
+        rv = pki_read(c, files[0], &text, reterr);
+    json_set_string(d, one, "old", buf_slice(&text));
+    buf_reset(&text);
+    if (rv == 0)
+        rv = pki_read(c, files[1], &text, reterr);
+    json_set_string(d, one, "new", buf_slice(&text));
+    if (rv == 0)
+        rv = pki_cross_sign(certificate, key, buf_slice(&text), &cross, reterr);
+    json_set_string(d, one, "cross", buf_slice(&cross));
+    buf_reset(&text);
+    if (rv == 0)
+        rv = pki_read(c, files[2], &text, reterr);
+    json_set_string(d, one, "key", buf_slice(&text));
+    for (size_t i = 1; i < 3; i++) { /* they are in the cluster soon, and nowhere else */
+        char *path = mem_printf("%s/pki/%s", c->folder, files[i]);
+        (void)unlink(path);
+        mem_free(path);
+    }
+    mem_free(certificate);
+    mem_free(key);
+    buf_release(&text);
+    buf_release(&cross);
+    return rv;
+}
+
+/* The Secret comes first and is made once: who finds one goes on with it. */
+static int make_secret(struct exchange *e, struct json_doc *d, struct err *reterr)
+{
+    struct json *all = json_new_object(d), *secret = json_new_object(d), *answer;
+    struct buf sealed = {0};
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && exchange_authority(i, NULL) != NULL; i++)
+        rv = make_one(e->c, i, d, all, reterr);
+    if (rv == 0)
+        rv = exchange_seal(e->c, d, all, &sealed, reterr);
+    if (rv == 0) {
+        json_set_str(d, json_ensure_object(d, secret, "metadata"), "name", EXCHANGE_NAME);
+        json_set_string(d, json_ensure_object(d, secret, "data"), "sealed", buf_slice(&sealed));
+        int status = api_ask(e->api, "POST", EXCHANGE_SECRETS, secret, d, &answer, reterr);
+        rv = status == 409 ? 0 : code_of(status, reterr);
+    }
+    buf_release(&sealed);
+    return rv;
+}
+
+static int begin(struct exchange *e, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *secret, *all = NULL, *map = json_new_object(d), *data = json_ensure_object(d, map, "data"), *answer;
+    char hash[PKI_HASH_TEXT];
+    (void)printf("making new authorities\n");
+    int rv = make_secret(e, d, reterr);
+    if (rv == 0)
+        rv = code_of(api_ask(e->api, "GET", EXCHANGE_SECRETS "/" EXCHANGE_NAME, NULL, d, &secret, reterr), reterr);
+    if (rv == 0)
+        rv = exchange_open(e->c, json_string_at(secret, "data.sealed"), d, &all, reterr);
+    if (rv == 0)
+        rv = pki_key_hash(json_string_at(json_get(all, "ca"), "new"), hash, reterr);
+    if (rv == 0) {
+        json_set_str(d, json_ensure_object(d, map, "metadata"), "name", EXCHANGE_NAME);
+        json_set_string(d, data, "id", slice_of(hash, EXCHANGE_ID_DIGITS));
+        json_set_string(d, data, "old", json_string_at(json_get(all, "ca"), "old"));
+        json_set_string(d, data, "new", json_string_at(json_get(all, "ca"), "new"));
+        rv = api_make(e->api, RBAC_PUBLIC "roles", role, reterr);
+    }
+    if (rv == 0)
+        rv = api_make(e->api, RBAC_PUBLIC "rolebindings", binding, reterr);
+    if (rv == 0)
+        rv = code_of(api_ask(e->api, "POST", EXCHANGE_MAPS, map, d, &answer, reterr), reterr);
+    json_doc_free(d);
+    return rv == 0 ? read_data(e, reterr) : rv;
+}
+
+/* --- masters --- */
+
+static enum exchange_step step_at(const struct exchange *e, const char *prefix, const char *host)
+{
+    char *key = mem_printf("%s%s", prefix, host);
+    const enum exchange_step step = exchange_step_of(json_string(json_get(e->data, key)));
+    mem_free(key);
+    return step;
+}
+
+static int set_step(const struct exchange *e, const char *prefix, const char *host, enum exchange_step step,
+                    struct err *reterr)
+{
+    char *key = mem_printf("%s%s", prefix, host);
+    int rv = set_data(e, key, exchange_step_name(step), reterr);
+    mem_free(key);
+    return rv;
+}
+
+/* A witness knows the store alone: it finds there what it shall do. */
+static int ask_witness(struct exchange *e, const char *host, enum exchange_step step, struct err *reterr)
+{
+    static const char *const parts[] = {"old", "new", "cross", "sealed"};
+    struct json_doc *d = json_doc_new();
+    struct json *secret, *all = NULL, *made = json_new_object(d), *store = json_ensure_object(d, made, "store-ca");
+    struct buf text = {0};
+    int rv = code_of(api_ask(e->api, "GET", EXCHANGE_SECRETS "/" EXCHANGE_NAME, NULL, d, &secret, reterr), reterr);
+    if (rv == 0)
+        rv = exchange_open(e->c, json_string_at(secret, "data.sealed"), d, &all, reterr);
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++)
+        json_set_string(d, store, parts[i], json_string(json_get(json_get(all, "store-ca"), parts[i])));
+    for (size_t i = 0; i < 2; i++)
+        json_set_string(d, made, parts[i], json_string_at(e->data, parts[i]));
+    json_set_string(d, made, "id", json_string_at(e->data, "id"));
+    json_set_str(d, made, "step", exchange_step_name(step));
+    json_print(made, &text);
+    if (rv == 0)
+        rv = exchange_wish(e->c, host, buf_slice(&text), reterr);
+    buf_release(&text);
+    json_doc_free(d);
+    return rv;
+}
+
+static int hear_witness(const struct exchange *e, const char *host, enum exchange_step step, struct err *reterr)
+{
+    struct buf text = {0};
+    int rv = exchange_wished(e->c, host, &text, reterr);
+    struct slice at = buf_slice(&text);
+    if (rv == 0 && slice_equal(slice_cut(&at, ' '), json_string_at(e->data, "id")) && exchange_step_of(at) == step)
+        rv = set_step(e, "done.", host, step, reterr);
+    buf_release(&text);
+    return rv;
+}
+
+static int master_goes(struct exchange *e, const struct member_state *m, enum exchange_step step, struct err *reterr)
+{
+    const char *host = m->name;
+    const time_t end = time(NULL) + WAIT_S;
+    int rv = 0;
+    if (step_at(e, "done.", host) >= step)
+        return 0;
+    if (m->witness)
+        rv = ask_witness(e, host, step, reterr);
+    else if (step_at(e, "master.", host) < step)
+        rv = set_step(e, "master.", host, step, reterr);
+    if (rv == 0 && strcmp(host, e->c->host) == 0)
+        rv = exchange_follow(e->c, reterr);
+    while (rv == 0 && (!m->witness || (rv = hear_witness(e, host, step, reterr)) == 0) &&
+           (rv = read_data(e, reterr)) == 0 && step_at(e, "done.", host) < step) {
+        if (time(NULL) > end)
+            rv = err_set(reterr, ERR_TIMEOUT,
+                         "the master %s has not followed for %d minutes: keelson logs keeper there says why. Then run "
+                         "this again, it goes on",
+                         host, WAIT_S / 60);
+        pause_s(1);
+    }
+    if (rv == 0)
+        (void)printf("  %s\n", host);
+    (void)fflush(stdout);
+    return rv;
+}
+
+/* --- nodes --- */
+
+struct nodes_seen {
+    unsigned done, away; /* away: not Ready, and behind */
+    unsigned behind;     /* Ready */
+    char names[NAMED_MAX];
+};
+
+static int look_at_nodes(const struct exchange *e, enum exchange_step step, struct nodes_seen *ret, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *list;
+    int status = api_ask(e->api, "GET", "/api/v1/nodes", NULL, d, &list, reterr);
+    struct json_iterator i = json_iterate(json_get(list, "items"));
+    *ret = (struct nodes_seen){.done = 0};
+    while (status == 200 && json_next(&i)) {
+        struct slice name = json_string_at(i.value, "metadata.name"),
+                     note = json_string(json_get(json_at(i.value, "metadata.annotations"), EXCHANGE_NOTE));
+        if (is_master(e, name))
+            continue;
+        const bool same = slice_equal(slice_cut(&note, ' '), json_string_at(e->data, "id"));
+        if (same && exchange_step_of(note) >= step) {
+            ret->done++;
+            continue;
+        }
+        ret->away += !node_is_ready(i.value);
+        ret->behind += node_is_ready(i.value);
+        const size_t used = strlen(ret->names);
+        (void)snprintf(ret->names + used, sizeof ret->names - used, "%s%.*s", used > 0 ? ", " : "", SLICE_ARGS(name));
+    }
+    json_doc_free(d);
+    return code_of(status, reterr);
+}
+
+static int nodes_go(struct exchange *e, enum exchange_step step, struct err *reterr)
+{
+    struct nodes_seen now;
+    time_t end = time(NULL) + WAIT_S;
+    int rv = exchange_step_of(json_string_at(e->data, "nodes")) < step
+                 ? set_data(e, "nodes", exchange_step_name(step), reterr)
+                 : 0;
+    for (unsigned told = 0; rv == 0 && (rv = look_at_nodes(e, step, &now, reterr)) == 0;) {
+        if (now.done > told) {
+            (void)printf("  %u of %u nodes\n", now.done, now.done + now.behind + now.away);
+            (void)fflush(stdout);
+            told = now.done;
+            end = time(NULL) + WAIT_S;
+        }
+        if (now.behind == 0)
+            break;
+        if (time(NULL) > end)
+            rv = err_set(reterr, ERR_TIMEOUT,
+                         "nodes have not followed for %d minutes: %s. keelson logs keeper there says why (a host of an "
+                         "older release has to be upgraded). Then run this again, it goes on",
+                         WAIT_S / 60, now.names);
+        pause_s(1);
+    }
+    if (rv == 0 && now.away > 0)
+        (void)printf("  not Ready, and follow once they are: %s\n", now.names);
+    return rv;
+}
+
+/* --- steps --- */
+
+static int everybody_goes(struct exchange *e, enum exchange_step step, const char *what, struct err *reterr)
+{
+    int rv = 0;
+    (void)printf("%s\n", what);
+    (void)fflush(stdout);
+    for (size_t i = 0; rv == 0 && i < e->masters.count; i++)
+        rv = master_goes(e, &e->masters.list[i], step, reterr);
+    return rv == 0 ? nodes_go(e, step, reterr) : rv;
+}
+
+static int exchange_all(struct exchange *e, struct err *reterr)
+{
+    char now[TIME_TEXT_MAX];
+    int rv = e->data == NULL ? begin(e, reterr) : 0;
+    if (rv == 0)
+        rv = everybody_goes(e, EXCHANGE_TRUST, "1 of 3: hosts trust the new authorities beside the old ones", reterr);
+    if (rv == 0)
+        rv = everybody_goes(e, EXCHANGE_ISSUE, "2 of 3: hosts get certificates of the new authorities", reterr);
+    if (rv == 0)
+        rv = install_publish_authority(e->api, e->c, reterr);
+    if (rv == 0 && json_get(e->data, "since") == NULL) {
+        time_format((int64_t)time(NULL) * 1000000, 0, now);
+        rv = set_data(e, "since", now, reterr);
+    }
+    return rv == 0 ? read_data(e, reterr) : rv;
+}
+
+static void say_next(const struct exchange *e)
+{
+    const struct slice since = json_string_at(e->data, "since");
+    (void)printf("every host has new certificates, and the old ones are still valid\n\n"
+                 "These end with the last step, so make them anew before it:\n"
+                 "  kubeconfigs of people that are older than %.*s: keelson kubeconfig [--user NAME --group GROUP]\n"
+                 "  copies of a master's admin.kubeconfig: copy it again\n"
+                 "  lines for hosts that are to join: keelson token [--master]\n"
+                 "Tokens of ServiceAccounts stay valid. Then, on a master:\n  keelson pki rotate-ca --finish\n",
+                 SLICE_ARGS(since));
+}
+
+static int may_finish(const struct exchange *e, bool force, struct err *reterr)
+{
+    struct nodes_seen now;
+    if (e->data == NULL || json_get(e->data, "since") == NULL)
+        return err_set(reterr, ERR_BAD_REQUEST,
+                       "not every host has new certificates yet: keelson pki rotate-ca gives them, and says what comes "
+                       "before --finish");
+    int rv = look_at_nodes(e, EXCHANGE_ISSUE, &now, reterr);
+    if (rv == 0 && now.away + now.behind > 0 && !force)
+        rv = err_set(reterr, ERR_BAD_REQUEST,
+                     "these nodes have no new certificates yet, and would have to join again: %s. Start them and run "
+                     "keelson pki rotate-ca, or remove them (kubectl delete node), or add --force",
+                     now.names);
+    for (size_t i = 0; rv == 0 && i < e->masters.count; i++)
+        if (step_at(e, "done.", e->masters.list[i].name) < EXCHANGE_ISSUE)
+            rv =
+                err_set(reterr, ERR_BAD_REQUEST, "the master %s has no new certificates yet: run keelson pki rotate-ca",
+                        e->masters.list[i].name);
+    return rv;
+}
+
+static int drop(const struct exchange *e, const char *path, struct err *reterr)
+{
+    struct json *answer;
+    int status = api_ask(e->api, "DELETE", path, NULL, e->d, &answer, reterr);
+    return status == 404 ? 0 : code_of(status, reterr);
+}
+
+static int finish(struct exchange *e, bool force, struct err *reterr)
+{
+    int rv = may_finish(e, force, reterr);
+    if (rv == 0)
+        rv = everybody_goes(e, EXCHANGE_ALONE, "3 of 3: hosts trust the new authorities alone", reterr);
+    if (rv == 0)
+        rv = install_publish_authority(e->api, e->c, reterr);
+    if (rv == 0)
+        rv = exchange_forget(e->c, reterr);
+    if (rv == 0)
+        rv = drop(e, EXCHANGE_SECRETS "/" EXCHANGE_NAME, reterr);
+    if (rv == 0) /* the last one: before it is gone, the command goes on when it is run again */
+        rv = drop(e, EXCHANGE_MAPS "/" EXCHANGE_NAME, reterr);
+    if (rv == 0)
+        (void)printf("the authorities are exchanged: what the old ones have signed is not valid any more\n");
+    return rv;
+}
+
+/* A busy one may miss a question. */
+static int find_masters(struct exchange *e, struct err *reterr)
+{
+    for (unsigned left = LOOKS;; left--) {
+        const char *silent = NULL;
+        int rv = members_look(e->c, &e->masters, reterr);
+        for (size_t i = 0; rv == 0 && i < e->masters.count; i++)
+            if (!e->masters.list[i].answers)
+                silent = e->masters.list[i].name;
+        if (rv != 0 || silent == NULL)
+            return rv;
+        if (left == 0)
+            return err_set(reterr, ERR_UNAVAILABLE,
+                           "the master %s does not answer: start it, or take it out for good (keelson master remove)",
+                           silent);
+        pause_s(1);
+    }
+}
+
+static int rotate(const struct cluster *c, bool finishes, bool force, struct err *reterr)
+{
+    struct tls *tls = NULL;
+    struct exchange e = {.c = c, .api = install_admin(c, &tls, reterr)};
+    int rv = e.api == NULL ? ERR_TLS : find_masters(&e, reterr);
+    if (rv == 0)
+        rv = read_data(&e, reterr);
+    if (rv == 0 && finishes) {
+        rv = finish(&e, force, reterr);
+    } else if (rv == 0) {
+        rv = exchange_all(&e, reterr);
+        if (rv == 0)
+            say_next(&e);
+    }
+    json_doc_free(e.d);
+    api_close(e.api);
+    tls_unref(tls);
+    return rv;
+}
+
+int keelson_pki(struct keelson_args a)
+{
+    const char *folder = KEELSON_STATE_DIR;
+    bool finishes = false, force = false;
+    const struct flag flags[] = {
+        {.name = "finish",
+         .type = FLAG_BOOL,
+         .target = &finishes,
+         .help = "the last step: the old ones are trusted no more"},
+        {.name = "force",
+         .type = FLAG_BOOL,
+         .target = &force,
+         .help = "also while nodes have no new certificates: they join again"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "folder of this host's part of the cluster"},
+        {0},
+    };
+    struct cluster c = {0};
+    struct err err;
+    const char *verb = NULL;
+    int rv = cluster_open(a, flags, KEELSON_PKI_USAGE, &folder, &c, &verb);
+    if (rv >= 0)
+        return rv;
+    if (strcmp(verb, "rotate-ca") != 0 || (force && !finishes))
+        return complain_usage(KEELSON_PKI_USAGE);
+    rv = !c.installed || c.masters == 0
+             ? err_set(&err, ERR_BAD_REQUEST,
+                       "authorities are exchanged on a master that keelson init or join --master installed")
+             : rotate(&c, finishes, force, &err);
+    return rv == 0 ? 0 : complain(&err);
+}

@@ -1,0 +1,205 @@
+/* snapshot: a backup now, and the first master of the same cluster from one, on an empty host:
+ *
+ *   opened ──▶ planned ──▶ authorities written, certificates signed ──▶ store restored ──▶ started ──▶ opened to other
+ * hosts
+ *
+ * The store gets an identity of its own, so that members of the lost one cannot come back into it. Cut short, it goes
+ * on when it is run again. */
+#include "common/base.h"
+#include "tools/keelson/install/keelson_backup.h"
+#include "tools/keelson/install/keelson_handover.h"
+#include "tools/keelson/install/keelson_epoch.h"
+#include "tools/keelson/install/keelson_install.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "common/process/flags.h"
+#include "common/mem.h"
+#include "common/crypto/tls.h"
+
+struct restoring {
+    struct install_options install;
+    const char *file;
+    struct archive archive;
+    struct cluster *c;
+    char *store, *half; /* its folder, and while it is being made */
+};
+
+/* --- the store --- */
+
+static int unpack(struct restoring *r, const char *path, struct err *reterr)
+{
+    struct buf block = {0};
+    FILE *f = fopen(path, "we");
+    int rv = f == NULL ? err_set_errno(reterr, errno, "write %s", path) : 0;
+    while (rv == 0 && !r->archive.ended) {
+        buf_reset(&block);
+        rv = archive_take(&r->archive, &block, reterr);
+        if (rv == 0 && fwrite(block.data, 1, block.size, f) != block.size)
+            rv = err_set_errno(reterr, errno, "write %s", path);
+    }
+    if (f != NULL && fclose(f) != 0 && rv == 0)
+        rv = err_set_errno(reterr, errno, "write %s", path);
+    buf_release(&block);
+    return rv;
+}
+
+static int restore_store(struct restoring *r, struct err *reterr)
+{
+    const struct member *m = &r->c->members[0];
+    char peer[80], client[80];
+    ip_host_port(slice_str(m->address), 2380, peer, sizeof peer);
+    ip_host_port(slice_str(m->address), 2379, client, sizeof client);
+    char *snapshot = mem_printf("%s/data/snapshot", r->c->folder), *rsctl = mem_printf("%s/rsctl", r->c->programs),
+         *members = mem_printf("%s=%s", m->store_id, peer), *clients = mem_printf("%s=%s", m->store_id, client),
+         *data = mem_printf("%s/data/%s", r->c->folder, m->name);
+    install_clear_rsctl_env();
+    folder_remove(r->half); /* of one that was cut short */
+    int rv = unpack(r, snapshot, reterr);
+    if (rv == 0)
+        rv = folder_make(data, 0755, reterr);
+    if (rv == 0)
+        rv = host_run(reterr, rsctl, "snapshot", "restore", snapshot, "--data-dir", r->half, "--member-id", m->store_id,
+                      "--cluster-id", r->c->id, "--members", members, "--clients", clients, NULL);
+    if (rv == 0 && rename(r->half, r->store) != 0)
+        rv = err_set_errno(reterr, errno, "write %s", r->store);
+    (void)unlink(snapshot);
+    mem_free(snapshot);
+    mem_free(rsctl);
+    mem_free(members);
+    mem_free(clients);
+    mem_free(data);
+    return rv;
+}
+
+/* --- the host --- */
+
+static int make_master(struct restoring *r, const struct json *all, struct err *reterr)
+{
+    struct cluster *c = r->c;
+    int rv = handover_take(all, c, reterr);
+    if (rv == 0)
+        rv = epoch_advance(c, reterr);
+    ip_host_port(slice_str(c->members[0].address), 6443, c->apiservers, sizeof c->apiservers);
+    if (rv == 0)
+        rv = certificates_issue(c, reterr);
+    return rv == 0 ? files_make(c, reterr) : rv;
+}
+
+static int restore(struct restoring *r, struct err *reterr)
+{
+    struct cluster *c = r->c;
+    struct json_doc *d = json_doc_new();
+    struct json *all;
+    struct buf text = {0};
+    int rv = archive_open(&r->archive, r->file, reterr);
+    if (rv == 0)
+        rv = archive_take(&r->archive, &text, reterr);
+    if (rv == 0)
+        rv = json_parse(d, buf_slice(&text), &all, reterr);
+    if (rv == 0)
+        rv = install_begin(&r->install, c, reterr);
+    if (rv == 1 && c->exists)
+        rv = err_set(reterr, ERR_EXISTS, "%s holds a cluster: a backup is restored on an empty host", c->folder);
+    if (rv == 0)
+        rv = make_master(r, all, reterr);
+    buf_release(&text);
+    json_doc_free(d);
+    if (rv < 0)
+        return rv;
+    r->store = mem_printf("%s/data/%s/store", c->folder, c->members[0].name);
+    r->half = mem_printf("%s.restoring", r->store);
+    (void)printf("restoring the store\n");
+    if (access(r->store, F_OK) != 0)
+        rv = restore_store(r, reterr);
+    else
+        rv = 0;
+    return rv == 0 ? install_start_alone(c, reterr) : rv;
+}
+
+/* --- the verb --- */
+
+/* The key itself, or a file that holds it. */
+static int take_key(const char *text, uint8_t ret[ARCHIVE_KEY_SIZE], struct err *reterr)
+{
+    struct buf file = {0};
+    if (archive_key_parse(slice_str(text), ret, NULL) == 0)
+        return 0;
+    int rv = access(text, F_OK) == 0 ? file_read(text, &file, reterr) : 0;
+    if (rv == 0)
+        rv = archive_key_parse(buf_slice(&file), ret, reterr);
+    buf_release(&file);
+    return rv == 0 ? 0 : err_wrap(reterr, rv, "--key");
+}
+
+static int run_restore(struct restoring *r, const char *key, struct err *reterr)
+{
+    struct archive *a = &r->archive;
+    char text[ARCHIVE_KEY_TEXT];
+    int rv = take_key(key, a->key, reterr);
+    if (rv == 0)
+        rv = restore(r, reterr);
+    archive_close(a);
+    if (rv == 0) {
+        archive_key_print(a->key, text);
+        rv = backup_key_keep(r->c, text, reterr);
+    }
+    mem_free(r->store);
+    mem_free(r->half);
+    return rv == 0 ? install_finish(r->c, reterr) : rv;
+}
+
+static int run_save(const char *folder, const char *file, struct cluster *c, struct err *reterr)
+{
+    int rv = cluster_load(folder, c, reterr);
+    if (rv == 0 && (!c->installed || c->masters == 0))
+        rv = err_set(reterr, ERR_BAD_REQUEST,
+                     "backups are taken on a master that keelson init or join --master installed; rsctl snapshot save "
+                     "saves the store of any other cluster");
+    if (rv == 0)
+        rv = backup_save(c, file, reterr);
+    if (rv == 0)
+        (void)printf("saved: %s\nwhoever restores it needs the key in %s/backup.key\n", file, c->folder);
+    return rv;
+}
+
+int keelson_snapshot(struct keelson_args a)
+{
+    struct cluster c = {0};
+    struct restoring r = {.install = {.folder = KEELSON_STATE_DIR, .master = true}, .c = &c};
+    const char *key = NULL;
+    const struct flag flags[] = {
+        {.name = "key",
+         .type = FLAG_TEXT,
+         .target = &key,
+         .help = "restore: of backups, as init printed it, or a file that holds it"},
+        {.name = "address",
+         .type = FLAG_TEXT,
+         .target = &r.install.address,
+         .help = "restore: of this host, as others reach it"},
+        {.name = "host",
+         .type = FLAG_TEXT,
+         .target = &r.install.host,
+         .help = "restore: what its Node is called; the host's name"},
+        {.name = "pods", .type = FLAG_BOOL, .target = &r.install.node, .help = "restore: this master runs pods, too"},
+        {.name = "dir",
+         .type = FLAG_TEXT,
+         .target = &r.install.folder,
+         .help = "folder of this host's part of the cluster"},
+        {0},
+    };
+    struct flags_result result;
+    struct err err;
+    if (take_flags(a, flags, &result, &err) < 0)
+        return complain(&err) + 1;
+    const char *verb = result.argument_count == 2 ? result.arguments[0] : "";
+    const bool saves = strcmp(verb, "save") == 0 && key == NULL, restores = strcmp(verb, "restore") == 0 && key != NULL;
+    r.file = result.argument_count == 2 ? result.arguments[1] : NULL;
+    flags_release(&result);
+    if (!saves && !restores)
+        return complain_usage(KEELSON_SNAPSHOT_USAGE);
+    int rv = saves ? run_save(r.install.folder, r.file, &c, &err) : run_restore(&r, key, &err);
+    return rv == 0 ? 0 : complain(&err);
+}

@@ -1,0 +1,300 @@
+/* status: what runs here and who leads, for people, or as JSON for their programs. */
+#include "common/base.h"
+#include "tools/keelson/install/keelson_backup.h"
+#include "tools/keelson/pki/keelson_certificates.h"
+#include "tools/keelson/install/keelson_install.h"
+#include "tools/keelson/cluster/keelson_members.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#include "common/env/clock.h"
+#include "common/process/flags.h"
+#include "common/crypto/tls.h"
+
+#define ASK_MS 3000
+
+static const char *const states[] = {"stopped", "running", "DIED"};
+
+struct row { /* a process */
+    const struct member *member;
+    char name[32];
+    enum process_state state;
+    int pid;
+    unsigned restarts;
+};
+
+static size_t look(const struct cluster *c, struct row *rows)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < c->member_count; i++) {
+        struct process_plan plans[KEELSON_PROCESSES_MAX];
+        size_t count = plan_processes(c, &c->members[i], plans);
+        for (size_t j = 0; j < count; j++) {
+            struct row *r = &rows[n++];
+            *r = (struct row){.member = &c->members[i]};
+            (void)snprintf(r->name, sizeof r->name, "%s", plans[j].name);
+            r->state = process_state(c, r->member, r->name, &r->pid);
+            r->restarts = restarts_of(c, r->member, r->name);
+            plan_release(&plans[j]);
+        }
+    }
+    return n;
+}
+
+/* Whoever does not answer one small question within ASK_MS is not asked for more. */
+struct answers {
+    struct tls *tls;
+    struct api *api; /* NULL: the API does not answer, as `why` says, or this host is no master */
+    struct err why;
+    struct json_doc *d;
+    const struct json *nodes;
+};
+
+static struct answers ask_api(const struct cluster *c)
+{
+    char address[80];
+    struct answers all = {.d = json_doc_new()};
+    struct json *answer;
+    if (c->masters == 0 || (all.tls = cluster_identity(c, "ca", "admin", &all.why)) == NULL)
+        return all;
+    plan_endpoint(c, address, sizeof address);
+    all.api = api_open(&(struct api_options){.address = address, .tls = all.tls, .timeout_ms = ASK_MS});
+    int status = api_ask(all.api, "GET", "/api/v1/namespaces/kube-system", NULL, all.d, &answer, &all.why);
+    if (status == 200 && c->installed)
+        status = api_ask(all.api, "GET", "/api/v1/nodes?limit=5000", NULL, all.d, &answer, &all.why);
+    if (status == 200) {
+        all.nodes = json_get(answer, "items");
+        return all;
+    }
+    api_close(all.api);
+    all.api = NULL;
+    return all;
+}
+
+static void answers_release(struct answers *all)
+{
+    api_close(all->api);
+    tls_unref(all->tls);
+    json_doc_free(all->d);
+}
+
+/* --- as JSON --- */
+
+struct listing {
+    struct json_doc *d;
+    struct json *list;
+};
+
+static struct json *add(struct listing *l)
+{
+    struct json *made = json_new_object(l->d);
+    json_append(l->list, made);
+    return made;
+}
+
+static struct listing list_in(struct json_doc *d, struct json *all, const char *name)
+{
+    struct json *list = json_new_array(d);
+    json_set_slice(d, all, slice_str(name), list);
+    return (struct listing){d, list};
+}
+
+static void add_certificate(void *arg, const char *file, int64_t until_s)
+{
+    struct listing *l = arg;
+    struct json *made = add(l);
+    char until[TIME_TEXT_MAX];
+    time_format(until_s * 1000000, 0, until);
+    json_set_str(l->d, made, "name", file);
+    json_set_str(l->d, made, "until", until);
+    json_set_int(l->d, made, "daysLeft", MAX(until_s - (int64_t)time(NULL), (int64_t)0) / 86400);
+}
+
+static void add_masters(const struct cluster *c, struct json_doc *d, struct json *all)
+{
+    struct members_state s;
+    struct err why;
+    struct listing l = list_in(d, all, "masters");
+    if (members_look(c, &s, &why) != 0) {
+        json_set_str(d, all, "problem", why.message);
+        return;
+    }
+    json_set_int(d, all, "term", (int64_t)s.term);
+    if (member_needed(&s) != NULL)
+        json_set_str(d, all, "needed", member_needed(&s));
+    for (size_t i = 0; i < s.count; i++) {
+        struct json *made = add(&l);
+        json_set_str(d, made, "name", s.list[i].name);
+        json_set_str(d, made, "address", s.list[i].address);
+        json_set_str(d, made, "role", member_role(&s.list[i]));
+        json_set_int(d, made, "behind", (int64_t)s.list[i].lag);
+    }
+}
+
+static void add_leaders(const struct cluster *c, struct json_doc *d, struct json *all)
+{
+    struct leaders leads;
+    struct json *made = json_ensure_object(d, all, "leaders");
+    leaders_find(c, &leads);
+    json_set_str(d, made, "store", leads.store);
+    json_set_str(d, made, "controllers", leads.controllers);
+    json_set_str(d, made, "scheduler", leads.scheduler);
+}
+
+static void print_json(const struct cluster *c, const struct row *rows, size_t count, const struct answers *api)
+{
+    char endpoint[80];
+    struct json_doc *d = json_doc_new();
+    struct json *all = json_new_object(d);
+    struct buf text = {0};
+    plan_endpoint(c, endpoint, sizeof endpoint);
+    json_set_str(d, all, "host", c->host);
+    json_set_str(d, all, "folder", c->folder);
+    json_set_str(d, all, "endpoint", endpoint);
+    struct listing processes = list_in(d, all, "processes");
+    for (size_t i = 0; i < count; i++) {
+        struct json *made = add(&processes);
+        json_set_str(d, made, "member", rows[i].member->name);
+        json_set_str(d, made, "address", rows[i].member->address);
+        json_set_str(d, made, "process", rows[i].name);
+        json_set_str(d, made, "state", rows[i].state == PROCESS_DIED ? "died" : states[rows[i].state]);
+        if (rows[i].state == PROCESS_RUNNING)
+            json_set_int(d, made, "pid", rows[i].pid);
+        json_set_int(d, made, "restarts", rows[i].restarts);
+    }
+    if (c->witness)
+        add_masters(c, d, all);
+    if (c->installed && c->masters > 0) {
+        add_masters(c, d, all);
+        struct listing nodes = list_in(d, all, "nodes");
+        struct json_iterator i = json_iterate(api->nodes);
+        while (json_next(&i)) {
+            struct json *made = add(&nodes);
+            json_set_string(d, made, "name", json_string_at(i.value, "metadata.name"));
+            json_set_bool(d, made, "ready", node_is_ready(i.value));
+        }
+    } else if (!c->installed) {
+        add_leaders(c, d, all);
+    }
+    if (c->masters > 0 && api->api == NULL)
+        json_set_str(d, all, "apiProblem", api->why.message);
+    struct listing certificates = list_in(d, all, "certificates");
+    certificates_each(c, add_certificate, &certificates);
+    json_print_pretty(all, &text);
+    (void)printf("%s\n", text.data);
+    buf_release(&text);
+    json_doc_free(d);
+}
+
+/* --- for people --- */
+
+static const char *named(const char *name) { return name[0] == '\0' ? "nobody that answers" : name; }
+
+static void print_leaders(const struct cluster *c)
+{
+    struct leaders l;
+    leaders_find(c, &l);
+    (void)printf("the store is led by %s, controllers by %s, scheduler by %s\n", named(l.store), named(l.controllers),
+                 named(l.scheduler));
+}
+
+static void print_nodes(const struct json *nodes)
+{
+    struct json_iterator i = json_iterate(nodes);
+    for (bool first = true; json_next(&i); first = false) {
+        if (first)
+            (void)printf("%-20s %s\n", "NODE", "STATE");
+        (void)printf("%-20.*s %s\n", SLICE_ARGS(json_string_at(i.value, "metadata.name")),
+                     node_is_ready(i.value) ? "Ready" : "NOT Ready");
+    }
+}
+
+static void print_text(const struct cluster *c, const struct row *rows, size_t count, bool died,
+                       const struct answers *api)
+{
+    char endpoint[80], place[600];
+    struct buf idle = {0};
+    plan_endpoint(c, endpoint, sizeof endpoint);
+    if (c->installed)
+        (void)printf("%s, %s of a cluster, in %s\n", c->host,
+                     c->witness        ? "a witness"
+                     : c->masters == 0 ? "a node"
+                     : c->nodes == 0   ? "a master"
+                                       : "a master that runs pods",
+                     c->folder);
+    else
+        (void)printf("cluster %s, https://%s, %u masters, %u nodes\n", c->folder, endpoint, c->masters, c->nodes);
+    size_t width = 16;
+    for (size_t i = 0; i < count; i++)
+        width = MAX(width, strlen(rows[i].member->address)); /* of IPv6 they are longer */
+    (void)printf("%-12s %-*s %-12s %-8s %-8s %s\n", "MEMBER", (int)width, "ADDRESS", "PROCESS", "STATE", "PID",
+                 "RESTARTS");
+    for (size_t i = 0; i < count; i++) {
+        const struct row *r = &rows[i];
+        char number[16] = "-";
+        if (r->state == PROCESS_RUNNING)
+            (void)snprintf(number, sizeof number, "%d", r->pid);
+        (void)printf("%-12s %-*s %-12s %-8s %-8s %u\n", r->member->name, (int)width, r->member->address, r->name,
+                     states[r->state], number, r->restarts);
+    }
+    if (c->witness)
+        (void)members_print(c);
+    if (c->installed && c->masters > 0) {
+        (void)members_print(c);
+        print_nodes(api->nodes);
+    } else if (!c->installed) {
+        print_leaders(c);
+    }
+    if (c->masters > 0 && api->api == NULL)
+        (void)printf("the API does not answer, so nodes, backups and idle objects are not known: %s\n",
+                     api->why.message);
+    if (c->installed && api->api != NULL)
+        backup_describe(c, api->api, &idle);
+    certificates_print(c, &idle);
+    if (idle.size > 0)
+        (void)printf("%s", idle.data);
+    buf_reset(&idle);
+    if (api->api != NULL)
+        stored_idle(c, &idle);
+    if (idle.size > 0)
+        (void)printf("%sidle: nothing has acted on them yet, an upgrade may set them going; begun: they began to act "
+                     "long after they were stored\n",
+                     idle.data);
+    buf_release(&idle);
+    if (died)
+        (void)printf("a process has died: %s has its last words; %skeelson start MEMBER starts it again\n",
+                     log_place(c, place, sizeof place),
+                     c->units || process_state(c, &c->members[c->member_count - 1], "keeper", NULL) == PROCESS_RUNNING
+                         ? "it is started again by itself after a while, or at once: "
+                         : "");
+}
+
+int keelson_status(struct keelson_args a)
+{
+    const char *folder = cluster_folder(), *output = "";
+    const struct flag flags[] = {
+        {.name = "output", .letter = 'o', .type = FLAG_TEXT, .target = &output, .help = "json"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "folder of the cluster"},
+        {0},
+    };
+    struct cluster c = {0};
+    struct row rows[KEELSON_MEMBERS_MAX * KEELSON_PROCESSES_MAX];
+    bool died = false;
+    int rv = cluster_open(a, flags, KEELSON_STATUS_USAGE, &folder, &c, NULL);
+    if (rv >= 0)
+        return rv;
+    const bool json = strcmp(output, "json") == 0;
+    if (!json && output[0] != '\0')
+        return complain_usage(KEELSON_STATUS_USAGE);
+    const size_t count = look(&c, rows);
+    for (size_t i = 0; i < count; i++)
+        died |= rows[i].state == PROCESS_DIED;
+    struct answers api = ask_api(&c);
+    if (json)
+        print_json(&c, rows, count, &api);
+    else
+        print_text(&c, rows, count, died, &api);
+    answers_release(&api);
+    return died ? 3 : 0;
+}

@@ -1,0 +1,452 @@
+/* up: plan, certificates, network, processes, and the wait until every node is Ready. Nothing is left half running. */
+#include "common/base.h"
+#include "tools/keelson/cluster/keelson_settings.h"
+
+#include <errno.h>
+#include <netinet/in.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/process/flags.h"
+#include "common/mem.h"
+#include "tools/keelson/pki/keelson_certificates.h"
+#include "tools/keelson/cluster/keelson_uplink.h"
+
+#define PORT_BASE_FIRST 16400
+#define PORTS_PER_MEMBER 10
+#define NOT_GIVEN FLAG_INT_NONE
+#define INGRESS_FOLDER_BYTES_MAX 58 /* with /data/node-64/ingress 80, which is as much as the ingress takes */
+
+/* --- plan --- */
+
+static bool port_is_free(unsigned port)
+{
+    struct sockaddr_in address = {
+        .sin_family = AF_INET, .sin_port = htons((uint16_t)port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), on = 1;
+    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    bool free = fd >= 0 && bind(fd, (struct sockaddr *)&address, sizeof address) == 0;
+    if (fd >= 0)
+        (void)close(fd);
+    return free;
+}
+
+/* Without root every member has its own run of ports on loopback. */
+static int ports_choose(struct cluster *c, struct err *reterr)
+{
+    unsigned base = PORT_BASE_FIRST;
+    for (size_t i = 0; i < c->member_count; i++) {
+        unsigned taken = 1;
+        while (taken > 0 && base < 60000) {
+            taken = 0;
+            for (unsigned p = 0; p < PORTS_PER_MEMBER; p++)
+                taken += !port_is_free(base + p);
+            if (taken > 0)
+                base += PORTS_PER_MEMBER;
+        }
+        if (base >= 60000)
+            return err_set(reterr, ERR_ADDRESS_IN_USE, "no free ports on 127.0.0.1");
+        c->members[i].port_base = base;
+        base += PORTS_PER_MEMBER;
+    }
+    return 0;
+}
+
+int programs_find(struct cluster *c, struct err *reterr)
+{
+    static const char *const needed[] = {"raftstore", "apiserver", "controllers", "scheduler", "nodeagent", "netproxy"};
+    ssize_t n = readlink("/proc/self/exe", c->programs, sizeof c->programs - 1);
+    char *slash = n <= 0 ? NULL : memrchr(c->programs, '/', (size_t)n);
+    if (slash == NULL)
+        return err_set_errno(reterr, errno, "find the own program");
+    *slash = '\0';
+    for (size_t i = 0; i < ARRAY_LEN(needed); i++) {
+        char path[600];
+        (void)snprintf(path, sizeof path, "%s/%s", c->programs, needed[i]);
+        if (access(path, X_OK) != 0)
+            return err_set(reterr, ERR_NOT_FOUND, "program %s is missing: run make", path);
+    }
+    return 0;
+}
+
+/* Beside the programs when they are installed; build/release/bin → build/images; unless KEELSON_IMAGES says otherwise.
+ */
+int images_find(struct cluster *c, struct err *reterr)
+{
+    const char *given = getenv("KEELSON_IMAGES");
+    char path[700], index[800];
+    if (given != NULL)
+        (void)snprintf(path, sizeof path, "%s", given);
+    else
+        (void)snprintf(path, sizeof path, "%s/images", c->programs);
+    if (given == NULL && access(path, F_OK) != 0)
+        (void)snprintf(path, sizeof path, "%s/../../images", c->programs);
+    char *absolute = realpath(path, NULL);
+    (void)snprintf(index, sizeof index, "%s/index.json", absolute == NULL ? path : absolute);
+    bool there = absolute != NULL && access(index, R_OK) == 0 && strlen(absolute) < sizeof c->images;
+    if (there)
+        (void)snprintf(c->images, sizeof c->images, "%s", absolute);
+    free(absolute);
+    return there ? 0 : err_set(reterr, ERR_NOT_FOUND, "demo images are missing in %s: run make images", path);
+}
+
+static int ingress_possible(const struct cluster *c, unsigned nodes, struct err *reterr)
+{
+    if (nodes == 0)
+        return err_set(reterr, ERR_BAD_REQUEST, "--ingress: nodes take the requests, and this cluster has none");
+    if (strlen(c->folder) > INGRESS_FOLDER_BYTES_MAX)
+        return err_set(reterr, ERR_BAD_REQUEST,
+                       "--ingress: HAProxy has a socket in %s, whose name is too long: choose another --dir",
+                       c->folder);
+    return access(KEELSON_HAPROXY, X_OK) == 0
+               ? 0
+               : err_set(reterr, ERR_NOT_FOUND, "--ingress needs " KEELSON_HAPROXY ": apt install haproxy");
+}
+
+/* What has no address of IPv6 yet is named, not left out. */
+static int ipv6_possible(const struct cluster *c, struct err *reterr)
+{
+    const struct {
+        bool wanted;
+        const char *flag, *why;
+    } rows[] = {{c->dual_stack, "--dual-stack", "it is one or the other"},
+                {c->balances, "--load-balancer", "its addresses are of IPv4"}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        if (rows[i].wanted)
+            return err_set(reterr, ERR_BAD_REQUEST, "--ipv6 does not go with %s: %s", rows[i].flag, rows[i].why);
+    return c->networked
+               ? 0
+               : err_set(reterr, ERR_BAD_REQUEST,
+                         "--ipv6 needs root: without it masters have ports of 127.0.0.1, and there are no nodes");
+}
+
+static int plan_make(struct cluster *c, unsigned masters, unsigned nodes, struct err *reterr)
+{
+    uint64_t ids[KEELSON_MASTERS_MAX + 2];
+    struct buf routes = {0};
+    c->networked = geteuid() == 0;
+    if (c->ipv6 && ipv6_possible(c, reterr) != 0)
+        return ERR_BAD_REQUEST;
+    if (!c->networked && nodes > 0)
+        (void)printf("no root: masters only, on loopback ports\n");
+    if (!c->networked)
+        nodes = 0;
+    c->dns_relay = c->networked && !c->ipv6 && uplink_wants_dns_relay();
+    plan_tag(c->folder, c->tag);
+    int rv = random_bytes(ids, sizeof ids, reterr);
+    if (rv != 0)
+        return rv;
+    rv = programs_find(c, reterr);
+    if (rv == 0 && (nodes > 0 || c->static_masters))
+        rv = images_find(c, reterr);
+    if (rv == 0 && c->static_masters)
+        rv = static_possible(c, reterr);
+    if (rv == 0 && c->ingress)
+        rv = ingress_possible(c, nodes, reterr);
+    if (rv == 0 && c->networked) {
+        rv = host_output(&routes, reterr, "ip", "-o", "addr", NULL);
+        if (rv == 0)
+            rv = host_output(&routes, reterr, "ip", "-4", "route", NULL);
+        if (rv == 0)
+            rv = plan_subnet(c->tag, buf_slice(&routes), &c->subnet, reterr);
+        buf_release(&routes);
+    }
+    if (rv == 0)
+        rv = plan_members(c, masters, nodes, ids, reterr);
+    return rv == 0 && !c->networked ? ports_choose(c, reterr) : rv;
+}
+
+/* --- files --- */
+
+static int read_pki(const struct cluster *c, const char *name, struct buf *out, struct err *reterr)
+{
+    char *path = mem_printf("%s/pki/%s", c->folder, name);
+    int rv = file_read(path, out, reterr);
+    mem_free(path);
+    return rv;
+}
+
+int kubeconfig_make(const struct cluster *c, struct err *reterr)
+{
+    struct buf ca = {0}, cert = {0}, key = {0}, text = {0};
+    char path[600], endpoint[64];
+    int rv = read_pki(c, "ca.crt", &ca, reterr);
+    if (rv == 0)
+        rv = read_pki(c, "admin.crt", &cert, reterr);
+    if (rv == 0)
+        rv = read_pki(c, "admin.key", &key, reterr);
+    if (rv == 0) {
+        plan_endpoint(c, endpoint, sizeof endpoint);
+        plan_kubeconfig(&(struct kubeconfig){endpoint, "admin", buf_slice(&ca), buf_slice(&cert), buf_slice(&key)},
+                        &text);
+        (void)snprintf(path, sizeof path, "%s/admin.kubeconfig", c->folder);
+        rv = file_write(path, buf_slice(&text), 0600, reterr);
+    }
+    buf_release(&ca);
+    buf_release(&cert);
+    buf_release(&key);
+    buf_release(&text);
+    return rv;
+}
+
+int files_make(const struct cluster *c, struct err *reterr)
+{
+    struct buf text = {0};
+    char path[600];
+    int rv = kubeconfig_make(c, reterr);
+    plan_rsctl_env(c, &text);
+    (void)snprintf(path, sizeof path, "%s/rsctl.env", c->folder);
+    if (rv == 0)
+        rv = file_write(path, buf_slice(&text), 0600, reterr);
+    buf_release(&text);
+    return rv == 0 ? cluster_save(c, reterr) : rv;
+}
+
+int cluster_save(const struct cluster *c, struct err *reterr)
+{
+    struct buf text = {0};
+    char *path = mem_printf("%s/cluster.json", c->folder);
+    plan_print(c, &text);
+    int rv = file_write(path, buf_slice(&text), 0644, reterr);
+    buf_release(&text);
+    mem_free(path);
+    return rv;
+}
+
+int folders_make(const struct cluster *c, struct err *reterr)
+{
+    static const char *const names[] = {"pki", "data", "pids", "logs"};
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && i < ARRAY_LEN(names); i++) {
+        char *path = mem_printf("%s/%s", c->folder, names[i]);
+        rv = folder_make(path, i == 0 ? 0700 : 0755, reterr);
+        mem_free(path);
+    }
+    return rv;
+}
+
+/* --- up --- */
+
+static bool anything_runs(const struct cluster *c)
+{
+    for (size_t i = 0; i < c->member_count; i++) {
+        struct process_plan plans[KEELSON_PROCESSES_MAX];
+        size_t count = plan_processes(c, &c->members[i], plans);
+        bool runs = false;
+        for (size_t j = 0; j < count; j++) {
+            runs |= process_state(c, &c->members[i], plans[j].name, NULL) == PROCESS_RUNNING;
+            plan_release(&plans[j]);
+        }
+        if (runs)
+            return true;
+    }
+    return false;
+}
+
+int folder_take(const char *folder, struct cluster *c, struct err *reterr)
+{
+    int rv = folder_make(folder, 0755, reterr);
+    if (rv < 0)
+        return rv;
+    char *absolute = realpath(folder, NULL);
+    if (absolute == NULL)
+        return err_set_errno(reterr, errno, "find %s", folder);
+    bool fits = strlen(absolute) < sizeof c->folder - 64 && strpbrk(absolute, " ',\"\n") == NULL;
+    if (fits)
+        (void)snprintf(c->folder, sizeof c->folder, "%s", absolute);
+    else
+        rv = err_set(reterr, ERR_BAD_REQUEST,
+                     "folder %.200s: too long, or with spaces, quotes or commas: choose another --dir", absolute);
+    free(absolute);
+    return rv;
+}
+
+static int start_all(const struct cluster *c, struct err *reterr)
+{
+    (void)printf("starting %u masters and %u nodes\n", c->masters, c->nodes);
+    int rv = network_make(c, reterr);
+    for (size_t i = 0; rv == 0 && i < c->member_count; i++)
+        rv = member_start(c, &c->members[i], reterr);
+    if (rv == 0)
+        rv = wait_ready(c, reterr);
+    return rv == 0 && c->static_masters ? static_label(c, reterr) : rv;
+}
+
+static void take_down(const struct cluster *c)
+{
+    for (size_t i = 0; i < c->member_count; i++)
+        (void)member_end(c, &c->members[i], SIGKILL, true, NULL); /* what does not end is told by leftovers() */
+    network_remove(c);
+    cgroups_remove(c);
+    struct buf left = {0};
+    leftovers(c, &left);
+    if (left.size > 0)
+        (void)fprintf(stderr, "keelson: still there: %s", left.data);
+    buf_release(&left);
+}
+
+static int up(struct cluster *c, unsigned masters, unsigned nodes, bool known, struct err *reterr)
+{
+    int rv = 0;
+    if (!known) {
+        rv = plan_make(c, masters, nodes, reterr);
+        if (rv == 0)
+            rv = folders_make(c, reterr);
+        if (rv == 0)
+            rv = certificates_make(c, reterr);
+        if (rv == 0)
+            rv = files_make(c, reterr);
+        if (rv < 0)
+            return rv;
+    } else {
+        (void)printf("the cluster in %s is there and stopped: starting it with its data\n", c->folder);
+        take_down(c); /* what a reboot or a crash may have left */
+    }
+    rv = front_proxy_make(c, reterr);
+    if (rv == 0)
+        rv = netproxy_certificates_update(c, reterr);
+    if (rv == 0)
+        rv = start_all(c, reterr);
+    if (rv < 0)
+        take_down(c);
+    return rv;
+}
+
+int keelson_up(struct keelson_args a)
+{
+    const char *folder = NULL, *roles = "", *arguments = "", *api_arguments = "", *ingress_arguments = "",
+               *kubeconfig = NULL;
+    int64_t masters = NOT_GIVEN, nodes = NOT_GIVEN;
+    bool kept = true, balances = false, ingress = false, ephemeral = false, static_masters = false, dual_stack = false,
+         ipv6 = false;
+    const struct flag flags[] = {
+        {.name = "masters", .type = FLAG_INT, .target = &masters, .help = "1, 3 or 5; else 3"},
+        {.name = "nodes", .type = FLAG_INT, .target = &nodes, .help = "how many run pods; else 2"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "folder of the cluster; else .cluster"},
+        {.name = "ephemeral",
+         .type = FLAG_BOOL,
+         .target = &ephemeral,
+         .help = "one master without nodes for a test: it lives in memory and ends with this process, which stays"},
+        {.name = "kubeconfig",
+         .type = FLAG_TEXT,
+         .target = &kubeconfig,
+         .help = "of an ephemeral cluster: the file that leads to its kubeconfig, once it is ready"},
+        {.name = "keep",
+         .type = FLAG_BOOL,
+         .target = &kept,
+         .help = "of a new cluster: start again what ends by itself"},
+        {.name = "static-masters",
+         .type = FLAG_BOOL,
+         .target = &static_masters,
+         .help = "of a new cluster: masters have node agents, which run their programs as static pods"},
+        {.name = "load-balancer",
+         .type = FLAG_BOOL,
+         .target = &balances,
+         .help = "of a new cluster: Services of type LoadBalancer get addresses of its network"},
+        {.name = "dual-stack",
+         .type = FLAG_BOOL,
+         .target = &dual_stack,
+         .help = "of a new cluster: Services, pods and nodes have addresses of IPv6 beside those of IPv4"},
+        {.name = "ipv6",
+         .type = FLAG_BOOL,
+         .target = &ipv6,
+         .help = "of a new cluster: Services, pods, nodes and masters have addresses of IPv6 alone"},
+        {.name = "ingress",
+         .type = FLAG_BOOL,
+         .target = &ingress,
+         .help = "of a new cluster: its nodes take requests for Ingresses, at their ports 80 and 443"},
+        {.name = "ingress-arguments",
+         .type = FLAG_TEXT,
+         .target = &ingress_arguments,
+         .help = "the same, with more words of their command lines, such as \"--default-certificate default/any\""},
+        {.name = "store-roles",
+         .type = FLAG_TEXT,
+         .target = &roles,
+         .help = "of a new cluster: more roles of its store, as raftstore --roles takes them"},
+        {.name = "store-arguments",
+         .type = FLAG_TEXT,
+         .target = &arguments,
+         .help = "of a new cluster: more words of its stores' command lines, such as \"--snapshot-log-bytes 1m\""},
+        {.name = "apiserver-arguments",
+         .type = FLAG_TEXT,
+         .target = &api_arguments,
+         .help = "of a new cluster: more words of its apiservers' command lines, such as \"--event-ttl 10m\"; {master} "
+                 "stands for the master's name"},
+        {0},
+    };
+    struct flags_result result;
+    struct cluster c = {0}, old = {0};
+    struct err err;
+    char endpoint[64];
+    if (take_flags(a, flags, &result, &err) < 0)
+        return complain(&err) + 1;
+    bool stray = result.argument_count > 0;
+    flags_release(&result);
+    if (ephemeral && (folder != NULL || balances || static_masters || dual_stack || ipv6 || ingress ||
+                      ingress_arguments[0] != '\0' || (masters != NOT_GIVEN && masters != 1) ||
+                      (nodes != NOT_GIVEN && nodes != 0))) {
+        (void)fprintf(
+            stderr,
+            "keelson: an ephemeral cluster has one master, no nodes, and a folder that is gone with it: leave out "
+            "--masters, --nodes, --load-balancer, --static-masters, --dual-stack, --ipv6, --ingress and --dir\n");
+        return 2;
+    }
+    if (!ephemeral && kubeconfig != NULL) {
+        (void)fprintf(
+            stderr, "keelson: --kubeconfig goes with --ephemeral; of other clusters it is admin.kubeconfig in --dir\n");
+        return 2;
+    }
+    masters = ephemeral ? 1 : masters == NOT_GIVEN ? 3 : masters;
+    nodes = ephemeral ? 0 : nodes == NOT_GIVEN ? 2 : nodes;
+    if (stray || strlen(roles) >= sizeof c.store_roles || strlen(arguments) >= sizeof c.store_arguments ||
+        strlen(api_arguments) >= sizeof c.apiserver_arguments ||
+        strlen(ingress_arguments) >= sizeof c.ingress_arguments || masters < 1 || masters > KEELSON_MASTERS_MAX ||
+        nodes < 0 || nodes > KEELSON_NODES_MAX) {
+        (void)fprintf(stderr,
+                      "keelson: usage: keelson up [--masters 1|3|5] [--nodes 0…%d] [--dir .cluster] [--load-balancer] "
+                      "[--static-masters] [--dual-stack|--ipv6] "
+                      "[--ingress] [--ingress-arguments WORDS] "
+                      "[--store-roles ROLES] [--store-arguments WORDS] [--apiserver-arguments WORDS]\n",
+                      KEELSON_NODES_MAX);
+        return 2;
+    }
+    c.kept = kept && !ephemeral;
+    c.balances = balances;
+    c.static_masters = static_masters;
+    c.dual_stack = dual_stack;
+    c.ipv6 = ipv6;
+    c.ingress = ingress || ingress_arguments[0] != '\0';
+    (void)snprintf(c.ingress_arguments, sizeof c.ingress_arguments, "%s", ingress_arguments);
+    (void)snprintf(c.store_roles, sizeof c.store_roles, "%s", roles);
+    (void)snprintf(c.store_arguments, sizeof c.store_arguments, "%s", arguments);
+    (void)snprintf(c.apiserver_arguments, sizeof c.apiserver_arguments, "%s", api_arguments);
+    if (ephemeral)
+        return ephemeral_up(&c, kubeconfig, &err) < 0 ? complain(&err) : 0;
+    int rv = folder_take(folder == NULL ? ".cluster" : folder, &c, &err);
+    if (rv == 0)
+        rv = cluster_lock(c.folder, &err);
+    if (rv < 0)
+        return complain(&err);
+    rv = cluster_load(c.folder, &old, &err);
+    if (rv == 0 && anything_runs(&old)) {
+        if (old.networked)
+            uplink_open(&old); /* a firewall may have been flushed or installed since */
+        (void)printf("the cluster in %s is running: nothing changed (keelson status shows it, keelson down ends it)\n",
+                     c.folder);
+        return 0;
+    }
+    if (rv < 0 && rv != ERR_NOT_FOUND)
+        return complain(&err);
+    if (rv == 0)
+        c = old;
+    rv = up(&c, (unsigned)masters, (unsigned)nodes, rv == 0, &err);
+    if (rv < 0)
+        return complain(&err);
+    plan_endpoint(&c, endpoint, sizeof endpoint);
+    (void)printf("ready: https://%s\nexport KUBECONFIG=%s/admin.kubeconfig\n", endpoint, c.folder);
+    return 0;
+}

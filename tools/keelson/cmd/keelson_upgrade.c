@@ -1,0 +1,287 @@
+/* upgrade: this host's processes go over to the programs that are installed now. Installing them has restarted nothing.
+ * Masters go one after the other, wherever the command was given: a Lease says whose turn it is, and nobody begins
+ * while another master is missing.
+ *
+ *   what runs an older program? ──▶ wait for the turn ──▶ are the others well? ──▶ restart ──▶ serve ──▶ next one's
+ * turn */
+#include "common/base.h"
+#include "tools/keelson/install/keelson_identities.h"
+#include "tools/keelson/install/keelson_install.h"
+#include "tools/keelson/cluster/keelson_members.h"
+#include "tools/keelson/cmd/keelson_upgrade.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/env/clock.h"
+#include "common/process/flags.h"
+#include "common/mem.h"
+#include "common/crypto/tls.h"
+
+#define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
+#define LEASE "keelson-upgrade"
+#define TURN_S 180 /* whoever has died in his turn holds up the others for so long */
+#define WAIT_S 900
+#define LAG_MAX 1000
+
+/* --- what is old --- */
+
+bool process_is_old(int pid, const char *program)
+{
+    char link[64], path[4096];
+    (void)snprintf(link, sizeof link, "/proc/%d/exe", pid);
+    ssize_t n = readlink(link, path, sizeof path - 1);
+    return n > 0 && !slice_equal(slice_of(path, (size_t)n), slice_str(program));
+}
+
+unsigned count_old(const struct cluster *c, const struct member *m, bool names)
+{
+    struct process_plan plans[KEELSON_PROCESSES_MAX];
+    size_t count = plan_processes(c, m, plans);
+    unsigned old = 0;
+    for (size_t i = 0; i < count; i++) {
+        int pid = 0;
+        if (process_state(c, m, plans[i].name, &pid) == PROCESS_RUNNING && process_is_old(pid, plans[i].argv[0])) {
+            old++;
+            if (names)
+                (void)printf("%s%s%s runs another program\n", plans[i].name, c->installed ? "" : " of ",
+                             c->installed ? "" : m->name);
+        }
+        plan_release(&plans[i]);
+    }
+    return old;
+}
+
+/* --- whose turn it is --- */
+
+static struct json *new_lease(struct json_doc *d, const char *holder, struct slice version)
+{
+    char now[TIME_TEXT_MAX];
+    struct json *lease = json_new_object(d), *metadata = json_ensure_object(d, lease, "metadata"),
+                *spec = json_ensure_object(d, lease, "spec");
+    time_format((int64_t)time(NULL) * 1000000, 6, now);
+    json_set_str(d, metadata, "name", LEASE);
+    if (version.size > 0)
+        json_set_string(d, metadata, "resourceVersion", version);
+    json_set_str(d, spec, "holderIdentity", holder);
+    json_set_int(d, spec, "leaseDurationSeconds", TURN_S);
+    json_set_str(d, spec, "renewTime", now);
+    return lease;
+}
+
+static bool is_free(const struct json *lease, const char *host)
+{
+    struct slice holder = json_string_at(lease, "spec.holderIdentity");
+    int64_t since_us;
+    return holder.size == 0 || slice_is(holder, host) ||
+           time_parse(json_string_at(lease, "spec.renewTime"), &since_us) != 0 ||
+           since_us / 1000000 + TURN_S < (int64_t)time(NULL);
+}
+
+/* 0: it is ours. 1: another one's, whom `ret_holder` names. */
+static int try_turn(struct api *a, const char *host, char *ret_holder, size_t size, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *lease, *answer;
+    int status = api_ask(a, "GET", LEASES "/" LEASE, NULL, d, &lease, reterr), rv = 1;
+    if (status == 404)
+        status = api_ask(a, "POST", LEASES, new_lease(d, host, (struct slice){0}), d, &answer, reterr);
+    else if (status == 200 && is_free(lease, host))
+        status = api_ask(a, "PUT", LEASES "/" LEASE,
+                         new_lease(d, host, json_string_at(lease, "metadata.resourceVersion")), d, &answer, reterr);
+    else if (status == 200)
+        status = 409;
+    if (status < 0)
+        rv = status;
+    else if (status < 300)
+        rv = 0;
+    else if (status != 409)
+        rv = reterr->code;
+    (void)snprintf(ret_holder, size, "%.*s", SLICE_ARGS(json_string_at(lease, "spec.holderIdentity")));
+    json_doc_free(d);
+    return rv;
+}
+
+static int take_turn(struct api *a, const char *host, struct err *reterr)
+{
+    char holder[64], told[64] = "";
+    for (unsigned waited = 0; waited < WAIT_S; waited++) {
+        int rv = try_turn(a, host, holder, sizeof holder, reterr);
+        if (rv != 1)
+            return rv;
+        if (strcmp(holder, told) != 0)
+            (void)printf("waiting: it is %s's turn\n", holder);
+        (void)fflush(stdout);
+        (void)snprintf(told, sizeof told, "%s", holder);
+        (void)nanosleep(&(struct timespec){.tv_sec = 1}, NULL);
+    }
+    return err_set(reterr, ERR_TIMEOUT, "%s has had its turn for %d minutes: look there", told, WAIT_S / 60);
+}
+
+static void give_turn(struct api *a)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *lease, *answer;
+    struct err err;
+    if (api_ask(a, "GET", LEASES "/" LEASE, NULL, d, &lease, &err) == 200) /* else it ends by itself */
+        (void)api_ask(a, "PUT", LEASES "/" LEASE, new_lease(d, "", json_string_at(lease, "metadata.resourceVersion")),
+                      d, &answer, &err);
+    json_doc_free(d);
+}
+
+/* --- masters --- */
+
+int masters_are_well(const struct cluster *c, struct err *reterr)
+{
+    struct members_state s;
+    int rv = members_look(c, &s, reterr);
+    for (size_t i = 0; rv == 0 && i < s.count; i++)
+        if (!s.list[i].answers || s.list[i].learns || s.list[i].lag > LAG_MAX)
+            rv = err_set(reterr, ERR_UNAVAILABLE, "the master %s %s: nothing is restarted before it is well",
+                         s.list[i].name, !s.list[i].answers ? "does not answer" : "has not caught up");
+    return rv;
+}
+
+/* Releases that do not know the question read the first generation. */
+static unsigned formats_read_by(const char *programs)
+{
+    char *program = mem_printf("%s/raftstore", programs);
+    struct buf text = {0};
+    const unsigned long read =
+        host_output(&text, NULL, program, "--formats", NULL) == 0 ? strtoul(text.data, NULL, 10) : 0;
+    buf_release(&text);
+    mem_free(program);
+    return MAX((unsigned)read, 1u);
+}
+
+int formats_check(const struct cluster *c, const char *programs, struct err *reterr)
+{
+    struct members_state s;
+    const unsigned read = formats_read_by(programs);
+    uint64_t written = 0;
+    int rv = members_look(c, &s, reterr);
+    for (size_t i = 0; rv == 0 && i < s.count; i++)
+        written = MAX(written, s.list[i].formats);
+    if (rv == 0 && written > read)
+        rv = err_set(
+            reterr, ERR_FORMAT,
+            "the store holds formats up to generation %llu, and %s/raftstore reads those up to %u: it would not "
+            "start, so nothing was changed. Take a release that reads them (raftstore --formats says so)",
+            (unsigned long long)written, programs, read);
+    return rv;
+}
+
+/* The apiserver first: it serves on until every relay has seen that it leaves, and needs its store for that. */
+void apiserver_end(const struct cluster *c, const struct member *m)
+{
+    int pid = 0;
+    if (m->kind != MEMBER_MASTER || process_state(c, m, "apiserver", &pid) != PROCESS_RUNNING)
+        return;
+    (void)kill(pid, SIGTERM);
+    for (int i = 0; i < 100 && process_state(c, m, "apiserver", NULL) == PROCESS_RUNNING; i++) /* the rest ends it */
+        (void)nanosleep(&(struct timespec){.tv_nsec = 50000000}, NULL);
+}
+
+static int restart(struct cluster *c, const struct member *m, struct err *reterr)
+{
+    (void)printf("restarting the processes of this %s\n", m->name);
+    (void)fflush(stdout);
+    apiserver_end(c, m);
+    int rv = member_end(c, m, SIGTERM, false, reterr);
+    return rv == 0 ? install_start(c, reterr) : rv;
+}
+
+static int upgrade_master(struct cluster *c, struct err *reterr)
+{
+    struct tls *tls;
+    struct api *a = install_admin(c, &tls, reterr);
+    int rv = a == NULL ? ERR_TLS : take_turn(a, c->host, reterr);
+    if (rv == 0) {
+        rv = masters_are_well(c, reterr);
+        if (rv == 0)
+            rv = formats_check(c, c->programs, reterr);
+        if (rv == 0)
+            rv = permissions_publish(a, c, reterr);
+        if (rv == 0)
+            rv = restart(c, &c->members[0], reterr);
+        give_turn(a);
+    }
+    api_close(a);
+    tls_unref(tls);
+    return rv;
+}
+
+static int upgrade_witness(struct cluster *c, const struct member *m, struct err *reterr)
+{
+    int rv = masters_are_well(c, reterr);
+    return rv == 0 ? restart(c, m, reterr) : rv;
+}
+
+/* Older releases ran no netproxy on a master without pods. After a reboot with the new programs nothing is old, but
+ * its unit has never been enabled. */
+static bool lacks_netproxy(const struct cluster *c)
+{
+    const struct member *m = &c->members[0];
+    return plan_routes_only(c) && process_state(c, m, "apiserver", NULL) == PROCESS_RUNNING &&
+           process_state(c, m, "netproxy", NULL) != PROCESS_RUNNING;
+}
+
+static int upgrade_host(struct cluster *c, struct err *reterr)
+{
+    struct err why;
+    bool any = false;
+    int rv = 0;
+    /* Before the restarts, which then need not be repeated. The supervisor tries again later. */
+    if (!c->witness && !c->own_identities && identities_obtain(c, &why) != 0)
+        (void)printf("%s\n", why.message);
+    for (size_t i = 0; rv == 0 && i < c->member_count; i++) {
+        struct member *m = &c->members[i];
+        if (count_old(c, m, true) == 0)
+            continue;
+        any = true;
+        rv = m->kind == MEMBER_MASTER    ? upgrade_master(c, reterr)
+             : m->kind == MEMBER_WITNESS ? upgrade_witness(c, m, reterr)
+             : m->kind == MEMBER_BALANCE && !c->units && !c->witness
+                 ? relay_replace(c, m, reterr) /* a unit is one process at a time */
+                 : restart(c, m, reterr);
+    }
+    if (rv == 0 && lacks_netproxy(c)) {
+        any = true;
+        (void)printf("starting netproxy, which routes this master to pods\n");
+        rv = member_start(c, &c->members[0], reterr);
+    }
+    if (rv == 0)
+        (void)printf(any ? "this host runs what is installed\n" : "this host runs what is installed: nothing to do\n");
+    return rv;
+}
+
+int keelson_upgrade(struct keelson_args a)
+{
+    const char *folder = cluster_folder(), *to = NULL;
+    const struct flag flags[] = {
+        {.name = "to",
+         .type = FLAG_TEXT,
+         .target = &to,
+         .help = "of a cluster of keelson up: folder of another release's programs, such as those to go back to"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "folder of the cluster"},
+        {0},
+    };
+    struct cluster c = {0};
+    struct err err;
+    int rv = cluster_open(a, flags, KEELSON_UPGRADE_USAGE, &folder, &c, NULL);
+    if (rv >= 0)
+        return rv;
+    if (c.installed && to != NULL) {
+        (void)fprintf(stderr,
+                      "keelson: --to is for clusters of keelson up: install the older package on this host, and "
+                      "run its keelson upgrade\n");
+        return 2;
+    }
+    rv = c.installed ? cluster_lock(c.folder, &err) : 0;
+    if (rv == 0)
+        rv = c.installed ? upgrade_host(&c, &err) : upgrade_here(&c, to, &err);
+    return rv == 0 ? 0 : complain(&err);
+}

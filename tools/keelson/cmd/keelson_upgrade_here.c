@@ -1,0 +1,236 @@
+/* upgrade, of a cluster that keelson up made: every member is on this machine, so this process takes them one after the
+ * other, whatever release they are of, and has each started by the release that it goes over to, which knows its own
+ * command lines.
+ *
+ *   relay ──▶ each master: are the others well? ──▶ it rests ──▶ end ──▶ start ──▶ well again ──▶ the next one ──▶
+ * nodes
+ *
+ * Going back, nodes come first: they may be older than their masters, not newer. */
+#include "common/base.h"
+#include "tools/keelson/cluster/keelson_api.h"
+#include "tools/keelson/pki/keelson_certificates.h"
+#include "tools/keelson/cmd/keelson_upgrade.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/mem.h"
+#include "common/crypto/tls.h"
+
+#define LOCK_TRIES 60
+#define LOCK_TRY_NS 50000000
+#define REST_MS 1500 /* the relay looks every 200 ms; what is under way is over by then */
+#define SERVES_MS 60000
+#define WELL_TRIES 20        /* of those that should be */
+#define WELL_AGAIN_TRIES 240 /* of a master whose store was away */
+#define WELL_TRY_NS 250000000
+
+static void pause_ns(long ns)
+{
+    (void)nanosleep(&(struct timespec){.tv_sec = ns / 1000000000, .tv_nsec = ns % 1000000000}, NULL);
+}
+
+/* Held while something is ended, and given back while another release starts it. */
+static int take_lock(const struct cluster *c, struct err *reterr)
+{
+    for (int i = 0; i < LOCK_TRIES; i++) {
+        const int fd = cluster_try_lock(c->folder);
+        if (fd >= 0)
+            return fd;
+        pause_ns(LOCK_TRY_NS);
+    }
+    return err_set(reterr, ERR_BUSY, "another keelson works on the cluster in %s: wait for it", c->folder);
+}
+
+/* --- one master --- */
+
+static bool is_any(const struct json *answer)
+{
+    (void)answer;
+    return true;
+}
+
+static int serves(const struct cluster *c, const struct member *m, struct err *reterr)
+{
+    char address[80];
+    struct tls *tls = cluster_identity(c, "ca", "admin", reterr);
+    if (tls == NULL)
+        return ERR_TLS;
+    plan_api_address(m, address, sizeof address);
+    struct api *a = api_open(&(struct api_options){.address = address, .tls = tls});
+    struct json_doc *d = json_doc_new();
+    struct json *answer;
+    int rv = api_await(a, "/readyz", is_any, SERVES_MS, d, &answer, reterr);
+    if (rv != 0)
+        rv = err_wrap(reterr, rv, "%s does not serve", m->name);
+    json_doc_free(d);
+    api_close(a);
+    tls_unref(tls);
+    return rv;
+}
+
+static int all_are_well(const struct cluster *c, int tries, struct err *reterr)
+{
+    int rv = ERR_TIMEOUT;
+    for (int i = 0; rv != 0 && i < tries; i++) {
+        if (i > 0)
+            pause_ns(WELL_TRY_NS);
+        rv = masters_are_well(c, reterr);
+    }
+    for (unsigned i = 0; rv == 0 && i < c->masters; i++)
+        rv = serves(c, &c->members[i], reterr);
+    return rv;
+}
+
+/* New requests go to the others from now on, and those that it has come to their end. */
+static int rest(const struct cluster *c, const struct member *m, bool rests, struct err *reterr)
+{
+    char address[80];
+    char *path = mem_printf(KEELSON_RESTING, c->folder);
+    int rv = 0;
+    plan_api_address(m, address, sizeof address);
+    if (rests)
+        rv = file_write(path, slice_str(address), 0644, reterr);
+    else
+        (void)unlink(path); /* absent is as good */
+    mem_free(path);
+    if (rv == 0 && rests)
+        pause_ns(REST_MS * 1000000l);
+    return rv;
+}
+
+/* --- one member --- */
+
+static int start_by(const struct cluster *c, const struct member *m, struct err *reterr)
+{
+    char *program = mem_printf("%s/keelson", c->programs);
+    int rv = host_run(reterr, program, "start", m->name, "--dir", c->folder, NULL);
+    mem_free(program);
+    return rv;
+}
+
+static int go_over(const struct cluster *c, const struct member *m, struct err *reterr)
+{
+    int lock = take_lock(c, reterr);
+    if (lock < 0)
+        return lock;
+    (void)printf("restarting %s\n", m->name);
+    (void)fflush(stdout);
+    int rv = 0;
+    if (m->kind == MEMBER_MASTER && c->masters > 1)
+        rv = rest(c, m, true, reterr);
+    if (rv == 0) {
+        apiserver_end(c, m);
+        rv = member_end(c, m, SIGTERM, false, reterr);
+    }
+    (void)close(lock);
+    if (rv == 0)
+        rv = start_by(c, m, reterr);
+    if (rv == 0 && m->kind == MEMBER_MASTER)
+        rv = all_are_well(c, WELL_AGAIN_TRIES, reterr);
+    (void)rest(c, m, false, NULL);
+    return rv;
+}
+
+static int go_over_all(const struct cluster *c, enum member_kind kind, struct err *reterr)
+{
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && i < c->member_count; i++) {
+        const struct member *m = &c->members[i];
+        if (m->kind != kind || count_old(c, m, false) == 0)
+            continue;
+        if (kind == MEMBER_MASTER)
+            rv = all_are_well(c, WELL_TRIES, reterr);
+        if (rv == 0)
+            rv = go_over(c, m, reterr);
+    }
+    return rv;
+}
+
+/* --- the whole --- */
+
+/* A command that was cut short left a master at rest, and perhaps ended. */
+static int wake(const struct cluster *c, struct err *reterr)
+{
+    char *path = mem_printf(KEELSON_RESTING, c->folder);
+    struct buf text = {0};
+    int rv = 0;
+    const bool was_cut = access(path, F_OK) == 0 && file_read(path, &text, NULL) == 0;
+    if (was_cut)
+        for (unsigned i = 0; rv == 0 && i < c->masters; i++) {
+            char address[80];
+            plan_api_address(&c->members[i], address, sizeof address);
+            if (slice_is(buf_slice(&text), address))
+                rv = start_by(c, &c->members[i], reterr);
+        }
+    (void)unlink(path);
+    buf_release(&text);
+    mem_free(path);
+    return rv == 0 ? all_are_well(c, was_cut ? WELL_AGAIN_TRIES : WELL_TRIES, reterr) : rv;
+}
+
+static int find_programs(struct cluster *c, const char *to, struct err *reterr)
+{
+    if (to == NULL)
+        return programs_find(c, reterr);
+    char *absolute = realpath(to, NULL);
+    char *program = mem_printf("%s/keelson", absolute == NULL ? to : absolute);
+    int rv = absolute != NULL && access(program, X_OK) == 0 && strlen(absolute) < sizeof c->programs
+                 ? 0
+                 : err_set(reterr, ERR_NOT_FOUND,
+                           "--to %s: this is no folder of a release's programs: %s is missing (make builds them into "
+                           "build/release/bin)",
+                           to, program);
+    if (rv == 0)
+        (void)snprintf(c->programs, sizeof c->programs, "%s", absolute);
+    free(absolute);
+    mem_free(program);
+    return rv;
+}
+
+static unsigned count_all(const struct cluster *c, bool back)
+{
+    unsigned old = 0;
+    for (size_t i = 0; i < c->member_count; i++)
+        if (!back || c->members[i].kind != MEMBER_BALANCE)
+            old += count_old(c, &c->members[i], false);
+    return old;
+}
+
+int upgrade_here(struct cluster *c, const char *to, struct err *reterr)
+{
+    const bool back = to != NULL; /* this release's relay serves masters of any other, and stays */
+    if (c->networked && geteuid() != 0)
+        return err_set(reterr, ERR_PERMISSION, "the cluster was started by root: run this as root");
+    int rv = wake(c, reterr);
+    if (rv == 0)
+        rv = find_programs(c, to, reterr);
+    if (rv == 0 && count_all(c, back) == 0) {
+        (void)printf("all members run the programs in %s: nothing to do\n", c->programs);
+        return 0;
+    }
+    if (rv == 0)
+        rv = formats_check(c, c->programs, reterr);
+    if (rv == 0)
+        rv = front_proxy_make(c, reterr);
+    if (rv == 0)
+        rv = kubelet_certificates_update(c, reterr);
+    if (rv == 0)
+        rv = netproxy_certificates_update(c, reterr);
+    if (rv == 0)
+        rv = cluster_save(c, reterr); /* what is started from now on, by whomever, is of that release */
+    const struct member *relay = plan_find(c, "balance");
+    if (rv == 0 && !back && count_old(c, relay, false) > 0)
+        rv = relay_replace(c, relay, reterr);
+    const enum member_kind order[] = {back ? MEMBER_NODE : MEMBER_MASTER, back ? MEMBER_MASTER : MEMBER_NODE};
+    for (size_t i = 0; rv == 0 && i < ARRAY_LEN(order); i++)
+        rv = go_over_all(c, order[i], reterr);
+    if (rv == 0)
+        rv = wait_ready(c, reterr);
+    if (rv == 0)
+        (void)printf("all members run the programs in %s\n", c->programs);
+    return rv;
+}

@@ -1,0 +1,225 @@
+/* down, start, stop, kill. */
+#include "common/base.h"
+#include "tools/keelson/install/keelson_backup.h"
+#include "tools/keelson/pki/keelson_certificates.h"
+#include "tools/keelson/cluster/keelson_sandbox.h"
+
+#include <dirent.h>
+#include <signal.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "common/process/flags.h"
+#include "common/mem.h"
+
+#define VOLUMES "data/node/volumes" /* of an installed host, below its directory */
+
+const char *cluster_folder(void)
+{
+    return access(KEELSON_STATE_DIR "/cluster.json", F_OK) == 0 ? KEELSON_STATE_DIR : ".cluster";
+}
+
+int complain_usage(const char *usage)
+{
+    (void)fprintf(stderr, "keelson: usage: keelson %s\n", usage);
+    return 2;
+}
+
+int cluster_open(struct keelson_args a, const struct flag *flags, const char *usage, const char *const *folder,
+                 struct cluster *ret, const char **ret_argument)
+{
+    struct flags_result result;
+    struct err err;
+    size_t want = ret_argument == NULL ? 0 : 1;
+    if (take_flags(a, flags, &result, &err) < 0)
+        return complain(&err) + 1;
+    bool fits = result.argument_count == want;
+    if (fits && want == 1)
+        *ret_argument = result.arguments[0];
+    flags_release(&result);
+    if (!fits)
+        return complain_usage(usage);
+    return cluster_load(*folder, ret, &err) < 0 ? complain(&err) : -1;
+}
+
+int cluster_args(struct keelson_args a, const char *usage, struct cluster *ret, const char **ret_argument)
+{
+    const char *folder = cluster_folder();
+    const struct flag flags[] = {
+        {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "directory of the cluster"}, {0}};
+    return cluster_open(a, flags, usage, &folder, ret, ret_argument);
+}
+
+/* How many persistent volumes are in the directory of an installed host. */
+static size_t volumes_count(const struct cluster *c)
+{
+    char *path = mem_printf("%s/" VOLUMES, c->folder);
+    DIR *directory = c->installed ? opendir(path) : NULL;
+    size_t count = 0;
+    for (const struct dirent *e; directory != NULL && (e = readdir(directory)) != NULL;)
+        count += strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0;
+    if (directory != NULL)
+        (void)closedir(directory);
+    mem_free(path);
+    return count;
+}
+
+/* Empties `path` except for the parents of `kept` and the paths with that prefix, such as the node's volumes-made. */
+static void remove_except(const char *path, const char *kept)
+{
+    DIR *directory = opendir(path);
+    for (const struct dirent *e; directory != NULL && (e = readdir(directory)) != NULL;) {
+        if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0)
+            continue;
+        char *entry = mem_printf("%s/%s", path, e->d_name);
+        const size_t size = strlen(entry);
+        if (strncmp(kept, entry, size) == 0 && kept[size] == '/')
+            remove_except(entry, kept);
+        else if (!slice_has_prefix(slice_str(entry), slice_str(kept)))
+            folder_remove(entry);
+        mem_free(entry);
+    }
+    if (directory != NULL)
+        (void)closedir(directory);
+}
+
+/* What was made by this program; the folder itself only when nothing else is in it. */
+static void files_remove(const struct cluster *c, bool keep_volumes)
+{
+    char *data = mem_printf("%s/data", c->folder), *volumes = mem_printf("%s/" VOLUMES, c->folder);
+    if (keep_volumes)
+        remove_except(data, volumes);
+    else
+        folder_remove(data);
+    mem_free(data);
+    mem_free(volumes);
+    static const char *const names[] = {
+        "pki",       "pids",    "logs",  "apiservers",  "apiservers.epoch", "admin.kubeconfig",
+        "rsctl.env", "nemesis", ".lock", "cluster.json"};
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        char *path = mem_printf("%s/%s", c->folder, names[i]);
+        folder_remove(path);
+        mem_free(path);
+    }
+    char *backups = mem_printf("%s/backups", c->folder), *key = mem_printf("%s/backup.key", c->folder);
+    if (access(backups, F_OK) != 0) /* else it goes on being needed */
+        (void)unlink(key);
+    mem_free(backups);
+    mem_free(key);
+    (void)rmdir(c->folder);
+}
+
+int keelson_down(struct keelson_args a)
+{
+    struct cluster c = {0};
+    struct err err;
+    struct buf left = {0};
+    const char *folder = cluster_folder();
+    bool delete_volumes = false;
+    const struct flag flags[] = {
+        {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "directory of the cluster"},
+        {.name = "delete-volumes",
+         .type = FLAG_BOOL,
+         .target = &delete_volumes,
+         .help = "also delete the persistent volumes of an installed host; those of keelson up are always deleted"},
+        {0}};
+    int rv = cluster_open(a, flags, KEELSON_DOWN_USAGE, &folder, &c, NULL);
+    if (rv >= 0)
+        return rv;
+    if (c.networked && geteuid() != 0) {
+        (void)fprintf(stderr, "keelson: the cluster in %s was started by root: run keelson down as root\n", c.folder);
+        return 1;
+    }
+    if (cluster_lock(c.folder, &err) < 0)
+        return complain(&err);
+    for (size_t i = c.member_count; i > 0; i--) /* nodes before masters: agents need not notice */
+        if (c.members[i - 1].kind == MEMBER_NODE && member_end(&c, &c.members[i - 1], SIGKILL, true, &err) < 0)
+            (void)complain(&err);
+    for (size_t i = c.member_count; i > 0; i--)
+        if (c.members[i - 1].kind != MEMBER_NODE && member_end(&c, &c.members[i - 1], SIGTERM, true, &err) < 0)
+            (void)complain(&err);
+    network_remove(&c);
+    cgroups_remove(&c);
+    leftovers(&c, &left);
+    if (left.size > 0) {
+        (void)fprintf(stderr, "keelson: still there, try again:\n%s", left.data);
+        buf_release(&left);
+        return 1;
+    }
+    if (c.units)
+        sandboxes_uninstall();
+    const size_t volumes = delete_volumes ? 0 : volumes_count(&c);
+    files_remove(&c, volumes > 0);
+    char *backups = mem_printf("%s/backups", c.folder);
+    if (access(backups, F_OK) == 0)
+        (void)printf("cluster in %s is down; its backups, and the key that opens them, stay there\n", c.folder);
+    else
+        (void)printf("cluster in %s is down%s\n", c.folder, volumes > 0 ? "" : "; nothing is left");
+    if (volumes > 0)
+        (void)printf("persistent volumes kept in %s/" VOLUMES
+                     ": %zu. Pods use them again if this host rejoins under the same "
+                     "name; otherwise delete that directory\n",
+                     c.folder, volumes);
+    mem_free(backups);
+    return 0;
+}
+
+static int with_member(struct keelson_args a, const char *usage, struct cluster *c, const struct member **ret)
+{
+    const char *name = NULL;
+    struct err err;
+    int rv = cluster_args(a, usage, c, &name);
+    if (rv >= 0)
+        return rv;
+    *ret = plan_find(c, name);
+    if (*ret == NULL) {
+        (void)fprintf(stderr,
+                      "keelson: the cluster has no %s: it has master-1 to master-%u, node-1 to node-%u, balance\n",
+                      name, c->masters, c->nodes);
+        return 1;
+    }
+    if (c->networked && geteuid() != 0) {
+        (void)fprintf(stderr, "keelson: the cluster was started by root: run this as root\n");
+        return 1;
+    }
+    return cluster_lock(c->folder, &err) < 0 ? complain(&err) : -1;
+}
+
+int keelson_start(struct keelson_args a)
+{
+    struct cluster c = {0};
+    const struct member *m;
+    struct err err;
+    int rv = with_member(a, "start master-N|node-N|balance [--dir .cluster]", &c, &m);
+    if (rv >= 0)
+        return rv;
+    c.exists = true;
+    if (member_start(&c, m, &err) < 0)
+        return complain(&err);
+    (void)printf("%s is started\n", m->name);
+    return 0;
+}
+
+static int end_verb(struct keelson_args a, const char *usage, int signal, bool all, const char *said)
+{
+    struct cluster c = {0};
+    const struct member *m;
+    struct err err;
+    int rv = with_member(a, usage, &c, &m);
+    if (rv >= 0)
+        return rv;
+    if (member_end(&c, m, signal, all, &err) < 0)
+        return complain(&err);
+    (void)printf("%s is %s\n", m->name, said);
+    return 0;
+}
+
+int keelson_stop(struct keelson_args a)
+{
+    return end_verb(a, "stop master-N|node-N|balance [--dir .cluster]", SIGTERM, false, "stopped");
+}
+
+int keelson_kill(struct keelson_args a)
+{
+    return end_verb(a, "kill master-N|node-N|balance [--dir .cluster]", SIGKILL, true, "killed");
+}

@@ -1,0 +1,146 @@
+/* why: the pod and its events are read, and what the scheduler noted there is printed. */
+#include "common/base.h"
+#include "tools/keelson/cluster/keelson.h"
+
+#include <stdio.h>
+
+#include "common/env/clock.h"
+#include "common/process/flags.h"
+#include "common/env/http.h"
+#include "common/encoding/json.h"
+#include "common/kube/client/client.h"
+#include "common/kube/decision.h"
+#include "common/kube/path.h"
+#include "common/mem.h"
+#include "common/crypto/tls.h"
+#include "common/uv/uv_env.h"
+#include "tools/keelson/cmd/keelson_decision.h"
+
+#define ASK_MS 5000
+
+struct question {
+    struct uv_env *uv;
+    struct kube_call call;
+    struct json_doc *doc;
+    struct json *answer;
+    struct err err;
+    int status;
+};
+
+static void answered(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct question *q = container_of(call, struct question, call);
+    q->status = status != 0 ? status : json_parse(q->doc, body, &q->answer, &q->err);
+    if (status != 0)
+        q->err = *why;
+    uv_env_stop(q->uv);
+}
+
+/* Waits for the answer, which lives in `d`. */
+static int ask(struct uv_env *uv, struct kube_client *client, const char *path, struct json_doc *d, struct json **ret,
+               struct err *reterr)
+{
+    struct question q = {.uv = uv, .doc = d, .call = {.done = answered, .timeout_ms = ASK_MS, .gives_up = true}};
+    kube_get(client, &q.call, path);
+    uv_env_run(uv, NULL, NULL);
+    *ret = q.answer;
+    *reterr = q.err;
+    return q.status;
+}
+
+/* *ret stays NULL for an event without a decision. */
+static int read_decision(struct uv_env *uv, struct kube_client *client, const struct json *event, struct json_doc *d,
+                         struct json **ret, struct err *reterr)
+{
+    const struct slice annotation = json_string(json_get(json_at(event, "metadata.annotations"), SCHEDULER_DECISION));
+    if (annotation.size > 0) {                      /* stored by an older apiserver */
+        (void)json_parse(d, annotation, ret, NULL); /* the event's message is printed anyway */
+        return 0;
+    }
+    char *path = kube_path(SCHEDULER_DECISION_PATH "/api/v1/namespaces/%.*s/events/%.*s",
+                           SLICE_ARGS(json_string_at(event, "metadata.namespace")),
+                           SLICE_ARGS(json_string_at(event, "metadata.name")));
+    const int rv = ask(uv, client, path, d, ret, reterr);
+    mem_free(path);
+    return rv == ERR_NOT_FOUND ? 0 : rv;
+}
+
+static void closed(void *arg) { uv_env_stop(arg); }
+
+static int look(struct uv_env *uv, struct kube_client *client, struct slice namespace, struct slice name)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *pod = NULL, *events = NULL, *decision = NULL;
+    struct buf path = {0}, text = {0};
+    struct err err;
+    kube_path_append(&path, "/api/v1/namespaces/%.*s/pods/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
+    int rv = ask(uv, client, path.data, d, &pod, &err);
+    if (rv == 0) {
+        buf_reset(&path);
+        kube_path_append(&path, "/api/v1/namespaces/%.*s/events?fieldSelector=involvedObject.uid%%3D%.*s",
+                         SLICE_ARGS(namespace), SLICE_ARGS(json_string_at(pod, "metadata.uid")));
+        rv = ask(uv, client, path.data, d, &events, &err);
+    }
+    const struct json *event = rv == 0 ? decision_event(pod, events) : NULL;
+    if (event != NULL)
+        rv = read_decision(uv, client, event, d, &decision, &err);
+    if (pod != NULL && events != NULL) {
+        decision_print(pod, event, decision, (int64_t)clock_wall_ms(&uv_env_env(uv)->clock) * 1000, &text);
+        (void)fputs(text.data, stdout);
+    }
+    buf_release(&path);
+    buf_release(&text);
+    json_doc_free(d);
+    return rv == 0 ? 0 : complain(&err);
+}
+
+/* "pod/web-0", as kubectl takes it, or the name alone. Empty: it is no pod. */
+static struct slice pod_name(const char *argument)
+{
+    static const char *const kinds[] = {"pod", "pods", "po"};
+    struct slice rest = slice_str(argument);
+    if (strchr(argument, '/') == NULL)
+        return rest;
+    struct slice kind = slice_cut(&rest, '/');
+    for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
+        if (slice_is(kind, kinds[i]))
+            return rest;
+    return SLICE("");
+}
+
+int keelson_why(struct keelson_args a)
+{
+    const char *folder = cluster_folder(), *namespace = "default", *endpoint;
+    const struct flag flags[] = {
+        {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "folder of the cluster"},
+        {.name = "namespace", .letter = 'n', .type = FLAG_TEXT, .target = &namespace, .help = "of the pod"},
+        {0}};
+    struct cluster c = {0};
+    const char *wanted = NULL;
+    char address[64], url[80];
+    int rv = cluster_open(a, flags, KEELSON_WHY_USAGE, &folder, &c, &wanted);
+    if (rv >= 0)
+        return rv;
+    const struct slice name = pod_name(wanted);
+    if (name.size == 0)
+        return complain_usage(KEELSON_WHY_USAGE);
+    struct tls *admin = cluster_identity(&c, "ca", "admin", NULL);
+    if (admin == NULL) {
+        (void)fprintf(stderr, "keelson: the administrator's certificate in %s/pki cannot be read\n", c.folder);
+        return 1;
+    }
+    plan_endpoint(&c, address, sizeof address);
+    (void)snprintf(url, sizeof url, "https://%s", address);
+    endpoint = url;
+    struct uv_env *uv = uv_env_new("keelson", LOG_ERROR + 1);
+    uv_env_add_http(uv);
+    struct kube_client *client = kube_client_new(
+        uv_env_env(uv), &(struct kube_client_options){
+                            .endpoints = &endpoint, .endpoint_count = 1, .tls = admin, .user_agent = "keelson"});
+    const int status = look(uv, client, slice_str(namespace), name);
+    kube_client_close(client, closed, uv);
+    uv_env_run(uv, NULL, NULL);
+    uv_env_free(uv);
+    tls_unref(admin);
+    return status;
+}

@@ -1,0 +1,297 @@
+#include "common/base.h"
+#include "tools/keelson/install/keelson_address.h"
+
+#include <arpa/inet.h>
+#include <ifaddrs.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <sys/socket.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/kube/client/leader.h"
+#include "common/mem.h"
+#include "common/crypto/tls.h"
+#include "common/process/tls_watch.h"
+#include "common/uv/uv_arp.h"
+#include "common/uv/uv_env.h"
+#include "tools/keelson/cluster/keelson_api.h"
+#include "tools/keelson/pki/keelson_certificates.h"
+
+#define LEASE "keelson-virtual-address"
+#define BEGIN_S 60
+#define LOOK_MS 1000
+#define PROBE_MS 900
+#define FAILURES_MAX 2 /* of /readyz in a row: the apiserver is not ready */
+#define TELL_TIMES 3   /* the neighbours, of the new place: one may be lost */
+/* Who has not renewed the Lease for RENEW_MS has given the address up; who died just before has it for LIFE_S more. */
+#define LEASE_MS 6000
+#define RENEW_MS 2500
+#define RETRY_MS 800
+#define LIFE_S 3
+_Static_assert(RENEW_MS + LIFE_S * 1000 < LEASE_MS, "two masters could have the address at a time");
+
+/* --- is it a good one? --- */
+
+static uint32_t ipv4_of(const struct sockaddr *a)
+{
+    return ntohl(((const struct sockaddr_in *)(const void *)a)->sin_addr.s_addr);
+}
+
+int virtual_address_check(const char *address, char ret_device[IF_NAMESIZE], struct err *reterr)
+{
+    struct in_addr in;
+    struct ifaddrs *all = NULL;
+    struct buf networks = {0};
+    bool found = false;
+    if (inet_pton(AF_INET, address, &in) != 1)
+        return err_set(reterr, ERR_BAD_REQUEST, "the virtual address %s is no IPv4 address", address);
+    (void)getifaddrs(&all); /* none are found then */
+    for (const struct ifaddrs *i = all; i != NULL && !found; i = i->ifa_next) {
+        if (i->ifa_addr == NULL || i->ifa_addr->sa_family != AF_INET || (i->ifa_flags & IFF_LOOPBACK) != 0 ||
+            (i->ifa_flags & IFF_UP) == 0 || ipv4_of(i->ifa_netmask) == UINT32_MAX)
+            continue;
+        const uint32_t mask = ipv4_of(i->ifa_netmask), network = ipv4_of(i->ifa_addr) & mask;
+        const uint32_t here = ntohl(in.s_addr);
+        found = (here & mask) == network && here != network && here != (network | ~mask);
+        if (found && ret_device != NULL)
+            (void)snprintf(ret_device, IF_NAMESIZE, "%s", i->ifa_name);
+        buf_printf(&networks, "%s%u.%u.%u.%u/%d of %s", networks.size > 0 ? ", " : "", network >> 24,
+                   network >> 16 & 255, network >> 8 & 255, network & 255, __builtin_popcount(mask), i->ifa_name);
+    }
+    freeifaddrs(all);
+    int rv = found ? 0
+                   : err_set(reterr, ERR_BAD_REQUEST,
+                             "the virtual address %s is not of a network of this host (%.300s): nobody would find it "
+                             "here",
+                             address, networks.size == 0 ? "it has none" : networks.data);
+    buf_release(&networks);
+    return rv;
+}
+
+static bool is_own(const char *address)
+{
+    struct sockaddr_in in = {.sin_family = AF_INET};
+    const int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    (void)inet_pton(AF_INET, address, &in.sin_addr); /* checked before */
+    const bool own = fd >= 0 && bind(fd, (struct sockaddr *)&in, sizeof in) == 0;
+    if (fd >= 0)
+        (void)close(fd);
+    return own;
+}
+
+/* The kernel asks the network for who has it before it sends anything there. */
+static void have_kernel_ask(const char *address)
+{
+    struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(9)}; /* discard */
+    const int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    (void)inet_pton(AF_INET, address, &to.sin_addr);
+    (void)sendto(fd, "", 0, 0, (struct sockaddr *)&to, sizeof to); /* nobody need take it */
+    if (fd >= 0)
+        (void)close(fd);
+}
+
+int virtual_address_is_free(const char *address, struct err *reterr)
+{
+    char device[IF_NAMESIZE];
+    int rv = virtual_address_check(address, device, reterr);
+    if (rv == 0 && is_own(address))
+        rv = err_set(reterr, ERR_ADDRESS_IN_USE,
+                     "the virtual address %s is one of this host already: one that no machine has is needed", address);
+    if (rv != 0)
+        return rv;
+    (void)host_run(NULL, "ip", "neigh", "del", address, "dev", device, NULL); /* what was known may be old */
+    have_kernel_ask(address);
+    for (int i = 0; rv == 0 && i < 12; i++) {
+        struct buf text = {0};
+        (void)nanosleep(&(struct timespec){.tv_nsec = 100000000}, NULL);
+        (void)host_output(&text, NULL, "ip", "-4", "neigh", "show", "to", address, "dev", device, NULL);
+        const char *who = text.size == 0 ? NULL : memmem(text.data, text.size, "lladdr ", 7);
+        if (who != NULL)
+            rv = err_set(reterr, ERR_ADDRESS_IN_USE,
+                         "the virtual address %s is taken: the machine with the hardware address %.17s has it", address,
+                         who + 7);
+        buf_release(&text);
+    }
+    return rv;
+}
+
+/* --- who has it --- */
+
+struct holder {
+    const struct cluster *c;
+    struct uv_env *uv;
+    struct env *env;
+    struct tls *tls;
+    struct tls_watch credentials;
+    struct kube_client *client;
+    struct leader *leader; /* NULL: the own apiserver is not ready */
+    bool leaving;          /* the election, for now or for good */
+    struct http_call probe;
+    char url[96], device[IF_NAMESIZE];
+    struct timer look;
+    unsigned failures, tells;
+    bool has, ends;
+};
+
+static void renew(struct holder *h)
+{
+    char address[80], life[16];
+    struct err why;
+    (void)snprintf(address, sizeof address, "%s/32", h->c->virtual_address);
+    (void)snprintf(life, sizeof life, "%d", LIFE_S);
+    if (host_run(&why, "ip", "addr", "replace", address, "dev", h->device, "valid_lft", life, "preferred_lft", life,
+                 NULL) != 0)
+        log_error(h->env->log, "the virtual address cannot be had", "reason=\"%s\"", why.message);
+    else if (h->tells > 0 && arp_announce(h->c->virtual_address, &why) != 0)
+        log_warn(h->env->log, "neighbours were not told of the virtual address", "reason=\"%s\"", why.message);
+    h->tells -= h->tells > 0;
+}
+
+static void *take(void *arg)
+{
+    struct holder *h = arg;
+    h->has = true;
+    h->tells = TELL_TIMES;
+    log_info(h->env->log, "this master has the virtual address", "address=%s", h->c->virtual_address);
+    renew(h);
+    return h;
+}
+
+/* Gone before the Lease is given back. */
+static void give_up(void *session, void (*closed)(void *arg), void *arg)
+{
+    struct holder *h = session;
+    char address[80];
+    (void)snprintf(address, sizeof address, "%s/32", h->c->virtual_address);
+    (void)host_run(NULL, "ip", "addr", "del", address, "dev", h->device, NULL); /* else the kernel does it soon */
+    h->has = false;
+    log_info(h->env->log, "this master gives the virtual address up", "address=%s", h->c->virtual_address);
+    closed(arg);
+}
+
+static void stand(struct holder *h)
+{
+    h->leader = leader_new(h->client, &(struct leader_options){.lease = LEASE,
+                                                               .identity = h->c->host,
+                                                               .lease_ms = LEASE_MS,
+                                                               .renew_ms = RENEW_MS,
+                                                               .retry_ms = RETRY_MS,
+                                                               .start = take,
+                                                               .close = give_up,
+                                                               .arg = h});
+}
+
+static void left(void *arg)
+{
+    struct holder *h = arg;
+    h->leader = NULL;
+    h->leaving = false;
+    if (h->ends)
+        uv_env_stop(h->uv);
+}
+
+static void leave(struct holder *h)
+{
+    if (h->leader != NULL && !h->leaving) {
+        h->leaving = true;
+        leader_close(h->leader, left, h);
+    }
+}
+
+static void probed(struct http_call *call, int status, const struct err *why)
+{
+    struct holder *h = call->data;
+    (void)why; /* the keeper's log would be full of it */
+    const bool ready = status == 0 && call->http_status == 200;
+    buf_release(&call->response);
+    buf_release(&call->content_type);
+    h->failures = ready ? 0 : h->failures + 1;
+    if (h->ends)
+        return;
+    if (ready && h->leader == NULL)
+        stand(h);
+    else if (h->failures >= FAILURES_MAX)
+        leave(h);
+    loop_timer_start(&h->env->loop, &h->look, LOOK_MS);
+}
+
+static bool is_changed(const struct holder *h)
+{
+    struct cluster now = {0};
+    return cluster_load(h->c->folder, &now, NULL) != 0 || strcmp(now.virtual_address, h->c->virtual_address) != 0;
+}
+
+static void look(struct timer *t)
+{
+    struct holder *h = container_of(t, struct holder, look);
+    if (h->has)
+        renew(h);
+    if (is_changed(h)) {
+        h->ends = true;
+        leave(h);
+        if (h->leader == NULL)
+            uv_env_stop(h->uv);
+        return;
+    }
+    h->probe = (struct http_call){
+        .method = "GET", .url = h->url, .tls = h->tls, .timeout_ms = PROBE_MS, .done = probed, .data = h};
+    http_call_start(&h->env->http, &h->probe);
+}
+
+/* While no master has it, whoever answers is a stranger. */
+static int check_first(const struct cluster *c, struct tls *tls, struct err *reterr)
+{
+    char address[80];
+    plan_endpoint(c, address, sizeof address);
+    struct api *a = api_open(&(struct api_options){.address = address, .tls = tls});
+    struct json_doc *d = json_doc_new();
+    struct json *lease;
+    int status = -1;
+    for (int n = 0; status < 0 && n < BEGIN_S; n++) { /* this host may just have been started */
+        if (n > 0)
+            (void)nanosleep(&(struct timespec){.tv_sec = 1}, NULL);
+        status = api_ask(a, "GET", "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/" LEASE, NULL, d, &lease,
+                         reterr);
+    }
+    const bool held = status == 200 && json_string_at(lease, "spec.holderIdentity").size > 0;
+    json_doc_free(d);
+    api_close(a);
+    return status < 0 ? status : held ? 0 : virtual_address_is_free(c->virtual_address, reterr);
+}
+
+int64_t virtual_address_due_s(const struct cluster *c)
+{
+    return c->masters > 0 && c->virtual_address[0] != '\0' ? time(NULL) : 0;
+}
+
+int virtual_address_run(const struct cluster *c, struct err *reterr)
+{
+    struct holder h = {.c = c};
+    char own[80], endpoint[96];
+    int rv = virtual_address_check(c->virtual_address, h.device, reterr);
+    if (rv == 0) /* the apiserver's has to name it */
+        rv = renewal_run(c, reterr);
+    h.tls = rv == 0 ? cluster_identity(c, "ca", "admin", reterr) : NULL;
+    if (h.tls == NULL)
+        return rv != 0 ? rv : ERR_TLS;
+    rv = check_first(c, h.tls, reterr);
+    if (rv == 0) {
+        const char *const endpoints[] = {endpoint};
+        plan_api_address(&c->members[0], own, sizeof own);
+        (void)snprintf(endpoint, sizeof endpoint, "https://%s", own);
+        (void)snprintf(h.url, sizeof h.url, "https://%s/readyz", own);
+        h.uv = uv_env_new("keeper", LOG_INFO);
+        uv_env_add_http(h.uv);
+        h.env = uv_env_env(h.uv);
+        h.client = kube_client_new(
+            h.env, &(struct kube_client_options){
+                       .endpoints = endpoints, .endpoint_count = 1, .tls = h.tls, .user_agent = "keelson-keeper"});
+        tls_watch_start(&h.credentials, h.env);
+        tls_watch_add(&h.credentials, h.tls);
+        timer_init(&h.look, look);
+        loop_timer_start(&h.env->loop, &h.look, 0);
+        uv_env_run(h.uv, NULL, NULL);
+    }
+    return rv; /* memory and connections go with the process */
+}

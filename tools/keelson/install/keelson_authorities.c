@@ -1,0 +1,409 @@
+#include "common/base.h"
+#include "tools/keelson/install/keelson_authorities.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/encoding/base64.h"
+#include "common/crypto/cipher.h"
+#include "common/kube/path.h"
+#include "common/mem.h"
+#include "common/crypto/tls.h"
+#include "common/process/tls_watch.h"
+#include "tools/keelson/install/keelson_backup.h"
+#include "tools/keelson/pki/keelson_certificates.h"
+#include "tools/keelson/cluster/keelson_members.h"
+#include "tools/keelson/cluster/keelson_sandbox.h"
+
+/* While nothing is exchanged; there may be thousands of nodes. */
+#define LOOK_S 10
+#define NODE_LOOK_S 60
+
+static const char *const steps[] = {"", "trust", "issue", "alone"};
+
+enum exchange_step exchange_step_of(struct slice name)
+{
+    for (size_t i = 1; i < ARRAY_LEN(steps); i++)
+        if (slice_is(name, steps[i]))
+            return (enum exchange_step)i;
+    return EXCHANGE_NONE;
+}
+
+const char *exchange_step_name(enum exchange_step step) { return steps[step]; }
+
+const char *exchange_authority(size_t at, const char **ret_name)
+{
+    static const struct {
+        const char *file, *name;
+    } all[] = {{"ca", "keelson-ca"}, {"store-ca", "keelson-store-ca"}, {"front-proxy-ca", "front-proxy-ca"}};
+    if (at >= ARRAY_LEN(all))
+        return NULL;
+    if (ret_name != NULL)
+        *ret_name = all[at].name;
+    return all[at].file;
+}
+
+/* --- what is sealed --- */
+
+static int seal(struct slice key, struct slice text, struct buf *ret, struct err *reterr)
+{
+    struct buf sealed = {0};
+    uint8_t nonce[CIPHER_GCM_NONCE_SIZE];
+    int rv = random_bytes(nonce, sizeof nonce, reterr);
+    if (rv == 0) {
+        buf_append(&sealed, (const char *)nonce, sizeof nonce);
+        cipher_gcm_seal(key, nonce, SLICE(EXCHANGE_NAME), text, &sealed);
+        base64_append(ret, buf_slice(&sealed));
+    }
+    buf_release(&sealed);
+    return rv;
+}
+
+static bool unseal(struct slice key, struct slice base64, struct buf *ret)
+{
+    struct buf sealed = {0};
+    const bool opens = base64_decode(base64, &sealed) == 0 && sealed.size > CIPHER_GCM_NONCE_SIZE &&
+                       cipher_gcm_open(key, (const uint8_t *)sealed.data, SLICE(EXCHANGE_NAME),
+                                       slice_from(buf_slice(&sealed), CIPHER_GCM_NONCE_SIZE), ret) == 0;
+    buf_release(&sealed);
+    return opens;
+}
+
+/* What masters and a witness both know, and nobody else: the key of the store's authority. */
+static int shared_key(const struct cluster *c, char ret[TLS_SHA256_TEXT], struct err *reterr)
+{
+    struct buf text = {0};
+    int rv = pki_read(c, "store-ca.key", &text, reterr);
+    tls_sha256_text(buf_slice(&text), ret);
+    buf_release(&text);
+    return rv;
+}
+
+#define SHARED_KEY_SIZE 32 /* digits */
+
+int exchange_seal(const struct cluster *c, struct json_doc *d, struct json *all, struct buf *ret, struct err *reterr)
+{
+    struct buf text = {0}, sealed = {0};
+    struct json *store = json_ensure_object(d, all, "store-ca");
+    uint8_t key[ARCHIVE_KEY_SIZE];
+    char shared[TLS_SHA256_TEXT];
+    int rv = shared_key(c, shared, reterr);
+    if (rv == 0)
+        rv = seal(slice_of(shared, SHARED_KEY_SIZE), json_string_at(store, "key"), &sealed, reterr);
+    json_set_string(d, store, "sealed", buf_slice(&sealed));
+    if (rv == 0)
+        rv = backup_key_bytes(c, key, reterr);
+    json_print(all, &text);
+    if (rv == 0)
+        rv = seal(slice_of((const char *)key, sizeof key), buf_slice(&text), ret, reterr);
+    buf_release(&text);
+    buf_release(&sealed);
+    return rv;
+}
+
+int exchange_open(const struct cluster *c, struct slice base64, struct json_doc *d, struct json **ret,
+                  struct err *reterr)
+{
+    struct buf text = {0};
+    uint8_t key[ARCHIVE_KEY_SIZE];
+    int rv = backup_key_bytes(c, key, reterr);
+    if (rv == 0 && !unseal(slice_of((const char *)key, sizeof key), base64, &text))
+        rv = err_set(reterr, ERR_CORRUPT,
+                     "the new authorities do not open with %s/backup.key: copy that file from another master",
+                     c->folder);
+    if (rv == 0)
+        rv = json_parse(d, buf_slice(&text), ret, reterr);
+    buf_release(&text);
+    return rv;
+}
+
+/* --- files --- */
+
+static int put(const struct cluster *c, const char *file, struct slice text, unsigned mode, struct err *reterr)
+{
+    char *path = mem_printf("%s/pki/%s", c->folder, file);
+    int rv = file_write(path, text, mode, reterr);
+    mem_free(path);
+    return rv;
+}
+
+static void both_of(enum exchange_step step, struct slice old, struct slice new, struct buf *out)
+{
+    buf_append_slice(out, step == EXCHANGE_TRUST ? old : new); /* the first one is whose key signs */
+    if (step != EXCHANGE_ALONE)
+        buf_append_slice(out, step == EXCHANGE_TRUST ? new : old);
+}
+
+/* One authority of a master. Its key and certificate take the place of the others one right after the other. */
+static int take_authority(const struct cluster *c, const char *file, const struct json *a, enum exchange_step step,
+                          struct err *reterr)
+{
+    struct buf certificates = {0}, key = {0};
+    char name[64];
+    both_of(step, json_string_at(a, "old"), json_string_at(a, "new"), &certificates);
+    int rv = 0;
+    (void)snprintf(name, sizeof name, "%s.key", file);
+    if (step == EXCHANGE_TRUST)
+        rv = pki_read(c, name, &key, reterr);
+    else
+        buf_append_slice(&key, json_string_at(a, "key"));
+    (void)snprintf(name, sizeof name, "%s.key.next", file);
+    if (rv == 0)
+        rv = put(c, name, buf_slice(&key), 0600, reterr);
+    (void)snprintf(name, sizeof name, "%s.crt.next", file);
+    if (rv == 0)
+        rv = put(c, name, buf_slice(&certificates), 0644, reterr);
+    /* Clients that trust only the old CA need the cross certificate, so it is there before the new CA can sign. */
+    (void)snprintf(name, sizeof name, "%s.cross", file);
+    if (rv == 0 && step != EXCHANGE_TRUST)
+        rv = put(c, name, json_string_at(a, "cross"), 0644, reterr);
+    if (rv == 0)
+        rv = pair_install(c, file, reterr);
+    buf_release(&certificates);
+    buf_release(&key);
+    return rv;
+}
+
+static int take_all(const struct cluster *c, struct api *a, enum exchange_step step, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *secret, *all = NULL;
+    const char *file;
+    int status = api_ask(a, "GET", EXCHANGE_SECRETS "/" EXCHANGE_NAME, NULL, d, &secret, reterr);
+    int rv = status < 0      ? status
+             : status != 200 ? reterr->code
+                             : exchange_open(c, json_string_at(secret, "data.sealed"), d, &all, reterr);
+    for (size_t i = 0; rv == 0 && (file = exchange_authority(i, NULL)) != NULL; i++)
+        rv = take_authority(c, file, json_get(all, file), step, reterr);
+    json_doc_free(d);
+    return rv;
+}
+
+static int take_public(const struct cluster *c, const struct json *data, enum exchange_step step, struct err *reterr)
+{
+    struct buf certificates = {0};
+    char *next = mem_printf("%s/pki/ca.crt.next", c->folder), *path = mem_printf("%s/pki/ca.crt", c->folder);
+    both_of(step, json_string_at(data, "old"), json_string_at(data, "new"), &certificates);
+    int rv = put(c, "ca.crt.next", buf_slice(&certificates), 0644, reterr);
+    if (rv == 0)
+        rv = file_sync(next, reterr);
+    if (rv == 0 && rename(next, path) != 0)
+        rv = err_set_errno(reterr, errno, "write %s", path);
+    buf_release(&certificates);
+    mem_free(next);
+    mem_free(path);
+    return rv;
+}
+
+/* The key comes sealed with the one that it takes the place of. It may have done so already, when power was lost then.
+ */
+static int take_store(const struct cluster *c, const struct json *data, enum exchange_step step, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *a = json_copy(d, json_get(data, "store-ca"));
+    struct buf certificates = {0}, key = {0};
+    char shared[TLS_SHA256_TEXT];
+    int rv = pki_read(c, "store-ca.crt", &certificates, reterr);
+    if (rv == 0 && slice_has_prefix(buf_slice(&certificates), json_string_at(a, "new")))
+        rv = pki_read(c, "store-ca.key", &key, reterr);
+    else if (rv == 0 && (rv = shared_key(c, shared, reterr)) == 0 &&
+             !unseal(slice_of(shared, SHARED_KEY_SIZE), json_string_at(a, "sealed"), &key))
+        rv =
+            err_set(reterr, ERR_CORRUPT,
+                    "the key of the store's new authority does not open with the old one: let this witness join again");
+    json_set_string(d, a, "key", buf_slice(&key));
+    if (rv == 0)
+        rv = take_authority(c, "store-ca", a, step, reterr);
+    buf_release(&certificates);
+    buf_release(&key);
+    json_doc_free(d);
+    return rv;
+}
+
+/* --- how far this host is: "ID STEP" --- */
+
+static char *mark_path(const struct cluster *c) { return mem_printf("%s/pki/exchange", c->folder); }
+
+static bool is_marked(const struct cluster *c, const char *mark)
+{
+    struct buf text = {0};
+    char *path = mark_path(c);
+    const bool is = access(path, F_OK) == 0 && file_read(path, &text, NULL) == 0 && slice_is(buf_slice(&text), mark);
+    buf_release(&text);
+    mem_free(path);
+    return is;
+}
+
+static int set_mark(const struct cluster *c, const char *mark, struct err *reterr)
+{
+    char *path = mark_path(c);
+    int rv = file_write(path, slice_str(mark), 0644, reterr);
+    mem_free(path);
+    return rv;
+}
+
+int64_t exchange_due_s(const struct cluster *c)
+{
+    char *path = mark_path(c);
+    const bool under_way = access(path, F_OK) == 0;
+    struct life life;
+    int64_t pause_s = under_way ? 1 : c->masters > 0 || c->witness ? LOOK_S : NODE_LOOK_S;
+    /* Whose certificates are short-lived wants no old authority for long. */
+    if (pause_s == NODE_LOOK_S && certificate_life(c, "node", &life, NULL) == 0)
+        pause_s = MIN(pause_s, (life.until_s - life.since_s) / 60);
+    mem_free(path);
+    return time(NULL) + pause_s;
+}
+
+/* A witness tells in the store, the others in the API. */
+static int tell(const struct cluster *c, struct api *a, const char *mark, enum exchange_step step, struct err *reterr)
+{
+    if (c->witness)
+        return exchange_wish(c, c->host, slice_str(mark), reterr);
+    struct json_doc *d = json_doc_new();
+    struct json *patch = json_new_object(d), *answer;
+    char *node = kube_path("/api/v1/nodes/%s", c->host), *done = mem_printf("done.%s", c->host);
+    if (c->masters > 0)
+        json_set_str(d, json_ensure_object(d, patch, "data"), done, exchange_step_name(step));
+    else
+        json_set_str(d, json_ensure_object(d, json_ensure_object(d, patch, "metadata"), "annotations"), EXCHANGE_NOTE,
+                     mark);
+    int status =
+        api_ask(a, "PATCH", c->masters > 0 ? EXCHANGE_MAPS "/" EXCHANGE_NAME : node, patch, d, &answer, reterr);
+    mem_free(node);
+    mem_free(done);
+    json_doc_free(d);
+    return status < 0 ? status : status >= 300 ? reterr->code : 0;
+}
+
+/* --- one step --- */
+
+static int take_step(const struct cluster *c, struct api *a, const struct json *data, enum exchange_step step,
+                     struct err *reterr)
+{
+    struct leaf leaves[LEAVES_MAX];
+    int rv = c->masters > 0 ? take_all(c, a, step, reterr) : take_public(c, data, step, reterr);
+    if (rv == 0 && c->witness)
+        rv = take_store(c, data, step, reterr);
+    if (rv == 0)
+        rv = certificates_renew(c, true, reterr);
+    for (size_t i = 0, count = leaves_of(c, leaves); rv == 0 && i < count; i++)
+        if (!leaf_is_current(c, &leaves[i]))
+            rv = err_set(reterr, ERR_UNAVAILABLE, "the certificate %s is not of the new authority yet", leaves[i].file);
+    if (rv == 0 && c->masters > 0)
+        rv = kubeconfig_make(c, reterr);
+    if (rv == 0)
+        rv = sandboxes_refresh(c, reterr);
+    if (rv == 0) /* processes look at their files every second */
+        (void)nanosleep(&(struct timespec){.tv_sec = 2 * TLS_WATCH_MS / 1000}, NULL);
+    return rv;
+}
+
+static int follow(const struct cluster *c, struct api *a, const struct json *data, struct err *reterr)
+{
+    char mark[64];
+    char *own = mem_printf("master.%s", c->host);
+    const enum exchange_step step = exchange_step_of(json_string(json_get(data, c->masters > 0 ? own
+                                                                                : c->witness   ? "step"
+                                                                                               : "nodes")));
+    const struct slice id = json_string_at(data, "id");
+    int rv = 0;
+    (void)snprintf(mark, sizeof mark, "%.*s %s", SLICE_ARGS(id), exchange_step_name(step));
+    /* A witness's wish stands until it has told. */
+    if (step != EXCHANGE_NONE && (c->witness || !is_marked(c, mark))) {
+        rv = take_step(c, a, data, step, reterr);
+        if (rv == 0)
+            (void)fprintf(stderr, "the authorities are exchanged: this host has taken the step \"%s\"\n",
+                          exchange_step_name(step));
+        if (rv == 0)
+            rv = tell(c, a, mark, step, reterr);
+    }
+    if (rv == 0 && !is_marked(c, mark))
+        rv = set_mark(c, mark, reterr);
+    mem_free(own);
+    return rv;
+}
+
+static void remove_mark(const struct cluster *c)
+{
+    char *path = mark_path(c);
+    (void)unlink(path); /* absent is as good */
+    mem_free(path);
+}
+
+static int follow_api(const struct cluster *c, struct err *reterr)
+{
+    char endpoint[64];
+    plan_endpoint(c, endpoint, sizeof endpoint);
+    struct tls *tls = cluster_identity(c, "ca", c->masters > 0 ? "admin" : "node", reterr);
+    if (tls == NULL)
+        return ERR_TLS;
+    struct api *a = api_open(&(struct api_options){.address = endpoint, .tls = tls});
+    struct json_doc *d = json_doc_new();
+    struct json *map;
+    int status = api_ask(a, "GET", EXCHANGE_MAPS "/" EXCHANGE_NAME, NULL, d, &map, reterr);
+    int rv =
+        status > 0 && status != 200 && status != 404 && status != 403 ? reterr->code : 0; /* < 0: nobody answers now */
+    if (status == 200)
+        rv = follow(c, a, json_get(map, "data"), reterr);
+    else if (rv == 0 && status > 0) /* 403: nodes are allowed to see it once there is one */
+        remove_mark(c);
+    json_doc_free(d);
+    api_close(a);
+    tls_unref(tls);
+    return rv;
+}
+
+/* --- a witness, which finds its part in the store --- */
+
+int exchange_wish(const struct cluster *c, const char *host, struct slice wish, struct err *reterr)
+{
+    char *key = mem_printf(EXCHANGE_KEYS "%s", host);
+    const struct kv_op op = {.kind = KV_OP_PUT, .put = {.key = slice_str(key), .value = wish}};
+    int rv = members_do(c, &op, NULL, reterr);
+    mem_free(key);
+    return rv;
+}
+
+int exchange_wished(const struct cluster *c, const char *host, struct buf *ret, struct err *reterr)
+{
+    char *key = mem_printf(EXCHANGE_KEYS "%s", host);
+    const struct kv_op op = {.kind = KV_OP_RANGE, .range = {.span = {.key = slice_str(key)}}};
+    int rv = members_do(c, &op, ret, reterr);
+    mem_free(key);
+    return rv;
+}
+
+int exchange_forget(const struct cluster *c, struct err *reterr)
+{
+    static const char after[] = "keelson/exchange0"; /* '0' comes after '/' */
+    const struct kv_op op = {.kind = KV_OP_DELETE, .delete = {.span = {SLICE(EXCHANGE_KEYS), SLICE(after)}}};
+    return members_do(c, &op, NULL, reterr);
+}
+
+static int follow_store(const struct cluster *c, struct err *reterr)
+{
+    struct buf wish = {0};
+    struct json_doc *d = json_doc_new();
+    struct json *data;
+    int rv = exchange_wished(c, c->host, &wish, reterr);
+    if (rv == 0 && wish.size == 0)
+        remove_mark(c);
+    else if (rv == 0 && json_parse(d, buf_slice(&wish), &data, NULL) == 0) /* else it is what this host has told */
+        rv = follow(c, NULL, data, reterr);
+    json_doc_free(d);
+    buf_release(&wish);
+    return rv;
+}
+
+int exchange_follow(const struct cluster *c, struct err *reterr)
+{
+    const int fd = certificates_lock(c, reterr);
+    if (fd < 0)
+        return ERR_IO;
+    int rv = c->witness ? follow_store(c, reterr) : follow_api(c, reterr);
+    (void)close(fd);
+    return rv;
+}

@@ -1,0 +1,335 @@
+#include "common/base.h"
+#include "tools/keelson/install/keelson_backup.h"
+
+#include <errno.h>
+#include <glob.h>
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/env/clock.h"
+#include "common/mem.h"
+#include "common/crypto/tls.h"
+#include "tools/keelson/install/keelson_handover.h"
+#include "tools/keelson/install/keelson_install.h"
+
+#define CONFIGMAPS "/api/v1/namespaces/kube-system/configmaps"
+#define RECORD "keelson-backups"
+#define KEPT 10
+#define LOOK_S 60
+#define CLAIM_S 900 /* who has not finished by then has failed */
+
+/* --- the key --- */
+
+static int key_read(const struct cluster *c, struct buf *out, struct err *reterr)
+{
+    char *path = mem_printf("%s/backup.key", c->folder);
+    int rv = file_read(path, out, reterr);
+    while (rv == 0 && out->size > 0 && out->data[out->size - 1] == '\n')
+        out->data[--out->size] = '\0';
+    mem_free(path);
+    return rv;
+}
+
+int backup_key_keep(const struct cluster *c, const char *key, struct err *reterr)
+{
+    char *path = mem_printf("%s/backup.key", c->folder), *line = mem_printf("%s\n", key);
+    int rv = file_write(path, slice_str(line), 0600, reterr);
+    mem_free(path);
+    mem_free(line);
+    return rv;
+}
+
+int backup_key_make(const struct cluster *c, char ret[ARCHIVE_KEY_TEXT], struct err *reterr)
+{
+    struct buf old = {0};
+    uint8_t bytes[ARCHIVE_KEY_SIZE];
+    int rv = 0;
+    if (key_read(c, &old, NULL) == 0 && archive_key_parse(buf_slice(&old), bytes, NULL) == 0)
+        (void)snprintf(ret, ARCHIVE_KEY_TEXT, "%s", old.data); /* backups of an earlier cluster may be here */
+    else if ((rv = archive_key_make(ret, reterr)) == 0)
+        rv = backup_key_keep(c, ret, reterr);
+    buf_release(&old);
+    return rv;
+}
+
+int backup_key_bytes(const struct cluster *c, uint8_t ret[ARCHIVE_KEY_SIZE], struct err *reterr)
+{
+    struct buf text = {0};
+    int rv = key_read(c, &text, reterr);
+    if (rv == 0)
+        rv = archive_key_parse(buf_slice(&text), ret, reterr);
+    buf_release(&text);
+    return rv;
+}
+
+int backup_key_print(const struct cluster *c, struct json_doc *d, struct json *all, struct err *reterr)
+{
+    struct buf key = {0};
+    int rv = key_read(c, &key, reterr);
+    json_set_string(d, all, "backupKey", buf_slice(&key));
+    buf_release(&key);
+    return rv;
+}
+
+int backup_key_take(const struct json *all, const struct cluster *c, struct err *reterr)
+{
+    char key[ARCHIVE_KEY_TEXT];
+    (void)snprintf(key, sizeof key, "%.*s", SLICE_ARGS(json_string_at(all, "backupKey")));
+    return backup_key_keep(c, key, reterr);
+}
+
+/* --- one backup --- */
+
+static int store_save(const struct cluster *c, const char *path, struct err *reterr)
+{
+    char address[80];
+    char *rsctl = mem_printf("%s/rsctl", c->programs), *ca = mem_printf("%s/pki/store-ca.crt", c->folder),
+         *cert = mem_printf("%s/pki/store-client.crt", c->folder),
+         *key = mem_printf("%s/pki/store-client.key", c->folder);
+    plan_store_address(&c->members[0], address, sizeof address);
+    int rv = host_run(reterr, rsctl, "snapshot", "save", path, "--endpoints", address, "--cacert", ca, "--cert", cert,
+                      "--key", key, NULL);
+    mem_free(rsctl);
+    mem_free(ca);
+    mem_free(cert);
+    mem_free(key);
+    return rv;
+}
+
+static int put_handover(const struct cluster *c, struct archive *a, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *all = json_new_object(d);
+    struct buf text = {0};
+    int rv = handover_print(c, d, all, reterr);
+    json_print(all, &text);
+    if (rv == 0 && text.size > ARCHIVE_BLOCK)
+        rv = err_set(reterr, ERR_TOO_LARGE, "the files of the authorities are longer than %d bytes", ARCHIVE_BLOCK);
+    if (rv == 0)
+        rv = archive_put(a, buf_slice(&text), false, reterr);
+    buf_release(&text);
+    json_doc_free(d);
+    return rv;
+}
+
+static int put_store(struct archive *a, const char *path, struct err *reterr)
+{
+    FILE *f = fopen(path, "re");
+    if (f == NULL)
+        return err_set_errno(reterr, errno, "read %s", path);
+    char *block = mem_alloc(ARCHIVE_BLOCK);
+    int rv = 0;
+    for (bool last = false; rv == 0 && !last;) {
+        size_t size = fread(block, 1, ARCHIVE_BLOCK, f);
+        last = size < ARCHIVE_BLOCK;
+        rv = ferror(f) != 0 ? err_set_errno(reterr, errno, "read %s", path)
+                            : archive_put(a, slice_of(block, size), last, reterr);
+    }
+    mem_free(block);
+    (void)fclose(f); /* it was only read */
+    return rv;
+}
+
+int backup_save(const struct cluster *c, const char *path, struct err *reterr)
+{
+    struct archive a = {.file = NULL};
+    char *part = mem_printf("%s.part", path), *store = mem_printf("%s.store", path);
+    int rv = backup_key_bytes(c, a.key, reterr);
+    if (rv == 0)
+        rv = archive_create(&a, part, reterr);
+    if (rv == 0)
+        rv = store_save(c, store, reterr);
+    if (rv == 0)
+        rv = put_handover(c, &a, reterr);
+    if (rv == 0)
+        rv = put_store(&a, store, reterr);
+    archive_close(&a);
+    if (rv == 0 && rename(part, path) != 0)
+        rv = err_set_errno(reterr, errno, "write %s", path);
+    (void)unlink(store);
+    if (rv != 0)
+        (void)unlink(part);
+    mem_free(part);
+    mem_free(store);
+    return rv;
+}
+
+/* --- who takes the next one --- */
+
+struct record {
+    struct json_doc *d;
+    struct json *map, *data; /* the ConfigMap; `data` is in it */
+    bool exists;
+};
+
+static int record_read(struct api *a, struct record *r, struct err *reterr)
+{
+    int status = api_ask(a, "GET", CONFIGMAPS "/" RECORD, NULL, r->d, &r->map, reterr);
+    if (status != 200 && status != 404)
+        return status < 0 ? status : reterr->code;
+    r->exists = status == 200;
+    if (!r->exists) {
+        r->map = json_new_object(r->d);
+        json_set_str(r->d, json_ensure_object(r->d, r->map, "metadata"), "name", RECORD);
+    }
+    r->data = json_ensure_object(r->d, r->map, "data");
+    return 0;
+}
+
+/* 1: somebody else has written it since it was read. */
+static int record_write(struct api *a, struct record *r, struct err *reterr)
+{
+    struct json *now;
+    int status = api_ask(a, r->exists ? "PUT" : "POST", r->exists ? CONFIGMAPS "/" RECORD : CONFIGMAPS, r->map, r->d,
+                         &now, reterr);
+    if (status == 409)
+        return 1;
+    if (status < 0 || status >= 300)
+        return status < 0 ? status : reterr->code;
+    r->map = now;
+    r->data = json_ensure_object(r->d, now, "data");
+    r->exists = true;
+    return 0;
+}
+
+static int64_t time_of(const struct record *r, const char *key)
+{
+    int64_t us;
+    return time_parse(json_string(json_get(r->data, key)), &us) == 0 ? us / 1000000 : 0;
+}
+
+static void set_time(struct record *r, const char *key)
+{
+    char text[TIME_TEXT_MAX];
+    time_format((int64_t)time(NULL) * 1000000, 0, text);
+    json_set_str(r->d, r->data, key, text);
+}
+
+/* --- what is due --- */
+
+/* Their names sort by time. */
+static void remove_old(const char *folder)
+{
+    char *pattern = mem_printf("%s/*.backup", folder);
+    glob_t found;
+    if (glob(pattern, 0, NULL, &found) == 0) {
+        for (size_t i = 0; i + KEPT < found.gl_pathc; i++)
+            (void)unlink(found.gl_pathv[i]); /* else the next time */
+        globfree(&found);
+    }
+    mem_free(pattern);
+}
+
+static int take(const struct cluster *c, struct record *r, struct err *reterr)
+{
+    char stamp[32];
+    const time_t now_s = time(NULL);
+    struct tm parts;
+    (void)strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", gmtime_r(&now_s, &parts));
+    char *folder = mem_printf("%s/backups", c->folder), *path = mem_printf("%s/%s.backup", folder, stamp);
+    int rv = folder_make(folder, 0700, reterr);
+    if (rv == 0)
+        rv = backup_save(c, path, reterr);
+    if (rv == 0) {
+        remove_old(folder);
+        set_time(r, "taken");
+        json_set_str(r->d, r->data, "by", c->host);
+        json_set_str(r->d, r->data, "file", path);
+        json_set_str(r->d, r->data, "failure", c->backup_command[0] == '\0' ? "" : "the backup command runs");
+        (void)fprintf(stderr, "backup taken: %s\n", path);
+    }
+    mem_free(folder);
+    mem_free(path);
+    return rv;
+}
+
+/* The file's name goes to the shell as its first parameter, so that it is one word whatever it holds. */
+static int copy(const struct cluster *c, struct record *r, struct err *reterr)
+{
+    struct buf script = {0};
+    struct slice rest = slice_str(c->backup_command), file = json_string(json_get(r->data, "file"));
+    for (const char *at; rest.size > 0; rest = slice_from(rest, (size_t)(at - rest.data) + 2)) {
+        at = memmem(rest.data, rest.size, "{}", 2);
+        if (at == NULL)
+            break;
+        buf_printf(&script, "%.*s\"$1\"", (int)(at - rest.data), rest.data);
+    }
+    buf_append_slice(&script, rest);
+    char *path = mem_printf("%.*s", SLICE_ARGS(file));
+    int rv = host_run(reterr, "sh", "-c", script.data, "backup-command", path, NULL);
+    json_set_str(r->d, r->data, "failure", rv == 0 ? "" : reterr->message);
+    mem_free(path);
+    buf_release(&script);
+    return rv;
+}
+
+static int backup(const struct cluster *c, struct api *a, struct record *r, struct err *reterr)
+{
+    const int64_t now_s = time(NULL);
+    const bool mine = slice_is(json_string(json_get(r->data, "by")), c->host);
+    const bool copies = mine && c->backup_command[0] != '\0' && json_string(json_get(r->data, "failure")).size > 0;
+    const bool claimed = now_s - time_of(r, "claimed") < MIN((unsigned)CLAIM_S, c->backup_s) &&
+                         !slice_is(json_string(json_get(r->data, "claims")), c->host);
+    const bool due = now_s - time_of(r, "taken") >= c->backup_s && !claimed;
+    int rv = 0;
+    if (!due && !copies)
+        return 0;
+    if (due) {
+        json_set_str(r->d, r->data, "claims", c->host);
+        set_time(r, "claimed");
+        rv = record_write(a, r, reterr);
+        if (rv == 0)
+            rv = take(c, r, reterr);
+        if (rv != 0)
+            return MIN(rv, 0);
+        json_set_str(r->d, r->data, "claims", "");
+    }
+    if (c->backup_command[0] != '\0')
+        rv = copy(c, r, reterr);
+    struct err why;
+    int written = record_write(a, r, &why);
+    if (rv == 0 && written < 0)
+        *reterr = why;
+    return rv == 0 ? MIN(written, 0) : rv;
+}
+
+int64_t backup_due_s(const struct cluster *c)
+{
+    return time(NULL) + (c->backup_s == 0 ? LOOK_S : MIN(LOOK_S, (int64_t)c->backup_s / 4 + 1));
+}
+
+int backup_run(const struct cluster *c, struct err *reterr)
+{
+    struct tls *tls = NULL;
+    if (c->masters == 0 || c->backup_s == 0)
+        return 0;
+    struct api *a = install_admin(c, &tls, reterr);
+    struct record r = {.d = json_doc_new()};
+    int rv = a == NULL ? ERR_TLS : record_read(a, &r, reterr);
+    if (rv == 0)
+        rv = backup(c, a, &r, reterr);
+    json_doc_free(r.d);
+    api_close(a);
+    tls_unref(tls);
+    return rv == 0 ? 0 : err_wrap(reterr, rv, "backup");
+}
+
+void backup_describe(const struct cluster *c, struct api *a, struct buf *out)
+{
+    struct err why;
+    struct record r = {.d = json_doc_new()};
+    if (record_read(a, &r, &why) != 0)
+        buf_printf(out, "backups: nobody here knows now: %s\n", why.message);
+    else if (c->backup_s == 0)
+        buf_printf(out, "backups: none are taken (backupSeconds in cluster.json)\n");
+    else if (time_of(&r, "taken") == 0)
+        buf_printf(out, "backups: none yet\n");
+    else
+        buf_printf(out, "last backup: %.*s, on %.*s: %.*s\n", SLICE_ARGS(json_string(json_get(r.data, "taken"))),
+                   SLICE_ARGS(json_string(json_get(r.data, "by"))), SLICE_ARGS(json_string(json_get(r.data, "file"))));
+    struct slice failure = r.data == NULL ? SLICE("") : json_string(json_get(r.data, "failure"));
+    if (failure.size > 0)
+        buf_printf(out, "  NOT copied elsewhere: %.*s\n", SLICE_ARGS(failure));
+    json_doc_free(r.d);
+}

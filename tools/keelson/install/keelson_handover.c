@@ -1,0 +1,116 @@
+#include "common/base.h"
+#include "tools/keelson/install/keelson_handover.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#include "common/mem.h"
+
+#define ENCRYPTION_FLAG "--encryption-provider-config"
+
+/* What a master needs to sign for itself, and to know the tokens of others. */
+static const char *const authorities[] = {
+    "ca.crt",
+    "ca.key",
+    "store-ca.crt",
+    "store-ca.key",
+    "front-proxy-ca.crt",
+    "front-proxy-ca.key",
+    "service-account.key",
+    "ca.cross", /* of clusters whose authorities were exchanged */
+};
+#define OPTIONAL 1 /* so many at the end */
+
+static bool is_optional(size_t at) { return at >= ARRAY_LEN(authorities) - OPTIONAL; }
+#define WITNESS_AUTHORITIES 4 /* the first ones; of the cluster's it lets go as soon as it has joined */
+
+/* Where the keys are that the apiservers encrypt with; "" when they do not. */
+static void encryption_file(const char *words, char *ret, size_t size)
+{
+    struct slice rest = slice_str(words);
+    ret[0] = '\0';
+    while (rest.size > 0) {
+        struct slice value = slice_cut(&rest, ' '), name = slice_cut(&value, '=');
+        if (!slice_is(name, ENCRYPTION_FLAG))
+            continue;
+        if (value.size == 0)
+            value = slice_cut(&rest, ' ');
+        (void)snprintf(ret, size, "%.*s", SLICE_ARGS(value));
+    }
+}
+
+int handover_print(const struct cluster *c, struct json_doc *d, struct json *all, struct err *reterr)
+{
+    struct json *files = json_ensure_object(d, all, "files"), *encryption;
+    struct buf text = {0};
+    char path[600];
+    int rv = 0;
+    json_set_str(d, all, "id", c->id);
+    json_set_str(d, all, "publicName", c->public_name);
+    json_set_str(d, all, "virtualAddress", c->virtual_address);
+    json_set_str(d, all, "podNetwork", c->pod_network);
+    json_set_bool(d, all, "dualStack", c->dual_stack);
+    json_set_bool(d, all, "ipv6", c->ipv6);
+    json_set_int(d, all, "certificateSeconds", c->certificate_s);
+    json_set_int(d, all, "backupSeconds", c->backup_s);
+    json_set_str(d, all, "backupCommand", c->backup_command);
+    json_set_str(d, all, "apiserverArguments", c->apiserver_arguments);
+    for (size_t i = 0; rv == 0 && i < ARRAY_LEN(authorities); i++) {
+        (void)snprintf(path, sizeof path, "%s/pki/%s", c->folder, authorities[i]);
+        if (is_optional(i) && access(path, F_OK) != 0)
+            continue;
+        buf_reset(&text);
+        rv = file_read(path, &text, reterr);
+        json_set_string(d, files, authorities[i], buf_slice(&text));
+    }
+    encryption_file(c->apiserver_arguments, path, sizeof path);
+    if (rv == 0 && path[0] != '\0') {
+        buf_reset(&text);
+        rv = file_read(path, &text, reterr);
+        encryption = json_ensure_object(d, all, "encryption");
+        json_set_str(d, encryption, "path", path);
+        json_set_string(d, encryption, "text", buf_slice(&text));
+    }
+    buf_release(&text);
+    return rv;
+}
+
+static bool take_text(const struct json *all, const char *key, char *ret, size_t size)
+{
+    struct slice text = json_string(json_get(all, key));
+    (void)snprintf(ret, size, "%.*s", SLICE_ARGS(text));
+    return text.size < size;
+}
+
+int handover_take(const struct json *all, struct cluster *c, struct err *reterr)
+{
+    struct slice path = json_string_at(all, "encryption.path"), pod_network = json_string_at(all, "podNetwork");
+    int rv = json_string_at(all, "id").size == sizeof c->id - 1 && take_text(all, "id", c->id, sizeof c->id) &&
+                     take_text(all, "publicName", c->public_name, sizeof c->public_name) &&
+                     take_text(all, "virtualAddress", c->virtual_address, sizeof c->virtual_address) &&
+                     take_text(all, "backupCommand", c->backup_command, sizeof c->backup_command) &&
+                     take_text(all, "apiserverArguments", c->apiserver_arguments, sizeof c->apiserver_arguments)
+                 ? 0
+                 : err_set(reterr, ERR_CORRUPT, "what the cluster hands over names no cluster");
+    if (rv == 0 && pod_network.size > 0 && !take_text(all, "podNetwork", c->pod_network, sizeof c->pod_network))
+        rv = err_set(reterr, ERR_CORRUPT, "what the cluster hands over names no way between pods");
+    if (rv == 0 && json_bool_at(all, "ipv6", false) != c->ipv6) /* its Services have addresses of that family */
+        rv = err_set(reterr, ERR_BAD_REQUEST,
+                     "the masters have IPv%c, and this host %s: name its address with --address", c->ipv6 ? '4' : '6',
+                     c->members[0].address);
+    c->dual_stack = json_bool_at(all, "dualStack", false);
+    c->certificate_s = (unsigned)json_int_at(all, "certificateSeconds", CERTIFICATE_S_USUAL);
+    c->backup_s = (unsigned)json_int_at(all, "backupSeconds", BACKUP_S_USUAL);
+    for (size_t i = 0; rv == 0 && i < (c->witness ? WITNESS_AUTHORITIES : ARRAY_LEN(authorities)); i++) {
+        struct slice text = json_string(json_get(json_get(all, "files"), authorities[i]));
+        if (is_optional(i) && text.size == 0)
+            continue;
+        char *file = mem_printf("%s/pki/%s", c->folder, authorities[i]);
+        rv = text.size == 0 ? err_set(reterr, ERR_CORRUPT, "what the cluster hands over has no %s", authorities[i])
+                            : file_write(file, text, 0600, reterr);
+        mem_free(file);
+    }
+    if (rv == 0 && path.size > 0 && !c->witness && access(path.data, F_OK) != 0) /* somebody may have copied it */
+        rv = file_write(path.data, json_string_at(all, "encryption.text"), 0600, reterr);
+    return rv;
+}

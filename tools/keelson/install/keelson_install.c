@@ -1,0 +1,417 @@
+#include "common/base.h"
+#include "tools/keelson/install/keelson_install.h"
+#include "tools/keelson/install/keelson_epoch.h"
+#include "tools/keelson/install/keelson_identities.h"
+#include "tools/keelson/cluster/keelson_members.h"
+#include "tools/keelson/cluster/keelson_settings.h"
+
+#include <arpa/inet.h>
+#include <ctype.h>
+#include <errno.h>
+#include <ifaddrs.h>
+#include <net/if.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/ip.h"
+#include "common/kube/path.h"
+#include "common/mem.h"
+#include "common/crypto/tls.h"
+#include "common/uv/uv_net.h"
+
+#define POD_ADDRESSES_MS 30000
+#define MASTERS_MS 30000
+#define SERVES_MS 60000
+#define READY_MS 120000
+#define LOOK_MS 500
+#define MASTERS_PATH "/api/v1/namespaces/default/endpoints/kubernetes"
+
+/* --- who this host is --- */
+
+/* A Node's name has small letters only, whatever the host's has. */
+static int take_host(const char *given, struct cluster *c, struct err *reterr)
+{
+    char name[256] = "";
+    if (given == NULL && gethostname(name, sizeof name - 1) != 0)
+        return err_set_errno(reterr, errno, "find the name of this host");
+    if (given != NULL)
+        (void)snprintf(name, sizeof name, "%s", given);
+    size_t size = strlen(name);
+    bool good =
+        size > 0 && size < sizeof c->host && isalnum((unsigned char)name[0]) && isalnum((unsigned char)name[size - 1]);
+    for (size_t i = 0; i < size; i++) {
+        name[i] = (char)tolower((unsigned char)name[i]);
+        good = good && (isalnum((unsigned char)name[i]) || name[i] == '-' || name[i] == '.');
+    }
+    if (!good || strcmp(name, "localhost") == 0)
+        return err_set(
+            reterr, ERR_BAD_REQUEST,
+            "\"%s\" cannot be the name of a Node (letters, digits, '-' and '.', at most %zu): choose one with --host",
+            name, sizeof c->host - 1);
+    memcpy(c->host, name, size + 1);
+    return 0;
+}
+
+/* Is it the same on every link? */
+static bool is_global(const struct sockaddr *a)
+{
+    return a->sa_family != AF_INET6 ||
+           !IN6_IS_ADDR_LINKLOCAL(&((const struct sockaddr_in6 *)(const void *)a)->sin6_addr);
+}
+
+/* Of those that this host has, the one that others reach: the only one that is neither loopback nor a container's. */
+static int find_address(int family, char *ret, size_t size, struct err *reterr)
+{
+    struct ifaddrs *all = NULL;
+    struct buf others = {0};
+    unsigned count = 0;
+    if (getifaddrs(&all) != 0)
+        return err_set_errno(reterr, errno, "list the addresses of this host");
+    for (const struct ifaddrs *i = all; i != NULL; i = i->ifa_next) {
+        static const char *const inner[] = {"docker", "cni", "veth", "virbr", "br-", "keelson"};
+        bool skip = i->ifa_addr == NULL || i->ifa_addr->sa_family != family || !is_global(i->ifa_addr) ||
+                    (i->ifa_flags & IFF_LOOPBACK) != 0 || (i->ifa_flags & IFF_UP) == 0;
+        for (size_t n = 0; !skip && n < ARRAY_LEN(inner); n++)
+            skip = strncmp(i->ifa_name, inner[n], strlen(inner[n])) == 0;
+        if (skip)
+            continue;
+        const void *in = family == AF_INET6
+                             ? (const void *)&((const struct sockaddr_in6 *)(const void *)i->ifa_addr)->sin6_addr
+                             : &((const struct sockaddr_in *)(const void *)i->ifa_addr)->sin_addr;
+        (void)inet_ntop(family, in, ret, (socklen_t)size);
+        buf_printf(&others, "%s%s", count++ > 0 ? ", " : "", ret);
+    }
+    freeifaddrs(all);
+    int rv =
+        count == 1 ? 0
+        : count == 0
+            ? err_set(reterr, ERR_NOT_FOUND, "this host has no address that others reach: name one with --address")
+            : err_set(reterr, ERR_BAD_REQUEST,
+                      "this host has several addresses (%.300s): name the one that other hosts reach with --address",
+                      others.data);
+    buf_release(&others);
+    return rv;
+}
+
+/* Into its usual form, as the kernel tells it. */
+static int take_address(const char *text, char ret[IP_TEXT_MAX], struct err *reterr)
+{
+    static const uint8_t loopback6[16] = {[15] = 1};
+    struct ip ip;
+    if (!ip_read(slice_str(text), &ip))
+        return err_set(reterr, ERR_BAD_REQUEST, "--address %s: an IP address of this host is needed", text);
+    if (ip_family(&ip) == IP_V4 ? ip.bytes[0] == 127 : memcmp(ip.bytes, loopback6, sizeof loopback6) == 0)
+        return err_set(reterr, ERR_BAD_REQUEST, "--address %s: other hosts do not reach this one by a loopback address",
+                       text);
+    if (ip_is_of_one_link(&ip))
+        return err_set(reterr, ERR_BAD_REQUEST, "--address %s: an address of one link alone is none for a host", text);
+    ip_print(&ip, ret);
+    return 0;
+}
+
+/* A host without IPv4 is found by IPv6. */
+static int choose_address(const struct install_options *o, char *ret, size_t size, struct err *reterr)
+{
+    if (o->address != NULL)
+        return take_address(o->address, ret, reterr);
+    int rv = find_address(o->ipv6 ? AF_INET6 : AF_INET, ret, size, reterr);
+    return rv == ERR_NOT_FOUND && !o->ipv6 ? find_address(AF_INET6, ret, size, reterr) : rv;
+}
+
+/* --- ports --- */
+
+static int port_check(const char *address, unsigned port, struct err *reterr)
+{
+    struct sockaddr_storage in = {0};
+    char text[80];
+    ip_host_port(slice_str(address), port, text, sizeof text);
+    (void)uv_net_address(text, &in, NULL); /* checked before */
+    int fd = socket(in.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0), on = 1;
+    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    int rv = fd >= 0 && bind(fd, (struct sockaddr *)&in, sizeof in) == 0 ? 0 : errno;
+    if (fd >= 0)
+        (void)close(fd);
+    if (rv == EADDRNOTAVAIL)
+        return err_set(reterr, ERR_BAD_REQUEST, "--address %s: this host has no such address", address);
+    if (rv == EADDRINUSE)
+        return err_set(reterr, ERR_ADDRESS_IN_USE,
+                       "port %u of %s is taken: end what listens there (ss -ltnp 'sport = :%u' names it)", port,
+                       address, port);
+    return rv == 0 ? 0 : err_set_errno(reterr, rv, "listen at %s", text);
+}
+
+static int ports_check(const struct cluster *c, const char *address, struct err *reterr)
+{
+    static const struct {
+        bool master, loopback;
+        unsigned port;
+    } rows[] = {{true, false, 6443}, {true, false, 2379}, {true, false, 2380},   {true, true, 2381},
+                {true, true, 10257}, {true, true, 10259}, {false, false, 10250}, {false, false, 10256}};
+    int rv = c->witness ? 0 : port_check("127.0.0.1", 6443, reterr);
+    for (size_t i = 0; rv == 0 && i < ARRAY_LEN(rows); i++)
+        if (rows[i].master ? c->masters > 0 || (c->witness && rows[i].port / 10 == 238) : c->nodes > 0)
+            rv = port_check(rows[i].loopback ? "127.0.0.1" : address, rows[i].port, reterr);
+    return rv == 0 && plan_routes_only(c) ? port_check(address, 10256, reterr) : rv;
+}
+
+/* --- the plan --- */
+
+static int plan_new(const struct install_options *o, struct cluster *c, struct err *reterr)
+{
+    uint64_t ids[3];
+    char address[64];
+    int rv = take_host(o->host, c, reterr);
+    if (rv == 0)
+        rv = choose_address(o, address, sizeof address, reterr);
+    if (rv == 0)
+        rv = random_bytes(ids, sizeof ids, reterr);
+    if (rv != 0)
+        return rv;
+    if (strchr(address, ':') != NULL && o->pod_network != NULL && strcmp(o->pod_network, POD_NETWORK_IPV6) != 0)
+        return err_set(reterr, ERR_BAD_REQUEST, "--pod-network %s: hosts of IPv6 alone (%s) have " POD_NETWORK_IPV6,
+                       o->pod_network, address);
+    if (o->pod_network != NULL && strcmp(o->pod_network, "wireguard") == 0 &&
+        host_run(NULL, "wg", "--version", NULL) != 0)
+        return err_set(reterr, ERR_NOT_FOUND, "--pod-network wireguard: wg is missing: apt install wireguard-tools");
+    c->units = units_wanted(c->folder);
+    c->kept = !c->units; /* systemd does so by itself */
+    plan_tag(c->folder, c->tag);
+    c->witness = o->witness;
+    (void)snprintf(c->pod_network, sizeof c->pod_network, "%s", o->pod_network == NULL ? "" : o->pod_network);
+    plan_host(c, o->master, o->node, address, ids[0]);
+    (void)snprintf(c->id, sizeof c->id, "%016llx%016llx", (unsigned long long)ids[1], (unsigned long long)ids[2]);
+    rv = programs_find(c, reterr);
+    if (rv == 0 && o->node)
+        rv = images_find(c, reterr);
+    return rv == 0 ? ports_check(c, c->members[0].address, reterr) : rv;
+}
+
+int install_begin(const struct install_options *o, struct cluster *c, struct err *reterr)
+{
+    struct cluster old = {0};
+    if (o->pod_network != NULL && !pod_network_is(o->pod_network))
+        return err_set(reterr, ERR_BAD_REQUEST, "--pod-network %s: there are auto, routes, vxlan, wireguard and none",
+                       o->pod_network);
+    if (geteuid() != 0)
+        return err_set(reterr, ERR_PERMISSION, "run this as root: it starts what serves this host");
+    int rv = folder_take(o->folder, c, reterr);
+    if (rv == 0)
+        rv = cluster_lock(c->folder, reterr);
+    if (rv == 0)
+        rv = cluster_load(c->folder, &old, reterr);
+    if (rv == 0 && !old.installed)
+        return err_set(reterr, ERR_EXISTS, "%s holds a cluster that keelson up made: choose another --dir", c->folder);
+    if (rv == 0) {
+        *c = old;
+        return 1;
+    }
+    rv = rv == ERR_NOT_FOUND ? plan_new(o, c, reterr) : rv;
+    return rv == 0 ? folders_make(c, reterr) : rv;
+}
+
+/* --- what the API knows --- */
+
+int install_learn_masters(struct api *a, struct cluster *c, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *endpoints;
+    struct buf apis = {0}, stores = {0};
+    int status = api_ask(a, "GET", MASTERS_PATH, NULL, d, &endpoints, reterr);
+    struct json_iterator i = json_iterate(json_get(json_element(json_get(endpoints, "subsets"), 0), "addresses"));
+    while (status == 200 && json_next(&i)) {
+        struct slice ip = json_string_at(i.value, "ip");
+        char api[80], store[80];
+        ip_host_port(ip, 6443, api, sizeof api);
+        ip_host_port(ip, 2379, store, sizeof store);
+        buf_printf(&apis, "%s%s", apis.size > 0 ? "," : "", api);
+        buf_printf(&stores, "%s%s", stores.size > 0 ? "," : "", store);
+    }
+    int rv = status < 0 ? status : status != 200 ? reterr->code : 0;
+    if (rv == 0 && apis.size > 0 && (apis.data[0] == '[') != c->ipv6)
+        rv = err_set(reterr, ERR_BAD_REQUEST,
+                     "the masters have IPv%c (%s), and this host %s: name its address with --address",
+                     c->ipv6 ? '4' : '6', apis.data, c->members[0].address);
+    if (rv == 0 && (apis.size == 0 || apis.size >= sizeof c->apiservers || stores.size >= sizeof c->stores))
+        rv = err_set(reterr, ERR_UNAVAILABLE, "the Service kubernetes names no masters, or too many");
+    if (rv == 0) {
+        (void)snprintf(c->apiservers, sizeof c->apiservers, "%s", apis.data);
+        (void)snprintf(c->stores, sizeof c->stores, "%s", stores.data);
+    }
+    buf_release(&apis);
+    buf_release(&stores);
+    json_doc_free(d);
+    return rv;
+}
+
+static bool has_pod_addresses(const struct json *node) { return json_string_at(node, "spec.podCIDR").size > 0; }
+
+int install_claim_pods(struct api *a, struct cluster *c, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *node;
+    char *path = kube_path("/api/v1/nodes/%s", c->host);
+    char *body = mem_printf("{\"apiVersion\":\"v1\",\"kind\":\"Node\",\"metadata\":{\"name\":\"%s\",\"labels\":{"
+                            "\"kubernetes.io/hostname\":\"%s\",\"kubernetes.io/os\":\"linux\"}}}",
+                            c->host, c->host);
+    int rv = api_make(a, "/api/v1/nodes", body, reterr);
+    if (rv == 0)
+        rv = api_await(a, path, has_pod_addresses, POD_ADDRESSES_MS, d, &node, reterr);
+    if (rv == 0) {
+        const struct slice first = json_string_at(node, "spec.podCIDR"),
+                           second = json_string(json_element(json_at(node, "spec.podCIDRs"), 1));
+        (void)snprintf(c->pod_cidr, sizeof c->pod_cidr, "%.*s%s%.*s", SLICE_ARGS(first), second.size > 0 ? "," : "",
+                       (int)second.size, second.size > 0 ? second.data : "");
+    } else
+        rv = err_wrap(reterr, rv, "addresses for the pods of %s", c->host);
+    mem_free(path);
+    mem_free(body);
+    json_doc_free(d);
+    return rv;
+}
+
+/* --- start --- */
+
+struct api *install_admin(const struct cluster *c, struct tls **ret_tls, struct err *reterr)
+{
+    char address[80];
+    *ret_tls = cluster_identity(c, "ca", "admin", reterr);
+    ip_host_port(slice_str(c->members[0].address), 6443, address, sizeof address);
+    return *ret_tls == NULL ? NULL : api_open(&(struct api_options){.address = address, .tls = *ret_tls});
+}
+
+static bool answers(const struct json *answer)
+{
+    (void)answer;
+    return true;
+}
+
+static int await(const struct cluster *c, const char *ca, const char *identity, const char *address, const char *path,
+                 bool (*is)(const struct json *answer), unsigned ms, struct err *reterr)
+{
+    struct tls *tls = cluster_identity(c, ca, identity, reterr);
+    if (tls == NULL)
+        return ERR_TLS;
+    struct api *a = api_open(&(struct api_options){.address = address, .tls = tls});
+    struct json_doc *d = json_doc_new();
+    struct json *answer;
+    int rv = api_await(a, path, is, ms, d, &answer, reterr);
+    json_doc_free(d);
+    api_close(a);
+    tls_unref(tls);
+    return rv;
+}
+
+void install_clear_rsctl_env(void)
+{
+    static const char *const others[] = {"RSCTL_ENDPOINTS", "RSCTL_CACERT", "RSCTL_CERT", "RSCTL_KEY"};
+    for (size_t i = 0; i < ARRAY_LEN(others); i++)
+        (void)unsetenv(others[i]);
+}
+
+static size_t master_count(const struct json *endpoints)
+{
+    return json_size(json_get(json_element(json_get(endpoints, "subsets"), 0), "addresses"));
+}
+
+static bool names_one_master(const struct json *endpoints) { return master_count(endpoints) == 1; }
+
+static bool names_any_master(const struct json *endpoints) { return master_count(endpoints) > 0; }
+
+int install_await_masters(struct api *a, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *endpoints;
+    int rv = api_await(a, MASTERS_PATH, names_any_master, MASTERS_MS, d, &endpoints, reterr);
+    json_doc_free(d);
+    return rv == 0 ? 0 : err_wrap(reterr, rv, "wait for the endpoints of the Service kubernetes");
+}
+
+static int forget_masters(const struct cluster *c, struct err *reterr)
+{
+    struct tls *tls = NULL;
+    struct api *a = install_admin(c, &tls, reterr);
+    struct json_doc *d = json_doc_new();
+    struct json *answer;
+    int rv = a == NULL ? ERR_TLS : 0;
+    if (rv == 0) {
+        int status =
+            api_ask(a, "DELETE", "/api/v1/namespaces/kube-public/configmaps/cluster-info", NULL, d, &answer, reterr);
+        rv = status < 0 ? status : status >= 300 && status != 404 ? reterr->code : 0;
+    }
+    if (rv == 0)
+        rv = reserved_remove(a, NULL, reterr);
+    if (rv == 0)
+        rv = api_await(a, MASTERS_PATH, names_one_master, MASTERS_MS, d, &answer, reterr);
+    json_doc_free(d);
+    api_close(a);
+    tls_unref(tls);
+    return rv;
+}
+
+int install_start_alone(struct cluster *c, struct err *reterr)
+{
+    char *masters = mem_printf("%s/apiservers", c->folder);
+    /* The load balancer reads both files only when it starts. */
+    int rv = member_end(c, plan_find(c, "balance"), SIGTERM, false, reterr);
+    if (rv == 0)
+        rv = epoch_save(masters, epoch_of(slice_str(c->id)), reterr);
+    (void)unlink(masters); /* a restored host has none */
+    mem_free(masters);
+    if (rv == 0)
+        rv = install_start(c, reterr);
+    return rv == 0 ? forget_masters(c, reterr) : rv;
+}
+
+/* Before it votes the cluster is no safer than without it. */
+static int await_vote(const struct cluster *c, struct err *reterr)
+{
+    struct members_state s;
+    for (unsigned waited_ms = 0; waited_ms < SERVES_MS; waited_ms += LOOK_MS) {
+        if (members_look(c, &s, NULL) == 0)
+            for (size_t i = 0; i < s.count; i++)
+                if (s.list[i].witness && !s.list[i].learns && strcmp(s.list[i].name, c->host) == 0)
+                    return 0;
+        (void)nanosleep(&(struct timespec){.tv_nsec = LOOK_MS * 1000000L}, NULL);
+    }
+    char place[600];
+    return err_set(reterr, ERR_TIMEOUT, "this witness does not vote yet (%s says why)",
+                   log_place(c, place, sizeof place));
+}
+
+int install_start(struct cluster *c, struct err *reterr)
+{
+    char place[600];
+    int rv = 0;
+    c->own_identities = cluster_has_identities(c);
+    for (size_t i = 0; rv == 0 && i < c->member_count; i++)
+        if (c->members[i].kind != MEMBER_NODE ||
+            c->pod_cidr[0] != '\0') /* the first master's API has to be there for that */
+            rv = member_start(c, &c->members[i], reterr);
+    if (rv == 0 && c->masters > 0) {
+        char own[80];
+        ip_host_port(slice_str(c->members[0].address), 6443, own, sizeof own);
+        (void)printf("waiting for this master to serve\n");
+        (void)fflush(stdout);
+        rv = await(c, "ca", "admin", own, "/readyz", answers, SERVES_MS, reterr);
+        if (rv != 0)
+            rv = err_wrap(reterr, rv, "this master does not serve (%s says why)", log_place(c, place, sizeof place));
+    }
+    if (rv == 0 && c->witness) {
+        (void)printf("waiting for this witness to vote\n");
+        (void)fflush(stdout);
+        rv = await_vote(c, reterr);
+    }
+    if (rv == 0 && c->nodes > 0 && c->pod_cidr[0] != '\0') {
+        char *path = kube_path("/api/v1/nodes/%s", c->host);
+        (void)printf("waiting for the node to be Ready\n");
+        (void)fflush(stdout);
+        rv = await(c, "ca", c->masters > 0 ? "admin" : "node", "127.0.0.1:6443", path, node_is_ready, READY_MS, reterr);
+        if (rv != 0)
+            rv = err_wrap(reterr, rv, "this node does not get Ready (%s says why)", log_place(c, place, sizeof place));
+        mem_free(path);
+    }
+    return rv;
+}

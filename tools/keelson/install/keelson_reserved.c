@@ -1,0 +1,48 @@
+/* Each master records its names and addresses, so that the controllers approve no node's certificate for them. The
+ * entry stays while the master is down. Entries with other keys are the administrator's. */
+#include "common/base.h"
+#include "tools/keelson/install/keelson_identities.h"
+
+#include "common/mem.h"
+#include "tools/keelson/install/keelson_serving.h"
+
+#define MAPS "/api/v1/namespaces/kube-system/configmaps"
+#define KEY_PREFIX "master."
+
+int reserved_publish(struct api *a, const struct cluster *c, struct err *reterr)
+{
+    const char *const words[] = {c->host, c->virtual_address, c->public_name, KEELSON_SERVICE_NETWORK,
+                                 KEELSON_SERVICE_NETWORK6};
+    struct buf names = {0};
+    buf_append_str(&names, c->members[0].address);
+    for (size_t i = 0; i < ARRAY_LEN(words); i++)
+        if (words[i][0] != '\0')
+            buf_printf(&names, " %s", words[i]);
+    struct json_doc *d = json_doc_new();
+    struct json *map = json_new_object(d);
+    char *key = mem_printf(KEY_PREFIX "%s", c->host);
+    json_set_str(d, json_ensure_object(d, map, "metadata"), "name", HOST_RESERVED_NAMES);
+    json_set_string(d, json_ensure_object(d, map, "data"), key, buf_slice(&names));
+    const int rv = api_ensure(a, MAPS, map, reterr);
+    if (rv == 0)
+        serving_warn(a, c);
+    mem_free(key);
+    json_doc_free(d);
+    buf_release(&names);
+    return rv;
+}
+
+int reserved_remove(struct api *a, const char *host, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *patch = json_new_object(d), *data = json_ensure_object(d, patch, "data"), *map;
+    int status = api_ask(a, "GET", MAPS "/" HOST_RESERVED_NAMES, NULL, d, &map, reterr);
+    for (struct json_iterator i = json_iterate(json_get(map, "data")); status == 200 && json_next(&i);)
+        if (slice_has_prefix(i.key, SLICE(KEY_PREFIX)) &&
+            (host == NULL || slice_is(slice_from(i.key, strlen(KEY_PREFIX)), host)))
+            json_set(d, data, i.key.data, json_new_null(d));
+    if (json_size(data) > 0)
+        status = api_ask(a, "PATCH", MAPS "/" HOST_RESERVED_NAMES, patch, d, &map, reterr);
+    json_doc_free(d);
+    return status < 0 ? status : status == 200 || status == 404 ? 0 : reterr->code;
+}
