@@ -1,8 +1,8 @@
 #include "common/base.h"
 
-#include "netproxy/iptables.h"
+#include "netproxy/services/iptables.h"
 #include "netproxy/netproxy.h"
-#include "netproxy/ways.h"
+#include "netproxy/routes/ways.h"
 
 /* Pods that were killed leave the rules of CNI's portmap and the devices of its bandwidth plugin. Other users of
  * portmap, such as podman, keep their rules and the shared chains. */

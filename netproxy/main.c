@@ -7,8 +7,8 @@
 #include "common/mem.h"
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_seed.h"
-#include "netproxy/dns_process.h"
-#include "netproxy/firewall.h"
+#include "netproxy/dns/dns_process.h"
+#include "netproxy/services/firewall.h"
 #include "netproxy/netproxy.h"
 
 #include <errno.h>

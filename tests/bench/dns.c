@@ -4,7 +4,7 @@
 #include "common/base.h"
 
 #include "common/uv/uv_env.h"
-#include "netproxy/dns.h"
+#include "netproxy/dns/dns.h"
 
 #include <arpa/inet.h>
 #include <netinet/in.h>

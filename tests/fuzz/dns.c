@@ -2,8 +2,8 @@
  * a query, a 16-bit size and a response, and then JSON: a list of a Service and its EndpointSlices. */
 #include "tests/fuzz/fuzz.h"
 
-#include "netproxy/dns_cache.h"
-#include "netproxy/dns_wire.h"
+#include "netproxy/dns/dns_cache.h"
+#include "netproxy/dns/dns_wire.h"
 
 #include <stdlib.h>
 

@@ -4,14 +4,14 @@
 
 #include "tests/samples/samples.h"
 
-#include "netproxy/backend.h"
-#include "netproxy/book.h"
+#include "netproxy/services/backend.h"
+#include "netproxy/services/book.h"
 #include "netproxy/digest.h"
-#include "netproxy/dns_zone.h"
-#include "netproxy/iptables_rules.h"
-#include "netproxy/ipvs_rules.h"
-#include "netproxy/policy_book.h"
-#include "netproxy/policy_nft.h"
+#include "netproxy/dns/dns_zone.h"
+#include "netproxy/services/iptables_rules.h"
+#include "netproxy/services/ipvs_rules.h"
+#include "netproxy/policy/book.h"
+#include "netproxy/policy/nft.h"
 
 static struct object *digested(const struct json *tree, void (*digest)(struct slice json, struct buf *out))
 {

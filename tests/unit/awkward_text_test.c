@@ -16,9 +16,9 @@
 
 /* The ingress controller has a struct of the same name. */
 #define model_input proxy_input
-#include "netproxy/book.h"
-#include "netproxy/iptables_rules.h"
-#include "netproxy/policy_nft.h"
+#include "netproxy/services/book.h"
+#include "netproxy/services/iptables_rules.h"
+#include "netproxy/policy/nft.h"
 
 #include <limits.h>
 #include <sched.h>

@@ -4,7 +4,7 @@
 
 #include "common/mem.h"
 #include "common/uv/uv_env.h"
-#include "netproxy/announcer.h"
+#include "netproxy/services/announcer.h"
 #include "common/uv/uv_arp.h"
 
 static struct buf told; /* the announcing function takes no argument of ours */

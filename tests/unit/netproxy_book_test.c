@@ -1,9 +1,9 @@
 #include "tests/test.h"
 
-#include "netproxy/book.h"
-#include "netproxy/conntrack.h"
+#include "netproxy/services/book.h"
+#include "netproxy/services/conntrack.h"
 #include "netproxy/digest.h"
-#include "netproxy/watched.h"
+#include "netproxy/services/watched.h"
 
 #include <stdio.h>
 

@@ -3,8 +3,8 @@
 #include "tests/test.h"
 
 #include "common/uv/uv_env.h"
-#include "netproxy/dns.h"
-#include "netproxy/dns_wire.h"
+#include "netproxy/dns/dns.h"
+#include "netproxy/dns/dns_wire.h"
 
 #include <stdio.h>
 #include <unistd.h>

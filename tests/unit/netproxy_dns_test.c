@@ -1,11 +1,11 @@
 #include "tests/test.h"
 
 #include "common/err.h"
-#include "netproxy/dns.h"
-#include "netproxy/dns_cache.h"
-#include "netproxy/dns_config.h"
-#include "netproxy/dns_wire.h"
-#include "netproxy/dns_zone.h"
+#include "netproxy/dns/dns.h"
+#include "netproxy/dns/dns_cache.h"
+#include "netproxy/dns/dns_config.h"
+#include "netproxy/dns/dns_wire.h"
+#include "netproxy/dns/dns_zone.h"
 
 #include <stdio.h>
 

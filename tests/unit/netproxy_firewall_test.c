@@ -1,7 +1,7 @@
 /* Where netproxy puts its chains in a host's iptables firewall. The listings are in the form of `iptables -S`. */
 #include "tests/test.h"
 
-#include "netproxy/firewall.h"
+#include "netproxy/services/firewall.h"
 
 #define OWN_RULES                                                                                                      \
     "-A KEELSON-FORWARD -s 10.244.0.0/16 -j ACCEPT\n-A KEELSON-FORWARD -d 10.244.0.0/16 -j ACCEPT\n"                   \

@@ -2,10 +2,10 @@
  * Needs root. Prints processor times; nobody asserts on them, because machines differ. */
 #include "tests/test.h"
 
-#include "netproxy/backend.h"
-#include "netproxy/book.h"
-#include "netproxy/dns_zone.h"
-#include "netproxy/policy_nft.h"
+#include "netproxy/services/backend.h"
+#include "netproxy/services/book.h"
+#include "netproxy/dns/dns_zone.h"
+#include "netproxy/policy/nft.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

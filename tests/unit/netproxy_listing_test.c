@@ -4,12 +4,12 @@
 #include "tests/test.h"
 
 #include "common/uv/uv_env.h"
-#include "netproxy/backend.h"
-#include "netproxy/book.h"
-#include "netproxy/iptables.h"
-#include "netproxy/iptables_rules.h"
-#include "netproxy/ipvs_rules.h"
-#include "netproxy/relays.h"
+#include "netproxy/services/backend.h"
+#include "netproxy/services/book.h"
+#include "netproxy/services/iptables.h"
+#include "netproxy/services/iptables_rules.h"
+#include "netproxy/services/ipvs_rules.h"
+#include "netproxy/services/relays.h"
 
 #include <errno.h>
 #include <sched.h>

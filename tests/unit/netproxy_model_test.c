@@ -1,7 +1,7 @@
 #include "tests/test.h"
 
 #include "common/encoding/json.h"
-#include "netproxy/model.h"
+#include "netproxy/services/model.h"
 
 #include <stdio.h>
 

@@ -4,7 +4,7 @@
 
 #include "common/encoding/json.h"
 #include "common/kube/selector.h"
-#include "netproxy/policy_book.h"
+#include "netproxy/policy/book.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 #include "tests/test.h"
 
 #include "common/buf.h"
-#include "netproxy/wireguard.h"
+#include "netproxy/routes/wireguard.h"
 
 #include <stdio.h>
 

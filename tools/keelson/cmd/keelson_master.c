@@ -51,7 +51,7 @@ static const struct member_state *find(const struct members_state *s, const char
     return NULL;
 }
 
-/* Nodes keep a tunnel to each master in this ConfigMap (netproxy/routes.c). The keys are IPv4 addresses. */
+/* Nodes keep a tunnel to each master in this ConfigMap (netproxy/routes/routes.c). The keys are IPv4 addresses. */
 static void remove_tunnel(const struct cluster *c, const struct member_state *m)
 {
     char address[sizeof m->address];

@@ -1,0 +1,861 @@
+#include "common/base.h"
+
+#include "common/encoding/json_scan.h"
+#include "common/kube/client/digest.h"
+#include "common/kube/selector.h"
+#include "common/mem.h"
+#include "netproxy/services/model.h"
+#include "netproxy/policy/book.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define SET_NAME_BYTES 24
+#define CHAIN_NAME_BYTES 128
+
+/* Pods that match, or what pods call their ports. */
+struct named_set {
+    struct list link;    /* of its namespace's sets, or of the book's */
+    struct space *space; /* pods of this one alone; NULL: `namespaces` says */
+    struct selector namespaces, pods;
+    uint8_t protocol;
+    char *port; /* NULL: it holds pods */
+    char *key;  /* of set_names; what nft(8) shows as comment */
+    char name[SET_NAME_BYTES];
+    unsigned uses; /* by policies */
+    bool has_sort; /* while a sort joins sets: it is a member already */
+};
+
+struct member {
+    struct named_set *set;
+    uint16_t port;
+};
+
+/* Pods that all selectors take for one another. */
+struct sort {
+    struct list link; /* of its namespace */
+    struct space *space;
+    struct object *like; /* any of them */
+    char *key;
+    struct list pods;
+    struct member *members;
+    size_t member_count;
+    struct {
+        struct entry **places; /* NULL: free */
+        size_t count, taken;
+    } asked[POLICY_WAYS];
+};
+
+struct pod {
+    struct list link;
+    struct sort *sort;
+    struct ip address;
+    bool local; /* on this node */
+    bool known; /* it is the one that has its address */
+};
+
+struct space {
+    char *name;
+    struct object *object; /* NULL: no such namespace has been told */
+    struct list sorts, entries, sets;
+};
+
+struct chain {
+    enum policy_way way;
+    char name[CHAIN_NAME_BYTES];
+    struct policy_match *rules;
+    size_t count;
+};
+
+/* A policy in force. */
+struct entry {
+    struct list link; /* of its namespace */
+    struct space *space;
+    char *spec; /* as it was written */
+    struct selector pods;
+    const char *asks[POLICY_WAYS]; /* the chain; NULL: the policy is not about that way */
+    struct chain **chains;         /* each behind those that it asks */
+    size_t chain_count;
+    struct named_set **sets;
+    size_t set_count;
+};
+
+/* --- telling --- */
+
+static void ask(struct policy_book *b, const struct pod *p, enum policy_way way, size_t place,
+                const struct entry *before, const struct entry *after)
+{
+    b->table->ask(b->arg, way, (unsigned)place, &p->address, before == NULL ? NULL : before->asks[way],
+                  after == NULL ? NULL : after->asks[way]);
+}
+
+/* Nobody is kept out before all who may let him in are asked. */
+static void tell_pod(struct policy_book *b, const struct pod *p, bool there)
+{
+    const struct sort *s = p->sort;
+    for (enum policy_way way = POLICY_INGRESS; p->local && !there && way < POLICY_WAYS; way++)
+        if (s->asked[way].taken > 0)
+            b->table->isolate(b->arg, way, &p->address, false);
+    for (size_t i = 0; i < s->member_count; i++)
+        b->table->element(b->arg, s->members[i].set->name, &p->address, s->members[i].port, there);
+    for (enum policy_way way = POLICY_INGRESS; p->local && way < POLICY_WAYS; way++) {
+        for (size_t i = 0; i < s->asked[way].count; i++)
+            if (s->asked[way].places[i] != NULL)
+                ask(b, p, way, i, there ? NULL : s->asked[way].places[i], there ? s->asked[way].places[i] : NULL);
+        if (there && s->asked[way].taken > 0)
+            b->table->isolate(b->arg, way, &p->address, true);
+    }
+}
+
+/* --- namespaces --- */
+
+static struct space *space_of(struct policy_book *b, struct slice name)
+{
+    struct space *s = map_get(&b->spaces, name);
+    if (s == NULL) {
+        s = NEW(struct space);
+        s->name = mem_slice_dup(name);
+        list_init(&s->sorts);
+        list_init(&s->entries);
+        list_init(&s->sets);
+        map_put(&b->spaces, name, s);
+    }
+    return s;
+}
+
+static void leave_space(struct policy_book *b, struct space *s)
+{
+    if (s->object != NULL || !list_empty(&s->sorts) || !list_empty(&s->entries) || !list_empty(&s->sets))
+        return;
+    (void)map_remove(&b->spaces, slice_str(s->name)); /* it is `s` */
+    mem_free(s->name);
+    mem_free(s);
+}
+
+/* --- who is in which set --- */
+
+static bool has_pods_of(const struct named_set *set, const struct space *space)
+{
+    return set->space != NULL ? set->space == space
+                              : space->object != NULL && object_matches(space->object, &set->namespaces);
+}
+
+static void join(struct policy_book *b, struct sort *s, struct named_set *set, uint16_t port)
+{
+    s->members = mem_realloc(s->members, (s->member_count + 1) * sizeof *s->members);
+    s->members[s->member_count++] = (struct member){set, port};
+    LIST_FOR_EACH(at, &s->pods)
+    {
+        const struct pod *p = container_of(at, struct pod, link);
+        if (p->known)
+            b->table->element(b->arg, set->name, &p->address, port, true);
+        b->table->whole(b->arg);
+    }
+}
+
+/* Leaves the sets that no policy uses any more, and those that no longer select the sort's namespace. */
+static void leave_sets(struct policy_book *b, struct sort *s, bool namespace_changed)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < s->member_count; i++) {
+        const struct member m = s->members[i];
+        const bool told = m.set->uses > 0; /* the set is still there */
+        if (told && (!namespace_changed || m.set->port != NULL || has_pods_of(m.set, s->space))) {
+            s->members[kept++] = m;
+            continue;
+        }
+        LIST_FOR_EACH(at, &s->pods)
+        {
+            const struct pod *p = container_of(at, struct pod, link);
+            if (told && p->known)
+                b->table->element(b->arg, m.set->name, &p->address, m.port, false);
+            b->table->whole(b->arg);
+        }
+    }
+    s->member_count = kept;
+}
+
+static void join_ports(struct policy_book *b, struct sort *s, struct named_set *set)
+{
+    static const char *const paths[] = {"name", "containerPort", "protocol"};
+    struct slice one, v[ARRAY_LEN(paths)];
+    for (size_t at = 0; s->like->containers.size > 0 && json_pick_element(s->like->containers, &at, &one);) {
+        char number[8] = {0};
+        if (json_pick(one, paths, ARRAY_LEN(paths), v, NULL) != 0 || !slice_is(json_unquoted(v[0]), set->port) ||
+            policy_protocol(json_unquoted(v[2])) != set->protocol || v[1].size >= sizeof number)
+            continue;
+        memcpy(number, v[1].data, v[1].size);
+        join(b, s, set, (uint16_t)strtoul(number, NULL, 10));
+    }
+}
+
+static void join_if_fits(struct policy_book *b, struct sort *s, struct named_set *set)
+{
+    if (set->port != NULL)
+        join_ports(b, s, set);
+    else if (has_pods_of(set, s->space) && object_matches(s->like, &set->pods))
+        join(b, s, set, 0);
+}
+
+/* --- whom policies are about --- */
+
+static void begin_asking(struct policy_book *b, struct sort *s, enum policy_way way, struct entry *e)
+{
+    size_t place = 0;
+    while (place < s->asked[way].count && s->asked[way].places[place] != NULL)
+        place++;
+    if (place == s->asked[way].count) {
+        s->asked[way].places = mem_realloc(s->asked[way].places, ++s->asked[way].count * sizeof(struct entry *));
+    }
+    s->asked[way].places[place] = e;
+    s->asked[way].taken++;
+    LIST_FOR_EACH(at, &s->pods)
+    {
+        const struct pod *p = container_of(at, struct pod, link);
+        if (!p->known || !p->local)
+            continue;
+        ask(b, p, way, place, NULL, e);
+        if (s->asked[way].taken == 1)
+            b->table->isolate(b->arg, way, &p->address, true);
+        b->table->whole(b->arg);
+    }
+}
+
+static void end_asking(struct policy_book *b, struct sort *s, enum policy_way way, size_t place)
+{
+    const struct entry *e = s->asked[way].places[place];
+    s->asked[way].places[place] = NULL;
+    s->asked[way].taken--;
+    LIST_FOR_EACH(at, &s->pods)
+    {
+        const struct pod *p = container_of(at, struct pod, link);
+        if (!p->known || !p->local)
+            continue;
+        if (s->asked[way].taken == 0)
+            b->table->isolate(b->arg, way, &p->address, false);
+        ask(b, p, way, place, e, NULL);
+        b->table->whole(b->arg);
+    }
+}
+
+static void ask_newer(struct policy_book *b, struct sort *s, enum policy_way way, size_t place, struct entry *e)
+{
+    const struct entry *before = s->asked[way].places[place];
+    s->asked[way].places[place] = e;
+    LIST_FOR_EACH(at, &s->pods)
+    {
+        const struct pod *p = container_of(at, struct pod, link);
+        if (!p->known || !p->local)
+            continue;
+        ask(b, p, way, place, before, e);
+        b->table->whole(b->arg);
+    }
+}
+
+/* `before` gives way to `after`; either may be NULL. */
+static void change_asked(struct policy_book *b, struct sort *s, const struct entry *before, struct entry *after)
+{
+    const bool selected = after != NULL && object_matches(s->like, &after->pods);
+    for (enum policy_way way = POLICY_INGRESS; way < POLICY_WAYS; way++) {
+        const bool is = selected && after->asks[way] != NULL;
+        size_t place = 0;
+        while (before != NULL && place < s->asked[way].count && s->asked[way].places[place] != before)
+            place++;
+        const bool was = before != NULL && place < s->asked[way].count;
+        if (was && is)
+            ask_newer(b, s, way, place, after);
+        else if (was)
+            end_asking(b, s, way, place);
+        else if (is)
+            begin_asking(b, s, way, after);
+    }
+}
+
+/* --- sorts of pods --- */
+
+static void write_sort_key(const struct object *pod, struct buf *out)
+{
+    buf_append_slice(out, pod->namespace);
+    for (size_t i = 0; i < pod->label_count; i++)
+        buf_printf(out, "\n%.*s=%.*s", SLICE_ARGS(pod->labels[i].key), SLICE_ARGS(pod->labels[i].value));
+    buf_append_char(out, '\n');
+    buf_append_slice(out, pod->containers);
+}
+
+static struct sort *sort_of(struct policy_book *b, const struct object *pod)
+{
+    struct buf key = {0};
+    write_sort_key(pod, &key);
+    struct sort *s = map_get(&b->sorts, buf_slice(&key));
+    if (s == NULL) {
+        s = NEW(struct sort);
+        s->space = space_of(b, pod->namespace);
+        s->like = object_ref((struct object *)(uintptr_t)pod);
+        s->key = mem_slice_dup(buf_slice(&key));
+        list_init(&s->pods);
+        list_push_back(&s->space->sorts, &s->link);
+        map_put(&b->sorts, buf_slice(&key), s);
+        LIST_FOR_EACH(at, &b->sets)
+        join_if_fits(b, s, container_of(at, struct named_set, link));
+        LIST_FOR_EACH(at, &s->space->sets)
+        join_if_fits(b, s, container_of(at, struct named_set, link));
+        LIST_FOR_EACH(at, &s->space->entries)
+        change_asked(b, s, NULL, container_of(at, struct entry, link));
+    }
+    buf_release(&key);
+    return s;
+}
+
+static void free_sort(struct sort *s)
+{
+    for (enum policy_way way = POLICY_INGRESS; way < POLICY_WAYS; way++)
+        mem_free(s->asked[way].places);
+    list_remove(&s->link);
+    object_unref(s->like);
+    mem_free(s->members);
+    mem_free(s->key);
+    mem_free(s);
+}
+
+/* --- pods --- */
+
+static struct slice address_key(const struct ip *address) { return slice_of(address, sizeof *address); }
+
+/* False: it has none of this family, or no more. */
+static bool address_of(const struct policy_book *b, const struct object *pod, struct ip *ret)
+{
+    return !pod->ended && ((ip_read(pod->ip, ret) && ip_family(ret) == b->family) ||
+                           (ip_read(pod->second_ip, ret) && ip_family(ret) == b->family));
+}
+
+static void set_known(struct policy_book *b, struct pod *p, bool known)
+{
+    if (!known)
+        tell_pod(b, p, false);
+    p->known = known;
+    if (known)
+        tell_pod(b, p, true);
+}
+
+/* The last one that says an address has it: the one before may be dead on a node that does not say so. */
+static void take_address(struct policy_book *b, struct pod *p)
+{
+    struct pod *other = map_put(&b->addresses, address_key(&p->address), p);
+    if (other != NULL) {
+        set_known(b, other, false);
+        b->displaced++;
+    }
+    set_known(b, p, true);
+}
+
+static void give_address(struct policy_book *b, struct pod *p)
+{
+    struct map_entry *e;
+    if (!p->known) {
+        b->displaced--;
+        return;
+    }
+    set_known(b, p, false);
+    (void)map_remove(&b->addresses, address_key(&p->address)); /* it is `p` */
+    for (size_t at = 0; b->displaced > 0 && (e = map_next(&b->pods, &at)) != NULL;) {
+        struct pod *other = e->value;
+        if (other != p && ip_order(&other->address, &p->address) == 0) {
+            b->displaced--;
+            map_put(&b->addresses, address_key(&p->address), other);
+            set_known(b, other, true);
+            return;
+        }
+    }
+}
+
+static void free_pod(struct policy_book *b, struct pod *p)
+{
+    struct sort *s = p->sort;
+    give_address(b, p);
+    list_remove(&p->link);
+    mem_free(p);
+    if (!list_empty(&s->pods))
+        return;
+    struct space *space = s->space;
+    (void)map_remove(&b->sorts, slice_str(s->key)); /* it is `s` */
+    free_sort(s);
+    leave_space(b, space);
+}
+
+void policy_book_no_pod(struct policy_book *b, struct slice key)
+{
+    struct pod *p = map_remove(&b->pods, key);
+    if (p == NULL)
+        return;
+    free_pod(b, p);
+    b->table->whole(b->arg);
+}
+
+/* Most changes of pods are none here. */
+void policy_book_pod(struct policy_book *b, const struct object *pod)
+{
+    const struct slice key = slice_str(pod->key);
+    struct ip address;
+    const bool local = slice_is(pod->node, b->node_name);
+    struct pod *old = map_get(&b->pods, key);
+    if (!address_of(b, pod, &address)) {
+        policy_book_no_pod(b, key);
+        return;
+    }
+    struct sort *s = sort_of(b, pod);
+    if (old != NULL && old->sort == s && ip_order(&old->address, &address) == 0 && old->local == local)
+        return;
+    struct pod *p = NEW(struct pod);
+    *p = (struct pod){.sort = s, .address = address, .local = local};
+    list_push_back(&s->pods, &p->link);
+    if (old != NULL) {
+        (void)map_remove(&b->pods, key); /* it is `old` */
+        free_pod(b, old);
+    }
+    map_put(&b->pods, key, p);
+    take_address(b, p);
+    b->table->whole(b->arg); /* not before: its connections last */
+}
+
+/* --- namespaces' labels --- */
+
+static void mark_sets(struct sort *s, bool mark)
+{
+    for (size_t i = 0; i < s->member_count; i++)
+        s->members[i].set->has_sort = mark;
+}
+
+static void join_sets(struct policy_book *b, struct sort *s)
+{
+    mark_sets(s, true);
+    LIST_FOR_EACH(at, &b->sets)
+    {
+        struct named_set *set = container_of(at, struct named_set, link);
+        if (set->port == NULL && !set->has_sort)
+            join_if_fits(b, s, set);
+    }
+    mark_sets(s, false);
+}
+
+/* Who is let in under its old labels and its new ones is not kept out in between. */
+static void change_space(struct policy_book *b, struct space *space, struct object *object)
+{
+    struct object *old = space->object;
+    space->object = object;
+    if (old == NULL || object == NULL || old->labels_hash != object->labels_hash) {
+        LIST_FOR_EACH(at, &space->sorts)
+        join_sets(b, container_of(at, struct sort, link));
+        LIST_FOR_EACH(at, &space->sorts)
+        leave_sets(b, container_of(at, struct sort, link), true);
+    }
+    object_unref(old);
+    leave_space(b, space);
+}
+
+void policy_book_namespace(struct policy_book *b, const struct object *space)
+{
+    change_space(b, space_of(b, slice_str(space->key)), object_ref((struct object *)(uintptr_t)space));
+}
+
+void policy_book_no_namespace(struct policy_book *b, struct slice name)
+{
+    struct space *s = map_get(&b->spaces, name);
+    if (s != NULL)
+        change_space(b, s, NULL);
+}
+
+/* --- sets --- */
+
+/* All sorts that a set may have. */
+static void fill_set(struct policy_book *b, struct named_set *set)
+{
+    struct map_entry *e;
+    for (size_t i = 0; (e = map_next(&b->spaces, &i)) != NULL;) {
+        const struct space *space = e->value;
+        if (set->port == NULL && !has_pods_of(set, space))
+            continue;
+        LIST_FOR_EACH(at, &space->sorts)
+        join_if_fits(b, container_of(at, struct sort, link), set);
+    }
+}
+
+/* The set that `like` describes, whose selectors it takes. */
+static struct named_set *use_set(struct policy_book *b, struct entry *e, struct named_set *like, struct buf *key)
+{
+    struct named_set *set = map_get(&b->set_names, buf_slice(key));
+    if (set == NULL) {
+        set = mem_dup(like, sizeof *like);
+        set->key = mem_slice_dup(buf_slice(key));
+        (void)snprintf(set->name, sizeof set->name, "%s-%u", set->port == NULL ? "pods" : "ports", ++b->made);
+        map_put(&b->set_names, buf_slice(key), set);
+        list_push_back(set->space == NULL ? &b->sets : &set->space->sets, &set->link);
+        b->table->set(b->arg, set->name, set->port != NULL, set->key);
+        fill_set(b, set);
+    } else {
+        selector_release(&like->namespaces);
+        selector_release(&like->pods);
+        mem_free(like->port);
+    }
+    set->uses++;
+    e->sets = mem_realloc(e->sets, (e->set_count + 1) * sizeof(struct named_set *));
+    e->sets[e->set_count++] = set;
+    buf_release(key);
+    return set;
+}
+
+static void free_set(struct named_set *set)
+{
+    list_remove(&set->link);
+    selector_release(&set->namespaces);
+    selector_release(&set->pods);
+    mem_free(set->port);
+    mem_free(set->key);
+    mem_free(set);
+}
+
+static void release_sets(struct policy_book *b, struct entry *e)
+{
+    struct map_entry *sort;
+    size_t unused = 0;
+    for (size_t i = 0; i < e->set_count; i++)
+        if (--e->sets[i]->uses == 0)
+            e->sets[unused++] = e->sets[i];
+    for (size_t at = 0; unused > 0 && (sort = map_next(&b->sorts, &at)) != NULL;)
+        leave_sets(b, sort->value, false);
+    for (size_t i = 0; i < unused; i++) {
+        b->table->no_set(b->arg, e->sets[i]->name);
+        (void)map_remove(&b->set_names, slice_str(e->sets[i]->key)); /* it is that set */
+        free_set(e->sets[i]);
+    }
+}
+
+/* What stands there is shown to people, and equal for equal peers. */
+static struct named_set *peers(struct policy_book *b, struct entry *e, struct policy_peer *peer)
+{
+    struct named_set like = {
+        .space = peer->own_namespace ? e->space : NULL, .namespaces = peer->namespaces, .pods = peer->pods};
+    struct buf key = {0};
+    if (peer->own_namespace) {
+        buf_printf(&key, "namespace %s", e->space->name);
+    } else if (peer->namespaces.count == 0) {
+        buf_append_str(&key, "all namespaces");
+    } else {
+        buf_append_str(&key, "namespaces ");
+        selector_print(&peer->namespaces, &key);
+    }
+    buf_append_str(&key, peer->pods.count == 0 ? ": all pods" : ": pods ");
+    selector_print(&peer->pods, &key);
+    peer->namespaces = peer->pods = (struct selector){0};
+    return use_set(b, e, &like, &key);
+}
+
+static struct named_set *named_ports(struct policy_book *b, struct entry *e, struct policy_port *port)
+{
+    struct named_set like = {.protocol = port->protocol, .port = port->name};
+    struct buf key = {0};
+    buf_printf(&key, "%s ports called %s",
+               port->protocol == POLICY_UDP    ? "UDP"
+               : port->protocol == POLICY_SCTP ? "SCTP"
+                                               : "TCP",
+               port->name);
+    port->name = NULL;
+    return use_set(b, e, &like, &key);
+}
+
+/* --- policies --- */
+
+static void add_match(struct chain *c, struct policy_match m)
+{
+    c->rules = mem_realloc(c->rules, (c->count + 1) * sizeof *c->rules);
+    c->rules[c->count++] = m;
+}
+
+static void tell_chain(struct policy_book *b, const struct chain *c)
+{
+    b->table->chain(b->arg, c->way, c->name, c->rules, c->count);
+}
+
+static void end_chain(struct policy_book *b, struct entry *e, enum policy_way way, struct chain *c)
+{
+    e->chains = mem_realloc(e->chains, (e->chain_count + 1) * sizeof(struct chain *));
+    e->chains[e->chain_count++] = c;
+    c->way = way;
+    tell_chain(b, c);
+}
+
+static const struct policy_match anything = {.last_port = UINT16_MAX};
+
+static void write_peers(struct policy_book *b, struct entry *e, struct policy_rule *r, struct chain *out)
+{
+    struct policy_match m = anything;
+    if (r->everybody)
+        add_match(out, m);
+    for (size_t i = 0; i < r->address_count; i++) {
+        m.addresses = r->addresses[i];
+        add_match(out, m);
+    }
+    for (size_t i = 0; i < r->peer_count; i++) {
+        m.peers = peers(b, e, &r->peers[i])->name;
+        add_match(out, m);
+    }
+}
+
+static void write_ports(struct policy_book *b, struct entry *e, struct policy_rule *r, struct chain *out)
+{
+    if (r->port_count == 0)
+        add_match(out, anything);
+    for (size_t i = 0; i < r->port_count; i++) {
+        struct policy_port *p = &r->ports[i];
+        struct policy_match m = {
+            .addresses = anything.addresses, .protocol = p->protocol, .first_port = p->first, .last_port = p->last};
+        if (p->name != NULL)
+            m.ports = named_ports(b, e, p)->name;
+        add_match(out, m);
+    }
+}
+
+/* Each peer with each port. Where there are several of both, the ports are a chain of their own: a hundred of each
+ * would be ten thousand rules. */
+static void write_rule(struct policy_book *b, struct entry *e, enum policy_way way, struct policy_rule *r,
+                       struct chain *out)
+{
+    struct chain who = {0}, *ports = NEW(struct chain);
+    write_peers(b, e, r, &who);
+    write_ports(b, e, r, ports);
+    const bool apart = who.count > 1 && ports->count > 1;
+    for (size_t i = 0; i < who.count; i++)
+        for (size_t k = 0; k < (apart ? 1 : ports->count); k++) {
+            struct policy_match m = apart ? anything : ports->rules[k];
+            m.peers = who.rules[i].peers;
+            m.addresses = who.rules[i].addresses;
+            m.chain = apart ? ports->name : NULL;
+            add_match(out, m);
+        }
+    mem_free(who.rules);
+    if (apart) {
+        (void)snprintf(ports->name, sizeof ports->name, "ports-%u", ++b->made);
+        end_chain(b, e, way, ports);
+    } else {
+        mem_free(ports->rules);
+        mem_free(ports);
+    }
+}
+
+static void write_chains(struct policy_book *b, struct entry *e, struct policy *p, struct slice key)
+{
+    for (enum policy_way way = POLICY_INGRESS; way < POLICY_WAYS; way++) {
+        if (!p->ways[way].applies)
+            continue;
+        struct chain *c = NEW(struct chain);
+        (void)snprintf(c->name, sizeof c->name, "%s-%u-%.*s", way == POLICY_INGRESS ? "ingress" : "egress", ++b->made,
+                       (int)MIN(key.size, (size_t)(CHAIN_NAME_BYTES - 24)), key.data);
+        for (size_t i = 0; i < p->ways[way].count; i++)
+            write_rule(b, e, way, &p->ways[way].rules[i], c);
+        end_chain(b, e, way, c);
+        e->asks[way] = c->name;
+    }
+    b->table->whole(b->arg);
+}
+
+/* Chains go before those that they ask, and before the sets. */
+static void free_entry(struct policy_book *b, struct entry *e, bool told)
+{
+    if (e == NULL)
+        return;
+    while (e->chain_count > 0) {
+        struct chain *c = e->chains[--e->chain_count];
+        if (told)
+            b->table->no_chain(b->arg, c->name);
+        mem_free(c->rules);
+        mem_free(c);
+    }
+    if (told)
+        release_sets(b, e);
+    struct space *space = e->space;
+    list_remove(&e->link);
+    selector_release(&e->pods);
+    mem_free(e->chains);
+    mem_free(e->sets);
+    mem_free(e->spec);
+    mem_free(e);
+    if (told) {
+        b->table->whole(b->arg);
+        leave_space(b, space);
+    }
+}
+
+static void replace(struct policy_book *b, struct space *space, struct entry *before, struct entry *after)
+{
+    LIST_FOR_EACH(at, &space->sorts)
+    change_asked(b, container_of(at, struct sort, link), before, after);
+    free_entry(b, before, true);
+}
+
+int policy_book_policy(struct policy_book *b, const struct object *policy, struct err *reterr)
+{
+    static const char *const paths[] = {"spec"};
+    const struct slice key = slice_str(policy->key);
+    struct entry *old = map_get(&b->policies, key);
+    struct policy p;
+    struct slice spec;
+    if (json_pick(bytes_slice(policy->json), paths, ARRAY_LEN(paths), &spec, NULL) == 0 && old != NULL &&
+        slice_is(spec, old->spec))
+        return 0;
+    struct json_doc *d = json_doc_new();
+    int rv = policy_read(object_tree(policy, d), b->family, &p, reterr);
+    json_doc_free(d);
+    struct entry *e = NEW(struct entry);
+    e->space = space_of(b, policy->namespace);
+    e->spec = mem_slice_dup(spec);
+    e->pods = p.pods;
+    p.pods = (struct selector){0};
+    list_push_back(&e->space->entries, &e->link);
+    write_chains(b, e, &p, key);
+    policy_release(&p);
+    map_put(&b->policies, key, e);
+    replace(b, e->space, old, e);
+    return rv;
+}
+
+void policy_book_no_policy(struct policy_book *b, struct slice key)
+{
+    struct entry *e = map_remove(&b->policies, key);
+    if (e != NULL)
+        replace(b, e->space, e, NULL);
+}
+
+/* --- the whole book --- */
+
+void policy_book_all(struct policy_book *b)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&b->set_names, &at)) != NULL;) {
+        const struct named_set *set = e->value;
+        b->table->set(b->arg, set->name, set->port != NULL, set->key);
+    }
+    for (size_t at = 0; (e = map_next(&b->policies, &at)) != NULL;) {
+        const struct entry *policy = e->value;
+        for (size_t i = 0; i < policy->chain_count; i++)
+            tell_chain(b, policy->chains[i]);
+        b->table->whole(b->arg);
+    }
+    for (size_t at = 0; (e = map_next(&b->addresses, &at)) != NULL;) {
+        tell_pod(b, e->value, true);
+        b->table->whole(b->arg);
+    }
+}
+
+void policy_book_init(struct policy_book *b, enum ip_family family, const char *node_name,
+                      const struct policy_table *table, void *arg)
+{
+    *b = (struct policy_book){.table = table, .arg = arg, .family = family, .node_name = mem_strdup(node_name)};
+    list_init(&b->sets);
+}
+
+void policy_book_release(struct policy_book *b)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&b->pods, &at)) != NULL;)
+        mem_free(e->value);
+    for (size_t at = 0; (e = map_next(&b->sorts, &at)) != NULL;)
+        free_sort(e->value);
+    for (size_t at = 0; (e = map_next(&b->policies, &at)) != NULL;)
+        free_entry(b, e->value, false);
+    for (size_t at = 0; (e = map_next(&b->set_names, &at)) != NULL;)
+        free_set(e->value);
+    for (size_t at = 0; (e = map_next(&b->spaces, &at)) != NULL;) {
+        struct space *s = e->value;
+        object_unref(s->object);
+        mem_free(s->name);
+        mem_free(s);
+    }
+    map_release(&b->pods);
+    map_release(&b->addresses);
+    map_release(&b->sorts);
+    map_release(&b->policies);
+    map_release(&b->set_names);
+    map_release(&b->spaces);
+    mem_free(b->node_name);
+}
+
+/* --- what caches keep --- */
+
+#define METADATA "metadata.name", "metadata.namespace", "metadata.uid", "metadata.resourceVersion"
+#define METADATA_COUNT 4
+
+static void put_metadata(struct buf *out, const struct slice v[METADATA_COUNT], struct slice labels)
+{
+    digest_open(out, "\"metadata\"", '{');
+    digest_put(out, "\"name\"", v[0]);
+    digest_put(out, "\"namespace\"", v[1]);
+    digest_put(out, "\"uid\"", v[2]);
+    digest_put(out, "\"resourceVersion\"", v[3]);
+    digest_put(out, "\"labels\"", labels);
+    buf_append_char(out, '}');
+}
+
+/* Ports with a name, of all containers, in place of the containers. */
+static void put_ports(struct buf *out, struct slice containers, bool sidecars)
+{
+    static const char *const paths[] = {"ports", "restartPolicy"}, *const port_paths[] = {"name"};
+    struct slice one, port, name, v[ARRAY_LEN(paths)];
+    for (size_t at = 0; containers.size > 0 && json_pick_element(containers, &at, &one);) {
+        if (json_pick(one, paths, ARRAY_LEN(paths), v, NULL) != 0 || v[0].size == 0 ||
+            (sidecars && !slice_is(v[1], "\"Always\"")))
+            continue;
+        for (size_t i = 0; json_pick_element(v[0], &i, &port);)
+            if (json_pick(port, port_paths, 1, &name, NULL) == 0 && name.size > 0) {
+                digest_separate(out);
+                buf_append_slice(out, port);
+            }
+    }
+}
+
+/* A pod in its node's network has no address of its own: nobody can tell it from the node. */
+void policy_digest_pod(struct slice json, struct buf *out)
+{
+    static const char *const paths[] = {METADATA,           "metadata.labels", "spec.nodeName",
+                                        "spec.hostNetwork", "spec.containers", "spec.initContainers",
+                                        "status.phase",     "status.podIP",    "status.podIPs"};
+    struct slice v[ARRAY_LEN(paths)];
+    if (json_pick(json, paths, ARRAY_LEN(paths), v, NULL) != 0) {
+        buf_append_slice(out, json); /* whoever reads it finds out */
+        return;
+    }
+    const struct slice *rest = &v[METADATA_COUNT];
+    buf_append_char(out, '{');
+    put_metadata(out, v, rest[0]);
+    digest_open(out, "\"spec\"", '{');
+    digest_put(out, "\"nodeName\"", rest[1]);
+    digest_open(out, "\"containers\"", '[');
+    put_ports(out, rest[3], false);
+    put_ports(out, rest[4], true);
+    buf_append_str(out, "]}");
+    digest_open(out, "\"status\"", '{');
+    digest_put(out, "\"phase\"", rest[5]);
+    if (!slice_is(rest[2], "true")) {
+        digest_put(out, "\"podIP\"", rest[6]);
+        if (memchr(rest[7].data == NULL ? "" : rest[7].data, ',', rest[7].size) != NULL) /* there are two */
+            digest_put(out, "\"podIPs\"", rest[7]);
+    }
+    buf_append_str(out, "}}");
+}
+
+static void digest(struct slice json, const char *part, struct buf *out)
+{
+    const char *const paths[] = {METADATA, part};
+    struct slice v[ARRAY_LEN(paths)];
+    const bool labels = strcmp(part, "metadata.labels") == 0;
+    if (json_pick(json, paths, ARRAY_LEN(paths), v, NULL) != 0) {
+        buf_append_slice(out, json);
+        return;
+    }
+    buf_append_char(out, '{');
+    put_metadata(out, v, labels ? v[METADATA_COUNT] : (struct slice){NULL, 0});
+    if (!labels)
+        digest_put(out, "\"spec\"", v[METADATA_COUNT]);
+    buf_append_char(out, '}');
+}
+
+void policy_digest_namespace(struct slice json, struct buf *out) { digest(json, "metadata.labels", out); }
+void policy_digest_policy(struct slice json, struct buf *out) { digest(json, "spec", out); }

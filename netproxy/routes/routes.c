@@ -1,0 +1,528 @@
+/*   listing ──▶ idle ──▶ changing ──▶ listing
+ *   (what the machine has, whoever made it; then all that differs in one command. It is looked at again now and then: a
+ *   link that was down has lost its routes) */
+#include "common/base.h"
+
+#include "common/encoding/json_scan.h"
+#include "common/kube/client/digest.h"
+#include "common/kube/client/informer.h"
+#include "common/kube/path.h"
+#include "common/map.h"
+#include "common/mem.h"
+#include "netproxy/services/model.h"
+#include "netproxy/routes/routes.h"
+#include "netproxy/routes/wireguard.h"
+
+#include <stdio.h>
+
+#define COMMAND_WAIT_MS 30000
+#define SETTLE_MS 100 /* nodes come in groups */
+#define EARLY_MS 500
+#define RETRY_MS 5000
+#define LOOK_MS 5000
+#define CHANGES_MAX 5 /* without news of nodes: somebody else changes them back, or we misread what is there */
+
+/* Of nodes that do not do as most. All have to do the same. */
+#define MODE_ANNOTATION HOST_POD_NETWORK_ANNOTATION
+
+/* Masters without pods have no Node. Each publishes "auto", "vxlan" or "wireguard KEY" here, under its address. */
+#define MASTERS_NAME "keelson-masters"
+#define CONFIG_MAPS "/api/v1/namespaces/kube-system/configmaps"
+
+enum routes_state { ROUTES_NEW, ROUTES_LISTING, ROUTES_IDLE, ROUTES_CHANGING };
+
+struct routes {
+    struct env *env;
+    char *node_name, *all_pods; /* node_name: "" on a master without pods */
+    struct informer *nodes;
+    struct informer *masters;
+    bool masters_overdue; /* an older apiserver forbids that watch */
+    bool removed;         /* this master's entry was deleted, which `keelson master remove` does */
+    bool settled;         /* nothing differed, at least once */
+    struct err last;      /* of the last command that failed */
+    struct ways_self self;
+    struct ways has;
+    struct kube_client *client;
+    struct kube_call publish;
+    bool publishes;
+    bool agreed; /* nothing differed, when the machine's sum was this */
+    uint64_t agreed_sum;
+    uint64_t odd_since_ms; /* there is a node that does otherwise; 0: none */
+    bool warned;
+    enum routes_state state;
+    struct proc_run command;
+    struct buf input;
+    struct timer settle, look;
+    unsigned changes; /* since the last news */
+    unsigned open;    /* informer and command */
+    struct deferred end;
+    void (*closed)(void *arg); /* NULL: it is not closing */
+    void *closed_arg;
+};
+
+/* --- what nodes say --- */
+
+static void digest_node(struct slice json, struct buf *out)
+{
+    static const char *const paths[] = {"metadata.name", "metadata.uid",     "metadata.resourceVersion",
+                                        "spec.podCIDR",  "status.addresses", "metadata.annotations",
+                                        "spec.podCIDRs"};
+    struct slice v[ARRAY_LEN(paths)];
+    if (json_pick(json, paths, ARRAY_LEN(paths), v, NULL) != 0) {
+        buf_append_slice(out, json); /* whoever reads it finds out */
+        return;
+    }
+    digest_begin(out, v[0], v[1], v[2]);
+    if (v[5].size > 0 && memmem(v[5].data, v[5].size, MODE_ANNOTATION, strlen(MODE_ANNOTATION)) != NULL)
+        digest_put(out, "\"annotations\"", v[5]);
+    buf_append_char(out, '}');
+    digest_open(out, "\"spec\"", '{');
+    digest_put(out, "\"podCIDR\"", v[3]);
+    digest_put(out, "\"podCIDRs\"", v[6]);
+    buf_append_char(out, '}');
+    digest_open(out, "\"status\"", '{');
+    digest_put(out, "\"addresses\"", v[4]);
+    buf_append_str(out, "}}");
+}
+
+static struct slice internal_address(const struct json *node)
+{
+    struct json_iterator i = json_iterate(json_at(node, "status.addresses"));
+    while (json_next(&i))
+        if (slice_is(json_string_at(i.value, "type"), "InternalIP"))
+            return json_string_at(i.value, "address");
+    return (struct slice){0};
+}
+
+/* What the ways to its first network of pods are found by; false: not yet. */
+static bool has_way(struct slice address, struct slice pods)
+{
+    struct ip_range network;
+    struct ip its;
+    return ip_read(address, &its) && ip_network_read(pods, &network) && ip_family(&its) == ip_family(&network.first);
+}
+
+static struct slice annotation(const struct json *node, const char *name)
+{
+    return json_string(json_get(json_at(node, "metadata.annotations"), name));
+}
+
+static const char *own_mode(const struct routes *r) /* as it is published; "": it need not be */
+{
+    return r->self.mode == WAYS_AUTO ? "" : ways_mode_name(r->self.mode);
+}
+
+/* False: its Node has no address, or none for pods, yet. True when it is another one than before, too. */
+static bool know_self(struct routes *r)
+{
+    if (r->self.master)
+        return true;
+    const struct object *o = informer_get(r->nodes, slice_str(r->node_name));
+    struct json_doc *d = json_doc_new();
+    const struct json *node = o == NULL ? NULL : object_tree(o, d);
+    struct slice pods = json_string_at(node, "spec.podCIDR"), address = internal_address(node);
+    const bool known = has_way(address, pods) && pods.size < sizeof r->self.pods;
+    if (known) {
+        struct ways_self now = {.mode = r->self.mode, .all_pods = r->all_pods, .dual_stack = r->self.dual_stack};
+        (void)snprintf(now.address, sizeof now.address, "%.*s", SLICE_ARGS(address));
+        (void)snprintf(now.pods, sizeof now.pods, "%.*s", SLICE_ARGS(pods));
+        const bool same = strcmp(now.address, r->self.address) == 0 && strcmp(now.pods, r->self.pods) == 0;
+        if (!same && r->state == ROUTES_IDLE)
+            r->state = ROUTES_NEW;
+        r->self = now;
+    }
+    json_doc_free(d);
+    return known;
+}
+
+/* A node that is new has not published it yet. */
+static void compare_modes(struct routes *r, const char *odd, struct slice mode)
+{
+    const uint64_t now_ms = clock_monotonic_ms(&r->env->clock);
+    if (odd[0] == '\0') {
+        r->odd_since_ms = 0;
+        r->warned = false;
+    } else if (r->odd_since_ms == 0) {
+        r->odd_since_ms = now_ms;
+    } else if (!r->warned && now_ms - r->odd_since_ms >= LOOK_MS) {
+        log_warn(r->env->log, "pods of another node are not reached, as it has another --pod-network",
+                 "node=%s its=%.*s own=%s", odd, SLICE_ARGS(mode), ways_mode_name(r->self.mode));
+        r->warned = true;
+    }
+}
+
+static const struct json *masters_data(const struct routes *r, struct json_doc *d)
+{
+    const struct object *o = informer_get(r->masters, SLICE("kube-system/" MASTERS_NAME));
+    return o == NULL ? NULL : json_get(object_tree(o, d), "data");
+}
+
+/* `nodes`: their addresses. The entry of a former master must not compete with the node that has its address now. */
+static void collect_masters(struct routes *r, const struct map *nodes, struct ways *ret)
+{
+    struct json_doc *d = json_doc_new();
+    for (struct json_iterator i = json_iterate(masters_data(r, d)); json_next(&i);) {
+        struct slice key = json_string(i.value);
+        (void)slice_cut(&key, ' '); /* the mode */
+        if (model_ipv4(i.key) && map_get(nodes, i.key) == NULL)
+            ways_want_master(&r->self, &r->has, i.key, key, ret);
+    }
+    json_doc_free(d);
+}
+
+static void collect(struct routes *r, struct ways *ret)
+{
+    struct map addresses = {.entries = NULL};
+    char odd[256] = "", its[16] = "";
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(informer_objects(r->nodes), &at)) != NULL;) {
+        struct json_doc *d = json_doc_new();
+        const struct json *node = object_tree(e->value, d);
+        struct slice pods = json_string_at(node, "spec.podCIDR"), address = internal_address(node);
+        if (address.size > 0)
+            map_put(&addresses, address, r);
+        if (!slice_is(json_string_at(node, "metadata.name"), r->node_name) && !slice_is(address, r->self.address) &&
+            has_way(address, pods)) {
+            const struct slice key = annotation(node, WIREGUARD_ANNOTATION);
+            const struct slice second = json_string(json_element(json_at(node, "spec.podCIDRs"), 1));
+            ways_want(&r->self, &r->has, &(struct ways_node){pods, address, key}, ret);
+            if (second.size > 0)
+                ways_want(&r->self, &r->has, &(struct ways_node){second, address, key}, ret);
+            const struct slice mode = annotation(node, MODE_ANNOTATION);
+            if (odd[0] == '\0' && !slice_is(mode, own_mode(r))) {
+                (void)snprintf(odd, sizeof odd, "%.*s", SLICE_ARGS(json_string_at(node, "metadata.name")));
+                (void)snprintf(its, sizeof its, "%.*s", SLICE_ARGS(mode));
+            }
+        }
+        json_doc_free(d);
+    }
+    if (!r->self.master)
+        collect_masters(r, &addresses, ret);
+    map_release(&addresses);
+    compare_modes(r, odd, its[0] == '\0' ? SLICE("auto") : slice_str(its));
+}
+
+static void end(struct deferred *d)
+{
+    struct routes *r = container_of(d, struct routes, end);
+    void (*closed)(void *arg) = r->closed;
+    void *arg = r->closed_arg;
+    ways_release(&r->has);
+    buf_release(&r->input);
+    mem_free(r->node_name);
+    mem_free(r->all_pods);
+    mem_free(r);
+    closed(arg);
+}
+
+static void part_over(struct routes *r)
+{
+    if (--r->open == 0 && r->closed != NULL)
+        loop_defer(&r->env->loop, &r->end);
+}
+
+static void settle_in(struct routes *r, unsigned ms)
+{
+    if (r->closed == NULL && !timer_armed(&r->settle))
+        loop_timer_start(&r->env->loop, &r->settle, ms);
+}
+
+static void commanded(struct proc_run *run, int status, const struct proc_exit *exit)
+{
+    struct routes *r = run->data;
+    const bool good = status == 0 && exit->code == 0 && exit->signal == 0;
+    if (good && r->state == ROUTES_LISTING)
+        ways_read(&r->self, buf_slice(&run->output), &r->has);
+    if (!good && r->closed == NULL) {
+        (void)err_set(&r->last, ERR_IO, "%.200s",
+                      status != 0             ? run->err.message
+                      : run->errors.size == 0 ? ""
+                                              : run->errors.data);
+        log_error(r->env->log, "routes to the pods of other nodes", "reason=\"%s\" retry_ms=%d", r->last.message,
+                  RETRY_MS);
+    }
+    buf_release(&run->output);
+    buf_release(&run->errors);
+    /* After a change the machine is asked what it has: some of it may have failed, or somebody else's hand. */
+    r->state = good && r->state == ROUTES_LISTING ? ROUTES_IDLE : ROUTES_NEW;
+    if (r->state != ROUTES_IDLE || !r->agreed || r->has.sum != r->agreed_sum)
+        settle_in(r, good ? 0 : RETRY_MS);
+    part_over(r);
+}
+
+static void command(struct routes *r, enum routes_state state)
+{
+    static const char *const batch[] = {"ip", "-force", "-batch", "-", NULL}, *const script[] = {"sh", "-s", NULL};
+    r->state = state;
+    r->open++;
+    r->command = (struct proc_run){.argv = r->self.mode == WAYS_WIREGUARD ? script : batch,
+                                   .input = buf_slice(&r->input),
+                                   .stdout_fd = -1,
+                                   .stderr_fd = -1,
+                                   .timeout_ms = COMMAND_WAIT_MS,
+                                   .done = commanded,
+                                   .data = r};
+    proc_run(&r->env->proc, &r->command);
+}
+
+static void change(struct routes *r)
+{
+    struct ways wanted;
+    struct buf lines = {0};
+    if (r->has.link[0] == '\0') {
+        log_error(r->env->log, "no device has this node's address", "address=%s retry_ms=%d", r->self.address,
+                  RETRY_MS);
+        r->state = ROUTES_NEW;
+        settle_in(r, RETRY_MS);
+        return;
+    }
+    ways_begin(&r->self, &r->has, &wanted);
+    collect(r, &wanted);
+    ways_difference(&r->self, &r->has, &wanted, &lines);
+    if (r->self.mode == WAYS_WIREGUARD)
+        wireguard_change(&r->self, &r->has, &wanted, buf_slice(&lines), &r->input);
+    else
+        buf_append_slice(&r->input, buf_slice(&lines));
+    buf_release(&lines);
+    r->agreed = r->input.size == 0 && (r->odd_since_ms == 0 || r->warned);
+    r->agreed_sum = r->has.sum;
+    r->settled = r->settled || r->input.size == 0;
+    if (r->input.size > 0 && ++r->changes > CHANGES_MAX) {
+        log_error(r->env->log, "ways to the pods of other nodes do not stay as they are made", "retry_ms=%d", LOOK_MS);
+    } else if (r->input.size > 0) {
+        log_info(r->env->log, "ways to the pods of other nodes", "routes=%zu tunnels=%u none=%u",
+                 wanted.nodes.size - wanted.tunnels, wanted.tunnels, wanted.none);
+        command(r, ROUTES_CHANGING);
+    }
+    ways_release(&wanted);
+}
+
+static void published(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct routes *r = call->data;
+    (void)body;
+    /* Another master has just created the ConfigMap, or a new cluster has no kube-system yet. */
+    const bool early = r->self.master && (status == ERR_EXISTS || status == ERR_NOT_FOUND);
+    if (early)
+        settle_in(r, EARLY_MS);
+    if (status != 0 && !early && r->closed == NULL) /* it is looked at again soon */
+        log_error(r->env->log, "publishing how this node reaches others", "reason=\"%s\"", why->message);
+    r->agreed = r->agreed && status == 0;
+    r->publishes = false;
+    part_over(r);
+}
+
+static void put_annotation(const char *name, const char *value, struct buf *out)
+{
+    const char *quote = value[0] == '\0' ? "" : "\"";
+    buf_printf(out, "\"%s\":%s%s%s", name, quote, value[0] == '\0' ? "null" : value, quote);
+}
+
+/* A key lives as long as its device, so that a boot brings another one. */
+static void publish(struct routes *r)
+{
+    const struct object *o = informer_get(r->nodes, slice_str(r->node_name));
+    struct json_doc *d = json_doc_new();
+    const struct json *node = object_tree(o, d);
+    const char *mode = own_mode(r), *key = r->self.mode == WAYS_WIREGUARD ? r->has.key : "";
+    if (!r->publishes && (!slice_is(annotation(node, MODE_ANNOTATION), mode) ||
+                          !slice_is(annotation(node, WIREGUARD_ANNOTATION), key))) {
+        struct buf body = {0};
+        char *path = kube_path("/api/v1/nodes/%s", r->node_name);
+        buf_append_str(&body, "{\"metadata\":{\"annotations\":{");
+        put_annotation(MODE_ANNOTATION, mode, &body);
+        buf_append_char(&body, ',');
+        put_annotation(WIREGUARD_ANNOTATION, key, &body);
+        buf_append_str(&body, "}}}");
+        r->publish = (struct kube_call){.done = published, .data = r};
+        r->publishes = true;
+        r->open++;
+        kube_patch(r->client, &r->publish, path, KUBE_PATCH_MERGE, buf_slice(&body));
+        buf_release(&body);
+        mem_free(path);
+    }
+    json_doc_free(d);
+}
+
+/* Two masters may create the ConfigMap at once. The loser sees it arrive, and patches it. */
+static void publish_master(struct routes *r)
+{
+    char entry[16 + WAYS_KEY_SIZE] = ""; /* plain routes need no return route, so no entry */
+    if (r->self.mode == WAYS_WIREGUARD)
+        (void)snprintf(entry, sizeof entry, "wireguard %s", r->has.key);
+    else if (r->self.mode != WAYS_ROUTES)
+        (void)snprintf(entry, sizeof entry, "%s", ways_mode_name(r->self.mode));
+    struct json_doc *d = json_doc_new();
+    if (!r->publishes && !r->removed && !slice_is(json_string(json_get(masters_data(r, d), r->self.address)), entry)) {
+        struct buf body = {0};
+        buf_append_str(&body, "{\"metadata\":{\"name\":\"" MASTERS_NAME "\"},\"data\":{");
+        put_annotation(r->self.address, entry, &body);
+        buf_append_str(&body, "}}");
+        r->publish = (struct kube_call){.done = published, .data = r};
+        r->publishes = true;
+        r->open++;
+        if (informer_objects(r->masters)->size == 0)
+            kube_create(r->client, &r->publish, CONFIG_MAPS, buf_slice(&body));
+        else
+            kube_patch(r->client, &r->publish, CONFIG_MAPS "/" MASTERS_NAME, KUBE_PATCH_MERGE, buf_slice(&body));
+        buf_release(&body);
+    }
+    json_doc_free(d);
+}
+
+/* Without the masters' entries a restart would remove their routes for a moment, and their WireGuard sessions. */
+static bool is_synced(const struct routes *r)
+{
+    return informer_synced(r->nodes) && (informer_synced(r->masters) || r->masters_overdue);
+}
+
+static void settle(struct timer *t)
+{
+    struct routes *r = container_of(t, struct routes, settle);
+    if (r->state == ROUTES_LISTING || r->state == ROUTES_CHANGING || !is_synced(r) || !know_self(r))
+        return; /* what is awaited comes here again */
+    buf_reset(&r->input);
+    if (r->state == ROUTES_IDLE) {
+        (r->self.master ? publish_master : publish)(r);
+        change(r);
+        return;
+    }
+    struct buf lines = {0};
+    ways_release(&r->has);
+    ways_ask(&r->self, &lines);
+    if (r->self.mode == WAYS_WIREGUARD)
+        wireguard_ask(buf_slice(&lines), &r->input);
+    else
+        buf_append_slice(&r->input, buf_slice(&lines));
+    buf_release(&lines);
+    command(r, ROUTES_LISTING);
+}
+
+static void look(struct timer *t)
+{
+    struct routes *r = container_of(t, struct routes, look);
+    r->changes = 0;
+    r->masters_overdue = informer_synced(r->nodes);
+    if (r->state == ROUTES_IDLE)
+        r->state = ROUTES_NEW;
+    if (r->state == ROUTES_NEW)
+        settle_in(r, 0);
+    loop_timer_start(&r->env->loop, &r->look, LOOK_MS);
+}
+
+/* Nodes report themselves all the time; where their pods are stays the same. */
+static bool leads_elsewhere(const struct object *old, const struct object *new)
+{
+    static const char *const paths[] = {"spec", "status", "metadata.annotations"};
+    struct slice a[ARRAY_LEN(paths)], b[ARRAY_LEN(paths)];
+    return json_pick(bytes_slice(old->json), paths, ARRAY_LEN(paths), a, NULL) != 0 ||
+           json_pick(bytes_slice(new->json), paths, ARRAY_LEN(paths), b, NULL) != 0 || !slice_equal(a[0], b[0]) ||
+           !slice_equal(a[1], b[1]) || !slice_equal(a[2], b[2]);
+}
+
+static void changed(void *arg, struct object *old, struct object *new)
+{
+    struct routes *r = arg;
+    if (old != NULL && new != NULL && !leads_elsewhere(old, new))
+        return;
+    r->changes = 0;
+    r->agreed = false;
+    settle_in(r, SETTLE_MS);
+}
+
+static bool has_own_entry(const struct routes *r, const struct object *masters)
+{
+    struct json_doc *d = json_doc_new();
+    const bool has = json_get(json_get(object_tree(masters, d), "data"), r->self.address) != NULL;
+    json_doc_free(d);
+    return has;
+}
+
+/* A removed master may still reach the API. It must not write its entry again. */
+static void masters_changed(void *arg, struct object *old, struct object *new)
+{
+    struct routes *r = arg;
+    if (new == NULL || old == NULL || strcmp(old->uid, new->uid) != 0) {
+        r->removed = false;
+    } else if (r->self.master && r->self.mode != WAYS_ROUTES && has_own_entry(r, old) && !has_own_entry(r, new)) {
+        r->removed = true;
+        log_warn(r->env->log, "this master's entry was removed; netproxy writes it again only after a restart",
+                 "configmap=kube-system/%s", MASTERS_NAME);
+    }
+    changed(r, NULL, NULL);
+}
+
+static void synced(void *arg) { settle_in(arg, 0); }
+
+/* --- life --- */
+
+static void informer_closed(void *arg) { part_over(arg); }
+
+/* The IPv4 network, where there is one. */
+static char *first_network(const char *cluster_cidr)
+{
+    struct slice rest = slice_str(cluster_cidr), first = slice_trim(slice_cut(&rest, ','));
+    return mem_slice_dup(ways_is_six(first) && rest.size > 0 ? slice_trim(rest) : first);
+}
+
+struct routes *routes_new(const struct routes_options *o)
+{
+    ASSERT((o->node_name == NULL) != (o->master_address == NULL));
+    struct routes *r = NEW(struct routes);
+    r->env = o->env;
+    r->node_name = mem_strdup(o->node_name == NULL ? "" : o->node_name);
+    r->all_pods = first_network(o->cluster_cidr);
+    r->self = (struct ways_self){.mode = o->mode,
+                                 .all_pods = r->all_pods,
+                                 .master = o->master_address != NULL,
+                                 .dual_stack = strchr(o->cluster_cidr, ',') != NULL};
+    if (r->self.master)
+        (void)snprintf(r->self.address, sizeof r->self.address, "%s", o->master_address);
+    if (r->self.master && model_ipv4(slice_str(o->master_address))) {
+        char tunnel_address[IP_TEXT_MAX];
+        ways_master_address(slice_str(o->master_address), IP_V4, tunnel_address);
+        (void)snprintf(r->self.pods, sizeof r->self.pods, "%.15s/32", tunnel_address);
+    }
+    r->client = o->client;
+    timer_init(&r->settle, settle);
+    timer_init(&r->look, look);
+    deferred_init(&r->end, end);
+    r->open = 2;
+    r->masters = informer_new(o->client, &(struct informer_options){.path = CONFIG_MAPS,
+                                                                    .field_selector = "metadata.name=" MASTERS_NAME,
+                                                                    .changed = masters_changed,
+                                                                    .synced = synced,
+                                                                    .arg = r});
+    r->nodes = informer_new(
+        o->client, &(struct informer_options){
+                       .path = "/api/v1/nodes", .digest = digest_node, .changed = changed, .synced = synced, .arg = r});
+    loop_timer_start(&r->env->loop, &r->look, LOOK_MS);
+    return r;
+}
+
+bool routes_ready(const struct routes *r, struct buf *why)
+{
+    if (!r->settled && why != NULL && !is_synced(r))
+        buf_append_str(why, "the apiservers have not sent the list of Nodes yet");
+    else if (!r->settled && why != NULL)
+        buf_printf(why, "the routes to pods are not in the kernel yet%s%s", r->last.code == 0 ? "" : ": ",
+                   r->last.message);
+    return r->settled;
+}
+
+size_t routes_held(const struct routes *r) { return r->has.nodes.size; }
+size_t routes_tunnels(const struct routes *r) { return r->has.tunnels; }
+
+void routes_close(struct routes *r, void (*closed)(void *arg), void *arg)
+{
+    r->closed = closed;
+    r->closed_arg = arg;
+    loop_timer_stop(&r->env->loop, &r->settle);
+    loop_timer_stop(&r->env->loop, &r->look);
+    if (r->publishes)
+        kube_cancel(r->client, &r->publish);
+    if (r->state == ROUTES_LISTING || r->state == ROUTES_CHANGING)
+        proc_run_kill(&r->env->proc, &r->command);
+    informer_close(r->nodes, informer_closed, r);
+    informer_close(r->masters, informer_closed, r);
+}

@@ -1,0 +1,266 @@
+/*   listing ──▶ idle ◀──▶ changing
+ *   (what an earlier proxy has left, by the label; then one command at a time; a failed one is tried again) */
+#include "common/base.h"
+
+#include "common/map.h"
+#include "common/mem.h"
+#include "netproxy/services/announcer.h"
+#include "netproxy/services/model.h"
+
+#define LABEL "lo:balanced"
+#define NODE_ANNOTATION "keelson.io/load-balancer-node"
+#define COMMAND_WAIT_MS 10000
+#define TELL_MS 1000 /* between two announcements: neighbours pass over what comes sooner */
+#define TELL_TIMES 3 /* of each new address: one may be lost */
+#define WORDS_MAX 10
+
+enum announcer_state { ANNOUNCER_NEW, ANNOUNCER_LISTING, ANNOUNCER_IDLE, ANNOUNCER_CHANGING };
+
+struct held {
+    unsigned left; /* announcements to come */
+};
+
+struct announcer {
+    struct env *env;
+    char *node_name;
+    int (*announce)(const char *address, struct err *reterr);
+    struct map services; /* "namespace/name" → its address, a char * */
+    struct map wanted;   /* address → how many services have it, as a number: one may get what another leaves */
+    struct map held;     /* address → struct held *: what the machine has */
+    enum announcer_state state;
+    struct proc_run command;
+    const char *words[WORDS_MAX];
+    char *address, *with_bits; /* of the command under way */
+    bool adds;                 /* or takes away */
+    struct timer again, tell;
+    struct deferred end;
+    void (*closed)(void *arg); /* NULL: it is not closing */
+    void *closed_arg;
+};
+
+struct slice announced_address(const struct json *service, struct slice node_name)
+{
+    struct slice node = json_string(json_get(json_at(service, "metadata.annotations"), NODE_ANNOTATION)),
+                 ip = json_string_at(json_element(json_at(service, "status.loadBalancer.ingress"), 0), "ip");
+    bool here =
+        node.size > 0 && slice_equal(node, node_name) && slice_is(json_string_at(service, "spec.type"), "LoadBalancer");
+    return here && model_ipv4(ip) ? ip : (struct slice){NULL, 0};
+}
+
+/* --- what is wanted --- */
+
+static void count(struct announcer *a, struct slice address, int by)
+{
+    uintptr_t n = (uintptr_t)map_get(&a->wanted, address) + (uintptr_t)by;
+    if (n == 0)
+        (void)map_remove(&a->wanted, address); /* a number owns nothing */
+    else
+        (void)map_put(&a->wanted, address, (void *)n);
+}
+
+void announcer_put(struct announcer *a, struct slice key, const struct json *service)
+{
+    struct slice now = announced_address(service, slice_str(a->node_name));
+    char *before = map_get(&a->services, key);
+    if (before == NULL ? now.size == 0 : slice_is(now, before))
+        return;
+    if (now.size > 0)
+        count(a, now, 1);
+    if (before != NULL)
+        count(a, slice_str(before), -1);
+    if (now.size > 0)
+        (void)map_put(&a->services, key, mem_slice_dup(now));
+    else
+        (void)map_remove(&a->services, key);
+    mem_free(before);
+}
+
+/* --- what the machine has --- */
+
+static void hold(struct announcer *a, struct slice address, unsigned tell)
+{
+    struct held *h = map_get(&a->held, address);
+    if (h == NULL) {
+        h = NEW(struct held);
+        (void)map_put(&a->held, address, h); /* there was none */
+    }
+    h->left = tell;
+    if (tell > 0 && !timer_armed(&a->tell))
+        loop_timer_start(&a->env->loop, &a->tell, 0);
+}
+
+static void tell(struct timer *t)
+{
+    struct announcer *a = container_of(t, struct announcer, tell);
+    struct map_entry *e;
+    struct err why;
+    bool more = false;
+    for (size_t at = 0; (e = map_next(&a->held, &at)) != NULL;) {
+        struct held *h = e->value;
+        if (h->left == 0)
+            continue;
+        if (a->announce(e->key, &why) != 0)
+            log_warn(a->env->log, "neighbours were not told of an address", "reason=\"%s\"", why.message);
+        more = --h->left > 0 || more;
+    }
+    if (more)
+        loop_timer_start(&a->env->loop, &a->tell, TELL_MS);
+}
+
+/* "1: lo    inet 10.9.0.1/32 scope global lo:balanced…", a line for each. */
+static void read_list(struct announcer *a, struct slice text)
+{
+    while (text.size > 0) {
+        struct slice line = slice_cut(&text, '\n'), word = {NULL, 0};
+        while (line.size > 0 && !slice_is(word, "inet"))
+            word = slice_cut(&line, ' ');
+        struct slice address = slice_cut(&line, '/');
+        if (model_ipv4(address))
+            hold(a, address, 0);
+    }
+}
+
+/* --- one command at a time --- */
+
+static void next(struct announcer *a);
+
+static void release_values(struct map *m)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(m, &at)) != NULL;)
+        mem_free(e->value);
+    map_release(m);
+    *m = (struct map){.entries = NULL};
+}
+
+static void end(struct deferred *d)
+{
+    struct announcer *a = container_of(d, struct announcer, end);
+    void (*closed)(void *arg) = a->closed;
+    void *arg = a->closed_arg;
+    release_values(&a->services);
+    release_values(&a->held);
+    map_release(&a->wanted);
+    mem_free(a->node_name);
+    mem_free(a);
+    closed(arg);
+}
+
+static void changed(struct announcer *a)
+{
+    log_info(a->env->log, a->adds ? "answers for an address" : "gave up an address", "address=%s", a->address);
+    if (a->adds)
+        hold(a, slice_str(a->address), TELL_TIMES);
+    else
+        mem_free(map_remove(&a->held, slice_str(a->address)));
+}
+
+static void commanded(struct proc_run *run, int status, const struct proc_exit *exit)
+{
+    struct announcer *a = run->data;
+    bool good = status == 0 && exit->code == 0 && exit->signal == 0, listing = a->state == ANNOUNCER_LISTING;
+    if (!good && a->closed == NULL)
+        log_error(a->env->log, "addresses of load balancers", "address=%s reason=\"%.*s\"", listing ? "" : a->address,
+                  status != 0 ? (int)strlen(run->err.message) : (int)MIN(run->errors.size, (size_t)200),
+                  status != 0             ? run->err.message
+                  : run->errors.size == 0 ? ""
+                                          : run->errors.data);
+    else if (good && listing)
+        read_list(a, buf_slice(&run->output));
+    else if (good)
+        changed(a);
+    buf_release(&run->output);
+    buf_release(&run->errors);
+    mem_free(a->address);
+    mem_free(a->with_bits);
+    a->address = a->with_bits = NULL;
+    a->state = good ? ANNOUNCER_IDLE : ANNOUNCER_NEW;
+    if (a->closed != NULL) {
+        loop_defer(&a->env->loop, &a->end);
+    } else if (good) {
+        next(a);
+    } else {
+        release_values(&a->held); /* somebody else may have changed them: look again */
+        loop_timer_start(&a->env->loop, &a->again, TELL_MS);
+    }
+}
+
+static void command(struct announcer *a, enum announcer_state state, const char *const words[WORDS_MAX])
+{
+    a->state = state;
+    memcpy(a->words, words, sizeof a->words);
+    a->command = (struct proc_run){.argv = a->words,
+                                   .stdout_fd = -1,
+                                   .stderr_fd = -1,
+                                   .timeout_ms = COMMAND_WAIT_MS,
+                                   .done = commanded,
+                                   .data = a};
+    proc_run(&a->env->proc, &a->command);
+}
+
+/* An address of `from` that is not in `in`. */
+static bool find_missing(const struct map *from, const struct map *in, struct slice *ret)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(from, &at)) != NULL;) {
+        *ret = map_key(e);
+        if (map_get(in, *ret) == NULL)
+            return true;
+    }
+    return false;
+}
+
+static void next(struct announcer *a)
+{
+    struct slice address;
+    if (a->state != ANNOUNCER_IDLE)
+        return;
+    a->adds = find_missing(&a->wanted, &a->held, &address);
+    if (!a->adds && !find_missing(&a->held, &a->wanted, &address))
+        return;
+    a->address = mem_slice_dup(address);
+    a->with_bits = mem_printf("%s/32", a->address);
+    command(a, ANNOUNCER_CHANGING,
+            a->adds ? (const char *const[WORDS_MAX]){"ip", "addr", "replace", a->with_bits, "dev", "lo", "label", LABEL}
+                    : (const char *const[WORDS_MAX]){"ip", "addr", "del", a->with_bits, "dev", "lo"});
+}
+
+void announcer_sync(struct announcer *a)
+{
+    static const char *const list[WORDS_MAX] = {"ip", "-o", "-4", "addr", "show", "dev", "lo", "label", LABEL};
+    if (a->state == ANNOUNCER_NEW)
+        command(a, ANNOUNCER_LISTING, list);
+    else
+        next(a);
+}
+
+static void try_again(struct timer *t) { announcer_sync(container_of(t, struct announcer, again)); }
+
+/* --- the component --- */
+
+struct announcer *announcer_new(struct env *env, const char *node_name,
+                                int (*announce)(const char *address, struct err *reterr))
+{
+    struct announcer *a = NEW(struct announcer);
+    a->env = env;
+    a->node_name = mem_strdup(node_name);
+    a->announce = announce;
+    timer_init(&a->again, try_again);
+    timer_init(&a->tell, tell);
+    deferred_init(&a->end, end);
+    return a;
+}
+
+size_t announcer_held(const struct announcer *a) { return a->held.size; }
+
+void announcer_close(struct announcer *a, void (*closed)(void *arg), void *arg)
+{
+    a->closed = closed;
+    a->closed_arg = arg;
+    loop_timer_stop(&a->env->loop, &a->again);
+    loop_timer_stop(&a->env->loop, &a->tell);
+    if (a->state == ANNOUNCER_LISTING || a->state == ANNOUNCER_CHANGING)
+        proc_run_kill(&a->env->proc, &a->command);
+    else
+        loop_defer(&a->env->loop, &a->end);
+}

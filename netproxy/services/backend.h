@@ -1,0 +1,74 @@
+/* What carries rules out. One backend exists: nftables, one table `ip kube-proxy`, or `ip6 kube-proxy` for IPv6, in the
+ * network namespace of the process. Calls return when the kernel has taken the change, as one transaction: all of it or nothing. */
+#ifndef NETPROXY_BACKEND_H
+#define NETPROXY_BACKEND_H
+
+#include "common/base.h"
+#include "common/err.h"
+#include "common/uv/uv_netfilter.h"
+#include "netproxy/services/model.h"
+
+#define BACKEND_MASQUERADE "0x4000" /* the bit of the connection mark that asks for masquerading */
+
+struct backend;
+
+/* `cluster_cidr` ("10.244.0.0/16"), whose family is the backend's: sources outside of it are masqueraded. Nothing is touched before the first commit.
+ */
+int backend_new(const char *cluster_cidr, struct backend **ret, struct err *reterr);
+/* Before the first commit. Pods speak to what is no pod in the name of their node: others do not know the way back to them. */
+void backend_hide_pods(struct backend *b);
+enum ip_family backend_family(const struct backend *b);
+void backend_free(struct backend *b); /* the rules stay: traffic flows on while the proxy restarts */
+
+/* Changes are collected, and carried out by backend_commit. After an error the kernel holds what it held; then, and in
+ * the beginning, the backend is not loaded, and the next commit needs all rules: after backend_begin, as changes from
+ * nothing. */
+bool backend_loaded(const struct backend *b);
+/* Has an earlier proxy left rules? They serve until all of them are replaced at once. */
+bool backend_is_there(struct backend *b);
+void backend_begin(struct backend *b);
+/* A book_changed_fn; `backend` is the struct backend. */
+void backend_change(void *backend, const struct rule *before, const struct rule *after);
+size_t backend_pending(const struct backend *b); /* elements that the next commit adds or removes */
+int backend_commit(struct backend *b, struct err *reterr);
+/* The two steps of backend_commit that need no kernel. backend_render returns commands for backend_run, which are valid
+ * until backend_applied, and fills `ret_changes`, which are sent after them. The caller releases those. */
+struct nft_batch;
+struct slice backend_render(struct backend *b, struct nft_batch *ret_changes);
+void backend_applied(struct backend *b);
+/* After a commit: has a piece of the UDP connections forgotten that lead past what changed. False: there is nothing more to
+ * do. */
+bool backend_forget(struct backend *b);
+
+/* Commands of nft(8), as one transaction, for tables of others. `$ip`, `$addr` and `$icmp` in them are the words of the
+ * backend's family: "ip6", "ipv6_addr", "ipv6-icmp". */
+int backend_run(struct backend *b, const char *commands, struct err *reterr);
+bool backend_has(struct backend *b, const char *what); /* "chain $ip TABLE CHAIN" */
+
+/* For another who carries out the rules: what they change for UDP connections (backend_forget). The first is a
+ * book_changed_fn; the second is to be called when the kernel has taken them. */
+void backend_note_flows(void *backend, const struct rule *before, const struct rule *after);
+void backend_flows_noted(struct backend *b);
+
+/* To be called before route_localnet is set, which node ports on 127.0.0.1 and CNI's portmap need: without it
+ * neighbours would reach what listens on loopback addresses only (CVE-2020-8558). */
+int backend_guard_loopback(struct backend *b, struct err *reterr);
+
+/* Sends what comes to port `from` of a local address to its port `to`. Equal ports remove the redirection. */
+int backend_redirect_dns(struct backend *b, const char *address, unsigned from, unsigned to, struct err *reterr);
+
+/* Has another program removed or changed rules of a table that this backend has written? */
+enum backend_table { BACKEND_SERVICES, BACKEND_LOOPBACK, BACKEND_DNS, BACKEND_TABLES };
+bool backend_is_damaged(struct backend *b, enum backend_table t);
+void backend_unload(struct backend *b); /* the next commit needs all rules again */
+struct netfilter *backend_kernel(struct backend *b);
+
+struct backend_figures {
+    uint64_t transactions, failures;
+    uint64_t flows_forgotten; /* UDP entries that led past what changed */
+    size_t elements;          /* of all maps and sets */
+    size_t last_changed;      /* elements added or removed by the last transaction */
+};
+struct backend_figures backend_figures(const struct backend *b);
+
+#endif

@@ -1,0 +1,324 @@
+/*   idle ──▶ preparing ──▶ writing ──▶ idle
+ *     └──────────────────────▲
+ *   (preparing: only while nothing is loaded: the ways in, and what an earlier proxy has left) */
+#include "common/base.h"
+
+#include "common/mem.h"
+#include "netproxy/services/iptables.h"
+#include "netproxy/services/iptables_rules.h"
+#include "netproxy/services/ipvs_rules.h"
+#include "netproxy/services/relays.h"
+
+#define COMMAND_WAIT_MS 60000
+#define WHY_BYTES 300
+#define CHECK_FAILED 3 /* exit code of the script in iptables_check */
+
+enum iptables_state { IPTABLES_IDLE, IPTABLES_PREPARING, IPTABLES_WRITING, IPTABLES_REMOVING };
+
+struct iptables {
+    struct iptables_options options;
+    struct iptables_rules rules;
+    struct ipvs_rules servers; /* of the ipvs mode, instead of those */
+    char *cidr, *node_ip, *scheduler;
+    enum iptables_state state;
+    bool loaded;
+    const struct book *book; /* of the transaction under way */
+    struct proc_run command;
+    struct buf input;
+    struct proc_run check;
+    bool checks, is_lost; /* is_lost: found while a commit was in progress */
+    uint64_t checked_sum;
+    struct netfilter *kernel;
+    struct deferred end;
+    void (*closed)(void *arg); /* NULL: it is not closing */
+    void *closed_arg;
+};
+
+/* Prints the chains of single services that are there. */
+static const char prepare_script[] =
+    "jump() {\n"
+    "    table=$1 from=$2\n"
+    "    shift 2\n"
+    "    iptables -w 10 -t $table -C $from \"$@\" 2>/dev/null || iptables -w 10 -t $table -I $from \"$@\"\n"
+    "}\n"
+    "new='-m conntrack --ctstate NEW -j'\n"
+    "for c in SERVICES POSTROUTING; do iptables -w 10 -t nat -N KUBE-$c 2>/dev/null; done\n"
+    "for c in SERVICES EXTERNAL-SERVICES PROXY-FIREWALL FORWARD; do iptables -w 10 -N KUBE-$c 2>/dev/null; done\n"
+    "set -e\n"
+    "jump nat PREROUTING -j KUBE-SERVICES\n"
+    "jump nat OUTPUT -j KUBE-SERVICES\n"
+    "jump nat POSTROUTING -j KUBE-POSTROUTING\n"
+    "jump filter INPUT $new KUBE-EXTERNAL-SERVICES\n"
+    "jump filter INPUT $new KUBE-PROXY-FIREWALL\n"
+    "jump filter FORWARD -j KUBE-FORWARD\n"
+    "for c in SERVICES EXTERNAL-SERVICES PROXY-FIREWALL; do\n"
+    "    jump filter FORWARD $new KUBE-$c\n"
+    "    jump filter OUTPUT $new KUBE-$c\n"
+    "done\n"
+    "iptables-save -t nat | sed -nE 's/^:(KUBE-(SVC|SVL|SEP|EXT|FW)-[A-Z2-7]+) .*/\\1/p' | tr '\\n' ' '\n";
+
+/* Ours come before all other ways to addresses, and node ports after them. */
+static const char prepare_userspace_script[] =
+    "first='handle ClusterIPs; NOTE: this must be before the NodePort rules'\n"
+    "last='handle service NodePorts; NOTE: this must be the last rule in the chain'\n"
+    "for c in PORTALS-CONTAINER PORTALS-HOST NODEPORT-CONTAINER NODEPORT-HOST POSTROUTING; do\n"
+    "    iptables -w 10 -t nat -N KUBE-$c 2>/dev/null\n"
+    "done\n"
+    "set -e\n"
+    "way() {\n"
+    "    how=$1 from=$2\n"
+    "    shift 2\n"
+    "    iptables -w 10 -t nat -C $from \"$@\" 2>/dev/null || iptables -w 10 -t nat $how $from \"$@\"\n"
+    "}\n"
+    "for pair in PREROUTING:CONTAINER OUTPUT:HOST; do\n"
+    "    way -I ${pair%:*} -m comment --comment \"$first\" -j KUBE-PORTALS-${pair#*:}\n"
+    "    way -A ${pair%:*} -m addrtype --dst-type LOCAL -m comment --comment \"$last\" -j KUBE-NODEPORT-${pair#*:}\n"
+    "done\n"
+    "way -I POSTROUTING -j KUBE-POSTROUTING\n";
+
+/* Prints the servers and addresses that are there, which go on. Addresses of Services are answered for by nobody but
+ * the node that announces them. */
+static const char prepare_ipvs_script[] =
+    "command -v ipvsadm >/dev/null || { echo 'ipvsadm is missing (Debian: ipvsadm)' >&2; exit 1; }\n"
+    "modprobe -q ip_vs\n" /* its settings come with it; it may be built in, or systemd lets nobody here load it */
+    "test -e /proc/sys/net/ipv4/vs || { echo 'ip_vs is not loaded: modprobe ip_vs' >&2; exit 1; }\n"
+    "ip link show " IPVS_DEVICE " >/dev/null 2>&1 || ip link add " IPVS_DEVICE " type dummy || exit\n"
+    "for s in vs.conntrack=1 vs.expire_nodest_conn=1 vs.expire_quiescent_template=1 conf.all.arp_ignore=1 "
+    "conf.all.arp_announce=2; do\n"
+    "    sysctl -qw net.ipv4.$s || exit\n"
+    "done\n"
+    "iptables -w 10 -t nat -N KUBE-POSTROUTING 2>/dev/null\n"
+    "for c in SERVICES PROXY-FIREWALL FORWARD; do iptables -w 10 -N KUBE-$c 2>/dev/null; done\n"
+    "set -e\n"
+    "jump() { iptables -w 10 -t $1 -C $2 -j $3 2>/dev/null || iptables -w 10 -t $1 -I $2 -j $3; }\n"
+    "jump nat POSTROUTING KUBE-POSTROUTING\n"
+    "iptables -w 10 -t mangle -N KUBE-PROXY-FIREWALL 2>/dev/null || true\n"
+    "jump mangle OUTPUT KUBE-PROXY-FIREWALL\n"
+    "for c in INPUT OUTPUT; do jump filter $c KUBE-SERVICES; done\n"
+    "jump filter INPUT KUBE-PROXY-FIREWALL\n"
+    "jump filter FORWARD KUBE-FORWARD\n"
+    "ipvsadm -S -n\n"
+    "ip -o -4 addr show dev " IPVS_DEVICE " | awk '{ sub(\"/.*\", \"\", $4); print \"address \" $4 }'\n";
+
+/* The ways in first; chains are emptied before they go, as they lead to one another. */
+const char iptables_remove_script[] =
+    "if ip link del " IPVS_DEVICE " 2>/dev/null; then ipvsadm -C; fi\n"
+    "for t in nat filter mangle; do\n"
+    "    iptables-save -t $t | awk -v t=$t '\n"
+    "        /^-A [A-Z]+ .*-j KUBE-/ { sub(/^-A/, \"-D\"); ways = ways $0 \"\\n\" }\n"
+    "        /^:KUBE-/ { name = substr($1, 2); empty = empty \"-F \" name \"\\n\"; gone = gone \"-X \" name \"\\n\" }\n"
+    "        END { if (gone) printf \"*%s\\n%s%s%sCOMMIT\\n\", t, ways, empty, gone }' | iptables-restore -w 10 "
+    "--noflush || "
+    "exit\n"
+    "done\n";
+
+static void end(struct deferred *d)
+{
+    struct iptables *t = container_of(d, struct iptables, end);
+    void (*closed)(void *arg) = t->closed;
+    void *arg = t->closed_arg;
+    iptables_rules_release(&t->rules);
+    ipvs_rules_release(&t->servers);
+    buf_release(&t->input);
+    mem_free(t->cidr);
+    mem_free(t->node_ip);
+    mem_free(t->scheduler);
+    mem_free(t);
+    closed(arg);
+}
+
+static void end_if_idle(struct iptables *t)
+{
+    if (t->state == IPTABLES_IDLE && !t->checks)
+        loop_defer(&t->options.env->loop, &t->end);
+}
+
+static void commanded(struct proc_run *run, int status, const struct proc_exit *exit);
+
+static void command(struct iptables *t, enum iptables_state state, const char *const *argv)
+{
+    t->state = state;
+    t->command = (struct proc_run){.argv = argv,
+                                   .input = buf_slice(&t->input),
+                                   .stdout_fd = -1,
+                                   .stderr_fd = -1,
+                                   .timeout_ms = COMMAND_WAIT_MS,
+                                   .done = commanded,
+                                   .data = t};
+    proc_run(&t->options.env->proc, &t->command);
+}
+
+static void write_rules(struct iptables *t)
+{
+    static const char *const argv[] = {"iptables-restore", "-w", "10", "--noflush", NULL}, *const script[] = {
+                                                                                               "sh", "-es", NULL};
+    buf_reset(&t->input);
+    if (t->options.scheduler != NULL) {
+        ipvs_rules_write(&t->servers, t->book, &t->input);
+        command(t, IPTABLES_WRITING, script);
+        return;
+    }
+    if (t->options.relays != NULL)
+        relays_write(t->options.relays, t->book, &t->input);
+    else
+        iptables_rules_write(&t->rules, t->book, &t->input);
+    command(t, IPTABLES_WRITING, argv);
+}
+
+static void report_lost(struct iptables *t)
+{
+    t->is_lost = t->loaded = false;
+    t->options.lost(t->options.arg);
+}
+
+static void commanded(struct proc_run *run, int status, const struct proc_exit *exit)
+{
+    struct iptables *t = run->data;
+    const enum iptables_state was = t->state;
+    struct err why = run->err;
+    const bool good = status == 0 && exit->code == 0 && exit->signal == 0;
+    if (status == 0 && !good)
+        (void)err_set(&why, ERR_IO, "iptables refused the rules: %.*s", (int)MIN(run->errors.size, (size_t)WHY_BYTES),
+                      run->errors.size == 0 ? "no reason given" : run->errors.data);
+    if (good && was == IPTABLES_PREPARING && t->options.scheduler != NULL)
+        ipvs_rules_left(&t->servers, buf_slice(&run->output));
+    else if (good && was == IPTABLES_PREPARING)
+        iptables_rules_left(&t->rules, buf_slice(&run->output));
+    buf_release(&run->output);
+    buf_release(&run->errors);
+    t->state = IPTABLES_IDLE;
+    if (t->closed != NULL) {
+        end_if_idle(t);
+        return;
+    }
+    if (good && was == IPTABLES_PREPARING) {
+        if (t->options.scheduler != NULL)
+            ; /* it compares everything each time */
+        else if (t->options.relays != NULL)
+            relays_replace(t->options.relays, t->book);
+        else
+            book_each(t->book, iptables_rules_change, &t->rules);
+        write_rules(t);
+        return;
+    }
+    t->loaded = good && was == IPTABLES_WRITING;
+    t->options.committed(t->options.arg, good ? 0 : why.code, &why);
+    if (t->is_lost)
+        report_lost(t);
+    else if (t->kernel != NULL) /* what changed while it was not loaded has not been checked */
+        iptables_check(t, t->kernel);
+}
+
+static void checked(struct proc_run *run, int status, const struct proc_exit *exit)
+{
+    struct iptables *t = run->data;
+    buf_release(&run->output);
+    buf_release(&run->errors);
+    t->checks = false;
+    if (t->closed != NULL) {
+        end_if_idle(t);
+        return;
+    }
+    t->is_lost = t->loaded && status == 0 && exit->code == CHECK_FAILED;
+    if (t->is_lost && t->state == IPTABLES_IDLE)
+        report_lost(t);
+    else if (!t->is_lost)
+        iptables_check(t, t->kernel);
+}
+
+/* The mode's own preparation lists the jumps: it runs with an `iptables` that carries out only its -C commands. */
+void iptables_check(struct iptables *t, struct netfilter *kernel)
+{
+    static const char only_check[] =
+        "iptables() { case \" $* \" in *' -C '*) command iptables \"$@\" || exit 3;; esac; }\n"
+        "alias iptables-save=: ipvsadm=:\n"
+        "eval \"$0\"";
+    static const char *const by_rules[] = {"sh", "-c", only_check, prepare_script, NULL};
+    static const char *const by_servers[] = {"sh", "-c", only_check, prepare_ipvs_script, NULL};
+    static const char *const by_relays[] = {"sh", "-c", only_check, prepare_userspace_script, NULL};
+    t->kernel = kernel;
+    if (t->checks || !t->loaded)
+        return;
+    const uint64_t sum = netfilter_iptables(kernel, IP_V4, "nat") * 31 + netfilter_iptables(kernel, IP_V4, "filter");
+    if (sum == t->checked_sum)
+        return;
+    t->checked_sum = sum;
+    t->checks = true;
+    t->check = (struct proc_run){.argv = t->options.relays != NULL      ? by_relays
+                                         : t->options.scheduler != NULL ? by_servers
+                                                                        : by_rules,
+                                 .stdout_fd = -1,
+                                 .stderr_fd = -1,
+                                 .timeout_ms = COMMAND_WAIT_MS,
+                                 .done = checked,
+                                 .data = t};
+    proc_run(&t->options.env->proc, &t->check);
+}
+
+void iptables_commit(struct iptables *t, const struct book *b)
+{
+    /* What a proxy of another mode has left goes first. */
+    static const char other[] = "chain() { iptables -w 10 -t nat -n -L KUBE-$1 >/dev/null 2>&1; }\n"
+                                "device() { ip link show " IPVS_DEVICE " >/dev/null 2>&1; }\n"
+                                "if eval \"$0\"; then sh -c \"$1\"; fi; eval \"$2\"";
+    static const char *const by_rules[] = {
+        "sh", "-c", other, "chain PORTALS-HOST || device", iptables_remove_script, prepare_script, NULL};
+    static const char *const by_servers[] = {
+        "sh", "-c", other, "chain PORTALS-HOST || chain SERVICES", iptables_remove_script, prepare_ipvs_script, NULL};
+    static const char *const by_relays[] = {
+        "sh", "-c", other, "chain SERVICES || device", iptables_remove_script, prepare_userspace_script, NULL};
+    ASSERT(t->state == IPTABLES_IDLE);
+    t->book = b;
+    buf_reset(&t->input);
+    if (t->loaded)
+        write_rules(t);
+    else
+        command(t, IPTABLES_PREPARING,
+                t->options.relays != NULL      ? by_relays
+                : t->options.scheduler != NULL ? by_servers
+                                               : by_rules);
+}
+
+void iptables_remove(struct iptables *t)
+{
+    static const char *const argv[] = {"sh", "-c", iptables_remove_script, NULL};
+    ASSERT(t->state == IPTABLES_IDLE);
+    buf_reset(&t->input);
+    command(t, IPTABLES_REMOVING, argv);
+}
+
+bool iptables_loaded(const struct iptables *t) { return t->loaded; }
+
+void iptables_change(void *iptables, const struct rule *before, const struct rule *after)
+{
+    struct iptables *t = iptables;
+    if (t->options.relays != NULL)
+        relays_change(t->options.relays, before, after);
+    else
+        iptables_rules_change(&t->rules, before, after);
+}
+
+struct iptables *iptables_new(const struct iptables_options *o)
+{
+    struct iptables *t = NEW(struct iptables);
+    t->options = *o;
+    t->cidr = o->cidr == NULL ? NULL : mem_strdup(o->cidr);
+    t->node_ip = o->node_ip == NULL ? NULL : mem_strdup(o->node_ip);
+    t->scheduler = o->scheduler == NULL ? NULL : mem_strdup(o->scheduler);
+    t->rules = (struct iptables_rules){.cidr = t->cidr, .hides_pods = o->hides_pods};
+    t->servers = (struct ipvs_rules){
+        .cidr = t->cidr, .node_ip = t->node_ip, .scheduler = t->scheduler, .hides_pods = o->hides_pods};
+    deferred_init(&t->end, end);
+    return t;
+}
+
+void iptables_close(struct iptables *t, void (*closed)(void *arg), void *arg)
+{
+    t->closed = closed;
+    t->closed_arg = arg;
+    end_if_idle(t);
+    if (t->state != IPTABLES_IDLE)
+        proc_run_kill(&t->options.env->proc, &t->command);
+    if (t->checks)
+        proc_run_kill(&t->options.env->proc, &t->check);
+}

@@ -1,0 +1,254 @@
+#include "common/base.h"
+#include "netproxy/services/ipvs_rules.h"
+
+#include <stdio.h>
+
+#include "common/mem.h"
+
+static const char *const protocols[] = {[RULE_TCP] = "tcp", [RULE_UDP] = "udp", [RULE_SCTP] = "sctp"};
+static const char *const options[] = {[RULE_TCP] = "-t", [RULE_UDP] = "-u", [RULE_SCTP] = "--sctp-service"};
+
+static const char *address_of(const struct ipvs_rules *r, const struct rule *rule)
+{
+    return rule->address[0] == '\0' ? r->node_ip : rule->address;
+}
+
+/* --- virtual servers --- */
+
+/* Its first line says how it chooses. From outside a Local policy leads to this node's endpoints alone; ipvs does not
+ * ask who is inside. */
+static void server_text(const struct ipvs_rules *r, const struct rule *rule, struct buf *out)
+{
+    const bool local = rule->external_local || rule->internal_local;
+    buf_printf(out, "-s %s", r->scheduler);
+    if (rule->affinity_seconds > 0)
+        buf_printf(out, " -p %u", rule->affinity_seconds);
+    for (size_t i = 0; i < rule->endpoint_count; i++)
+        if (!local || rule->endpoints[i].local)
+            buf_printf(out, "\n-r %s:%u -m -w 1", rule->endpoints[i].address, rule->endpoints[i].port);
+}
+
+/* Real servers of `text` that are not among those of `other`. */
+static void write_differing(const char *command, const char *server, struct slice text, struct slice other,
+                            struct buf *out)
+{
+    struct map others = {0};
+    while (other.size > 0)
+        map_put(&others, slice_cut(&other, '\n'), &others);
+    (void)slice_cut(&text, '\n');
+    while (text.size > 0) {
+        const struct slice line = slice_cut(&text, '\n');
+        const struct slice real = {line.data, slice_find(line, ' ') + 1 +
+                                                  slice_find(slice_from(line, slice_find(line, ' ') + 1), ' ')};
+        if (map_get(&others, line) == NULL)
+            buf_printf(out, "%s %s %.*s\n", command, server, SLICE_ARGS(strcmp(command, "-a") == 0 ? line : real));
+    }
+    map_release(&others);
+}
+
+static void server_change(const char *server, const char *before, const char *after, struct buf *out)
+{
+    struct slice old = slice_str(before == NULL ? "" : before), new = slice_str(after == NULL ? "" : after);
+    struct slice old_rest = old, new_rest = new;
+    const struct slice old_way = slice_cut(&old_rest, '\n'), new_way = slice_cut(&new_rest, '\n');
+    if (after == NULL) {
+        buf_printf(out, "-D %s\n", server);
+        return;
+    }
+    if (before == NULL || !slice_equal(old_way, new_way))
+        buf_printf(out, "%s %s %.*s\n", before == NULL ? "-A" : "-E", server, SLICE_ARGS(new_way));
+    write_differing("-a", server, new, old, out);
+    write_differing("-d", server, old, new, out);
+}
+
+static void write_servers(struct ipvs_rules *r, const struct book *b, struct map *addresses, struct buf *out)
+{
+    struct map wanted = {0};
+    struct map_entry *e;
+    struct buf text = {0};
+    for (size_t at = 0; (e = map_next(&b->claims, &at)) != NULL;) {
+        const struct rule *rule = e->value;
+        char server[96];
+        if (rule->address[0] != '\0')
+            map_put(addresses, slice_str(rule->address), r);
+        if (rule->verdict != RULE_FORWARD)
+            continue;
+        (void)snprintf(server, sizeof server, "%s %s:%u", options[rule->protocol], address_of(r, rule), rule->port);
+        buf_reset(&text);
+        server_text(r, rule, &text);
+        char *before = map_remove(&r->servers, slice_str(server)), *after = mem_slice_dup(buf_slice(&text));
+        if (before == NULL || strcmp(before, after) != 0)
+            server_change(server, before, after, out);
+        mem_free(before);
+        mem_free(map_put(&wanted, slice_str(server),
+                         after)); /* an external address may be the node's: the later one counts */
+    }
+    for (size_t at = 0; (e = map_next(&r->servers, &at)) != NULL;) {
+        char *server = mem_slice_dup(map_key(e));
+        server_change(server, e->value, NULL, out);
+        mem_free(server);
+        mem_free(e->value);
+    }
+    map_release(&r->servers);
+    r->servers = wanted;
+    buf_release(&text);
+}
+
+/* --- addresses --- */
+
+static void write_addresses(struct ipvs_rules *r, struct map *wanted, struct buf *out)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(wanted, &at)) != NULL;)
+        if (map_get(&r->addresses, map_key(e)) == NULL && !slice_is(map_key(e), r->node_ip))
+            buf_printf(out, "addr replace %.*s/32 dev " IPVS_DEVICE "\n", SLICE_ARGS(map_key(e)));
+    for (size_t at = 0; (e = map_next(&r->addresses, &at)) != NULL;)
+        if (map_get(wanted, map_key(e)) == NULL && !slice_is(map_key(e), r->node_ip))
+            buf_printf(out, "addr del %.*s/32 dev " IPVS_DEVICE "\n", SLICE_ARGS(map_key(e)));
+    map_release(&r->addresses);
+    r->addresses = *wanted;
+}
+
+/* --- who may ask, and whose answers come back here --- */
+
+static void match(const struct ipvs_rules *r, const struct rule *rule, struct buf *out)
+{
+    buf_printf(out, " -d %s/32 -p %s -m comment --comment \"%s\" -m %s --dport %u", address_of(r, rule),
+               protocols[rule->protocol], rule->comment, protocols[rule->protocol], rule->port);
+}
+
+static void write_filter(const struct ipvs_rules *r, const struct rule *rule, struct buf *out)
+{
+    size_t reached = 0;
+    for (size_t i = 0; i < rule->endpoint_count; i++)
+        reached += !rule->external_local || rule->endpoints[i].local;
+    if (reached == 0) {
+        buf_append_str(out, "-A KUBE-SERVICES");
+        match(r, rule, out);
+        buf_printf(out, " -j %s\n", rule->verdict == RULE_REJECT ? "REJECT" : "DROP");
+    }
+    for (size_t i = 0; rule->restricted && i < rule->client_count; i++) {
+        char range[MODEL_RANGE_TEXT_MAX];
+        model_range_print(&rule->clients[i], range);
+        buf_append_str(out, "-A KUBE-PROXY-FIREWALL");
+        match(r, rule, out);
+        buf_printf(out, " -m iprange --src-range %s -j RETURN\n", range);
+    }
+    if (rule->restricted) {
+        buf_append_str(out, "-A KUBE-PROXY-FIREWALL");
+        match(r, rule, out);
+        buf_append_str(out, " -j DROP\n");
+    }
+}
+
+/* What the node itself asks for is on its way to an endpoint before `filter` sees it, and comes from the address that
+ * it asks. */
+static void write_own_filter(const struct ipvs_rules *r, const struct rule *rule, struct buf *out)
+{
+    struct ip node;
+    bool may = !rule->restricted;
+    for (size_t i = 0; !may && i < rule->client_count && ip_read(slice_str(r->node_ip), &node); i++)
+        may = ip_range_has(&rule->clients[i], &node);
+    if (may)
+        return;
+    buf_append_str(out, "-A KUBE-PROXY-FIREWALL");
+    match(r, rule, out);
+    buf_append_str(out, " -j DROP\n");
+}
+
+/* A pod that is sent to itself sees its node; a Local policy keeps the client's address; all other strangers are
+ * masqueraded. */
+static void write_nat(const struct ipvs_rules *r, const struct book *b, struct buf *out)
+{
+    struct map pods = {0};
+    struct map_entry *e;
+    struct ip_range network = {.first.size = 0};
+    (void)ip_network_read(slice_str(r->cidr), &network); /* checked at the start */
+    for (size_t at = 0; (e = map_next(&b->claims, &at)) != NULL;) {
+        const struct rule *rule = e->value;
+        for (size_t i = 0; i < rule->endpoint_count; i++)
+            if (model_may_be_own_pod(&rule->endpoints[i], &network) &&
+                map_put(&pods, slice_str(rule->endpoints[i].address), &pods) == NULL)
+                buf_printf(out, "-A KUBE-POSTROUTING -s %s/32 -d %s/32 -m ipvs --ipvs -j MASQUERADE\n",
+                           rule->endpoints[i].address, rule->endpoints[i].address);
+        if (rule->verdict == RULE_FORWARD && rule->external_local)
+            buf_printf(out,
+                       "-A KUBE-POSTROUTING -m ipvs --vproto %s --vaddr %s/32 --vport %u -m addrtype ! --src-type "
+                       "LOCAL -j RETURN\n",
+                       protocols[rule->protocol], address_of(r, rule), rule->port);
+    }
+    buf_printf(out, "-A KUBE-POSTROUTING ! -s %s -m ipvs --ipvs -j MASQUERADE\n", r->cidr);
+    if (r->hides_pods)
+        buf_printf(out, "-A KUBE-POSTROUTING -s %s ! -d %s -j MASQUERADE --random-fully\n", r->cidr, r->cidr);
+    map_release(&pods);
+}
+
+static void write_tables(const struct ipvs_rules *r, const struct book *b, struct buf *out)
+{
+    struct map_entry *e;
+    buf_append_str(out, "*filter\n:KUBE-SERVICES - [0:0]\n:KUBE-PROXY-FIREWALL - [0:0]\n:KUBE-FORWARD - [0:0]\n");
+    for (size_t at = 0; (e = map_next(&b->claims, &at)) != NULL;)
+        write_filter(r, e->value, out);
+    buf_append_str(out, "-A KUBE-FORWARD -m conntrack --ctstate RELATED,ESTABLISHED -j "
+                        "ACCEPT\nCOMMIT\n*mangle\n:KUBE-PROXY-FIREWALL - [0:0]\n");
+    for (size_t at = 0; (e = map_next(&b->claims, &at)) != NULL;)
+        write_own_filter(r, e->value, out);
+    buf_append_str(out, "COMMIT\n*nat\n:KUBE-POSTROUTING - [0:0]\n");
+    write_nat(r, b, out);
+    buf_append_str(out, "COMMIT\n");
+}
+
+/* The first endpoint has to be there before nobody refuses any more: the kernel would remember of who asks in between
+ * that the address leads to the node itself. */
+void ipvs_rules_write(struct ipvs_rules *r, const struct book *b, struct buf *out)
+{
+    struct map addresses = {0};
+    buf_append_str(out, "ipvsadm -R <<'SERVERS'\n");
+    write_servers(r, b, &addresses, out);
+    buf_append_str(out, "SERVERS\niptables-restore -w 10 --noflush <<'TABLES'\n");
+    write_tables(r, b, out);
+    buf_append_str(out, "TABLES\nip -batch - <<'ADDRESSES'\n");
+    write_addresses(r, &addresses, out);
+    buf_append_str(out, "ADDRESSES\n");
+}
+
+/* "-A -t 10.96.0.1:443 -s rr", "-a -t 10.96.0.1:443 -r 10.244.1.2:6443 -m -w 1" */
+void ipvs_rules_left(struct ipvs_rules *r, struct slice lines)
+{
+    struct map texts = {0}; /* server → struct buf * */
+    struct map_entry *e;
+    ipvs_rules_release(r);
+    while (lines.size > 0) {
+        struct slice rest = slice_cut(&lines, '\n');
+        const struct slice what = slice_cut(&rest, ' '), server = {rest.data, slice_find(rest, ' ')};
+        if (slice_is(what, "address")) {
+            map_put(&r->addresses, rest, r);
+            continue;
+        }
+        const size_t port = server.size < rest.size ? slice_find(slice_from(rest, server.size + 1), ' ') : 0;
+        const struct slice name = {rest.data, MIN(server.size + 1 + port, rest.size)},
+                           more = slice_from(rest, MIN(name.size + 1, rest.size));
+        struct buf *text = map_get(&texts, name);
+        if (text == NULL && slice_is(what, "-A"))
+            map_put(&texts, name, text = NEW(struct buf));
+        if (slice_is(what, "-A"))
+            buf_reset(text);
+        if (text != NULL)
+            buf_printf(text, "%s%.*s", slice_is(what, "-A") ? "" : "\n", SLICE_ARGS(more));
+    }
+    for (size_t at = 0; (e = map_next(&texts, &at)) != NULL;) {
+        map_put(&r->servers, map_key(e), mem_slice_dup(buf_slice(e->value)));
+        buf_release(e->value);
+        mem_free(e->value);
+    }
+    map_release(&texts);
+}
+
+void ipvs_rules_release(struct ipvs_rules *r)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&r->servers, &at)) != NULL;)
+        mem_free(e->value);
+    map_release(&r->servers);
+    map_release(&r->addresses);
+}

@@ -1,0 +1,123 @@
+#include "common/base.h"
+
+#include "common/buf.h"
+#include "common/mem.h"
+#include "netproxy/services/watched.h"
+
+#define SERVICE_LABEL SLICE("kubernetes.io/service-name")
+
+static struct watched_service *entry(struct watched *w, struct slice key)
+{
+    struct watched_service *s = map_get(&w->services, key);
+    if (s == NULL) {
+        s = NEW(struct watched_service);
+        map_put(&w->services, key, s);
+    }
+    return s;
+}
+
+static void mark(struct watched *w, struct slice key)
+{
+    const struct watched_service *s = map_get(&w->services, key);
+    if (s != NULL && s->service == NULL && s->slice_count == 0) {
+        mem_free(s->slices);
+        mem_free(map_remove(&w->services, key));
+    }
+    map_put(&w->changed, key, w);
+}
+
+void watched_service(struct watched *w, struct object *old, struct object *new)
+{
+    struct slice key = slice_str(new != NULL ? new->key : old->key);
+    entry(w, key)->service = new;
+    mark(w, key);
+}
+
+static void take_out(struct watched_service *s, const struct object *slice)
+{
+    for (size_t i = 0; i < s->slice_count; i++)
+        if (s->slices[i] == slice) {
+            s->slices[i] = s->slices[--s->slice_count];
+            return;
+        }
+}
+
+static void put_in(struct watched_service *s, struct object *slice)
+{
+    if (s->slice_count == s->slice_capacity) {
+        s->slice_capacity = MAX(s->slice_capacity * 2, (size_t)1);
+        s->slices = mem_realloc(s->slices, s->slice_capacity * sizeof(struct object *));
+    }
+    s->slices[s->slice_count++] = slice;
+}
+
+/* False: it belongs to no service. */
+static bool owner_key(const struct object *slice, struct buf *out)
+{
+    struct slice name = slice == NULL ? (struct slice){NULL, 0} : object_label(slice, SERVICE_LABEL);
+    buf_reset(out);
+    if (name.size == 0)
+        return false;
+    buf_printf(out, "%.*s/%.*s", SLICE_ARGS(slice->namespace), SLICE_ARGS(name));
+    return true;
+}
+
+void watched_slice(struct watched *w, struct object *old, struct object *new)
+{
+    struct buf before = {0}, after = {0};
+    bool was = owner_key(old, &before), is = owner_key(new, &after);
+    if (was)
+        take_out(entry(w, buf_slice(&before)), old);
+    if (is)
+        put_in(entry(w, buf_slice(&after)), new);
+    if (was)
+        mark(w, buf_slice(&before));
+    if (is)
+        mark(w, buf_slice(&after));
+    buf_release(&before);
+    buf_release(&after);
+}
+
+bool watched_next(struct watched *w, struct slice *ret_key, struct watched_service *ret)
+{
+    struct map_entry *e = map_next(&w->round, &w->at);
+    if (e == NULL) { /* what changes meanwhile is of the next round: a map must not grow under who walks it */
+        map_release(&w->round);
+        w->round = w->changed;
+        w->changed = (struct map){0};
+        w->at = 0;
+        e = map_next(&w->round, &w->at);
+    }
+    if (e == NULL)
+        return false;
+    const struct watched_service *s = map_get(&w->services, map_key(e));
+    *ret_key = map_key(e);
+    *ret = s == NULL ? (struct watched_service){0} : *s;
+    return true;
+}
+
+bool watched_any(const struct watched *w)
+{
+    size_t at = w->at;
+    return w->changed.size > 0 || map_next(&w->round, &at) != NULL;
+}
+
+void watched_all(struct watched *w)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&w->services, &at)) != NULL;)
+        map_put(&w->changed, map_key(e), w);
+}
+
+void watched_release(struct watched *w)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&w->services, &at)) != NULL;) {
+        mem_free(((struct watched_service *)e->value)->slices);
+        mem_free(e->value);
+    }
+    map_release(&w->services);
+    map_release(&w->changed);
+    map_release(&w->round);
+    *w = (struct watched){0};
+}
