@@ -36,7 +36,7 @@ LDLIBS := -Wl,--as-needed -luv -lssl -lcrypto -llz4 -lxxhash -l$(MSGPACK) -lllht
 COMPONENTS := raftstore apiserver controllers scheduler nodeagent netproxy ingress
 FOLDERS := common $(COMPONENTS)
 # The ingress controller is a program and a library of its own inside netproxy's directory.
-directory = $(if $(filter ingress,$(1)),$(firstword $(wildcard ingress netproxy/ingress)),$(1))
+directory = $(if $(filter ingress,$(1)),netproxy/ingress,$(1))
 find = $(sort $(shell find $(1) $(foreach skipped,$(3),-path $(skipped) -prune -o) -name '$(2)' -print))
 sources = $(filter-out %/main.c,$(foreach suffix,c cc,$(call find,$(call directory,$(1)),*.$(suffix),$(if $(filter netproxy,$(1)),netproxy/ingress) nodeagent/pause)))
 objects = $(patsubst %.cc,$(B)/%.o,$(patsubst %.c,$(B)/%.o,$(1)))
@@ -183,7 +183,7 @@ $(B)/bin/controllers: $(B)/controllers/main.o $(B)/libcontrollers.a $(B)/libcomm
 $(B)/bin/scheduler: $(B)/scheduler/main.o $(B)/libscheduler.a $(B)/libcommon.a
 $(B)/bin/nodeagent: $(B)/nodeagent/main.o $(B)/libnodeagent.a $(B)/libcommon.a
 $(B)/bin/netproxy: $(B)/netproxy/main.o $(B)/libnetproxy.a $(B)/libcommon.a
-$(B)/bin/ingress: $(B)/ingress/main.o $(B)/libingress.a $(B)/libcommon.a
+$(B)/bin/ingress: $(B)/netproxy/ingress/main.o $(B)/libingress.a $(B)/libcommon.a
 $(B)/bin/rsctl: $(call objects,$(wildcard tools/rsctl/*.c)) $(B)/libapiserver.a $(B)/libraftstore.a $(B)/libcommon.a
 $(B)/bin/keelson: $(call objects,$(call find,tools/keelson,*.c)) $(B)/libraftstore.a $(B)/libcommon.a
 $(B)/bin/bench: $(call objects,$(wildcard tools/bench/*.c)) $(B)/libraftstore.a $(B)/libcommon.a

@@ -5,7 +5,7 @@
 #define TESTS_FUZZ_INGRESS_TEXT_H
 
 #include "common/base.h"
-#include "ingress/config.h"
+#include "netproxy/ingress/config.h"
 
 #define HAPROXY_WORDS_MAX 64
 #define HAPROXY_MAP_LINE_MAX 16000

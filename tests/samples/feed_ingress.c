@@ -3,7 +3,7 @@
 
 #include "tests/samples/samples.h"
 
-#include "ingress/config.h"
+#include "netproxy/ingress/config.h"
 
 /* Samples are in one namespace. */
 static bool names(struct slice key, struct slice name)

@@ -7,10 +7,10 @@
 #include "common/crypto/pki.h"
 #include "common/text_file.h"
 #include "common/encoding/yaml.h"
-#include "ingress/certificates.h"
-#include "ingress/config.h"
-#include "ingress/nodes.h"
-#include "ingress/quarantine.h"
+#include "netproxy/ingress/certificates.h"
+#include "netproxy/ingress/config.h"
+#include "netproxy/ingress/nodes.h"
+#include "netproxy/ingress/quarantine.h"
 
 #include <stdio.h>
 #include <time.h>

@@ -1,0 +1,38 @@
+/* The model as HAProxy's files: pure. */
+#ifndef NETPROXY_INGRESS_CONFIG_H
+#define NETPROXY_INGRESS_CONFIG_H
+
+#include "common/base.h"
+#include "common/buf.h"
+#include "netproxy/ingress/gateway.h"
+#include "netproxy/ingress/model.h"
+#include "netproxy/ingress/slots.h"
+
+struct config_options {
+    const char *folder;  /* absolute, where the files will be */
+    const char *address; /* to listen at: "0.0.0.0" */
+    unsigned http_port, https_port;
+    const char *user;           /* whom HAProxy becomes; NULL: it stays who it is */
+    const char *chroot;         /* its root directory as that user; NULL: the machine's */
+    const char *proxies;        /* "10.0.0.0/8 192.0.2.1": whose X-Forwarded- headers are believed; "" for none */
+    const char *proxy_protocol; /* the same: who begins with the PROXY protocol */
+    const char *access_log;     /* "/dev/log" or "10.0.0.5:514", gets a line for each request; "" for none */
+    const char *metrics;        /* address of HAProxy's own metrics; "" for none */
+};
+
+#define CONFIG_MAIN "haproxy.cfg"
+#define CONFIG_SOCKET "admin.sock"
+#define CONFIG_DEFAULT_CERTIFICATE "default.pem"
+
+enum config_map { CONFIG_EXACT, CONFIG_PREFIXES, CONFIG_DEFAULTS, CONFIG_SECURE, CONFIG_CERTIFICATES, CONFIG_MAPS };
+extern const char *const config_map_names[CONFIG_MAPS];
+
+/* Appends the main file; without `slots` its backends have no servers. */
+void config_main(const struct model *m, const struct gateways *g, const struct config_options *o,
+                 const struct slots *slots, struct buf *out);
+void config_map(const struct model *m, enum config_map which, struct buf *out);
+/* "namespace/name" of a Secret → the file with its certificate and key. The name is a hash, because the
+ * Secret's own may be too long for a file. */
+void config_certificate_name(struct slice secret, struct buf *out);
+
+#endif

@@ -1,0 +1,36 @@
+#include "common/base.h"
+#include "netproxy/ingress/confined.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "common/uv/uv_confine.h"
+
+int confined_main(int argc, char **argv)
+{
+    struct err err;
+    int rv = argc < 5 ? err_set(&err, ERR_BAD_REQUEST, CONFINED_FLAG " is for the controller's own use") : 0;
+    if (rv == 0) {
+        const struct confine_path paths[] = {
+            {"/usr", CONFINE_READ},
+            {"/bin", CONFINE_READ},
+            {"/sbin", CONFINE_READ},
+            {"/lib", CONFINE_READ},
+            {"/lib64", CONFINE_READ},
+            {"/etc", CONFINE_READ},
+            {"/sys/devices/system", CONFINE_READ}, /* the number of CPUs */
+            {"/dev/urandom", CONFINE_READ},
+            {"/dev/null", CONFINE_DEVICE},
+            {argv[2], CONFINE_SOCKETS},
+            {argv[4], CONFINE_READ},
+        };
+        rv = uv_confine_files(paths, ARRAY_LEN(paths), argv[3], &err);
+    }
+    if (rv == 0) {
+        (void)execvp(argv[4], argv + 4);
+        (void)err_set_errno(&err, errno, "run %s", argv[4]);
+    }
+    (void)fprintf(stderr, "[ALERT] %s\n", err.message); /* the engine reports HAProxy's lines of this form */
+    return 1;
+}

@@ -1,0 +1,494 @@
+/*            load                                                                        starting again
+ *   idle ───────────▶ writing ──▶ looking for the one that runs ──▶ starting ──▶ looking for the new one ──▶ idle
+ *     ◀──── telling ◀────┘ tell
+ *
+ * A check writes the files and runs `haproxy -c`. If no process runs after any task, the last good files are loaded. A
+ * resume only looks for the process that runs, and then follows the same rule.
+ *
+ * HAProxy's parent process ends with 0 once its child has all sockets and the configuration is good, and otherwise says
+ * what is wrong. Who runs is asked for by the socket: a number in a file may be another process's by now. */
+#include "common/base.h"
+
+#include "common/mem.h"
+#include "netproxy/ingress/confined.h"
+#include "netproxy/ingress/engine.h"
+#include "netproxy/ingress/last_good.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define START_WAIT_MS 60000 /* many certificates take seconds */
+#define ANSWER_WAIT_MS 5000
+#define ANSWER_TRIES 200
+#define ANSWER_TRY_MS 10
+#define ANSWER_BYTES_MAX (256 * 1024)
+#define PATH_BYTES 256
+
+enum engine_state { ENGINE_IDLE, ENGINE_WRITING, ENGINE_LOOKING, ENGINE_STARTING, ENGINE_FINDING, ENGINE_TELLING };
+
+struct file_job {
+    struct engine *engine;
+    struct disk_job job;
+    char *name, *next; /* next: what it is called until it is whole */
+};
+
+struct engine {
+    struct env *env;
+    struct engine_options o;
+    char *program, *hidden, *directory, *main_path, *socket_path, *socket_address;
+    enum engine_state state;
+    struct map files; /* name → struct buf *: what the directory holds, or is about to */
+    struct last_good *good;
+    enum { TASK_LOAD, TASK_CHECK, TASK_TELL, TASK_RESUME } task;
+    bool restores;     /* the task has ended, and no process runs */
+    struct err result; /* of the task that a restore follows */
+    unsigned jobs;     /* of the disk, under way */
+    struct err failed; /* code 0: nothing has */
+    struct proc_run run;
+    const char *argv[14];
+    char pid_text[16];
+    struct proc_watch watch;
+    bool watching;
+    struct net_conn conn; /* one conversation */
+    bool talking;
+    struct timer patience, again;
+    int before; /* the process that gives its sockets away, or 0 */
+    unsigned tries;
+    struct buf answer, lines, told_main;
+    size_t line; /* where the one that is being told begins */
+    bool (*accepted)(struct slice answer);
+    struct deferred finish, end;
+    void (*closed)(void *arg); /* NULL: it is not closing */
+    void *closed_arg;
+};
+
+static void end(struct deferred *d)
+{
+    struct engine *e = container_of(d, struct engine, end);
+    loop_undefer(&e->env->loop, &e->finish);
+    loop_timer_stop(&e->env->loop, &e->patience);
+    files_release(&e->files);
+    last_good_close(e->good, e->closed, e->closed_arg);
+    buf_release(&e->told_main);
+    buf_release(&e->answer);
+    buf_release(&e->lines);
+    mem_free(e->program);
+    mem_free(e->hidden);
+    mem_free(e->directory);
+    mem_free(e->main_path);
+    mem_free(e->socket_path);
+    mem_free(e->socket_address);
+    mem_free(e);
+}
+
+static void end_if_closed(struct engine *e)
+{
+    if (e->closed != NULL && e->jobs == 0 && !e->talking && e->state != ENGINE_STARTING)
+        loop_defer(&e->env->loop, &e->end);
+}
+
+/* --- the end of what was asked for --- */
+
+static void write_files(struct engine *e, struct map *files);
+
+/* No process runs, and the newest files may be refused again. */
+static void restore(struct engine *e)
+{
+    struct map files = {.entries = NULL};
+    e->restores = true;
+    last_good_get(e->good, &files);
+    write_files(e, &files);
+}
+
+static void finish(struct deferred *d)
+{
+    struct engine *e = container_of(d, struct engine, finish);
+    const struct err why = e->restores && e->task != TASK_RESUME ? e->result : e->failed;
+    e->failed = (struct err){.code = 0};
+    if (e->closed != NULL)
+        return;
+    if (!e->restores && e->task == TASK_LOAD && why.code == 0)
+        last_good_set(e->good, &e->files);
+    if (!e->restores && e->task == TASK_TELL && why.code == 0)
+        last_good_set_file(e->good, e->o.main_file, buf_slice(&e->told_main));
+    if (!e->restores && !e->watching && last_good_exists(e->good)) {
+        e->result = why;
+        restore(e);
+        return;
+    }
+    e->restores = false;
+    e->state = ENGINE_IDLE;
+    if (e->task == TASK_RESUME)
+        e->o.resumed(e->o.arg, why.code == 0 ? NULL : &why);
+    else
+        e->o.done(e->o.arg, why.code, why.code == 0 ? NULL : &why);
+}
+
+static bool checks(const struct engine *e) { return e->task == TASK_CHECK && !e->restores; }
+
+static void over(struct engine *e)
+{
+    if (e->closed == NULL)
+        loop_defer(&e->env->loop, &e->finish);
+    else
+        end_if_closed(e);
+}
+
+/* --- conversations: one line, one answer, and it hangs up ---
+ *
+ * For a moment after a start the process before may still take a connection: each line asks who answers, first. */
+
+static void heard(struct engine *e, bool whole);
+
+static void talk_open(struct net_conn *c)
+{
+    struct engine *e = c->data;
+    struct slice rest = slice_from(buf_slice(&e->lines), e->line);
+    const struct slice parts[] = {SLICE("show info;"), slice_cut(&rest, '\n'), SLICE("\n")};
+    net_write(&e->env->net, c, parts, ARRAY_LEN(parts));
+}
+
+static void talk_read(struct net_conn *c, struct slice bytes)
+{
+    struct engine *e = c->data;
+    if (e->answer.size + bytes.size <= ANSWER_BYTES_MAX)
+        buf_append_slice(&e->answer, bytes);
+}
+
+static void talk_closed(struct net_conn *c, const struct err *why)
+{
+    struct engine *e = c->data;
+    e->talking = false;
+    loop_timer_stop(&e->env->loop, &e->patience);
+    if (e->closed != NULL)
+        end_if_closed(e);
+    else
+        heard(e, why->code == ERR_EOF);
+}
+
+static void impatient(struct timer *t)
+{
+    struct engine *e = container_of(t, struct engine, patience);
+    net_close(&e->env->net, &e->conn, false);
+}
+
+static void talk(struct engine *e)
+{
+    static const struct net_conn_callbacks callbacks = {
+        .on_open = talk_open, .on_read = talk_read, .on_close = talk_closed};
+    buf_reset(&e->answer);
+    e->talking = true;
+    e->conn = (struct net_conn){.callbacks = &callbacks, .data = e};
+    loop_timer_start(&e->env->loop, &e->patience, ANSWER_WAIT_MS);
+    net_connect(&e->env->net, &e->conn, &(struct net_connect_options){.address = e->socket_address});
+}
+
+static void look(struct engine *e, enum engine_state state)
+{
+    e->state = state;
+    buf_reset(&e->lines);
+    e->line = 0;
+    talk(e);
+}
+
+/* Who answers; 0: nobody. `*ret_rest`: what it says to the line itself. */
+static int pid_of(struct slice answer, struct slice *ret_rest)
+{
+    int pid = 0;
+    while (answer.size > 0) {
+        const struct slice line = slice_cut(&answer, '\n');
+        if (slice_has_prefix(line, SLICE("Pid: ")))
+            pid = (int)strtol(line.data + 5, NULL, 10);
+        if (line.size == 0)
+            break;
+    }
+    *ret_rest = answer;
+    return pid;
+}
+
+/* --- the process --- */
+
+static void exited(struct proc_watch *w, const struct proc_exit *exit)
+{
+    struct engine *e = w->data;
+    (void)exit; /* of somebody else's child nobody tells */
+    e->watching = false;
+    if (e->state == ENGINE_IDLE)
+        e->o.died(e->o.arg);
+}
+
+static void unwatch(struct engine *e)
+{
+    if (e->watching)
+        proc_unwatch(&e->env->proc, &e->watch);
+    e->watching = false;
+}
+
+/* Notices about its version come first. */
+static struct slice first_alert(struct slice text)
+{
+    while (text.size > 0) {
+        const struct slice line = slice_cut(&text, '\n');
+        if (slice_has_prefix(line, SLICE("[ALERT]")))
+            return line;
+    }
+    return SLICE("it does not say why");
+}
+
+static void started(struct proc_run *run, int status, const struct proc_exit *exit)
+{
+    struct engine *e = run->data;
+    const struct slice alert = first_alert(buf_slice(&run->errors));
+    if (status != 0)
+        e->failed = run->err;
+    else if (exit->signal != 0 || exit->code != 0)
+        (void)err_set(&e->failed, ERR_INVALID, "HAProxy does not start: %.*s", SLICE_ARGS(alert));
+    buf_release(&run->output);
+    buf_release(&run->errors);
+    e->state = ENGINE_FINDING;
+    if (e->closed != NULL || checks(e))
+        over(e);
+    else
+        look(e, ENGINE_FINDING); /* also after a failure: the one before is watched again */
+}
+
+static void start(struct engine *e, int before)
+{
+    size_t n = 0;
+    e->before = before;
+    e->tries = 0;
+    if (e->hidden != NULL) {
+        e->argv[n++] = "/proc/self/exe";
+        e->argv[n++] = CONFINED_FLAG;
+        e->argv[n++] = e->directory;
+        e->argv[n++] = e->hidden;
+    }
+    e->argv[n++] = e->program;
+    e->argv[n++] = checks(e) ? "-c" : "-D";
+    e->argv[n++] = "-f";
+    e->argv[n++] = e->main_path;
+    if (before > 0) {
+        (void)snprintf(e->pid_text, sizeof e->pid_text, "%d", before);
+        e->argv[n++] = "-x";
+        e->argv[n++] = e->socket_path;
+        e->argv[n++] = "-sf";
+        e->argv[n++] = e->pid_text;
+    }
+    e->argv[n] = NULL;
+    if (!checks(e))
+        unwatch(e); /* its end is wanted now */
+    e->state = ENGINE_STARTING;
+    e->run = (struct proc_run){
+        .argv = e->argv, .stdout_fd = -1, .stderr_fd = -1, .timeout_ms = START_WAIT_MS, .done = started, .data = e};
+    proc_run(&e->env->proc, &e->run);
+}
+
+static void found(struct engine *e, int pid)
+{
+    if (pid > 0) {
+        e->watch = (struct proc_watch){.pid = pid, .exited = exited, .data = e};
+        e->watching = true;
+        proc_watch(&e->env->proc, &e->watch);
+    } else if (e->failed.code == 0) {
+        (void)err_set(&e->failed, ERR_IO, "HAProxy has started and does not answer at %s", e->socket_path);
+    }
+    over(e);
+}
+
+static void ask_again(struct timer *t) { talk(container_of(t, struct engine, again)); }
+
+static void heard(struct engine *e, bool whole)
+{
+    struct slice answer, rest;
+    const int pid = pid_of(buf_slice(&e->answer), &answer);
+    const bool wrong = e->state == ENGINE_FINDING   ? e->failed.code == 0 && (pid == 0 || pid == e->before)
+                       : e->state == ENGINE_TELLING ? pid != 0 && pid != e->watch.pid
+                                                    : false;
+    if (wrong && e->tries++ < ANSWER_TRIES) {
+        loop_timer_start(&e->env->loop, &e->again, ANSWER_TRY_MS);
+        return;
+    }
+    if (e->state == ENGINE_LOOKING && e->task == TASK_RESUME && !e->restores) {
+        found(e, pid);
+        return;
+    }
+    if (e->state == ENGINE_LOOKING) {
+        start(e, pid);
+        return;
+    }
+    if (e->state == ENGINE_FINDING) {
+        found(e, wrong ? 0 : pid);
+        return;
+    }
+    if (!whole || wrong || !e->accepted(answer))
+        (void)err_set(&e->failed, ERR_IO, "HAProxy was told of pods and says: %.*s", (int)MIN(answer.size, (size_t)300),
+                      answer.size == 0 ? "" : answer.data);
+    rest = slice_from(buf_slice(&e->lines), e->line);
+    (void)slice_cut(&rest, '\n');
+    e->line = e->lines.size - rest.size;
+    if (e->failed.code == 0 && rest.size > 0)
+        talk(e);
+    else
+        over(e);
+}
+
+/* --- files --- */
+
+static void job_over(struct engine *e)
+{
+    if (--e->jobs > 0)
+        return;
+    if (e->failed.code != 0) /* the directory's content is unknown: the next load writes all */
+        files_release(&e->files);
+    if (e->closed != NULL || e->failed.code != 0)
+        over(e);
+    else if (checks(e))
+        start(e, 0);
+    else
+        look(e, ENGINE_LOOKING);
+}
+
+static void file_done(struct disk_job *job, int status, const struct err *why)
+{
+    struct file_job *f = container_of(job, struct file_job, job);
+    struct engine *e = f->engine;
+    if (status != 0 && job->kind != DISK_REMOVE && e->failed.code == 0)
+        e->failed = *why;
+    mem_free(f->name);
+    mem_free(f->next);
+    mem_free(f);
+    job_over(e);
+}
+
+static void submit(struct engine *e, enum disk_job_kind kind, struct slice name, struct slice bytes)
+{
+    struct file_job *f = NEW(struct file_job);
+    f->engine = e;
+    f->name = mem_slice_dup(name);
+    f->next = mem_printf("%s.next", f->name);
+    f->job = (struct disk_job){.kind = kind,
+                               .name = kind == DISK_REMOVE ? f->name : f->next,
+                               .to = f->name,
+                               .bytes = bytes,
+                               .bulk = true,
+                               .done = file_done};
+    e->jobs++;
+    disk_submit(&e->env->disk, &f->job);
+}
+
+struct strangers {
+    struct engine *engine;
+    const struct map *wanted;
+};
+
+/* Keys of certificates that nobody uses any more must not lie about. */
+static void remove_stranger(void *arg, const char *name)
+{
+    const struct strangers *s = arg;
+    const struct slice file = slice_str(name);
+    if (map_get(s->wanted, file) == NULL && !slice_has_prefix(file, SLICE(LAST_GOOD_PREFIX)) &&
+        (slice_has_suffix(file, SLICE(".pem")) || slice_has_suffix(file, SLICE(".next"))))
+        submit(s->engine, DISK_REMOVE, file, (struct slice){NULL, 0});
+}
+
+static void write_files(struct engine *e, struct map *files)
+{
+    struct map_entry *f;
+    struct strangers strangers = {e, files};
+    struct err why;
+    e->state = ENGINE_WRITING;
+    e->jobs++; /* until all are on their way */
+    if (disk_list(&e->env->disk, remove_stranger, &strangers, &why) != 0)
+        e->failed = why;
+    for (size_t at = 0; (f = map_next(files, &at)) != NULL;) {
+        const struct buf *text = f->value;
+        if (engine_has(e, f->key, buf_slice(text)))
+            continue;
+        submit(e, DISK_CREATE, map_key(f), (struct slice){NULL, 0});
+        if (text->size > 0)
+            submit(e, DISK_WRITE, map_key(f), buf_slice(text));
+        submit(e, DISK_RENAME, map_key(f), (struct slice){NULL, 0});
+    }
+    files_release(&e->files);
+    e->files = *files;
+    *files = (struct map){.entries = NULL};
+    job_over(e);
+}
+
+void engine_resume(struct engine *e)
+{
+    if (engine_busy(e) || e->watching || !last_good_exists(e->good))
+        return;
+    e->task = TASK_RESUME;
+    look(e, ENGINE_LOOKING);
+}
+
+void engine_load(struct engine *e, struct map *files)
+{
+    ASSERT(!engine_busy(e));
+    e->task = TASK_LOAD;
+    write_files(e, files);
+}
+
+void engine_check(struct engine *e, struct map *files)
+{
+    ASSERT(!engine_busy(e));
+    e->task = TASK_CHECK;
+    write_files(e, files);
+}
+
+bool engine_has(const struct engine *e, const char *name, struct slice text)
+{
+    const struct buf *has = map_get(&e->files, slice_str(name));
+    return has != NULL && slice_equal(buf_slice(has), text);
+}
+
+void engine_tell(struct engine *e, struct slice lines, struct slice main_text, bool (*accepted)(struct slice answer))
+{
+    ASSERT(!engine_busy(e));
+    e->task = TASK_TELL;
+    e->state = ENGINE_TELLING;
+    e->tries = 0;
+    e->accepted = accepted;
+    buf_reset(&e->told_main);
+    buf_append_slice(&e->told_main, main_text);
+    buf_reset(&e->lines);
+    buf_append_slice(&e->lines, lines);
+    e->line = 0;
+    talk(e);
+}
+
+/* --- life --- */
+
+bool engine_busy(const struct engine *e) { return e->state != ENGINE_IDLE; }
+
+struct engine *engine_new(const struct engine_options *o)
+{
+    struct engine *e = NEW(struct engine);
+    e->env = o->env;
+    e->o = *o;
+    e->good = last_good_new(o->env, o->durable, o->user);
+    e->program = mem_strdup(o->program);
+    e->hidden = mem_strdup(o->hidden);
+    e->directory = mem_strdup(o->folder);
+    e->main_path = mem_printf("%s/%s", o->folder, o->main_file);
+    e->socket_path = mem_printf("%s/%s", o->folder, o->socket);
+    e->socket_address = mem_printf("unix:%s", e->socket_path);
+    timer_init(&e->patience, impatient);
+    timer_init(&e->again, ask_again);
+    deferred_init(&e->finish, finish);
+    deferred_init(&e->end, end);
+    return e;
+}
+
+void engine_close(struct engine *e, void (*closed)(void *arg), void *arg)
+{
+    e->closed = closed;
+    e->closed_arg = arg;
+    loop_timer_stop(&e->env->loop, &e->again);
+    unwatch(e);
+    if (e->talking)
+        net_close(&e->env->net, &e->conn, false);
+    else
+        end_if_closed(e);
+}

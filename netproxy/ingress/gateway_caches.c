@@ -1,0 +1,149 @@
+#include "common/base.h"
+
+#include "common/encoding/json_scan.h"
+#include "common/kube/client/digest.h"
+#include "common/kube/client/informer.h"
+#include "common/mem.h"
+#include "netproxy/ingress/gateway_caches.h"
+
+#define GROUP "/apis/gateway.networking.k8s.io/v1/"
+#define PATIENCE_MS 5000 /* Ingresses wait so long for lists that do not come */
+
+struct gateway_caches {
+    struct env *env;
+    struct kube_client *client;
+    struct informer *definition, *caches[GATEWAY_KINDS];
+    unsigned unsynced, open;
+    bool known, impatient; /* known: whether there is a definition */
+    struct timer patience;
+    void (*changed)(void *arg);
+    void *arg;
+    void (*closed)(void *arg);
+    void *closed_arg;
+};
+
+bool gateway_caches_settled(const struct gateway_caches *g)
+{
+    return (g->known && (g->caches[0] == NULL || g->unsynced == 0)) || g->impatient;
+}
+
+bool gateway_caches_there(const struct gateway_caches *g) { return g->caches[0] != NULL && g->unsynced == 0; }
+
+const struct map *gateway_caches_of(const struct gateway_caches *g, enum gateway_kind kind)
+{
+    return informer_objects(g->caches[kind]);
+}
+
+static void cache_changed(void *arg, struct object *old, struct object *new)
+{
+    const struct gateway_caches *g = arg;
+    (void)old, (void)new;
+    if (g->unsynced == 0)
+        g->changed(g->arg);
+}
+
+static void cache_synced(void *arg)
+{
+    struct gateway_caches *g = arg;
+    if (--g->unsynced == 0)
+        g->changed(g->arg);
+}
+
+static void waited(struct timer *t)
+{
+    struct gateway_caches *g = container_of(t, struct gateway_caches, patience);
+    g->impatient = true;
+    g->changed(g->arg);
+}
+
+/* The schema is most of a definition. */
+static void keep_conditions(struct slice json, struct buf *out)
+{
+    static const char *const paths[] = {"metadata.name", "metadata.uid", "metadata.resourceVersion",
+                                        "status.conditions"};
+    struct slice v[ARRAY_LEN(paths)];
+    if (json_pick(json, paths, ARRAY_LEN(paths), v, NULL) != 0) {
+        buf_append_slice(out, json); /* whoever reads it finds out */
+        return;
+    }
+    digest_begin(out, v[0], v[1], v[2]);
+    buf_append_char(out, '}');
+    digest_open(out, "\"status\"", '{');
+    digest_put(out, "\"conditions\"", v[3]);
+    buf_append_str(out, "}}");
+}
+
+/* It is served from then on. */
+static bool is_established(const struct object *definition)
+{
+    struct json_doc *d = json_doc_new();
+    struct json_iterator i = json_iterate(json_at(object_tree(definition, d), "status.conditions"));
+    bool is = false;
+    while (json_next(&i))
+        is |= slice_is(json_string_at(i.value, "type"), "Established") &&
+              slice_is(json_string_at(i.value, "status"), "True");
+    json_doc_free(d);
+    return is;
+}
+
+/* The three come together. */
+static void definition_changed(void *arg, struct object *old, struct object *new)
+{
+    static const char *const paths[GATEWAY_KINDS] = {GROUP "gatewayclasses", GROUP "gateways", GROUP "httproutes"};
+    struct gateway_caches *g = arg;
+    (void)old;
+    if (new == NULL || g->caches[0] != NULL || !is_established(new))
+        return;
+    g->unsynced = GATEWAY_KINDS;
+    g->open += GATEWAY_KINDS;
+    for (size_t i = 0; i < GATEWAY_KINDS; i++)
+        g->caches[i] = informer_new(
+            g->client,
+            &(struct informer_options){.path = paths[i], .changed = cache_changed, .synced = cache_synced, .arg = g});
+}
+
+static void definition_synced(void *arg)
+{
+    struct gateway_caches *g = arg;
+    g->known = true;
+    if (gateway_caches_settled(g))
+        g->changed(g->arg);
+}
+
+struct gateway_caches *gateway_caches_new(struct env *env, struct kube_client *client, void (*changed)(void *arg),
+                                          void *arg)
+{
+    struct gateway_caches *g = NEW(struct gateway_caches);
+    *g = (struct gateway_caches){.env = env, .client = client, .open = 1, .changed = changed, .arg = arg};
+    timer_init(&g->patience, waited);
+    loop_timer_start(&env->loop, &g->patience, PATIENCE_MS);
+    g->definition = informer_new(
+        client, &(struct informer_options){.path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
+                                           .field_selector = "metadata.name=httproutes.gateway.networking.k8s.io",
+                                           .digest = keep_conditions,
+                                           .changed = definition_changed,
+                                           .synced = definition_synced,
+                                           .arg = g});
+    return g;
+}
+
+static void part_closed(void *arg)
+{
+    struct gateway_caches *g = arg;
+    if (--g->open > 0)
+        return;
+    void (*closed)(void *arg) = g->closed;
+    void *closed_arg = g->closed_arg;
+    mem_free(g);
+    closed(closed_arg);
+}
+
+void gateway_caches_close(struct gateway_caches *g, void (*closed)(void *arg), void *arg)
+{
+    g->closed = closed;
+    g->closed_arg = arg;
+    loop_timer_stop(&g->env->loop, &g->patience);
+    for (size_t i = 0; i < GATEWAY_KINDS && g->caches[i] != NULL; i++)
+        informer_close(g->caches[i], part_closed, g);
+    informer_close(g->definition, part_closed, g);
+}

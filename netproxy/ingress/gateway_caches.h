@@ -1,0 +1,23 @@
+/* GatewayClasses, Gateways and HTTPRoutes, where the cluster has definitions of them; they may come at any time. */
+#ifndef NETPROXY_INGRESS_GATEWAY_CACHES_H
+#define NETPROXY_INGRESS_GATEWAY_CACHES_H
+
+#include "common/base.h"
+#include "common/kube/client/client.h"
+#include "common/map.h"
+
+struct gateway_caches;
+
+enum gateway_kind { GATEWAY_CLASSES, GATEWAY_GATEWAYS, GATEWAY_ROUTES, GATEWAY_KINDS };
+
+struct gateway_caches *gateway_caches_new(struct env *env, struct kube_client *client, void (*changed)(void *arg),
+                                          void *arg);
+/* Nobody waits for them any more: there are no definitions, the lists are complete, or they do not come. `changed`
+ * follows when that becomes so. */
+bool gateway_caches_settled(const struct gateway_caches *g);
+bool gateway_caches_there(const struct gateway_caches *g); /* all lists are complete */
+const struct map *gateway_caches_of(const struct gateway_caches *g,
+                                    enum gateway_kind kind); /* name → struct object * */
+void gateway_caches_close(struct gateway_caches *g, void (*closed)(void *arg), void *arg);
+
+#endif

@@ -1,0 +1,729 @@
+/* The driver: caches → model → files or commands → engine; a pass at most every INGRESS_SETTLE_MS, one after the other.
+ *
+ *   changed ──▶ settle ──▶ pass ──▶ engine: load, when hosts, paths or certificates changed, or pods outgrew their room
+ *                                           tell, when pods came or went
+ *
+ * A pass looks at all Ingresses, and of Services and their slices at those that they name; changes of others lead to
+ * none. When HAProxy refuses a load, passes check parts of a snapshot (quarantine.h) until it can be loaded. */
+#include "common/base.h"
+
+#include "common/encoding/json_scan.h"
+#include "common/kube/client/informer.h"
+#include "common/crypto/pki.h"
+#include "common/crypto/tls.h"
+#include "netproxy/ingress/certificates.h"
+#include "netproxy/ingress/engine.h"
+#include "netproxy/ingress/gateway_caches.h"
+#include "netproxy/ingress/ingress.h"
+#include "netproxy/ingress/last_good.h"
+#include "netproxy/ingress/nodes.h"
+#include "netproxy/ingress/quarantine.h"
+#include "netproxy/ingress/reports.h"
+#include "netproxy/ingress/teller.h"
+
+#include <stdio.h>
+
+#define RESUME_RETRY_MS 5000
+#define SERVICE_LABEL SLICE("kubernetes.io/service-name")
+
+enum watched {
+    WATCHED_INGRESSES,
+    WATCHED_CLASSES,
+    WATCHED_SERVICES,
+    WATCHED_SLICES,
+    WATCHED_SECRETS,
+    WATCHED_NODES,
+    WATCHED_COUNT
+};
+
+/* EndpointSlices of one Service, for one pass. */
+struct sliced {
+    struct object **slices;
+    size_t count;
+};
+
+struct ingress {
+    struct env *env;
+    struct kube_client *client;
+    struct config_options config; /* its texts are owned */
+    char *node_name, *default_secret;
+    struct informer *caches[WATCHED_COUNT];
+    unsigned unsynced, open; /* open: informers, engine, teller */
+    struct timer settle;
+    struct timer resume;  /* HAProxy must serve even while no pass can run, because the API is unreachable */
+    struct mem_pool pool; /* of documents */
+    struct certificates certificates;
+    struct buf own_certificate; /* for who asks for a host that has none */
+    struct map asked;           /* Services and Secrets that the last pass asked for */
+    struct buf addresses;       /* JSON: where Ingresses are reached */
+    bool addresses_given;
+    size_t rank;      /* how many nodes come before this one */
+    struct buf frame; /* the main file without servers, as it was loaded; empty: the next pass loads */
+    struct slots slots;
+    struct engine *engine;
+    struct quarantine quarantine;
+    struct teller *teller;
+    struct gateway_caches *gateway_caches;
+    bool again;   /* something changed while the engine was busy */
+    bool applied; /* HAProxy runs with what complete lists said */
+    unsigned retry_ms;
+    struct err last; /* why it does not */
+    size_t routes, backends, problems;
+    uint64_t loads, tells, failures, loaded_ms;
+    void (*closed)(void *arg); /* NULL: it is not closing */
+    void *closed_arg;
+};
+
+struct pass {
+    struct ingress *owner;
+    struct json_doc *doc;
+    struct quarantine_input input;
+    struct map excluded;
+    struct map slices; /* Service → struct sliced * */
+    struct model model;
+    struct gateways gateways;
+};
+
+static void settle_in(struct ingress *n, unsigned ms)
+{
+    if (n->closed == NULL && n->unsynced == 0 && gateway_caches_settled(n->gateway_caches) && !timer_armed(&n->settle))
+        loop_timer_start(&n->env->loop, &n->settle, ms);
+}
+
+/* --- what the model asks for --- */
+
+static const struct json *view_service(void *arg, struct slice key)
+{
+    const struct pass *p = arg;
+    const struct object *o = map_get(p->input.objects[QUARANTINE_SERVICES], key);
+    map_put(&p->owner->asked, key, p->owner);
+    return o == NULL ? NULL : object_tree(o, p->doc);
+}
+
+static const struct json *view_slice_next(void *arg, struct slice key, size_t *at)
+{
+    const struct pass *p = arg;
+    const struct sliced *s = map_get(&p->slices, key);
+    return s == NULL || *at == s->count ? NULL : object_tree(s->slices[(*at)++], p->doc);
+}
+
+/* A Secret may have the name of a Service: then there is a pass too many now and then. */
+static int view_certificate(void *arg, struct slice key, struct err *reterr)
+{
+    const struct pass *p = arg;
+    map_put(&p->owner->asked, key, p->owner);
+    return certificates_check(p->input.certificates, key, reterr);
+}
+
+/* "namespace/name"; empty: it belongs to none. */
+static struct slice service_of(const struct object *slice, struct buf *out)
+{
+    const struct slice name = slice == NULL ? (struct slice){NULL, 0} : object_label(slice, SERVICE_LABEL);
+    buf_reset(out);
+    if (name.size > 0)
+        buf_printf(out, "%.*s/%.*s", SLICE_ARGS(slice->namespace), SLICE_ARGS(name));
+    return buf_slice(out);
+}
+
+static void index_slices(struct pass *p)
+{
+    struct buf text = {0};
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(informer_objects(p->owner->caches[WATCHED_SLICES]), &at)) != NULL;) {
+        const struct slice key = service_of(e->value, &text);
+        struct sliced *s = map_get(&p->slices, key);
+        if (key.size == 0)
+            continue;
+        if (s == NULL) {
+            s = NEW(struct sliced);
+            map_put(&p->slices, key, s);
+        }
+        if ((s->count & (s->count - 1)) == 0) /* full: its room is a power of two */
+            s->slices = mem_realloc(s->slices, MAX(s->count * 2, (size_t)1) * sizeof(struct object *));
+        s->slices[s->count++] = e->value;
+    }
+    buf_release(&text);
+}
+
+static const struct json **trees_of(const struct map *objects, struct json_doc *d, size_t *ret_count)
+{
+    const struct json **list = mem_alloc((objects->size + 1) * sizeof *list);
+    struct map_entry *e;
+    *ret_count = 0;
+    for (size_t at = 0; (e = map_next(objects, &at)) != NULL;)
+        list[(*ret_count)++] = object_tree(e->value, d);
+    return list;
+}
+
+static const struct json *addresses_of(const struct ingress *n, struct json_doc *d)
+{
+    struct json *ret = NULL;
+    const int rv = json_parse(d, buf_slice(&n->addresses), &ret, NULL);
+    ASSERT(rv == 0); /* we have written it */
+    return ret;
+}
+
+static void add_gateways(const struct ingress *n, struct pass *p, const struct view *view)
+{
+    const struct json **lists[GATEWAY_KINDS];
+    size_t counts[GATEWAY_KINDS];
+    const struct map *const objects[GATEWAY_KINDS] = {[GATEWAY_CLASSES] = p->input.objects[QUARANTINE_GATEWAY_CLASSES],
+                                                      [GATEWAY_GATEWAYS] = p->input.objects[QUARANTINE_GATEWAYS],
+                                                      [GATEWAY_ROUTES] = p->input.objects[QUARANTINE_ROUTES]};
+    for (int i = 0; i < GATEWAY_KINDS; i++)
+        lists[i] = trees_of(objects[i], p->doc, &counts[i]);
+    const struct gateway_input in = {.classes = lists[GATEWAY_CLASSES],
+                                     .gateways = lists[GATEWAY_GATEWAYS],
+                                     .routes = lists[GATEWAY_ROUTES],
+                                     .class_count = counts[GATEWAY_CLASSES],
+                                     .gateway_count = counts[GATEWAY_GATEWAYS],
+                                     .route_count = counts[GATEWAY_ROUTES],
+                                     .addresses = addresses_of(n, p->doc),
+                                     .http_port = n->config.http_port,
+                                     .https_port = n->config.https_port,
+                                     .view = *view,
+                                     .excluded = &p->excluded};
+    gateways_make(&in, &p->model, p->doc, &p->gateways);
+    for (size_t i = 0; i < GATEWAY_KINDS; i++)
+        mem_free((void *)lists[i]);
+}
+
+static struct quarantine_input live_input(const struct ingress *n)
+{
+    static const struct map none;
+    const bool gateways = gateway_caches_there(n->gateway_caches);
+    return (struct quarantine_input){
+        .objects = {[QUARANTINE_INGRESSES] = informer_objects(n->caches[WATCHED_INGRESSES]),
+                    [QUARANTINE_GATEWAYS] = gateways ? gateway_caches_of(n->gateway_caches, GATEWAY_GATEWAYS) : &none,
+                    [QUARANTINE_ROUTES] = gateways ? gateway_caches_of(n->gateway_caches, GATEWAY_ROUTES) : &none,
+                    [QUARANTINE_INGRESS_CLASSES] = informer_objects(n->caches[WATCHED_CLASSES]),
+                    [QUARANTINE_GATEWAY_CLASSES] =
+                        gateways ? gateway_caches_of(n->gateway_caches, GATEWAY_CLASSES) : &none,
+                    [QUARANTINE_SERVICES] = informer_objects(n->caches[WATCHED_SERVICES])},
+        .certificates = &n->certificates};
+}
+
+static void pass_begin(struct ingress *n, struct pass *p)
+{
+    struct model_input in = {.view = {view_service, view_slice_next, view_certificate, p}, .excluded = &p->excluded};
+    const struct quarantine_input live = live_input(n);
+    *p = (struct pass){.owner = n, .doc = json_doc_new_in(&n->pool), .input = quarantine_input(&n->quarantine, &live)};
+    quarantine_exclude(&n->quarantine, &p->input, clock_monotonic_ms(&n->env->clock), &p->excluded);
+    map_release(&n->asked);
+    index_slices(p);
+    in.ingresses = trees_of(p->input.objects[QUARANTINE_INGRESSES], p->doc, &in.ingress_count);
+    in.classes = trees_of(p->input.objects[QUARANTINE_INGRESS_CLASSES], p->doc, &in.class_count);
+    model_make(&in, &p->model);
+    add_gateways(n, p, &in.view);
+    mem_free((void *)in.ingresses);
+    mem_free((void *)in.classes);
+    n->routes = p->model.route_count + p->gateways.match_count;
+    n->backends = p->model.backends.by_name.size;
+    n->problems = p->model.problem_count;
+}
+
+static void pass_end(struct pass *p)
+{
+    struct map_entry *e;
+    model_release(&p->model);
+    gateways_release(&p->gateways);
+    for (size_t at = 0; (e = map_next(&p->slices, &at)) != NULL;) {
+        mem_free(((struct sliced *)e->value)->slices);
+        mem_free(e->value);
+    }
+    map_release(&p->slices);
+    map_release(&p->excluded);
+    json_doc_free(p->doc);
+}
+
+static void tell(struct ingress *n, const struct pass *p)
+{
+    const struct findings f = {
+        .env = n->env,
+        .teller = n->teller,
+        .node_name = n->node_name,
+        .rank = n->rank,
+        .addresses = n->addresses.data,
+        .model = &p->model,
+        .gateways = &p->gateways,
+        .classes = informer_objects(n->caches[WATCHED_CLASSES]),
+        .gateway_classes =
+            gateway_caches_there(n->gateway_caches) ? gateway_caches_of(n->gateway_caches, GATEWAY_CLASSES) : NULL,
+    };
+    reports_tell(&f, p->doc);
+}
+
+/* --- what HAProxy is told --- */
+
+static void put_file(struct map *files, const char *name, struct buf text)
+{
+    struct buf *file = NEW(struct buf);
+    *file = text;
+    file = map_put(files, slice_str(name), file); /* a Secret may be named twice */
+    if (file != NULL)
+        buf_release(file);
+    mem_free(file);
+}
+
+static void put_certificate(const struct pass *p, struct map *files, const char *name, struct slice secret)
+{
+    struct buf text = {0};
+    buf_append_slice(&text, certificates_pem(p->input.certificates, secret));
+    put_file(files, name, text);
+}
+
+/* All but the main one. */
+static void make_files(const struct pass *p, struct map *ret)
+{
+    const struct ingress *n = p->owner;
+    const struct model *m = &p->model;
+    const struct slice usual = slice_str(n->default_secret);
+    for (int i = 0; i < CONFIG_MAPS; i++) {
+        struct buf text = {0};
+        config_map(m, (enum config_map)i, &text);
+        put_file(ret, config_map_names[i], text);
+    }
+    for (size_t i = 0; i < m->certificate_count; i++) {
+        struct buf name = {0};
+        const struct slice secret = slice_str(m->certificates[i].secret);
+        config_certificate_name(secret, &name);
+        put_certificate(p, ret, name.data, secret);
+        buf_release(&name);
+    }
+    if (certificates_pem(p->input.certificates, usual).size > 0) {
+        put_certificate(p, ret, CONFIG_DEFAULT_CERTIFICATE, usual);
+    } else {
+        struct buf text = {0};
+        buf_append_slice(&text, buf_slice(&n->own_certificate));
+        put_file(ret, CONFIG_DEFAULT_CERTIFICATE, text);
+    }
+}
+
+static bool runs_with(const struct ingress *n, const struct map *files)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(files, &at)) != NULL;)
+        if (!engine_has(n->engine, e->key, buf_slice(e->value)))
+            return false;
+    return true;
+}
+
+static void load(struct ingress *n, const struct model *m, const struct gateways *g, struct map *files)
+{
+    struct buf text = {0};
+    n->loads++;
+    n->loaded_ms = clock_monotonic_ms(&n->env->clock);
+    slots_lay(&n->slots, &m->backends);
+    config_main(m, g, &n->config, &n->slots, &text);
+    put_file(files, CONFIG_MAIN, text);
+    engine_load(n->engine, files);
+}
+
+static void check(struct ingress *n, const struct pass *p)
+{
+    struct map files = {.entries = NULL};
+    struct slots slots = {.rows = {.entries = NULL}};
+    struct buf text = {0};
+    make_files(p, &files);
+    slots_lay(&slots, &p->model.backends);
+    config_main(&p->model, &p->gateways, &n->config, &slots, &text);
+    put_file(&files, CONFIG_MAIN, text);
+    engine_check(n->engine, &files);
+    slots_release(&slots);
+}
+
+/* Processes that have given their sockets away live on for a while: when much changes, there are to be few of them. */
+static void apply(struct ingress *n, const struct pass *p)
+{
+    const struct model *m = &p->model;
+    const struct gateways *g = &p->gateways;
+    const uint64_t since_ms = clock_monotonic_ms(&n->env->clock) - n->loaded_ms;
+    struct map files = {.entries = NULL};
+    struct buf frame = {0}, commands = {0};
+    config_main(m, g, &n->config, NULL, &frame);
+    make_files(p, &files);
+    if (slice_equal(buf_slice(&frame), buf_slice(&n->frame)) && runs_with(n, &files) &&
+        slots_change(&n->slots, &m->backends, &commands)) {
+        if (commands.size > 0) {
+            n->tells++;
+            buf_reset(&frame);
+            config_main(m, g, &n->config, &n->slots, &frame);
+            engine_tell(n->engine, buf_slice(&commands), buf_slice(&frame), slots_accepted);
+        }
+    } else if (n->loads > 0 && since_ms < INGRESS_LOAD_REST_MS) {
+        buf_reset(&n->frame); /* what the slots say now nobody has been told */
+        settle_in(n, (unsigned)(INGRESS_LOAD_REST_MS - since_ms));
+    } else {
+        load(n, m, g, &files);
+        buf_reset(&n->frame);
+        buf_append_slice(&n->frame, buf_slice(&frame));
+    }
+    files_release(&files);
+    buf_release(&frame);
+    buf_release(&commands);
+}
+
+static void settle(struct timer *t)
+{
+    struct ingress *n = container_of(t, struct ingress, settle);
+    struct pass p;
+    if (engine_busy(n->engine)) {
+        n->again = true;
+        return;
+    }
+    pass_begin(n, &p);
+    if (n->quarantine.state == QUARANTINE_IDLE)
+        tell(n, &p);
+    if (n->quarantine.state == QUARANTINE_CHECKING)
+        check(n, &p);
+    else
+        apply(n, &p);
+    pass_end(&p);
+}
+
+/* True if the next pass checks another configuration, or loads the one that has passed. */
+static bool search_continues(struct ingress *n, int status, const struct err *why)
+{
+    struct quarantine *q = &n->quarantine;
+    if (q->state == QUARANTINE_IDLE && status == ERR_INVALID) {
+        const struct quarantine_input live = live_input(n);
+        log_warn(n->env->log, "searching for the objects that HAProxy refuses", "reason=\"%s\"", why->message);
+        n->failures++;
+        buf_reset(&n->frame);
+        quarantine_begin(q, &live);
+        return true;
+    }
+    if (q->state == QUARANTINE_CHECKING && (status == 0 || status == ERR_INVALID))
+        return quarantine_checked(q, status == 0 ? NULL : why->message, clock_monotonic_ms(&n->env->clock));
+    n->again |= q->state != QUARANTINE_IDLE; /* the snapshot is old, and its problems are not reported yet */
+    quarantine_end(q);
+    return false;
+}
+
+static void engine_done(void *arg, int status, const struct err *why)
+{
+    struct ingress *n = arg;
+    if (search_continues(n, status, why)) {
+        settle_in(n, 0);
+        return;
+    }
+    if (status == 0) {
+        n->applied = true;
+        n->last = (struct err){.code = 0};
+        n->retry_ms = INGRESS_RETRY_MIN_MS;
+        if (n->again)
+            settle_in(n, INGRESS_SETTLE_MS);
+        n->again = false;
+        return;
+    }
+    n->failures++;
+    n->last = *why;
+    buf_reset(&n->frame);
+    log_error(n->env->log, "HAProxy goes on as before", "reason=\"%s\" retry_ms=%u", why->message, n->retry_ms);
+    settle_in(n, n->retry_ms);
+    n->retry_ms = MIN(n->retry_ms * 2, (unsigned)INGRESS_RETRY_MAX_MS);
+}
+
+static void resume(struct timer *t) { engine_resume(container_of(t, struct ingress, resume)->engine); }
+
+static void engine_resumed(void *arg, const struct err *why)
+{
+    struct ingress *n = arg;
+    if (why == NULL) {
+        log_info(n->env->log, "HAProxy serves the last good configuration", "directory=%s", n->config.folder);
+    } else {
+        n->failures++;
+        log_error(n->env->log, "HAProxy does not start with the last good configuration", "reason=\"%s\" retry_ms=%d",
+                  why->message, RESUME_RETRY_MS);
+        loop_timer_start(&n->env->loop, &n->resume, RESUME_RETRY_MS);
+    }
+    if (n->again)
+        settle_in(n, 0);
+    n->again = false;
+}
+
+static void engine_died(void *arg)
+{
+    struct ingress *n = arg;
+    log_error(n->env->log, "HAProxy has ended by itself", "retry_ms=%d", INGRESS_RETRY_MIN_MS);
+    n->failures++;
+    n->applied = false;
+    loop_timer_start(&n->env->loop, &n->resume, INGRESS_RETRY_MIN_MS);
+    buf_reset(&n->frame);
+    settle_in(n, 0);
+}
+
+/* --- caches --- */
+
+/* Of an Ingress only the status, and to what we want. */
+static bool is_our_doing(const struct ingress *n, const struct object *old, const struct object *new)
+{
+    static const char *const paths[] = {"spec", "metadata.annotations", "metadata.deletionTimestamp",
+                                        "status.loadBalancer.ingress"};
+    struct slice a[ARRAY_LEN(paths)], b[ARRAY_LEN(paths)];
+    if (old == NULL || new == NULL || json_pick(bytes_slice(old->json), paths, ARRAY_LEN(paths), a, NULL) != 0 ||
+        json_pick(bytes_slice(new->json), paths, ARRAY_LEN(paths), b, NULL) != 0)
+        return false;
+    for (size_t i = 0; i < 3; i++)
+        if (!slice_equal(a[i], b[i]))
+            return false;
+    return slice_equal(b[3], buf_slice(&n->addresses));
+}
+
+static void ingress_changed(void *arg, struct object *old, struct object *new)
+{
+    if (!is_our_doing(arg, old, new))
+        settle_in(arg, INGRESS_SETTLE_MS);
+}
+
+static void changed(void *arg, struct object *old, struct object *new)
+{
+    (void)old, (void)new;
+    settle_in(arg, INGRESS_SETTLE_MS);
+}
+
+static void gateways_changed(void *arg) { settle_in(arg, INGRESS_SETTLE_MS); }
+
+static void service_changed(void *arg, struct object *old, struct object *new)
+{
+    struct ingress *n = arg;
+    if (map_get(&n->asked, slice_str(new != NULL ? new->key : old->key)) != NULL)
+        settle_in(n, INGRESS_SETTLE_MS);
+}
+
+static void slice_changed(void *arg, struct object *old, struct object *new)
+{
+    struct ingress *n = arg;
+    struct buf text = {0};
+    if (map_get(&n->asked, service_of(old, &text)) != NULL || map_get(&n->asked, service_of(new, &text)) != NULL)
+        settle_in(n, INGRESS_SETTLE_MS);
+    buf_release(&text);
+}
+
+static void secret_put(struct ingress *n, struct slice key, const struct json *secret)
+{
+    certificates_put(&n->certificates, key, secret);
+    if (map_get(&n->asked, key) != NULL || slice_is(key, n->default_secret) || n->quarantine.refused.size > 0)
+        settle_in(n, INGRESS_SETTLE_MS);
+}
+
+static void secret_changed(void *arg, struct object *old, struct object *new)
+{
+    struct json_doc *d = json_doc_new();
+    (void)old; /* the cache keeps none */
+    secret_put(arg, slice_str(new->key), object_tree(new, d));
+    json_doc_free(d);
+}
+
+static void secret_gone(void *arg, struct slice key) { secret_put(arg, key, NULL); }
+
+static bool keeps_none(const struct object *secret)
+{
+    (void)secret;
+    return true;
+}
+
+static void learn_addresses(struct ingress *n)
+{
+    struct buf addresses = {0};
+    nodes_addresses(informer_objects(n->caches[WATCHED_NODES]), n->node_name, &addresses, &n->rank);
+    if (!n->addresses_given) {
+        buf_reset(&n->addresses);
+        buf_append_slice(&n->addresses, buf_slice(&addresses));
+    }
+    buf_release(&addresses);
+}
+
+/* Nodes report themselves all the time, and seldom something else than before. */
+static void node_changed(void *arg, struct object *old, struct object *new)
+{
+    struct ingress *n = arg;
+    if (n->unsynced > 0 || (old != NULL && new != NULL &&nodes_same(old, new)))
+        return;
+    learn_addresses(n);
+    settle_in(n, INGRESS_SETTLE_MS);
+}
+
+static void synced(void *arg)
+{
+    struct ingress *n = arg;
+    if (--n->unsynced > 0)
+        return;
+    learn_addresses(n);
+    settle_in(n, 0);
+}
+
+static void watch_api(struct ingress *n, const char *node_selector)
+{
+    const struct informer_options rows[WATCHED_COUNT] = {
+        [WATCHED_INGRESSES] = {.path = "/apis/networking.k8s.io/v1/ingresses", .changed = ingress_changed},
+        [WATCHED_CLASSES] = {.path = INGRESS_CLASSES, .changed = changed},
+        [WATCHED_SERVICES] = {.path = "/api/v1/services", .changed = service_changed},
+        [WATCHED_SLICES] = {.path = "/apis/discovery.k8s.io/v1/endpointslices", .changed = slice_changed},
+        [WATCHED_SECRETS] = {.path = "/api/v1/secrets",
+                             .field_selector = "type=kubernetes.io/tls",
+                             .passes = keeps_none,
+                             .gone = secret_gone,
+                             .changed = secret_changed},
+        [WATCHED_NODES] = {.path = "/api/v1/nodes",
+                           .label_selector = node_selector[0] == '\0' ? NULL : node_selector,
+                           .digest = nodes_digest,
+                           .changed = node_changed},
+    };
+    n->unsynced = WATCHED_COUNT;
+    for (size_t i = 0; i < WATCHED_COUNT; i++) {
+        struct informer_options o = rows[i];
+        o.synced = synced;
+        o.arg = n;
+        n->caches[i] = informer_new(n->client, &o);
+    }
+    n->gateway_caches = gateway_caches_new(n->env, n->client, gateways_changed, n);
+    n->open += WATCHED_COUNT + 1;
+}
+
+/* --- the component --- */
+
+static int own_certificate(struct ingress *n, struct err *reterr)
+{
+    char *certificate = mem_printf("%s/own.crt", n->config.folder), *key = mem_printf("%s/own.key", n->config.folder);
+    int rv = pki_make_ca("keelson ingress", clock_wall_ms(&n->env->clock) / 1000, 3650, certificate, key, reterr);
+    if (rv == 0)
+        rv = tls_read_pem(certificate, &n->own_certificate, reterr);
+    if (rv == 0)
+        rv = tls_read_pem(key, &n->own_certificate, reterr);
+    mem_free(certificate);
+    mem_free(key);
+    return rv;
+}
+
+/* "203.0.113.7,lb.example.com" as status.loadBalancer.ingress. */
+static void give_addresses(struct ingress *n, struct slice text)
+{
+    n->addresses_given = text.size > 0;
+    buf_append_char(&n->addresses, '[');
+    while (text.size > 0) {
+        const struct slice one = slice_cut(&text, ',');
+        bool is_name = false;
+        for (size_t i = 0; i < one.size; i++)
+            is_name |= strchr("0123456789.", one.data[i]) == NULL;
+        buf_printf(&n->addresses, "%s{\"%s\":", n->addresses.size > 1 ? "," : "", is_name ? "hostname" : "ip");
+        json_print_string(one, &n->addresses);
+        buf_append_char(&n->addresses, '}');
+    }
+    buf_append_char(&n->addresses, ']');
+}
+
+static void own_texts(struct config_options *c)
+{
+    const char **const texts[] = {&c->folder,         &c->address,    &c->user,    &c->proxies,
+                                  &c->proxy_protocol, &c->access_log, &c->metrics, &c->chroot};
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++)
+        *texts[i] = mem_strdup(*texts[i]);
+}
+
+static void free_all(struct ingress *n)
+{
+    const struct config_options *c = &n->config;
+    const char *const texts[] = {c->folder,         c->address,    c->user,    c->proxies,
+                                 c->proxy_protocol, c->access_log, c->metrics, c->chroot};
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++)
+        mem_free((void *)(uintptr_t)texts[i]);
+    certificates_release(&n->certificates);
+    quarantine_release(&n->quarantine);
+    slots_release(&n->slots);
+    map_release(&n->asked);
+    mem_pool_release(&n->pool);
+    buf_release(&n->own_certificate);
+    buf_release(&n->addresses);
+    buf_release(&n->frame);
+    mem_free(n->node_name);
+    mem_free(n->default_secret);
+    mem_free(n);
+}
+
+int ingress_new(struct env *env, const struct ingress_options *o, struct ingress **ret, struct err *reterr)
+{
+    struct ingress *n = NEW(struct ingress);
+    n->env = env;
+    n->client = o->client;
+    n->config = o->config;
+    own_texts(&n->config);
+    n->node_name = mem_strdup(o->node_name);
+    n->default_secret = mem_strdup(o->certificate);
+    n->retry_ms = INGRESS_RETRY_MIN_MS;
+    const int rv = own_certificate(n, reterr);
+    if (rv != 0) {
+        free_all(n);
+        return rv;
+    }
+    give_addresses(n, slice_str(o->addresses));
+    timer_init(&n->settle, settle);
+    timer_init(&n->resume, resume);
+    n->engine = engine_new(&(struct engine_options){.env = env,
+                                                    .durable = o->durable,
+                                                    .program = o->program,
+                                                    .hidden = o->hidden,
+                                                    .user = n->config.user,
+                                                    .folder = n->config.folder,
+                                                    .main_file = CONFIG_MAIN,
+                                                    .socket = CONFIG_SOCKET,
+                                                    .done = engine_done,
+                                                    .resumed = engine_resumed,
+                                                    .died = engine_died,
+                                                    .arg = n});
+    engine_resume(n->engine);
+    n->teller = teller_new(env, o->client);
+    n->open = 2;
+    watch_api(n, o->node_selector);
+    *ret = n;
+    return 0;
+}
+
+bool ingress_ready(const struct ingress *n) { return n->applied; }
+
+void ingress_waits(const struct ingress *n, struct buf *out)
+{
+    if (n->unsynced > 0)
+        buf_append_str(out, "the apiservers have not told it all Ingresses, Services and Secrets yet");
+    else
+        buf_printf(out, "HAProxy does not run yet%s%s", n->last.code == 0 ? "" : ": ",
+                   n->last.code == 0 ? "" : n->last.message);
+}
+
+void ingress_metrics(const struct ingress *n, struct buf *out)
+{
+    buf_printf(out,
+               "# TYPE keelson_ingress_routes gauge\nkeelson_ingress_routes %zu\n"
+               "# TYPE keelson_ingress_backends gauge\nkeelson_ingress_backends %zu\n"
+               "# TYPE keelson_ingress_problems gauge\nkeelson_ingress_problems %zu\n"
+               "# TYPE keelson_ingress_refused_objects gauge\nkeelson_ingress_refused_objects %zu\n"
+               "# TYPE keelson_ingress_loads_total counter\nkeelson_ingress_loads_total %llu\n"
+               "# TYPE keelson_ingress_pod_changes_total counter\nkeelson_ingress_pod_changes_total %llu\n"
+               "# TYPE keelson_ingress_failures_total counter\nkeelson_ingress_failures_total %llu\n",
+               n->routes, n->backends, n->problems, n->quarantine.refused.size, (unsigned long long)n->loads,
+               (unsigned long long)n->tells, (unsigned long long)n->failures);
+}
+
+static void part_closed(void *arg)
+{
+    struct ingress *n = arg;
+    if (--n->open > 0)
+        return;
+    void (*closed)(void *arg) = n->closed;
+    void *closed_arg = n->closed_arg;
+    free_all(n);
+    closed(closed_arg);
+}
+
+void ingress_close(struct ingress *n, void (*closed)(void *arg), void *arg)
+{
+    n->closed = closed;
+    n->closed_arg = arg;
+    loop_timer_stop(&n->env->loop, &n->settle);
+    loop_timer_stop(&n->env->loop, &n->resume);
+    engine_close(n->engine, part_closed, n);
+    teller_close(n->teller, part_closed, n);
+    gateway_caches_close(n->gateway_caches, part_closed, n);
+    for (size_t i = 0; i < WATCHED_COUNT; i++)
+        informer_close(n->caches[i], part_closed, n);
+}

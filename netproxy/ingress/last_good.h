@@ -1,0 +1,32 @@
+/* The files of the last HAProxy that started, in memory and in one file of the state directory. That file is replaced
+ * atomically and synced, so it is whole after a power cut. It holds TLS keys and has mode 0600.
+ *
+ *   one frame (common/encoding/wire/frame.h): FRAME_FORMAT_1, user, NUL, then for each file: name, NUL, text, NUL */
+#ifndef NETPROXY_INGRESS_LAST_GOOD_H
+#define NETPROXY_INGRESS_LAST_GOOD_H
+
+#include "common/base.h"
+#include "common/env/env.h"
+#include "common/map.h"
+
+#define LAST_GOOD_PREFIX "last-good" /* of its files' names */
+/* Older releases remove unknown *.pem files, so a rollback leaves no stale keys or routes behind. */
+#define LAST_GOOD_FILE LAST_GOOD_PREFIX ".pem"
+
+struct last_good;
+
+/* Reads the stored files; a damaged store is logged and counts as empty. `disk` syncs what it writes.
+ * `user` is the one that HAProxy must become, or NULL. Files for another user are ignored: root would start an HAProxy
+ * that stays root. */
+struct last_good *last_good_new(struct env *env, struct disk disk, const char *user);
+bool last_good_exists(const struct last_good *g);
+/* Maps of files are name → struct buf *. All three functions copy. */
+void last_good_get(const struct last_good *g, struct map *ret);
+void last_good_set(struct last_good *g, const struct map *files);
+void last_good_set_file(struct last_good *g, const char *name, struct slice text);
+/* Stores a pending change first. `closed` is never called inside this call. */
+void last_good_close(struct last_good *g, void (*closed)(void *arg), void *arg);
+
+void files_release(struct map *files); /* leaves it empty */
+
+#endif

@@ -1,0 +1,191 @@
+/* ingress: flags, the real env, run. */
+#include "common/base.h"
+
+#include "common/kube/client/process.h"
+#include "common/mem.h"
+#include "common/uv/uv_confine.h"
+#include "common/uv/uv_env.h"
+#include "common/uv/uv_seed.h"
+#include "netproxy/ingress/confined.h"
+#include "netproxy/ingress/ingress.h"
+
+#include <unistd.h>
+
+struct process {
+    struct ingress *ingress;
+    const char *node_name, *state, *program, *user, *chroot, *node_selector, *addresses, *certificate, *address,
+        *proxies;
+    const char *proxy_protocol, *access_log, *metrics_address;
+    int64_t http_port, https_port;
+    bool confine;
+};
+
+static bool ready(void *component) { return ingress_ready(((struct process *)component)->ingress); }
+static void waits(void *component, struct buf *out) { ingress_waits(((struct process *)component)->ingress, out); }
+static void metrics(void *component, struct buf *out) { ingress_metrics(((struct process *)component)->ingress, out); }
+
+static void close_ingress(void *component, void (*closed)(void *arg), void *arg)
+{
+    ingress_close(((struct process *)component)->ingress, closed, arg);
+}
+
+/* HAProxy has blanks between the networks of a list. What else would end there in its configuration is refused. */
+static int take_list(const char *flag, const char *text, char **ret, struct err *reterr)
+{
+    if (strspn(text, "0123456789abcdefABCDEF:./,") != strlen(text))
+        return err_set(reterr, ERR_BAD_REQUEST, "--%s '%s': addresses or networks such as 10.0.0.0/8, several with ','",
+                       flag, text);
+    *ret = mem_strdup(text);
+    for (char *at = *ret; (at = strchr(at, ',')) != NULL;)
+        *at = ' ';
+    return 0;
+}
+
+static int take_word(const char *flag, const char *text, struct err *reterr)
+{
+    return strpbrk(text, " \t\r\n\"'\\#") == NULL
+               ? 0
+               : err_set(reterr, ERR_BAD_REQUEST, "--%s '%s' has blanks, quotes or '#'", flag, text);
+}
+
+static int check(const struct process *me, struct err *reterr)
+{
+    const struct {
+        const char *flag, *text;
+    } words[] = {{"state", me->state},     {"haproxy-user", me->user},     {"haproxy-chroot", me->chroot},
+                 {"address", me->address}, {"access-log", me->access_log}, {"haproxy-metrics", me->metrics_address}};
+    if (me->node_name == NULL || me->state == NULL)
+        return err_set(reterr, ERR_BAD_REQUEST, "--node-name and --state are needed");
+    if (me->state[0] != '/' || strlen(me->state) > INGRESS_FOLDER_MAX)
+        return err_set(reterr, ERR_BAD_REQUEST, "--state '%s': an absolute path of at most %d bytes", me->state,
+                       INGRESS_FOLDER_MAX);
+    if (me->http_port < 1 || me->http_port > UINT16_MAX || me->https_port < 1 || me->https_port > UINT16_MAX ||
+        me->http_port == me->https_port)
+        return err_set(reterr, ERR_BAD_REQUEST, "--http-port and --https-port: 1 to 65535, two of them");
+    for (size_t i = 0; i < ARRAY_LEN(words); i++)
+        if (take_word(words[i].flag, words[i].text, reterr) != 0)
+            return ERR_BAD_REQUEST;
+    return 0;
+}
+
+/* HAProxy's files are written again after a boot, so only the last good configuration is synced. */
+static int open_state(struct kube_process *p, const char *directory, struct disk *ret_durable, struct err *reterr)
+{
+    int rv = uv_env_add_disk(p->uv, directory, reterr);
+    if (rv != 0)
+        return rv;
+    uv_env_disk_scratch(p->uv);
+    const struct disk scratch = p->env->disk;
+    rv = uv_env_add_files(p->uv, directory, reterr);
+    if (rv == 0)
+        *ret_durable = p->env->disk;
+    p->env->disk = scratch;
+    return rv;
+}
+
+static int start(void *component, struct kube_process *p, struct err *reterr)
+{
+    struct process *me = component;
+    char *proxies = NULL, *proxy_protocol = NULL;
+    struct disk durable = {0};
+    int rv = check(me, reterr);
+    if (rv == 0 && me->confine && (p->key == NULL || !uv_has_landlock()))
+        rv = err_set(reterr, ERR_BAD_REQUEST, "--haproxy-confine needs --key and a kernel with Landlock");
+    if (rv == 0)
+        rv = take_list("proxies", me->proxies, &proxies, reterr);
+    if (rv == 0)
+        rv = take_list("proxy-protocol-from", me->proxy_protocol, &proxy_protocol, reterr);
+    if (rv == 0)
+        rv = open_state(p, me->state, &durable, reterr);
+    if (rv == 0) {
+        uv_env_add_proc(p->uv);
+        const struct ingress_options o = {
+            .client = p->client,
+            .durable = durable,
+            .node_name = me->node_name,
+            .program = me->program,
+            .hidden = me->confine ? p->key : NULL,
+            .config = {.folder = me->state,
+                       .address = me->address,
+                       .http_port = (unsigned)me->http_port,
+                       .https_port = (unsigned)me->https_port,
+                       .user = geteuid() == 0 && me->user[0] != '\0' ? me->user : NULL,
+                       .chroot = me->chroot[0] != '\0' ? me->chroot : NULL,
+                       .proxies = proxies,
+                       .proxy_protocol = proxy_protocol,
+                       .access_log = me->access_log,
+                       .metrics = me->metrics_address},
+            .node_selector = me->node_selector,
+            .addresses = me->addresses,
+            .certificate = me->certificate,
+        };
+        rv = ingress_new(p->env, &o, &me->ingress, reterr);
+    }
+    mem_free(proxies);
+    mem_free(proxy_protocol);
+    return rv;
+}
+
+int main(int argc, char **argv)
+{
+    uv_seed_tables();
+    struct process me = {.program = "/usr/sbin/haproxy",
+                         .user = "haproxy",
+                         .chroot = "",
+                         .node_selector = "",
+                         .addresses = "",
+                         .certificate = "",
+                         .address = "0.0.0.0",
+                         .proxies = "",
+                         .proxy_protocol = "",
+                         .access_log = "",
+                         .metrics_address = "",
+                         .http_port = 80,
+                         .https_port = 443};
+    const struct flag flags[] = {
+        {"node-name", FLAG_TEXT, &me.node_name, "name of this node", 0, NULL},
+        {"state", FLAG_TEXT, &me.state, "folder for HAProxy's configuration; made when it is missing", 0, NULL},
+        {"address", FLAG_TEXT, &me.address, "where requests are taken", 0, NULL},
+        {"http-port", FLAG_INT, &me.http_port, "for HTTP", 0, NULL},
+        {"https-port", FLAG_INT, &me.https_port, "for HTTPS", 0, NULL},
+        {"default-certificate", FLAG_TEXT, &me.certificate,
+         "NAMESPACE/NAME of the Secret for hosts that have none; empty: a certificate that nobody trusts", 0, NULL},
+        {"status-addresses", FLAG_TEXT, &me.addresses,
+         "addresses or names that Ingresses show as theirs, several with ','; empty: those of the nodes", 0, NULL},
+        {"node-selector", FLAG_TEXT, &me.node_selector, "labels of the nodes that have an ingress; empty: all have", 0,
+         NULL},
+        {"proxies", FLAG_TEXT, &me.proxies,
+         "networks of proxies in front, whose X-Forwarded- headers are believed, several with ','", 0, NULL},
+        {"proxy-protocol-from", FLAG_TEXT, &me.proxy_protocol,
+         "networks whose connections begin with the PROXY protocol, several with ','", 0, NULL},
+        {"access-log", FLAG_TEXT, &me.access_log, "gets a line for each request as syslog: /dev/log or ADDRESS:PORT", 0,
+         NULL},
+        {"haproxy-metrics", FLAG_TEXT, &me.metrics_address, "ADDRESS:PORT of HAProxy's own /metrics; empty: none", 0,
+         NULL},
+        {"haproxy", FLAG_TEXT, &me.program, "the program", 0, NULL},
+        {"haproxy-user", FLAG_TEXT, &me.user, "whom it becomes when it is started by root; empty: nobody else", 0,
+         NULL},
+        {"haproxy-chroot", FLAG_TEXT, &me.chroot,
+         "empty directory that becomes HAProxy's root together with that user, unless --access-log is a socket", 0,
+         "KEELSON_HAPROXY_CHROOT"},
+        {"haproxy-confine", FLAG_BOOL, &me.confine,
+         "limit HAProxy to system files and --state with Landlock, so that it cannot read --key", 0,
+         "KEELSON_HAPROXY_CONFINE"},
+        {0},
+    };
+    const struct kube_process_spec spec = {
+        .component = "ingress",
+        .usage = "ingress: Ingresses into the configuration of an HAProxy on this node\n"
+                 "usage: ingress --node-name NAME --state FOLDER --apiservers URL,URL --ca FILE --cert FILE --key FILE",
+        .listen_http = "127.0.0.1:10254",
+        .flags = flags,
+        .start = start,
+        .ready = ready,
+        .waits = waits,
+        .metrics = metrics,
+        .close = close_ingress,
+    };
+    if (argc > 1 && strcmp(argv[1], CONFINED_FLAG) == 0)
+        return confined_main(argc, argv);
+    return kube_process_main(&spec, &me, argc, argv);
+}

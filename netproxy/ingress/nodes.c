@@ -1,0 +1,79 @@
+#include "common/base.h"
+
+#include "common/encoding/json_scan.h"
+#include "common/kube/client/digest.h"
+#include "common/kube/object.h"
+#include "common/mem.h"
+#include "netproxy/ingress/nodes.h"
+
+#include <stdlib.h>
+
+void nodes_digest(struct slice json, struct buf *out)
+{
+    static const char *const paths[] = {"metadata.name", "metadata.uid", "metadata.resourceVersion",
+                                        "status.conditions", "status.addresses"};
+    struct slice v[ARRAY_LEN(paths)];
+    if (json_pick(json, paths, ARRAY_LEN(paths), v, NULL) != 0) {
+        buf_append_slice(out, json); /* whoever reads it finds out */
+        return;
+    }
+    digest_begin(out, v[0], v[1], v[2]);
+    buf_append_char(out, '}');
+    digest_open(out, "\"status\"", '{');
+    digest_put(out, "\"conditions\"", v[3]);
+    digest_put(out, "\"addresses\"", v[4]);
+    buf_append_str(out, "}}");
+}
+
+bool nodes_same(const struct object *old, const struct object *new)
+{
+    static const char *const paths[] = {"status.addresses"};
+    struct slice a, b;
+    return old->ready == new->ready &&json_pick(bytes_slice(old->json), paths, 1, &a, NULL) == 0 &&
+           json_pick(bytes_slice(new->json), paths, 1, &b, NULL) == 0 && slice_equal(a, b);
+}
+
+/* The address for those outside, where a node has one. */
+static struct slice address_of(const struct json *node)
+{
+    struct slice inner = {NULL, 0};
+    struct json_iterator i = json_iterate(json_at(node, "status.addresses"));
+    while (json_next(&i)) {
+        if (slice_is(json_string_at(i.value, "type"), "ExternalIP"))
+            return json_string_at(i.value, "address");
+        if (slice_is(json_string_at(i.value, "type"), "InternalIP") && inner.size == 0)
+            inner = json_string_at(i.value, "address");
+    }
+    return inner;
+}
+
+static int by_name(const void *a, const void *b)
+{
+    return strcmp((*(struct object *const *)a)->key, (*(struct object *const *)b)->key);
+}
+
+void nodes_addresses(const struct map *nodes, const char *name, struct buf *out, size_t *ret_rank)
+{
+    struct object **list = mem_alloc((nodes->size + 1) * sizeof *list);
+    struct map_entry *e;
+    size_t count = 0, ready = 0;
+    for (size_t at = 0; (e = map_next(nodes, &at)) != NULL; count++) {
+        list[count] = e->value;
+        ready += list[count]->ready == OBJECT_READY;
+    }
+    qsort(list, count, sizeof(struct object *), by_name);
+    *ret_rank = 0;
+    buf_append_char(out, '[');
+    for (size_t i = 0, told = 0; i < count; i++) {
+        if (ready > 0 && list[i]->ready != OBJECT_READY)
+            continue;
+        struct json_doc *d = json_doc_new();
+        const struct slice address = address_of(object_tree(list[i], d));
+        *ret_rank += strcmp(list[i]->key, name) < 0;
+        if (address.size > 0)
+            buf_printf(out, "%s{\"ip\":\"%.*s\"}", told++ > 0 ? "," : "", SLICE_ARGS(address));
+        json_doc_free(d);
+    }
+    buf_append_char(out, ']');
+    mem_free(list);
+}

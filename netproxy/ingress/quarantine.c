@@ -1,0 +1,185 @@
+#include "common/base.h"
+
+#include "common/kube/object.h"
+#include "common/mem.h"
+#include "netproxy/ingress/quarantine.h"
+
+#include <stdlib.h>
+
+struct suspect {
+    enum quarantine_kind kind;
+    const struct object *object; /* of the snapshot */
+};
+
+struct refusal {
+    enum quarantine_kind kind;
+    char *key, *reason;
+    uint64_t fingerprint, since_ms;
+};
+
+static void refusal_free(struct refusal *r)
+{
+    mem_free(r->key);
+    mem_free(r->reason);
+    mem_free(r);
+}
+
+static void append_secret(const struct object *o, struct slice name, const struct certificates *c, struct buf *out)
+{
+    char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(o->namespace), SLICE_ARGS(name));
+    buf_append_be64(out, hash_bytes(certificates_pem(c, slice_str(key))));
+    mem_free(key);
+}
+
+/* Covers the spec and the Secrets that it names. It ignores the status, which this controller writes. */
+static uint64_t fingerprint(const struct object *o, const struct certificates *c)
+{
+    struct json_doc *d = json_doc_new();
+    const struct json *spec = json_get(object_tree(o, d), "spec");
+    struct json_iterator tls = json_iterate(json_get(spec, "tls")),
+                         listener = json_iterate(json_get(spec, "listeners"));
+    struct buf text = {0};
+    buf_append_str(&text, o->uid);
+    if (spec != NULL)
+        json_print(spec, &text);
+    while (json_next(&tls))
+        append_secret(o, json_string_at(tls.value, "secretName"), c, &text);
+    while (json_next(&listener))
+        for (struct json_iterator i = json_iterate(json_at(listener.value, "tls.certificateRefs")); json_next(&i);)
+            append_secret(o, json_string_at(i.value, "name"), c, &text);
+    const uint64_t hash = hash_bytes(buf_slice(&text));
+    buf_release(&text);
+    json_doc_free(d);
+    return hash;
+}
+
+static void release_changed(struct quarantine *q, const struct quarantine_input *in, uint64_t now_ms)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&q->refused, &at)) != NULL;) {
+        const struct refusal *r = e->value;
+        const struct object *o = map_get(in->objects[r->kind], slice_str(r->key));
+        if (o == NULL || now_ms - r->since_ms >= QUARANTINE_MS || fingerprint(o, in->certificates) != r->fingerprint)
+            refusal_free(map_remove(&q->refused, map_key(e)));
+    }
+}
+
+void quarantine_exclude(struct quarantine *q, const struct quarantine_input *in, uint64_t now_ms, struct map *ret)
+{
+    static char unchecked[] = "not part of this check";
+    struct map_entry *e;
+    if (q->state == QUARANTINE_IDLE)
+        release_changed(q, in, now_ms);
+    for (size_t at = 0; (e = map_next(&q->refused, &at)) != NULL;)
+        map_put(ret, map_key(e), ((struct refusal *)e->value)->reason);
+    for (size_t i = q->probe; i < q->count; i++)
+        map_put(ret, slice_str(q->suspects[i].object->uid), unchecked);
+}
+
+/* The last object of a refused prefix is blamed. A route adds nothing without its Gateway, so Gateways come first. */
+static int by_kind_and_age(const void *x, const void *y)
+{
+    const struct suspect *one = x, *other = y;
+    const struct object *a = one->object, *b = other->object;
+    if (one->kind != other->kind)
+        return one->kind > other->kind ? 1 : -1;
+    return a->created_us != b->created_us ? (a->created_us > b->created_us ? 1 : -1) : strcmp(a->uid, b->uid);
+}
+
+static void probe_all(struct quarantine *q)
+{
+    q->probe = q->count;
+    q->most = q->count + 1;
+}
+
+void quarantine_begin(struct quarantine *q, const struct quarantine_input *live)
+{
+    struct map_entry *e;
+    size_t total = 0;
+    ASSERT(q->state == QUARANTINE_IDLE);
+    for (size_t k = 0; k < QUARANTINE_KINDS; k++)
+        total += live->objects[k]->size;
+    q->suspects = mem_alloc(total * sizeof *q->suspects);
+    for (size_t k = 0; k < QUARANTINE_KINDS; k++)
+        for (size_t at = 0; (e = map_next(live->objects[k], &at)) != NULL;) {
+            struct object *o = object_ref(e->value);
+            map_put(&q->objects[k], map_key(e), o);
+            if (k <= QUARANTINE_ROUTES && map_get(&q->refused, slice_str(o->uid)) == NULL)
+                q->suspects[q->count++] = (struct suspect){(enum quarantine_kind)k, o};
+        }
+    qsort(q->suspects, q->count, sizeof *q->suspects, by_kind_and_age);
+    certificates_copy(live->certificates, &q->certificates);
+    q->state = QUARANTINE_CHECKING;
+    probe_all(q);
+}
+
+struct quarantine_input quarantine_input(const struct quarantine *q, const struct quarantine_input *live)
+{
+    if (q->state == QUARANTINE_IDLE)
+        return *live;
+    struct quarantine_input in = {.certificates = &q->certificates};
+    for (size_t k = 0; k < QUARANTINE_KINDS; k++)
+        in.objects[k] = &q->objects[k];
+    return in;
+}
+
+static void refuse(struct quarantine *q, size_t index, uint64_t now_ms)
+{
+    const struct suspect s = q->suspects[index];
+    struct refusal *r = NEW(struct refusal);
+    *r =
+        (struct refusal){s.kind, mem_strdup(s.object->key), q->reason, fingerprint(s.object, &q->certificates), now_ms};
+    q->reason = NULL;
+    map_put(&q->refused, slice_str(s.object->uid), r);
+    q->count--;
+    memmove(&q->suspects[index], &q->suspects[index + 1], (q->count - index) * sizeof s);
+}
+
+bool quarantine_checked(struct quarantine *q, const char *refusal, uint64_t now_ms)
+{
+    ASSERT(q->state == QUARANTINE_CHECKING);
+    if (refusal == NULL) {
+        q->least = q->probe + 1;
+    } else {
+        q->most = q->probe;
+        mem_free(q->reason);
+        q->reason = mem_strdup(refusal);
+    }
+    if (q->least > q->count) {
+        q->state = QUARANTINE_FOUND;
+    } else if (q->least < q->most) {
+        q->probe = (q->least + q->most) / 2;
+    } else if (q->most > 0 && q->least == q->most) {
+        refuse(q, q->most - 1, now_ms);
+        probe_all(q);
+        if (q->least > q->count)
+            q->state = QUARANTINE_FOUND;
+    } else {
+        quarantine_end(q);
+        return false;
+    }
+    return true;
+}
+
+void quarantine_end(struct quarantine *q)
+{
+    struct map_entry *e;
+    for (size_t k = 0; k < QUARANTINE_KINDS; k++) {
+        for (size_t at = 0; (e = map_next(&q->objects[k], &at)) != NULL;)
+            object_unref(e->value);
+        map_release(&q->objects[k]);
+    }
+    certificates_release(&q->certificates);
+    mem_free(q->suspects);
+    mem_free(q->reason);
+    *q = (struct quarantine){.refused = q->refused};
+}
+
+void quarantine_release(struct quarantine *q)
+{
+    struct map_entry *e;
+    quarantine_end(q);
+    for (size_t at = 0; (e = map_next(&q->refused, &at)) != NULL;)
+        refusal_free(e->value);
+    map_release(&q->refused);
+}

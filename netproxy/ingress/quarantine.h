@@ -1,0 +1,60 @@
+/* Finds the Ingresses, Gateways and HTTPRoutes that make HAProxy refuse a configuration, so that the others can be
+ * served without them. Pure: the caller runs `haproxy -c` on each configuration and reports the result.
+ *
+ *   idle ──begin──▶ checking ──checked, until all remaining objects pass──▶ found ──end──▶ idle
+ *
+ * The search bisects a snapshot. Changes during the search can neither prolong it nor shift the blame.
+ */
+#ifndef NETPROXY_INGRESS_QUARANTINE_H
+#define NETPROXY_INGRESS_QUARANTINE_H
+
+#include "common/base.h"
+#include "common/map.h"
+#include "netproxy/ingress/certificates.h"
+
+#define QUARANTINE_MS 3600000 /* then an unchanged object is tried again, in case the refusal had another cause */
+
+enum quarantine_kind {
+    QUARANTINE_INGRESSES,
+    QUARANTINE_GATEWAYS,
+    QUARANTINE_ROUTES,
+    /* These are never omitted. They are in the snapshot because they decide what the others add. */
+    QUARANTINE_INGRESS_CLASSES,
+    QUARANTINE_GATEWAY_CLASSES,
+    QUARANTINE_SERVICES,
+    QUARANTINE_KINDS
+};
+
+struct quarantine_input {
+    const struct map *objects[QUARANTINE_KINDS]; /* key → struct object *; never NULL */
+    const struct certificates *certificates;
+};
+
+enum quarantine_state { QUARANTINE_IDLE, QUARANTINE_CHECKING, QUARANTINE_FOUND };
+
+/* Zero-initialised is idle and excludes nothing. */
+struct quarantine {
+    enum quarantine_state state;
+    struct map refused; /* uid → struct refusal * */
+    struct map objects[QUARANTINE_KINDS];
+    struct certificates certificates;
+    struct suspect *suspects;
+    size_t count;
+    size_t probe;       /* number of suspects in the configuration to check */
+    size_t least, most; /* the shortest refused prefix has a length in this range; most > count: none is known */
+    char *reason;       /* of the refusal of `most` suspects */
+};
+
+void quarantine_begin(struct quarantine *q, const struct quarantine_input *live);
+/* The input of the next configuration: the snapshot during a search, else `live`. */
+struct quarantine_input quarantine_input(const struct quarantine *q, const struct quarantine_input *live);
+/* Adds the objects that the next configuration omits: uid → reason, valid until the next call on `q`. While idle, it
+ * first releases the objects that have changed or whose Secrets have. */
+void quarantine_exclude(struct quarantine *q, const struct quarantine_input *in, uint64_t now_ms, struct map *ret);
+/* `refusal`: HAProxy's message, or NULL if the configuration passed. False if HAProxy refuses even a configuration
+ * without objects; the search has then ended. */
+bool quarantine_checked(struct quarantine *q, const char *refusal, uint64_t now_ms);
+void quarantine_end(struct quarantine *q);
+void quarantine_release(struct quarantine *q);
+
+#endif

@@ -1,0 +1,124 @@
+#include "common/base.h"
+
+#include "common/env/clock.h"
+#include "common/kube/event.h"
+#include "common/kube/object.h"
+#include "common/kube/path.h"
+#include "common/mem.h"
+#include "netproxy/ingress/reports.h"
+
+#define GATEWAYS "/apis/gateway.networking.k8s.io/v1/"
+
+static void tell_event(const struct findings *f, struct json_doc *d, const struct problem *p)
+{
+    const struct event_facts facts = {.component = "ingress",
+                                      .host = f->node_name,
+                                      .type = "Warning",
+                                      .reason = p->reason,
+                                      .message = p->message,
+                                      .wall_us = clock_wall_ms(&f->env->clock) * 1000,
+                                      .salt = random_below(&f->env->random, 1000)};
+    const struct json *event = event_new(d, p->object, &facts);
+    struct buf body = {0};
+    json_print(event, &body);
+    char *path = kube_path("/api/v1/namespaces/%.*s/events", SLICE_ARGS(json_string_at(event, "metadata.namespace")));
+    char *id = mem_printf("event %.*s %s", SLICE_ARGS(json_string_at(p->object, "metadata.uid")), p->message);
+    teller_add(f->teller, &(struct note){.id = id, .path = path, .body = buf_slice(&body), .is_event = true});
+    mem_free(id);
+    mem_free(path);
+    buf_release(&body);
+}
+
+static void tell_addresses(const struct findings *f, const struct json *ingress, const struct json *wanted)
+{
+    const struct json *has = json_at(ingress, "status.loadBalancer.ingress");
+    if (json_size(has) == json_size(wanted) && (json_size(has) == 0 || json_equal(has, wanted)))
+        return;
+    char *path = kube_path("/apis/networking.k8s.io/v1/namespaces/%.*s/ingresses/%.*s/status",
+                           SLICE_ARGS(json_string_at(ingress, "metadata.namespace")),
+                           SLICE_ARGS(json_string_at(ingress, "metadata.name")));
+    char *body = mem_printf("{\"status\":{\"loadBalancer\":{\"ingress\":%s}}}", f->addresses);
+    char *id = mem_printf("%.*s %s", SLICE_ARGS(json_string_at(ingress, "metadata.uid")), body);
+    teller_add(f->teller, &(struct note){.id = id, .path = path, .body = slice_str(body), .patch = true});
+    mem_free(id);
+    mem_free(body);
+    mem_free(path);
+}
+
+static bool any_is_ours(const struct map *classes)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(classes, &at)) != NULL;) {
+        const struct slice json = bytes_slice(((struct object *)e->value)->json);
+        if (memmem(json.data, json.size, "\"" INGRESS_CONTROLLER "\"", strlen(INGRESS_CONTROLLER) + 2) != NULL)
+            return true;
+    }
+    return false;
+}
+
+static void tell_gateway_class(const struct findings *f)
+{
+    if (f->gateway_classes != NULL && !any_is_ours(f->gateway_classes))
+        teller_add(
+            f->teller,
+            &(struct note){
+                .id = "gateway class",
+                .path = GATEWAYS "gatewayclasses",
+                .body = SLICE("{\"apiVersion\":\"gateway.networking.k8s.io/v1\",\"kind\":\"GatewayClass\","
+                              "\"metadata\":{\"name\":\"keelson\"},\"spec\":{\"controllerName\":\"" INGRESS_CONTROLLER
+                              "\"}}")});
+}
+
+/* Without a class of ours nobody could use us. It is the usual one where there is no other. */
+static void tell_class(const struct findings *f)
+{
+    if (any_is_ours(f->classes))
+        return;
+    char *body = mem_printf("{\"apiVersion\":\"networking.k8s.io/v1\",\"kind\":\"IngressClass\",\"metadata\":{\"name\":"
+                            "\"keelson\"%s},\"spec\":{\"controller\":\"" INGRESS_CONTROLLER "\"}}",
+                            f->classes->size > 0 ? ""
+                                                 : ",\"annotations\":{\"ingressclass.kubernetes.io/is-default-class\":"
+                                                   "\"true\"}");
+    teller_add(f->teller, &(struct note){.id = "class", .path = INGRESS_CLASSES, .body = slice_str(body)});
+    mem_free(body);
+}
+
+static void tell_status(const struct findings *f, struct json_doc *d, const struct gateway_status *s)
+{
+    char now[TIME_TEXT_MAX];
+    struct buf id = {0}, body = {0};
+    const struct slice namespace = json_string_at(s->object, "metadata.namespace");
+    time_format(clock_wall_ms(&f->env->clock) * 1000, 0, now);
+    buf_printf(&id, "%.*s ", SLICE_ARGS(json_string_at(s->object, "metadata.uid")));
+    json_print(s->status, &id); /* yet without times */
+    if (gateway_status_differs(d, s->status, json_get(s->object, "status"), now)) {
+        const struct slice name = json_string_at(s->object, "metadata.name");
+        char *path = namespace.size > 0 ? kube_path(GATEWAYS "namespaces/%.*s/%s/%.*s/status", SLICE_ARGS(namespace),
+                                                    s->resource, SLICE_ARGS(name))
+                                        : kube_path(GATEWAYS "%s/%.*s/status", s->resource, SLICE_ARGS(name));
+        buf_append_str(&body, "{\"status\":");
+        json_print(s->status, &body);
+        buf_append_char(&body, '}');
+        teller_add(f->teller, &(struct note){.id = id.data, .path = path, .body = buf_slice(&body), .patch = true});
+        mem_free(path);
+    }
+    buf_release(&id);
+    buf_release(&body);
+}
+
+void reports_tell(const struct findings *f, struct json_doc *d)
+{
+    struct json *addresses = NULL;
+    const int rv = json_parse(d, slice_str(f->addresses), &addresses, NULL);
+    ASSERT(rv == 0); /* we have written it */
+    teller_begin(f->teller, f->rank);
+    tell_class(f);
+    tell_gateway_class(f);
+    for (size_t i = 0; i < f->gateways->status_count; i++)
+        tell_status(f, d, &f->gateways->statuses[i]);
+    for (size_t i = 0; i < f->model->served_count; i++)
+        tell_addresses(f, f->model->served[i], addresses);
+    for (size_t i = 0; i < f->model->problem_count; i++)
+        tell_event(f, d, &f->model->problems[i]);
+    teller_end(f->teller);
+}

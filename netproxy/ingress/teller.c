@@ -1,0 +1,165 @@
+#include "common/base.h"
+
+#include "common/map.h"
+#include "common/mem.h"
+#include "netproxy/ingress/teller.h"
+
+#define TICK_MS 500
+#define EVENT_REST_MS 3000 /* an Ingress often comes before its Service and Secret */
+#define RANK_REST_MS 5000  /* for each node that could have written it before */
+#define RETRY_MS 10000
+#define OPEN_MAX 8
+
+struct entry {
+    struct teller *teller;
+    char *path;
+    struct buf body;
+    bool patch, is_event, open, told;
+    bool wanted; /* by the latest round */
+    uint64_t due_ms;
+    struct kube_call call;
+};
+
+struct teller {
+    struct env *env;
+    struct kube_client *client;
+    struct map entries; /* id → struct entry * */
+    struct timer tick;
+    size_t rank;
+    unsigned open;
+    struct deferred end;
+    void (*closed)(void *arg); /* NULL: it is not closing */
+    void *closed_arg;
+};
+
+static void free_entry(struct entry *e)
+{
+    mem_free(e->path);
+    buf_release(&e->body);
+    mem_free(e);
+}
+
+static void end(struct deferred *d)
+{
+    struct teller *t = container_of(d, struct teller, end);
+    struct map_entry *e;
+    void (*closed)(void *arg) = t->closed;
+    void *arg = t->closed_arg;
+    for (size_t at = 0; (e = map_next(&t->entries, &at)) != NULL;)
+        free_entry(e->value);
+    map_release(&t->entries);
+    mem_free(t);
+    closed(arg);
+}
+
+static void written(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct entry *e = call->data;
+    struct teller *t = e->teller;
+    (void)body;
+    e->open = false;
+    /* What is there already, or about what is gone, need not be said. */
+    e->told = status == 0 || status == ERR_EXISTS || status == ERR_NOT_FOUND;
+    e->due_ms = clock_monotonic_ms(&t->env->clock) + RETRY_MS;
+    if (!e->told && t->closed == NULL)
+        log_warn(t->env->log, "the API was not told", "path=%s reason=\"%s\" retry_ms=%d", e->path, why->message,
+                 RETRY_MS);
+    t->open--;
+    if (t->closed == NULL)
+        loop_timer_start(&t->env->loop, &t->tick, 0); /* there may be more than go at once */
+    else if (t->open == 0)
+        loop_defer(&t->env->loop, &t->end);
+}
+
+static void write_entry(struct teller *t, struct entry *e)
+{
+    e->open = true;
+    t->open++;
+    e->call = (struct kube_call){.done = written, .data = e};
+    if (e->patch)
+        kube_patch(t->client, &e->call, e->path, KUBE_PATCH_MERGE, buf_slice(&e->body));
+    else
+        kube_create(t->client, &e->call, e->path, buf_slice(&e->body));
+}
+
+static void tick(struct timer *timer)
+{
+    struct teller *t = container_of(timer, struct teller, tick);
+    const uint64_t now_ms = clock_monotonic_ms(&t->env->clock);
+    struct map_entry *m;
+    bool more = false;
+    for (size_t at = 0; (m = map_next(&t->entries, &at)) != NULL;) {
+        struct entry *e = m->value;
+        if (!e->wanted && !e->open) {
+            free_entry(map_remove(&t->entries, map_key(m)));
+            continue;
+        }
+        if (!e->told && !e->open && e->due_ms <= now_ms) {
+            if (e->is_event && t->rank > 0)
+                e->told = true;
+            else if (t->open < OPEN_MAX)
+                write_entry(t, e);
+        }
+        more |= !e->told || !e->wanted;
+    }
+    if (more)
+        loop_timer_start(&t->env->loop, &t->tick, TICK_MS);
+}
+
+void teller_begin(struct teller *t, size_t rank)
+{
+    struct map_entry *e;
+    t->rank = rank;
+    for (size_t at = 0; (e = map_next(&t->entries, &at)) != NULL;)
+        ((struct entry *)e->value)->wanted = false;
+}
+
+void teller_add(struct teller *t, const struct note *n)
+{
+    struct entry *e = map_get(&t->entries, slice_str(n->id));
+    if (e != NULL) {
+        e->wanted = true;
+        if (e->told && !e->is_event && e->due_ms <= clock_monotonic_ms(&t->env->clock)) /* somebody has undone it */
+            e->told = false;
+        return;
+    }
+    e = NEW(struct entry);
+    *e = (struct entry){.teller = t,
+                        .path = mem_strdup(n->path),
+                        .patch = n->patch,
+                        .is_event = n->is_event,
+                        .wanted = true,
+                        .due_ms = clock_monotonic_ms(&t->env->clock) +
+                                  (n->is_event ? EVENT_REST_MS : t->rank * (uint64_t)RANK_REST_MS)};
+    buf_append_slice(&e->body, n->body);
+    map_put(&t->entries, slice_str(n->id), e);
+}
+
+void teller_end(struct teller *t)
+{
+    if (t->closed == NULL && !timer_armed(&t->tick))
+        loop_timer_start(&t->env->loop, &t->tick, 0);
+}
+
+struct teller *teller_new(struct env *env, struct kube_client *client)
+{
+    struct teller *t = NEW(struct teller);
+    t->env = env;
+    t->client = client;
+    timer_init(&t->tick, tick);
+    deferred_init(&t->end, end);
+    return t;
+}
+
+void teller_close(struct teller *t, void (*closed)(void *arg), void *arg)
+{
+    struct map_entry *e;
+    t->closed = closed;
+    t->closed_arg = arg;
+    loop_timer_stop(&t->env->loop, &t->tick);
+    for (size_t at = 0; (e = map_next(&t->entries, &at)) != NULL;)
+        if (((struct entry *)e->value)->open)
+            kube_cancel(t->client, &((struct entry *)e->value)->call);
+    if (t->open == 0)
+        loop_defer(&t->env->loop, &t->end);
+}
