@@ -3,7 +3,7 @@
 #include "common/kube/client/process.h"
 #include "common/text_file.h"
 #include "common/uv/uv_seed.h"
-#include "scheduler/profile.h"
+#include "scheduler/cycle/profile.h"
 #include "scheduler/scheduler.h"
 
 struct me {

@@ -3,7 +3,7 @@
 #include "common/kube/client/leader.h"
 #include "common/mem.h"
 #include "scheduler/scheduler.h"
-#include "scheduler/session.h"
+#include "scheduler/loop/session.h"
 
 struct scheduler {
     struct env *env;

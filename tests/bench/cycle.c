@@ -5,8 +5,8 @@
 
 #include "common/kube/client/sightings.h"
 #include "common/mem.h"
-#include "scheduler/digest.h"
-#include "scheduler/framework.h"
+#include "scheduler/loop/digest.h"
+#include "scheduler/cycle/framework.h"
 
 #include <stdio.h>
 #include <time.h>

@@ -7,7 +7,7 @@
 #include "common/mem.h"
 #include "nodeagent/worker/pod_status.h"
 #include "nodeagent/worker/pod_sync.h"
-#include "scheduler/digest.h"
+#include "scheduler/loop/digest.h"
 
 /* --- the API --- */
 

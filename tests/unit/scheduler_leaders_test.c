@@ -4,7 +4,7 @@
 #include "tests/unit/direct_http.h"
 
 #include "common/kube/client/client.h"
-#include "scheduler/session.h"
+#include "scheduler/loop/session.h"
 
 #define PODS "/api/v1/namespaces/default/pods"
 #define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"

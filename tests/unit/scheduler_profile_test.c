@@ -2,7 +2,7 @@
 #include "tests/test.h"
 
 #include "common/mem.h"
-#include "scheduler/framework.h"
+#include "scheduler/cycle/framework.h"
 
 #define HEAD "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"
 

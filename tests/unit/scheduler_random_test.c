@@ -6,8 +6,8 @@
 
 #include "common/mem.h"
 #include "common/env/random.h"
-#include "scheduler/digest.h"
-#include "scheduler/framework.h"
+#include "scheduler/loop/digest.h"
+#include "scheduler/cycle/framework.h"
 #include "tests/support/placement.h"
 
 #include <stdio.h>

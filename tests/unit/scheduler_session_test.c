@@ -3,9 +3,9 @@
 
 #include "common/kube/client/client.h"
 #include "common/kube/decision.h"
-#include "scheduler/report.h"
+#include "scheduler/loop/report.h"
 #include "scheduler/scheduler.h"
-#include "scheduler/session.h"
+#include "scheduler/loop/session.h"
 #include "tests/unit/fake_http.h"
 
 #define CLAIMS "/api/v1/namespaces/default/persistentvolumeclaims"

@@ -1,8 +1,8 @@
 #include "tests/test.h"
 
 #include "common/mem.h"
-#include "scheduler/digest.h"
-#include "scheduler/framework.h"
+#include "scheduler/loop/digest.h"
+#include "scheduler/cycle/framework.h"
 
 #include <stdio.h>
 

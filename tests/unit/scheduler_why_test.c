@@ -2,7 +2,7 @@
 #include "tests/test.h"
 
 #include "common/mem.h"
-#include "scheduler/why.h"
+#include "scheduler/cycle/why.h"
 
 #include <stdio.h>
 

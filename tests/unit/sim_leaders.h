@@ -8,7 +8,7 @@
 
 #include "common/kube/client/client.h"
 #include "controllers/engine/runtime.h"
-#include "scheduler/session.h"
+#include "scheduler/loop/session.h"
 
 struct sim {
     struct fixture *f;

@@ -3,8 +3,8 @@
 
 #include "common/kube/client/cache.h"
 #include "common/mem.h"
-#include "scheduler/digest.h"
-#include "scheduler/framework.h"
+#include "scheduler/loop/digest.h"
+#include "scheduler/cycle/framework.h"
 
 #define ITEMS_MAX 8
 

@@ -1,0 +1,293 @@
+#include "common/base.h"
+
+#include "scheduler/cycle/framework.h"
+
+bool plugin_filters(const struct pod_info *pod, size_t place)
+{
+    return pod->profile == NULL || !pod->profile->without_filter[place];
+}
+
+int32_t plugin_weight(const struct pod_info *pod, size_t place)
+{
+    return pod->profile == NULL ? scheduler_plugins()[place]->weight : pod->profile->weights[place];
+}
+
+static bool fits(struct cycle *c, size_t place, const struct node_info *node)
+{
+    const struct plugin *p = scheduler_plugins()[place];
+    if (c->skips[place] || !plugin_filters(c->pod, place))
+        return true;
+    if (p->fits != NULL)
+        return p->fits(c, c->state[place], node);
+    if (p->filter == NULL)
+        return true;
+    const uint8_t before = c->verdicts[node->slot];
+    c->verdicts[node->slot] = 0;
+    p->filter(c, c->state[place], (struct span){node->slot, node->slot + 1}, 1);
+    const bool stands = c->verdicts[node->slot] == 0;
+    c->verdicts[node->slot] = before;
+    return stands;
+}
+
+static bool refused(struct cycle *c, const struct node_info *node, bool of_node)
+{
+    for (size_t i = 0; scheduler_plugins()[i] != NULL; i++)
+        if (scheduler_plugins()[i]->of_node == of_node && !fits(c, i, node)) {
+            c->verdicts[node->slot] = (uint8_t)(i + 1);
+            return true;
+        }
+    return false;
+}
+
+bool cycle_refuses(struct cycle *c, size_t place, const struct node_info *node) { return !fits(c, place, node); }
+
+bool cycle_minds_pods(const struct cycle *c)
+{
+    for (size_t i = 0; scheduler_plugins()[i] != NULL; i++)
+        if (scheduler_plugins()[i]->of_pods && !c->skips[i])
+            return true;
+    return false;
+}
+
+/* Plugins that have counted pods count them anew, in memory of their own. */
+bool cycle_fits_anew(struct cycle *c, const struct node_info *node)
+{
+    struct cycle now = *c;
+    now.memory = (struct arena){0};
+    now.obstacle = NULL;
+    now.anew = true;
+    for (size_t i = 0; scheduler_plugins()[i] != NULL; i++) {
+        const struct plugin *p = scheduler_plugins()[i];
+        if (p->of_pods && !c->skips[i])
+            now.skips[i] = p->pre_filter(&now, &now.state[i], &now.obstacle) == PRE_FILTER_SKIP;
+    }
+    const uint8_t before = c->verdicts[node->slot];
+    const bool stands = !refused(&now, node, true) && !refused(&now, node, false);
+    c->verdicts[node->slot] = before;
+    arena_clear(&now.memory);
+    return stands;
+}
+
+/* What is asked of nodes alone. */
+static void begin_with_nodes(struct cycle *c)
+{
+    const struct table *t = c->table;
+    if (t->used > 0 && c->pod->only_node.size == 0) {
+        memcpy(c->verdicts, shapes_of(c->snapshot, c->pod)->verdicts, t->used);
+        return;
+    }
+    size_t affinity = 0;
+    while (scheduler_plugins()[affinity] != &plugin_node_affinity)
+        affinity++;
+    for (uint32_t i = 0; i < t->used; i++)
+        c->verdicts[i] = t->there[i] ? (uint8_t)(affinity + 1) : VERDICT_ABSENT;
+    const struct node_info *only = map_get(&c->snapshot->nodes, c->pod->only_node);
+    if (only != NULL && only->known) {
+        c->verdicts[only->slot] = 0;
+        (void)refused(c, only, true);
+    }
+}
+
+/* False: no node will do. */
+static bool look_at_pod(struct cycle *c)
+{
+    for (size_t i = 0; scheduler_plugins()[i] != NULL; i++) {
+        const struct plugin *p = scheduler_plugins()[i];
+        enum pre_filter answer = p->pre_filter == NULL ? PRE_FILTER_LOOK : p->pre_filter(c, &c->state[i], &c->obstacle);
+        c->skips[i] = answer == PRE_FILTER_SKIP || !plugin_filters(c->pod, i);
+        if (answer == PRE_FILTER_NEVER && !c->skips[i]) {
+            ASSERT(c->obstacle != NULL);
+            c->obstacle_of = p;
+            return false;
+        }
+    }
+    return true;
+}
+
+/* What was asked of nodes alone may have refused one for a plugin that comes after this one: the first to refuse
+ * counts. */
+static void filter_one_by_one(struct cycle *c, size_t place)
+{
+    const struct plugin *p = scheduler_plugins()[place];
+    for (uint32_t i = 0; i < c->table->used; i++)
+        if ((c->verdicts[i] == 0 || (c->verdicts[i] > place + 1 && c->verdicts[i] != VERDICT_ABSENT)) &&
+            !p->fits(c, c->state[place], c->snapshot->by_slot[i]))
+            c->verdicts[i] = (uint8_t)(place + 1);
+}
+
+bool cycle_filter(struct cycle *c, struct snapshot *s, struct pod_info *pod)
+{
+    const uint32_t used = s->table.used;
+    *c = (struct cycle){.snapshot = s, .table = &s->table, .pod = pod};
+    c->verdicts = arena_alloc(&c->memory, used + 1);
+    domains_begin(s);
+    if (!look_at_pod(c))
+        return false;
+    begin_with_nodes(c);
+    for (size_t i = 0; scheduler_plugins()[i] != NULL; i++) {
+        const struct plugin *p = scheduler_plugins()[i];
+        ASSERT(i < PLUGINS_MAX);
+        if (p->of_node || c->skips[i])
+            continue;
+        if (p->filter != NULL)
+            p->filter(c, c->state[i], (struct span){0, used}, (uint8_t)(i + 1));
+        else if (p->fits != NULL)
+            filter_one_by_one(c, i);
+    }
+    return memchr(c->verdicts, 0, used) != NULL;
+}
+
+bool cycle_stands(const struct cycle *c, const struct node_info *node) { return c->verdicts[node->slot] == 0; }
+
+const struct plugin *cycle_refused_at(const struct cycle *c, uint32_t slot)
+{
+    const uint8_t verdict = c->verdicts[slot];
+    return verdict == 0 || verdict == VERDICT_ABSENT ? NULL : scheduler_plugins()[verdict - 1];
+}
+
+const struct plugin *cycle_refused_by(const struct cycle *c, const struct node_info *node)
+{
+    return cycle_refused_at(c, node->slot);
+}
+
+size_t cycle_why(struct cycle *c, const struct node_info *node, const char *ret[WHY_MAX])
+{
+    const struct plugin *p = cycle_refused_by(c, node);
+    if (p == NULL)
+        return 0;
+    if (p->reason == NULL)
+        return p->why(c, c->state[c->verdicts[node->slot] - 1], node, ret);
+    ret[0] = p->reason;
+    return 1;
+}
+
+/* --- scores --- */
+
+static void rate_one_by_one(struct cycle *c, size_t place, int32_t *rates)
+{
+    const struct plugin *p = scheduler_plugins()[place];
+    for (uint32_t i = 0; i < c->table->used; i++)
+        if (c->verdicts[i] == 0)
+            rates[i] = p->rate(c, c->state[place], c->snapshot->by_slot[i]);
+}
+
+/* A rate becomes a score of 0..100: (rate − less) × times ÷ by. */
+static struct rated scale(const struct cycle *c, enum rating rating, const int32_t *rates)
+{
+    int64_t least = INT32_MAX, most = INT32_MIN, have = 0;
+    for (uint32_t i = 0; i < c->table->used; i++) {
+        const int64_t rate = rates[i];
+        most = c->verdicts[i] == 0 ? MAX(most, rate) : most;
+        least = c->verdicts[i] == 0 ? MIN(least, rate) : least;
+        have += c->verdicts[i] != VERDICT_ABSENT && rate > 0;
+    }
+    switch (rating) {
+    case RATING_PERCENT: return (struct rated){.rates = rates, .times = 1, .by = 1};
+    case RATING_BY_HOW_MANY: return (struct rated){.rates = rates, .times = have, .by = (int64_t)c->snapshot->known};
+    case RATING_FROM_LEAST: return (struct rated){.rates = rates, .less = least, .times = 100, .by = most - least};
+    case RATING_MORE_IS_BETTER:
+    case RATING_LESS_IS_BETTER: break;
+    }
+    return (struct rated){.rates = rates, .times = 100, .by = most};
+}
+
+static int32_t weighted(const struct rated *r, uint32_t slot)
+{
+    const int32_t score = (int32_t)((r->rates[slot] - r->less) * r->times / r->by);
+    return r->weight * (r->reversed ? 100 - score : score);
+}
+
+static void add_scores(const struct cycle *c, size_t place, const int32_t *rates, int32_t *total)
+{
+    const struct plugin *p = scheduler_plugins()[place];
+    struct rated r = scale(c, p->rating, rates);
+    r.weight = plugin_weight(c->pod, place);
+    r.reversed = p->rating == RATING_LESS_IS_BETTER;
+    c->rated[place] = r;
+    for (uint32_t i = 0; r.by > 0 && i < c->table->used; i++)
+        if (c->verdicts[i] == 0)
+            total[i] += weighted(&r, i);
+}
+
+int32_t cycle_score_by(struct cycle *c, size_t place, const struct node_info *node)
+{
+    const struct plugin *p = scheduler_plugins()[place];
+    const struct rated *r = &c->rated[place];
+    if (r->rates != NULL)
+        return r->by > 0 ? weighted(r, node->slot) : 0;
+    const bool kept = p->of_node && p->rate != NULL && p->rating == RATING_PERCENT && c->pod->only_node.size == 0;
+    return kept ? plugin_weight(c->pod, place) * p->rate(c, NULL, node) : 0;
+}
+
+/* What is known of the template's pods. A pod for one node has no choice. */
+static void add_kept(struct cycle *c, int32_t *total)
+{
+    const struct shape *shape = shapes_of(c->snapshot, c->pod);
+    memcpy(total, shape->score, c->table->used * sizeof total[0]);
+    for (size_t i = 0, scaled = 0; scheduler_plugins()[i] != NULL; i++) {
+        const struct plugin *p = scheduler_plugins()[i];
+        if (!p->of_node || p->rate == NULL || p->rating == RATING_PERCENT)
+            continue;
+        if (shape->rated[scaled])
+            add_scores(c, i, shape->rates[scaled], total);
+        scaled++;
+    }
+}
+
+const int32_t *cycle_scores(struct cycle *c)
+{
+    const uint32_t used = c->table->used;
+    int32_t *total = arena_alloc(&c->memory, used * sizeof total[0]);
+    c->rated = arena_alloc(&c->memory, PLUGINS_MAX * sizeof c->rated[0]);
+    if (c->pod->only_node.size == 0)
+        add_kept(c, total);
+    for (size_t i = 0; scheduler_plugins()[i] != NULL; i++) {
+        const struct plugin *p = scheduler_plugins()[i];
+        if (p->of_node || plugin_weight(c->pod, i) == 0 || (p->rate_all == NULL && p->rate == NULL))
+            continue;
+        int32_t *own = arena_alloc(&c->memory, used * sizeof own[0]);
+        if (p->rate_all != NULL)
+            p->rate_all(c, c->state[i], own);
+        else
+            rate_one_by_one(c, i, own);
+        add_scores(c, i, own, total);
+    }
+    return total;
+}
+
+/* Returns what a node must have more than to be another leader. */
+static int32_t lead(struct cycle *c, const int32_t *scores, uint32_t slot)
+{
+    size_t at = c->leader_count < LEADERS_MAX ? c->leader_count++ : LEADERS_MAX - 1;
+    for (; at > 0 && scores[c->leaders[at - 1]] < scores[slot]; at--)
+        c->leaders[at] = c->leaders[at - 1];
+    c->leaders[at] = slot;
+    return c->leader_count < LEADERS_MAX ? INT32_MIN : scores[c->leaders[LEADERS_MAX - 1]];
+}
+
+const struct node_info *cycle_best(struct cycle *c, uint64_t random)
+{
+    const int32_t *scores = cycle_scores(c);
+    const struct node_info *best = NULL;
+    uint64_t equals = 0;
+    int32_t most = INT32_MIN, least = INT32_MIN; /* of the best node; of the leaders */
+    for (uint32_t i = 0; i < c->table->used; i++) {
+        const int32_t score = scores[i];
+        if (score < least || c->verdicts[i] != 0)
+            continue;
+        if (score > least)
+            least = lead(c, scores, i);
+        if (score < most)
+            continue;
+        equals = score == most ? equals + 1 : 1;
+        most = score;
+        /* Reservoir sampling: each of n equals is kept with probability 1/n. */
+        if (equals == 1 || random % equals == 0)
+            best = c->snapshot->by_slot[i];
+        random = random * 6364136223846793005u + 1442695040888963407u;
+        random ^= random >> 33;
+    }
+    return best;
+}
+
+void cycle_release(struct cycle *c) { arena_clear(&c->memory); }

@@ -1,0 +1,69 @@
+/* The table of plugins, what a cycle over it comes to, and the points after the cycle. Pure. */
+#ifndef SCHEDULER_FRAMEWORK_H
+#define SCHEDULER_FRAMEWORK_H
+
+#include "common/base.h"
+#include "common/buf.h"
+#include "scheduler/cycle/plugin.h"
+#include "scheduler/cycle/snapshot.h"
+
+#define REASONS_MAX 250 /* different ones; nodes with others are counted with the last */
+
+/* Where a pod goes, or why it fits nowhere. */
+struct decision {
+    const char *node;     /* borrowed from the snapshot, as all texts are; NULL: no node fits */
+    size_t nodes;         /* that there are */
+    const char *obstacle; /* it fits nowhere, whatever the nodes are like; NULL: it depends on them */
+    struct {
+        const char *text; /* "Insufficient cpu" */
+        size_t nodes;
+    } reasons[REASONS_MAX];
+    size_t reason_count;
+    size_t eviction_helps; /* nodes with such reasons */
+    uint32_t refused_by; /* plugins that turned it down, a set of their places */
+    bool storage_helps, newcomers_help; /* some plugin said so that turned it down */
+    bool may_preempt;   /* its policy lets others go for it */
+    /* Where it could be, if some pods of a lower priority went; NULL: nowhere. Keys and namespaces are borrowed. */
+    const char *nominated;
+    struct placed_pod **victims; /* decision_release */
+    size_t victim_count;
+};
+void decision_release(struct decision *d);
+
+/* `random` decides among equals. Ends with decision_release. */
+void schedule_cycle(struct snapshot *s, struct pod_info *pod, uint64_t random, struct decision *ret);
+
+/* "0/3 nodes are available: 1 Insufficient cpu, 2 node(s) were unschedulable. preemption: …" */
+void decision_text(const struct decision *d, struct buf *out);
+
+/* Changes of API objects that PreBind asks for. */
+struct write {
+    char *path;  /* "/api/v1/persistentvolumes/pv-1" */
+    char *patch; /* a JSON merge patch */
+};
+
+struct api_writes {
+    struct write *all;
+    size_t count;
+};
+
+void api_writes_add(struct api_writes *w, char *path, const struct json *patch); /* takes `path` */
+void api_writes_release(struct api_writes *w);
+
+/* All plugins' part of each point after the cycle. Whoever reserved ends with unreserve or post_bind. */
+const char *framework_reserve(struct snapshot *s, struct pod_info *pod,
+                              const char *node); /* a reason: nothing is kept */
+void framework_unreserve(struct snapshot *s, struct pod_info *pod);
+/* `reterr` names the plugin, as kube-scheduler does. */
+enum pre_bind framework_pre_bind(struct snapshot *s, struct pod_info *pod, const char *node, struct api_writes *writes,
+                                 struct err *reterr);
+void framework_post_bind(struct snapshot *s, struct pod_info *pod);
+
+/* The table; ends with NULL. */
+const struct plugin *const *scheduler_plugins(void);
+
+extern const struct plugin plugin_extender, plugin_node_affinity, plugin_node_name, plugin_node_ports, plugin_node_unschedulable,
+    plugin_image_locality, plugin_pod_affinity, plugin_resources_balance, plugin_resources_fit, plugin_spread, plugin_taint_toleration,
+    plugin_volume_binding, plugin_volume_restrictions;
+
+#endif

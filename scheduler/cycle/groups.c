@@ -1,0 +1,230 @@
+#include "common/base.h"
+
+#include "common/mem.h"
+#include "scheduler/cycle/snapshot.h"
+
+/* --- crowds --- */
+
+void crowd_join(struct crowd *c, struct placed_pod *p, unsigned seat)
+{
+    if (c->count == c->capacity) {
+        c->capacity = MAX(c->capacity * 2, (size_t)4);
+        c->slots = mem_realloc(c->slots, c->capacity * sizeof c->slots[0]);
+        c->pods = mem_realloc(c->pods, c->capacity * sizeof(struct placed_pod *));
+    }
+    p->seats[seat] = (uint32_t)c->count;
+    c->slots[c->count] = p->node->slot;
+    c->pods[c->count++] = p;
+    c->deleting += p->deleting;
+}
+
+/* The last one takes the seat. */
+void crowd_leave(struct crowd *c, struct placed_pod *p, unsigned seat)
+{
+    const size_t at = p->seats[seat];
+    ASSERT(at < c->count && c->pods[at] == p);
+    c->count--;
+    c->deleting -= p->deleting;
+    c->slots[at] = c->slots[c->count];
+    c->pods[at] = c->pods[c->count];
+    c->pods[at]->seats[seat] = (uint32_t)at;
+}
+
+void crowd_release(struct crowd *c)
+{
+    mem_free(c->slots);
+    mem_free(c->pods);
+}
+
+/* --- lists of groups by a label --- */
+
+struct group_list {
+    struct listed {
+        const struct pod_group *group;
+        const struct pod_term *term; /* in lists of terms */
+    } *all;
+    size_t count, capacity;
+    const struct pod_group *taken; /* the group whose entries were removed last; NULL after an addition */
+};
+
+static void list_add(struct map *lists, struct slice label, struct listed one)
+{
+    struct group_list *l = map_get(lists, label);
+    if (l == NULL) {
+        l = NEW(struct group_list);
+        (void)map_put(lists, label, l); /* it was not there */
+    }
+    if (l->count == l->capacity) {
+        l->capacity = MAX(l->capacity * 2, (size_t)2);
+        l->all = mem_realloc(l->all, l->capacity * sizeof l->all[0]);
+    }
+    l->all[l->count++] = one;
+    l->taken = NULL;
+}
+
+static void list_free(struct group_list *l)
+{
+    mem_free(l->all);
+    mem_free(l);
+}
+
+/* Takes all entries of the group at once, since it may have many terms with one label. */
+static void list_take(struct map *lists, struct slice label, struct listed one)
+{
+    struct group_list *l = map_get(lists, label);
+    if (l == NULL || l->taken == one.group)
+        return;
+    l->taken = one.group;
+    for (size_t i = l->count; i-- > 0;)
+        if (l->all[i].group == one.group)
+            l->all[i] = l->all[--l->count];
+    if (l->count == 0)
+        list_free(map_remove(lists, label));
+}
+
+static void lists_release(struct map *lists)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(lists, &at)) != NULL;)
+        list_free(e->value);
+    map_release(lists);
+}
+
+/* "app=web" for a term that demands just this value; empty: it does not. */
+static void demanded(const struct selector_term *t, struct buf *ret)
+{
+    buf_reset(ret);
+    if ((t->operator== SELECTOR_EQUAL || t->operator== SELECTOR_IN) && t->value_count == 1)
+        buf_printf(ret, "%s=%s", t->key, t->values[0]);
+}
+
+static void change_lists(struct groups *g, const struct pod_group *group,
+                         void (*change)(struct map *lists, struct slice label, struct listed one))
+{
+    struct buf label = {0};
+    struct json_iterator i = json_iterate(group->labels);
+    while (json_next(&i)) {
+        buf_reset(&label);
+        buf_printf(&label, "%.*s=%.*s", SLICE_ARGS(i.key), SLICE_ARGS(json_string(i.value)));
+        change(&g->labelled, buf_slice(&label), (struct listed){group, NULL});
+    }
+    for (size_t t = 0; t < group->terms.count; t++) {
+        const struct selector *pods = &group->terms.all[t].pods;
+        buf_reset(&label);
+        for (size_t n = 0; n < pods->count && label.size == 0; n++)
+            demanded(&pods->terms[n], &label);
+        change(&g->asking, label.size == 0 ? SLICE("") : buf_slice(&label),
+               (struct listed){group, &group->terms.all[t]});
+    }
+    buf_release(&label);
+}
+
+/* --- groups --- */
+
+struct pod_group *groups_find(struct groups *g, const char *key, const struct json *tree)
+{
+    struct pod_group *group = map_get(&g->all, slice_str(key));
+    if (group != NULL)
+        return group;
+    group = NEW(struct pod_group);
+    group->key = mem_strdup(key);
+    group->doc = json_doc_new();
+    struct json *own = json_new_object(group->doc), *meta = json_ensure_object(group->doc, own, "metadata");
+    json_set_string(group->doc, meta, "namespace", json_string_at(tree, "metadata.namespace"));
+    if (json_at(tree, "metadata.labels") != NULL)
+        json_set(group->doc, meta, "labels", json_copy(group->doc, json_at(tree, "metadata.labels")));
+    if (json_at(tree, "spec.affinity") != NULL)
+        json_set(group->doc, json_ensure_object(group->doc, own, "spec"), "affinity",
+                 json_copy(group->doc, json_at(tree, "spec.affinity")));
+    group->labels = json_at(own, "metadata.labels");
+    group->namespace = json_string_at(own, "metadata.namespace");
+    group->terms = pod_terms_read(own, group->doc);
+    (void)map_put(&g->all, slice_str(key), group); /* it was not there */
+    change_lists(g, group, list_add);
+    return group;
+}
+
+static void group_free(struct pod_group *group)
+{
+    crowd_release(&group->crowd);
+    pod_terms_release(&group->terms);
+    json_doc_free(group->doc);
+    mem_free(group->key);
+    mem_free(group);
+}
+
+void groups_drop_empty(struct groups *g, struct pod_group *group)
+{
+    if (group->crowd.count > 0)
+        return;
+    change_lists(g, group, list_take);
+    group_free(map_remove(&g->all, slice_str(group->key)));
+}
+
+void groups_release(struct groups *g)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&g->all, &at)) != NULL;)
+        group_free(e->value);
+    map_release(&g->all);
+    lists_release(&g->labelled);
+    lists_release(&g->asking);
+}
+
+/* The shortest list in which all must be whom it matches; NULL: there is none, and nobody. */
+static bool shortest(const struct groups *g, const struct selector *s, const struct group_list **ret)
+{
+    struct buf label = {0};
+    bool any = false;
+    *ret = NULL;
+    for (size_t i = 0; i < s->count; i++) {
+        demanded(&s->terms[i], &label);
+        if (label.size == 0)
+            continue;
+        const struct group_list *l = map_get(&g->labelled, buf_slice(&label));
+        if (!any || l == NULL || (*ret != NULL && l->count < (*ret)->count))
+            *ret = l;
+        any = true;
+        if (l == NULL)
+            break;
+    }
+    buf_release(&label);
+    return any;
+}
+
+void groups_matching(const struct groups *g, const struct selector *s, groups_each_fn *each, void *arg)
+{
+    const struct group_list *some;
+    struct map_entry *e;
+    if (shortest(g, s, &some)) {
+        for (size_t i = 0; some != NULL && i < some->count; i++)
+            if (selector_matches_json(s, some->all[i].group->labels))
+                each(arg, some->all[i].group);
+        return;
+    }
+    for (size_t at = 0; (e = map_next(&g->all, &at)) != NULL;)
+        if (selector_matches_json(s, ((const struct pod_group *)e->value)->labels))
+            each(arg, e->value);
+}
+
+static void tell_all(const struct map *lists, struct slice label, groups_each_term_fn *each, void *arg)
+{
+    const struct group_list *l = map_get(lists, label);
+    for (size_t i = 0; l != NULL && i < l->count; i++)
+        each(arg, l->all[i].group, l->all[i].term);
+}
+
+void groups_asking_for(const struct groups *g, const struct json *labels, groups_each_term_fn *each, void *arg)
+{
+    struct buf label = {0};
+    struct json_iterator i = json_iterate(labels);
+    if (g->asking.size == 0)
+        return;
+    tell_all(&g->asking, SLICE(""), each, arg);
+    while (json_next(&i)) {
+        buf_reset(&label);
+        buf_printf(&label, "%.*s=%.*s", SLICE_ARGS(i.key), SLICE_ARGS(json_string(i.value)));
+        tell_all(&g->asking, buf_slice(&label), each, arg);
+    }
+    buf_release(&label);
+}

@@ -1,0 +1,278 @@
+/* InterPodAffinity: beside some pods, apart from others. What pods that are there ask of newcomers counts as much as
+ * what the pod asks of them. */
+#include "common/base.h"
+
+#include "scheduler/cycle/framework.h"
+
+#define TALLIES_MAX                                                                                                    \
+    64 /* different topology keys of one decision; what is beyond is added to the last one of its sort */
+
+/* Something counted by domain. */
+struct tally {
+    struct slice key; /* of the label */
+    const struct domains *domains;
+    int32_t *counts; /* by domain */
+};
+
+struct affinity {
+    struct pod_terms terms; /* the pod's own */
+    struct tally *beside;   /* for each required term of affinity: pods that all of these terms mean */
+    struct tally *apart;    /* for each required term of anti-affinity: pods that it means */
+    size_t beside_count, apart_count;
+    int64_t neighbours;                  /* counted in `beside` */
+    bool own_kind;                       /* the pod is one of those that it wants beside it */
+    struct tally unwelcome[TALLIES_MAX]; /* pods that do not want this one in their place */
+    size_t unwelcome_count;
+    struct tally wishes[TALLIES_MAX]; /* weights of preferences, of both sides */
+    size_t wish_count;
+};
+
+struct looking {
+    struct cycle *cycle;
+    struct affinity *state;
+    const struct pod_term *term;
+    struct tally *into;
+    int32_t weight;
+};
+
+static struct tally new_tally(struct cycle *c, struct slice key)
+{
+    struct tally t = {.key = key, .domains = domains_by(c->snapshot, key)};
+    t.counts = arena_alloc(&c->memory, (t.domains->count + 1) * sizeof t.counts[0]);
+    return t;
+}
+
+static struct tally *tally_by(struct cycle *c, struct tally *all, size_t *count, struct slice key)
+{
+    const struct domains *domains = domains_by(c->snapshot, key);
+    for (size_t i = 0; i < *count; i++)
+        if (all[i].domains == domains)
+            return &all[i];
+    if (*count < TALLIES_MAX)
+        all[(*count)++] = new_tally(c, key);
+    return &all[*count - 1];
+}
+
+static void count(const struct crowd *crowd, const struct tally *into, int32_t weight)
+{
+    for (size_t i = 0; i < crowd->count; i++)
+        into->counts[into->domains->of[crowd->slots[i]]] += weight;
+    into->counts[0] = 0;
+}
+
+static bool means(const struct cycle *c, const struct pod_term *t, const struct pod_group *group)
+{
+    return pod_term_matches(t, c->snapshot->namespaces, group->namespace, group->labels);
+}
+
+/* Whom all required terms of affinity mean. */
+static bool is_wanted(const struct cycle *c, const struct affinity *a, struct slice namespace,
+                      const struct json *labels)
+{
+    for (size_t i = 0; i < a->terms.count; i++) {
+        const struct pod_term *t = &a->terms.all[i];
+        if (!t->apart && t->weight == 0 && !pod_term_matches(t, c->snapshot->namespaces, namespace, labels))
+            return false;
+    }
+    return true;
+}
+
+static void count_wanted(void *arg, const struct pod_group *group)
+{
+    const struct looking *l = arg;
+    if (!is_wanted(l->cycle, l->state, group->namespace, group->labels))
+        return;
+    for (size_t i = 0; i < l->state->beside_count; i++)
+        count(&group->crowd, &l->state->beside[i], 1);
+}
+
+static void count_meant(void *arg, const struct pod_group *group)
+{
+    const struct looking *l = arg;
+    if (means(l->cycle, l->term, group))
+        count(&group->crowd, l->into, l->weight);
+}
+
+static void look_at_own_terms(struct cycle *c, struct affinity *a)
+{
+    const struct pod_term *first = NULL;
+    a->beside = arena_alloc(&c->memory, a->terms.count * sizeof a->beside[0]);
+    a->apart = arena_alloc(&c->memory, a->terms.count * sizeof a->apart[0]);
+    for (size_t i = 0; i < a->terms.count; i++) {
+        const struct pod_term *t = &a->terms.all[i];
+        struct looking l = {.cycle = c,
+                            .state = a,
+                            .term = t,
+                            .weight = t->weight == 0 ? 1
+                                      : t->apart     ? -t->weight
+                                                     : t->weight};
+        if (t->weight == 0 && !t->apart) {
+            first = first != NULL ? first : t;
+            a->beside[a->beside_count++] = new_tally(c, t->key);
+            continue;
+        }
+        l.into = t->weight != 0 ? tally_by(c, a->wishes, &a->wish_count, t->key) : &a->apart[a->apart_count++];
+        if (t->weight == 0)
+            *l.into = new_tally(c, t->key);
+        if (!t->nobody)
+            groups_matching(&c->snapshot->groups, &t->pods, count_meant, &l);
+    }
+    if (first == NULL)
+        return;
+    a->own_kind = is_wanted(c, a, c->pod->namespace, c->pod->labels);
+    if (!first->nobody)
+        groups_matching(&c->snapshot->groups, &first->pods, count_wanted, &(struct looking){.cycle = c, .state = a});
+    for (size_t i = 0; i < a->beside_count; i++)
+        for (uint32_t d = 1; d <= a->beside[i].domains->count; d++)
+            a->neighbours += a->beside[i].counts[d];
+}
+
+static int32_t hard_weight(const struct pod_info *pod)
+{
+    return pod->profile == NULL ? 1 : pod->profile->hard_affinity_weight;
+}
+
+/* Who requires company is a little glad of it, too. */
+static void look_at_their_term(void *arg, const struct pod_group *group, const struct pod_term *t)
+{
+    const struct looking *l = arg;
+    struct affinity *a = l->state;
+    if (!pod_term_matches(t, l->cycle->snapshot->namespaces, l->cycle->pod->namespace, l->cycle->pod->labels))
+        return;
+    if (t->apart && t->weight == 0)
+        count(&group->crowd, tally_by(l->cycle, a->unwelcome, &a->unwelcome_count, t->key), 1);
+    else
+        count(&group->crowd, tally_by(l->cycle, a->wishes, &a->wish_count, t->key),
+              t->apart        ? -t->weight
+              : t->weight > 0 ? t->weight
+                              : hard_weight(l->cycle->pod));
+}
+
+static enum pre_filter pre_filter(struct cycle *c, void **ret_state, const char **ret_why)
+{
+    (void)ret_why;
+    struct affinity *a = *ret_state = arena_alloc(&c->memory, sizeof *a);
+    c->pod->doc = c->pod->doc != NULL ? c->pod->doc : json_doc_new();
+    a->terms = pod_terms_read(c->pod->tree, c->pod->doc);
+    if (a->terms.count > 0)
+        look_at_own_terms(c, a);
+    groups_asking_for(&c->snapshot->groups, c->pod->labels, look_at_their_term,
+                      &(struct looking){.cycle = c, .state = a});
+    pod_terms_release(&a->terms);
+    return a->beside_count + a->apart_count + a->unwelcome_count > 0 ? PRE_FILTER_LOOK : PRE_FILTER_SKIP;
+}
+
+/* The first pod of its kind may go anywhere, or nobody ever could. */
+static bool has_company(const struct affinity *a, uint32_t slot)
+{
+    bool all = true;
+    for (size_t i = 0; i < a->beside_count; i++) {
+        const uint32_t d = a->beside[i].domains->of[slot];
+        if (d == 0)
+            return false;
+        all &= a->beside[i].counts[d] > 0;
+    }
+    return all || (a->neighbours == 0 && a->own_kind);
+}
+
+static bool meets(const struct tally *all, size_t count, uint32_t slot)
+{
+    for (size_t i = 0; i < count; i++)
+        if (all[i].counts[all[i].domains->of[slot]] > 0)
+            return true;
+    return false;
+}
+
+static const char *obstacle(const struct affinity *a, uint32_t slot)
+{
+    if (!has_company(a, slot))
+        return "node(s) didn't match pod affinity rules";
+    if (meets(a->apart, a->apart_count, slot))
+        return "node(s) didn't match pod anti-affinity rules";
+    if (meets(a->unwelcome, a->unwelcome_count, slot))
+        return "node(s) didn't satisfy existing pods anti-affinity rules";
+    return NULL;
+}
+
+/* Without a look at any node: columns are read much faster. */
+static void filter(struct cycle *c, void *state, struct span span, uint8_t mark)
+{
+    for (uint32_t i = span.begin; i < span.end; i++)
+        if (c->verdicts[i] == 0 && obstacle(state, i) != NULL)
+            c->verdicts[i] = mark;
+}
+
+static size_t why(struct cycle *c, void *state, const struct node_info *node, const char *ret[WHY_MAX])
+{
+    (void)c;
+    ret[0] = obstacle(state, node->slot);
+    return 1;
+}
+
+static int32_t there(const struct tally *t, uint32_t slot) { return t->counts[t->domains->of[slot]]; }
+
+/* Pods that come or go help, not a change of the node or of this pod. */
+static int64_t miss(struct cycle *c, void *state, const struct node_info *node, uint64_t *same)
+{
+    (void)c;
+    const struct affinity *a = state;
+    int64_t sum = 0;
+    for (size_t i = 0; i < a->beside_count; i++) {
+        const bool missing = there(&a->beside[i], node->slot) == 0;
+        sum += missing ? MISS_ONE : 0;
+        *same = *same * 2 + missing;
+    }
+    for (size_t i = 0; i < a->apart_count + a->unwelcome_count; i++) {
+        const int32_t n = there(i < a->apart_count ? &a->apart[i] : &a->unwelcome[i - a->apart_count], node->slot);
+        sum += MISS_ONE * MIN((int64_t)n, (int64_t)10);
+        *same = *same * 31 + (uint64_t)n;
+    }
+    return sum;
+}
+
+static void say_pods(struct refusal *ret, const struct tally *t, uint32_t slot, const char *what)
+{
+    const int32_t n = there(t, slot);
+    if (n > 0)
+        buf_printf(&ret->says, "%s%d pod%s in its %.*s that %s", ret->says.size > 0 ? ", " : "", n, n == 1 ? "" : "s",
+                   SLICE_ARGS(t->key), what);
+}
+
+static void explain(struct cycle *c, void *state, const struct node_info *node, struct refusal *ret)
+{
+    (void)c;
+    const struct affinity *a = state;
+    struct buf *says = &ret->says;
+    const bool may_be_first = a->neighbours == 0 && a->own_kind;
+    for (size_t i = 0; i < a->beside_count; i++)
+        if (a->beside[i].domains->of[node->slot] == 0 || (there(&a->beside[i], node->slot) == 0 && !may_be_first))
+            buf_printf(says, "%sno pod that this one has to be beside is in its %.*s", says->size > 0 ? ", " : "",
+                       SLICE_ARGS(a->beside[i].key));
+    for (size_t i = 0; i < a->apart_count; i++)
+        say_pods(ret, &a->apart[i], node->slot, "this one has to be apart from");
+    for (size_t i = 0; i < a->unwelcome_count; i++)
+        say_pods(ret, &a->unwelcome[i], node->slot, "will not have this one beside them");
+}
+
+static void rate_all(struct cycle *c, void *state, int32_t *ret)
+{
+    const struct affinity *a = state;
+    for (size_t n = 0; n < a->wish_count; n++)
+        for (uint32_t i = 0; i < c->table->used; i++)
+            ret[i] += a->wishes[n].counts[a->wishes[n].domains->of[i]];
+}
+
+const struct plugin plugin_pod_affinity = {
+    .name = "InterPodAffinity",
+    .of_pods = true,
+    .pre_filter = pre_filter,
+    .filter = filter,
+    .why = why,
+    .miss = miss,
+    .explain = explain,
+    .rate_all = rate_all,
+    .rating = RATING_FROM_LEAST,
+    .weight = 2,
+    .eviction_helps = true,
+    .newcomers_help = true,
+};

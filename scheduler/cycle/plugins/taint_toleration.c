@@ -1,0 +1,111 @@
+/* TaintToleration: taints that the pod does not tolerate keep it away, or make the node less welcome. */
+#include "common/base.h"
+
+#include "common/kube/taint.h"
+#include "scheduler/cycle/framework.h"
+
+static bool keeps_away(const struct json *taint, const struct tolerations *tolerations)
+{
+    const bool hard = taint_has_effect(taint, "NoSchedule") || taint_has_effect(taint, "NoExecute");
+    return hard && tolerations_find(tolerations, taint) == NULL;
+}
+
+/* The first taint that keeps the pod away; 0: none, else its number. */
+static size_t obstacle(const struct pod_info *pod, const struct node_info *node)
+{
+    struct json_iterator i = json_iterate(node->taints);
+    struct tolerations tolerations;
+    size_t number = 0;
+    tolerations_init(&tolerations, pod->tolerations, node->taints);
+    while (number == 0 && json_next(&i))
+        if (keeps_away(i.value, &tolerations))
+            number = i.position;
+    tolerations_release(&tolerations);
+    return number;
+}
+
+static bool fits(struct cycle *c, void *state, const struct node_info *node)
+{
+    (void)state;
+    return obstacle(c->pod, node) == 0;
+}
+
+static size_t why(struct cycle *c, void *state, const struct node_info *node, const char *ret[WHY_MAX])
+{
+    (void)state;
+    ret[0] = json_string(json_element(node->taint_reasons, obstacle(c->pod, node) - 1)).data;
+    return 1;
+}
+
+/* A cordoned node gets a taint for it, too: NodeUnschedulable tells of both. */
+static bool is_cordon(const struct json *taint, const struct node_info *node)
+{
+    return node->unschedulable && slice_is(json_string_at(taint, "key"), "node.kubernetes.io/unschedulable");
+}
+
+static int64_t miss(struct cycle *c, void *state, const struct node_info *node, uint64_t *same)
+{
+    (void)state;
+    int64_t sum = 0;
+    struct tolerations tolerations;
+    tolerations_init(&tolerations, c->pod->tolerations, node->taints);
+    struct json_iterator i = json_iterate(node->taints);
+    while (json_next(&i)) {
+        if (!keeps_away(i.value, &tolerations) || is_cordon(i.value, node))
+            continue;
+        sum += MISS_ONE;
+        *same = *same * 31 + hash_bytes(json_string_at(i.value, "key"));
+        *same = *same * 31 + hash_bytes(json_string_at(i.value, "value"));
+    }
+    tolerations_release(&tolerations);
+    return sum;
+}
+
+/* A pod may tolerate what people taint nodes with; a node that is not ready should rather become so. */
+static void explain(struct cycle *c, void *state, const struct node_info *node, struct refusal *ret)
+{
+    (void)state;
+    struct json_iterator i = json_iterate(node->taints);
+    struct tolerations tolerations;
+    tolerations_init(&tolerations, c->pod->tolerations, node->taints);
+    ret->of_pod = true;
+    while (json_next(&i)) {
+        struct slice key = json_string_at(i.value, "key"), value = json_string_at(i.value, "value");
+        const bool of_node = slice_has_prefix(key, SLICE("node.kubernetes.io/"));
+        if (!keeps_away(i.value, &tolerations) || is_cordon(i.value, node))
+            continue;
+        buf_printf(&ret->says, "%s%.*s%s%.*s", ret->says.size > 0 ? ", " : "has an untolerated taint: ",
+                   SLICE_ARGS(key), value.size > 0 ? "=" : "", SLICE_ARGS(value));
+        buf_printf(&ret->change, "%s%s %.*s%s%.*s", ret->change.size > 0 ? " and " : "",
+                   of_node ? "the end of the taint" : "a toleration of", SLICE_ARGS(key), value.size > 0 ? "=" : "",
+                   SLICE_ARGS(value));
+        ret->of_pod &= !of_node;
+    }
+    tolerations_release(&tolerations);
+}
+
+static int32_t rate(struct cycle *c, void *state, const struct node_info *node)
+{
+    (void)state;
+    int32_t unwelcome = 0;
+    struct tolerations tolerations;
+    tolerations_init(&tolerations, c->pod->tolerations, node->taints);
+    struct json_iterator i = json_iterate(node->taints);
+    while (json_next(&i))
+        unwelcome += taint_has_effect(i.value, "PreferNoSchedule") &&
+                     tolerations_find(&tolerations, i.value) == NULL;
+    tolerations_release(&tolerations);
+    return unwelcome;
+}
+
+const struct plugin plugin_taint_toleration = {
+    .name = "TaintToleration",
+    .of_node = true,
+    .fits = fits,
+    .why = why,
+    .miss = miss,
+    .explain = explain,
+    .rate = rate,
+    .rating = RATING_LESS_IS_BETTER,
+    .weight = 3,
+};

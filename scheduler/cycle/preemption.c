@@ -1,0 +1,234 @@
+#include "common/base.h"
+
+#include "scheduler/cycle/framework.h"
+#include "scheduler/cycle/preemption.h"
+
+#include <stdlib.h>
+
+/* Nodes where victims are looked for: kube-scheduler's tenth, of 100 at least. Of a pod whose neighbours matter fewer,
+ * as each try counts them anew. */
+#define CANDIDATES_LEAST 100
+#define CANDIDATES_OF_NEIGHBOURS 16
+#define PODS_MAX 1024 /* of one node */
+
+/* What it costs to make room on a node: the smaller one is better, field by field. */
+struct cost {
+    int64_t violations, highest, sum, count, newest; /* newest: minus the start of the most important victim */
+};
+
+struct trial {
+    struct cycle *c;
+    const struct node_info *node;
+    struct placed_pod *lower[PODS_MAX]; /* the most important one first */
+    bool violates[PODS_MAX], stays[PODS_MAX];
+    size_t count;
+};
+
+static int by_importance(const void *a, const void *b)
+{
+    const struct placed_pod *x = *(struct placed_pod *const *)a, *y = *(struct placed_pod *const *)b;
+    if (x->priority != y->priority)
+        return x->priority > y->priority ? -1 : 1;
+    return x->created_us != y->created_us ? (x->created_us < y->created_us ? -1 : 1) : strcmp(x->key, y->key);
+}
+
+static bool fits(struct trial *t) { return cycle_fits_anew(t->c, t->node); }
+
+/* Brings back whoever may stay, those first whose budgets would be broken. */
+static void reprieve(struct trial *t, bool violating)
+{
+    for (size_t i = 0; i < t->count; i++) {
+        if (t->violates[i] != violating)
+            continue;
+        snapshot_put_back(t->c->snapshot, t->lower[i]);
+        t->stays[i] = fits(t);
+        if (!t->stays[i])
+            snapshot_lift(t->c->snapshot, t->lower[i]);
+    }
+}
+
+/* Would there be room if everybody less important went? Asked of every node, so it moves nobody. */
+static bool could_have_room(const struct cycle *c, uint32_t slot)
+{
+    const struct needs *wanted = &c->pod->requests;
+    int64_t missing[NEEDS_MAX];
+    size_t lower = 0;
+    for (size_t i = 0; i < wanted->count; i++) {
+        const struct need *n = &wanted->all[i];
+        missing[i] = n->value == 0 ? 0 : n->value - table_free(c->table, slot, n->kind);
+        if (n->value > 0 && (c->table->room[n->kind] == NULL || n->value > c->table->room[n->kind][slot]))
+            return false; /* not even on an empty one */
+    }
+    LIST_FOR_EACH(at, &c->snapshot->by_slot[slot]->pods)
+    {
+        const struct placed_pod *p = container_of(at, struct placed_pod, link);
+        if (p->priority >= c->pod->priority)
+            continue;
+        lower++;
+        for (size_t i = 0; i < wanted->count; i++)
+            for (size_t k = 0; missing[i] > 0 && k < p->load->request_count; k++)
+                missing[i] -= p->load->requests[k].kind == wanted->all[i].kind ? p->load->requests[k].value : 0;
+    }
+    for (size_t i = 0; i < wanted->count; i++)
+        if (missing[i] > 0)
+            return false;
+    return lower > 0;
+}
+
+static void take_lower(struct trial *t)
+{
+    t->count = 0;
+    LIST_FOR_EACH(at, &t->node->pods)
+    {
+        struct placed_pod *p = container_of(at, struct placed_pod, link);
+        if (p->priority < t->c->pod->priority && t->count < PODS_MAX)
+            t->lower[t->count++] = p;
+    }
+    if (t->count > 1)
+        qsort(t->lower, t->count, sizeof(struct placed_pod *), by_importance);
+    for (size_t i = 0; i < t->count; i++) {
+        t->stays[i] = false;
+        snapshot_lift(t->c->snapshot, t->lower[i]);
+    }
+}
+
+/* Also who is on its way out has to be gone: it costs nothing. */
+static struct cost cost_of(const struct trial *t)
+{
+    struct cost cost = {.highest = INT64_MIN};
+    for (size_t i = 0; i < t->count; i++) {
+        const struct placed_pod *p = t->lower[i];
+        if (t->stays[i] || p->deleting)
+            continue;
+        if (p->priority > cost.highest)
+            cost.newest = -p->created_us;
+        cost.highest = MAX(cost.highest, p->priority);
+        cost.sum += p->priority + INT32_MAX; /* each counts, also those below 0 */
+        cost.violations += t->violates[i];
+        cost.count++;
+    }
+    return cost;
+}
+
+static bool is_less(const struct cost *a, const struct cost *b)
+{
+    const int64_t x[] = {a->violations, a->highest, a->sum, a->count, a->newest},
+                  y[] = {b->violations, b->highest, b->sum, b->count, b->newest};
+    for (size_t i = 0; i < ARRAY_LEN(x); i++)
+        if (x[i] != y[i])
+            return x[i] < y[i];
+    return false;
+}
+
+/* True: it would do. Everybody is back on the node afterwards. */
+static bool look_at(struct trial *t, struct cost *ret)
+{
+    const struct map *budgets = &t->c->snapshot->budgets;
+    take_lower(t);
+    const bool helps = t->count > 0 && fits(t);
+    budgets_begin(budgets);
+    for (size_t i = 0; helps && i < t->count; i++)
+        t->violates[i] = budgets_take(budgets, t->lower[i]->group->namespace, t->lower[i]->group->labels);
+    if (helps) {
+        reprieve(t, true);
+        reprieve(t, false);
+        *ret = cost_of(t);
+    }
+    for (size_t i = 0; i < t->count; i++)
+        if (!t->stays[i])
+            snapshot_put_back(t->c->snapshot, t->lower[i]);
+    return helps;
+}
+
+static void keep(const struct trial *t, const struct cost *cost, struct preemption *ret)
+{
+    *ret = (struct preemption){.node = t->node,
+                               .violations = cost->violations,
+                               .victims = arena_alloc(&t->c->memory, (t->count + 1) * sizeof(struct placed_pod *))};
+    for (size_t i = 0; i < t->count; i++)
+        if (!t->stays[i])
+            ret->victims[ret->count++] = t->lower[i];
+}
+
+void preemption_find(struct cycle *c, struct preemption *ret, preemption_each_fn *each, void *arg)
+{
+    const size_t most =
+        cycle_minds_pods(c) ? CANDIDATES_OF_NEIGHBOURS : MAX((size_t)CANDIDATES_LEAST, c->snapshot->known / 10);
+    struct trial *t = NEW(struct trial);
+    struct cost best = {0}, cost;
+    size_t tried = 0;
+    *ret = (struct preemption){.node = NULL};
+    t->c = c;
+    for (uint32_t i = 0; i < c->table->used && tried < most; i++) {
+        const struct plugin *p = cycle_refused_at(c, i);
+        t->node = c->snapshot->by_slot[i];
+        if (p == NULL || !p->eviction_helps || !could_have_room(c, i) || !look_at(t, &cost))
+            continue;
+        tried++;
+        if (each != NULL) {
+            struct preemption one;
+            keep(t, &cost, &one);
+            each(arg, &one);
+        }
+        if (ret->node == NULL || is_less(&cost, &best)) {
+            best = cost;
+            keep(t, &cost, ret);
+        }
+    }
+    mem_free(t);
+}
+
+/* Victims that were named, without a look at whether the pod would fit: whoever named them has judged that. */
+static void take_named(struct trial *t, const struct json *pods)
+{
+    t->count = 0;
+    LIST_FOR_EACH(at, &t->node->pods)
+    {
+        struct placed_pod *p = container_of(at, struct placed_pod, link);
+        struct json_iterator i = json_iterate(pods);
+        while (json_next(&i) && t->count < PODS_MAX)
+            if (slice_is(json_string_at(i.value, "UID"), p->uid)) {
+                t->stays[t->count] = t->violates[t->count] = false;
+                t->lower[t->count++] = p;
+                break;
+            }
+    }
+    if (t->count > 1)
+        qsort(t->lower, t->count, sizeof(struct placed_pod *), by_importance);
+}
+
+void preemption_among(struct cycle *c, const struct json *nodes, struct preemption *ret)
+{
+    struct trial *t = NEW(struct trial);
+    struct cost best = {0};
+    struct json_iterator i = json_iterate(nodes);
+    *ret = (struct preemption){.node = NULL};
+    t->c = c;
+    while (json_next(&i)) {
+        t->node = map_get(&c->snapshot->nodes, i.key);
+        if (t->node == NULL || !t->node->known)
+            continue;
+        take_named(t, json_get(i.value, "Pods"));
+        if (t->count == 0)
+            continue;
+        struct cost cost = cost_of(t);
+        cost.violations = json_int_at(i.value, "NumPDBViolations", 0);
+        if (ret->node == NULL || is_less(&cost, &best)) {
+            best = cost;
+            keep(t, &cost, ret);
+        }
+    }
+    mem_free(t);
+}
+
+void preemption_on(struct cycle *c, const struct node_info *node, struct preemption *ret)
+{
+    struct trial *t = NEW(struct trial);
+    struct cost cost;
+    t->c = c;
+    t->node = node;
+    *ret = (struct preemption){.node = NULL};
+    if (look_at(t, &cost))
+        keep(t, &cost, ret);
+    mem_free(t);
+}

@@ -1,0 +1,263 @@
+#include "common/base.h"
+
+#include "common/encoding/json.h"
+#include "common/mem.h"
+#include "common/encoding/yaml.h"
+#include "scheduler/cycle/framework.h"
+
+static size_t place_of(struct slice name)
+{
+    size_t i = 0;
+    while (scheduler_plugins()[i] != NULL && !slice_is(name, scheduler_plugins()[i]->name))
+        i++;
+    return i;
+}
+
+static void set_defaults(struct profile *p, const char *name)
+{
+    *p = (struct profile){.name = mem_strdup(name), .hard_affinity_weight = 1};
+    for (size_t i = 0; scheduler_plugins()[i] != NULL; i++)
+        p->weights[i] = scheduler_plugins()[i]->weight;
+}
+
+void scheduler_config_default(struct scheduler_config *ret, const char *name)
+{
+    *ret = (struct scheduler_config){.count = 1, .backoff_min_ms = 1000, .backoff_max_ms = 10000};
+    set_defaults(&ret->profiles[0], name);
+}
+
+void scheduler_config_release(struct scheduler_config *c)
+{
+    for (size_t i = 0; i < c->count; i++)
+        mem_free(c->profiles[i].name);
+    for (size_t i = 0; i < c->extender_count; i++)
+        extender_release(&c->extenders[i]);
+    c->count = c->extender_count = 0;
+}
+
+const struct profile *scheduler_config_find(const struct scheduler_config *c, struct slice name)
+{
+    for (size_t i = 0; i < c->count; i++)
+        if (slice_is(name, c->profiles[i].name))
+            return &c->profiles[i];
+    return NULL;
+}
+
+/* --- plugins --- */
+
+/* Points of the framework at which plugins can be chosen here. */
+enum { OF_FILTERS = 1, OF_SCORES = 2, OF_PREEMPTION = 4 };
+static const struct point {
+    const char *name;
+    int of;
+} points[] = {{"filter", OF_FILTERS},        {"preFilter", OF_FILTERS},
+              {"score", OF_SCORES},          {"preScore", OF_SCORES},
+              {"postFilter", OF_PREEMPTION}, {"multiPoint", OF_FILTERS | OF_SCORES | OF_PREEMPTION}};
+
+static void change(struct profile *p, size_t place, int of, bool enabled, int32_t weight)
+{
+    if (of & OF_FILTERS)
+        p->without_filter[place] = !enabled;
+    if (of & OF_SCORES)
+        p->weights[place] = !enabled ? 0 : weight > 0 ? weight : MAX(scheduler_plugins()[place]->weight, 1);
+}
+
+static int change_one(struct profile *p, const struct json *one, const struct point *point, bool enabled,
+                      struct err *reterr)
+{
+    struct slice name = json_string_at(one, "name");
+    const size_t place = place_of(name);
+    const int32_t weight = (int32_t)json_int_at(one, "weight", 0);
+    if (slice_is(name, "DefaultPreemption") || (slice_is(name, "*") && !enabled))
+        p->without_preemption = point->of & OF_PREEMPTION ? !enabled : p->without_preemption;
+    if (slice_is(name, "*") && !enabled) {
+        for (size_t i = 0; scheduler_plugins()[i] != NULL; i++)
+            change(p, i, point->of, false, 0);
+        return 0;
+    }
+    if (slice_is(name, "DefaultPreemption"))
+        return 0;
+    if (scheduler_plugins()[place] == NULL)
+        return err_set(reterr, ERR_INVALID, "profile %s: plugins.%s: there is no plugin \"%.*s\" here", p->name,
+                       point->name, SLICE_ARGS(name));
+    change(p, place, point->of, enabled, weight);
+    return 0;
+}
+
+/* What is disabled goes first, so that "*" and a list of names leaves just these. */
+static int read_point(struct profile *p, const struct json *sets, const struct point *point, struct err *reterr)
+{
+    int code = 0;
+    struct json_iterator i = json_iterate(json_get(sets, "disabled"));
+    while (code == 0 && json_next(&i))
+        code = change_one(p, i.value, point, false, reterr);
+    i = json_iterate(json_get(sets, "enabled"));
+    while (code == 0 && json_next(&i))
+        code = change_one(p, i.value, point, true, reterr);
+    return code;
+}
+
+static const struct point *find_point(struct slice name)
+{
+    for (size_t i = 0; i < ARRAY_LEN(points); i++)
+        if (slice_is(name, points[i].name))
+            return &points[i];
+    return NULL;
+}
+
+static int read_plugins(struct profile *p, const struct json *plugins, struct err *reterr)
+{
+    int code = read_point(p, json_get(plugins, "multiPoint"), &points[ARRAY_LEN(points) - 1], reterr);
+    struct json_iterator i = json_iterate(plugins);
+    while (code == 0 && json_next(&i)) {
+        const struct point *point = find_point(i.key);
+        if (point == NULL && json_size(json_get(i.value, "disabled")) + json_size(json_get(i.value, "enabled")) > 0)
+            code = err_set(reterr, ERR_INVALID, "profile %s: plugins.%.*s cannot be changed here", p->name,
+                           SLICE_ARGS(i.key));
+        else if (point != NULL && point != &points[ARRAY_LEN(points) - 1])
+            code = read_point(p, i.value, point, reterr);
+    }
+    return code;
+}
+
+/* --- arguments of plugins --- */
+
+static int unknown_argument(const struct profile *p, struct slice plugin, const char *what, struct err *reterr)
+{
+    return err_set(reterr, ERR_INVALID, "profile %s: pluginConfig: %s of %.*s is not honoured here", p->name, what,
+                   SLICE_ARGS(plugin));
+}
+
+static int read_strategy(struct profile *p, struct slice plugin, const struct json *args, struct err *reterr)
+{
+    struct slice type = json_string_at(args, "scoringStrategy.type");
+    struct json_iterator i = json_iterate(json_at(args, "scoringStrategy.resources"));
+    p->packs = slice_is(type, "MostAllocated");
+    if (type.size > 0 && !p->packs && !slice_is(type, "LeastAllocated"))
+        return unknown_argument(p, plugin, "this scoringStrategy.type", reterr);
+    while (json_next(&i)) {
+        struct slice name = json_string_at(i.value, "name");
+        if ((!slice_is(name, "cpu") && !slice_is(name, "memory")) || json_int_at(i.value, "weight", 1) != 1)
+            return unknown_argument(p, plugin, "scoringStrategy.resources but cpu and memory of weight 1", reterr);
+    }
+    return json_get(args, "ignoredResources") != NULL || json_get(args, "ignoredResourceGroups") != NULL
+               ? unknown_argument(p, plugin, "ignoredResources", reterr)
+               : 0;
+}
+
+static int read_arguments(struct profile *p, const struct json *one, struct err *reterr)
+{
+    struct slice plugin = json_string_at(one, "name");
+    const struct json *args = json_get(one, "args");
+    if (slice_is(plugin, "NodeResourcesFit"))
+        return read_strategy(p, plugin, args, reterr);
+    if (slice_is(plugin, "InterPodAffinity")) {
+        p->hard_affinity_weight =
+            (int32_t)MIN(MAX(json_int_at(args, "hardPodAffinityWeight", 1), (int64_t)0), (int64_t)100);
+        return 0;
+    }
+    struct json_iterator i = json_iterate(args);
+    while (json_next(&i))
+        if (!slice_is(i.key, "apiVersion") && !slice_is(i.key, "kind"))
+            return unknown_argument(p, plugin, "an argument", reterr);
+    return 0;
+}
+
+static int read_profile(struct scheduler_config *c, const struct json *json, struct err *reterr)
+{
+    struct slice name = json_string_at(json, "schedulerName");
+    char *text = mem_slice_dup(name.size > 0 ? name : SLICE("default-scheduler"));
+    int code = 0;
+    if (c->count == PROFILES_MAX)
+        code = err_set(reterr, ERR_INVALID, "there can be %d profiles", PROFILES_MAX);
+    else if (scheduler_config_find(c, slice_str(text)) != NULL)
+        code = err_set(reterr, ERR_INVALID, "two profiles have the schedulerName %s", text);
+    if (code == 0) {
+        struct profile *p = &c->profiles[c->count++];
+        set_defaults(p, text);
+        code = read_plugins(p, json_get(json, "plugins"), reterr);
+        struct json_iterator i = json_iterate(json_get(json, "pluginConfig"));
+        while (code == 0 && json_next(&i))
+            code = read_arguments(p, i.value, reterr);
+    }
+    mem_free(text);
+    return code;
+}
+
+/* Connection, leader election and addresses are flags here, and all nodes are looked at whatever the share. */
+static int check_members(const struct json *tree, struct err *reterr)
+{
+    static const char *const known[] = {"extenders",
+                                        "apiVersion",
+                                        "kind",
+                                        "profiles",
+                                        "podInitialBackoffSeconds",
+                                        "podMaxBackoffSeconds",
+                                        "parallelism",
+                                        "percentageOfNodesToScore",
+                                        "clientConnection",
+                                        "leaderElection",
+                                        "enableProfiling",
+                                        "enableContentionProfiling",
+                                        "delayCacheUntilActive"};
+    struct json_iterator i = json_iterate(tree);
+    while (json_next(&i)) {
+        bool is = false;
+        for (size_t n = 0; n < ARRAY_LEN(known); n++)
+            is |= slice_is(i.key, known[n]);
+        if (!is)
+            return err_set(reterr, ERR_INVALID, "%.*s is not honoured here", SLICE_ARGS(i.key));
+    }
+    return 0;
+}
+
+static int read_tree(const struct json *tree, struct scheduler_config *ret, struct err *reterr)
+{
+    const struct json *profiles = json_get(tree, "profiles");
+    if (!slice_is(json_string_at(tree, "kind"), "KubeSchedulerConfiguration") ||
+        !slice_is(json_string_at(tree, "apiVersion"), "kubescheduler.config.k8s.io/v1"))
+        return err_set(reterr, ERR_INVALID, "it is no KubeSchedulerConfiguration of kubescheduler.config.k8s.io/v1");
+    int code = check_members(tree, reterr);
+    if (json_size(profiles) > 0)
+        scheduler_config_release(ret);
+    struct json_iterator i = json_iterate(profiles);
+    while (code == 0 && json_next(&i))
+        code = read_profile(ret, i.value, reterr);
+    i = json_iterate(json_get(tree, "extenders"));
+    while (code == 0 && json_next(&i)) {
+        if (ret->extender_count == EXTENDERS_MAX)
+            return err_set(reterr, ERR_INVALID, "there can be %d extenders", EXTENDERS_MAX);
+        code = extender_read(i.value, &ret->extenders[ret->extender_count], reterr);
+        ret->extender_count += code == 0;
+    }
+    size_t binders = 0;
+    for (size_t n = 0; n < ret->extender_count; n++)
+        binders += ret->extenders[n].bind != NULL;
+    if (code == 0 && binders > 1)
+        code = err_set(reterr, ERR_INVALID, "extenders: only one of them can have a bindVerb");
+    ret->backoff_min_ms =
+        (unsigned)MIN(MAX(json_int_at(tree, "podInitialBackoffSeconds", 1), (int64_t)1), (int64_t)3600) * 1000;
+    ret->backoff_max_ms =
+        (unsigned)MIN(MAX(json_int_at(tree, "podMaxBackoffSeconds", 10), (int64_t)1), (int64_t)3600) * 1000;
+    return code == 0 && ret->backoff_max_ms < ret->backoff_min_ms
+               ? err_set(reterr, ERR_INVALID, "podMaxBackoffSeconds is less than podInitialBackoffSeconds")
+               : code;
+}
+
+int scheduler_config_read(struct slice text, struct scheduler_config *ret, struct err *reterr)
+{
+    struct buf json = {0};
+    struct json_doc *d = json_doc_new();
+    struct json *tree = NULL;
+    scheduler_config_default(ret, "default-scheduler");
+    int code = yaml_to_json(text, &json, reterr);
+    if (code == 0)
+        code = json_parse(d, buf_slice(&json), &tree, reterr);
+    if (code == 0)
+        code = read_tree(tree, ret, reterr);
+    if (code != 0)
+        scheduler_config_release(ret);
+    json_doc_free(d);
+    buf_release(&json);
+    return code;
+}

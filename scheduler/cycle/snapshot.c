@@ -1,0 +1,531 @@
+#include "common/base.h"
+
+#include "common/encoding/json_scan.h"
+#include "common/mem.h"
+#include "common/table_hash.h"
+#include "scheduler/cycle/extender.h"
+#include "scheduler/cycle/snapshot.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* Containers that say nothing count a little for scores, so that they spread as well. */
+static const struct little {
+    const char *name;
+    int64_t value;
+} little[2] = {{"cpu", 100}, {"memory", 200 * 1024 * 1024}};
+
+static void read_requests(struct snapshot *s, struct pod_info *ret)
+{
+    struct arena memory = {0};
+    struct amounts all = pod_takes(&memory, ret->tree);
+    amounts_set(&all, SLICE("pods"), (struct quantity){.nano = 1000000000});
+    needs_read(&s->table, &all, false, &ret->requests);
+    arena_clear(&memory);
+    for (size_t i = 0; s->extender_count > 0 && i < ret->requests.count; i++) {
+        struct need *need = &ret->requests.all[i];
+        if (extenders_count_alone(s->extenders, s->extender_count, table_name(&s->table, need->kind)))
+            need->value = 0;
+    }
+    for (uint32_t k = 0; k < 2; k++) {
+        struct json_iterator i = json_iterate(json_at(ret->tree, "spec.containers"));
+        ret->felt[k] = needs_of(&ret->requests, k);
+        while (json_next(&i))
+            if (json_get(json_at(i.value, "resources.requests"), little[k].name) == NULL)
+                ret->felt[k] += little[k].value;
+    }
+}
+
+static struct node_info *node_of(struct snapshot *s, struct slice name)
+{
+    struct node_info *n = map_get(&s->nodes, name);
+    if (n != NULL)
+        return n;
+    n = NEW(struct node_info);
+    n->name = mem_slice_dup(name);
+    list_init(&n->pods);
+    map_put(&s->nodes, name, n);
+    const uint32_t capacity = s->table.capacity;
+    n->slot = table_add(&s->table);
+    if (s->table.capacity > capacity)
+        s->by_slot = mem_realloc(s->by_slot, s->table.capacity * sizeof(struct node_info *));
+    s->by_slot[n->slot] = n;
+    return n;
+}
+
+static void node_free(struct node_info *n)
+{
+    object_unref(n->object);
+    json_doc_free(n->doc);
+    mem_free(n->name);
+    mem_free(n);
+}
+
+static void drop_if_unused(struct snapshot *s, struct node_info *n)
+{
+    if (n->known || !list_empty(&n->pods))
+        return;
+    map_remove(&s->nodes, slice_str(n->name));
+    table_drop(&s->table, n->slot);
+    s->by_slot[n->slot] = NULL;
+    node_free(n);
+}
+
+static const struct json *taint_reasons(struct json_doc *d, const struct json *taints)
+{
+    struct json *reasons = json_new_array(d);
+    struct json_iterator i = json_iterate(taints);
+    while (json_next(&i)) {
+        char *text = mem_printf("node(s) had untolerated taint {%.*s: %.*s}", SLICE_ARGS(json_string_at(i.value, "key")),
+                                SLICE_ARGS(json_string_at(i.value, "value")));
+        json_append(reasons, json_new_str(d, text));
+        mem_free(text);
+    }
+    return reasons;
+}
+
+static const struct json *cordon_taint(struct json_doc *d)
+{
+    struct json *taint = json_new_object(d);
+    json_set_str(d, taint, "key", "node.kubernetes.io/unschedulable");
+    json_set_str(d, taint, "effect", "NoSchedule");
+    return taint;
+}
+
+static size_t read_ports(const struct json *container, struct host_port ports[HOST_PORTS_MAX], size_t n)
+{
+    struct json_iterator i = json_iterate(json_get(container, "ports"));
+    while (json_next(&i) && n < HOST_PORTS_MAX) {
+        struct slice protocol = json_string_at(i.value, "protocol"), ip = json_string_at(i.value, "hostIP");
+        int64_t port = json_int_at(i.value, "hostPort", 0);
+        if (port <= 0)
+            continue;
+        struct host_port *p = &ports[n++];
+        p->port = port;
+        (void)snprintf(p->protocol, sizeof p->protocol, "%.*s", SLICE_ARGS(protocol.size == 0 ? SLICE("TCP") : protocol));
+        (void)snprintf(p->ip, sizeof p->ip, "%.*s", SLICE_ARGS(ip)); /* validated addresses fit */
+    }
+    return n;
+}
+
+size_t host_ports_read(const struct json *pod, struct host_port ports[HOST_PORTS_MAX])
+{
+    size_t n = 0;
+    struct json_iterator i = json_iterate(json_at(pod, "spec.containers"));
+    while (json_next(&i))
+        n = read_ports(i.value, ports, n);
+    i = json_iterate(json_at(pod, "spec.initContainers"));
+    while (json_next(&i))
+        if (slice_is(json_string_at(i.value, "restartPolicy"), "Always"))
+            n = read_ports(i.value, ports, n);
+    return n;
+}
+
+/* Heartbeats, images and the like help nobody. */
+static bool takes_more(const struct node_info *now, const struct node_info *before)
+{
+    return !before->known || (before->unschedulable && !now->unschedulable) ||
+           !json_equal(now->labels, before->labels) || !json_equal(now->taints, before->taints);
+}
+
+/* Small numbers side by side must not make up for each other: whoever has the same hash counts as alike. */
+static uint64_t mix(uint64_t sum, uint64_t value)
+{
+    sum = (sum ^ value) * UINT64_C(0x9e3779b97f4a7c15);
+    return sum ^ sum >> 32;
+}
+
+/* Of the values at these paths of an object's text; 0: it cannot be read. */
+static uint64_t content_at(const struct object *o, const char *const *paths, size_t n)
+{
+    struct slice v[JSON_PICK_MAX];
+    uint64_t sum = 1;
+    if (json_pick(bytes_slice(o->json), paths, n, v, NULL) != 0)
+        return 0;
+    for (size_t i = 0; i < n; i++)
+        sum = mix(sum, v[i].size > 0 ? table_hash(v[i]) : 1);
+    return sum;
+}
+
+static const char *const node_paths[] = {"metadata.labels", "spec.taints", "spec.unschedulable", "status.allocatable",
+                                         "status.images"};
+
+/* A tree of these values alone, by the last part of their paths: nodes tell much that nobody asks for here. */
+static struct json *node_tree(const struct object *node, struct json_doc *d)
+{
+    struct slice v[ARRAY_LEN(node_paths)] = {{NULL, 0}};
+    struct buf text = {0};
+    struct json *tree = NULL;
+    (void)json_pick(bytes_slice(node->json), node_paths, ARRAY_LEN(node_paths), v, NULL); /* it was read before */
+    for (size_t i = 0; i < ARRAY_LEN(node_paths); i++)
+        if (v[i].size > 0)
+            buf_printf(&text, "%s\"%s\":%.*s", text.size == 0 ? "{" : ",", strchr(node_paths[i], '.') + 1,
+                       SLICE_ARGS(v[i]));
+    buf_append_str(&text, text.size == 0 ? "{}" : "}");
+    (void)json_parse(d, buf_slice(&text), &tree, NULL); /* made of JSON */
+    buf_release(&text);
+    return tree;
+}
+
+bool snapshot_set_node(struct snapshot *s, struct object *node)
+{
+    struct node_info *n = node_of(s, node->name);
+    const uint64_t content = content_at(node, node_paths, ARRAY_LEN(node_paths));
+    object_unref(n->object);
+    n->object = object_ref(node);
+    if (n->known && content != 0 && content == n->content)
+        return false; /* most changes of a node are heartbeats */
+    const struct node_info before = *n;
+    n->content = content;
+    n->doc = json_doc_new();
+    const struct json *tree = node_tree(node, n->doc);
+    n->labels = json_get(tree, "labels");
+    n->taints = json_get(tree, "taints");
+    n->images = json_get(tree, "images");
+    n->known = true;
+    s->known += !before.known;
+    n->cordon = cordon_taint(n->doc);
+    n->taint_reasons = taint_reasons(n->doc, n->taints);
+    n->unschedulable = json_bool(json_get(tree, "unschedulable"), false);
+    struct arena memory = {0};
+    const struct amounts allocatable = amounts_from_json(&memory, json_get(tree, "allocatable"));
+    struct needs room;
+    needs_read(&s->table, &allocatable, true, &room);
+    arena_clear(&memory);
+    bool more = takes_more(n, &before);
+    more |= table_set_room(&s->table, n->slot, &room);
+    s->table.there[n->slot] = 1;
+    shapes_forget(&s->shapes, n->slot);
+    domains_set_node(s, n);
+    json_doc_free(before.doc);
+    return more;
+}
+
+void snapshot_remove_node(struct snapshot *s, struct slice name)
+{
+    struct node_info *n = map_get(&s->nodes, name);
+    if (n == NULL)
+        return;
+    s->known -= n->known;
+    n->known = false;
+    object_unref(n->object);
+    n->object = NULL;
+    s->table.there[n->slot] = 0;
+    shapes_forget(&s->shapes, n->slot);
+    domains_set_node(s, n);
+    drop_if_unused(s, n);
+}
+
+size_t snapshot_claim_users(const struct snapshot *s, const char *claim)
+{
+    return (size_t)(uintptr_t)map_get(&s->claim_users, slice_str(claim));
+}
+
+static void count_claims(struct snapshot *s, const struct placed_pod *p, bool more)
+{
+    for (size_t i = 0; i < p->claim_count; i++) {
+        size_t users = snapshot_claim_users(s, p->claims[i]) + (more ? 1 : (size_t)-1);
+        if (users > 0)
+            map_put(&s->claim_users, slice_str(p->claims[i]), (void *)(uintptr_t)users);
+        else
+            map_remove(&s->claim_users, slice_str(p->claims[i]));
+    }
+}
+
+static void placed_free(struct placed_pod *p)
+{
+    list_remove(&p->link);
+    for (size_t i = 0; i < p->claim_count; i++)
+        mem_free(p->claims[i]);
+    mem_free(p->claims);
+    mem_free(p);
+}
+
+/* Of a pod's text what its room is counted from: it seldom changes, and most events of a pod are about its status. */
+static uint64_t content_of(const struct object *pod)
+{
+    static const char *const paths[] = {
+        "metadata.labels",     "metadata.ownerReferences", "spec.affinity", "spec.containers",
+        "spec.initContainers", "spec.overhead",            "spec.volumes",
+    };
+    return content_at(pod, paths, ARRAY_LEN(paths)) * 2 + pod->deleting;
+}
+
+static struct slice owner_key(const uint64_t *owner) { return slice_of((const char *)owner, sizeof *owner); }
+
+const struct crowd *snapshot_owned(const struct snapshot *s, uint64_t owner)
+{
+    return owner == 0 ? NULL : map_get(&s->owners, owner_key(&owner));
+}
+
+static void join_crowds(struct snapshot *s, struct placed_pod *p)
+{
+    struct crowd *owned = map_get(&s->owners, owner_key(&p->owner));
+    crowd_join(&p->group->crowd, p, SEAT_GROUP);
+    if (p->owner == 0)
+        return;
+    if (owned == NULL) {
+        owned = NEW(struct crowd);
+        (void)map_put(&s->owners, owner_key(&p->owner), owned); /* it was not there */
+    }
+    crowd_join(owned, p, SEAT_OWNER);
+}
+
+static void leave_crowds(struct snapshot *s, struct placed_pod *p)
+{
+    crowd_leave(&p->group->crowd, p, SEAT_GROUP);
+    if (p->owner != 0)
+        crowd_leave(map_get(&s->owners, owner_key(&p->owner)), p, SEAT_OWNER);
+}
+
+/* After the pod has left them. */
+static void drop_empty_crowds(struct snapshot *s, const struct placed_pod *p)
+{
+    struct crowd *owned = p->owner == 0 ? NULL : map_get(&s->owners, owner_key(&p->owner));
+    groups_drop_empty(&s->groups, p->group);
+    if (owned == NULL || owned->count > 0)
+        return;
+    crowd_release(owned);
+    mem_free(map_remove(&s->owners, owner_key(&p->owner)));
+}
+
+static void take(struct snapshot *s, const struct placed_pod *p, int sign)
+{
+    table_take(&s->table, p->node->slot, p->load->requests, p->load->request_count, sign);
+    for (size_t k = 0; k < 2; k++)
+        s->table.felt[k][p->node->slot] += sign * p->load->felt[k];
+}
+
+void snapshot_lift(struct snapshot *s, struct placed_pod *p)
+{
+    ASSERT(!p->lifted);
+    p->lifted = true;
+    take(s, p, -1);
+    leave_crowds(s, p);
+    count_claims(s, p, false);
+}
+
+void snapshot_put_back(struct snapshot *s, struct placed_pod *p)
+{
+    ASSERT(p->lifted);
+    p->lifted = false;
+    take(s, p, 1);
+    join_crowds(s, p);
+    count_claims(s, p, true);
+}
+
+static struct placed_pod *place(struct snapshot *s, const struct pod_info *pod, struct slice node_name, bool assumed)
+{
+    struct node_info *n = node_of(s, node_name);
+    const size_t key_bytes = strlen(pod->key) + 1, uid_bytes = strlen(pod->uid) + 1;
+    struct placed_pod *p = mem_zalloc(sizeof *p + key_bytes + uid_bytes);
+    p->key = memcpy(p->names, pod->key, key_bytes);
+    p->uid = memcpy(p->names + key_bytes, pod->uid, uid_bytes);
+    p->node = n;
+    p->load = loads_take(&s->loads, &pod->requests, pod->felt, pod->ports, pod->port_count);
+    p->version = pod->version;
+    p->owner = pod->owner;
+    p->priority = pod->priority;
+    p->created_us = pod->created_us;
+    p->assumed = assumed;
+    if (pod->claim_count > 0)
+        p->claims = mem_alloc(pod->claim_count * sizeof p->claims[0]);
+    for (size_t i = 0; i < pod->claim_count; i++)
+        p->claims[p->claim_count++] = mem_strdup(pod->claims[i].key);
+    count_claims(s, p, true);
+    list_push_back(&n->pods, &p->link);
+    p->deleting = pod->deleting;
+    p->group = groups_find(&s->groups, pod->group, pod->tree);
+    join_crowds(s, p);
+    take(s, p, 1);
+    shapes_forget(&s->shapes, n->slot);
+    map_put(&s->placed, slice_str(p->key), p);
+    return p;
+}
+
+void snapshot_remove_pod(struct snapshot *s, struct slice key)
+{
+    struct placed_pod *p = map_remove(&s->placed, key);
+    if (p == NULL)
+        return;
+    struct node_info *n = p->node;
+    take(s, p, -1);
+    shapes_forget(&s->shapes, n->slot);
+    count_claims(s, p, false);
+    leave_crowds(s, p);
+    drop_empty_crowds(s, p);
+    loads_give(&s->loads, p->load);
+    placed_free(p);
+    drop_if_unused(s, n);
+}
+
+static struct pod_claim *claims_of(const struct object *pod, const struct json *tree, size_t *ret_count)
+{
+    struct pod_claim *claims = NULL;
+    struct json_iterator i = json_iterate(json_at(tree, "spec.volumes"));
+    *ret_count = 0;
+    while (json_next(&i)) {
+        struct slice name = json_string_at(i.value, "persistentVolumeClaim.claimName");
+        const bool ephemeral = json_get(i.value, "ephemeral") != NULL;
+        if (name.size == 0 && !ephemeral)
+            continue;
+        if (claims == NULL)
+            claims = mem_zalloc((json_size(i.container) - i.position + 1) * sizeof claims[0]);
+        struct slice volume = json_string_at(i.value, "name");
+        claims[*ret_count].ephemeral = ephemeral;
+        claims[*ret_count].key =
+            ephemeral ? mem_printf("%s-%.*s", pod->key, SLICE_ARGS(volume))
+                      : mem_printf("%.*s/%.*s", SLICE_ARGS(pod->namespace), SLICE_ARGS(name));
+        ++*ret_count;
+    }
+    return claims;
+}
+
+/* "Only on the node of that name", as the one thing asked of nodes by their fields. */
+static struct slice only_node(const struct json *required)
+{
+    const struct json *terms = json_get(required, "nodeSelectorTerms"), *term = json_element(terms, 0),
+                      *fields = json_get(term, "matchFields"), *field = json_element(fields, 0),
+                      *values = json_get(field, "values");
+    const bool one = json_size(terms) == 1 && json_size(fields) == 1 && json_size(values) == 1 &&
+                     slice_is(json_string_at(field, "key"), "metadata.name") &&
+                     slice_is(json_string_at(field, "operator"), "In");
+    return one ? json_string(json_element(values, 0)) : (struct slice){NULL, 0};
+}
+
+/* Over all that plugins look at which are of_node. */
+static uint64_t shape_of(const struct pod_info *pod, const struct object *o)
+{
+    static const char *const paths[] = {"spec.tolerations", "spec.nodeSelector", "spec.affinity.nodeAffinity",
+                                        "spec.nodeName"};
+    uint64_t sum = content_at(o, paths, ARRAY_LEN(paths));
+    struct json_iterator i = json_iterate(json_at(pod->tree, "spec.containers"));
+    while (json_next(&i))
+        sum = mix(sum, table_hash(json_string_at(i.value, "image")));
+    for (size_t r = 0; r < pod->requests.count; r++)
+        sum = mix(mix(sum, pod->requests.all[r].kind), (uint64_t)pod->requests.all[r].value);
+    return mix(mix(sum, (uint64_t)pod->felt[0]), (uint64_t)pod->felt[1]);
+}
+
+static char *group_of(const struct object *pod)
+{
+    static const char *const paths[] = {"metadata.labels", "spec.affinity.podAffinity", "spec.affinity.podAntiAffinity"};
+    struct slice v[ARRAY_LEN(paths)] = {{NULL, 0}};
+    (void)json_pick(bytes_slice(pod->json), paths, ARRAY_LEN(paths), v, NULL); /* it was read before */
+    return mem_printf("%.*s\n%.*s\n%.*s\n%.*s", SLICE_ARGS(pod->namespace), SLICE_ARGS(v[0]), SLICE_ARGS(v[1]),
+                      SLICE_ARGS(v[2]));
+}
+
+void pod_info_read(struct snapshot *s, struct pod_info *ret, const struct object *pod, const struct json *tree)
+{
+    *ret = (struct pod_info){
+        .tree = tree,
+        .key = pod->key,
+        .uid = pod->uid,
+        .version = strtoull(pod->resource_version, NULL, 10),
+        .owner = pod->controller_uid == NULL ? 0 : hash_bytes(slice_str(pod->controller_uid)),
+        .namespace = pod->namespace,
+        .labels = json_at(tree, "metadata.labels"),
+        .group = group_of(pod),
+        .deleting = pod->deleting,
+        .created_us = pod->created_us,
+        .priority = json_int_at(tree, "spec.priority", 0),
+        .tolerations = json_at(tree, "spec.tolerations"),
+        .node_selector = json_at(tree, "spec.nodeSelector"),
+        .node_name = json_string_at(tree, "spec.nodeName"),
+    };
+    read_requests(s, ret);
+    const struct json *affinity = json_at(tree, "spec.affinity.nodeAffinity");
+    ret->required_affinity = json_get(affinity, "requiredDuringSchedulingIgnoredDuringExecution");
+    ret->preferred_affinity = json_get(affinity, "preferredDuringSchedulingIgnoredDuringExecution");
+    ret->only_node = only_node(ret->required_affinity);
+    ret->port_count = host_ports_read(tree, ret->ports);
+    ret->claims = claims_of(pod, tree, &ret->claim_count);
+    ret->shape = shape_of(ret, pod);
+}
+
+void pod_info_release(struct pod_info *pod)
+{
+    for (size_t i = 0; i < pod->claim_count; i++) {
+        mem_free(pod->claims[i].key);
+        mem_free(pod->claims[i].fits);
+    }
+    mem_free(pod->claims);
+    mem_free(pod->group);
+    mem_free(pod->obstacle);
+    mem_free(pod->choice);
+    json_doc_free(pod->doc);
+}
+
+void snapshot_set_pod(struct snapshot *s, const struct object *pod)
+{
+    struct placed_pod *before = map_get(&s->placed, slice_str(pod->key));
+    const bool takes_room = pod->node.size > 0 && !pod->ended;
+    const uint64_t content = takes_room ? content_of(pod) : 0;
+    if (before != NULL && pod->node.size == 0 && before->assumed && strcmp(before->uid, pod->uid) == 0)
+        return; /* older than the binding */
+    if (before != NULL && takes_room && before->content == content && slice_is(pod->node, before->node->name) &&
+        strcmp(before->uid, pod->uid) == 0) {
+        before->assumed = false;
+        before->version = strtoull(pod->resource_version, NULL, 10);
+        return;
+    }
+    snapshot_remove_pod(s, slice_str(pod->key));
+    if (!takes_room)
+        return;
+    struct json_doc *d = json_doc_new();
+    struct pod_info info;
+    pod_info_read(s, &info, pod, object_tree(pod, d));
+    place(s, &info, pod->node, false)->content = content;
+    pod_info_release(&info);
+    json_doc_free(d);
+}
+
+void snapshot_assume(struct snapshot *s, const struct pod_info *pod, const char *node_name)
+{
+    snapshot_remove_pod(s, slice_str(pod->key));
+    (void)place(s, pod, slice_str(node_name), true);
+}
+
+void snapshot_nominate(struct snapshot *s, const struct pod_info *pod, const char *node_name)
+{
+    snapshot_remove_pod(s, slice_str(pod->key));
+    place(s, pod, slice_str(node_name), true)->nominated = true;
+}
+
+void snapshot_forget(struct snapshot *s, struct slice key)
+{
+    struct placed_pod *p = map_get(&s->placed, key);
+    if (p != NULL && p->assumed)
+        snapshot_remove_pod(s, key);
+}
+
+void snapshot_release(struct snapshot *s)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&s->placed, &at)) != NULL;)
+        placed_free(e->value);
+    for (size_t at = 0; (e = map_next(&s->nodes, &at)) != NULL;)
+        node_free(e->value);
+    map_release(&s->placed);
+    map_release(&s->nodes);
+    for (size_t at = 0; (e = map_next(&s->owners, &at)) != NULL;) {
+        crowd_release(e->value);
+        mem_free(e->value);
+    }
+    map_release(&s->owners);
+    groups_release(&s->groups);
+    loads_release(&s->loads);
+    domains_release(&s->domains);
+    budgets_release(&s->budgets);
+    map_release(&s->claim_users);
+    storage_release(&s->storage);
+    shapes_release(&s->shapes);
+    table_release(&s->table);
+    mem_free(s->by_slot);
+}
+
+const char *placed_pod_shown(const struct placed_pod *other, const struct pod_info *pod)
+{
+    return strncmp(other->key, pod->key, strcspn(pod->key, "/") + 1) == 0 ? other->key : "a pod of another namespace";
+}

@@ -1,0 +1,181 @@
+#include "common/base.h"
+
+#include "common/encoding/json_scan.h"
+#include "common/mem.h"
+#include "scheduler/loop/backlog.h"
+
+#define BACKOFF_MIN_MS 1000
+#define BACKOFF_MAX_MS 10000
+
+struct waiting {
+    char *reason; /* as last told */
+    uint64_t not_before_ms;
+    unsigned tries;
+    bool woken; /* it is in the queue, or will be at its time */
+    struct told told;
+    int64_t priority;
+    bool room, nodes, newcomers; /* may help */
+    uint64_t *storage;           /* hashes of what may help of it */
+    size_t storage_count;
+};
+
+enum sort { CLAIM = 1, CLASS, VOLUME };
+
+static uint64_t hash_of(enum sort sort, struct slice name) { return hash_bytes(name) * 31 + sort; }
+
+static void waiting_free(struct waiting *w)
+{
+    if (w != NULL) {
+        mem_free(w->reason);
+        mem_free(w->storage);
+    }
+    mem_free(w);
+}
+
+void backlog_release(struct backlog *b)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&b->pods, &at)) != NULL;)
+        waiting_free(e->value);
+    map_release(&b->pods);
+    map_release(&b->storage);
+}
+
+void backlog_remove(struct backlog *b, struct slice key) { waiting_free(map_remove(&b->pods, key)); }
+
+/* Each claim itself, and of one without a volume whatever may give it one. */
+static void note_storage(struct waiting *w, const struct pod_info *pod)
+{
+    w->storage = mem_realloc(w->storage, pod->claim_count * 3 * sizeof w->storage[0]);
+    for (size_t i = 0; i < pod->claim_count; i++) {
+        const struct pod_claim *c = &pod->claims[i];
+        w->storage[w->storage_count++] = hash_of(CLAIM, slice_str(c->key));
+        if (c->object != NULL && !c->bound)
+            w->storage[w->storage_count++] = hash_of(CLASS, c->facts.class);
+        if (c->volume_name.size > 0)
+            w->storage[w->storage_count++] = hash_of(VOLUME, c->volume_name);
+    }
+}
+
+static void note_help(struct waiting *w, const struct decision *d, const struct pod_info *pod)
+{
+    w->storage_count = 0;
+    w->nodes = d != NULL && d->obstacle == NULL;
+    w->room = d != NULL && d->eviction_helps > 0;
+    w->newcomers = d != NULL && d->newcomers_help;
+    if (d == NULL)
+        return;
+    if (d->storage_helps)
+        note_storage(w, pod);
+}
+
+static uint64_t backoff_ms(const struct backlog *b, unsigned tries)
+{
+    const uint64_t least = b->backoff_min_ms > 0 ? b->backoff_min_ms : BACKOFF_MIN_MS;
+    const uint64_t most = b->backoff_max_ms > 0 ? b->backoff_max_ms : BACKOFF_MAX_MS;
+    return MIN(least << MIN(tries - 1, 16u), most);
+}
+
+bool backlog_put(struct backlog *b, const char *key, const char *text, const struct decision *d,
+                 const struct pod_info *pod, uint64_t now_ms)
+{
+    struct waiting *w = map_get(&b->pods, slice_str(key));
+    if (w == NULL) {
+        w = NEW(struct waiting);
+        map_put(&b->pods, slice_str(key), w);
+    }
+    w->tries++;
+    w->woken = d == NULL;
+    w->priority = pod == NULL ? w->priority : pod->priority;
+    w->not_before_ms = now_ms + backoff_ms(b, w->tries);
+    note_help(w, d, pod);
+    if (w->reason != NULL && strcmp(w->reason, text) == 0)
+        return false;
+    mem_free(w->reason);
+    w->reason = mem_strdup(text);
+    return true;
+}
+
+struct told *backlog_told(struct backlog *b, const char *key)
+{
+    return &((struct waiting *)map_get(&b->pods, slice_str(key)))->told;
+}
+
+void backlog_count(const struct backlog *b, uint64_t now_ms, size_t *ret_waiting, size_t *ret_delayed)
+{
+    struct map_entry *e;
+    *ret_waiting = *ret_delayed = 0;
+    for (size_t at = 0; (e = map_next(&b->pods, &at)) != NULL;) {
+        const struct waiting *w = e->value;
+        *ret_waiting += !w->woken;
+        *ret_delayed += w->woken && w->not_before_ms > now_ms;
+    }
+}
+
+uint64_t backlog_delay_ms(const struct backlog *b, const char *key, uint64_t now_ms)
+{
+    const struct waiting *w = map_get(&b->pods, slice_str(key));
+    return w != NULL && w->not_before_ms > now_ms ? w->not_before_ms - now_ms : 0;
+}
+
+static void changed(struct backlog *b, enum sort sort, struct slice name)
+{
+    const uint64_t hash = hash_of(sort, name);
+    if (b->pods.size > 0)
+        map_put(&b->storage, slice_of(&hash, sizeof hash), b);
+}
+
+void backlog_claim_changed(struct backlog *b, const struct object *claim) { changed(b, CLAIM, slice_str(claim->key)); }
+void backlog_class_changed(struct backlog *b, const struct object *class) { changed(b, CLASS, class->name); }
+
+void backlog_volume_changed(struct backlog *b, const struct object *old, const struct object *new)
+{
+    const struct object *volume = new != NULL ? new : old;
+    if (b->pods.size == 0)
+        return;
+    changed(b, VOLUME, volume->name);
+    char *claim = storage_claim_of(volume);
+    if (claim != NULL) {
+        changed(b, CLAIM, slice_str(claim));
+    } else if (new != NULL) {
+        struct json_doc *d = json_doc_new();
+        changed(b, CLASS, storage_class_name(object_tree(new, d)));
+        json_doc_free(d);
+    }
+    mem_free(claim);
+}
+
+void backlog_given_back(struct backlog *b, const struct pod_info *pod)
+{
+    b->room = true;
+    for (size_t i = 0; i < pod->claim_count; i++)
+        changed(b, CLASS, pod->claims[i].facts.class);
+}
+
+static bool is_helped(const struct backlog *b, const struct waiting *w)
+{
+    if ((b->room && w->room) || (b->nodes && w->nodes) || (b->pods_came && w->newcomers))
+        return true;
+    for (size_t i = 0; b->storage.size > 0 && i < w->storage_count; i++)
+        if (map_get(&b->storage, slice_of(&w->storage[i], sizeof w->storage[i])) != NULL)
+            return true;
+    return false;
+}
+
+size_t backlog_wake(struct backlog *b, bool all, struct workqueue *q, uint64_t now_ms)
+{
+    struct map_entry *e;
+    size_t woken = 0;
+    for (size_t at = 0; (e = map_next(&b->pods, &at)) != NULL;) {
+        struct waiting *w = e->value;
+        if (!all && !is_helped(b, w))
+            continue;
+        woken += !w->woken;
+        w->woken = true;
+        workqueue_rank(q, map_key(e), w->priority);
+        workqueue_add_after(q, map_key(e), backlog_delay_ms(b, e->key, now_ms));
+    }
+    b->room = b->nodes = b->pods_came = false;
+    map_release(&b->storage);
+    return woken;
+}

@@ -1,0 +1,178 @@
+#include "common/base.h"
+
+#include "scheduler/loop/digest.h"
+
+#include "common/encoding/json_scan.h"
+#include "common/kube/client/digest.h"
+#include "common/kube/object.h"
+
+/* Of each container its requests and its ports, and whether it stays. One without any counts, too. `named` where its
+ * status is wanted as well. */
+static void put_containers(struct buf *out, const char *name, struct slice list, bool named)
+{
+    static const char *const paths[] = {"resources.requests", "ports", "restartPolicy", "name"};
+    struct slice one, v[ARRAY_LEN(paths)];
+    size_t at = 0;
+    if (list.size == 0)
+        return;
+    digest_open(out, name, '[');
+    while (json_pick_element(list, &at, &one)) {
+        if (json_pick(one, paths, ARRAY_LEN(paths), v, NULL) != 0)
+            continue;
+        digest_separate(out);
+        buf_append_char(out, '{');
+        if (v[0].size > 0) {
+            digest_open(out, "\"resources\"", '{');
+            digest_put(out, "\"requests\"", v[0]);
+            buf_append_char(out, '}');
+        }
+        digest_put(out, "\"ports\"", v[1]);
+        digest_put(out, "\"restartPolicy\"", v[2]);
+        if (named)
+            digest_put(out, "\"name\"", v[3]);
+        buf_append_char(out, '}');
+    }
+    buf_append_char(out, ']');
+}
+
+/* Of a pod that is being resized what its containers have been given. */
+static void put_given(struct buf *out, const char *name, struct slice list)
+{
+    static const char *const paths[] = {"name", "allocatedResources"};
+    struct slice one, v[ARRAY_LEN(paths)];
+    if (list.size == 0)
+        return;
+    digest_open(out, name, '[');
+    for (size_t at = 0; json_pick_element(list, &at, &one);) {
+        if (json_pick(one, paths, ARRAY_LEN(paths), v, NULL) != 0 || v[1].size == 0)
+            continue;
+        digest_separate(out);
+        buf_append_char(out, '{');
+        digest_put(out, "\"name\"", v[0]);
+        digest_put(out, "\"allocatedResources\"", v[1]);
+        buf_append_char(out, '}');
+    }
+    buf_append_char(out, ']');
+}
+
+/* Of each volume that is a claim how the claim is called. Most pods have none. */
+static void put_claims(struct buf *out, struct slice volumes)
+{
+    static const char *const paths[] = {"persistentVolumeClaim.claimName", "name", "ephemeral"};
+    struct slice one, v[ARRAY_LEN(paths)];
+    bool open = false;
+    for (size_t at = 0; json_pick_element(volumes, &at, &one);) {
+        if (json_pick(one, paths, ARRAY_LEN(paths), v, NULL) != 0 || v[0].size + v[2].size == 0)
+            continue;
+        if (!open)
+            digest_open(out, "\"volumes\"", '[');
+        open = true;
+        digest_separate(out);
+        buf_append_char(out, '{');
+        digest_put(out, "\"name\"", v[1]);
+        if (v[0].size > 0) {
+            digest_open(out, "\"persistentVolumeClaim\"", '{');
+            digest_put(out, "\"claimName\"", v[0]);
+            buf_append_char(out, '}');
+        } else {
+            digest_put(out, "\"ephemeral\"", SLICE("{}"));
+        }
+        buf_append_char(out, '}');
+    }
+    if (open)
+        buf_append_char(out, ']');
+}
+
+/* Of its owners the uid of the one that controls it. */
+static void put_owner(struct buf *out, struct slice owners)
+{
+    static const char *const paths[] = {"uid", "controller"};
+    struct slice one, v[ARRAY_LEN(paths)];
+    for (size_t at = 0; json_pick_element(owners, &at, &one);)
+        if (json_pick(one, paths, ARRAY_LEN(paths), v, NULL) == 0 && slice_is(v[1], "true")) {
+            digest_open(out, "\"ownerReferences\"", '[');
+            buf_printf(out, "{\"uid\":%.*s,\"controller\":true}]", SLICE_ARGS(v[0]));
+            return;
+        }
+}
+
+void scheduler_digest(struct slice json, struct buf *out)
+{
+    enum {
+        NAME,
+        NAMESPACE,
+        UID,
+        VERSION,
+        OWNERS,
+        LABELS,
+        CREATED,
+        DELETED,
+        NODE,
+        PRIORITY,
+        AFFINITY,
+        CONTAINERS,
+        INIT_CONTAINERS,
+        OVERHEAD,
+        VOLUMES,
+        PHASE,
+        RESIZE,
+        GIVEN,
+        GIVEN_INIT,
+        PATHS
+    };
+    static const char *const paths[PATHS] = {
+        "metadata.name",
+        "metadata.namespace",
+        "metadata.uid",
+        "metadata.resourceVersion",
+        "metadata.ownerReferences",
+        "metadata.labels",
+        "metadata.creationTimestamp",
+        "metadata.deletionTimestamp",
+        "spec.nodeName",
+        "spec.priority",
+        "spec.affinity",
+        "spec.containers",
+        "spec.initContainers",
+        "spec.overhead",
+        "spec.volumes",
+        "status.phase",
+        "status.resize",
+        "status.containerStatuses",
+        "status.initContainerStatuses",
+    };
+    struct slice v[PATHS];
+    if (json_pick(json, paths, PATHS, v, NULL) != 0 || v[NODE].size <= strlen("\"\"")) {
+        object_without_managers(json, out);
+        return;
+    }
+    const bool resizing = v[RESIZE].size > strlen("\"\"");
+    buf_append_char(out, '{');
+    digest_open(out, "\"metadata\"", '{');
+    digest_put(out, "\"name\"", v[NAME]);
+    digest_put(out, "\"namespace\"", v[NAMESPACE]);
+    digest_put(out, "\"uid\"", v[UID]);
+    digest_put(out, "\"resourceVersion\"", v[VERSION]);
+    put_owner(out, v[OWNERS]);
+    digest_put(out, "\"labels\"", v[LABELS]);
+    digest_put(out, "\"creationTimestamp\"", v[CREATED]);
+    digest_put(out, "\"deletionTimestamp\"", v[DELETED]);
+    buf_append_char(out, '}');
+    digest_open(out, "\"spec\"", '{');
+    digest_put(out, "\"nodeName\"", v[NODE]);
+    digest_put(out, "\"priority\"", v[PRIORITY]);
+    digest_put(out, "\"affinity\"", v[AFFINITY]);
+    put_containers(out, "\"containers\"", v[CONTAINERS], resizing);
+    put_containers(out, "\"initContainers\"", v[INIT_CONTAINERS], resizing);
+    digest_put(out, "\"overhead\"", v[OVERHEAD]);
+    put_claims(out, v[VOLUMES]);
+    buf_append_char(out, '}');
+    digest_open(out, "\"status\"", '{');
+    digest_put(out, "\"phase\"", v[PHASE]);
+    if (resizing) {
+        digest_put(out, "\"resize\"", v[RESIZE]);
+        put_given(out, "\"containerStatuses\"", v[GIVEN]);
+        put_given(out, "\"initContainerStatuses\"", v[GIVEN_INIT]);
+    }
+    buf_append_str(out, "}}");
+}

@@ -1,0 +1,304 @@
+#include "common/base.h"
+
+#include "common/kube/decision.h"
+#include "common/kube/event.h"
+#include "common/kube/path.h"
+#include "common/mem.h"
+#include "scheduler/loop/report.h"
+#include "scheduler/cycle/snapshot.h"
+
+#include <inttypes.h>
+
+struct report {
+    struct reporter *reporter;
+    struct kube_call call;
+    struct list link, turn; /* turn: in the reporter's `patient`, or by itself */
+    bool patient;           /* it has had its turn there */
+    char *deletes;          /* the path of a victim that goes after this; NULL: none */
+    char *uid;              /* the victim's */
+    char *creates, *event;  /* path and text of an event that may have expired when it is written again; NULL: none */
+};
+
+void reporter_init(struct reporter *r, struct env *env, struct kube_client *client, void (*idle)(void *arg), void *arg)
+{
+    *r = (struct reporter){.env = env, .client = client, .idle = idle, .arg = arg};
+    list_init(&r->open);
+    list_init(&r->patient);
+}
+
+static void reported(struct kube_call *call, int status, struct slice body, const struct err *why);
+
+static void delete_victim(struct report *report)
+{
+    char *path = report->deletes;
+    char *options = mem_printf("{\"apiVersion\":\"v1\",\"kind\":\"DeleteOptions\",\"preconditions\":{\"uid\":\"%s\"}}",
+                               report->uid);
+    report->deletes = NULL;
+    report->call = (struct kube_call){.done = reported};
+    kube_delete(report->reporter->client, &report->call, path, slice_str(options));
+    mem_free(options);
+    mem_free(path);
+}
+
+static void create_event(struct report *report)
+{
+    char *path = report->creates;
+    report->creates = NULL;
+    report->call = (struct kube_call){.done = reported};
+    kube_create(report->reporter->client, &report->call, path, slice_str(report->event));
+    mem_free(path);
+}
+
+static void begin_patient(struct reporter *r)
+{
+    const size_t beyond = r->patient_count - MIN(r->patient_count, (size_t)REPORT_PATIENT_KEPT);
+    while (!list_empty(&r->patient) && r->patient_active < REPORT_PATIENT_MAX + beyond / 16) {
+        struct report *next = LIST_FIRST(&r->patient, struct report, turn);
+        list_remove(&next->turn);
+        next->patient = true;
+        r->patient_count--;
+        r->patient_active++;
+        create_event(next);
+    }
+}
+
+static void report_free(struct report *report)
+{
+    list_remove(&report->link);
+    list_remove(&report->turn);
+    mem_free(report->deletes);
+    mem_free(report->uid);
+    mem_free(report->creates);
+    mem_free(report->event);
+    mem_free(report);
+}
+
+/* Those that had no turn yet are not written any more. */
+void reporter_cancel(struct reporter *r)
+{
+    while (!list_empty(&r->patient))
+        report_free(LIST_FIRST(&r->patient, struct report, turn));
+    r->patient_count = 0;
+    LIST_FOR_EACH(node, &r->open)
+    kube_cancel(r->client, &container_of(node, struct report, link)->call);
+}
+
+static void reported(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct report *report = container_of(call, struct report, call);
+    struct reporter *r = report->reporter;
+    (void)body;
+    if (report->creates != NULL && status == ERR_NOT_FOUND) {
+        create_event(report);
+        return;
+    }
+    if (status != 0 && status != ERR_CANCELED && status != ERR_NOT_FOUND)
+        log_warn(r->env->log, "report was not written", "reason=\"%s\"", why->message);
+    if (report->deletes != NULL && status == 0) {
+        delete_victim(report);
+        return;
+    }
+    r->patient_active -= report->patient;
+    report_free(report);
+    begin_patient(r);
+    if (list_empty(&r->open))
+        r->idle(r->arg);
+}
+
+static struct report *begin_report(struct reporter *r)
+{
+    struct report *report = NEW(struct report);
+    report->reporter = r;
+    report->call.done = reported;
+    list_init(&report->turn);
+    list_push_back(&r->open, &report->link);
+    return report;
+}
+
+static struct kube_call *begin(struct reporter *r) { return &begin_report(r)->call; }
+
+/* A condition of a pod, as a patch of its status. */
+static struct json *condition_patch(struct reporter *r, struct json_doc *d, const char *type, const char *status,
+                                    const char *reason, const char *message)
+{
+    char now[TIME_TEXT_MAX];
+    time_format(clock_wall_ms(&r->env->clock) * 1000, 0, now);
+    struct json *patch = json_new_object(d), *list = json_new_array(d), *condition = json_new_object(d);
+    json_set(d, json_ensure_object(d, patch, "status"), "conditions", list);
+    json_append(list, condition);
+    json_set_str(d, condition, "type", type);
+    json_set_str(d, condition, "status", status);
+    json_set_str(d, condition, "reason", reason);
+    json_set_str(d, condition, "message", message);
+    json_set_str(d, condition, "lastTransitionTime", now);
+    return patch;
+}
+
+static void send_patch(struct reporter *r, struct kube_call *call, const struct object *pod, const struct json *patch)
+{
+    struct buf text = {0};
+    json_print(patch, &text);
+    char *path =
+        kube_path("/api/v1/namespaces/%.*s/pods/%.*s/status", SLICE_ARGS(pod->namespace), SLICE_ARGS(pod->name));
+    kube_patch(r->client, call, path, KUBE_PATCH_STRATEGIC, buf_slice(&text));
+    mem_free(path);
+    buf_release(&text);
+}
+
+/* As much of a pod as events and paths name. */
+static struct object *named(const struct placed_pod *p)
+{
+    struct slice name = slice_str(p->key), namespace = slice_cut(&name, '/');
+    struct object *ret = NULL;
+    char *text =
+        mem_printf("{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"namespace\":\"%.*s\",\"name\":\"%.*s\","
+                   "\"uid\":\"%s\",\"resourceVersion\":\"%" PRIu64 "\"}}",
+                   SLICE_ARGS(namespace), SLICE_ARGS(name), p->uid, p->version);
+    const int rv = object_new(slice_str(text), &ret, NULL);
+    ASSERT(rv == 0); /* none of them has a character that JSON escapes */
+    mem_free(text);
+    return ret;
+}
+
+void report_preempted(struct reporter *r, const struct placed_pod *placed, const struct object *by, const char *node)
+{
+    struct json_doc *d = json_doc_new();
+    struct object *victim = named(placed);
+    struct report *report = begin_report(r);
+    char *text = mem_printf("Preempted by pod %s on node %s", by->uid, node);
+    report->deletes =
+        kube_path("/api/v1/namespaces/%.*s/pods/%.*s", SLICE_ARGS(victim->namespace), SLICE_ARGS(victim->name));
+    report->uid = mem_strdup(victim->uid);
+    report_event(r, victim, "Normal", "Preempted", text, NULL);
+    send_patch(r, &report->call, victim,
+               condition_patch(r, d, "DisruptionTarget", "True", "PreemptionByScheduler",
+                               "default-scheduler: preempting to accommodate a higher priority pod"));
+    mem_free(text);
+    object_unref(victim);
+    json_doc_free(d);
+}
+
+static struct json *new_event(struct json_doc *d, const struct object *pod, const struct event_facts *facts,
+                              const char *decision)
+{
+    struct json *event = event_new(d, object_tree(pod, d), facts);
+    if (decision != NULL)
+        json_set_str(d, json_ensure_object(d, event, "metadata.annotations"), SCHEDULER_DECISION, decision);
+    return event;
+}
+
+static struct event_facts facts_now(const struct reporter *r, const char *type, const char *reason, const char *message)
+{
+    return (struct event_facts){
+        .component = "default-scheduler",
+        .type = type,
+        .reason = reason,
+        .message = message,
+        .wall_us = clock_wall_ms(&r->env->clock) * 1000,
+        .salt = random_below(&r->env->random, 1000),
+    };
+}
+
+static void send_event(struct reporter *r, const struct object *pod, const struct event_facts *facts,
+                       const char *decision)
+{
+    struct json_doc *d = json_doc_new();
+    struct buf text = {0};
+    json_print(new_event(d, pod, facts, decision), &text);
+    char *path = kube_path("/api/v1/namespaces/%.*s/events", SLICE_ARGS(pod->namespace));
+    kube_create(r->client, begin(r), path, buf_slice(&text));
+    mem_free(path);
+    buf_release(&text);
+    json_doc_free(d);
+}
+
+void report_event(struct reporter *r, const struct object *pod, const char *type, const char *reason,
+                  const char *message, const char *decision)
+{
+    const struct event_facts facts = facts_now(r, type, reason, message);
+    send_event(r, pod, &facts, decision);
+}
+
+void report_scheduled(struct reporter *r, const struct object *pod, const char *message, const char *decision)
+{
+    const struct event_facts facts = facts_now(r, "Normal", "Scheduled", message);
+    struct json_doc *d = json_doc_new();
+    struct buf text = {0};
+    struct report *report = begin_report(r);
+    json_print(new_event(d, pod, &facts, decision), &text);
+    report->event = mem_slice_dup(buf_slice(&text)); /* as long as it has to be: thousands may wait */
+    buf_release(&text);
+    report->creates = kube_path("/api/v1/namespaces/%.*s/events", SLICE_ARGS(pod->namespace));
+    list_push_back(&r->patient, &report->turn);
+    r->patient_count++;
+    begin_patient(r);
+    json_doc_free(d);
+}
+
+void report_waiting(struct reporter *r, const struct object *pod, const char *message, const char *decision,
+                    struct told *told)
+{
+    const struct event_facts facts = facts_now(r, "Warning", "FailedScheduling", message);
+    const uint64_t now_ms = clock_monotonic_ms(&r->env->clock);
+    send_event(r, pod, &facts, decision);
+    *told = (struct told){.first_us = facts.wall_us,
+                          .salt = facts.salt,
+                          .looked_ms = now_ms,
+                          .written_ms = now_ms,
+                          .hash = hash_bytes(slice_str(decision)),
+                          .times = 1};
+}
+
+bool report_may_be_old(const struct reporter *r, const struct told *told)
+{
+    const uint64_t now_ms = clock_monotonic_ms(&r->env->clock);
+    return told->times > 0 && now_ms - told->looked_ms >= REPORT_AGAIN_MS && r->paid_ms <= now_ms;
+}
+
+/* The same event, changed in what is new of it; made anew should it be gone. */
+void report_waiting_still(struct reporter *r, const struct object *pod, const char *message, const char *decision,
+                          struct told *told)
+{
+    const uint64_t now_ms = clock_monotonic_ms(&r->env->clock), hash = hash_bytes(slice_str(decision));
+    struct event_facts facts = facts_now(r, "Warning", "FailedScheduling", message);
+    char now[TIME_TEXT_MAX];
+    struct buf text = {0}, whole = {0};
+    told->looked_ms = now_ms;
+    if (hash == told->hash && now_ms - told->written_ms < REPORT_KEEP_MS)
+        return;
+    r->paid_ms = MAX(r->paid_ms, now_ms - MIN(now_ms, (uint64_t)REPORT_AGAIN_MS)) + REPORT_SHARE_MS;
+    told->written_ms = now_ms;
+    told->hash = hash;
+    told->times++;
+    time_format(facts.wall_us, 0, now);
+    facts.wall_us = told->first_us;
+    facts.salt = told->salt;
+    struct json_doc *d = json_doc_new();
+    struct json *event = new_event(d, pod, &facts, decision), *patch = json_new_object(d);
+    json_set_str(d, event, "lastTimestamp", now);
+    json_set_int(d, event, "count", told->times);
+    json_set_str(d, json_ensure_object(d, patch, "metadata.annotations"), SCHEDULER_DECISION, decision);
+    json_set_str(d, patch, "lastTimestamp", now);
+    json_set_int(d, patch, "count", told->times);
+    json_print(event, &whole);
+    json_print(patch, &text);
+    struct report *report = begin_report(r);
+    report->creates = kube_path("/api/v1/namespaces/%.*s/events", SLICE_ARGS(pod->namespace));
+    report->event = whole.data;
+    char *path = mem_printf("%s/%.*s", report->creates, SLICE_ARGS(json_string_at(event, "metadata.name")));
+    kube_patch(r->client, &report->call, path, KUBE_PATCH_MERGE, buf_slice(&text));
+    mem_free(path);
+    buf_release(&text);
+    json_doc_free(d);
+}
+
+void report_unschedulable(struct reporter *r, const struct object *pod, const char *reason, const char *message,
+                          const char *nominated)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *patch = condition_patch(r, d, "PodScheduled", "False", reason, message);
+    if (nominated != NULL)
+        json_set_str(d, json_get(patch, "status"), "nominatedNodeName", nominated);
+    send_patch(r, begin(r), pod, patch);
+    json_doc_free(d);
+}

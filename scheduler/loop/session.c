@@ -1,0 +1,520 @@
+#include "common/base.h"
+
+#include "common/encoding/json_scan.h"
+#include "common/kube/client/informer.h"
+#include "common/kube/client/workqueue.h"
+#include "common/mem.h"
+#include "scheduler/loop/backlog.h"
+#include "scheduler/loop/binding.h"
+#include "scheduler/loop/digest.h"
+#include "scheduler/cycle/framework.h"
+#include "scheduler/loop/metrics.h"
+#include "scheduler/loop/report.h"
+#include "scheduler/loop/session.h"
+#include "scheduler/cycle/why.h"
+
+#include <stdlib.h>
+
+#define SCHEDULER_BINDINGS_MAX 64 /* under way at once, those left out that wait for their volumes */
+/* A pod that fits nowhere is looked at again soon after something that may help it, and, should that have been
+ * overlooked, at least so often. */
+#define SCHEDULER_WAKE_MS 200
+#define SCHEDULER_FLUSH_MS 300000
+
+enum { PODS, NODES, NAMESPACES, BUDGETS, CLAIMS, VOLUMES, CLASSES, INFORMERS };
+
+struct scheduler_session {
+    struct env *env;
+    struct kube_client *client;
+    const struct scheduler_config *config;
+    struct snapshot snapshot;
+    struct informer *informers[INFORMERS];
+    struct workqueue *queue;
+    struct backlog backlog;
+    struct bindings bindings;
+    struct reporter reporter;
+    struct consultations consultations;
+    struct map advice; /* pod key → what extenders have just said of it */
+    struct why_teller teller;
+    struct scheduler_metrics metrics;
+    struct timer wake, flush;
+    size_t unsynced, informers_open;
+    bool closing;
+    struct deferred closed_turn;
+    void (*closed)(void *arg);
+    void *closed_arg;
+};
+
+static void end_if_closed(void *arg)
+{
+    struct scheduler_session *s = arg;
+    if (s->closing && s->informers_open == 0 && list_empty(&s->bindings.all) && list_empty(&s->reporter.open) &&
+        list_empty(&s->consultations.open))
+        loop_defer(&s->env->loop, &s->closed_turn);
+}
+
+static uint64_t now_ms(const struct scheduler_session *s) { return clock_monotonic_ms(&s->env->clock); }
+
+static uint64_t now_ns(const struct scheduler_session *s) { return clock_monotonic_ns(&s->env->clock); }
+
+static void wake(struct timer *t)
+{
+    struct scheduler_session *s = container_of(t, struct scheduler_session, wake);
+    s->metrics.incoming[INCOMING_CHANGE] += backlog_wake(&s->backlog, false, s->queue, now_ms(s));
+}
+
+/* Something changed that may help; what changes with it is waited for. */
+static void wake_soon(struct scheduler_session *s)
+{
+    if (!timer_armed(&s->wake) && s->backlog.pods.size > 0)
+        loop_timer_start(&s->env->loop, &s->wake, SCHEDULER_WAKE_MS);
+}
+
+/* Tells once per reason, and keeps what it told up to date. */
+static void tell_why(struct scheduler_session *s, const struct object *pod, const struct pod_info *info,
+                     const char *text, const struct decision *d, bool news)
+{
+    struct told *told = backlog_told(&s->backlog, pod->key);
+    if (!news && !report_may_be_old(&s->reporter, told))
+        return;
+    const char *why = why_tell(&s->teller, pod, info, d, now_ms(s));
+    if (news) {
+        report_waiting(&s->reporter, pod, text, why, told);
+        report_unschedulable(&s->reporter, pod, "Unschedulable", text, d->nominated);
+    } else {
+        report_waiting_still(&s->reporter, pod, text, why, told);
+    }
+}
+
+/* Room is kept for the pod while others leave. Who was only to come there himself looks for another node. */
+static void preempt(struct scheduler_session *s, const struct object *pod, const struct pod_info *info,
+                    const struct decision *d)
+{
+    for (size_t i = 0; i < d->victim_count; i++) {
+        struct placed_pod *victim = d->victims[i];
+        if (victim->nominated)
+            snapshot_remove_pod(&s->snapshot, slice_str(victim->key));
+        else if (!victim->deleting)
+            report_preempted(&s->reporter, victim, pod, d->nominated);
+    }
+    snapshot_nominate(&s->snapshot, info, d->nominated);
+}
+
+/* The pod waits for something that may help. */
+static void give_up_for_now(struct scheduler_session *s, const struct object *pod, const struct pod_info *info,
+                            const struct decision *d)
+{
+    struct buf text = {0};
+    scheduler_metrics_ended(&s->metrics, slice_str(pod->key), ATTEMPT_UNSCHEDULABLE, now_ns(s));
+    decision_text(d, &text);
+    const bool news = backlog_put(&s->backlog, pod->key, text.data, d, info, now_ms(s));
+    tell_why(s, pod, info, text.data, d, news);
+    if (d->nominated != NULL)
+        preempt(s, pod, info, d);
+    buf_release(&text);
+}
+
+/* It had a node, and lost it before it was bound: another cycle decides anew. */
+static void try_again(struct scheduler_session *s, const struct object *pod, const char *reason)
+{
+    scheduler_metrics_ended(&s->metrics, slice_str(pod->key), ATTEMPT_ERROR, now_ns(s));
+    if (backlog_put(&s->backlog, pod->key, reason, NULL, NULL, now_ms(s))) {
+        report_event(&s->reporter, pod, "Warning", "FailedScheduling", reason, NULL);
+        report_unschedulable(&s->reporter, pod, "SchedulerError", reason, NULL);
+    }
+    workqueue_add_after(s->queue, slice_str(pod->key), backlog_delay_ms(&s->backlog, pod->key, now_ms(s)));
+}
+
+static void tell_bound(struct scheduler_session *s, const struct binding *b)
+{
+    char *message = mem_printf("Successfully assigned %s to %s", b->pod->key, b->node);
+    struct buf why = {0};
+    scheduler_metrics_ended(&s->metrics, slice_str(b->pod->key), ATTEMPT_SCHEDULED, now_ns(s));
+    backlog_remove(&s->backlog, slice_str(b->pod->key));
+    why_there(b->info->choice, &why);
+    if (!s->closing)
+        report_scheduled(&s->reporter, b->pod, message, why.data);
+    mem_free(message);
+    buf_release(&why);
+}
+
+static void binding_ended(void *arg, const struct binding *b, int status, const struct err *why)
+{
+    struct scheduler_session *s = arg;
+    /* Gone or bound by somebody else: the cache will show it, there is nothing to try again. */
+    const bool over = b->prepared && (status == ERR_NOT_FOUND || status == ERR_CONFLICT);
+    const bool failed = status != 0 && status != ERR_CANCELED && !over;
+    if (status == 0) {
+        tell_bound(s, b);
+    } else if (failed && b->waited) {
+        try_again(s, b->pod, why->message);
+    } else if (failed) {
+        scheduler_metrics_ended(&s->metrics, slice_str(b->pod->key), ATTEMPT_ERROR, now_ns(s));
+        log_warn(s->env->log, "binding failed", "pod=%s node=%s reason=\"%s\"", b->pod->key, b->node, why->message);
+    }
+    if (!b->waited)
+        workqueue_done(s->queue, slice_str(b->pod->key), !failed);
+    if (status != 0 && !s->closing) {
+        backlog_given_back(&s->backlog, b->info);
+        wake_soon(s);
+    }
+}
+
+/* Is it ours to schedule? */
+static bool pending(const struct scheduler_session *s, const struct object *pod, const struct json *tree)
+{
+    struct slice phase = json_string_at(tree, "status.phase");
+    return !pod->deleting && json_string_at(tree, "spec.nodeName").size == 0 &&
+           scheduler_config_find(s->config, json_string_at(tree, "spec.schedulerName")) != NULL &&
+           !slice_is(phase, "Succeeded") && !slice_is(phase, "Failed") &&
+           json_size(json_at(tree, "spec.schedulingGates")) == 0;
+}
+
+/* True when the pod's key is held by its binding, or by who is asked about it, from now on. Takes `d` and `advice`. */
+static bool place(struct scheduler_session *s, struct object *pod, struct json_doc *d, const struct json *tree,
+                  struct advice *advice)
+{
+    struct pod_info info;
+    struct decision decision;
+    const uint64_t begun_ns = now_ns(s);
+    pod_info_read(&s->snapshot, &info, pod, tree);
+    info.profile = scheduler_config_find(s->config, json_string_at(tree, "spec.schedulerName"));
+    info.shape = info.shape * 31 + (uint64_t)(info.profile - s->config->profiles);
+    info.advice = advice;
+    if (advice == NULL && consult(&s->consultations, &s->snapshot, &info)) {
+        pod_info_release(&info);
+        json_doc_free(d);
+        return true;
+    }
+    schedule_cycle(&s->snapshot, &info, random_u64(&s->env->random), &decision);
+    if (decision.nominated != NULL && advice != NULL && advice->victims == NULL &&
+        consult_victims(&s->consultations, &s->snapshot, &info, advice)) {
+        decision_release(&decision);
+        pod_info_release(&info);
+        json_doc_free(d);
+        return true;
+    }
+    scheduler_metrics_decided(&s->metrics, slice_str(pod->key), &decision, begun_ns, now_ns(s));
+    const char *reason = decision.node == NULL ? NULL : framework_reserve(&s->snapshot, &info, decision.node);
+    if (decision.node != NULL && reason == NULL) {
+        snapshot_assume(&s->snapshot, &info, decision.node);
+        info.advice = NULL; /* it has been followed */
+        advice_free(advice);
+        return !binding_start(&s->bindings, pod, &info, d, decision.node);
+    }
+    if (decision.node == NULL)
+        give_up_for_now(s, pod, &info, &decision);
+    else
+        try_again(s, pod, reason);
+    decision_release(&decision); /* its texts may be the advice's */
+    advice_free(advice);
+    pod_info_release(&info);
+    json_doc_free(d);
+    return false;
+}
+
+/* The pod does not wait for a node, or not yet. */
+static void forget(struct scheduler_session *s, struct slice key, const struct json *tree)
+{
+    const bool gated = json_size(json_at(tree, "spec.schedulingGates")) > 0 &&
+                       scheduler_config_find(s->config, json_string_at(tree, "spec.schedulerName")) != NULL;
+    backlog_remove(&s->backlog, key);
+    if (gated)
+        scheduler_metrics_gated(&s->metrics, key);
+    else
+        scheduler_metrics_forget(&s->metrics, key);
+}
+
+static void work(void *arg, struct slice key)
+{
+    struct scheduler_session *s = arg;
+    struct object *pod = informer_get(s->informers[PODS], key);
+    struct json_doc *d = json_doc_new();
+    const struct json *tree = pod == NULL ? NULL : object_tree(pod, d);
+    const struct placed_pod *there = map_get(&s->snapshot.placed, key);
+    const bool ours = pod != NULL && pending(s, pod, tree), placed = there != NULL && !there->nominated;
+    if (there != NULL && there->nominated) /* what was kept for it is its own */
+        snapshot_remove_pod(&s->snapshot, key);
+    struct advice *advice = map_remove(&s->advice, key);
+    bool held = false;
+    if (!ours)
+        forget(s, key, tree);
+    if (ours && !placed) {
+        held = place(s, pod, d, tree, advice);
+    } else {
+        json_doc_free(d);
+        advice_free(advice);
+    }
+    if (!held)
+        workqueue_done(s->queue, key, true);
+}
+
+/* The pod's key is still held: it goes on with what was said, or is tried again later. */
+static void advised(void *arg, const char *pod, struct advice *advice, const struct err *why)
+{
+    struct scheduler_session *s = arg;
+    const struct object *o = informer_get(s->informers[PODS], slice_str(pod));
+    if (advice != NULL) {
+        advice_free(map_put(&s->advice, slice_str(pod), advice));
+        work(s, slice_str(pod));
+        return;
+    }
+    if (o != NULL)
+        try_again(s, o, why->message);
+    workqueue_done(s->queue, slice_str(pod), true);
+}
+
+static void flush(struct timer *t)
+{
+    struct scheduler_session *s = container_of(t, struct scheduler_session, flush);
+    s->metrics.incoming[INCOMING_TIMEOUT] += backlog_wake(&s->backlog, true, s->queue, now_ms(s));
+    loop_timer_start(&s->env->loop, &s->flush, SCHEDULER_FLUSH_MS);
+}
+
+/* Has a pod that waits changed in what it asks for? Its status is ours, and tells nothing new. */
+static bool asks_anew(const struct object *old, const struct object *new)
+{
+    static const char *const paths[] = {"spec"};
+    struct slice before = {NULL, 0}, now = {NULL, 0};
+    if (old == NULL || old->labels_hash != new->labels_hash || old->deleting != new->deleting)
+        return true;
+    return json_pick(bytes_slice(old->json), paths, 1, &before, NULL) != 0 ||
+           json_pick(bytes_slice(new->json), paths, 1, &now, NULL) != 0 || !slice_equal(before, now);
+}
+
+static int64_t priority_of(const struct object *pod)
+{
+    static const char *const paths[] = {"spec.priority"};
+    struct slice text = {NULL, 0};
+    return json_pick(bytes_slice(pod->json), paths, 1, &text, NULL) == 0 && text.size > 0 ? strtoll(text.data, NULL, 10)
+                                                                                          : 0;
+}
+
+/* What is needed of a pod with a node is in the snapshot. */
+static bool has_node(const struct object *pod) { return pod->node.size > 0; }
+
+static void pod_gone(void *arg, struct slice key)
+{
+    struct scheduler_session *s = arg;
+    const size_t taken = s->snapshot.placed.size;
+    snapshot_remove_pod(&s->snapshot, key);
+    forget(s, key, NULL);
+    bindings_forget(&s->bindings, key);
+    s->backlog.room |= s->snapshot.placed.size < taken;
+    if (s->backlog.room || s->backlog.pods_came)
+        wake_soon(s);
+}
+
+/* Its node has not given it yet what it asks for by now. */
+static bool is_resized(const struct object *o)
+{
+    static const char *const path[] = {"status.resize"};
+    struct slice v;
+    return o != NULL && has_node(o) && json_pick(bytes_slice(o->json), path, 1, &v, NULL) == 0 &&
+           json_unquoted(v).size > 0;
+}
+
+static void pod_changed(void *arg, struct object *old, struct object *new)
+{
+    struct scheduler_session *s = arg;
+    if (new == NULL) {
+        pod_gone(s, slice_str(old->key));
+        return;
+    }
+    const size_t taken = s->snapshot.placed.size;
+    const struct placed_pod *there = map_get(&s->snapshot.placed, slice_str(new->key));
+    s->backlog.pods_came |= has_node(new) && !new->ended && (there == NULL || there->assumed);
+    snapshot_set_pod(&s->snapshot, new);
+    if (new->deleting)
+        bindings_forget(&s->bindings, slice_str(new->key));
+    s->backlog.room |= s->snapshot.placed.size < taken || (is_resized(old) && !is_resized(new));
+    if (s->backlog.room || s->backlog.pods_came)
+        wake_soon(s);
+    if (!has_node(new) && asks_anew(old, new)) {
+        scheduler_metrics_queued(&s->metrics, slice_str(new->key), now_ns(s));
+        workqueue_rank(s->queue, slice_str(new->key), priority_of(new));
+        workqueue_add(s->queue, slice_str(new->key));
+    }
+}
+
+static void namespace_changed(void *arg, struct object *old, struct object *new)
+{
+    struct scheduler_session *s = arg;
+    if (new == NULL || (old != NULL && old->labels_hash == new->labels_hash))
+        return;
+    s->backlog.pods_came = true; /* terms of affinity may mean other pods now */
+    wake_soon(s);
+}
+
+static void budget_changed(void *arg, struct object *old, struct object *new)
+{
+    struct scheduler_session *s = arg;
+    if (new != NULL)
+        budgets_set(&s->snapshot.budgets, new);
+    else
+        budgets_remove(&s->snapshot.budgets, old);
+}
+
+static void node_changed(void *arg, struct object *old, struct object *new)
+{
+    struct scheduler_session *s = arg;
+    if (new == NULL) {
+        snapshot_remove_node(&s->snapshot, old->name);
+        bindings_look(&s->bindings); /* some may be bound for it */
+    } else if (snapshot_set_node(&s->snapshot, new)) {
+        s->backlog.nodes = true;
+        wake_soon(s);
+    }
+}
+
+static void claim_changed(void *arg, struct object *old, struct object *new)
+{
+    struct scheduler_session *s = arg;
+    backlog_claim_changed(&s->backlog, new != NULL ? new : old);
+    bindings_look(&s->bindings);
+    wake_soon(s);
+}
+
+static void volume_changed(void *arg, struct object *old, struct object *new)
+{
+    struct scheduler_session *s = arg;
+    storage_volume_changed(&s->snapshot.storage, old, new);
+    backlog_volume_changed(&s->backlog, old, new);
+    bindings_look(&s->bindings);
+    wake_soon(s);
+}
+
+static void class_changed(void *arg, struct object *old, struct object *new)
+{
+    struct scheduler_session *s = arg;
+    backlog_class_changed(&s->backlog, new != NULL ? new : old);
+    wake_soon(s);
+}
+
+static void synced(void *arg)
+{
+    struct scheduler_session *s = arg;
+    if (--s->unsynced == 0)
+        workqueue_pause(s->queue, false);
+}
+
+static void session_free(struct deferred *d)
+{
+    struct scheduler_session *s = container_of(d, struct scheduler_session, closed_turn);
+    void (*closed)(void *arg) = s->closed;
+    void *arg = s->closed_arg;
+    backlog_release(&s->backlog);
+    why_teller_release(&s->teller);
+    scheduler_metrics_release(&s->metrics);
+    bindings_release(&s->bindings);
+    workqueue_free(s->queue);
+    map_release(&s->advice);
+    snapshot_release(&s->snapshot);
+    mem_free(s);
+    closed(arg);
+}
+
+static void start_informers(struct scheduler_session *s)
+{
+    const bool whole = extenders_want_pods(s->config->extenders, s->config->extender_count);
+    const struct informer_options all[INFORMERS] = {
+        [PODS] = {.path = "/api/v1/pods",
+                  .digest = whole ? NULL : scheduler_digest,
+                  .passes = whole ? NULL : has_node,
+                  .gone = pod_gone,
+                  .changed = pod_changed},
+        [NODES] = {.path = "/api/v1/nodes", .changed = node_changed},
+        [NAMESPACES] = {.path = "/api/v1/namespaces", .changed = namespace_changed},
+        [BUDGETS] = {.path = "/apis/policy/v1/poddisruptionbudgets", .changed = budget_changed},
+        [CLAIMS] = {.path = "/api/v1/persistentvolumeclaims",
+                    .digest = scheduler_digest_storage,
+                    .changed = claim_changed},
+        [VOLUMES] = {.path = "/api/v1/persistentvolumes",
+                     .digest = scheduler_digest_storage,
+                     .changed = volume_changed},
+        [CLASSES] = {.path = "/apis/storage.k8s.io/v1/storageclasses",
+                     .digest = scheduler_digest_storage,
+                     .changed = class_changed},
+    };
+    s->unsynced = s->informers_open = INFORMERS;
+    for (size_t i = 0; i < INFORMERS; i++) {
+        struct informer_options o = all[i];
+        o.newest = true;
+        o.synced = synced;
+        o.arg = s;
+        s->informers[i] = informer_new(s->client, &o);
+    }
+    s->consultations.pods = informer_objects(s->informers[PODS]);
+    s->snapshot.extenders = s->config->extenders;
+    s->snapshot.extender_count = s->config->extender_count;
+    s->snapshot.namespaces = informer_objects(s->informers[NAMESPACES]);
+    s->snapshot.storage.claims = informer_objects(s->informers[CLAIMS]);
+    s->snapshot.storage.volumes = informer_objects(s->informers[VOLUMES]);
+    s->snapshot.storage.classes = informer_objects(s->informers[CLASSES]);
+}
+
+struct scheduler_session *scheduler_session_new(struct env *env, struct kube_client *client,
+                                                const struct scheduler_config *config)
+{
+    struct scheduler_session *s = NEW(struct scheduler_session);
+    s->env = env;
+    s->client = client;
+    s->config = config;
+    s->backlog.backoff_min_ms = config->backoff_min_ms;
+    s->backlog.backoff_max_ms = config->backoff_max_ms;
+    s->teller.snapshot = &s->snapshot;
+    s->bindings = (struct bindings){.env = env,
+                                    .client = client,
+                                    .snapshot = &s->snapshot,
+                                    .ended = binding_ended,
+                                    .idle = end_if_closed,
+                                    .arg = s};
+    bindings_init(&s->bindings);
+    s->consultations = (struct consultations){.env = env,
+                                              .extenders = config->extenders,
+                                              .count = config->extender_count,
+                                              .done = advised,
+                                              .idle = end_if_closed,
+                                              .arg = s};
+    list_init(&s->consultations.open);
+    reporter_init(&s->reporter, env, client, end_if_closed, s);
+    timer_init(&s->wake, wake);
+    timer_init(&s->flush, flush);
+    deferred_init(&s->closed_turn, session_free);
+    s->queue = workqueue_new(env, SCHEDULER_BINDINGS_MAX, work, s);
+    workqueue_pause(s->queue, true);
+    start_informers(s);
+    loop_timer_start(&env->loop, &s->flush, SCHEDULER_FLUSH_MS);
+    return s;
+}
+
+void scheduler_session_metrics(const struct scheduler_session *s, struct buf *out)
+{
+    const struct workqueue_stats *queue = workqueue_stats(s->queue);
+    struct waiting_pods waiting = {.active = queue->depth};
+    backlog_count(&s->backlog, now_ms(s), &waiting.unschedulable, &waiting.backoff);
+    scheduler_metrics_print(&s->metrics, s->config->profiles[0].name, &waiting, out);
+    workqueue_metrics(&(struct named_queue){"scheduler", queue}, 1, clock_monotonic_ns(&s->env->clock), out);
+}
+
+static void informer_closed(void *arg)
+{
+    struct scheduler_session *s = arg;
+    s->informers_open--;
+    end_if_closed(s);
+}
+
+void scheduler_session_close(struct scheduler_session *s, void (*closed)(void *arg), void *arg)
+{
+    s->closing = true;
+    s->closed = closed;
+    s->closed_arg = arg;
+    loop_timer_stop(&s->env->loop, &s->wake);
+    loop_timer_stop(&s->env->loop, &s->flush);
+    workqueue_pause(s->queue, true);
+    bindings_cancel(&s->bindings);
+    reporter_cancel(&s->reporter);
+    consultations_cancel(&s->consultations);
+    for (size_t i = 0; i < INFORMERS; i++)
+        informer_close(s->informers[i], informer_closed, s);
+}

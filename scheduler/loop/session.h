@@ -1,0 +1,19 @@
+/* Scheduling while this process leads: caches, the queue of pending pods, bindings under way. */
+#ifndef SCHEDULER_SESSION_H
+#define SCHEDULER_SESSION_H
+
+#include "common/base.h"
+#include "common/buf.h"
+#include "common/env/env.h"
+#include "common/kube/client/client.h"
+#include "scheduler/cycle/profile.h"
+
+struct scheduler_session;
+
+/* `config` outlives it. */
+struct scheduler_session *scheduler_session_new(struct env *env, struct kube_client *client,
+                                                const struct scheduler_config *config);
+void scheduler_session_metrics(const struct scheduler_session *s, struct buf *out);
+void scheduler_session_close(struct scheduler_session *s, void (*closed)(void *arg), void *arg);
+
+#endif

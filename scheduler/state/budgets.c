@@ -1,0 +1,55 @@
+#include "common/base.h"
+
+#include "common/mem.h"
+#include "scheduler/state/budgets.h"
+
+static void budget_free(struct budget *b)
+{
+    if (b != NULL)
+        selector_release(&b->pods);
+    mem_free(b);
+}
+
+void budgets_remove(struct map *all, const struct object *budget)
+{
+    budget_free(map_remove(all, slice_str(budget->key)));
+}
+
+void budgets_set(struct map *all, const struct object *budget)
+{
+    struct budget *b = NEW(struct budget);
+    struct json_doc *d = json_doc_new();
+    const struct json *tree = object_tree(budget, d);
+    b->nobody = !selector_from_json_or_all(json_at(tree, "spec.selector"), &b->pods);
+    b->allowed = json_int_at(tree, "status.disruptionsAllowed", 0);
+    json_doc_free(d);
+    budget_free(map_put(all, slice_str(budget->key), b));
+}
+
+void budgets_release(struct map *all)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(all, &at)) != NULL;)
+        budget_free(e->value);
+    map_release(all);
+}
+
+void budgets_begin(const struct map *all)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(all, &at)) != NULL;)
+        ((struct budget *)e->value)->left = ((struct budget *)e->value)->allowed;
+}
+
+bool budgets_take(const struct map *all, struct slice namespace, const struct json *labels)
+{
+    struct map_entry *e;
+    bool exceeded = false;
+    for (size_t at = 0; (e = map_next(all, &at)) != NULL;) {
+        struct budget *b = e->value;
+        struct slice rest = map_key(e), own = slice_cut(&rest, '/');
+        if (!b->nobody && slice_equal(own, namespace) && selector_matches_json(&b->pods, labels))
+            exceeded |= --b->left < 0;
+    }
+    return exceeded;
+}

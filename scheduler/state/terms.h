@@ -1,0 +1,39 @@
+/* What a pod asks of its neighbours: the terms of its affinity and anti-affinity to pods. */
+#ifndef SCHEDULER_STATE_TERMS_H
+#define SCHEDULER_STATE_TERMS_H
+
+#include "common/base.h"
+#include "common/encoding/json.h"
+#include "common/kube/selector.h"
+#include "common/map.h"
+
+/* "Pods like these, in these namespaces, in one place by this label of nodes." */
+struct pod_term {
+    bool apart;       /* not beside them */
+    int32_t weight;   /* of a preference; 0: it has to be so */
+    struct slice key; /* topologyKey */
+    bool nobody;      /* it selects no pods */
+    struct selector pods;
+    struct slice own_namespace;    /* of the pod that asks */
+    const struct json *namespaces; /* names; NULL or empty: none */
+    bool selects_namespaces;
+    struct selector of_namespaces; /* matched besides the names */
+};
+
+struct pod_terms {
+    struct pod_term *all;
+    size_t count;
+};
+
+/* All that is read lives in `tree` and `d`. */
+struct pod_terms pod_terms_read(const struct json *tree, struct json_doc *d);
+void pod_terms_release(struct pod_terms *t);
+/* `namespaces`: name → struct object * of the Namespaces; NULL: none is known. */
+bool pod_term_matches(const struct pod_term *t, const struct map *namespaces, struct slice namespace,
+                      const struct json *labels);
+
+/* A LabelSelector to which the pod's own values of `keys` are added, as matchLabelKeys means it. */
+const struct json *selector_with_own(const struct json *selector, const struct json *keys, const struct json *labels,
+                                     const char *operator, struct json_doc * d);
+
+#endif
