@@ -3,8 +3,8 @@
  * Exit codes: 0 valid, 1 invalid, 2 unknown or wrong use: a run that cannot decide is no pass. */
 #include "common/base.h"
 
-#include "jepsen/check.h"
-#include "jepsen/files.h"
+#include "jepsen/check/check.h"
+#include "jepsen/history/files.h"
 
 #include "common/process/flags.h"
 

@@ -4,7 +4,7 @@
  * those too. Exit codes: 0 done, 1 a final read failed or it was broken off, 2 wrong use. */
 #include "common/base.h"
 
-#include "jepsen/load.h"
+#include "jepsen/load/load.h"
 
 #include "common/process/flags.h"
 #include "common/crypto/tls.h"

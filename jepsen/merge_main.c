@@ -4,8 +4,8 @@
  * name. Exit codes: 0, 2. */
 #include "common/base.h"
 
-#include "jepsen/files.h"
-#include "jepsen/windows.h"
+#include "jepsen/history/files.h"
+#include "jepsen/history/windows.h"
 
 #include "common/process/flags.h"
 

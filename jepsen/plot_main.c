@@ -4,8 +4,8 @@
  * A line of `faults`: see windows.h. Exit codes: 0, 2. */
 #include "common/base.h"
 
-#include "jepsen/files.h"
-#include "jepsen/plot.h"
+#include "jepsen/history/files.h"
+#include "jepsen/plot/plot.h"
 
 #include "common/process/flags.h"
 

@@ -2,7 +2,7 @@
 #include "tests/test.h"
 
 #include "common/env/random.h"
-#include "jepsen/check.h"
+#include "jepsen/check/check.h"
 
 #include <stdio.h>
 

@@ -4,8 +4,8 @@
 #include "common/http/grpc_serving.h"
 #include "common/mem.h"
 #include "common/uv/uv_env.h"
-#include "jepsen/etcd.h"
-#include "jepsen/load.h"
+#include "jepsen/load/etcd.h"
+#include "jepsen/load/load.h"
 
 #include <stdio.h>
 

@@ -2,8 +2,8 @@
 #include "tests/test.h"
 
 #include "common/env/random.h"
-#include "jepsen/history.h"
-#include "jepsen/windows.h"
+#include "jepsen/history/history.h"
+#include "jepsen/history/windows.h"
 
 #include <stdio.h>
 

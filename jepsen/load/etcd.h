@@ -1,0 +1,33 @@
+/* Load through etcd's API: the calls of the store's own client library that the workloads make, over gRPC. Arguments,
+ * answers and errors are those of raftstore/api/client.h, so that the same workloads and checkers serve both.
+ *
+ * A request that may have reached a member is never sent again. What is then known of a write:
+ *
+ *   a refusal with a text of the store's own   it did not happen
+ *   "request timed out", "no leader"           it may have: the member gave up waiting for the others
+ *   a deadline, a lost connection, the rest    it may have
+ *   no connection                              it did not happen; another member is asked in time */
+#ifndef JEPSEN_LOAD_ETCD_H
+#define JEPSEN_LOAD_ETCD_H
+
+#include "common/base.h"
+#include "raftstore/api/client.h"
+
+struct etcd_client;
+
+/* One call and one watch at a time. A watch ends with its connection. */
+struct etcd_client *etcd_client_new(struct env *env, const struct store_client_options *o);
+void etcd_client_close(struct etcd_client *c, void (*closed)(void *arg), void *arg);
+
+void etcd_range(struct etcd_client *c, struct store_call *call, const struct kv_range *range, unsigned timeout_ms);
+void etcd_txn(struct etcd_client *c, struct store_call *call, const struct kv_txn *txn, unsigned timeout_ms);
+void etcd_compact(struct etcd_client *c, struct store_call *call, int64_t revision, unsigned timeout_ms);
+void etcd_lease_grant(struct etcd_client *c, struct store_call *call, int64_t id, int64_t ttl_s, unsigned timeout_ms);
+void etcd_lease_revoke(struct etcd_client *c, struct store_call *call, int64_t id, unsigned timeout_ms);
+void etcd_lease_keepalive(struct etcd_client *c, struct store_call *call, int64_t id, unsigned timeout_ms);
+
+void etcd_watch_start(struct etcd_client *c, struct store_watch *w, const struct store_watch_options *o);
+void etcd_watch_stop(struct etcd_client *c);
+void etcd_watch_progress(struct etcd_client *c);
+
+#endif
