@@ -1,7 +1,7 @@
 /* Processor time of the apiserver's request core alone, over an in-process store, without sockets: what a change costs
  * or saves is seen even on a busy machine, and to the instruction under valgrind --tool=callgrind.
  *   build/release/bench_core (ROUNDS=2000)      prints microseconds of processor time a request */
-#include "tests/unit/api_fixture.h"
+#include "tests/support/api/api_fixture.h"
 
 #include <stdio.h>
 #include <time.h>

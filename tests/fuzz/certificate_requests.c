@@ -6,7 +6,7 @@
 #include "common/crypto/pki.h"
 #include "controllers/controllers.h"
 #include "controllers/auth/csr.h"
-#include "tests/unit/csr_samples.h"
+#include "tests/support/api/csr_samples.h"
 
 #include <stdlib.h>
 #include <unistd.h>

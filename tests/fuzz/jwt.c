@@ -9,7 +9,7 @@
 #include "common/encoding/base64.h"
 #include "common/crypto/jwt.h"
 #include "common/crypto/pki.h"
-#include "tests/unit/direct_store.h"
+#include "tests/support/api/direct_store.h"
 
 #include <stdlib.h>
 #include <unistd.h>

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs containers in a virtual machine (kernel.sh) with systemd, cgroup v2, swap and AppArmor.
-#   tests/machines/node.sh                   the cases of tests/unit/runtime_oci_test.c that depend on these
+#   tests/machines/node.sh                   the cases of tests/unit/nodeagent/runtime_oci_test.c that depend on these
 #   tests/machines/node.sh pods [PATTERN]    tests/differential/node, with its variables RESULTS, SIDES and SHARD
 # Without SHARD, `pods` runs all pods that can depend on the host, which takes about 50 minutes.
 set -uo pipefail

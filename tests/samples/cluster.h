@@ -4,7 +4,7 @@
 #define TESTS_SAMPLES_CLUSTER_H
 
 #define FIXTURE_TOKENS true
-#include "tests/unit/sim_leaders.h"
+#include "tests/support/api/sim_leaders.h"
 
 #include "apiserver/fields/patch/patch.h"
 #include "tests/samples/node.h"

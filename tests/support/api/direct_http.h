@@ -1,0 +1,178 @@
+/* The HTTP client seam as a direct call of an apiserver's request core. A URL's host is the user who asks, or
+ * USER+GROUP. Answers come in a later turn. Faults, each so many times in a thousand: `refuses` requests, `swallows`
+ * answers of requests that were carried out, `cuts` streams. Included by tests. */
+#ifndef TESTS_SUPPORT_API_DIRECT_HTTP_H
+#define TESTS_SUPPORT_API_DIRECT_HTTP_H
+
+#include "tests/support/api/api_fixture.h"
+
+struct direct_http {
+    struct direct *d;
+    struct apiserver *api;
+    unsigned refuses, swallows, cuts;
+    unsigned delay_ms; /* at most, before a request arrives */
+};
+
+struct direct_exchange {
+    struct http_exchange x;
+    struct http_call *call;
+    struct direct_http *http;
+    struct buf path, query;
+    struct net_peer peer;
+    struct timer arrival;
+    struct deferred begin, end;
+    int status; /* how the call ends */
+    bool begun, over, canceled, cut;
+};
+
+static bool direct_http_fault(struct direct_http *http, unsigned per_mille)
+{
+    return per_mille > 0 && random_below(&http->d->env.random, 1000) < per_mille;
+}
+
+static void direct_http_finish(struct direct_exchange *e, int status)
+{
+    e->over = true;
+    e->status = status;
+    loop_defer(&e->http->d->env.loop, &e->end);
+}
+
+static void direct_http_end(struct deferred *turn)
+{
+    struct direct_exchange *e = container_of(turn, struct direct_exchange, end);
+    struct http_call *call = e->call;
+    struct err why = {0};
+    const int status = e->cut ? ERR_EOF : e->canceled ? ERR_CANCELED : e->status;
+    if (e->canceled && !e->over && e->begun && e->x.gone != NULL)
+        e->x.gone(&e->x);
+    else if (e->canceled && !e->over && e->begun)
+        return; /* the core answers first */
+    loop_undefer(&e->http->d->env.loop, &e->begin);
+    loop_timer_stop(&e->http->d->env.loop, &e->arrival);
+    buf_release(&e->path);
+    buf_release(&e->query);
+    mem_free(e);
+    call->impl = NULL;
+    if (status != 0)
+        (void)err_set(&why, status, "ended");
+    call->done(call, status, &why);
+}
+
+static void direct_http_data(struct direct_exchange *e, struct slice bytes)
+{
+    if (e->canceled)
+        return;
+    if (e->call->on_data != NULL)
+        e->call->on_data(e->call, bytes);
+    else
+        buf_append_slice(&e->call->response, bytes);
+}
+
+static void direct_http_respond(struct http_exchange *x, int status, const struct http_header *h, size_t n,
+                                struct slice body, struct bytes *shared)
+{
+    struct direct_exchange *e = container_of(x, struct direct_exchange, x);
+    (void)h, (void)n, (void)shared;
+    e->call->http_status = status;
+    if (direct_http_fault(e->http, e->http->swallows)) {
+        direct_http_finish(e, ERR_EOF);
+        return;
+    }
+    direct_http_data(e, body);
+    direct_http_finish(e, 0);
+}
+
+static void direct_http_begin(struct http_exchange *x, int status, const struct http_header *h, size_t n)
+{
+    (void)h, (void)n;
+    container_of(x, struct direct_exchange, x)->call->http_status = status;
+}
+
+static void direct_http_write(struct http_exchange *x, struct bytes *chunk)
+{
+    struct direct_exchange *e = container_of(x, struct direct_exchange, x);
+    direct_http_data(e, bytes_slice(chunk));
+    if (!e->canceled && direct_http_fault(e->http, e->http->cuts)) {
+        e->canceled = e->cut = true;
+        loop_defer(&e->http->d->env.loop, &e->end);
+    }
+}
+
+static void direct_http_ended(struct http_exchange *x, bool clean)
+{
+    direct_http_finish(container_of(x, struct direct_exchange, x), clean ? 0 : ERR_EOF);
+}
+
+static const struct http_exchange_ops direct_exchange_ops = {
+    .respond = direct_http_respond, .begin = direct_http_begin, .write = direct_http_write, .end = direct_http_ended};
+
+static void direct_http_hand(struct deferred *turn)
+{
+    struct direct_exchange *e = container_of(turn, struct direct_exchange, begin);
+    e->begun = true;
+    e->x.ops = &direct_exchange_ops;
+    e->x.request = (struct http_request){.method = slice_str(e->call->method),
+                                         .path = buf_slice(&e->path),
+                                         .query = buf_slice(&e->query),
+                                         .headers = e->call->headers,
+                                         .header_count = e->call->header_count,
+                                         .body = e->call->body,
+                                         .peer = &e->peer};
+    api_handle(e->http->api, &e->x);
+}
+
+static void direct_http_arrive(struct timer *t)
+{
+    struct direct_exchange *e = container_of(t, struct direct_exchange, arrival);
+    if (direct_http_fault(e->http, e->http->refuses))
+        direct_http_finish(e, ERR_CONNECT);
+    else
+        loop_defer(&e->http->d->env.loop, &e->begin);
+}
+
+static void direct_http_start(void *impl, struct http_call *call)
+{
+    struct direct_exchange *e = NEW(struct direct_exchange);
+    struct slice rest = slice_str(strstr(call->url, "//") + 2), user = slice_cut(&rest, '/');
+    rest = slice_of(rest.data - 1, rest.size + 1);
+    struct slice group = user;
+    user = slice_cut(&group, '+');
+    e->peer.organization_count = group.size > 0;
+    if (group.size > 0)
+        memcpy(e->peer.organizations[0], group.data, MIN(group.size, sizeof e->peer.organizations[0] - 1));
+    memcpy(e->peer.common_name, user.data, MIN(user.size, sizeof e->peer.common_name - 1));
+    e->http = impl;
+    e->call = call;
+    call->impl = e;
+    call->http_status = 0;
+    assert_ok(http_percent_decode(slice_cut(&rest, '?'), false, &e->path));
+    buf_append_slice(&e->query, rest);
+    deferred_init(&e->begin, direct_http_hand);
+    deferred_init(&e->end, direct_http_end);
+    timer_init(&e->arrival, direct_http_arrive);
+    if (e->http->delay_ms > 0)
+        loop_timer_start(&e->http->d->env.loop, &e->arrival,
+                         random_below(&e->http->d->env.random, e->http->delay_ms + 1));
+    else
+        direct_http_arrive(&e->arrival);
+}
+
+static void direct_http_cancel(void *impl, struct http_call *call)
+{
+    struct direct_exchange *e = call->impl;
+    if (e == NULL)
+        return;
+    e->canceled = true;
+    e->cut = false;
+    loop_defer(&((struct direct_http *)impl)->d->env.loop, &e->end);
+}
+
+static const struct http_client_ops direct_http_ops = {direct_http_start, direct_http_cancel};
+
+static void direct_http_init(struct direct_http *http, struct fixture *f)
+{
+    *http = (struct direct_http){.d = &f->d, .api = f->api};
+    f->d.env.http = (struct http_client){&direct_http_ops, http};
+}
+
+#endif

@@ -1,0 +1,168 @@
+/* Controllers and scheduler beside an apiserver in virtual time, and what may happen to them: requests and answers are
+ * lost, watches are cut, leaders crash. Included by the simulations. SEEDS=n: so many histories; SEED=n: that one
+ * alone, or with SEEDS from there on. */
+#ifndef TESTS_SUPPORT_API_SIM_LEADERS_H
+#define TESTS_SUPPORT_API_SIM_LEADERS_H
+
+#include "tests/support/api/direct_http.h"
+
+#include "common/kube/client/client.h"
+#include "controllers/engine/runtime.h"
+#include "scheduler/loop/session.h"
+
+struct sim {
+    struct fixture *f;
+    struct direct_http http;
+    const struct signer *signer;     /* of the controllers; NULL: nobody signs */
+    const struct address_pool *pool; /* of theirs, too; NULL: none */
+    int64_t finished_pods;           /* how many the controllers let stay; 0: as many as usual */
+    struct kube_client *clients[2];  /* of the controllers, of the scheduler */
+    struct controller_runtime *controllers;
+    struct scheduler_config scheduling;
+    struct scheduler_session *scheduler;
+    uint64_t seed;
+    char name[32];
+    unsigned open;
+};
+
+#define broken(s, ...)                                                                                                 \
+    do {                                                                                                               \
+        print_error("SEED=%llu, after %llu ms: ", (unsigned long long)(s)->seed,                                       \
+                    (unsigned long long)(s)->f->d.now_ms);                                                             \
+        fail_msg(__VA_ARGS__);                                                                                         \
+    } while (0)
+
+static UNUSED uint64_t below(struct sim *s, uint64_t bound) { return random_below(&s->f->d.env.random, bound); }
+
+/* The status of a request whose body has ' for ". */
+static UNUSED int tell(struct sim *s, const char *line, const char *format, ...)
+{
+    va_list args;
+    char text[2048];
+    va_start(args, format);
+    int size = vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    assert_true(size >= 0 && (size_t)size < sizeof text);
+    for (char *c = text; *c != '\0'; c++)
+        *c = *c == '\'' ? '"' : *c;
+    struct client c = {.status = 0};
+    client_send(s->f, &c, line, "application/json",
+                strncmp(line, "PATCH", 5) == 0 ? "application/merge-patch+json" : NULL, slice_str(text));
+    for (int i = 0; i < 1000 && !c.answered; i++) /* a pod waits for its account */
+        direct_run_ms(&s->f->d, 10);
+    if (!c.answered)
+        broken(s, "%s: no answer", line);
+    const int status = c.status;
+    client_release(&c);
+    return status;
+}
+
+static UNUSED void must(struct sim *s, int status, const char *what)
+{
+    if (status != 200 && status != 201)
+        broken(s, "%s: %d", what, status);
+}
+
+/* --- the history, as a watch tells it --- */
+
+/* Hands over each event that has come since `read`. */
+static UNUSED void read_events(struct client *watch, size_t *read, void (*event)(void *arg, const struct json *event),
+                               void *arg)
+{
+    struct slice rest = slice_from(buf_slice(&watch->answer), *read);
+    assert_false(watch->ended);
+    while (slice_find(rest, '\n') < rest.size) {
+        struct slice line = slice_cut(&rest, '\n');
+        struct json_doc *d = json_doc_new();
+        struct json *told = NULL;
+        assert_ok(json_parse(d, line, &told, NULL));
+        *read += line.size + 1;
+        event(arg, told);
+        json_doc_free(d);
+    }
+}
+
+static UNUSED void end_watch(struct client *watch)
+{
+    watch->x.gone(&watch->x);
+    client_release(watch);
+}
+
+/* --- leaders --- */
+
+static struct kube_client *client_of(struct sim *s, const char *endpoint)
+{
+    return kube_client_new(
+        &s->f->d.env, &(struct kube_client_options){.endpoints = &endpoint, .endpoint_count = 1, .user_agent = "test"});
+}
+
+static UNUSED void begin_leaders(struct sim *s)
+{
+    s->clients[0] = client_of(s, "https://system:kube-controller-manager");
+    s->clients[1] = client_of(s, "https://system:kube-scheduler");
+    s->controllers =
+        controller_runtime_new(&s->f->d.env, &(struct controller_runtime_options){.client = s->clients[0],
+                                                                                  .root_ca = SLICE("PEM"),
+                                                                                  .signer = s->signer,
+                                                                                  .pool = s->pool,
+                                                                                  .finished_pods = s->finished_pods});
+    scheduler_config_default(&s->scheduling, "default-scheduler");
+    s->scheduler = scheduler_session_new(&s->f->d.env, s->clients[1], &s->scheduling);
+}
+
+static void closed(void *arg) { ((struct sim *)arg)->open--; }
+
+/* What they had asked for may still happen, and its answers reach nobody. */
+static UNUSED void end_leaders(struct sim *s)
+{
+    s->open = 2;
+    controller_runtime_close(s->controllers, closed, s);
+    scheduler_session_close(s->scheduler, closed, s);
+    direct_run_ms(&s->f->d, 200);
+    assert_int_equal(s->open, 0);
+    scheduler_config_release(&s->scheduling);
+    s->open = 2;
+    kube_client_close(s->clients[0], closed, s);
+    kube_client_close(s->clients[1], closed, s);
+    direct_run_ms(&s->f->d, 200);
+    assert_int_equal(s->open, 0);
+}
+
+/* Another one leads from now on. */
+static UNUSED void change_scheduler(struct sim *s)
+{
+    s->open = 1;
+    scheduler_session_close(s->scheduler, closed, s);
+    direct_run_ms(&s->f->d, 200);
+    assert_int_equal(s->open, 0);
+    s->scheduler = scheduler_session_new(&s->f->d.env, s->clients[1], &s->scheduling);
+}
+
+/* --- seeds --- */
+
+static void sim_init(struct sim *s, struct fixture *f, uint64_t seed)
+{
+    *s = (struct sim){.f = f, .seed = seed};
+    (void)snprintf(s->name, sizeof s->name, "SEED=%llu", (unsigned long long)seed);
+    f->d.log.component = s->name; /* an assertion says less */
+    prng_seed(&f->d.prng, seed);
+    direct_http_init(&s->http, f);
+}
+
+/* The sum of what the histories return; `usual`: how many there are unless the environment says otherwise. */
+static UNUSED unsigned run_seeds(unsigned (*history)(struct fixture *f, uint64_t seed), uint64_t usual)
+{
+    const char *one = getenv("SEED"), *many = getenv("SEEDS");
+    const uint64_t first = one == NULL ? 1 : strtoull(one, NULL, 10);
+    const uint64_t count = many != NULL ? strtoull(many, NULL, 10) : one != NULL ? 1 : usual;
+    unsigned sum = 0;
+    for (uint64_t seed = first; seed < first + count; seed++) {
+        void *f = NULL;
+        assert_ok(setup(&f));
+        sum += history(f, seed);
+        assert_ok(teardown(&f));
+    }
+    return sum;
+}
+
+#endif

@@ -1,0 +1,263 @@
+/* What the apiservers encrypt, with which key, and what opens again: Kubernetes' EncryptionConfiguration and its bytes.
+ */
+#include "tests/test.h"
+
+#include "apiserver/encryption/providers.h"
+#include "apiserver/encryption/vault.h"
+#include "common/crypto/cipher.h"
+#include "common/text_file.h"
+#include "tests/support/api/direct_store.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#define HEAD "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\nresources:\n"
+#define KEY1 "{name: one, secret: MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=}"
+#define KEY2 "{name: two, secret: ZmVkY2JhOTg3NjU0MzIxMGZlZGNiYTk4NzY1NDMyMTA=}"
+#define GCM(keys) "{aesgcm: {keys: [" keys "]}}"
+#define CBC(keys) "{aescbc: {keys: [" keys "]}}"
+#define SECRETS(providers) HEAD "- {resources: [secrets], providers: [" providers "]}\n"
+
+static const uint8_t nonce[PROVIDERS_NONCE_SIZE] = "0123456789abcde";
+
+static struct providers *parse(const char *text)
+{
+    struct providers *p = NULL;
+    struct err why;
+    if (providers_parse(slice_str(text), &p, &why) != 0)
+        fail_msg("%s: %s", text, why.message);
+    return p;
+}
+
+static void test_configuration(void **state)
+{
+    static const struct {
+        const char *text, *why;
+    } bad[] = {
+        {"{}", "no EncryptionConfiguration of apiserver.config.k8s.io/v1"},
+        {HEAD, "resources: 1 to 32"},
+        {HEAD "- {resources: [secrets]}", "resources: each entry has resources, at most 256, and providers"},
+        {HEAD "- {resources: [secret], providers: [{identity: {}}]}",
+         "resources: there is no \"secret\" in the core group"},
+        {SECRETS("{kms: {name: x}}"), "providers: kms is not supported here; there are aesgcm, aescbc and identity"},
+        {SECRETS("{secretbox: {keys: []}}"),
+         "providers: secretbox is not supported here; there are aesgcm, aescbc and identity"},
+        {SECRETS("{}"), "providers: each is one of aesgcm, aescbc, identity"},
+        {SECRETS("{aesgcm: {keys: []}}"), "aesgcm: keys are missing"},
+        {SECRETS(GCM("{name: a, secret: c2hvcnQ=}")), "aesgcm: the secret of key a is no base64 of 16, 24 or 32 bytes"},
+        {SECRETS(GCM("{name: 'a:b', secret: c2hvcnQ=}")), "aesgcm: a key wants a name without ':'"},
+        {SECRETS(GCM(KEY1 ", " KEY1)), "aesgcm: two keys called one"},
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
+        struct providers *p;
+        struct err why;
+        assert_int_equal(providers_parse(slice_str(bad[i].text), &p, &why), ERR_BAD_REQUEST);
+        assert_string_equal(why.message, bad[i].why);
+    }
+}
+
+static void test_which(void **state)
+{
+    static const struct {
+        const char *resources, *key;
+        bool sealed;
+    } cases[] = {
+        {"secrets", "/registry/secrets/default/a", true},
+        {"secrets", "/registry/configmaps/default/a", false},
+        {"secrets", "/registry/secretsx/default/a", false},
+        {"secrets", "/registry/masterleases/10.0.0.1", false},
+        {"'*.'", "/registry/configmaps/default/a", true},
+        {"'*.'", "/registry/deployments/default/a", false},
+        {"deployments.apps", "/registry/deployments/default/a", true},
+        {"deployments.apps", "/registry/replicasets/default/a", false},
+        {"'*.apps'", "/registry/replicasets/default/a", true},
+        {"'*.*'", "/registry/replicasets/default/a", true},
+        {"services", "/registry/services/specs/default/a", true},
+        {"endpoints", "/registry/services/specs/default/a", false},
+        {"endpoints", "/registry/services/endpoints/default/a", true},
+        {"'*.*'", "/registry/ranges/serviceips/10.96.0.1", false},
+        {"'*.*'", "/other/secrets/a", false},
+        {"widgets.example.com", "/registry/example.com/widgets/default/a", true},
+        {"widgets.example.com", "/registry/example.com/gadgets/default/a", false},
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct buf text = {0}, out = {0};
+        buf_printf(&text, HEAD "- {resources: [%s], providers: [" GCM(KEY1) "]}", cases[i].resources);
+        struct providers *p = parse(text.data);
+        bool sealed = providers_seal(p, slice_str(cases[i].key), SLICE("{}"), nonce, &out);
+        if (sealed != cases[i].sealed)
+            fail_msg("%s, %s: %d", cases[i].resources, cases[i].key, sealed);
+        providers_free(p);
+        buf_release(&text);
+        buf_release(&out);
+    }
+}
+
+/* What one configuration has written, under another one. */
+static void test_rotation(void **state)
+{
+    static const struct {
+        const char *writes, *reads;
+        enum opened opened;
+        bool outdated;
+    } cases[] = {
+        {"{identity: {}}", "{identity: {}}", OPENED_AS_IT_IS, false},
+        {"{identity: {}}", GCM(KEY1), OPENED_AS_IT_IS, true},
+        {GCM(KEY1), GCM(KEY1), OPENED, false},
+        {GCM(KEY1), GCM(KEY2 ", " KEY1), OPENED, true},
+        {GCM(KEY1), GCM(KEY2) ", " GCM(KEY1), OPENED, true},
+        {GCM(KEY2), GCM(KEY1), OPENED_NOT, false},
+        {GCM(KEY1), "{identity: {}}", OPENED_NOT, false},
+        {GCM(KEY1), "{identity: {}}, " GCM(KEY1), OPENED, true},
+        {CBC(KEY1), CBC(KEY1), OPENED, false},
+        {CBC(KEY1), GCM(KEY1) ", " CBC(KEY1), OPENED, true},
+        {CBC(KEY1), GCM(KEY1), OPENED_NOT, false},
+    };
+    struct slice key = SLICE("/registry/secrets/default/a"), value = SLICE("{\"kind\":\"Secret\"}");
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct buf text = {0}, stored = {0}, out = {0};
+        bool outdated = false;
+        buf_printf(&text, HEAD "- {resources: [secrets], providers: [%s]}", cases[i].writes);
+        struct providers *p = parse(text.data);
+        if (!providers_seal(p, key, value, nonce, &stored))
+            buf_append_slice(&stored, value);
+        providers_free(p);
+        buf_reset(&text);
+        buf_printf(&text, HEAD "- {resources: [secrets], providers: [%s]}", cases[i].reads);
+        p = parse(text.data);
+        assert_int_equal(providers_open(p, key, buf_slice(&stored), &out, &outdated), cases[i].opened);
+        assert_int_equal(outdated, cases[i].outdated);
+        if (cases[i].opened == OPENED)
+            assert_true(slice_equal(buf_slice(&out), value));
+        else
+            assert_int_equal(out.size, 0);
+        providers_free(p);
+        buf_release(&text);
+        buf_release(&stored);
+        buf_release(&out);
+    }
+}
+
+/* A value that was moved to another key of the store, cut, or changed in one bit does not open. */
+static void test_tampering(void **state)
+{
+    struct slice key = SLICE("/registry/secrets/default/a"), value = SLICE("{\"kind\":\"Secret\"}");
+    struct providers *p = parse(SECRETS(GCM(KEY1)));
+    struct buf stored = {0}, out = {0};
+    bool outdated = false;
+    (void)state;
+    assert_true(providers_seal(p, key, value, nonce, &stored));
+    assert_memory_equal(stored.data, "k8s:enc:aesgcm:v1:one:0123456789ab", 34);
+    assert_int_equal(stored.size, 34 + value.size + CIPHER_GCM_TAG_SIZE);
+    assert_int_equal(providers_open(p, SLICE("/registry/secrets/default/b"), buf_slice(&stored), &out, &outdated),
+                     OPENED_NOT);
+    for (size_t size = 8; size < stored.size; size++)
+        assert_int_equal(providers_open(p, key, slice_of(stored.data, size), &out, &outdated), OPENED_NOT);
+    for (size_t i = 22; i < stored.size; i++) {
+        stored.data[i] ^= 1;
+        assert_int_equal(providers_open(p, key, buf_slice(&stored), &out, &outdated), OPENED_NOT);
+        stored.data[i] ^= 1;
+    }
+    assert_int_equal(providers_open(p, key, buf_slice(&stored), &out, &outdated), OPENED);
+    providers_free(p);
+    buf_release(&stored);
+    buf_release(&out);
+}
+
+/* NIST's first case of AES-256-GCM with text, and of AES-128-CBC (SP 800-38A, F.2.1, its first block). */
+static void test_known_answers(void **state)
+{
+    static const uint8_t gcm[] = {0xce, 0xa7, 0x40, 0x3d, 0x4d, 0x60, 0x6b, 0x6e, 0x07, 0x4e, 0xc5,
+                                  0xd3, 0xba, 0xf3, 0x9d, 0x18, 0xd0, 0xd1, 0xc8, 0xa7, 0x99, 0x99,
+                                  0x6b, 0xf0, 0x26, 0x5b, 0x98, 0xb5, 0xd4, 0x8a, 0xb9, 0x19};
+    static const uint8_t key[] = {0x2b, 0x7e, 0x15, 0x16, 0x28, 0xae, 0xd2, 0xa6,
+                                  0xab, 0xf7, 0x15, 0x88, 0x09, 0xcf, 0x4f, 0x3c};
+    static const uint8_t iv[] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15};
+    static const uint8_t plain[] = {0x6b, 0xc1, 0xbe, 0xe2, 0x2e, 0x40, 0x9f, 0x96,
+                                    0xe9, 0x3d, 0x7e, 0x11, 0x73, 0x93, 0x17, 0x2a};
+    static const uint8_t cbc[] = {0x76, 0x49, 0xab, 0xac, 0x81, 0x19, 0xb2, 0x46,
+                                  0xce, 0xe9, 0x8e, 0x9b, 0x12, 0xe9, 0x19, 0x7d};
+    static const uint8_t zeros[32] = {0};
+    struct buf out = {0};
+    (void)state;
+    cipher_gcm_seal(slice_of(zeros, 32), zeros, (struct slice){NULL, 0}, slice_of(zeros, 16), &out);
+    assert_int_equal(out.size, sizeof gcm);
+    assert_memory_equal(out.data, gcm, sizeof gcm);
+    buf_reset(&out);
+    cipher_cbc_seal(slice_of(key, sizeof key), iv, slice_of(plain, sizeof plain), &out);
+    assert_int_equal(out.size, 32); /* and a block of padding */
+    assert_memory_equal(out.data, cbc, sizeof cbc);
+    buf_release(&out);
+}
+
+static void count(void *arg) { ++*(int *)arg; }
+
+static void write_file(const char *name, const char *text)
+{
+    char fresh[80];
+    (void)snprintf(fresh, sizeof fresh, "%s.new", name);
+    FILE *f = fopen(fresh, "we");
+    assert_non_null(f);
+    assert_true(fputs(text, f) >= 0);
+    assert_int_equal(fclose(f), 0);
+    assert_int_equal(rename(fresh, name), 0);
+}
+
+/* The file changes while the apiserver runs; one that cannot be read leaves the old keys. */
+static void test_file_changes(void **state)
+{
+    static const struct {
+        const char *text, *writes;
+    } steps[] = {{SECRETS(GCM(KEY2 ", " KEY1)), "k8s:enc:aesgcm:v1:two:"},
+                 {"nonsense", "k8s:enc:aesgcm:v1:two:"},
+                 {SECRETS(CBC(KEY1) ", " GCM(KEY2 ", " KEY1)), "k8s:enc:aescbc:v1:one:"}};
+    struct slice key = SLICE("/registry/secrets/default/a"), value = SLICE("{}");
+    struct direct d;
+    struct vault *v = NULL;
+    struct arena arena = {0};
+    char name[64];
+    (void)state;
+    (void)snprintf(name, sizeof name, "/tmp/encryption-test-%d", (int)getpid());
+    direct_init(&d);
+    write_file(name, SECRETS(GCM(KEY1)));
+    assert_ok(vault_new(&d.env, name, true, &v, NULL));
+    const struct store_codec *codec = vault_codec(v);
+    struct slice first = codec->seal(codec->data, key, value, &arena);
+    assert_true(slice_has_prefix(first, SLICE("k8s:enc:aesgcm:v1:one:")));
+    for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
+        bool outdated = false;
+        write_file(name, steps[i].text);
+        direct_run_ms(&d, VAULT_LOOK_MS + 1);
+        assert_true(slice_has_prefix(codec->seal(codec->data, key, value, &arena), slice_str(steps[i].writes)));
+        assert_true(slice_equal(codec->open(codec->data, key, first, &arena, &outdated), value));
+        assert_true(outdated);
+    }
+    /* A key that is missed, and comes back. */
+    bool outdated = false;
+    int times = 0;
+    vault_on_keys(v, count, &times);
+    write_file(name, SECRETS(GCM(KEY2)));
+    direct_run_ms(&d, VAULT_LOOK_MS + 1);
+    assert_false(vault_misses(v, "secrets"));
+    assert_true(slice_equal(codec->open(codec->data, key, first, &arena, &outdated), first));
+    assert_true(vault_misses(v, "secrets") && !vault_misses(v, "pods") && times == 0);
+    write_file(name, SECRETS(GCM(KEY2 ", " KEY1)));
+    direct_run_ms(&d, VAULT_LOOK_MS + 1);
+    assert_true(!vault_misses(v, "secrets") && times == 1);
+    assert_int_equal(unlink(name), 0);
+    vault_stop(v);
+    vault_free(v);
+    arena_clear(&arena);
+    direct_release(&d);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_configuration), cmocka_unit_test(test_which),
+                                       cmocka_unit_test(test_rotation),      cmocka_unit_test(test_tampering),
+                                       cmocka_unit_test(test_known_answers), cmocka_unit_test(test_file_changes)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,174 @@
+/* What is accepted and has no effect yet is told in Warning headers: once, to who asked for it; and in an event. */
+#include "tests/support/api/api_fixture.h"
+
+#include <stdio.h>
+
+#define NS "/api/v1/namespaces/default"
+#define POLICIES "/apis/networking.k8s.io/v1/namespaces/default/networkpolicies"
+#define RUNTIMES "/apis/node.k8s.io/v1/runtimeclasses"
+#define POD(spec)                                                                                                      \
+    "{\"metadata\":{\"name\":\"p\"},\"spec\":{" spec "\"containers\":[{\"name\":\"c\",\"image\":\"i:1\"}]}}"
+#define TEMPLATE(spec)                                                                                                 \
+    "{\"metadata\":{\"name\":\"d\"},\"spec\":{\"selector\":{\"matchLabels\":{\"a\":\"b\"}},\"template\":{"             \
+    "\"metadata\":"                                                                                                    \
+    "{\"labels\":{\"a\":\"b\"}},\"spec\":{" spec "\"containers\":[{\"name\":\"c\",\"image\":\"i:1\"}]}}}}"
+
+/* `user` NULL: an administrator. `text` NULL: nothing is told. */
+static void expect(struct fixture *f, const char *user, const char *line, const char *body, int status,
+                   const char *text)
+{
+    struct client c = {.status = 0};
+    if (user != NULL) {
+        (void)snprintf(c.peer.common_name, sizeof c.peer.common_name, "%s", user);
+        memcpy(c.peer.organizations[0], "system:masters", 15);
+        c.peer.organization_count = 1;
+    }
+    client_send(f, &c, line, NULL, strncmp(line, "PATCH", 5) == 0 ? "application/merge-patch+json" : NULL,
+                slice_str(body));
+    bool right = text == NULL ? c.warning_count == 0 : c.warning_count == 1 && strstr(c.warnings.data, text) != NULL;
+    if (c.status != status || !right)
+        fail_msg("%s %s: %d, %zu warnings: %s", line, body, c.status, c.warning_count,
+                 c.warnings.data == NULL ? "" : c.warnings.data);
+    client_release(&c);
+}
+
+static void make_runtime(struct fixture *f, const char *name)
+{
+    char *body = mem_printf("{\"metadata\":{\"name\":\"%s\"},\"handler\":\"h\"}", name);
+    expect(f, NULL, "POST " RUNTIMES, body, 201, "RuntimeClass");
+    direct_run_ms(&f->d, 50);
+    mem_free(body);
+}
+
+static void test_kinds(void **state)
+{
+    struct fixture *f = *state;
+    expect(f, NULL, "POST " NS "/configmaps", "{\"metadata\":{\"name\":\"c\"}}", 201, NULL);
+    expect(f, NULL, "POST " POLICIES, "{\"metadata\":{\"name\":\"q\"},\"spec\":{\"podSelector\":{}}}", 201, NULL);
+    expect(f, NULL, "POST " RUNTIMES, "{\"metadata\":{\"name\":\"q\"},\"handler\":\"h\"}", 201,
+           "299 - \"RuntimeClass: nodes have one runtime: a pod that names a runtime class does not start\"");
+    expect(f, NULL, "PATCH " RUNTIMES "/q", "{\"metadata\":{\"labels\":{\"a\":\"b\"}}}", 200, NULL);
+    expect(f, NULL, "POST " NS "/resourcequotas", "{\"metadata\":{\"name\":\"q\"},\"spec\":{\"hard\":{\"pods\":1}}}",
+           201, NULL);
+    expect(f, NULL, "POST " NS "/secrets", "{\"metadata\":{\"name\":\"o\"}}", 201, NULL);
+    expect(f, NULL, "POST " NS "/secrets",
+           "{\"metadata\":{\"name\":\"t\",\"annotations\":{\"kubernetes.io/service-account.name\":\"x\"}},"
+           "\"type\":\"kubernetes.io/service-account-token\"}",
+           201, "\"type: no token is filled in: this apiserver has no --service-account-key-file");
+    expect(f, NULL, "PATCH /api/v1/namespaces/default",
+           "{\"metadata\":{\"labels\":{\"pod-security.kubernetes.io/enforce\":\"restricted\"}}}", 200, NULL);
+}
+
+/* The fields of pods, wherever a pod is described; what is told is told again when it changes, to people alone. */
+static void test_pods(void **state)
+{
+    struct fixture *f = *state;
+    static const char kata[] = POD("\"runtimeClassName\":\"x\",");
+    expect(f, NULL, "POST " NS "/pods?dryRun=All", POD(""), 201, NULL);
+    expect(f, NULL, "POST " NS "/pods?dryRun=All", POD("\"affinity\":{\"podAffinity\":{}},"), 201, NULL);
+    expect(f, NULL, "POST " NS "/pods?dryRun=All",
+           POD("\"volumes\":[{\"name\":\"a\",\"emptyDir\":{\"medium\":\"Memory\","
+               "\"sizeLimit\":\"1Mi\"}}],"),
+           201, NULL);
+    expect(f, NULL, "POST " NS "/pods?dryRun=All",
+           POD("\"volumes\":[{\"name\":\"a\",\"emptyDir\":{}},{\"name\":\"b\","
+               "\"emptyDir\":{\"sizeLimit\":\"1Mi\"}}],"),
+           201, NULL);
+    expect(f, NULL, "POST " NS "/pods?dryRun=All",
+           POD("\"volumes\":[{\"name\":\"a\",\"rbd\":{\"monitors\":[\"m\"],\"image\":\"i\"}}],"), 201,
+           "\"spec.volumes[0].rbd: deprecated in v1.28, non-functional in v1.31+\"");
+    static const struct {
+        const char *first, *second, *what; /* two ports */
+    } ports[] = {
+        {"", "", "duplicate"},
+        {"", ",\"protocol\":\"UDP\"", NULL},
+        {",\"hostPort\":8", "", "overlapping"},
+        {",\"hostPort\":8", ",\"hostPort\":9", NULL},
+        {",\"hostPort\":8,\"hostIP\":\"1.1.1.1\"", ",\"hostPort\":8", "dangerously ambiguous"},
+        {",\"hostPort\":8,\"hostIP\":\"1.1.1.1\"", ",\"hostPort\":8,\"hostIP\":\"1.1.1.2\"", NULL},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(ports); i++) {
+        char *body =
+            mem_printf("{\"metadata\":{\"name\":\"p\"},\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i:1\","
+                       "\"ports\":[{\"containerPort\":80%s}]},{\"name\":\"d\",\"image\":\"i:1\",\"ports\":["
+                       "{\"containerPort\":80%s}]}]}}",
+                       ports[i].first, ports[i].second);
+        char *text = ports[i].what == NULL ? NULL
+                                           : mem_printf("\"spec.containers[1].ports[0]: %s port definition with "
+                                                        "spec.containers[0].ports[0]\"",
+                                                        ports[i].what);
+        expect(f, NULL, "POST " NS "/pods?dryRun=All", body, 201, text);
+        mem_free(body);
+        mem_free(text);
+    }
+    expect(f, NULL, "POST " NS "/services?dryRun=All",
+           "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"externalName\":\"a.b\",\"ports\":[{\"port\":80}]}}", 201,
+           "spec.externalName is ignored when spec.type is not");
+    expect(f, NULL, "POST /apis/apps/v1/namespaces/default/deployments", TEMPLATE("\"runtimeClassName\":\"x\","), 201,
+           "\"spec.template.spec.runtimeClassName: nodes have one runtime: the pod does not start\"");
+    expect(f, NULL, "PATCH /apis/apps/v1/namespaces/default/deployments/d",
+           "{\"spec\":{\"template\":{\"spec\":{\"runtimeClassName\":\"y\"}}}}", 200, "runtimeClassName");
+    make_runtime(f, "x");
+    expect(f, "system:serviceaccount:a:b", "POST " NS "/pods?dryRun=All", POD("\"runtimeClassName\":\"x\","), 201,
+           "runtimeClassName");
+    expect(f, NULL, "POST " NS "/pods", kata, 201,
+           "\"spec.runtimeClassName: nodes have one runtime: the pod does not start");
+    expect(f, NULL, "PATCH " NS "/pods/p", "{\"metadata\":{\"labels\":{\"a\":\"b\"}}}", 200, NULL);
+    expect(f, "system:kube-controller-manager", "DELETE " NS "/pods/p?gracePeriodSeconds=0", "", 200, NULL);
+    expect(f, "system:kube-controller-manager", "POST " NS "/pods", kata, 201, NULL);
+}
+
+/* The one event about an object of that name; `message` NULL: there is none. */
+static void expect_event(struct fixture *f, const char *name, const char *message)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *list;
+    char *line = mem_printf("GET /api/v1/events?fieldSelector=reason%%3DNotServed,involvedObject.name%%3D%s", name);
+    assert_int_equal(ask(f, line, "", d, &list), 200);
+    const struct json *events = json_get(list, "items"), *event = json_element(events, 0);
+    assert_int_equal(json_size(events), message == NULL ? 0 : 1);
+    if (message != NULL) {
+        assert_slice_equal(json_string_at(event, "message"), message);
+        assert_slice_equal(json_string_at(event, "type"), "Warning");
+        assert_true(json_string_at(event, "involvedObject.uid").size > 0);
+    }
+    mem_free(line);
+    json_doc_free(d);
+}
+
+/* Who looks at the object later is told, too: once, however often it is written. */
+static void test_events(void **state)
+{
+    struct fixture *f = *state;
+    static const char runtime[] = "{\"metadata\":{\"name\":\"q\"},\"handler\":\"h\"}";
+    static const char told[] = "RuntimeClass: nodes have one runtime: a pod that names a runtime class does not start";
+    expect(f, NULL, "POST " RUNTIMES "?dryRun=All", runtime, 201, "RuntimeClass");
+    expect_event(f, "q", NULL);
+    expect(f, NULL, "POST " RUNTIMES, runtime, 201, "RuntimeClass");
+    expect(f, NULL, "PATCH " RUNTIMES "/q", "{\"metadata\":{\"labels\":{\"a\":\"b\"}}}", 200, NULL);
+    expect_event(f, "q", told);
+    make_runtime(f, "r");
+    assert_int_equal(ask(f, "POST " NS "/pods", POD("\"runtimeClassName\":\"r\","), NULL, NULL), 201);
+    expect_event(f, "p", "spec.runtimeClassName: nodes have one runtime: the pod does not start");
+    expect(f, "system:kube-controller-manager", "POST " RUNTIMES, "{\"metadata\":{\"name\":\"l\"},\"handler\":\"h\"}",
+           201, NULL);
+    expect_event(f, "l", NULL);
+    expect(f, NULL, "POST " NS "/configmaps", "{\"metadata\":{\"name\":\"c\"}}", 201, NULL);
+    expect_event(f, "c", NULL);
+    char *name = mem_printf("%0250d", 1),
+         *body = mem_printf("{\"metadata\":{\"name\":\"%s\"},\"handler\":\"h\"}", name); /* no room behind it */
+    expect(f, NULL, "POST " RUNTIMES, body, 201, "RuntimeClass");
+    expect_event(f, name, told);
+    mem_free(name);
+    mem_free(body);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_kinds, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_pods, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_events, setup, teardown),
+    };
+    return RUN_TESTS(tests);
+}

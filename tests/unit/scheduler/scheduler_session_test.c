@@ -1,0 +1,622 @@
+/* The scheduler beside an apiserver, in virtual time. The test plays the controllers of volumes. */
+#include "tests/support/api/direct_http.h"
+
+#include "common/kube/client/client.h"
+#include "common/kube/decision.h"
+#include "scheduler/loop/report.h"
+#include "scheduler/scheduler.h"
+#include "scheduler/loop/session.h"
+#include "tests/support/api/fake_http.h"
+
+#define CLAIMS "/api/v1/namespaces/default/persistentvolumeclaims"
+#define PODS "/api/v1/namespaces/default/pods"
+#define VOLUMES "/api/v1/persistentvolumes"
+
+struct world {
+    struct fixture *f;
+    struct direct_http http;
+    struct kube_client *client;
+    const char *config; /* of the scheduler; NULL: the defaults */
+    struct scheduler_config scheduling;
+    struct http_client apiserver; /* who answers what is not for the extender */
+    struct fake_http extender;
+    struct buf asked;    /* the last question to the extender */
+    const char *victims; /* its answer about them */
+    struct scheduler_session *scheduler;
+    unsigned open;
+};
+
+static void make(struct fixture *f, const char *line, const char *format, ...)
+{
+    va_list args;
+    char text[2048];
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    for (char *c = text; *c != '\0'; c++)
+        *c = *c == '\'' ? '"' : *c;
+    int status = ask(f, line, text, NULL, NULL);
+    if (status != 200 && status != 201)
+        fail_msg("%s: %d", line, status);
+}
+
+/* --- an extender that wants no pod on n1, and likes n3 --- */
+
+#define EXTENDER "http://extender"
+
+static int extend(void *arg, const struct http_call *c, struct buf *out)
+{
+    struct world *w = arg;
+    if (strstr(c->url, "/down/") != NULL)
+        return ERR_UNAVAILABLE;
+    buf_reset(&w->asked);
+    buf_append_slice(&w->asked, c->body);
+    if (strstr(c->url, "/bind") != NULL) {
+        buf_append_str(out, "{}");
+        return 200;
+    }
+    if (strstr(c->url, "/preempt") != NULL) {
+        buf_append_str(out, w->victims);
+        return 200;
+    }
+    assert_non_null(memmem(c->body.data, c->body.size, "\"name\":\"p\"", 10));
+    if (strstr(c->url, "/filter") != NULL) /* as Go writes it */
+        buf_append_str(out, "{\"Nodes\":null,\"NodeNames\":[\"n2\",\"n3\"],\"FailedNodes\":{\"n1\":\"too hot\"}}");
+    else
+        buf_append_str(out, "[{\"host\":\"n2\",\"score\":1},{\"host\":\"n3\",\"score\":10}]");
+    return 200;
+}
+
+static bool is_for_extender(const struct http_call *c) { return strncmp(c->url, EXTENDER, strlen(EXTENDER)) == 0; }
+
+static void route(void *impl, struct http_call *c)
+{
+    struct world *w = impl;
+    if (is_for_extender(c))
+        fake_start(&w->extender, c);
+    else
+        http_call_start(&w->apiserver, c);
+}
+
+static void route_cancel(void *impl, struct http_call *c)
+{
+    struct world *w = impl;
+    if (is_for_extender(c))
+        fake_cancel(&w->extender, c);
+    else
+        http_call_cancel(&w->apiserver, c);
+}
+
+static const struct http_client_ops router = {route, route_cancel};
+
+static void start(struct world *w)
+{
+    const char *endpoint = "https://system:kube-scheduler";
+    direct_http_init(&w->http, w->f);
+    w->apiserver = w->f->d.env.http;
+    w->extender = (struct fake_http){.loop = &w->f->d.env.loop, .answer = extend, .arg = w};
+    w->f->d.env.http = (struct http_client){&router, w};
+    w->client = kube_client_new(
+        &w->f->d.env, &(struct kube_client_options){.endpoints = &endpoint, .endpoint_count = 1, .user_agent = "test"});
+    if (w->config != NULL)
+        assert_ok(scheduler_config_read(slice_str(w->config), &w->scheduling, NULL));
+    else
+        scheduler_config_default(&w->scheduling, "default-scheduler");
+    w->scheduler = scheduler_session_new(&w->f->d.env, w->client, &w->scheduling);
+    direct_run_ms(&w->f->d, 500);
+}
+
+static void closed(void *arg) { ((struct world *)arg)->open--; }
+
+static void stop(struct world *w)
+{
+    w->open = 2;
+    scheduler_session_close(w->scheduler, closed, w);
+    direct_run_ms(&w->f->d, 100);
+    assert_int_equal(w->open, 1);
+    scheduler_config_release(&w->scheduling);
+    kube_client_close(w->client, closed, w);
+    direct_run_ms(&w->f->d, 100);
+    assert_int_equal(w->open, 0);
+    buf_release(&w->asked);
+}
+
+/* A new node is tainted until the controllers see it ready. */
+static void add_node(struct fixture *f, const char *name)
+{
+    char line[128];
+    make(f, "POST /api/v1/nodes",
+         "{'metadata':{'name':'%s','labels':{'host':'%s'}},'status':{'allocatable':{'cpu':'4','memory':'4Gi',"
+         "'pods':'9'}}}",
+         name, name);
+    (void)snprintf(line, sizeof line, "PATCH /api/v1/nodes/%s", name);
+    make(f, line, "{'spec':{'taints':null}}");
+}
+
+static void add_volume(struct fixture *f, const char *name, const char *node)
+{
+    char line[128];
+    make(f, "POST " VOLUMES,
+         "{'metadata':{'name':'%s'},'spec':{'capacity':{'storage':'1Gi'},'accessModes':['ReadWriteOnce'],"
+         "'storageClassName':'local','local':{'path':'/x'},'nodeAffinity':{'required':{'nodeSelectorTerms':["
+         "{'matchExpressions':[{'key':'host','operator':'In','values':['%s']}]}]}}}}",
+         name, node);
+    (void)snprintf(line, sizeof line, "PATCH " VOLUMES "/%s/status", name);
+    make(f, line, "{'status':{'phase':'Available'}}");
+}
+
+static void add_claim(struct fixture *f, const char *name)
+{
+    make(f, "POST " CLAIMS,
+         "{'metadata':{'name':'%s'},'spec':{'storageClassName':'local','accessModes':['ReadWriteOnce'],"
+         "'resources':{'requests':{'storage':'1Gi'}}}}",
+         name);
+}
+
+static void add_pod(struct fixture *f, const char *name, const char *claim)
+{
+    make(f, "POST " PODS,
+         "{'metadata':{'name':'%s'},'spec':{'containers':[{'name':'c','image':'i:1'}],'volumes':[{'name':'v',"
+         "'persistentVolumeClaim':{'claimName':'%s'}}]}}",
+         name, claim);
+}
+
+static void add_class(struct fixture *f, const char *provisioner)
+{
+    make(f, "POST /apis/storage.k8s.io/v1/storageclasses",
+         "{'metadata':{'name':'local'},'provisioner':'%s','volumeBindingMode':'WaitForFirstConsumer'}", provisioner);
+}
+
+/* What the controllers do when they see a volume's claimRef. */
+static void bind_claim(struct fixture *f, const char *claim, const char *volume)
+{
+    char line[128];
+    (void)snprintf(line, sizeof line, "PATCH " CLAIMS "/%s", claim);
+    make(f, line, "{'spec':{'volumeName':'%s'}}", volume);
+    (void)snprintf(line, sizeof line, "PATCH " CLAIMS "/%s/status", claim);
+    make(f, line, "{'status':{'phase':'Bound'}}");
+}
+
+static void assert_at(struct fixture *f, const char *object, const char *path, const char *expected)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *v = NULL;
+    char line[256];
+    (void)snprintf(line, sizeof line, "GET %s", object);
+    assert_int_equal(ask(f, line, "", d, &v), 200);
+    struct slice got = json_string_at(v, path);
+    if (!slice_is(got, expected))
+        fail_msg("%s %s: '%.*s', not '%s'", object, path, SLICE_ARGS(got), expected);
+    json_doc_free(d);
+}
+
+static void begin(struct world *w, void **state, const char *provisioner)
+{
+    *w = (struct world){.f = *state};
+    add_node(w->f, "n1");
+    add_node(w->f, "n2");
+    add_class(w->f, provisioner);
+}
+
+static void two_pods_want_one_volume(void **state)
+{
+    struct world w;
+    begin(&w, state, "kubernetes.io/no-provisioner");
+    add_volume(w.f, "v", "n2");
+    add_claim(w.f, "a");
+    add_claim(w.f, "b");
+    start(&w);
+    add_pod(w.f, "first", "a");
+    add_pod(w.f, "second", "b");
+    direct_run_ms(&w.f->d, 100);
+    assert_at(w.f, VOLUMES "/v", "spec.claimRef.name", "a");
+    assert_at(w.f, PODS "/first", "spec.nodeName", "");
+    /* Nobody waits for a pod that waits. */
+    make(w.f, "POST " PODS, "{'metadata':{'name':'plain'},'spec':{'containers':[{'name':'c','image':'i:1'}]}}");
+    direct_run_ms(&w.f->d, 100);
+    struct json_doc *d = json_doc_new();
+    struct json *v = NULL;
+    assert_int_equal(ask(w.f, "GET " PODS "/plain", "", d, &v), 200);
+    assert_true(json_string_at(v, "spec.nodeName").size > 0);
+    json_doc_free(d);
+    bind_claim(w.f, "a", "v");
+    direct_run_ms(&w.f->d, 100);
+    assert_at(w.f, PODS "/first", "spec.nodeName", "n2");
+    assert_at(w.f, PODS "/second", "spec.nodeName", "");
+    add_volume(w.f, "w", "n1");
+    direct_run_ms(&w.f->d, 2000);
+    assert_at(w.f, VOLUMES "/w", "spec.claimRef.name", "b");
+    bind_claim(w.f, "b", "w");
+    direct_run_ms(&w.f->d, 100);
+    assert_at(w.f, PODS "/second", "spec.nodeName", "n1");
+    stop(&w);
+}
+
+/* Whoever comes next finds what was written, and goes on with it. */
+static void a_scheduler_ends_between_its_write_and_the_binding(void **state)
+{
+    struct world w;
+    begin(&w, state, "kubernetes.io/no-provisioner");
+    add_volume(w.f, "v", "n2");
+    add_claim(w.f, "a");
+    start(&w);
+    add_pod(w.f, "p", "a");
+    direct_run_ms(&w.f->d, 100);
+    assert_at(w.f, VOLUMES "/v", "spec.claimRef.name", "a");
+    stop(&w);
+    add_volume(w.f, "another", "n1");
+    start(&w);
+    assert_at(w.f, PODS "/p", "spec.nodeName", "");
+    bind_claim(w.f, "a", "v");
+    direct_run_ms(&w.f->d, 100);
+    assert_at(w.f, PODS "/p", "spec.nodeName", "n2");
+    struct json_doc *d = json_doc_new();
+    struct json *v = NULL;
+    assert_int_equal(ask(w.f, "GET " VOLUMES "/another", "", d, &v), 200);
+    assert_null(json_at(v, "spec.claimRef"));
+    json_doc_free(d);
+    stop(&w);
+}
+
+#define SELECTED "volume.kubernetes.io/selected-node"
+
+static bool selected(struct fixture *f, const char *node)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *v = NULL;
+    assert_int_equal(ask(f, "GET " CLAIMS "/a", "", d, &v), 200);
+    bool is = slice_is(json_string(json_get(json_at(v, "metadata.annotations"), SELECTED)), node);
+    json_doc_free(d);
+    return is;
+}
+
+static void a_provisioner_cannot_make_a_volume_there(void **state)
+{
+    struct world w;
+    begin(&w, state, "example.com/disk");
+    add_claim(w.f, "a");
+    start(&w);
+    add_pod(w.f, "p", "a");
+    direct_run_ms(&w.f->d, 100);
+    const char *first = selected(w.f, "n1") ? "n1" : "n2", *other = first[1] == '1' ? "n2" : "n1";
+    assert_true(selected(w.f, first));
+    char line[64];
+    (void)snprintf(line, sizeof line, "PATCH /api/v1/nodes/%s", first);
+    make(w.f, line, "{'spec':{'unschedulable':true}}");
+    make(w.f, "PATCH " CLAIMS "/a", "{'metadata':{'annotations':{'" SELECTED "':null}}}");
+    direct_run_ms(&w.f->d, 2000);
+    assert_true(selected(w.f, other));
+    /* Ten minutes are enough, and the claim stays where it is. */
+    direct_run_ms(&w.f->d, 602000);
+    assert_at(w.f, PODS "/p", "spec.nodeName", "");
+    assert_true(selected(w.f, other));
+    /* A pod that goes waits for nothing. */
+    assert_int_equal(ask(w.f, "DELETE " PODS "/p?gracePeriodSeconds=0", "", NULL, NULL), 200);
+    direct_run_ms(&w.f->d, 100);
+    stop(&w);
+}
+
+#define CONFIG(more)                                                                                                   \
+    "{apiVersion: kubescheduler.config.k8s.io/v1, kind: KubeSchedulerConfiguration, extenders: [" more "]}"
+#define ASKED "filterVerb: filter, prioritizeVerb: prioritize, weight: 5, nodeCacheCapable: true"
+
+static void place_one(void **state, const char *config, const char *path, const char *expected)
+{
+    struct world w = {.f = *state, .config = config};
+    add_node(w.f, "n1");
+    add_node(w.f, "n2");
+    add_node(w.f, "n3");
+    start(&w);
+    make(w.f, "POST " PODS, "{'metadata':{'name':'p'},'spec':{'containers':[{'name':'c','image':'i:1'}]}}");
+    direct_run_ms(&w.f->d, 500);
+    assert_at(w.f, PODS "/p", path, expected);
+    stop(&w);
+}
+
+static void an_extender_chooses(void **state)
+{
+    place_one(state, CONFIG("{urlPrefix: '" EXTENDER "', " ASKED "}"), "spec.nodeName", "n3");
+}
+
+static void an_extender_that_is_not_needed_is_down(void **state)
+{
+    place_one(
+        state,
+        CONFIG("{urlPrefix: '" EXTENDER "/down', ignorable: true, " ASKED "}, {urlPrefix: '" EXTENDER "', " ASKED "}"),
+        "spec.nodeName", "n3");
+}
+
+static void an_extender_that_is_needed_is_down(void **state)
+{
+    place_one(state, CONFIG("{urlPrefix: '" EXTENDER "/down', " ASKED "}"), "spec.nodeName", "");
+}
+
+static void an_extender_of_another_resource(void **state)
+{
+    place_one(state,
+              CONFIG("{urlPrefix: '" EXTENDER "/down', managedResources: [{name: example.com/gpu}], " ASKED "}, "
+                     "{urlPrefix: '" EXTENDER "', " ASKED "}"),
+              "spec.nodeName", "n3");
+}
+
+/* No node has the resource that only the extender counts. */
+static void an_extender_counts_alone(void **state)
+{
+    struct world w = {.f = *state,
+                      .config = CONFIG("{urlPrefix: '" EXTENDER "', managedResources: [{name: example.com/gpu, "
+                                       "ignoredByScheduler: true}], " ASKED "}")};
+    add_node(w.f, "n2");
+    add_node(w.f, "n3");
+    start(&w);
+    make(w.f, "POST " PODS,
+         "{'metadata':{'name':'p'},'spec':{'containers':[{'name':'c','image':'i:1','resources':{'limits':{"
+         "'example.com/gpu':'1'}}}]}}");
+    direct_run_ms(&w.f->d, 500);
+    assert_at(w.f, PODS "/p", "spec.nodeName", "n3");
+    stop(&w);
+}
+
+#define BINDS "nodeCacheCapable: true, bindVerb: bind"
+
+static void an_extender_binds(void **state)
+{
+    struct world w = {.f = *state, .config = CONFIG("{urlPrefix: '" EXTENDER "/', " BINDS "}")};
+    add_node(w.f, "n1");
+    start(&w);
+    make(w.f, "POST " PODS, "{'metadata':{'name':'p'},'spec':{'containers':[{'name':'c','image':'i:1'}]}}");
+    direct_run_ms(&w.f->d, 500);
+    assert_at(w.f, PODS "/p", "spec.nodeName", ""); /* this one only says so */
+    assert_non_null(strstr(w.asked.data, "{\"PodName\":\"p\",\"PodNamespace\":\"default\",\"PodUID\":\""));
+    assert_non_null(strstr(w.asked.data, "\",\"Node\":\"n1\"}"));
+    make(w.f, "POST " PODS "/p/binding", "{'target':{'kind':'Node','name':'n1'}}");
+    direct_run_ms(&w.f->d, 100);
+    assert_at(w.f, PODS "/p", "spec.nodeName", "n1");
+    stop(&w);
+}
+
+/* Does a pod of that name get a node? */
+static void place_another(void **state, const char *name, const char *config, bool expected)
+{
+    struct world w = {.f = *state, .config = config};
+    struct json_doc *d = json_doc_new();
+    struct json *pod = NULL;
+    char line[64];
+    start(&w);
+    make(w.f, "POST " PODS, "{'metadata':{'name':'%s'},'spec':{'containers':[{'name':'c','image':'i:1'}]}}", name);
+    direct_run_ms(&w.f->d, 500);
+    (void)snprintf(line, sizeof line, "GET " PODS "/%s", name);
+    assert_int_equal(ask(w.f, line, "", d, &pod), 200);
+    assert_int_equal(json_string_at(pod, "spec.nodeName").size > 0, expected);
+    json_doc_free(d);
+    stop(&w);
+}
+
+static void an_extender_that_may_fail_does_not_bind(void **state)
+{
+    add_node(*state, "n1");
+    place_another(state, "q", CONFIG("{urlPrefix: '" EXTENDER "/down', ignorable: true, " BINDS "}"), true);
+    place_another(state, "r", CONFIG("{urlPrefix: '" EXTENDER "/down', " BINDS "}"), false);
+}
+
+static void take_uid(struct fixture *f, const char *pod, char ret[64])
+{
+    struct json_doc *d = json_doc_new();
+    struct json *v = NULL;
+    char line[64];
+    (void)snprintf(line, sizeof line, "GET " PODS "/%s", pod);
+    assert_int_equal(ask(f, line, "", d, &v), 200);
+    (void)snprintf(ret, 64, "%.*s", SLICE_ARGS(json_string_at(v, "metadata.uid")));
+    json_doc_free(d);
+}
+
+static bool is_leaving(struct fixture *f, const char *pod)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *v = NULL;
+    char line[64];
+    (void)snprintf(line, sizeof line, "GET " PODS "/%s", pod);
+    const int status = ask(f, line, "", d, &v);
+    const bool leaves = status == 404 || json_at(v, "metadata.deletionTimestamp") != NULL;
+    json_doc_free(d);
+    return leaves;
+}
+
+static void preempt(void **state, const char *config, const char *names, const char *expected)
+{
+    struct world w = {.f = *state, .config = config};
+    char uid[64], answer[256];
+    add_node(w.f, "n1");
+    add_node(w.f, "n2");
+    make(w.f, "POST /apis/scheduling.k8s.io/v1/priorityclasses", "{'metadata':{'name':'high'},'value':100}");
+    for (int i = 1; i <= 2; i++)
+        make(w.f, "POST " PODS,
+             "{'metadata':{'name':'low-%d'},'spec':{'nodeName':'n%d','containers':[{'name':'c','image':'i:1',"
+             "'resources':{'requests':{'cpu':'3'}}}]}}",
+             i, i);
+    take_uid(w.f, names, uid);
+    (void)snprintf(answer, sizeof answer, "{\"NodeNameToMetaVictims\":{\"n%c\":{\"Pods\":[{\"UID\":\"%s\"}]}}}",
+                   names[4], uid);
+    w.victims = answer;
+    start(&w);
+    make(w.f, "POST " PODS,
+         "{'metadata':{'name':'p'},'spec':{'priorityClassName':'high','containers':[{'name':'c','image':'i:1',"
+         "'resources':{'requests':{'cpu':'2'}}}]}}");
+    direct_run_ms(&w.f->d, 500);
+    assert_non_null(strstr(w.asked.data, expected));
+    assert_int_equal(is_leaving(w.f, "low-1"), strcmp(names, "low-1") == 0);
+    assert_int_equal(is_leaving(w.f, "low-2"), strcmp(names, "low-2") == 0);
+    assert_at(w.f, PODS "/p", "status.nominatedNodeName", names[4] == '1' ? "n1" : "n2");
+    stop(&w);
+}
+
+#define PREEMPTS CONFIG("{urlPrefix: '" EXTENDER "', preemptVerb: preempt, nodeCacheCapable: true}")
+
+static void an_extender_names_the_first(void **state)
+{
+    preempt(state, PREEMPTS, "low-1", "\"NodeNameToMetaVictims\":{\"n1\":{\"Pods\":[{\"UID\":\"");
+}
+
+static void an_extender_names_the_second(void **state)
+{
+    preempt(state, PREEMPTS, "low-2", "\"NodeNameToVictims\":null");
+}
+
+/* One that knows no pods is told all of them. */
+static void an_extender_is_shown_the_victims(void **state)
+{
+    preempt(state, CONFIG("{urlPrefix: '" EXTENDER "', preemptVerb: preempt}"), "low-2", "\"image\":\"i:1\"");
+}
+
+/* The one event of that pod, and how many there are. */
+static size_t event_of(struct fixture *f, const char *pod, struct json_doc *d, struct json **ret)
+{
+    struct json *list = NULL;
+    char line[256];
+    (void)snprintf(line, sizeof line, "GET /api/v1/namespaces/default/events?fieldSelector=involvedObject.name%%3D%s",
+                   pod);
+    assert_int_equal(ask(f, line, "", d, &list), 200);
+    *ret = json_element(json_get(list, "items"), 0);
+    return json_size(json_get(list, "items"));
+}
+
+static void assert_told(struct fixture *f, const char *pod, int64_t count, const char *words)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *event = NULL;
+    assert_int_equal(event_of(f, pod, d, &event), 1);
+    assert_int_equal(json_int_at(event, "count", 0), count);
+    assert_null(json_at(event, "metadata.annotations"));
+    char *line = mem_printf("GET " SCHEDULER_DECISION_PATH "/api/v1/namespaces/default/events/%.*s",
+                            SLICE_ARGS(json_string_at(event, "metadata.name")));
+    struct json *decision = NULL;
+    struct buf text = {0};
+    assert_int_equal(ask(f, line, "", d, &decision), 200);
+    json_print(decision, &text);
+    if (strstr(text.data, words) == NULL)
+        fail_msg("'%s' is not in %s", words, text.data);
+    buf_release(&text);
+    mem_free(line);
+    json_doc_free(d);
+}
+
+/* What is said of pods that have their nodes waits for its turn, and is said. */
+static void each_of_many_pods_is_told_its_node(void **state)
+{
+    enum { MANY = 4 * REPORT_PATIENT_MAX };
+    struct world w;
+    begin(&w, state, "kubernetes.io/no-provisioner");
+    start(&w);
+    for (int i = 0; i < MANY; i++)
+        make(w.f, "POST " PODS, "{'metadata':{'name':'p%d'},'spec':{'containers':[{'name':'c','image':'i:1'}]}}", i);
+    direct_run_ms(&w.f->d, 1000);
+    for (int i = 0; i < MANY; i++) {
+        struct json_doc *d = json_doc_new();
+        struct json *event = NULL;
+        char name[16];
+        (void)snprintf(name, sizeof name, "p%d", i);
+        assert_int_equal(event_of(w.f, name, d, &event), 1);
+        assert_true(slice_is(json_string_at(event, "reason"), "Scheduled"));
+        json_doc_free(d);
+    }
+    stop(&w);
+}
+
+/* A pod that waits has one event, which tells what is so now and stays for as long as it waits. */
+static void a_decision_is_kept_up_to_date(void **state)
+{
+    struct world w;
+    begin(&w, state, "kubernetes.io/no-provisioner");
+    make(w.f, "PATCH /api/v1/nodes/n1/status", "{'status':{'allocatable':{'cpu':'2'}}}");
+    make(w.f, "PATCH /api/v1/nodes/n2/status", "{'status':{'allocatable':{'cpu':'1'}}}");
+    start(&w);
+    make(w.f, "POST " PODS,
+         "{'metadata':{'name':'big'},'spec':{'containers':[{'name':'c','image':'i:1',"
+         "'resources':{'requests':{'cpu':'4'}}}]}}");
+    direct_run_ms(&w.f->d, 100);
+    assert_told(w.f, "big", 1, "needs 4 CPU, 2 free");
+    make(w.f, "PATCH /api/v1/nodes/n1/status", "{'status':{'allocatable':{'cpu':'3'}}}");
+    direct_run_ms(&w.f->d, 5000);
+    assert_told(w.f, "big", 1, "needs 4 CPU, 2 free"); /* not at once, whatever changes how often */
+    direct_run_ms(&w.f->d, 300000);
+    assert_told(w.f, "big", 2, "needs 4 CPU, 3 free");
+    direct_run_ms(&w.f->d, 900000);
+    assert_told(w.f, "big", 2, "needs 4 CPU, 3 free"); /* nothing new, nothing written */
+    direct_run_ms(&w.f->d, 7200000);
+    struct json_doc *d = json_doc_new();
+    struct json *event = NULL;
+    assert_int_equal(event_of(w.f, "big", d, &event), 1); /* events go after an hour */
+    char *line =
+        mem_printf("DELETE /api/v1/namespaces/default/events/%.*s", SLICE_ARGS(json_string_at(event, "metadata.name")));
+    assert_int_equal(ask(w.f, line, "", NULL, NULL), 200);
+    direct_run_ms(&w.f->d, 2400000);
+    assert_int_equal(event_of(w.f, "big", d, &event), 1);
+    mem_free(line);
+    json_doc_free(d);
+    make(w.f, "PATCH /api/v1/nodes/n1/status", "{'status':{'allocatable':{'cpu':'4'}}}");
+    direct_run_ms(&w.f->d, 20000);
+    assert_at(w.f, PODS "/big", "spec.nodeName", "n1");
+    stop(&w);
+}
+
+static void assert_metric(const struct world *w, const char *line)
+{
+    struct buf text = {0};
+    scheduler_session_metrics(w->scheduler, &text);
+    if (strstr(text.data, line) == NULL)
+        fail_msg("no line '%s' in\n%s", line, text.data);
+    buf_release(&text);
+}
+
+static void what_dashboards_ask_for(void **state)
+{
+    struct world w;
+    begin(&w, state, "kubernetes.io/no-provisioner");
+    start(&w);
+    add_pod(w.f, "lacks-a-claim", "nowhere");
+    make(w.f, "POST " PODS,
+         "{'metadata':{'name':'gated'},'spec':{'schedulingGates':[{'name':'a.b/c'}],'containers':["
+         "{'name':'c','image':'i:1'}]}}");
+    make(w.f, "POST " PODS, "{'metadata':{'name':'plain'},'spec':{'containers':[{'name':'c','image':'i:1'}]}}");
+    direct_run_ms(&w.f->d, 100);
+    assert_metric(&w, "scheduler_pending_pods{queue=\"active\"} 0\n");
+    assert_metric(&w, "scheduler_pending_pods{queue=\"gated\"} 1\n");
+    assert_metric(&w, "scheduler_pending_pods{queue=\"unschedulable\"} 1\n");
+    assert_metric(&w, "scheduler_unschedulable_pods{plugin=\"VolumeBinding\",profile=\"default-scheduler\"} 1\n");
+    assert_metric(&w, "scheduler_unschedulable_pods{plugin=\"SchedulingGates\",profile=\"default-scheduler\"} 1\n");
+    assert_metric(&w, "scheduler_schedule_attempts_total{profile=\"default-scheduler\",result=\"scheduled\"} 1\n");
+    assert_metric(&w, "scheduler_schedule_attempts_total{profile=\"default-scheduler\",result=\"unschedulable\"} 1\n");
+    assert_metric(&w, "scheduler_pod_scheduling_sli_duration_seconds_count{attempts=\"1\"} 1\n");
+    assert_metric(&w, "scheduler_pod_scheduling_attempts_bucket{le=\"1\"} 1\n");
+    assert_metric(&w, "scheduler_preemption_attempts_total 1\n");
+    make(w.f, "PATCH " PODS "/gated", "{'spec':{'schedulingGates':null}}");
+    direct_run_ms(&w.f->d, 100);
+    assert_metric(&w, "scheduler_pending_pods{queue=\"gated\"} 0\n");
+    assert_metric(&w, "scheduler_pod_scheduling_attempts_count 2\n");
+    assert_int_equal(ask(w.f, "DELETE " PODS "/lacks-a-claim?gracePeriodSeconds=0", "", NULL, NULL), 200);
+    direct_run_ms(&w.f->d, 100);
+    assert_metric(&w, "scheduler_pending_pods{queue=\"unschedulable\"} 0\n");
+    stop(&w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(two_pods_want_one_volume, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_scheduler_ends_between_its_write_and_the_binding, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_extender_chooses, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_extender_that_is_not_needed_is_down, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_extender_that_is_needed_is_down, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_extender_of_another_resource, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_extender_counts_alone, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_extender_binds, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_extender_that_may_fail_does_not_bind, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_extender_names_the_first, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_extender_names_the_second, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_extender_is_shown_the_victims, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_provisioner_cannot_make_a_volume_there, setup, teardown),
+        cmocka_unit_test_setup_teardown(each_of_many_pods_is_told_its_node, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_decision_is_kept_up_to_date, setup, teardown),
+        cmocka_unit_test_setup_teardown(what_dashboards_ask_for, setup, teardown),
+    };
+    return RUN_TESTS(tests);
+}
