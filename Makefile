@@ -264,12 +264,12 @@ $(B)/bench_reconcile: $(B)/tests/bench/reconcile.o $(SUPPORT) $(B)/libsim.a $(LI
 $(B)/model: $(call objects,$(wildcard tests/model/*.c)) $(B)/libraftstore.a $(B)/libcommon.a
 	$(if $(V),,@echo "  LD $@";) $(LINK)
 
-# Bad inputs and their answers against a running apiserver: tests/e2e/bad_input.sh.
+# Bad inputs and their answers against a running apiserver: tests/e2e/api/bad_input.sh.
 $(B)/run_cases: $(call objects,$(wildcard tests/cases/*.c)) $(B)/libcommon.a
 	@mkdir -p $(@D)
 	$(if $(V),,@echo "  LD $@";) $(LINK)
 
-# A storage driver: tests/e2e/csi.sh.
+# A storage driver: tests/e2e/node/csi.sh.
 $(B)/csi-driver: $(B)/tests/csi/driver.o $(B)/tests/support/grpc_server.o $(B)/libcommon.a
 	$(if $(V),,@echo "  LD $@";) $(LINK)
 

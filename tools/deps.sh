@@ -23,7 +23,7 @@ run="crun skopeo umoci containernetworking-plugins haproxy iproute2 iptables nft
 util-linux procps curl ca-certificates jq openssl tar gzip zstd tzdata dnsmasq-base"
 tests="ccache libgnutls28-dev etcd-client etcd-server python3-etcd3 chromium chromium-driver libcmocka-dev clang clang-format-19 clang-tidy libclang-rt-dev shellcheck git e2fsprogs xz-utils zsh dpkg-dev \
 debootstrap man-db wireguard-tools wireguard-go dbus-daemon systemd python3 docker-registry \
-libmicrohttpd-dev libcurl4-openssl-dev" # the last two: for the released version, which tests/e2e/mixed_versions.sh builds
+libmicrohttpd-dev libcurl4-openssl-dev" # the last two: for the released version, which tests/e2e/operations/mixed_versions.sh builds
 
 case "${VERSION_ID:-}" in
 12) build="$build libmsgpack-dev" tests=${tests/libclang-rt-dev/libclang-rt-14-dev} ;;

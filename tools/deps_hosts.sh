@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Unpacks Debian's ufw and systemd-resolved into the cache of tools/deps_clients.sh, for tests/e2e/host_networks.sh. Installed, the
+# Unpacks Debian's ufw and systemd-resolved into the cache of tools/deps_clients.sh, for tests/e2e/network/host_networks.sh. Installed, the
 # latter would replace the machine's resolv.conf. Prints nothing when they are there.
 #   deps_hosts.sh           unpacks them if they are missing
 #   deps_hosts.sh folder    prints the directory

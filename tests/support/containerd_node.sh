@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Stands in place of the node agent's program in stories on containerd (tests/e2e/containerd.bash): starts the node's containerd
+# Stands in place of the node agent's program in stories on containerd (tests/e2e/lib/containerd.bash): starts the node's containerd
 # where none runs, among mounts that only this node has, and becomes the agent, which is told of it.
 set -euo pipefail
 real=@REAL@ images=@IMAGES@

@@ -1,4 +1,4 @@
-"""An HTTPS server of a story, see serve_https in tests/e2e/lib.sh. Its certificate and key have the script's name, in the script's folder."""
+"""An HTTPS server of a story, see serve_https in tests/e2e/lib/lib.sh. Its certificate and key have the script's name, in the script's folder."""
 
 import http.server
 import json

@@ -1,6 +1,6 @@
 /* Aggregated API servers up to where one is asked: what an APIService says, how it is judged by what the cluster has,
  * what its server's answers become, and what clients see of one that is away. Texts are Kubernetes'.
- * tests/e2e/aggregation.sh has a server. */
+ * tests/e2e/api/aggregation.sh has a server. */
 #include "tests/support/api/api_expect.h"
 
 #include "apiserver/discovery/discovery_extensions.h"

@@ -1,6 +1,6 @@
 /* What the writer puts into a database of bbolt, the reader finds: whatever the sizes of pages, keys and values, and as
  * many as there are. What was damaged is refused. That etcd reads and writes the same is a story:
- * tests/e2e/etcd_move.sh. */
+ * tests/e2e/etcd/etcd_move.sh. */
 #include "tests/test.h"
 
 #include "common/encoding/bolt/layout.h"

@@ -1,5 +1,5 @@
 /* Configuration files, responses and concurrent queries of image credential providers.
- * tests/e2e/credential_providers.sh has the cases that a real kubelet confirms. */
+ * tests/e2e/node/credential_providers.sh has the cases that a real kubelet confirms. */
 #include "tests/test.h"
 
 #include <stdio.h>

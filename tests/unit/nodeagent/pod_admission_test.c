@@ -1,4 +1,4 @@
-/* The node's admission rules. tests/e2e/node_admission.sh has a kubelet give the same verdicts. */
+/* The node's admission rules. tests/e2e/node/node_admission.sh has a kubelet give the same verdicts. */
 #include "tests/test.h"
 
 #include "common/mem.h"

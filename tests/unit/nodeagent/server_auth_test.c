@@ -1,4 +1,4 @@
-/* The limits and lifetimes of the node agent's reviews, in virtual time. tests/e2e/metrics.sh has the real apiserver.
+/* The limits and lifetimes of the node agent's reviews, in virtual time. tests/e2e/operations/metrics.sh has the real apiserver.
  */
 #include "tests/test.h"
 

@@ -1,4 +1,4 @@
-/* What keelson doctor concludes from a firewall's listing. tests/e2e/host_networks.sh has the real ufw and nft. */
+/* What keelson doctor concludes from a firewall's listing. tests/e2e/network/host_networks.sh has the real ufw and nft. */
 #include "tests/test.h"
 
 /* keelson is a program, not a library. NOLINTNEXTLINE(bugprone-suspicious-include) */

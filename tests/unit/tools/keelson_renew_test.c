@@ -1,5 +1,5 @@
 /* What a renewal does after another one was interrupted, or while a request is pending. The rest of `keelson` is
- * replaced by the doubles below; tests/e2e/certificates.sh renews real certificates. */
+ * replaced by the doubles below; tests/e2e/operations/certificates.sh renews real certificates. */
 #include "tests/test.h"
 
 #include "tests/support/pki_fixture.h"

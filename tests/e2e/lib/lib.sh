@@ -1,0 +1,146 @@
+# Shared by the end-to-end stories: one cluster in a temporary folder, kubectl with a home of its own, assertions that
+# say what they saw. Sourced from the root of the repository; cleans up on any exit.
+set -uo pipefail
+# The test starts again in a network namespace without a way out. One that downloads packages sets `online` first.
+[ -n "${KEELSON_ISOLATED:-}${online:-}" ] || [ "$(id -u)" != 0 ] || exec tests/isolated bash "$0" "$@"
+# A test that covers files of the machine, such as /etc/hosts, sets `own_mounts` first. Its named network namespaces would look broken to others.
+if [ -n "${own_mounts:-}" ]; then
+    [ -n "${KEELSON_OWN_MOUNTS:-}" ] || KEELSON_OWN_MOUNTS=1 exec unshare --mount --propagation slave bash "$0" "$@"
+    mkdir -p /run/netns && mount -t tmpfs netns /run/netns || exit
+fi
+bin=${KEELSON_BIN:-$PWD/build/release/bin} # or another configuration's
+work=$(mktemp -d "${TMPDIR:-/tmp}/keelson-e2e-XXXXXX")
+export HOME=$work/home CLUSTER_DIR=$work/cluster KUBECONFIG=$work/cluster/admin.kubeconfig
+mkdir -p "$HOME"
+
+found=$(command -v kubectl) || { echo "FAILED: kubectl is missing: run make deps"; exit 1; }
+kubectl_program=$(dirname "$(readlink -f "$found")")/kubectl.1.32
+[ -x "$kubectl_program" ] || kubectl_program=$found
+kubectl() { GOMAXPROCS=1 GOGC=400 "$kubectl_program" "$@"; } # a story calls it hundreds of times, each for less than a tenth of a second
+# kubectl before 1.34 starts to read a WebSocket before it has created its streams, and on a busy machine loses a quick command's output.
+export KUBECTL_REMOTE_COMMAND_WEBSOCKETS=false
+patience=${E2E_PATIENCE:-1} # 20: the stories wait twenty times as long, on a machine that is emulated
+keelson() { # what a story kills stays dead until it starts it again
+    local verb=$1 tries=$patience status
+    shift
+    [ "$verb" = up ] && set -- "$@" --keep=false || tries=1
+    until "$bin/keelson" "$verb" "$@" --dir "$CLUSTER_DIR"; do # one that is up already is waited for
+        status=$?
+        [ $((tries -= 1)) -gt 0 ] || return "$status"
+    done
+}
+rsctl() { "$bin/rsctl" "$@"; }
+
+helpers=() # processes of the story's own, ended with it
+cleanup() {
+    local status=$?
+    [ "${#helpers[@]}" = 0 ] || kill "${helpers[@]}" 2>/dev/null
+    if [ "$status" != 0 ] && [ "$status" != 77 ]; then # a skipped test ends with its reason
+        [ -z "${E2E_KEEP:-}" ] || { mkdir -p "$E2E_KEEP" && cp -r "$CLUSTER_DIR/logs" "$(mktemp -d "$E2E_KEEP/$(basename "$0" .sh)-XXXXXX")"; }
+        echo "--- last log lines"
+        for log in "$CLUSTER_DIR"/logs/* "$work"/*.log; do
+            [ ! -f "$log" ] || { echo "== $(basename "$log")" && tail -n 5 "$log" | cut -c -500; }
+        done
+    fi
+    [ -e "$work/cluster/cluster.json" ] && keelson down >/dev/null # one that is shared ends after its last story
+    rm -rf "$work"
+    exit "$status"
+}
+trap cleanup EXIT
+trap 'exit 130' INT TERM
+
+step() { echo "• $*"; }
+fail() { echo "FAILED: $*"; exit 1; }
+expect() { # what, wanted extended regular expression, text
+    grep -qE -- "$2" <<<"$3" || fail "$1: wanted /$2/, got: $3"
+}
+refuse() { # what, unwanted extended regular expression, text
+    if grep -qE -- "$2" <<<"$3"; then fail "$1: did not want /$2/, got: $3"; fi
+}
+# Pods run on the node agent's own runtime, or with E2E_RUNTIME=containerd on one for each node.
+on_containerd() { [ "${E2E_RUNTIME:-own}" = containerd ]; }
+if on_containerd; then
+    . tests/e2e/lib/containerd.bash
+    containerd_bin "$work/bin"
+    bin=$work/bin
+fi
+# A control plane of one master without nodes, and in it a namespace of the story's own, $ns, where kubectl works by default.
+# Under tests/run all stories that call this share one cluster, in the folder KEELSON_SHARED, and run beside each other: what has
+# no namespace they name after themselves, they count only what is theirs, and leave members as they are. Who has the store
+# forget versions, or needs older ones, locks $CLUSTER_DIR/cluster.json meanwhile.
+one_master() {
+    local out
+    ns=$(basename "$0" .sh)
+    ns=${ns//_/-}
+    CLUSTER_DIR=${KEELSON_SHARED:-$CLUSTER_DIR}
+    # Who comes first starts it, the others wait and find it running.
+    out=$(flock -o "$CLUSTER_DIR.lock" "$bin/keelson" up --masters 1 --nodes 0 --keep=false --dir "$CLUSTER_DIR" 2>&1) || fail "keelson up: $out"
+    cp "$CLUSTER_DIR/admin.kubeconfig" "$work/kubeconfig"
+    KUBECONFIG=$work/kubeconfig
+    # shellcheck disable=SC1091 # written by keelson up
+    . "$CLUSTER_DIR/rsctl.env"
+    until_true 20 "the api" kubectl get namespace default
+    kubectl config set-context --current --namespace="$ns" >/dev/null && kubectl create namespace "$ns" >/dev/null || fail "namespace $ns"
+    until_true 20 "the default account" kubectl get serviceaccount default
+}
+kill_agent() { # of node-1, $agent; the next one begins when it has ended
+    read -r agent _ <"$CLUSTER_DIR/pids/node-1.nodeagent"
+    kill -9 "$agent" || fail "no agent"
+    while grep -qsE '^State:.[RSD]' "/proc/$agent/status"; do :; done
+    keelson start node-1 >/dev/null || fail "start node-1"
+}
+restart_with() { # process of master-1, more arguments
+    local pid apiserver command
+    read -r pid _ <"$CLUSTER_DIR/pids/master-1.$1"
+    read -r apiserver _ <"$CLUSTER_DIR/pids/master-1.apiserver"
+    mapfile -d '' -t command <"/proc/$pid/cmdline"
+    kill "$pid"
+    until_true 10 "the end of the first $1" test ! -e "/proc/$pid"
+    nsenter -t "$apiserver" -n "${command[@]}" "${@:2}" 2>"$work/$1.log" &
+    helpers+=("$!")
+}
+# The command's condition is awaited, at most so long; prints how long it took. A second counts as one only if it had room for three
+# tries: a machine that stood still or hardly moved says nothing about the product. What takes longer is asked less often: kubectl costs
+# most of what a story does, and another story is waiting for the processor.
+until_true() { # seconds, what, command…
+    local limit=$(($1 * patience)) what=$2 begin=$EPOCHREALTIME now tries=0 pause=0.1
+    shift 2
+    until "$@" >/dev/null 2>&1; do
+        now=$EPOCHREALTIME
+        if [ $((tries += 1)) -gt $((3 * limit)) ] && [ "$(awk "BEGIN{print ($now - $begin > $limit)}")" = 1 ]; then
+            "$@"
+            fail "$what: not within $limit s"
+        fi
+        [ "$tries" != 3 ] || pause=0.3
+        sleep "$pause"
+    done
+    awk "BEGIN{printf \"  %s after %.1f s\n\", \"$what\", $EPOCHREALTIME - $begin}"
+}
+output_matches() { # extended regular expression, command…
+    local output
+    output=$("${@:2}" 2>&1)
+    grep -E -- "$1" <<<"$output" || { echo "wanted /$1/, got: $output" && false; }
+}
+# Like expect, for state that is written asynchronously, such as Events and status.
+until_output() { until_true "$1" "$2" output_matches "${@:3}"; } # seconds, what, extended regular expression, command…
+running() { # label, count: exactly so many pods, all Running and ready
+    local lines
+    lines=$(kubectl get pods -l "$1" --no-headers 2>/dev/null) || return 1
+    [ "$(grep -c . <<<"$lines")" = "$2" ] && [ "$(grep -cE ' 1/1 +Running ' <<<"$lines")" = "$2" ]
+}
+# kn123456, the prefix of this cluster's devices and namespaces: other clusters may run beside it.
+tag() {
+    local network
+    network=$(grep -oE '172\.30\.[0-9]+' "$KUBECONFIG" | head -n 1)
+    ip -o -4 addr | grep -F " $network.254/" | grep -oE 'kn[0-9a-f]{6}' | head -n 1
+}
+
+# A server by HTTPS at $host that the story wrote as $work/NAME.py, with the certificate NAME.crt: $port is where it listens, $server its process.
+serve_https() { # NAME, port; 0: any
+    rm -f "$work/port"
+    PYTHONPATH=$PWD/tests/support PYTHONDONTWRITEBYTECODE=1 python3 "$work/$1.py" "$host" "$2" "$work/port" &
+    server=$!
+    helpers+=("$server")
+    until_true 10 "$1 listens" test -s "$work/port"
+    port=$(cat "$work/port")
+}

@@ -1,0 +1,140 @@
+#!/usr/bin/env bash
+# check-all: hosts
+# Masters without pods reach a webhook, an aggregated API server, a Service and a pod, with each --pod-network. One master shares the
+# node's subnet. The other one is behind a router that drops pod addresses. Needs root.
+#   tests/e2e/network/masters_reach_pods.sh [MODE...]
+. tests/e2e/lib/lib.sh
+hosts=4 # master, node, master, router
+. tests/e2e/lib/hosts.bash
+private_mounts 1 2 3
+second_subnet
+for i in 1 2 3; do on "$i" sysctl -qw net.ipv4.conf.all.rp_filter=1 || fail "rp_filter"; done # replies must use the path of the request
+
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -subj /CN=server -addext "subjectAltName=DNS:server.default.svc" \
+    -keyout "$work/server.key" -out "$work/server.crt" 2>/dev/null || fail "certificate"
+cat >"$work/server.py" <<'PYTHON'
+import json
+from https_server import Handler, serve
+
+class Server(Handler):
+    def do_GET(self):  # the padding fills many packets of the largest size
+        self.answer_json(200, {"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": "reach.example.com/v1", "resources": [],
+                               "client": self.client_address[0], "padding": "x" * 50000})
+
+    def do_POST(self):
+        review = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        review["response"] = {"uid": review.pop("request")["uid"], "allowed": False, "status": {"message": "the webhook saw " + self.client_address[0]}}
+        self.answer_json(200, review)
+
+serve(Server)
+PYTHON
+head -c 50000 /dev/zero | tr '\0' x >"$work/padding"
+
+deploy() {
+    local bundle
+    bundle=$(base64 -w0 "$work/server.crt")
+    until_true 20 "the default ServiceAccount" kubectl get serviceaccount default
+    kubectl create -f - >/dev/null <<YAML || fail "create"
+apiVersion: v1
+kind: Pod
+metadata: {name: server, labels: {app: server}}
+spec: {terminationGracePeriodSeconds: 0, containers: [{name: demo, image: "keelson/demo:1"}]}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: server}
+spec: {selector: {app: server}, ports: [{name: https, port: 443, targetPort: 8443}, {name: http, port: 80, targetPort: 8080}]}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata: {name: reach}
+webhooks:
+- name: reach.example.com
+  admissionReviewVersions: [v1]
+  sideEffects: None
+  timeoutSeconds: 2
+  clientConfig: {service: {name: server, namespace: default}, caBundle: $bundle}
+  rules: [{apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [secrets]}]
+YAML
+    until_true 30 "the pod runs" running app=server 1
+    rm -f "$work/port"
+    PYTHONPATH=$PWD/tests/support PYTHONDONTWRITEBYTECODE=1 nsenter -n -t "$(pod_pid server)" python3 "$work/server.py" 0.0.0.0 8443 "$work/port" &
+    server=$!
+    helpers+=("$server")
+    until_true 10 "the server listens in the pod" test -s "$work/port"
+    kubectl create -f - >/dev/null <<YAML || fail "create the APIService"
+apiVersion: apiregistration.k8s.io/v1
+kind: APIService
+metadata: {name: v1.reach.example.com}
+spec: {group: reach.example.com, version: v1, groupPriorityMinimum: 1000, versionPriority: 10, service: {name: server, namespace: default}, caBundle: $bundle}
+YAML
+}
+ask() { kubectl --server "https://$apiserver:6443" "$@" 2>&1; }
+says() { grep -F -- "$1" <<<"$(ask "${@:2}")"; } # text, arguments of kubectl
+reaches() { # a master's address, the source address that the pod must see
+    apiserver=$1
+    until_true 20 "$1 calls the webhook" says "the webhook saw $2" create secret generic large --from-file="$work/padding" --dry-run=server
+    until_true 20 "$1 reaches the aggregated server" says "\"client\": \"$2\"" get --raw /apis/reach.example.com/v1
+    expect "the Service proxy of $1" "on server" "$(ask get --raw /api/v1/namespaces/default/services/server:http/proxy/)"
+    expect "the pod proxy of $1" "on server" "$(ask get --raw /api/v1/namespaces/default/pods/server:8080/proxy/)"
+}
+tunnel_address() { echo "252.${1#172.}"; }
+six_answers() { on "$1" curl -gsf -m 1 "[$(kubectl get pod server -o 'jsonpath={.status.podIPs[1].ip}')]:8080"; }
+
+[ $# != 0 ] || set -- auto vxlan wireguard routes
+for mode in "$@"; do
+    step "--pod-network $mode"
+    dual_stack=--dual-stack
+    [ "$mode" != routes ] || dual_stack=
+    out=$(host 1 init --host alpha --pod-network "$mode" $dual_stack 2>&1) || fail "init: $out"
+    take_lines "$out"
+    export KUBECONFIG=$work/1/admin.kubeconfig
+    host 2 "${node[@]}" --host bravo >/dev/null && host 3 "${master[@]}" --host charlie >/dev/null || fail "join"
+    expect "masters are not nodes" '^node/bravo$' "$(kubectl get nodes -o name | xargs)"
+    deploy
+    case $mode in
+    auto)
+        reaches "$network.1" "$network.1"
+        reaches "$far.3" "$(tunnel_address "$far.3")"
+        ;;
+    routes) # the router must know the pod network
+        reaches "$network.1" "$network.1"
+        on 4 nft delete table ip strict && on 4 ip route add 10.244.0.0/16 via "$network.2" || fail "the router"
+        reaches "$far.3" "$far.3"
+        ;;
+    *)
+        reaches "$network.1" "$(tunnel_address "$network.1")"
+        reaches "$far.3" "$(tunnel_address "$far.3")"
+        ;;
+    esac
+    [ -z "$dual_stack" ] || for i in 1 3; do until_true 10 "master $i reaches the pod's IPv6 address" six_answers "$i"; done
+    for address in "$network.1" "$far.3"; do
+        expect "the pod reaches the API at $address" '^ok$' "$(kubectl exec server -- curl -sSk -m 5 "https://$address:6443/readyz" 2>&1)"
+    done
+    refuse "doctor" "netproxy|pod-network" "$(host 3 doctor)"
+    refuse "the routes are stable" "do not stay|ERROR" "$(cat "$work"/[123]/logs/*netproxy*)"
+
+    if [ "$mode" = auto ]; then
+        step "keelson upgrade starts netproxy on a master of an older release, which has none"
+        read -r pid _ <"$work/3/pids/master.netproxy"
+        rm "$work/3/pids/master.netproxy" && kill "$pid" && on 3 "$bin/netproxy" --cleanup
+        expect "doctor" "netproxy does not run, so webhooks" "$(host 3 doctor)"
+        expect "upgrade" "starting netproxy" "$(host 3 upgrade 2>&1)"
+        reaches "$far.3" "$(tunnel_address "$far.3")"
+    fi
+    if [ "$mode" = wireguard ]; then
+        step "a removed master is no longer a peer of the nodes"
+        peers() { [ "$(on 2 wg show keelson-wg peers | wc -l)" = "$1" ]; }
+        peers 2 || fail "peers: $(on 2 wg show)"
+        out=$(host 1 master remove charlie 2>&1) || fail "master remove: $out"
+        until_true 30 "the master has learned of its removal" grep "removed from the cluster" "$work/3/logs/master.raftstore.log"
+        apiserver=$network.1
+        expect "the masters' entries" "^$network.1$" "$(ask -n kube-system get configmap keelson-masters -o json | jq -r '.data | keys | join(" ")')"
+        until_true 10 "one peer is left" peers 1
+    fi
+    kill "$server"
+    for i in 2 3 1; do
+        out=$(host "$i" down 2>&1) || fail "down: $out"
+        refuse "what host $i keeps" "keelson|10\.244|252\." "$(on "$i" ip -o link && on "$i" ip route show table all && on "$i" ip rule)"
+    done
+done

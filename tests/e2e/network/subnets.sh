@@ -1,0 +1,107 @@
+#!/usr/bin/env bash
+# Hosts in two subnets, which a router joins that lets no pod's address pass: their pods reach each other all the same, with large packets,
+# under network policies, again after a host was away, and without a readable word when WireGuard is asked for. Needs root.
+. tests/e2e/lib/lib.sh
+hosts=4 # the last one is the router
+. tests/e2e/lib/hosts.bash
+private_mounts 1 2 3
+second_subnet
+
+step "two hosts in one subnet, the third in the other"
+expect "a way that there is not" "there are auto, routes, vxlan, wireguard and none" "$(host 1 init --pod-network bgp 2>&1)"
+out=$(host 1 init --host alpha --pods --dual-stack 2>&1) || fail "init: $out"
+take_lines "$out"
+export KUBECONFIG=$work/1/admin.kubeconfig
+host 2 "${node[@]}" --host bravo >/dev/null & # both at a time
+joining=$!
+host 3 "${node[@]}" --host charlie >/dev/null || fail "join"
+wait "$joining" || fail "join"
+one() { # host's name
+    kubectl create -f - >/dev/null <<POD || fail "a pod"
+{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "on-$1", "labels": {"on": "$1", "app": "web"}},
+  "spec": {"nodeName": "$1", "terminationGracePeriodSeconds": 0, "containers": [{"name": "demo", "image": "keelson/demo:1"}]}}
+POD
+}
+for host in alpha bravo charlie; do one "$host"; done
+until_true 30 "3 of 3 Running" running app=web 3
+address_of() { kubectl get pod "on-$1" -o 'jsonpath={.status.podIP}'; }
+alpha=$(address_of alpha) bravo=$(address_of bravo) charlie=$(address_of charlie)
+
+step "a route where hosts share a link, a tunnel elsewhere"
+ways() { on "$1" ip route show proto 77; }
+there() { [ "$(ways 1 | wc -l)" = 2 ] && [ "$(ways 3 | wc -l)" = 2 ]; }
+until_true 10 "the ways are there" there
+expect "to the neighbour" "via $network.2 dev eth0" "$(ways 1)"
+expect "to the other subnet" "dst $far.3 .* dev keelson-vxlan" "$(ways 1)"
+refuse "from the other subnet" "dev eth0" "$(ways 3)"
+from() { kubectl exec "on-$1" -- "${@:2}"; }
+answers() { from "$1" curl -gsf -m 1 "$2:8080" | grep "$3"; }
+until_true 5 "a pod of the other subnet answers" answers alpha "$charlie" on-charlie
+until_true 5 "and the way back" answers charlie "$bravo" on-bravo
+until_true 5 "the neighbour's answers" answers bravo "$alpha" on-alpha
+six() { kubectl get pod "on-$1" -o 'jsonpath={.status.podIPs[1].ip}'; }
+until_true 5 "by IPv6, which the hosts have no address of, the neighbour answers" answers alpha "[$(six bravo)]" on-bravo
+until_true 5 "and a pod of the other subnet" answers bravo "[$(six charlie)]" on-charlie
+expect "from a host to the other subnet's pods" on-charlie "$(on 2 curl -s -m 3 "$charlie:8080")"
+
+step "much at a time, and the largest packets that a pod sends"
+sum=$(from charlie sh -c 'mkdir /tmp/www && cd /tmp/www && head -c 20000000 /dev/urandom >much && httpd -p 8099 && md5sum <much') || fail "a file"
+got=$(from alpha sh -c "cat /sys/class/net/eth0/mtu; ping -c 1 -W 2 -s 1422 $charlie; curl -sf -m 20 $charlie:8099/much | md5sum")
+expect "a pod's MTU" "^1450\$" "$got"
+expect "the first packet of that size" "1 packets received" "$got"
+expect "what was sent" "$sum" "$got"
+
+step "a route that was lost, as when a link was down, is there again; policies and Services know pods of the other subnet by their own addresses"
+on 2 ip route del "${alpha%.*}.0/24" proto 77 || fail "delete a route"
+kubectl expose pod on-charlie --port=80 --target-port=8080 --selector=on=charlie --name=far --type=NodePort >/dev/null || fail "expose"
+until_true 10 "a Service leads there" from bravo curl -sf -m 1 http://far
+kubectl create -f - >/dev/null <<'POLICY' || fail "a policy"
+{"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "only-alpha"}, "spec": {
+  "podSelector": {"matchLabels": {"on": "charlie"}}, "ingress": [{"from": [{"podSelector": {"matchLabels": {"on": "alpha"}}}]}]}}
+POLICY
+refused() { ! from bravo curl -s -m 1 "$charlie:8080"; }
+until_true 10 "who may not is refused" refused
+expect "who may" on-charlie "$(from alpha curl -s -m 3 http://far)"
+kubectl delete networkpolicy only-alpha >/dev/null || fail "delete"
+until_true 10 "the neighbour is reached" answers bravo "$alpha" on-alpha
+
+step "a host leaves with all that was made there, and comes back"
+host 3 down >/dev/null || fail "down"
+left=$(on 3 ip -o link && ways 3 && on 3 nft list tables && on 3 ip -o addr show dev lo)
+refuse "what is left" "keelson|cni0|proto 77|kube|10\.96\." "$left"
+kubectl delete node charlie >/dev/null || fail "delete node"
+gone() { ! ways 1 | grep keelson-vxlan; }
+until_true 10 "only IPv6 needs the tunnel" gone
+host 3 "${node[@]}" --host charlie >/dev/null || fail "join again"
+again() { from alpha curl -sf -m 1 "$(address_of charlie):8080"; }
+until_true 20 "its pod is reached again" again
+
+step "all hosts change to WireGuard: nothing of pods is readable between them, on one link neither"
+change() { sed -i 's/"podNetwork": "auto"/"podNetwork": "wireguard"/' "$work/$1/cluster.json" && host "$1" stop node && host "$1" start node; }
+change 3 >/dev/null || fail "change"
+differs() { grep "of this host and of charlie do not reach each other" <<<"$(host 1 doctor)"; }
+until_true 10 "doctor tells who is the only one" differs
+change 2 >/dev/null &
+changing=$!
+change 1 >/dev/null && wait "$changing" || fail "change"
+expect "the line for other hosts" "--pod-network wireguard" "$(host 1 token)"
+encrypted() { [ "$(ways "$1" | grep -c 'dev keelson-wg')" = 2 ]; }
+for i in 1 2 3; do until_true 10 "host $i has the others' keys" encrypted "$i"; done
+on 2 nft "add table ip6 look; add chain ip6 look in { type filter hook prerouting priority -400; }
+    add rule ip6 look in iifname eth0 ip6 saddr fd00::/8 counter" || fail "nft"
+on 2 nft "add table ip look; add chain ip look in { type filter hook prerouting priority -400; }
+    add rule ip look in iifname eth0 meta l4proto != udp tcp dport != { 6443, 10250 } tcp sport != { 6443, 10250 } counter" || fail "nft"
+until_true 10 "a pod on the same link answers" answers alpha "$bravo" on-bravo
+until_true 10 "and one elsewhere" answers bravo "$(address_of charlie)" on-charlie
+until_true 10 "by IPv6, too" answers alpha "[$(six bravo)]" on-bravo
+port=$(kubectl get service far -o 'jsonpath={.spec.ports[0].nodePort}')
+expect "a node port of another host" on-charlie "$(from alpha curl -s -m 3 "$network.2:$port")"
+expect "what a neighbour saw" "packets 0 " "$(on 2 nft list table ip look)"
+expect "and of IPv6" "packets 0 " "$(on 2 nft list table ip6 look)"
+expect "what the router saw of pods" "^0 0\$" "$(on 4 nft list table ip strict | grep -oE 'packets [0-9]+' | cut -d' ' -f2 | xargs)"
+ends=()
+for i in 1 2 3; do
+    host "$i" down >/dev/null &
+    ends+=($!)
+done
+for one in "${ends[@]}"; do wait "$one" || fail "down"; done

@@ -1,0 +1,76 @@
+#!/usr/bin/env bash
+# check-all: node
+# The node agent of the release 15142c97 is replaced by ours while its containers run. They keep running, and exec, resize, refreshed
+# volumes and restarts work for them. That release gave users the group 0: files on existing volumes stay accessible without it as the
+# primary group. Needs root, and the history for tests/released/build.sh.
+old=$(tests/released/build.sh 15142c97) || exit # before the home becomes another
+. tests/e2e/lib/lib.sh
+tools/images.sh build/images >/dev/null && tests/support/configured.sh build/images "$work/images" || fail "the images"
+ours=$bin bin=$work/bin
+cp -r "$old" "$bin"
+export KEELSON_IMAGES=$work/images
+
+pod() { # name, UID, directory of its hostPath volume
+    kubectl apply -f - >/dev/null <<YAML || fail "pod $1"
+apiVersion: v1
+kind: Pod
+metadata: {name: $1, labels: {name: $1}}
+spec:
+  terminationGracePeriodSeconds: 1
+  securityContext: {runAsUser: $2}
+  volumes: [{name: host, hostPath: {path: $work/$3}}, {name: scratch, emptyDir: {}}, {name: conf, configMap: {name: conf}}]
+  containers:
+  - name: main
+    image: test/named:1
+    command: [sh, -c, "until rm /scratch/stop 2>/dev/null; do sleep 0.2; done"]
+    resources: {limits: {cpu: 200m, memory: 32Mi}}
+    volumeMounts: [{name: host, mountPath: /host}, {name: scratch, mountPath: /scratch}, {name: conf, mountPath: /conf}]
+YAML
+    until_true 30 "$1 runs" running "name=$1" 1
+}
+inside() { kubectl exec "$1" -- sh -c "$2" 2>&1; }
+containers() { kubectl get pods -o 'jsonpath={range .items[*].status.containerStatuses[0]}{.containerID} {.restartCount} {.state}{"\n"}{end}'; }
+
+step "pods of the released agent"
+out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"
+until_true 20 "the default ServiceAccount" kubectl get serviceaccount default
+kubectl create configmap conf --from-literal=key=old >/dev/null || fail "the ConfigMap"
+mkdir -m 0777 "$work/shared" "$work/own"
+pod writer 1001 shared
+pod reader 999 shared
+pod single 999 own
+expect "the group that it gives" "^0$" "$(inside reader 'id -G')"
+inside writer 'umask 007 && echo first >/host/file' && inside single 'umask 077 && echo mine >/host/file' || fail "writing"
+before=$(containers)
+
+step "the upgrade"
+cp --remove-destination "$ours/nodeagent" "$bin/nodeagent"
+kill_agent
+until_true 30 "exec works" kubectl exec reader -- true
+expect "a command has its container's group" "^0$" "$(inside reader 'id -G')"
+kubectl patch pod reader --subresource resize -p '{"spec": {"containers": [{"name": "main", "resources": {"limits": {"cpu": "300m", "memory": "64Mi"}, "requests": {"cpu": "300m", "memory": "64Mi"}}}]}}' >/dev/null ||
+    fail "resize"
+cgroup=$(tag | sed 's/^kn/keelson-/')/node-1/kubepods/pod$(kubectl get pod reader -o 'jsonpath={.metadata.uid}')/main
+until_true 20 "the kernel has the new limit" grep -qsx 67108864 "/sys/fs/cgroup/memory/$cgroup/memory.limit_in_bytes" "/sys/fs/cgroup/$cgroup/memory.max"
+kubectl patch configmap conf -p '{"data": {"key": "new"}}' >/dev/null && kubectl annotate pod reader refresh=now >/dev/null || fail "the ConfigMap"
+until_true 20 "its files follow the ConfigMap" kubectl exec reader -- grep new /conf/key
+[ "$(containers)" = "$before" ] || fail "containers were restarted: $(containers)"
+
+step "a restarted container gets its group from the image, and keeps 0 for the files that need it"
+has_group() { [ "$(inside "$1" 'id -g')" = 998 ]; }
+inside reader 'touch /scratch/stop'
+until_true 30 "reader has restarted" has_group reader
+expect "its groups" "^998 0 50$" "$(inside reader 'id -G')"
+expect "the other user's file" "^first second$" "$(inside reader 'echo second >>/host/file && xargs </host/file')"
+warned() { kubectl get events --field-selector involvedObject.name=reader,type=Warning | grep -F "keeps the group that it had before the node's upgrade"; }
+until_true 10 "an event says so" warned
+
+step "new pods"
+pod later 999 shared
+expect "a new pod on the old volume" "^first second$" "$(inside later 'xargs </host/file')"
+pod owner 999 own
+expect "a volume with only its own files" "^998 50 mine$" "$(inside owner 'echo $(id -G) $(cat /host/file)')"
+mkdir -m 0777 "$work/new" && install -m 0660 /dev/null "$work/new/file"
+pod fresh 999 new
+expect "a volume from after the upgrade" "^998 50$" "$(inside fresh 'id -G')"
+echo "node_upgrade: passed"

@@ -1,0 +1,161 @@
+#!/usr/bin/env bash
+# Volumes as their users meet them: what pods write to a claim is there for the next one, after the node's agent was killed, too; a
+# volume that cannot be had is named in an event and waited for; a folder goes with its claim, or stays if the policy says so. Needs root.
+. tests/e2e/lib/lib.sh
+[ "$(id -u)" = 0 ] || fail "this story needs root (network namespaces, containers)"
+tools/images.sh build/images >/dev/null || fail "tools/images.sh"
+step "up"
+out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"
+phase_is() { [ "$(kubectl get "$1" -o 'jsonpath={.status.phase}')" = "$2" ]; }
+told() { kubectl get events --no-headers | grep -E "$1"; }
+is_gone() { ! kubectl get "$1" >/dev/null 2>&1; }
+folder_of() { kubectl get pv "$(kubectl get pvc "$1" -o 'jsonpath={.spec.volumeName}')" -o 'jsonpath={.spec.hostPath.path}'; }
+
+claim() { # name, further members of its spec
+    kubectl apply -f - >/dev/null <<YAML || fail "apply the claim $1"
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: $1}
+spec: {resources: {requests: {storage: 1Gi}}, ${2:-accessModes: [ReadWriteOnce]}}
+YAML
+}
+pod() { # name, source of its volume, script; with node=NAME the scheduler has no say
+    local said
+    said=$(kubectl apply -f - 2>&1 <<YAML
+apiVersion: v1
+kind: Pod
+metadata: {name: $1}
+spec:
+  restartPolicy: Never
+  nodeName: ${node:-}
+  terminationGracePeriodSeconds: 0
+  volumes: [{name: data, $2}]
+  containers:
+  - {name: main, image: "keelson/demo:1", command: [sh, -c, "$3"], securityContext: {runAsUser: 1000}, volumeMounts: [{name: data, mountPath: /data}]}
+YAML
+    ) || fail "apply the pod $1: $said"
+    refuse "what is said of $1" Warning "$said"
+}
+volume() { # name, source: one that somebody has set aside on node-1
+    kubectl apply -f - >/dev/null <<YAML || fail "apply the volume $1"
+apiVersion: v1
+kind: PersistentVolume
+metadata: {name: $1}
+spec:
+  capacity: {storage: 1Gi}
+  accessModes: [ReadWriteOnce]
+  storageClassName: $1
+  $2
+  nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [node-1]}]}]}}
+YAML
+}
+
+step "what a pod writes is there for the next one"
+claim data
+pod first "persistentVolumeClaim: {claimName: data}" "echo kept >/data/f"
+until_true 30 "written" phase_is pod/first Succeeded
+folder=$(folder_of data)
+expect "where it is" "^$CLUSTER_DIR/.*/pvc-" "$folder"
+kubectl delete pod first >/dev/null || fail "delete"
+pod second "persistentVolumeClaim: {claimName: data, readOnly: true}" "cat /data/f && ! touch /data/g 2>/dev/null && sleep 1000"
+has_read() { [ "$(kubectl logs second 2>/dev/null)" = kept ]; }
+until_true 30 "read" has_read
+
+step "the agent dies and comes back"
+kill -9 "$(cut -d' ' -f1 "$CLUSTER_DIR/pids/node-1.nodeagent")" || fail "kill the agent"
+keelson start node-1 >/dev/null || fail "start node-1"
+serves() { [ "$(kubectl exec second -- cat /data/f 2>/dev/null)" = kept ]; }
+until_true 30 "the pod still has its volume" serves
+
+step "volumes that controllers ask for"
+kubectl apply -f - >"$work/said" 2>&1 <<'YAML' || fail "apply the set: $(cat "$work/said")"
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: db}
+spec:
+  serviceName: db
+  selector: {matchLabels: {app: db}}
+  template:
+    metadata: {labels: {app: db}}
+    spec:
+      terminationGracePeriodSeconds: 0
+      containers:
+      - {name: main, image: "keelson/demo:1", command: [sh, -c, "echo begun >>/data/f; sleep 1000"], volumeMounts: [{name: data, mountPath: /data}]}
+  volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}]
+YAML
+refuse "what is said of the set" Warning "$(cat "$work/said")"
+pod scratch "ephemeral: {volumeClaimTemplate: {spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}}" "echo x >/data/f"
+begun() { [ "$(kubectl exec db-0 -- grep -c begun /data/f 2>/dev/null)" = "$1" ]; }
+until_true 30 "the set's pod runs" begun 1
+kubectl delete pod db-0 >/dev/null || fail "delete"
+until_true 30 "its successor has the same volume" begun 2
+until_true 30 "a pod with a volume of its own" phase_is pod/scratch Succeeded
+scratch=$(folder_of scratch-data)
+[ -s "$scratch/f" ] || fail "it wrote elsewhere"
+kubectl delete pod scratch >/dev/null || fail "delete"
+gone_with() { is_gone "$1" && [ ! -e "$2" ]; }
+until_true 30 "which goes with it" gone_with pvc/scratch-data "$scratch"
+
+step "a volume for one pod at a time"
+claim one "accessModes: [ReadWriteOncePod]"
+pod holder "persistentVolumeClaim: {claimName: one}" "sleep 1000"
+until_true 30 "it is taken" phase_is pod/holder Running
+node=node-1 pod rival "persistentVolumeClaim: {claimName: one}" "true"
+until_true 20 "the event" told 'FailedMount +pod/rival +.* ReadWriteOncePod access mode and is already in use by another pod'
+kubectl delete pod holder >/dev/null || fail "delete"
+until_true 20 "the next one has it" phase_is pod/rival Succeeded
+
+step "what is mounted on the node, or by a privileged pod, is seen by both"
+mkdir -p "$work/shared/node" "$work/shared/pod" && mount --bind "$work/shared" "$work/shared" && mount --make-shared "$work/shared" || fail "mount"
+unmount() { local status=$?; umount -R -l "$work/shared"; return $status; }
+trap 'unmount; cleanup' EXIT
+kubectl apply -f - >/dev/null <<YAML || fail "apply the pod mounter"
+apiVersion: v1
+kind: Pod
+metadata: {name: mounter}
+spec:
+  terminationGracePeriodSeconds: 0
+  volumes: [{name: shared, hostPath: {path: $work/shared, type: Directory}}]
+  containers:
+  - name: main
+    image: keelson/demo:1
+    command: [sh, -c, "mount -t tmpfs none /shared/pod && touch /shared/pod/f && sleep 1000"]
+    securityContext: {privileged: true}
+    volumeMounts: [{name: shared, mountPath: /shared, mountPropagation: Bidirectional}]
+YAML
+node() { if on_containerd; then containerd_mounts mounter "$@"; else "$@"; fi; }
+until_true 30 "the node sees the pod's" node test -e "$work/shared/pod/f"
+node mount -t tmpfs none "$work/shared/node" && node touch "$work/shared/node/f" || fail "mount"
+until_true 5 "the pod sees the node's" kubectl exec mounter -- ls /shared/node/f
+
+step "what is not there is waited for"
+pod early "persistentVolumeClaim: {claimName: later}" "true"
+volume lost "local: {path: $work/disk}"
+claim lost "accessModes: [ReadWriteOnce], storageClassName: lost"
+pod patient "persistentVolumeClaim: {claimName: lost}" "echo here >/data/f"
+until_true 20 "the event" told "FailedMount +pod/patient +MountVolume.SetUp failed for volume \"data\" : $work/disk does not exist"
+phase_is pod/patient Pending || fail "it did not wait"
+mkdir -m 0777 "$work/disk" || fail "mkdir"
+until_true 20 "the pod runs when the folder is there" phase_is pod/patient Succeeded
+[ -s "$work/disk/f" ] || fail "it wrote elsewhere"
+phase_is pod/early Pending || fail "a pod without its claim did not wait"
+node=node-1 pod never "persistentVolumeClaim: {claimName: nowhere}" "true"
+until_true 20 "the claim's name is told" told 'FailedMount +pod/never +.*persistentvolumeclaim "nowhere" not found'
+timeout 10 "$kubectl_program" delete pod never >/dev/null || fail "a pod that waits cannot be deleted"
+claim later
+until_true 30 "so does one whose claim came later" phase_is pod/early Succeeded
+
+step "a folder goes with its claim, unless it is to stay"
+kept=$(folder_of later)
+kubectl patch pv "$(basename "$kept")" -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}' >/dev/null || fail "patch"
+mkdir "$(dirname "$folder")/pvc-stranger" || fail "mkdir"
+kubectl delete pvc data later --wait=false >/dev/null || fail "delete the claims"
+[ -s "$folder/f" ] || fail "the folder went before its pod"
+kubectl delete pod second early >/dev/null || fail "delete"
+until_true 30 "the volume is gone, and its folder" gone_with "pv/$(basename "$folder")" "$folder"
+until_true 10 "the other one is released" phase_is "pv/$(basename "$kept")" Released
+[ -d "$kept" ] || fail "a folder that was to stay is gone"
+made=$(dirname "$(dirname "$folder")")/volumes-made
+[ -e "$made/$(basename "$kept")" ] && [ ! -e "$made/$(basename "$folder")" ] || fail "what is noted of volumes: $(ls "$made")"
+[ -d "$(dirname "$folder")/pvc-stranger" ] || fail "a folder without a volume was removed"
+echo "volumes: all of it holds"

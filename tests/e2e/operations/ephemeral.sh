@@ -1,0 +1,171 @@
+#!/usr/bin/env bash
+# Clusters for other people's tests: three start at once without root, each serves what kubectl asks for, and nothing of
+# one stays, whichever way it ends. Then etcd and kube-apiserver as controller-runtime's envtest starts them.
+. tests/e2e/lib/lib.sh
+
+# Somebody who owns nothing here, in a folder of their own.
+user=(env) home=$work/nobody
+mkdir -p "$home"
+if [ "$(id -u)" = 0 ]; then
+    user=(setpriv --reuid=65534 --regid=65534 --clear-groups)
+    chown 65534:65534 "$home"
+    chmod 711 "$work"
+fi
+as_user() { "${user[@]}" env HOME="$home" TMPDIR="$home" "$@"; }
+if ! as_user test -x "$bin/keelson"; then # a clone in root's home directory
+    mkdir "$work/bin" && cp "$bin"/{keelson,raftstore,apiserver,controllers,scheduler,nodeagent,netproxy,rsctl} "$work/bin" && bin=$work/bin
+fi
+as_user test -x "$bin/keelson" || fail "$bin cannot be read by others"
+
+# A process that wants a cluster, and may die without a word: $1 names its files.
+parent() {
+    exec "${user[@]}" env HOME="$home" bash -c '"$0" up --ephemeral --kubeconfig "$1" >"$1.out" 2>&1; echo "$?" >"$1.status"' \
+        "$bin/keelson" "$home/$1" </dev/null >/dev/null 2>&1 &
+    parents+=($!)
+    helpers+=($!)
+}
+is_ready() { [ -e "$home/$1" ] && grep -q '^ready' "$home/$1.out"; } # the link is created before the line is printed
+folder_of() { dirname "$(readlink "$home/$1")"; }
+pids_of() { awk '{print $1}' "$(folder_of "$1")"/pids/*; }
+gone() { # pids, folder, link, port
+    local pid
+    for pid in $1; do [ ! -e "/proc/$pid" ] || return 1; done
+    [ ! -e "$2" ] && [ ! -L "$3" ] && ! (exec 3<>"/dev/tcp/127.0.0.1/$4") 2>/dev/null
+}
+remember() { # what of cluster $1 must go
+    pids=$(pids_of "$1") folder=$(folder_of "$1") link=$home/$1
+    port=$(sed -nE 's|^ready: https://127.0.0.1:([0-9]+)$|\1|p' "$link.out")
+    [ "$(wc -w <<<"$pids")" = 4 ] && [ -d "$folder" ] && [ -n "$port" ] || fail "$1: four processes, a folder and a port wanted: $pids, $folder, $port"
+}
+
+step "three at once"
+parents=()
+for name in one two three; do parent "$name"; done
+for name in one two three; do
+    until_true 60 "$name is ready" is_ready "$name"
+done
+for name in one two three; do
+    expect "$name" "^export KUBECONFIG=.*/admin.kubeconfig$" "$(cat "$home/$name.out")"
+done
+[ "$(cat "$home"/{one,two,three}.out | grep '^ready' | sort -u | wc -l)" = 3 ] || fail "three addresses wanted: $(cat "$home"/*.out)"
+
+step "each is a whole control plane, and another one"
+for name in one two three; do
+    export KUBECONFIG=$home/$name
+    expect "$name: create" "created" "$(kubectl create configmap "only-$name" 2>&1)"
+    expect "$name: a pod at once" "created" "$(kubectl run first --image=x 2>&1)"
+    expect "$name: create" "created" "$(kubectl create deployment web --image=x --replicas=2 2>&1)"
+done
+unscheduled() { [ "$(kubectl get pods -o json | grep -c '"reason": "Unschedulable"')" = 3 ]; }
+for name in one two three; do
+    export KUBECONFIG=$home/$name
+    until_true 30 "$name: its controllers made pods, which its scheduler looked at" unscheduled
+    [ "$(kubectl get configmaps -o name | grep -c only-)" = 1 ] || fail "$name shows what others made"
+done
+
+step "kill -9 of the process, of its parent; TERM; a component's end"
+remember one
+kill -9 "$(pgrep -P "${parents[0]}" -x keelson)"
+until_true 10 "after kill -9 nothing of one is left" gone "$pids" "$folder" "$link" "$port"
+remember two
+kill -9 "${parents[1]}"
+until_true 10 "nor of two after its parent's" gone "$pids" "$folder" "$link" "$port"
+remember three
+kill -TERM "$(pgrep -P "${parents[2]}" -x keelson)"
+wait "${parents[2]}"
+gone "$pids" "$folder" "$link" "$port" || fail "keelson ended before its cluster had"
+[ "$(cat "$home/three.status")" = 0 ] || fail "a cluster that somebody ends is no error"
+parents=()
+parent four
+until_true 60 "four is ready" is_ready four
+remember four
+kill -9 "$(awk '{print $1}' "$folder/pids/master-1.apiserver")"
+wait "${parents[0]}"
+gone "$pids" "$folder" "$link" "$port" || fail "keelson ended before its cluster had"
+[ "$(cat "$home/four.status")" = 1 ] || fail "a cluster that breaks is an error"
+expect "its last words" "apiserver has ended" "$(cat "$home/four.out")"
+
+step "what was killed with its janitor is swept by the next one"
+parents=()
+parent five
+until_true 60 "five is ready" is_ready five
+remember five
+# shellcheck disable=SC2046 # one word a process
+kill -9 $(pgrep -f "^$bin/keelson up --ephemeral --kubeconfig $home/five\$")
+until_true 10 "its processes end all the same" bash -c 'for p in $0; do [ ! -e "/proc/$p" ] || exit 1; done' "$pids"
+[ -d "$folder" ] || echo "  another story's control plane began meanwhile, and has swept it"
+parents=()
+parent five
+again() { [ -e "$home/five" ] && [ "$(folder_of five)" != "$folder" ]; }
+until_true 60 "another one at the same place" again
+[ ! -e "$folder" ] || fail "$folder is still there"
+kill "${parents[0]}"
+
+step "bad input"
+touch "$home/mine"
+expect "a file that is there" "mine is there already" "$(as_user "$bin/keelson" up --ephemeral --kubeconfig "$home/mine" 2>&1)"
+expect "nodes" "no nodes" "$("$bin/keelson" up --ephemeral --nodes 2 2>&1)"
+expect "--kubeconfig alone" "goes with --ephemeral" "$("$bin/keelson" up --kubeconfig x 2>&1)"
+expect "an argument that the apiserver does not know" "unknown flag.*zork" "$(as_user "$bin/keelson" up --ephemeral --apiserver-arguments --zork 2>&1)"
+
+step "etcd and kube-apiserver under the flags of controller-runtime's envtest"
+assets=$work/envtest
+make -s envtest >/dev/null && cp -r build/envtest "$assets" || fail "make envtest" # an installation copies the folder, too
+export PATH=$bin:$PATH
+openssl_pair() { openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -keyout "$work/certs/$1.key" -out "$work/certs/$1.crt" -subj "$2" "${@:3}" 2>/dev/null; }
+mkdir "$work/certs"
+openssl_pair apiserver /CN=localhost -addext subjectAltName=IP:127.0.0.1,DNS:localhost
+openssl_pair sa-signer /CN=accounts
+openssl_pair client-cert-auth-ca /CN=clients
+openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout "$work/certs/admin.key" -subj /O=system:masters/CN=admin 2>/dev/null |
+    openssl x509 -req -CA "$work/certs/client-cert-auth-ca.crt" -CAkey "$work/certs/client-cert-auth-ca.key" -days 2 -out "$work/certs/admin.crt" 2>/dev/null || fail "openssl"
+expect "etcd --help" "^ *--unsafe-no-fsync " "$("$assets/etcd" --help)"
+refuse "kube-apiserver --help" "^ *--insecure-port" "$("$assets/kube-apiserver" --help)"
+
+# As its Go code does: a free port each, found just before.
+free_port() { python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])'; }
+etcd=http://127.0.0.1:$(free_port) api=$(free_port)
+"$assets/etcd" "--advertise-client-urls=$etcd" "--data-dir=$work/etcd" "--listen-client-urls=$etcd" \
+    "--listen-peer-urls=http://127.0.0.1:$(free_port)" --unsafe-no-fsync=true 2>"$work/etcd.err" &
+store=$!
+helpers+=("$store")
+until_true 20 "/health" curl -fsS "$etcd/health"
+kube_apiserver=("$assets/kube-apiserver" --allow-privileged=true --authorization-mode=RBAC --bind-address=127.0.0.1 "--cert-dir=$work/certs"
+    "--client-ca-file=$work/certs/client-cert-auth-ca.crt" --disable-admission-plugins=ServiceAccount "--secure-port=$api"
+    "--service-account-issuer=https://127.0.0.1:$api/" "--service-account-key-file=$work/certs/sa-signer.crt"
+    "--service-account-signing-key-file=$work/certs/sa-signer.key" --service-cluster-ip-range=10.0.0.0/24)
+"${kube_apiserver[@]}" "--etcd-servers=$etcd" 2>"$work/api.err" &
+server=$!
+helpers+=("$server")
+until_true 20 "/healthz" curl -fksS "https://127.0.0.1:$api/healthz"
+expect "what is not honoured" "of no effect here: --service-cluster-ip-range=10.0.0.0/24$" "$(cat "$work/api.err")"
+unset KUBECONFIG
+ask() { "$assets/kubectl" --server "https://127.0.0.1:$api" --certificate-authority "$work/certs/apiserver.crt" --client-certificate "$work/certs/admin.crt" --client-key "$work/certs/admin.key" "$@" 2>&1; }
+expect "once /healthz is good all is there" "^namespace/default$" "$(ask get namespace default -o name)"
+expect "a pod without an account" "created" "$(ask run first --image=x)"
+expect "a token" "^ey" "$(ask create serviceaccount robot >/dev/null && ask create token robot)"
+
+step "they end on TERM; the store keeps what it had"
+kill -TERM "$server"
+wait "$server" || fail "kube-apiserver ended with $?"
+kill -TERM "$store"
+wait "$store" || fail "etcd ended with $?"
+"$assets/etcd" "--data-dir=$work/etcd" "--listen-client-urls=$etcd" 2>"$work/etcd.err" &
+store=$!
+helpers+=("$store")
+until_true 20 "/health" curl -fsS "$etcd/health"
+"${kube_apiserver[@]}" "--etcd-servers=$etcd" 2>"$work/api.err" &
+server=$!
+helpers+=("$server")
+until_true 20 "/healthz" curl -fksS "https://127.0.0.1:$api/healthz"
+expect "after both were started again" "^pod/first$" "$(ask get pods -o name)"
+kill -TERM "$server"
+wait "$server"
+
+step "a store that is not ours; no kubectl"
+python3 -m http.server --bind 127.0.0.1 --directory "$work/certs" "$api" >/dev/null 2>&1 &
+helpers+=($!)
+until_true 10 "a server" curl -fsS "http://127.0.0.1:$api/"
+"${kube_apiserver[@]}" "--etcd-servers=http://127.0.0.1:$api" 2>"$work/api.err"
+expect "another program's port" "is no store of keelson" "$(cat "$work/api.err")"
+expect "no kubectl" "there is none in PATH: install it" "$(mkdir "$work/few" && ln -s "$(command -v readlink)" "$work/few/" && PATH=$work/few "$assets/kubectl" version 2>&1)"

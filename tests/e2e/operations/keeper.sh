@@ -1,0 +1,41 @@
+#!/usr/bin/env bash
+# Whatever ends by itself is started again, later each time; what keelson stops stays stopped. keelson status says how often, and who
+# leads; rsctl.env puts rsctl on the PATH.
+. tests/e2e/lib/lib.sh
+
+process() { keelson status | awk -v m="$1" -v p="$2" '$1 == m && $3 == p { print $4, $6 }'; }
+is() { [ "$(process "$1" "$2")" = "$3" ]; }
+pid_of() { cut -d' ' -f1 "$CLUSTER_DIR/pids/$1.$2"; }
+leads() { keelson status | grep -qE "^the store is led by $1, controllers by $2, scheduler by $3\$"; }
+
+step "who leads"
+"$bin/keelson" up --masters 3 --nodes 0 --dir "$CLUSTER_DIR" >"$work/up" 2>&1 || fail "keelson up: $(tail -n 3 "$work/up")"
+until_true 20 "each has a leader" leads 'master-[123]' 'master-[123]' 'master-[123]'
+(
+    PATH=/usr/bin:/bin
+    # shellcheck disable=SC1091 # written by keelson up
+    . "$CLUSTER_DIR/rsctl.env" && . "$CLUSTER_DIR/rsctl.env"
+    [ "$PATH" = "/usr/bin:/bin:$(readlink -f "$bin")" ] || fail "PATH is $PATH"
+    command rsctl get --prefix --keys-only --limit 1 /registry | grep -q ^/registry
+) || fail "rsctl does not work after rsctl.env was read"
+store=$(keelson status | sed -n 's/^the store is led by \([^,]*\),.*/\1/p')
+[ "$("$bin/rsctl" --endpoints "$(jq -r --arg m "$store" '.members[] | select(.name == $m) | .address' "$CLUSTER_DIR/cluster.json"):2379" \
+    --cacert "$CLUSTER_DIR/pki/store-ca.crt" --cert "$CLUSTER_DIR/pki/store-client.crt" --key "$CLUSTER_DIR/pki/store-client.key" \
+    endpoint status | cut -d, -f5)" = " true" ] || fail "$store does not lead the store"
+
+step "what ends by itself"
+for part in scheduler controllers apiserver raftstore; do kill -9 "$(pid_of master-2 $part)" || fail "kill $part"; done
+kill -TERM "$(pid_of balance balance)"
+for part in scheduler controllers apiserver raftstore; do until_true 20 "$part runs again" is master-2 $part "running 1"; done
+until_true 20 "the balancer runs again" is balance balance "running 1"
+is master-1 scheduler "running 0" || fail "master-1's scheduler: $(process master-1 scheduler)"
+begin=$EPOCHREALTIME
+kill -9 "$(pid_of master-2 scheduler)"
+until_true 20 "the scheduler runs a third time" is master-2 scheduler "running 2"
+awk "BEGIN{exit !($EPOCHREALTIME - $begin >= 2)}" || fail "it was started again as soon as the first time"
+
+step "what is stopped"
+keelson stop master-3 >/dev/null || fail "stop"
+kill -9 "$(pid_of master-1 scheduler)"
+until_true 20 "another one is started again meanwhile" is master-1 scheduler "running 1"
+is master-3 scheduler "stopped 0" || fail "master-3's scheduler: $(process master-3 scheduler)"

@@ -1,0 +1,85 @@
+#!/usr/bin/env bash
+# Two of three installed masters are lost for good: the third goes on alone with everything, also when the command was cut short, and
+# others join again. What came back of the old ones cannot. Needs root.
+. tests/e2e/lib/lib.sh
+hosts=4
+. tests/e2e/lib/hosts.bash
+
+step "three masters, and an object"
+out=$(host 1 init --host alpha 2>&1) || fail "init: $out"
+take_lines "$out"
+for i in 2 3; do out=$(host "$i" "${master[@]}" --host "host-$i" 2>&1) || fail "join: $out"; done
+out=$(host 4 "${node[@]}" --host worker 2>&1) || fail "join: $out"
+at=3 KUBECONFIG=$work/3/admin.kubeconfig
+kubectl create configmap kept --from-literal=a=b >/dev/null || fail "create"
+refused() { # what, wanted
+    local said
+    said=$(host 3 recover 2>&1) && fail "$1: recover goes on: $said"
+    expect "$1" "$2" "$said"
+}
+refused "while there is a majority" "the cluster has a leader.*keelson master remove"
+kubectl get configmap kept >/dev/null || fail "the refusal has stopped something"
+
+step "two are lost"
+for i in 1 2; do host "$i" kill master >/dev/null || fail "kill"; done
+writes() { kubectl --request-timeout=3s create configmap "after-$((n += 1))"; }
+n=0
+writes 2>/dev/null && fail "a minority takes a write"
+begun=$SECONDS
+said=$(host 3 status) || fail "status: $said"
+expect "status" "the API does not answer, so nodes, backups and idle objects are not known" "$said"
+expect "status for programs" "no answer|ended" "$(host 3 status -o json | jq -r .apiProblem)"
+expect "doctor" "the API does not answer" "$(host 3 doctor)"
+[ $((SECONDS - begun)) -lt 30 ] || fail "status, twice, and doctor have taken $((SECONDS - begun)) s" # 5 s each; 75 s when each question waits
+host 2 start master >/dev/null && host 2 stop master >/dev/null || fail "start and stop"
+
+step "the third goes on alone, at the second try"
+store=$work/3/data/master/store
+host 3 stop master >/dev/null || fail "stop"
+id=$(printf '%012x%012x0e90c4ed' "$(date +%s%3N)" "$RANDOM") # as far as a recovery gets that is killed then
+jq --arg id "$id" '.id = $id | .stores = ""' "$work/3/cluster.json" >"$work/json" && cp "$work/json" "$work/3/cluster.json" || fail "cluster.json"
+"$bin/rsctl" recover --data-dir "$store" --cluster-id "$id" >/dev/null || fail "rsctl recover"
+out=$(host 3 recover 2>&1) || fail "recover: $out"
+expect "recover" "ready: https://$network.3:6443" "$out"
+expect "the old store" "the store as it was: $store.before-recovery" "$out"
+take_lines "$out"
+expect "the data" "^b$" "$(kubectl get configmap kept -o 'jsonpath={.data.a}')"
+writes >/dev/null || fail "it takes no write"
+expect "who is left" "^host-3 +$network.3:2379 +leader" "$(host 3 master list | tail -n +2)"
+
+step "old masters cannot come back, new ones can"
+stale_leases() { (. "$work/3/rsctl.env" && on 3 "$bin/rsctl" get --prefix --keys-only /registry/masterleases/) | grep -v "$network.3$" | grep .; }
+until_true 20 "the old masters' leases are deleted" eval '! stale_leases'
+for i in 1 2; do host "$i" start master >/dev/null || fail "start"; done
+old_quorum() { sed "s/127.0.0.1/$network.1/" "$KUBECONFIG" >"$work/old" && KUBECONFIG=$work/old request /api/v1/namespaces/default/configmaps/kept -X DELETE; }
+until_true 30 "the old masters take writes at their own addresses" old_quorum
+host 4 stop balance >/dev/null && host 4 start balance >/dev/null || fail "restart the node's load balancer"
+# Only the recovered cluster has that ConfigMap now. Each request opens a new connection.
+for at in 1 4 3; do
+    until_true 10 "host $at reaches the recovered cluster" request /api/v1/namespaces/default/configmaps/kept
+    for i in {1..9}; do request /api/v1/namespaces/default/configmaps/kept || fail "host $at sent request $i to an old master"; done
+done
+told() { host 3 logs raftstore | grep "refused a peer connection.*another cluster"; }
+until_true 20 "an old master is refused" told
+for i in 1 2; do
+    out=$(host "$i" down 2>&1) || fail "down: $out"
+    out=$(host "$i" "${master[@]}" --host "new-$i" 2>&1) || fail "join again: $out"
+done
+until_true 30 "three stores are healthy" stores
+host 3 kill master >/dev/null || fail "kill"
+at=1 KUBECONFIG=$work/1/admin.kubeconfig
+until_true 20 "any one may go again" writes
+
+step "a second loss"
+host 3 start master >/dev/null || fail "start"
+until_true 30 "three stores are healthy" stores
+at=3 KUBECONFIG=$work/3/admin.kubeconfig
+take_the_lead() { # it believes in a majority for a moment after the others have died
+    # shellcheck disable=SC1091 # written by keelson
+    . "$work/3/rsctl.env"
+    on 3 "$bin/rsctl" move-leader "$(on 3 "$bin/rsctl" member list | grep -F host-3 | grep -oE '^[0-9a-f]+')"
+}
+said=$(take_the_lead 2>&1) || fail "move-leader: $said"
+for i in 1 2; do host "$i" kill master >/dev/null || fail "kill"; done
+out=$(host 3 recover 2>&1) || fail "recover again, while the store may still believe that it leads: $out"
+expect "the data" "^b$" "$(kubectl get configmap kept -o 'jsonpath={.data.a}')"

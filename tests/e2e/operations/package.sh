@@ -1,0 +1,99 @@
+#!/usr/bin/env bash
+# The package on new hosts: bare roots of Debian 12 and 13, each booted in namespaces of its own, first without an init system and
+# then with systemd, where it also replaces the release 15142c97 and is rolled back. Run by tests/check-all: it loads some hundred packages. Needs root and a Debian mirror.
+#   tests/e2e/operations/package.sh [bookworm] [trixie]          E2E_KEEP=DIRECTORY keeps the root in which it failed
+# check-all: package
+old=$(tests/released/build.sh 15142c97) || exit # before the home becomes another
+online=1
+. tests/e2e/lib/lib.sh
+. tests/e2e/lib/roots.bash
+. tests/e2e/lib/package_upgrade.bash
+name=kp$(printf %05d "$RANDOM")
+network=172.28.$((RANDOM % 250 + 1))
+first="" # the host's first process
+off() { [ -z "$first" ] || halt "$first" "$name"; first=""; }
+leave() {
+    local status=$?
+    [ "$status" = 0 ] || [ -z "$first" ] || on journalctl -q --no-pager -n 40 -u 'keelson-*'
+    off
+    [ -z "${E2E_KEEP:-}" ] || [ ! -d "${root:-}" ] || { mkdir -p "$E2E_KEEP" && mv "$root" "$E2E_KEEP/"; }
+    ip netns del "$name" 2>/dev/null
+    ip link del "$name" 2>/dev/null
+    return "$status"
+}
+trap 'leave; cleanup' EXIT
+
+{ ip netns add "$name" && ip link add "$name" type veth peer name eth0 netns "$name" && ip addr add "$network.1/24" dev "$name" && ip link set "$name" up &&
+    ip -n "$name" link set lo up && ip -n "$name" addr add "$network.2/24" dev eth0 && ip -n "$name" link set eth0 up &&
+    ip -n "$name" route add default via "$network.1"; } || fail "the host's network"
+
+on() { nsenter -t "$first" --all --root --wd "$@"; }
+kubectl() { KUBECONFIG=/proc/$first/root/var/lib/keelson/admin.kubeconfig nsenter -t "$first" --net "$kubectl_program" "$@"; }
+is_ready() { kubectl get nodes --no-headers | grep -E '^host-1 +Ready '; }
+cluster() { # what a new host's owner does first; yes: pods can run
+    local out
+    out=$(on keelson init --pods 2>&1) || fail "keelson init: $out"
+    expect "keelson init" "ready: https://$network.2:6443" "$out"
+    is_ready || fail "the node is not Ready: $(kubectl get nodes 2>&1)"
+    [ "$1" = yes ] || return 0
+    kubectl create deployment web --image=keelson/demo:1 >/dev/null || fail "a deployment"
+    until_true 60 "a pod runs" running app=web 1
+}
+
+make deb VERSION=0.0.1 >"$work/log" 2>&1 || fail "make deb: $(tail -n 5 "$work/log")"
+package=keelson_0.0.1_$(dpkg --print-architecture).deb
+make_older_package "$old" "build/$package" "$work/older.deb" || fail "the package of the older release"
+[ $# -gt 0 ] || set -- bookworm trixie
+for suite in "$@"; do
+    root=$work/$suite
+    step "$suite: install the package"
+    debootstrap --variant=minbase "$suite" "$root" "$mirror" >"$work/log" 2>&1 || fail "debootstrap: $(tail -n 5 "$work/log")"
+    echo host-1 >"$root/etc/hostname"
+    cp "build/$package" "$work/older.deb" "$root/root/"
+    install_with "$root" "/root/$package"
+
+    step "$suite: without an init system"
+    boot "$root" "$name" "$v2" sleep infinity
+    expect "keelson --help" "keelson init" "$(on keelson --help)"
+    cluster "$([ "$v2" = yes ] || echo yes)" # in a cgroup namespace of v2 somebody has to make room for pods' groups: systemd does
+    out=$(on keelson down --dir /var/lib/keelson 2>&1) || fail "down: $out"
+    off
+
+    step "$suite: with systemd"
+    install_with "$root" systemd systemd-sysv haproxy
+    chroot "$root" systemctl -q disable haproxy
+    pure=$([ "$v2" = yes ] || [ "$suite" != bookworm ] && echo yes) # newer ones know cgroup v2 alone
+    boot "$root" "$name" "$pure" /sbin/init
+    until_true 60 "the system runs" on systemctl is-system-running
+    out=$(on sh -c 'systemd-analyze verify --man=no /usr/lib/systemd/system/keelson-*.service' 2>&1) || fail "systemd-analyze verify: $out"
+    refuse "systemd-analyze verify" keelson "$out"
+    pods=$([ "$pure" != yes ] || [ "$v2" = yes ] && echo yes) # this machine may keep the controllers of v2 to itself
+    cluster "$pods"
+    kubectl create configmap kept >/dev/null || fail "a configmap"
+    refuse "status" "DIED|stopped" "$(on keelson status)"
+    for process in raftstore apiserver controllers scheduler balance keeper nodeagent netproxy; do
+        until_true 20 "$process is ready" on systemctl is-active "keelson-$process"
+    done
+    [ "$(on systemctl show -p NRestarts --value 'keelson-*' | sort -u | tr -d '\n')" = 0 ] || fail "something had to be started again: $(on keelson status)"
+
+    step "$suite: who is stopped stays so, who is killed does not"
+    on keelson stop node >/dev/null || fail "stop"
+    expect "status" "nodeagent +stopped" "$(on keelson status)"
+    [ "$pods" != yes ] || [ -n "$(on pgrep -x demo)" ] || fail "the pod has ended with the agent"
+    on keelson start node >/dev/null || fail "start"
+    on systemctl kill --signal=KILL keelson-raftstore
+    until_true 30 "the store is back" kubectl get configmap kept
+    expect "status" "raftstore +running +[0-9]+ +1" "$(on keelson status)"
+
+    step "$suite: after a power cut"
+    off
+    boot "$root" "$name" "$pure" /sbin/init
+    until_true 60 "the cluster is back by itself" kubectl get configmap kept
+    until_true 60 "the node is Ready" is_ready
+    [ "$pods" != yes ] || until_true 60 "the pod runs again" running app=web 1
+    out=$(on keelson down --dir /var/lib/keelson 2>&1) || fail "down: $out"
+    [ -z "$(on systemctl list-units --no-legend 'keelson-*')" ] || fail "units are left: $(on systemctl list-units 'keelson-*')"
+    upgrade_and_roll_back "$package"
+    off
+    rm -rf "$root"
+done

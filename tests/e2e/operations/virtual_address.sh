@@ -1,0 +1,87 @@
+#!/usr/bin/env bash
+# Three masters share a virtual address: it leads to the cluster while its holder dies, and while the holder's apiserver is not ready; two never
+# have it at a time. One that is no good is refused. A cluster that was made without gets one by its configuration. Needs root.
+. tests/e2e/lib/lib.sh
+hosts=3
+. tests/e2e/lib/hosts.bash
+address=$network.100 second=$network.101
+
+step "one that is no good"
+wrong() { # what, wanted, address
+    local said
+    said=$(host 1 init --virtual-address "$3" 2>&1) && fail "$1 was taken: $said"
+    expect "$1" "$2" "$said"
+    [ "$(grep -c . <<<"$said")" = 1 ] || fail "$1: more than a line: $said"
+    [ ! -e "$work/1/cluster.json" ] || fail "$1 has left a cluster"
+}
+wrong "a word" "the virtual address ten is no IPv4 address" ten
+wrong "another network" "192.0.2.7 is not of a network of this host \($network.0/24 of eth0\)" 192.0.2.7
+wrong "another host's" "the virtual address $network.2 is taken: the machine with the hardware address [0-9a-f:]{17} has it" "$network.2"
+wrong "its own" "is one of this host already" "$network.1"
+
+step "three masters"
+out=$(host 1 init --host alpha --virtual-address "$address" 2>&1) || fail "init: $out"
+take_lines "$out"
+[ "${master[1]}" = "https://$address:6443" ] || fail "others join at ${master[1]}"
+export KUBECONFIG=$work/1/admin.kubeconfig
+host 2 "${master[@]}" --host bravo || fail "join by the virtual address"
+host 3 "${master[@]}" --host charlie >/dev/null || fail "join"
+until_true 30 "three stores are healthy" stores
+host 1 kubeconfig >"$work/kubeconfig" || fail "kubeconfig"
+grep -q "server: https://$address:6443" "$work/kubeconfig" || fail "the kubeconfig leads elsewhere: $(grep server "$work/kubeconfig")"
+has() { on "$1" ip -o -4 addr show dev eth0 | grep -F " $address/32 "; }
+who() { for i in 1 2 3; do has "$i" >/dev/null && echo "$i"; done; }
+[ "$(who)" = 1 ] || fail "who has it: $(who)"
+outside() { "$kubectl_program" --kubeconfig "$work/kubeconfig" --request-timeout=1s "$@"; } # from beside the hosts
+until_true 5 "it answers from outside" outside get namespace default
+kubectl create configmap first >/dev/null || fail "create"
+
+step "never two"
+(
+    while [ -e "$work/kubeconfig" ]; do
+        holders=$(who) # the hosts are read one after the other, so a single look can span a handover
+        [ "$(grep -c . <<<"$holders")" -lt 2 ] || [ "$(who)" != "$holders" ] || echo "$(date +%T): ${holders//$'\n'/ }" >>"$work/two"
+        read -rt 0.1 <> <(:) || true
+    done
+) & helpers+=("$!")
+
+step "its holder dies"
+began=$EPOCHREALTIME
+host 1 kill master >/dev/null && host 1 kill balance >/dev/null && ip link set "$name.1" down || fail "kill"
+until_true 15 "another master answers there" outside label --overwrite configmap first written=yes # can be repeated after a timeout
+echo "  within $(awk "BEGIN{printf \"%.1f\", $EPOCHREALTIME - $began}") s of its death"
+holder=$(who | grep -v 1)
+[[ $holder == [23] ]] || fail "who has it: $(who)"
+at=$holder KUBECONFIG=$work/$holder/admin.kubeconfig
+
+step "the apiserver of its holder stands still"
+ip link set "$name.1" up && host 1 start master >/dev/null && host 1 start balance >/dev/null || fail "start"
+until_true 30 "three stores are healthy" stores
+read -r pid _ <"$work/$holder/pids/master.apiserver"
+kill -STOP "$pid" || fail "halt"
+moved() { # asked once: between two questions the old holder may give it up
+    local now
+    now=$(who)
+    [ -n "$now" ] && [ "$now" != "$holder" ]
+}
+until_true 15 "another master has it" moved
+until_true 5 "it answers" outside get configmap first
+kill -CONT "$pid"
+
+step "its keeper dies, too, and cannot give it up"
+holder=$(who)
+read -r pid _ <"$work/$holder/pids/balance.keeper"
+kill -KILL "$pid" || fail "kill"
+until_true 15 "another master has it" moved
+until_true 15 "it answers" outside get configmap first
+
+step "another one, by the configuration"
+for i in 1 2 3; do
+    jq --arg to "$second" '.installed.virtualAddress = $to' "$work/$i/cluster.json" >"$work/json" && cp "$work/json" "$work/$i/cluster.json" || fail "cluster.json"
+    host "$i" stop balance >/dev/null && host "$i" start balance >/dev/null || fail "start the relay anew"
+done
+sed -i "s/$address/$second/" "$work/kubeconfig"
+until_true 20 "the new one answers, and the certificates name it" outside get configmap first
+[ -z "$(who)" ] || fail "the old one is still there: $(who)"
+rm "$work/kubeconfig"
+[ ! -e "$work/two" ] || fail "two masters had it at a time: $(cat "$work/two")"
