@@ -111,7 +111,7 @@ until_true 5 "the refusal" told '"resource":"secrets"' '"username":"hook"'
 event=$(told '"resource":"secrets"' '"username":"hook"')
 jq -e '.level == "Metadata" and .responseStatus.code == 403 and .annotations["authorization.k8s.io/decision"] == "forbid"' <<<"$event" \
     >/dev/null || fail "the event of a refusal: $event"
-refuse "secrets in the log" "$(base64 <<<0123456789abcdef | cut -c1-16)" "$(cat "$work"/audit/*)"
+refuse_output "secrets in the log" "$(base64 <<<0123456789abcdef | cut -c1-16)" cat "$work"/audit/*
 
 step "secrets in the store"
 stored() { rsctl get "/registry/secrets/default/$1" --print-value-only | tr -d '\0' | head -c 60; }

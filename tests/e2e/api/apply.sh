@@ -33,7 +33,9 @@ expect "201 then 200" '^201 200$' "$(for i in 1 2; do api "$maps/n?fieldManager=
 expect "owner" '^one Apply -$' "$(owners configmaps/$ns/m)"
 expect "its fields" '^\{"f:data":\{"f:a":\{\},"f:b":\{\}\}\}$' "$(fields configmaps/$ns/m one)"
 before=$(version_of configmaps/$ns/m)
-read -rt 1.1 <> <(:) || true # another second on the clock of the entries
+applied_at=$EPOCHSECONDS # managedFields has times in whole seconds
+clock_moved() { [ "$EPOCHSECONDS" -gt "$applied_at" ]; }
+until_true 5 "the next second has begun" clock_moved
 out=$(apply $maps/m one '{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"m"},"data":{"a":"1","b":"1"}}')
 expect "the same again changes nothing" "^$before\$" "$(version_of configmaps/$ns/m)"
 out=$(apply $maps/m two '{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"m"},"data":{"a":"2"}}')
@@ -69,7 +71,7 @@ kubectl-patch Update -$' "$(owners configmaps/$ns/m | sort -k2,2 -k1,1)"
 api "$maps/m" -X PATCH -H 'Content-Type: application/merge-patch+json' -A 'tool/1.0 (x)' -o /dev/null --data-binary '{"data":{"q":"1"}}'
 expect "the first word of User-Agent" '^\{"f:data":\{"f:q":\{\}\}\}$' "$(fields configmaps/$ns/m tool)"
 api "$maps/m?fieldManager=drop" -X PATCH -H 'Content-Type: application/merge-patch+json' -o /dev/null --data-binary '{"data":{"q":null}}'
-refuse "a removed field is nobody's" tool "$(owners configmaps/$ns/m)"
+refuse_output "a removed field is nobody's" tool owners configmaps/$ns/m
 expect "a list with nothing resets" '^$' "$(api "$maps/m" -X PATCH -H 'Content-Type: application/merge-patch+json' -o /dev/null --data-binary '{"metadata":{"managedFields":[{}]}}'; owners configmaps/$ns/m)"
 kubectl patch configmap m -p '{"data":{"p":"2"}}' >/dev/null || fail "patch"
 expect "and stays reset" '^$' "$(owners configmaps/$ns/m)"
@@ -108,7 +110,7 @@ for release in 1.27 1.30 1.32 1.33; do
     out=$("$program" apply --server-side --force-conflicts -f "$work/$name.yaml" 2>&1) || fail "forced: $out"
     expect "forced" "deployment.apps/$name serverside-applied" "$out"
     expect "two replicas" '^2$' "$(stored "$key" | jq .spec.replicas)"
-    refuse "the old managers are gone" 'client-side-apply|scale' "$(owners "$key")"
+    refuse_output "the old managers are gone" 'client-side-apply|scale' owners "$key"
     expect "kubectl applies" '^kubectl Apply -$' "$(owners "$key" | grep '^kubectl ')"
     expect "a port's key has its default protocol" 'k:\{\\"containerPort\\":80,\\"protocol\\":\\"TCP\\"\}' "$(fields "$key" kubectl)"
     unchanged() { # the controllers' own writes come to an end

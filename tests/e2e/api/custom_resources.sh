@@ -60,7 +60,7 @@ widget a '{color: red, ports: [{name: http, port: 80}]}' | kubectl create -f - >
 expect "its defaults" '^1 5$' "$(kubectl get widget a -o jsonpath='{.spec.replicas} {.spec.most}')"
 expect "an unknown field" 'unknown field "spec.size"' "$(widget b '{size: 3}' | kubectl create -f - 2>&1)"
 expect "the same, tolerated" 'Warning: unknown field "spec.size"' "$(widget b '{size: 3}' | kubectl create --validate=warn -f - 2>&1)"
-refuse "what was dropped" size "$(kubectl get wd b -o yaml)"
+refuse_output "what was dropped" size kubectl get wd b -o yaml
 expect "a wrong value" 'spec.color: Unsupported value: "green": supported values: "red", "blue"' "$(widget c '{color: green}' | kubectl create -f - 2>&1)"
 expect "a rule" 'spec: Invalid value: "object": more than the most' "$(kubectl patch wd a --type merge -p '{"spec":{"replicas":6}}' 2>&1)"
 

@@ -136,7 +136,7 @@ patroni_fails_over() {
     until_true 60 "the replica leads, with every row" promoted
     kubectl uncordon node-4 node-5 >/dev/null || fail "uncordon"
     until_true 120 "the old leader follows" running app=patroni 2
-    refuse "Patroni cannot watch" "KeyError" "$(kubectl logs -l app=patroni --tail=-1)"
+    refuse_output "Patroni cannot watch" "KeyError" kubectl logs -l app=patroni --tail=-1
 }
 
 prometheus() { kubectl get --raw "/api/v1/namespaces/prometheus/services/prometheus-server:80/proxy/api/v1/$1"; }

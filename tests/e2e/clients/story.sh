@@ -57,7 +57,7 @@ step "a deleted pod is replaced"
 victim=$(kubectl get pods -o 'jsonpath={.items[0].metadata.name}')
 expect "delete" "deleted" "$(kubectl delete pod "$victim" 2>&1)"
 until_true 20 "5 of 5 again" running app=web 5
-refuse "pods" "^$victim " "$(kubectl get pods --no-headers)"
+refuse_output "pods" "^$victim " kubectl get pods --no-headers
 
 step "what came of it in events"
 has_event() { kubectl get events | grep " $1 "; }
@@ -141,9 +141,9 @@ prefix=$(tag) network=$(grep -oE '172\.30\.[0-9]+\.' "$KUBECONFIG" | head -n 1)
 out=$(keelson down 2>&1) || fail "down: $out"
 expect "down" "nothing is left" "$out"
 [ ! -e "$CLUSTER_DIR" ] || fail "the folder is still there: $(ls -A "$CLUSTER_DIR")"
-refuse "namespaces" "$prefix" "$(ip netns list)"
-refuse "network devices" "$prefix" "$(ip -o link)"
-refuse "mounts" "$CLUSTER_DIR|$prefix" "$(cat /proc/self/mountinfo)"
+refuse_output "namespaces" "$prefix" ip netns list
+refuse_output "network devices" "$prefix" ip -o link
+refuse_output "mounts" "$CLUSTER_DIR|$prefix" cat /proc/self/mountinfo
 refuse "packet rules" "$prefix|$network" "$(nft list ruleset 2>&1)"
 [ -z "$(find /sys/fs/cgroup -maxdepth 2 -name "keelson-${prefix#kn}")" ] || fail "cgroups are left"
 echo "$CLUSTER_DIR" >"$work/pattern"

@@ -57,6 +57,16 @@ expect() { # what, wanted extended regular expression, text
 refuse() { # what, unwanted extended regular expression, text
     if grep -qE -- "$2" <<<"$3"; then fail "$1: did not want /$2/, got: $3"; fi
 }
+# A command that fails prints nothing unwanted either, so its status counts.
+refuse_output() { # what, unwanted extended regular expression, command…
+    local output
+    output=$("${@:3}") || fail "$1: ${*:3} failed"
+    refuse "$1" "$2" "$output"
+}
+is_gone() { # the arguments of kubectl get
+    local found
+    found=$(kubectl get --ignore-not-found -o name "$@") && [ -z "$found" ]
+}
 # Pods run on the node agent's own runtime, or with E2E_RUNTIME=containerd on one for each node.
 on_containerd() { [ "${E2E_RUNTIME:-own}" = containerd ]; }
 if on_containerd; then

@@ -124,4 +124,4 @@ events() { kubectl get events --field-selector involvedObject.kind=Ingress -o 'j
 until_output 10 "a Secret" '^wrong: Secret default/none: there is none' events
 until_output 10 "a path that another one has" '^wrong: a.example/x/ leads where Ingress default/names says' events
 until_output 10 "a Service" '^names: there is no Service default/gone' events
-refuse "what the ingresses say" "ERROR" "$(cat "$CLUSTER_DIR"/logs/node-?.ingress.log)"
+refuse_output "what the ingresses say" "ERROR" cat "$CLUSTER_DIR"/logs/node-?.ingress.log

@@ -83,7 +83,7 @@ done
 events() { kubectl get events --field-selector reason=Refused -o 'jsonpath={range .items[*]}{.involvedObject.name}: {.message}{"\n"}{end}'; }
 until_output 60 "the Ingress has an event" '^bad: not served: .*poisoned' events
 until_output 60 "the HTTPRoute has an event" '^bad-route: not served: .*poisoned' events
-refuse "events of the others" '^(first|long|behind-key|other-key|many|route|main):' "$(events)"
+refuse_output "events of the others" '^(first|long|behind-key|other-key|many|route|main):' events
 until_output 60 "and a condition" '^False$' kubectl get httproute bad-route -o 'jsonpath={.status.parents[0].conditions[0].status}'
 
 step "a corrected object is served"

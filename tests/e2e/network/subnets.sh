@@ -33,7 +33,7 @@ there() { [ "$(ways 1 | wc -l)" = 2 ] && [ "$(ways 3 | wc -l)" = 2 ]; }
 until_true 10 "the ways are there" there
 expect "to the neighbour" "via $network.2 dev eth0" "$(ways 1)"
 expect "to the other subnet" "dst $far.3 .* dev keelson-vxlan" "$(ways 1)"
-refuse "from the other subnet" "dev eth0" "$(ways 3)"
+refuse_output "from the other subnet" "dev eth0" ways 3
 from() { kubectl exec "on-$1" -- "${@:2}"; }
 answers() { from "$1" curl -gsf -m 1 "$2:8080" | grep "$3"; }
 until_true 5 "a pod of the other subnet answers" answers alpha "$charlie" on-charlie

@@ -38,7 +38,7 @@ started_once() { # label
         at_once grep -qsx main "$seen/$name" # a container is Running before its shell has written
         [ "$(xargs <"$seen/$name")" = "first main" ] || fail "$name: its containers started: $(xargs <"$seen/$name")"
     done
-    refuse "restarts" "[1-9]" "$(kubectl get pods -l "app=$1" -o 'jsonpath={.items[*].status.containerStatuses[*].restartCount} {.items[*].status.initContainerStatuses[*].restartCount}')"
+    refuse_output "restarts" "[1-9]" kubectl get pods -l "app=$1" -o 'jsonpath={.items[*].status.containerStatuses[*].restartCount} {.items[*].status.initContainerStatuses[*].restartCount}'
 }
 
 step "killed while a pod begins"

@@ -139,7 +139,7 @@ step "containerd is killed: containers go on, the node says so"
 kill -9 "$(cat "$CLUSTER_DIR/data/node-1/containerd/pid")"
 until_true 20 "not ready" ready_is "^False .*container runtime is down"
 expect "the pod answers" "on $pod" "$(ip netns exec "$(tag)-node-1" curl -sf -m 5 "$address:8080")"
-refuse "a probe that nobody could run" "Killing +pod/$pod .*liveness" "$(kubectl get events)"
+refuse_output "a probe that nobody could run" "Killing +pod/$pod .*liveness" kubectl get events
 kubectl delete deployment web --wait=false >/dev/null || fail "delete"
 containerd_start node-1
 until_true 20 "ready again" ready_is "^True "

@@ -90,7 +90,7 @@ expect "calls for the other image" "^0$" "$(calls public)"
 if [ -z "${KUBELET:-}" ]; then
     expect "the event" "pod/six .*the credential provider first failed" "$(kubectl get events)"
     expect "the log" "credential provider failed.*exit code 1: cat: .*first.broken" "$(cat "$CLUSTER_DIR/logs/node-1.nodeagent.log")"
-    refuse "the plugin's output in an event" "first\.broken" "$(kubectl get events)"
+    refuse_output "the plugin's output in an event" "first\.broken" kubectl get events
 fi
 
 step "a response for the registry covers its other images, but only those that the provider matches"

@@ -46,7 +46,7 @@ spec:
     - {name: lib, mountPath: /lib}
     - {name: lib64, mountPath: /lib64}
 YAML
-refuse "what is said of the driver" Warning "$(cat "$work/said")"
+refuse_output "what is said of the driver" Warning cat "$work/said"
 is_registered() { [ "$(kubectl get csinode node-1 -o 'jsonpath={.spec.drivers[*].name} {.spec.drivers[*].nodeID} {.spec.drivers[*].allocatable.count}')" = "$driver here 7" ]; }
 until_true 20 "it is known" is_registered
 until_output 10 "the node's annotation" "\"$driver\":\"here\"" kubectl get node node-1 -o yaml
@@ -69,7 +69,7 @@ kind: PersistentVolumeClaim
 metadata: {name: $1}
 spec: {accessModes: [ReadWriteMany], storageClassName: by-hand, volumeMode: ${3:-Filesystem}, volumeName: $1, resources: {requests: {storage: 1Gi}}}
 YAML
-    refuse "what is said of the volume $1" Warning "$(cat "$work/said")"
+    refuse_output "what is said of the volume $1" Warning cat "$work/said"
 }
 pod() { # name, source of its volume, script
     kubectl apply -f - >"$work/said" 2>&1 <<YAML || fail "apply the pod $1: $(cat "$work/said")"
@@ -84,7 +84,7 @@ spec:
   containers:
   - {name: main, image: "keelson/demo:1", command: [sh, -c, "$3"], securityContext: {runAsUser: 1000}, volumeMounts: [{name: data, mountPath: /data}]}
 YAML
-    refuse "what is said of $1" Warning "$(cat "$work/said")"
+    refuse_output "what is said of $1" Warning cat "$work/said"
 }
 
 step "two pods write to one volume"
@@ -116,7 +116,7 @@ until_true 30 "its volume is taken back" called "NodeUnpublishVolume handle-shel
 until_true 10 "and one that nobody else knows of" called "NodeUnpublishVolume lost"
 [ -n "$(find "$CLUSTER_DIR" -name globalmount)" ] || fail "the node's folder for the volume is gone"
 [ "$(kubectl exec second -- cat /data/second)" = second ] || fail "the other pod lost its volume"
-refuse "what was called while a pod had the volume" NodeUnstageVolume "$(calls)"
+refuse_output "what was called while a pod had the volume" NodeUnstageVolume calls
 kubectl delete pod second >/dev/null || fail "delete"
 until_true 10 "and from the node after the last pod" called "NodeUnpublishVolume handle-shelf NodeUnstageVolume handle-shelf"
 [ -s "$work/data/handle-shelf/second" ] || fail "what was written is gone"

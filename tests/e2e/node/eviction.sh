@@ -47,7 +47,7 @@ kubectl create -f - >/dev/null <<'JSON' || fail "create"
 JSON
 until_true 40 "the files were counted once more" evicted witness "exceeds the total limit of containers 1Mi"
 expect "the others" "^Running Running Running$" "$(kubectl get pod sidecar prepared restarted -o 'jsonpath={.items[*].status.phase}')"
-refuse "their events" "Evicted +pod/(sidecar|prepared|restarted)" "$(kubectl get events)"
+refuse_output "their events" "Evicted +pod/(sidecar|prepared|restarted)" kubectl get events
 kubectl delete pod sidecar prepared restarted >/dev/null || fail "delete"
 
 step "too little memory"

@@ -141,13 +141,14 @@ expect "a log in base64" "$(echo tick 1 | base64)" "$(spoken base64.binary.k8s.i
 
 step "debug: a container beside those that run"
 for client in "${clients[0]}" "${clients[-1]}"; do
-    out=$( (for _ in $(seq 100); do
-            kubectl get pod ticker -o 'jsonpath={.status.ephemeralContainerStatuses[*].state.running}' | grep -q startedAt && break
-            read -rt 0.1 <> <(:) || true
-        done
-        read -rt 1 <> <(:) || true # until kubectl is attached: only it knows
-        echo 'ps; exit 0'; read -rt 5 <> <(:) || true) | timeout 60 script -qec "$client debug -it ticker --image=keelson/demo:1 --target=c -- sh" /dev/null)
-    expect "${client##*/}: it sees the processes of its target" "1 .*while :; do" "$out"
+    : >"$work/debug"
+    # kubectl prints the hint when it attaches. The input stays open until the output has arrived.
+    {
+        until_true 30 "kubectl debug attaches" grep -q "try pressing enter" "$work/debug" >&2
+        echo 'ps; exit 0'
+        until_true 20 "ps has run" grep -q "while :; do" "$work/debug" >&2
+    } | timeout 60 script -qefc "$client debug -it ticker --image=keelson/demo:1 --target=c -- sh" /dev/null >"$work/debug"
+    expect "${client##*/}: it sees the processes of its target" "1 .*while :; do" "$(cat "$work/debug")"
 done
 kubectl create serviceaccount nobody >/dev/null
 kubectl config view --raw --minify >"$work/nobody.kubeconfig"

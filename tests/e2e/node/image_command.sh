@@ -43,7 +43,7 @@ runs second node-2 example.com/team/shop:v2 2
 out=$(image list) || fail "list: $out"
 expect "the list" "^node-1 +docker.io/library/shop:1 +$(jq -r '.[0].Config[:12]' manifest-1.json) +[0-9.]+ MiB +imported +yes$" "$out"
 expect "the list" "^node-1 +docker.io/library/shop:2 .* imported +no$" "$out"
-refuse "--node" node-1 "$(image list --node node-2)"
+refuse_output "--node" node-1 image list --node node-2
 is_reported() { kubectl get node node-1 -o 'jsonpath={.status.images}' | grep docker.io/library/shop:2; }
 on_containerd || until_true 20 "the Node lists it" is_reported
 
@@ -51,7 +51,7 @@ step "compressed, from a pipe, under another name; the last import wins"
 gzip -1 <1.tar >1.tar.gz
 imports docker.io/library/moving:latest 1.tar.gz --name moving --node node-1
 expect "a hint" imagePullPolicy "$out"
-refuse "the other node" moving "$(image list --node node-2)"
+refuse_output "the other node" moving image list --node node-2
 imports docker.io/library/moving:latest - --name moving < <(zstd -1 <2.tar)
 runs moving node-1 moving 2
 
@@ -117,8 +117,8 @@ kubectl delete pods --all >/dev/null || fail "delete"
 none_in_use() { ! image list | grep "imported *yes"; }
 until_true 20 "no pod is left" none_in_use
 for name in $(image list | awk '$6 == "imported" {print $2}' | sort -u); do out=$(image remove "$name") || fail "remove $name: $out"; done
-refuse "the list" "imported|shop" "$(image list)"
-refuse "their blobs" . "$(find "$CLUSTER_DIR"/data/node-*/imported/blobs -type f)"
+refuse_output "the list" "imported|shop" image list
+refuse_output "their blobs" . find "$CLUSTER_DIR"/data/node-*/imported/blobs -type f
 kubectl run late --image shop:1 --image-pull-policy Never >/dev/null || fail "run"
 is_missing() { kubectl get pod late | grep ErrImageNeverPull; }
 until_true 20 "a pod no longer finds it" is_missing

@@ -8,7 +8,6 @@ step "up"
 out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"
 phase_is() { [ "$(kubectl get "$1" -o 'jsonpath={.status.phase}')" = "$2" ]; }
 told() { kubectl get events --no-headers | grep -E "$1"; }
-is_gone() { ! kubectl get "$1" >/dev/null 2>&1; }
 folder_of() { kubectl get pv "$(kubectl get pvc "$1" -o 'jsonpath={.spec.volumeName}')" -o 'jsonpath={.spec.hostPath.path}'; }
 
 claim() { # name, further members of its spec
@@ -83,7 +82,7 @@ spec:
       - {name: main, image: "keelson/demo:1", command: [sh, -c, "echo begun >>/data/f; sleep 1000"], volumeMounts: [{name: data, mountPath: /data}]}
   volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}]
 YAML
-refuse "what is said of the set" Warning "$(cat "$work/said")"
+refuse_output "what is said of the set" Warning cat "$work/said"
 pod scratch "ephemeral: {volumeClaimTemplate: {spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}}" "echo x >/data/f"
 begun() { [ "$(kubectl exec db-0 -- grep -c begun /data/f 2>/dev/null)" = "$1" ]; }
 until_true 30 "the set's pod runs" begun 1

@@ -57,7 +57,7 @@ end_loads() { # how many at least of each, which: none has failed
     rm "$work/load"
     wait "${loads[@]}"
     for kind in "$@"; do
-        refuse "$kind" "FAILED" "$(cat "$work/$kind.told")"
+        refuse_output "$kind" "FAILED" cat "$work/$kind.told"
     done
     echo "  $(cat "$work"/*.told | grep -c ok) requests, none failed"
 }
@@ -79,7 +79,7 @@ wait "$rotation" 2>/dev/null
 flock "$work/2/pki" sh -c 'cd "$1" && cp admin.crt admin.crt.next && cp scheduler.crt other && mv other admin.crt' sh "$work/2/pki" || fail "an interrupted renewal"
 host 3 pki rotate-ca >"$work/rotate.3" 2>&1 || fail "go on: $(cat "$work/rotate.3")"
 [ ! -e "$work/2/pki/admin.crt.next" ] || fail "the interrupted renewal is not completed"
-refuse "go on" "making new authorities" "$(cat "$work/rotate.3")"
+refuse_output "go on" "making new authorities" cat "$work/rotate.3"
 expect "who is away" "not Ready, and follow once they are: echo" "$(cat "$work/rotate.3")"
 expect "what comes next" "keelson pki rotate-ca --finish" "$(cat "$work/rotate.3")"
 signed() { on "$1" openssl s_client -connect "$network.$1:$2" "${@:3}" </dev/null 2>/dev/null | openssl x509 -noout -issuer; }

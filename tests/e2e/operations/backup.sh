@@ -54,7 +54,7 @@ token=$(kubectl create token robot --duration 1h) || fail "its token"
 old=$(cat "$KUBECONFIG")
 host "$at" snapshot save "$work/saved" >/dev/null || fail "save"
 [ "$(stat -c %a "$work/saved")" = 600 ] || fail "others may read it"
-refuse "what is in it" "hidden|PRIVATE KEY" "$(strings "$work/saved")"
+refuse_output "what is in it" "hidden|PRIVATE KEY" strings "$work/saved"
 for i in 1 2 3; do host "$i" down >/dev/null || fail "down"; done
 
 step "restored on an empty host"

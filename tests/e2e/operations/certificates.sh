@@ -47,7 +47,7 @@ on 2 "$kubectl_program" --kubeconfig "$work/2/admin.kubeconfig" get configmap mo
 helpers+=("$watch")
 wait "${helpers[@]:0:4}"
 for kind in writes reads node store; do
-    refuse "$kind" "FAILED" "$(cat "$work/$kind.told")"
+    refuse_output "$kind" "FAILED" cat "$work/$kind.told"
     [ "$(grep -c ok "$work/$kind.told")" -gt "$((long / 10))" ] || fail "only $(grep -c ok "$work/$kind.told") requests of $kind"
 done
 echo "  $(cat "$work"/*.told | grep -c ok) requests, none failed"
@@ -77,7 +77,7 @@ for i in 1 2 3 4; do
     [ "$(grep -c 'is renewed' "$work/$i/logs/balance.keeper.log")" -gt 1 ] || fail "host $i has renewed nothing"
 done
 expect "status" "apiserver-master +0\.00 " "$(host 1 status)"
-refuse "logs" "certificate has expired|certificate was refused" "$(cat "$work"/[1-4]/logs/*)"
+refuse_output "logs" "certificate has expired|certificate was refused" cat "$work"/[1-4]/logs/*
 
 step "a node that was off until its certificates had ended"
 expect "status" "node +0 .*HAS ENDED" "$(host 5 status)"

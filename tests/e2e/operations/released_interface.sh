@@ -143,11 +143,7 @@ interrupted() { # what it says before it is interrupted, then the command
     helpers+=("$process")
     until_true 15 "rsctl $1 says its part" grep -qE -- "$wanted" "$work/said"
     kill "$process"
-    local looks=0
-    ends() { # whoever is not heard says it again
-        [ $((looks += 1)) != 20 ] || kill "$process"
-        ! kill -0 "$process"
-    }
+    ends() { ! kill -0 "$process"; }
     until_true 20 "it ends" ends
     wait "$process"
 }

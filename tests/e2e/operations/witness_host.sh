@@ -47,7 +47,7 @@ enough() { [ "$(grep -c . "$work/told")" -gt 20 ]; }
 until_true 30 "more than 20 requests" enough
 rm "$work/load"
 wait "$load"
-refuse "requests meanwhile" "FAILED" "$(cat "$work/told")"
+refuse_output "requests meanwhile" "FAILED" cat "$work/told"
 pids | diff "$work/pids" - || fail "processes were started anew"
 for i in 1 2 3; do
     for file in ca store-ca; do

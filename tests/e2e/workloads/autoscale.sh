@@ -17,7 +17,7 @@ use='[0-9]+m +[0-9]+Mi'
 until_output 20 "top pods" "^web-[^ ]+ +$use" kubectl top pods -l app=web --no-headers
 expect "containers" "^web-[^ ]+ +demo +$use" "$(kubectl top pods --containers 2>&1)"
 expect "everywhere" "^default +web-[^ ]+ +$use" "$(kubectl top pods -A --sort-by=cpu 2>&1)"
-refuse "no other labels" "web-" "$(kubectl top pods -l app=none 2>&1)"
+expect "no other labels" "^No resources found" "$(kubectl top pods -l app=none 2>&1)"
 expect "a pod by name" "^web-[^ ]+ +$use" "$(kubectl top pod "$(kubectl get pods -o 'jsonpath={.items[0].metadata.name}')" 2>&1)"
 until_output 20 "top nodes" '^node-2 +[0-9]+m +[0-9]+% +[0-9]+Mi +[0-9]+%' kubectl top nodes --sort-by=memory
 until_output 20 "a table" '^node-1 +[0-9]+' kubectl get nodemetrics

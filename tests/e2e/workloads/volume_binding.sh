@@ -13,7 +13,6 @@ claim() { # name, size, class
 }
 phase_is() { [ "$(kubectl get "$1" -o 'jsonpath={.status.phase}')" = "$2" ]; }
 volume_of() { kubectl get pvc "$1" -o 'jsonpath={.spec.volumeName}'; }
-is_gone() { ! kubectl get "$1" >/dev/null 2>&1; }
 told() { kubectl get events -o 'jsonpath={range .items[*]}{.reason}{"\n"}{end}' | grep -x "$1"; }
 
 step "volumes that are there"
@@ -25,7 +24,8 @@ expect "the smallest that is large enough" '^middle$' "$(volume_of data)"
 until_true 5 "so is the volume" phase_is pv/middle Bound
 expect "growing" 'only dynamically provisioned pvc can be resized' "$(kubectl patch pvc data -p '{"spec":{"resources":{"requests":{"storage":"3Gi"}}}}' 2>&1)"
 kubectl delete pv middle --wait=false >/dev/null
-sleep 1
+# The controller handles volumes in order, so it has seen that deletion once it has released a later one.
+kubectl delete pv small --timeout=20s >/dev/null || fail "delete a free volume"
 phase_is pv/middle Bound || fail "a bound volume went"
 kubectl delete pvc data >/dev/null || fail "delete the claim"
 until_true 10 "the volume goes after its claim" is_gone pv/middle
@@ -53,8 +53,7 @@ kubectl patch pvc folder -p '{"spec":{"resources":{"requests":{"storage":"3Gi"}}
 until_true 5 "it grows" told VolumeResizeSuccessful
 expect "the claim's row" "^folder +Bound +$volume +3Gi +RWO +local-path " "$(kubectl get pvc folder --no-headers)"
 kubectl delete pvc folder >/dev/null || fail "delete the claim"
-sleep 1
-expect "the folder is the agent's to remove" '^\["keelson.io/local-path"\]$' "$(kubectl get pv "$volume" -o 'jsonpath={.metadata.finalizers}')"
+until_output 10 "only the agent's finalizer is left" '^\["keelson.io/local-path"\]$' kubectl get pv "$volume" -o 'jsonpath={.metadata.finalizers}'
 kubectl delete node n >/dev/null || fail "delete the node"
 until_true 10 "no agent will" is_gone "pv/$volume"
 until_true 5 "and somebody is told" told VolumeFolderLeft

@@ -48,7 +48,7 @@ rolled_out ds/logs
 expect "history" "^2 " "$(kubectl rollout history ds/logs)"
 kubectl rollout undo ds/logs >/dev/null || fail "undo"
 rolled_out ds/logs
-refuse "after undo" "LEVEL" "$(kubectl get pods -l app=logs -o yaml)"
+refuse_output "after undo" "LEVEL" kubectl get pods -l app=logs -o yaml
 
 step "a StatefulSet comes in order, and no name runs twice, whoever dies during its update"
 mark='mkdir /shared/names/$HOSTNAME || echo $HOSTNAME >>/shared/twice; trap "rmdir /shared/names/$HOSTNAME; exit" TERM; while :; do sleep 1 & wait $!; done'

@@ -13,6 +13,7 @@
 #define BIG_BYTES (64 * 1024 * 1024)
 #define PIECE_BYTES (64 * 1024)
 #define WINDOW_BYTES (256 * 1024)
+#define CLOSE_MS_MAX 30000
 #define PENDING_MAX (WINDOW_BYTES + 2 * PIECE_BYTES)
 
 /* The server's side of one tunnel: echoes, with back-pressure. */
@@ -38,7 +39,7 @@ struct fixture {
     size_t pending_max, sent, received, pauses;
     uint64_t sum_sent, sum_received;
     struct buf got;
-    struct timer slow;
+    struct timer slow, deadline;
     bool collect;
     struct net_conn raw;
     struct buf raw_got;
@@ -282,6 +283,21 @@ static void a_slow_reader_costs_no_memory(void **state)
         fail_msg("%zu bytes were pending", f->pending_max);
 }
 
+static void on_deadline(struct timer *t) { uv_env_stop(container_of(t, struct fixture, deadline)->uv); }
+
+/* Runs the loop until the server has closed its side, and the client its own if `both`. */
+static void assert_closes(struct fixture *f, bool both)
+{
+    const uint64_t until_ms = clock_monotonic_ms(&f->env->clock) + CLOSE_MS_MAX;
+    timer_init(&f->deadline, on_deadline);
+    loop_timer_start(&f->env->loop, &f->deadline, CLOSE_MS_MAX + 100);
+    while ((f->server_closed == 0 || (both && !f->client_closed)) && clock_monotonic_ms(&f->env->clock) < until_ms)
+        uv_env_run(f->uv, NULL, NULL);
+    loop_timer_stop(&f->env->loop, &f->deadline);
+    assert_int_equal(f->server_closed, 1);
+    assert_true(f->client_closed || !both);
+}
+
 static void the_server_leaves(void **state)
 {
     struct fixture *f = *state;
@@ -289,8 +305,8 @@ static void the_server_leaves(void **state)
     dial(f, "/echo");
     until_received(f, strlen("hello "));
     http_tunnel_write(&f->client, SLICE("bye"));
-    while (!f->client_closed || f->server_closed == 0)
-        uv_env_run(f->uv, NULL, NULL);
+    assert_closes(f, true);
+    assert_string_equal(f->got.data, "hello ");
 }
 
 static void last_words_arrive(void **state)
@@ -313,8 +329,7 @@ static void a_client_that_leaves_a_paused_server_is_noticed(void **state)
     until_received(f, strlen("hello "));
     http_tunnel_pause(&f->last->tunnel, true);
     http_tunnel_close(&f->client, false);
-    while (f->server_closed == 0)
-        uv_env_run(f->uv, NULL, NULL);
+    assert_closes(f, false);
 }
 
 static void an_ordinary_answer_is_one(void **state)

@@ -14,6 +14,7 @@ struct process {
     struct uv_env *uv;
     struct timer look;
     unsigned asked, ready_after, wanted;
+    unsigned looks_after; /* further looks after the wanted messages, to see unwanted ones */
     int manager;
     struct buf said;
 };
@@ -33,11 +34,13 @@ static void on_look(struct timer *t)
         text[n] = '\0';
         assert_true(p->asked > p->ready_after); /* nothing before it is ready */
         buf_printf(&p->said, "%s ", text);
-        if (--p->wanted == 0)
-            uv_env_stop(p->uv);
+        if (p->wanted > 0 && --p->wanted == 0 && p->looks_after == 0)
+            break;
     }
-    if (p->wanted > 0)
+    if (p->wanted > 0 || p->looks_after-- > 0)
         loop_timer_start(&uv_env_env(p->uv)->loop, t, 5);
+    else
+        uv_env_stop(p->uv);
 }
 
 static int listen_at(const char *name)
@@ -86,7 +89,7 @@ static void test_watchdog_of_another(void **state)
     (void)state;
     char name[64];
     (void)snprintf(name, sizeof name, "@keelson-notify-%d", (int)getpid());
-    struct process p = {.wanted = 1};
+    struct process p = {.wanted = 1, .looks_after = 4}; /* a watchdog would be due after 10 ms */
     run(&p, name, "30000", "1");
     assert_string_equal(p.said.data, "READY=1 ");
     buf_release(&p.said);
