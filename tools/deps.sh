@@ -4,7 +4,7 @@
 #   deps.sh          the build, the product, and its tests, whose clients' libraries lie beside the system (deps_clients.sh)
 #   deps.sh run      the build and the product: `make up`
 #   deps.sh bench    all, the peer that `make bench-store` compares with, and what tests/bench/throughput sends by
-#   deps.sh long     all, and what only `make check-all` uses; it skips the steps that lack something
+#   deps.sh long     all, and what only `make check-all` uses
 set -euo pipefail
 
 die() { echo "deps: $*" >&2; exit 1; }
@@ -61,7 +61,7 @@ clients() {
     "$here/deps_clients.sh" && "$here/deps_kube.sh" "$([ "$what" = long ] && echo long || echo all)" && "$here/deps_etcd.sh" && "$here/deps_prometheus.sh" &&
         { [ "$what" != long ] || { "$here/deps_etcd_clients.sh" && "$here/deps_python_client.sh" && "$here/deps_hosts.sh"; }; } &&
         (cd "$here/.." && . tests/clients/build.sh && clients_go >/dev/null) &&
-        { "$here/../tests/released/build.sh" >/dev/null || [ $? = 77 ]; } # no history, nothing to build
+        "$here/../tests/released/build.sh" >/dev/null
 }
 if [ -z "$missing" ] && clients 2>/dev/null; then
     report

@@ -2,7 +2,7 @@
 # Sourced in the repository's root. KUBERNETES selects the real one's version; without that program the script exits with 77.
 # shellcheck shell=bash
 die() { echo "differential: $*"; exit 1; }
-peer=$(tests/support/kube_apiserver.sh "${KUBERNETES:-}") || { echo "$peer"; exit 77; }
+peer=$(tests/support/kube_apiserver.sh "${KUBERNETES:-}") || { echo "$peer"; exit 1; }
 bin=${KEELSON_BIN:-$PWD/build/release/bin}
 [ -x "$bin/apiserver" ] || die "build first: make"
 

@@ -6,8 +6,8 @@
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
 suite=${1:?usage: tests/machines/bare.sh bookworm|trixie}
-[ "$(id -u)" = 0 ] || { echo "this needs root"; exit 77; }
-mirror=$(tools/debian_mirror.sh url) || { echo "apt knows no Debian mirror here"; exit 77; }
+[ "$(id -u)" = 0 ] || { echo "this needs root"; exit 1; }
+mirror=$(tools/debian_mirror.sh url) || { echo "apt knows no Debian mirror here"; exit 1; }
 work=$(mktemp -d /var/tmp/keelson-bare-XXXXXX)
 root=${BARE_ROOT:-$work/root}
 trap 'rm -rf --one-file-system "$work"' EXIT

@@ -7,11 +7,11 @@
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
 for program in linux.uml debootstrap mkfs.ext4 depmod kubectl; do
-    command -v "$program" >/dev/null || { echo "$program is missing: tools/deps.sh long installs it"; exit 77; }
+    command -v "$program" >/dev/null || { echo "$program is missing: tools/deps.sh long installs it"; exit 1; }
 done
-[ "$(id -u)" = 0 ] || { echo "this needs root"; exit 77; }
+[ "$(id -u)" = 0 ] || { echo "this needs root"; exit 1; }
 mirror=$(tools/debian_mirror.sh url)
-[ -n "$mirror" ] || { echo "apt knows no Debian mirror here"; exit 77; }
+[ -n "$mirror" ] || { echo "apt knows no Debian mirror here"; exit 1; }
 work=$(mktemp -d /var/tmp/keelson-boot-XXXXXX)
 root=$work/root
 net=kboot-$$

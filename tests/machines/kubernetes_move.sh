@@ -4,7 +4,7 @@
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
 BASH_ARGV0=tests/machines/kubernetes_move.sh # lib.sh starts it again from here
-peer=$(tests/support/kube_apiserver.sh) || { echo "$peer"; exit 77; }
+peer=$(tests/support/kube_apiserver.sh) || { echo "$peer"; exit 1; }
 . tests/e2e/lib/lib.sh
 id=00000000000000f1
 openssl ecparam -name prime256v1 -genkey -noout -out "$work/accounts.key" && openssl ec -in "$work/accounts.key" -pubout -out "$work/accounts.pub" 2>/dev/null ||

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Builds the programs of the released version from the history, once, into the user's cache, and prints their folder. Ends with 77
-# where the history does not have them.
+# Builds the programs of the released version from the history, once, into the user's cache, and prints their directory.
+# A shallow clone fetches the history first.
 #   tests/released/build.sh [COMMIT]            by default the first release
 #   tests/released/build.sh COMMIT PROGRAM      one further program, such as ingress, in a directory of its own
 set -uo pipefail
@@ -8,7 +8,8 @@ commit=${1:-eeaf75a}
 programs=(raftstore apiserver controllers scheduler nodeagent netproxy rsctl keelson)
 [ -z "${2:-}" ] || programs=("$2")
 cd "$(dirname "$0")/../.." || exit 1
-full=$(git rev-parse -q --verify "$commit^{commit}" 2>/dev/null) || { echo "the history does not have the released commit $commit" >&2; exit 77; }
+git cat-file -e "$commit^{commit}" 2>/dev/null || git fetch -q --unshallow >&2
+full=$(git rev-parse -q --verify "$commit^{commit}" 2>/dev/null) || { echo "the history does not have the released commit $commit" >&2; exit 1; }
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/keelson old=$cache/released-$full${2:+-$2}
 mkdir -p "$cache" && exec 8>"$old.lock" && flock 8 || exit 1 # another one may be at it
 if [ ! -x "$old/${programs[-1]}" ]; then

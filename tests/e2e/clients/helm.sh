@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # The real Helm, 3 and 4 beside each other on one cluster: a chart with a custom resource, roles, hooks that run as Jobs and Pods, and
-# a Secret that is looked up, from install to uninstall. Upgrades that fail are rolled back. Skipped without Helm (tools/deps_kube.sh).
+# a Secret that is looked up, from install to uninstall. Upgrades that fail are rolled back.
+# check-all: clients
 programs=$(tools/deps_kube.sh folder) # before the home becomes another
 . tests/e2e/lib/lib.sh
-[ -x "$programs/helm-3.17.3" ] && [ -x "$programs/helm-4.2.0" ] || { echo "Helm is missing: make deps loads it where micromamba is"; exit 77; }
+[ -x "$programs/helm-3.17.3" ] && [ -x "$programs/helm-4.2.0" ] || { echo "Helm is missing: make deps loads it where micromamba is"; exit 1; }
 [ "$(id -u)" = 0 ] || fail "this story needs root (network namespaces, containers)"
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 

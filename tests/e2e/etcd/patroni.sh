@@ -4,7 +4,7 @@
 # check-all: etcd
 base=26100
 . tests/e2e/lib/etcd.bash
-[ -e "$etcd_clients/patroni/stamp" ] || { echo "Patroni is missing: run tools/deps.sh long"; exit 77; }
+[ -e "$etcd_clients/patroni/stamp" ] || { echo "Patroni is missing: run tools/deps.sh long"; exit 1; }
 
 # PostgreSQL refuses to be root, and nobody else may read root's cache.
 root=$work/root as_owner=()

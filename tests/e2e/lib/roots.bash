@@ -3,7 +3,7 @@
 [ "$(id -u)" = 0 ] || fail "this needs root"
 command -v debootstrap >/dev/null || fail "debootstrap is missing: run make deps"
 mirror=$(tools/debian_mirror.sh url)
-[ -n "$mirror" ] || { echo "apt knows no Debian mirror here" && exit 77; }
+[ -n "$mirror" ] || { echo "apt knows no Debian mirror here" && exit 1; }
 v2=$([ "$(stat -f -c %T /sys/fs/cgroup)" = cgroup2fs ] && echo yes)
 
 groups() { if [ "$v2" = yes ]; then echo /sys/fs/cgroup; else find /sys/fs/cgroup -mindepth 1 -maxdepth 1 -type d; fi; }

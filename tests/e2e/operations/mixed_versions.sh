@@ -3,8 +3,7 @@
 # through the API and to the store: no write fails, nothing is lost, and a pod runs on. Then masters of both versions in one
 # cluster: led by either, one rolled back, then all new; the histories are judged. The old programs are made from the history, once;
 # without that commit the story is skipped. Needs root.
-old=$(tests/released/build.sh)
-case $? in 0) ;; 77) echo "SKIPPED: the released version is not in the history"; exit 77 ;; *) echo "FAILED: tests/released/build.sh"; exit 1 ;; esac
+old=$(tests/released/build.sh) || { echo "FAILED: tests/released/build.sh"; exit 1; }
 . tests/e2e/lib/lib.sh
 [ "$(id -u)" = 0 ] || fail "this story needs root (network namespaces, containers)"
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
