@@ -67,7 +67,7 @@ UNITS := $(addprefix $(B)/unit/,$(basename $(notdir $(UNIT_SOURCES))))
 .SECONDARY:
 .DELETE_ON_ERROR:
 
-help: ## this list
+help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 12
 
 deps: ## install what build, product and tests need (Debian 12 or 13)
@@ -96,13 +96,13 @@ up: deps-run ## MASTERS=3 NODES=2 INGRESS=1 STATIC=1: start a cluster under .clu
 	@$(if $(STATIC),tools/images_master.sh $(B)/bin build/images)
 	@build/bin/keelson up $(if $(STATIC),--static-masters) --masters $(or $(MASTERS),3) --nodes $(or $(NODES),2) $(if $(INGRESS),--ingress) $(if $(CLUSTER_DIR),--dir $(CLUSTER_DIR))
 
-down: ## end it and leave nothing behind
+down: ## delete that cluster
 	@build/bin/keelson down --dir $(or $(CLUSTER_DIR),.cluster)
 
 demo-images: all # of busybox: what a cluster needs without a registry
 	@tools/images.sh build/images
 
-envtest: $(ENVTEST) $(BINARIES) $(B)/bin/keelson ## build/envtest, for KUBEBUILDER_ASSETS: docs/testing-with-keelson.md
+envtest: $(ENVTEST) $(BINARIES) $(B)/bin/keelson ## build/envtest, for KUBEBUILDER_ASSETS: docs/envtest.md
 
 # What test suites start by these names (tools/keelson/cmd/keelson_envtest.c).
 build/envtest/%: tools/envtest/%
@@ -113,16 +113,16 @@ build/envtest/kube-apiserver: tools/envtest/etcd
 images: demo-images ## make the demo images, and PostgreSQL's from Debian's package
 	@tools/images_postgres.sh build/images
 
-bench: all ## figures of docs/benchmarks.md
+bench: all ## pods, Services and restarts on real nodes
 	@tests/bench/run
 
 bench-api: all ## the apiserver under load; SECTIONS="writes reads lists watches start plain"
 	@tests/bench/api $(SECTIONS)
 
-bench-scale: all ## a control plane at size; NODES=5000 PODS=50000 MINUTES=30
+bench-scale: all ## a large control plane; NODES=5000 PODS=50000 MINUTES=30
 	@tests/bench/scale
 
-bench-scheduler: all $(B)/bench_cycle ## where pods go: the decision alone, by size and sort of pod; then through the API
+bench-scheduler: all $(B)/bench_cycle ## scheduling decisions by cluster size and type of pod, and through the API
 	@for nodes in 100 1000 5000 20000; do $(B)/bench_cycle $$nodes 10000 || exit; done
 	@$(B)/bench_cycle 5000 150000 memory
 	@tests/bench/scheduler
@@ -144,11 +144,11 @@ jepsen: all ## a selection of campaigns with checked histories, 20 minutes; SEED
 jepsen-full: all ## every workload under every nemesis, hours; SEED=n HOURS=n
 	@SEED=$(SEED) HOURS=$(or $(HOURS),0) tests/isolated jepsen/campaign full
 
-lint: ## include direction, banned functions, names of hosts and paths
+lint: all ## the order of directories, banned functions, formatters and linters
 	@tools/lint.sh
 
-fmt: ## clang-format every source
-	@git ls-files '*.c' '*.cc' '*.h' | xargs clang-format-19 -i
+fmt: ## format the sources that lint checks
+	@tools/format.sh
 
 check-all: ## the long checks; PART=name runs one part of at most 30 minutes, PART=list names the parts
 	@tests/check-all $(PART)
@@ -292,7 +292,7 @@ $(B)/fuzz/fronts: $(B)/libsim.a
 
 fuzz-build: $(FUZZERS)
 
-fuzz: ## SECONDS=20: libFuzzer on what comes over connections, from disks and in requests
+fuzz: ## SECONDS=20: libFuzzer on every parser
 	@tests/fuzz/run $(or $(SECONDS),20)
 
 -include $(shell find $(B) -name '*.d' 2>/dev/null)

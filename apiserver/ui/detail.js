@@ -146,7 +146,7 @@ export function showPod(place, namespace, name) {
       containerList(object)].filter(Boolean));
     lower.replaceChildren(eventList(list));
   };
-  const soon = () => { due ||= setTimeout(draw, 100); };
+  const soon = () => { if (!due) due = setTimeout(draw, 100); };
   const readDecision = decisionReader(soon);
 
   const take = fresh => {

@@ -69,7 +69,8 @@ let members = {items: [], error: null}, usage = new Map(), usageError = null;
 
 // Of many changes one drawing comes, and the more it costs the fewer come.
 const changed = () => {
-  pending ||= setTimeout(() => {
+  if (pending) return;
+  pending = setTimeout(() => {
     const begun = performance.now();
     pending = 0;
     draw();

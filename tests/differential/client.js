@@ -22,7 +22,7 @@ const verbs = { // beside the methods of HTTP: method, type of the body, accepte
 };
 
 function request(line) {
-    const [, wanted, user = 'admin', verb, where, body = ''] = line.match(/^(?:UNTIL (\d+) )?(?:([a-z]+) )?([A-Z_]+) (\S+) ?([^]*)$/);
+    const [, wanted, user = 'admin', verb, where, body = ''] = line.match(/^(?:UNTIL (\d+) )?(?:([a-z]+) )?([A-Z_]+) (\S+) ?(.*)$/s);
     return { wanted: Number(wanted), user, verb, path: where, body: verb === 'YAML' || verb === 'KEEP' ? body : body.replace(/'/g, '"').replace(/`/g, "'") };
 }
 

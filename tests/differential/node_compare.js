@@ -12,7 +12,7 @@ const table = require('./node_pods');
 const {RESULTS, FILTER, SHARD, SETTING, WORK} = process.env;
 const sides = process.env.SIDES.split(' ');
 const [shard, shards] = (SHARD ?? '').split('/').map(Number);
-const rows = (SHARD ? table.rows.filter(table.dependsOnHost).filter((row, i) => i % shards === shard - 1) : table.rows).filter(row => new RegExp(FILTER).test(row.name));
+const rows = (SHARD ? table.rows.filter(table.dependsOnHost).filter((_, i) => i % shards === shard - 1) : table.rows).filter(row => new RegExp(FILTER).test(row.name));
 const read = name => fs.readFileSync(`${__dirname}/${name}`, 'utf8');
 
 // A result holds until something that it depends on changes.

@@ -77,7 +77,7 @@ function flatten(facts, key, value) {
 
 // Lines with a tab are the probe's facts. All other bytes are compared as they are.
 function readOutput(facts, prefix, bytes) {
-    const rest = bytes.toString('latin1').replace(/^([a-z][^\t\n]*)\t(.*?)(\r?)\n/gm, (line, key, value, cr) => {
+    const rest = bytes.toString('latin1').replace(/^([a-z][^\t\n]*)\t(.*?)(\r?)\n/gm, (_, key, value, cr) => {
         const name = `${prefix} ${key.replace(STAMP, '..STAMP')}`;
         facts[name] = (name in facts ? `${facts[name]} | ` : '') + value.trim();
         facts[`${prefix} line end`] = cr ? 'CR LF' : 'LF';

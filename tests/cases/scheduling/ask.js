@@ -15,7 +15,7 @@ function ask(method, where, body, type = 'application/yaml') {
         const q = https.request(url + where, {method, agent, headers: {'Content-Type': type, Accept: 'application/json'}}, r => {
             let text = '';
             r.on('data', piece => { text += piece; });
-            r.on('end', () => { try { done({code: r.statusCode, body: JSON.parse(text)}); } catch (e) { fail(new Error(text)); } });
+            r.on('end', () => { try { done({code: r.statusCode, body: JSON.parse(text)}); } catch { fail(new Error(text)); } });
         });
         q.on('error', fail);
         q.end(body);

@@ -75,7 +75,7 @@ check_ingress_without_landlock() {
 
 configure_apiserver() { # with files that only root can read
     local etc=$root/etc/keelson
-    mkdir -p -m 700 "$etc" && cp "$root"/var/lib/keelson/pki/{ca.crt,balance.crt} "$etc/" && cp "$root/var/lib/keelson/pki/balance.key" "$etc/hook.pem" || return
+    install -d -m 700 "$etc" && cp "$root"/var/lib/keelson/pki/{ca.crt,balance.crt} "$etc/" && cp "$root/var/lib/keelson/pki/balance.key" "$etc/hook.pem" || return
     echo "{apiVersion: apiserver.config.k8s.io/v1, kind: EncryptionConfiguration, resources: [{resources: [secrets],
         providers: [{aesgcm: {keys: [{name: a, secret: $(head -c 32 /dev/urandom | base64)}]}}, {identity: {}}]}]}" | sed '1i ---' >"$etc/encryption.yaml"
     echo '{"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": [{"level": "Metadata", "verbs": ["create"]}]}' >"$etc/audit.yaml"
