@@ -27,17 +27,19 @@ async function refusal(answer) {
   let message = text.trim() || answer.statusText;
   try {
     message = JSON.parse(text).message ?? message;
-  } catch { /* no Status, but text */ }
+  } catch {
+    /* no Status, but text */
+  }
   if (answer.status === 401) session.expired();
   return new ApiError(answer.status, message);
 }
 
 export async function request(path, options = {}) {
-  const headers = {Accept: 'application/json', ...options.headers};
+  const headers = { Accept: 'application/json', ...options.headers };
   if (token) headers.Authorization = `Bearer ${token}`;
   let answer;
   try {
-    answer = await fetch(new URL(path, root), {...options, headers, cache: 'no-store'});
+    answer = await fetch(new URL(path, root), { ...options, headers, cache: 'no-store' });
   } catch (e) {
     throw e.name === 'AbortError' ? e : new ApiError(0, 'The apiserver does not answer.');
   }
@@ -49,10 +51,13 @@ export const get = async (path, options) => (await request(path, options)).json(
 
 // The user's name; null: nobody has signed in.
 export async function whoAmI() {
-  const review = {apiVersion: 'authentication.k8s.io/v1', kind: 'SelfSubjectReview'};
+  const review = { apiVersion: 'authentication.k8s.io/v1', kind: 'SelfSubjectReview' };
   try {
     const answer = await request('apis/authentication.k8s.io/v1/selfsubjectreviews', {
-      method: 'POST', body: JSON.stringify(review), headers: {'Content-Type': 'application/json'}});
+      method: 'POST',
+      body: JSON.stringify(review),
+      headers: { 'Content-Type': 'application/json' },
+    });
     const name = (await answer.json()).status.userInfo.username;
     return name === 'system:anonymous' ? null : name;
   } catch (e) {
@@ -61,8 +66,7 @@ export async function whoAmI() {
   }
 }
 
-const base64url = text =>
-  btoa(text).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
+const base64url = text => btoa(text).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
 
 const pause = ms => new Promise(resolve => setTimeout(resolve, ms));
 
@@ -72,7 +76,7 @@ const pause = ms => new Promise(resolve => setTimeout(resolve, ms));
 // Watches go over WebSockets: of other connections a browser has six for a server.
 export class Follow {
   constructor(path, query, sink) {
-    Object.assign(this, {path, query, sink, revision: '', stopped: false, heard: Date.now()});
+    Object.assign(this, { path, query, sink, revision: '', stopped: false, heard: Date.now() });
     this.run();
   }
 
@@ -99,11 +103,12 @@ export class Follow {
 
   async list() {
     const seen = new Set();
-    let next = '', revision;
+    let next = '',
+      revision;
     this.abort = new AbortController();
     do {
-      const query = new URLSearchParams({...this.query, limit: PAGE, ...(next && {continue: next})});
-      const page = await get(`${this.path}?${query}`, {signal: this.abort.signal});
+      const query = new URLSearchParams({ ...this.query, limit: PAGE, ...(next && { continue: next }) });
+      const page = await get(`${this.path}?${query}`, { signal: this.abort.signal });
       for (const object of page.items ?? []) {
         seen.add(object.metadata.uid);
         this.sink.put(object);
@@ -118,12 +123,11 @@ export class Follow {
 
   // Until it ends; true: it had begun.
   watch() {
-    const query = new URLSearchParams(
-      {...this.query, watch: 1, allowWatchBookmarks: true, resourceVersion: this.revision});
+    const query = new URLSearchParams({ ...this.query, watch: 1, allowWatchBookmarks: true, resourceVersion: this.revision });
     const url = new URL(`${this.path}?${query}`, root);
     url.protocol = url.protocol.replace('http', 'ws');
     const bearer = token ? [`base64url.bearer.authorization.k8s.io.${base64url(token)}`] : [];
-    const socket = this.socket = new WebSocket(url, [...bearer, 'binary.k8s.io']);
+    const socket = (this.socket = new WebSocket(url, [...bearer, 'binary.k8s.io']));
     return new Promise((resolve, reject) => {
       let begun = false;
       const alarm = setInterval(() => Date.now() - this.heard > SILENCE_MS && socket.close(), 5000);
@@ -134,7 +138,7 @@ export class Follow {
       };
       socket.onmessage = message => {
         this.heard = Date.now();
-        const {type, object} = JSON.parse(message.data);
+        const { type, object } = JSON.parse(message.data);
         if (type === 'ERROR') {
           reject(new ApiError(object.code, object.message));
           socket.close();
@@ -154,7 +158,7 @@ export class Follow {
 
   // Browsers do not tell why a socket was not opened. One object of the list does.
   async refused() {
-    await get(`${this.path}?${new URLSearchParams({...this.query, limit: 1})}`);
+    await get(`${this.path}?${new URLSearchParams({ ...this.query, limit: 1 })}`);
     return new ApiError(410, 'The watch could not begin.');
   }
 }

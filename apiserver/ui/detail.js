@@ -1,8 +1,8 @@
 // One pod or one event, beside the lists: what holds a pod up, its containers, its events and its log.
 
-import {Follow, get, request} from './api.js';
-import {age, h, set} from './dom.js';
-import {containers, decision, event, pod as podRow} from './kinds.js';
+import { Follow, get, request } from './api.js';
+import { age, h, set } from './dom.js';
+import { containers, decision, event, pod as podRow } from './kinds.js';
 
 const LINES_MAX = 5000; // of a log, on the page
 const LINES_FIRST = 1000;
@@ -10,43 +10,56 @@ const AGAIN_MS = 1000;
 
 const path = (namespace, rest) => `api/v1/namespaces/${encodeURIComponent(namespace)}/${rest}`;
 const section = (title, ...children) => h('section', null, h('h3', null, title), children);
-const facts = pairs => h('dl', null, pairs.filter(([, value]) => value !== '' && value !== undefined)
-  .map(([name, value]) => [h('dt', null, name), h('dd', null, value)]));
+const facts = pairs =>
+  h(
+    'dl',
+    null,
+    pairs.filter(([, value]) => value !== '' && value !== undefined).map(([name, value]) => [h('dt', null, name), h('dd', null, value)]),
+  );
 
 function head(title, sub, level) {
   const close = () => dispatchEvent(new Event('detail-close'));
-  return h('header', null,
-    h('div', null, h('h2', null, title), h('p', {class: `state ${level ?? ''}`}, sub)),
-    h('button', {type: 'button', 'aria-label': 'Close', class: 'close', onclick: close}, '×'));
+  return h(
+    'header',
+    null,
+    h('div', null, h('h2', null, title), h('p', { class: `state ${level ?? ''}` }, sub)),
+    h('button', { type: 'button', 'aria-label': 'Close', class: 'close', onclick: close }, '×'),
+  );
 }
 
 // A container's log, live. stop() ends it.
 class Log {
   constructor(namespace, name, list) {
-    Object.assign(this, {namespace, name, lines: 0});
-    this.text = h('pre', {class: 'log', tabindex: 0});
-    this.note = h('p', {class: 'hint', role: 'status'});
-    this.choice = h('select', {'aria-label': 'Container', onchange: () => this.start()}, list.map(c => h('option', null, c.name)));
+    Object.assign(this, { namespace, name, lines: 0 });
+    this.text = h('pre', { class: 'log', tabindex: 0 });
+    this.note = h('p', { class: 'hint', role: 'status' });
+    this.choice = h(
+      'select',
+      { 'aria-label': 'Container', onchange: () => this.start() },
+      list.map(c => h('option', null, c.name)),
+    );
     this.choice.value = list.find(c => !c.init)?.name ?? list[0]?.name;
-    this.previous = h('input', {type: 'checkbox', onchange: () => this.start()});
-    this.element = section('Log', h('div', {class: 'bar'}, this.choice, h('label', null, this.previous, 'before its restart')), this.text, this.note);
+    this.previous = h('input', { type: 'checkbox', onchange: () => this.start() });
+    this.element = section('Log', h('div', { class: 'bar' }, this.choice, h('label', null, this.previous, 'before its restart')), this.text, this.note);
   }
 
-  stop() { this.abort?.abort(); }
+  stop() {
+    this.abort?.abort();
+  }
 
   async start() {
     this.stop();
-    const abort = this.abort = new AbortController();
+    const abort = (this.abort = new AbortController());
     this.text.replaceChildren();
     this.lines = 0;
     set(this.note, 'Asking for it …');
-    const query = new URLSearchParams({container: this.choice.value, tailLines: LINES_FIRST});
+    const query = new URLSearchParams({ container: this.choice.value, tailLines: LINES_FIRST });
     query.set(this.previous.checked ? 'previous' : 'follow', 'true');
     try {
-      const answer = await request(path(this.namespace, `pods/${encodeURIComponent(this.name)}/log?${query}`), {signal: abort.signal});
+      const answer = await request(path(this.namespace, `pods/${encodeURIComponent(this.name)}/log?${query}`), { signal: abort.signal });
       set(this.note, this.previous.checked ? '' : 'Live.');
       const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
-      for (let part; !(part = await reader.read()).done;) if (!abort.signal.aborted) this.add(part.value);
+      for (let part; !(part = await reader.read()).done; ) if (!abort.signal.aborted) this.add(part.value);
       if (!abort.signal.aborted) set(this.note, this.lines ? 'That is all: the container has ended.' : 'It has written nothing.');
     } catch (e) {
       if (abort.signal.aborted) return;
@@ -58,7 +71,8 @@ class Log {
 
   // Pieces stay as they came; the oldest go when there are too many lines.
   add(text) {
-    const pre = this.text, atEnd = pre.scrollHeight - pre.scrollTop - pre.clientHeight < 30;
+    const pre = this.text,
+      atEnd = pre.scrollHeight - pre.scrollTop - pre.clientHeight < 30;
     const piece = document.createTextNode(text);
     piece.lines = text.split('\n').length - 1;
     this.lines += piece.lines;
@@ -71,82 +85,179 @@ class Log {
   }
 }
 
-const newest = (events, reason) =>
-  events.filter(e => e.row.reason === reason).sort((a, b) => b.row.time - a.row.time)[0];
+const newest = (events, reason) => events.filter(e => e.row.reason === reason).sort((a, b) => b.row.time - a.row.time)[0];
 
 // Returns a function that gives an event's decision as text. It requests each version once and calls `arrived` with the response.
 // A user who may not list Nodes and all pods gets none, and sees the event's message.
 function decisionReader(arrived) {
   let last = {};
-  return ({metadata: {namespace, name, uid, resourceVersion, annotations}}) => {
+  return ({ metadata: { namespace, name, uid, resourceVersion, annotations } }) => {
     const stored = annotations?.['keelson.io/decision']; // by an older apiserver
     if (stored) return stored;
     if (last.uid === uid && last.resourceVersion === resourceVersion) return last.text;
-    const entry = last = {uid, resourceVersion, text: last.uid === uid ? last.text : null};
-    request(`keelson.io/v1/decision/${path(namespace, `events/${encodeURIComponent(name)}`)}`).then(response => response.text())
-      .then(text => { entry.text = text; arrived(); }, e => {
-        if (e.status !== 403 && e.status !== 404) setTimeout(() => { entry.resourceVersion = null; arrived(); }, AGAIN_MS);
-      });
+    const entry = (last = { uid, resourceVersion, text: last.uid === uid ? last.text : null });
+    request(`keelson.io/v1/decision/${path(namespace, `events/${encodeURIComponent(name)}`)}`)
+      .then(response => response.text())
+      .then(
+        text => {
+          entry.text = text;
+          arrived();
+        },
+        e => {
+          if (e.status !== 403 && e.status !== 404)
+            setTimeout(() => {
+              entry.resourceVersion = null;
+              arrived();
+            }, AGAIN_MS);
+        },
+      );
     return entry.text;
   };
 }
 
 // Why a pod is not running: the scheduler's decision, or what its containers wait for.
 function why(object, events, readDecision) {
-  const row = podRow(object), told = !object.spec.nodeName && newest(events, 'FailedScheduling');
+  const row = podRow(object),
+    told = !object.spec.nodeName && newest(events, 'FailedScheduling');
   if (row.level === 'good' || row.level === 'over') return null;
   if (object.metadata.deletionTimestamp) return section('Why', h('p', null, 'It is being deleted.'));
   if (!object.spec.nodeName && object.spec.schedulingGates?.length)
-    return section('Why', h('p', null, `It is not looked at before somebody takes its scheduling gates away: ${object.spec.schedulingGates.map(g => g.name).join(', ')}`));
+    return section(
+      'Why',
+      h('p', null, `It is not looked at before somebody takes its scheduling gates away: ${object.spec.schedulingGates.map(g => g.name).join(', ')}`),
+    );
   const d = told && decision(readDecision(told.object));
   if (!d) {
     const stuck = containers(object).filter(c => c.state !== 'running' && (c.message || c.reason));
     const last = events.filter(e => e.row.warning).sort((a, b) => b.row.time - a.row.time)[0];
     const lines = [row.why, ...stuck.map(c => `${c.name}: ${[c.reason, c.message].filter(Boolean).join(': ')}`), last?.row.message];
     const said = [...new Set(lines.filter(Boolean))];
-    return said.length ? section('Why', said.map(line => h('p', null, line))) : null;
+    return said.length
+      ? section(
+          'Why',
+          said.map(line => h('p', null, line)),
+        )
+      : null;
   }
-  return section('Why it has no node',
+  return section(
+    'Why it has no node',
     h('p', null, told.row.message),
-    d.refused.length > 0 && h('table', null, h('thead', null, h('tr', null, h('th', null, 'Nodes'), h('th', null, 'Why not'))),
-      h('tbody', null, d.refused.map(r => h('tr', null, h('td', null, r.nodes), h('td', null, r.why))))),
-    d.others > 0 && h('p', {class: 'hint'}, `${d.others} other nodes could not take it, either.`),
+    d.refused.length > 0 &&
+      h(
+        'table',
+        null,
+        h('thead', null, h('tr', null, h('th', null, 'Nodes'), h('th', null, 'Why not'))),
+        h(
+          'tbody',
+          null,
+          d.refused.map(r => h('tr', null, h('td', null, r.nodes), h('td', null, r.why))),
+        ),
+      ),
+    d.others > 0 && h('p', { class: 'hint' }, `${d.others} other nodes could not take it, either.`),
     d.room && h('p', null, `Room is being made on ${d.room.node}, which these pods leave: ${d.room.pods}`),
-    !d.room && d.changes.length > 0 && [h('h4', null, d.changes.length > 1 ? 'Any of these would help, the least first' : 'This would help'),
-      h('ul', {class: 'changes'}, d.changes.map(change => h('li', null, change)))]);
+    !d.room &&
+      d.changes.length > 0 && [
+        h('h4', null, d.changes.length > 1 ? 'Any of these would help, the least first' : 'This would help'),
+        h(
+          'ul',
+          { class: 'changes' },
+          d.changes.map(change => h('li', null, change)),
+        ),
+      ],
+  );
 }
 
 function containerList(object) {
-  return section('Containers', h('table', null, h('tbody', null, containers(object).map(c => h('tr', null,
-    h('td', null, c.name, h('small', null, c.image)),
-    h('td', null, [c.init ? 'init' : c.sidecar ? 'sidecar' : '', c.state, c.reason, c.code !== undefined ? `exit code ${c.code}` : ''].filter(Boolean).join(', '),
-      c.restarts > 0 && h('small', null, `${c.restarts} restarts`)))))));
+  return section(
+    'Containers',
+    h(
+      'table',
+      null,
+      h(
+        'tbody',
+        null,
+        containers(object).map(c =>
+          h(
+            'tr',
+            null,
+            h('td', null, c.name, h('small', null, c.image)),
+            h(
+              'td',
+              null,
+              [c.init ? 'init' : c.sidecar ? 'sidecar' : '', c.state, c.reason, c.code !== undefined ? `exit code ${c.code}` : ''].filter(Boolean).join(', '),
+              c.restarts > 0 && h('small', null, `${c.restarts} restarts`),
+            ),
+          ),
+        ),
+      ),
+    ),
+  );
 }
 
-const eventList = events => section('Events', events.length === 0 ? h('p', {class: 'hint'}, 'None is kept: they go an hour after they happened.')
-  : h('ul', {class: 'events'}, [...events].sort((a, b) => b.row.time - a.row.time).map(({row}) =>
-    h('li', {class: row.warning ? 'wait' : ''}, h('b', null, row.reason), row.count > 1 && ` ×${row.count}`, h('time', null, age(row.time)), h('p', null, row.message)))));
+const eventList = events =>
+  section(
+    'Events',
+    events.length === 0
+      ? h('p', { class: 'hint' }, 'None is kept: they go an hour after they happened.')
+      : h(
+          'ul',
+          { class: 'events' },
+          [...events]
+            .sort((a, b) => b.row.time - a.row.time)
+            .map(({ row }) =>
+              h(
+                'li',
+                { class: row.warning ? 'wait' : '' },
+                h('b', null, row.reason),
+                row.count > 1 && ` ×${row.count}`,
+                h('time', null, age(row.time)),
+                h('p', null, row.message),
+              ),
+            ),
+        ),
+  );
 
 // Shows a pod in `place` and keeps it as it is; returns what ends that.
 export function showPod(place, namespace, name) {
   const events = new Map();
-  const upper = h('div'), lower = h('div');
-  let object = null, log = null, follow = null, due = 0, over = false;
+  const upper = h('div'),
+    lower = h('div');
+  let object = null,
+    log = null,
+    follow = null,
+    due = 0,
+    over = false;
   place.replaceChildren(head(name, 'Asking for it …'));
 
   const draw = () => {
     due = 0;
     if (!object || over) return;
-    const row = podRow(object), list = [...events.values()];
+    const row = podRow(object),
+      list = [...events.values()];
     place.querySelector('header').replaceWith(head(name, row.status, row.level));
-    upper.replaceChildren(...[
-      why(object, list, readDecision),
-      section('Pod', facts([['Namespace', namespace], ['Node', row.node], ['Address', object.status?.podIP ?? ''], ['Age', age(row.created)],
-        ['Ready', row.ready], ['Restarts', String(row.restarts)], ['Owner', object.metadata.ownerReferences?.map(o => `${o.kind} ${o.name}`).join(', ') ?? '']])),
-      containerList(object)].filter(Boolean));
+    upper.replaceChildren(
+      ...[
+        why(object, list, readDecision),
+        section(
+          'Pod',
+          facts([
+            ['Namespace', namespace],
+            ['Node', row.node],
+            ['Address', object.status?.podIP ?? ''],
+            ['Age', age(row.created)],
+            ['Ready', row.ready],
+            ['Restarts', String(row.restarts)],
+            ['Owner', object.metadata.ownerReferences?.map(o => `${o.kind} ${o.name}`).join(', ') ?? ''],
+          ]),
+        ),
+        containerList(object),
+      ].filter(Boolean),
+    );
     lower.replaceChildren(eventList(list));
   };
-  const soon = () => { if (!due) due = setTimeout(draw, 100); };
+  const soon = () => {
+    if (!due) due = setTimeout(draw, 100);
+  };
   const readDecision = decisionReader(soon);
 
   const take = fresh => {
@@ -159,24 +270,47 @@ export function showPod(place, namespace, name) {
       events.clear();
       log = new Log(namespace, name, containers(fresh));
       place.replaceChildren(head(name, ''), upper, log.element, lower);
-      follow = new Follow(path(namespace, 'events'), {fieldSelector: `involvedObject.uid=${fresh.metadata.uid}`}, {
-        put(o) { events.set(o.metadata.uid, {object: o, row: event(o)}); soon(); },
-        remove(o) { events.delete(o.metadata.uid); soon(); },
-        keep(seen) { for (const uid of events.keys()) if (!seen.has(uid)) events.delete(uid); soon(); },
-        state() {},
-      });
+      follow = new Follow(
+        path(namespace, 'events'),
+        { fieldSelector: `involvedObject.uid=${fresh.metadata.uid}` },
+        {
+          put(o) {
+            events.set(o.metadata.uid, { object: o, row: event(o) });
+            soon();
+          },
+          remove(o) {
+            events.delete(o.metadata.uid);
+            soon();
+          },
+          keep(seen) {
+            for (const uid of events.keys()) if (!seen.has(uid)) events.delete(uid);
+            soon();
+          },
+          state() {},
+        },
+      );
     }
     log.element.hidden = !fresh.spec.nodeName;
     if (fresh.spec.nodeName && (other || began)) log.start();
     draw();
   };
 
-  const pods = new Follow(path(namespace, 'pods'), {fieldSelector: `metadata.name=${name}`}, {
-    put: take,
-    remove() { place.querySelector('header').replaceWith(head(name, 'It is gone.', 'over')); },
-    keep(seen) { if (!seen.size) place.replaceChildren(head(name, 'There is no such pod.', 'over')); },
-    state(e) { if (e && !object) place.replaceChildren(head(name, e.message, 'bad')); },
-  });
+  const pods = new Follow(
+    path(namespace, 'pods'),
+    { fieldSelector: `metadata.name=${name}` },
+    {
+      put: take,
+      remove() {
+        place.querySelector('header').replaceWith(head(name, 'It is gone.', 'over'));
+      },
+      keep(seen) {
+        if (!seen.size) place.replaceChildren(head(name, 'There is no such pod.', 'over'));
+      },
+      state(e) {
+        if (e && !object) place.replaceChildren(head(name, e.message, 'bad'));
+      },
+    },
+  );
   return () => {
     over = true;
     pods.stop();
@@ -187,11 +321,24 @@ export function showPod(place, namespace, name) {
 
 export function showEvent(place, namespace, name) {
   place.replaceChildren(head('Event', 'Asking for it …'));
-  get(path(namespace, `events/${encodeURIComponent(name)}`)).then(o => {
-    const row = event(o);
-    place.replaceChildren(head(row.reason, row.about, row.level),
-      section('What happened', h('p', null, row.message)),
-      section('Event', facts([['Namespace', namespace], ['Last', `${age(row.time)} ago`], ['Times', String(row.count)], ['From', row.source]])));
-  }, e => place.replaceChildren(head('Event', e.message, 'bad')));
+  get(path(namespace, `events/${encodeURIComponent(name)}`)).then(
+    o => {
+      const row = event(o);
+      place.replaceChildren(
+        head(row.reason, row.about, row.level),
+        section('What happened', h('p', null, row.message)),
+        section(
+          'Event',
+          facts([
+            ['Namespace', namespace],
+            ['Last', `${age(row.time)} ago`],
+            ['Times', String(row.count)],
+            ['From', row.source],
+          ]),
+        ),
+      );
+    },
+    e => place.replaceChildren(head('Event', e.message, 'bad')),
+  );
   return () => {};
 }

@@ -33,25 +33,25 @@ export function bytes(n) {
 
 export function meter(used, of, text) {
   const share = of > 0 ? Math.min(1, used / of) : 0;
-  const bar = h('i', {class: share > 0.9 ? 'full' : ''});
+  const bar = h('i', { class: share > 0.9 ? 'full' : '' });
   bar.style.width = `${(share * 100).toFixed(1)}%`;
-  return h('span', {class: 'meter', title: `${Math.round(share * 100)} %`}, h('b', null, bar), text);
+  return h('span', { class: 'meter', title: `${Math.round(share * 100)} %` }, h('b', null, bar), text);
 }
 
 // Rows of one height, scrolled with the page. A column is {name, title, text(row, now), level(row), by(row): what to sort by}.
 export class Rows {
-  constructor({columns, link, shape, sort = 'name', down = false, empty = 'Nothing here.'}) {
-    Object.assign(this, {columns, link, rows: [], drawn: new Map(), sort, down, empty});
-    this.heads = columns.map(column => h('button', {type: 'button', class: `c-${column.name}`, onclick: () => this.sortBy(column)}, column.title));
-    this.body = h('div', {class: 'rows-body'});
-    this.none = h('p', {class: 'empty', hidden: true});
-    this.element = h('section', {class: `rows ${shape}`}, h('div', {class: 'row head'}, this.heads), this.body, this.none);
+  constructor({ columns, link, shape, sort = 'name', down = false, empty = 'Nothing here.' }) {
+    Object.assign(this, { columns, link, rows: [], drawn: new Map(), sort, down, empty });
+    this.heads = columns.map(column => h('button', { type: 'button', class: `c-${column.name}`, onclick: () => this.sortBy(column) }, column.title));
+    this.body = h('div', { class: 'rows-body' });
+    this.none = h('p', { class: 'empty', hidden: true });
+    this.element = h('section', { class: `rows ${shape}` }, h('div', { class: 'row head' }, this.heads), this.body, this.none);
     this.redraw = () => this.draw();
     this.showOrder();
   }
 
   attach() {
-    addEventListener('scroll', this.redraw, {passive: true});
+    addEventListener('scroll', this.redraw, { passive: true });
     addEventListener('resize', this.redraw);
   }
   detach() {
@@ -66,8 +66,7 @@ export class Rows {
     this.show(this.rows);
   }
   showOrder() {
-    this.columns.forEach((column, i) =>
-      this.heads[i].setAttribute('aria-sort', column.name !== this.sort ? 'none' : this.down ? 'descending' : 'ascending'));
+    this.columns.forEach((column, i) => this.heads[i].setAttribute('aria-sort', column.name !== this.sort ? 'none' : this.down ? 'descending' : 'ascending'));
   }
 
   show(rows, note = '') {
@@ -83,7 +82,9 @@ export class Rows {
 
   draw() {
     const height = parseFloat(getComputedStyle(this.element).getPropertyValue('--row'));
-    const top = this.body.getBoundingClientRect().top, now = Date.now(), left = new Set(this.drawn.keys());
+    const top = this.body.getBoundingClientRect().top,
+      now = Date.now(),
+      left = new Set(this.drawn.keys());
     this.body.style.height = `${this.rows.length * height}px`;
     const first = Math.max(0, Math.floor(-top / height) - 8);
     const last = Math.min(this.rows.length, Math.ceil((innerHeight - top) / height) + 8);
@@ -91,7 +92,11 @@ export class Rows {
       const row = this.rows[i];
       let element = this.drawn.get(row.key);
       if (!element) {
-        element = h('a', {class: 'row'}, this.columns.map(column => h('span', {class: `c-${column.name}`})));
+        element = h(
+          'a',
+          { class: 'row' },
+          this.columns.map(column => h('span', { class: `c-${column.name}` })),
+        );
         this.drawn.set(row.key, element);
         this.body.append(element);
       }

@@ -3,8 +3,8 @@
 // 1500m, 2Ki, 3G, 12e3 …
 export function quantity(text) {
   const [, number, unit] = /^([-+\d.]+(?:[eE][-+]?\d+)?)([a-zA-Z]*)$/.exec(text ?? '') ?? [, '0', ''];
-  const decimal = {n: 1e-9, u: 1e-6, m: 1e-3, '': 1, k: 1e3, M: 1e6, G: 1e9, T: 1e12, P: 1e15, E: 1e18};
-  const binary = {Ki: 2 ** 10, Mi: 2 ** 20, Gi: 2 ** 30, Ti: 2 ** 40, Pi: 2 ** 50, Ei: 2 ** 60};
+  const decimal = { n: 1e-9, u: 1e-6, m: 1e-3, '': 1, k: 1e3, M: 1e6, G: 1e9, T: 1e12, P: 1e15, E: 1e18 };
+  const binary = { Ki: 2 ** 10, Mi: 2 ** 20, Gi: 2 ** 30, Ti: 2 ** 40, Pi: 2 ** 50, Ei: 2 ** 60 };
   return Number(number) * (decimal[unit] ?? binary[unit] ?? 1);
 }
 
@@ -22,14 +22,24 @@ const condition = (o, type) => o.status?.conditions?.find(c => c.type === type);
 // Containers with what they do now: {name, init, state, reason, message, restarts, ready}.
 export function containers(pod) {
   const sidecars = new Set((pod.spec.initContainers ?? []).filter(c => c.restartPolicy === 'Always').map(c => c.name));
-  const read = (list, specs, init) => (specs ?? []).map(spec => {
-    const status = list?.find(s => s.name === spec.name) ?? {};
-    const [state, facts] = Object.entries(status.state ?? {})[0] ?? ['waiting', {}];
-    return {name: spec.name, image: spec.image, init: init && !sidecars.has(spec.name), sidecar: sidecars.has(spec.name), state,
-      reason: facts.reason ?? '', message: facts.message ?? '', code: facts.exitCode, restarts: status.restartCount ?? 0, ready: !!status.ready};
-  });
-  return [...read(pod.status?.initContainerStatuses, pod.spec.initContainers, true),
-    ...read(pod.status?.containerStatuses, pod.spec.containers, false)];
+  const read = (list, specs, init) =>
+    (specs ?? []).map(spec => {
+      const status = list?.find(s => s.name === spec.name) ?? {};
+      const [state, facts] = Object.entries(status.state ?? {})[0] ?? ['waiting', {}];
+      return {
+        name: spec.name,
+        image: spec.image,
+        init: init && !sidecars.has(spec.name),
+        sidecar: sidecars.has(spec.name),
+        state,
+        reason: facts.reason ?? '',
+        message: facts.message ?? '',
+        code: facts.exitCode,
+        restarts: status.restartCount ?? 0,
+        ready: !!status.ready,
+      };
+    });
+  return [...read(pod.status?.initContainerStatuses, pod.spec.initContainers, true), ...read(pod.status?.containerStatuses, pod.spec.containers, false)];
 }
 
 const ended = c => c.state === 'terminated';
@@ -60,27 +70,39 @@ function podLevel(status) {
 }
 
 export function pod(o) {
-  const all = containers(o), main = all.filter(c => !c.init), status = podStatus(o, all);
+  const all = containers(o),
+    main = all.filter(c => !c.init),
+    status = podStatus(o, all);
   const scheduled = condition(o, 'PodScheduled');
   const stuck = all.find(c => c.state !== 'running' && c.message);
   return common(o, {
-    status, level: podLevel(status), node: o.spec.nodeName ?? '',
+    status,
+    level: podLevel(status),
+    node: o.spec.nodeName ?? '',
     ready: `${main.filter(c => c.ready).length}/${main.length}`,
     restarts: all.reduce((n, c) => n + c.restarts, 0),
-    why: !o.spec.nodeName ? scheduled?.message ?? '' : status === 'Running' ? '' : stuck?.message ?? o.status?.message ?? '',
+    why: !o.spec.nodeName ? (scheduled?.message ?? '') : status === 'Running' ? '' : (stuck?.message ?? o.status?.message ?? ''),
   });
 }
 
 export function node(o) {
   const trouble = (o.status?.conditions ?? []).filter(c => c.type !== 'Ready' && c.status === 'True').map(c => c.type);
   const ready = condition(o, 'Ready')?.status === 'True';
-  const roles = Object.keys(o.metadata.labels ?? {}).filter(l => l.startsWith('node-role.kubernetes.io/')).map(l => l.split('/')[1]);
+  const roles = Object.keys(o.metadata.labels ?? {})
+    .filter(l => l.startsWith('node-role.kubernetes.io/'))
+    .map(l => l.split('/')[1]);
   const status = [ready ? 'Ready' : 'NotReady', ...(o.spec?.unschedulable ? ['cordoned'] : []), ...trouble].join(', ');
   const has = o.status?.allocatable ?? {};
   return common(o, {
-    status, ready, level: !ready ? 'bad' : trouble.length || o.spec?.unschedulable ? 'wait' : 'good', roles: roles.join(', '),
-    cpu: quantity(has.cpu), memory: quantity(has.memory), room: quantity(has.pods),
-    version: o.status?.nodeInfo?.kubeletVersion ?? '', address: o.status?.addresses?.find(a => a.type === 'InternalIP')?.address ?? '',
+    status,
+    ready,
+    level: !ready ? 'bad' : trouble.length || o.spec?.unschedulable ? 'wait' : 'good',
+    roles: roles.join(', '),
+    cpu: quantity(has.cpu),
+    memory: quantity(has.memory),
+    room: quantity(has.pods),
+    version: o.status?.nodeInfo?.kubeletVersion ?? '',
+    address: o.status?.addresses?.find(a => a.type === 'InternalIP')?.address ?? '',
   });
 }
 
@@ -111,18 +133,25 @@ export function workload(kind, o) {
   if (kind === 'ReplicaSet' && o.metadata.ownerReferences?.some(r => r.controller)) return null;
   const [have, want] = counts[kind](o);
   const [level, status, why] = workloadStatus(kind, o, have, want);
-  const row = common(o, {kind, have, want, level, status, why: why ?? ''});
+  const row = common(o, { kind, have, want, level, status, why: why ?? '' });
   row.key = `${kind}/${row.key}`;
   return row;
 }
 
 export function event(o) {
-  const about = o.involvedObject ?? {}, count = o.series?.count ?? o.count ?? 1;
+  const about = o.involvedObject ?? {},
+    count = o.series?.count ?? o.count ?? 1;
   return common(o, {
     time: Date.parse(o.series?.lastObservedTime ?? o.lastTimestamp ?? o.eventTime ?? o.metadata.creationTimestamp),
-    warning: o.type !== 'Normal', level: o.type === 'Normal' ? '' : 'wait', reason: o.reason ?? '', count,
-    about: `${(about.kind ?? '').toLowerCase()}/${about.name ?? ''}`, pod: about.kind === 'Pod' ? about.name : '', of: about.uid,
-    message: o.message ?? '', source: o.reportingComponent || o.source?.component || '',
+    warning: o.type !== 'Normal',
+    level: o.type === 'Normal' ? '' : 'wait',
+    reason: o.reason ?? '',
+    count,
+    about: `${(about.kind ?? '').toLowerCase()}/${about.name ?? ''}`,
+    pod: about.kind === 'Pod' ? about.name : '',
+    of: about.uid,
+    message: o.message ?? '',
+    source: o.reportingComponent || o.source?.component || '',
   });
 }
 
@@ -133,15 +162,18 @@ export function decision(text) {
   let d;
   try {
     d = JSON.parse(text ?? 'null');
-  } catch { /* nor can it be shown */ }
+  } catch {
+    /* nor can it be shown */
+  }
   if (!d || typeof d !== 'object') return null;
   return {
     refused: list(d.refused).map(r => {
-      const names = list(r?.nodes).map(words), more = Number(r?.count) - names.length;
-      return {nodes: names.join(', ') + (more > 0 ? ` and ${more} more` : ''), why: words(r?.why)};
+      const names = list(r?.nodes).map(words),
+        more = Number(r?.count) - names.length;
+      return { nodes: names.join(', ') + (more > 0 ? ` and ${more} more` : ''), why: words(r?.why) };
     }),
     others: Number(d.others) || 0,
     changes: list(d.changes).map(words),
-    room: d.makesRoom ? {node: words(d.makesRoom.node), pods: words(d.makesRoom.pods)} : null,
+    room: d.makesRoom ? { node: words(d.makesRoom.node), pods: words(d.makesRoom.pods) } : null,
   };
 }

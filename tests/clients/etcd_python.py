@@ -56,8 +56,17 @@ def transactions():
     t = store.transactions
     say("if not there", store.put_if_not_exists("t", "1"), store.put_if_not_exists("t", "2"))
     say("replace", store.replace("t", "1", "2"), store.replace("t", "1", "3"))
-    for compare in t.value("t") == "2", t.value("t") != "2", t.version("t") > 1, t.create("t") < 1, t.mod("none") == 0, t.version("k/", "k0") > 0:
-        held, answers = store.transaction([compare], [t.put("t/then", "x"), t.get("t/then")], [t.delete("t/then"), t.get("t")])
+    for compare in (
+        t.value("t") == "2",
+        t.value("t") != "2",
+        t.version("t") > 1,
+        t.create("t") < 1,
+        t.mod("none") == 0,
+        t.version("k/", "k0") > 0,
+    ):
+        held, answers = store.transaction(
+            [compare], [t.put("t/then", "x"), t.get("t/then")], [t.delete("t/then"), t.get("t")]
+        )
         say("transaction", held, pairs(answers[1]))
     held, answers = store.transaction([], [t.txn([t.value("t") == "9"], [], [t.put("t/nested", "x")])], [])
     say("nested", held, answers[0].response_txn.succeeded, pair(*store.get("t/nested")))
@@ -101,7 +110,13 @@ def leases():
 def locks():
     # Only what needs no waiting: the library waits by a function that Debian 12's tenacity cannot call, whatever the server.
     with store.lock("door", ttl=600) as lock:
-        say("lock", lock.is_acquired(), lock.lease.keys, [answer.TTL for answer in lock.refresh()], store.lock("door").is_acquired())
+        say(
+            "lock",
+            lock.is_acquired(),
+            lock.lease.keys,
+            [answer.TTL for answer in lock.refresh()],
+            store.lock("door").is_acquired(),
+        )
     say("released", lock.is_acquired(), store.get(lock.key))
     other = store.lock("door", ttl=600)
     say("the next one", other.acquire(), other.is_acquired())
@@ -113,7 +128,14 @@ def cluster():
     (member,) = store.members
     say("member", member.name, list(member.client_urls) == ["http://127.0.0.1:%d" % port], len(member.peer_urls))
     status = store.status()
-    say("status", status.version[:2], status.leader.id == member.id, status.db_size > 0, status.raft_index > 0, status.raft_term > 0)
+    say(
+        "status",
+        status.version[:2],
+        status.leader.id == member.id,
+        status.db_size > 0,
+        status.raft_index > 0,
+        status.raft_term > 0,
+    )
     say("alarms", list(store.list_alarms()), store.disarm_alarm())
     say("hash", store.hash() != 0, store.defragment())
     refused("who is no member", lambda: store.remove_member(1234))

@@ -28,8 +28,17 @@ def check(what, got, wanted):
 
 def execute(command, stdin=None):
     # stream() replaces the transport of the client that it gets, so it gets one of its own.
-    session = stream(client.CoreV1Api().connect_get_namespaced_pod_exec, name, namespace, command=["sh", "-c", command],
-                     stdin=stdin is not None, stdout=True, stderr=True, tty=False, _preload_content=False)
+    session = stream(
+        client.CoreV1Api().connect_get_namespaced_pod_exec,
+        name,
+        namespace,
+        command=["sh", "-c", command],
+        stdin=stdin is not None,
+        stdout=True,
+        stderr=True,
+        tty=False,
+        _preload_content=False,
+    )
     if stdin is not None:
         session.write_stdin(stdin)
     session.run_forever(timeout=30)
@@ -44,8 +53,13 @@ def start_pod():
     version = core.list_namespaced_pod(namespace).metadata.resource_version
     core.create_namespaced_pod(namespace, pod)
     types = []
-    for event in watch.Watch().stream(core.list_namespaced_pod, namespace, field_selector=f"metadata.name={name}",
-                                      resource_version=version, timeout_seconds=120):
+    for event in watch.Watch().stream(
+        core.list_namespaced_pod,
+        namespace,
+        field_selector=f"metadata.name={name}",
+        resource_version=version,
+        timeout_seconds=120,
+    ):
         types.append(event["type"])
         if any(c.ready for c in event["object"].status.container_statuses or []):
             break
@@ -68,13 +82,15 @@ def logs():
 def apply():
     with tempfile.TemporaryDirectory() as cache:
         maps = dynamic.DynamicClient(client.ApiClient(), cache_file=f"{cache}/discovery").resources.get(
-            api_version="v1", kind="ConfigMap")
+            api_version="v1", kind="ConfigMap"
+        )
 
     def send(manager, force):
         body = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": {"owner": manager}}
         try:
-            return maps.server_side_apply(body=body, namespace=namespace, field_manager=manager,
-                                          force_conflicts=force).data.owner
+            return maps.server_side_apply(
+                body=body, namespace=namespace, field_manager=manager, force_conflicts=force
+            ).data.owner
         except dynamic.exceptions.ConflictError:
             return "conflict"
 

@@ -32,18 +32,24 @@ ENDPOINTS_ASKED = 4  # of each Service
 
 # --- the objects ---
 
+
 def port(name, number, protocol="TCP"):
     return {"name": name, "port": number, "protocol": protocol}
 
 
 def thing(kind, name, namespace="shop", labels=None, **rest):
-    return {"apiVersion": "apps/v1" if kind == "StatefulSet" else "v1", "kind": kind,
-            "metadata": {"name": name, "namespace": namespace, "labels": labels or {}}, **rest}
+    return {
+        "apiVersion": "apps/v1" if kind == "StatefulSet" else "v1",
+        "kind": kind,
+        "metadata": {"name": name, "namespace": namespace, "labels": labels or {}},
+        **rest,
+    }
 
 
 def subset(ports, ready, unready=()):
     def addresses(texts):
         return [dict(zip(("ip", "hostname"), text.split())) for text in texts]
+
     return {"ports": ports, "addresses": addresses(ready), "notReadyAddresses": addresses(unready)}
 
 
@@ -60,59 +66,118 @@ def objects():
         "balanced": ({"type": "LoadBalancer", "externalIPs": ["203.0.113.7"], "ports": http}, None),
         "lan": ({"ports": http}, [subset(http, ["192.0.2.10"])]),
         "six": ({"ipFamilies": ["IPv6"], "ports": http}, [subset(http, ["fd00:10:244:9::1"])]),
-        "both": ({"ipFamilyPolicy": "RequireDualStack", "ports": http}, [subset(http, ["10.244.9.6 one", "fd00:10:244:9::6 one"])]),
+        "both": (
+            {"ipFamilyPolicy": "RequireDualStack", "ports": http},
+            [subset(http, ["10.244.9.6 one", "fd00:10:244:9::6 one"])],
+        ),
         "six-first": ({"ipFamilyPolicy": "RequireDualStack", "ipFamilies": ["IPv6", "IPv4"], "ports": dns_ports}, None),
         "x" * 63: ({"ports": http}, [subset(http, ["10.244.9.7 " + "h" * 63])]),
-        "heads": ({**headless, "ports": http}, [subset([port("http", 8080)], ["10.244.8.1", "10.244.8.2 second", "10.244.8.3"], ["10.244.8.4 late"])]),
-        "heads-unnamed": ({**headless, "ports": [port("", 80)]}, [subset([port("", 80)], ["10.244.8.5 a", "10.244.8.6 b"])]),
+        "heads": (
+            {**headless, "ports": http},
+            [subset([port("http", 8080)], ["10.244.8.1", "10.244.8.2 second", "10.244.8.3"], ["10.244.8.4 late"])],
+        ),
+        "heads-unnamed": (
+            {**headless, "ports": [port("", 80)]},
+            [subset([port("", 80)], ["10.244.8.5 a", "10.244.8.6 b"])],
+        ),
         "heads-portless": (headless, [subset([], ["10.244.8.7 a", "10.244.8.8"])]),
         "heads-protocols": ({**headless, "ports": dns_ports}, [subset(dns_ports, ["10.244.8.9 a", "10.244.8.10"])]),
-        "heads-mixed": ({**headless, "ports": http + [port("admin", 81)]},
-                        [subset(http, ["10.244.8.11 a"]), subset([port("http", 8080), port("admin", 81)], ["10.244.8.12 b"])]),
+        "heads-mixed": (
+            {**headless, "ports": http + [port("admin", 81)]},
+            [subset(http, ["10.244.8.11 a"]), subset([port("http", 8080), port("admin", 81)], ["10.244.8.12 b"])],
+        ),
         "heads-twins": ({**headless, "ports": http}, [subset(http, ["10.244.8.13 same", "10.244.8.14 same"])]),
         "heads-unready": ({**headless, "ports": http}, [subset(http, [], ["10.244.8.15 a"])]),
         "heads-empty": ({**headless, "ports": http}, None),
-        "heads-both": ({**headless, "ports": http}, [subset(http, ["10.244.8.16 a", "fd00:10:244:8::16 a", "fd00:10:244:8::17"])]),
+        "heads-both": (
+            {**headless, "ports": http},
+            [subset(http, ["10.244.8.16 a", "fd00:10:244:8::16 a", "fd00:10:244:8::17"])],
+        ),
         "heads-20": ({**headless, "ports": http}, [subset(http, [f"10.244.7.{i}" for i in range(1, 21)])]),
         "heads-250": ({**headless, "ports": http}, [subset(http, [f"10.244.6.{i}" for i in range(1, 251)])]),
     }
     # Each alias has a target of its own that is not asked directly. The two servers cache different parts of a followed alias, so a later
     # question for its target would be fresh in one and aged in the other.
-    aliases = {"to-outside": "www.a.example.org", "to-dotted": "www.b.example.org.", "to-alias": "alias.a.example.org", "to-company": "db.a.corp.example",
-               "to-nothing": "gone.a.example.org", "to-failure": "broken.a.example.org", "to-address": "192.0.2.99", "to-web": f"web.shop.svc.{ZONE}",
-               "to-heads": f"heads.shop.svc.{ZONE}", "to-chain": f"to-chained.shop.svc.{ZONE}", "to-chained": "www.c.example.org",
-               "to-missing": f"missing.shop.svc.{ZONE}", "to-itself": f"to-itself.shop.svc.{ZONE}"}
+    aliases = {
+        "to-outside": "www.a.example.org",
+        "to-dotted": "www.b.example.org.",
+        "to-alias": "alias.a.example.org",
+        "to-company": "db.a.corp.example",
+        "to-nothing": "gone.a.example.org",
+        "to-failure": "broken.a.example.org",
+        "to-address": "192.0.2.99",
+        "to-web": f"web.shop.svc.{ZONE}",
+        "to-heads": f"heads.shop.svc.{ZONE}",
+        "to-chain": f"to-chained.shop.svc.{ZONE}",
+        "to-chained": "www.c.example.org",
+        "to-missing": f"missing.shop.svc.{ZONE}",
+        "to-itself": f"to-itself.shop.svc.{ZONE}",
+    }
     items = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}} for name in ("shop", "vacant")]
     items.append(thing("ServiceAccount", "pods"))
     for name, (spec, subsets) in by_hand.items():
         items.append(thing("Service", name, spec=spec))
         items += [thing("Endpoints", name, subsets=subsets)] if subsets else []
-    items += [thing("Service", name, spec={"type": "ExternalName", "externalName": target, "ports": http}) for name, target in aliases.items()]
+    items += [
+        thing("Service", name, spec={"type": "ExternalName", "externalName": target, "ports": http})
+        for name, target in aliases.items()
+    ]
     items.append(thing("Service", "web", "default", spec={"ports": http}))
 
     def pod_spec(container=None, **more):
-        return {"serviceAccountName": "pods", "terminationGracePeriodSeconds": 0, **more,
-                "containers": [{"name": "demo", "image": "keelson/demo:1", **(container or {})}]}
+        return {
+            "serviceAccountName": "pods",
+            "terminationGracePeriodSeconds": 0,
+            **more,
+            "containers": [{"name": "demo", "image": "keelson/demo:1", **(container or {})}],
+        }
+
     app = {"app": "db"}
     selects = {"selector": app, "ports": [{**port("sql", 5432), "targetPort": 8080}]}
-    return {"apiVersion": "v1", "kind": "List", "items": items + [
-        thing("Service", "db", spec={**headless, **selects}),
-        thing("Service", "db-all", spec={**headless, **selects, "publishNotReadyAddresses": True}),
-        thing("Service", "db-ip", spec=selects),
-        thing("StatefulSet", "db", spec={"serviceName": "db", "replicas": 2, "podManagementPolicy": "Parallel", "selector": {"matchLabels": app},
-                                         "template": {"metadata": {"labels": app}, "spec": pod_spec()}}),
-        thing("Pod", "named", labels=app, spec=pod_spec(hostname="mine", subdomain="db-ip")),
-        thing("Pod", "plain", labels=app, spec=pod_spec()),
-        thing("Pod", "unready", labels=app, spec=pod_spec({"readinessProbe": {"tcpSocket": {"port": 1}}}, hostname="late", subdomain="db-all"))]}
+    return {
+        "apiVersion": "v1",
+        "kind": "List",
+        "items": items
+        + [
+            thing("Service", "db", spec={**headless, **selects}),
+            thing("Service", "db-all", spec={**headless, **selects, "publishNotReadyAddresses": True}),
+            thing("Service", "db-ip", spec=selects),
+            thing(
+                "StatefulSet",
+                "db",
+                spec={
+                    "serviceName": "db",
+                    "replicas": 2,
+                    "podManagementPolicy": "Parallel",
+                    "selector": {"matchLabels": app},
+                    "template": {"metadata": {"labels": app}, "spec": pod_spec()},
+                },
+            ),
+            thing("Pod", "named", labels=app, spec=pod_spec(hostname="mine", subdomain="db-ip")),
+            thing("Pod", "plain", labels=app, spec=pod_spec()),
+            thing(
+                "Pod",
+                "unready",
+                labels=app,
+                spec=pod_spec({"readinessProbe": {"tcpSocket": {"port": 1}}}, hostname="late", subdomain="db-all"),
+            ),
+        ],
+    }
 
 
 # --- servers outside ---
+
 
 def outside_response(server, query):
     name, kind = query.question[0].name.to_text(), dns.rdatatype.to_text(query.question[0].rdtype)
     label = name.split(".")[0].lower()
     response = dns.message.make_response(query, recursion_available=True)
-    data = {"A": ["192.0.2.1" if server == "outside" else "198.51.100.1"], "AAAA": ["2001:db8::1"], "TXT": [server], "MX": ["10 mail.example.org."]}
+    data = {
+        "A": ["192.0.2.1" if server == "outside" else "198.51.100.1"],
+        "AAAA": ["2001:db8::1"],
+        "TXT": [server],
+        "MX": ["10 mail.example.org."],
+    }
     if label == "many":
         data["A"] = [f"192.0.2.{i}" for i in range(1, 101)]
     if label == "slow":
@@ -148,7 +213,9 @@ def serve(server, address):
     class Stream(socketserver.StreamRequestHandler):
         def handle(self):
             while size := self.rfile.read(2):
-                wire = outside_response(server, dns.message.from_wire(self.rfile.read(int.from_bytes(size, "big")))).to_wire(max_size=65535)
+                wire = outside_response(
+                    server, dns.message.from_wire(self.rfile.read(int.from_bytes(size, "big")))
+                ).to_wire(max_size=65535)
                 self.wfile.write(len(wire).to_bytes(2, "big") + wire)
 
     threading.Thread(target=socketserver.ThreadingTCPServer(split(address), Stream).serve_forever, daemon=True).start()
@@ -156,6 +223,7 @@ def serve(server, address):
 
 
 # --- the questions ---
+
 
 def split(address):
     host, number = address.rsplit(":", 1)
@@ -183,13 +251,16 @@ def names_of(items):
             names.append(f"{dashed(a['ip'])}.{namespace}.pod.{ZONE}")
             addresses.append(a["ip"])
     names += [ipaddress.ip_address(a).reverse_pointer for a in addresses]
-    names += [ZONE] + [f"{name}.{ZONE}" for name in """
+    names += [ZONE] + [
+        f"{name}.{ZONE}"
+        for name in """
         svc pod dns-version ns.dns dns other shop shop.other web.shop shop.svc vacant.svc absent.svc web.vacant.svc web.absent.svc missing.shop.svc
         shop.pod vacant.pod absent.pod 10-1-2-3.shop.pod 10-1-2-3.vacant.pod 10-1-2-3.absent.pod 10-1-2.shop.pod 10-1-2-256.shop.pod
         010-1-2-3.shop.pod fd00--9.shop.pod web.shop.pod x.10-1-2-3.shop.pod WEB.Shop.SVC SECOND.heads.shop.svc _HTTP._TCP.heads.shop.svc
         _tcp.web.shop.svc _http.web.shop.svc _http._udp.web.shop.svc http.tcp.web.shop.svc _._tcp.unnamed.shop.svc _http._tcp.second.heads.shop.svc
         a.b.c.web.shop.svc web.shop.svc.cluster.local.shop.svc a\\.b.shop.svc
-        *.default.svc any.default.svc web.*.svc *.heads.shop.svc _http.*.web.shop.svc""".split()]
+        *.default.svc any.default.svc web.*.svc *.heads.shop.svc _http.*.web.shop.svc""".split()
+    ]
     names += """www.example.org WWW.Example.ORG alias.example.org gone.example.org broken.example.org refused.example.org many.example.org
         corp.example db.corp.example gone.corp.example db.deep.corp.example db.notcorp.example db.corp.example.org www.notcluster.local
         96.10.in-addr.arpa 1.1.0.96.10.in-addr.arpa 01.0.96.10.in-addr.arpa .""".split()
@@ -197,17 +268,24 @@ def names_of(items):
 
 
 def ask(address, transport, name, kind):
-    query = dns.message.make_query(name, kind, use_edns=0 if TRANSPORTS[transport] else None, payload=TRANSPORTS[transport])
+    query = dns.message.make_query(
+        name, kind, use_edns=0 if TRANSPORTS[transport] else None, payload=TRANSPORTS[transport]
+    )
     host, number = split(address)
-    return (dns.query.tcp if transport == "tcp" else dns.query.udp)(query, host, timeout=10, port=number, one_rr_per_rrset=True)
+    return (dns.query.tcp if transport == "tcp" else dns.query.udp)(
+        query, host, timeout=10, port=number, one_rr_per_rrset=True
+    )
 
 
 def settled(address):
     wanted = {"heads-250": 250, "db": 4, "db-all": 5, "heads-portless": 2}
-    return all(len(ask(address, "tcp", f"{name}.shop.svc.{ZONE}", "A").answer) == count for name, count in wanted.items())
+    return all(
+        len(ask(address, "tcp", f"{name}.shop.svc.{ZONE}", "A").answer) == count for name, count in wanted.items()
+    )
 
 
 # --- comparing ---
+
 
 def records(section):
     """Sorted, as both servers shuffle. The serial number of CoreDNS' SOA is the time of the last change."""
@@ -236,7 +314,9 @@ def differences(real, ours, whole, age):
         theirs, mine = records(getattr(real, section)), records(getattr(ours, section))
         if cut:  # which records fit depends on their order
             complete = records(getattr(whole, section))
-            if not set(mine) <= set(complete) or (section == "answer" and not ours.flags & dns.flags.TC and mine != complete):
+            if not set(mine) <= set(complete) or (
+                section == "answer" and not ours.flags & dns.flags.TC and mine != complete
+            ):
                 yield f"{section}: ours {shown(mine)} is not what it is over TCP"
         elif theirs != mine:
             yield f"{section}: real {shown(theirs)}, ours {shown(mine)}"
@@ -256,12 +336,16 @@ def accepted_patterns():
 
 def run(real, ours, objects_file, only):
     accepted, passed, failed = accepted_patterns(), 0, 0
-    questions = [(name, kind) for name in names_of(json.load(open(objects_file))["items"]) for kind in TYPES] + [("slow.example.org", "A")]
+    questions = [(name, kind) for name in names_of(json.load(open(objects_file))["items"]) for kind in TYPES] + [
+        ("slow.example.org", "A")
+    ]
     first_asked = {}
     for name, kind in questions:
         if not re.search(only, f"{kind} {name}"):
             continue
-        since = first_asked.setdefault((name.lower().replace("to-chained", "to-chain"), kind), time.monotonic())  # these share a cache entry
+        since = first_asked.setdefault(
+            (name.lower().replace("to-chained", "to-chain"), kind), time.monotonic()
+        )  # these share a cache entry
         mine = {transport: ask(ours, transport, name, kind) for transport in TRANSPORTS}
         for transport, response in mine.items():
             unexplained = []

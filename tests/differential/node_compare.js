@@ -6,95 +6,120 @@
 'use strict';
 const fs = require('fs');
 const images = require('./node_images');
-const {observeAll} = require('./node_observe');
+const { observeAll } = require('./node_observe');
 const table = require('./node_pods');
 
-const {RESULTS, FILTER, SHARD, SETTING, WORK} = process.env;
+const { RESULTS, FILTER, SHARD, SETTING, WORK } = process.env;
 const sides = process.env.SIDES.split(' ');
 const [shard, shards] = (SHARD ?? '').split('/').map(Number);
-const rows = (SHARD ? table.rows.filter(table.dependsOnHost).filter((_, i) => i % shards === shard - 1) : table.rows).filter(row => new RegExp(FILTER).test(row.name));
+const rows = (SHARD ? table.rows.filter(table.dependsOnHost).filter((_, i) => i % shards === shard - 1) : table.rows).filter(row =>
+  new RegExp(FILTER).test(row.name),
+);
 const read = name => fs.readFileSync(`${__dirname}/${name}`, 'utf8');
 
 // A result holds until something that it depends on changes.
 const common = images.sha256(JSON.stringify([SETTING, read('node_probe.c'), images.layers, table.sharedObjects]));
 const stamp = (side, row) => images.sha256(JSON.stringify([common, side === 'kubelet' ? '' : process.env.AGENT_DIGEST, row, table.manifest(row)]));
 const file = (side, row) => `${RESULTS}/${side}/${row.name}.json`;
-const result = (side, row) => fs.existsSync(file(side, row)) ? JSON.parse(fs.readFileSync(file(side, row))) : {};
+const result = (side, row) => (fs.existsSync(file(side, row)) ? JSON.parse(fs.readFileSync(file(side, row))) : {});
 const timedOut = facts => Object.keys(facts).some(key => key.startsWith('timeout '));
 const missing = side => rows.filter(row => result(side, row).stamp !== stamp(side, row) || timedOut(result(side, row).facts));
 
 // What has no defined order, or names a thing of one runtime. Key pattern, and the comparable form of the value.
 const sorted = (text, separator) => text.split(separator).sort().join(separator);
 const canonical = [
-    [/ self cgroup$/, value => value.split('\\n').filter(line => /:memory:|^0::/.test(line)).slice(0, 1).join().replace(/^\d+|(?<=podUID\/).*/g, '')],
-    [/ self attr\/current$/, value => value.replace(/^\w+ \(unconfined\)/, 'unconfined')], // AppArmor 4 has such profiles for the runtimes
-    [/ self [ug]id_map$/, value => value.replace(/\s+/g, ' ').replace(/^0 [1-9]\d*/, '0 BASE')],
-    [/ cgroup devices\/devices.list$/, value => sorted(value, '\\n')],
-    [/ content \/etc\/resolv.conf$/, value => value.replace(/(?<=options )[^\\]*/, options => sorted(options, ' '))],
-    [/ request$/, value => value.split(' | ').map(request => sorted(request.replace(/kube-probe\/[\d.]+/, 'kube-probe'), '\\x0d\\n')).join(' | ')],
-    [/ status SigIgn$/, value => (BigInt(`0x${value}`) & ~0x180000000n).toString(16)], // glibc's two internal signals, which its posix_spawn leaves ignored
-    [/ mount \/(sys\/fs\/cgroup.*)?$/, value => value.replace(/ slave/g, '')], // nothing is mounted at their sources later
-    [/ mount /, value => value.replace(/^(tmpfs .*?),mode=\d{4}(,gid=\d+)?/, '$1')], // set by an option or by chmod; the directory's own fact has them
-    [/ file \/dev\/(loop\d+|pts\/\d+|shm\/.*)$/, () => undefined], // other programs on the machine add and remove these
+  [
+    / self cgroup$/,
+    value =>
+      value
+        .split('\\n')
+        .filter(line => /:memory:|^0::/.test(line))
+        .slice(0, 1)
+        .join()
+        .replace(/^\d+|(?<=podUID\/).*/g, ''),
+  ],
+  [/ self attr\/current$/, value => value.replace(/^\w+ \(unconfined\)/, 'unconfined')], // AppArmor 4 has such profiles for the runtimes
+  [/ self [ug]id_map$/, value => value.replace(/\s+/g, ' ').replace(/^0 [1-9]\d*/, '0 BASE')],
+  [/ cgroup devices\/devices.list$/, value => sorted(value, '\\n')],
+  [/ content \/etc\/resolv.conf$/, value => value.replace(/(?<=options )[^\\]*/, options => sorted(options, ' '))],
+  [
+    / request$/,
+    value =>
+      value
+        .split(' | ')
+        .map(request => sorted(request.replace(/kube-probe\/[\d.]+/, 'kube-probe'), '\\x0d\\n'))
+        .join(' | '),
+  ],
+  [/ status SigIgn$/, value => (BigInt(`0x${value}`) & ~0x180000000n).toString(16)], // glibc's two internal signals, which its posix_spawn leaves ignored
+  [/ mount \/(sys\/fs\/cgroup.*)?$/, value => value.replace(/ slave/g, '')], // nothing is mounted at their sources later
+  [/ mount /, value => value.replace(/^(tmpfs .*?),mode=\d{4}(,gid=\d+)?/, '$1')], // set by an option or by chmod; the directory's own fact has them
+  [/ file \/dev\/(loop\d+|pts\/\d+|shm\/.*)$/, () => undefined], // other programs on the machine add and remove these
 ];
-const comparable = (key, value) => canonical.reduce((text, [pattern, form]) => text !== undefined && pattern.test(key) ? form(text) : text, value) ?? 'nothing';
+const comparable = (key, value) =>
+  canonical.reduce((text, [pattern, form]) => (text !== undefined && pattern.test(key) ? form(text) : text), value) ?? 'nothing';
 
 function differences(side, row) {
-    const real = result('kubelet', row).facts, ours = result(side, row).facts;
-    // If the pod ran on one side only, that says it all.
-    const keys = real['status.phase'] !== ours['status.phase'] ? ['status.phase'] : [...new Set([...Object.keys(real), ...Object.keys(ours)])];
-    return keys.map(key => [key, comparable(key, real[key]), comparable(key, ours[key])])
-        .filter(([key, a, b]) => a !== b || key.startsWith('timeout ')).map(([key, a, b]) => `${side} ${row.name} ${key}: ${a} <> ${b}`);
+  const real = result('kubelet', row).facts,
+    ours = result(side, row).facts;
+  // If the pod ran on one side only, that says it all.
+  const keys = real['status.phase'] !== ours['status.phase'] ? ['status.phase'] : [...new Set([...Object.keys(real), ...Object.keys(ours)])];
+  return keys
+    .map(key => [key, comparable(key, real[key]), comparable(key, ours[key])])
+    .filter(([key, a, b]) => a !== b || key.startsWith('timeout '))
+    .map(([key, a, b]) => `${side} ${row.name} ${key}: ${a} <> ${b}`);
 }
 
 // "[containerd 1, cgroup v1] PATTERN" holds only where SETTING has each of these.
 function acceptedList() {
-    return read('node_accepted.txt').split('\n').flatMap((line, i, lines) => {
-        if (!/^[^#\s]/.test(line))
-            return [];
-        if (!/^ {4}\S/.test(lines.slice(i).find(next => !/^[^#\s]/.test(next)) ?? ''))
-            throw new Error(`node_accepted.txt:${i + 1} has no reason`);
-        const [, conditions, pattern] = line.match(/^(?:\[([^\]]+)\] )?(.*)$/);
-        return (conditions?.split(', ') ?? []).every(condition => SETTING.split(', ').includes(condition)) ? [{line, pattern: new RegExp(pattern), uses: 0}] : [];
+  return read('node_accepted.txt')
+    .split('\n')
+    .flatMap((line, i, lines) => {
+      if (!/^[^#\s]/.test(line)) return [];
+      if (!/^ {4}\S/.test(lines.slice(i).find(next => !/^[^#\s]/.test(next)) ?? '')) throw new Error(`node_accepted.txt:${i + 1} has no reason`);
+      const [, conditions, pattern] = line.match(/^(?:\[([^\]]+)\] )?(.*)$/);
+      return (conditions?.split(', ') ?? []).every(condition => SETTING.split(', ').includes(condition))
+        ? [{ line, pattern: new RegExp(pattern), uses: 0 }]
+        : [];
     });
 }
 
 function compare() {
-    const accepted = acceptedList();
-    let passed = 0, failed = 0, facts = 0;
-    for (const side of sides)
-        for (const row of rows) {
-            const unknown = differences(side, row).filter(line => accepted.filter(entry => entry.pattern.test(line) && ++entry.uses).length === 0);
-            unknown.forEach(line => console.log(line));
-            facts += Object.keys(result('kubelet', row).facts).length;
-            unknown.length === 0 ? passed++ : failed++;
-        }
-    for (const entry of rows.length === table.rows.length && sides.length === 2 ? accepted.filter(entry => entry.uses === 0) : []) {
-        console.log(`no difference needs this entry of node_accepted.txt: ${entry.line}`);
-        failed++;
+  const accepted = acceptedList();
+  let passed = 0,
+    failed = 0,
+    facts = 0;
+  for (const side of sides)
+    for (const row of rows) {
+      const unknown = differences(side, row).filter(line => accepted.filter(entry => entry.pattern.test(line) && ++entry.uses).length === 0);
+      unknown.forEach(line => console.log(line));
+      facts += Object.keys(result('kubelet', row).facts).length;
+      unknown.length === 0 ? passed++ : failed++;
     }
-    console.log(`${rows.length} pods, ${facts} facts compared (${SETTING})`);
-    console.log(`${passed} passed, ${failed} failed`);
-    return failed === 0 && passed > 0;
+  for (const entry of rows.length === table.rows.length && sides.length === 2 ? accepted.filter(entry => entry.uses === 0) : []) {
+    console.log(`no difference needs this entry of node_accepted.txt: ${entry.line}`);
+    failed++;
+  }
+  console.log(`${rows.length} pods, ${facts} facts compared (${SETTING})`);
+  console.log(`${passed} passed, ${failed} failed`);
+  return failed === 0 && passed > 0;
 }
 
 async function main(step, ...words) {
-    if (new Set(table.rows.map(row => row.name)).size !== table.rows.length)
-        throw new Error('two pods have one name');
-    if (step === 'images')
-        images.write(words[0], rows, words[1], `${WORK}/layers`);
-    if (step === 'missing')
-        console.log(String(missing(words[0]).length));
-    if (step === 'observe') {
-        const [side, pid, cgroup] = words, kubeconfig = JSON.parse(fs.readFileSync(`${WORK}/kubeconfig.json`));
-        fs.mkdirSync(`${RESULTS}/${side}`, {recursive: true});
-        await observeAll(missing(side), {kubeconfig, kubectl: process.env.KUBECTL, work: WORK, pid, cgroup},
-            (row, facts) => fs.writeFileSync(file(side, row), JSON.stringify({stamp: stamp(side, row), facts}, null, 1)));
-    }
-    process.exitCode = step !== 'compare' || compare() ? 0 : 1;
+  if (new Set(table.rows.map(row => row.name)).size !== table.rows.length) throw new Error('two pods have one name');
+  if (step === 'images') images.write(words[0], rows, words[1], `${WORK}/layers`);
+  if (step === 'missing') console.log(String(missing(words[0]).length));
+  if (step === 'observe') {
+    const [side, pid, cgroup] = words,
+      kubeconfig = JSON.parse(fs.readFileSync(`${WORK}/kubeconfig.json`));
+    fs.mkdirSync(`${RESULTS}/${side}`, { recursive: true });
+    await observeAll(missing(side), { kubeconfig, kubectl: process.env.KUBECTL, work: WORK, pid, cgroup }, (row, facts) =>
+      fs.writeFileSync(file(side, row), JSON.stringify({ stamp: stamp(side, row), facts }, null, 1)),
+    );
+  }
+  process.exitCode = step !== 'compare' || compare() ? 0 : 1;
 }
 
 main(...process.argv.slice(2)).catch(error => {
-    console.error(error);
-    process.exit(2);
+  console.error(error);
+  process.exit(2);
 });

@@ -6,8 +6,16 @@ const fs = require('node:fs');
 const os = require('node:os');
 const path = require('node:path');
 
-const FLAGS = ['--headless=new', '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking',
-  '--disable-component-update', '--disable-sync', '--hide-scrollbars'];
+const FLAGS = [
+  '--headless=new',
+  '--disable-gpu',
+  '--disable-quic',
+  '--no-first-run',
+  '--disable-background-networking',
+  '--disable-component-update',
+  '--disable-sync',
+  '--hide-scrollbars',
+];
 const ELEMENT = 'element-6066-11e4-a52e-4f735466cecf'; // the name that the standard gives a reference
 
 class Browser {
@@ -29,8 +37,15 @@ class Browser {
     const args = [...FLAGS, `--user-data-dir=${b.profile}/data`, `--window-size=${width},${height}`];
     if (process.getuid() === 0) args.push('--no-sandbox'); // it does not start as root otherwise
     if (dark) args.push('--force-dark-mode');
-    const { sessionId } = await b.ask('POST', '', { capabilities: { alwaysMatch: {
-      acceptInsecureCerts: true, 'goog:chromeOptions': { args }, 'goog:loggingPrefs': { browser: 'ALL' } } } });
+    const { sessionId } = await b.ask('POST', '', {
+      capabilities: {
+        alwaysMatch: {
+          acceptInsecureCerts: true,
+          'goog:chromeOptions': { args },
+          'goog:loggingPrefs': { browser: 'ALL' },
+        },
+      },
+    });
     b.base += `/${sessionId}`;
     return b;
   }
@@ -42,14 +57,22 @@ class Browser {
     return value;
   }
 
-  open(url) { return this.ask('POST', '/url', { url }); }
-  run(script, ...args) { return this.ask('POST', '/execute/sync', { script, args }); }
-  complaints() { return this.ask('POST', '/se/log', { type: 'browser' }); } // of its console, since the last call
+  open(url) {
+    return this.ask('POST', '/url', { url });
+  }
+  run(script, ...args) {
+    return this.ask('POST', '/execute/sync', { script, args });
+  }
+  complaints() {
+    return this.ask('POST', '/se/log', { type: 'browser' });
+  } // of its console, since the last call
   // As a telephone of that size would show it: a window cannot be as narrow.
   resize(width, height, mobile = width < 500) {
     return this.ask('POST', '/goog/cdp/execute', { cmd: 'Emulation.setDeviceMetricsOverride', params: { width, height, deviceScaleFactor: 1, mobile } });
   }
-  async picture(file) { fs.writeFileSync(file, Buffer.from(await this.ask('GET', '/screenshot'), 'base64')); }
+  async picture(file) {
+    fs.writeFileSync(file, Buffer.from(await this.ask('GET', '/screenshot'), 'base64'));
+  }
 
   async element(selector) {
     return (await this.ask('POST', '/element', { using: 'css selector', value: selector }))[ELEMENT];
@@ -63,7 +86,9 @@ class Browser {
       await this.click(selector, tries - 1);
     }
   }
-  async type(selector, text) { await this.ask('POST', `/element/${await this.element(selector)}/value`, { text }); }
+  async type(selector, text) {
+    await this.ask('POST', `/element/${await this.element(selector)}/value`, { text });
+  }
 
   // Until the script's value is true; returns it with how long that took.
   async until(what, script, ...args) {

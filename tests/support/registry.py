@@ -21,7 +21,9 @@ log = sys.argv[5] if len(sys.argv) > 5 else None
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         wants_token = self.path.startswith("/token?")
-        if login is not None and self.headers.get("Authorization") != ("Bearer t0k" if log and not wants_token else login):
+        if login is not None and self.headers.get("Authorization") != (
+            "Bearer t0k" if log and not wants_token else login
+        ):
             self.answer(401, "application/json", b'{"errors": [{"code": "UNAUTHORIZED"}]}')
             return
         if wants_token:
@@ -58,7 +60,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.send_header("Content-Type", kind)
         self.send_header("Content-Length", str(len(body)))
         if code == 401:
-            bearer = f'Bearer realm="http://{self.headers["Host"]}/token",service="images",scope="repository:x:pull,push"'
+            bearer = (
+                f'Bearer realm="http://{self.headers["Host"]}/token",service="images",scope="repository:x:pull,push"'
+            )
             self.send_header("WWW-Authenticate", bearer if log else 'Basic realm="images"')
         if digest is not None:
             self.send_header("Docker-Content-Digest", digest)

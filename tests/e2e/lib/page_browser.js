@@ -49,9 +49,16 @@ async function story(b) {
   // What users write is text.
   const evil = '<img src=x onerror="document.title=1"><script>document.title=1</script>';
   const uid = kubectl('get', 'pod', 'large', '-o', 'jsonpath={.metadata.uid}');
-  const event = { apiVersion: 'v1', kind: 'Event', metadata: { name: 'evil', annotations: { 'keelson.io/decision': JSON.stringify({ refused: [{ nodes: [evil], why: evil }], changes: [evil, {}] }) } },
-    type: 'Warning', reason: 'FailedScheduling', message: evil, lastTimestamp: '2099-01-01T00:00:00Z',
-    involvedObject: { kind: 'Pod', namespace: 'default', name: 'large', uid } };
+  const event = {
+    apiVersion: 'v1',
+    kind: 'Event',
+    metadata: { name: 'evil', annotations: { 'keelson.io/decision': JSON.stringify({ refused: [{ nodes: [evil], why: evil }], changes: [evil, {}] }) } },
+    type: 'Warning',
+    reason: 'FailedScheduling',
+    message: evil,
+    lastTimestamp: '2099-01-01T00:00:00Z',
+    involvedObject: { kind: 'Pod', namespace: 'default', name: 'large', uid },
+  };
   execFileSync(process.env.KUBECTL, ['create', '-f', '-'], { input: JSON.stringify(event), stdio: ['pipe', 'ignore', 'inherit'] });
   await b.until('the event, as text', detail(evil));
   assert.equal(await b.run('return document.querySelectorAll("#view img, #detail img, #view script, #detail script").length'), 0);
@@ -59,7 +66,14 @@ async function story(b) {
 
   step('a telephone');
   await b.resize(390, 800);
-  for (const [place, shown] of [['', '.members'], ['nodes', '.nodes .row .meter'], ['workloads', '.rows.workloads'], ['pods', '.pods .row[href]'], ['events', '.events .row[href]'], ['pods/default/talker', '.log']]) {
+  for (const [place, shown] of [
+    ['', '.members'],
+    ['nodes', '.nodes .row .meter'],
+    ['workloads', '.rows.workloads'],
+    ['pods', '.pods .row[href]'],
+    ['events', '.events .row[href]'],
+    ['pods/default/talker', '.log'],
+  ]) {
     await b.run(`location.hash = "#/${place}"`);
     await b.until(place, `return document.querySelector("${shown}")?.getBoundingClientRect().width > 0`);
     assert.ok(await b.run('return document.documentElement.scrollWidth <= innerWidth'), `/${place} is wider than the telephone`);
@@ -96,11 +110,17 @@ async function story(b) {
   kubectl('create', 'deployment', 'till', '--image=keelson/demo:1', '-n', 'shop');
   await b.type('#token', kubectl('create', 'token', 'dev', '-n', 'shop').trim());
   await b.click('#enter button');
-  await b.until('its pod alone', 'return /^all 1$/.test(document.querySelector(".chips button")?.textContent) && document.querySelector(".rows-body .c-space").textContent === "shop"');
+  await b.until(
+    'its pod alone',
+    'return /^all 1$/.test(document.querySelector(".chips button")?.textContent) && document.querySelector(".rows-body .c-space").textContent === "shop"',
+  );
   kubectl('run', 'large', '-n', 'shop', '--image=keelson/demo:1', `--overrides=${JSON.stringify(large)}`);
   await b.run('location.hash = "#/pods/shop/large"');
   await b.until('the counts by reason', detail('Insufficient cpu'));
-  await b.until('the decision is refused', 'return performance.getEntriesByType("resource").some(e => /decision.*shop/.test(e.name) && e.responseStatus === 403)');
+  await b.until(
+    'the decision is refused',
+    'return performance.getEntriesByType("resource").some(e => /decision.*shop/.test(e.name) && e.responseStatus === 403)',
+  );
   assert.equal(await b.run(detail('needs 999 CPU')), false, 'details of nodes');
 }
 

@@ -20,8 +20,12 @@ globalThis.WebSocket = class {
     Object.assign(this, { url, protocols });
     sockets.push(this);
   }
-  close() { queueMicrotask(() => this.onclose()); }
-  tell(type, object) { this.onmessage({ data: JSON.stringify({ type, object }) }); }
+  close() {
+    queueMicrotask(() => this.onclose());
+  }
+  tell(type, object) {
+    this.onmessage({ data: JSON.stringify({ type, object }) });
+  }
 };
 
 const object = (uid, resourceVersion) => ({ metadata: { uid, name: uid, resourceVersion } });
@@ -34,10 +38,15 @@ async function until(what, test) {
 (async () => {
   const source = fs.readFileSync(path.join(__dirname, '../../../apiserver/ui/api.js'), 'utf8');
   const { Follow, session } = await import(`data:text/javascript,${encodeURIComponent(source)}`);
-  const there = new Set(), states = [];
+  const there = new Set(),
+    states = [];
   const sink = {
-    put: o => there.add(o.metadata.uid), remove: o => there.delete(o.metadata.uid), state: e => states.push(e?.status ?? 'live'),
-    keep(seen) { for (const uid of there) if (!seen.has(uid)) there.delete(uid); },
+    put: o => there.add(o.metadata.uid),
+    remove: o => there.delete(o.metadata.uid),
+    state: e => states.push(e?.status ?? 'live'),
+    keep(seen) {
+      for (const uid of there) if (!seen.has(uid)) there.delete(uid);
+    },
   };
   answers = [list('10', 'more', 'a', 'b'), list('10', '', 'c')];
   const follow = new Follow('api/v1/pods', { fieldSelector: 'x=y' }, sink);
@@ -62,10 +71,13 @@ async function until(what, test) {
   sockets[1].tell('ERROR', { code: 410, message: 'too old resource version' });
   await until('it begins anew', () => sockets.length === 3);
   assert.deepEqual([...there], ['c', 'e'], 'what went meanwhile is gone');
-  assert.ok(!states.includes(410), 'which is nobody\'s trouble');
+  assert.ok(!states.includes(410), "which is nobody's trouble");
 
   let expired = 0;
-  session.expired = () => { expired++; follow.stop(); };
+  session.expired = () => {
+    expired++;
+    follow.stop();
+  };
   answers = [[401, { message: 'Unauthorized' }]];
   sockets[2].close(); // before it was open: refused
   await until('the token is asked for', () => expired === 1);
