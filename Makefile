@@ -16,7 +16,7 @@ WARN := -Wall -Wextra -Wconversion -Wshadow -Wstrict-prototypes -Wmissing-protot
 # A newer compiler's warnings must not stop a user's build. Tests set WERROR=1, and sanitized builds are only for tests.
 WERROR ?= $(filter-out release,$(CONFIG))
 WARN += $(if $(WERROR),-Werror)
-# Hardening of release builds (docs/security.md). Control-flow protection has a flag for each architecture, and clang has zeroed locals from 16 on.
+# Hardening of release builds (docs/internals/guards.md). Control-flow protection has a flag for each architecture, and clang has zeroed locals from 16 on.
 if_accepted = $(shell $(CC) -Werror $(1) -E -x c /dev/null >/dev/null 2>&1 && echo $(1))
 HARDEN := -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3 -fstack-protector-strong -fstack-clash-protection -fwrapv \
     $(foreach flag,-fcf-protection -mbranch-protection=standard -ftrivial-auto-var-init=zero,$(call if_accepted,$(flag)))

@@ -155,7 +155,7 @@ export function event(o) {
   });
 }
 
-// The scheduler's decision (docs/controllers.md), from its JSON text; null: unreadable. Any user who may write events may have written it.
+// The scheduler's decision (docs/reference/api.md), from its JSON text; null: unreadable. Any user who may write events may have written it.
 export function decision(text) {
   const list = value => (Array.isArray(value) ? value : []);
   const words = value => (typeof value === 'string' || typeof value === 'number' ? String(value) : '');

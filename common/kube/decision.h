@@ -1,4 +1,4 @@
-/* Names on which the scheduler, the apiserver and `keelson why` agree for scheduling decisions (docs/controllers.md).
+/* Names on which the scheduler, the apiserver and `keelson why` agree for scheduling decisions (docs/reference/api.md).
  */
 #ifndef COMMON_KUBE_DECISION_H
 #define COMMON_KUBE_DECISION_H

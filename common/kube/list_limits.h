@@ -1,6 +1,6 @@
 /* Limits on lists that Kubernetes does not limit. A component compares each element of these with many others, so
  * without a limit one object could occupy it for seconds. The API server refuses a longer list. An earlier release may
- * have stored one, so the component checks the limit again. docs/apiserver.md lists them. */
+ * have stored one, so the component checks the limit again. docs/reference/limits.md lists them. */
 #ifndef COMMON_KUBE_LIST_LIMITS_H
 #define COMMON_KUBE_LIST_LIMITS_H
 

@@ -1,5 +1,5 @@
 /* The first byte of whatever the store writes to disk or says on a connection: the one table of formats.
- * docs/formats.md draws the layouts.
+ * docs/internals/formats.md draws the layouts.
  *
  * Formats come in generations. A program reads all up to FORMATS_READ, and tells so whoever it connects to; who tells
  * nothing reads the first one. What is newer is written only while driver_formats() (members) and server_formats() (and

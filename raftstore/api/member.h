@@ -1,5 +1,5 @@
 /* Who belongs to the cluster: members with their addresses, the encoding of a configuration in log entries and snapshots
- * (docs/formats.md "Configuration"), and the changes that may be made to one. Pure; the thesis's rules about when a change
+ * (docs/internals/formats.md "Configuration"), and the changes that may be made to one. Pure; the thesis's rules about when a change
  * may be proposed stand in consensus.c. */
 #ifndef RAFTSTORE_MEMBER_H
 #define RAFTSTORE_MEMBER_H

@@ -1,4 +1,4 @@
-/* Bytes of the client protocol and of log entries (docs/formats.md "client protocol and entries"). Pure; flat runs of
+/* Bytes of the client protocol and of log entries (docs/internals/formats.md "client protocol and entries"). Pure; flat runs of
  * msgpack values inside frames (common/encoding/wire/frame.h). Decoding checks everything, allocates from an arena within bounds,
  * and borrows keys and values from the input. */
 #ifndef RAFTSTORE_STORE_WIRE_H

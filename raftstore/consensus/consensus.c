@@ -1,6 +1,6 @@
 /* libraft's core behind consensus.h. Owns the struct raft and every buffer handed to it; converts values in and out.
  *
- * Rules held here (numbers as in docs/raftstore.md):
+ * Rules held here (numbers as in docs/internals/raftstore.md):
  *   R1  an append that begins below the commit index is cut to begin at it
  *   R2  a rejection names the end of the last run of terms that may still agree
  *   R3  a membership change is the first entry of the append that the core sees

@@ -1,6 +1,6 @@
 /* Consensus: libraft 0.22.1's raft_step() behind one interface, and the only file that includes <raft.h>.
  *
- * Pure: an event in, an update out; no I/O, clock or thread. It holds the driver rules (R1-R16, docs/raftstore.md) that
+ * Pure: an event in, an update out; no I/O, clock or thread. It holds the driver rules (R1-R16, docs/internals/raftstore.md) that
  * the core needs: those about messages are applied here, those about the order of actions are asserted here and carried
  * out by driver.c. Entry bytes are opaque and shared by count. Thesis: D. Ongaro, "Consensus: Bridging Theory and
  * Practice", 2014. */

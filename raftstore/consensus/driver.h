@@ -1,6 +1,6 @@
 /* Drives consensus: feeds events in, carries updates out in the durable order (term and vote before messages, entries
  * before they count, commit before apply), batches proposals of a loop turn, applies committed entries to the machine,
- * takes and installs snapshots, and answers linearizable reads by read-index rounds (docs/raftstore.md). */
+ * takes and installs snapshots, and answers linearizable reads by read-index rounds (docs/internals/raftstore.md). */
 #ifndef RAFTSTORE_DRIVER_H
 #define RAFTSTORE_DRIVER_H
 

@@ -1,5 +1,5 @@
 /* Encoding of what members say to each other: consensus messages, read-index rounds, snapshot pieces. Pure. Layout in
- * docs/formats.md; the framing around it is the transport's. */
+ * docs/internals/formats.md; the framing around it is the transport's. */
 #ifndef RAFTSTORE_PEER_WIRE_H
 #define RAFTSTORE_PEER_WIRE_H
 

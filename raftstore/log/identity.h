@@ -1,7 +1,7 @@
 /* Who the owner of a data folder is, when that is not what the command line says: the file `identity`. A member that joined,
  * or that lost its log and came back, has a member id of its own making; the id of the command line names the folder only.
  * Beside it stands `members`, the last configuration seen, to find the others by when the log can no longer be read.
- * Layouts in docs/formats.md. */
+ * Layouts in docs/internals/formats.md. */
 #ifndef RAFTSTORE_IDENTITY_H
 #define RAFTSTORE_IDENTITY_H
 

@@ -6,7 +6,7 @@
 #include "raftstore/state/session.h"
 
 #define FIRST_INDEX 1
-#define HEAD_PREFIX_BYTES 9 /* the format, and how long the head is: docs/formats.md, "State in a snapshot" */
+#define HEAD_PREFIX_BYTES 9 /* the format, and how long the head is: docs/internals/formats.md, "State in a snapshot" */
 #define PIECE_BYTES (1024u * 1024)
 #define UNPACKED_BYTES_MIN (64u * 1024 * 1024)
 #define STEPS 4096

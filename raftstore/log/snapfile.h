@@ -1,5 +1,5 @@
 /* Snapshot files: the pieces of a machine's state, LZ4 with a checksum each, between a header that says of which cluster,
- * entry and configuration, and a footer that proves the whole. Layout in docs/formats.md.
+ * entry and configuration, and a footer that proves the whole. Layout in docs/internals/formats.md.
  *
  * A file gets its final name only when it is whole and synced. Pieces are read from the pin, compressed and written on the
  * disk's bulk thread, a few at a time in whole blocks, so that neither the loop nor the log waits. */

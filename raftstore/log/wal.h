@@ -1,5 +1,5 @@
 /* The write-ahead log: entries, term and vote in preallocated, checksummed segments; an acknowledged block is never
- * rewritten. Layout in docs/formats.md, byte by byte. Asynchronous writes through the disk seam; opening is synchronous.
+ * rewritten. Layout in docs/internals/formats.md, byte by byte. Asynchronous writes through the disk seam; opening is synchronous.
  * A failed write or sync is reported once through `failed` and the process must stop: nothing is retried. */
 #ifndef RAFTSTORE_WAL_H
 #define RAFTSTORE_WAL_H

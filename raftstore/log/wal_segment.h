@@ -1,4 +1,4 @@
-/* Byte layout and checksums of a log segment: pure, no I/O. Drawn in docs/formats.md. */
+/* Byte layout and checksums of a log segment: pure, no I/O. Drawn in docs/internals/formats.md. */
 #ifndef RAFTSTORE_WAL_SEGMENT_H
 #define RAFTSTORE_WAL_SEGMENT_H
 

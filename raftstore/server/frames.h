@@ -1,4 +1,4 @@
-/* The front that speaks our own frames (docs/formats.md "client protocol"): the listener and its connections, hello, frames in,
+/* The front that speaks our own frames (docs/internals/formats.md "client protocol"): the listener and its connections, hello, frames in,
  * answers and events gathered per turn of the loop, limits, silence. It is the only place where the server's side of the protocol
  * is decoded and encoded. */
 #ifndef RAFTSTORE_FRAMES_H

@@ -1,4 +1,4 @@
-/* What is told of a decision beside its event, as JSON of at most WHY_BYTES_MAX (docs/controllers.md has its members):
+/* What is told of a decision beside its event, as JSON of at most WHY_BYTES_MAX (docs/reference/api.md has its members):
  * for a pod that waits what each node lacks and the least that would help, for one that got a node the scores. Pure. */
 #ifndef SCHEDULER_CYCLE_WHY_H
 #define SCHEDULER_CYCLE_WHY_H

@@ -244,7 +244,7 @@ void fake_disk_crash(struct fake_disk *d)
     }
 }
 
-/* Batches and records as docs/formats.md draws them. One with a term or vote stays. */
+/* Batches and records as docs/internals/formats.md draws them. One with a term or vote stays. */
 static size_t last_entries(const struct buf *b)
 {
     size_t found = 0;

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # What tutorials have people type, on a running cluster: commands as they stand there, manifests of the same shape. Their images
 # come from a registry of the story's own, and are made of this machine's programs. What answers otherwise than tutorials say stands in
-# docs/testing.md, with the reason. Needs root.
+# docs/internals/testing.md, with the reason. Needs root.
 . tests/e2e/lib/lib.sh
 [ "$(id -u)" = 0 ] || fail "this story needs root (network namespaces, containers)"
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The manual: each program's page renders without a warning and has every command and flag that the program takes, and each command's
-# help has an example, of flags that it takes. No cluster.
+# help has an example, of flags that it takes. Generated pages are current, and links resolve. No cluster.
 set -uo pipefail
 cd "$(dirname "$0")/../../.." || exit 1
 bin=${KEELSON_BIN:-$PWD/build/release/bin}
@@ -54,3 +54,16 @@ for program in keelson rsctl; do
 done
 [ "$count" -gt 300 ] || fail "only $count commands and flags were looked for"
 echo "the manual has all $count commands and flags"
+
+KEELSON_BIN=$bin tools/docs.sh --check || fail "a generated page is out of date"
+
+anchors() { sed -n '/^```/,/^```/!s/^#\+ //p' "$1" | tr 'A-Z ' 'a-z-' | tr -cd 'a-z0-9_\n-'; } # page
+for file in README.md $(find docs jepsen tests -name '*.md'); do
+    while IFS='#' read -r target anchor; do
+        if [ -n "$target" ]; then target=$(dirname "$file")/$target; else target=$file; fi
+        [ -e "$target" ] || fail "$file links to $target, which does not exist"
+        [ -z "$anchor" ] || grep -qxF -- "$anchor" <(anchors "$target") || fail "$file links to $target#$anchor, which has no such heading"
+    done < <(grep -oP '\]\(\K(?!https?:)[^) ]+(?=\))' "$file")
+done
+for page in $(git grep -ohE '\bdocs/[a-z/-]+\.md' -- . ':!*.md' | sort -u); do [ -e "$page" ] || fail "a comment or message names $page, which does not exist"; done
+! grep -nE '\b[a-z_0-9]+\.[ch]\b' README.md docs/*.md || fail "a users' page names a source file"

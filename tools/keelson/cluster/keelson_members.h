@@ -14,7 +14,7 @@ struct member_state {
     bool answers, leads, learns;
     bool witness;          /* it votes and stores the log, keeps no state, and runs nothing but a store */
     uint64_t applied, lag; /* entries; lag: behind the one that has most */
-    uint64_t formats;      /* the newest generation that its log may hold (docs/formats.md) */
+    uint64_t formats;      /* the newest generation that its log may hold (docs/internals/formats.md) */
 };
 
 struct members_state {

@@ -1,4 +1,4 @@
-/* The scheduler's last decision about a pod, as it stands beside its events (docs/controllers.md). */
+/* The scheduler's last decision about a pod, as it stands beside its events (docs/reference/api.md). */
 #include "common/base.h"
 #include "common/env/clock.h"
 #include "common/encoding/json.h"
