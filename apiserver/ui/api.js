@@ -1,13 +1,13 @@
-// The Kubernetes API from a browser: who is signed in, single answers, and lists that stay as new as the cluster.
+// The web UI's API client: the session, single requests, and lists that a watch keeps current. page.js and detail.js use it.
 
-const root = new URL('..', location.href); // also behind a proxy that gives the cluster a path of its own
-const PAGE = 500; // objects of a list at a time
+const root = new URL('..', location.href); // works behind a proxy that adds a path prefix
+const PAGE = 500; // objects in one page of a list
 const SILENCE_MS = 150000; // bookmarks come once a minute: a watch without them is dead
 
 let token = sessionStorage.getItem('keelson.token') ?? '';
 
 export const session = {
-  expired: () => {}, // set by the page: the token holds no more
+  expired: () => {}, // set by page.js; called when the token becomes invalid
   enter(text) {
     token = text;
     if (text) sessionStorage.setItem('keelson.token', text);
@@ -28,7 +28,7 @@ async function refusal(answer) {
   try {
     message = JSON.parse(text).message ?? message;
   } catch {
-    /* no Status, but text */
+    /* the body is plain text, not a Status */
   }
   if (answer.status === 401) session.expired();
   return new ApiError(answer.status, message);
@@ -41,7 +41,7 @@ export async function request(path, options = {}) {
   try {
     answer = await fetch(new URL(path, root), { ...options, headers, cache: 'no-store' });
   } catch (e) {
-    throw e.name === 'AbortError' ? e : new ApiError(0, 'The apiserver does not answer.');
+    throw e.name === 'AbortError' ? e : new ApiError(0, 'The API server does not respond.');
   }
   if (!answer.ok) throw await refusal(answer);
   return answer;
@@ -49,7 +49,7 @@ export async function request(path, options = {}) {
 
 export const get = async (path, options) => (await request(path, options)).json();
 
-// The user's name; null: nobody has signed in.
+// Returns the user's name, or null if no user is signed in.
 export async function whoAmI() {
   const review = { apiVersion: 'authentication.k8s.io/v1', kind: 'SelfSubjectReview' };
   try {
@@ -61,7 +61,7 @@ export async function whoAmI() {
     const name = (await answer.json()).status.userInfo.username;
     return name === 'system:anonymous' ? null : name;
   } catch (e) {
-    if (e.status === 403) return null; // as anonymous users are answered
+    if (e.status === 403) return null; // the response to an anonymous user
     throw e;
   }
 }
@@ -70,10 +70,10 @@ const base64url = text => btoa(text).replaceAll('+', '-').replaceAll('/', '_').r
 
 const pause = ms => new Promise(resolve => setTimeout(resolve, ms));
 
-// Lists `path`, then watches it until stop(). The sink is told of
-//   put(object), remove(object), keep(set of uids): the rest is gone
-//   state(error): null when all is there and live
-// Watches go over WebSockets: of other connections a browser has six for a server.
+// Lists `path`, then watches it until stop(). It calls these functions of the sink:
+//   put(object), remove(object), keep(set of uids): all other objects were deleted
+//   state(error): null when the list is complete and the watch is open
+// Watches use WebSockets, because a browser opens only six HTTP connections to a server.
 export class Follow {
   constructor(path, query, sink) {
     Object.assign(this, { path, query, sink, revision: '', stopped: false, heard: Date.now() });
@@ -94,7 +94,7 @@ export class Follow {
         if (await this.watch()) wait = 250;
       } catch (e) {
         if (this.stopped) return;
-        if (e.status !== 0) this.revision = ''; // too old, or another cluster's: everything is asked for again
+        if (e.status !== 0) this.revision = ''; // the revision is too old or from another cluster, so list again
         if (e.status !== 410) this.sink.state(e);
       }
       await pause(wait * (0.75 + Math.random() / 2));
@@ -121,7 +121,7 @@ export class Follow {
     this.revision = revision;
   }
 
-  // Until it ends; true: it had begun.
+  // Resolves when the watch closes: true if it had opened.
   watch() {
     const query = new URLSearchParams({ ...this.query, watch: 1, allowWatchBookmarks: true, resourceVersion: this.revision });
     const url = new URL(`${this.path}?${query}`, root);
@@ -156,9 +156,9 @@ export class Follow {
     });
   }
 
-  // Browsers do not tell why a socket was not opened. One object of the list does.
+  // Browsers do not report why a WebSocket failed to open. A short list request gets the same error.
   async refused() {
     await get(`${this.path}?${new URLSearchParams({ ...this.query, limit: 1 })}`);
-    return new ApiError(410, 'The watch could not begin.');
+    return new ApiError(410, 'The watch could not be started.');
   }
 }

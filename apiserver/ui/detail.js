@@ -1,10 +1,10 @@
-// One pod or one event, beside the lists: what holds a pod up, its containers, its events and its log.
+// The detail panel for one pod or Event, which page.js opens: why a pod is pending, its containers, its Events and its log.
 
 import { Follow, get, request } from './api.js';
 import { age, h, set } from './dom.js';
 import { containers, decision, event, pod as podRow } from './kinds.js';
 
-const LINES_MAX = 5000; // of a log, on the page
+const LINES_MAX = 5000; // log lines that the panel keeps
 const LINES_FIRST = 1000;
 const AGAIN_MS = 1000;
 
@@ -27,7 +27,7 @@ function head(title, sub, level) {
   );
 }
 
-// A container's log, live. stop() ends it.
+// Follows a container's log until stop().
 class Log {
   constructor(namespace, name, list) {
     Object.assign(this, { namespace, name, lines: 0 });
@@ -40,7 +40,7 @@ class Log {
     );
     this.choice.value = list.find(c => !c.init)?.name ?? list[0]?.name;
     this.previous = h('input', { type: 'checkbox', onchange: () => this.start() });
-    this.element = section('Log', h('div', { class: 'bar' }, this.choice, h('label', null, this.previous, 'before its restart')), this.text, this.note);
+    this.element = section('Log', h('div', { class: 'bar' }, this.choice, h('label', null, this.previous, 'previous container')), this.text, this.note);
   }
 
   stop() {
@@ -52,7 +52,7 @@ class Log {
     const abort = (this.abort = new AbortController());
     this.text.replaceChildren();
     this.lines = 0;
-    set(this.note, 'Asking for it …');
+    set(this.note, 'Loading …');
     const query = new URLSearchParams({ container: this.choice.value, tailLines: LINES_FIRST });
     query.set(this.previous.checked ? 'previous' : 'follow', 'true');
     try {
@@ -60,16 +60,16 @@ class Log {
       set(this.note, this.previous.checked ? '' : 'Live.');
       const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
       for (let part; !(part = await reader.read()).done; ) if (!abort.signal.aborted) this.add(part.value);
-      if (!abort.signal.aborted) set(this.note, this.lines ? 'That is all: the container has ended.' : 'It has written nothing.');
+      if (!abort.signal.aborted) set(this.note, this.lines ? 'The container has exited.' : 'The log is empty.');
     } catch (e) {
       if (abort.signal.aborted) return;
-      set(this.note, e.status === undefined ? 'The connection was cut. Asking again …' : e.message);
+      set(this.note, e.status === undefined ? 'The connection was lost. Reconnecting …' : e.message);
       const isTransient = !e.status || e.status === 429 || e.status >= 500;
       if (isTransient) setTimeout(() => abort.signal.aborted || this.start(), AGAIN_MS);
     }
   }
 
-  // Pieces stay as they came; the oldest go when there are too many lines.
+  // Appends a chunk as it arrived, and drops the oldest chunks beyond the line limit.
   add(text) {
     const pre = this.text,
       atEnd = pre.scrollHeight - pre.scrollTop - pre.clientHeight < 30;
@@ -120,11 +120,11 @@ function why(object, events, readDecision) {
   const row = podRow(object),
     told = !object.spec.nodeName && newest(events, 'FailedScheduling');
   if (row.level === 'good' || row.level === 'over') return null;
-  if (object.metadata.deletionTimestamp) return section('Why', h('p', null, 'It is being deleted.'));
+  if (object.metadata.deletionTimestamp) return section('Reason', h('p', null, 'The pod is being deleted.'));
   if (!object.spec.nodeName && object.spec.schedulingGates?.length)
     return section(
-      'Why',
-      h('p', null, `It is not looked at before somebody takes its scheduling gates away: ${object.spec.schedulingGates.map(g => g.name).join(', ')}`),
+      'Reason',
+      h('p', null, `The pod is not scheduled until these scheduling gates are removed: ${object.spec.schedulingGates.map(g => g.name).join(', ')}`),
     );
   const d = told && decision(readDecision(told.object));
   if (!d) {
@@ -134,30 +134,30 @@ function why(object, events, readDecision) {
     const said = [...new Set(lines.filter(Boolean))];
     return said.length
       ? section(
-          'Why',
+          'Reason',
           said.map(line => h('p', null, line)),
         )
       : null;
   }
   return section(
-    'Why it has no node',
+    'Why the pod is pending',
     h('p', null, told.row.message),
     d.refused.length > 0 &&
       h(
         'table',
         null,
-        h('thead', null, h('tr', null, h('th', null, 'Nodes'), h('th', null, 'Why not'))),
+        h('thead', null, h('tr', null, h('th', null, 'Nodes'), h('th', null, 'Reason'))),
         h(
           'tbody',
           null,
           d.refused.map(r => h('tr', null, h('td', null, r.nodes), h('td', null, r.why))),
         ),
       ),
-    d.others > 0 && h('p', { class: 'hint' }, `${d.others} other nodes could not take it, either.`),
-    d.room && h('p', null, `Room is being made on ${d.room.node}, which these pods leave: ${d.room.pods}`),
+    d.others > 0 && h('p', { class: 'hint' }, `${d.others} other nodes were rejected too.`),
+    d.room && h('p', null, `These pods are being preempted on ${d.room.node}: ${d.room.pods}`),
     !d.room &&
       d.changes.length > 0 && [
-        h('h4', null, d.changes.length > 1 ? 'Any of these would help, the least first' : 'This would help'),
+        h('h4', null, d.changes.length > 1 ? 'Any of these changes would help, smallest first' : 'This change would help'),
         h(
           'ul',
           { class: 'changes' },
@@ -198,7 +198,7 @@ const eventList = events =>
   section(
     'Events',
     events.length === 0
-      ? h('p', { class: 'hint' }, 'None is kept: they go an hour after they happened.')
+      ? h('p', { class: 'hint' }, 'No events. Events expire after one hour.')
       : h(
           'ul',
           { class: 'events' },
@@ -217,7 +217,7 @@ const eventList = events =>
         ),
   );
 
-// Shows a pod in `place` and keeps it as it is; returns what ends that.
+// Shows a pod in `place` and keeps it current. Returns a function that stops the updates.
 export function showPod(place, namespace, name) {
   const events = new Map();
   const upper = h('div'),
@@ -227,7 +227,7 @@ export function showPod(place, namespace, name) {
     follow = null,
     due = 0,
     over = false;
-  place.replaceChildren(head(name, 'Asking for it …'));
+  place.replaceChildren(head(name, 'Loading …'));
 
   const draw = () => {
     due = 0;
@@ -301,7 +301,7 @@ export function showPod(place, namespace, name) {
     {
       put: take,
       remove() {
-        place.querySelector('header').replaceWith(head(name, 'It is gone.', 'over'));
+        place.querySelector('header').replaceWith(head(name, 'The pod was deleted.', 'over'));
       },
       keep(seen) {
         if (!seen.size) place.replaceChildren(head(name, 'There is no such pod.', 'over'));
@@ -320,20 +320,20 @@ export function showPod(place, namespace, name) {
 }
 
 export function showEvent(place, namespace, name) {
-  place.replaceChildren(head('Event', 'Asking for it …'));
+  place.replaceChildren(head('Event', 'Loading …'));
   get(path(namespace, `events/${encodeURIComponent(name)}`)).then(
     o => {
       const row = event(o);
       place.replaceChildren(
         head(row.reason, row.about, row.level),
-        section('What happened', h('p', null, row.message)),
+        section('Message', h('p', null, row.message)),
         section(
           'Event',
           facts([
             ['Namespace', namespace],
-            ['Last', `${age(row.time)} ago`],
-            ['Times', String(row.count)],
-            ['From', row.source],
+            ['Last seen', `${age(row.time)} ago`],
+            ['Count', String(row.count)],
+            ['Source', row.source],
           ]),
         ),
       );

@@ -1,5 +1,5 @@
-// Elements, and a list of which only what is seen exists. Whatever users wrote goes through text nodes and attributes: nothing
-// here, or anywhere on this page, reads text as HTML.
+// DOM helpers and a virtual list, for page.js and detail.js. Users' text goes only into text nodes and attributes.
+// No code of the web UI parses text as HTML.
 
 export function h(name, attributes, ...children) {
   const element = document.createElement(name);
@@ -40,7 +40,7 @@ export function meter(used, of, text) {
 
 // Rows of one height, scrolled with the page. A column is {name, title, text(row, now), level(row), by(row): what to sort by}.
 export class Rows {
-  constructor({ columns, link, shape, sort = 'name', down = false, empty = 'Nothing here.' }) {
+  constructor({ columns, link, shape, sort = 'name', down = false, empty = 'No items.' }) {
     Object.assign(this, { columns, link, rows: [], drawn: new Map(), sort, down, empty });
     this.heads = columns.map(column => h('button', { type: 'button', class: `c-${column.name}`, onclick: () => this.sortBy(column) }, column.title));
     this.body = h('div', { class: 'rows-body' });

@@ -1,4 +1,4 @@
-// What a list shows of an object, so that the object itself need not be kept. Pure.
+// Pure functions that reduce an API object to its row in a list, so that page.js need not keep the object.
 
 // 1500m, 2Ki, 3G, 12e3 …
 export function quantity(text) {
@@ -19,7 +19,7 @@ const common = (o, more) => ({
 
 const condition = (o, type) => o.status?.conditions?.find(c => c.type === type);
 
-// Containers with what they do now: {name, init, state, reason, message, restarts, ready}.
+// Returns the containers with their current state: {name, init, state, reason, message, restarts, ready}.
 export function containers(pod) {
   const sidecars = new Set((pod.spec.initContainers ?? []).filter(c => c.restartPolicy === 'Always').map(c => c.name));
   const read = (list, specs, init) =>
@@ -45,7 +45,7 @@ export function containers(pod) {
 const ended = c => c.state === 'terminated';
 const named = c => c.reason || (ended(c) ? `ExitCode:${c.code}` : '');
 
-// The word that kubectl has in its column STATUS.
+// The text of kubectl's column STATUS.
 function podStatus(pod, all) {
   const phase = pod.status?.reason || pod.status?.phase || 'Unknown';
   if (pod.metadata.deletionTimestamp) return phase === 'NodeLost' ? 'Unknown' : 'Terminating';
@@ -106,7 +106,7 @@ export function node(o) {
   });
 }
 
-// How many of a workload's pods are there, and how many it wants.
+// A workload's current and desired number of pods.
 const counts = {
   Deployment: o => [o.status?.availableReplicas ?? 0, o.spec.replicas ?? 1],
   StatefulSet: o => [o.status?.readyReplicas ?? 0, o.spec.replicas ?? 1],
@@ -128,7 +128,7 @@ function workloadStatus(kind, o, have, want) {
   return want === 0 ? ['over', 'scaled to 0', ''] : ['good', 'up to date', ''];
 }
 
-// null: it is another one's, which is shown instead.
+// Returns null for a workload with an owner, which is shown instead.
 export function workload(kind, o) {
   if (kind === 'ReplicaSet' && o.metadata.ownerReferences?.some(r => r.controller)) return null;
   const [have, want] = counts[kind](o);
@@ -163,7 +163,7 @@ export function decision(text) {
   try {
     d = JSON.parse(text ?? 'null');
   } catch {
-    /* nor can it be shown */
+    /* invalid JSON is treated as no decision */
   }
   if (!d || typeof d !== 'object') return null;
   return {

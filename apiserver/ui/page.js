@@ -1,4 +1,4 @@
-// The page: what is followed, the views, and where one is (the address behind #).
+// The web UI's entry point: the watched lists, the views, navigation by URL fragment, and signing in.
 
 import { Follow, get, session, whoAmI } from './api.js';
 import { age, bytes, h, meter, Rows, set } from './dom.js';
@@ -8,11 +8,11 @@ import { event, node, pod, quantity, workload } from './kinds.js';
 const $ = id => document.getElementById(id);
 const MEMBERS_MS = 3000;
 const USAGE_MS = 15000;
-const USAGE_LARGE_MS = 60000; // each answer asks the agents of all nodes
+const USAGE_LARGE_MS = 60000; // each request queries every node
 
-const reason = e => (e.status === 403 ? 'Not for this user.' : e.message);
+const reason = e => (e.status === 403 ? 'You do not have permission to list these.' : e.message);
 
-// --- what is known ---
+// --- watched lists ---
 
 // Objects of one or more paths, as rows. `changed` is called after every change.
 class Store {
@@ -67,7 +67,7 @@ class Store {
     return this.sources.size > 0 && [...this.sources.values()].every(s => s.live);
   }
   get note() {
-    return this.trouble ? reason(this.trouble) : this.live ? '' : 'Asking for them …';
+    return this.trouble ? reason(this.trouble) : this.live ? '' : 'Loading …';
   }
 }
 
@@ -80,7 +80,7 @@ const WORKLOADS = {
   CronJob: 'apis/batch/v1',
 };
 
-let steps = 0; // taken on this page: back is where one was on it
+let steps = 0; // navigations within the UI; if there are any, the back button stays inside it
 let user = null,
   view = null,
   closeDetail = null,
@@ -93,7 +93,7 @@ let members = { items: [], error: null },
   usage = new Map(),
   usageError = null;
 
-// Of many changes one drawing comes, and the more it costs the fewer come.
+// Batches changes into one redraw. A slower redraw is scheduled less often.
 const changed = () => {
   if (pending) return;
   pending = setTimeout(
@@ -131,13 +131,13 @@ function follow() {
   changed();
 }
 
-// Only who looks at them asks for them.
+// These are watched only while their view is open.
 function followWorkloads() {
   if (view !== views.workloads) return;
   for (const [kind, api] of Object.entries(WORKLOADS)) workloads.add(within(api, `${kind.toLowerCase()}s`), {}, o => workload(kind, o));
 }
 
-// --- what is asked for again and again, while somebody looks ---
+// --- polling, while the tab is visible ---
 
 async function again(task, ms) {
   for (;;) {
@@ -194,7 +194,7 @@ function memberTable() {
         h(
           'tr',
           null,
-          ['Member', 'Role', 'Term', 'Lag', 'Revision', 'State', 'Log'].map(t => h('th', null, t)),
+          ['Member', 'Role', 'Term', 'Lag', 'Revision', 'State size', 'Log size'].map(t => h('th', null, t)),
         ),
       ),
       h(
@@ -214,7 +214,7 @@ function memberTable() {
                   h('td', null, bytes(m.stateBytes)),
                   h('td', null, bytes(m.logBytes)),
                 ]
-              : h('td', { colspan: 6 }, m.error || 'does not answer'),
+              : h('td', { colspan: 6 }, m.error || 'not responding'),
           ),
         ),
       ),
@@ -284,7 +284,7 @@ const overview = {
         card(
           'Masters',
           members.error ? '–' : `${well} of ${members.items.length}`,
-          leader ? `${leader.name || leader.id} leads, term ${leader.term}` : members.error ? reason(members.error) : 'no leader',
+          leader ? `${leader.name || leader.id} is the leader, term ${leader.term}` : members.error ? reason(members.error) : 'no leader',
           members.error ? '' : leader && well === members.items.length ? 'good' : 'bad',
         ),
         card(
@@ -304,7 +304,7 @@ const overview = {
                 'running',
               ),
               said(wait.length, 'waiting'),
-              said(bad.length, 'in trouble'),
+              said(bad.length, 'failing'),
             ) ||
             'none yet',
           bad.length ? 'bad' : wait.length ? 'wait' : all.length ? 'good' : '',
@@ -313,9 +313,9 @@ const overview = {
         h(
           'div',
           { class: 'card' },
-          h('h3', null, 'In use'),
+          h('h3', null, 'Resource usage'),
           usageError || !usage.size
-            ? h('p', null, usageError ? reason(usageError) : 'No node tells yet.')
+            ? h('p', null, usageError ? reason(usageError) : 'No node has reported metrics yet.')
             : [meter(cpu, cpus, `${cpu.toFixed(1)} of ${cpus.toFixed(0)} CPU`), meter(memory, memories, `${bytes(memory)} of ${bytes(memories)}`)],
         ),
       ),
@@ -324,12 +324,12 @@ const overview = {
         'div',
         { class: 'columns' },
         brief(
-          'Waiting for a node',
+          'Pending pods',
           unplaced.slice(0, 8),
           podLink,
-          row => row.why || 'The scheduler has not come to it yet.',
+          row => row.why || 'The scheduler has not processed this pod yet.',
           unplaced.length > 8 && h('a', { class: 'more', href: '#/pods?waiting' }, `all ${unplaced.length}`),
-          pods.note || 'Every pod has one.',
+          pods.note || 'All pods are scheduled.',
         ),
         brief(
           'Latest warnings',
@@ -350,7 +350,7 @@ function withUse(row) {
   return row;
 }
 
-// A list with a filter and chips that tell how many of a sort there are.
+// A list with a text filter, and chips that count and select each state.
 const listView = (title, make) => ({
   title,
   begin() {
@@ -406,8 +406,8 @@ const podList = listView('Pods', () => ({
   sorts: [
     ['running', p => p.level === 'good'],
     ['waiting', p => p.level === 'wait'],
-    ['in trouble', p => p.level === 'bad'],
-    ['over', p => p.level === 'over'],
+    ['failing', p => p.level === 'bad'],
+    ['finished', p => p.level === 'over'],
   ],
   rows: new Rows({
     shape: 'pods',
@@ -419,7 +419,7 @@ const podList = listView('Pods', () => ({
       { name: 'status', title: 'Status', text: row => row.status, by: row => row.status },
       { name: 'ready', title: 'Ready', text: row => row.ready, by: row => row.ready },
       { name: 'restarts', title: 'Restarts', text: row => (row.restarts ? String(row.restarts) : ''), by: row => -row.restarts },
-      { name: 'node', title: 'Node, or why not', text: row => row.why || row.node, by: row => row.node },
+      { name: 'node', title: 'Node or reason', text: row => row.why || row.node, by: row => row.node },
       ageColumn,
     ],
   }),
@@ -436,7 +436,7 @@ const nodeList = listView('Nodes', () => ({
   },
   sorts: [
     ['not ready', n => !n.ready],
-    ['with remarks', n => n.ready && n.level !== 'good'],
+    ['with warnings', n => n.ready && n.level !== 'good'],
   ],
   rows: new Rows({
     shape: 'nodes',
@@ -465,7 +465,7 @@ const workloadList = listView('Workloads', () => ({
   list: () => workloads.list(),
   sorts: [
     ['in progress', w => w.level === 'wait'],
-    ['in trouble', w => w.level === 'bad'],
+    ['failing', w => w.level === 'bad'],
   ],
   rows: new Rows({
     shape: 'workloads',
@@ -502,17 +502,17 @@ const eventList = listView('Events', () => ({
         followEvents();
       },
     }),
-    'also what went well',
+    'include normal events',
   ),
   rows: new Rows({
     shape: 'events',
     link: eventLink,
     sort: 'last',
-    empty: 'Nothing in the last hour.',
+    empty: 'No events in the last hour.',
     columns: [
-      { name: 'last', title: 'Last', text: (row, now) => age(row.time, now), by: row => -row.time },
+      { name: 'last', title: 'Last seen', text: (row, now) => age(row.time, now), by: row => -row.time },
       { name: 'reason', title: 'Reason', text: row => (row.count > 1 ? `${row.reason} ×${row.count}` : row.reason), by: row => row.reason },
-      { name: 'about', title: 'About', text: row => row.about, by: row => row.about },
+      { name: 'about', title: 'Object', text: row => row.about, by: row => row.about },
       { name: 'space', title: 'Namespace', text: where, by: where },
       { name: 'message', title: 'Message', text: row => row.message, by: row => row.message },
     ],
@@ -521,7 +521,7 @@ const eventList = listView('Events', () => ({
 
 const views = { overview, nodes: nodeList, workloads: workloadList, pods: podList, events: eventList };
 
-// An account that may not see all namespaces begins in its own.
+// A ServiceAccount that cannot list all namespaces starts in its own.
 function goHome() {
   const [, home] = /^system:serviceaccount:([^:]+):/.exec(user) ?? [];
   if (!home || scope() || pods.trouble?.status !== 403) return;
@@ -536,7 +536,7 @@ function draw() {
   const trouble = [pods, nodes, events].find(s => s.trouble)?.trouble,
     live = pods.live;
   $('live').className = trouble?.status === 403 ? 'wait' : trouble ? 'bad' : live ? 'good' : 'wait';
-  set($('live'), trouble ? (trouble.status === 403 ? 'partly' : 'offline') : live ? 'live' : 'loading');
+  set($('live'), trouble ? (trouble.status === 403 ? 'limited access' : 'offline') : live ? 'live' : 'loading');
   $('live').title = trouble?.message ?? '';
   const known = namespaces
     .list()
@@ -548,7 +548,7 @@ function draw() {
   }
 }
 
-// --- where one is: #/VIEW, #/VIEW?FILTER, #/pods/NAMESPACE/NAME ---
+// --- navigation: #/VIEW, #/VIEW?FILTER, #/pods/NAMESPACE/NAME ---
 
 function go() {
   const [place, words] = location.hash.replace(/^#\/?/, '').split('?');
@@ -578,7 +578,7 @@ function go() {
   draw();
 }
 
-// --- who one is ---
+// --- signing in ---
 
 function leave(reason) {
   for (const store of [pods, nodes, workloads, events, namespaces]) store.clear();
@@ -601,7 +601,7 @@ async function enter() {
   try {
     name = await whoAmI();
   } catch (e) {
-    leave(e.status === 401 ? 'This token does not hold, or no longer.' : e.message);
+    leave(e.status === 401 ? 'The token is invalid or has expired.' : e.message);
     return;
   }
   if (!name) {
@@ -611,7 +611,7 @@ async function enter() {
   user = name;
   $('enter').hidden = true;
   $('top').hidden = false;
-  $('leave').title = `You are ${name}.`;
+  $('leave').title = `Signed in as ${name}.`;
   go();
   follow();
 }
@@ -624,7 +624,7 @@ $('enter').addEventListener('submit', e => {
 });
 $('leave').addEventListener('click', () => leave('You have signed out.'));
 $('namespace').addEventListener('change', follow);
-session.expired = () => user && leave('Your token does not hold any longer.');
+session.expired = () => user && leave('Your token has expired or was revoked.');
 addEventListener('hashchange', () => {
   steps++;
   if (user) go();

@@ -18,7 +18,7 @@ async function story(b) {
   await b.until('asked to sign in', 'return !document.getElementById("enter").hidden');
   await b.type('#token', 'nonsense');
   await b.click('#enter button');
-  await b.until('refused', 'return document.getElementById("why-enter").textContent.includes("does not hold")');
+  await b.until('refused', 'return document.getElementById("why-enter").textContent.includes("invalid or has expired")');
   await b.type('#token', token);
   await b.click('#enter button');
   await b.until('live', 'return document.getElementById("live").textContent === "live"');
@@ -90,7 +90,7 @@ async function story(b) {
   const complaints = await b.complaints();
   process.kill(Number(process.env.MASTER), 'SIGKILL');
   await b.until('it is told', 'return document.getElementById("live").textContent === "offline"');
-  await b.until('the next request for its log fails, too', log('does not answer'));
+  await b.until('the next request for its log fails, too', log('does not respond'));
   execFileSync(process.env.KEELSON, ['start', 'master-1', '--dir', process.env.CLUSTER_DIR], { stdio: 'ignore' });
   kubectl('delete', 'pod', 'large', '--wait');
   await b.until('live again, and as it is now', `return document.getElementById("live").textContent === "live" && !(() => { ${row('large')} })()`);
