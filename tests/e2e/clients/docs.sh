@@ -43,8 +43,10 @@ trap 'end; cleanup' EXIT
 
 # The objects that the pages' examples name.
 create_examples() {
+    until_true 30 "the restarted master is back" rsctl endpoint health
     kubectl create namespace shop >/dev/null && until_true 20 "the namespace has its ServiceAccount" kubectl get -n shop serviceaccount default
     kubectl create -f - >/dev/null <<'YAML' || fail "the examples"
+---
 {apiVersion: v1, kind: Pod, metadata: {name: web}, spec: {containers: [{name: main, image: "keelson/demo:1", resources: {requests: {cpu: 10m}, limits: {cpu: 1}}}]}}
 ---
 {apiVersion: v1, kind: Pod, metadata: {name: web-0, namespace: shop}, spec: {nodeSelector: {disk: none}, containers: [{name: main, image: "keelson/demo:1"}]}}
