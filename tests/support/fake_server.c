@@ -71,16 +71,16 @@ void fake_server_delete(struct fake_server *s, const char *resource, const char 
 /* "/api/v1/namespaces/NS/plural/name", or without a namespace. */
 static const struct object *at_path(struct fake_server *s, const char *path)
 {
-    struct slice rest = slice_str(path), part, plural = {0}, name = {0}, namespace = {0};
+    struct slice rest = slice_str(path), part, plural = {0}, name = {0}, ns = {0};
     while (rest.data != NULL) {
         part = slice_cut(&rest, '/');
         if (slice_is(plural, "namespaces"))
-        namespace = name;
+            ns = name;
         plural = name;
         name = part;
     }
-    char *key = namespace.size > 0 ? mem_printf("%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name))
-                                   : mem_printf("%.*s", SLICE_ARGS(name));
+    char *key =
+        ns.size > 0 ? mem_printf("%.*s/%.*s", SLICE_ARGS(ns), SLICE_ARGS(name)) : mem_printf("%.*s", SLICE_ARGS(name));
     const struct object *o = NULL;
     for (size_t i = 0; i < resource_count() && o == NULL; i++)
         if (slice_is(plural, resource_at(i)->plural))
