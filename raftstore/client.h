@@ -1,7 +1,7 @@
-/* The store's client library for programs outside this repository; its contract stands in the header behind it. */
+/* The store's client library for other components and programs; the included header has the contract. */
 #ifndef RAFTSTORE_CLIENT_OUTSIDE_H
 #define RAFTSTORE_CLIENT_OUTSIDE_H
 
-#include "raftstore/api/client.h"
+#include "raftstore/client/client.h"
 
 #endif

@@ -6,7 +6,7 @@
 #include "common/base.h"
 #include "common/env/env.h"
 #include "raftstore/api/member.h"
-#include "raftstore/api/store_api.h"
+#include "raftstore/server/store_api.h"
 
 #define INTRODUCE_MS 1000 /* between two looks, and after a refusal */
 

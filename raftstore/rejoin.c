@@ -4,7 +4,7 @@
 #include "raftstore/rejoin.h"
 
 #include "common/mem.h"
-#include "raftstore/api/client.h"
+#include "raftstore/client/client.h"
 
 #include <stdio.h>
 

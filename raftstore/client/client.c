@@ -2,7 +2,7 @@
  * are in client_call.c and client_watch.c. */
 #include "common/base.h"
 
-#include "raftstore/api/client.h"
+#include "raftstore/client/client.h"
 
 #include "common/crypto/tls.h"
 #include "common/encoding/wire/frame.h"

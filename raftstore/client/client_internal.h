@@ -5,7 +5,7 @@
 #include "common/base.h"
 #include "common/list.h"
 #include "common/map.h"
-#include "raftstore/api/client.h"
+#include "raftstore/client/client.h"
 #include "raftstore/api/store_limits.h"
 #include "raftstore/api/store_wire.h"
 

@@ -11,16 +11,9 @@
 #include "common/buf.h"
 #include "common/err.h"
 #include "raftstore/api/member.h"
+#include "raftstore/log/entry.h"
 
 struct consensus;
-
-enum entry_kind { ENTRY_COMMAND = 1, ENTRY_BARRIER = 2, ENTRY_CHANGE = 3 }; /* barrier: the leader's own no-op */
-
-struct entry {
-    uint64_t term;
-    enum entry_kind kind;
-    struct bytes *data; /* referenced */
-};
 
 enum message_kind {
     MESSAGE_REQUEST_VOTE = 1, MESSAGE_REQUEST_VOTE_RESULT, MESSAGE_APPEND, MESSAGE_APPEND_RESULT,

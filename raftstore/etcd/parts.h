@@ -5,7 +5,7 @@
 #include "common/base.h"
 #include "common/http/grpc_serving.h"
 #include "common/mem.h"
-#include "raftstore/api/store_api.h"
+#include "raftstore/server/store_api.h"
 #include "raftstore/api/store_errors.h"
 #include "raftstore/etcd/front.h"
 

@@ -8,7 +8,7 @@
 
 #include "common/base.h"
 #include "common/env/env.h"
-#include "raftstore/consensus/consensus.h"
+#include "raftstore/api/member.h"
 #include "raftstore/state/machine.h"
 
 #define SNAPFILE_FORMAT FORMAT_SNAPSHOT

@@ -7,7 +7,8 @@
 #include "common/base.h"
 #include "common/env/env.h"
 #include "common/metrics.h"
-#include "raftstore/consensus/consensus.h"
+#include "raftstore/api/member.h"
+#include "raftstore/log/entry.h"
 
 #define WAL_ENTRY_BYTES_MAX (4u * 1024 * 1024) /* data of one entry */
 

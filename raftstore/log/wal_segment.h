@@ -5,7 +5,8 @@
 #include "common/base.h"
 #include "common/buf.h"
 #include "common/err.h"
-#include "raftstore/consensus/consensus.h"
+#include "raftstore/api/member.h"
+#include "raftstore/log/entry.h"
 
 #define WAL_BLOCK_BYTES 4096
 #define WAL_FORMAT_1 FORMAT_SEGMENT

@@ -5,7 +5,7 @@
 #include "common/base.h"
 #include "common/list.h"
 #include "common/map.h"
-#include "raftstore/api/store_api.h"
+#include "raftstore/server/store_api.h"
 #include "raftstore/api/store_errors.h"
 #include "raftstore/api/store_limits.h"
 #include "raftstore/server/frames.h"

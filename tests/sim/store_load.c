@@ -9,7 +9,7 @@
 #include "tests/sim/store_sim.h"
 
 #include "common/mem.h"
-#include "raftstore/api/client.h"
+#include "raftstore/client/client.h"
 #include "raftstore/api/store_limits.h"
 #include "raftstore/state/apply.h"
 #include "raftstore/state/lease.h"

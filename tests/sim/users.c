@@ -4,7 +4,7 @@
 
 #include "tests/sim/store_sim.h"
 
-#include "raftstore/api/client.h"
+#include "raftstore/client/client.h"
 
 #include <stdio.h>
 

@@ -8,7 +8,7 @@
 #include "common/err.h"
 #include "common/crypto/tls.h"
 #include "common/uv/uv_env.h"
-#include "raftstore/api/client.h"
+#include "raftstore/client/client.h"
 
 #define BENCH_CONNECTIONS_MAX 256
 #define BENCH_KEY_BYTES 40

@@ -1,13 +1,13 @@
 /* keelson: makes clusters, and looks after them. One row per verb. */
 #include "common/base.h"
-#include "tools/keelson/install/keelson_authorities.h"
-#include "tools/keelson/cluster/keelson_settings.h"
+#include "tools/keelson/keelson.h"
 
 #include <stdio.h>
 
 #include "common/process/flags.h"
 #include "common/mem.h"
 #include "common/uv/uv_seed.h"
+#include "tools/keelson/cmd/keelson_commands.h"
 
 const struct keelson_verb keelson_verbs[] = {
     {.about = "On hosts of your own"},
@@ -101,20 +101,6 @@ static void usage(FILE *to)
             (void)fprintf(to, "\n%s:\n\n", v->about);
         else
             (void)fprintf(to, "  keelson %s\n      %s\n", v->usage, v->about);
-}
-
-int take_flags(struct keelson_args a, const struct flag *flags, struct flags_result *ret, struct err *reterr)
-{
-    if (a.told == NULL)
-        return flags_parse(flags, a.argc, a.argv, NULL, ret, reterr);
-    flags_help(flags, a.told->text, &a.told->help);
-    for (size_t i = 0; flags[i].name != NULL; i++) {
-        ASSERT(i + 1 < KEELSON_FLAGS_MAX);
-        a.told->flags[i] = flags[i];
-        a.told->flags[i].target = NULL;
-    }
-    *reterr = (struct err){0};
-    return ERR_CANCELED;
 }
 
 /* A verb that did not take its flags as it should would refuse this one, and do nothing. */

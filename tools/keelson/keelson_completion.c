@@ -1,6 +1,6 @@
 /* keelson completion: what the shells' function (common/process/completion.h) has to know of keelson. */
 #include "common/base.h"
-#include "tools/keelson/cluster/keelson.h"
+#include "tools/keelson/keelson.h"
 
 #include <stdio.h>
 

@@ -7,7 +7,7 @@
 #include "common/env/env.h"
 #include "common/process/flags.h"
 #include "common/mem.h"
-#include "raftstore/api/client.h"
+#include "raftstore/client/client.h"
 
 #define RSCTL_VERSION "0.1.0"
 #define RSCTL_API_VERSION "1 (semantics of etcd v3)"

@@ -6,7 +6,7 @@
 #include "common/mem.h"
 #include "common/uv/uv_env.h"
 #include "common/encoding/wire/frame.h"
-#include "raftstore/api/client.h"
+#include "raftstore/client/client.h"
 #include "raftstore/api/store_limits.h"
 #include "raftstore/client/client_internal.h"
 #include "raftstore/etcd/front.h"

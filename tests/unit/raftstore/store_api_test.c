@@ -4,7 +4,7 @@
 
 #include "common/mem.h"
 #include "common/uv/uv_env.h"
-#include "raftstore/api/store_api.h"
+#include "raftstore/server/store_api.h"
 #include "raftstore/api/store_limits.h"
 #include "raftstore/server/server.h"
 

@@ -1,7 +1,7 @@
 /* What the launcher does to this machine: files, one bridge and one network namespace per member, processes with their
  * pid files, cgroups. Each process stands in a cgroup of its member, so that ending a member ends what it started too. */
 #include "common/base.h"
-#include "tools/keelson/cluster/keelson.h"
+#include "tools/keelson/cluster/keelson_host.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -24,12 +24,12 @@
 
 #include "common/mem.h"
 #include "tools/keelson/cluster/keelson_uplink.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_inherit.h"
 
 #define OUTPUT_MAX (1024 * 1024)
 #define END_WAIT_MS 10000
 #define PIDS_MAX 4096
-#define LOCK_TRIES 60 /* of another keelson that works on the cluster */
-#define LOCK_TRY_MS 50
 #define CGROUP2_MAGIC 0x63677270
 
 static uint64_t now_ms(void)
@@ -37,13 +37,6 @@ static uint64_t now_ms(void)
     struct timespec t;
     (void)clock_gettime(CLOCK_MONOTONIC, &t); /* always there */
     return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
-int complain(const struct err *err)
-{
-    if (err->code != 0)
-        (void)fprintf(stderr, "keelson: %s\n", err->message);
-    return 1;
 }
 
 /* --- commands --- */
@@ -108,126 +101,9 @@ int host_output(struct buf *out, struct err *reterr, const char *program, ...)
     return rv;
 }
 
-/* --- files --- */
-
-static int remove_one(const char *path, const struct stat *st, int kind, struct FTW *at)
-{
-    (void)st;
-    (void)kind;
-    (void)at;
-    (void)remove(path); /* the folder itself tells in the end */
-    return 0;
-}
-
-void folder_remove(const char *path) { (void)nftw(path, remove_one, 32, FTW_DEPTH | FTW_PHYS | FTW_MOUNT); }
-
 int random_bytes(void *ret, size_t size, struct err *reterr)
 {
     return getrandom(ret, size, 0) == (ssize_t)size ? 0 : err_set_errno(reterr, errno, "ask for random numbers");
-}
-
-int file_write(const char *path, struct slice content, unsigned mode, struct err *reterr)
-{
-    char *temporary = mem_printf("%s.new", path);
-    int fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, (mode_t)mode);
-    int rv = 0;
-    if (fd < 0 || write(fd, content.data, content.size) != (ssize_t)content.size || close(fd) != 0 ||
-        rename(temporary, path) != 0)
-        rv = err_set_errno(reterr, errno, "write %s", path);
-    mem_free(temporary);
-    return rv;
-}
-
-int file_read(const char *path, struct buf *out, struct err *reterr)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return err_set_errno(reterr, errno, "read %s", path);
-    ssize_t n;
-    do {
-        buf_reserve(out, 65536);
-        n = read(fd, out->data + out->size, 65536);
-        out->size += n > 0 ? (size_t)n : 0;
-    } while (n > 0 && out->size < OUTPUT_MAX);
-    int number = errno;
-    (void)close(fd);
-    out->data[out->size] = '\0';
-    return n < 0 ? err_set_errno(reterr, number, "read %s", path) : 0;
-}
-
-int folder_make(const char *path, unsigned mode, struct err *reterr)
-{
-    struct stat st;
-    if (mkdir(path, (mode_t)mode) != 0 && (errno != EEXIST || stat(path, &st) != 0 || !S_ISDIR(st.st_mode)))
-        return err_set_errno(reterr, errno == EEXIST ? ENOTDIR : errno, "make folder %s", path);
-    return 0;
-}
-
-/* netproxy's certificate is issued after that of the ingress. */
-bool cluster_has_identities(const struct cluster *c)
-{
-    /* Of `keelson up`: the last certificate that is issued. The load balancer follows that member. */
-    char *path = c->installed ? mem_printf("%s/pki/netproxy.crt", c->folder)
-                              : mem_printf("%s/pki/netproxy-%s.crt", c->folder, c->members[c->member_count - 2].name);
-    const bool has = access(path, F_OK) == 0;
-    mem_free(path);
-    return has;
-}
-
-int cluster_load(const char *folder, struct cluster *ret, struct err *reterr)
-{
-    char absolute[4096];
-    if (realpath(folder, absolute) == NULL)
-        return err_set(reterr, ERR_NOT_FOUND, "there is no cluster in %s: start one with keelson up", folder);
-    char *path = mem_printf("%s/cluster.json", absolute);
-    struct buf text = {0};
-    int rv = access(path, F_OK) != 0
-                 ? err_set(reterr, ERR_NOT_FOUND, "there is no cluster in %s: start one with keelson up", folder)
-                 : file_read(path, &text, reterr);
-    if (rv == 0 && (rv = plan_parse(buf_slice(&text), ret, reterr)) < 0)
-        (void)err_wrap(reterr, rv, "%s", path);
-    if (rv == 0 && strcmp(ret->folder, absolute) != 0)
-        rv = err_set(reterr, ERR_IDENTITY, "the cluster in %s was made in %s: move it back", absolute, ret->folder);
-    if (rv == 0)
-        ret->own_identities = cluster_has_identities(ret);
-    buf_release(&text);
-    mem_free(path);
-    return rv;
-}
-
-/* The keeper holds it for the moment in which it starts something. */
-static bool lock_soon(int fd)
-{
-    for (int i = 0; i < LOCK_TRIES; i++) {
-        if (flock(fd, LOCK_EX | LOCK_NB) == 0)
-            return true;
-        (void)poll(NULL, 0, LOCK_TRY_MS);
-    }
-    return false;
-}
-
-int cluster_try_lock(const char *folder)
-{
-    char *path = mem_printf("%s/.lock", folder);
-    int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    mem_free(path);
-    if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0) {
-        (void)close(fd);
-        return -1;
-    }
-    return fd;
-}
-
-int cluster_lock(const char *folder, struct err *reterr)
-{
-    char *path = mem_printf("%s/.lock", folder);
-    int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600), rv = 0;
-    if (fd < 0)
-        rv = err_set_errno(reterr, errno, "open %s", path);
-    else if (!lock_soon(fd))
-        rv = err_set(reterr, ERR_BUSY, "another keelson works on the cluster in %s: wait for it", folder);
-    mem_free(path);
-    return rv; /* the descriptor stays open: the lock is held until this process ends */
 }
 
 /* --- network --- */
@@ -510,6 +386,14 @@ enum process_state process_state(const struct cluster *c, const struct member *m
     buf_release(&text);
     mem_free(path);
     return state;
+}
+
+bool process_is_old(int pid, const char *program)
+{
+    char link[64], path[4096];
+    (void)snprintf(link, sizeof link, "/proc/%d/exe", pid);
+    ssize_t n = readlink(link, path, sizeof path - 1);
+    return n > 0 && !slice_equal(slice_of(path, (size_t)n), slice_str(program));
 }
 
 static char *restarts_file(const struct cluster *c, const struct member *m, const char *process)

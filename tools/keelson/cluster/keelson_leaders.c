@@ -1,6 +1,6 @@
 /* Who leads: each store is asked about itself, and the API for the Leases of controllers and scheduler, all at once. */
 #include "common/base.h"
-#include "tools/keelson/cluster/keelson.h"
+#include "tools/keelson/cluster/keelson_leaders.h"
 
 #include <stdio.h>
 
@@ -8,6 +8,7 @@
 #include "common/crypto/tls.h"
 #include "common/uv/uv_env.h"
 #include "raftstore/client.h"
+#include "tools/keelson/cluster/keelson_files.h"
 
 #define ASK_MS 2000
 
@@ -91,24 +92,6 @@ static void ask_lease(struct asking *a, struct lease_question *q, const struct c
         .method = "GET", .url = q->url, .tls = tls, .timeout_ms = ASK_MS, .done = lease_answered, .data = q};
     a->open++;
     http_call_start(&uv_env_env(a->uv)->http, &q->call);
-}
-
-struct tls *cluster_identity(const struct cluster *c, const char *ca, const char *name, struct err *reterr)
-{
-    char paths[3][600];
-    struct tls *tls = NULL;
-    (void)snprintf(paths[1], sizeof paths[1], "%s/pki/%s.key", c->folder, name);
-    (void)snprintf(paths[2], sizeof paths[2], "%s/pki/%s.crt", c->folder, ca);
-    /* A renewal renames the key first. Its certificate is FILE.crt.next until the second rename, which may come now. */
-    static const char *const endings[] = {"crt", "crt.next", "crt"};
-    for (size_t i = 0; i < ARRAY_LEN(endings); i++) {
-        (void)snprintf(paths[0], sizeof paths[0], "%s/pki/%s.%s", c->folder, name, endings[i]);
-        if (tls_new(&(struct tls_options){.certificate_file = paths[0], .key_file = paths[1], .ca_file = paths[2]},
-                    &tls, NULL) == 0)
-            return tls;
-    }
-    (void)err_set(reterr, ERR_TLS, "the certificates in %s/pki cannot be read", c->folder);
-    return NULL;
 }
 
 static void close_clients(struct asking *a)

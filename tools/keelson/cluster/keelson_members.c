@@ -6,6 +6,7 @@
 #include "common/crypto/tls.h"
 #include "common/uv/uv_env.h"
 #include "raftstore/client.h"
+#include "tools/keelson/cluster/keelson_files.h"
 
 #define ASK_MS 2000
 #define CHANGE_MS 10000
@@ -238,4 +239,21 @@ int members_do(const struct cluster *c, const struct kv_op *op, struct buf *ret_
     begin(&a, &q.question, address, answered);
     store_txn(q.question.client, &q.question.call, &(struct kv_txn){.success = op, .success_count = 1}, CHANGE_MS);
     return finish(&a, &q.question, reterr);
+}
+
+const char *member_role(const struct member_state *m)
+{
+    return !m->answers  ? "no answer"
+           : m->leads   ? "leader"
+           : m->learns  ? "joining"
+           : m->witness ? "witness"
+                        : "follower";
+}
+
+const char *member_needed(const struct members_state *s)
+{
+    for (size_t i = 0; i < s->count; i++)
+        if (s->needed != 0 && s->list[i].id == s->needed)
+            return s->list[i].name;
+    return NULL;
 }

@@ -4,7 +4,7 @@
 
 #include "common/base.h"
 #include "raftstore/api/kv.h"
-#include "tools/keelson/cluster/keelson.h"
+#include "tools/keelson/cluster/keelson_plan.h"
 
 #define STORE_MEMBERS_MAX 9
 

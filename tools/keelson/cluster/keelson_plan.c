@@ -1,6 +1,5 @@
 /* Names, addresses, ports and command lines of a cluster: pure. */
 #include "common/base.h"
-#include "tools/keelson/install/keelson_authorities.h"
 #include "tools/keelson/cluster/keelson_settings.h"
 
 #include <stdio.h>

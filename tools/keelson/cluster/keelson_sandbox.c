@@ -14,6 +14,8 @@
 #include "common/mem.h"
 #include "common/uv/uv_confine.h"
 #include "common/encoding/yaml.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_host.h"
 
 #define RUN_DIRECTORY "/run/keelson"
 #define DROP_IN_DIRECTORY "/etc/systemd/system/keelson-%s.service.d"

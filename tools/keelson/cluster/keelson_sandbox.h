@@ -7,7 +7,7 @@
 #define TOOLS_KEELSON_SANDBOX_H
 
 #include "common/base.h"
-#include "tools/keelson/cluster/keelson.h"
+#include "tools/keelson/cluster/keelson_plan.h"
 
 #define SANDBOX_VARIABLE "KEELSON_ARGUMENTS" /* a unit sets it to the file of its command line */
 

@@ -3,7 +3,7 @@
 #define TOOLS_KEELSON_SETTINGS_H
 
 #include "common/base.h"
-#include "tools/keelson/cluster/keelson.h"
+#include "tools/keelson/cluster/keelson_plan.h"
 
 #define CERTIFICATE_S_MIN 60
 #define CERTIFICATE_S_MAX (10 * 365 * 86400) /* as long as the authorities are */
@@ -18,6 +18,8 @@
     "between hosts: auto (routes on one link, VXLAN elsewhere), routes, vxlan or wireguard; none: that of "            \
     "/etc/cni/net.d; the same on all"
 
+#define EXCHANGE_KEYS "keelson/exchange/" /* store prefix through which a witness takes part in a CA rotation */
+
 /* --- keelson_plan.c --- */
 bool pod_network_is(const char *text); /* one that there is */
 struct kubeconfig {
@@ -25,14 +27,5 @@ struct kubeconfig {
     struct slice ca, certificate, key;
 };
 void plan_kubeconfig(const struct kubeconfig *k, struct buf *out);
-
-/* --- verbs --- */
-#define KEELSON_KUBECONFIG_USAGE "kubeconfig [--user ann] [--group dev] [--valid 8h]"
-int keelson_kubeconfig(struct keelson_args a);
-#define KEELSON_SNAPSHOT_USAGE "snapshot save FILE | restore FILE --key KEY [--address IP] [--pods]"
-int keelson_snapshot(struct keelson_args a);
-#define KEELSON_STATUS_USAGE "status [-o json] [--dir .cluster]"
-#define KEELSON_RECOVER_USAGE "recover"
-int keelson_recover(struct keelson_args a);
 
 #endif

@@ -2,7 +2,7 @@
  * scheduler from manifests in its folder, as kubelets of kubeadm's masters do. The command lines are those that the
  * launcher would start itself. */
 #include "common/base.h"
-#include "tools/keelson/cluster/keelson.h"
+#include "tools/keelson/cluster/keelson_host.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -11,6 +11,7 @@
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "tools/keelson/cluster/keelson_api.h"
+#include "tools/keelson/cluster/keelson_files.h"
 
 #define IMAGE "keelson/master:1" /* tools/images_master.sh */
 

@@ -15,6 +15,8 @@
 #include "common/iptables_chain.h"
 #include "common/mem.h"
 #include "common/uv/uv_netfilter.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_host.h"
 
 #define IP_FORWARD "/proc/sys/net/ipv4/ip_forward"
 #define IPV4_CONF "/proc/sys/net/ipv4/conf/"

@@ -4,7 +4,7 @@
 #define TOOLS_KEELSON_UPLINK_H
 
 #include "common/base.h"
-#include "tools/keelson/cluster/keelson.h"
+#include "tools/keelson/cluster/keelson_plan.h"
 
 /* Whether the cluster needs a DNS relay on this machine, and can have one. Warns if it needs one and cannot. */
 bool uplink_wants_dns_relay(void);

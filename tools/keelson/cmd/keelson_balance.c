@@ -17,6 +17,8 @@
 #include "common/process/tls_watch.h"
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_notify.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cmd/keelson_commands.h"
 
 #define TARGETS_MAX 9
 #define LISTENERS_MAX 2 /* loopback, and the virtual address of the masters */

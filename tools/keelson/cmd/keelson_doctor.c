@@ -22,6 +22,9 @@
 #include "common/mem.h"
 #include "common/crypto/pki_csr.h"
 #include "common/crypto/tls.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/cmd/keelson_commands.h"
 
 #define SYNCS 20
 #define SYNC_MS_MAX 20.0 /* the store waits for each write of a majority */
@@ -367,6 +370,17 @@ static void nodes(struct doctor *d)
     json_doc_free(doc);
 }
 
+static void report_problem(void *arg, const char *remedy, const char *problem)
+{
+    doctor_report(arg, remedy, "%s", problem);
+}
+
+static void server_certificates(struct doctor *d)
+{
+    if (d->c->installed && d->c->masters > 0)
+        serving_check(d->api, d->c, report_problem, d);
+}
+
 static void pods(struct doctor *d)
 {
     struct json_doc *doc = json_doc_new();
@@ -404,7 +418,7 @@ static void (*const questions[])(struct doctor *d) = {
     masters,
     api,
     nodes,
-    doctor_serving,
+    server_certificates,
     pods,
 };
 

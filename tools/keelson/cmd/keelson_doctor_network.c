@@ -10,6 +10,7 @@
 
 #include "common/mem.h"
 #include "common/uv/uv_netfilter.h"
+#include "tools/keelson/cluster/keelson_host.h"
 
 #define DNS_SPARE_PORT 10253 /* of netproxy, where another program has port 53 */
 

@@ -2,7 +2,7 @@
  * does. Their flags become those of raftstore and apiserver, and this process becomes that program: who started it sees
  * its end and can end it. What is not honoured is said on standard error. */
 #include "common/base.h"
-#include "tools/keelson/cluster/keelson.h"
+#include "tools/keelson/cmd/keelson_commands.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -13,6 +13,9 @@
 #include <unistd.h>
 
 #include "common/mem.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/cluster/keelson_inherit.h"
 
 #define GIVEN_MAX 128
 #define TEXT_MAX 4096

@@ -8,7 +8,7 @@
  * Their ports are bound here before any of them runs, and handed over. So clusters that start at the same moment never
  * meet, and a process that is up before the one it needs waits for an answer instead of trying again and again. */
 #include "common/base.h"
-#include "tools/keelson/cluster/keelson.h"
+#include "tools/keelson/cmd/keelson_commands.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -21,7 +21,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
-#include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -29,6 +28,12 @@
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/cluster/keelson_inherit.h"
+#include "tools/keelson/pki/keelson_certificates.h"
+#include "tools/keelson/install/keelson_wait.h"
 
 #define NAME_PREFIX "keelson-ephemeral-"
 #define MEMORY_FOLDER "/dev/shm"
@@ -38,28 +43,6 @@
 #define PORTS_STEP 10u
 #define FOLDER_TRIES 100
 #define BACKLOG 1024
-#define HANDED_FD 3 /* where a started process finds its first socket (common/uv/uv_inherit.h) */
-#define ASIDE_FD 200
-
-struct handed {
-    int sockets[KEELSON_PORTS];
-    int lock;   /* of the folder */
-    int keeper; /* who must live: this process */
-};
-
-/* Which of the ports are whose. Nobody holds another one's: the port of a process that has ended refuses. */
-static const struct share {
-    const char *process;
-    unsigned first, count;
-} shares[] = {{"raftstore", 1, 3}, {"apiserver", 0, 1}, {"controllers", 4, 1}, {"scheduler", 5, 1}};
-
-static const struct share *share_of(const char *process)
-{
-    for (size_t i = 0; i < ARRAY_LEN(shares); i++)
-        if (strcmp(shares[i].process, process) == 0)
-            return &shares[i];
-    return NULL;
-}
 
 /* --- the folder --- */
 
@@ -220,33 +203,6 @@ static int ports_take(struct handed *h, unsigned *ret_base, struct err *reterr)
         close_all(h->sockets, taken);
     }
     return err_set(reterr, ERR_ADDRESS_IN_USE, "no free ports on 127.0.0.1 between %u and %u", PORT_FIRST, PORT_LAST);
-}
-
-void sockets_hand(const int *fds, size_t count)
-{
-    char text[24];
-    for (size_t i = 0; i < count; i++) /* first out of the way: the numbers wanted may be in use among them */
-        (void)dup2(fds[i], ASIDE_FD + (int)i);
-    for (size_t i = 0; i < count; i++) {
-        (void)dup2(ASIDE_FD + (int)i, HANDED_FD + (int)i);
-        (void)close(ASIDE_FD + (int)i);
-    }
-    (void)snprintf(text, sizeof text, "%d", (int)getpid());
-    (void)setenv("LISTEN_PID", text, 1);
-    (void)snprintf(text, sizeof text, "%zu", count);
-    (void)setenv("LISTEN_FDS", text, 1);
-}
-
-void handed_take(const struct handed *h, const char *process)
-{
-    int fds[KEELSON_PORTS + 1];
-    const struct share *share = share_of(process);
-    ASSERT(share != NULL);
-    if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != h->keeper)
-        _exit(126); /* who would have ended this process has ended already */
-    memcpy(fds, h->sockets + share->first, share->count * sizeof fds[0]);
-    fds[share->count] = h->lock; /* no socket: it only stays open */
-    sockets_hand(fds, share->count + 1);
 }
 
 /* --- the cluster --- */

@@ -1,7 +1,7 @@
 /* `keelson image`: the images of this host's node, or of all nodes of `keelson up`. It names the nodes; their agent's
  * program knows their directories and runtimes, and does the work (nodeagent/command/image_command.h). */
 #include "common/base.h"
-#include "tools/keelson/cluster/keelson.h"
+#include "tools/keelson/cmd/keelson_commands.h"
 
 #include <errno.h>
 #include <stdio.h>

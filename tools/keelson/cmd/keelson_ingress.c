@@ -3,7 +3,7 @@
  *
  * ingress off: no more; HAProxy ends once it has answered what is under way. */
 #include "common/base.h"
-#include "tools/keelson/cluster/keelson.h"
+#include "tools/keelson/cmd/keelson_commands.h"
 #include "tools/keelson/cluster/keelson_api.h"
 #include "tools/keelson/install/keelson_identities.h"
 
@@ -14,6 +14,8 @@
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_host.h"
 
 #define BINDINGS "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings"
 #define ROLE "keelson:ingress"

@@ -21,6 +21,8 @@
 #include "common/crypto/pki_request.h"
 #include "common/crypto/tls.h"
 #include "common/encoding/yaml.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cmd/keelson_commands.h"
 
 #define CLOCK_S 60 /* clocks may be so far apart */
 

@@ -24,6 +24,9 @@
 
 #include "common/process/flags.h"
 #include "common/mem.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/cmd/keelson_commands.h"
 
 #define LOOK_MS 250
 #define COPIES_MS 1000 /* between two refreshes of the units' credentials */

@@ -8,6 +8,8 @@
 #include "common/duration.h"
 #include "common/process/flags.h"
 #include "common/mem.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cmd/keelson_commands.h"
 
 /* What is in a file as it stands has to be no syntax of it. */
 static bool is_plain(const char *name)

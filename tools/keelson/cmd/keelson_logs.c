@@ -1,6 +1,6 @@
 /* logs: what a process of this host's part of the cluster has written. */
 #include "common/base.h"
-#include "tools/keelson/cluster/keelson.h"
+#include "tools/keelson/cmd/keelson_commands.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -7,23 +7,7 @@
 #include <stdio.h>
 
 #include "common/crypto/tls.h"
-
-const char *member_role(const struct member_state *m)
-{
-    return !m->answers  ? "no answer"
-           : m->leads   ? "leader"
-           : m->learns  ? "joining"
-           : m->witness ? "witness"
-                        : "follower";
-}
-
-const char *member_needed(const struct members_state *s)
-{
-    for (size_t i = 0; i < s->count; i++)
-        if (s->needed != 0 && s->list[i].id == s->needed)
-            return s->list[i].name;
-    return NULL;
-}
+#include "tools/keelson/cmd/keelson_commands.h"
 
 static int print_members(const struct members_state *s)
 {

@@ -1,7 +1,7 @@
 /* node drain: no new pods come to a node, and those that are there go, as disruption budgets allow. Those of DaemonSets
  * and static ones stay, as with kubectl drain. node resume lets pods come again. */
 #include "common/base.h"
-#include "tools/keelson/cluster/keelson.h"
+#include "tools/keelson/cmd/keelson_commands.h"
 #include "tools/keelson/cluster/keelson_api.h"
 
 #include <stdio.h>
@@ -11,6 +11,7 @@
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
+#include "tools/keelson/cluster/keelson_files.h"
 
 #define DRAIN_S 600
 #define MIRROR "kubernetes.io/config.mirror"

@@ -16,6 +16,9 @@
 #include <unistd.h>
 
 #include "common/mem.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/cmd/keelson_commands.h"
 
 struct recovering {
     struct cluster *c;

@@ -18,6 +18,8 @@
 #include <unistd.h>
 
 #include "common/uv/uv_net.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_host.h"
 
 #define IDLE_TRIES 2000 /* to find it without a connection; who watches through it is cut after them */
 #define IDLE_TRY_NS 5000000

@@ -19,6 +19,8 @@
 #include "tools/keelson/pki/keelson_certificates.h"
 #include "tools/keelson/install/keelson_install.h"
 #include "tools/keelson/cluster/keelson_members.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cmd/keelson_commands.h"
 
 #define RBAC_PUBLIC "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-public/"
 #define WAIT_S 300 /* for one more host: a node looks once a minute while it knows of no exchange */

@@ -18,6 +18,10 @@
 #include "common/process/flags.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/pki/keelson_certificates.h"
+#include "tools/keelson/cmd/keelson_commands.h"
 
 struct restoring {
     struct install_options install;

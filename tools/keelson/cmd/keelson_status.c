@@ -11,6 +11,10 @@
 #include "common/env/clock.h"
 #include "common/process/flags.h"
 #include "common/crypto/tls.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/cluster/keelson_leaders.h"
+#include "tools/keelson/cmd/keelson_commands.h"
 
 #define ASK_MS 3000
 

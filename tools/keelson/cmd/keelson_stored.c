@@ -11,9 +11,11 @@
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "common/uv/uv_env.h"
-#include "tools/keelson/cluster/keelson.h"
+#include "tools/keelson/cmd/keelson_commands.h"
 
 #include <stdio.h>
+
+#include "tools/keelson/cluster/keelson_files.h"
 
 #define ASK_MS 2000
 #define PAGES_MAX 20         /* of 500 objects, for each kind */

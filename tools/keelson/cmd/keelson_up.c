@@ -15,6 +15,10 @@
 #include "common/mem.h"
 #include "tools/keelson/pki/keelson_certificates.h"
 #include "tools/keelson/cluster/keelson_uplink.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/install/keelson_wait.h"
+#include "tools/keelson/cmd/keelson_commands.h"
 
 #define PORT_BASE_FIRST 16400
 #define PORTS_PER_MEMBER 10
@@ -54,44 +58,6 @@ static int ports_choose(struct cluster *c, struct err *reterr)
         base += PORTS_PER_MEMBER;
     }
     return 0;
-}
-
-int programs_find(struct cluster *c, struct err *reterr)
-{
-    static const char *const needed[] = {"raftstore", "apiserver", "controllers", "scheduler", "nodeagent", "netproxy"};
-    ssize_t n = readlink("/proc/self/exe", c->programs, sizeof c->programs - 1);
-    char *slash = n <= 0 ? NULL : memrchr(c->programs, '/', (size_t)n);
-    if (slash == NULL)
-        return err_set_errno(reterr, errno, "find the own program");
-    *slash = '\0';
-    for (size_t i = 0; i < ARRAY_LEN(needed); i++) {
-        char path[600];
-        (void)snprintf(path, sizeof path, "%s/%s", c->programs, needed[i]);
-        if (access(path, X_OK) != 0)
-            return err_set(reterr, ERR_NOT_FOUND, "program %s is missing: run make", path);
-    }
-    return 0;
-}
-
-/* Beside the programs when they are installed; build/release/bin → build/images; unless KEELSON_IMAGES says otherwise.
- */
-int images_find(struct cluster *c, struct err *reterr)
-{
-    const char *given = getenv("KEELSON_IMAGES");
-    char path[700], index[800];
-    if (given != NULL)
-        (void)snprintf(path, sizeof path, "%s", given);
-    else
-        (void)snprintf(path, sizeof path, "%s/images", c->programs);
-    if (given == NULL && access(path, F_OK) != 0)
-        (void)snprintf(path, sizeof path, "%s/../../images", c->programs);
-    char *absolute = realpath(path, NULL);
-    (void)snprintf(index, sizeof index, "%s/index.json", absolute == NULL ? path : absolute);
-    bool there = absolute != NULL && access(index, R_OK) == 0 && strlen(absolute) < sizeof c->images;
-    if (there)
-        (void)snprintf(c->images, sizeof c->images, "%s", absolute);
-    free(absolute);
-    return there ? 0 : err_set(reterr, ERR_NOT_FOUND, "demo images are missing in %s: run make images", path);
 }
 
 static int ingress_possible(const struct cluster *c, unsigned nodes, struct err *reterr)
@@ -160,75 +126,6 @@ static int plan_make(struct cluster *c, unsigned masters, unsigned nodes, struct
     return rv == 0 && !c->networked ? ports_choose(c, reterr) : rv;
 }
 
-/* --- files --- */
-
-static int read_pki(const struct cluster *c, const char *name, struct buf *out, struct err *reterr)
-{
-    char *path = mem_printf("%s/pki/%s", c->folder, name);
-    int rv = file_read(path, out, reterr);
-    mem_free(path);
-    return rv;
-}
-
-int kubeconfig_make(const struct cluster *c, struct err *reterr)
-{
-    struct buf ca = {0}, cert = {0}, key = {0}, text = {0};
-    char path[600], endpoint[64];
-    int rv = read_pki(c, "ca.crt", &ca, reterr);
-    if (rv == 0)
-        rv = read_pki(c, "admin.crt", &cert, reterr);
-    if (rv == 0)
-        rv = read_pki(c, "admin.key", &key, reterr);
-    if (rv == 0) {
-        plan_endpoint(c, endpoint, sizeof endpoint);
-        plan_kubeconfig(&(struct kubeconfig){endpoint, "admin", buf_slice(&ca), buf_slice(&cert), buf_slice(&key)},
-                        &text);
-        (void)snprintf(path, sizeof path, "%s/admin.kubeconfig", c->folder);
-        rv = file_write(path, buf_slice(&text), 0600, reterr);
-    }
-    buf_release(&ca);
-    buf_release(&cert);
-    buf_release(&key);
-    buf_release(&text);
-    return rv;
-}
-
-int files_make(const struct cluster *c, struct err *reterr)
-{
-    struct buf text = {0};
-    char path[600];
-    int rv = kubeconfig_make(c, reterr);
-    plan_rsctl_env(c, &text);
-    (void)snprintf(path, sizeof path, "%s/rsctl.env", c->folder);
-    if (rv == 0)
-        rv = file_write(path, buf_slice(&text), 0600, reterr);
-    buf_release(&text);
-    return rv == 0 ? cluster_save(c, reterr) : rv;
-}
-
-int cluster_save(const struct cluster *c, struct err *reterr)
-{
-    struct buf text = {0};
-    char *path = mem_printf("%s/cluster.json", c->folder);
-    plan_print(c, &text);
-    int rv = file_write(path, buf_slice(&text), 0644, reterr);
-    buf_release(&text);
-    mem_free(path);
-    return rv;
-}
-
-int folders_make(const struct cluster *c, struct err *reterr)
-{
-    static const char *const names[] = {"pki", "data", "pids", "logs"};
-    int rv = 0;
-    for (size_t i = 0; rv == 0 && i < ARRAY_LEN(names); i++) {
-        char *path = mem_printf("%s/%s", c->folder, names[i]);
-        rv = folder_make(path, i == 0 ? 0700 : 0755, reterr);
-        mem_free(path);
-    }
-    return rv;
-}
-
 /* --- up --- */
 
 static bool anything_runs(const struct cluster *c)
@@ -245,24 +142,6 @@ static bool anything_runs(const struct cluster *c)
             return true;
     }
     return false;
-}
-
-int folder_take(const char *folder, struct cluster *c, struct err *reterr)
-{
-    int rv = folder_make(folder, 0755, reterr);
-    if (rv < 0)
-        return rv;
-    char *absolute = realpath(folder, NULL);
-    if (absolute == NULL)
-        return err_set_errno(reterr, errno, "find %s", folder);
-    bool fits = strlen(absolute) < sizeof c->folder - 64 && strpbrk(absolute, " ',\"\n") == NULL;
-    if (fits)
-        (void)snprintf(c->folder, sizeof c->folder, "%s", absolute);
-    else
-        rv = err_set(reterr, ERR_BAD_REQUEST,
-                     "folder %.200s: too long, or with spaces, quotes or commas: choose another --dir", absolute);
-    free(absolute);
-    return rv;
 }
 
 static int start_all(const struct cluster *c, struct err *reterr)

@@ -20,6 +20,9 @@
 #include "common/process/flags.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/cmd/keelson_commands.h"
 
 #define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
 #define LEASE "keelson-upgrade"
@@ -28,14 +31,6 @@
 #define LAG_MAX 1000
 
 /* --- what is old --- */
-
-bool process_is_old(int pid, const char *program)
-{
-    char link[64], path[4096];
-    (void)snprintf(link, sizeof link, "/proc/%d/exe", pid);
-    ssize_t n = readlink(link, path, sizeof path - 1);
-    return n > 0 && !slice_equal(slice_of(path, (size_t)n), slice_str(program));
-}
 
 unsigned count_old(const struct cluster *c, const struct member *m, bool names)
 {

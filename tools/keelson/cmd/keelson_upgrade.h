@@ -3,11 +3,9 @@
 #define TOOLS_KEELSON_UPGRADE_H
 
 #include "common/base.h"
-#include "tools/keelson/cluster/keelson.h"
+#include "tools/keelson/cluster/keelson_plan.h"
 
 /* --- keelson_upgrade.c --- */
-/* The file that it was started from is another one than `program` by now, or gone. */
-bool process_is_old(int pid, const char *program);
 /* How many processes of a member are, each told on standard output when `names`. */
 unsigned count_old(const struct cluster *c, const struct member *m, bool names);
 /* All stores answer and have caught up. ERR_UNAVAILABLE names one that has not. */

@@ -19,6 +19,9 @@
 
 #include "common/mem.h"
 #include "common/crypto/tls.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/install/keelson_wait.h"
 
 #define LOCK_TRIES 60
 #define LOCK_TRY_NS 50000000

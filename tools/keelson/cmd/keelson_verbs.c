@@ -11,44 +11,11 @@
 
 #include "common/process/flags.h"
 #include "common/mem.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/cmd/keelson_commands.h"
 
 #define VOLUMES "data/node/volumes" /* of an installed host, below its directory */
-
-const char *cluster_folder(void)
-{
-    return access(KEELSON_STATE_DIR "/cluster.json", F_OK) == 0 ? KEELSON_STATE_DIR : ".cluster";
-}
-
-int complain_usage(const char *usage)
-{
-    (void)fprintf(stderr, "keelson: usage: keelson %s\n", usage);
-    return 2;
-}
-
-int cluster_open(struct keelson_args a, const struct flag *flags, const char *usage, const char *const *folder,
-                 struct cluster *ret, const char **ret_argument)
-{
-    struct flags_result result;
-    struct err err;
-    size_t want = ret_argument == NULL ? 0 : 1;
-    if (take_flags(a, flags, &result, &err) < 0)
-        return complain(&err) + 1;
-    bool fits = result.argument_count == want;
-    if (fits && want == 1)
-        *ret_argument = result.arguments[0];
-    flags_release(&result);
-    if (!fits)
-        return complain_usage(usage);
-    return cluster_load(*folder, ret, &err) < 0 ? complain(&err) : -1;
-}
-
-int cluster_args(struct keelson_args a, const char *usage, struct cluster *ret, const char **ret_argument)
-{
-    const char *folder = cluster_folder();
-    const struct flag flags[] = {
-        {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "directory of the cluster"}, {0}};
-    return cluster_open(a, flags, usage, &folder, ret, ret_argument);
-}
 
 /* How many persistent volumes are in the directory of an installed host. */
 static size_t volumes_count(const struct cluster *c)

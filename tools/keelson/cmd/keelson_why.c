@@ -1,6 +1,6 @@
 /* why: the pod and its events are read, and what the scheduler noted there is printed. */
 #include "common/base.h"
-#include "tools/keelson/cluster/keelson.h"
+#include "tools/keelson/cmd/keelson_commands.h"
 
 #include <stdio.h>
 
@@ -15,6 +15,7 @@
 #include "common/crypto/tls.h"
 #include "common/uv/uv_env.h"
 #include "tools/keelson/cmd/keelson_decision.h"
+#include "tools/keelson/cluster/keelson_files.h"
 
 #define ASK_MS 5000
 

@@ -17,6 +17,8 @@
 #include "common/uv/uv_env.h"
 #include "tools/keelson/cluster/keelson_api.h"
 #include "tools/keelson/pki/keelson_certificates.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_host.h"
 
 #define LEASE "keelson-virtual-address"
 #define BEGIN_S 60

@@ -10,7 +10,7 @@
 #define TOOLS_KEELSON_ADDRESS_H
 
 #include "common/base.h"
-#include "tools/keelson/cluster/keelson.h"
+#include "tools/keelson/cluster/keelson_plan.h"
 
 #include <net/if.h>
 

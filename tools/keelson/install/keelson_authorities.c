@@ -16,6 +16,8 @@
 #include "tools/keelson/pki/keelson_certificates.h"
 #include "tools/keelson/cluster/keelson_members.h"
 #include "tools/keelson/cluster/keelson_sandbox.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_host.h"
 
 /* While nothing is exchanged; there may be thousands of nodes. */
 #define LOOK_S 10

@@ -28,7 +28,6 @@
 #define EXCHANGE_NAME "keelson-authorities"
 #define EXCHANGE_NOTE "keelson.io/authorities"
 #define EXCHANGE_ID_DIGITS 16
-#define EXCHANGE_KEYS "keelson/exchange/"
 
 enum exchange_step { EXCHANGE_NONE, EXCHANGE_TRUST, EXCHANGE_ISSUE, EXCHANGE_ALONE };
 enum exchange_step exchange_step_of(struct slice name);
@@ -52,9 +51,5 @@ int exchange_forget(const struct cluster *c, struct err *reterr); /* all of them
 /* The keeper's part; also of the master where the command runs, which does not wait for its keeper. */
 int64_t exchange_due_s(const struct cluster *c);
 int exchange_follow(const struct cluster *c, struct err *reterr);
-
-/* --- keelson_rotate.c --- */
-#define KEELSON_PKI_USAGE "pki rotate-ca [--finish [--force]]"
-int keelson_pki(struct keelson_args a);
 
 #endif

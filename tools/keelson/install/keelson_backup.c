@@ -12,6 +12,8 @@
 #include "common/crypto/tls.h"
 #include "tools/keelson/install/keelson_handover.h"
 #include "tools/keelson/install/keelson_install.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_host.h"
 
 #define CONFIGMAPS "/api/v1/namespaces/kube-system/configmaps"
 #define RECORD "keelson-backups"

@@ -9,6 +9,8 @@
 #include <time.h>
 
 #include "common/mem.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_host.h"
 
 #define EPOCH_DIGITS 12
 #define EPOCH_MARK "0e90c4ed"

@@ -10,7 +10,7 @@
 #define TOOLS_KEELSON_EPOCH_H
 
 #include "common/base.h"
-#include "tools/keelson/cluster/keelson.h"
+#include "tools/keelson/cluster/keelson_plan.h"
 
 #define EPOCH_FILE "%s.epoch" /* beside the load balancer's list of masters: the newest epoch that it has seen */
 

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/mem.h"
+#include "tools/keelson/cluster/keelson_files.h"
 
 #define ENCRYPTION_FLAG "--encryption-provider-config"
 

@@ -12,7 +12,8 @@
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "tools/keelson/pki/keelson_certificates.h"
-#include "tools/keelson/cmd/keelson_upgrade.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_host.h"
 
 #define DONE_FILE "%s/pids/identities" /* exists while the label is set */
 #define LABEL_AGAIN_S 3600             /* a Node that was deleted registers again without the label */

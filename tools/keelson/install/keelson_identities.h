@@ -13,11 +13,10 @@
 
 #include "common/base.h"
 #include "common/kube/host_names.h"
-#include "tools/keelson/cluster/keelson.h"
+#include "tools/keelson/cluster/keelson_plan.h"
 #include "tools/keelson/cluster/keelson_api.h"
 
 #define IDENTITIES_LABEL "keelson.io/own-credentials"
-#define IDENTITIES_MASTER_NETPROXY "keelson:master-netproxy" /* group of the netproxy of a master without pods */
 
 /* --- keelson_identities.c: every host --- */
 /* Gets the certificates of a joining node, which is the user of `a`. Older masters issue none, which is no error. */

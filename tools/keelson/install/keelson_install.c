@@ -21,6 +21,8 @@
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "common/uv/uv_net.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_host.h"
 
 #define POD_ADDRESSES_MS 30000
 #define MASTERS_MS 30000

@@ -3,7 +3,7 @@
 #define TOOLS_KEELSON_INSTALL_H
 
 #include "common/base.h"
-#include "tools/keelson/cluster/keelson.h"
+#include "tools/keelson/cluster/keelson_plan.h"
 #include "tools/keelson/cluster/keelson_api.h"
 
 struct install_options {
@@ -38,6 +38,8 @@ void install_clear_rsctl_env(void);
 /* Publishes what other hosts need to join, and prints what to type there. */
 int install_finish(struct cluster *c, struct err *reterr);
 
+/* Creates a token, and prints the `keelson join` command that uses it. `a` is an administrator. */
+int install_print_join(struct api *a, const struct cluster *c, bool master, unsigned valid_s, struct err *reterr);
 /* Where hosts that join find the cluster's authority, which `a` is an administrator of. */
 int install_publish_authority(struct api *a, const struct cluster *c, struct err *reterr);
 

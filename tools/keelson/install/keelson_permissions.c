@@ -11,6 +11,7 @@
 #include "common/crypto/tls.h"
 #include "common/encoding/yaml.h"
 #include "tools/keelson/install/keelson_install.h"
+#include "tools/keelson/pki/keelson_certificates.h"
 
 #define RBAC "/apis/rbac.authorization.k8s.io/v1/"
 #define BINDINGS RBAC "clusterrolebindings"

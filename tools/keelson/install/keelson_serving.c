@@ -7,7 +7,7 @@
 #include "common/kube/host_names.h"
 #include "common/map.h"
 #include "common/crypto/pki_csr.h"
-#include "tools/keelson/cluster/keelson.h"
+#include "common/mem.h"
 
 #define REQUESTS                                                                                                       \
     "/apis/certificates.k8s.io/v1/certificatesigningrequests"                                                          \
@@ -58,30 +58,31 @@ static bool is_newer(const struct json *a, const struct json *b)
                          json_string_at(b, "metadata.creationTimestamp")) > 0;
 }
 
-void doctor_serving(struct doctor *d)
+void serving_check(struct api *a, const struct cluster *c,
+                   void (*report)(void *arg, const char *remedy, const char *problem), void *arg)
 {
-    if (!d->c->installed || d->c->masters == 0)
-        return;
+    struct arena texts = {0};
     struct json_doc *doc = json_doc_new();
     struct map newest = {0}; /* user → its last request; a node abandons the earlier ones */
-    const struct json_iterator all = list_requests(d->api, doc);
+    const struct json_iterator all = list_requests(a, doc);
     for (struct json_iterator i = all; json_next(&i);) {
         const struct json *other = map_get(&newest, user_of(i.value));
         if (other == NULL || is_newer(i.value, other))
             (void)map_put(&newest, user_of(i.value), i.value); /* the document owns both */
     }
     for (struct json_iterator i = all; json_next(&i);) {
-        const char *host = conflict_of(d->c, i.value);
+        const char *host = conflict_of(c, i.value);
         if (host != NULL)
-            doctor_report(d, CONFLICT_ADVICE, CONFLICT, SLICE_ARGS(user_of(i.value)), SLICE_ARGS(name_of(i.value)),
-                          host);
+            report(arg, CONFLICT_ADVICE,
+                   arena_printf(&texts, CONFLICT, SLICE_ARGS(user_of(i.value)), SLICE_ARGS(name_of(i.value)), host));
         if (map_get(&newest, user_of(i.value)) == i.value && json_size(json_at(i.value, "status.conditions")) == 0)
-            doctor_report(d,
-                          "kubectl describe csr shows why; confirm the address of a node behind NAT or with several "
-                          "addresses in the ConfigMap kube-system/" HOST_NODE_NAMES,
-                          "the request %.*s for the server certificate of %.*s is not approved",
-                          SLICE_ARGS(name_of(i.value)), SLICE_ARGS(user_of(i.value)));
+            report(arg,
+                   "kubectl describe csr shows why; confirm the address of a node behind NAT or with several "
+                   "addresses in the ConfigMap kube-system/" HOST_NODE_NAMES,
+                   arena_printf(&texts, "the request %.*s for the server certificate of %.*s is not approved",
+                                SLICE_ARGS(name_of(i.value)), SLICE_ARGS(user_of(i.value))));
     }
+    arena_clear(&texts);
     map_release(&newest);
     json_doc_free(doc);
 }

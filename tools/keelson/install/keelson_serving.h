@@ -1,13 +1,14 @@
-/* Nodes' server certificates, as an administrator sees them in their CertificateSigningRequests. */
+/* Checks the nodes' server certificates in their CertificateSigningRequests, for the installer and `keelson doctor`. */
 #ifndef TOOLS_KEELSON_SERVING_H
 #define TOOLS_KEELSON_SERVING_H
 
-#include "common/base.h"
-#include "tools/keelson/cmd/keelson_doctor.h"
+#include "tools/keelson/cluster/keelson_api.h"
+#include "tools/keelson/cluster/keelson_plan.h"
 
 /* Warns on standard error if a node's certificate is valid for this master's address, virtual address or --name. */
 void serving_warn(struct api *a, const struct cluster *c);
-/* Reports the same, and each node whose last request is pending. */
-void doctor_serving(struct doctor *d);
+/* Calls `report` for each such certificate, and for each node whose latest request is pending. `a` may be NULL. */
+void serving_check(struct api *a, const struct cluster *c,
+                   void (*report)(void *arg, const char *remedy, const char *problem), void *arg);
 
 #endif

@@ -11,6 +11,7 @@
 #include "common/crypto/cipher.h"
 #include "common/env/clock.h"
 #include "common/mem.h"
+#include "tools/keelson/cluster/keelson_host.h"
 
 #define SECRETS "/api/v1/namespaces/kube-system/secrets"
 #define ROLES "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-system/roles"

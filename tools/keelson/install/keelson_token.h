@@ -4,7 +4,7 @@
 #define TOOLS_KEELSON_TOKEN_H
 
 #include "common/base.h"
-#include "tools/keelson/cluster/keelson.h"
+#include "tools/keelson/cluster/keelson_plan.h"
 #include "tools/keelson/cluster/keelson_api.h"
 
 #define TOKEN_NODE_S (24 * 3600)

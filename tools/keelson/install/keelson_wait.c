@@ -1,6 +1,6 @@
 /* The wait until the API answers and every node is Ready, or one of the processes has ended. */
 #include "common/base.h"
-#include "tools/keelson/cluster/keelson.h"
+#include "tools/keelson/install/keelson_wait.h"
 #include "tools/keelson/cluster/keelson_api.h"
 
 #include <stdio.h>
@@ -9,6 +9,7 @@
 #include "common/encoding/json.h"
 #include "common/crypto/tls.h"
 #include "common/uv/uv_env.h"
+#include "tools/keelson/cluster/keelson_host.h"
 
 #define READY_WAIT_MS 120000
 #define PROBE_MS 250

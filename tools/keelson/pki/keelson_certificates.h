@@ -9,6 +9,7 @@
 #include "tools/keelson/cluster/keelson_settings.h"
 #include "tools/keelson/cluster/keelson_api.h"
 
+#define IDENTITIES_MASTER_NETPROXY "keelson:master-netproxy" /* group of the netproxy of a master without pods */
 #define LEAVES_MAX (9 + 3 * KEELSON_MEMBERS_MAX + 2 * KEELSON_MASTERS_MAX)
 
 struct leaf {
@@ -29,6 +30,12 @@ int leaf_issue(const struct cluster *c, const struct leaf *l,
 /* A certificate for a person: `r` without what names files and time. */
 int person_issue(const struct cluster *c, const char *user, const char *group, int64_t seconds,
                  struct buf *ret_certificate, struct buf *ret_key, struct err *reterr);
+/* Creates the CAs and the service account key, and calls certificates_issue. */
+int certificates_make(const struct cluster *c, struct err *reterr);
+/* Issues the certificates of all members. The CAs must exist. */
+int certificates_issue(const struct cluster *c, struct err *reterr);
+/* Creates the front proxy's CA and certificate in a cluster that has none. */
+int front_proxy_make(const struct cluster *c, struct err *reterr);
 int authority_make(const struct cluster *c, const char *file, const char *name, struct err *reterr);
 /* Has it been signed by the authority that signs now, and for the addresses of now? No, too, where a file cannot be
  * read. */
@@ -39,8 +46,6 @@ int kubelet_certificates_update(const struct cluster *c, struct err *reterr);
 /* Of `keelson up`: issues the missing certificates of the nodes' netproxies if the cluster runs this process's release,
  * and else removes them, because older apiservers have no role for them. Sets `own_identities`. */
 int netproxy_certificates_update(struct cluster *c, struct err *reterr);
-int file_sync(const char *path, struct err *reterr);
-int pki_read(const struct cluster *c, const char *file, struct buf *out, struct err *reterr); /* pki/FILE; appends */
 int pair_install(const struct cluster *c, const char *file, struct err *reterr);
 bool pair_is_interrupted(const struct cluster *c, const char *file); /* pair_install has renamed only the key */
 void pair_finish(const struct cluster *c, const char *file);         /* needs certificates_lock */

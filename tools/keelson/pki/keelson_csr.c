@@ -9,6 +9,7 @@
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/crypto/pki_request.h"
+#include "tools/keelson/cluster/keelson_files.h"
 
 #define CSRS "/apis/certificates.k8s.io/v1/certificatesigningrequests"
 #define SIGNED_MS 30000

@@ -11,7 +11,8 @@
 #include "common/crypto/pki.h"
 #include "common/crypto/pki_csr.h"
 #include "common/crypto/pki_request.h"
-#include "tools/keelson/install/keelson_identities.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "common/kube/host_names.h"
 
 #define AUTHORITY_DAYS 3650
 #define PATH_SIZE 600
@@ -122,22 +123,6 @@ size_t leaves_of(const struct cluster *c, struct leaf ret[LEAVES_MAX])
 }
 
 /* --- files --- */
-
-int file_sync(const char *path, struct err *reterr)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    int rv = fd >= 0 && fsync(fd) == 0 ? 0 : err_set_errno(reterr, errno, "write %s", path);
-    if (fd >= 0)
-        (void)close(fd); /* only synced */
-    return rv;
-}
-
-int pki_read(const struct cluster *c, const char *file, struct buf *out, struct err *reterr)
-{
-    char path[PATH_SIZE];
-    (void)snprintf(path, sizeof path, "%s/pki/%s", c->folder, file);
-    return file_read(path, out, reterr);
-}
 
 int pair_install(const struct cluster *c, const char *file, struct err *reterr)
 {

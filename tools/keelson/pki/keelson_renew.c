@@ -14,6 +14,7 @@
 #include "common/env/clock.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
+#include "tools/keelson/cluster/keelson_files.h"
 
 #define LOOK_AGAIN_S 3600 /* at the latest: somebody may have exchanged the files, or set the clock */
 

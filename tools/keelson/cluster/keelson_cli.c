@@ -1,0 +1,65 @@
+/* What all commands share; see keelson_cli.h. */
+#include "common/base.h"
+#include "tools/keelson/cluster/keelson_cli.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#include "tools/keelson/cluster/keelson_files.h"
+
+int complain(const struct err *err)
+{
+    if (err->code != 0)
+        (void)fprintf(stderr, "keelson: %s\n", err->message);
+    return 1;
+}
+
+int complain_usage(const char *usage)
+{
+    (void)fprintf(stderr, "keelson: usage: keelson %s\n", usage);
+    return 2;
+}
+
+const char *cluster_folder(void)
+{
+    return access(KEELSON_STATE_DIR "/cluster.json", F_OK) == 0 ? KEELSON_STATE_DIR : ".cluster";
+}
+
+int take_flags(struct keelson_args a, const struct flag *flags, struct flags_result *ret, struct err *reterr)
+{
+    if (a.told == NULL)
+        return flags_parse(flags, a.argc, a.argv, NULL, ret, reterr);
+    flags_help(flags, a.told->text, &a.told->help);
+    for (size_t i = 0; flags[i].name != NULL; i++) {
+        ASSERT(i + 1 < KEELSON_FLAGS_MAX);
+        a.told->flags[i] = flags[i];
+        a.told->flags[i].target = NULL;
+    }
+    *reterr = (struct err){0};
+    return ERR_CANCELED;
+}
+
+int cluster_open(struct keelson_args a, const struct flag *flags, const char *usage, const char *const *folder,
+                 struct cluster *ret, const char **ret_argument)
+{
+    struct flags_result result;
+    struct err err;
+    size_t want = ret_argument == NULL ? 0 : 1;
+    if (take_flags(a, flags, &result, &err) < 0)
+        return complain(&err) + 1;
+    bool fits = result.argument_count == want;
+    if (fits && want == 1)
+        *ret_argument = result.arguments[0];
+    flags_release(&result);
+    if (!fits)
+        return complain_usage(usage);
+    return cluster_load(*folder, ret, &err) < 0 ? complain(&err) : -1;
+}
+
+int cluster_args(struct keelson_args a, const char *usage, struct cluster *ret, const char **ret_argument)
+{
+    const char *folder = cluster_folder();
+    const struct flag flags[] = {
+        {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "directory of the cluster"}, {0}};
+    return cluster_open(a, flags, usage, &folder, ret, ret_argument);
+}

@@ -1,0 +1,293 @@
+/* The files in a cluster's directory; see keelson_files.h. */
+#include "common/base.h"
+#include "tools/keelson/cluster/keelson_files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/crypto/tls.h"
+#include "common/mem.h"
+#include "tools/keelson/cluster/keelson_settings.h"
+
+#define READ_BYTES_MAX (1024 * 1024)
+#define LOCK_TRIES 60 /* while another keelson command holds the lock */
+#define LOCK_TRY_MS 50
+
+/* --- any file --- */
+
+int file_read(const char *path, struct buf *out, struct err *reterr)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return err_set_errno(reterr, errno, "read %s", path);
+    ssize_t n;
+    do {
+        buf_reserve(out, 65536);
+        n = read(fd, out->data + out->size, 65536);
+        out->size += n > 0 ? (size_t)n : 0;
+    } while (n > 0 && out->size < READ_BYTES_MAX);
+    int number = errno;
+    (void)close(fd);
+    out->data[out->size] = '\0';
+    return n < 0 ? err_set_errno(reterr, number, "read %s", path) : 0;
+}
+
+int file_write(const char *path, struct slice content, unsigned mode, struct err *reterr)
+{
+    char *temporary = mem_printf("%s.new", path);
+    int fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, (mode_t)mode);
+    int rv = 0;
+    if (fd < 0 || write(fd, content.data, content.size) != (ssize_t)content.size || close(fd) != 0 ||
+        rename(temporary, path) != 0)
+        rv = err_set_errno(reterr, errno, "write %s", path);
+    mem_free(temporary);
+    return rv;
+}
+
+int file_sync(const char *path, struct err *reterr)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int rv = fd >= 0 && fsync(fd) == 0 ? 0 : err_set_errno(reterr, errno, "write %s", path);
+    if (fd >= 0)
+        (void)close(fd); /* only synced */
+    return rv;
+}
+
+int folder_make(const char *path, unsigned mode, struct err *reterr)
+{
+    struct stat st;
+    if (mkdir(path, (mode_t)mode) != 0 && (errno != EEXIST || stat(path, &st) != 0 || !S_ISDIR(st.st_mode)))
+        return err_set_errno(reterr, errno == EEXIST ? ENOTDIR : errno, "make folder %s", path);
+    return 0;
+}
+
+static int remove_one(const char *path, const struct stat *st, int kind, struct FTW *at)
+{
+    (void)st;
+    (void)kind;
+    (void)at;
+    (void)remove(path); /* the folder itself tells in the end */
+    return 0;
+}
+
+void folder_remove(const char *path) { (void)nftw(path, remove_one, 32, FTW_DEPTH | FTW_PHYS | FTW_MOUNT); }
+
+/* --- the cluster's directory --- */
+
+int folder_take(const char *folder, struct cluster *c, struct err *reterr)
+{
+    int rv = folder_make(folder, 0755, reterr);
+    if (rv < 0)
+        return rv;
+    char *absolute = realpath(folder, NULL);
+    if (absolute == NULL)
+        return err_set_errno(reterr, errno, "find %s", folder);
+    bool fits = strlen(absolute) < sizeof c->folder - 64 && strpbrk(absolute, " ',\"\n") == NULL;
+    if (fits)
+        (void)snprintf(c->folder, sizeof c->folder, "%s", absolute);
+    else
+        rv = err_set(reterr, ERR_BAD_REQUEST,
+                     "folder %.200s: too long, or with spaces, quotes or commas: choose another --dir", absolute);
+    free(absolute);
+    return rv;
+}
+
+int folders_make(const struct cluster *c, struct err *reterr)
+{
+    static const char *const names[] = {"pki", "data", "pids", "logs"};
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && i < ARRAY_LEN(names); i++) {
+        char *path = mem_printf("%s/%s", c->folder, names[i]);
+        rv = folder_make(path, i == 0 ? 0700 : 0755, reterr);
+        mem_free(path);
+    }
+    return rv;
+}
+
+/* The keeper holds it for the moment in which it starts something. */
+static bool lock_soon(int fd)
+{
+    for (int i = 0; i < LOCK_TRIES; i++) {
+        if (flock(fd, LOCK_EX | LOCK_NB) == 0)
+            return true;
+        (void)poll(NULL, 0, LOCK_TRY_MS);
+    }
+    return false;
+}
+
+int cluster_lock(const char *folder, struct err *reterr)
+{
+    char *path = mem_printf("%s/.lock", folder);
+    int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600), rv = 0;
+    if (fd < 0)
+        rv = err_set_errno(reterr, errno, "open %s", path);
+    else if (!lock_soon(fd))
+        rv = err_set(reterr, ERR_BUSY, "another keelson works on the cluster in %s: wait for it", folder);
+    mem_free(path);
+    return rv; /* the descriptor stays open: the lock is held until this process ends */
+}
+
+int cluster_try_lock(const char *folder)
+{
+    char *path = mem_printf("%s/.lock", folder);
+    int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    mem_free(path);
+    if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0) {
+        (void)close(fd);
+        return -1;
+    }
+    return fd;
+}
+
+int cluster_load(const char *folder, struct cluster *ret, struct err *reterr)
+{
+    char absolute[4096];
+    if (realpath(folder, absolute) == NULL)
+        return err_set(reterr, ERR_NOT_FOUND, "there is no cluster in %s: start one with keelson up", folder);
+    char *path = mem_printf("%s/cluster.json", absolute);
+    struct buf text = {0};
+    int rv = access(path, F_OK) != 0
+                 ? err_set(reterr, ERR_NOT_FOUND, "there is no cluster in %s: start one with keelson up", folder)
+                 : file_read(path, &text, reterr);
+    if (rv == 0 && (rv = plan_parse(buf_slice(&text), ret, reterr)) < 0)
+        (void)err_wrap(reterr, rv, "%s", path);
+    if (rv == 0 && strcmp(ret->folder, absolute) != 0)
+        rv = err_set(reterr, ERR_IDENTITY, "the cluster in %s was made in %s: move it back", absolute, ret->folder);
+    if (rv == 0)
+        ret->own_identities = cluster_has_identities(ret);
+    buf_release(&text);
+    mem_free(path);
+    return rv;
+}
+
+int cluster_save(const struct cluster *c, struct err *reterr)
+{
+    struct buf text = {0};
+    char *path = mem_printf("%s/cluster.json", c->folder);
+    plan_print(c, &text);
+    int rv = file_write(path, buf_slice(&text), 0644, reterr);
+    buf_release(&text);
+    mem_free(path);
+    return rv;
+}
+
+int kubeconfig_make(const struct cluster *c, struct err *reterr)
+{
+    struct buf ca = {0}, cert = {0}, key = {0}, text = {0};
+    char path[600], endpoint[64];
+    int rv = pki_read(c, "ca.crt", &ca, reterr);
+    if (rv == 0)
+        rv = pki_read(c, "admin.crt", &cert, reterr);
+    if (rv == 0)
+        rv = pki_read(c, "admin.key", &key, reterr);
+    if (rv == 0) {
+        plan_endpoint(c, endpoint, sizeof endpoint);
+        plan_kubeconfig(&(struct kubeconfig){endpoint, "admin", buf_slice(&ca), buf_slice(&cert), buf_slice(&key)},
+                        &text);
+        (void)snprintf(path, sizeof path, "%s/admin.kubeconfig", c->folder);
+        rv = file_write(path, buf_slice(&text), 0600, reterr);
+    }
+    buf_release(&ca);
+    buf_release(&cert);
+    buf_release(&key);
+    buf_release(&text);
+    return rv;
+}
+
+int files_make(const struct cluster *c, struct err *reterr)
+{
+    struct buf text = {0};
+    char path[600];
+    int rv = kubeconfig_make(c, reterr);
+    plan_rsctl_env(c, &text);
+    (void)snprintf(path, sizeof path, "%s/rsctl.env", c->folder);
+    if (rv == 0)
+        rv = file_write(path, buf_slice(&text), 0600, reterr);
+    buf_release(&text);
+    return rv == 0 ? cluster_save(c, reterr) : rv;
+}
+
+/* --- credentials in pki/ --- */
+
+int pki_read(const struct cluster *c, const char *file, struct buf *out, struct err *reterr)
+{
+    char path[600];
+    (void)snprintf(path, sizeof path, "%s/pki/%s", c->folder, file);
+    return file_read(path, out, reterr);
+}
+
+/* netproxy's certificate is issued after that of the ingress. */
+bool cluster_has_identities(const struct cluster *c)
+{
+    /* Of `keelson up`: the last certificate that is issued. The load balancer follows that member. */
+    char *path = c->installed ? mem_printf("%s/pki/netproxy.crt", c->folder)
+                              : mem_printf("%s/pki/netproxy-%s.crt", c->folder, c->members[c->member_count - 2].name);
+    const bool has = access(path, F_OK) == 0;
+    mem_free(path);
+    return has;
+}
+
+struct tls *cluster_identity(const struct cluster *c, const char *ca, const char *name, struct err *reterr)
+{
+    char paths[3][600];
+    struct tls *tls = NULL;
+    (void)snprintf(paths[1], sizeof paths[1], "%s/pki/%s.key", c->folder, name);
+    (void)snprintf(paths[2], sizeof paths[2], "%s/pki/%s.crt", c->folder, ca);
+    /* A renewal renames the key first. Its certificate is FILE.crt.next until the second rename, which may come now. */
+    static const char *const endings[] = {"crt", "crt.next", "crt"};
+    for (size_t i = 0; i < ARRAY_LEN(endings); i++) {
+        (void)snprintf(paths[0], sizeof paths[0], "%s/pki/%s.%s", c->folder, name, endings[i]);
+        if (tls_new(&(struct tls_options){.certificate_file = paths[0], .key_file = paths[1], .ca_file = paths[2]},
+                    &tls, NULL) == 0)
+            return tls;
+    }
+    (void)err_set(reterr, ERR_TLS, "the certificates in %s/pki cannot be read", c->folder);
+    return NULL;
+}
+
+/* --- files of the release --- */
+
+int programs_find(struct cluster *c, struct err *reterr)
+{
+    static const char *const needed[] = {"raftstore", "apiserver", "controllers", "scheduler", "nodeagent", "netproxy"};
+    ssize_t n = readlink("/proc/self/exe", c->programs, sizeof c->programs - 1);
+    char *slash = n <= 0 ? NULL : memrchr(c->programs, '/', (size_t)n);
+    if (slash == NULL)
+        return err_set_errno(reterr, errno, "find the own program");
+    *slash = '\0';
+    for (size_t i = 0; i < ARRAY_LEN(needed); i++) {
+        char path[600];
+        (void)snprintf(path, sizeof path, "%s/%s", c->programs, needed[i]);
+        if (access(path, X_OK) != 0)
+            return err_set(reterr, ERR_NOT_FOUND, "program %s is missing: run make", path);
+    }
+    return 0;
+}
+
+/* Beside the programs when they are installed; build/release/bin → build/images; unless KEELSON_IMAGES says otherwise.
+ */
+int images_find(struct cluster *c, struct err *reterr)
+{
+    const char *given = getenv("KEELSON_IMAGES");
+    char path[700], index[800];
+    if (given != NULL)
+        (void)snprintf(path, sizeof path, "%s", given);
+    else
+        (void)snprintf(path, sizeof path, "%s/images", c->programs);
+    if (given == NULL && access(path, F_OK) != 0)
+        (void)snprintf(path, sizeof path, "%s/../../images", c->programs);
+    char *absolute = realpath(path, NULL);
+    (void)snprintf(index, sizeof index, "%s/index.json", absolute == NULL ? path : absolute);
+    bool there = absolute != NULL && access(index, R_OK) == 0 && strlen(absolute) < sizeof c->images;
+    if (there)
+        (void)snprintf(c->images, sizeof c->images, "%s", absolute);
+    free(absolute);
+    return there ? 0 : err_set(reterr, ERR_NOT_FOUND, "demo images are missing in %s: run make images", path);
+}

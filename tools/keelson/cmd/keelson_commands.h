@@ -1,0 +1,63 @@
+/* The commands of `keelson`, in the order of the table in keelson.c, which calls them. Each returns an exit code. */
+#ifndef TOOLS_KEELSON_COMMANDS_H
+#define TOOLS_KEELSON_COMMANDS_H
+
+#include "tools/keelson/cluster/keelson_cli.h"
+
+#define KEELSON_INIT_USAGE "init [--name k8s.example.com] [--virtual-address IP] [--address IP] [--pods]"
+int keelson_init(struct keelson_args a);
+#define KEELSON_JOIN_USAGE "join https://HOST:6443 --token TOKEN --ca-hash sha256:… [--master|--witness] [--address IP]"
+int keelson_join(struct keelson_args a);
+#define KEELSON_TOKEN_USAGE "token [--master] [--valid 24h]"
+int keelson_token(struct keelson_args a);
+#define KEELSON_MASTER_USAGE "master list | remove NAME"
+int keelson_master(struct keelson_args a);
+#define KEELSON_NODE_USAGE "node drain NAME | resume NAME"
+int keelson_node(struct keelson_args a);
+#define KEELSON_INGRESS_USAGE "ingress on | off"
+int keelson_ingress(struct keelson_args a);
+#define KEELSON_UPGRADE_USAGE "upgrade [--to FOLDER]"
+int keelson_upgrade(struct keelson_args a);
+#define KEELSON_KUBECONFIG_USAGE "kubeconfig [--user ann] [--group dev] [--valid 8h]"
+int keelson_kubeconfig(struct keelson_args a);
+#define KEELSON_PKI_USAGE "pki rotate-ca [--finish [--force]]"
+int keelson_pki(struct keelson_args a);
+#define KEELSON_SNAPSHOT_USAGE "snapshot save FILE | restore FILE --key KEY [--address IP] [--pods]"
+int keelson_snapshot(struct keelson_args a);
+#define KEELSON_RECOVER_USAGE "recover"
+int keelson_recover(struct keelson_args a);
+#define KEELSON_RUN_USAGE "run PROCESS [--prepare|--finish] [--dir DIR]"
+int keelson_run(struct keelson_args a);
+int keelson_up(struct keelson_args a);
+#define KEELSON_DOWN_USAGE "down [--delete-volumes] [--dir .cluster]"
+int keelson_down(struct keelson_args a);
+int keelson_balance(struct keelson_args a);
+int keelson_keep(struct keelson_args a);
+#define KEELSON_ENVTEST_USAGE "envtest etcd|kube-apiserver FLAGS…"
+int keelson_envtest(struct keelson_args a);
+#define KEELSON_STATUS_USAGE "status [-o json] [--dir .cluster]"
+int keelson_status(struct keelson_args a);
+#define KEELSON_DOCTOR_USAGE "doctor"
+int keelson_doctor(struct keelson_args a);
+#define KEELSON_LOGS_USAGE "logs PROCESS [-f] [-n 100]"
+int keelson_logs(struct keelson_args a);
+#define KEELSON_IMAGE_USAGE "image import FILE | list | remove IMAGE"
+int keelson_image(struct keelson_args a);
+#define KEELSON_WHY_USAGE "why pod/NAME [-n NAMESPACE] [--dir .cluster]"
+int keelson_why(struct keelson_args a);
+int keelson_start(struct keelson_args a);
+int keelson_stop(struct keelson_args a);
+int keelson_kill(struct keelson_args a);
+
+/* --- shared between commands --- */
+
+#define KEELSON_EPHEMERAL_USAGE "up --ephemeral [--kubeconfig FILE]"
+/* Runs a control plane that lives as long as this process, and returns after it has been removed. Returns 0 if a signal
+ * or the parent's exit stopped it. `kubeconfig`, which may be NULL, is the path of a link to create to its kubeconfig. */
+int ephemeral_up(struct cluster *c, const char *kubeconfig, struct err *reterr);
+/* Prints the table of masters, and returns an exit code. */
+int members_print(const struct cluster *c);
+/* Appends a table of stored objects that no controller has acted on yet, or only long after they were created. */
+void stored_idle(const struct cluster *c, struct buf *out);
+
+#endif

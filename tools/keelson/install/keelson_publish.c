@@ -1,0 +1,162 @@
+/* Publishes what other hosts need to join: permissions, the CA and tokens. init, token, recover, restore and CA
+ * rotation call it. */
+#include "common/base.h"
+#include "tools/keelson/install/keelson_install.h"
+
+#include <stdio.h>
+
+#include "common/crypto/pki_request.h"
+#include "common/crypto/tls.h"
+#include "common/mem.h"
+#include "tools/keelson/install/keelson_backup.h"
+#include "tools/keelson/install/keelson_identities.h"
+#include "tools/keelson/install/keelson_token.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/install/keelson_wait.h"
+
+#define RBAC "/apis/rbac.authorization.k8s.io/v1/"
+#define ROLE_OF "\"roleRef\":{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":\"ClusterRole\",\"name\":"
+#define GROUP "\"subjects\":[{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":\"Group\",\"name\":"
+#define BINDING(name, role, group)                                                                                     \
+    {RBAC "clusterrolebindings",                                                                                       \
+     "{\"metadata\":{\"name\":\"" name "\"}," ROLE_OF "\"" role "\"}," GROUP "\"" group "\"}]}"}
+
+/* What hosts may do who join, and nodes afterwards. */
+static const struct {
+    const char *path, *object;
+} rights[] = {
+    BINDING("keelson:nodes-ask-for-certificates", "system:node-bootstrapper", "system:bootstrappers:keelson:nodes"),
+    BINDING("keelson:nodes-get-certificates", "system:certificates.k8s.io:certificatesigningrequests:nodeclient",
+            "system:bootstrappers:keelson:nodes"),
+    BINDING("keelson:nodes-renew-certificates", "system:certificates.k8s.io:certificatesigningrequests:selfnodeclient",
+            "system:nodes"),
+    {RBAC "clusterroles", "{\"metadata\":{\"name\":\"keelson:node-server\"},\"rules\":[{\"apiGroups\":["
+                          "\"certificates.k8s.io\"],\"resources\":[\"certificatesigningrequests/selfnodeserver\"],"
+                          "\"verbs\":[\"create\"]}]}"},
+    BINDING("keelson:nodes-serve", "keelson:node-server", "system:nodes"),
+    {RBAC "namespaces/kube-public/roles",
+     "{\"metadata\":{\"name\":\"keelson:cluster-info\"},\"rules\":[{\"apiGroups\":["
+     "\"\"],\"resources\":[\"configmaps\"],\"resourceNames\":[\"cluster-info\"],"
+     "\"verbs\":[\"get\"]}]}"},
+    {RBAC "namespaces/kube-public/rolebindings",
+     "{\"metadata\":{\"name\":\"keelson:cluster-info\"},\"roleRef\":{\"apiGroup\":\"rbac.authorization.k8s.io\","
+     "\"kind\":"
+     "\"Role\",\"name\":\"keelson:cluster-info\"},\"subjects\":[{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":"
+     "\"User\",\"name\":\"system:anonymous\"}]}"},
+    /* Each host's relay asks which masters there are. */
+    {RBAC "namespaces/default/roles",
+     "{\"metadata\":{\"name\":\"keelson:masters\"},\"rules\":[{\"apiGroups\":[\"\"],"
+     "\"resources\":[\"endpoints\"],\"resourceNames\":[\"kubernetes\"],\"verbs\":[\"get\"]}]}"},
+    {RBAC "namespaces/default/rolebindings",
+     "{\"metadata\":{\"name\":\"keelson:masters\"},\"roleRef\":{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":"
+     "\"Role\",\"name\":\"keelson:masters\"},\"subjects\":[{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":"
+     "\"User\",\"name\":\"keelson-balance\"}]}"},
+};
+
+/* Where hosts that know nobody yet find the authority, as kubeadm's do. */
+int install_publish_authority(struct api *a, const struct cluster *c, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *map = json_new_object(d), *answer;
+    struct buf ca = {0}, kubeconfig = {0}, text = {0};
+    char address[320];
+    plan_public_endpoint(c, address, sizeof address);
+    int rv = pki_read(c, "ca.crt", &ca, reterr);
+    buf_printf(&kubeconfig,
+               "apiVersion: v1\nkind: Config\nclusters:\n- name: \"\"\n  cluster:\n    server: https://%s\n", address);
+    if (rv == 0)
+        plan_authority(buf_slice(&ca), &kubeconfig);
+    json_set_str(d, json_ensure_object(d, map, "metadata"), "name", "cluster-info");
+    json_set_string(d, json_ensure_object(d, map, "data"), "kubeconfig", buf_slice(&kubeconfig));
+    json_print(map, &text);
+    if (rv == 0)
+        rv = api_make(a, "/api/v1/namespaces/kube-public/configmaps", text.data, reterr);
+    if (rv == 0) { /* one that is there may name others */
+        int status =
+            api_ask(a, "PATCH", "/api/v1/namespaces/kube-public/configmaps/cluster-info", map, d, &answer, reterr);
+        rv = status < 0 ? status : status >= 300 ? reterr->code : 0;
+    }
+    buf_release(&ca);
+    buf_release(&kubeconfig);
+    buf_release(&text);
+    json_doc_free(d);
+    return rv;
+}
+
+static int publish(struct api *a, const struct cluster *c, struct err *reterr)
+{
+    struct buf dns = {0};
+    dns_service_print(c, &dns);
+    int rv = api_make(a, "/api/v1/namespaces/kube-system/services", dns.data, reterr);
+    buf_release(&dns);
+    if (rv == 0) /* before nodes may ask for server certificates */
+        rv = permissions_publish(a, c, reterr);
+    for (size_t i = 0; rv == 0 && i < ARRAY_LEN(rights); i++)
+        rv = api_make(a, rights[i].path, rights[i].object, reterr);
+    return rv == 0 ? install_publish_authority(a, c, reterr) : rv;
+}
+
+int install_print_join(struct api *a, const struct cluster *c, bool master, unsigned valid_s, struct err *reterr)
+{
+    struct join_token token;
+    struct buf ca = {0}, text = {0};
+    char hash[PKI_HASH_TEXT], address[320];
+    plan_public_endpoint(c, address, sizeof address);
+    int rv = pki_read(c, "ca.crt", &ca, reterr);
+    if (rv == 0)
+        rv = pki_key_hash(buf_slice(&ca), hash, reterr);
+    if (rv == 0)
+        rv = token_create(a, c, master, valid_s, &token, reterr);
+    if (rv == 0) {
+        token_print(&token, &text);
+        const bool told =
+            master || strcmp(c->pod_network, POD_NETWORK_USUAL) == 0; /* masters are, by those there are */
+        (void)printf("  keelson join https://%s --token %s --ca-hash sha256:%s%s%s%s\n", address, text.data, hash,
+                     told ? "" : " --pod-network ", told ? "" : c->pod_network, master ? " --master" : "");
+    }
+    buf_release(&ca);
+    buf_release(&text);
+    return rv;
+}
+
+int install_finish(struct cluster *c, struct err *reterr)
+{
+    const bool first = !c->exists;
+    char key[ARCHIVE_KEY_TEXT];
+    struct tls *tls;
+    struct api *a = install_admin(c, &tls, reterr);
+    int rv = a == NULL ? ERR_TLS : publish(a, c, reterr);
+    if (rv == 0)
+        rv = install_await_masters(a, reterr);
+    if (rv == 0 && c->nodes > 0 && c->pod_cidr[0] == '\0') {
+        rv = install_claim_pods(a, c, reterr);
+        if (rv == 0)
+            rv = cluster_save(c, reterr);
+        if (rv == 0)
+            rv = install_start(c, reterr);
+    }
+    c->exists = true;
+    if (rv == 0)
+        rv = cluster_save(c, reterr);
+    if (rv == 0)
+        rv = backup_key_make(c, key, reterr);
+    if (rv == 0) {
+        char own[80];
+        ip_host_port(slice_str(c->members[0].address), 6443, own, sizeof own);
+        (void)printf("ready: https://%s\nexport KUBECONFIG=%s/admin.kubeconfig\n\n", own, c->folder);
+        if (first)
+            (void)printf(
+                "Backups are of use only with this key, which is in none of them (it is in %s/backup.key). Keep it "
+                "elsewhere:\n  %s\n\n",
+                c->folder, key);
+        (void)printf("Two more masters make the cluster survive the loss of one. On each, within an hour:\n");
+        rv = install_print_join(a, c, true, TOKEN_MASTER_S, reterr);
+    }
+    if (rv == 0) {
+        (void)printf("On hosts that are to run pods, within a day:\n");
+        rv = install_print_join(a, c, false, TOKEN_NODE_S, reterr);
+    }
+    api_close(a);
+    tls_unref(tls);
+    return rv;
+}
