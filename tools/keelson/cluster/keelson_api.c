@@ -10,6 +10,7 @@
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "common/uv/uv_env.h"
+#include "tools/keelson/cluster/keelson_host.h"
 
 #define ASK_MS 10000
 #define AGAIN_MS 250
@@ -138,7 +139,7 @@ int api_ensure(struct api *a, const char *path, const struct json *object, struc
         status = api_ask(a, "PATCH", own, object, d, &answer, why);
     mem_free(own);
     json_doc_free(d);
-    return status < 0 ? status : status < 300 ? 0 : why->code;
+    return api_result(status, why);
 }
 
 int node_label_set(struct api *a, const char *node, const char *label, bool on, struct err *why)
@@ -150,7 +151,7 @@ int node_label_set(struct api *a, const char *node, const char *label, bool on, 
     const int status = api_ask(a, "PATCH", path, patch, d, &answer, why);
     mem_free(path);
     json_doc_free(d);
-    return status < 0 ? status : status < 300 ? 0 : why->code;
+    return api_result(status, why);
 }
 
 int api_await(struct api *a, const char *path, bool (*is)(const struct json *answer), unsigned timeout_ms,
@@ -170,7 +171,7 @@ int api_await(struct api *a, const char *path, bool (*is)(const struct json *ans
         if (clock_monotonic_ms(clock) >= end)
             return err_set(why, ERR_TIMEOUT, "not within %u s%s%s", timeout_ms / 1000, status == 200 ? "" : ": ",
                            status == 200 ? "" : last.message);
-        (void)nanosleep(&(struct timespec){.tv_nsec = AGAIN_MS * 1000000l}, NULL);
+        sleep_ms(AGAIN_MS);
     }
 }
 

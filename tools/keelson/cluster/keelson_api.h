@@ -25,6 +25,11 @@ void api_close(struct api *a); /* NULL is fine */
  * is none. `why` is set unless it is 2xx. */
 int api_ask(struct api *a, const char *method, const char *path, const struct json *body, struct json_doc *d,
             struct json **ret, struct err *why);
+/* Turns the result of api_ask into 0 for 2xx, or an error. */
+static inline int api_result(int status, const struct err *why)
+{
+    return status < 0 ? status : status < 300 ? 0 : why->code;
+}
 /* POST of an object that may be there already: 0, or an error. */
 int api_make(struct api *a, const char *path, const char *body, struct err *why);
 char *api_object_path(const char *collection, const struct json *object); /* the caller frees it */

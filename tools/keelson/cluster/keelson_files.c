@@ -16,28 +16,10 @@
 #include "common/mem.h"
 #include "tools/keelson/cluster/keelson_settings.h"
 
-#define READ_BYTES_MAX (1024 * 1024)
 #define LOCK_TRIES 60 /* while another keelson command holds the lock */
 #define LOCK_TRY_MS 50
 
 /* --- any file --- */
-
-int file_read(const char *path, struct buf *out, struct err *reterr)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return err_set_errno(reterr, errno, "read %s", path);
-    ssize_t n;
-    do {
-        buf_reserve(out, 65536);
-        n = read(fd, out->data + out->size, 65536);
-        out->size += n > 0 ? (size_t)n : 0;
-    } while (n > 0 && out->size < READ_BYTES_MAX);
-    int number = errno;
-    (void)close(fd);
-    out->data[out->size] = '\0';
-    return n < 0 ? err_set_errno(reterr, number, "read %s", path) : 0;
-}
 
 int file_write(const char *path, struct slice content, unsigned mode, struct err *reterr)
 {
@@ -155,7 +137,7 @@ int cluster_load(const char *folder, struct cluster *ret, struct err *reterr)
     struct buf text = {0};
     int rv = access(path, F_OK) != 0
                  ? err_set(reterr, ERR_NOT_FOUND, "there is no cluster in %s: start one with keelson up", folder)
-                 : file_read(path, &text, reterr);
+                 : text_file_read(path, &text, reterr);
     if (rv == 0 && (rv = plan_parse(buf_slice(&text), ret, reterr)) < 0)
         (void)err_wrap(reterr, rv, "%s", path);
     if (rv == 0 && strcmp(ret->folder, absolute) != 0)
@@ -220,7 +202,7 @@ int pki_read(const struct cluster *c, const char *file, struct buf *out, struct 
 {
     char path[600];
     (void)snprintf(path, sizeof path, "%s/pki/%s", c->folder, file);
-    return file_read(path, out, reterr);
+    return text_file_read(path, out, reterr);
 }
 
 /* netproxy's certificate is issued after that of the ingress. */

@@ -3,14 +3,13 @@
 #ifndef TOOLS_KEELSON_FILES_H
 #define TOOLS_KEELSON_FILES_H
 
+#include "common/text_file.h"
 #include "tools/keelson/cluster/keelson_plan.h"
 
 struct tls;
 
 /* --- any file --- */
 
-/* Appends the file's bytes. out->data is terminated, even for an empty file. */
-int file_read(const char *path, struct buf *out, struct err *reterr);
 /* Replaces the file atomically. Does not sync it. */
 int file_write(const char *path, struct slice content, unsigned mode, struct err *reterr);
 int file_sync(const char *path, struct err *reterr);

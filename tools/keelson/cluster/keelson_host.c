@@ -32,11 +32,16 @@
 #define PIDS_MAX 4096
 #define CGROUP2_MAGIC 0x63677270
 
-static uint64_t now_ms(void)
+uint64_t monotonic_ms(void)
 {
     struct timespec t;
     (void)clock_gettime(CLOCK_MONOTONIC, &t); /* always there */
     return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
+}
+
+void sleep_ms(unsigned ms)
+{
+    (void)nanosleep(&(struct timespec){.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000L}, NULL); /* a signal ends it early */
 }
 
 /* --- commands --- */
@@ -314,7 +319,7 @@ struct pids {
 static void pids_read(const char *file, struct pids *ret)
 {
     struct buf text = {0};
-    if (file_read(file, &text, NULL) == 0) {
+    if (text_file_read(file, &text, NULL) == 0) {
         for (char *at = text.data, *end; *at != '\0'; at = end + (*end == '\n')) {
             long pid = strtol(at, &end, 10);
             if (end == at)
@@ -359,7 +364,7 @@ static unsigned long long start_time(int pid)
     struct buf text = {0};
     unsigned long long ticks = 0;
     (void)snprintf(path, sizeof path, "/proc/%d/stat", pid);
-    if (file_read(path, &text, NULL) == 0) {
+    if (text_file_read(path, &text, NULL) == 0) {
         const char *at = strrchr(text.data, ')');
         if (at != NULL && at[1] == ' ' && at[2] != 'Z' && at[2] != 'X') {
             for (int field = 2; field < 22 && at != NULL; field++)
@@ -376,7 +381,7 @@ enum process_state process_state(const struct cluster *c, const struct member *m
     struct buf text = {0};
     char *path = pid_file(c, m, process), *end = NULL;
     enum process_state state = c->units ? unit_state(process, ret_pid, NULL) : PROCESS_STOPPED;
-    if (!c->units && access(path, F_OK) == 0 && file_read(path, &text, NULL) == 0) {
+    if (!c->units && access(path, F_OK) == 0 && text_file_read(path, &text, NULL) == 0) {
         int pid = (int)strtol(text.data, &end, 10);
         unsigned long long ticks = strtoull(end, NULL, 10);
         state = pid > 1 && ticks > 0 && start_time(pid) == ticks ? PROCESS_RUNNING : PROCESS_DIED;
@@ -410,7 +415,7 @@ unsigned restarts_of(const struct cluster *c, const struct member *m, const char
         return restarts;
     }
     char *path = restarts_file(c, m, process);
-    unsigned n = access(path, F_OK) == 0 && file_read(path, &text, NULL) == 0 ? (unsigned)strtoul(text.data, NULL, 10) : 0;
+    unsigned n = access(path, F_OK) == 0 && text_file_read(path, &text, NULL) == 0 ? (unsigned)strtoul(text.data, NULL, 10) : 0;
     buf_release(&text);
     mem_free(path);
     return n;
@@ -515,7 +520,7 @@ static void pids_of_mounts(const char *file, struct pids *ret)
         char path[64];
         struct buf words = {0};
         (void)snprintf(path, sizeof path, "/proc/%d/cmdline", ret->list[i]);
-        if (access(path, F_OK) != 0 || file_read(path, &words, NULL) != 0 || memmem(words.data, words.size, "mounts-of", 10) == NULL)
+        if (access(path, F_OK) != 0 || text_file_read(path, &words, NULL) != 0 || memmem(words.data, words.size, "mounts-of", 10) == NULL)
             ret->list[i--] = ret->list[--ret->count];
         buf_release(&words);
     }
@@ -530,7 +535,7 @@ static void pids_of_haproxy(const struct cluster *c, const struct member *m, str
     if (glob("/proc/[0-9]*/cmdline", 0, NULL, &found) == 0) {
         for (size_t i = 0; i < found.gl_pathc && ret->count < PIDS_MAX; i++) {
             struct buf words = {0};
-            if (file_read(found.gl_pathv[i], &words, NULL) == 0 && words.size > 0 &&
+            if (text_file_read(found.gl_pathv[i], &words, NULL) == 0 && words.size > 0 &&
                 memmem(words.data, words.size, configuration, strlen(configuration) + 1) != NULL)
                 ret->list[ret->count++] = (int)strtol(found.gl_pathv[i] + strlen("/proc/"), NULL, 10);
             buf_release(&words);
@@ -545,7 +550,7 @@ static long uid_of(int pid)
 {
     struct buf status = {0};
     char *path = mem_printf("/proc/%d/status", pid);
-    const char *line = file_read(path, &status, NULL) == 0 ? strstr(status.data, "\nUid:") : NULL;
+    const char *line = text_file_read(path, &status, NULL) == 0 ? strstr(status.data, "\nUid:") : NULL;
     const long uid = line == NULL ? -2 : strtol(line + strlen("\nUid:"), NULL, 10);
     buf_release(&status);
     mem_free(path);
@@ -590,7 +595,7 @@ static void wait_end(int pid, uint64_t deadline)
     if (fd < 0)
         return;
     struct pollfd ready = {.fd = fd, .events = POLLIN};
-    uint64_t now = now_ms();
+    uint64_t now = monotonic_ms();
     (void)poll(&ready, 1, deadline > now ? (int)(deadline - now) : 0);
     siginfo_t info;
     (void)waitid(P_PIDFD, (id_t)fd, &info, WEXITED | WNOHANG); /* somebody else's child is not ours to reap */
@@ -604,7 +609,7 @@ static bool is_ending(int pid)
     struct buf text = {0};
     unsigned long long pending = 0;
     (void)snprintf(path, sizeof path, "/proc/%d/status", pid); /* fits */
-    if (file_read(path, &text, NULL) == 0) {
+    if (text_file_read(path, &text, NULL) == 0) {
         static const char *const names[] = {"SigPnd:", "ShdPnd:"};
         for (size_t i = 0; i < ARRAY_LEN(names); i++) {
             const char *at = strstr(text.data, names[i]);
@@ -627,7 +632,7 @@ int member_start(const struct cluster *c, const struct member *m, struct err *re
     for (size_t i = 0; i < count; i++) {
         int pid;
         if (rv == 0 && process_state(c, m, plans[i].name, &pid) == PROCESS_RUNNING && is_ending(pid))
-            wait_end(pid, now_ms() + END_WAIT_MS);
+            wait_end(pid, monotonic_ms() + END_WAIT_MS);
         if (rv == 0 && process_state(c, m, plans[i].name, NULL) != PROCESS_RUNNING)
             rv = process_start(c, m, &plans[i], reterr);
         plan_release(&plans[i]);
@@ -643,7 +648,7 @@ static bool end_round(const struct cluster *c, const struct member *m, int signa
         member_pids(c, m, all, &pids);
         if (pids.count == 0)
             return true;
-        if (now_ms() >= deadline)
+        if (monotonic_ms() >= deadline)
             return false;
         for (size_t i = 0; i < pids.count; i++)
             (void)kill(pids.list[i], signal);
@@ -672,7 +677,7 @@ int process_end(const struct cluster *c, const struct member *m, const char *pro
         return unit_end(process, false, reterr);
     if (process_state(c, m, process, &pid) == PROCESS_RUNNING) {
         (void)kill(pid, SIGTERM);
-        wait_end(pid, now_ms() + END_WAIT_MS);
+        wait_end(pid, monotonic_ms() + END_WAIT_MS);
     }
     if (process_state(c, m, process, &pid) == PROCESS_RUNNING)
         return err_set(reterr, ERR_TIMEOUT, "%s does not end: see keelson status", process);
@@ -686,9 +691,9 @@ int member_end(const struct cluster *c, const struct member *m, int signal, bool
     int rv = c->units ? units_end(c, m, signal == SIGKILL, reterr) : 0;
     if (rv < 0)
         return rv;
-    bool ended = end_round(c, m, signal, all && signal == SIGKILL, now_ms() + END_WAIT_MS);
+    bool ended = end_round(c, m, signal, all && signal == SIGKILL, monotonic_ms() + END_WAIT_MS);
     if (!ended || all)
-        ended = end_round(c, m, SIGKILL, all, now_ms() + END_WAIT_MS);
+        ended = end_round(c, m, SIGKILL, all, monotonic_ms() + END_WAIT_MS);
     size_t count = plan_processes(c, m, plans);
     for (size_t i = 0; i < count; i++) {
         if (ended)
@@ -738,7 +743,7 @@ void leftovers(const struct cluster *c, struct buf *out)
             buf_printf(out, "cgroup %s\n", found.gl_pathv[i]);
         globfree(&found);
     }
-    if (file_read("/proc/self/mountinfo", &mounts, NULL) == 0 &&
+    if (text_file_read("/proc/self/mountinfo", &mounts, NULL) == 0 &&
         memmem(mounts.data, mounts.size, c->folder, strlen(c->folder)) != NULL)
         buf_printf(out, "mounts below %s\n", c->folder);
     buf_release(&mounts);
@@ -761,7 +766,7 @@ void log_tail(const struct cluster *c, const struct member *m, const char *proce
     }
     struct buf text = {0};
     char *path = mem_printf("%s/logs/%s.%s.log", c->folder, m->name, process);
-    if (file_read(path, &text, NULL) == 0 && text.size > 0) {
+    if (text_file_read(path, &text, NULL) == 0 && text.size > 0) {
         size_t at = text.size - 1;
         while (at > 0 && (text.data[at - 1] != '\n' || --lines > 0))
             at--;

@@ -13,6 +13,8 @@ enum process_state { PROCESS_STOPPED, PROCESS_RUNNING, PROCESS_DIED };
 int host_run(struct err *reterr, const char *program, ...);
 int host_output(struct buf *out, struct err *reterr, const char *program, ...);
 int random_bytes(void *ret, size_t size, struct err *reterr);
+uint64_t monotonic_ms(void);
+void sleep_ms(unsigned ms);
 
 int network_make(const struct cluster *c, struct err *reterr);
 void network_remove(const struct cluster *c);

@@ -21,7 +21,7 @@
 #define DROP_IN_DIRECTORY "/etc/systemd/system/keelson-%s.service.d"
 #define ROLLBACK_DROP_IN "rollback.conf"
 #define ROOT_DROP_IN "without-landlock.conf"
-#define COPY_BYTES_MAX (1024 * 1024) /* as much as file_read reads */
+#define COPY_BYTES_MAX (1024 * 1024)
 
 static const struct sandbox {
     const char *process, *user;
@@ -64,7 +64,7 @@ static const char *put_copy(struct copier *k, const char *original, struct slice
                            : arena_printf(&k->texts, RUN_DIRECTORY "/%s/%016llx-%.200s", k->sandbox->process,
                                           (unsigned long long)hash_bytes(slice_str(original)), name);
     struct buf old = {0};
-    if (file_read(path, &old, NULL) != 0 || !slice_equal(buf_slice(&old), content))
+    if (text_file_read(path, &old, NULL) != 0 || !slice_equal(buf_slice(&old), content))
         (void)file_write(path, content, 0640, k->err.code == 0 ? &k->err : NULL);
     buf_release(&old);
     return path;
@@ -76,7 +76,7 @@ static bool read_input(const struct copier *k, const char *path, struct buf *out
     struct stat st;
     return (k->sandbox->foreign_files || slice_has_prefix(slice_str(path), slice_str(k->c->folder))) &&
            !slice_has_prefix(slice_str(path), SLICE("/var/log/")) && stat(path, &st) == 0 && S_ISREG(st.st_mode) &&
-           st.st_size < COPY_BYTES_MAX && file_read(path, out, NULL) == 0;
+           st.st_size < COPY_BYTES_MAX && text_file_read(path, out, NULL) == 0;
 }
 
 static const char *absolute(struct copier *k, struct slice directory, const char *path)
@@ -384,7 +384,7 @@ int sandbox_execute(const char *arguments_file, struct err *reterr)
 {
     struct buf words = {0};
     char *argv[KEELSON_ARGS_MAX] = {NULL};
-    int rv = file_read(arguments_file, &words, reterr);
+    int rv = text_file_read(arguments_file, &words, reterr);
     for (size_t at = 0, n = 0; rv == 0 && at < words.size && n < KEELSON_ARGS_MAX - 1; at += strlen(argv[n++]) + 1)
         argv[n] = words.data + at;
     if (rv == 0 && argv[0] == NULL) {

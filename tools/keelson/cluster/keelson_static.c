@@ -144,7 +144,7 @@ int static_label(const struct cluster *c, struct err *reterr)
     for (size_t i = 0; rv == 0 && i < c->masters; i++) {
         char *path = kube_path("/api/v1/nodes/%s", c->members[i].name);
         const int status = api_ask(a, "PATCH", path, patch, d, &answer, reterr);
-        rv = status < 0 ? status : status < 300 ? 0 : reterr->code;
+        rv = api_result(status, reterr);
         mem_free(path);
     }
     json_doc_free(d);
@@ -159,7 +159,7 @@ int static_possible(const struct cluster *c, struct err *reterr)
     char *path = mem_printf("%s/index.json", c->images);
     int rv = c->networked ? 0 : err_set(reterr, ERR_BAD_REQUEST, "--static-masters: their pods need root");
     if (rv == 0)
-        rv = file_read(path, &index, reterr);
+        rv = text_file_read(path, &index, reterr);
     if (rv == 0 && (index.size == 0 || memmem(index.data, index.size, "\"" IMAGE "\"", strlen(IMAGE) + 2) == NULL))
         rv = err_set(reterr, ERR_NOT_FOUND,
                      "--static-masters: " IMAGE

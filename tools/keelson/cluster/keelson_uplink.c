@@ -28,7 +28,7 @@
 static bool sysctl_is_on(const char *path)
 {
     struct buf text = {0};
-    const bool on = file_read(path, &text, NULL) == 0 && text.data[0] != '0';
+    const bool on = text_file_read(path, &text, NULL) == 0 && text.data[0] != '0';
     buf_release(&text);
     return on;
 }
@@ -85,7 +85,7 @@ static int settings_save(const char *file, struct err *reterr)
 static void settings_restore(const char *file)
 {
     struct buf text = {0};
-    if (file_read(file, &text, NULL) != 0) { /* forwarding was on before */
+    if (text_file_read(file, &text, NULL) != 0) { /* forwarding was on before */
         buf_release(&text);
         return;
     }
@@ -139,7 +139,7 @@ static int forwarding_enable(struct err *reterr)
     const bool was_on = sysctl_is_on(IP_FORWARD);
     struct buf saved = {0};
     int rv = was_on ? 0 : settings_save(file, reterr);
-    if (rv == 0 && file_read(file, &saved, NULL) == 0)
+    if (rv == 0 && text_file_read(file, &saved, NULL) == 0)
         rv = transit_drop(buf_slice(&saved), reterr);
     if (rv == 0 && !was_on)
         rv = sysctl_set(IP_FORWARD, true, reterr);
@@ -224,7 +224,7 @@ static bool resolver_is_on_loopback(void)
 {
     struct buf text = {0};
     bool found = false;
-    (void)file_read("/etc/resolv.conf", &text, NULL); /* without one there is nothing to relay to */
+    (void)text_file_read("/etc/resolv.conf", &text, NULL); /* without one there is nothing to relay to */
     for (struct slice rest = buf_slice(&text); !found && rest.size > 0;) {
         const struct slice line = slice_trim(slice_cut(&rest, '\n'));
         found = slice_has_prefix(line, SLICE("nameserver")) &&

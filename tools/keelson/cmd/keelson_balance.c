@@ -263,7 +263,7 @@ static bool rests(const struct target *t)
 {
     struct buf text = {0};
     const char *file = t->balance->resting;
-    const bool there = file != NULL && access(file, R_OK) == 0 && file_read(file, &text, NULL) == 0 &&
+    const bool there = file != NULL && access(file, R_OK) == 0 && text_file_read(file, &text, NULL) == 0 &&
                        slice_is(buf_slice(&text), t->address);
     buf_release(&text);
     return there;
@@ -553,7 +553,7 @@ int keelson_balance(struct keelson_args a)
         rv = targets_add(b, targets, &err);
     if (rv == 0 && learned != NULL) {
         struct buf known = {0};
-        if (file_read(learned, &known, NULL) == 0)
+        if (text_file_read(learned, &known, NULL) == 0)
             rv = targets_add(b, known.data, &err);
         buf_release(&known);
         b->learned = learned;

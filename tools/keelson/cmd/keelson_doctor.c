@@ -90,12 +90,12 @@ static void programs(struct doctor *d)
 static void forwarding(struct doctor *d)
 {
     struct buf text = {0};
-    if (d->c->nodes > 0 && file_read("/proc/sys/net/ipv4/ip_forward", &text, NULL) == 0 && text.data[0] == '0')
+    if (d->c->nodes > 0 && text_file_read("/proc/sys/net/ipv4/ip_forward", &text, NULL) == 0 && text.data[0] == '0')
         doctor_report(d, "sysctl -w net.ipv4.ip_forward=1, and the same line in /etc/sysctl.d/keelson.conf",
                       "this machine forwards no packets: pods reach no other host");
     buf_reset(&text);
-    if (strchr(d->c->pod_cidr, ',') != NULL && file_read("/proc/sys/net/ipv6/conf/all/forwarding", &text, NULL) == 0 &&
-        text.data[0] == '0')
+    if (strchr(d->c->pod_cidr, ',') != NULL &&
+        text_file_read("/proc/sys/net/ipv6/conf/all/forwarding", &text, NULL) == 0 && text.data[0] == '0')
         doctor_report(d, "sysctl -w net.ipv6.conf.all.forwarding=1, and the same line in /etc/sysctl.d/keelson.conf",
                       "this machine forwards no packets of IPv6: pods reach no other host by it");
     buf_release(&text);
@@ -111,7 +111,7 @@ static bool accounts_swap(void)
 static void swap(struct doctor *d)
 {
     struct buf text = {0};
-    (void)file_read("/proc/swaps", &text, NULL); /* absent without CONFIG_SWAP */
+    (void)text_file_read("/proc/swaps", &text, NULL); /* absent without CONFIG_SWAP */
     struct slice devices = buf_slice(&text);
     (void)slice_cut(&devices, '\n'); /* the heading */
     const bool is_on = slice_trim(devices).size > 0;
@@ -207,7 +207,7 @@ static void certificates(struct doctor *d)
         struct buf pem = {0};
         int64_t until = 0;
         char *path = mem_printf("%s/%s", folder, e->d_name);
-        if (slice_has_suffix(slice_str(e->d_name), SLICE(".crt")) && file_read(path, &pem, NULL) == 0 &&
+        if (slice_has_suffix(slice_str(e->d_name), SLICE(".crt")) && text_file_read(path, &pem, NULL) == 0 &&
             pki_certificate_until(buf_slice(&pem), &until, NULL) == 0 && until - time(NULL) < DAYS_LEFT_MIN * 86400)
             doctor_report(d, "it is renewed by itself while this host runs: look into the log of keelson keep",
                           "the certificate %s expires in %lld days", path, (long long)(until - time(NULL)) / 86400);

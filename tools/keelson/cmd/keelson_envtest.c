@@ -224,7 +224,7 @@ static int identity(const char *folder, char *member, char *cluster, struct err 
         if (rv == 0)
             rv = file_write(path, buf_slice(&text), 0600, reterr);
     } else if (rv == 0) {
-        rv = file_read(path, &text, reterr);
+        rv = text_file_read(path, &text, reterr);
     }
     if (rv == 0 && sscanf(text.data, "%16[0-9a-f] %32[0-9a-f]", member, cluster) != 2)
         rv = err_set(reterr, ERR_CORRUPT, "%s is damaged: remove the folder %s", path, folder);

@@ -20,7 +20,7 @@
 #define BINDINGS "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings"
 #define ROLE "keelson:ingress"
 #define READY_TRIES 100
-#define READY_TRY_NS 100000000
+#define READY_TRY_MS 100
 
 /* The prefix of the ingress' user name. */
 static const char *user_prefix(const struct cluster *c) { return c->own_identities ? HOST_INGRESS : "system:node"; }
@@ -67,7 +67,7 @@ static int await_ready(const struct member *m, struct err *reterr)
         struct json *answer;
         struct api *a = api_open(&(struct api_options){.address = address, .plain = true});
         if (i > 0)
-            (void)nanosleep(&(struct timespec){.tv_nsec = READY_TRY_NS}, NULL);
+            sleep_ms(READY_TRY_MS);
         status = api_ask(a, "GET", "/readyz", NULL, d, &answer, reterr);
         api_close(a);
         json_doc_free(d);

@@ -42,13 +42,6 @@ struct kept {
     unsigned backoff_ms;
 };
 
-static uint64_t now_ms(void)
-{
-    struct timespec t;
-    (void)clock_gettime(CLOCK_MONOTONIC, &t); /* always there */
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
 static void start_again(const struct cluster *c, const struct member *m, const struct process_plan *p, struct kept *k)
 {
     struct err err;
@@ -62,13 +55,13 @@ static void start_again(const struct cluster *c, const struct member *m, const s
                       rv == 0 ? "started again" : err.message, count);
     }
     (void)close(lock);
-    k->began_ms = now_ms();
+    k->began_ms = monotonic_ms();
     k->due_ms = 0;
 }
 
 static void look(const struct cluster *c, const struct member *m, const struct process_plan *p, struct kept *k)
 {
-    uint64_t now = now_ms();
+    uint64_t now = monotonic_ms();
     if (process_state(c, m, p->name, NULL) != PROCESS_DIED) {
         k->due_ms = 0;
         return;
@@ -165,7 +158,7 @@ int keelson_keep(struct keelson_args a)
         return rv;
     bool copies_fail = false;
     for (unsigned looks = 0;; looks++) {
-        (void)nanosleep(&(struct timespec){.tv_nsec = LOOK_MS * 1000000l}, NULL);
+        sleep_ms(LOOK_MS);
         reap(chores, ARRAY_LEN(chores));
         if (broken_on_purpose(&c))
             continue;

@@ -12,6 +12,7 @@
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_host.h"
 
 #define DRAIN_S 600
 #define MIRROR "kubernetes.io/config.mirror"
@@ -31,7 +32,7 @@ static int close_node(struct api *a, const char *name, bool closed, struct err *
     }
     mem_free(path);
     json_doc_free(d);
-    return status < 0 ? status : status < 300 ? 0 : reterr->code;
+    return api_result(status, reterr);
 }
 
 static bool stays(const struct json *pod)
@@ -95,7 +96,7 @@ static int drain(struct api *a, const char *name, struct err *reterr)
             left = err_set(reterr, ERR_TIMEOUT, "%d pods are left on %s after %d minutes%s%s", left, name, DRAIN_S / 60,
                            last.size == 0 ? "" : ": ", last.size == 0 ? "" : last.data);
         else
-            (void)nanosleep(&(struct timespec){.tv_sec = 1}, NULL);
+            sleep_ms(1000);
     }
     buf_release(&last);
     return left;

@@ -22,9 +22,7 @@
 #include "tools/keelson/cluster/keelson_host.h"
 
 #define IDLE_TRIES 2000 /* to find it without a connection; who watches through it is cut after them */
-#define IDLE_TRY_NS 5000000
-
-static void pause_ns(long ns) { (void)nanosleep(&(struct timespec){.tv_nsec = ns}, NULL); }
+#define IDLE_TRY_MS 5
 
 /* --- sockets of another process --- */
 
@@ -88,7 +86,7 @@ static void end_when_idle(int pid, const struct sockaddr_storage *address)
         if (now.connections == 0)
             break;
         (void)kill(pid, SIGCONT);
-        pause_ns(IDLE_TRY_NS);
+        sleep_ms(IDLE_TRY_MS);
     }
     (void)kill(pid, SIGKILL); /* also where it is halted */
 }
@@ -122,7 +120,7 @@ static unsigned listeners(void)
 {
     struct buf text = {0};
     unsigned n = 0;
-    (void)file_read("/proc/net/tcp", &text, NULL); /* none is seen then, and the wait ends by its time */
+    (void)text_file_read("/proc/net/tcp", &text, NULL); /* none is seen then, and the wait ends by its time */
     for (struct slice rest = buf_slice(&text); rest.size > 0;) {
         struct slice line = slice_cut(&rest, '\n');
         n += memmem(line.data, line.size, "0100007F:192B 00000000:0000 0A", 30) != NULL; /* 127.0.0.1:6443, listening */
@@ -138,7 +136,7 @@ static int start_beside(const struct cluster *c, const struct member *m, const s
     const unsigned before = listeners();
     const int rv = process_start(c, m, p, reterr);
     for (int n = 0; rv == 0 && awaits && n < 100 && listeners() <= before; n++)
-        pause_ns(50000000);
+        sleep_ms(50);
     if (rv == 0)
         (void)kill(old, SIGTERM);
     return rv;

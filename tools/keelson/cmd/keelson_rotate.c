@@ -21,6 +21,7 @@
 #include "tools/keelson/cluster/keelson_members.h"
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cmd/keelson_commands.h"
+#include "tools/keelson/cluster/keelson_host.h"
 
 #define RBAC_PUBLIC "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-public/"
 #define WAIT_S 300 /* for one more host: a node looks once a minute while it knows of no exchange */
@@ -43,10 +44,6 @@ struct exchange {
     struct json *data; /* of the ConfigMap, as last read; NULL: there is none */
 };
 
-static int code_of(int status, const struct err *why) { return status < 0 ? status : status >= 300 ? why->code : 0; }
-
-static void pause_s(int s) { (void)nanosleep(&(struct timespec){.tv_sec = s}, NULL); }
-
 /* --- what is there --- */
 
 static int read_data(struct exchange *e, struct err *reterr)
@@ -58,7 +55,7 @@ static int read_data(struct exchange *e, struct err *reterr)
     int status = api_ask(e->api, "GET", EXCHANGE_MAPS "/" EXCHANGE_NAME, NULL, e->d, &map, reterr);
     if (status == 200)
         e->data = json_ensure_object(e->d, map, "data");
-    return status == 404 ? 0 : code_of(status, reterr);
+    return status == 404 ? 0 : api_result(status, reterr);
 }
 
 static int set_data(const struct exchange *e, const char *key, const char *value, struct err *reterr)
@@ -68,7 +65,7 @@ static int set_data(const struct exchange *e, const char *key, const char *value
     json_set_str(d, json_ensure_object(d, patch, "data"), key, value);
     int status = api_ask(e->api, "PATCH", EXCHANGE_MAPS "/" EXCHANGE_NAME, patch, d, &answer, reterr);
     json_doc_free(d);
-    return code_of(status, reterr);
+    return api_result(status, reterr);
 }
 
 static bool is_master(const struct exchange *e, struct slice host)
@@ -136,7 +133,7 @@ static int make_secret(struct exchange *e, struct json_doc *d, struct err *reter
         json_set_str(d, json_ensure_object(d, secret, "metadata"), "name", EXCHANGE_NAME);
         json_set_string(d, json_ensure_object(d, secret, "data"), "sealed", buf_slice(&sealed));
         int status = api_ask(e->api, "POST", EXCHANGE_SECRETS, secret, d, &answer, reterr);
-        rv = status == 409 ? 0 : code_of(status, reterr);
+        rv = status == 409 ? 0 : api_result(status, reterr);
     }
     buf_release(&sealed);
     return rv;
@@ -150,7 +147,7 @@ static int begin(struct exchange *e, struct err *reterr)
     (void)printf("making new authorities\n");
     int rv = make_secret(e, d, reterr);
     if (rv == 0)
-        rv = code_of(api_ask(e->api, "GET", EXCHANGE_SECRETS "/" EXCHANGE_NAME, NULL, d, &secret, reterr), reterr);
+        rv = api_result(api_ask(e->api, "GET", EXCHANGE_SECRETS "/" EXCHANGE_NAME, NULL, d, &secret, reterr), reterr);
     if (rv == 0)
         rv = exchange_open(e->c, json_string_at(secret, "data.sealed"), d, &all, reterr);
     if (rv == 0)
@@ -165,7 +162,7 @@ static int begin(struct exchange *e, struct err *reterr)
     if (rv == 0)
         rv = api_make(e->api, RBAC_PUBLIC "rolebindings", binding, reterr);
     if (rv == 0)
-        rv = code_of(api_ask(e->api, "POST", EXCHANGE_MAPS, map, d, &answer, reterr), reterr);
+        rv = api_result(api_ask(e->api, "POST", EXCHANGE_MAPS, map, d, &answer, reterr), reterr);
     json_doc_free(d);
     return rv == 0 ? read_data(e, reterr) : rv;
 }
@@ -196,7 +193,7 @@ static int ask_witness(struct exchange *e, const char *host, enum exchange_step 
     struct json_doc *d = json_doc_new();
     struct json *secret, *all = NULL, *made = json_new_object(d), *store = json_ensure_object(d, made, "store-ca");
     struct buf text = {0};
-    int rv = code_of(api_ask(e->api, "GET", EXCHANGE_SECRETS "/" EXCHANGE_NAME, NULL, d, &secret, reterr), reterr);
+    int rv = api_result(api_ask(e->api, "GET", EXCHANGE_SECRETS "/" EXCHANGE_NAME, NULL, d, &secret, reterr), reterr);
     if (rv == 0)
         rv = exchange_open(e->c, json_string_at(secret, "data.sealed"), d, &all, reterr);
     for (size_t i = 0; i < ARRAY_LEN(parts); i++)
@@ -244,7 +241,7 @@ static int master_goes(struct exchange *e, const struct member_state *m, enum ex
                          "the master %s has not followed for %d minutes: keelson logs keeper there says why. Then run "
                          "this again, it goes on",
                          host, WAIT_S / 60);
-        pause_s(1);
+        sleep_ms(1000);
     }
     if (rv == 0)
         (void)printf("  %s\n", host);
@@ -283,7 +280,7 @@ static int look_at_nodes(const struct exchange *e, enum exchange_step step, stru
         (void)snprintf(ret->names + used, sizeof ret->names - used, "%s%.*s", used > 0 ? ", " : "", SLICE_ARGS(name));
     }
     json_doc_free(d);
-    return code_of(status, reterr);
+    return api_result(status, reterr);
 }
 
 static int nodes_go(struct exchange *e, enum exchange_step step, struct err *reterr)
@@ -307,7 +304,7 @@ static int nodes_go(struct exchange *e, enum exchange_step step, struct err *ret
                          "nodes have not followed for %d minutes: %s. keelson logs keeper there says why (a host of an "
                          "older release has to be upgraded). Then run this again, it goes on",
                          WAIT_S / 60, now.names);
-        pause_s(1);
+        sleep_ms(1000);
     }
     if (rv == 0 && now.away > 0)
         (void)printf("  not Ready, and follow once they are: %s\n", now.names);
@@ -380,7 +377,7 @@ static int drop(const struct exchange *e, const char *path, struct err *reterr)
 {
     struct json *answer;
     int status = api_ask(e->api, "DELETE", path, NULL, e->d, &answer, reterr);
-    return status == 404 ? 0 : code_of(status, reterr);
+    return status == 404 ? 0 : api_result(status, reterr);
 }
 
 static int finish(struct exchange *e, bool force, struct err *reterr)
@@ -416,7 +413,7 @@ static int find_masters(struct exchange *e, struct err *reterr)
             return err_set(reterr, ERR_UNAVAILABLE,
                            "the master %s does not answer: start it, or take it out for good (keelson master remove)",
                            silent);
-        pause_s(1);
+        sleep_ms(1000);
     }
 }
 

@@ -131,7 +131,7 @@ static int take_key(const char *text, uint8_t ret[ARCHIVE_KEY_SIZE], struct err 
     struct buf file = {0};
     if (archive_key_parse(slice_str(text), ret, NULL) == 0)
         return 0;
-    int rv = access(text, F_OK) == 0 ? file_read(text, &file, reterr) : 0;
+    int rv = access(text, F_OK) == 0 ? text_file_read(text, &file, reterr) : 0;
     if (rv == 0)
         rv = archive_key_parse(buf_slice(&file), ret, reterr);
     buf_release(&file);

@@ -111,7 +111,7 @@ static int take_turn(struct api *a, const char *host, struct err *reterr)
             (void)printf("waiting: it is %s's turn\n", holder);
         (void)fflush(stdout);
         (void)snprintf(told, sizeof told, "%s", holder);
-        (void)nanosleep(&(struct timespec){.tv_sec = 1}, NULL);
+        sleep_ms(1000);
     }
     return err_set(reterr, ERR_TIMEOUT, "%s has had its turn for %d minutes: look there", told, WAIT_S / 60);
 }
@@ -177,7 +177,7 @@ void apiserver_end(const struct cluster *c, const struct member *m)
         return;
     (void)kill(pid, SIGTERM);
     for (int i = 0; i < 100 && process_state(c, m, "apiserver", NULL) == PROCESS_RUNNING; i++) /* the rest ends it */
-        (void)nanosleep(&(struct timespec){.tv_nsec = 50000000}, NULL);
+        sleep_ms(50);
 }
 
 static int restart(struct cluster *c, const struct member *m, struct err *reterr)

@@ -24,17 +24,12 @@
 #include "tools/keelson/install/keelson_wait.h"
 
 #define LOCK_TRIES 60
-#define LOCK_TRY_NS 50000000
+#define LOCK_TRY_MS 50
 #define REST_MS 1500 /* the relay looks every 200 ms; what is under way is over by then */
 #define SERVES_MS 60000
 #define WELL_TRIES 20        /* of those that should be */
 #define WELL_AGAIN_TRIES 240 /* of a master whose store was away */
-#define WELL_TRY_NS 250000000
-
-static void pause_ns(long ns)
-{
-    (void)nanosleep(&(struct timespec){.tv_sec = ns / 1000000000, .tv_nsec = ns % 1000000000}, NULL);
-}
+#define WELL_TRY_MS 250
 
 /* Held while something is ended, and given back while another release starts it. */
 static int take_lock(const struct cluster *c, struct err *reterr)
@@ -43,7 +38,7 @@ static int take_lock(const struct cluster *c, struct err *reterr)
         const int fd = cluster_try_lock(c->folder);
         if (fd >= 0)
             return fd;
-        pause_ns(LOCK_TRY_NS);
+        sleep_ms(LOCK_TRY_MS);
     }
     return err_set(reterr, ERR_BUSY, "another keelson works on the cluster in %s: wait for it", c->folder);
 }
@@ -80,7 +75,7 @@ static int all_are_well(const struct cluster *c, int tries, struct err *reterr)
     int rv = ERR_TIMEOUT;
     for (int i = 0; rv != 0 && i < tries; i++) {
         if (i > 0)
-            pause_ns(WELL_TRY_NS);
+            sleep_ms(WELL_TRY_MS);
         rv = masters_are_well(c, reterr);
     }
     for (unsigned i = 0; rv == 0 && i < c->masters; i++)
@@ -101,7 +96,7 @@ static int rest(const struct cluster *c, const struct member *m, bool rests, str
         (void)unlink(path); /* absent is as good */
     mem_free(path);
     if (rv == 0 && rests)
-        pause_ns(REST_MS * 1000000l);
+        sleep_ms(REST_MS);
     return rv;
 }
 
@@ -161,7 +156,7 @@ static int wake(const struct cluster *c, struct err *reterr)
     char *path = mem_printf(KEELSON_RESTING, c->folder);
     struct buf text = {0};
     int rv = 0;
-    const bool was_cut = access(path, F_OK) == 0 && file_read(path, &text, NULL) == 0;
+    const bool was_cut = access(path, F_OK) == 0 && text_file_read(path, &text, NULL) == 0;
     if (was_cut)
         for (unsigned i = 0; rv == 0 && i < c->masters; i++) {
             char address[80];

@@ -106,7 +106,7 @@ int virtual_address_is_free(const char *address, struct err *reterr)
     have_kernel_ask(address);
     for (int i = 0; rv == 0 && i < 12; i++) {
         struct buf text = {0};
-        (void)nanosleep(&(struct timespec){.tv_nsec = 100000000}, NULL);
+        sleep_ms(100);
         (void)host_output(&text, NULL, "ip", "-4", "neigh", "show", "to", address, "dev", device, NULL);
         const char *who = text.size == 0 ? NULL : memmem(text.data, text.size, "lladdr ", 7);
         if (who != NULL)
@@ -252,7 +252,7 @@ static int check_first(const struct cluster *c, struct tls *tls, struct err *ret
     int status = -1;
     for (int n = 0; status < 0 && n < BEGIN_S; n++) { /* this host may just have been started */
         if (n > 0)
-            (void)nanosleep(&(struct timespec){.tv_sec = 1}, NULL);
+            sleep_ms(1000);
         status = api_ask(a, "GET", "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/" LEASE, NULL, d, &lease,
                          reterr);
     }

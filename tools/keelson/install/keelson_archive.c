@@ -9,7 +9,7 @@
 static const char magic[] = "keelson backup 1";
 #define MAGIC_SIZE (sizeof magic - 1)
 #define SALT_SIZE 8
-#define DIGITS "0123456789abcdef"
+static const char digits[] = "0123456789abcdef";
 
 _Static_assert(SALT_SIZE + sizeof(uint32_t) == CIPHER_GCM_NONCE_SIZE, "a salt and a number are a nonce");
 
@@ -18,8 +18,8 @@ _Static_assert(SALT_SIZE + sizeof(uint32_t) == CIPHER_GCM_NONCE_SIZE, "a salt an
 void archive_key_print(const uint8_t key[ARCHIVE_KEY_SIZE], char ret[ARCHIVE_KEY_TEXT])
 {
     for (size_t i = 0; i < ARCHIVE_KEY_SIZE; i++) {
-        ret[2 * i] = DIGITS[key[i] >> 4];
-        ret[2 * i + 1] = DIGITS[key[i] & 15];
+        ret[2 * i] = digits[key[i] >> 4];
+        ret[2 * i + 1] = digits[key[i] & 15];
     }
     ret[ARCHIVE_KEY_TEXT - 1] = '\0';
 }
@@ -33,18 +33,25 @@ int archive_key_make(char ret[ARCHIVE_KEY_TEXT], struct err *reterr)
     return 0;
 }
 
+bool key_from_hex(struct slice text, uint8_t *ret, size_t size)
+{
+    bool valid = text.size == 2 * size;
+    for (size_t i = 0; valid && i < text.size; i++) {
+        const char *digit = memchr(digits, text.data[i], strlen(digits));
+        valid = digit != NULL;
+        if (valid)
+            ret[i / 2] = (uint8_t)((i % 2 == 0 ? 0 : ret[i / 2] << 4) | (digit - digits));
+    }
+    return valid;
+}
+
 int archive_key_parse(struct slice text, uint8_t ret[ARCHIVE_KEY_SIZE], struct err *reterr)
 {
     while (text.size > 0 && text.data[text.size - 1] == '\n')
         text.size--;
-    bool good = text.size == ARCHIVE_KEY_TEXT - 1;
-    for (size_t i = 0; good && i < text.size; i++) {
-        const char *digit = text.data[i] == '\0' ? NULL : strchr(DIGITS, text.data[i]);
-        good = digit != NULL;
-        if (good)
-            ret[i / 2] = (uint8_t)(ret[i / 2] << 4 | (digit - DIGITS));
-    }
-    return good ? 0 : err_set(reterr, ERR_BAD_REQUEST, "this is no key of backups: it has 64 digits from 0 to f");
+    return key_from_hex(text, ret, ARCHIVE_KEY_SIZE)
+               ? 0
+               : err_set(reterr, ERR_BAD_REQUEST, "this is no key of backups: it has 64 digits from 0 to f");
 }
 
 /* --- blocks --- */

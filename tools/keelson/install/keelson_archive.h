@@ -29,6 +29,8 @@ struct archive {
     bool ended; /* the last block was taken */
 };
 
+/* False unless `text` is exactly `size` bytes in lower-case hexadecimal. Join tokens use it too. */
+bool key_from_hex(struct slice text, uint8_t *ret, size_t size);
 int archive_key_make(char ret[ARCHIVE_KEY_TEXT], struct err *reterr);
 void archive_key_print(const uint8_t key[ARCHIVE_KEY_SIZE], char ret[ARCHIVE_KEY_TEXT]);
 /* ERR_BAD_REQUEST: it has not that form. */

@@ -232,7 +232,8 @@ static bool is_marked(const struct cluster *c, const char *mark)
 {
     struct buf text = {0};
     char *path = mark_path(c);
-    const bool is = access(path, F_OK) == 0 && file_read(path, &text, NULL) == 0 && slice_is(buf_slice(&text), mark);
+    const bool is =
+        access(path, F_OK) == 0 && text_file_read(path, &text, NULL) == 0 && slice_is(buf_slice(&text), mark);
     buf_release(&text);
     mem_free(path);
     return is;
@@ -277,7 +278,7 @@ static int tell(const struct cluster *c, struct api *a, const char *mark, enum e
     mem_free(node);
     mem_free(done);
     json_doc_free(d);
-    return status < 0 ? status : status >= 300 ? reterr->code : 0;
+    return api_result(status, reterr);
 }
 
 /* --- one step --- */
@@ -299,7 +300,7 @@ static int take_step(const struct cluster *c, struct api *a, const struct json *
     if (rv == 0)
         rv = sandboxes_refresh(c, reterr);
     if (rv == 0) /* processes look at their files every second */
-        (void)nanosleep(&(struct timespec){.tv_sec = 2 * TLS_WATCH_MS / 1000}, NULL);
+        sleep_ms(2 * TLS_WATCH_MS);
     return rv;
 }
 

@@ -26,7 +26,7 @@
 static int key_read(const struct cluster *c, struct buf *out, struct err *reterr)
 {
     char *path = mem_printf("%s/backup.key", c->folder);
-    int rv = file_read(path, out, reterr);
+    int rv = text_file_read(path, out, reterr);
     while (rv == 0 && out->size > 0 && out->data[out->size - 1] == '\n')
         out->data[--out->size] = '\0';
     mem_free(path);

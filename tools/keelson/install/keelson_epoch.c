@@ -45,7 +45,7 @@ uint64_t epoch_load(const char *masters_file)
 {
     struct buf text = {0};
     char *path = mem_printf(EPOCH_FILE, masters_file);
-    const uint64_t epoch = file_read(path, &text, NULL) == 0 ? strtoull(text.data, NULL, 10) : 0;
+    const uint64_t epoch = text_file_read(path, &text, NULL) == 0 ? strtoull(text.data, NULL, 10) : 0;
     buf_release(&text);
     mem_free(path);
     return epoch;

@@ -61,13 +61,13 @@ int handover_print(const struct cluster *c, struct json_doc *d, struct json *all
         if (is_optional(i) && access(path, F_OK) != 0)
             continue;
         buf_reset(&text);
-        rv = file_read(path, &text, reterr);
+        rv = text_file_read(path, &text, reterr);
         json_set_string(d, files, authorities[i], buf_slice(&text));
     }
     encryption_file(c->apiserver_arguments, path, sizeof path);
     if (rv == 0 && path[0] != '\0') {
         buf_reset(&text);
-        rv = file_read(path, &text, reterr);
+        rv = text_file_read(path, &text, reterr);
         encryption = json_ensure_object(d, all, "encryption");
         json_set_str(d, encryption, "path", path);
         json_set_string(d, encryption, "text", buf_slice(&text));

@@ -40,7 +40,7 @@ static int check_issuers(struct api *a, struct err *reterr)
     json_set_str(d, attributes, "verb", "create");
     const int status =
         api_ask(a, "POST", "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", review, d, &answer, reterr);
-    int rv = status < 0 ? status : status >= 300 ? reterr->code : 0;
+    int rv = api_result(status, reterr);
     if (rv == 0 && !json_bool_at(answer, "status.allowed", false))
         rv = err_set(reterr, ERR_UNAVAILABLE,
                      "netproxy, ingress and balance use the node's certificate until the masters are upgraded");
@@ -82,7 +82,8 @@ static bool has_argument(int pid, const char *suffix)
 {
     struct buf words = {0};
     char *path = mem_printf("/proc/%d/cmdline", pid);
-    const bool has = file_read(path, &words, NULL) == 0 && memmem(words.data, words.size, suffix, strlen(suffix) + 1);
+    const bool has =
+        text_file_read(path, &words, NULL) == 0 && memmem(words.data, words.size, suffix, strlen(suffix) + 1);
     buf_release(&words);
     mem_free(path);
     return has;

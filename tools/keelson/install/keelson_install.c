@@ -376,7 +376,7 @@ static int await_vote(const struct cluster *c, struct err *reterr)
             for (size_t i = 0; i < s.count; i++)
                 if (s.list[i].witness && !s.list[i].learns && strcmp(s.list[i].name, c->host) == 0)
                     return 0;
-        (void)nanosleep(&(struct timespec){.tv_nsec = LOOK_MS * 1000000L}, NULL);
+        sleep_ms(LOOK_MS);
     }
     char place[600];
     return err_set(reterr, ERR_TIMEOUT, "this witness does not vote yet (%s says why)",

@@ -74,7 +74,7 @@ int install_publish_authority(struct api *a, const struct cluster *c, struct err
     if (rv == 0) { /* one that is there may name others */
         int status =
             api_ask(a, "PATCH", "/api/v1/namespaces/kube-public/configmaps/cluster-info", map, d, &answer, reterr);
-        rv = status < 0 ? status : status >= 300 ? reterr->code : 0;
+        rv = api_result(status, reterr);
     }
     buf_release(&ca);
     buf_release(&kubeconfig);

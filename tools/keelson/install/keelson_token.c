@@ -71,12 +71,6 @@ static int random_text(const char *letters, char *ret, size_t size, struct err *
     return 0;
 }
 
-static void key_bytes(const char *hex, uint8_t ret[16])
-{
-    for (size_t i = 0; i < 16; i++)
-        ret[i] = (uint8_t)((strchr(DIGITS, hex[i * 2]) - DIGITS) * 16 + (strchr(DIGITS, hex[i * 2 + 1]) - DIGITS));
-}
-
 /* A nonce, and behind it the sealed JSON of the files. */
 static int seal(const struct cluster *c, const struct join_token *t, struct buf *out, struct err *reterr)
 {
@@ -90,7 +84,8 @@ static int seal(const struct cluster *c, const struct join_token *t, struct buf 
     if (rv == 0)
         rv = backup_key_print(c, d, all, reterr);
     json_print(all, &text);
-    key_bytes(t->key, key);
+    const bool valid = key_from_hex(slice_str(t->key), key, sizeof key);
+    ASSERT(valid); /* it comes from token_create or token_parse */
     buf_append(out, (const char *)nonce, sizeof nonce);
     cipher_gcm_seal(slice_of((const char *)key, sizeof key), nonce, slice_str(t->id), buf_slice(&text), out);
     buf_release(&text);
@@ -163,7 +158,7 @@ int token_create(struct api *a, const struct cluster *c, bool master, unsigned v
         rv = put_sealed(c, ret, d, secret, reterr);
     if (rv == 0) {
         int status = api_ask(a, "POST", SECRETS, secret, d, &made, reterr);
-        rv = status < 0 ? status : status >= 300 ? reterr->code : 0;
+        rv = api_result(status, reterr);
     }
     if (rv == 0 && master)
         rv = let_read(a, ret, json_string_at(made, "metadata.uid"), reterr);
@@ -177,7 +172,8 @@ static int unseal(const struct join_token *t, struct slice sealed, struct buf *o
 {
     struct buf bytes = {0};
     uint8_t key[16];
-    key_bytes(t->key, key);
+    const bool valid = key_from_hex(slice_str(t->key), key, sizeof key);
+    ASSERT(valid); /* it comes from token_create or token_parse */
     int rv = base64_decode(sealed, &bytes) == 0 && bytes.size > CIPHER_GCM_NONCE_SIZE ? 0 : ERR_CORRUPT;
     if (rv == 0)
         rv = cipher_gcm_open(slice_of((const char *)key, sizeof key), (const uint8_t *)bytes.data, slice_str(t->id),

@@ -75,7 +75,7 @@ static int submit(struct api *a, const struct cluster *c, const struct request *
     if (rv == 0) {
         const struct json *csr = request_of(d, buf_slice(&pem), r->signer, r->wanted.address != NULL);
         int status = api_ask(a, "POST", CSRS, csr, d, &made, reterr);
-        rv = status < 0 ? status : status >= 300 ? reterr->code : 0;
+        rv = api_result(status, reterr);
     }
     if (rv == 0) {
         char *name = mem_slice_dup(json_string_at(made, "metadata.name")), *path = kube_path(CSRS "/%s", name);

@@ -150,8 +150,8 @@ bool pair_is_interrupted(const struct cluster *c, const char *file)
     path_of(c, file, "key.next", next_key);
     path_of(c, file, "key", current_key);
     /* A certificate that was written before its key does not match the installed key. */
-    const bool is = access(next_key, F_OK) != 0 && file_read(next_certificate, &certificate, NULL) == 0 &&
-                    file_read(current_key, &key, NULL) == 0 &&
+    const bool is = access(next_key, F_OK) != 0 && text_file_read(next_certificate, &certificate, NULL) == 0 &&
+                    text_file_read(current_key, &key, NULL) == 0 &&
                     pki_check_pair(buf_slice(&certificate), buf_slice(&key), NULL) == 0;
     buf_release(&certificate);
     buf_release(&key);
@@ -172,7 +172,7 @@ int certificate_life(const struct cluster *c, const char *file, struct life *ret
     char path[PATH_SIZE];
     struct buf pem = {0};
     path_of(c, file, "crt", path);
-    int rv = file_read(path, &pem, reterr);
+    int rv = text_file_read(path, &pem, reterr);
     if (rv == 0)
         rv = pki_certificate_since(buf_slice(&pem), &ret->since_s, reterr);
     if (rv == 0)
@@ -197,9 +197,9 @@ static int chain_append(const struct cluster *c, const char *authority, const ch
     path_of(c, authority, "cross", path);
     if (access(path, F_OK) != 0)
         return 0;
-    int rv = file_read(certificate, &text, reterr);
+    int rv = text_file_read(certificate, &text, reterr);
     if (rv == 0)
-        rv = file_read(path, &text, reterr);
+        rv = text_file_read(path, &text, reterr);
     if (rv == 0)
         rv = file_write(certificate, buf_slice(&text), 0644, reterr);
     buf_release(&text);
@@ -258,9 +258,10 @@ bool leaf_is_current(const struct cluster *c, const struct leaf *l)
     struct buf leaf = {0}, authority = {0};
     char path[PATH_SIZE];
     path_of(c, l->file, "crt", path);
-    bool is = file_read(path, &leaf, NULL) == 0;
+    bool is = text_file_read(path, &leaf, NULL) == 0;
     path_of(c, l->authority, "crt", path);
-    is = is && file_read(path, &authority, NULL) == 0 && pki_is_signed_by(buf_slice(&leaf), buf_slice(&authority)) &&
+    is = is && text_file_read(path, &authority, NULL) == 0 &&
+         pki_is_signed_by(buf_slice(&leaf), buf_slice(&authority)) &&
          (!is_api(l) || c->virtual_address[0] == '\0' || pki_has_address(buf_slice(&leaf), c->virtual_address)) &&
          (!is_kubelet(l) || !pki_has_address(buf_slice(&leaf), "127.0.0.1")); /* as older releases issued it */
     buf_release(&leaf);
@@ -366,9 +367,9 @@ int person_issue(const struct cluster *c, const char *user, const char *group, i
     };
     int rv = pki_issue(&r, reterr);
     if (rv == 0)
-        rv = file_read(certificate, ret_certificate, reterr);
+        rv = text_file_read(certificate, ret_certificate, reterr);
     if (rv == 0)
-        rv = file_read(key, ret_key, reterr);
+        rv = text_file_read(key, ret_key, reterr);
     (void)unlink(certificate);
     (void)unlink(key);
     return rv;
