@@ -167,8 +167,8 @@ void etcd_token(struct caller *caller, uint64_t id, const struct kv_header *h, s
     struct etcd_call *c = of_caller(caller);
     size_t mark;
     (void)id;
-    proto_put_bytes(etcd_answer(c, h, &mark), 2, token);
-    etcd_answered(c, mark);
+    proto_put_bytes(etcd_response_begin(c, h, &mark), 2, token);
+    etcd_response_end(c, mark);
 }
 
 static void ask(struct etcd_call *c, struct slice message, enum users_ask what)
@@ -233,7 +233,7 @@ void etcd_users(struct caller *caller, uint64_t id, const struct kv_header *h, c
                   store_error_row(method == etcd_user_get ? STORE_USER_NOT_FOUND : STORE_ROLE_NOT_FOUND)->text);
         return;
     }
-    struct buf *out = etcd_answer(c, h, &mark);
+    struct buf *out = etcd_response_begin(c, h, &mark);
     if (method == etcd_auth_status) {
         proto_put_uint(out, 2, a->enabled);
         proto_put_uint(out, 3, a->revision);
@@ -244,5 +244,5 @@ void etcd_users(struct caller *caller, uint64_t id, const struct kv_header *h, c
         put_role(out, role);
     if (method == etcd_user_list || method == etcd_role_list)
         put_names(c, out, a);
-    etcd_answered(c, mark);
+    etcd_response_end(c, mark);
 }

@@ -60,17 +60,17 @@ void etcd_write_number(struct etcd_call *c, struct slice message, enum store_com
     etcd_write(c, kind);
 }
 
-struct buf *etcd_answer(struct etcd_call *c, const struct kv_header *h, size_t *ret_mark)
+struct buf *etcd_response_begin(struct etcd_call *c, const struct kv_header *h, size_t *ret_mark)
 {
     struct buf *out = grpc_message_begin(&c->grpc, ret_mark);
     etcd_put_header(out, h);
     return out;
 }
 
-void etcd_answered(struct etcd_call *c, size_t mark)
+void etcd_response_end(struct etcd_call *c, size_t mark)
 {
     grpc_message_end(&c->grpc, mark);
-    if (c->method->said_all == NULL)
+    if (c->method->half_closed == NULL)
         grpc_finish(&c->grpc, GRPC_OK, SLICE(""));
 }
 
@@ -166,20 +166,20 @@ static void on_called(struct grpc_serving *g)
 static void on_message(struct grpc_serving *g, struct slice message)
 {
     struct etcd_call *c = of_grpc(g);
-    if (c->method->said_all == NULL && c->heard) {
+    if (c->method->half_closed == NULL && c->received) {
         grpc_finish(g, GRPC_INTERNAL, SLICE("grpc: this method takes one message"));
         return;
     }
-    c->heard = true;
+    c->received = true;
     c->method->message(c, message);
 }
 
-static void on_said_all(struct grpc_serving *g)
+static void on_half_closed(struct grpc_serving *g)
 {
     struct etcd_call *c = of_grpc(g);
-    if (c->method->said_all != NULL)
-        c->method->said_all(c);
-    else if (!c->heard)
+    if (c->method->half_closed != NULL)
+        c->method->half_closed(c);
+    else if (!c->received)
         grpc_finish(g, GRPC_INTERNAL, SLICE("grpc: the request is missing"));
 }
 
@@ -207,7 +207,7 @@ static void on_refused(struct grpc_serving *g, enum grpc_status status)
 struct etcd_call *etcd_call_new(struct etcd_front *f, const struct net_peer *peer)
 {
     static const struct grpc_serving_ops ops = {
-        .called = on_called, .message = on_message, .said_all = on_said_all, .gone = on_gone, .refused = on_refused};
+        .called = on_called, .message = on_message, .said_all = on_half_closed, .gone = on_gone, .refused = on_refused};
     struct etcd_call *c = NEW(struct etcd_call);
     c->front = f;
     c->grpc.ops = &ops;
@@ -234,7 +234,7 @@ static struct http2_exchange *on_begin(struct http2_serving *s)
 {
     static const struct grpc_serving_ops plain = {.called = on_called_plain,
                                                   .message = on_message,
-                                                  .said_all = on_said_all,
+                                                  .said_all = on_half_closed,
                                                   .gone = on_gone,
                                                   .refused = on_refused};
     const struct etcd_connection *connection = of_serving(s);
@@ -280,9 +280,9 @@ static void tell_apart(struct etcd_connection *c)
         http2_serving_begin(&c->serving, c->front->env, c->net);
         return;
     }
-    c->state = CONNECTION_PASSED;
-    c->passed = etcd_passed_begin(c->front, c->net);
-    if (c->passed == NULL)
+    c->state = CONNECTION_PASSTHROUGH;
+    c->passthrough = etcd_passthrough_begin(c->front, c->net);
+    if (c->passthrough == NULL)
         frames_guest_close(c->net);
 }
 
@@ -301,8 +301,8 @@ static void guest_read(void *guest, struct slice bytes)
     }
     if (c->state == CONNECTION_HTTP2)
         http2_serving_read(&c->serving, bytes);
-    else if (c->passed != NULL)
-        etcd_passed_read(c->passed, bytes);
+    else if (c->passthrough != NULL)
+        etcd_passthrough_read(c->passthrough, bytes);
     buf_release(&first);
 }
 
@@ -311,8 +311,8 @@ static void guest_drained(void *guest)
     struct etcd_connection *c = guest;
     if (c->state == CONNECTION_HTTP2)
         http2_serving_drained(&c->serving);
-    else if (c->passed != NULL)
-        etcd_passed_drained(c->passed);
+    else if (c->passthrough != NULL)
+        etcd_passthrough_drained(c->passthrough);
 }
 
 /* The HTTP server has its own bounds of time. */
@@ -337,7 +337,7 @@ static void guest_end(void *guest)
     struct etcd_connection *c = guest;
     if (c->state == CONNECTION_HTTP2)
         http2_serving_end(&c->serving);
-    etcd_passed_end(c->passed);
+    etcd_passthrough_end(c->passthrough);
     buf_release(&c->first);
     mem_free(c);
 }

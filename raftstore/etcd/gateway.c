@@ -208,15 +208,15 @@ static void ask(struct etcd_front *f, struct http_exchange *x, const struct etcd
     x->drained = client_took;
     g->token = token.size == 0 ? NULL : mem_slice_dup(token);
     g->wants_leader = slice_is(http_header_get(r->headers, r->header_count, "Grpc-Metadata-Hasleader"), "true");
-    j->streams = method != NULL && method->said_all != NULL;
+    j->streams = method != NULL && method->half_closed != NULL;
     g->ops->called(g);
     if (!g->over && (!j->streams || is_said))
         g->ops->message(g, message);
     if (!g->over)
-        g->ops->said_all(g);
+        g->ops->half_closed(g);
 }
 
-void etcd_errand(struct etcd_front *f, const char *method, struct slice message)
+void etcd_call_detached(struct etcd_front *f, const char *method, struct slice message)
 {
     struct grpc_serving *g = &begin(f, NULL, method)->call->grpc;
     g->ops->called(g);

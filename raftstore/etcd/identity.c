@@ -11,7 +11,7 @@ static uint64_t now_ms(const struct etcd_front *f) { return clock_monotonic_ms(&
 
 static uint64_t oldest(const struct etcd_identity *i)
 {
-    const struct etcd_write *first = LIST_FIRST(&i->under_way, struct etcd_write, link);
+    const struct etcd_write *first = LIST_FIRST(&i->in_flight, struct etcd_write, link);
     return first == NULL ? i->next : first->sequence;
 }
 
@@ -20,7 +20,7 @@ static void send(struct etcd_identity *i, struct etcd_write *w, struct slice bod
     struct etcd_call *c = of_write(w);
     w->sequence = i->next++;
     w->generation = i->generation;
-    list_push_back(&i->under_way, &w->link);
+    list_push_back(&i->in_flight, &w->link);
     i->used_ms = now_ms(etcd_of(c));
     struct store_command command = {.sequence = w->sequence, .oldest = oldest(i), .kind = w->kind, .body = body};
     memcpy(command.client, i->client, STORE_ID_BYTES);
@@ -90,7 +90,7 @@ void identity_begin(struct etcd_identity *i, struct etcd_front *f)
 {
     static const struct caller_front front = {.error = refused, .written = opened};
     *i = (struct etcd_identity){.state = IDENTITY_NONE};
-    list_init(&i->under_way);
+    list_init(&i->in_flight);
     list_init(&i->waiting);
     caller_begin(&i->caller, f->server, &front, NULL);
 }
@@ -102,7 +102,7 @@ void etcd_write(struct etcd_call *c, enum store_command_kind kind)
     struct etcd_front *f = etcd_of(c);
     struct etcd_identity *i = &f->identity;
     c->write.kind = kind;
-    if (i->state == IDENTITY_OPEN && list_empty(&i->under_way) && now_ms(f) - i->used_ms > USED_MS)
+    if (i->state == IDENTITY_OPEN && list_empty(&i->in_flight) && now_ms(f) - i->used_ms > USED_MS)
         i->state = IDENTITY_NONE;
     if (may_send(i) && list_empty(&i->waiting)) {
         send(i, &c->write, buf_slice(&f->body));

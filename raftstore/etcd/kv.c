@@ -68,10 +68,10 @@ void etcd_range_end(struct caller *caller, uint64_t id, const struct kv_header *
     size_t mark;
     (void)id;
     if (!c->range_begun) {
-        (void)etcd_answer(c, h, &mark);
+        (void)etcd_response_begin(c, h, &mark);
         put_kvs(c, last->kvs, last->kv_count);
         etcd_put_range_end(grpc_out(&c->grpc), last);
-        etcd_answered(c, mark);
+        etcd_response_end(c, mark);
         return;
     }
     put_kvs(c, last->kvs, last->kv_count);
@@ -141,9 +141,9 @@ void etcd_kv_written(struct etcd_call *c, const struct kv_header *h, struct unpa
     struct kv_txn_result result = read_result(f, u);
     size_t mark;
     ASSERT(result.result_count == 1);
-    etcd_put_op_result(etcd_answer(c, h, &mark), &result.results[0]);
+    etcd_put_op_result(etcd_response_begin(c, h, &mark), &result.results[0]);
     arena_clear(&f->arena);
-    etcd_answered(c, mark);
+    etcd_response_end(c, mark);
 }
 
 void etcd_kv_txn_written(struct etcd_call *c, const struct kv_header *h, struct unpack *u)
@@ -153,7 +153,7 @@ void etcd_kv_txn_written(struct etcd_call *c, const struct kv_header *h, struct 
     size_t mark;
     etcd_put_txn_result(grpc_message_begin(&c->grpc, &mark), &result, h);
     arena_clear(&f->arena);
-    etcd_answered(c, mark);
+    etcd_response_end(c, mark);
 }
 
 void etcd_kv_compact(struct etcd_call *c, struct slice message) { etcd_write_number(c, message, COMMAND_COMPACT); }
@@ -162,6 +162,6 @@ void etcd_nothing_written(struct etcd_call *c, const struct kv_header *h, struct
 {
     size_t mark;
     (void)u;
-    (void)etcd_answer(c, h, &mark);
-    etcd_answered(c, mark);
+    (void)etcd_response_begin(c, h, &mark);
+    etcd_response_end(c, mark);
 }

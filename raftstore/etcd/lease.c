@@ -45,11 +45,11 @@ void etcd_lease_granted(struct etcd_call *c, const struct kv_header *h, struct u
     size_t mark;
     uint64_t count = unpack_uint(u);
     struct seen_lease l = next_lease(u);
-    struct buf *out = etcd_answer(c, h, &mark);
+    struct buf *out = etcd_response_begin(c, h, &mark);
     ASSERT(count == 1);
     proto_put_uint(out, 2, (uint64_t)l.id);
     proto_put_uint(out, 3, (uint64_t)l.granted_s);
-    etcd_answered(c, mark);
+    etcd_response_end(c, mark);
 }
 
 void etcd_lease_revoke(struct etcd_call *c, struct slice message)
@@ -107,7 +107,7 @@ void etcd_lease_renewed(struct etcd_call *c, const struct kv_header *h, struct u
             left--;
         }
         bool is_there = holds && l.id == id;
-        struct buf *out = etcd_answer(c, h, &mark);
+        struct buf *out = etcd_response_begin(c, h, &mark);
         proto_put_uint(out, 2, (uint64_t)id);
         proto_put_uint(out, 3, is_there ? (uint64_t)l.granted_s : 0);
         grpc_message_end(&c->grpc, mark);
@@ -118,7 +118,7 @@ void etcd_lease_renewed(struct etcd_call *c, const struct kv_header *h, struct u
     renew(c);
 }
 
-void etcd_lease_said_all(struct etcd_call *c)
+void etcd_lease_half_closed(struct etcd_call *c)
 {
     c->renews_no_more = true;
     renew(c);
@@ -163,7 +163,7 @@ void etcd_leases(struct caller *caller, uint64_t id, const struct kv_header *h, 
 {
     struct etcd_call *c = of_caller(caller);
     size_t mark;
-    struct buf *out = etcd_answer(c, h, &mark);
+    struct buf *out = etcd_response_begin(c, h, &mark);
     (void)id;
     if (c->asks_one)
         put_one(c, out, l);
@@ -172,5 +172,5 @@ void etcd_leases(struct caller *caller, uint64_t id, const struct kv_header *h, 
         proto_put_uint(out, 1, (uint64_t)l->leases[i]->id);
         proto_end(out, lease);
     }
-    etcd_answered(c, mark);
+    etcd_response_end(c, mark);
 }

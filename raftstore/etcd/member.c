@@ -73,13 +73,13 @@ void etcd_members(struct caller *caller, uint64_t id, const struct kv_header *h,
     const bool tls = etcd_of(c)->tls;
     const struct member *added = configuration_member(members, (uint64_t)c->asked);
     size_t mark;
-    struct buf *out = etcd_answer(c, h, &mark);
+    struct buf *out = etcd_response_begin(c, h, &mark);
     (void)id;
     if (added != NULL)
         etcd_put_member(out, 2, added, tls);
     for (size_t i = 0; i < members->count && c->method->message != etcd_move_leader; i++)
         etcd_put_member(out, added != NULL ? 3 : 2, &members->members[i], tls);
-    etcd_answered(c, mark);
+    etcd_response_end(c, mark);
 }
 
 /* --- maintenance --- */
@@ -95,7 +95,7 @@ void etcd_status(struct caller *caller, uint64_t id, const struct kv_header *h, 
     struct etcd_call *c = of_caller(caller);
     const struct driver_status *d = &m->consensus;
     size_t mark;
-    struct buf *out = etcd_answer(c, h, &mark);
+    struct buf *out = etcd_response_begin(c, h, &mark);
     (void)id;
     proto_put_bytes(out, 2, SLICE(ETCD_API_VERSION));
     proto_put_uint(out, 3, m->state_bytes);
@@ -105,7 +105,7 @@ void etcd_status(struct caller *caller, uint64_t id, const struct kv_header *h, 
     proto_put_uint(out, 7, d->applied_index);
     proto_put_uint(out, 9, m->state_bytes);
     proto_put_uint(out, 10, m->learner);
-    etcd_answered(c, mark);
+    etcd_response_end(c, mark);
 }
 
 void etcd_hash_ask(struct etcd_call *c, struct slice message)
@@ -132,10 +132,10 @@ void etcd_hash(struct caller *caller, uint64_t id, const struct kv_header *h, co
         grpc_finish(&c->grpc, GRPC_UNIMPLEMENTED, SLICE("only the newest revision has a hash here"));
         return;
     }
-    struct buf *out = etcd_answer(c, h, &mark);
+    struct buf *out = etcd_response_begin(c, h, &mark);
     proto_put_uint(out, 2, (uint32_t)(m->keys ^ m->keys >> 32));
     proto_put_uint(out, 3, (uint64_t)m->compact_revision);
-    etcd_answered(c, mark);
+    etcd_response_end(c, mark);
 }
 
 /* Nothing has to be cleared here: with room there are writes. */
@@ -146,7 +146,7 @@ void etcd_alarm(struct etcd_call *c, struct slice message)
     size_t mark;
     (void)message;
     server_metrics(c->caller.server, &m);
-    struct buf *out = etcd_answer(c, &h, &mark);
+    struct buf *out = etcd_response_begin(c, &h, &mark);
     const unsigned alarms[] = {m.space_low ? 1 : 0, m.quarantined ? 2 : 0}; /* NOSPACE, CORRUPT */
     for (size_t i = 0; i < ARRAY_LEN(alarms); i++) {
         if (alarms[i] == 0)
@@ -156,7 +156,7 @@ void etcd_alarm(struct etcd_call *c, struct slice message)
         proto_put_uint(out, 2, alarms[i]);
         proto_end(out, alarm);
     }
-    etcd_answered(c, mark);
+    etcd_response_end(c, mark);
 }
 
 /* --- what has nothing to do here, and answers so --- */
@@ -168,8 +168,8 @@ void etcd_done(struct etcd_call *c, struct slice message)
     (void)message;
     if (!caller_root(&c->caller, 0))
         return;
-    (void)etcd_answer(c, &h, &mark);
-    etcd_answered(c, mark);
+    (void)etcd_response_begin(c, &h, &mark);
+    etcd_response_end(c, mark);
 }
 
 void etcd_healthy(struct etcd_call *c, struct slice message)
@@ -184,5 +184,5 @@ void etcd_healthy(struct etcd_call *c, struct slice message)
         }
     proto_put_uint(grpc_message_begin(&c->grpc, &mark), 1,
                    server_trusted(c->caller.server, NULL) == 0 ? 1 : 2); /* SERVING or not */
-    etcd_answered(c, mark);
+    etcd_response_end(c, mark);
 }

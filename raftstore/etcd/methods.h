@@ -35,10 +35,10 @@ void etcd_lease_granted(struct etcd_call *c, const struct kv_header *h, struct u
 void etcd_lease_revoke(struct etcd_call *c, struct slice message);
 void etcd_lease_keepalive(struct etcd_call *c, struct slice message);
 void etcd_lease_renewed(struct etcd_call *c, const struct kv_header *h, struct unpack *u);
-void etcd_lease_said_all(struct etcd_call *c);
+void etcd_lease_half_closed(struct etcd_call *c);
 void etcd_lease_time_to_live(struct etcd_call *c, struct slice message);
 void etcd_lease_list(struct etcd_call *c, struct slice message);
-/* places.c */
+/* lock.c */
 void etcd_lock(struct etcd_call *c, struct slice message);
 void etcd_unlock(struct etcd_call *c, struct slice message);
 void etcd_campaign(struct etcd_call *c, struct slice message);
@@ -79,6 +79,6 @@ void etcd_done(struct etcd_call *c, struct slice message);
 void etcd_healthy(struct etcd_call *c, struct slice message);
 /* snapshot.c */
 void etcd_snapshot_message(struct etcd_call *c, struct slice message);
-void etcd_snapshot_said_all(struct etcd_call *c);
+void etcd_snapshot_half_closed(struct etcd_call *c);
 
 #endif

@@ -21,7 +21,7 @@ struct etcd_identity {
     enum { IDENTITY_NONE, IDENTITY_OPENING, IDENTITY_OPEN } state;
     uint8_t client[STORE_ID_BYTES];
     uint64_t next, generation, used_ms;
-    struct list under_way; /* struct etcd_write, by sequence */
+    struct list in_flight; /* struct etcd_write, by sequence */
     struct list waiting;   /* for the session, or for room in its window */
 };
 
@@ -52,9 +52,9 @@ struct etcd_connection {
     struct net_conn *net;
     uint64_t began_ms;
     bool admitted; /* etcd_front_admits */
-    enum { CONNECTION_NEW, CONNECTION_HTTP2, CONNECTION_PASSED } state;
+    enum { CONNECTION_NEW, CONNECTION_HTTP2, CONNECTION_PASSTHROUGH } state;
     struct buf first; /* of a new one: less than tells what it speaks */
-    struct etcd_passed *passed;
+    struct etcd_passthrough *passthrough;
 };
 
 struct etcd_method {
@@ -62,7 +62,7 @@ struct etcd_method {
     void (*message)(struct etcd_call *c, struct slice message);
     /* What a write has resulted in; `u` stands at its body. NULL where nothing is written. */
     void (*written)(struct etcd_call *c, const struct kv_header *h, struct unpack *u);
-    void (*said_all)(struct etcd_call *c); /* of streams; NULL: the answer ends the call */
+    void (*half_closed)(struct etcd_call *c); /* of streams; NULL: the answer ends the call */
     bool no_codes; /* etcd answers it through a client of its own, whose errors have no code any more */
 };
 
@@ -73,8 +73,8 @@ struct etcd_call {
     const struct etcd_method *method;
     struct etcd_write write;
     struct timer deadline;
-    int64_t asked;        /* a lease, a member or a revision that the answer is about */
-    bool asks_one, heard; /* one lease; a message */
+    int64_t asked;           /* a lease, a member or a revision that the answer is about */
+    bool asks_one, received; /* one lease; a message */
 
     size_t range_bytes; /* kv.c: of an answer in parts, its key-values */
     struct kv_header range_header;
@@ -84,7 +84,7 @@ struct etcd_call {
     bool renews_no_more;
     struct buf kept;              /* auth.c: a message whose password is being hashed */
     struct etcd_watches *watches; /* watch.c */
-    struct etcd_place *place;     /* places.c */
+    struct etcd_place *place;     /* lock.c */
     struct etcd_json *json;       /* gateway.c; NULL: it speaks gRPC */
 };
 
@@ -97,8 +97,8 @@ void etcd_malformed(struct etcd_call *c);
 /* A write whose command is the first field of its message, a number. */
 void etcd_write_number(struct etcd_call *c, struct slice message, enum store_command_kind kind);
 /* An answer with one message: what is put into the buffer between the two, after the header. */
-struct buf *etcd_answer(struct etcd_call *c, const struct kv_header *h, size_t *ret_mark);
-void etcd_answered(struct etcd_call *c, size_t mark);
+struct buf *etcd_response_begin(struct etcd_call *c, const struct kv_header *h, size_t *ret_mark);
+void etcd_response_end(struct etcd_call *c, size_t mark);
 
 /* identity.c */
 void identity_begin(struct etcd_identity *i, struct etcd_front *f);
@@ -110,22 +110,22 @@ void etcd_write(struct etcd_call *c, enum store_command_kind kind);
 void identity_settle(struct etcd_identity *i, struct etcd_write *w);
 void identity_lost(struct etcd_identity *i, const struct etcd_write *w);
 
-/* passed.c: a connection whose bytes go to an HTTP server. NULL: there is none. */
-struct etcd_passed *etcd_passed_begin(struct etcd_front *f, struct net_conn *client);
-void etcd_passed_read(struct etcd_passed *p, struct slice bytes);
-void etcd_passed_drained(struct etcd_passed *p);
-void etcd_passed_end(struct etcd_passed *p); /* the client's connection is closed; NULL is fine */
+/* passthrough.c: a connection whose bytes go to an HTTP server. NULL: there is none. */
+struct etcd_passthrough *etcd_passthrough_begin(struct etcd_front *f, struct net_conn *client);
+void etcd_passthrough_read(struct etcd_passthrough *p, struct slice bytes);
+void etcd_passthrough_drained(struct etcd_passthrough *p);
+void etcd_passthrough_end(struct etcd_passthrough *p); /* the client's connection is closed; NULL is fine */
 
 /* gateway.c */
 void etcd_json_end_all(struct etcd_front *f);
 /* A call on the member's own behalf, whose answer nobody waits for. */
-void etcd_errand(struct etcd_front *f, const char *method, struct slice message);
+void etcd_call_detached(struct etcd_front *f, const char *method, struct slice message);
 
-void etcd_place_free(struct etcd_call *c); /* places.c */
+void etcd_place_free(struct etcd_call *c); /* lock.c */
 
 /* watch.c */
 void etcd_watch_message(struct etcd_call *c, struct slice message);
-void etcd_watch_said_all(struct etcd_call *c);
+void etcd_watch_half_closed(struct etcd_call *c);
 void etcd_watches_free(struct etcd_call *c);
 void etcd_watch_events(struct caller *c, uint64_t watch, int64_t revision, bool end, size_t n, struct slice events);
 void etcd_watch_progress(struct caller *c, uint64_t watch, int64_t revision, bool asked);

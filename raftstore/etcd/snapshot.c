@@ -10,17 +10,17 @@ void etcd_snapshot_message(struct etcd_call *c, struct slice message)
     (void)message;
 }
 
-void etcd_snapshot_said_all(struct etcd_call *c) { serve_etcd_snapshot(&c->caller, 0); }
+void etcd_snapshot_half_closed(struct etcd_call *c) { serve_etcd_snapshot(&c->caller, 0); }
 
 void etcd_snapshot(struct caller *caller, uint64_t id, const struct kv_header *h, struct slice bytes, bool last)
 {
     struct etcd_call *c = container_of(caller, struct etcd_call, caller);
     size_t mark;
-    struct buf *out = etcd_answer(c, h, &mark);
+    struct buf *out = etcd_response_begin(c, h, &mark);
     (void)id;
     proto_put_uint(out, 2, serve_snapshot_left(caller));
     proto_put_bytes(out, 3, bytes);
-    etcd_answered(c, mark);
+    etcd_response_end(c, mark);
     if (last)
         grpc_finish(&c->grpc, GRPC_OK, SLICE(""));
 }

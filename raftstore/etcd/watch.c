@@ -39,7 +39,7 @@ static struct buf *begin(struct etcd_call *c, uint64_t id, int64_t revision, siz
     struct kv_header h = caller_header(&c->caller);
     if (revision > 0)
         h.revision = revision;
-    struct buf *out = etcd_answer(c, &h, ret_mark);
+    struct buf *out = etcd_response_begin(c, &h, ret_mark);
     proto_put_uint(out, 2, id);
     return out;
 }
@@ -47,7 +47,7 @@ static struct buf *begin(struct etcd_call *c, uint64_t id, int64_t revision, siz
 /* A client that does not read is cut off: it comes back and goes on from the last revision that it has seen. */
 static void end(struct etcd_call *c, size_t mark)
 {
-    etcd_answered(c, mark);
+    etcd_response_end(c, mark);
     if (grpc_unsent(&c->grpc) <= CONNECTION_PENDING_BYTES_MAX || c->caller.closing)
         return;
     log_warn(etcd_of(c)->env->log, "closed a watch of a client that does not read", "address=%s unsent_bytes=%zu",
@@ -102,7 +102,7 @@ static void send_progress(struct etcd_call *c, uint64_t id, int64_t revision)
     end(c, mark);
 }
 
-static void heard(struct etcd_call *c, struct etcd_watch *w, int64_t revision)
+static void received(struct etcd_call *c, struct etcd_watch *w, int64_t revision)
 {
     struct etcd_watches *all = c->watches;
     w->asked--;
@@ -117,7 +117,7 @@ void etcd_watch_progress(struct caller *caller, uint64_t id, int64_t revision, b
     struct etcd_watch *w = find(c, id);
     tell(c, w);
     if (asked)
-        heard(c, w, revision);
+        received(c, w, revision);
     else if (w->notify)
         send_progress(c, id, revision);
 }
@@ -149,7 +149,7 @@ void etcd_watch_closed(struct caller *caller, uint64_t id, int status, int64_t c
         proto_put_bytes(out, 6, slice_str(row != NULL ? row->text : message));
     end(c, mark);
     while (w->asked > 0)
-        heard(c, w, INT64_MAX);
+        received(c, w, INT64_MAX);
     (void)map_remove(&c->watches->by_id, key_of(&id)); /* is `w` */
     drop(w);
 }
@@ -249,7 +249,7 @@ void etcd_watch_message(struct etcd_call *c, struct slice message)
 }
 
 /* Who asks for nothing more still listens. */
-void etcd_watch_said_all(struct etcd_call *c) { (void)c; }
+void etcd_watch_half_closed(struct etcd_call *c) { (void)c; }
 
 void etcd_watches_free(struct etcd_call *c)
 {

@@ -104,11 +104,11 @@ static void usage(FILE *to)
 }
 
 /* A verb that did not take its flags as it should would refuse this one, and do nothing. */
-void verb_tell(const struct keelson_verb *v, struct keelson_told *ret)
+void verb_describe(const struct keelson_verb *v, struct command_description *ret)
 {
     char name[] = "verb", flag[] = "--tell", *argv[] = {name, flag, NULL};
     char *text = mem_printf("usage: keelson %s\n\n%s\n\nexample:\n  %s", v->usage, v->about, v->example);
-    *ret = (struct keelson_told){.text = text};
+    *ret = (struct command_description){.text = text};
     if (v->run == keelson_envtest) /* its programs have flags of their own */
         buf_printf(&ret->help, "%s\n", text);
     else
@@ -119,10 +119,10 @@ void verb_tell(const struct keelson_verb *v, struct keelson_told *ret)
 
 static int help_about(const struct keelson_verb *v)
 {
-    struct keelson_told told;
-    verb_tell(v, &told);
-    (void)fwrite(told.help.data, 1, told.help.size, stdout);
-    buf_release(&told.help);
+    struct command_description description;
+    verb_describe(v, &description);
+    (void)fwrite(description.help.data, 1, description.help.size, stdout);
+    buf_release(&description.help);
     return 0;
 }
 

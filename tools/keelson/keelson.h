@@ -14,7 +14,7 @@ struct keelson_verb {
 extern const struct keelson_verb keelson_verbs[];
 
 /* Collects a command's help and flags without running it. The caller releases ret->help. */
-void verb_tell(const struct keelson_verb *v, struct keelson_told *ret);
+void verb_describe(const struct keelson_verb *v, struct command_description *ret);
 
 #define KEELSON_COMPLETION_USAGE "completion bash|zsh"
 int keelson_completion(struct keelson_args a);

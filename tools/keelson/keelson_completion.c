@@ -44,7 +44,7 @@ static char *arguments_of(const struct keelson_verb *v)
 static void print(bool zsh)
 {
     static const struct flag none[] = {{0}};
-    struct keelson_told *told = mem_zalloc(VERBS_MAX * sizeof *told);
+    struct command_description *description = mem_zalloc(VERBS_MAX * sizeof *description);
     struct completion_verb verbs[VERBS_MAX] = {0};
     char *arguments[VERBS_MAX];
     struct buf out = {0};
@@ -53,10 +53,10 @@ static void print(bool zsh)
         if (v->name == NULL)
             continue;
         ASSERT(n + 1 < VERBS_MAX);
-        verb_tell(v, &told[n]);
-        buf_release(&told[n].help);
+        verb_describe(v, &description[n]);
+        buf_release(&description[n].help);
         arguments[n] = arguments_of(v);
-        verbs[n] = (struct completion_verb){v->name, arguments[n], told[n].flags};
+        verbs[n] = (struct completion_verb){v->name, arguments[n], description[n].flags};
         n++;
     }
     completion_print(&(struct completion){.program = "keelson", .verbs = verbs, .flags = none, .values = put_values},
@@ -65,7 +65,7 @@ static void print(bool zsh)
     buf_release(&out);
     while (n > 0)
         mem_free(arguments[--n]);
-    mem_free(told);
+    mem_free(description);
 }
 
 int keelson_completion(struct keelson_args a)

@@ -9,12 +9,12 @@ static struct cluster *cluster_new(unsigned masters, unsigned nodes)
 {
     struct cluster *c = NEW(struct cluster);
     struct err err;
-    (void)snprintf(c->folder, sizeof c->folder, "/tmp/c");
+    (void)snprintf(c->directory, sizeof c->directory, "/tmp/c");
     (void)snprintf(c->programs, sizeof c->programs, "/opt/bin");
     (void)snprintf(c->images, sizeof c->images, "/opt/images");
     c->networked = true;
     c->subnet = 7;
-    plan_tag(c->folder, c->tag);
+    plan_tag(c->directory, c->tag);
     assert_ok(plan_members(c, masters, nodes, ids, &err));
     return c;
 }
@@ -172,7 +172,7 @@ static void installed_hosts(void **state)
     struct process_plan plans[KEELSON_PROCESSES_MAX];
     struct buf text = {0};
     struct err err;
-    (void)snprintf(c->folder, sizeof c->folder, KEELSON_STATE_DIR);
+    (void)snprintf(c->directory, sizeof c->directory, KEELSON_STATE_DIR);
     (void)snprintf(c->host, sizeof c->host, "bravo");
     (void)snprintf(c->id, sizeof c->id, "%032d", 7);
     (void)snprintf(c->apiservers, sizeof c->apiservers, "10.0.0.12:6443,10.0.0.11:6443");
@@ -227,7 +227,7 @@ static void witness_host(void **state)
     struct process_plan plans[KEELSON_PROCESSES_MAX];
     struct buf text = {0};
     struct err err;
-    (void)snprintf(c->folder, sizeof c->folder, KEELSON_STATE_DIR);
+    (void)snprintf(c->directory, sizeof c->directory, KEELSON_STATE_DIR);
     (void)snprintf(c->host, sizeof c->host, "charlie");
     (void)snprintf(c->id, sizeof c->id, "%032d", 7);
     (void)snprintf(c->stores, sizeof c->stores, "10.0.0.11:2379,10.0.0.12:2379");

@@ -23,10 +23,10 @@ size_t leaves_of(const struct cluster *c, struct leaf ret[LEAVES_MAX])
     return 2;
 }
 
-int certificate_life(const struct cluster *c, const char *file, struct life *ret, struct err *reterr)
+int certificate_validity(const struct cluster *c, const char *file, struct validity *ret, struct err *reterr)
 {
     (void)c, (void)file, (void)reterr;
-    *ret = (struct life){.since_s = host.due ? 0 : time(NULL), .until_s = time(NULL) + 86400};
+    *ret = (struct validity){.since_s = host.due ? 0 : time(NULL), .until_s = time(NULL) + 86400};
     return 0;
 }
 
@@ -77,7 +77,7 @@ static int setup(void **state)
     struct cluster *c = NEW(struct cluster);
     memset(&host, 0, sizeof host);
     pki_fixture_init(&host.pki);
-    (void)snprintf(c->folder, sizeof c->folder, "%s", host.pki.folder); /* fits */
+    (void)snprintf(c->directory, sizeof c->directory, "%s", host.pki.folder); /* fits */
     *state = c;
     return 0;
 }

@@ -12,7 +12,7 @@
 #include "common/uv/uv_env.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
-#define ASK_MS 10000
+#define REQUEST_MS 10000
 #define AGAIN_MS 250
 
 struct api {
@@ -46,7 +46,7 @@ void api_close(struct api *a)
     mem_free(a);
 }
 
-static void answered(struct http_call *call, int status, const struct err *why)
+static void responded(struct http_call *call, int status, const struct err *why)
 {
     struct api *a = call->data;
     a->status = status;
@@ -63,8 +63,8 @@ static void interrupted(void *arg)
     a->interrupted = true;
 }
 
-int api_ask(struct api *a, const char *method, const char *path, const struct json *body, struct json_doc *d,
-            struct json **ret, struct err *why)
+int api_request(struct api *a, const char *method, const char *path, const struct json *body, struct json_doc *d,
+                struct json **ret, struct err *why)
 {
     const bool patches = strcmp(method, "PATCH") == 0;
     struct http_header headers[] = {
@@ -82,8 +82,8 @@ int api_ask(struct api *a, const char *method, const char *path, const struct js
                                  .tls = a->options.tls,
                                  .unverified = a->options.tls == NULL && a->options.ca == NULL,
                                  .authorities = slice_str(a->options.ca == NULL ? "" : a->options.ca),
-                                 .timeout_ms = a->options.timeout_ms == 0 ? ASK_MS : a->options.timeout_ms,
-                                 .done = answered,
+                                 .timeout_ms = a->options.timeout_ms == 0 ? REQUEST_MS : a->options.timeout_ms,
+                                 .done = responded,
                                  .data = a};
     http_call_start(&uv_env_env(a->uv)->http, &a->call);
     uv_env_run(a->uv, interrupted, a);
@@ -113,10 +113,10 @@ int api_ask(struct api *a, const char *method, const char *path, const struct js
 int api_make(struct api *a, const char *path, const char *body, struct err *why)
 {
     struct json_doc *d = json_doc_new();
-    struct json *object, *answer;
+    struct json *object, *response;
     int status = json_parse(d, slice_str(body), &object, why);
     if (status == 0)
-        status = api_ask(a, "POST", path, object, d, &answer, why);
+        status = api_request(a, "POST", path, object, d, &response, why);
     json_doc_free(d);
     return status == 409 || (status >= 200 && status < 300) ? 0 : status < 0 ? status : why->code;
 }
@@ -132,11 +132,11 @@ char *api_object_path(const char *collection, const struct json *object)
 int api_ensure(struct api *a, const char *path, const struct json *object, struct err *why)
 {
     struct json_doc *d = json_doc_new();
-    struct json *answer;
+    struct json *response;
     char *own = api_object_path(path, object);
-    int status = api_ask(a, "POST", path, object, d, &answer, why);
+    int status = api_request(a, "POST", path, object, d, &response, why);
     if (status == 409)
-        status = api_ask(a, "PATCH", own, object, d, &answer, why);
+        status = api_request(a, "PATCH", own, object, d, &response, why);
     mem_free(own);
     json_doc_free(d);
     return api_result(status, why);
@@ -145,23 +145,23 @@ int api_ensure(struct api *a, const char *path, const struct json *object, struc
 int node_label_set(struct api *a, const char *node, const char *label, bool on, struct err *why)
 {
     struct json_doc *d = json_doc_new();
-    struct json *patch = json_new_object(d), *answer;
+    struct json *patch = json_new_object(d), *response;
     char *path = kube_path("/api/v1/nodes/%s", node);
     json_set(d, json_ensure_object(d, patch, "metadata.labels"), label, on ? json_new_str(d, "") : json_new_null(d));
-    const int status = api_ask(a, "PATCH", path, patch, d, &answer, why);
+    const int status = api_request(a, "PATCH", path, patch, d, &response, why);
     mem_free(path);
     json_doc_free(d);
     return api_result(status, why);
 }
 
-int api_await(struct api *a, const char *path, bool (*is)(const struct json *answer), unsigned timeout_ms,
+int api_await(struct api *a, const char *path, bool (*is)(const struct json *response), unsigned timeout_ms,
               struct json_doc *d, struct json **ret, struct err *why)
 {
     struct clock *clock = &uv_env_env(a->uv)->clock;
     const uint64_t end = clock_monotonic_ms(clock) + timeout_ms;
     struct err last = {0};
     for (;;) {
-        int status = api_ask(a, "GET", path, NULL, d, ret, &last);
+        int status = api_request(a, "GET", path, NULL, d, ret, &last);
         if (status == ERR_CANCELED) {
             *why = last;
             return status;

@@ -23,9 +23,9 @@ void api_close(struct api *a); /* NULL is fine */
 
 /* PATCH is a merge patch. The answer's HTTP status, or ERR_* when there was none. *ret, in `d`, is its JSON; NULL: it
  * is none. `why` is set unless it is 2xx. */
-int api_ask(struct api *a, const char *method, const char *path, const struct json *body, struct json_doc *d,
-            struct json **ret, struct err *why);
-/* Turns the result of api_ask into 0 for 2xx, or an error. */
+int api_request(struct api *a, const char *method, const char *path, const struct json *body, struct json_doc *d,
+                struct json **ret, struct err *why);
+/* Turns the result of api_request into 0 for 2xx, or an error. */
 static inline int api_result(int status, const struct err *why)
 {
     return status < 0 ? status : status < 300 ? 0 : why->code;
@@ -39,7 +39,7 @@ int api_ensure(struct api *a, const char *path, const struct json *object, struc
 int node_label_set(struct api *a, const char *node, const char *label, bool on, struct err *why);
 
 /* Asks again every 250 ms until `is` says so of the answer. ERR_TIMEOUT, with the last reason. */
-int api_await(struct api *a, const char *path, bool (*is)(const struct json *answer), unsigned timeout_ms,
+int api_await(struct api *a, const char *path, bool (*is)(const struct json *response), unsigned timeout_ms,
               struct json_doc *d, struct json **ret, struct err *why);
 
 /* What an object says of itself under status.conditions; NULL: nothing of that type. */

@@ -20,26 +20,26 @@ int complain_usage(const char *usage)
     return 2;
 }
 
-const char *cluster_folder(void)
+const char *cluster_directory(void)
 {
     return access(KEELSON_STATE_DIR "/cluster.json", F_OK) == 0 ? KEELSON_STATE_DIR : ".cluster";
 }
 
 int take_flags(struct keelson_args a, const struct flag *flags, struct flags_result *ret, struct err *reterr)
 {
-    if (a.told == NULL)
+    if (a.description == NULL)
         return flags_parse(flags, a.argc, a.argv, NULL, ret, reterr);
-    flags_help(flags, a.told->text, &a.told->help);
+    flags_help(flags, a.description->text, &a.description->help);
     for (size_t i = 0; flags[i].name != NULL; i++) {
         ASSERT(i + 1 < KEELSON_FLAGS_MAX);
-        a.told->flags[i] = flags[i];
-        a.told->flags[i].target = NULL;
+        a.description->flags[i] = flags[i];
+        a.description->flags[i].target = NULL;
     }
     *reterr = (struct err){0};
     return ERR_CANCELED;
 }
 
-int cluster_open(struct keelson_args a, const struct flag *flags, const char *usage, const char *const *folder,
+int cluster_open(struct keelson_args a, const struct flag *flags, const char *usage, const char *const *directory,
                  struct cluster *ret, const char **ret_argument)
 {
     struct flags_result result;
@@ -53,13 +53,13 @@ int cluster_open(struct keelson_args a, const struct flag *flags, const char *us
     flags_release(&result);
     if (!fits)
         return complain_usage(usage);
-    return cluster_load(*folder, ret, &err) < 0 ? complain(&err) : -1;
+    return cluster_load(*directory, ret, &err) < 0 ? complain(&err) : -1;
 }
 
 int cluster_args(struct keelson_args a, const char *usage, struct cluster *ret, const char **ret_argument)
 {
-    const char *folder = cluster_folder();
+    const char *directory = cluster_directory();
     const struct flag flags[] = {
-        {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "directory of the cluster"}, {0}};
-    return cluster_open(a, flags, usage, &folder, ret, ret_argument);
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "directory of the cluster"}, {0}};
+    return cluster_open(a, flags, usage, &directory, ret, ret_argument);
 }

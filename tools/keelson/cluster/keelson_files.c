@@ -42,7 +42,7 @@ int file_sync(const char *path, struct err *reterr)
     return rv;
 }
 
-int folder_make(const char *path, unsigned mode, struct err *reterr)
+int directory_make(const char *path, unsigned mode, struct err *reterr)
 {
     struct stat st;
     if (mkdir(path, (mode_t)mode) != 0 && (errno != EEXIST || stat(path, &st) != 0 || !S_ISDIR(st.st_mode)))
@@ -59,21 +59,21 @@ static int remove_one(const char *path, const struct stat *st, int kind, struct 
     return 0;
 }
 
-void folder_remove(const char *path) { (void)nftw(path, remove_one, 32, FTW_DEPTH | FTW_PHYS | FTW_MOUNT); }
+void directory_remove(const char *path) { (void)nftw(path, remove_one, 32, FTW_DEPTH | FTW_PHYS | FTW_MOUNT); }
 
 /* --- the cluster's directory --- */
 
-int folder_take(const char *folder, struct cluster *c, struct err *reterr)
+int directory_prepare(const char *directory, struct cluster *c, struct err *reterr)
 {
-    int rv = folder_make(folder, 0755, reterr);
+    int rv = directory_make(directory, 0755, reterr);
     if (rv < 0)
         return rv;
-    char *absolute = realpath(folder, NULL);
+    char *absolute = realpath(directory, NULL);
     if (absolute == NULL)
-        return err_set_errno(reterr, errno, "find %s", folder);
-    bool fits = strlen(absolute) < sizeof c->folder - 64 && strpbrk(absolute, " ',\"\n") == NULL;
+        return err_set_errno(reterr, errno, "find %s", directory);
+    bool fits = strlen(absolute) < sizeof c->directory - 64 && strpbrk(absolute, " ',\"\n") == NULL;
     if (fits)
-        (void)snprintf(c->folder, sizeof c->folder, "%s", absolute);
+        (void)snprintf(c->directory, sizeof c->directory, "%s", absolute);
     else
         rv = err_set(reterr, ERR_BAD_REQUEST,
                      "folder %.200s: too long, or with spaces, quotes or commas: choose another --dir", absolute);
@@ -81,13 +81,13 @@ int folder_take(const char *folder, struct cluster *c, struct err *reterr)
     return rv;
 }
 
-int folders_make(const struct cluster *c, struct err *reterr)
+int subdirectories_make(const struct cluster *c, struct err *reterr)
 {
     static const char *const names[] = {"pki", "data", "pids", "logs"};
     int rv = 0;
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(names); i++) {
-        char *path = mem_printf("%s/%s", c->folder, names[i]);
-        rv = folder_make(path, i == 0 ? 0700 : 0755, reterr);
+        char *path = mem_printf("%s/%s", c->directory, names[i]);
+        rv = directory_make(path, i == 0 ? 0700 : 0755, reterr);
         mem_free(path);
     }
     return rv;
@@ -104,21 +104,21 @@ static bool lock_soon(int fd)
     return false;
 }
 
-int cluster_lock(const char *folder, struct err *reterr)
+int cluster_lock(const char *directory, struct err *reterr)
 {
-    char *path = mem_printf("%s/.lock", folder);
+    char *path = mem_printf("%s/.lock", directory);
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600), rv = 0;
     if (fd < 0)
         rv = err_set_errno(reterr, errno, "open %s", path);
     else if (!lock_soon(fd))
-        rv = err_set(reterr, ERR_BUSY, "another keelson works on the cluster in %s: wait for it", folder);
+        rv = err_set(reterr, ERR_BUSY, "another keelson works on the cluster in %s: wait for it", directory);
     mem_free(path);
     return rv; /* the descriptor stays open: the lock is held until this process ends */
 }
 
-int cluster_try_lock(const char *folder)
+int cluster_try_lock(const char *directory)
 {
-    char *path = mem_printf("%s/.lock", folder);
+    char *path = mem_printf("%s/.lock", directory);
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     mem_free(path);
     if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0) {
@@ -128,20 +128,20 @@ int cluster_try_lock(const char *folder)
     return fd;
 }
 
-int cluster_load(const char *folder, struct cluster *ret, struct err *reterr)
+int cluster_load(const char *directory, struct cluster *ret, struct err *reterr)
 {
     char absolute[4096];
-    if (realpath(folder, absolute) == NULL)
-        return err_set(reterr, ERR_NOT_FOUND, "there is no cluster in %s: start one with keelson up", folder);
+    if (realpath(directory, absolute) == NULL)
+        return err_set(reterr, ERR_NOT_FOUND, "there is no cluster in %s: start one with keelson up", directory);
     char *path = mem_printf("%s/cluster.json", absolute);
     struct buf text = {0};
     int rv = access(path, F_OK) != 0
-                 ? err_set(reterr, ERR_NOT_FOUND, "there is no cluster in %s: start one with keelson up", folder)
+                 ? err_set(reterr, ERR_NOT_FOUND, "there is no cluster in %s: start one with keelson up", directory)
                  : text_file_read(path, &text, reterr);
     if (rv == 0 && (rv = plan_parse(buf_slice(&text), ret, reterr)) < 0)
         (void)err_wrap(reterr, rv, "%s", path);
-    if (rv == 0 && strcmp(ret->folder, absolute) != 0)
-        rv = err_set(reterr, ERR_IDENTITY, "the cluster in %s was made in %s: move it back", absolute, ret->folder);
+    if (rv == 0 && strcmp(ret->directory, absolute) != 0)
+        rv = err_set(reterr, ERR_IDENTITY, "the cluster in %s was made in %s: move it back", absolute, ret->directory);
     if (rv == 0)
         ret->own_identities = cluster_has_identities(ret);
     buf_release(&text);
@@ -152,7 +152,7 @@ int cluster_load(const char *folder, struct cluster *ret, struct err *reterr)
 int cluster_save(const struct cluster *c, struct err *reterr)
 {
     struct buf text = {0};
-    char *path = mem_printf("%s/cluster.json", c->folder);
+    char *path = mem_printf("%s/cluster.json", c->directory);
     plan_print(c, &text);
     int rv = file_write(path, buf_slice(&text), 0644, reterr);
     buf_release(&text);
@@ -173,7 +173,7 @@ int kubeconfig_make(const struct cluster *c, struct err *reterr)
         plan_endpoint(c, endpoint, sizeof endpoint);
         plan_kubeconfig(&(struct kubeconfig){endpoint, "admin", buf_slice(&ca), buf_slice(&cert), buf_slice(&key)},
                         &text);
-        (void)snprintf(path, sizeof path, "%s/admin.kubeconfig", c->folder);
+        (void)snprintf(path, sizeof path, "%s/admin.kubeconfig", c->directory);
         rv = file_write(path, buf_slice(&text), 0600, reterr);
     }
     buf_release(&ca);
@@ -189,7 +189,7 @@ int files_make(const struct cluster *c, struct err *reterr)
     char path[600];
     int rv = kubeconfig_make(c, reterr);
     plan_rsctl_env(c, &text);
-    (void)snprintf(path, sizeof path, "%s/rsctl.env", c->folder);
+    (void)snprintf(path, sizeof path, "%s/rsctl.env", c->directory);
     if (rv == 0)
         rv = file_write(path, buf_slice(&text), 0600, reterr);
     buf_release(&text);
@@ -201,7 +201,7 @@ int files_make(const struct cluster *c, struct err *reterr)
 int pki_read(const struct cluster *c, const char *file, struct buf *out, struct err *reterr)
 {
     char path[600];
-    (void)snprintf(path, sizeof path, "%s/pki/%s", c->folder, file);
+    (void)snprintf(path, sizeof path, "%s/pki/%s", c->directory, file);
     return text_file_read(path, out, reterr);
 }
 
@@ -209,8 +209,9 @@ int pki_read(const struct cluster *c, const char *file, struct buf *out, struct 
 bool cluster_has_identities(const struct cluster *c)
 {
     /* Of `keelson up`: the last certificate that is issued. The load balancer follows that member. */
-    char *path = c->installed ? mem_printf("%s/pki/netproxy.crt", c->folder)
-                              : mem_printf("%s/pki/netproxy-%s.crt", c->folder, c->members[c->member_count - 2].name);
+    char *path = c->installed
+                     ? mem_printf("%s/pki/netproxy.crt", c->directory)
+                     : mem_printf("%s/pki/netproxy-%s.crt", c->directory, c->members[c->member_count - 2].name);
     const bool has = access(path, F_OK) == 0;
     mem_free(path);
     return has;
@@ -220,17 +221,17 @@ struct tls *cluster_identity(const struct cluster *c, const char *ca, const char
 {
     char paths[3][600];
     struct tls *tls = NULL;
-    (void)snprintf(paths[1], sizeof paths[1], "%s/pki/%s.key", c->folder, name);
-    (void)snprintf(paths[2], sizeof paths[2], "%s/pki/%s.crt", c->folder, ca);
+    (void)snprintf(paths[1], sizeof paths[1], "%s/pki/%s.key", c->directory, name);
+    (void)snprintf(paths[2], sizeof paths[2], "%s/pki/%s.crt", c->directory, ca);
     /* A renewal renames the key first. Its certificate is FILE.crt.next until the second rename, which may come now. */
     static const char *const endings[] = {"crt", "crt.next", "crt"};
     for (size_t i = 0; i < ARRAY_LEN(endings); i++) {
-        (void)snprintf(paths[0], sizeof paths[0], "%s/pki/%s.%s", c->folder, name, endings[i]);
+        (void)snprintf(paths[0], sizeof paths[0], "%s/pki/%s.%s", c->directory, name, endings[i]);
         if (tls_new(&(struct tls_options){.certificate_file = paths[0], .key_file = paths[1], .ca_file = paths[2]},
                     &tls, NULL) == 0)
             return tls;
     }
-    (void)err_set(reterr, ERR_TLS, "the certificates in %s/pki cannot be read", c->folder);
+    (void)err_set(reterr, ERR_TLS, "the certificates in %s/pki cannot be read", c->directory);
     return NULL;
 }
 

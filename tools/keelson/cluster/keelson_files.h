@@ -13,21 +13,21 @@ struct tls;
 /* Replaces the file atomically. Does not sync it. */
 int file_write(const char *path, struct slice content, unsigned mode, struct err *reterr);
 int file_sync(const char *path, struct err *reterr);
-int folder_make(const char *path, unsigned mode, struct err *reterr);
+int directory_make(const char *path, unsigned mode, struct err *reterr);
 /* Removes as much of the tree as it can, without entering other file systems. The path need not exist. */
-void folder_remove(const char *path);
+void directory_remove(const char *path);
 
 /* --- the cluster's directory --- */
 
 /* Creates the directory if necessary, and stores its absolute path in `c`. */
-int folder_take(const char *folder, struct cluster *c, struct err *reterr);
-int folders_make(const struct cluster *c, struct err *reterr); /* creates pki, data, pids and logs */
+int directory_prepare(const char *directory, struct cluster *c, struct err *reterr);
+int subdirectories_make(const struct cluster *c, struct err *reterr); /* creates pki, data, pids and logs */
 /* Takes the lock until this process exits. Waits up to three seconds for another holder. */
-int cluster_lock(const char *folder, struct err *reterr);
+int cluster_lock(const char *directory, struct err *reterr);
 /* Returns a descriptor that holds the lock until it is closed, or -1 if another process holds it. */
-int cluster_try_lock(const char *folder);
+int cluster_try_lock(const char *directory);
 /* Reads cluster.json. ERR_NOT_FOUND: the directory has no cluster. */
-int cluster_load(const char *folder, struct cluster *ret, struct err *reterr);
+int cluster_load(const char *directory, struct cluster *ret, struct err *reterr);
 int cluster_save(const struct cluster *c, struct err *reterr);
 int kubeconfig_make(const struct cluster *c, struct err *reterr); /* writes admin.kubeconfig */
 int files_make(const struct cluster *c, struct err *reterr); /* writes admin.kubeconfig, rsctl.env, then cluster.json */

@@ -226,7 +226,7 @@ static void host_mounts_leave(const struct cluster *c)
 {
     char *agent = mem_printf("%s/nodeagent", c->programs);
     for (size_t i = 0; i < c->member_count; i++) {
-        char *node = mem_printf("%s/data/%s", c->folder, c->members[i].name), *run = mem_printf("%s/run", node);
+        char *node = mem_printf("%s/data/%s", c->directory, c->members[i].name), *run = mem_printf("%s/run", node);
         (void)host_run(NULL, agent, "remove", "--unmount", run, NULL); /* none are as good */
         (void)host_run(NULL, agent, "leave", node, NULL);
         mem_free(node);
@@ -263,7 +263,7 @@ static bool unified(void)
     return statfs("/sys/fs/cgroup", &fs) == 0 && (unsigned long)fs.f_type == CGROUP2_MAGIC;
 }
 
-static char *cgroup_folder(const struct cluster *c, const struct member *m)
+static char *cgroup_directory(const struct cluster *c, const struct member *m)
 {
     char name[64];
     plan_cgroup(c, m, name, sizeof name);
@@ -295,7 +295,7 @@ void cgroups_remove(const struct cluster *c)
 /* The child moves itself, before it becomes the program. */
 static int cgroup_enter(const struct cluster *c, const struct member *m)
 {
-    char *all = cgroup_folder(c, NULL), *member = cgroup_folder(c, m), *leaf = mem_printf("%s/agent", member);
+    char *all = cgroup_directory(c, NULL), *member = cgroup_directory(c, m), *leaf = mem_printf("%s/agent", member);
     char *file = mem_printf("%s/cgroup.procs", leaf);
     (void)mkdir(all, 0755);
     (void)mkdir(member, 0755);
@@ -334,7 +334,7 @@ static void pids_read(const char *file, struct pids *ret)
 /* The cgroup tree of pods is at most six levels deep below the member's. */
 static void cgroup_pids(const struct cluster *c, const struct member *m, struct pids *ret)
 {
-    char *pattern = cgroup_folder(c, m);
+    char *pattern = cgroup_directory(c, m);
     for (int depth = 0; depth < 7; depth++) {
         glob_t found;
         char *files = mem_printf("%s/cgroup.procs", pattern), *deeper = mem_printf("%s/*", pattern);
@@ -354,7 +354,7 @@ static void cgroup_pids(const struct cluster *c, const struct member *m, struct 
 
 static char *pid_file(const struct cluster *c, const struct member *m, const char *process)
 {
-    return mem_printf("%s/pids/%s.%s", c->folder, m->name, process);
+    return mem_printf("%s/pids/%s.%s", c->directory, m->name, process);
 }
 
 /* Start time in clock ticks since boot: tells a process from a later one with the same number. 0: no such process. */
@@ -403,7 +403,7 @@ bool process_is_old(int pid, const char *program)
 
 static char *restarts_file(const struct cluster *c, const struct member *m, const char *process)
 {
-    return mem_printf("%s/pids/%s.%s.restarts", c->folder, m->name, process);
+    return mem_printf("%s/pids/%s.%s.restarts", c->directory, m->name, process);
 }
 
 unsigned restarts_of(const struct cluster *c, const struct member *m, const char *process)
@@ -451,7 +451,7 @@ static void child_fail(int report_fd, const char *what)
 static void child_main(const struct cluster *c, const struct member *m, const struct process_plan *p, int report_fd)
 {
     char path[128], name[64];
-    char *log = mem_printf("%s/logs/%s.%s.log", c->folder, m->name, p->name);
+    char *log = mem_printf("%s/logs/%s.%s.log", c->directory, m->name, p->name);
     int fd = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
     int null_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
     if (fd < 0 || null_fd < 0)
@@ -469,13 +469,13 @@ static void child_main(const struct cluster *c, const struct member *m, const st
         if (ns < 0 || setns(ns, CLONE_NEWNET) != 0)
             child_fail(report_fd, path);
     }
-    if (chdir(c->folder) != 0)
-        child_fail(report_fd, c->folder);
+    if (chdir(c->directory) != 0)
+        child_fail(report_fd, c->directory);
     (void)syscall(SYS_close_range, 3U, ~0U, CLOSE_RANGE_CLOEXEC); /* what our own caller left open */
-    if (c->handed != NULL)
-        handed_take(c->handed, p->name);
-    else if (c->relay_socket > 0)
-        sockets_hand(&c->relay_socket, 1);
+    if (c->inherited != NULL)
+        inherited_take(c->inherited, p->name);
+    else if (c->balancer_socket > 0)
+        sockets_pass(&c->balancer_socket, 1);
     (void)execv(p->argv[0], p->argv);
     child_fail(report_fd, p->argv[0]);
 }
@@ -531,7 +531,7 @@ static void pids_of_mounts(const char *file, struct pids *ret)
 static void pids_of_haproxy(const struct cluster *c, const struct member *m, struct pids *ret)
 {
     glob_t found;
-    char *configuration = mem_printf("%s/data/%s/ingress/haproxy.cfg", c->folder, m->name);
+    char *configuration = mem_printf("%s/data/%s/ingress/haproxy.cfg", c->directory, m->name);
     if (glob("/proc/[0-9]*/cmdline", 0, NULL, &found) == 0) {
         for (size_t i = 0; i < found.gl_pathc && ret->count < PIDS_MAX; i++) {
             struct buf words = {0};
@@ -578,7 +578,7 @@ static void member_pids(const struct cluster *c, const struct member *m, bool al
         plan_release(&plans[i]);
     }
     if (all && c->installed && m->kind == MEMBER_NODE) { /* its processes stand in no cgroup of ours: the one that holds its mounts */
-        char *file = mem_printf("%s/data/%s/mounts.pid", c->folder, m->name);
+        char *file = mem_printf("%s/data/%s/mounts.pid", c->directory, m->name);
         if (access(file, F_OK) == 0)
             pids_of_mounts(file, ret);
         mem_free(file);
@@ -624,8 +624,8 @@ int member_start(const struct cluster *c, const struct member *m, struct err *re
 {
     struct process_plan plans[KEELSON_PROCESSES_MAX];
     size_t count = plan_processes(c, m, plans);
-    char *data = mem_printf("%s/data/%s", c->folder, m->name);
-    int rv = folder_make(data, 0755, reterr);
+    char *data = mem_printf("%s/data/%s", c->directory, m->name);
+    int rv = directory_make(data, 0755, reterr);
     mem_free(data);
     if (rv == 0 && m->kind == MEMBER_MASTER && c->static_masters)
         rv = static_write(c, m, reterr);
@@ -744,17 +744,17 @@ void leftovers(const struct cluster *c, struct buf *out)
         globfree(&found);
     }
     if (text_file_read("/proc/self/mountinfo", &mounts, NULL) == 0 &&
-        memmem(mounts.data, mounts.size, c->folder, strlen(c->folder)) != NULL)
-        buf_printf(out, "mounts below %s\n", c->folder);
+        memmem(mounts.data, mounts.size, c->directory, strlen(c->directory)) != NULL)
+        buf_printf(out, "mounts below %s\n", c->directory);
     buf_release(&mounts);
 }
 
-const char *log_place(const struct cluster *c, char *text, size_t size)
+const char *log_location(const struct cluster *c, char *text, size_t size)
 {
     if (c->units)
         (void)snprintf(text, size, "journalctl -u 'keelson-*'");
     else
-        (void)snprintf(text, size, "%s/logs", c->folder);
+        (void)snprintf(text, size, "%s/logs", c->directory);
     return text;
 }
 
@@ -765,7 +765,7 @@ void log_tail(const struct cluster *c, const struct member *m, const char *proce
         return;
     }
     struct buf text = {0};
-    char *path = mem_printf("%s/logs/%s.%s.log", c->folder, m->name, process);
+    char *path = mem_printf("%s/logs/%s.%s.log", c->directory, m->name, process);
     if (text_file_read(path, &text, NULL) == 0 && text.size > 0) {
         size_t at = text.size - 1;
         while (at > 0 && (text.data[at - 1] != '\n' || --lines > 0))

@@ -42,7 +42,7 @@ int member_end(const struct cluster *c, const struct member *m, int signal, bool
 void haproxies_end(const struct cluster *c, const struct member *m, long spared_uid);
 
 /* Returns the directory of the logs, or the command that shows them, for messages. */
-const char *log_place(const struct cluster *c, char *text, size_t size);
+const char *log_location(const struct cluster *c, char *text, size_t size);
 void log_tail(const struct cluster *c, const struct member *m, const char *process, unsigned lines, struct buf *out);
 
 /* --- keelson_static.c: masters as static pods --- */
@@ -55,8 +55,8 @@ int static_possible(const struct cluster *c, struct err *reterr);
 
 /* --- keelson_units.c: the processes of an installed host as systemd units --- */
 
-/* True if systemd runs this machine, the units are installed, and `folder` is the default directory. */
-bool units_wanted(const char *folder);
+/* True if systemd runs this machine, the units are installed, and `directory` is the default directory. */
+bool units_wanted(const char *directory);
 enum process_state unit_state(const char *process, int *ret_pid, unsigned *ret_restarts); /* outputs may be NULL */
 int unit_start(const char *process, struct err *reterr);
 int unit_end(const char *process, bool kill, struct err *reterr);

@@ -8,28 +8,28 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#define HANDED_FD 3 /* where a started process finds its first socket (common/uv/uv_inherit.h) */
+#define FIRST_SOCKET_FD 3 /* where a started process finds its first socket (common/uv/uv_inherit.h) */
 #define ASIDE_FD 200
 
 /* Each socket has one owner, so the port of a process that has exited refuses connections. */
-static const struct share shares[] = {
+static const struct socket_range ranges[] = {
     {"raftstore", 1, 3}, {"apiserver", 0, 1}, {"controllers", 4, 1}, {"scheduler", 5, 1}};
 
-const struct share *share_of(const char *process)
+const struct socket_range *socket_range_of(const char *process)
 {
-    for (size_t i = 0; i < ARRAY_LEN(shares); i++)
-        if (strcmp(shares[i].process, process) == 0)
-            return &shares[i];
+    for (size_t i = 0; i < ARRAY_LEN(ranges); i++)
+        if (strcmp(ranges[i].process, process) == 0)
+            return &ranges[i];
     return NULL;
 }
 
-void sockets_hand(const int *fds, size_t count)
+void sockets_pass(const int *fds, size_t count)
 {
     char text[24];
     for (size_t i = 0; i < count; i++) /* first out of the way: the numbers wanted may be in use among them */
         (void)dup2(fds[i], ASIDE_FD + (int)i);
     for (size_t i = 0; i < count; i++) {
-        (void)dup2(ASIDE_FD + (int)i, HANDED_FD + (int)i);
+        (void)dup2(ASIDE_FD + (int)i, FIRST_SOCKET_FD + (int)i);
         (void)close(ASIDE_FD + (int)i);
     }
     (void)snprintf(text, sizeof text, "%d", (int)getpid());
@@ -38,14 +38,14 @@ void sockets_hand(const int *fds, size_t count)
     (void)setenv("LISTEN_FDS", text, 1);
 }
 
-void handed_take(const struct handed *h, const char *process)
+void inherited_take(const struct inherited *h, const char *process)
 {
     int fds[KEELSON_PORTS + 1];
-    const struct share *share = share_of(process);
-    ASSERT(share != NULL);
-    if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != h->keeper)
+    const struct socket_range *socket_range = socket_range_of(process);
+    ASSERT(socket_range != NULL);
+    if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != h->parent_pid)
         _exit(126); /* who would have ended this process has ended already */
-    memcpy(fds, h->sockets + share->first, share->count * sizeof fds[0]);
-    fds[share->count] = h->lock; /* no socket: it only stays open */
-    sockets_hand(fds, share->count + 1);
+    memcpy(fds, h->sockets + socket_range->first, socket_range->count * sizeof fds[0]);
+    fds[socket_range->count] = h->lock; /* no socket: it only stays open */
+    sockets_pass(fds, socket_range->count + 1);
 }

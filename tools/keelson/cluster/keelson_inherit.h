@@ -6,22 +6,22 @@
 #include "tools/keelson/cluster/keelson_plan.h"
 
 /* What the processes of an ephemeral cluster inherit. */
-struct handed {
+struct inherited {
     int sockets[KEELSON_PORTS];
-    int lock;   /* on the cluster's directory */
-    int keeper; /* ID of the process whose exit kills them */
+    int lock;       /* on the cluster's directory */
+    int parent_pid; /* ID of the process whose exit kills them */
 };
 
 /* The range of `sockets` that one process inherits. */
-struct share {
+struct socket_range {
     const char *process;
     unsigned first, count;
 };
 
-const struct share *share_of(const char *process); /* NULL: the process inherits no socket */
+const struct socket_range *socket_range_of(const char *process); /* NULL: the process inherits no socket */
 /* A child calls this last before exec. It exits if its parent has already exited. */
-void handed_take(const struct handed *h, const char *process);
+void inherited_take(const struct inherited *h, const char *process);
 /* Passes listening sockets to the program that this process executes next. */
-void sockets_hand(const int *fds, size_t count);
+void sockets_pass(const int *fds, size_t count);
 
 #endif

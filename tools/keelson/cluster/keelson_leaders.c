@@ -10,33 +10,33 @@
 #include "raftstore/client.h"
 #include "tools/keelson/cluster/keelson_files.h"
 
-#define ASK_MS 2000
+#define REQUEST_MS 2000
 
-struct asking;
+struct batch;
 
-struct store_question {
-    struct asking *asking;
+struct store_request {
+    struct batch *batch;
     const struct member *member;
     struct store_client *client;
     struct store_call call;
     uint64_t term; /* in which it leads; 0: it does not */
 };
 
-struct lease_question {
-    struct asking *asking;
+struct lease_request {
+    struct batch *batch;
     struct http_call call;
     char url[192], *name; /* of the holder */
     size_t name_size;
 };
 
-struct asking {
+struct batch {
     struct uv_env *uv;
     unsigned open; /* questions; then clients that are being closed */
-    struct store_question stores[KEELSON_MASTERS_MAX];
-    struct lease_question leases[2];
+    struct store_request stores[KEELSON_MASTERS_MAX];
+    struct lease_request leases[2];
 };
 
-static void over(struct asking *a)
+static void over(struct batch *a)
 {
     if (--a->open == 0)
         uv_env_stop(a->uv);
@@ -44,31 +44,31 @@ static void over(struct asking *a)
 
 static void client_closed(void *arg) { over(arg); }
 
-static void store_answered(struct store_call *call, int status, const struct err *why)
+static void store_responded(struct store_call *call, int status, const struct err *why)
 {
-    struct store_question *q = container_of(call, struct store_question, call);
+    struct store_request *q = container_of(call, struct store_request, call);
     (void)why; /* who does not answer does not lead */
     if (status == 0 && call->status.role == STORE_LEADER)
         q->term = call->header.term;
-    over(q->asking);
+    over(q->batch);
 }
 
-static void ask_store(struct asking *a, struct store_question *q, const struct member *m, struct tls *tls)
+static void ask_store(struct batch *a, struct store_request *q, const struct member *m, struct tls *tls)
 {
     char address[64];
     const char *endpoint = address;
     plan_store_address(m, address, sizeof address);
-    *q = (struct store_question){.asking = a, .member = m, .call = {.done = store_answered}};
+    *q = (struct store_request){.batch = a, .member = m, .call = {.done = store_responded}};
     q->client = store_client_new(
         uv_env_env(a->uv),
         &(struct store_client_options){.endpoints = &endpoint, .endpoint_count = 1, .pinned = true, .tls = tls});
     a->open++;
-    store_status(q->client, &q->call, ASK_MS);
+    store_status(q->client, &q->call, REQUEST_MS);
 }
 
-static void lease_answered(struct http_call *call, int status, const struct err *why)
+static void lease_responded(struct http_call *call, int status, const struct err *why)
 {
-    struct lease_question *q = call->data;
+    struct lease_request *q = call->data;
     struct json_doc *d = json_doc_new();
     struct json *lease;
     (void)why;
@@ -77,24 +77,24 @@ static void lease_answered(struct http_call *call, int status, const struct err 
     json_doc_free(d);
     buf_release(&call->response);
     buf_release(&call->content_type);
-    over(q->asking);
+    over(q->batch);
 }
 
-static void ask_lease(struct asking *a, struct lease_question *q, const struct cluster *c, const char *lease,
+static void ask_lease(struct batch *a, struct lease_request *q, const struct cluster *c, const char *lease,
                       struct tls *tls)
 {
     char endpoint[64];
     plan_endpoint(c, endpoint, sizeof endpoint);
     (void)snprintf(q->url, sizeof q->url, "https://%s/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/%s",
                    endpoint, lease);
-    q->asking = a;
+    q->batch = a;
     q->call = (struct http_call){
-        .method = "GET", .url = q->url, .tls = tls, .timeout_ms = ASK_MS, .done = lease_answered, .data = q};
+        .method = "GET", .url = q->url, .tls = tls, .timeout_ms = REQUEST_MS, .done = lease_responded, .data = q};
     a->open++;
     http_call_start(&uv_env_env(a->uv)->http, &q->call);
 }
 
-static void close_clients(struct asking *a)
+static void close_clients(struct batch *a)
 {
     for (size_t i = 0; i < ARRAY_LEN(a->stores); i++) {
         if (a->stores[i].client == NULL)
@@ -108,7 +108,7 @@ static void close_clients(struct asking *a)
 
 void leaders_find(const struct cluster *c, struct leaders *ret)
 {
-    struct asking a = {.uv = uv_env_new("keelson", LOG_ERROR + 1)};
+    struct batch a = {.uv = uv_env_new("keelson", LOG_ERROR + 1)};
     struct tls *store = cluster_identity(c, "store-ca", "store-client", NULL),
                *admin = cluster_identity(c, "ca", "admin", NULL);
     uint64_t term = 0;

@@ -8,20 +8,20 @@
 #include "raftstore/client.h"
 #include "tools/keelson/cluster/keelson_files.h"
 
-#define ASK_MS 2000
+#define REQUEST_MS 2000
 #define CHANGE_MS 10000
 
-struct asking;
+struct batch;
 
-struct question {
-    struct asking *asking;
+struct request {
+    struct batch *batch;
     struct store_client *client;
     struct store_call call;
     int status;
     struct err err;
 };
 
-struct asking {
+struct batch {
     struct uv_env *uv;
     struct tls *tls;
     unsigned open;
@@ -29,28 +29,28 @@ struct asking {
 
 static void over(void *arg)
 {
-    struct asking *a = arg;
+    struct batch *a = arg;
     if (--a->open == 0)
         uv_env_stop(a->uv);
 }
 
-static void begin(struct asking *a, struct question *q, const char *address,
+static void begin(struct batch *a, struct request *q, const char *address,
                   void (*done)(struct store_call *call, int status, const struct err *why))
 {
-    *q = (struct question){.asking = a, .status = ERR_CANCELED, .call = {.done = done}};
+    *q = (struct request){.batch = a, .status = ERR_CANCELED, .call = {.done = done}};
     q->client = store_client_new(
         uv_env_env(a->uv),
         &(struct store_client_options){.endpoints = &address, .endpoint_count = 1, .pinned = true, .tls = a->tls});
     a->open++;
 }
 
-static void run(struct asking *a)
+static void run(struct batch *a)
 {
     if (a->open > 0)
         uv_env_run(a->uv, NULL, NULL);
 }
 
-static void end(struct asking *a, struct question *all, size_t count)
+static void end(struct batch *a, struct request *all, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         a->open++;
@@ -63,57 +63,57 @@ static void text_set(char *text, size_t size, struct slice s) { (void)snprintf(t
 
 /* --- all members, then each about itself --- */
 
-struct list_question {
-    struct question question;
+struct list_request {
+    struct request request;
     struct members_state *found;
 };
 
 static void listed(struct store_call *call, int status, const struct err *why)
 {
-    struct list_question *q = container_of(call, struct list_question, question.call);
-    q->question.status = status;
+    struct list_request *q = container_of(call, struct list_request, request.call);
+    q->request.status = status;
     if (status != 0)
-        q->question.err = *why;
+        q->request.err = *why;
     for (size_t i = 0; status == 0 && i < MIN(call->members.count, ARRAY_LEN(q->found->list)); i++) {
         const struct store_member *m = &call->members.members[i];
         struct member_state *s = &q->found->list[q->found->count++];
-        *s = (struct member_state){.id = m->id, .learns = !m->voter, .witness = m->witness};
+        *s = (struct member_state){.id = m->id, .is_learner = !m->voter, .witness = m->witness};
         text_set(s->name, sizeof s->name, m->name);
         text_set(s->address, sizeof s->address, m->client_address);
     }
-    over(q->question.asking);
+    over(q->request.batch);
 }
 
-struct state_question {
-    struct question question;
+struct state_request {
+    struct request request;
     struct member_state *member;
     uint64_t term, needed;
 };
 
-static void told(struct store_call *call, int status, const struct err *why)
+static void on_status(struct store_call *call, int status, const struct err *why)
 {
-    struct state_question *q = container_of(call, struct state_question, question.call);
+    struct state_request *q = container_of(call, struct state_request, request.call);
     (void)why; /* who does not answer is told as such */
     if (status == 0) {
-        q->member->answers = true;
+        q->member->responds = true;
         q->member->leads = call->status.role == STORE_LEADER;
         q->member->applied = call->status.applied_index;
         q->member->formats = call->status.formats_logged;
         q->term = call->header.term;
         q->needed = call->status.needed;
     }
-    over(q->question.asking);
+    over(q->request.batch);
 }
 
-static void look_at_each(struct asking *a, struct members_state *ret)
+static void look_at_each(struct batch *a, struct members_state *ret)
 {
-    struct state_question each[STORE_MEMBERS_MAX];
+    struct state_request each[STORE_MEMBERS_MAX];
     uint64_t most = 0;
     for (size_t i = 0; i < ret->count; i++) {
-        begin(a, &each[i].question, ret->list[i].address, told);
+        begin(a, &each[i].request, ret->list[i].address, on_status);
         each[i].member = &ret->list[i];
         each[i].term = each[i].needed = 0;
-        store_status(each[i].question.client, &each[i].question.call, ASK_MS);
+        store_status(each[i].request.client, &each[i].request.call, REQUEST_MS);
     }
     run(a);
     for (size_t i = 0; i < ret->count; i++) {
@@ -121,93 +121,93 @@ static void look_at_each(struct asking *a, struct members_state *ret)
         ret->needed = each[i].needed != 0 ? each[i].needed : ret->needed;
         most = MAX(most, ret->list[i].applied);
         a->open++;
-        store_client_close(each[i].question.client, over, a);
+        store_client_close(each[i].request.client, over, a);
     }
     run(a);
     for (size_t i = 0; i < ret->count; i++) { /* who was cut off may believe that it still leads, in an older term */
         ret->list[i].leads = ret->list[i].leads && each[i].term == ret->term;
-        ret->list[i].lag = ret->list[i].answers ? most - ret->list[i].applied : 0;
+        ret->list[i].lag = ret->list[i].responds ? most - ret->list[i].applied : 0;
     }
 }
 
-static int open_asking(const struct cluster *c, struct asking *ret, struct err *reterr)
+static int batch_open(const struct cluster *c, struct batch *ret, struct err *reterr)
 {
     *ret =
-        (struct asking){.tls = cluster_identity(c, "store-ca", c->witness ? "store-witness" : "store-client", reterr)};
+        (struct batch){.tls = cluster_identity(c, "store-ca", c->witness ? "store-witness" : "store-client", reterr)};
     if (ret->tls == NULL)
         return ERR_TLS;
     ret->uv = uv_env_new("keelson", LOG_ERROR + 1);
     return 0;
 }
 
-static void close_asking(struct asking *a)
+static void batch_close(struct batch *a)
 {
     uv_env_free(a->uv);
     tls_unref(a->tls);
 }
 
-int members_look(const struct cluster *c, struct members_state *ret, struct err *reterr)
+int members_fetch(const struct cluster *c, struct members_state *ret, struct err *reterr)
 {
-    struct asking a;
-    struct list_question q = {.found = ret};
+    struct batch a;
+    struct list_request q = {.found = ret};
     char own[80];
     *ret = (struct members_state){.count = 0};
-    int rv = open_asking(c, &a, reterr);
+    int rv = batch_open(c, &a, reterr);
     if (rv != 0)
         return rv;
     plan_store_address(&c->members[0], own, sizeof own);
-    begin(&a, &q.question, own, listed);
-    store_member_list(q.question.client, &q.question.call, true, ASK_MS);
+    begin(&a, &q.request, own, listed);
+    store_member_list(q.request.client, &q.request.call, true, REQUEST_MS);
     run(&a);
-    end(&a, &q.question, 1);
-    rv = q.question.status;
+    end(&a, &q.request, 1);
+    rv = q.request.status;
     if (rv == 0)
         look_at_each(&a, ret);
     else
-        (void)err_set(reterr, rv, "the store on this host: %s", q.question.err.message);
-    close_asking(&a);
+        (void)err_set(reterr, rv, "the store on this host: %s", q.request.err.message);
+    batch_close(&a);
     return rv;
 }
 
 /* --- one leaves, or a key is asked for --- */
 
-struct one_question {
-    struct question question;
+struct single_request {
+    struct request request;
     struct buf *found;
 };
 
-static void answered(struct store_call *call, int status, const struct err *why)
+static void responded(struct store_call *call, int status, const struct err *why)
 {
-    struct one_question *q = container_of(call, struct one_question, question.call);
-    q->question.status = status;
+    struct single_request *q = container_of(call, struct single_request, request.call);
+    q->request.status = status;
     if (status != 0)
-        q->question.err = *why;
+        q->request.err = *why;
     else if (q->found != NULL && call->txn.results[0].range.kv_count > 0)
         buf_append_slice(q->found, call->txn.results[0].range.kvs[0].value);
-    over(q->question.asking);
+    over(q->request.batch);
 }
 
-static int finish(struct asking *a, struct question *q, struct err *reterr)
+static int finish(struct batch *a, struct request *q, struct err *reterr)
 {
     run(a);
     end(a, q, 1);
-    close_asking(a);
+    batch_close(a);
     return q->status == 0 ? 0 : err_set(reterr, q->status, "%s", q->err.message);
 }
 
 int members_remove(const struct cluster *c, uint64_t id, struct err *reterr)
 {
-    struct asking a;
-    struct one_question q = {.found = NULL};
+    struct batch a;
+    struct single_request q = {.found = NULL};
     char own[80];
-    int rv = open_asking(c, &a, reterr);
+    int rv = batch_open(c, &a, reterr);
     if (rv != 0)
         return rv;
     plan_store_address(&c->members[0], own, sizeof own);
-    begin(&a, &q.question, own, answered);
-    store_member_change(q.question.client, &q.question.call,
+    begin(&a, &q.request, own, responded);
+    store_member_change(q.request.client, &q.request.call,
                         &(struct store_member_request){.verb = STORE_MEMBER_REMOVE, .id = id}, CHANGE_MS);
-    return finish(&a, &q.question, reterr);
+    return finish(&a, &q.request, reterr);
 }
 
 /* A witness has no keys, so it asks a master. */
@@ -217,9 +217,9 @@ static int find_keys(const struct cluster *c, char *ret, size_t size, struct err
     plan_store_address(&c->members[0], ret, size);
     if (!c->witness)
         return 0;
-    int rv = members_look(c, &s, reterr);
+    int rv = members_fetch(c, &s, reterr);
     for (size_t i = 0; rv == 0 && i < s.count; i++)
-        if (s.list[i].answers && !s.list[i].witness && !s.list[i].learns) {
+        if (s.list[i].responds && !s.list[i].witness && !s.list[i].is_learner) {
             (void)snprintf(ret, size, "%s", s.list[i].address);
             return 0;
         }
@@ -228,26 +228,26 @@ static int find_keys(const struct cluster *c, char *ret, size_t size, struct err
 
 int members_do(const struct cluster *c, const struct kv_op *op, struct buf *ret_value, struct err *reterr)
 {
-    struct asking a;
-    struct one_question q = {.found = op->kind == KV_OP_RANGE ? ret_value : NULL};
+    struct batch a;
+    struct single_request q = {.found = op->kind == KV_OP_RANGE ? ret_value : NULL};
     char address[80];
     int rv = find_keys(c, address, sizeof address, reterr);
     if (rv == 0)
-        rv = open_asking(c, &a, reterr);
+        rv = batch_open(c, &a, reterr);
     if (rv != 0)
         return rv;
-    begin(&a, &q.question, address, answered);
-    store_txn(q.question.client, &q.question.call, &(struct kv_txn){.success = op, .success_count = 1}, CHANGE_MS);
-    return finish(&a, &q.question, reterr);
+    begin(&a, &q.request, address, responded);
+    store_txn(q.request.client, &q.request.call, &(struct kv_txn){.success = op, .success_count = 1}, CHANGE_MS);
+    return finish(&a, &q.request, reterr);
 }
 
 const char *member_role(const struct member_state *m)
 {
-    return !m->answers  ? "no answer"
-           : m->leads   ? "leader"
-           : m->learns  ? "joining"
-           : m->witness ? "witness"
-                        : "follower";
+    return !m->responds    ? "no answer"
+           : m->leads      ? "leader"
+           : m->is_learner ? "joining"
+           : m->witness    ? "witness"
+                           : "follower";
 }
 
 const char *member_needed(const struct members_state *s)

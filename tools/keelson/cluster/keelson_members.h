@@ -11,7 +11,7 @@
 struct member_state {
     uint64_t id;
     char name[64], address[64]; /* address: for clients */
-    bool answers, leads, learns;
+    bool responds, leads, is_learner;
     bool witness;          /* it votes and stores the log, keeps no state, and runs nothing but a store */
     uint64_t applied, lag; /* entries; lag: behind the one that has most */
     uint64_t formats;      /* the newest generation that its log may hold (docs/internals/formats.md) */
@@ -25,7 +25,7 @@ struct members_state {
 };
 
 /* ERR_UNAVAILABLE: the master on this host does not answer. */
-int members_look(const struct cluster *c, struct members_state *ret, struct err *reterr);
+int members_fetch(const struct cluster *c, struct members_state *ret, struct err *reterr);
 const char *member_role(const struct member_state *m);    /* "leader", … */
 const char *member_needed(const struct members_state *s); /* its name; NULL: nobody is */
 int members_remove(const struct cluster *c, uint64_t id, struct err *reterr);

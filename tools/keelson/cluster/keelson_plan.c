@@ -14,9 +14,9 @@
 enum port { PORT_API, PORT_PEER, PORT_CLIENT, PORT_STORE_HTTP, PORT_CONTROLLERS, PORT_SCHEDULER };
 static const unsigned ports[KEELSON_PORTS] = {6443, 2380, 2379, 2381, 10257, 10259};
 
-void plan_tag(const char *folder, char tag[8])
+void plan_tag(const char *directory, char tag[8])
 {
-    (void)snprintf(tag, 8, "%06llx", (unsigned long long)(hash_bytes(slice_str(folder)) & 0xffffff));
+    (void)snprintf(tag, 8, "%06llx", (unsigned long long)(hash_bytes(slice_str(directory)) & 0xffffff));
 }
 
 int plan_subnet(const char *tag, struct slice routes, unsigned *ret, struct err *reterr)
@@ -86,12 +86,12 @@ void plan_host(struct cluster *c, bool master, bool node, const char *address, u
                 {c->witness, MEMBER_WITNESS, "witness", address},
                 {true, MEMBER_BALANCE, "balance", "127.0.0.1"}};
     c->installed = true;
-    c->certificate_s = CERTIFICATE_S_USUAL;
-    c->backup_s = BACKUP_S_USUAL;
+    c->certificate_s = CERTIFICATE_S_DEFAULT;
+    c->backup_s = BACKUP_S_DEFAULT;
     if (address[0] != '\0') /* else it is told by cluster.json */
         c->ipv6 = strchr(address, ':') != NULL;
     if (c->pod_network[0] == '\0')
-        (void)snprintf(c->pod_network, sizeof c->pod_network, c->ipv6 ? POD_NETWORK_IPV6 : POD_NETWORK_USUAL);
+        (void)snprintf(c->pod_network, sizeof c->pod_network, c->ipv6 ? POD_NETWORK_IPV6 : POD_NETWORK_DEFAULT);
     c->masters = master;
     c->nodes = node;
     c->member_count = 0;
@@ -147,7 +147,7 @@ const char *plan_dns_address(const struct cluster *c) { return c->ipv6 ? KEELSON
 void plan_cgroup(const struct cluster *c, const struct member *m, char *text, size_t size)
 {
     if (c->installed) { /* one host, unless others are played on it */
-        bool usual = strcmp(c->folder, KEELSON_STATE_DIR) == 0;
+        bool usual = strcmp(c->directory, KEELSON_STATE_DIR) == 0;
         (void)snprintf(text, size, "keelson%s%s", usual ? "" : "-", usual ? "" : c->tag);
         return;
     }
@@ -209,7 +209,7 @@ static void arg(struct process_plan *p, const char *format, ...)
 static void flag_file(struct process_plan *p, const char *flag, const struct cluster *c, const char *file)
 {
     arg(p, "--%s", flag);
-    arg(p, "%s/pki/%s", c->folder, file);
+    arg(p, "%s/pki/%s", c->directory, file);
 }
 
 /* "https://a:6443,https://b:6443", or with ids before each: "id=a:2380,…" */
@@ -255,7 +255,7 @@ static void flag_apiservers(struct process_plan *p, const struct cluster *c)
 }
 
 /* "{master}" in a word is the master's name: for files that each process needs of its own. */
-static void more_words(struct process_plan *p, const struct member *m, const char *words)
+static void extra_arguments(struct process_plan *p, const struct member *m, const char *words)
 {
     static const char place[] = "{master}";
     for (struct slice rest = slice_str(words); rest.size > 0 && p->argc < KEELSON_ARGS_MAX - 1;) {
@@ -287,7 +287,7 @@ static void plan_raftstore(const struct cluster *c, const struct member *m, stru
     flag_address(p, "listen-client", m->address, port_of(m, PORT_CLIENT));
     flag_address(p, "listen-http", "127.0.0.1", port_of(m, PORT_STORE_HTTP));
     arg(p, "--data");
-    arg(p, "%s/data/%s/store", c->folder, m->name);
+    arg(p, "%s/data/%s/store", c->directory, m->name);
     flag_file(p, "ca", c, "store-ca.crt");
     (void)snprintf(file, sizeof file, "store-%s.crt", m->name);
     flag_file(p, "cert", c, file);
@@ -300,21 +300,21 @@ static void plan_raftstore(const struct cluster *c, const struct member *m, stru
     arg(p, "--roles"); /* clients: the apiservers, rsctl of who keeps the cluster, and a witness that gets new
                           authorities */
     arg(p,
-        "o:keelson:store-members=member,o:keelson:store-members=readwrite:" EXCHANGE_KEYS
+        "o:keelson:store-members=member,o:keelson:store-members=readwrite:" ROTATION_KEYS
         ",o:keelson:store-clients=readwrite,o:keelson:store-clients=maintenance%s%s",
         c->store_roles[0] == '\0' ? "" : ",", c->store_roles);
     if (c->exists && c->stores[0] == '\0')
         arg(p, "--existing");
     if (m->kind == MEMBER_WITNESS)
         arg(p, "--witness");
-    if (c->handed != NULL) { /* gone with its cluster anyway, and often in memory */
+    if (c->inherited != NULL) { /* gone with its cluster anyway, and often in memory */
         arg(p, "--unsafe-no-fsync");
         arg(p, "--segment-bytes");
         arg(p, "1m");
         arg(p, "--space-floor");
         arg(p, "16m");
     }
-    more_words(p, m, c->store_arguments);
+    extra_arguments(p, m, c->store_arguments);
 }
 
 static void plan_apiserver(const struct cluster *c, const struct member *m, struct process_plan *p)
@@ -352,7 +352,7 @@ static void plan_apiserver(const struct cluster *c, const struct member *m, stru
         arg(p, "--shutdown-delay-duration"); /* two looks of every host's relay */
         arg(p, "500ms");
     }
-    more_words(p, m, c->apiserver_arguments);
+    extra_arguments(p, m, c->apiserver_arguments);
 }
 
 static void plan_client(const struct cluster *c, const struct member *m, struct process_plan *p, const char *user,
@@ -393,7 +393,7 @@ static void plan_nodeagent(const struct cluster *c, const struct member *m, stru
     (void)snprintf(file, sizeof file, "kubelet-%s.key", m->name);
     flag_file(p, "server-key", c, file);
     arg(p, "--root");
-    arg(p, "%s/data/%s", c->folder, m->name);
+    arg(p, "%s/data/%s", c->directory, m->name);
     arg(p, "--pod-cidr");
     if (c->installed)
         arg(p, "%s", c->pod_cidr);
@@ -423,9 +423,9 @@ static void plan_nodeagent(const struct cluster *c, const struct member *m, stru
 static void flag_identity(struct process_plan *p, const struct cluster *c, const char *name)
 {
     arg(p, "--cert");
-    arg(p, "%s/pki/%s.crt", c->folder, name);
+    arg(p, "%s/pki/%s.crt", c->directory, name);
     arg(p, "--key");
-    arg(p, "%s/pki/%s.key", c->folder, name);
+    arg(p, "%s/pki/%s.key", c->directory, name);
 }
 
 static void plan_netproxy(const struct cluster *c, const struct member *m, struct process_plan *p)
@@ -482,7 +482,7 @@ static void plan_ingress(const struct cluster *c, const struct member *m, struct
     flag_identity(p, c, !c->installed || c->own_identities ? "ingress" : "node");
     flag_address(p, "listen-http", m->address, 10254);
     arg(p, "--state");
-    arg(p, "%s/data/%s/ingress", c->folder, m->name);
+    arg(p, "%s/data/%s/ingress", c->directory, m->name);
     if (c->ipv6) {
         arg(p, "--address");
         arg(p, "::");
@@ -491,7 +491,7 @@ static void plan_ingress(const struct cluster *c, const struct member *m, struct
         arg(p, "--node-selector");
         arg(p, KEELSON_INGRESS_LABEL);
     }
-    more_words(p, m, c->ingress_arguments);
+    extra_arguments(p, m, c->ingress_arguments);
 }
 
 static void plan_balance(const struct cluster *c, const struct member *m, struct process_plan *p)
@@ -509,11 +509,11 @@ static void plan_balance(const struct cluster *c, const struct member *m, struct
         arg(p, "--targets");
         arg(p, "%s", c->apiservers);
         arg(p, "--learned");
-        arg(p, "%s/apiservers", c->folder);
+        arg(p, "%s/apiservers", c->directory);
     } else {
         flag_list(p, "targets", c, PORT_API, false, "");
         arg(p, "--resting");
-        arg(p, KEELSON_RESTING, c->folder);
+        arg(p, KEELSON_DRAINING_FILE, c->directory);
     }
     flag_file(p, "ca", c, "ca.crt");
     flag_identity(p, c, borrows ? "node" : "balance");
@@ -588,7 +588,7 @@ size_t plan_processes(const struct cluster *c, const struct member *m, struct pr
             struct process_plan *keeper = begin(c, ret, &n, "keeper", "keelson");
             arg(keeper, "keep");
             arg(keeper, "--dir");
-            arg(keeper, "%s", c->folder);
+            arg(keeper, "%s", c->directory);
         }
     } else if (m->kind == MEMBER_WITNESS) {
         plan_raftstore(c, m, begin(c, ret, &n, "raftstore", "raftstore"));
@@ -633,7 +633,7 @@ void plan_print(const struct cluster *c, struct buf *out)
     struct json_doc *d = json_doc_new();
     struct json *object = json_new_object(d), *members = json_new_array(d);
     json_set_int(d, object, "format", 1);
-    json_set_str(d, object, "folder", c->folder);
+    json_set_str(d, object, "folder", c->directory);
     json_set_str(d, object, "programs", c->programs);
     json_set_str(d, object, "images", c->images);
     json_set_str(d, object, "id", c->id);
@@ -688,7 +688,7 @@ static bool text_take(const struct json *object, const char *key, char *text, si
 
 bool pod_network_is(const char *text)
 {
-    static const char *const all[] = {POD_NETWORK_USUAL, "routes", "vxlan", "wireguard", "none"};
+    static const char *const all[] = {POD_NETWORK_DEFAULT, "routes", "vxlan", "wireguard", "none"};
     for (size_t i = 0; i < ARRAY_LEN(all); i++)
         if (strcmp(text, all[i]) == 0)
             return true;
@@ -699,8 +699,8 @@ static bool host_take(const struct json *installed, struct cluster *c)
 {
     c->exists = json_bool_at(installed, "exists", false);
     c->units = json_bool_at(installed, "units", false);
-    const int64_t valid_s = json_int_at(installed, "certificateSeconds", CERTIFICATE_S_USUAL);
-    const int64_t backup_s = json_int_at(installed, "backupSeconds", BACKUP_S_USUAL);
+    const int64_t valid_s = json_int_at(installed, "certificateSeconds", CERTIFICATE_S_DEFAULT);
+    const int64_t backup_s = json_int_at(installed, "backupSeconds", BACKUP_S_DEFAULT);
     c->certificate_s = (unsigned)valid_s;
     c->backup_s = (unsigned)backup_s;
     return valid_s >= CERTIFICATE_S_MIN && valid_s <= CERTIFICATE_S_MAX &&
@@ -757,23 +757,23 @@ int plan_parse(struct slice text, struct cluster *c, struct err *reterr)
             rv = plan_members(c, (unsigned)json_int_at(object, "masters", 0), (unsigned)json_int_at(object, "nodes", 0),
                               ids, reterr);
     }
-    if (rv == 0 &&
-        (!text_take(object, "folder", c->folder, sizeof c->folder) || !text_take(object, "id", c->id, sizeof c->id) ||
-         !text_take(object, "programs", c->programs, sizeof c->programs) ||
-         !text_take(object, "images", c->images, sizeof c->images) ||
-         (json_get(object, "storeRoles") != NULL &&
-          !text_take(object, "storeRoles", c->store_roles, sizeof c->store_roles)) ||
-         (json_get(object, "storeArguments") != NULL &&
-          !text_take(object, "storeArguments", c->store_arguments, sizeof c->store_arguments)) ||
-         (json_get(object, "apiserverArguments") != NULL &&
-          !text_take(object, "apiserverArguments", c->apiserver_arguments, sizeof c->apiserver_arguments)) ||
-         (json_get(object, "ingressArguments") != NULL &&
-          !text_take(object, "ingressArguments", c->ingress_arguments, sizeof c->ingress_arguments)) ||
-         (c->installed && !host_take(json_get(object, "installed"), c)) ||
-         !members_take(json_get(object, "members"), c)))
+    if (rv == 0 && (!text_take(object, "folder", c->directory, sizeof c->directory) ||
+                    !text_take(object, "id", c->id, sizeof c->id) ||
+                    !text_take(object, "programs", c->programs, sizeof c->programs) ||
+                    !text_take(object, "images", c->images, sizeof c->images) ||
+                    (json_get(object, "storeRoles") != NULL &&
+                     !text_take(object, "storeRoles", c->store_roles, sizeof c->store_roles)) ||
+                    (json_get(object, "storeArguments") != NULL &&
+                     !text_take(object, "storeArguments", c->store_arguments, sizeof c->store_arguments)) ||
+                    (json_get(object, "apiserverArguments") != NULL &&
+                     !text_take(object, "apiserverArguments", c->apiserver_arguments, sizeof c->apiserver_arguments)) ||
+                    (json_get(object, "ingressArguments") != NULL &&
+                     !text_take(object, "ingressArguments", c->ingress_arguments, sizeof c->ingress_arguments)) ||
+                    (c->installed && !host_take(json_get(object, "installed"), c)) ||
+                    !members_take(json_get(object, "members"), c)))
         rv = err_set(reterr, ERR_CORRUPT, "a field is missing or wrong");
     if (rv == 0)
-        plan_tag(c->folder, c->tag);
+        plan_tag(c->directory, c->tag);
     else
         rv = err_wrap(reterr, ERR_CORRUPT, "cluster.json is damaged (remove the folder after ending what runs)");
     json_doc_free(d);
@@ -787,7 +787,7 @@ static void put_base64(struct buf *out, const char *key, struct slice bytes)
     buf_append_char(out, '\n');
 }
 
-void plan_authority(struct slice ca, struct buf *out) { put_base64(out, "certificate-authority-data", ca); }
+void plan_ca_line(struct slice ca, struct buf *out) { put_base64(out, "certificate-authority-data", ca); }
 
 void plan_kubeconfig(const struct kubeconfig *k, struct buf *out)
 {
@@ -795,7 +795,7 @@ void plan_kubeconfig(const struct kubeconfig *k, struct buf *out)
                "apiVersion: v1\nkind: Config\ncurrent-context: keelson\nclusters:\n- name: keelson\n  cluster:\n"
                "    server: https://%s\n",
                k->endpoint);
-    plan_authority(k->ca, out);
+    plan_ca_line(k->ca, out);
     buf_printf(out, "users:\n- name: \"%s\"\n  user:\n", k->user);
     put_base64(out, "client-certificate-data", k->certificate);
     put_base64(out, "client-key-data", k->key);
@@ -809,7 +809,7 @@ void plan_rsctl_env(const struct cluster *c, struct buf *out)
     buf_printf(out,
                "\nexport RSCTL_CACERT='%s/pki/store-ca.crt'\nexport RSCTL_CERT='%s/pki/store-client.crt'\n"
                "export RSCTL_KEY='%s/pki/store-client.key'\n",
-               c->folder, c->folder, c->folder);
+               c->directory, c->directory, c->directory);
     buf_printf(out, "case \":$PATH:\" in *':%s:'*) ;; *) export PATH=\"$PATH\":'%s' ;; esac\n", c->programs,
                c->programs);
 }

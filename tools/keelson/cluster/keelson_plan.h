@@ -29,12 +29,12 @@ struct member {
     unsigned port_base; /* without root: first of its ports; else 0 */
 };
 
-struct handed;
+struct inherited;
 
-#define KEELSON_RESTING "%s/pids/resting" /* in a cluster's folder: names the apiserver that is about to end */
+#define KEELSON_DRAINING_FILE "%s/pids/resting" /* in a cluster's folder: names the apiserver that is about to end */
 
 struct cluster {
-    char folder[512];          /* absolute */
+    char directory[512];       /* absolute */
     char programs[512];        /* folder of the binaries */
     char images[512];          /* OCI layout with the demo images */
     char tag[8];               /* six hex digits from the folder's name */
@@ -73,9 +73,9 @@ struct cluster {
     unsigned certificate_s;   /* how long new certificates are valid */
     unsigned backup_s;        /* between two backups; 0: none */
     char backup_command[512]; /* which copies one elsewhere: {} stands for its file; "" for none */
-    const struct handed
-        *handed;      /* keelson_ephemeral.c: what its processes inherit, and with whom they end; else NULL */
-    int relay_socket; /* keelson_relay.c: which the next relay listens on; 0: it makes its own */
+    const struct inherited
+        *inherited;      /* keelson_ephemeral.c: what its processes inherit, and with whom they end; else NULL */
+    int balancer_socket; /* keelson_upgrade_balance.c: which the next relay listens on; 0: it makes its own */
 };
 
 #define KEELSON_POD_NETWORK "10.244.0.0/16"
@@ -100,7 +100,7 @@ struct process_plan {
     size_t argc;
 };
 
-void plan_tag(const char *folder, char tag[8]);
+void plan_tag(const char *directory, char tag[8]);
 /* The first free x at or after one derived from `tag`, where `routes` is the text of the machine's routes and
  * addresses, of both families. ERR_NO_SPACE when all are taken. */
 int plan_subnet(const char *tag, struct slice routes, unsigned *ret, struct err *reterr);
@@ -135,7 +135,7 @@ void plan_store_address(const struct member *m, char *text, size_t size); /* for
 void plan_api_address(const struct member *m, char *text, size_t size);   /* of a master's apiserver */
 void plan_print(const struct cluster *c, struct buf *out);                /* cluster.json */
 int plan_parse(struct slice text, struct cluster *c, struct err *reterr); /* ERR_CORRUPT */
-void plan_authority(struct slice ca, struct buf *out);                    /* its line in a kubeconfig */
+void plan_ca_line(struct slice ca, struct buf *out);                      /* its line in a kubeconfig */
 void plan_rsctl_env(const struct cluster *c, struct buf *out);
 
 #endif

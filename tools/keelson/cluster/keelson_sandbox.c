@@ -58,7 +58,7 @@ struct copier {
 /* Processes reload a file when its inode changes, so an equal one is left alone. */
 static const char *put_copy(struct copier *k, const char *original, struct slice content)
 {
-    const char *pki = arena_printf(&k->texts, "%s/pki", k->c->folder), *name = strrchr(original, '/') + 1;
+    const char *pki = arena_printf(&k->texts, "%s/pki", k->c->directory), *name = strrchr(original, '/') + 1;
     const char *path = slice_is(slice_of(original, (size_t)(name - 1 - original)), pki)
                            ? arena_printf(&k->texts, RUN_DIRECTORY "/%s/%s", k->sandbox->process, name)
                            : arena_printf(&k->texts, RUN_DIRECTORY "/%s/%016llx-%.200s", k->sandbox->process,
@@ -74,7 +74,7 @@ static const char *put_copy(struct copier *k, const char *original, struct slice
 static bool read_input(const struct copier *k, const char *path, struct buf *out)
 {
     struct stat st;
-    return (k->sandbox->foreign_files || slice_has_prefix(slice_str(path), slice_str(k->c->folder))) &&
+    return (k->sandbox->foreign_files || slice_has_prefix(slice_str(path), slice_str(k->c->directory))) &&
            !slice_has_prefix(slice_str(path), SLICE("/var/log/")) && stat(path, &st) == 0 && S_ISREG(st.st_mode) &&
            st.st_size < COPY_BYTES_MAX && text_file_read(path, out, NULL) == 0;
 }
@@ -125,7 +125,7 @@ static const char *copy_kubeconfig(struct copier *k, const char *path)
 
 static const char *learned_path(struct copier *k)
 {
-    return arena_printf(&k->texts, "%s/data/balance/apiservers", k->c->folder);
+    return arena_printf(&k->texts, "%s/data/balance/apiservers", k->c->directory);
 }
 
 /* The value of a flag as the process gets it. */
@@ -135,7 +135,7 @@ static const char *copy_value(struct copier *k, struct slice flag, const char *v
         return learned_path(k);
     if (value[0] == '-' || strpbrk(value, "/.") == NULL)
         return value;
-    const char *path = absolute(k, slice_str(k->c->folder), value);
+    const char *path = absolute(k, slice_str(k->c->directory), value);
     const bool kubeconfig = flag.size > 0 && memmem(flag.data, flag.size, "webhook-config-file", 19) != NULL;
     const char *copy = kubeconfig ? copy_kubeconfig(k, path) : copy_file(k, path);
     return copy == path ? value : copy;
@@ -208,7 +208,7 @@ int sandboxes_refresh(const struct cluster *c, struct err *reterr)
 static int give_directory(const char *path, unsigned mode, const char *user, struct err *reterr)
 {
     char *inside = mem_printf("%s/.", path), *owner = mem_printf("%s:", user);
-    int rv = folder_make(path, mode, reterr);
+    int rv = directory_make(path, mode, reterr);
     if (rv == 0)
         rv = host_run(reterr, "chown", "-R", "-h", owner, inside, NULL);
     mem_free(inside);
@@ -220,8 +220,8 @@ static int give_directory(const char *path, unsigned mode, const char *user, str
  * `keelson recover` look. Both replace or remove the link when they change a file. */
 static int move_learned_file(const struct cluster *c, const char *name, struct err *reterr)
 {
-    char *link = mem_printf("%s/%s", c->folder, name), *target = mem_printf("data/balance/%s", name);
-    char *file = mem_printf("%s/%s", c->folder, target);
+    char *link = mem_printf("%s/%s", c->directory, name), *target = mem_printf("data/balance/%s", name);
+    char *file = mem_printf("%s/%s", c->directory, target);
     struct stat st;
     const bool exists = lstat(link, &st) == 0;
     int rv = 0;
@@ -237,15 +237,15 @@ static int move_learned_file(const struct cluster *c, const char *name, struct e
 
 static int prepare_data(const struct cluster *c, const struct member *m, const struct sandbox *s, struct err *reterr)
 {
-    char *data = mem_printf("%s/data/%s", c->folder, m->name);
+    char *data = mem_printf("%s/data/%s", c->directory, m->name);
     char *own = mem_printf("%s/%s", data, strcmp(s->process, "ingress") == 0 ? "ingress" : "store");
-    int rv = folder_make(data, 0755, reterr);
+    int rv = directory_make(data, 0755, reterr);
     if (rv == 0 && strcmp(s->process, "raftstore") == 0) {
         rv = give_directory(own, 0700, s->user, reterr);
     } else if (rv == 0 && strcmp(s->process, "ingress") == 0) {
         rv = give_directory(own, 0700, s->user, reterr);
         if (rv == 0)
-            rv = folder_make(RUN_DIRECTORY "/ingress/empty", 0500, reterr); /* HAProxy's root without Landlock */
+            rv = directory_make(RUN_DIRECTORY "/ingress/empty", 0500, reterr); /* HAProxy's root without Landlock */
     } else if (rv == 0 && strcmp(s->process, "balance") == 0) {
         rv = move_learned_file(c, "apiservers", reterr);
         if (rv == 0)
@@ -265,7 +265,7 @@ static int add_drop_in(const char *process, const char *name, const char *text, 
 {
     char *directory = mem_printf(DROP_IN_DIRECTORY, process), *path = mem_printf("%s/%s", directory, name);
     const bool needed = access(path, F_OK) != 0;
-    int rv = needed ? folder_make(directory, 0755, reterr) : 0;
+    int rv = needed ? directory_make(directory, 0755, reterr) : 0;
     if (needed && rv == 0)
         rv = file_write(path, slice_str(text), 0644, reterr);
     mem_free(directory);
@@ -327,7 +327,7 @@ void sandboxes_uninstall(void)
         }
         mem_free(directory);
     }
-    folder_remove(RUN_DIRECTORY);
+    directory_remove(RUN_DIRECTORY);
 }
 
 /* --- a start --- */
@@ -338,8 +338,8 @@ static int make_directory(const char *path, const struct sandbox *s, struct err 
     const struct passwd *user = getpwnam(s->user);
     if (user == NULL)
         return err_set(reterr, ERR_NOT_FOUND, "the user %s does not exist: run systemd-sysusers", s->user);
-    folder_remove(path);
-    int rv = folder_make(path, 0700, reterr);
+    directory_remove(path);
+    int rv = directory_make(path, 0700, reterr);
     if (rv == 0 && (chown(path, 0, user->pw_gid) != 0 || chmod(path, S_ISGID | 0750) != 0))
         rv = err_set_errno(reterr, errno, "give %s to %s", path, s->user);
     return rv;
@@ -353,7 +353,7 @@ int sandbox_prepare(const struct cluster *c, const struct member *m, const struc
     struct buf arguments = {0};
     char *directory = mem_printf(RUN_DIRECTORY "/%s", p->name), *file = mem_printf("%s/arguments", directory);
     (void)umask(022);
-    int rv = folder_make(RUN_DIRECTORY, 0755, reterr);
+    int rv = directory_make(RUN_DIRECTORY, 0755, reterr);
     const int fd = lock();
     if (rv == 0)
         rv = make_directory(directory, s, reterr);
@@ -401,7 +401,7 @@ void sandbox_remove(const char *process)
 {
     char *directory = mem_printf(RUN_DIRECTORY "/%s", process);
     const int fd = lock();
-    folder_remove(directory);
+    directory_remove(directory);
     unlock(fd);
     mem_free(directory);
 }

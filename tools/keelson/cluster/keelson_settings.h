@@ -7,18 +7,18 @@
 
 #define CERTIFICATE_S_MIN 60
 #define CERTIFICATE_S_MAX (10 * 365 * 86400) /* as long as the authorities are */
-#define CERTIFICATE_S_USUAL (365 * 86400)
+#define CERTIFICATE_S_DEFAULT (365 * 86400)
 #define BACKUP_S_MIN 10
 #define BACKUP_S_MAX (365 * 86400)
-#define BACKUP_S_USUAL (6 * 3600)
+#define BACKUP_S_DEFAULT (6 * 3600)
 
-#define POD_NETWORK_USUAL "auto"
+#define POD_NETWORK_DEFAULT "auto"
 #define POD_NETWORK_IPV6 "routes" /* tunnels are between addresses of IPv4 */
 #define POD_NETWORK_HELP                                                                                               \
     "between hosts: auto (routes on one link, VXLAN elsewhere), routes, vxlan or wireguard; none: that of "            \
     "/etc/cni/net.d; the same on all"
 
-#define EXCHANGE_KEYS "keelson/exchange/" /* store prefix through which a witness takes part in a CA rotation */
+#define ROTATION_KEYS "keelson/exchange/" /* store prefix through which a witness takes part in a CA rotation */
 
 /* --- keelson_plan.c --- */
 bool pod_network_is(const char *text); /* one that there is */

@@ -26,8 +26,8 @@ static const struct part {
     {"scheduler", 10259, "HTTP", "127.0.0.1"},
 };
 
-static void put_folder(struct json_doc *d, struct json *spec, struct json *mounts, const char *name, const char *path,
-                       bool read_only)
+static void put_directory(struct json_doc *d, struct json *spec, struct json *mounts, const char *name,
+                          const char *path, bool read_only)
 {
     struct json *volume = json_new_object(d), *mount = json_new_object(d),
                 *from = json_ensure_object(d, volume, "hostPath");
@@ -77,10 +77,10 @@ static struct json *manifest(struct json_doc *d, const struct cluster *c, const 
     json_append(command, json_new_str(d, program));
     for (size_t i = 1; i < p->argc; i++)
         json_append(command, json_new_str(d, p->argv[i]));
-    (void)snprintf(pki, sizeof pki, "%s/pki", c->folder);
-    put_folder(d, spec, mounts, "pki", pki, true);
+    (void)snprintf(pki, sizeof pki, "%s/pki", c->directory);
+    put_directory(d, spec, mounts, "pki", pki, true);
     if (strcmp(part->name, "raftstore") == 0)
-        put_folder(d, spec, mounts, "data", data, false);
+        put_directory(d, spec, mounts, "data", data, false);
     json_set_str(d, container, "name", part->name);
     json_set_str(d, container, "image", IMAGE);
     json_set(d, container, "command", command);
@@ -92,10 +92,10 @@ static struct json *manifest(struct json_doc *d, const struct cluster *c, const 
 }
 
 /* A name of its own first, which the agent does not read: it never sees half a manifest. */
-static int manifest_write(const char *folder, const char *name, const struct json *pod, struct err *reterr)
+static int manifest_write(const char *directory, const char *name, const struct json *pod, struct err *reterr)
 {
     struct buf text = {0};
-    char *made = mem_printf("%s/.%s.new", folder, name), *path = mem_printf("%s/%s.json", folder, name);
+    char *made = mem_printf("%s/.%s.new", directory, name), *path = mem_printf("%s/%s.json", directory, name);
     json_print_pretty(pod, &text);
     int rv = file_write(made, buf_slice(&text), 0600, reterr);
     if (rv == 0 && rename(made, path) != 0)
@@ -110,21 +110,21 @@ int static_write(const struct cluster *c, const struct member *m, struct err *re
 {
     struct process_plan plans[KEELSON_PROCESSES_MAX];
     struct json_doc *d = json_doc_new();
-    char *data = mem_printf("%s/data/%s/store", c->folder, m->name),
-         *folder = mem_printf("%s/data/%s/manifests", c->folder, m->name);
+    char *data = mem_printf("%s/data/%s/store", c->directory, m->name),
+         *directory = mem_printf("%s/data/%s/manifests", c->directory, m->name);
     const size_t count = plan_master(c, m, plans);
     ASSERT(count == ARRAY_LEN(parts));
-    int rv = folder_make(data, 0700, reterr);
+    int rv = directory_make(data, 0700, reterr);
     if (rv == 0)
-        rv = folder_make(folder, 0700, reterr);
+        rv = directory_make(directory, 0700, reterr);
     for (size_t i = 0; i < count; i++) {
         ASSERT(strcmp(plans[i].name, parts[i].name) == 0);
         if (rv == 0)
-            rv = manifest_write(folder, parts[i].name, manifest(d, c, m, &plans[i], &parts[i], data), reterr);
+            rv = manifest_write(directory, parts[i].name, manifest(d, c, m, &plans[i], &parts[i], data), reterr);
         plan_release(&plans[i]);
     }
     mem_free(data);
-    mem_free(folder);
+    mem_free(directory);
     json_doc_free(d);
     return rv;
 }
@@ -138,12 +138,12 @@ int static_label(const struct cluster *c, struct err *reterr)
     plan_endpoint(c, address, sizeof address);
     struct api *a = api_open(&(struct api_options){.address = address, .tls = tls});
     struct json_doc *d = json_doc_new();
-    struct json *patch = json_new_object(d), *answer;
+    struct json *patch = json_new_object(d), *response;
     json_set_str(d, json_ensure_object(d, patch, "metadata.labels"), KEELSON_MASTER_ROLE, "");
     int rv = 0;
     for (size_t i = 0; rv == 0 && i < c->masters; i++) {
         char *path = kube_path("/api/v1/nodes/%s", c->members[i].name);
-        const int status = api_ask(a, "PATCH", path, patch, d, &answer, reterr);
+        const int status = api_request(a, "PATCH", path, patch, d, &response, reterr);
         rv = api_result(status, reterr);
         mem_free(path);
     }

@@ -17,10 +17,10 @@ static void unit_name(const char *process, char text[UNIT_SIZE])
     (void)snprintf(text, UNIT_SIZE, "keelson-%s.service", process);
 }
 
-bool units_wanted(const char *folder)
+bool units_wanted(const char *directory)
 {
     struct buf text = {0};
-    if (strcmp(folder, KEELSON_STATE_DIR) != 0 || access("/run/systemd/system", F_OK) != 0)
+    if (strcmp(directory, KEELSON_STATE_DIR) != 0 || access("/run/systemd/system", F_OK) != 0)
         return false;
     bool there = host_output(&text, NULL, "systemctl", "show", "-p", "LoadState", "--value",
                              "keelson-raftstore.service", NULL) == 0 &&

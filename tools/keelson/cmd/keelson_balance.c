@@ -29,8 +29,8 @@
 #define PROBE_TIMEOUT_MS 1000
 #define FAILURES_UNTIL_DEAD 2 /* of probes in a row that found nobody */
 #define CONNECTIONS_MAX 4096
-#define QUIET_MS 100 /* after an answer: nobody is waiting for one */
-#define TURNS_MIN 3  /* of a client that keeps its connection: the first two are the handshake and one request */
+#define QUIET_MS 100      /* after an answer: nobody is waiting for one */
+#define ROUND_TRIPS_MIN 3 /* of a client that keeps its connection: the first two are the handshake and one request */
 #define PENDING_BYTES_MAX (256 * 1024)
 #define CONNECT_TIMEOUT_MS 1000
 
@@ -54,10 +54,10 @@ struct pair {
     struct net_conn client, server;
     bool client_open, server_open, server_connected; /* not yet closed; connected */
     struct target *target;
-    uint64_t answered_ms; /* when the server said something last; 0: the client has spoken since */
-    unsigned turns;       /* so many times the client has spoken after an answer */
-    unsigned tried;       /* bit set of targets */
-    struct buf held;      /* from the client, before the server is there */
+    uint64_t responded_ms; /* when the server said something last; 0: the client has spoken since */
+    unsigned round_trips;  /* so many times the client has spoken after an answer */
+    unsigned tried;        /* bit set of targets */
+    struct buf held;       /* from the client, before the server is there */
     struct list link;
 };
 
@@ -67,9 +67,9 @@ struct balance {
     uint64_t epoch;      /* the newest that any target has had */
     struct timer learn, drain;
     unsigned learn_ms; /* until it is asked again: longer and longer while nothing changes */
-    struct http_call asking;
+    struct http_call learn_call;
     char learn_url[160];
-    bool asks;
+    bool learning;
     struct uv_env *uv;
     struct env *env;
     struct net_listener listeners[LISTENERS_MAX];
@@ -78,7 +78,7 @@ struct balance {
     struct tls_watch credentials;
     struct target targets[TARGETS_MAX];
     size_t target_count, connections;
-    unsigned turn;
+    unsigned next_target;
     bool closing;
 };
 
@@ -121,8 +121,8 @@ static void on_client_open(struct net_conn *c) { (void)c; } /* waits for its ser
 static void on_client_read(struct net_conn *c, struct slice bytes)
 {
     struct pair *p = c->data;
-    p->turns += p->turns == 0 || p->answered_ms != 0;
-    p->answered_ms = 0;
+    p->round_trips += p->round_trips == 0 || p->responded_ms != 0;
+    p->responded_ms = 0;
     if (p->server_connected) {
         forward(p, &p->client, &p->server, bytes);
         return;
@@ -164,7 +164,7 @@ static void on_server_open(struct net_conn *c)
 static void on_server_read(struct net_conn *c, struct slice bytes)
 {
     struct pair *p = c->data;
-    p->answered_ms = clock_monotonic_ms(&p->balance->env->clock);
+    p->responded_ms = clock_monotonic_ms(&p->balance->env->clock);
     if (p->client_open)
         forward(p, &p->server, &p->client, bytes);
 }
@@ -200,12 +200,12 @@ static const struct net_conn_callbacks server_callbacks = {
 static struct target *target_choose(struct balance *b, unsigned tried)
 {
     static const enum target_state order[] = {TARGET_READY, TARGET_UNKNOWN, TARGET_UNREADY, TARGET_DEAD};
-    unsigned turn = b->turn++;
+    unsigned next_target = b->next_target++;
     for (size_t o = 0; o < ARRAY_LEN(order); o++)
         for (size_t i = 0; i < b->target_count; i++) {
             if (b->epoch > 0 && (order[o] == TARGET_UNKNOWN || order[o] == TARGET_DEAD))
                 break;
-            size_t at = (turn + i) % b->target_count;
+            size_t at = (next_target + i) % b->target_count;
             if (b->targets[at].state == order[o] && (tried >> at & 1) == 0)
                 return &b->targets[at];
         }
@@ -259,7 +259,7 @@ static void cut(struct target *t)
 }
 
 /* Whoever works on a master says so before: it gets no new connections, and loses those that clients keep for later. */
-static bool rests(const struct target *t)
+static bool draining(const struct target *t)
 {
     struct buf text = {0};
     const char *file = t->balance->resting;
@@ -269,13 +269,14 @@ static bool rests(const struct target *t)
     return there;
 }
 
-static void let_go(struct target *t)
+static void close_idle(struct target *t)
 {
     const uint64_t now_ms = clock_monotonic_ms(&t->balance->env->clock);
     LIST_FOR_EACH(at, &t->pairs)
     {
         struct pair *p = container_of(at, struct pair, link);
-        if (p->server_connected && p->turns >= TURNS_MIN && p->answered_ms != 0 && now_ms - p->answered_ms >= QUIET_MS)
+        if (p->server_connected && p->round_trips >= ROUND_TRIPS_MIN && p->responded_ms != 0 &&
+            now_ms - p->responded_ms >= QUIET_MS)
             other_close(p, true);
     }
 }
@@ -289,7 +290,7 @@ static void state_set(struct target *t, enum target_state state)
     log_info(t->balance->env->log, "apiserver", "address=%s state=%s", t->address, texts[state]);
     if (state == TARGET_DEAD || state == TARGET_OBSOLETE)
         cut(t);
-    if (t->balance->learned != NULL && !t->balance->asks) {
+    if (t->balance->learned != NULL && !t->balance->learning) {
         t->balance->learn_ms = LEARN_MIN_MS;
         loop_timer_start(&t->balance->env->loop, &t->balance->learn, PROBE_MS);
     }
@@ -333,9 +334,9 @@ static void on_probed(struct http_call *call, int status, const struct err *why)
     }
     epoch_take(t, epoch);
     t->failures = status < 0 ? t->failures + 1 : 0;
-    const bool resting = rests(t);
+    const bool resting = draining(t);
     if (resting)
-        let_go(t);
+        close_idle(t);
     if (status == 0 && epoch < t->balance->epoch)
         state_set(t, TARGET_OBSOLETE);
     else if (status == 0)
@@ -384,12 +385,12 @@ static bool target_known(const struct balance *b, struct slice address)
 }
 
 /* One that has left stays a target, found dead, until this process starts anew: its address may come back. */
-static void learn(struct balance *b, struct slice answer)
+static void learn(struct balance *b, struct slice response)
 {
     struct json_doc *d = json_doc_new();
     struct json *endpoints = NULL;
     struct buf all = {0};
-    (void)json_parse(d, answer, &endpoints, NULL); /* no JSON names nobody */
+    (void)json_parse(d, response, &endpoints, NULL); /* no JSON names nobody */
     struct json_iterator i = json_iterate(json_get(json_element(json_get(endpoints, "subsets"), 0), "addresses"));
     while (json_next(&i)) {
         char address[80];
@@ -408,7 +409,7 @@ static void on_learned(struct http_call *call, int status, const struct err *why
 {
     struct balance *b = call->data;
     (void)why; /* nobody serves now */
-    b->asks = false;
+    b->learning = false;
     if (status == 0 && call->http_status == 200 && !b->closing)
         learn(b, buf_slice(&call->response));
     buf_release(&call->response);
@@ -428,14 +429,14 @@ static void on_learn(struct timer *timer)
     }
     (void)snprintf(b->learn_url, sizeof b->learn_url, "https://%s/api/v1/namespaces/default/endpoints/kubernetes",
                    t->address);
-    b->asks = true;
-    b->asking = (struct http_call){.method = "GET",
-                                   .url = b->learn_url,
-                                   .tls = b->tls,
-                                   .timeout_ms = PROBE_TIMEOUT_MS,
-                                   .done = on_learned,
-                                   .data = b};
-    http_call_start(&b->env->http, &b->asking);
+    b->learning = true;
+    b->learn_call = (struct http_call){.method = "GET",
+                                       .url = b->learn_url,
+                                       .tls = b->tls,
+                                       .timeout_ms = PROBE_TIMEOUT_MS,
+                                       .done = on_learned,
+                                       .data = b};
+    http_call_start(&b->env->http, &b->learn_call);
 }
 
 /* --- life --- */
@@ -457,8 +458,8 @@ static void on_signal(void *arg)
     for (size_t i = b->listening; i > 0; i--)
         net_listener_close(&b->env->net, &b->listeners[i - 1]);
     loop_timer_stop(&b->env->loop, &b->learn);
-    if (b->asks)
-        http_call_cancel(&b->env->http, &b->asking);
+    if (b->learning)
+        http_call_cancel(&b->env->http, &b->learn_call);
     for (size_t i = 0; i < b->target_count; i++) {
         loop_timer_stop(&b->env->loop, &b->targets[i].timer);
         if (b->targets[i].calling)

@@ -5,7 +5,7 @@
 #include "common/mem.h"
 #include "tools/keelson/cmd/keelson_decision.h"
 
-#define SCORES_TOLD 4 /* nodes; when there are fewer, no others could take the pod */
+#define SCORES_SHOWN 4 /* nodes; when there are fewer, no others could take the pod */
 
 static int64_t time_of(const struct json *event)
 {
@@ -74,15 +74,15 @@ static void print_refused(const struct json *decision, struct buf *out)
 
 static void print_changes(const struct json *decision, struct buf *out)
 {
-    const struct json *changes = json_get(decision, "changes"), *room = json_get(decision, "makesRoom");
+    const struct json *changes = json_get(decision, "changes"), *preemption = json_get(decision, "makesRoom");
     struct json_iterator i = json_iterate(changes);
-    if (room != NULL)
+    if (preemption != NULL)
         buf_printf(out, "\nRoom is being made on %.*s, which these pods leave: %.*s\n",
-                   SLICE_ARGS(json_string_at(room, "node")), SLICE_ARGS(json_string_at(room, "pods")));
+                   SLICE_ARGS(json_string_at(preemption, "node")), SLICE_ARGS(json_string_at(preemption, "pods")));
     else if (json_size(changes) > 0)
         buf_append_str(out, json_size(changes) > 1 ? "\nAny of these would help, the least first:\n"
                                                    : "\nThis would help:\n");
-    while (room == NULL && json_next(&i))
+    while (preemption == NULL && json_next(&i))
         buf_printf(out, "  %.*s\n", SLICE_ARGS(json_string(i.value)));
 }
 
@@ -124,20 +124,20 @@ static void print_scores(const struct json *decision, struct buf *out)
 static void print_placed(const struct json *decision, struct slice node, struct buf *out)
 {
     const int64_t nodes = json_int_at(decision, "nodes", 0);
-    const size_t told = json_size(json_get(decision, "scores"));
-    if (told == 1) {
+    const size_t shown = json_size(json_get(decision, "scores"));
+    if (shown == 1) {
         buf_printf(out, "Of %d node%s only %.*s could take it.\n", (int)nodes, nodes == 1 ? "" : "s", SLICE_ARGS(node));
         return;
     }
-    if (told < SCORES_TOLD)
-        buf_printf(out, "%zu of %d nodes could take it.\n", told, (int)nodes);
+    if (shown < SCORES_SHOWN)
+        buf_printf(out, "%zu of %d nodes could take it.\n", shown, (int)nodes);
     else
         buf_printf(out, "Of %d nodes it had the highest score, or one as high; these follow.\n", (int)nodes);
     print_scores(decision, out);
 }
 
 /* Without an event: what the pod itself tells. */
-static void print_untold(const struct json *pod, struct buf *out)
+static void print_without_event(const struct json *pod, struct buf *out)
 {
     struct json_iterator i = json_iterate(json_at(pod, "spec.schedulingGates"));
     struct slice scheduler = json_string_at(pod, "spec.schedulerName");
@@ -181,7 +181,7 @@ void decision_print(const struct json *pod, const struct json *event, const stru
     else
         buf_append_str(out, "has no node.\n");
     if (event == NULL) {
-        print_untold(pod, out);
+        print_without_event(pod, out);
         disarm(out);
         return;
     }

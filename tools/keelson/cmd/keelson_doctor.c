@@ -59,8 +59,8 @@ static bool on_path(const char *program)
 {
     const char *path = getenv("PATH");
     for (struct slice rest = slice_str(path == NULL ? "/usr/sbin:/usr/bin:/sbin:/bin" : path); rest.size > 0;) {
-        struct slice folder = slice_cut(&rest, ':');
-        char *file = mem_printf("%.*s/%s", SLICE_ARGS(folder), program);
+        struct slice directory = slice_cut(&rest, ':');
+        char *file = mem_printf("%.*s/%s", SLICE_ARGS(directory), program);
         bool there = access(file, X_OK) == 0;
         mem_free(file);
         if (there)
@@ -131,13 +131,13 @@ static void swap(struct doctor *d)
 static void space(struct doctor *d)
 {
     struct statvfs fs;
-    if (statvfs(d->c->folder, &fs) != 0 || fs.f_blocks == 0)
+    if (statvfs(d->c->directory, &fs) != 0 || fs.f_blocks == 0)
         return;
     const unsigned percent = (unsigned)(fs.f_bavail * 100 / fs.f_blocks);
     const uint64_t free_mb = (uint64_t)fs.f_bavail * fs.f_frsize >> 20;
     if (percent < 10 || free_mb < 1024)
         doctor_report(d, "delete logs, unused images or old backups; the store refuses writes on a full disk",
-                      "%llu MB are free where %s is (%u %%)", (unsigned long long)free_mb, d->c->folder, percent);
+                      "%llu MB are free where %s is (%u %%)", (unsigned long long)free_mb, d->c->directory, percent);
 }
 
 static int by_size(const void *a, const void *b)
@@ -158,7 +158,7 @@ static void syncs(struct doctor *d)
     static const char page[4096];
     double ms[SYNCS];
     size_t n = 0;
-    char *path = mem_printf("%s/.doctor", d->c->folder);
+    char *path = mem_printf("%s/.doctor", d->c->directory);
     int fd = d->c->masters == 0 ? -1 : open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     for (; fd >= 0 && n < SYNCS; n++) {
         const double began = now_ms();
@@ -201,12 +201,12 @@ static void files(struct doctor *d)
 
 static void certificates(struct doctor *d)
 {
-    char *folder = mem_printf("%s/pki", d->c->folder);
-    DIR *all = opendir(folder);
+    char *directory = mem_printf("%s/pki", d->c->directory);
+    DIR *all = opendir(directory);
     for (const struct dirent *e; all != NULL && (e = readdir(all)) != NULL;) {
         struct buf pem = {0};
         int64_t until = 0;
-        char *path = mem_printf("%s/%s", folder, e->d_name);
+        char *path = mem_printf("%s/%s", directory, e->d_name);
         if (slice_has_suffix(slice_str(e->d_name), SLICE(".crt")) && text_file_read(path, &pem, NULL) == 0 &&
             pki_certificate_until(buf_slice(&pem), &until, NULL) == 0 && until - time(NULL) < DAYS_LEFT_MIN * 86400)
             doctor_report(d, "it is renewed by itself while this host runs: look into the log of keelson keep",
@@ -216,7 +216,7 @@ static void certificates(struct doctor *d)
     }
     if (all != NULL)
         (void)closedir(all);
-    mem_free(folder);
+    mem_free(directory);
 }
 
 static void processes(struct doctor *d)
@@ -249,7 +249,7 @@ static void proxies(struct doctor *d)
         const struct member *m = &d->c->members[i / ARRAY_LEN(rows)];
         const char *name = rows[i % ARRAY_LEN(rows)].name;
         struct json_doc *doc = json_doc_new();
-        struct json *answer;
+        struct json *response;
         struct err err;
         char address[80];
         ip_host_port(slice_str(m->address), rows[i % ARRAY_LEN(rows)].port, address, sizeof address);
@@ -257,7 +257,7 @@ static void proxies(struct doctor *d)
         if (is_its &&
             process_state(d->c, m, name, NULL) == PROCESS_RUNNING) { /* a unit's state is that of any member */
             struct api *a = api_open(&(struct api_options){.address = address, .plain = true});
-            if (api_ask(a, "GET", "/readyz", NULL, doc, &answer, &err) != 200)
+            if (api_request(a, "GET", "/readyz", NULL, doc, &response, &err) != 200)
                 doctor_report(d, "keelson logs and its name say more; it goes on trying by itself",
                               "%s of %s is not ready, so %s: %s", name, plan_title(d->c, m),
                               plan_has_node(d->c, m) ? rows[i % ARRAY_LEN(rows)].effect : UNREACHED, err.message);
@@ -296,13 +296,13 @@ static void masters(struct doctor *d)
     unsigned voters = 0;
     if (d->c->masters == 0 && !d->c->witness)
         return;
-    if (members_look(d->c, &s, &err) != 0) {
+    if (members_fetch(d->c, &s, &err) != 0) {
         doctor_report(d, "start it: keelson start; keelson status shows what does not run", "%s", err.message);
         return;
     }
     for (size_t i = 0; i < s.count; i++) {
-        voters += !s.list[i].learns;
-        if (!s.list[i].answers)
+        voters += !s.list[i].is_learner;
+        if (!s.list[i].responds)
             doctor_report(d, "start it, or take it out for good: keelson master remove",
                           "the master %s (%s) does not answer", s.list[i].name, s.list[i].address);
         else if (s.list[i].lag > BEHIND_MAX)
@@ -321,15 +321,15 @@ static void masters(struct doctor *d)
 
 static struct json *ask(struct doctor *d, struct json_doc *doc, const char *path)
 {
-    struct json *answer = NULL;
+    struct json *response = NULL;
     struct err err;
-    return d->api != NULL && api_ask(d->api, "GET", path, NULL, doc, &answer, &err) == 200 ? answer : NULL;
+    return d->api != NULL && api_request(d->api, "GET", path, NULL, doc, &response, &err) == 200 ? response : NULL;
 }
 
 static void api(struct doctor *d)
 {
     struct json_doc *doc = json_doc_new();
-    struct json *answer;
+    struct json *response;
     struct err err;
     if (d->c->witness) { /* it has no certificate for that */
         json_doc_free(doc);
@@ -337,7 +337,7 @@ static void api(struct doctor *d)
     }
     if (d->api == NULL)
         doctor_report(d, "its files are in the directory pki", "the certificates of this cluster cannot be read");
-    else if (api_ask(d->api, "GET", "/readyz", NULL, doc, &answer, &err) != 200) {
+    else if (api_request(d->api, "GET", "/readyz", NULL, doc, &response, &err) != 200) {
         doctor_report(d, "a majority of the masters has to run, and to reach each other", "the API does not answer: %s",
                       err.message);
         api_close(d->api); /* the questions behind this one would wait in vain */
@@ -359,7 +359,7 @@ static void nodes(struct doctor *d)
         const struct slice mode =
             json_string(json_get(json_at(i.value, "metadata.annotations"), "keelson.io/pod-network"));
         if (d->c->installed && (d->c->nodes > 0 || plan_routes_only(d->c)) && !slice_is(mode, d->c->pod_network) &&
-            (mode.size > 0 || strcmp(d->c->pod_network, POD_NETWORK_USUAL) != 0))
+            (mode.size > 0 || strcmp(d->c->pod_network, POD_NETWORK_DEFAULT) != 0))
             doctor_report(
                 d,
                 "set the same podNetwork in cluster.json of all hosts; then keelson stop node and keelson start node "
@@ -400,7 +400,7 @@ static void pods(struct doctor *d)
     json_doc_free(doc);
 }
 
-static void (*const questions[])(struct doctor *d) = {
+static void (*const checks[])(struct doctor *d) = {
     programs,
     forwarding,
     doctor_firewalls,
@@ -435,8 +435,8 @@ int keelson_doctor(struct keelson_args a)
     plan_endpoint(&c, address, sizeof address);
     struct doctor d = {.c = &c,
                        .api = tls == NULL ? NULL : api_open(&(struct api_options){.address = address, .tls = tls})};
-    for (size_t i = 0; i < ARRAY_LEN(questions); i++)
-        questions[i](&d);
+    for (size_t i = 0; i < ARRAY_LEN(checks); i++)
+        checks[i](&d);
     api_close(d.api);
     tls_unref(tls);
     if (d.found == 0)

@@ -166,7 +166,7 @@ void doctor_firewalls(struct doctor *d)
     struct buf tables = {0};
     if (!d->c->installed)
         return;
-    const bool alone = d->c->masters > 0 && members_look(d->c, &members, NULL) == 0 && members.count == 1;
+    const bool alone = d->c->masters > 0 && members_fetch(d->c, &members, NULL) == 0 && members.count == 1;
     check_iptables(d, f, false, alone);
     check_iptables(d, f, true, alone);
     (void)host_output(&tables, NULL, "nft", "list", "tables", NULL); /* it needs root */

@@ -33,12 +33,12 @@ struct given_flags {
 };
 
 /* Where a flag goes. One without `ours` is read by name, or holds here anyway. */
-struct passed {
+struct flag_mapping {
     const char *name, *ours, *help;
     bool list; /* given twice, both count */
 };
 
-static const struct passed api_flags[] = {
+static const struct flag_mapping api_flags[] = {
     {"etcd-servers", NULL, "URL of the store, a program etcd of this folder", false},
     {"bind-address", NULL, "to listen on, with --secure-port", false},
     {"secure-port", NULL, "its port", false},
@@ -91,7 +91,7 @@ static const struct passed api_flags[] = {
     {0},
 };
 
-static const struct passed etcd_flags[] = {
+static const struct flag_mapping etcd_flags[] = {
     {"data-dir", NULL, "folder of the data, made when missing", false},
     {"listen-client-urls", NULL, "http://HOST:PORT of /health, and what --etcd-servers names", false},
     {"advertise-client-urls", NULL, "the same as --listen-client-urls", false},
@@ -134,7 +134,7 @@ static const char *value_of(struct given_flags *f, const char *name, const char 
     return otherwise;
 }
 
-static void help(const char *program, const struct passed *rows)
+static void help(const char *program, const struct flag_mapping *rows)
 {
     (void)printf("%s: %s under the flags of %s, for test suites (KUBEBUILDER_ASSETS)\n\n", program,
                  rows == api_flags ? "keelson's apiserver" : "keelson's store", program);
@@ -150,11 +150,11 @@ static void word(struct process_plan *p, const char *name, const char *value)
 }
 
 /* The flags that have a name of ours, and a word about those that have no effect. */
-static void pass_on(struct given_flags *f, const char *program, const struct passed *rows, struct process_plan *p)
+static void pass_on(struct given_flags *f, const char *program, const struct flag_mapping *rows, struct process_plan *p)
 {
     struct buf text = {0};
     for (size_t i = 0; i < f->count; i++) {
-        const struct passed *row = rows;
+        const struct flag_mapping *row = rows;
         while (row->name != NULL && strcmp(row->name, f->all[i].name) != 0)
             row++;
         if (row->name == NULL)
@@ -162,7 +162,7 @@ static void pass_on(struct given_flags *f, const char *program, const struct pas
     }
     if (text.size > 0)
         (void)fprintf(stderr, "%s: of no effect here:%s\n", program, text.data);
-    for (const struct passed *row = rows; row->name != NULL; row++) {
+    for (const struct flag_mapping *row = rows; row->name != NULL; row++) {
         buf_reset(&text);
         for (size_t i = 0; i < f->count; i++) {
             if (strcmp(row->name, f->all[i].name) != 0)
@@ -211,12 +211,12 @@ static int address_read(const char *text, struct sockaddr_in *ret, struct err *r
 /* --- etcd --- */
 
 /* The store asks for numbers of its cluster and member that stay; the folder keeps them. */
-static int identity(const char *folder, char *member, char *cluster, struct err *reterr)
+static int identity(const char *directory, char *member, char *cluster, struct err *reterr)
 {
     uint64_t ids[3];
     struct buf text = {0};
-    char *path = mem_printf("%s/identity", folder);
-    int rv = folder_make(folder, 0700, reterr);
+    char *path = mem_printf("%s/identity", directory);
+    int rv = directory_make(directory, 0700, reterr);
     if (rv == 0 && access(path, F_OK) != 0) {
         rv = random_bytes(ids, sizeof ids, reterr);
         buf_printf(&text, "%016llx %016llx%016llx\n", (unsigned long long)ids[0], (unsigned long long)ids[1],
@@ -227,7 +227,7 @@ static int identity(const char *folder, char *member, char *cluster, struct err 
         rv = text_file_read(path, &text, reterr);
     }
     if (rv == 0 && sscanf(text.data, "%16[0-9a-f] %32[0-9a-f]", member, cluster) != 2)
-        rv = err_set(reterr, ERR_CORRUPT, "%s is damaged: remove the folder %s", path, folder);
+        rv = err_set(reterr, ERR_CORRUPT, "%s is damaged: remove the folder %s", path, directory);
     buf_release(&text);
     mem_free(path);
     return rv;
@@ -244,7 +244,7 @@ static int store_port(char *ret, size_t size, struct err *reterr)
         getsockname(fd, (struct sockaddr *)&address, &length) != 0)
         return err_set_errno(reterr, errno, "listen on 127.0.0.1");
     (void)snprintf(ret, size, "127.0.0.1:%u", ntohs(address.sin_port));
-    sockets_hand(&fd, 1);
+    sockets_pass(&fd, 1);
     return 0;
 }
 
@@ -268,9 +268,9 @@ static int plan_etcd(struct given_flags *f, struct process_plan *p, struct err *
     (void)snprintf(text, sizeof text, "%s=%s", member, client);
     word(p, "members", text);
     word(p, "clients", text);
-    char *folder = mem_printf("%s/store", data);
-    word(p, "data", folder);
-    mem_free(folder);
+    char *directory = mem_printf("%s/store", data);
+    word(p, "data", directory);
+    mem_free(directory);
     return 0;
 }
 
@@ -281,7 +281,7 @@ static int find_store(const char *address, char *ret, size_t size, struct err *r
 {
     static const char ask[] = "GET /debug/state HTTP/1.0\r\n\r\n", mark[] = " client ";
     struct sockaddr_in to;
-    char answer[TEXT_MAX];
+    char response[TEXT_MAX];
     size_t got = 0;
     ssize_t n = 0;
     int rv = address_read(address, &to, reterr);
@@ -292,10 +292,10 @@ static int find_store(const char *address, char *ret, size_t size, struct err *r
         write(fd, ask, strlen(ask)) != (ssize_t)strlen(ask)) {
         rv = err_set_errno(reterr, errno, "--etcd-servers: ask %s", address);
     } else {
-        while (got < sizeof answer - 1 && (n = read(fd, answer + got, sizeof answer - 1 - got)) > 0)
+        while (got < sizeof response - 1 && (n = read(fd, response + got, sizeof response - 1 - got)) > 0)
             got += (size_t)n;
-        answer[got] = '\0';
-        const char *at = strstr(answer, mark);
+        response[got] = '\0';
+        const char *at = strstr(response, mark);
         if (at == NULL)
             rv = err_set(reterr, ERR_BAD_REQUEST,
                          "--etcd-servers: what answers at %s is no store of keelson: the program etcd must be the one "
@@ -312,9 +312,9 @@ static int find_store(const char *address, char *ret, size_t size, struct err *r
 static int plan_apiserver(struct given_flags *f, struct process_plan *p, struct err *reterr)
 {
     char http[256], store[256], text[512];
-    const char *folder = value_of(f, "cert-dir", "/var/run/kubernetes"), *host = value_of(f, "bind-address", "0.0.0.0"),
-               *port = value_of(f, "secure-port", "6443"), *certificate = value_of(f, "tls-cert-file", NULL),
-               *key = value_of(f, "tls-private-key-file", NULL);
+    const char *directory = value_of(f, "cert-dir", "/var/run/kubernetes"),
+               *host = value_of(f, "bind-address", "0.0.0.0"), *port = value_of(f, "secure-port", "6443"),
+               *certificate = value_of(f, "tls-cert-file", NULL), *key = value_of(f, "tls-private-key-file", NULL);
     int rv =
         url_address("etcd-servers", value_of(f, "etcd-servers", "http://localhost:2379"), http, sizeof http, reterr);
     if (rv == 0)
@@ -329,18 +329,18 @@ static int plan_apiserver(struct given_flags *f, struct process_plan *p, struct 
     (void)snprintf(text, sizeof text, "%s:%s",
                    value_of(f, "advertise-address", strcmp(host, "0.0.0.0") == 0 ? "127.0.0.1" : host), port);
     word(p, "advertise", text);
-    (void)snprintf(text, sizeof text, "%s/apiserver.crt", folder);
+    (void)snprintf(text, sizeof text, "%s/apiserver.crt", directory);
     word(p, "tls-cert", certificate == NULL ? text : certificate);
-    (void)snprintf(text, sizeof text, "%s/apiserver.key", folder);
+    (void)snprintf(text, sizeof text, "%s/apiserver.key", directory);
     word(p, "tls-key", key == NULL ? text : key);
     return 0;
 }
 
-static const struct stand_in {
+static const struct substitute {
     const char *name, *program;
-    const struct passed *flags;
+    const struct flag_mapping *flags;
     int (*plan)(struct given_flags *f, struct process_plan *p, struct err *reterr);
-} stand_ins[] = {
+} substitutes[] = {
     {"etcd", "raftstore", etcd_flags, plan_etcd},
     {"kube-apiserver", "apiserver", api_flags, plan_apiserver},
 };
@@ -351,10 +351,10 @@ int keelson_envtest(struct keelson_args a)
     struct cluster c = {0};
     struct process_plan p = {0};
     struct err err;
-    const struct stand_in *s = NULL;
-    for (size_t i = 0; a.argc > 1 && i < ARRAY_LEN(stand_ins); i++)
-        if (strcmp(a.argv[1], stand_ins[i].name) == 0)
-            s = &stand_ins[i];
+    const struct substitute *s = NULL;
+    for (size_t i = 0; a.argc > 1 && i < ARRAY_LEN(substitutes); i++)
+        if (strcmp(a.argv[1], substitutes[i].name) == 0)
+            s = &substitutes[i];
     if (s == NULL)
         return complain_usage(KEELSON_ENVTEST_USAGE);
     int rv = flags_take(a.argc - 1, a.argv + 1, &f, &err);

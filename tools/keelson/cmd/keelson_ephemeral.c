@@ -36,12 +36,12 @@
 #include "tools/keelson/install/keelson_wait.h"
 
 #define NAME_PREFIX "keelson-ephemeral-"
-#define MEMORY_FOLDER "/dev/shm"
+#define MEMORY_DIRECTORY "/dev/shm"
 #define MEMORY_FREE_MIN (512ull * 1024 * 1024) /* containers often have 64 MB there */
 #define PORT_FIRST 20000u                      /* below those that the kernel gives to clients */
 #define PORT_LAST 32000u
 #define PORTS_STEP 10u
-#define FOLDER_TRIES 100
+#define DIRECTORY_TRIES 100
 #define BACKLOG 1024
 
 /* --- the folder --- */
@@ -58,7 +58,7 @@ static void sweep(const char *base)
         struct stat st;
         int fd = open(found.gl_pathv[i], O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
         if (fd >= 0 && fstat(fd, &st) == 0 && st.st_uid == geteuid() && flock(fd, LOCK_EX | LOCK_NB) == 0)
-            folder_remove(found.gl_pathv[i]);
+            directory_remove(found.gl_pathv[i]);
         if (fd >= 0)
             (void)close(fd);
     }
@@ -68,18 +68,18 @@ static void sweep(const char *base)
 static const char *choose_base(void)
 {
     struct statfs fs;
-    if (statfs(MEMORY_FOLDER, &fs) == 0 && fs.f_type == TMPFS_MAGIC && access(MEMORY_FOLDER, W_OK | X_OK) == 0 &&
+    if (statfs(MEMORY_DIRECTORY, &fs) == 0 && fs.f_type == TMPFS_MAGIC && access(MEMORY_DIRECTORY, W_OK | X_OK) == 0 &&
         (unsigned long long)fs.f_bavail * (unsigned long long)fs.f_bsize >= MEMORY_FREE_MIN)
-        return MEMORY_FOLDER;
+        return MEMORY_DIRECTORY;
     const char *base = getenv("TMPDIR");
     return base == NULL || base[0] == '\0' ? "/tmp" : base;
 }
 
 /* Made and locked. Somebody who sweeps may take it for left over in between: then the next one. */
-static int folder_lock(struct cluster *c, int *ret_lock, struct err *reterr)
+static int directory_lock(struct cluster *c, int *ret_lock, struct err *reterr)
 {
     const char *base = choose_base();
-    for (int i = 0; i < FOLDER_TRIES; i++) {
+    for (int i = 0; i < DIRECTORY_TRIES; i++) {
         char path[400];
         if (snprintf(path, sizeof path, "%s/" NAME_PREFIX "XXXXXX", base) >= (int)sizeof path || mkdtemp(path) == NULL)
             return err_set_errno(reterr, errno, "make a folder in %s (TMPDIR names another place)", base);
@@ -87,11 +87,11 @@ static int folder_lock(struct cluster *c, int *ret_lock, struct err *reterr)
         if (lock >= 0 && flock(lock, LOCK_EX | LOCK_NB) == 0 && access(path, F_OK) == 0) {
             char *absolute = realpath(path, NULL);
             const bool fits =
-                absolute != NULL && strlen(absolute) < sizeof c->folder - 64 && strpbrk(absolute, " ',\"\n") == NULL;
+                absolute != NULL && strlen(absolute) < sizeof c->directory - 64 && strpbrk(absolute, " ',\"\n") == NULL;
             if (fits)
-                (void)snprintf(c->folder, sizeof c->folder, "%s", absolute);
+                (void)snprintf(c->directory, sizeof c->directory, "%s", absolute);
             else
-                folder_remove(path);
+                directory_remove(path);
             free(absolute);
             *ret_lock = lock;
             return fits ? 0
@@ -106,26 +106,26 @@ static int folder_lock(struct cluster *c, int *ret_lock, struct err *reterr)
 
 /* --- the kubeconfig where the user wants it: a link to ours --- */
 
-static bool link_is_ours(const char *link, const char *folder)
+static bool link_is_ours(const char *link, const char *directory)
 {
     char target[600];
     const ssize_t n = readlink(link, target, sizeof target - 1);
     if (n < 0)
         return false;
     target[n] = '\0';
-    return strncmp(target, folder, strlen(folder)) == 0;
+    return strncmp(target, directory, strlen(directory)) == 0;
 }
 
-static void link_remove(const char *link, const char *folder)
+static void link_remove(const char *link, const char *directory)
 {
-    if (link != NULL && link_is_ours(link, folder))
+    if (link != NULL && link_is_ours(link, directory))
         (void)unlink(link); /* gone is as good */
 }
 
-static int link_make(const char *link, const char *folder, struct err *reterr)
+static int link_make(const char *link, const char *directory, struct err *reterr)
 {
     char target[600];
-    (void)snprintf(target, sizeof target, "%s/admin.kubeconfig", folder);
+    (void)snprintf(target, sizeof target, "%s/admin.kubeconfig", directory);
     return link == NULL || symlink(target, link) == 0 ? 0 : err_set_errno(reterr, errno, "make --kubeconfig %s", link);
 }
 
@@ -155,11 +155,11 @@ static pid_t janitor_start(const struct cluster *c, const char *kubeconfig)
         (void)signal(ignored[i], SIG_IGN);
     (void)setsid();
     (void)syscall(SYS_close_range, 0U, ~0U, 0U); /* the lock among them, and what our caller waits for the end of */
-    int fd = open(c->folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int fd = open(c->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     while (fd >= 0 && flock(fd, LOCK_EX) != 0 && errno == EINTR) {
     }
-    link_remove(kubeconfig, c->folder);
-    folder_remove(c->folder);
+    link_remove(kubeconfig, c->directory);
+    directory_remove(c->directory);
     _exit(0);
 }
 
@@ -184,7 +184,7 @@ static void close_all(int *fds, size_t count)
 }
 
 /* A run of ports that nobody else has, from a place that others hardly begin at. */
-static int ports_take(struct handed *h, unsigned *ret_base, struct err *reterr)
+static int ports_take(struct inherited *h, unsigned *ret_base, struct err *reterr)
 {
     unsigned start = 0;
     const unsigned runs = (PORT_LAST - PORT_FIRST) / PORTS_STEP;
@@ -213,7 +213,7 @@ static int plan(struct cluster *c, struct err *reterr)
     int rv = random_bytes(ids, sizeof ids, reterr);
     if (rv != 0)
         return rv;
-    plan_tag(c->folder, c->tag);
+    plan_tag(c->directory, c->tag);
     rv = programs_find(c, reterr);
     return rv == 0 ? plan_members(c, 1, 0, ids, reterr) : rv;
 }
@@ -221,10 +221,10 @@ static int plan(struct cluster *c, struct err *reterr)
 static int make_files(struct cluster *c, struct err *reterr)
 {
     char data[600];
-    (void)snprintf(data, sizeof data, "%s/data/%s", c->folder, c->members[0].name);
-    int rv = folders_make(c, reterr);
+    (void)snprintf(data, sizeof data, "%s/data/%s", c->directory, c->members[0].name);
+    int rv = subdirectories_make(c, reterr);
     if (rv == 0)
-        rv = folder_make(data, 0700, reterr);
+        rv = directory_make(data, 0700, reterr);
     if (rv == 0)
         rv = certificates_make(c, reterr);
     if (rv == 0)
@@ -233,16 +233,16 @@ static int make_files(struct cluster *c, struct err *reterr)
 }
 
 /* Store and apiserver, or those that are their clients and have nothing to do before. */
-static int start(const struct cluster *c, bool clients, struct handed *h, struct err *reterr)
+static int start(const struct cluster *c, bool clients, struct inherited *h, struct err *reterr)
 {
     struct process_plan plans[KEELSON_PROCESSES_MAX];
     const size_t count = plan_processes(c, &c->members[0], plans);
     int rv = 0;
     for (size_t i = 0; i < count; i++) {
-        const struct share *share = share_of(plans[i].name);
+        const struct socket_range *socket_range = socket_range_of(plans[i].name);
         if (rv == 0 && (i >= 2) == clients) {
             rv = process_start(c, &c->members[0], &plans[i], reterr);
-            close_all(h->sockets + share->first, share->count);
+            close_all(h->sockets + socket_range->first, socket_range->count);
         }
         plan_release(&plans[i]);
     }
@@ -293,30 +293,30 @@ static int watch_parent(int *ret, struct err *reterr)
     return getppid() == parent ? 0 : err_set(reterr, ERR_CANCELED, "who wanted this cluster has ended");
 }
 
-static int run(struct cluster *c, struct handed *handed, const char *kubeconfig, int parent, struct err *reterr)
+static int run(struct cluster *c, struct inherited *inherited, const char *kubeconfig, int parent, struct err *reterr)
 {
     unsigned base = 0;
     char endpoint[64];
     int rv = plan(c, reterr);
     if (rv == 0)
-        rv = ports_take(handed, &base, reterr);
+        rv = ports_take(inherited, &base, reterr);
     if (rv < 0)
         return rv;
     for (size_t i = 0; i < c->member_count; i++) /* no relay stands before the only master */
         c->members[i].port_base = base;
-    c->handed = handed;
+    c->inherited = inherited;
     rv = make_files(c, reterr);
     if (rv == 0)
-        rv = start(c, false, handed, reterr);
+        rv = start(c, false, inherited, reterr);
     if (rv == 0)
         rv = wait_ready(c, reterr);
     if (rv == 0)
-        rv = start(c, true, handed, reterr);
+        rv = start(c, true, inherited, reterr);
     if (rv == 0)
-        rv = link_make(kubeconfig, c->folder, reterr);
+        rv = link_make(kubeconfig, c->directory, reterr);
     if (rv == 0) {
         plan_endpoint(c, endpoint, sizeof endpoint);
-        (void)printf("ready: https://%s\nexport KUBECONFIG=%s/admin.kubeconfig\n", endpoint, c->folder);
+        (void)printf("ready: https://%s\nexport KUBECONFIG=%s/admin.kubeconfig\n", endpoint, c->directory);
         (void)fflush(stdout);
         rv = wait_end(c, parent, reterr);
     }
@@ -329,7 +329,7 @@ static int run(struct cluster *c, struct handed *handed, const char *kubeconfig,
 
 int ephemeral_up(struct cluster *c, const char *kubeconfig, struct err *reterr)
 {
-    struct handed handed = {.keeper = (int)getpid()};
+    struct inherited inherited = {.parent_pid = (int)getpid()};
     char link[4096 + 600];
     int parent = -1, rv = watch_parent(&parent, reterr);
     if (kubeconfig != NULL) { /* whoever removes it may stand elsewhere */
@@ -342,15 +342,15 @@ int ephemeral_up(struct cluster *c, const char *kubeconfig, struct err *reterr)
     if (rv == 0)
         rv = link_check(kubeconfig, reterr);
     if (rv == 0)
-        rv = folder_lock(c, &handed.lock, reterr);
+        rv = directory_lock(c, &inherited.lock, reterr);
     if (rv < 0)
         return rv;
     const pid_t janitor = janitor_start(c, kubeconfig);
-    rv = run(c, &handed, kubeconfig, parent, reterr);
-    (void)close(handed.lock);
+    rv = run(c, &inherited, kubeconfig, parent, reterr);
+    (void)close(inherited.lock);
     if (janitor > 0)
         (void)waitpid(janitor, NULL, 0);
-    link_remove(kubeconfig, c->folder); /* where there was no janitor, or it was killed */
-    folder_remove(c->folder);
+    link_remove(kubeconfig, c->directory); /* where there was no janitor, or it was killed */
+    directory_remove(c->directory);
     return rv;
 }

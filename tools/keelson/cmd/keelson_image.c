@@ -21,7 +21,7 @@ static int agent_become(const struct cluster *c, const char *const words[3], con
         if (!plan_has_node(c, m) || (node[0] != '\0' && strcmp(node, plan_title(c, m)) != 0))
             continue;
         argv[n++] = plan_title(c, m);
-        argv[n++] = arena_printf(&arena, "%s/data/%s", c->folder, m->name);
+        argv[n++] = arena_printf(&arena, "%s/data/%s", c->directory, m->name);
     }
     int rv;
     if (n == 5 && node[0] != '\0') {
@@ -40,7 +40,7 @@ static int agent_become(const struct cluster *c, const char *const words[3], con
 
 int keelson_image(struct keelson_args a)
 {
-    const char *verb = a.argc > 1 ? a.argv[1] : "", *directory = cluster_folder(), *name = "", *node = "",
+    const char *verb = a.argc > 1 ? a.argv[1] : "", *directory = cluster_directory(), *name = "", *node = "",
                *argument = "";
     const bool imports = strcmp(verb, "import") == 0, lists = strcmp(verb, "list") == 0;
     const struct flag flags[] = {
@@ -57,10 +57,10 @@ int keelson_image(struct keelson_args a)
     };
     struct cluster c = {0};
     struct err err;
-    if (!imports && !lists && strcmp(verb, "remove") != 0 && a.told == NULL)
+    if (!imports && !lists && strcmp(verb, "remove") != 0 && a.description == NULL)
         return complain_usage(KEELSON_IMAGE_USAGE);
-    const int rv = cluster_open((struct keelson_args){a.argc - 1, a.argv + 1, a.told}, flags, KEELSON_IMAGE_USAGE,
-                                &directory, &c, lists ? NULL : &argument);
+    const int rv = cluster_open((struct keelson_args){a.argc - 1, a.argv + 1, a.description}, flags,
+                                KEELSON_IMAGE_USAGE, &directory, &c, lists ? NULL : &argument);
     if (rv >= 0)
         return rv;
     if (name[0] != '\0' && !imports)

@@ -35,7 +35,7 @@ static int bind_role(const struct cluster *c, bool on, struct err *reterr)
     plan_endpoint(c, address, sizeof address);
     struct api *a = api_open(&(struct api_options){.address = address, .tls = tls});
     struct json_doc *d = json_doc_new();
-    struct json *answer;
+    struct json *response;
     int rv = 0;
     if (on) {
         char *body = mem_printf("{\"metadata\":{\"name\":\"" ROLE ":%s\"},\"roleRef\":{\"apiGroup\":"
@@ -47,7 +47,7 @@ static int bind_role(const struct cluster *c, bool on, struct err *reterr)
         mem_free(body);
     } else {
         char *path = kube_path(BINDINGS "/" ROLE ":%s", c->host);
-        const int status = api_ask(a, "DELETE", path, NULL, d, &answer, reterr);
+        const int status = api_request(a, "DELETE", path, NULL, d, &response, reterr);
         rv = status < 0 ? status : status < 300 || status == 404 ? 0 : reterr->code;
         mem_free(path);
     }
@@ -64,11 +64,11 @@ static int await_ready(const struct member *m, struct err *reterr)
     ip_host_port(slice_str(m->address), 10254, address, sizeof address);
     for (int i = 0; status != 200 && i < READY_TRIES; i++) {
         struct json_doc *d = json_doc_new();
-        struct json *answer;
+        struct json *response;
         struct api *a = api_open(&(struct api_options){.address = address, .plain = true});
         if (i > 0)
             sleep_ms(READY_TRY_MS);
-        status = api_ask(a, "GET", "/readyz", NULL, d, &answer, reterr);
+        status = api_request(a, "GET", "/readyz", NULL, d, &response, reterr);
         api_close(a);
         json_doc_free(d);
     }
@@ -85,8 +85,9 @@ static int try_list(const struct cluster *c, struct err *reterr)
     plan_endpoint(c, address, sizeof address);
     struct api *a = api_open(&(struct api_options){.address = address, .tls = tls});
     struct json_doc *d = json_doc_new();
-    struct json *answer;
-    const int status = api_ask(a, "GET", "/apis/networking.k8s.io/v1/ingresses?limit=1", NULL, d, &answer, reterr);
+    struct json *response;
+    const int status =
+        api_request(a, "GET", "/apis/networking.k8s.io/v1/ingresses?limit=1", NULL, d, &response, reterr);
     json_doc_free(d);
     api_close(a);
     tls_unref(tls);
@@ -123,7 +124,7 @@ static int turn_off(struct cluster *c, const struct member *m, struct api *a, st
     if (rv != 0)
         return rv;
     haproxies_end(c, m, -1);
-    char *state = mem_printf("%s/data/%s/ingress/last-good.pem", c->folder, m->name);
+    char *state = mem_printf("%s/data/%s/ingress/last-good.pem", c->directory, m->name);
     (void)unlink(state); /* a later `ingress on` must not serve its routes; absent is as good */
     mem_free(state);
     c->ingress = false;

@@ -17,7 +17,7 @@
 
 int keelson_init(struct keelson_args a)
 {
-    struct install_options o = {.folder = KEELSON_STATE_DIR, .master = true};
+    struct install_options o = {.directory = KEELSON_STATE_DIR, .master = true};
     const char *name = "", *virtual_address = "";
     const char *valid = "8760h", *every = "6h", *command = "";
     bool dual_stack = false;
@@ -44,7 +44,7 @@ int keelson_init(struct keelson_args a)
          .type = FLAG_BOOL,
          .target = &dual_stack,
          .help = "Services and pods have addresses of IPv6 beside those of IPv4"},
-        {.name = "dir", .type = FLAG_TEXT, .target = &o.folder, .help = "folder of this host's part of the cluster"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &o.directory, .help = "folder of this host's part of the cluster"},
         {0},
     };
     struct flags_result result;
@@ -76,16 +76,16 @@ int keelson_init(struct keelson_args a)
         return 2;
     }
     struct cluster known = {0}; /* of a command that is run again the address is in use, by this very cluster */
-    if (virtual_address[0] != '\0' && cluster_load(o.folder, &known, NULL) != 0 &&
+    if (virtual_address[0] != '\0' && cluster_load(o.directory, &known, NULL) != 0 &&
         virtual_address_is_free(virtual_address, &err) != 0)
         return complain(&err);
     int rv = install_begin(&o, &c, &err);
     if (rv == 1 && (c.masters == 0 || c.stores[0] != '\0')) {
-        (void)fprintf(stderr, "keelson: this host has joined a cluster already (%s)\n", c.folder);
+        (void)fprintf(stderr, "keelson: this host has joined a cluster already (%s)\n", c.directory);
         return 1;
     }
     if (rv == 1)
-        (void)printf("going on with what was begun in %s\n", c.folder);
+        (void)printf("going on with what was begun in %s\n", c.directory);
     if (rv == 0 && c.ipv6 && (dual_stack || virtual_address[0] != '\0'))
         rv = err_set(&err, ERR_BAD_REQUEST, "%s needs a host with IPv4, and this one is %s",
                      dual_stack ? "--dual-stack" : "--virtual-address", c.members[0].address);
@@ -113,18 +113,18 @@ int keelson_init(struct keelson_args a)
 
 int keelson_token(struct keelson_args a)
 {
-    const char *folder = KEELSON_STATE_DIR;
+    const char *directory = KEELSON_STATE_DIR;
     bool master = false;
     unsigned valid_ms = FLAG_MS_NONE;
     const struct flag flags[] = {
         {.name = "master", .type = FLAG_BOOL, .target = &master, .help = "for one more master, valid for an hour"},
         {.name = "valid", .type = FLAG_MS, .target = &valid_ms, .help = "how long; a node's for a day"},
-        {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "folder of this host's part of the cluster"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "folder of this host's part of the cluster"},
         {0},
     };
     struct cluster c = {0};
     struct err err;
-    int rv = cluster_open(a, flags, KEELSON_TOKEN_USAGE, &folder, &c, NULL);
+    int rv = cluster_open(a, flags, KEELSON_TOKEN_USAGE, &directory, &c, NULL);
     if (rv >= 0)
         return rv;
     struct tls *tls = NULL;

@@ -36,7 +36,7 @@ struct joining {
 
 /* --- the authority --- */
 
-static int take_authority(struct joining *j, const struct json *map, struct err *reterr)
+static int take_ca(struct joining *j, const struct json *map, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *config = NULL;
@@ -58,15 +58,15 @@ static int take_authority(struct joining *j, const struct json *map, struct err 
 }
 
 /* Whoever answers is asked for the authority, and believed once its hash is right. */
-static int find_authority(struct joining *j, struct err *reterr)
+static int find_ca(struct joining *j, struct err *reterr)
 {
     struct api *a = api_open(&(struct api_options){.address = j->address});
     struct json_doc *d = json_doc_new();
     struct json *map;
-    int status = api_ask(a, "GET", "/api/v1/namespaces/kube-public/configmaps/cluster-info", NULL, d, &map, reterr);
-    int rv = status < 0 ? status : status != 200 ? reterr->code : take_authority(j, map, reterr);
+    int status = api_request(a, "GET", "/api/v1/namespaces/kube-public/configmaps/cluster-info", NULL, d, &map, reterr);
+    int rv = status < 0 ? status : status != 200 ? reterr->code : take_ca(j, map, reterr);
     if (rv == 0) {
-        char *path = mem_printf("%s/pki/ca.crt", j->c->folder);
+        char *path = mem_printf("%s/pki/ca.crt", j->c->directory);
         rv = file_write(path, buf_slice(&j->ca), 0644, reterr);
         mem_free(path);
     }
@@ -91,14 +91,14 @@ static int check_clock(int64_t since_s, struct err *reterr)
 /* One that was off until its certificates ended. */
 static bool is_locked_out(const struct cluster *c)
 {
-    struct life life;
+    struct validity validity;
     return c->masters == 0 && !c->witness &&
-           (certificate_life(c, "node", &life, NULL) != 0 || life.until_s <= time(NULL));
+           (certificate_validity(c, "node", &validity, NULL) != 0 || validity.until_s <= time(NULL));
 }
 
 /* The approver compares the address with the request's source, and a relay such as the virtual address would replace
- * that. So the request goes straight to an apiserver, and to `relay` only if none is reachable. */
-static int serving_certificate(const struct cluster *c, struct tls *tls, struct api *relay, struct err *reterr)
+ * that. So the request goes straight to an apiserver, and to `balancer` only if none is reachable. */
+static int serving_certificate(const struct cluster *c, struct tls *tls, struct api *balancer, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *health;
@@ -107,13 +107,13 @@ static int serving_certificate(const struct cluster *c, struct tls *tls, struct 
     for (struct slice rest = slice_str(c->apiservers); direct == NULL && rest.size > 0;) {
         char *address = mem_slice_dup(slice_cut(&rest, ','));
         direct = api_open(&(struct api_options){.address = address, .tls = tls});
-        if (api_ask(direct, "GET", "/readyz", NULL, d, &health, reterr) != 200) {
+        if (api_request(direct, "GET", "/readyz", NULL, d, &health, reterr) != 200) {
             api_close(direct);
             direct = NULL;
         }
         mem_free(address);
     }
-    const int rv = node_certificate(direct != NULL ? direct : relay, c, "kubelet-node", true, &since_s, reterr);
+    const int rv = node_certificate(direct != NULL ? direct : balancer, c, "kubelet-node", true, &since_s, reterr);
     api_close(direct);
     json_doc_free(d);
     return rv;
@@ -150,7 +150,7 @@ static int join_node(struct joining *j, struct err *reterr)
 
 /* --- one more master, or a witness --- */
 
-static int take_authorities(struct joining *j, struct err *reterr)
+static int take_cas(struct joining *j, struct err *reterr)
 {
     struct buf text = {0};
     struct join_token plain = j->token;
@@ -158,7 +158,7 @@ static int take_authorities(struct joining *j, struct err *reterr)
     token_print(&plain, &text);
     struct api *a = api_open(&(struct api_options){.address = j->address, .ca = j->ca.data, .token = text.data});
     (void)printf("taking the cluster's authorities\n");
-    int rv = token_take_authorities(a, &j->token, j->c, reterr);
+    int rv = token_take_cas(a, &j->token, j->c, reterr);
     api_close(a);
     buf_release(&text);
     return rv == 0 ? certificates_issue(j->c, reterr) : rv;
@@ -166,7 +166,7 @@ static int take_authorities(struct joining *j, struct err *reterr)
 
 static void remove_pki(const struct cluster *c, const char *file)
 {
-    char *path = mem_printf("%s/pki/%s", c->folder, file);
+    char *path = mem_printf("%s/pki/%s", c->directory, file);
     (void)unlink(path); /* absent is as good */
     mem_free(path);
 }
@@ -175,7 +175,7 @@ static void remove_pki(const struct cluster *c, const char *file)
 static int join_witness(struct joining *j, struct err *reterr)
 {
     static const struct leaf admin = {"admin", "kubernetes-admin", "system:masters", NULL, "ca", false, true};
-    int rv = take_authorities(j, reterr);
+    int rv = take_cas(j, reterr);
     if (rv == 0)
         rv = leaf_issue(j->c, &admin, reterr);
     struct tls *tls = rv == 0 ? cluster_identity(j->c, "ca", "admin", reterr) : NULL;
@@ -197,7 +197,7 @@ static int join_witness(struct joining *j, struct err *reterr)
 
 static int join_master(struct joining *j, struct err *reterr)
 {
-    int rv = take_authorities(j, reterr);
+    int rv = take_cas(j, reterr);
     if (rv == 0)
         rv = front_proxy_make(j->c, reterr);
     struct tls *tls = rv == 0 ? cluster_identity(j->c, "ca", "admin", reterr) : NULL;
@@ -265,7 +265,7 @@ static int join(const struct install_options *o, struct joining *j, struct err *
     if (rv == 1)
         (void)printf("this host has joined: starting what does not run\n");
     if (rv == 0) {
-        rv = find_authority(j, reterr);
+        rv = find_ca(j, reterr);
         if (rv == 0)
             rv = o->master ? join_master(j, reterr) : o->witness ? join_witness(j, reterr) : join_node(j, reterr);
         if (rv == 0)
@@ -282,7 +282,7 @@ static int join(const struct install_options *o, struct joining *j, struct err *
 
 int keelson_join(struct keelson_args a)
 {
-    struct install_options o = {.folder = KEELSON_STATE_DIR};
+    struct install_options o = {.directory = KEELSON_STATE_DIR};
     struct cluster c = {0};
     struct joining j = {.c = &c, .hash = ""};
     const char *token = "";
@@ -299,7 +299,7 @@ int keelson_join(struct keelson_args a)
         {.name = "address", .type = FLAG_TEXT, .target = &o.address, .help = "of this host, as others reach it"},
         {.name = "host", .type = FLAG_TEXT, .target = &o.host, .help = "what its Node is called; the host's name"},
         {.name = "pod-network", .type = FLAG_TEXT, .target = &o.pod_network, .help = POD_NETWORK_HELP},
-        {.name = "dir", .type = FLAG_TEXT, .target = &o.folder, .help = "folder of this host's part of the cluster"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &o.directory, .help = "folder of this host's part of the cluster"},
         {0},
     };
     struct flags_result result;

@@ -8,7 +8,7 @@
  * again what they killed. */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_address.h"
-#include "tools/keelson/install/keelson_authorities.h"
+#include "tools/keelson/install/keelson_rotation.h"
 #include "tools/keelson/install/keelson_backup.h"
 #include "tools/keelson/pki/keelson_certificates.h"
 #include "tools/keelson/install/keelson_identities.h"
@@ -32,9 +32,9 @@
 #define COPIES_MS 1000 /* between two refreshes of the units' credentials */
 #define BACKOFF_MIN_MS 1000
 #define BACKOFF_MAX_MS 60000
-#define CHORE_AGAIN_S 4  /* after it has failed once; then twice as long each time, up to 8 minutes */
+#define TASK_RETRY_S 4   /* after it has failed once; then twice as long each time, up to 8 minutes */
 #define OLDER_NODES_S 10 /* a node that was rolled back waits so long for its permissions */
-#define WELL_MS 60000    /* who has run for so long begins with the shortest wait again */
+#define STABLE_MS 60000  /* who has run for so long begins with the shortest wait again */
 
 struct kept {
     uint64_t due_ms;   /* 0: it runs, or was stopped */
@@ -42,10 +42,10 @@ struct kept {
     unsigned backoff_ms;
 };
 
-static void start_again(const struct cluster *c, const struct member *m, const struct process_plan *p, struct kept *k)
+static void restart(const struct cluster *c, const struct member *m, const struct process_plan *p, struct kept *k)
 {
     struct err err;
-    int lock = cluster_try_lock(c->folder);
+    int lock = cluster_try_lock(c->directory);
     if (lock < 0)
         return;                                               /* the next look */
     if (process_state(c, m, p->name, NULL) == PROCESS_DIED) { /* still so, now that nobody else works here */
@@ -67,18 +67,18 @@ static void look(const struct cluster *c, const struct member *m, const struct p
         return;
     }
     if (k->due_ms == 0) {
-        bool well = k->began_ms == 0 || now - k->began_ms >= WELL_MS;
+        bool well = k->began_ms == 0 || now - k->began_ms >= STABLE_MS;
         k->backoff_ms = well ? BACKOFF_MIN_MS : MIN(k->backoff_ms * 2, (unsigned)BACKOFF_MAX_MS);
         k->due_ms = now + k->backoff_ms;
     }
     if (now >= k->due_ms)
-        start_again(c, m, p, k);
+        restart(c, m, p, k);
 }
 
 /* --- what has to be done now and then --- */
 
 /* Runs in a process of its own, as it may have to wait for others: who ends meanwhile is started again all the same. */
-struct chore {
+struct task {
     int64_t (*due_s)(const struct cluster *c); /* 0: nothing is to be done, as things are */
     int (*run)(const struct cluster *c, struct err *reterr);
     int64_t pause_s; /* after it has succeeded; 0: due_s decides */
@@ -87,7 +87,7 @@ struct chore {
     pid_t pid; /* 0: it does not run */
 };
 
-static void chore_look(const struct cluster *c, struct chore *w)
+static void task_check(const struct cluster *c, struct task *w)
 {
     if (w->pid != 0)
         return;
@@ -105,23 +105,23 @@ static void chore_look(const struct cluster *c, struct chore *w)
     w->pid = MAX(w->pid, 0); /* not now, then: the next look */
 }
 
-static void chore_ended(struct chore *w, int status)
+static void task_exited(struct task *w, int status)
 {
     const bool failed = !WIFEXITED(status) || WEXITSTATUS(status) != 0;
     w->pid = 0;
     w->failures = failed ? w->failures + 1 : 0;
-    const int64_t pause_s = failed ? CHORE_AGAIN_S << MIN(w->failures - 1, 7u) : w->pause_s;
+    const int64_t pause_s = failed ? TASK_RETRY_S << MIN(w->failures - 1, 7u) : w->pause_s;
     w->next_s = pause_s > 0 ? time(NULL) + pause_s : 0;
 }
 
-static void reap(struct chore *chores, size_t count)
+static void reap(struct task *tasks, size_t count)
 {
     int status;
     pid_t pid;
     while ((pid = waitpid(-1, &status, WNOHANG)) > 0) /* others were started again from here */
         for (size_t i = 0; i < count; i++)
-            if (chores[i].pid == pid)
-                chore_ended(&chores[i], status);
+            if (tasks[i].pid == pid)
+                task_exited(&tasks[i], status);
 }
 
 /* Not a chore: it is too frequent for a process of its own, and a back-off would delay a renewed certificate. */
@@ -136,7 +136,7 @@ static void refresh_copies(const struct cluster *c, bool *failing)
 
 static bool broken_on_purpose(const struct cluster *c)
 {
-    char *path = mem_printf("%s/nemesis", c->folder);
+    char *path = mem_printf("%s/nemesis", c->directory);
     bool there = access(path, F_OK) == 0;
     mem_free(path);
     return there;
@@ -146,31 +146,31 @@ int keelson_keep(struct keelson_args a)
 {
     struct cluster c = {0};
     struct kept kept[KEELSON_MEMBERS_MAX][KEELSON_PROCESSES_MAX] = {0};
-    struct chore chores[] = {{.due_s = renewal_due_s, .run = renewal_run},
-                             {.due_s = exchange_due_s, .run = exchange_follow},
-                             {.due_s = virtual_address_due_s, .run = virtual_address_run},
-                             {.due_s = identities_due_s, .run = identities_run},
-                             {.due_s = permissions_due_s, .run = permissions_publish_run, .pause_s = INT32_MAX},
-                             {.due_s = permissions_due_s, .run = permissions_follow_run, .pause_s = OLDER_NODES_S},
-                             {.due_s = backup_due_s, .run = backup_run}};
+    struct task tasks[] = {{.due_s = renewal_due_s, .run = renewal_run},
+                           {.due_s = rotation_due_s, .run = rotation_follow},
+                           {.due_s = virtual_address_due_s, .run = virtual_address_run},
+                           {.due_s = identities_due_s, .run = identities_run},
+                           {.due_s = permissions_due_s, .run = permissions_publish_run, .pause_s = INT32_MAX},
+                           {.due_s = permissions_due_s, .run = permissions_follow_run, .pause_s = OLDER_NODES_S},
+                           {.due_s = backup_due_s, .run = backup_run}};
     int rv = cluster_args(a, "keep [--dir .cluster]", &c, NULL);
     if (rv >= 0)
         return rv;
     bool copies_fail = false;
     for (unsigned looks = 0;; looks++) {
         sleep_ms(LOOK_MS);
-        reap(chores, ARRAY_LEN(chores));
+        reap(tasks, ARRAY_LEN(tasks));
         if (broken_on_purpose(&c))
             continue;
         struct err err;
         struct cluster now = {0};
-        if (cluster_load(c.folder, &now, &err) != 0)
+        if (cluster_load(c.directory, &now, &err) != 0)
             return err.code == ERR_NOT_FOUND ? 0 : complain(&err);
         now.exists = true;
         if (looks % (COPIES_MS / LOOK_MS) == 0)
             refresh_copies(&now, &copies_fail);
-        for (size_t i = 0; now.installed && i < ARRAY_LEN(chores); i++)
-            chore_look(&now, &chores[i]);
+        for (size_t i = 0; now.installed && i < ARRAY_LEN(tasks); i++)
+            task_check(&now, &tasks[i]);
         for (size_t i = 0; now.kept && i < now.member_count; i++) {
             struct process_plan plans[KEELSON_PROCESSES_MAX];
             size_t count = plan_processes(&now, &now.members[i], plans);

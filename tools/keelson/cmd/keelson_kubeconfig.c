@@ -27,7 +27,7 @@ static int print(const struct cluster *c, const char *user, const char *group, i
     plan_public_endpoint(c, endpoint, sizeof endpoint);
     int rv = pki_read(c, "ca.crt", &ca, reterr);
     if (rv == 0)
-        rv = person_issue(c, user, group, valid_s, &certificate, &key, reterr);
+        rv = user_certificate_issue(c, user, group, valid_s, &certificate, &key, reterr);
     if (rv == 0) {
         plan_kubeconfig(&(struct kubeconfig){endpoint, user, buf_slice(&ca), buf_slice(&certificate), buf_slice(&key)},
                         &text);
@@ -42,20 +42,20 @@ static int print(const struct cluster *c, const char *user, const char *group, i
 
 int keelson_kubeconfig(struct keelson_args a)
 {
-    const char *folder = KEELSON_STATE_DIR, *user = NULL, *group = NULL, *valid = NULL;
+    const char *directory = KEELSON_STATE_DIR, *user = NULL, *group = NULL, *valid = NULL;
     const struct flag flags[] = {
         {.name = "user", .type = FLAG_TEXT, .target = &user, .help = "a person, who may do what roles allow"},
         {.name = "group", .type = FLAG_TEXT, .target = &group, .help = "one that the person is in"},
         {.name = "valid", .type = FLAG_TEXT, .target = &valid, .help = "how long: nobody can withdraw it earlier"},
-        {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "folder of this host's part of the cluster"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "folder of this host's part of the cluster"},
         {0},
     };
     struct cluster c = {0};
     struct err err;
-    int rv = cluster_open(a, flags, KEELSON_KUBECONFIG_USAGE, &folder, &c, NULL);
+    int rv = cluster_open(a, flags, KEELSON_KUBECONFIG_USAGE, &directory, &c, NULL);
     if (rv >= 0)
         return rv;
-    const int64_t valid_s = valid == NULL ? CERTIFICATE_S_USUAL : duration_parse_s(valid, CERTIFICATE_S_MAX);
+    const int64_t valid_s = valid == NULL ? CERTIFICATE_S_DEFAULT : duration_parse_s(valid, CERTIFICATE_S_MAX);
     if (valid_s < CERTIFICATE_S_MIN || (user != NULL && !is_plain(user)) || (group != NULL && !is_plain(group)))
         return complain_usage(KEELSON_KUBECONFIG_USAGE
                               " (names of letters, digits and -_.@:+; a time from 1m to 87600h)");

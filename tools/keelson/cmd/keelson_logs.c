@@ -20,8 +20,8 @@ static bool find(const struct cluster *c, const char *wanted, char **ret_place)
         for (size_t j = 0; j < count; j++) {
             char *whole = mem_printf("%s.%s", c->members[i].name, plans[j].name);
             if (!found && (strcmp(wanted, plans[j].name) == 0 || strcmp(wanted, whole) == 0)) {
-                *ret_place =
-                    c->units ? mem_printf("keelson-%s", plans[j].name) : mem_printf("%s/logs/%s.log", c->folder, whole);
+                *ret_place = c->units ? mem_printf("keelson-%s", plans[j].name)
+                                      : mem_printf("%s/logs/%s.log", c->directory, whole);
                 found = true;
             }
             mem_free(whole);
@@ -35,19 +35,19 @@ static bool find(const struct cluster *c, const char *wanted, char **ret_place)
 
 int keelson_logs(struct keelson_args a)
 {
-    const char *folder = cluster_folder();
+    const char *directory = cluster_directory();
     bool follows = false;
     int64_t lines = 100;
     const struct flag flags[] = {
         {.name = "follow", .letter = 'f', .type = FLAG_BOOL, .target = &follows, .help = "go on with what comes"},
         {.name = "lines", .letter = 'n', .type = FLAG_INT, .target = &lines, .help = "of the end"},
-        {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "folder of the cluster"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "folder of the cluster"},
         {0},
     };
     struct cluster c = {0};
     const char *wanted = NULL;
     char number[24], *place = NULL;
-    int rv = cluster_open(a, flags, KEELSON_LOGS_USAGE, &folder, &c, &wanted);
+    int rv = cluster_open(a, flags, KEELSON_LOGS_USAGE, &directory, &c, &wanted);
     if (rv >= 0)
         return rv;
     if (lines < 0)

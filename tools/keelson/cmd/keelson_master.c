@@ -43,12 +43,12 @@ static void remove_tunnel(const struct cluster *c, const struct member_state *m)
     struct err err;
     struct api *a = install_admin(c, &tls, &err);
     struct json_doc *d = json_doc_new();
-    struct json *patch = json_new_object(d), *answer;
+    struct json *patch = json_new_object(d), *response;
     (void)snprintf(address, sizeof address, "%.*s", (int)strcspn(m->address, ":"), m->address);
     json_set(d, json_ensure_object(d, patch, "data"), address, json_new_null(d));
     const int status = a == NULL ? ERR_TLS
-                                 : api_ask(a, "PATCH", "/api/v1/namespaces/kube-system/configmaps/keelson-masters",
-                                           patch, d, &answer, &err);
+                                 : api_request(a, "PATCH", "/api/v1/namespaces/kube-system/configmaps/keelson-masters",
+                                               patch, d, &response, &err);
     if (status != 200 && status != 404)
         (void)fprintf(stderr,
                       "keelson: cannot remove %s from the ConfigMap kube-system/keelson-masters, so nodes keep their "
@@ -91,7 +91,7 @@ static int remove_one(const struct cluster *c, const struct members_state *s, co
         remove_tunnel(c, m);
     if (c->installed)
         release_address(c, m->name);
-    (void)printf("%s is no master any more%s\n", name, m->answers ? ": run keelson down there" : "");
+    (void)printf("%s is no master any more%s\n", name, m->responds ? ": run keelson down there" : "");
     return 0;
 }
 
@@ -99,7 +99,7 @@ int members_print(const struct cluster *c)
 {
     struct members_state s;
     struct err err;
-    return members_look(c, &s, &err) == 0 ? print_members(&s) : complain(&err);
+    return members_fetch(c, &s, &err) == 0 ? print_members(&s) : complain(&err);
 }
 
 int keelson_master(struct keelson_args a)
@@ -110,9 +110,9 @@ int keelson_master(struct keelson_args a)
     struct members_state s;
     const char *name = NULL;
     struct err err;
-    if (!lists && !removes && a.told == NULL)
+    if (!lists && !removes && a.description == NULL)
         return complain_usage(KEELSON_MASTER_USAGE);
-    int rv = cluster_args((struct keelson_args){a.argc - 1, a.argv + 1, a.told}, KEELSON_MASTER_USAGE, &c,
+    int rv = cluster_args((struct keelson_args){a.argc - 1, a.argv + 1, a.description}, KEELSON_MASTER_USAGE, &c,
                           removes ? &name : NULL);
     if (rv >= 0)
         return rv;
@@ -120,7 +120,7 @@ int keelson_master(struct keelson_args a)
         (void)fprintf(stderr, "keelson: this host is a node: ask a master\n");
         return 1;
     }
-    if (members_look(&c, &s, &err) != 0)
+    if (members_fetch(&c, &s, &err) != 0)
         return complain(&err);
     return removes ? remove_one(&c, &s, name) : print_members(&s);
 }

@@ -17,18 +17,18 @@
 #define DRAIN_S 600
 #define MIRROR "kubernetes.io/config.mirror"
 
-static int close_node(struct api *a, const char *name, bool closed, struct err *reterr)
+static int cordon(struct api *a, const char *name, bool closed, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
-    struct json *node, *answer;
+    struct json *node, *response;
     char *path = kube_path("/api/v1/nodes/%s", name);
     int status = 409;
     for (int tries = 0; status == 409 && tries < 10; tries++) { /* nodes report themselves all the time */
-        status = api_ask(a, "GET", path, NULL, d, &node, reterr);
+        status = api_request(a, "GET", path, NULL, d, &node, reterr);
         if (status != 200)
             break;
         json_set_bool(d, json_ensure_object(d, node, "spec"), "unschedulable", closed);
-        status = api_ask(a, "PUT", path, node, d, &answer, reterr);
+        status = api_request(a, "PUT", path, node, d, &response, reterr);
     }
     mem_free(path);
     json_doc_free(d);
@@ -50,10 +50,10 @@ static bool stays(const struct json *pod)
 static int evict_all(struct api *a, const char *name, struct buf *last, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
-    struct json *list, *answer;
+    struct json *list, *response;
     int left = 0;
     char *path = kube_path("/api/v1/pods?fieldSelector=spec.nodeName%%3D%s", name);
-    int status = api_ask(a, "GET", path, NULL, d, &list, reterr);
+    int status = api_request(a, "GET", path, NULL, d, &list, reterr);
     struct json_iterator i = json_iterate(json_get(list, "items"));
     while (status == 200 && json_next(&i)) {
         struct slice pod = json_string_at(i.value, "metadata.name"), ns = json_string_at(i.value, "metadata.namespace");
@@ -69,10 +69,10 @@ static int evict_all(struct api *a, const char *name, struct buf *last, struct e
         json_set_str(d, eviction, "kind", "Eviction");
         json_set_string(d, metadata, "name", pod);
         json_set_string(d, metadata, "namespace", ns);
-        int answered = api_ask(a, "POST", evictions, eviction, d, &answer, &why);
-        if (answered >= 200 && answered < 300) {
+        int responded = api_request(a, "POST", evictions, eviction, d, &response, &why);
+        if (responded >= 200 && responded < 300) {
             (void)printf("%.*s/%.*s goes\n", SLICE_ARGS(ns), SLICE_ARGS(pod));
-        } else if (answered != 404) { /* a budget, mostly: asked again */
+        } else if (responded != 404) { /* a budget, mostly: asked again */
             buf_reset(last);
             buf_printf(last, "%.*s/%.*s stays: %s", SLICE_ARGS(ns), SLICE_ARGS(pod), why.message);
         }
@@ -87,7 +87,7 @@ static int drain(struct api *a, const char *name, struct err *reterr)
 {
     struct buf last = {0};
     const time_t end = time(NULL) + DRAIN_S;
-    int left = close_node(a, name, true, reterr);
+    int left = cordon(a, name, true, reterr);
     if (left == 0)
         (void)printf("no new pods come to %s\n", name);
     while (left >= 0 && (left = evict_all(a, name, &last, reterr)) > 0) {
@@ -110,9 +110,9 @@ int keelson_node(struct keelson_args a)
     const char *name = NULL;
     char address[80];
     struct err err;
-    if (!drains && !resumes && a.told == NULL)
+    if (!drains && !resumes && a.description == NULL)
         return complain_usage(KEELSON_NODE_USAGE);
-    int rv = cluster_args((struct keelson_args){a.argc - 1, a.argv + 1, a.told}, KEELSON_NODE_USAGE, &c, &name);
+    int rv = cluster_args((struct keelson_args){a.argc - 1, a.argv + 1, a.description}, KEELSON_NODE_USAGE, &c, &name);
     if (rv >= 0)
         return rv;
     struct tls *tls = cluster_identity(&c, "ca", "admin", NULL);
@@ -122,7 +122,7 @@ int keelson_node(struct keelson_args a)
     }
     plan_endpoint(&c, address, sizeof address);
     struct api *api = api_open(&(struct api_options){.address = address, .tls = tls});
-    rv = drains ? drain(api, name, &err) : close_node(api, name, false, &err);
+    rv = drains ? drain(api, name, &err) : cordon(api, name, false, &err);
     api_close(api);
     tls_unref(tls);
     if (rv != 0)

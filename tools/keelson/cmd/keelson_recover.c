@@ -28,14 +28,14 @@ struct recovering {
 static int refuse_majority(const struct cluster *c, struct err *reterr)
 {
     struct members_state s;
-    size_t voters = 0, answering = 0;
-    if (members_look(c, &s, NULL) != 0)
+    size_t voters = 0, responding = 0;
+    if (members_fetch(c, &s, NULL) != 0)
         return 0;
     for (size_t i = 0; i < s.count; i++) {
-        voters += !s.list[i].learns;
-        answering += !s.list[i].learns && s.list[i].answers;
+        voters += !s.list[i].is_learner;
+        responding += !s.list[i].is_learner && s.list[i].responds;
     }
-    if (2 * answering <= voters) /* who led them may not have noticed yet */
+    if (2 * responding <= voters) /* who led them may not have noticed yet */
         return 0;
     for (size_t i = 0; i < s.count; i++)
         if (s.list[i].leads && s.needed == 0) /* a witness may lead, and all wait for who is lost */
@@ -133,10 +133,10 @@ int keelson_recover(struct keelson_args a)
     }
     struct recovering r = {.c = &c,
                            .rsctl = mem_printf("%s/rsctl", c.programs),
-                           .store = mem_printf("%s/data/%s/store", c.folder, c.members[0].name)};
+                           .store = mem_printf("%s/data/%s/store", c.directory, c.members[0].name)};
     r.kept = mem_printf("%s.before-recovery", r.store);
     install_clear_rsctl_env();
-    rv = cluster_lock(c.folder, &err);
+    rv = cluster_lock(c.directory, &err);
     if (rv == 0)
         rv = refuse_majority(&c, &err);
     if (rv == 0)

@@ -1,10 +1,10 @@
-/* pki rotate-ca: exchanges the authorities of a cluster while it serves (keelson_authorities.h). This process only says
+/* pki rotate-ca: exchanges the authorities of a cluster while it serves (keelson_rotation.h). This process only says
  * how far each host shall go, and waits for it: masters one after the other, then all nodes. What was begun is in the
  * cluster, so that the command goes on wherever and whenever it is run again.
  *
  *   new authorities ──▶ trust ──▶ issue ──(people fetch new kubeconfigs)──▶ --finish: alone ──▶ over */
 #include "common/base.h"
-#include "tools/keelson/install/keelson_authorities.h"
+#include "tools/keelson/install/keelson_rotation.h"
 
 #include <stdio.h>
 #include <time.h>
@@ -30,13 +30,13 @@
 
 static const char role[] =
     "{\"metadata\":{\"name\":\"keelson:authorities\"},\"rules\":[{\"apiGroups\":[\"\"],\"resources\":[\"configmaps\"],"
-    "\"resourceNames\":[\"" EXCHANGE_NAME "\"],\"verbs\":[\"get\"]}]}";
+    "\"resourceNames\":[\"" ROTATION_NAME "\"],\"verbs\":[\"get\"]}]}";
 static const char binding[] =
     "{\"metadata\":{\"name\":\"keelson:authorities\"},\"roleRef\":{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":"
     "\"Role\",\"name\":\"keelson:authorities\"},\"subjects\":[{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":"
     "\"Group\",\"name\":\"system:nodes\"}]}";
 
-struct exchange {
+struct rotation {
     const struct cluster *c;
     struct api *api;
     struct members_state masters;
@@ -46,29 +46,29 @@ struct exchange {
 
 /* --- what is there --- */
 
-static int read_data(struct exchange *e, struct err *reterr)
+static int read_data(struct rotation *e, struct err *reterr)
 {
     struct json *map;
     json_doc_free(e->d);
     e->d = json_doc_new();
     e->data = NULL;
-    int status = api_ask(e->api, "GET", EXCHANGE_MAPS "/" EXCHANGE_NAME, NULL, e->d, &map, reterr);
+    int status = api_request(e->api, "GET", ROTATION_MAPS "/" ROTATION_NAME, NULL, e->d, &map, reterr);
     if (status == 200)
         e->data = json_ensure_object(e->d, map, "data");
     return status == 404 ? 0 : api_result(status, reterr);
 }
 
-static int set_data(const struct exchange *e, const char *key, const char *value, struct err *reterr)
+static int set_data(const struct rotation *e, const char *key, const char *value, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
-    struct json *patch = json_new_object(d), *answer;
+    struct json *patch = json_new_object(d), *response;
     json_set_str(d, json_ensure_object(d, patch, "data"), key, value);
-    int status = api_ask(e->api, "PATCH", EXCHANGE_MAPS "/" EXCHANGE_NAME, patch, d, &answer, reterr);
+    int status = api_request(e->api, "PATCH", ROTATION_MAPS "/" ROTATION_NAME, patch, d, &response, reterr);
     json_doc_free(d);
     return api_result(status, reterr);
 }
 
-static bool is_master(const struct exchange *e, struct slice host)
+static bool is_master(const struct rotation *e, struct slice host)
 {
     for (size_t i = 0; i < e->masters.count; i++)
         if (slice_is(host, e->masters.list[i].name))
@@ -80,7 +80,7 @@ static bool is_master(const struct exchange *e, struct slice host)
 
 static int make_one(const struct cluster *c, size_t at, struct json_doc *d, struct json *all, struct err *reterr)
 {
-    const char *name, *file = exchange_authority(at, &name);
+    const char *name, *file = rotation_ca(at, &name);
     struct json *one = json_ensure_object(d, all, file);
     struct buf text = {0}, cross = {0};
     char files[4][64], other[64], title[96];
@@ -90,9 +90,9 @@ static int make_one(const struct cluster *c, size_t at, struct json_doc *d, stru
     (void)snprintf(files[2], sizeof files[2], "%s.made.key", file);
     /* Another name than the old one's: some look for an authority by it alone. */
     (void)snprintf(title, sizeof title, "%s %llx", name, (unsigned long long)time(NULL));
-    char *certificate = mem_printf("%s/pki/%s.crt", c->folder, file),
-         *key = mem_printf("%s/pki/%s.key", c->folder, file);
-    int rv = authority_make(c, other, title, reterr);
+    char *certificate = mem_printf("%s/pki/%s.crt", c->directory, file),
+         *key = mem_printf("%s/pki/%s.key", c->directory, file);
+    int rv = ca_make(c, other, title, reterr);
     if (rv == 0)
         rv = pki_read(c, files[0], &text, reterr);
     json_set_string(d, one, "old", buf_slice(&text));
@@ -108,7 +108,7 @@ static int make_one(const struct cluster *c, size_t at, struct json_doc *d, stru
         rv = pki_read(c, files[2], &text, reterr);
     json_set_string(d, one, "key", buf_slice(&text));
     for (size_t i = 1; i < 3; i++) { /* they are in the cluster soon, and nowhere else */
-        char *path = mem_printf("%s/pki/%s", c->folder, files[i]);
+        char *path = mem_printf("%s/pki/%s", c->directory, files[i]);
         (void)unlink(path);
         mem_free(path);
     }
@@ -120,41 +120,42 @@ static int make_one(const struct cluster *c, size_t at, struct json_doc *d, stru
 }
 
 /* The Secret comes first and is made once: who finds one goes on with it. */
-static int make_secret(struct exchange *e, struct json_doc *d, struct err *reterr)
+static int make_secret(struct rotation *e, struct json_doc *d, struct err *reterr)
 {
-    struct json *all = json_new_object(d), *secret = json_new_object(d), *answer;
+    struct json *all = json_new_object(d), *secret = json_new_object(d), *response;
     struct buf sealed = {0};
     int rv = 0;
-    for (size_t i = 0; rv == 0 && exchange_authority(i, NULL) != NULL; i++)
+    for (size_t i = 0; rv == 0 && rotation_ca(i, NULL) != NULL; i++)
         rv = make_one(e->c, i, d, all, reterr);
     if (rv == 0)
-        rv = exchange_seal(e->c, d, all, &sealed, reterr);
+        rv = rotation_seal(e->c, d, all, &sealed, reterr);
     if (rv == 0) {
-        json_set_str(d, json_ensure_object(d, secret, "metadata"), "name", EXCHANGE_NAME);
+        json_set_str(d, json_ensure_object(d, secret, "metadata"), "name", ROTATION_NAME);
         json_set_string(d, json_ensure_object(d, secret, "data"), "sealed", buf_slice(&sealed));
-        int status = api_ask(e->api, "POST", EXCHANGE_SECRETS, secret, d, &answer, reterr);
+        int status = api_request(e->api, "POST", ROTATION_SECRETS, secret, d, &response, reterr);
         rv = status == 409 ? 0 : api_result(status, reterr);
     }
     buf_release(&sealed);
     return rv;
 }
 
-static int begin(struct exchange *e, struct err *reterr)
+static int begin(struct rotation *e, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
-    struct json *secret, *all = NULL, *map = json_new_object(d), *data = json_ensure_object(d, map, "data"), *answer;
+    struct json *secret, *all = NULL, *map = json_new_object(d), *data = json_ensure_object(d, map, "data"), *response;
     char hash[PKI_HASH_TEXT];
     (void)printf("making new authorities\n");
     int rv = make_secret(e, d, reterr);
     if (rv == 0)
-        rv = api_result(api_ask(e->api, "GET", EXCHANGE_SECRETS "/" EXCHANGE_NAME, NULL, d, &secret, reterr), reterr);
+        rv = api_result(api_request(e->api, "GET", ROTATION_SECRETS "/" ROTATION_NAME, NULL, d, &secret, reterr),
+                        reterr);
     if (rv == 0)
-        rv = exchange_open(e->c, json_string_at(secret, "data.sealed"), d, &all, reterr);
+        rv = rotation_open(e->c, json_string_at(secret, "data.sealed"), d, &all, reterr);
     if (rv == 0)
         rv = pki_key_hash(json_string_at(json_get(all, "ca"), "new"), hash, reterr);
     if (rv == 0) {
-        json_set_str(d, json_ensure_object(d, map, "metadata"), "name", EXCHANGE_NAME);
-        json_set_string(d, data, "id", slice_of(hash, EXCHANGE_ID_DIGITS));
+        json_set_str(d, json_ensure_object(d, map, "metadata"), "name", ROTATION_NAME);
+        json_set_string(d, data, "id", slice_of(hash, ROTATION_ID_DIGITS));
         json_set_string(d, data, "old", json_string_at(json_get(all, "ca"), "old"));
         json_set_string(d, data, "new", json_string_at(json_get(all, "ca"), "new"));
         rv = api_make(e->api, RBAC_PUBLIC "roles", role, reterr);
@@ -162,66 +163,67 @@ static int begin(struct exchange *e, struct err *reterr)
     if (rv == 0)
         rv = api_make(e->api, RBAC_PUBLIC "rolebindings", binding, reterr);
     if (rv == 0)
-        rv = api_result(api_ask(e->api, "POST", EXCHANGE_MAPS, map, d, &answer, reterr), reterr);
+        rv = api_result(api_request(e->api, "POST", ROTATION_MAPS, map, d, &response, reterr), reterr);
     json_doc_free(d);
     return rv == 0 ? read_data(e, reterr) : rv;
 }
 
 /* --- masters --- */
 
-static enum exchange_step step_at(const struct exchange *e, const char *prefix, const char *host)
+static enum rotation_step step_at(const struct rotation *e, const char *prefix, const char *host)
 {
     char *key = mem_printf("%s%s", prefix, host);
-    const enum exchange_step step = exchange_step_of(json_string(json_get(e->data, key)));
+    const enum rotation_step step = rotation_step_of(json_string(json_get(e->data, key)));
     mem_free(key);
     return step;
 }
 
-static int set_step(const struct exchange *e, const char *prefix, const char *host, enum exchange_step step,
+static int set_step(const struct rotation *e, const char *prefix, const char *host, enum rotation_step step,
                     struct err *reterr)
 {
     char *key = mem_printf("%s%s", prefix, host);
-    int rv = set_data(e, key, exchange_step_name(step), reterr);
+    int rv = set_data(e, key, rotation_step_name(step), reterr);
     mem_free(key);
     return rv;
 }
 
 /* A witness knows the store alone: it finds there what it shall do. */
-static int ask_witness(struct exchange *e, const char *host, enum exchange_step step, struct err *reterr)
+static int ask_witness(struct rotation *e, const char *host, enum rotation_step step, struct err *reterr)
 {
     static const char *const parts[] = {"old", "new", "cross", "sealed"};
     struct json_doc *d = json_doc_new();
     struct json *secret, *all = NULL, *made = json_new_object(d), *store = json_ensure_object(d, made, "store-ca");
     struct buf text = {0};
-    int rv = api_result(api_ask(e->api, "GET", EXCHANGE_SECRETS "/" EXCHANGE_NAME, NULL, d, &secret, reterr), reterr);
+    int rv =
+        api_result(api_request(e->api, "GET", ROTATION_SECRETS "/" ROTATION_NAME, NULL, d, &secret, reterr), reterr);
     if (rv == 0)
-        rv = exchange_open(e->c, json_string_at(secret, "data.sealed"), d, &all, reterr);
+        rv = rotation_open(e->c, json_string_at(secret, "data.sealed"), d, &all, reterr);
     for (size_t i = 0; i < ARRAY_LEN(parts); i++)
         json_set_string(d, store, parts[i], json_string(json_get(json_get(all, "store-ca"), parts[i])));
     for (size_t i = 0; i < 2; i++)
         json_set_string(d, made, parts[i], json_string_at(e->data, parts[i]));
     json_set_string(d, made, "id", json_string_at(e->data, "id"));
-    json_set_str(d, made, "step", exchange_step_name(step));
+    json_set_str(d, made, "step", rotation_step_name(step));
     json_print(made, &text);
     if (rv == 0)
-        rv = exchange_wish(e->c, host, buf_slice(&text), reterr);
+        rv = rotation_witness_put(e->c, host, buf_slice(&text), reterr);
     buf_release(&text);
     json_doc_free(d);
     return rv;
 }
 
-static int hear_witness(const struct exchange *e, const char *host, enum exchange_step step, struct err *reterr)
+static int poll_witness(const struct rotation *e, const char *host, enum rotation_step step, struct err *reterr)
 {
     struct buf text = {0};
-    int rv = exchange_wished(e->c, host, &text, reterr);
+    int rv = rotation_witness_get(e->c, host, &text, reterr);
     struct slice at = buf_slice(&text);
-    if (rv == 0 && slice_equal(slice_cut(&at, ' '), json_string_at(e->data, "id")) && exchange_step_of(at) == step)
+    if (rv == 0 && slice_equal(slice_cut(&at, ' '), json_string_at(e->data, "id")) && rotation_step_of(at) == step)
         rv = set_step(e, "done.", host, step, reterr);
     buf_release(&text);
     return rv;
 }
 
-static int master_goes(struct exchange *e, const struct member_state *m, enum exchange_step step, struct err *reterr)
+static int master_advance(struct rotation *e, const struct member_state *m, enum rotation_step step, struct err *reterr)
 {
     const char *host = m->name;
     const time_t end = time(NULL) + WAIT_S;
@@ -233,8 +235,8 @@ static int master_goes(struct exchange *e, const struct member_state *m, enum ex
     else if (step_at(e, "master.", host) < step)
         rv = set_step(e, "master.", host, step, reterr);
     if (rv == 0 && strcmp(host, e->c->host) == 0)
-        rv = exchange_follow(e->c, reterr);
-    while (rv == 0 && (!m->witness || (rv = hear_witness(e, host, step, reterr)) == 0) &&
+        rv = rotation_follow(e->c, reterr);
+    while (rv == 0 && (!m->witness || (rv = poll_witness(e, host, step, reterr)) == 0) &&
            (rv = read_data(e, reterr)) == 0 && step_at(e, "done.", host) < step) {
         if (time(NULL) > end)
             rv = err_set(reterr, ERR_TIMEOUT,
@@ -257,20 +259,20 @@ struct nodes_seen {
     char names[NAMED_MAX];
 };
 
-static int look_at_nodes(const struct exchange *e, enum exchange_step step, struct nodes_seen *ret, struct err *reterr)
+static int look_at_nodes(const struct rotation *e, enum rotation_step step, struct nodes_seen *ret, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *list;
-    int status = api_ask(e->api, "GET", "/api/v1/nodes", NULL, d, &list, reterr);
+    int status = api_request(e->api, "GET", "/api/v1/nodes", NULL, d, &list, reterr);
     struct json_iterator i = json_iterate(json_get(list, "items"));
     *ret = (struct nodes_seen){.done = 0};
     while (status == 200 && json_next(&i)) {
         struct slice name = json_string_at(i.value, "metadata.name"),
-                     note = json_string(json_get(json_at(i.value, "metadata.annotations"), EXCHANGE_NOTE));
+                     note = json_string(json_get(json_at(i.value, "metadata.annotations"), ROTATION_ANNOTATION));
         if (is_master(e, name))
             continue;
         const bool same = slice_equal(slice_cut(&note, ' '), json_string_at(e->data, "id"));
-        if (same && exchange_step_of(note) >= step) {
+        if (same && rotation_step_of(note) >= step) {
             ret->done++;
             continue;
         }
@@ -283,18 +285,18 @@ static int look_at_nodes(const struct exchange *e, enum exchange_step step, stru
     return api_result(status, reterr);
 }
 
-static int nodes_go(struct exchange *e, enum exchange_step step, struct err *reterr)
+static int nodes_advance(struct rotation *e, enum rotation_step step, struct err *reterr)
 {
     struct nodes_seen now;
     time_t end = time(NULL) + WAIT_S;
-    int rv = exchange_step_of(json_string_at(e->data, "nodes")) < step
-                 ? set_data(e, "nodes", exchange_step_name(step), reterr)
+    int rv = rotation_step_of(json_string_at(e->data, "nodes")) < step
+                 ? set_data(e, "nodes", rotation_step_name(step), reterr)
                  : 0;
-    for (unsigned told = 0; rv == 0 && (rv = look_at_nodes(e, step, &now, reterr)) == 0;) {
-        if (now.done > told) {
+    for (unsigned printed = 0; rv == 0 && (rv = look_at_nodes(e, step, &now, reterr)) == 0;) {
+        if (now.done > printed) {
             (void)printf("  %u of %u nodes\n", now.done, now.done + now.behind + now.away);
             (void)fflush(stdout);
-            told = now.done;
+            printed = now.done;
             end = time(NULL) + WAIT_S;
         }
         if (now.behind == 0)
@@ -313,26 +315,27 @@ static int nodes_go(struct exchange *e, enum exchange_step step, struct err *ret
 
 /* --- steps --- */
 
-static int everybody_goes(struct exchange *e, enum exchange_step step, const char *what, struct err *reterr)
+static int all_hosts_advance(struct rotation *e, enum rotation_step step, const char *what, struct err *reterr)
 {
     int rv = 0;
     (void)printf("%s\n", what);
     (void)fflush(stdout);
     for (size_t i = 0; rv == 0 && i < e->masters.count; i++)
-        rv = master_goes(e, &e->masters.list[i], step, reterr);
-    return rv == 0 ? nodes_go(e, step, reterr) : rv;
+        rv = master_advance(e, &e->masters.list[i], step, reterr);
+    return rv == 0 ? nodes_advance(e, step, reterr) : rv;
 }
 
-static int exchange_all(struct exchange *e, struct err *reterr)
+static int rotate_all(struct rotation *e, struct err *reterr)
 {
     char now[TIME_TEXT_MAX];
     int rv = e->data == NULL ? begin(e, reterr) : 0;
     if (rv == 0)
-        rv = everybody_goes(e, EXCHANGE_TRUST, "1 of 3: hosts trust the new authorities beside the old ones", reterr);
+        rv =
+            all_hosts_advance(e, ROTATION_TRUST, "1 of 3: hosts trust the new authorities beside the old ones", reterr);
     if (rv == 0)
-        rv = everybody_goes(e, EXCHANGE_ISSUE, "2 of 3: hosts get certificates of the new authorities", reterr);
+        rv = all_hosts_advance(e, ROTATION_ISSUE, "2 of 3: hosts get certificates of the new authorities", reterr);
     if (rv == 0)
-        rv = install_publish_authority(e->api, e->c, reterr);
+        rv = install_publish_ca(e->api, e->c, reterr);
     if (rv == 0 && json_get(e->data, "since") == NULL) {
         time_format((int64_t)time(NULL) * 1000000, 0, now);
         rv = set_data(e, "since", now, reterr);
@@ -340,7 +343,7 @@ static int exchange_all(struct exchange *e, struct err *reterr)
     return rv == 0 ? read_data(e, reterr) : rv;
 }
 
-static void say_next(const struct exchange *e)
+static void print_next_steps(const struct rotation *e)
 {
     const struct slice since = json_string_at(e->data, "since");
     (void)printf("every host has new certificates, and the old ones are still valid\n\n"
@@ -352,60 +355,60 @@ static void say_next(const struct exchange *e)
                  SLICE_ARGS(since));
 }
 
-static int may_finish(const struct exchange *e, bool force, struct err *reterr)
+static int may_finish(const struct rotation *e, bool force, struct err *reterr)
 {
     struct nodes_seen now;
     if (e->data == NULL || json_get(e->data, "since") == NULL)
         return err_set(reterr, ERR_BAD_REQUEST,
                        "not every host has new certificates yet: keelson pki rotate-ca gives them, and says what comes "
                        "before --finish");
-    int rv = look_at_nodes(e, EXCHANGE_ISSUE, &now, reterr);
+    int rv = look_at_nodes(e, ROTATION_ISSUE, &now, reterr);
     if (rv == 0 && now.away + now.behind > 0 && !force)
         rv = err_set(reterr, ERR_BAD_REQUEST,
                      "these nodes have no new certificates yet, and would have to join again: %s. Start them and run "
                      "keelson pki rotate-ca, or remove them (kubectl delete node), or add --force",
                      now.names);
     for (size_t i = 0; rv == 0 && i < e->masters.count; i++)
-        if (step_at(e, "done.", e->masters.list[i].name) < EXCHANGE_ISSUE)
+        if (step_at(e, "done.", e->masters.list[i].name) < ROTATION_ISSUE)
             rv =
                 err_set(reterr, ERR_BAD_REQUEST, "the master %s has no new certificates yet: run keelson pki rotate-ca",
                         e->masters.list[i].name);
     return rv;
 }
 
-static int drop(const struct exchange *e, const char *path, struct err *reterr)
+static int drop(const struct rotation *e, const char *path, struct err *reterr)
 {
-    struct json *answer;
-    int status = api_ask(e->api, "DELETE", path, NULL, e->d, &answer, reterr);
+    struct json *response;
+    int status = api_request(e->api, "DELETE", path, NULL, e->d, &response, reterr);
     return status == 404 ? 0 : api_result(status, reterr);
 }
 
-static int finish(struct exchange *e, bool force, struct err *reterr)
+static int finish(struct rotation *e, bool force, struct err *reterr)
 {
     int rv = may_finish(e, force, reterr);
     if (rv == 0)
-        rv = everybody_goes(e, EXCHANGE_ALONE, "3 of 3: hosts trust the new authorities alone", reterr);
+        rv = all_hosts_advance(e, ROTATION_ALONE, "3 of 3: hosts trust the new authorities alone", reterr);
     if (rv == 0)
-        rv = install_publish_authority(e->api, e->c, reterr);
+        rv = install_publish_ca(e->api, e->c, reterr);
     if (rv == 0)
-        rv = exchange_forget(e->c, reterr);
+        rv = rotation_witness_clear(e->c, reterr);
     if (rv == 0)
-        rv = drop(e, EXCHANGE_SECRETS "/" EXCHANGE_NAME, reterr);
+        rv = drop(e, ROTATION_SECRETS "/" ROTATION_NAME, reterr);
     if (rv == 0) /* the last one: before it is gone, the command goes on when it is run again */
-        rv = drop(e, EXCHANGE_MAPS "/" EXCHANGE_NAME, reterr);
+        rv = drop(e, ROTATION_MAPS "/" ROTATION_NAME, reterr);
     if (rv == 0)
         (void)printf("the authorities are exchanged: what the old ones have signed is not valid any more\n");
     return rv;
 }
 
 /* A busy one may miss a question. */
-static int find_masters(struct exchange *e, struct err *reterr)
+static int find_masters(struct rotation *e, struct err *reterr)
 {
     for (unsigned left = LOOKS;; left--) {
         const char *silent = NULL;
-        int rv = members_look(e->c, &e->masters, reterr);
+        int rv = members_fetch(e->c, &e->masters, reterr);
         for (size_t i = 0; rv == 0 && i < e->masters.count; i++)
-            if (!e->masters.list[i].answers)
+            if (!e->masters.list[i].responds)
                 silent = e->masters.list[i].name;
         if (rv != 0 || silent == NULL)
             return rv;
@@ -420,16 +423,16 @@ static int find_masters(struct exchange *e, struct err *reterr)
 static int rotate(const struct cluster *c, bool finishes, bool force, struct err *reterr)
 {
     struct tls *tls = NULL;
-    struct exchange e = {.c = c, .api = install_admin(c, &tls, reterr)};
+    struct rotation e = {.c = c, .api = install_admin(c, &tls, reterr)};
     int rv = e.api == NULL ? ERR_TLS : find_masters(&e, reterr);
     if (rv == 0)
         rv = read_data(&e, reterr);
     if (rv == 0 && finishes) {
         rv = finish(&e, force, reterr);
     } else if (rv == 0) {
-        rv = exchange_all(&e, reterr);
+        rv = rotate_all(&e, reterr);
         if (rv == 0)
-            say_next(&e);
+            print_next_steps(&e);
     }
     json_doc_free(e.d);
     api_close(e.api);
@@ -439,7 +442,7 @@ static int rotate(const struct cluster *c, bool finishes, bool force, struct err
 
 int keelson_pki(struct keelson_args a)
 {
-    const char *folder = KEELSON_STATE_DIR;
+    const char *directory = KEELSON_STATE_DIR;
     bool finishes = false, force = false;
     const struct flag flags[] = {
         {.name = "finish",
@@ -450,13 +453,13 @@ int keelson_pki(struct keelson_args a)
          .type = FLAG_BOOL,
          .target = &force,
          .help = "also while nodes have no new certificates: they join again"},
-        {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "folder of this host's part of the cluster"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "folder of this host's part of the cluster"},
         {0},
     };
     struct cluster c = {0};
     struct err err;
     const char *verb = NULL;
-    int rv = cluster_open(a, flags, KEELSON_PKI_USAGE, &folder, &c, &verb);
+    int rv = cluster_open(a, flags, KEELSON_PKI_USAGE, &directory, &c, &verb);
     if (rv >= 0)
         return rv;
     if (strcmp(verb, "rotate-ca") != 0 || (force && !finishes))

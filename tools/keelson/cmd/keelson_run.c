@@ -13,7 +13,7 @@
 static int become(const struct cluster *c, const struct process_plan *p)
 {
     struct err err;
-    if (chdir(c->folder) == 0)
+    if (chdir(c->directory) == 0)
         (void)execv(p->argv[0], p->argv);
     (void)err_set_errno(&err, errno, "start %s", p->argv[0]);
     return complain(&err);
@@ -28,7 +28,7 @@ static int prepare(const struct cluster *c, const struct member *m, const struct
 int keelson_run(struct keelson_args a)
 {
     struct cluster c = {0};
-    const char *name = NULL, *folder = cluster_folder(), *prepared = getenv(SANDBOX_VARIABLE);
+    const char *name = NULL, *directory = cluster_directory(), *prepared = getenv(SANDBOX_VARIABLE);
     bool prepares = false, finishes = false;
     const struct flag flags[] = {
         {.name = "prepare",
@@ -39,15 +39,15 @@ int keelson_run(struct keelson_args a)
          .type = FLAG_BOOL,
          .target = &finishes,
          .help = "do not run it, but stop the processes of an older release that it has replaced"},
-        {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "directory of the cluster"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "directory of the cluster"},
         {0}};
     struct buf known = {0};
     struct err err;
-    if (prepared != NULL && a.told == NULL && a.argc == 2) { /* the unit does not see cluster.json */
+    if (prepared != NULL && a.description == NULL && a.argc == 2) { /* the unit does not see cluster.json */
         (void)sandbox_execute(prepared, &err);
         return complain(&err);
     }
-    int rv = cluster_open(a, flags, KEELSON_RUN_USAGE, &folder, &c, &name);
+    int rv = cluster_open(a, flags, KEELSON_RUN_USAGE, &directory, &c, &name);
     if (rv >= 0)
         return rv;
     for (size_t i = 0; rv < 0 && i < c.member_count; i++) {
@@ -66,7 +66,7 @@ int keelson_run(struct keelson_args a)
         (void)fprintf(stderr, "keelson: this host has no %s: it has %s\n", name, known.data);
     else if (rv < 0)
         (void)fprintf(stderr, "keelson: the cluster in %s is no installed host's: keelson start starts its members\n",
-                      c.folder);
+                      c.directory);
     buf_release(&known);
     return rv < 0 ? 1 : rv;
 }

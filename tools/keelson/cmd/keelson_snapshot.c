@@ -56,14 +56,14 @@ static int restore_store(struct restoring *r, struct err *reterr)
     char peer[80], client[80];
     ip_host_port(slice_str(m->address), 2380, peer, sizeof peer);
     ip_host_port(slice_str(m->address), 2379, client, sizeof client);
-    char *snapshot = mem_printf("%s/data/snapshot", r->c->folder), *rsctl = mem_printf("%s/rsctl", r->c->programs),
+    char *snapshot = mem_printf("%s/data/snapshot", r->c->directory), *rsctl = mem_printf("%s/rsctl", r->c->programs),
          *members = mem_printf("%s=%s", m->store_id, peer), *clients = mem_printf("%s=%s", m->store_id, client),
-         *data = mem_printf("%s/data/%s", r->c->folder, m->name);
+         *data = mem_printf("%s/data/%s", r->c->directory, m->name);
     install_clear_rsctl_env();
-    folder_remove(r->half); /* of one that was cut short */
+    directory_remove(r->half); /* of one that was cut short */
     int rv = unpack(r, snapshot, reterr);
     if (rv == 0)
-        rv = folder_make(data, 0755, reterr);
+        rv = directory_make(data, 0755, reterr);
     if (rv == 0)
         rv = host_run(reterr, rsctl, "snapshot", "restore", snapshot, "--data-dir", r->half, "--member-id", m->store_id,
                       "--cluster-id", r->c->id, "--members", members, "--clients", clients, NULL);
@@ -106,14 +106,14 @@ static int restore(struct restoring *r, struct err *reterr)
     if (rv == 0)
         rv = install_begin(&r->install, c, reterr);
     if (rv == 1 && c->exists)
-        rv = err_set(reterr, ERR_EXISTS, "%s holds a cluster: a backup is restored on an empty host", c->folder);
+        rv = err_set(reterr, ERR_EXISTS, "%s holds a cluster: a backup is restored on an empty host", c->directory);
     if (rv == 0)
         rv = make_master(r, all, reterr);
     buf_release(&text);
     json_doc_free(d);
     if (rv < 0)
         return rv;
-    r->store = mem_printf("%s/data/%s/store", c->folder, c->members[0].name);
+    r->store = mem_printf("%s/data/%s/store", c->directory, c->members[0].name);
     r->half = mem_printf("%s.restoring", r->store);
     (void)printf("restoring the store\n");
     if (access(r->store, F_OK) != 0)
@@ -155,9 +155,9 @@ static int run_restore(struct restoring *r, const char *key, struct err *reterr)
     return rv == 0 ? install_finish(r->c, reterr) : rv;
 }
 
-static int run_save(const char *folder, const char *file, struct cluster *c, struct err *reterr)
+static int run_save(const char *directory, const char *file, struct cluster *c, struct err *reterr)
 {
-    int rv = cluster_load(folder, c, reterr);
+    int rv = cluster_load(directory, c, reterr);
     if (rv == 0 && (!c->installed || c->masters == 0))
         rv = err_set(reterr, ERR_BAD_REQUEST,
                      "backups are taken on a master that keelson init or join --master installed; rsctl snapshot save "
@@ -165,14 +165,14 @@ static int run_save(const char *folder, const char *file, struct cluster *c, str
     if (rv == 0)
         rv = backup_save(c, file, reterr);
     if (rv == 0)
-        (void)printf("saved: %s\nwhoever restores it needs the key in %s/backup.key\n", file, c->folder);
+        (void)printf("saved: %s\nwhoever restores it needs the key in %s/backup.key\n", file, c->directory);
     return rv;
 }
 
 int keelson_snapshot(struct keelson_args a)
 {
     struct cluster c = {0};
-    struct restoring r = {.install = {.folder = KEELSON_STATE_DIR, .master = true}, .c = &c};
+    struct restoring r = {.install = {.directory = KEELSON_STATE_DIR, .master = true}, .c = &c};
     const char *key = NULL;
     const struct flag flags[] = {
         {.name = "key",
@@ -190,7 +190,7 @@ int keelson_snapshot(struct keelson_args a)
         {.name = "pods", .type = FLAG_BOOL, .target = &r.install.node, .help = "restore: this master runs pods, too"},
         {.name = "dir",
          .type = FLAG_TEXT,
-         .target = &r.install.folder,
+         .target = &r.install.directory,
          .help = "folder of this host's part of the cluster"},
         {0},
     };
@@ -204,6 +204,6 @@ int keelson_snapshot(struct keelson_args a)
     flags_release(&result);
     if (!saves && !restores)
         return complain_usage(KEELSON_SNAPSHOT_USAGE);
-    int rv = saves ? run_save(r.install.folder, r.file, &c, &err) : run_restore(&r, key, &err);
+    int rv = saves ? run_save(r.install.directory, r.file, &c, &err) : run_restore(&r, key, &err);
     return rv == 0 ? 0 : complain(&err);
 }

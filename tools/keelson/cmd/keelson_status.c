@@ -16,7 +16,7 @@
 #include "tools/keelson/cluster/keelson_leaders.h"
 #include "tools/keelson/cmd/keelson_commands.h"
 
-#define ASK_MS 3000
+#define REQUEST_MS 3000
 
 static const char *const states[] = {"stopped", "running", "DIED"};
 
@@ -46,8 +46,8 @@ static size_t look(const struct cluster *c, struct row *rows)
     return n;
 }
 
-/* Whoever does not answer one small question within ASK_MS is not asked for more. */
-struct answers {
+/* Whoever does not answer one small question within REQUEST_MS is not asked for more. */
+struct responses {
     struct tls *tls;
     struct api *api; /* NULL: the API does not answer, as `why` says, or this host is no master */
     struct err why;
@@ -55,20 +55,20 @@ struct answers {
     const struct json *nodes;
 };
 
-static struct answers ask_api(const struct cluster *c)
+static struct responses ask_api(const struct cluster *c)
 {
     char address[80];
-    struct answers all = {.d = json_doc_new()};
-    struct json *answer;
+    struct responses all = {.d = json_doc_new()};
+    struct json *response;
     if (c->masters == 0 || (all.tls = cluster_identity(c, "ca", "admin", &all.why)) == NULL)
         return all;
     plan_endpoint(c, address, sizeof address);
-    all.api = api_open(&(struct api_options){.address = address, .tls = all.tls, .timeout_ms = ASK_MS});
-    int status = api_ask(all.api, "GET", "/api/v1/namespaces/kube-system", NULL, all.d, &answer, &all.why);
+    all.api = api_open(&(struct api_options){.address = address, .tls = all.tls, .timeout_ms = REQUEST_MS});
+    int status = api_request(all.api, "GET", "/api/v1/namespaces/kube-system", NULL, all.d, &response, &all.why);
     if (status == 200 && c->installed)
-        status = api_ask(all.api, "GET", "/api/v1/nodes?limit=5000", NULL, all.d, &answer, &all.why);
+        status = api_request(all.api, "GET", "/api/v1/nodes?limit=5000", NULL, all.d, &response, &all.why);
     if (status == 200) {
-        all.nodes = json_get(answer, "items");
+        all.nodes = json_get(response, "items");
         return all;
     }
     api_close(all.api);
@@ -76,7 +76,7 @@ static struct answers ask_api(const struct cluster *c)
     return all;
 }
 
-static void answers_release(struct answers *all)
+static void responses_release(struct responses *all)
 {
     api_close(all->api);
     tls_unref(all->tls);
@@ -120,7 +120,7 @@ static void add_masters(const struct cluster *c, struct json_doc *d, struct json
     struct members_state s;
     struct err why;
     struct listing l = list_in(d, all, "masters");
-    if (members_look(c, &s, &why) != 0) {
+    if (members_fetch(c, &s, &why) != 0) {
         json_set_str(d, all, "problem", why.message);
         return;
     }
@@ -146,7 +146,7 @@ static void add_leaders(const struct cluster *c, struct json_doc *d, struct json
     json_set_str(d, made, "scheduler", leads.scheduler);
 }
 
-static void print_json(const struct cluster *c, const struct row *rows, size_t count, const struct answers *api)
+static void print_json(const struct cluster *c, const struct row *rows, size_t count, const struct responses *api)
 {
     char endpoint[80];
     struct json_doc *d = json_doc_new();
@@ -154,7 +154,7 @@ static void print_json(const struct cluster *c, const struct row *rows, size_t c
     struct buf text = {0};
     plan_endpoint(c, endpoint, sizeof endpoint);
     json_set_str(d, all, "host", c->host);
-    json_set_str(d, all, "folder", c->folder);
+    json_set_str(d, all, "folder", c->directory);
     json_set_str(d, all, "endpoint", endpoint);
     struct listing processes = list_in(d, all, "processes");
     for (size_t i = 0; i < count; i++) {
@@ -215,7 +215,7 @@ static void print_nodes(const struct json *nodes)
 }
 
 static void print_text(const struct cluster *c, const struct row *rows, size_t count, bool died,
-                       const struct answers *api)
+                       const struct responses *api)
 {
     char endpoint[80], place[600];
     struct buf idle = {0};
@@ -226,9 +226,9 @@ static void print_text(const struct cluster *c, const struct row *rows, size_t c
                      : c->masters == 0 ? "a node"
                      : c->nodes == 0   ? "a master"
                                        : "a master that runs pods",
-                     c->folder);
+                     c->directory);
     else
-        (void)printf("cluster %s, https://%s, %u masters, %u nodes\n", c->folder, endpoint, c->masters, c->nodes);
+        (void)printf("cluster %s, https://%s, %u masters, %u nodes\n", c->directory, endpoint, c->masters, c->nodes);
     size_t width = 16;
     for (size_t i = 0; i < count; i++)
         width = MAX(width, strlen(rows[i].member->address)); /* of IPv6 they are longer */
@@ -268,7 +268,7 @@ static void print_text(const struct cluster *c, const struct row *rows, size_t c
     buf_release(&idle);
     if (died)
         (void)printf("a process has died: %s has its last words; %skeelson start MEMBER starts it again\n",
-                     log_place(c, place, sizeof place),
+                     log_location(c, place, sizeof place),
                      c->units || process_state(c, &c->members[c->member_count - 1], "keeper", NULL) == PROCESS_RUNNING
                          ? "it is started again by itself after a while, or at once: "
                          : "");
@@ -276,16 +276,16 @@ static void print_text(const struct cluster *c, const struct row *rows, size_t c
 
 int keelson_status(struct keelson_args a)
 {
-    const char *folder = cluster_folder(), *output = "";
+    const char *directory = cluster_directory(), *output = "";
     const struct flag flags[] = {
         {.name = "output", .letter = 'o', .type = FLAG_TEXT, .target = &output, .help = "json"},
-        {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "folder of the cluster"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "folder of the cluster"},
         {0},
     };
     struct cluster c = {0};
     struct row rows[KEELSON_MEMBERS_MAX * KEELSON_PROCESSES_MAX];
     bool died = false;
-    int rv = cluster_open(a, flags, KEELSON_STATUS_USAGE, &folder, &c, NULL);
+    int rv = cluster_open(a, flags, KEELSON_STATUS_USAGE, &directory, &c, NULL);
     if (rv >= 0)
         return rv;
     const bool json = strcmp(output, "json") == 0;
@@ -294,11 +294,11 @@ int keelson_status(struct keelson_args a)
     const size_t count = look(&c, rows);
     for (size_t i = 0; i < count; i++)
         died |= rows[i].state == PROCESS_DIED;
-    struct answers api = ask_api(&c);
+    struct responses api = ask_api(&c);
     if (json)
         print_json(&c, rows, count, &api);
     else
         print_text(&c, rows, count, died, &api);
-    answers_release(&api);
+    responses_release(&api);
     return died ? 3 : 0;
 }

@@ -17,11 +17,11 @@
 
 #include "tools/keelson/cluster/keelson_files.h"
 
-#define ASK_MS 2000
-#define PAGES_MAX 20         /* of 500 objects, for each kind */
-#define NAMES_MAX 10         /* told of each kind */
-#define NEW_US 60000000      /* so young an object may not have had its turn */
-#define TOLD_US 604800000000 /* a week */
+#define REQUEST_MS 2000
+#define PAGES_MAX 20             /* of 500 objects, for each kind */
+#define NAMES_MAX 10             /* told of each kind */
+#define NEW_US 60000000          /* so young an object may not have had its turn */
+#define REPORTED_US 604800000000 /* a week */
 
 struct look {
     struct uv_env *uv;
@@ -132,14 +132,14 @@ static void take(struct look *l, const struct json *o)
 {
     const int64_t created = time_at(o, "metadata.creationTimestamp"), began = rows[l->row].began(l, o);
     const bool waits = began == 0 && l->now_us - created > NEW_US;
-    const bool late = began > created + NEW_US && l->now_us - began < TOLD_US;
+    const bool late = began > created + NEW_US && l->now_us - began < REPORTED_US;
     unsigned *count = waits ? &l->waiting : &l->begun;
     if ((waits || late) && ++*count <= NAMES_MAX)
         buf_printf(&l->names[late], " %.*s%s%.*s", SLICE_ARGS(json_string_at(o, "metadata.namespace")),
                    json_at(o, "metadata.namespace") == NULL ? "" : "/", SLICE_ARGS(json_string_at(o, "metadata.name")));
 }
 
-static void tell(struct look *l, unsigned count, const struct buf *names, const char *state)
+static void report(struct look *l, unsigned count, const struct buf *names, const char *state)
 {
     if (count == 0)
         return;
@@ -153,8 +153,8 @@ static void ask(struct look *l);
 
 static void next_row(struct look *l)
 {
-    tell(l, l->waiting, &l->names[0], "idle");
-    tell(l, l->begun, &l->names[1], "begun");
+    report(l, l->waiting, &l->names[0], "idle");
+    report(l, l->begun, &l->names[1], "begun");
     l->waiting = l->begun = l->pages = 0;
     buf_reset(&l->names[0]);
     buf_reset(&l->names[1]);
@@ -164,7 +164,7 @@ static void next_row(struct look *l)
         uv_env_stop(l->uv);
 }
 
-static void answered(struct kube_call *call, int status, struct slice body, const struct err *why)
+static void responded(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
     struct look *l = container_of(call, struct look, call);
     struct json_doc *d = json_doc_new();
@@ -202,7 +202,7 @@ static void answered(struct kube_call *call, int status, struct slice body, cons
 static void ask(struct look *l)
 {
     char *path = l->next != NULL ? mem_strdup(l->next) : mem_printf("%s?limit=500", rows[l->row].path);
-    l->call = (struct kube_call){.done = answered, .timeout_ms = ASK_MS, .gives_up = true};
+    l->call = (struct kube_call){.done = responded, .timeout_ms = REQUEST_MS, .gives_up = true};
     kube_get(l->client, &l->call, path);
     mem_free(path);
 }

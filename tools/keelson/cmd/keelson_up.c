@@ -23,7 +23,7 @@
 #define PORT_BASE_FIRST 16400
 #define PORTS_PER_MEMBER 10
 #define NOT_GIVEN FLAG_INT_NONE
-#define INGRESS_FOLDER_BYTES_MAX 58 /* with /data/node-64/ingress 80, which is as much as the ingress takes */
+#define INGRESS_DIRECTORY_BYTES_MAX 58 /* with /data/node-64/ingress 80, which is as much as the ingress takes */
 
 /* --- plan --- */
 
@@ -64,10 +64,10 @@ static int ingress_possible(const struct cluster *c, unsigned nodes, struct err 
 {
     if (nodes == 0)
         return err_set(reterr, ERR_BAD_REQUEST, "--ingress: nodes take the requests, and this cluster has none");
-    if (strlen(c->folder) > INGRESS_FOLDER_BYTES_MAX)
+    if (strlen(c->directory) > INGRESS_DIRECTORY_BYTES_MAX)
         return err_set(reterr, ERR_BAD_REQUEST,
                        "--ingress: HAProxy has a socket in %s, whose name is too long: choose another --dir",
-                       c->folder);
+                       c->directory);
     return access(KEELSON_HAPROXY, X_OK) == 0
                ? 0
                : err_set(reterr, ERR_NOT_FOUND, "--ingress needs " KEELSON_HAPROXY ": apt install haproxy");
@@ -102,7 +102,7 @@ static int plan_make(struct cluster *c, unsigned masters, unsigned nodes, struct
     if (!c->networked)
         nodes = 0;
     c->dns_relay = c->networked && !c->ipv6 && uplink_wants_dns_relay();
-    plan_tag(c->folder, c->tag);
+    plan_tag(c->directory, c->tag);
     int rv = random_bytes(ids, sizeof ids, reterr);
     if (rv != 0)
         return rv;
@@ -174,7 +174,7 @@ static int up(struct cluster *c, unsigned masters, unsigned nodes, bool known, s
     if (!known) {
         rv = plan_make(c, masters, nodes, reterr);
         if (rv == 0)
-            rv = folders_make(c, reterr);
+            rv = subdirectories_make(c, reterr);
         if (rv == 0)
             rv = certificates_make(c, reterr);
         if (rv == 0)
@@ -182,7 +182,7 @@ static int up(struct cluster *c, unsigned masters, unsigned nodes, bool known, s
         if (rv < 0)
             return rv;
     } else {
-        (void)printf("the cluster in %s is there and stopped: starting it with its data\n", c->folder);
+        (void)printf("the cluster in %s is there and stopped: starting it with its data\n", c->directory);
         take_down(c); /* what a reboot or a crash may have left */
     }
     rv = front_proxy_make(c, reterr);
@@ -197,7 +197,7 @@ static int up(struct cluster *c, unsigned masters, unsigned nodes, bool known, s
 
 int keelson_up(struct keelson_args a)
 {
-    const char *folder = NULL, *roles = "", *arguments = "", *api_arguments = "", *ingress_arguments = "",
+    const char *directory = NULL, *roles = "", *arguments = "", *api_arguments = "", *ingress_arguments = "",
                *kubeconfig = NULL;
     int64_t masters = NOT_GIVEN, nodes = NOT_GIVEN;
     bool kept = true, balances = false, ingress = false, ephemeral = false, static_masters = false, dual_stack = false,
@@ -205,7 +205,7 @@ int keelson_up(struct keelson_args a)
     const struct flag flags[] = {
         {.name = "masters", .type = FLAG_INT, .target = &masters, .help = "1, 3 or 5; else 3"},
         {.name = "nodes", .type = FLAG_INT, .target = &nodes, .help = "how many run pods; else 2"},
-        {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "folder of the cluster; else .cluster"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "folder of the cluster; else .cluster"},
         {.name = "ephemeral",
          .type = FLAG_BOOL,
          .target = &ephemeral,
@@ -265,7 +265,7 @@ int keelson_up(struct keelson_args a)
         return complain(&err) + 1;
     bool stray = result.argument_count > 0;
     flags_release(&result);
-    if (ephemeral && (folder != NULL || balances || static_masters || dual_stack || ipv6 || ingress ||
+    if (ephemeral && (directory != NULL || balances || static_masters || dual_stack || ipv6 || ingress ||
                       ingress_arguments[0] != '\0' || (masters != NOT_GIVEN && masters != 1) ||
                       (nodes != NOT_GIVEN && nodes != 0))) {
         (void)fprintf(
@@ -305,17 +305,17 @@ int keelson_up(struct keelson_args a)
     (void)snprintf(c.apiserver_arguments, sizeof c.apiserver_arguments, "%s", api_arguments);
     if (ephemeral)
         return ephemeral_up(&c, kubeconfig, &err) < 0 ? complain(&err) : 0;
-    int rv = folder_take(folder == NULL ? ".cluster" : folder, &c, &err);
+    int rv = directory_prepare(directory == NULL ? ".cluster" : directory, &c, &err);
     if (rv == 0)
-        rv = cluster_lock(c.folder, &err);
+        rv = cluster_lock(c.directory, &err);
     if (rv < 0)
         return complain(&err);
-    rv = cluster_load(c.folder, &old, &err);
+    rv = cluster_load(c.directory, &old, &err);
     if (rv == 0 && anything_runs(&old)) {
         if (old.networked)
             uplink_open(&old); /* a firewall may have been flushed or installed since */
         (void)printf("the cluster in %s is running: nothing changed (keelson status shows it, keelson down ends it)\n",
-                     c.folder);
+                     c.directory);
         return 0;
     }
     if (rv < 0 && rv != ERR_NOT_FOUND)
@@ -326,6 +326,6 @@ int keelson_up(struct keelson_args a)
     if (rv < 0)
         return complain(&err);
     plan_endpoint(&c, endpoint, sizeof endpoint);
-    (void)printf("ready: https://%s\nexport KUBECONFIG=%s/admin.kubeconfig\n", endpoint, c.folder);
+    (void)printf("ready: https://%s\nexport KUBECONFIG=%s/admin.kubeconfig\n", endpoint, c.directory);
     return 0;
 }

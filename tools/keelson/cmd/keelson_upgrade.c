@@ -26,7 +26,7 @@
 
 #define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
 #define LEASE "keelson-upgrade"
-#define TURN_S 180 /* whoever has died in his turn holds up the others for so long */
+#define LEASE_S 180 /* whoever has died in his turn holds up the others for so long */
 #define WAIT_S 900
 #define LAG_MAX 1000
 
@@ -62,7 +62,7 @@ static struct json *new_lease(struct json_doc *d, const char *holder, struct sli
     if (version.size > 0)
         json_set_string(d, metadata, "resourceVersion", version);
     json_set_str(d, spec, "holderIdentity", holder);
-    json_set_int(d, spec, "leaseDurationSeconds", TURN_S);
+    json_set_int(d, spec, "leaseDurationSeconds", LEASE_S);
     json_set_str(d, spec, "renewTime", now);
     return lease;
 }
@@ -73,20 +73,21 @@ static bool is_free(const struct json *lease, const char *host)
     int64_t since_us;
     return holder.size == 0 || slice_is(holder, host) ||
            time_parse(json_string_at(lease, "spec.renewTime"), &since_us) != 0 ||
-           since_us / 1000000 + TURN_S < (int64_t)time(NULL);
+           since_us / 1000000 + LEASE_S < (int64_t)time(NULL);
 }
 
 /* 0: it is ours. 1: another one's, whom `ret_holder` names. */
-static int try_turn(struct api *a, const char *host, char *ret_holder, size_t size, struct err *reterr)
+static int lease_try(struct api *a, const char *host, char *ret_holder, size_t size, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
-    struct json *lease, *answer;
-    int status = api_ask(a, "GET", LEASES "/" LEASE, NULL, d, &lease, reterr), rv = 1;
+    struct json *lease, *response;
+    int status = api_request(a, "GET", LEASES "/" LEASE, NULL, d, &lease, reterr), rv = 1;
     if (status == 404)
-        status = api_ask(a, "POST", LEASES, new_lease(d, host, (struct slice){0}), d, &answer, reterr);
+        status = api_request(a, "POST", LEASES, new_lease(d, host, (struct slice){0}), d, &response, reterr);
     else if (status == 200 && is_free(lease, host))
-        status = api_ask(a, "PUT", LEASES "/" LEASE,
-                         new_lease(d, host, json_string_at(lease, "metadata.resourceVersion")), d, &answer, reterr);
+        status =
+            api_request(a, "PUT", LEASES "/" LEASE,
+                        new_lease(d, host, json_string_at(lease, "metadata.resourceVersion")), d, &response, reterr);
     else if (status == 200)
         status = 409;
     if (status < 0)
@@ -100,43 +101,43 @@ static int try_turn(struct api *a, const char *host, char *ret_holder, size_t si
     return rv;
 }
 
-static int take_turn(struct api *a, const char *host, struct err *reterr)
+static int lease_acquire(struct api *a, const char *host, struct err *reterr)
 {
-    char holder[64], told[64] = "";
+    char holder[64], printed[64] = "";
     for (unsigned waited = 0; waited < WAIT_S; waited++) {
-        int rv = try_turn(a, host, holder, sizeof holder, reterr);
+        int rv = lease_try(a, host, holder, sizeof holder, reterr);
         if (rv != 1)
             return rv;
-        if (strcmp(holder, told) != 0)
+        if (strcmp(holder, printed) != 0)
             (void)printf("waiting: it is %s's turn\n", holder);
         (void)fflush(stdout);
-        (void)snprintf(told, sizeof told, "%s", holder);
+        (void)snprintf(printed, sizeof printed, "%s", holder);
         sleep_ms(1000);
     }
-    return err_set(reterr, ERR_TIMEOUT, "%s has had its turn for %d minutes: look there", told, WAIT_S / 60);
+    return err_set(reterr, ERR_TIMEOUT, "%s has had its turn for %d minutes: look there", printed, WAIT_S / 60);
 }
 
-static void give_turn(struct api *a)
+static void lease_release(struct api *a)
 {
     struct json_doc *d = json_doc_new();
-    struct json *lease, *answer;
+    struct json *lease, *response;
     struct err err;
-    if (api_ask(a, "GET", LEASES "/" LEASE, NULL, d, &lease, &err) == 200) /* else it ends by itself */
-        (void)api_ask(a, "PUT", LEASES "/" LEASE, new_lease(d, "", json_string_at(lease, "metadata.resourceVersion")),
-                      d, &answer, &err);
+    if (api_request(a, "GET", LEASES "/" LEASE, NULL, d, &lease, &err) == 200) /* else it ends by itself */
+        (void)api_request(a, "PUT", LEASES "/" LEASE,
+                          new_lease(d, "", json_string_at(lease, "metadata.resourceVersion")), d, &response, &err);
     json_doc_free(d);
 }
 
 /* --- masters --- */
 
-int masters_are_well(const struct cluster *c, struct err *reterr)
+int masters_check_health(const struct cluster *c, struct err *reterr)
 {
     struct members_state s;
-    int rv = members_look(c, &s, reterr);
+    int rv = members_fetch(c, &s, reterr);
     for (size_t i = 0; rv == 0 && i < s.count; i++)
-        if (!s.list[i].answers || s.list[i].learns || s.list[i].lag > LAG_MAX)
+        if (!s.list[i].responds || s.list[i].is_learner || s.list[i].lag > LAG_MAX)
             rv = err_set(reterr, ERR_UNAVAILABLE, "the master %s %s: nothing is restarted before it is well",
-                         s.list[i].name, !s.list[i].answers ? "does not answer" : "has not caught up");
+                         s.list[i].name, !s.list[i].responds ? "does not answer" : "has not caught up");
     return rv;
 }
 
@@ -157,7 +158,7 @@ int formats_check(const struct cluster *c, const char *programs, struct err *ret
     struct members_state s;
     const unsigned read = formats_read_by(programs);
     uint64_t written = 0;
-    int rv = members_look(c, &s, reterr);
+    int rv = members_fetch(c, &s, reterr);
     for (size_t i = 0; rv == 0 && i < s.count; i++)
         written = MAX(written, s.list[i].formats);
     if (rv == 0 && written > read)
@@ -193,16 +194,16 @@ static int upgrade_master(struct cluster *c, struct err *reterr)
 {
     struct tls *tls;
     struct api *a = install_admin(c, &tls, reterr);
-    int rv = a == NULL ? ERR_TLS : take_turn(a, c->host, reterr);
+    int rv = a == NULL ? ERR_TLS : lease_acquire(a, c->host, reterr);
     if (rv == 0) {
-        rv = masters_are_well(c, reterr);
+        rv = masters_check_health(c, reterr);
         if (rv == 0)
             rv = formats_check(c, c->programs, reterr);
         if (rv == 0)
             rv = permissions_publish(a, c, reterr);
         if (rv == 0)
             rv = restart(c, &c->members[0], reterr);
-        give_turn(a);
+        lease_release(a);
     }
     api_close(a);
     tls_unref(tls);
@@ -211,7 +212,7 @@ static int upgrade_master(struct cluster *c, struct err *reterr)
 
 static int upgrade_witness(struct cluster *c, const struct member *m, struct err *reterr)
 {
-    int rv = masters_are_well(c, reterr);
+    int rv = masters_check_health(c, reterr);
     return rv == 0 ? restart(c, m, reterr) : rv;
 }
 
@@ -240,7 +241,7 @@ static int upgrade_host(struct cluster *c, struct err *reterr)
         rv = m->kind == MEMBER_MASTER    ? upgrade_master(c, reterr)
              : m->kind == MEMBER_WITNESS ? upgrade_witness(c, m, reterr)
              : m->kind == MEMBER_BALANCE && !c->units && !c->witness
-                 ? relay_replace(c, m, reterr) /* a unit is one process at a time */
+                 ? balancer_replace(c, m, reterr) /* a unit is one process at a time */
                  : restart(c, m, reterr);
     }
     if (rv == 0 && lacks_netproxy(c)) {
@@ -255,18 +256,18 @@ static int upgrade_host(struct cluster *c, struct err *reterr)
 
 int keelson_upgrade(struct keelson_args a)
 {
-    const char *folder = cluster_folder(), *to = NULL;
+    const char *directory = cluster_directory(), *to = NULL;
     const struct flag flags[] = {
         {.name = "to",
          .type = FLAG_TEXT,
          .target = &to,
          .help = "of a cluster of keelson up: folder of another release's programs, such as those to go back to"},
-        {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "folder of the cluster"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "folder of the cluster"},
         {0},
     };
     struct cluster c = {0};
     struct err err;
-    int rv = cluster_open(a, flags, KEELSON_UPGRADE_USAGE, &folder, &c, NULL);
+    int rv = cluster_open(a, flags, KEELSON_UPGRADE_USAGE, &directory, &c, NULL);
     if (rv >= 0)
         return rv;
     if (c.installed && to != NULL) {
@@ -275,8 +276,8 @@ int keelson_upgrade(struct keelson_args a)
                       "run its keelson upgrade\n");
         return 2;
     }
-    rv = c.installed ? cluster_lock(c.folder, &err) : 0;
+    rv = c.installed ? cluster_lock(c.directory, &err) : 0;
     if (rv == 0)
-        rv = c.installed ? upgrade_host(&c, &err) : upgrade_here(&c, to, &err);
+        rv = c.installed ? upgrade_host(&c, &err) : upgrade_local(&c, to, &err);
     return rv == 0 ? 0 : complain(&err);
 }

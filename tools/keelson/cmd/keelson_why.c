@@ -17,21 +17,21 @@
 #include "tools/keelson/cmd/keelson_decision.h"
 #include "tools/keelson/cluster/keelson_files.h"
 
-#define ASK_MS 5000
+#define REQUEST_MS 5000
 
-struct question {
+struct request {
     struct uv_env *uv;
     struct kube_call call;
     struct json_doc *doc;
-    struct json *answer;
+    struct json *response;
     struct err err;
     int status;
 };
 
-static void answered(struct kube_call *call, int status, struct slice body, const struct err *why)
+static void responded(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
-    struct question *q = container_of(call, struct question, call);
-    q->status = status != 0 ? status : json_parse(q->doc, body, &q->answer, &q->err);
+    struct request *q = container_of(call, struct request, call);
+    q->status = status != 0 ? status : json_parse(q->doc, body, &q->response, &q->err);
     if (status != 0)
         q->err = *why;
     uv_env_stop(q->uv);
@@ -41,10 +41,10 @@ static void answered(struct kube_call *call, int status, struct slice body, cons
 static int ask(struct uv_env *uv, struct kube_client *client, const char *path, struct json_doc *d, struct json **ret,
                struct err *reterr)
 {
-    struct question q = {.uv = uv, .doc = d, .call = {.done = answered, .timeout_ms = ASK_MS, .gives_up = true}};
+    struct request q = {.uv = uv, .doc = d, .call = {.done = responded, .timeout_ms = REQUEST_MS, .gives_up = true}};
     kube_get(client, &q.call, path);
     uv_env_run(uv, NULL, NULL);
-    *ret = q.answer;
+    *ret = q.response;
     *reterr = q.err;
     return q.status;
 }
@@ -111,15 +111,15 @@ static struct slice pod_name(const char *argument)
 
 int keelson_why(struct keelson_args a)
 {
-    const char *folder = cluster_folder(), *namespace = "default", *endpoint;
+    const char *directory = cluster_directory(), *namespace = "default", *endpoint;
     const struct flag flags[] = {
-        {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "folder of the cluster"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "folder of the cluster"},
         {.name = "namespace", .letter = 'n', .type = FLAG_TEXT, .target = &namespace, .help = "of the pod"},
         {0}};
     struct cluster c = {0};
     const char *wanted = NULL;
     char address[64], url[80];
-    int rv = cluster_open(a, flags, KEELSON_WHY_USAGE, &folder, &c, &wanted);
+    int rv = cluster_open(a, flags, KEELSON_WHY_USAGE, &directory, &c, &wanted);
     if (rv >= 0)
         return rv;
     const struct slice name = pod_name(wanted);
@@ -127,7 +127,7 @@ int keelson_why(struct keelson_args a)
         return complain_usage(KEELSON_WHY_USAGE);
     struct tls *admin = cluster_identity(&c, "ca", "admin", NULL);
     if (admin == NULL) {
-        (void)fprintf(stderr, "keelson: the administrator's certificate in %s/pki cannot be read\n", c.folder);
+        (void)fprintf(stderr, "keelson: the administrator's certificate in %s/pki cannot be read\n", c.directory);
         return 1;
     }
     plan_endpoint(&c, address, sizeof address);

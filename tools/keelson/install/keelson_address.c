@@ -24,8 +24,8 @@
 #define BEGIN_S 60
 #define LOOK_MS 1000
 #define PROBE_MS 900
-#define FAILURES_MAX 2 /* of /readyz in a row: the apiserver is not ready */
-#define TELL_TIMES 3   /* the neighbours, of the new place: one may be lost */
+#define FAILURES_MAX 2  /* of /readyz in a row: the apiserver is not ready */
+#define ANNOUNCEMENTS 3 /* the neighbours, of the new place: one may be lost */
 /* Who has not renewed the Lease for RENEW_MS has given the address up; who died just before has it for LIFE_S more. */
 #define LEASE_MS 6000
 #define RENEW_MS 2500
@@ -83,7 +83,7 @@ static bool is_own(const char *address)
 }
 
 /* The kernel asks the network for who has it before it sends anything there. */
-static void have_kernel_ask(const char *address)
+static void provoke_arp(const char *address)
 {
     struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(9)}; /* discard */
     const int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
@@ -103,7 +103,7 @@ int virtual_address_is_free(const char *address, struct err *reterr)
     if (rv != 0)
         return rv;
     (void)host_run(NULL, "ip", "neigh", "del", address, "dev", device, NULL); /* what was known may be old */
-    have_kernel_ask(address);
+    provoke_arp(address);
     for (int i = 0; rv == 0 && i < 12; i++) {
         struct buf text = {0};
         sleep_ms(100);
@@ -132,29 +132,29 @@ struct holder {
     struct http_call probe;
     char url[96], device[IF_NAMESIZE];
     struct timer look;
-    unsigned failures, tells;
+    unsigned failures, announcements;
     bool has, ends;
 };
 
 static void renew(struct holder *h)
 {
-    char address[80], life[16];
+    char address[80], lifetime[16];
     struct err why;
     (void)snprintf(address, sizeof address, "%s/32", h->c->virtual_address);
-    (void)snprintf(life, sizeof life, "%d", LIFE_S);
-    if (host_run(&why, "ip", "addr", "replace", address, "dev", h->device, "valid_lft", life, "preferred_lft", life,
-                 NULL) != 0)
+    (void)snprintf(lifetime, sizeof lifetime, "%d", LIFE_S);
+    if (host_run(&why, "ip", "addr", "replace", address, "dev", h->device, "valid_lft", lifetime, "preferred_lft",
+                 lifetime, NULL) != 0)
         log_error(h->env->log, "the virtual address cannot be had", "reason=\"%s\"", why.message);
-    else if (h->tells > 0 && arp_announce(h->c->virtual_address, &why) != 0)
+    else if (h->announcements > 0 && arp_announce(h->c->virtual_address, &why) != 0)
         log_warn(h->env->log, "neighbours were not told of the virtual address", "reason=\"%s\"", why.message);
-    h->tells -= h->tells > 0;
+    h->announcements -= h->announcements > 0;
 }
 
 static void *take(void *arg)
 {
     struct holder *h = arg;
     h->has = true;
-    h->tells = TELL_TIMES;
+    h->announcements = ANNOUNCEMENTS;
     log_info(h->env->log, "this master has the virtual address", "address=%s", h->c->virtual_address);
     renew(h);
     return h;
@@ -221,7 +221,7 @@ static void probed(struct http_call *call, int status, const struct err *why)
 static bool is_changed(const struct holder *h)
 {
     struct cluster now = {0};
-    return cluster_load(h->c->folder, &now, NULL) != 0 || strcmp(now.virtual_address, h->c->virtual_address) != 0;
+    return cluster_load(h->c->directory, &now, NULL) != 0 || strcmp(now.virtual_address, h->c->virtual_address) != 0;
 }
 
 static void look(struct timer *t)
@@ -253,8 +253,8 @@ static int check_first(const struct cluster *c, struct tls *tls, struct err *ret
     for (int n = 0; status < 0 && n < BEGIN_S; n++) { /* this host may just have been started */
         if (n > 0)
             sleep_ms(1000);
-        status = api_ask(a, "GET", "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/" LEASE, NULL, d, &lease,
-                         reterr);
+        status = api_request(a, "GET", "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/" LEASE, NULL, d,
+                             &lease, reterr);
     }
     const bool held = status == 200 && json_string_at(lease, "spec.holderIdentity").size > 0;
     json_doc_free(d);

@@ -25,7 +25,7 @@
 
 static int key_read(const struct cluster *c, struct buf *out, struct err *reterr)
 {
-    char *path = mem_printf("%s/backup.key", c->folder);
+    char *path = mem_printf("%s/backup.key", c->directory);
     int rv = text_file_read(path, out, reterr);
     while (rv == 0 && out->size > 0 && out->data[out->size - 1] == '\n')
         out->data[--out->size] = '\0';
@@ -35,7 +35,7 @@ static int key_read(const struct cluster *c, struct buf *out, struct err *reterr
 
 int backup_key_keep(const struct cluster *c, const char *key, struct err *reterr)
 {
-    char *path = mem_printf("%s/backup.key", c->folder), *line = mem_printf("%s\n", key);
+    char *path = mem_printf("%s/backup.key", c->directory), *line = mem_printf("%s\n", key);
     int rv = file_write(path, slice_str(line), 0600, reterr);
     mem_free(path);
     mem_free(line);
@@ -86,9 +86,9 @@ int backup_key_take(const struct json *all, const struct cluster *c, struct err 
 static int store_save(const struct cluster *c, const char *path, struct err *reterr)
 {
     char address[80];
-    char *rsctl = mem_printf("%s/rsctl", c->programs), *ca = mem_printf("%s/pki/store-ca.crt", c->folder),
-         *cert = mem_printf("%s/pki/store-client.crt", c->folder),
-         *key = mem_printf("%s/pki/store-client.key", c->folder);
+    char *rsctl = mem_printf("%s/rsctl", c->programs), *ca = mem_printf("%s/pki/store-ca.crt", c->directory),
+         *cert = mem_printf("%s/pki/store-client.crt", c->directory),
+         *key = mem_printf("%s/pki/store-client.key", c->directory);
     plan_store_address(&c->members[0], address, sizeof address);
     int rv = host_run(reterr, rsctl, "snapshot", "save", path, "--endpoints", address, "--cacert", ca, "--cert", cert,
                       "--key", key, NULL);
@@ -167,7 +167,7 @@ struct record {
 
 static int record_read(struct api *a, struct record *r, struct err *reterr)
 {
-    int status = api_ask(a, "GET", CONFIGMAPS "/" RECORD, NULL, r->d, &r->map, reterr);
+    int status = api_request(a, "GET", CONFIGMAPS "/" RECORD, NULL, r->d, &r->map, reterr);
     if (status != 200 && status != 404)
         return status < 0 ? status : reterr->code;
     r->exists = status == 200;
@@ -183,8 +183,8 @@ static int record_read(struct api *a, struct record *r, struct err *reterr)
 static int record_write(struct api *a, struct record *r, struct err *reterr)
 {
     struct json *now;
-    int status = api_ask(a, r->exists ? "PUT" : "POST", r->exists ? CONFIGMAPS "/" RECORD : CONFIGMAPS, r->map, r->d,
-                         &now, reterr);
+    int status = api_request(a, r->exists ? "PUT" : "POST", r->exists ? CONFIGMAPS "/" RECORD : CONFIGMAPS, r->map,
+                             r->d, &now, reterr);
     if (status == 409)
         return 1;
     if (status < 0 || status >= 300)
@@ -211,9 +211,9 @@ static void set_time(struct record *r, const char *key)
 /* --- what is due --- */
 
 /* Their names sort by time. */
-static void remove_old(const char *folder)
+static void remove_old(const char *directory)
 {
-    char *pattern = mem_printf("%s/*.backup", folder);
+    char *pattern = mem_printf("%s/*.backup", directory);
     glob_t found;
     if (glob(pattern, 0, NULL, &found) == 0) {
         for (size_t i = 0; i + KEPT < found.gl_pathc; i++)
@@ -229,19 +229,19 @@ static int take(const struct cluster *c, struct record *r, struct err *reterr)
     const time_t now_s = time(NULL);
     struct tm parts;
     (void)strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", gmtime_r(&now_s, &parts));
-    char *folder = mem_printf("%s/backups", c->folder), *path = mem_printf("%s/%s.backup", folder, stamp);
-    int rv = folder_make(folder, 0700, reterr);
+    char *directory = mem_printf("%s/backups", c->directory), *path = mem_printf("%s/%s.backup", directory, stamp);
+    int rv = directory_make(directory, 0700, reterr);
     if (rv == 0)
         rv = backup_save(c, path, reterr);
     if (rv == 0) {
-        remove_old(folder);
+        remove_old(directory);
         set_time(r, "taken");
         json_set_str(r->d, r->data, "by", c->host);
         json_set_str(r->d, r->data, "file", path);
         json_set_str(r->d, r->data, "failure", c->backup_command[0] == '\0' ? "" : "the backup command runs");
         (void)fprintf(stderr, "backup taken: %s\n", path);
     }
-    mem_free(folder);
+    mem_free(directory);
     mem_free(path);
     return rv;
 }

@@ -23,7 +23,7 @@ static const char *const authorities[] = {
 #define OPTIONAL 1 /* so many at the end */
 
 static bool is_optional(size_t at) { return at >= ARRAY_LEN(authorities) - OPTIONAL; }
-#define WITNESS_AUTHORITIES 4 /* the first ones; of the cluster's it lets go as soon as it has joined */
+#define WITNESS_FILES 4 /* the first ones; of the cluster's it lets go as soon as it has joined */
 
 /* Where the keys are that the apiservers encrypt with; "" when they do not. */
 static void encryption_file(const char *words, char *ret, size_t size)
@@ -57,7 +57,7 @@ int handover_print(const struct cluster *c, struct json_doc *d, struct json *all
     json_set_str(d, all, "backupCommand", c->backup_command);
     json_set_str(d, all, "apiserverArguments", c->apiserver_arguments);
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(authorities); i++) {
-        (void)snprintf(path, sizeof path, "%s/pki/%s", c->folder, authorities[i]);
+        (void)snprintf(path, sizeof path, "%s/pki/%s", c->directory, authorities[i]);
         if (is_optional(i) && access(path, F_OK) != 0)
             continue;
         buf_reset(&text);
@@ -100,13 +100,13 @@ int handover_take(const struct json *all, struct cluster *c, struct err *reterr)
                      "the masters have IPv%c, and this host %s: name its address with --address", c->ipv6 ? '4' : '6',
                      c->members[0].address);
     c->dual_stack = json_bool_at(all, "dualStack", false);
-    c->certificate_s = (unsigned)json_int_at(all, "certificateSeconds", CERTIFICATE_S_USUAL);
-    c->backup_s = (unsigned)json_int_at(all, "backupSeconds", BACKUP_S_USUAL);
-    for (size_t i = 0; rv == 0 && i < (c->witness ? WITNESS_AUTHORITIES : ARRAY_LEN(authorities)); i++) {
+    c->certificate_s = (unsigned)json_int_at(all, "certificateSeconds", CERTIFICATE_S_DEFAULT);
+    c->backup_s = (unsigned)json_int_at(all, "backupSeconds", BACKUP_S_DEFAULT);
+    for (size_t i = 0; rv == 0 && i < (c->witness ? WITNESS_FILES : ARRAY_LEN(authorities)); i++) {
         struct slice text = json_string(json_get(json_get(all, "files"), authorities[i]));
         if (is_optional(i) && text.size == 0)
             continue;
-        char *file = mem_printf("%s/pki/%s", c->folder, authorities[i]);
+        char *file = mem_printf("%s/pki/%s", c->directory, authorities[i]);
         rv = text.size == 0 ? err_set(reterr, ERR_CORRUPT, "what the cluster hands over has no %s", authorities[i])
                             : file_write(file, text, 0600, reterr);
         mem_free(file);

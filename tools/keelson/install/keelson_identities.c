@@ -32,16 +32,16 @@ static struct api *open_as_node(const struct cluster *c, struct tls **ret_tls, s
 static int check_issuers(struct api *a, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
-    struct json *review = json_new_object(d), *answer;
+    struct json *review = json_new_object(d), *response;
     struct json *attributes = json_ensure_object(d, review, "spec.resourceAttributes");
     json_set_str(d, attributes, "group", "certificates.k8s.io");
     json_set_str(d, attributes, "resource", "certificatesigningrequests");
     json_set_str(d, attributes, "subresource", "selfnodecomponent");
     json_set_str(d, attributes, "verb", "create");
     const int status =
-        api_ask(a, "POST", "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", review, d, &answer, reterr);
+        api_request(a, "POST", "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", review, d, &response, reterr);
     int rv = api_result(status, reterr);
-    if (rv == 0 && !json_bool_at(answer, "status.allowed", false))
+    if (rv == 0 && !json_bool_at(response, "status.allowed", false))
         rv = err_set(reterr, ERR_UNAVAILABLE,
                      "netproxy, ingress and balance use the node's certificate until the masters are upgraded");
     json_doc_free(d);
@@ -122,7 +122,7 @@ static bool programs_are_replaced(const struct cluster *c)
 int64_t identities_due_s(const struct cluster *c)
 {
     struct stat done;
-    char *path = mem_printf(DONE_FILE, c->folder);
+    char *path = mem_printf(DONE_FILE, c->directory);
     const bool is_done = stat(path, &done) == 0;
     const int64_t now_s = time(NULL);
     mem_free(path);
@@ -137,7 +137,7 @@ static int declare(const struct cluster *c, bool on, struct err *reterr)
 {
     struct tls *tls = NULL;
     struct api *a = c->nodes == 0 ? NULL : open_as_node(c, &tls, reterr);
-    char *path = mem_printf(DONE_FILE, c->folder);
+    char *path = mem_printf(DONE_FILE, c->directory);
     int rv = c->nodes == 0 ? 0 : a == NULL ? ERR_TLS : node_label_set(a, c->host, IDENTITIES_LABEL, on, reterr);
     if (rv == 0 && on)
         rv = file_write(path, SLICE(""), 0644, reterr);

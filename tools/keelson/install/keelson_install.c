@@ -178,9 +178,9 @@ static int plan_new(const struct install_options *o, struct cluster *c, struct e
     if (o->pod_network != NULL && strcmp(o->pod_network, "wireguard") == 0 &&
         host_run(NULL, "wg", "--version", NULL) != 0)
         return err_set(reterr, ERR_NOT_FOUND, "--pod-network wireguard: wg is missing: apt install wireguard-tools");
-    c->units = units_wanted(c->folder);
+    c->units = units_wanted(c->directory);
     c->kept = !c->units; /* systemd does so by itself */
-    plan_tag(c->folder, c->tag);
+    plan_tag(c->directory, c->tag);
     c->witness = o->witness;
     (void)snprintf(c->pod_network, sizeof c->pod_network, "%s", o->pod_network == NULL ? "" : o->pod_network);
     plan_host(c, o->master, o->node, address, ids[0]);
@@ -199,19 +199,20 @@ int install_begin(const struct install_options *o, struct cluster *c, struct err
                        o->pod_network);
     if (geteuid() != 0)
         return err_set(reterr, ERR_PERMISSION, "run this as root: it starts what serves this host");
-    int rv = folder_take(o->folder, c, reterr);
+    int rv = directory_prepare(o->directory, c, reterr);
     if (rv == 0)
-        rv = cluster_lock(c->folder, reterr);
+        rv = cluster_lock(c->directory, reterr);
     if (rv == 0)
-        rv = cluster_load(c->folder, &old, reterr);
+        rv = cluster_load(c->directory, &old, reterr);
     if (rv == 0 && !old.installed)
-        return err_set(reterr, ERR_EXISTS, "%s holds a cluster that keelson up made: choose another --dir", c->folder);
+        return err_set(reterr, ERR_EXISTS, "%s holds a cluster that keelson up made: choose another --dir",
+                       c->directory);
     if (rv == 0) {
         *c = old;
         return 1;
     }
     rv = rv == ERR_NOT_FOUND ? plan_new(o, c, reterr) : rv;
-    return rv == 0 ? folders_make(c, reterr) : rv;
+    return rv == 0 ? subdirectories_make(c, reterr) : rv;
 }
 
 /* --- what the API knows --- */
@@ -221,7 +222,7 @@ int install_learn_masters(struct api *a, struct cluster *c, struct err *reterr)
     struct json_doc *d = json_doc_new();
     struct json *endpoints;
     struct buf apis = {0}, stores = {0};
-    int status = api_ask(a, "GET", MASTERS_PATH, NULL, d, &endpoints, reterr);
+    int status = api_request(a, "GET", MASTERS_PATH, NULL, d, &endpoints, reterr);
     struct json_iterator i = json_iterate(json_get(json_element(json_get(endpoints, "subsets"), 0), "addresses"));
     while (status == 200 && json_next(&i)) {
         struct slice ip = json_string_at(i.value, "ip");
@@ -284,22 +285,22 @@ struct api *install_admin(const struct cluster *c, struct tls **ret_tls, struct 
     return *ret_tls == NULL ? NULL : api_open(&(struct api_options){.address = address, .tls = *ret_tls});
 }
 
-static bool answers(const struct json *answer)
+static bool responds(const struct json *response)
 {
-    (void)answer;
+    (void)response;
     return true;
 }
 
 static int await(const struct cluster *c, const char *ca, const char *identity, const char *address, const char *path,
-                 bool (*is)(const struct json *answer), unsigned ms, struct err *reterr)
+                 bool (*is)(const struct json *response), unsigned ms, struct err *reterr)
 {
     struct tls *tls = cluster_identity(c, ca, identity, reterr);
     if (tls == NULL)
         return ERR_TLS;
     struct api *a = api_open(&(struct api_options){.address = address, .tls = tls});
     struct json_doc *d = json_doc_new();
-    struct json *answer;
-    int rv = api_await(a, path, is, ms, d, &answer, reterr);
+    struct json *response;
+    int rv = api_await(a, path, is, ms, d, &response, reterr);
     json_doc_free(d);
     api_close(a);
     tls_unref(tls);
@@ -336,17 +337,17 @@ static int forget_masters(const struct cluster *c, struct err *reterr)
     struct tls *tls = NULL;
     struct api *a = install_admin(c, &tls, reterr);
     struct json_doc *d = json_doc_new();
-    struct json *answer;
+    struct json *response;
     int rv = a == NULL ? ERR_TLS : 0;
     if (rv == 0) {
-        int status =
-            api_ask(a, "DELETE", "/api/v1/namespaces/kube-public/configmaps/cluster-info", NULL, d, &answer, reterr);
+        int status = api_request(a, "DELETE", "/api/v1/namespaces/kube-public/configmaps/cluster-info", NULL, d,
+                                 &response, reterr);
         rv = status < 0 ? status : status >= 300 && status != 404 ? reterr->code : 0;
     }
     if (rv == 0)
         rv = reserved_remove(a, NULL, reterr);
     if (rv == 0)
-        rv = api_await(a, MASTERS_PATH, names_one_master, MASTERS_MS, d, &answer, reterr);
+        rv = api_await(a, MASTERS_PATH, names_one_master, MASTERS_MS, d, &response, reterr);
     json_doc_free(d);
     api_close(a);
     tls_unref(tls);
@@ -355,7 +356,7 @@ static int forget_masters(const struct cluster *c, struct err *reterr)
 
 int install_start_alone(struct cluster *c, struct err *reterr)
 {
-    char *masters = mem_printf("%s/apiservers", c->folder);
+    char *masters = mem_printf("%s/apiservers", c->directory);
     /* The load balancer reads both files only when it starts. */
     int rv = member_end(c, plan_find(c, "balance"), SIGTERM, false, reterr);
     if (rv == 0)
@@ -372,15 +373,15 @@ static int await_vote(const struct cluster *c, struct err *reterr)
 {
     struct members_state s;
     for (unsigned waited_ms = 0; waited_ms < SERVES_MS; waited_ms += LOOK_MS) {
-        if (members_look(c, &s, NULL) == 0)
+        if (members_fetch(c, &s, NULL) == 0)
             for (size_t i = 0; i < s.count; i++)
-                if (s.list[i].witness && !s.list[i].learns && strcmp(s.list[i].name, c->host) == 0)
+                if (s.list[i].witness && !s.list[i].is_learner && strcmp(s.list[i].name, c->host) == 0)
                     return 0;
         sleep_ms(LOOK_MS);
     }
     char place[600];
     return err_set(reterr, ERR_TIMEOUT, "this witness does not vote yet (%s says why)",
-                   log_place(c, place, sizeof place));
+                   log_location(c, place, sizeof place));
 }
 
 int install_start(struct cluster *c, struct err *reterr)
@@ -397,9 +398,9 @@ int install_start(struct cluster *c, struct err *reterr)
         ip_host_port(slice_str(c->members[0].address), 6443, own, sizeof own);
         (void)printf("waiting for this master to serve\n");
         (void)fflush(stdout);
-        rv = await(c, "ca", "admin", own, "/readyz", answers, SERVES_MS, reterr);
+        rv = await(c, "ca", "admin", own, "/readyz", responds, SERVES_MS, reterr);
         if (rv != 0)
-            rv = err_wrap(reterr, rv, "this master does not serve (%s says why)", log_place(c, place, sizeof place));
+            rv = err_wrap(reterr, rv, "this master does not serve (%s says why)", log_location(c, place, sizeof place));
     }
     if (rv == 0 && c->witness) {
         (void)printf("waiting for this witness to vote\n");
@@ -412,7 +413,8 @@ int install_start(struct cluster *c, struct err *reterr)
         (void)fflush(stdout);
         rv = await(c, "ca", c->masters > 0 ? "admin" : "node", "127.0.0.1:6443", path, node_is_ready, READY_MS, reterr);
         if (rv != 0)
-            rv = err_wrap(reterr, rv, "this node does not get Ready (%s says why)", log_place(c, place, sizeof place));
+            rv = err_wrap(reterr, rv, "this node does not get Ready (%s says why)",
+                          log_location(c, place, sizeof place));
         mem_free(path);
     }
     return rv;

@@ -7,8 +7,8 @@
 #include "tools/keelson/cluster/keelson_api.h"
 
 struct install_options {
-    const char *folder, *host, *address; /* host, address: NULL: as the machine says */
-    const char *pod_network;             /* NULL: as usual, or as the masters say */
+    const char *directory, *host, *address; /* host, address: NULL: as the machine says */
+    const char *pod_network;                /* NULL: as usual, or as the masters say */
     bool master, node, witness;
     bool ipv6; /* of several addresses, one of IPv6 is meant */
 };
@@ -41,7 +41,7 @@ int install_finish(struct cluster *c, struct err *reterr);
 /* Creates a token, and prints the `keelson join` command that uses it. `a` is an administrator. */
 int install_print_join(struct api *a, const struct cluster *c, bool master, unsigned valid_s, struct err *reterr);
 /* Where hosts that join find the cluster's authority, which `a` is an administrator of. */
-int install_publish_authority(struct api *a, const struct cluster *c, struct err *reterr);
+int install_publish_ca(struct api *a, const struct cluster *c, struct err *reterr);
 
 /* An administrator's connection to the master on this host. NULL: the certificate cannot be read. */
 struct api *install_admin(const struct cluster *c, struct tls **ret_tls, struct err *reterr);

@@ -97,7 +97,7 @@ static int list_older_nodes(struct api *a, struct json_doc *d, struct json *ret,
         buf_reset(&path);
         kube_path_append(&path, "/api/v1/nodes?limit=200&labelSelector=%s&continue=%s", "!" IDENTITIES_LABEL,
                          token.size > 0 ? token.data : "");
-        status = api_ask(a, "GET", path.data, NULL, page_doc, &page, reterr);
+        status = api_request(a, "GET", path.data, NULL, page_doc, &page, reterr);
         for (struct json_iterator i = json_iterate(json_get(page, "items")); json_next(&i);)
             json_set_bool(d, ret, json_string_at(i.value, "metadata.name").data, true);
         buf_reset(&token);
@@ -115,7 +115,7 @@ static int keep_subjects(struct api *a, const char *collection, const struct jso
     struct json_doc *d = json_doc_new();
     struct json *stored;
     char *path = api_object_path(collection, binding);
-    const int status = api_ask(a, "GET", path, NULL, d, &stored, reterr);
+    const int status = api_request(a, "GET", path, NULL, d, &stored, reterr);
     int rv = status < 0 ? status : status == 200 || status == 404 ? 0 : reterr->code;
     if (rv == 0 && !has_subjects(status == 200 ? stored : NULL, json_get(binding, "subjects")))
         rv = api_ensure(a, collection, binding, reterr);
@@ -182,10 +182,10 @@ static int follow_ingress(struct api *a, struct json_doc *d, struct json *bindin
     int rv = json_size(hosts) == 0 ? 0 : keep_subjects(a, BINDINGS, rollback, reterr);
     if (rv != 0 || has_subjects(binding, subjects))
         return rv;
-    struct json *answer;
+    struct json *response;
     char *path = api_object_path(BINDINGS, binding);
     json_set(d, binding, "subjects", subjects);
-    const int status = api_ask(a, "PUT", path, binding, d, &answer, reterr);
+    const int status = api_request(a, "PUT", path, binding, d, &response, reterr);
     mem_free(path);
     /* A conflict: another master or an administrator has changed it. The next run sees that version. */
     return status < 0 ? status : status < 300 || status == 404 || status == 409 ? 0 : reterr->code;
@@ -194,7 +194,7 @@ static int follow_ingress(struct api *a, struct json_doc *d, struct json *bindin
 static int follow_ingresses(struct api *a, struct json_doc *d, const struct json *older, struct err *reterr)
 {
     struct json *list;
-    const int status = api_ask(a, "GET", BINDINGS, NULL, d, &list, reterr);
+    const int status = api_request(a, "GET", BINDINGS, NULL, d, &list, reterr);
     int rv = status < 0 ? status : status == 200 ? 0 : reterr->code;
     for (struct json_iterator i = json_iterate(json_get(list, "items")); status == 200 && json_next(&i);)
         if (slice_is(json_string_at(i.value, "roleRef.name"), HOST_INGRESS) &&

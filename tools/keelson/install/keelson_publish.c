@@ -24,7 +24,7 @@
 /* What hosts may do who join, and nodes afterwards. */
 static const struct {
     const char *path, *object;
-} rights[] = {
+} permissions[] = {
     BINDING("keelson:nodes-ask-for-certificates", "system:node-bootstrapper", "system:bootstrappers:keelson:nodes"),
     BINDING("keelson:nodes-get-certificates", "system:certificates.k8s.io:certificatesigningrequests:nodeclient",
             "system:bootstrappers:keelson:nodes"),
@@ -54,10 +54,10 @@ static const struct {
 };
 
 /* Where hosts that know nobody yet find the authority, as kubeadm's do. */
-int install_publish_authority(struct api *a, const struct cluster *c, struct err *reterr)
+int install_publish_ca(struct api *a, const struct cluster *c, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
-    struct json *map = json_new_object(d), *answer;
+    struct json *map = json_new_object(d), *response;
     struct buf ca = {0}, kubeconfig = {0}, text = {0};
     char address[320];
     plan_public_endpoint(c, address, sizeof address);
@@ -65,15 +65,15 @@ int install_publish_authority(struct api *a, const struct cluster *c, struct err
     buf_printf(&kubeconfig,
                "apiVersion: v1\nkind: Config\nclusters:\n- name: \"\"\n  cluster:\n    server: https://%s\n", address);
     if (rv == 0)
-        plan_authority(buf_slice(&ca), &kubeconfig);
+        plan_ca_line(buf_slice(&ca), &kubeconfig);
     json_set_str(d, json_ensure_object(d, map, "metadata"), "name", "cluster-info");
     json_set_string(d, json_ensure_object(d, map, "data"), "kubeconfig", buf_slice(&kubeconfig));
     json_print(map, &text);
     if (rv == 0)
         rv = api_make(a, "/api/v1/namespaces/kube-public/configmaps", text.data, reterr);
     if (rv == 0) { /* one that is there may name others */
-        int status =
-            api_ask(a, "PATCH", "/api/v1/namespaces/kube-public/configmaps/cluster-info", map, d, &answer, reterr);
+        int status = api_request(a, "PATCH", "/api/v1/namespaces/kube-public/configmaps/cluster-info", map, d,
+                                 &response, reterr);
         rv = api_result(status, reterr);
     }
     buf_release(&ca);
@@ -91,9 +91,9 @@ static int publish(struct api *a, const struct cluster *c, struct err *reterr)
     buf_release(&dns);
     if (rv == 0) /* before nodes may ask for server certificates */
         rv = permissions_publish(a, c, reterr);
-    for (size_t i = 0; rv == 0 && i < ARRAY_LEN(rights); i++)
-        rv = api_make(a, rights[i].path, rights[i].object, reterr);
-    return rv == 0 ? install_publish_authority(a, c, reterr) : rv;
+    for (size_t i = 0; rv == 0 && i < ARRAY_LEN(permissions); i++)
+        rv = api_make(a, permissions[i].path, permissions[i].object, reterr);
+    return rv == 0 ? install_publish_ca(a, c, reterr) : rv;
 }
 
 int install_print_join(struct api *a, const struct cluster *c, bool master, unsigned valid_s, struct err *reterr)
@@ -109,10 +109,10 @@ int install_print_join(struct api *a, const struct cluster *c, bool master, unsi
         rv = token_create(a, c, master, valid_s, &token, reterr);
     if (rv == 0) {
         token_print(&token, &text);
-        const bool told =
-            master || strcmp(c->pod_network, POD_NETWORK_USUAL) == 0; /* masters are, by those there are */
+        const bool implied =
+            master || strcmp(c->pod_network, POD_NETWORK_DEFAULT) == 0; /* masters are, by those there are */
         (void)printf("  keelson join https://%s --token %s --ca-hash sha256:%s%s%s%s\n", address, text.data, hash,
-                     told ? "" : " --pod-network ", told ? "" : c->pod_network, master ? " --master" : "");
+                     implied ? "" : " --pod-network ", implied ? "" : c->pod_network, master ? " --master" : "");
     }
     buf_release(&ca);
     buf_release(&text);
@@ -143,12 +143,12 @@ int install_finish(struct cluster *c, struct err *reterr)
     if (rv == 0) {
         char own[80];
         ip_host_port(slice_str(c->members[0].address), 6443, own, sizeof own);
-        (void)printf("ready: https://%s\nexport KUBECONFIG=%s/admin.kubeconfig\n\n", own, c->folder);
+        (void)printf("ready: https://%s\nexport KUBECONFIG=%s/admin.kubeconfig\n\n", own, c->directory);
         if (first)
             (void)printf(
                 "Backups are of use only with this key, which is in none of them (it is in %s/backup.key). Keep it "
                 "elsewhere:\n  %s\n\n",
-                c->folder, key);
+                c->directory, key);
         (void)printf("Two more masters make the cluster survive the loss of one. On each, within an hour:\n");
         rv = install_print_join(a, c, true, TOKEN_MASTER_S, reterr);
     }

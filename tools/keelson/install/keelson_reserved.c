@@ -36,13 +36,13 @@ int reserved_remove(struct api *a, const char *host, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *patch = json_new_object(d), *data = json_ensure_object(d, patch, "data"), *map;
-    int status = api_ask(a, "GET", MAPS "/" HOST_RESERVED_NAMES, NULL, d, &map, reterr);
+    int status = api_request(a, "GET", MAPS "/" HOST_RESERVED_NAMES, NULL, d, &map, reterr);
     for (struct json_iterator i = json_iterate(json_get(map, "data")); status == 200 && json_next(&i);)
         if (slice_has_prefix(i.key, SLICE(KEY_PREFIX)) &&
             (host == NULL || slice_is(slice_from(i.key, strlen(KEY_PREFIX)), host)))
             json_set(d, data, i.key.data, json_new_null(d));
     if (json_size(data) > 0)
-        status = api_ask(a, "PATCH", MAPS "/" HOST_RESERVED_NAMES, patch, d, &map, reterr);
+        status = api_request(a, "PATCH", MAPS "/" HOST_RESERVED_NAMES, patch, d, &map, reterr);
     json_doc_free(d);
     return status < 0 ? status : status == 200 || status == 404 ? 0 : reterr->code;
 }

@@ -20,7 +20,7 @@ static struct json_iterator list_requests(struct api *a, struct json_doc *d)
 {
     struct json *list = NULL;
     struct err err;
-    const bool listed = a != NULL && api_ask(a, "GET", REQUESTS, NULL, d, &list, &err) == 200;
+    const bool listed = a != NULL && api_request(a, "GET", REQUESTS, NULL, d, &list, &err) == 200;
     return json_iterate(listed ? json_get(list, "items") : NULL);
 }
 

@@ -157,7 +157,7 @@ int token_create(struct api *a, const struct cluster *c, bool master, unsigned v
     if (master)
         rv = put_sealed(c, ret, d, secret, reterr);
     if (rv == 0) {
-        int status = api_ask(a, "POST", SECRETS, secret, d, &made, reterr);
+        int status = api_request(a, "POST", SECRETS, secret, d, &made, reterr);
         rv = api_result(status, reterr);
     }
     if (rv == 0 && master)
@@ -182,13 +182,13 @@ static int unseal(const struct join_token *t, struct slice sealed, struct buf *o
     return rv == 0 ? 0 : err_set(reterr, ERR_CORRUPT, "--token: its last part does not open the cluster's authorities");
 }
 
-int token_take_authorities(struct api *a, const struct join_token *t, struct cluster *c, struct err *reterr)
+int token_take_cas(struct api *a, const struct join_token *t, struct cluster *c, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *secret, *all;
     struct buf text = {0};
     char *path = mem_printf(SECRETS "/bootstrap-token-%s", t->id);
-    int status = api_ask(a, "GET", path, NULL, d, &secret, reterr);
+    int status = api_request(a, "GET", path, NULL, d, &secret, reterr);
     int rv = status < 0 ? status : status != 200 ? reterr->code : 0;
     if (rv == 0)
         rv = unseal(t, json_string(json_get(json_get(secret, "data"), SEALED)), &text, reterr);

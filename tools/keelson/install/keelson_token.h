@@ -23,6 +23,6 @@ int token_create(struct api *a, const struct cluster *c, bool master, unsigned v
                  struct err *reterr);
 
 /* Writes the authorities into the folder of `c`, and the cluster's id into it. `a` has the token. */
-int token_take_authorities(struct api *a, const struct join_token *t, struct cluster *c, struct err *reterr);
+int token_take_cas(struct api *a, const struct join_token *t, struct cluster *c, struct err *reterr);
 
 #endif

@@ -165,7 +165,7 @@ static void make_first(struct waiting *w)
     http_call_start(&w->env->http, &w->call);
 }
 
-static void on_answer(struct http_call *call, int status, const struct err *why)
+static void on_response(struct http_call *call, int status, const struct err *why)
 {
     struct waiting *w = call->data;
     w->calling = false;
@@ -176,7 +176,7 @@ static void on_answer(struct http_call *call, int status, const struct err *why)
         w->last = *why;
     else
         (void)err_set(&w->last, ERR_UNAVAILABLE, "the API answers %d", call->http_status);
-    bool answered = status == 0 && call->http_status == 200;
+    bool responded = status == 0 && call->http_status == 200;
     buf_release(&call->response);
     buf_release(&call->content_type);
     if (w->over) {
@@ -186,12 +186,12 @@ static void on_answer(struct http_call *call, int status, const struct err *why)
     if (w->ready != before)
         (void)printf("%zu of %u nodes Ready\n", w->ready, nodes_of(w->c));
     (void)fflush(stdout);
-    if (answered && w->made_all)
+    if (responded && w->made_all)
         finish(w, 0);
-    else if (answered && w->ready >= nodes_of(w->c))
+    else if (responded && w->ready >= nodes_of(w->c))
         make_first(w);
     else
-        loop_timer_start(&w->env->loop, &w->probe, w->c->handed != NULL ? PROBE_SOON_MS : PROBE_MS);
+        loop_timer_start(&w->env->loop, &w->probe, w->c->inherited != NULL ? PROBE_SOON_MS : PROBE_MS);
 }
 
 static void on_probe(struct timer *t)
@@ -200,7 +200,7 @@ static void on_probe(struct timer *t)
     siginfo_t ended = {
         0}; /* whoever starts a cluster for itself has its processes for children: that is a cheaper look */
     const bool look =
-        w->c->handed == NULL || waitid(P_ALL, 0, &ended, WEXITED | WNOHANG | WNOWAIT) != 0 || ended.si_pid != 0;
+        w->c->inherited == NULL || waitid(P_ALL, 0, &ended, WEXITED | WNOHANG | WNOWAIT) != 0 || ended.si_pid != 0;
     int rv = look ? died_check(w) : 0;
     if (rv < 0) {
         finish(w, rv);
@@ -208,7 +208,7 @@ static void on_probe(struct timer *t)
     }
     w->calling = true;
     w->call = (struct http_call){
-        .method = "GET", .url = w->url, .tls = w->tls, .timeout_ms = PROBE_TIMEOUT_MS, .done = on_answer, .data = w};
+        .method = "GET", .url = w->url, .tls = w->tls, .timeout_ms = PROBE_TIMEOUT_MS, .done = on_response, .data = w};
     http_call_start(&w->env->http, &w->call);
 }
 
@@ -233,7 +233,7 @@ int wait_ready(const struct cluster *c, struct err *reterr)
     struct buf dns = {0};
     static const char *const names[] = {"admin.crt", "admin.key", "ca.crt"};
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
-        (void)snprintf(paths[i], sizeof paths[i], "%s/pki/%s", c->folder, names[i]);
+        (void)snprintf(paths[i], sizeof paths[i], "%s/pki/%s", c->directory, names[i]);
     struct tls_options files = {.certificate_file = paths[0], .key_file = paths[1], .ca_file = paths[2]};
     int rv = tls_new(&files, &w.tls, reterr);
     if (rv < 0)
@@ -242,10 +242,10 @@ int wait_ready(const struct cluster *c, struct err *reterr)
     uv_env_add_http(w.uv);
     w.env = uv_env_env(w.uv);
     plan_endpoint(c, w.endpoint, sizeof w.endpoint);
-    (void)snprintf(w.url, sizeof w.url, "https://%s%s", w.endpoint, c->handed != NULL ? "/readyz" : "/api/v1/nodes");
+    (void)snprintf(w.url, sizeof w.url, "https://%s%s", w.endpoint, c->inherited != NULL ? "/readyz" : "/api/v1/nodes");
     w.firsts[w.first_count++] = (struct first){"/api/v1/namespaces/default/serviceaccounts", default_account};
     dns_service_print(c, &dns);
-    if (c->handed == NULL && nodes_of(c) > 0)
+    if (c->inherited == NULL && nodes_of(c) > 0)
         w.firsts[w.first_count++] = (struct first){"/api/v1/namespaces/kube-system/services", dns.data};
     if (c->ingress)
         w.firsts[w.first_count++] = (struct first){"/apis/networking.k8s.io/v1/ingressclasses", ingress_class};

@@ -15,11 +15,11 @@
 struct leaf {
     char file[64], common_name[96];
     const char *organization, *address; /* NULL: none */
-    const char *authority;              /* "ca" */
+    const char *ca_file;                /* "ca" */
     bool server, client;
 };
 
-struct life {
+struct validity {
     int64_t since_s, until_s;
 };
 
@@ -28,15 +28,15 @@ size_t leaves_of(const struct cluster *c, struct leaf ret[LEAVES_MAX]); /* of an
 int leaf_issue(const struct cluster *c, const struct leaf *l,
                struct err *reterr); /* by the authority's key, which is here */
 /* A certificate for a person: `r` without what names files and time. */
-int person_issue(const struct cluster *c, const char *user, const char *group, int64_t seconds,
-                 struct buf *ret_certificate, struct buf *ret_key, struct err *reterr);
+int user_certificate_issue(const struct cluster *c, const char *user, const char *group, int64_t seconds,
+                           struct buf *ret_certificate, struct buf *ret_key, struct err *reterr);
 /* Creates the CAs and the service account key, and calls certificates_issue. */
 int certificates_make(const struct cluster *c, struct err *reterr);
 /* Issues the certificates of all members. The CAs must exist. */
 int certificates_issue(const struct cluster *c, struct err *reterr);
 /* Creates the front proxy's CA and certificate in a cluster that has none. */
 int front_proxy_make(const struct cluster *c, struct err *reterr);
-int authority_make(const struct cluster *c, const char *file, const char *name, struct err *reterr);
+int ca_make(const struct cluster *c, const char *file, const char *name, struct err *reterr);
 /* Has it been signed by the authority that signs now, and for the addresses of now? No, too, where a file cannot be
  * read. */
 bool leaf_is_current(const struct cluster *c, const struct leaf *l);
@@ -49,7 +49,7 @@ int netproxy_certificates_update(struct cluster *c, struct err *reterr);
 int pair_install(const struct cluster *c, const char *file, struct err *reterr);
 bool pair_is_interrupted(const struct cluster *c, const char *file); /* pair_install has renamed only the key */
 void pair_finish(const struct cluster *c, const char *file);         /* needs certificates_lock */
-int certificate_life(const struct cluster *c, const char *file, struct life *ret, struct err *reterr);
+int certificate_validity(const struct cluster *c, const char *file, struct validity *ret, struct err *reterr);
 
 /* --- keelson_csr.c: a node's certificates, which the cluster signs --- */
 /* `a` has the node's certificate or a token. Makes FILE with a new key; "netproxy", "ingress" and "balance" are for
@@ -60,8 +60,8 @@ int node_certificate(struct api *a, const struct cluster *c, const char *file, b
 /* --- keelson_renew.c: the keeper's part --- */
 int64_t renewal_due_s(const struct cluster *c); /* when to call the next one, in seconds since 1970 */
 int renewal_run(const struct cluster *c, struct err *reterr);
-/* The same, by who holds the lock; and also those that another authority has signed, when `exchanged`. */
-int certificates_renew(const struct cluster *c, bool exchanged, struct err *reterr);
+/* The same, by who holds the lock; and also those that another authority has signed, when `rotated`. */
+int certificates_renew(const struct cluster *c, bool rotated, struct err *reterr);
 /* Takes the lock for changes of pki/, and completes what its last holder left. Returns a descriptor to close. */
 int certificates_lock(const struct cluster *c, struct err *reterr);
 /* Lines about each certificate of an installed host; of another cluster only about those that are about to end. */

@@ -30,7 +30,7 @@ static int keep(const struct cluster *c, const char *file, const struct json *cs
                 struct err *reterr)
 {
     struct buf pem = {0};
-    char *path = mem_printf("%s/pki/%s.crt.next", c->folder, file);
+    char *path = mem_printf("%s/pki/%s.crt.next", c->directory, file);
     int rv = base64_decode(json_string_at(csr, "status.certificate"), &pem) == 0 && pem.size > 0
                  ? pki_certificate_since(buf_slice(&pem), ret_since_s, reterr)
                  : err_set(reterr, ERR_FORBIDDEN, "the cluster refused the certificate: %.*s",
@@ -74,7 +74,7 @@ static int submit(struct api *a, const struct cluster *c, const struct request *
     int rv = pki_request_make(&r->wanted, &pem, reterr);
     if (rv == 0) {
         const struct json *csr = request_of(d, buf_slice(&pem), r->signer, r->wanted.address != NULL);
-        int status = api_ask(a, "POST", CSRS, csr, d, &made, reterr);
+        int status = api_request(a, "POST", CSRS, csr, d, &made, reterr);
         rv = api_result(status, reterr);
     }
     if (rv == 0) {
@@ -97,7 +97,7 @@ int node_certificate(struct api *a, const struct cluster *c, const char *file, b
 {
     const bool component =
         strcmp(file, "netproxy") == 0 || strcmp(file, "ingress") == 0 || strcmp(file, "balance") == 0;
-    char *key = mem_printf("%s/pki/%s.key.next", c->folder, file);
+    char *key = mem_printf("%s/pki/%s.key.next", c->directory, file);
     char *group = component ? mem_printf("keelson:%s", file) : mem_strdup("system:nodes");
     char *user = mem_printf("%s:%s", component ? group : "system:node", c->host);
     struct request r = {.file = file,

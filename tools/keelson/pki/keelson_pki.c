@@ -14,12 +14,12 @@
 #include "tools/keelson/cluster/keelson_files.h"
 #include "common/kube/host_names.h"
 
-#define AUTHORITY_DAYS 3650
+#define CA_DAYS 3650
 #define PATH_SIZE 600
 
 static void path_of(const struct cluster *c, const char *file, const char *ending, char text[PATH_SIZE])
 {
-    (void)snprintf(text, PATH_SIZE, "%s/pki/%s.%s", c->folder, file, ending);
+    (void)snprintf(text, PATH_SIZE, "%s/pki/%s.%s", c->directory, file, ending);
 }
 
 static int64_t now_s(void)
@@ -41,7 +41,7 @@ static void member_leaves(const struct cluster *c, const struct member *m, struc
         *first = (struct leaf){.file = "store-witness",
                                .organization = "keelson:store-members",
                                .address = m->address,
-                               .authority = "store-ca",
+                               .ca_file = "store-ca",
                                .server = true,
                                .client = true};
         (void)snprintf(first->common_name, sizeof first->common_name, "%s", plan_title(c, m));
@@ -49,12 +49,11 @@ static void member_leaves(const struct cluster *c, const struct member *m, struc
     }
     *count += 2;
     if (m->kind == MEMBER_MASTER) {
-        *first =
-            (struct leaf){.common_name = "kube-apiserver", .address = m->address, .authority = "ca", .server = true};
+        *first = (struct leaf){.common_name = "kube-apiserver", .address = m->address, .ca_file = "ca", .server = true};
         (void)snprintf(first->file, sizeof first->file, "apiserver-%s", m->name);
         *second = (struct leaf){.organization = "keelson:store-members",
                                 .address = m->address,
-                                .authority = "store-ca",
+                                .ca_file = "store-ca",
                                 .server = true,
                                 .client = true};
         (void)snprintf(second->file, sizeof second->file, "store-%s", m->name);
@@ -65,8 +64,8 @@ static void member_leaves(const struct cluster *c, const struct member *m, struc
         second = &ret[*count + 1];
         *count += 2;
     }
-    *first = (struct leaf){.organization = "system:nodes", .authority = "ca", .client = true};
-    *second = (struct leaf){.organization = "system:nodes", .address = m->address, .authority = "ca", .server = true};
+    *first = (struct leaf){.organization = "system:nodes", .ca_file = "ca", .client = true};
+    *second = (struct leaf){.organization = "system:nodes", .address = m->address, .ca_file = "ca", .server = true};
     (void)snprintf(first->file, sizeof first->file, "%s", m->name);
     (void)snprintf(second->file, sizeof second->file, "kubelet-%s", m->name);
     for (size_t i = 0; i < 2; i++)
@@ -75,7 +74,7 @@ static void member_leaves(const struct cluster *c, const struct member *m, struc
 
 static void component_leaf(const struct cluster *c, const char *file, const char *group, struct leaf *ret)
 {
-    *ret = (struct leaf){.organization = group, .authority = "ca", .client = true};
+    *ret = (struct leaf){.organization = group, .ca_file = "ca", .client = true};
     (void)snprintf(ret->file, sizeof ret->file, "%s", file);
     (void)snprintf(ret->common_name, sizeof ret->common_name, "keelson:%s:%s", file, c->host);
 }
@@ -83,14 +82,14 @@ static void component_leaf(const struct cluster *c, const char *file, const char
 /* Of a member of `keelson up`. */
 static void netproxy_leaf(const struct member *m, struct leaf *ret)
 {
-    *ret = (struct leaf){.organization = HOST_NETPROXY, .authority = "ca", .client = true};
+    *ret = (struct leaf){.organization = HOST_NETPROXY, .ca_file = "ca", .client = true};
     (void)snprintf(ret->file, sizeof ret->file, "netproxy-%s", m->name);
     (void)snprintf(ret->common_name, sizeof ret->common_name, HOST_NETPROXY ":%s", m->name);
 }
 
 size_t leaves_of(const struct cluster *c, struct leaf ret[LEAVES_MAX])
 {
-    static const struct leaf people[] = {
+    static const struct leaf clients[] = {
         {"admin", "kubernetes-admin", "system:masters", NULL, "ca", false, true},
         {"controller-manager", "system:kube-controller-manager", NULL, NULL, "ca", false, true},
         {"scheduler", "system:kube-scheduler", NULL, NULL, "ca", false, true},
@@ -103,8 +102,8 @@ size_t leaves_of(const struct cluster *c, struct leaf ret[LEAVES_MAX])
     };
     size_t count = 0;
     if (c->masters > 0) { /* another host has no need of them */
-        memcpy(ret, people, sizeof people);
-        count = ARRAY_LEN(people) - c->installed;
+        memcpy(ret, clients, sizeof clients);
+        count = ARRAY_LEN(clients) - c->installed;
     }
     for (size_t i = 0; i < c->member_count; i++)
         member_leaves(c, &c->members[i], ret, &count);
@@ -167,7 +166,7 @@ void pair_finish(const struct cluster *c, const char *file)
         (void)rename(from, to); /* the next holder of the lock tries again */
 }
 
-int certificate_life(const struct cluster *c, const char *file, struct life *ret, struct err *reterr)
+int certificate_validity(const struct cluster *c, const char *file, struct validity *ret, struct err *reterr)
 {
     char path[PATH_SIZE];
     struct buf pem = {0};
@@ -190,11 +189,11 @@ static bool is_kubelet(const struct leaf *l) { return l->server && strncmp(l->fi
 
 /* After an exchange of authorities some know the old one only, such as pods that read it when they began: the old one's
  * word for the new one goes with the certificate. */
-static int chain_append(const struct cluster *c, const char *authority, const char *certificate, struct err *reterr)
+static int chain_append(const struct cluster *c, const char *ca_file, const char *certificate, struct err *reterr)
 {
     struct buf text = {0};
     char path[PATH_SIZE];
-    path_of(c, authority, "cross", path);
+    path_of(c, ca_file, "cross", path);
     if (access(path, F_OK) != 0)
         return 0;
     int rv = text_file_read(certificate, &text, reterr);
@@ -226,8 +225,8 @@ int leaf_issue(const struct cluster *c, const struct leaf *l, struct err *reterr
                                      c->virtual_address[0] == '\0' ? NULL : c->virtual_address,
                                      NULL};
     char ca[PATH_SIZE], ca_key[PATH_SIZE], certificate[PATH_SIZE], key[PATH_SIZE];
-    path_of(c, l->authority, "crt", ca);
-    path_of(c, l->authority, "key", ca_key);
+    path_of(c, l->ca_file, "crt", ca);
+    path_of(c, l->ca_file, "key", ca_key);
     path_of(c, l->file, "crt.next", certificate);
     path_of(c, l->file, "key.next", key);
     const struct pki_request r = {
@@ -243,38 +242,37 @@ int leaf_issue(const struct cluster *c, const struct leaf *l, struct err *reterr
         .client = l->client,
         .now_s = now_s(),
         /* Of other clusters nobody renews them. */
-        .seconds = !c->installed ? (int64_t)AUTHORITY_DAYS * 86400 : c->certificate_s,
+        .seconds = !c->installed ? (int64_t)CA_DAYS * 86400 : c->certificate_s,
         .certificate_file = certificate,
         .key_file = key,
     };
     int rv = pki_issue(&r, reterr);
     if (rv == 0)
-        rv = chain_append(c, l->authority, certificate, reterr);
+        rv = chain_append(c, l->ca_file, certificate, reterr);
     return rv == 0 ? pair_install(c, l->file, reterr) : rv;
 }
 
 bool leaf_is_current(const struct cluster *c, const struct leaf *l)
 {
-    struct buf leaf = {0}, authority = {0};
+    struct buf leaf = {0}, ca_file = {0};
     char path[PATH_SIZE];
     path_of(c, l->file, "crt", path);
     bool is = text_file_read(path, &leaf, NULL) == 0;
-    path_of(c, l->authority, "crt", path);
-    is = is && text_file_read(path, &authority, NULL) == 0 &&
-         pki_is_signed_by(buf_slice(&leaf), buf_slice(&authority)) &&
+    path_of(c, l->ca_file, "crt", path);
+    is = is && text_file_read(path, &ca_file, NULL) == 0 && pki_is_signed_by(buf_slice(&leaf), buf_slice(&ca_file)) &&
          (!is_api(l) || c->virtual_address[0] == '\0' || pki_has_address(buf_slice(&leaf), c->virtual_address)) &&
          (!is_kubelet(l) || !pki_has_address(buf_slice(&leaf), "127.0.0.1")); /* as older releases issued it */
     buf_release(&leaf);
-    buf_release(&authority);
+    buf_release(&ca_file);
     return is;
 }
 
-int authority_make(const struct cluster *c, const char *file, const char *name, struct err *reterr)
+int ca_make(const struct cluster *c, const char *file, const char *name, struct err *reterr)
 {
     char certificate[PATH_SIZE], key[PATH_SIZE];
     path_of(c, file, "crt", certificate);
     path_of(c, file, "key", key);
-    return pki_make_ca(name, now_s(), AUTHORITY_DAYS, certificate, key, reterr);
+    return pki_make_ca(name, now_s(), CA_DAYS, certificate, key, reterr);
 }
 
 /* What aggregated servers know the apiservers by. A cluster that was made without gets it when it is started again. */
@@ -285,9 +283,9 @@ int front_proxy_make(const struct cluster *c, struct err *reterr)
     path_of(c, "front-proxy-client", "crt", path);
     if (access(path, F_OK) == 0)
         return 0;
-    int rv = authority_make(c, "front-proxy-ca", "front-proxy-ca", reterr);
+    int rv = ca_make(c, "front-proxy-ca", "front-proxy-ca", reterr);
     for (size_t i = 0, count = leaves_of(c, leaves); rv == 0 && i < count; i++)
-        if (strcmp(leaves[i].authority, "front-proxy-ca") == 0)
+        if (strcmp(leaves[i].ca_file, "front-proxy-ca") == 0)
             rv = leaf_issue(c, &leaves[i], reterr);
     return rv;
 }
@@ -334,18 +332,18 @@ int certificates_make(const struct cluster *c, struct err *reterr)
 {
     char key[PATH_SIZE];
     path_of(c, "service-account", "key", key);
-    int rv = authority_make(c, "ca", "keelson-ca", reterr);
+    int rv = ca_make(c, "ca", "keelson-ca", reterr);
     if (rv == 0)
-        rv = authority_make(c, "store-ca", "keelson-store-ca", reterr);
+        rv = ca_make(c, "store-ca", "keelson-store-ca", reterr);
     if (rv == 0)
-        rv = authority_make(c, "front-proxy-ca", "front-proxy-ca", reterr);
+        rv = ca_make(c, "front-proxy-ca", "front-proxy-ca", reterr);
     if (rv == 0)
         rv = pki_make_key(key, reterr);
     return rv == 0 ? certificates_issue(c, reterr) : rv;
 }
 
-int person_issue(const struct cluster *c, const char *user, const char *group, int64_t seconds,
-                 struct buf *ret_certificate, struct buf *ret_key, struct err *reterr)
+int user_certificate_issue(const struct cluster *c, const char *user, const char *group, int64_t seconds,
+                           struct buf *ret_certificate, struct buf *ret_key, struct err *reterr)
 {
     const char *const organizations[] = {group, NULL};
     char ca[PATH_SIZE], ca_key[PATH_SIZE], certificate[PATH_SIZE], key[PATH_SIZE], file[64];

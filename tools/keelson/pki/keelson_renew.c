@@ -18,7 +18,7 @@
 
 #define LOOK_AGAIN_S 3600 /* at the latest: somebody may have exchanged the files, or set the clock */
 
-static int64_t due_s(const struct life *l) { return l->since_s + (l->until_s - l->since_s) / 3 * 2; }
+static int64_t due_s(const struct validity *l) { return l->since_s + (l->until_s - l->since_s) / 3 * 2; }
 
 /* All that is here: the authorities that it has, and what they signed. */
 static size_t files_of(const struct cluster *c, struct leaf leaves[LEAVES_MAX], const char *ret[LEAVES_MAX + 3])
@@ -42,10 +42,10 @@ int64_t renewal_due_s(const struct cluster *c)
         if (pair_is_interrupted(c, files[i]))
             return now_s;
     for (size_t i = 0, count = leaves_of(c, leaves); i < count; i++) {
-        struct life life;
-        const bool good = certificate_life(c, leaves[i].file, &life, NULL) == 0 &&
+        struct validity validity;
+        const bool good = certificate_validity(c, leaves[i].file, &validity, NULL) == 0 &&
                           (c->masters == 0 || leaf_is_current(c, &leaves[i])); /* a node cannot sign it itself */
-        first_s = MIN(first_s, good ? due_s(&life) : now_s);
+        first_s = MIN(first_s, good ? due_s(&validity) : now_s);
     }
     return first_s;
 }
@@ -55,10 +55,10 @@ int64_t renewal_due_s(const struct cluster *c)
 static int ask(const struct cluster *c, const struct leaf *l, struct err *reterr)
 {
     char endpoint[64];
-    struct life life;
+    struct validity validity;
     int64_t since_s;
     plan_endpoint(c, endpoint, sizeof endpoint);
-    if (certificate_life(c, "node", &life, reterr) != 0 || life.until_s <= time(NULL))
+    if (certificate_validity(c, "node", &validity, reterr) != 0 || validity.until_s <= time(NULL))
         return err_set(reterr, ERR_UNAUTHORIZED,
                        "this node was off for so long that its certificate has ended: keelson token on a master prints "
                        "the line that makes it join again");
@@ -78,7 +78,7 @@ int certificates_lock(const struct cluster *c, struct err *reterr)
 {
     struct leaf leaves[LEAVES_MAX];
     const char *files[LEAVES_MAX + 3];
-    char *path = mem_printf("%s/pki", c->folder);
+    char *path = mem_printf("%s/pki", c->directory);
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0 || flock(fd, LOCK_EX) != 0) {
         (void)err_set_errno(reterr, errno, "lock %s", path);
@@ -96,8 +96,8 @@ int certificates_lock(const struct cluster *c, struct err *reterr)
 static bool kubeconfig_is_stale(const struct cluster *c)
 {
     struct stat certificate, kubeconfig;
-    char *certificate_path = mem_printf("%s/pki/admin.crt", c->folder);
-    char *kubeconfig_path = mem_printf("%s/admin.kubeconfig", c->folder);
+    char *certificate_path = mem_printf("%s/pki/admin.crt", c->directory);
+    char *kubeconfig_path = mem_printf("%s/admin.kubeconfig", c->directory);
     const bool is = stat(certificate_path, &certificate) == 0 && stat(kubeconfig_path, &kubeconfig) == 0 &&
                     kubeconfig.st_mtime < certificate.st_mtime;
     mem_free(certificate_path);
@@ -115,7 +115,7 @@ int renewal_run(const struct cluster *c, struct err *reterr)
     return rv;
 }
 
-int certificates_renew(const struct cluster *c, bool exchanged, struct err *reterr)
+int certificates_renew(const struct cluster *c, bool rotated, struct err *reterr)
 {
     struct leaf leaves[LEAVES_MAX];
     bool admin = false;
@@ -123,10 +123,10 @@ int certificates_renew(const struct cluster *c, bool exchanged, struct err *rete
     struct err pending = {0};
     for (size_t i = 0, count = leaves_of(c, leaves); rv == 0 && i < count; i++) {
         const struct leaf *l = &leaves[i];
-        struct life life;
+        struct validity validity;
         char until[TIME_TEXT_MAX];
-        if (certificate_life(c, l->file, &life, NULL) == 0 && due_s(&life) > time(NULL) &&
-            (!exchanged || leaf_is_current(c, l)))
+        if (certificate_validity(c, l->file, &validity, NULL) == 0 && due_s(&validity) > time(NULL) &&
+            (!rotated || leaf_is_current(c, l)))
             continue;
         rv = c->masters > 0 || c->witness ? leaf_issue(c, l, reterr) : ask(c, l, reterr);
         if (rv == ERR_TIMEOUT && l->server) { /* it may wait for an administrator; the other certificates must not */
@@ -135,10 +135,10 @@ int certificates_renew(const struct cluster *c, bool exchanged, struct err *rete
             continue;
         }
         if (rv == 0)
-            rv = certificate_life(c, l->file, &life, reterr);
+            rv = certificate_validity(c, l->file, &validity, reterr);
         if (rv != 0)
             return err_wrap(reterr, rv, "renew the certificate %s", l->file);
-        time_format(life.until_s * 1000000, 0, until);
+        time_format(validity.until_s * 1000000, 0, until);
         (void)fprintf(stderr, "certificate %s is renewed: valid until %s\n", l->file, until);
         admin |= strcmp(l->file, "admin") == 0;
     }
@@ -149,20 +149,20 @@ int certificates_renew(const struct cluster *c, bool exchanged, struct err *rete
 
 /* --- for people --- */
 
-static void life_print(const struct cluster *c, const char *file, struct buf *out)
+static void validity_print(const struct cluster *c, const char *file, struct buf *out)
 {
-    struct life life;
+    struct validity validity;
     struct err why;
     const int64_t now_s = time(NULL);
-    if (certificate_life(c, file, &life, &why) != 0) {
+    if (certificate_validity(c, file, &validity, &why) != 0) {
         buf_printf(out, "%-28s %s\n", file, why.message);
         return;
     }
-    const int64_t left_s = life.until_s - now_s;
+    const int64_t left_s = validity.until_s - now_s;
     /* What is renewed in time is no news. */
-    const bool late = left_s <= 0 || now_s > due_s(&life) + (life.until_s - due_s(&life)) / 2;
+    const bool late = left_s <= 0 || now_s > due_s(&validity) + (validity.until_s - due_s(&validity)) / 2;
     char until[TIME_TEXT_MAX], left[32];
-    time_format(life.until_s * 1000000, 0, until);
+    time_format(validity.until_s * 1000000, 0, until);
     if (left_s >= 2 * 86400 || left_s <= 0)
         (void)snprintf(left, sizeof left, "%lld", (long long)(MAX(left_s, (int64_t)0) / 86400));
     else
@@ -178,10 +178,10 @@ void certificates_each(const struct cluster *c, void (*see)(void *arg, const cha
 {
     struct leaf leaves[LEAVES_MAX];
     const char *files[LEAVES_MAX + 3];
-    struct life life;
+    struct validity validity;
     for (size_t i = 0, count = files_of(c, leaves, files); i < count; i++)
-        if (certificate_life(c, files[i], &life, NULL) == 0)
-            see(arg, files[i], life.until_s);
+        if (certificate_validity(c, files[i], &validity, NULL) == 0)
+            see(arg, files[i], validity.until_s);
 }
 
 void certificates_print(const struct cluster *c, struct buf *out)
@@ -190,7 +190,7 @@ void certificates_print(const struct cluster *c, struct buf *out)
     const char *files[LEAVES_MAX + 3];
     struct buf lines = {0};
     for (size_t i = 0, count = files_of(c, leaves, files); i < count; i++)
-        life_print(c, files[i], &lines);
+        validity_print(c, files[i], &lines);
     if (lines.size > 0)
         buf_printf(out, "%-28s %-10s %s\n%s", "CERTIFICATE", "DAYS LEFT", "VALID UNTIL", lines.data);
     buf_release(&lines);

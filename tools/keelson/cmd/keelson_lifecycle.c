@@ -20,7 +20,7 @@
 /* How many persistent volumes are in the directory of an installed host. */
 static size_t volumes_count(const struct cluster *c)
 {
-    char *path = mem_printf("%s/" VOLUMES, c->folder);
+    char *path = mem_printf("%s/" VOLUMES, c->directory);
     DIR *directory = c->installed ? opendir(path) : NULL;
     size_t count = 0;
     for (const struct dirent *e; directory != NULL && (e = readdir(directory)) != NULL;)
@@ -43,7 +43,7 @@ static void remove_except(const char *path, const char *kept)
         if (strncmp(kept, entry, size) == 0 && kept[size] == '/')
             remove_except(entry, kept);
         else if (!slice_has_prefix(slice_str(entry), slice_str(kept)))
-            folder_remove(entry);
+            directory_remove(entry);
         mem_free(entry);
     }
     if (directory != NULL)
@@ -53,27 +53,27 @@ static void remove_except(const char *path, const char *kept)
 /* What was made by this program; the folder itself only when nothing else is in it. */
 static void files_remove(const struct cluster *c, bool keep_volumes)
 {
-    char *data = mem_printf("%s/data", c->folder), *volumes = mem_printf("%s/" VOLUMES, c->folder);
+    char *data = mem_printf("%s/data", c->directory), *volumes = mem_printf("%s/" VOLUMES, c->directory);
     if (keep_volumes)
         remove_except(data, volumes);
     else
-        folder_remove(data);
+        directory_remove(data);
     mem_free(data);
     mem_free(volumes);
     static const char *const names[] = {
         "pki",       "pids",    "logs",  "apiservers",  "apiservers.epoch", "admin.kubeconfig",
         "rsctl.env", "nemesis", ".lock", "cluster.json"};
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        char *path = mem_printf("%s/%s", c->folder, names[i]);
-        folder_remove(path);
+        char *path = mem_printf("%s/%s", c->directory, names[i]);
+        directory_remove(path);
         mem_free(path);
     }
-    char *backups = mem_printf("%s/backups", c->folder), *key = mem_printf("%s/backup.key", c->folder);
+    char *backups = mem_printf("%s/backups", c->directory), *key = mem_printf("%s/backup.key", c->directory);
     if (access(backups, F_OK) != 0) /* else it goes on being needed */
         (void)unlink(key);
     mem_free(backups);
     mem_free(key);
-    (void)rmdir(c->folder);
+    (void)rmdir(c->directory);
 }
 
 int keelson_down(struct keelson_args a)
@@ -81,23 +81,24 @@ int keelson_down(struct keelson_args a)
     struct cluster c = {0};
     struct err err;
     struct buf left = {0};
-    const char *folder = cluster_folder();
+    const char *directory = cluster_directory();
     bool delete_volumes = false;
     const struct flag flags[] = {
-        {.name = "dir", .type = FLAG_TEXT, .target = &folder, .help = "directory of the cluster"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "directory of the cluster"},
         {.name = "delete-volumes",
          .type = FLAG_BOOL,
          .target = &delete_volumes,
          .help = "also delete the persistent volumes of an installed host; those of keelson up are always deleted"},
         {0}};
-    int rv = cluster_open(a, flags, KEELSON_DOWN_USAGE, &folder, &c, NULL);
+    int rv = cluster_open(a, flags, KEELSON_DOWN_USAGE, &directory, &c, NULL);
     if (rv >= 0)
         return rv;
     if (c.networked && geteuid() != 0) {
-        (void)fprintf(stderr, "keelson: the cluster in %s was started by root: run keelson down as root\n", c.folder);
+        (void)fprintf(stderr, "keelson: the cluster in %s was started by root: run keelson down as root\n",
+                      c.directory);
         return 1;
     }
-    if (cluster_lock(c.folder, &err) < 0)
+    if (cluster_lock(c.directory, &err) < 0)
         return complain(&err);
     for (size_t i = c.member_count; i > 0; i--) /* nodes before masters: agents need not notice */
         if (c.members[i - 1].kind == MEMBER_NODE && member_end(&c, &c.members[i - 1], SIGKILL, true, &err) < 0)
@@ -117,16 +118,16 @@ int keelson_down(struct keelson_args a)
         sandboxes_uninstall();
     const size_t volumes = delete_volumes ? 0 : volumes_count(&c);
     files_remove(&c, volumes > 0);
-    char *backups = mem_printf("%s/backups", c.folder);
+    char *backups = mem_printf("%s/backups", c.directory);
     if (access(backups, F_OK) == 0)
-        (void)printf("cluster in %s is down; its backups, and the key that opens them, stay there\n", c.folder);
+        (void)printf("cluster in %s is down; its backups, and the key that opens them, stay there\n", c.directory);
     else
-        (void)printf("cluster in %s is down%s\n", c.folder, volumes > 0 ? "" : "; nothing is left");
+        (void)printf("cluster in %s is down%s\n", c.directory, volumes > 0 ? "" : "; nothing is left");
     if (volumes > 0)
         (void)printf("persistent volumes kept in %s/" VOLUMES
                      ": %zu. Pods use them again if this host rejoins under the same "
                      "name; otherwise delete that directory\n",
-                     c.folder, volumes);
+                     c.directory, volumes);
     mem_free(backups);
     return 0;
 }
@@ -149,7 +150,7 @@ static int with_member(struct keelson_args a, const char *usage, struct cluster 
         (void)fprintf(stderr, "keelson: the cluster was started by root: run this as root\n");
         return 1;
     }
-    return cluster_lock(c->folder, &err) < 0 ? complain(&err) : -1;
+    return cluster_lock(c->directory, &err) < 0 ? complain(&err) : -1;
 }
 
 int keelson_start(struct keelson_args a)

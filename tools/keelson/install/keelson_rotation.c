@@ -1,5 +1,5 @@
 #include "common/base.h"
-#include "tools/keelson/install/keelson_authorities.h"
+#include "tools/keelson/install/keelson_rotation.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -25,17 +25,17 @@
 
 static const char *const steps[] = {"", "trust", "issue", "alone"};
 
-enum exchange_step exchange_step_of(struct slice name)
+enum rotation_step rotation_step_of(struct slice name)
 {
     for (size_t i = 1; i < ARRAY_LEN(steps); i++)
         if (slice_is(name, steps[i]))
-            return (enum exchange_step)i;
-    return EXCHANGE_NONE;
+            return (enum rotation_step)i;
+    return ROTATION_NONE;
 }
 
-const char *exchange_step_name(enum exchange_step step) { return steps[step]; }
+const char *rotation_step_name(enum rotation_step step) { return steps[step]; }
 
-const char *exchange_authority(size_t at, const char **ret_name)
+const char *rotation_ca(size_t at, const char **ret_name)
 {
     static const struct {
         const char *file, *name;
@@ -56,7 +56,7 @@ static int seal(struct slice key, struct slice text, struct buf *ret, struct err
     int rv = random_bytes(nonce, sizeof nonce, reterr);
     if (rv == 0) {
         buf_append(&sealed, (const char *)nonce, sizeof nonce);
-        cipher_gcm_seal(key, nonce, SLICE(EXCHANGE_NAME), text, &sealed);
+        cipher_gcm_seal(key, nonce, SLICE(ROTATION_NAME), text, &sealed);
         base64_append(ret, buf_slice(&sealed));
     }
     buf_release(&sealed);
@@ -67,7 +67,7 @@ static bool unseal(struct slice key, struct slice base64, struct buf *ret)
 {
     struct buf sealed = {0};
     const bool opens = base64_decode(base64, &sealed) == 0 && sealed.size > CIPHER_GCM_NONCE_SIZE &&
-                       cipher_gcm_open(key, (const uint8_t *)sealed.data, SLICE(EXCHANGE_NAME),
+                       cipher_gcm_open(key, (const uint8_t *)sealed.data, SLICE(ROTATION_NAME),
                                        slice_from(buf_slice(&sealed), CIPHER_GCM_NONCE_SIZE), ret) == 0;
     buf_release(&sealed);
     return opens;
@@ -85,7 +85,7 @@ static int shared_key(const struct cluster *c, char ret[TLS_SHA256_TEXT], struct
 
 #define SHARED_KEY_SIZE 32 /* digits */
 
-int exchange_seal(const struct cluster *c, struct json_doc *d, struct json *all, struct buf *ret, struct err *reterr)
+int rotation_seal(const struct cluster *c, struct json_doc *d, struct json *all, struct buf *ret, struct err *reterr)
 {
     struct buf text = {0}, sealed = {0};
     struct json *store = json_ensure_object(d, all, "store-ca");
@@ -105,7 +105,7 @@ int exchange_seal(const struct cluster *c, struct json_doc *d, struct json *all,
     return rv;
 }
 
-int exchange_open(const struct cluster *c, struct slice base64, struct json_doc *d, struct json **ret,
+int rotation_open(const struct cluster *c, struct slice base64, struct json_doc *d, struct json **ret,
                   struct err *reterr)
 {
     struct buf text = {0};
@@ -114,7 +114,7 @@ int exchange_open(const struct cluster *c, struct slice base64, struct json_doc 
     if (rv == 0 && !unseal(slice_of((const char *)key, sizeof key), base64, &text))
         rv = err_set(reterr, ERR_CORRUPT,
                      "the new authorities do not open with %s/backup.key: copy that file from another master",
-                     c->folder);
+                     c->directory);
     if (rv == 0)
         rv = json_parse(d, buf_slice(&text), ret, reterr);
     buf_release(&text);
@@ -125,29 +125,29 @@ int exchange_open(const struct cluster *c, struct slice base64, struct json_doc 
 
 static int put(const struct cluster *c, const char *file, struct slice text, unsigned mode, struct err *reterr)
 {
-    char *path = mem_printf("%s/pki/%s", c->folder, file);
+    char *path = mem_printf("%s/pki/%s", c->directory, file);
     int rv = file_write(path, text, mode, reterr);
     mem_free(path);
     return rv;
 }
 
-static void both_of(enum exchange_step step, struct slice old, struct slice new, struct buf *out)
+static void both_of(enum rotation_step step, struct slice old, struct slice new, struct buf *out)
 {
-    buf_append_slice(out, step == EXCHANGE_TRUST ? old : new); /* the first one is whose key signs */
-    if (step != EXCHANGE_ALONE)
-        buf_append_slice(out, step == EXCHANGE_TRUST ? new : old);
+    buf_append_slice(out, step == ROTATION_TRUST ? old : new); /* the first one is whose key signs */
+    if (step != ROTATION_ALONE)
+        buf_append_slice(out, step == ROTATION_TRUST ? new : old);
 }
 
 /* One authority of a master. Its key and certificate take the place of the others one right after the other. */
-static int take_authority(const struct cluster *c, const char *file, const struct json *a, enum exchange_step step,
-                          struct err *reterr)
+static int take_ca(const struct cluster *c, const char *file, const struct json *a, enum rotation_step step,
+                   struct err *reterr)
 {
     struct buf certificates = {0}, key = {0};
     char name[64];
     both_of(step, json_string_at(a, "old"), json_string_at(a, "new"), &certificates);
     int rv = 0;
     (void)snprintf(name, sizeof name, "%s.key", file);
-    if (step == EXCHANGE_TRUST)
+    if (step == ROTATION_TRUST)
         rv = pki_read(c, name, &key, reterr);
     else
         buf_append_slice(&key, json_string_at(a, "key"));
@@ -159,7 +159,7 @@ static int take_authority(const struct cluster *c, const char *file, const struc
         rv = put(c, name, buf_slice(&certificates), 0644, reterr);
     /* Clients that trust only the old CA need the cross certificate, so it is there before the new CA can sign. */
     (void)snprintf(name, sizeof name, "%s.cross", file);
-    if (rv == 0 && step != EXCHANGE_TRUST)
+    if (rv == 0 && step != ROTATION_TRUST)
         rv = put(c, name, json_string_at(a, "cross"), 0644, reterr);
     if (rv == 0)
         rv = pair_install(c, file, reterr);
@@ -168,25 +168,25 @@ static int take_authority(const struct cluster *c, const char *file, const struc
     return rv;
 }
 
-static int take_all(const struct cluster *c, struct api *a, enum exchange_step step, struct err *reterr)
+static int take_all(const struct cluster *c, struct api *a, enum rotation_step step, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *secret, *all = NULL;
     const char *file;
-    int status = api_ask(a, "GET", EXCHANGE_SECRETS "/" EXCHANGE_NAME, NULL, d, &secret, reterr);
+    int status = api_request(a, "GET", ROTATION_SECRETS "/" ROTATION_NAME, NULL, d, &secret, reterr);
     int rv = status < 0      ? status
              : status != 200 ? reterr->code
-                             : exchange_open(c, json_string_at(secret, "data.sealed"), d, &all, reterr);
-    for (size_t i = 0; rv == 0 && (file = exchange_authority(i, NULL)) != NULL; i++)
-        rv = take_authority(c, file, json_get(all, file), step, reterr);
+                             : rotation_open(c, json_string_at(secret, "data.sealed"), d, &all, reterr);
+    for (size_t i = 0; rv == 0 && (file = rotation_ca(i, NULL)) != NULL; i++)
+        rv = take_ca(c, file, json_get(all, file), step, reterr);
     json_doc_free(d);
     return rv;
 }
 
-static int take_public(const struct cluster *c, const struct json *data, enum exchange_step step, struct err *reterr)
+static int take_public(const struct cluster *c, const struct json *data, enum rotation_step step, struct err *reterr)
 {
     struct buf certificates = {0};
-    char *next = mem_printf("%s/pki/ca.crt.next", c->folder), *path = mem_printf("%s/pki/ca.crt", c->folder);
+    char *next = mem_printf("%s/pki/ca.crt.next", c->directory), *path = mem_printf("%s/pki/ca.crt", c->directory);
     both_of(step, json_string_at(data, "old"), json_string_at(data, "new"), &certificates);
     int rv = put(c, "ca.crt.next", buf_slice(&certificates), 0644, reterr);
     if (rv == 0)
@@ -201,7 +201,7 @@ static int take_public(const struct cluster *c, const struct json *data, enum ex
 
 /* The key comes sealed with the one that it takes the place of. It may have done so already, when power was lost then.
  */
-static int take_store(const struct cluster *c, const struct json *data, enum exchange_step step, struct err *reterr)
+static int take_store(const struct cluster *c, const struct json *data, enum rotation_step step, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *a = json_copy(d, json_get(data, "store-ca"));
@@ -217,7 +217,7 @@ static int take_store(const struct cluster *c, const struct json *data, enum exc
                     "the key of the store's new authority does not open with the old one: let this witness join again");
     json_set_string(d, a, "key", buf_slice(&key));
     if (rv == 0)
-        rv = take_authority(c, "store-ca", a, step, reterr);
+        rv = take_ca(c, "store-ca", a, step, reterr);
     buf_release(&certificates);
     buf_release(&key);
     json_doc_free(d);
@@ -226,7 +226,7 @@ static int take_store(const struct cluster *c, const struct json *data, enum exc
 
 /* --- how far this host is: "ID STEP" --- */
 
-static char *mark_path(const struct cluster *c) { return mem_printf("%s/pki/exchange", c->folder); }
+static char *mark_path(const struct cluster *c) { return mem_printf("%s/pki/exchange", c->directory); }
 
 static bool is_marked(const struct cluster *c, const char *mark)
 {
@@ -247,34 +247,34 @@ static int set_mark(const struct cluster *c, const char *mark, struct err *reter
     return rv;
 }
 
-int64_t exchange_due_s(const struct cluster *c)
+int64_t rotation_due_s(const struct cluster *c)
 {
     char *path = mark_path(c);
-    const bool under_way = access(path, F_OK) == 0;
-    struct life life;
-    int64_t pause_s = under_way ? 1 : c->masters > 0 || c->witness ? LOOK_S : NODE_LOOK_S;
+    const bool in_progress = access(path, F_OK) == 0;
+    struct validity validity;
+    int64_t pause_s = in_progress ? 1 : c->masters > 0 || c->witness ? LOOK_S : NODE_LOOK_S;
     /* Whose certificates are short-lived wants no old authority for long. */
-    if (pause_s == NODE_LOOK_S && certificate_life(c, "node", &life, NULL) == 0)
-        pause_s = MIN(pause_s, (life.until_s - life.since_s) / 60);
+    if (pause_s == NODE_LOOK_S && certificate_validity(c, "node", &validity, NULL) == 0)
+        pause_s = MIN(pause_s, (validity.until_s - validity.since_s) / 60);
     mem_free(path);
     return time(NULL) + pause_s;
 }
 
 /* A witness tells in the store, the others in the API. */
-static int tell(const struct cluster *c, struct api *a, const char *mark, enum exchange_step step, struct err *reterr)
+static int report(const struct cluster *c, struct api *a, const char *mark, enum rotation_step step, struct err *reterr)
 {
     if (c->witness)
-        return exchange_wish(c, c->host, slice_str(mark), reterr);
+        return rotation_witness_put(c, c->host, slice_str(mark), reterr);
     struct json_doc *d = json_doc_new();
-    struct json *patch = json_new_object(d), *answer;
+    struct json *patch = json_new_object(d), *response;
     char *node = kube_path("/api/v1/nodes/%s", c->host), *done = mem_printf("done.%s", c->host);
     if (c->masters > 0)
-        json_set_str(d, json_ensure_object(d, patch, "data"), done, exchange_step_name(step));
+        json_set_str(d, json_ensure_object(d, patch, "data"), done, rotation_step_name(step));
     else
-        json_set_str(d, json_ensure_object(d, json_ensure_object(d, patch, "metadata"), "annotations"), EXCHANGE_NOTE,
-                     mark);
+        json_set_str(d, json_ensure_object(d, json_ensure_object(d, patch, "metadata"), "annotations"),
+                     ROTATION_ANNOTATION, mark);
     int status =
-        api_ask(a, "PATCH", c->masters > 0 ? EXCHANGE_MAPS "/" EXCHANGE_NAME : node, patch, d, &answer, reterr);
+        api_request(a, "PATCH", c->masters > 0 ? ROTATION_MAPS "/" ROTATION_NAME : node, patch, d, &response, reterr);
     mem_free(node);
     mem_free(done);
     json_doc_free(d);
@@ -283,7 +283,7 @@ static int tell(const struct cluster *c, struct api *a, const char *mark, enum e
 
 /* --- one step --- */
 
-static int take_step(const struct cluster *c, struct api *a, const struct json *data, enum exchange_step step,
+static int take_step(const struct cluster *c, struct api *a, const struct json *data, enum rotation_step step,
                      struct err *reterr)
 {
     struct leaf leaves[LEAVES_MAX];
@@ -308,20 +308,20 @@ static int follow(const struct cluster *c, struct api *a, const struct json *dat
 {
     char mark[64];
     char *own = mem_printf("master.%s", c->host);
-    const enum exchange_step step = exchange_step_of(json_string(json_get(data, c->masters > 0 ? own
+    const enum rotation_step step = rotation_step_of(json_string(json_get(data, c->masters > 0 ? own
                                                                                 : c->witness   ? "step"
                                                                                                : "nodes")));
     const struct slice id = json_string_at(data, "id");
     int rv = 0;
-    (void)snprintf(mark, sizeof mark, "%.*s %s", SLICE_ARGS(id), exchange_step_name(step));
+    (void)snprintf(mark, sizeof mark, "%.*s %s", SLICE_ARGS(id), rotation_step_name(step));
     /* A witness's wish stands until it has told. */
-    if (step != EXCHANGE_NONE && (c->witness || !is_marked(c, mark))) {
+    if (step != ROTATION_NONE && (c->witness || !is_marked(c, mark))) {
         rv = take_step(c, a, data, step, reterr);
         if (rv == 0)
             (void)fprintf(stderr, "the authorities are exchanged: this host has taken the step \"%s\"\n",
-                          exchange_step_name(step));
+                          rotation_step_name(step));
         if (rv == 0)
-            rv = tell(c, a, mark, step, reterr);
+            rv = report(c, a, mark, step, reterr);
     }
     if (rv == 0 && !is_marked(c, mark))
         rv = set_mark(c, mark, reterr);
@@ -346,7 +346,7 @@ static int follow_api(const struct cluster *c, struct err *reterr)
     struct api *a = api_open(&(struct api_options){.address = endpoint, .tls = tls});
     struct json_doc *d = json_doc_new();
     struct json *map;
-    int status = api_ask(a, "GET", EXCHANGE_MAPS "/" EXCHANGE_NAME, NULL, d, &map, reterr);
+    int status = api_request(a, "GET", ROTATION_MAPS "/" ROTATION_NAME, NULL, d, &map, reterr);
     int rv =
         status > 0 && status != 200 && status != 404 && status != 403 ? reterr->code : 0; /* < 0: nobody answers now */
     if (status == 200)
@@ -361,47 +361,47 @@ static int follow_api(const struct cluster *c, struct err *reterr)
 
 /* --- a witness, which finds its part in the store --- */
 
-int exchange_wish(const struct cluster *c, const char *host, struct slice wish, struct err *reterr)
+int rotation_witness_put(const struct cluster *c, const char *host, struct slice message, struct err *reterr)
 {
-    char *key = mem_printf(EXCHANGE_KEYS "%s", host);
-    const struct kv_op op = {.kind = KV_OP_PUT, .put = {.key = slice_str(key), .value = wish}};
+    char *key = mem_printf(ROTATION_KEYS "%s", host);
+    const struct kv_op op = {.kind = KV_OP_PUT, .put = {.key = slice_str(key), .value = message}};
     int rv = members_do(c, &op, NULL, reterr);
     mem_free(key);
     return rv;
 }
 
-int exchange_wished(const struct cluster *c, const char *host, struct buf *ret, struct err *reterr)
+int rotation_witness_get(const struct cluster *c, const char *host, struct buf *ret, struct err *reterr)
 {
-    char *key = mem_printf(EXCHANGE_KEYS "%s", host);
+    char *key = mem_printf(ROTATION_KEYS "%s", host);
     const struct kv_op op = {.kind = KV_OP_RANGE, .range = {.span = {.key = slice_str(key)}}};
     int rv = members_do(c, &op, ret, reterr);
     mem_free(key);
     return rv;
 }
 
-int exchange_forget(const struct cluster *c, struct err *reterr)
+int rotation_witness_clear(const struct cluster *c, struct err *reterr)
 {
     static const char after[] = "keelson/exchange0"; /* '0' comes after '/' */
-    const struct kv_op op = {.kind = KV_OP_DELETE, .delete = {.span = {SLICE(EXCHANGE_KEYS), SLICE(after)}}};
+    const struct kv_op op = {.kind = KV_OP_DELETE, .delete = {.span = {SLICE(ROTATION_KEYS), SLICE(after)}}};
     return members_do(c, &op, NULL, reterr);
 }
 
 static int follow_store(const struct cluster *c, struct err *reterr)
 {
-    struct buf wish = {0};
+    struct buf message = {0};
     struct json_doc *d = json_doc_new();
     struct json *data;
-    int rv = exchange_wished(c, c->host, &wish, reterr);
-    if (rv == 0 && wish.size == 0)
+    int rv = rotation_witness_get(c, c->host, &message, reterr);
+    if (rv == 0 && message.size == 0)
         remove_mark(c);
-    else if (rv == 0 && json_parse(d, buf_slice(&wish), &data, NULL) == 0) /* else it is what this host has told */
+    else if (rv == 0 && json_parse(d, buf_slice(&message), &data, NULL) == 0) /* else it is what this host has told */
         rv = follow(c, NULL, data, reterr);
     json_doc_free(d);
-    buf_release(&wish);
+    buf_release(&message);
     return rv;
 }
 
-int exchange_follow(const struct cluster *c, struct err *reterr)
+int rotation_follow(const struct cluster *c, struct err *reterr)
 {
     const int fd = certificates_lock(c, reterr);
     if (fd < 0)

@@ -6,14 +6,14 @@
 
 #define UNSENT_MAX (256 * 1024)
 
-struct etcd_passed {
+struct etcd_passthrough {
     struct net *net;
     struct net_conn *client; /* NULL: closed */
     struct net_conn server;
     bool server_closed;
 };
 
-static void hold_up(struct etcd_passed *p)
+static void apply_backpressure(struct etcd_passthrough *p)
 {
     if (p->client == NULL || p->server_closed)
         return;
@@ -25,17 +25,17 @@ static void on_open(struct net_conn *c) { (void)c; }
 
 static void on_read(struct net_conn *c, struct slice bytes)
 {
-    struct etcd_passed *p = c->data;
+    struct etcd_passthrough *p = c->data;
     if (p->client != NULL)
         net_write(p->net, p->client, &bytes, 1);
-    hold_up(p);
+    apply_backpressure(p);
 }
 
-static void on_drain(struct net_conn *c) { hold_up(c->data); }
+static void on_drain(struct net_conn *c) { apply_backpressure(c->data); }
 
 static void on_close(struct net_conn *c, const struct err *why)
 {
-    struct etcd_passed *p = c->data;
+    struct etcd_passthrough *p = c->data;
     (void)why; /* it has said all */
     p->server_closed = true;
     if (p->client != NULL)
@@ -44,13 +44,14 @@ static void on_close(struct net_conn *c, const struct err *why)
         mem_free(p);
 }
 
-struct etcd_passed *etcd_passed_begin(struct etcd_front *f, struct net_conn *client)
+struct etcd_passthrough *etcd_passthrough_begin(struct etcd_front *f, struct net_conn *client)
 {
     static const struct net_conn_callbacks callbacks = {
         .on_open = on_open, .on_read = on_read, .on_drain = on_drain, .on_close = on_close};
-    struct etcd_passed *p = NEW(struct etcd_passed);
+    struct etcd_passthrough *p = NEW(struct etcd_passthrough);
     struct err why = {0};
-    *p = (struct etcd_passed){.net = &f->env->net, .client = client, .server = {.callbacks = &callbacks, .data = p}};
+    *p = (struct etcd_passthrough){
+        .net = &f->env->net, .client = client, .server = {.callbacks = &callbacks, .data = p}};
     if (f->http.join != NULL && f->http.join(f->http.arg, &client->peer, &p->server, &why) == 0)
         return p;
     log_warn(f->env->log, "cannot serve HTTP/1.1", "address=%s why=\"%s\"", client->peer.address, why.message);
@@ -58,16 +59,16 @@ struct etcd_passed *etcd_passed_begin(struct etcd_front *f, struct net_conn *cli
     return NULL;
 }
 
-void etcd_passed_read(struct etcd_passed *p, struct slice bytes)
+void etcd_passthrough_read(struct etcd_passthrough *p, struct slice bytes)
 {
     if (!p->server_closed)
         net_write(p->net, &p->server, &bytes, 1);
-    hold_up(p);
+    apply_backpressure(p);
 }
 
-void etcd_passed_drained(struct etcd_passed *p) { hold_up(p); }
+void etcd_passthrough_drained(struct etcd_passthrough *p) { apply_backpressure(p); }
 
-void etcd_passed_end(struct etcd_passed *p)
+void etcd_passthrough_end(struct etcd_passthrough *p)
 {
     if (p == NULL)
         return;

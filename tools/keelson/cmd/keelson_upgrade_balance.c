@@ -26,7 +26,7 @@
 
 /* --- sockets of another process --- */
 
-struct relay_sockets {
+struct balancer_sockets {
     int listener; /* ours now, or -1 */
     unsigned connections;
 };
@@ -51,9 +51,9 @@ static bool listens(int fd)
     return getsockopt(fd, SOL_SOCKET, SO_ACCEPTCONN, &yes, &size) == 0 && yes == 1;
 }
 
-static struct relay_sockets look_into(int pid, const struct sockaddr_storage *address)
+static struct balancer_sockets look_into(int pid, const struct sockaddr_storage *address)
 {
-    struct relay_sockets found = {.listener = -1};
+    struct balancer_sockets found = {.listener = -1};
     char path[64];
     (void)snprintf(path, sizeof path, "/proc/%d/fd", pid);
     const int process = (int)syscall(SYS_pidfd_open, pid, 0);
@@ -80,7 +80,7 @@ static void end_when_idle(int pid, const struct sockaddr_storage *address)
 {
     for (int i = 0; i < IDLE_TRIES; i++) {
         (void)kill(pid, SIGSTOP);
-        const struct relay_sockets now = look_into(pid, address);
+        const struct balancer_sockets now = look_into(pid, address);
         if (now.listener >= 0)
             (void)close(now.listener);
         if (now.connections == 0)
@@ -100,13 +100,13 @@ static int take_over(const struct cluster *c, const struct member *m, const stru
     const int rv_address = uv_net_address(endpoint, &address, reterr);
     if (rv_address != 0)
         return rv_address;
-    const struct relay_sockets sockets = look_into(old, &address);
+    const struct balancer_sockets sockets = look_into(old, &address);
     if (sockets.listener < 0) { /* this machine does not give it away: then connections fail for a moment */
         (void)kill(old, SIGTERM);
         return process_start(c, m, p, reterr);
     }
     struct cluster with = *c;
-    with.relay_socket = sockets.listener;
+    with.balancer_socket = sockets.listener;
     const int rv = process_start(&with, m, p, reterr);
     (void)close(sockets.listener);
     if (rv == 0)
@@ -142,7 +142,7 @@ static int start_beside(const struct cluster *c, const struct member *m, const s
     return rv;
 }
 
-int relay_replace(const struct cluster *c, const struct member *m, struct err *reterr)
+int balancer_replace(const struct cluster *c, const struct member *m, struct err *reterr)
 {
     struct process_plan plans[KEELSON_PROCESSES_MAX];
     const size_t count = plan_processes(c, m, plans);

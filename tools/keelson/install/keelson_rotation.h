@@ -16,40 +16,40 @@
  * A witness has no certificate that the API knows. Its wish, and then what it has done, stand in the store itself:
  *   keelson/exchange/HOST   JSON: id, step, old, new as above, store-ca (old, new, cross, and the new key, sealed with
  *                           the old one); once it is done, "ID STEP" */
-#ifndef TOOLS_KEELSON_AUTHORITIES_H
-#define TOOLS_KEELSON_AUTHORITIES_H
+#ifndef TOOLS_KEELSON_ROTATION_H
+#define TOOLS_KEELSON_ROTATION_H
 
 #include "common/base.h"
 #include "tools/keelson/cluster/keelson_api.h"
 #include "tools/keelson/cluster/keelson_settings.h"
 
-#define EXCHANGE_MAPS "/api/v1/namespaces/kube-public/configmaps"
-#define EXCHANGE_SECRETS "/api/v1/namespaces/kube-system/secrets"
-#define EXCHANGE_NAME "keelson-authorities"
-#define EXCHANGE_NOTE "keelson.io/authorities"
-#define EXCHANGE_ID_DIGITS 16
+#define ROTATION_MAPS "/api/v1/namespaces/kube-public/configmaps"
+#define ROTATION_SECRETS "/api/v1/namespaces/kube-system/secrets"
+#define ROTATION_NAME "keelson-authorities"
+#define ROTATION_ANNOTATION "keelson.io/authorities"
+#define ROTATION_ID_DIGITS 16
 
-enum exchange_step { EXCHANGE_NONE, EXCHANGE_TRUST, EXCHANGE_ISSUE, EXCHANGE_ALONE };
-enum exchange_step exchange_step_of(struct slice name);
-const char *exchange_step_name(enum exchange_step step);
+enum rotation_step { ROTATION_NONE, ROTATION_TRUST, ROTATION_ISSUE, ROTATION_ALONE };
+enum rotation_step rotation_step_of(struct slice name);
+const char *rotation_step_name(enum rotation_step step);
 
 /* The authorities that there are: file in pki/ without its ending, name. NULL behind the last one. */
-const char *exchange_authority(size_t at, const char **ret_name);
+const char *rotation_ca(size_t at, const char **ret_name);
 
 /* What the Secret holds, as JSON by authority: old, new, key, cross; and of the store's "sealed", the key for a
- * witness, which exchange_seal adds. */
-int exchange_seal(const struct cluster *c, struct json_doc *d, struct json *all, struct buf *ret, struct err *reterr);
+ * witness, which rotation_seal adds. */
+int rotation_seal(const struct cluster *c, struct json_doc *d, struct json *all, struct buf *ret, struct err *reterr);
 
-int exchange_open(const struct cluster *c, struct slice sealed, struct json_doc *d, struct json **ret,
+int rotation_open(const struct cluster *c, struct slice sealed, struct json_doc *d, struct json **ret,
                   struct err *reterr);
 
 /* What stands in the store for a witness: *ret stays empty where nothing does. */
-int exchange_wish(const struct cluster *c, const char *host, struct slice wish, struct err *reterr);
-int exchange_wished(const struct cluster *c, const char *host, struct buf *ret, struct err *reterr);
-int exchange_forget(const struct cluster *c, struct err *reterr); /* all of them */
+int rotation_witness_put(const struct cluster *c, const char *host, struct slice message, struct err *reterr);
+int rotation_witness_get(const struct cluster *c, const char *host, struct buf *ret, struct err *reterr);
+int rotation_witness_clear(const struct cluster *c, struct err *reterr); /* all of them */
 
 /* The keeper's part; also of the master where the command runs, which does not wait for its keeper. */
-int64_t exchange_due_s(const struct cluster *c);
-int exchange_follow(const struct cluster *c, struct err *reterr);
+int64_t rotation_due_s(const struct cluster *c);
+int rotation_follow(const struct cluster *c, struct err *reterr);
 
 #endif

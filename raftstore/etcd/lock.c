@@ -76,7 +76,7 @@ static void answer_held(struct etcd_place *p, const struct kv_header *h)
 {
     struct etcd_call *c = p->call;
     size_t mark;
-    struct buf *out = etcd_answer(c, h, &mark);
+    struct buf *out = etcd_response_begin(c, h, &mark);
     p->state = PLACE_HELD;
     if (p->is_lock) {
         proto_put_bytes(out, 2, buf_slice(&p->key));
@@ -88,20 +88,20 @@ static void answer_held(struct etcd_place *p, const struct kv_header *h)
         proto_put_uint(out, 4, (uint64_t)p->lease);
         proto_end(out, leader);
     }
-    etcd_answered(c, mark);
+    etcd_response_end(c, mark);
 }
 
 static void tell_leader(struct etcd_place *p, const struct kv_header *h)
 {
     size_t mark;
-    buf_append_slice(etcd_answer(p->call, h, &mark), buf_slice(&p->found));
+    buf_append_slice(etcd_response_begin(p->call, h, &mark), buf_slice(&p->found));
     p->told_revision = p->found_revision;
-    etcd_answered(p->call, mark);
+    etcd_response_end(p->call, mark);
 }
 
 static void follow(struct etcd_place *p, const struct kv_header *h)
 {
-    const bool is_there = p->found_key.size > 0, streams = p->call->method->said_all != NULL;
+    const bool is_there = p->found_key.size > 0, streams = p->call->method->half_closed != NULL;
     const struct kv_span all = {buf_slice(&p->prefix), buf_slice(&p->end)}, one = {.key = buf_slice(&p->found_key)};
     if (!is_there && !streams) {
         etcd_fail(p->call, ERR_NOT_FOUND, "election: no leader");
@@ -243,7 +243,7 @@ void etcd_place_free(struct etcd_call *c)
     if (p->state == PLACE_WAITING || p->state == PLACE_CHECKING) {
         struct buf message = {0};
         put_removal(&message, buf_slice(&p->key), p->created);
-        etcd_errand(etcd_of(c), "/etcdserverpb.KV/Txn", buf_slice(&message));
+        etcd_call_detached(etcd_of(c), "/etcdserverpb.KV/Txn", buf_slice(&message));
         buf_release(&message);
     }
     buf_release(&p->prefix);

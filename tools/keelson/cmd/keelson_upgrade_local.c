@@ -25,29 +25,29 @@
 
 #define LOCK_TRIES 60
 #define LOCK_TRY_MS 50
-#define REST_MS 1500 /* the relay looks every 200 ms; what is under way is over by then */
+#define DRAIN_MS 1500 /* the relay looks every 200 ms; what is under way is over by then */
 #define SERVES_MS 60000
-#define WELL_TRIES 20        /* of those that should be */
-#define WELL_AGAIN_TRIES 240 /* of a master whose store was away */
-#define WELL_TRY_MS 250
+#define HEALTH_TRIES 20            /* of those that should be */
+#define RESTARTED_HEALTH_TRIES 240 /* of a master whose store was away */
+#define HEALTH_TRY_MS 250
 
 /* Held while something is ended, and given back while another release starts it. */
 static int take_lock(const struct cluster *c, struct err *reterr)
 {
     for (int i = 0; i < LOCK_TRIES; i++) {
-        const int fd = cluster_try_lock(c->folder);
+        const int fd = cluster_try_lock(c->directory);
         if (fd >= 0)
             return fd;
         sleep_ms(LOCK_TRY_MS);
     }
-    return err_set(reterr, ERR_BUSY, "another keelson works on the cluster in %s: wait for it", c->folder);
+    return err_set(reterr, ERR_BUSY, "another keelson works on the cluster in %s: wait for it", c->directory);
 }
 
 /* --- one master --- */
 
-static bool is_any(const struct json *answer)
+static bool is_any(const struct json *response)
 {
-    (void)answer;
+    (void)response;
     return true;
 }
 
@@ -60,8 +60,8 @@ static int serves(const struct cluster *c, const struct member *m, struct err *r
     plan_api_address(m, address, sizeof address);
     struct api *a = api_open(&(struct api_options){.address = address, .tls = tls});
     struct json_doc *d = json_doc_new();
-    struct json *answer;
-    int rv = api_await(a, "/readyz", is_any, SERVES_MS, d, &answer, reterr);
+    struct json *response;
+    int rv = api_await(a, "/readyz", is_any, SERVES_MS, d, &response, reterr);
     if (rv != 0)
         rv = err_wrap(reterr, rv, "%s does not serve", m->name);
     json_doc_free(d);
@@ -70,13 +70,13 @@ static int serves(const struct cluster *c, const struct member *m, struct err *r
     return rv;
 }
 
-static int all_are_well(const struct cluster *c, int tries, struct err *reterr)
+static int await_healthy(const struct cluster *c, int tries, struct err *reterr)
 {
     int rv = ERR_TIMEOUT;
     for (int i = 0; rv != 0 && i < tries; i++) {
         if (i > 0)
-            sleep_ms(WELL_TRY_MS);
-        rv = masters_are_well(c, reterr);
+            sleep_ms(HEALTH_TRY_MS);
+        rv = masters_check_health(c, reterr);
     }
     for (unsigned i = 0; rv == 0 && i < c->masters; i++)
         rv = serves(c, &c->members[i], reterr);
@@ -84,19 +84,19 @@ static int all_are_well(const struct cluster *c, int tries, struct err *reterr)
 }
 
 /* New requests go to the others from now on, and those that it has come to their end. */
-static int rest(const struct cluster *c, const struct member *m, bool rests, struct err *reterr)
+static int set_draining(const struct cluster *c, const struct member *m, bool draining, struct err *reterr)
 {
     char address[80];
-    char *path = mem_printf(KEELSON_RESTING, c->folder);
+    char *path = mem_printf(KEELSON_DRAINING_FILE, c->directory);
     int rv = 0;
     plan_api_address(m, address, sizeof address);
-    if (rests)
+    if (draining)
         rv = file_write(path, slice_str(address), 0644, reterr);
     else
         (void)unlink(path); /* absent is as good */
     mem_free(path);
-    if (rv == 0 && rests)
-        sleep_ms(REST_MS);
+    if (rv == 0 && draining)
+        sleep_ms(DRAIN_MS);
     return rv;
 }
 
@@ -105,12 +105,12 @@ static int rest(const struct cluster *c, const struct member *m, bool rests, str
 static int start_by(const struct cluster *c, const struct member *m, struct err *reterr)
 {
     char *program = mem_printf("%s/keelson", c->programs);
-    int rv = host_run(reterr, program, "start", m->name, "--dir", c->folder, NULL);
+    int rv = host_run(reterr, program, "start", m->name, "--dir", c->directory, NULL);
     mem_free(program);
     return rv;
 }
 
-static int go_over(const struct cluster *c, const struct member *m, struct err *reterr)
+static int upgrade_member(const struct cluster *c, const struct member *m, struct err *reterr)
 {
     int lock = take_lock(c, reterr);
     if (lock < 0)
@@ -119,7 +119,7 @@ static int go_over(const struct cluster *c, const struct member *m, struct err *
     (void)fflush(stdout);
     int rv = 0;
     if (m->kind == MEMBER_MASTER && c->masters > 1)
-        rv = rest(c, m, true, reterr);
+        rv = set_draining(c, m, true, reterr);
     if (rv == 0) {
         apiserver_end(c, m);
         rv = member_end(c, m, SIGTERM, false, reterr);
@@ -128,12 +128,12 @@ static int go_over(const struct cluster *c, const struct member *m, struct err *
     if (rv == 0)
         rv = start_by(c, m, reterr);
     if (rv == 0 && m->kind == MEMBER_MASTER)
-        rv = all_are_well(c, WELL_AGAIN_TRIES, reterr);
-    (void)rest(c, m, false, NULL);
+        rv = await_healthy(c, RESTARTED_HEALTH_TRIES, reterr);
+    (void)set_draining(c, m, false, NULL);
     return rv;
 }
 
-static int go_over_all(const struct cluster *c, enum member_kind kind, struct err *reterr)
+static int upgrade_members(const struct cluster *c, enum member_kind kind, struct err *reterr)
 {
     int rv = 0;
     for (size_t i = 0; rv == 0 && i < c->member_count; i++) {
@@ -141,9 +141,9 @@ static int go_over_all(const struct cluster *c, enum member_kind kind, struct er
         if (m->kind != kind || count_old(c, m, false) == 0)
             continue;
         if (kind == MEMBER_MASTER)
-            rv = all_are_well(c, WELL_TRIES, reterr);
+            rv = await_healthy(c, HEALTH_TRIES, reterr);
         if (rv == 0)
-            rv = go_over(c, m, reterr);
+            rv = upgrade_member(c, m, reterr);
     }
     return rv;
 }
@@ -151,9 +151,9 @@ static int go_over_all(const struct cluster *c, enum member_kind kind, struct er
 /* --- the whole --- */
 
 /* A command that was cut short left a master at rest, and perhaps ended. */
-static int wake(const struct cluster *c, struct err *reterr)
+static int resume_drained(const struct cluster *c, struct err *reterr)
 {
-    char *path = mem_printf(KEELSON_RESTING, c->folder);
+    char *path = mem_printf(KEELSON_DRAINING_FILE, c->directory);
     struct buf text = {0};
     int rv = 0;
     const bool was_cut = access(path, F_OK) == 0 && text_file_read(path, &text, NULL) == 0;
@@ -167,7 +167,7 @@ static int wake(const struct cluster *c, struct err *reterr)
     (void)unlink(path);
     buf_release(&text);
     mem_free(path);
-    return rv == 0 ? all_are_well(c, was_cut ? WELL_AGAIN_TRIES : WELL_TRIES, reterr) : rv;
+    return rv == 0 ? await_healthy(c, was_cut ? RESTARTED_HEALTH_TRIES : HEALTH_TRIES, reterr) : rv;
 }
 
 static int find_programs(struct cluster *c, const char *to, struct err *reterr)
@@ -198,12 +198,12 @@ static unsigned count_all(const struct cluster *c, bool back)
     return old;
 }
 
-int upgrade_here(struct cluster *c, const char *to, struct err *reterr)
+int upgrade_local(struct cluster *c, const char *to, struct err *reterr)
 {
     const bool back = to != NULL; /* this release's relay serves masters of any other, and stays */
     if (c->networked && geteuid() != 0)
         return err_set(reterr, ERR_PERMISSION, "the cluster was started by root: run this as root");
-    int rv = wake(c, reterr);
+    int rv = resume_drained(c, reterr);
     if (rv == 0)
         rv = find_programs(c, to, reterr);
     if (rv == 0 && count_all(c, back) == 0) {
@@ -220,12 +220,12 @@ int upgrade_here(struct cluster *c, const char *to, struct err *reterr)
         rv = netproxy_certificates_update(c, reterr);
     if (rv == 0)
         rv = cluster_save(c, reterr); /* what is started from now on, by whomever, is of that release */
-    const struct member *relay = plan_find(c, "balance");
-    if (rv == 0 && !back && count_old(c, relay, false) > 0)
-        rv = relay_replace(c, relay, reterr);
+    const struct member *balancer = plan_find(c, "balance");
+    if (rv == 0 && !back && count_old(c, balancer, false) > 0)
+        rv = balancer_replace(c, balancer, reterr);
     const enum member_kind order[] = {back ? MEMBER_NODE : MEMBER_MASTER, back ? MEMBER_MASTER : MEMBER_NODE};
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(order); i++)
-        rv = go_over_all(c, order[i], reterr);
+        rv = upgrade_members(c, order[i], reterr);
     if (rv == 0)
         rv = wait_ready(c, reterr);
     if (rv == 0)
