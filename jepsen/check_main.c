@@ -56,10 +56,10 @@ int main(int argc, char **argv)
     int64_t steps = CHECK_STEPS_MAX, surge = CHECK_SURGE;
     unsigned late_ms = CHECK_LATE_MS;
     const struct flag flags[] = {
-        {"workload", FLAG_TEXT, &workload, "whose checker", 'w', NULL},
-        {"steps", FLAG_INT, &steps, "of a search; more is unknown", 0, NULL},
-        {"late", FLAG_MS, &late_ms, "lease: seen so long after its time is too late", 0, NULL},
-        {"surge", FLAG_INT, &surge, "controllers: pods above the wanted number", 0, NULL},
+        {"workload", FLAG_TEXT, &workload, "workload whose checker to run", 'w', NULL},
+        {"steps", FLAG_INT, &steps, "maximum steps of a search; beyond that the result is unknown", 0, NULL},
+        {"late", FLAG_MS, &late_ms, "lease: how long after its expiry a lease may still be seen", 0, NULL},
+        {"surge", FLAG_INT, &surge, "controllers: number of pods allowed above the desired number", 0, NULL},
         {0},
     };
     struct flags_result parsed;

@@ -92,7 +92,7 @@ static int open_files(struct settings *s, const struct workload *w, struct err *
     const struct tls_options files = {.certificate_file = s->cert, .key_file = s->key, .ca_file = s->ca};
     int rv = s->cert == NULL ? 0 : tls_new(&files, &s->load.tls, reterr);
     if (rv == 0 && w->principals != 0 && s->principals == NULL)
-        rv = err_set(reterr, ERR_BAD_REQUEST, "%s wants --principals with %zu certificates", w->name, w->principals);
+        rv = err_set(reterr, ERR_BAD_REQUEST, "%s requires --principals with %zu certificates", w->name, w->principals);
     for (; rv == 0 && s->load.principal_count < w->principals; s->load.principal_count++)
         rv = open_principal(s, s->load.principal_count + 1, reterr);
     if (rv != 0)
@@ -107,7 +107,7 @@ static const char *wrong(const struct settings *s)
         return "--concurrency must be 1 to 64";
     if (s->load.rate < 1 || s->load.rate > LOAD_RATE_MAX)
         return "--rate must be 1 to 100000";
-    return s->seed < 0 || s->load.timeout_ms == 0 ? "--seed must not be negative, --timeout not 0" : NULL;
+    return s->seed < 0 || s->load.timeout_ms == 0 ? "--seed must not be negative, and --timeout must not be 0" : NULL;
 }
 
 static int usage(const struct flag *flags, bool asked)
@@ -130,19 +130,19 @@ int main(int argc, char **argv)
     struct settings s = {.workload = "", .endpoints = "127.0.0.1:2379", .history = "history.edn", .seed = 1,
                          .load = {.concurrency = 10, .rate = 100, .timeout_ms = 3000}};
     const struct flag flags[] = {
-        {"workload", FLAG_TEXT, &s.workload, "what the processes do", 'w', NULL},
-        {"endpoints", FLAG_TEXT, &s.endpoints, "members' client addresses; api: apiservers, https://…", 0, "RSCTL_ENDPOINTS"},
-        {"cacert", FLAG_TEXT, &s.ca, "certificate authority", 0, "RSCTL_CACERT"},
-        {"cert", FLAG_TEXT, &s.cert, "own certificate", 0, "RSCTL_CERT"},
-        {"key", FLAG_TEXT, &s.key, "its key", 0, "RSCTL_KEY"},
-        {"principals", FLAG_TEXT, &s.principals, "access, rbac: folder of 1.crt, 1.key, 2.crt, …", 0, NULL},
-        {"etcd", FLAG_BOOL, &s.load.etcd, "ask the store through etcd's API (gRPC)", 0, NULL},
-        {"history", FLAG_TEXT, &s.history, "file to write", 0, NULL},
-        {"concurrency", FLAG_INT, &s.load.concurrency, "processes", 0, NULL},
-        {"rate", FLAG_INT, &s.load.rate, "operations begun each second, at most", 0, NULL},
-        {"seed", FLAG_INT, &s.seed, "of all choices", 0, NULL},
-        {"time", FLAG_MS, &s.load.time_ms, "before the final reads; 0: until SIGTERM", 0, NULL},
-        {"timeout", FLAG_MS, &s.load.timeout_ms, "of an operation", 0, NULL},
+        {"workload", FLAG_TEXT, &s.workload, "name of the workload to run", 'w', NULL},
+        {"endpoints", FLAG_TEXT, &s.endpoints, "client addresses of the members, or https://… URLs of the API servers for their workloads", 0, "RSCTL_ENDPOINTS"},
+        {"cacert", FLAG_TEXT, &s.ca, "CA certificate of the servers", 0, "RSCTL_CACERT"},
+        {"cert", FLAG_TEXT, &s.cert, "client certificate", 0, "RSCTL_CERT"},
+        {"key", FLAG_TEXT, &s.key, "private key of --cert", 0, "RSCTL_KEY"},
+        {"principals", FLAG_TEXT, &s.principals, "access, rbac: directory with 1.crt, 1.key, 2.crt, …", 0, NULL},
+        {"etcd", FLAG_BOOL, &s.load.etcd, "access the store through etcd's API (gRPC)", 0, NULL},
+        {"history", FLAG_TEXT, &s.history, "file to write the history to", 0, NULL},
+        {"concurrency", FLAG_INT, &s.load.concurrency, "number of concurrent client processes", 0, NULL},
+        {"rate", FLAG_INT, &s.load.rate, "maximum number of operations started per second", 0, NULL},
+        {"seed", FLAG_INT, &s.seed, "seed of all random choices", 0, NULL},
+        {"time", FLAG_MS, &s.load.time_ms, "duration before the final reads; 0 runs until SIGTERM", 0, NULL},
+        {"timeout", FLAG_MS, &s.load.timeout_ms, "timeout of one operation", 0, NULL},
         {0},
     };
     struct flags_result parsed;
@@ -156,7 +156,7 @@ int main(int argc, char **argv)
     if (parsed.help || parsed.argument_count != 0 || w == NULL)
         code = usage(flags, parsed.help);
     else if (w->kube && s.load.etcd)
-        fprintf(stderr, "jepsen-load: --etcd: %s asks apiservers, not the store\n", w->name);
+        fprintf(stderr, "jepsen-load: --etcd: %s uses the apiservers, not the store\n", w->name);
     else if (wrong(&s) != NULL)
         fprintf(stderr, "jepsen-load: %s\n", wrong(&s));
     else if (open_files(&s, w, &err) != 0)

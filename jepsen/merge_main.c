@@ -57,10 +57,10 @@ int main(int argc, char **argv)
 {
     const char *history = NULL, *faults = NULL, *to = NULL, *began = "0";
     const struct flag flags[] = {
-        {"history", FLAG_TEXT, &history, "of the clients", 0, NULL},
-        {"faults", FLAG_TEXT, &faults, "times of faults", 0, NULL},
-        {"began", FLAG_TEXT, &began, "when time 0 of the history was, seconds since 1970", 0, NULL},
-        {"out", FLAG_TEXT, &to, "history to write", 0, NULL},
+        {"history", FLAG_TEXT, &history, "file with the clients' history", 0, NULL},
+        {"faults", FLAG_TEXT, &faults, "file with the times of the faults", 0, NULL},
+        {"began", FLAG_TEXT, &began, "time 0 of the history, in seconds since 1970", 0, NULL},
+        {"out", FLAG_TEXT, &to, "file to write the merged history to", 0, NULL},
         {0},
     };
     struct flags_result parsed;

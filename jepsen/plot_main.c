@@ -58,9 +58,9 @@ int main(int argc, char **argv)
     const char *history = NULL, *faults = NULL, *svg = NULL, *began = "0";
     const struct flag flags[] = {
         {"history", FLAG_TEXT, &history, "history.edn", 0, NULL},
-        {"faults", FLAG_TEXT, &faults, "times of faults", 0, NULL},
-        {"began", FLAG_TEXT, &began, "when time 0 of the history was, seconds since 1970", 0, NULL},
-        {"plot", FLAG_TEXT, &svg, "SVG to write", 0, NULL},
+        {"faults", FLAG_TEXT, &faults, "file with the times of the faults", 0, NULL},
+        {"began", FLAG_TEXT, &began, "time 0 of the history, in seconds since 1970", 0, NULL},
+        {"plot", FLAG_TEXT, &svg, "SVG file to write", 0, NULL},
         {0},
     };
     struct flags_result parsed;

@@ -81,7 +81,7 @@ int raftstore_backup_open(struct env *env, const char *name, struct raftstore_ba
     struct raftstore_backup b = {.apply = apply_new(&(struct apply_options){0})};
     rv = snapfile_restore(r, apply_machine(b.apply), reterr);
     if (rv == 0 && apply_index(b.apply) != snapfile_info(r)->index)
-        rv = err_set(reterr, ERR_CORRUPT, "snapshot %s: its header and its state name different entries", name);
+        rv = err_set(reterr, ERR_CORRUPT, "snapshot %s: its header and its state have different entry indexes", name);
     if (rv == 0) {
         describe_file(&b, snapfile_info(r));
         *ret = b;
@@ -139,7 +139,7 @@ int raftstore_backup_restore(struct raftstore_backup *b, struct env *env, const 
     if (rv != 0)
         return rv;
     if (taken)
-        return err_set(reterr, ERR_CONFLICT, "the data folder is not empty: restore into a new one");
+        return err_set(reterr, ERR_CONFLICT, "the data directory is not empty: restore into a new one");
     if (bump < 0 || bump > INT64_MAX / 2 - b->revision)
         return err_set(reterr, ERR_INVALID, "revisions cannot be bumped by %lld", (long long)bump);
     mvcc_bump(apply_mvcc(b->apply), bump, compact);

@@ -20,9 +20,9 @@ static int identify(struct disk *disk, const struct begin_options *o, struct ide
         return known;
     *ret_known = known == 1;
     if (known == 1 && memcmp(ret->cluster_id, o->cluster_id, sizeof o->cluster_id) != 0)
-        return err_set(reterr, ERR_IDENTITY, "the data folder belongs to a member of another cluster");
+        return err_set(reterr, ERR_IDENTITY, "the data directory belongs to a member of another cluster");
     if (known == 1 && o->member_id != 0 && ret->named_id != o->member_id && ret->member_id != o->member_id)
-        return err_set(reterr, ERR_IDENTITY, "the data folder belongs to member %016llx, not to %016llx",
+        return err_set(reterr, ERR_IDENTITY, "the data directory belongs to member %016llx, not to %016llx",
                        (unsigned long long)ret->named_id, (unsigned long long)o->member_id);
     if (known == 0) {
         *ret = (struct identity){.member_id = o->member_id, .named_id = o->member_id};
@@ -40,8 +40,8 @@ static int check_kind(const struct begin_options *o, struct identity *identity, 
         identity->witness = has_state ? founder != NULL && founder->witness : o->witness;
     if (identity->witness == o->witness)
         return 0;
-    return err_set(reterr, ERR_IDENTITY, identity->witness ? "the data folder is a witness's, which holds no state: start it with --witness, or with another folder"
-                                                           : "the data folder is that of a member with state: a witness wants one of its own");
+    return err_set(reterr, ERR_IDENTITY, identity->witness ? "the data directory belongs to a witness and holds no state: use --witness, or another directory"
+                                                           : "the data directory belongs to a member with state: a witness needs its own");
 }
 
 int begin_look(struct disk *disk, const struct begin_options *o, struct random *random, struct identity *ret, enum begin_how *ret_how,
@@ -75,8 +75,7 @@ int begin_look(struct disk *disk, const struct begin_options *o, struct random *
 int begin_damaged(struct identity *identity, struct random *random, const struct err *why, struct err *reterr)
 {
     if (identity->damaged >= DAMAGED_MAX)
-        return err_set(reterr, why->code, "%s; %d damaged logs are set aside in the data folder already: look at the disk, and remove "
-                       "the files " DAMAGED_PREFIX "* and " IDENTITY_NAME, why->message, DAMAGED_MAX);
+        return err_set(reterr, why->code, "%s; the data directory already holds %d damaged logs that were set aside: check the disk, and remove the files " DAMAGED_PREFIX "* and " IDENTITY_NAME, why->message, DAMAGED_MAX);
     identity->replaces = identity->member_id;
     identity->member_id = new_member_id(random);
     identity->damaged++;

@@ -44,7 +44,7 @@ static int read_owner(struct env *env, uint64_t segment, struct raftstore_folder
         return rv;
     rv = wal_header_decode(block, &h, &why);
     if (rv <= 0)
-        return err_set(reterr, rv < 0 ? rv : ERR_CORRUPT, "%s: %s", name, rv < 0 ? why.message : "it was never begun");
+        return err_set(reterr, rv < 0 ? rv : ERR_CORRUPT, "%s: %s", name, rv < 0 ? why.message : "it was never initialized");
     memcpy(f->cluster_id, h.cluster_id, STORE_ID_BYTES);
     f->member_id = h.member_id;
     return 0;
@@ -122,11 +122,11 @@ static int read_all(struct env *env, struct raftstore_folder *f, struct wal **re
     if (rv != 0)
         return rv;
     if (identity.setting_aside)
-        return err_set(reterr, ERR_CORRUPT, "this member's log was damaged, and it had begun to join anew: use the folder of another one");
+        return err_set(reterr, ERR_CORRUPT, "this member's log was damaged, and it had started to rejoin: use another member's data directory");
     if (identity.witness && l.index > 0)
-        return err_set(reterr, ERR_IDENTITY, "it is a witness's folder, which holds the end of the log and no state: use that of another member");
+        return err_set(reterr, ERR_IDENTITY, "it belongs to a witness and holds only the end of the log: use another member's data directory");
     if (l.segment == UINT64_MAX)
-        return err_set(reterr, ERR_NOT_FOUND, "there is no log in it: it is not the folder of a member that has run");
+        return err_set(reterr, ERR_NOT_FOUND, "it holds no log: it is not the data directory of a member that has run");
     identity_members_load(&env->disk, &f->members);
     rv = read_owner(env, l.segment, f, reterr);
     if (rv == 0 && l.index > 0)
@@ -151,12 +151,12 @@ int raftstore_folder_read(struct env *env, struct raftstore_folder *ret, void (*
     struct wal *log = NULL;
     int rv = read_all(env, &f, &log, reterr);
     if (rv == 0 && configuration_member(&f.members, f.member_id) == NULL)
-        rv = err_set(reterr, ERR_IDENTITY, "member %016llx, whose folder it is, was removed from the cluster, or had not joined yet",
+        rv = err_set(reterr, ERR_IDENTITY, "its member %016llx was removed from the cluster, or had not joined yet",
                      (unsigned long long)f.member_id);
     f.last_index = f.state.index;
     f.state.index = apply_index(f.state.apply);
     if (rv == 0 && f.state.index == 0)
-        rv = err_set(reterr, ERR_NOT_FOUND, "nothing was ever written to it: begin a new cluster instead");
+        rv = err_set(reterr, ERR_NOT_FOUND, "nothing was ever written to it: create a new cluster instead");
     if (rv == 0) {
         memcpy(f.state.cluster_id, f.cluster_id, STORE_ID_BYTES);
         backup_describe(&f.state);

@@ -9,7 +9,7 @@ static void on_error(struct caller *c, uint64_t id, const struct kv_header *h, i
     struct introduction *i = container_of(c, struct introduction, caller);
     (void)id, (void)h, (void)status;
     i->asked = false; /* the timer asks again */
-    log_debug(i->env->log, "cannot tell this member's name yet", "why=\"%s\"", message);
+    log_debug(i->env->log, "cannot publish this member's name yet", "why=\"%s\"", message);
 }
 
 static void on_members(struct caller *c, uint64_t id, const struct kv_header *h, const struct configuration *members)

@@ -50,7 +50,7 @@ static void http_stopped(void *arg)
 static int join_http(void *arg, const struct net_peer *peer, struct net_conn *c, struct err *reterr)
 {
     struct program *p = arg;
-    int status = p->closing ? err_set(reterr, ERR_CANCELED, "this member stops") : 0;
+    int status = p->closing ? err_set(reterr, ERR_CANCELED, "this member is stopping") : 0;
     if (status == 0 && p->client_http == NULL)
         status = http_server_new(p->uv, &(struct http_server_options){.body_bytes_max = CLIENT_BODY_BYTES_MAX,
             .on_request = raftstore_client_http, .on_limit = raftstore_client_http_limit, .core = p->store}, &p->client_http, reterr);
@@ -74,7 +74,7 @@ static void stop(void *arg)
 static void failed(void *arg, const struct err *why)
 {
     (void)arg; /* nothing may be acknowledged any more: no clean end */
-    fprintf(stderr, why->code == ERR_IDENTITY ? "raftstore: %s\n" : "raftstore: the log failed, this member stops: %s\n", why->message);
+    fprintf(stderr, why->code == ERR_IDENTITY ? "raftstore: %s\n" : "raftstore: the log failed, so this member is stopping: %s\n", why->message);
     _Exit(1);
 }
 
@@ -118,22 +118,21 @@ static int run(struct program *p)
     struct err err = {0};
     enum log_level level;
     if (p->data == NULL || p->options.peer_address == NULL || p->options.client_address == NULL)
-        return complain((err_set(&err, ERR_BAD_REQUEST, "--data, --listen-peer and --listen-client are wanted"), &err));
+        return complain((err_set(&err, ERR_BAD_REQUEST, "--data, --listen-peer and --listen-client are required"), &err));
     if (log_level_parse(p->level, &level) != 0)
         return complain((err_set(&err, ERR_BAD_REQUEST, "--log-level must be debug, info, warn or error"), &err));
     if (p->roles != NULL && p->cert == NULL)
-        return complain((err_set(&err, ERR_BAD_REQUEST, "--roles wants --ca, --cert and --key: roles go by certificates"), &err));
+        return complain((err_set(&err, ERR_BAD_REQUEST, "--roles requires --ca, --cert and --key: roles are assigned by certificate"), &err));
     if (p->roles != NULL && roles_parse(slice_str(p->roles), &p->granted, &err) != 0)
         return complain(&err);
     p->options.roles = p->granted;
     p->options.client_http = (struct etcd_http){join_http, p};
     if (p->options.http_tls && p->cert == NULL)
-        return complain((err_set(&err, ERR_BAD_REQUEST, "--http-tls wants --ca, --cert and --key"), &err));
+        return complain((err_set(&err, ERR_BAD_REQUEST, "--http-tls requires --ca, --cert and --key"), &err));
     if (p->options.http_plain_keys && !on_loopback(p->http_address))
-        return complain((err_set(&err, ERR_BAD_REQUEST, "--http-plain-keys wants --listen-http on 127.0.0.1 or [::1]: anyone who reaches "
-                                                        "it can read every key"), &err));
+        return complain((err_set(&err, ERR_BAD_REQUEST, "--http-plain-keys requires --listen-http on 127.0.0.1 or [::1]: anyone who reaches it can read every key"), &err));
     if (p->options.witness && p->join == NULL)
-        return complain((err_set(&err, ERR_BAD_REQUEST, "--witness wants --join: a cluster is begun by members that keep its state"), &err));
+        return complain((err_set(&err, ERR_BAD_REQUEST, "--witness requires --join: only members that hold the state can create a cluster"), &err));
     if (p->options.compact_revisions < 0)
         return complain((err_set(&err, ERR_BAD_REQUEST, "--auto-compaction-revisions must not be negative"), &err));
     if (raftstore_parse_ids(&p->options, p->member_id, p->cluster_id, &err) != 0 ||
@@ -160,42 +159,42 @@ int main(int argc, char **argv)
     uv_seed_tables();
     struct program p = {.level = "info", .options = {.failed = failed}};
     const struct flag flags[] = {
-        {"member-id", FLAG_TEXT, &p.member_id, "this member: 16 hexadecimal digits, never used before; with --join it may make its own", 0, NULL},
-        {"cluster-id", FLAG_TEXT, &p.cluster_id, "the cluster: 32 hexadecimal digits, the same everywhere", 0, NULL},
-        {"members", FLAG_TEXT, &p.members, "members at the cluster's start: HEX16=HOST:PORT,… (peer addresses)", 0, NULL},
-        {"clients", FLAG_TEXT, &p.clients, "their client addresses: HEX16=HOST:PORT,…", 0, NULL},
-        {"join", FLAG_TEXT, &p.join, "instead of these: client addresses of a cluster to join as a new member: HOST:PORT,…", 0, NULL},
-        {"existing", FLAG_BOOL, &p.options.existing, "the cluster exists: an empty data folder was lost and joins as a new member", 0, NULL},
-        {"learner", FLAG_BOOL, &p.options.learner, "a member that joins does not vote until it is promoted by hand", 0, NULL},
-        {"witness", FLAG_BOOL, &p.options.witness, "with --join: this member votes and stores the log, keeps no state and serves no clients", 0, NULL},
-        {"name", FLAG_TEXT, &p.options.name, "of this member, for people", 0, NULL},
-        {"advertise-peer", FLAG_TEXT, &p.options.advertised_peer, "HOST:PORT where other members reach it; else --listen-peer", 0, NULL},
-        {"advertise-client", FLAG_TEXT, &p.options.advertised_client, "HOST:PORT where clients reach it; else --listen-client", 0, NULL},
-        {"listen-peer", FLAG_TEXT, &p.options.peer_address, "HOST:PORT for other members", 0, NULL},
-        {"listen-client", FLAG_TEXT, &p.options.client_address, "HOST:PORT for clients", 0, NULL},
-        {"listen-http", FLAG_TEXT, &p.http_address, "HOST:PORT for health and metrics, plain: keep it on loopback", 0, NULL},
-        {"http-tls", FLAG_BOOL, &p.options.http_tls, "serve --listen-http with --cert; /v2/keys then wants a client's certificate", 0, NULL},
+        {"member-id", FLAG_TEXT, &p.member_id, "ID of this member: 16 hexadecimal digits, never used before; generated if omitted with --join", 0, NULL},
+        {"cluster-id", FLAG_TEXT, &p.cluster_id, "ID of the cluster: 32 hexadecimal digits, the same on all members", 0, NULL},
+        {"members", FLAG_TEXT, &p.members, "peer addresses of the initial members, as HEX16=HOST:PORT,…", 0, NULL},
+        {"clients", FLAG_TEXT, &p.clients, "client addresses of the initial members, as HEX16=HOST:PORT,…", 0, NULL},
+        {"join", FLAG_TEXT, &p.join, "client addresses of an existing cluster to join as a new member, as HOST:PORT,…; replaces --members and --clients", 0, NULL},
+        {"existing", FLAG_BOOL, &p.options.existing, "the cluster already exists: if the data directory is empty, treat it as lost and join as a new member", 0, NULL},
+        {"learner", FLAG_BOOL, &p.options.learner, "join as a learner, which does not vote until it is promoted manually", 0, NULL},
+        {"witness", FLAG_BOOL, &p.options.witness, "with --join: join as a witness, which votes and stores the log but holds no state and serves no clients", 0, NULL},
+        {"name", FLAG_TEXT, &p.options.name, "human-readable name of this member", 0, NULL},
+        {"advertise-peer", FLAG_TEXT, &p.options.advertised_peer, "HOST:PORT at which other members reach this member; default: --listen-peer", 0, NULL},
+        {"advertise-client", FLAG_TEXT, &p.options.advertised_client, "HOST:PORT at which clients reach this member; default: --listen-client", 0, NULL},
+        {"listen-peer", FLAG_TEXT, &p.options.peer_address, "HOST:PORT to listen on for other members", 0, NULL},
+        {"listen-client", FLAG_TEXT, &p.options.client_address, "HOST:PORT to listen on for clients", 0, NULL},
+        {"listen-http", FLAG_TEXT, &p.http_address, "HOST:PORT to serve health and metrics on, without TLS by default: keep it on loopback", 0, NULL},
+        {"http-tls", FLAG_BOOL, &p.options.http_tls, "serve --listen-http over TLS with --cert; /v2/keys then requires a client certificate", 0, NULL},
         {"http-plain-keys", FLAG_BOOL, &p.options.http_plain_keys, "serve /v2/keys without TLS; loopback only", 0, NULL},
-        {"plain-etcd-clients", FLAG_BOOL, &p.options.plain_etcd_clients, "without --cert, serve clients of etcd from any address and not only from loopback", 0, NULL},
-        {"data", FLAG_TEXT, &p.data, "folder of log and snapshots, made when missing", 0, NULL},
-        {"formats", FLAG_BOOL, &p.formats, "print the newest generation of formats that this program reads, and end", 0, NULL},
-        {"unsafe-no-fsync", FLAG_BOOL, &p.unsynced, "sync nothing to the disk: for tests; a machine that stops may lose what was acknowledged", 0, NULL},
-        {"ca", FLAG_TEXT, &p.ca, "authority that members and clients must have their certificates from", 0, NULL},
-        {"cert", FLAG_TEXT, &p.cert, "this member's certificate, for serving and for dialling", 0, NULL},
-        {"key", FLAG_TEXT, &p.key, "its key", 0, NULL},
-        {"peer-ca", FLAG_TEXT, &p.peer_ca, "authority of members' certificates between each other; else --ca", 0, NULL},
-        {"peer-cert", FLAG_TEXT, &p.peer_cert, "this member's certificate for that; else --cert", 0, NULL},
-        {"peer-key", FLAG_TEXT, &p.peer_key, "its key", 0, NULL},
-        {"peer-name", FLAG_TEXT, &p.options.peer_name, "common name or organization that a member's certificate must have; else any of the authority", 0, NULL},
-        {"segment-bytes", FLAG_SIZE, &p.options.segment_bytes, "of one file of the log; 0: 64m", 0, NULL},
-        {"snapshot-log-bytes", FLAG_SIZE, &p.options.snapshot_log_bytes, "of log behind the last snapshot before the next; 0: by the size of the state", 0, NULL},
-        {"auto-compaction", FLAG_MS, &p.options.compact_age_ms, "age of revisions that are compacted by themselves, in cluster time, such as 1h; 0: none", 0, NULL},
-        {"auto-compaction-revisions", FLAG_INT, &p.options.compact_revisions, "how many revisions are kept, and an eighth more; 0: by age only", 0, NULL},
-        {"auto-compaction-bytes", FLAG_SIZE, &p.options.compact_bytes, "of state, above which half of the history is compacted at a time; 0: never", 0, NULL},
-        {"roles", FLAG_TEXT, &p.roles, "who may do what: cn:NAME|o:NAME|*=read|write|readwrite[:PREFIX]|maintenance|member|all,…; none: everybody everything", 0, NULL},
-        {"space-floor", FLAG_SIZE, &p.options.space_floor_bytes, "free bytes of the disk below which only what deletes is taken; 0: 256m, or a hundredth of the disk", 0, NULL},
-        {"quota-bytes", FLAG_SIZE, &p.options.quota_bytes, "of state in memory, above which only what deletes is taken; 0: no quota", 0, NULL},
-        {"log-level", FLAG_TEXT, &p.level, "debug, info, warn or error", 0, NULL},
+        {"plain-etcd-clients", FLAG_BOOL, &p.options.plain_etcd_clients, "without --cert, serve etcd clients from any address, not only from loopback", 0, NULL},
+        {"data", FLAG_TEXT, &p.data, "data directory for the log and snapshots; created if missing", 0, NULL},
+        {"formats", FLAG_BOOL, &p.formats, "print the newest format generation that this program can read, and exit", 0, NULL},
+        {"unsafe-no-fsync", FLAG_BOOL, &p.unsynced, "do not sync writes to disk, for tests; a machine crash may lose acknowledged writes", 0, NULL},
+        {"ca", FLAG_TEXT, &p.ca, "CA that signs the certificates of members and clients", 0, NULL},
+        {"cert", FLAG_TEXT, &p.cert, "certificate of this member, as a server and as a client", 0, NULL},
+        {"key", FLAG_TEXT, &p.key, "private key of --cert", 0, NULL},
+        {"peer-ca", FLAG_TEXT, &p.peer_ca, "CA for connections between members; default: --ca", 0, NULL},
+        {"peer-cert", FLAG_TEXT, &p.peer_cert, "certificate for connections between members; default: --cert", 0, NULL},
+        {"peer-key", FLAG_TEXT, &p.peer_key, "private key of --peer-cert", 0, NULL},
+        {"peer-name", FLAG_TEXT, &p.options.peer_name, "common name or organization that a member's certificate must have; default: any certificate signed by the CA", 0, NULL},
+        {"segment-bytes", FLAG_SIZE, &p.options.segment_bytes, "size of each log file; 0 means 64m", 0, NULL},
+        {"snapshot-log-bytes", FLAG_SIZE, &p.options.snapshot_log_bytes, "size of the log since the last snapshot that triggers the next one; 0 derives it from the size of the state", 0, NULL},
+        {"auto-compaction", FLAG_MS, &p.options.compact_age_ms, "compact revisions older than this in cluster time, such as 1h; 0 disables compaction by age", 0, NULL},
+        {"auto-compaction-revisions", FLAG_INT, &p.options.compact_revisions, "number of revisions to keep, plus up to an eighth more; 0 compacts only by age", 0, NULL},
+        {"auto-compaction-bytes", FLAG_SIZE, &p.options.compact_bytes, "size of the state above which half of the history is compacted at a time; 0 disables this", 0, NULL},
+        {"roles", FLAG_TEXT, &p.roles, "permissions by certificate, as cn:NAME|o:NAME|*=read|write|readwrite[:PREFIX]|maintenance|member|all,…; default: every client may do everything", 0, NULL},
+        {"space-floor", FLAG_SIZE, &p.options.space_floor_bytes, "free disk space below which only deletions are accepted; 0 means 256m, or one percent of the disk", 0, NULL},
+        {"quota-bytes", FLAG_SIZE, &p.options.quota_bytes, "size of the state in memory above which only deletions are accepted; 0 disables the quota", 0, NULL},
+        {"log-level", FLAG_TEXT, &p.level, "log level: debug, info, warn or error", 0, NULL},
         {0},
     };
     struct flags_result parsed;

@@ -93,7 +93,7 @@ static int parse_member(struct raftstore_options *o, struct slice item, const ch
         return err_set(reterr, ERR_BAD_REQUEST, "%s: \"%.*s\" is not HEX16=HOST:PORT", flag, SLICE_ARGS(item));
     struct member *m = find_member(o, id);
     if (make && (m != NULL || o->members.count == CONSENSUS_MEMBERS_MAX))
-        return err_set(reterr, ERR_BAD_REQUEST, m != NULL ? "%s: member %.*s stands there twice" : "%s: too many members at %.*s",
+        return err_set(reterr, ERR_BAD_REQUEST, m != NULL ? "%s: member %.*s appears twice" : "%s: too many members at %.*s",
                        flag, SLICE_ARGS(id_text));
     if (make)
         m = &o->members.members[o->members.count++];
@@ -108,7 +108,7 @@ static int parse_member(struct raftstore_options *o, struct slice item, const ch
 static int parse_list(struct raftstore_options *o, const char *text, const char *flag, bool make, struct err *reterr)
 {
     struct slice rest = slice_str(text == NULL ? "" : text);
-    int status = rest.size > 0 ? 0 : err_set(reterr, ERR_BAD_REQUEST, "%s is wanted: HEX16=HOST:PORT,…", flag);
+    int status = rest.size > 0 ? 0 : err_set(reterr, ERR_BAD_REQUEST, "%s is required: HEX16=HOST:PORT,…", flag);
     while (status == 0 && rest.size > 0)
         status = parse_member(o, slice_cut(&rest, ','), flag, make, reterr);
     return status;
@@ -120,9 +120,9 @@ static int parse_join(struct raftstore_options *o, const char *text, struct err 
     while (rest.size > 0) {
         struct slice item = slice_cut(&rest, ',');
         if (o->join_count == REJOIN_ENDPOINTS_MAX || slice_find(item, ':') == item.size || !member_text(o->join[o->join_count++], item))
-            return err_set(reterr, ERR_BAD_REQUEST, "--join: \"%.*s\" is not HOST:PORT, or one too many", SLICE_ARGS(item));
+            return err_set(reterr, ERR_BAD_REQUEST, "--join: \"%.*s\" is not HOST:PORT, or there are too many addresses", SLICE_ARGS(item));
     }
-    return o->join_count > 0 ? 0 : err_set(reterr, ERR_BAD_REQUEST, "--join wants client addresses of members: HOST:PORT,…");
+    return o->join_count > 0 ? 0 : err_set(reterr, ERR_BAD_REQUEST, "--join requires client addresses of members: HOST:PORT,…");
 }
 
 int raftstore_parse_members(struct raftstore_options *o, const char *members, const char *clients, const char *join,
@@ -135,9 +135,9 @@ int raftstore_parse_members(struct raftstore_options *o, const char *members, co
     if (status == 0)
         status = parse_list(o, clients, "--clients", false, reterr);
     if (status == 0 && o->member_id == 0)
-        status = err_set(reterr, ERR_BAD_REQUEST, "--member-id is wanted: 16 hexadecimal digits");
+        status = err_set(reterr, ERR_BAD_REQUEST, "--member-id is required: 16 hexadecimal digits");
     if (status == 0 && find_member(o, o->member_id) == NULL)
-        status = err_set(reterr, ERR_BAD_REQUEST, "--members does not hold this member's own id %016llx",
+        status = err_set(reterr, ERR_BAD_REQUEST, "--members does not contain this member's ID %016llx",
                          (unsigned long long)o->member_id);
     return status;
 }
@@ -214,7 +214,7 @@ static void on_changed(void *arg)
     if (r->driver == NULL || r->closing)
         return;
     driver_status(r->driver, &s);
-    log_info(r->env->log, s.role == ROLE_LEADER ? "leads" : s.role == ROLE_CANDIDATE ? "asks for votes" : "follows",
+    log_info(r->env->log, s.role == ROLE_LEADER ? "became leader" : s.role == ROLE_CANDIDATE ? "became candidate" : "became follower",
              "term=%llu leader=%016llx", (unsigned long long)s.term, (unsigned long long)s.leader);
     if (s.leader != 0 && s.leader != r->last_leader) {
         r->last_leader = s.leader;
@@ -260,8 +260,7 @@ static void removed(struct raftstore *r)
     if (r->removed)
         return;
     r->removed = true;
-    err_set(&why, ERR_IDENTITY, "this member (%016llx) was removed from the cluster; to use this machine for a member again, "
-            "start it with an empty data folder and --join", (unsigned long long)r->identity.member_id);
+    err_set(&why, ERR_IDENTITY, "this member (%016llx) was removed from the cluster; to add this machine again, start it with an empty data directory and --join", (unsigned long long)r->identity.member_id);
     log_error(r->env->log, "removed from the cluster", "member=%016llx", (unsigned long long)r->identity.member_id);
     r->options.failed(r->options.arg, &why);
 }
@@ -309,7 +308,7 @@ static void on_refused(void *arg, uint64_t member, uint64_t configuration_index,
     if (configuration_index > index && configuration_member(newest, r->identity.member_id) != NULL)
         removed(r);
     else
-        log_warn(r->env->log, "a member refuses our connection", "member=%016llx why=\"%s\"", (unsigned long long)member, why);
+        log_warn(r->env->log, "a member refused this member's connection", "member=%016llx why=\"%s\"", (unsigned long long)member, why);
 }
 
 static const struct configuration *get_configuration(void *impl, bool newest)
@@ -396,7 +395,7 @@ static int start_driver(struct raftstore *r, bool founder, struct err *reterr)
                                .trailing_bytes = r->options.snapshot_log_bytes / 4, .witness = r->options.witness, .failed = on_failed,
                                .changed = on_changed, .configured = on_configured, .passed = on_passed, .arg = r,
                                .sync_seconds = metrics_histogram(r->metrics, "etcd_disk_wal_fsync_duration_seconds",
-                                                                 "Time until a batch of the log is on the disk.")};
+                                                                 "Time until a batch of the log is synced to disk.")};
     memcpy(o.cluster_id, r->options.cluster_id, sizeof o.cluster_id);
     if (founder)
         o.bootstrap = r->options.members;
@@ -481,8 +480,8 @@ static int join(struct raftstore *r, struct err *reterr)
     struct begin_options begin = begin_options(r);
     begin_endpoints(&r->env->disk, &begin, &r->identity, &o);
     if (o.endpoint_count == 0)
-        return err_set(reterr, ERR_IDENTITY, "no other member is known to join: name some with --join");
-    log_info(r->env->log, "joins the cluster as a new member", "member=%016llx replaces=%016llx",
+        return err_set(reterr, ERR_IDENTITY, "no other member is known: specify their addresses with --join");
+    log_info(r->env->log, "joining the cluster as a new member", "member=%016llx replaces=%016llx",
              (unsigned long long)r->identity.member_id, (unsigned long long)r->identity.replaces);
     r->rejoin = rejoin_new(r->env, &o);
     return 0;
@@ -496,10 +495,10 @@ static int rejoin_damaged(struct raftstore *r, struct err *reterr)
     int status = begin_damaged(&r->identity, &r->env->random, &why, reterr);
     if (status != 0)
         return status;
-    log_error(r->env->log, "the log is damaged: this member sets it aside and joins anew", "member=%016llx why=\"%s\"",
+    log_error(r->env->log, "the log is damaged: setting it aside and rejoining the cluster", "member=%016llx why=\"%s\"",
               (unsigned long long)was, why.message);
     if (join(r, reterr) != 0)
-        return err_set(reterr, why.code, "%s; no other member is known to get everything from: restore a snapshot", why.message);
+        return err_set(reterr, why.code, "%s; no other member is known to recover from: restore a snapshot", why.message);
     return 0;
 }
 
@@ -697,23 +696,23 @@ static void serve_keys(struct raftstore *r, bool up, struct http_exchange *x)
     struct buf out = {0};
     int status = 0;
     if (!up)
-        status = http_keys_error(&out, 503, 300, "Raft Internal Error", SLICE("the member is starting or ending"), 0);
+        status = http_keys_error(&out, 503, 300, "Raft Internal Error", SLICE("the member is starting or stopping"), 0);
     else if (r->options.witness)
-        status = http_keys_error(&out, 503, 300, "Raft Internal Error", SLICE("this member is a witness and keeps no keys: ask another one"), 0);
+        status = http_keys_error(&out, 503, 300, "Raft Internal Error", SLICE("this member is a witness and holds no keys: use another member"), 0);
     else if (server_quarantined(r->server))
-        status = http_keys_error(&out, 503, 300, "Raft Internal Error", SLICE("this member is quarantined: ask another one"), 0);
+        status = http_keys_error(&out, 503, 300, "Raft Internal Error", SLICE("this member is quarantined: use another member"), 0);
     else if (r->options.http_tls && x->request.peer == NULL)
-        status = http_keys_error(&out, 401, 110, "The request requires user authentication", SLICE("a client certificate is wanted"), 0);
+        status = http_keys_error(&out, 401, 110, "The request requires user authentication", SLICE("a client certificate is required"), 0);
     else if (!r->options.http_tls && !r->options.http_plain_keys)
         status = http_keys_error(&out, 401, 110, "The request requires user authentication",
-                                 SLICE("this listener is plain: --http-tls, or on loopback --http-plain-keys"), 0);
+                                 SLICE("this listener has no TLS: use --http-tls, or --http-plain-keys on loopback"), 0);
     else if (r->options.http_tls && !roles_allow(r->options.roles, x->request.peer, ROLE_READ, &(struct kv_span){SLICE("\0"), SLICE("\0")}))
         status = http_keys_error(&out, 401, 110, "The request requires user authentication",
-                                 SLICE("this certificate may not read all keys, as this view does"), 0);
+                                 SLICE("this view requires permission to read all keys, which this certificate lacks"), 0);
     else if (auth_allow(apply_auth(r->apply), slice_str(x->request.peer == NULL ? "" : x->request.peer->common_name), AUTH_READ,
                         &(struct kv_span){SLICE("\0"), SLICE("\0")}, NULL) != 0)
         status = http_keys_error(&out, 401, 110, "The request requires user authentication",
-                                 SLICE("the user whom this certificate names may not read all keys, as this view does"), 0);
+                                 SLICE("this view requires permission to read all keys, which this certificate's user lacks"), 0);
     if (status == 0)
         http_keys(&r->keys, x);
     else
@@ -754,7 +753,7 @@ void raftstore_http(void *core, struct http_exchange *x)
         buf_append_str(&out, slice_is(path, "/health") ? (ready ? "{\"health\":\"true\"}\n" : "{\"health\":\"false\"}\n")
                                                        : (ready ? "ok\n" : r->rejoin != NULL ? "joining the cluster\n"
                                                                    : quarantined ? "quarantined: the state is damaged or differs from the others'; restart\n"
-                                                                   : d.needed != 0 ? "waiting for a member that is away and alone has what was written last\n"
+                                                                   : d.needed != 0 ? "waiting for a member that is down and alone has the latest entries\n"
                                                                    : d.leader != 0 ? "catching up with the leader\n" : "no leader\n"));
     } else if (up && slice_is(path, "/metrics")) {
         put_metrics(r, &d, &out);

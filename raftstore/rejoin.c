@@ -112,7 +112,7 @@ static void asked(struct store_call *call, int status, const struct err *why)
     }
     if (r->asked % 20 == 1)
         log_warn(r->env->log, "not added to the cluster yet", "member=%016llx why=\"%s\"", (unsigned long long)r->options.identity.member_id,
-                 status != 0 ? why->message : "the members it was told do not hold it yet");
+                 status != 0 ? why->message : "this member is not yet in the cluster's member list");
     loop_timer_start(&r->env->loop, &r->again, ASK_AGAIN_MS);
 }
 

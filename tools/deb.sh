@@ -27,7 +27,7 @@ while read -r library; do
     cp "/usr/share/doc/$package/copyright" "$doc/copyright.$package"
     exclude+=("-x$package")
 done < <(find "$lib" -maxdepth 1 -type f -exec ldd {} + | awk '$1 ~ /^lib(raft|yyjson|re2|llhttp)\.so/ {print $3}' | sort -u)
-[ "${#exclude[@]}" = 4 ] || { echo "deb: libraft, libyyjson, libre2 and libllhttp are wanted beside the programs, found: ${exclude[*]}" >&2; exit 1; }
+[ "${#exclude[@]}" = 4 ] || { echo "deb: libraft, libyyjson, libre2 and libllhttp must be next to the programs, but found: ${exclude[*]}" >&2; exit 1; }
 
 mkdir "$work/debian" "$root/DEBIAN"
 printf 'Source: keelson\n\nPackage: keelson\nArchitecture: any\n' >"$work/debian/control"
@@ -43,9 +43,9 @@ Suggests: kubernetes-client, haproxy, wireguard-tools
 Section: admin
 Priority: optional
 Description: Kubernetes-compatible control plane and nodes
- A store, API servers, controllers, a scheduler, and what runs pods on nodes.
- "keelson init" makes a host the first master of a cluster, and prints what
- other hosts join with.
+ A store, API servers, controllers, a scheduler and a node agent.
+ "keelson init" makes a host the first master of a cluster, and prints the
+ commands that join other hosts.
 CONTROL
 # Nothing that runs is started again by an installation. Data stays until "keelson down" of its folder.
 cat >"$root/DEBIAN/postinst" <<'SCRIPT'
@@ -60,7 +60,7 @@ SCRIPT
 cat >"$root/DEBIAN/postrm" <<'SCRIPT'
 #!/bin/sh
 [ ! -d /run/systemd/system ] || systemctl daemon-reload
-[ "$1" != purge ] || [ ! -e /var/lib/keelson ] || echo "keelson: /var/lib/keelson holds this host's part of a cluster, and stays"
+[ "$1" != purge ] || [ ! -e /var/lib/keelson ] || echo "keelson: /var/lib/keelson holds this host's cluster data and was not removed"
 SCRIPT
 chmod 755 "$root/DEBIAN"/post* "$root/DEBIAN/prerm"
 mkdir -p "$folder"

@@ -11,10 +11,10 @@ die() { echo "deps: $*" >&2; exit 1; }
 here=$(cd "$(dirname "$0")" && pwd)
 
 . /etc/os-release
-[ "${ID:-}" = debian ] || die "this script knows Debian 12 and 13, not '${PRETTY_NAME:-this system}'"
+[ "${ID:-}" = debian ] || die "this script supports Debian 12 and 13, not '${PRETTY_NAME:-this system}'"
 
 what=${1:-tests}
-case "$what" in run | tests | bench | long) ;; *) die "deps.sh $what: run, tests, bench or long" ;; esac
+case "$what" in run | tests | bench | long) ;; *) die "deps.sh $what: the argument must be run, tests, bench or long" ;; esac
 
 build="gcc g++ make pkg-config libc6-dev libuv1-dev libssl-dev liblz4-dev libxxhash-dev libllhttp-dev \
 libyaml-dev zlib1g-dev libnftables-dev libldns-dev libnghttp2-dev libraft-dev libyyjson-dev \
@@ -28,7 +28,7 @@ libmicrohttpd-dev libcurl4-openssl-dev" # the last two: for the released version
 case "${VERSION_ID:-}" in
 12) build="$build libmsgpack-dev" tests=${tests/libclang-rt-dev/libclang-rt-14-dev} ;;
 13) build="$build libmsgpack-c-dev" ;;
-*) die "Debian 12 or 13 is needed, this is ${PRETTY_NAME:-unknown}" ;;
+*) die "Debian 12 or 13 is required, but this is ${PRETTY_NAME:-unknown}" ;;
 esac
 peer="golang-etcd-server-dev golang-go iperf3"
 want="$build $run"
@@ -78,7 +78,7 @@ $sudo "$here/deps_apt.sh" $missing
 hash -r
 case "$(installed libraft-dev)" in
 0.22.1*) ;;
-*) die "libraft-dev 0.22.1 is needed, apt gave '$(installed libraft-dev)'" ;;
+*) die "libraft-dev 0.22.1 is required, but apt installed '$(installed libraft-dev)'" ;;
 esac
 command -v kubectl >/dev/null || die "kubectl is still missing after installing kubernetes-client"
 clients

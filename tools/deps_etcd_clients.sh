@@ -50,7 +50,7 @@ part() { # name, what it is made from: made beside its place, and moved there wh
     [ "$(cat "$place/stamp" 2>/dev/null)" != "$*" ] || return 0
     fresh=$(mktemp -d "$place.XXXXXX")
     chmod 755 "$fresh"
-    (cd "$fresh" && "load_$1" "${@:2}") >"$fresh/log" 2>&1 || { cat "$fresh/log" >&2 && echo "deps: $1 could not be loaded" >&2 && exit 1; }
+    (cd "$fresh" && "load_$1" "${@:2}") >"$fresh/log" 2>&1 || { cat "$fresh/log" >&2 && echo "deps: $1 could not be downloaded" >&2 && exit 1; }
     echo "$*" >"$fresh/stamp"
     rm -rf "$fresh/log" "$place"
     mv "$fresh" "$place"
@@ -66,5 +66,5 @@ part go $go_libraries
 if command -v micromamba >/dev/null; then
     part coredns 1.8.4
 elif [ ! -e "$folder/coredns" ]; then
-    echo "deps: micromamba is missing, which loads CoreDNS: its story will be skipped"
+    echo "deps: cannot download CoreDNS without micromamba: its end-to-end test will be skipped"
 fi

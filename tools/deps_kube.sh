@@ -20,14 +20,14 @@ trap 'rm -rf "$fresh"' EXIT
 for one in $programs; do
     IFS='=' read -r name package version <<<"$one"
     [ ! -x "$folder/$name-$version" ] || continue
-    command -v micromamba >/dev/null || { echo "deps: micromamba is missing, which loads $name: its stories will be skipped"; exit 0; }
+    command -v micromamba >/dev/null || { echo "deps: cannot download $name without micromamba: its end-to-end tests will be skipped"; exit 0; }
     fresh=$(mktemp -d "$folder/new.XXXXXX")
     if ! micromamba create -y -p "$fresh/one" -c conda-forge "kubernetes-$package=$version" >"$fresh/log" 2>&1; then
         cat "$fresh/log" >&2
-        echo "deps: $name $version could not be loaded" >&2
+        echo "deps: $name $version could not be downloaded" >&2
         exit 1
     fi
     cp "$fresh/one/bin/$name" "$fresh/$name" && mv "$fresh/$name" "$folder/$name-$version" # whole, or not there
     rm -rf "$fresh"
-    echo "deps: $name $version loaded"
+    echo "deps: $name $version downloaded"
 done

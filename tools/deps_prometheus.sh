@@ -11,7 +11,7 @@ folder=$("$(dirname "$0")/deps_clients.sh" folder)/prometheus
 mkdir -p "$(dirname "$folder")"
 fresh=$(mktemp -d "$folder.XXXXXX")
 trap 'rm -rf "$fresh"' EXIT
-(cd "$fresh" && apt-get -q download prometheus/trixie) >"$fresh/log" 2>&1 || { cat "$fresh/log" >&2 && echo "deps: prometheus could not be loaded" >&2 && exit 1; }
+(cd "$fresh" && apt-get -q download prometheus/trixie) >"$fresh/log" 2>&1 || { cat "$fresh/log" >&2 && echo "deps: prometheus could not be downloaded" >&2 && exit 1; }
 dpkg-deb --fsys-tarfile "$fresh"/*.deb | tar -x -C "$fresh" --strip-components=3 ./usr/bin/prometheus
 rm -rf "$fresh"/*.deb "$fresh/log" "$folder"
 chmod 755 "$fresh"

@@ -16,7 +16,7 @@ trap 'rm -rf "$work"' EXIT
 
 # What the server needs, without what only its installation does.
 package=$(apt-cache depends postgresql | awk '/^ *Depends: postgresql-[0-9]/ {print $2}')
-[ -n "$package" ] || { echo "images: apt knows no package postgresql" >&2; exit 1; }
+[ -n "$package" ] || { echo "images: apt cannot find the package postgresql" >&2; exit 1; }
 apt-cache depends --recurse --no-recommends --no-suggests --no-conflicts --no-breaks --no-replaces --no-enhances "$package" |
     awk -v first="$package" '
         BEGIN {split("perl perl-base debconf ucf adduser passwd sensible-utils ssl-cert postgresql-common " \

@@ -21,7 +21,7 @@ set -euo pipefail
             else if (part != "" && line != "") examples = examples plain(line)
             else if (line != "") text = text plain(line) ".br\n"
         }
-        if (close(ask) != 0 || examples == "") { print "man.sh: " ask ": no help with an example" >"/dev/stderr"; exit 1 }
+        if (close(ask) != 0 || examples == "") { print "man.sh: " ask ": the help text has no example" >"/dev/stderr"; exit 1 }
         return text ".RS\n" flags ".PP\nFor example:\n.PP\n.nf\n" examples ".fi\n.RE\n"
     }
     { lines[NR] = $0 }

@@ -161,13 +161,13 @@ static void note_seen(struct access *s, const struct attempt *a, int64_t number)
     struct value *v = value_at(s, number);
     const struct edn *at = a->done->value.items;
     if (v == NULL || v->area != at[1].number || v->page != at[2].number || v->write->invoke->index > a->done->index) {
-        anomaly(s, "garbage", a, NULL, "a value that nobody had written there");
+        anomaly(s, "garbage", a, NULL, "a value that no client wrote to that key");
         return;
     }
     if (attempt_denied(v->write) || !allows(s, v->write))
-        anomaly(s, "executed", a, v->write, "a value of a write that was refused, or that the roles refuse, is there");
+        anomaly(s, "executed", a, v->write, "the value of a write that was denied, or that the roles forbid, is present");
     else if (attempt_outcome(v->write) == OPERATION_FAIL)
-        anomaly(s, "aborted", a, v->write, "a value of a write that failed");
+        anomaly(s, "aborted", a, v->write, "the value of a failed write");
     else if (attempt_is(a, "read") && v->gone < a->invoke->index)
         anomaly(s, "stale", a, v->write, "a value that had been deleted");
     v->seen_in = s->read_number;
@@ -187,7 +187,7 @@ static void look_at(struct access *s, const struct attempt *a)
     p->last_read = MAX(p->last_read, a->invoke->index);
     for (struct value *v = p->values; v != NULL; v = v->next)
         if (allows(s, v->write) && v->known < a->invoke->index && v->seen_in != s->read_number && v->may_go > a->done->index)
-            anomaly(s, "vanished", a, v->write, "a value is not there though nobody who may has deleted it");
+            anomaly(s, "vanished", a, v->write, "a value is missing although no authorized client deleted it");
 }
 
 /* --- all of it --- */
@@ -198,9 +198,9 @@ static void judge_answer(struct access *s, const struct attempt *a)
     s->denied += attempt_denied(a);
     s->allowed += attempt_ok(a);
     if (attempt_ok(a) && !allowed)
-        anomaly(s, reads ? "leaked" : "executed", a, NULL, "the roles refuse it, and it was done");
+        anomaly(s, reads ? "leaked" : "executed", a, NULL, "the roles forbid it, but it succeeded");
     if (attempt_denied(a) && allowed)
-        anomaly(s, "refused", a, NULL, "the roles allow it, and it was refused for want of rights");
+        anomaly(s, "refused", a, NULL, "the roles allow it, but it was denied");
 }
 
 static int by_end(const void *a, const void *b)
@@ -231,8 +231,8 @@ static void judge(struct access *s, const struct attempt *attempts, size_t count
             unseen += page_at(s, e[0].number, e[1].number)->last_read < ended[i]->done->index;
         }
     if (unseen > 0)
-        report_unknown(s->report, "%zu refused writes whose pages nobody has read afterwards", unseen);
-    report_note(s->report, "%zu allowed, %zu refused for want of rights, %zu reads of pages", s->allowed, s->denied, s->reads);
+        report_unknown(s->report, "%zu denied writes whose pages were not read afterwards", unseen);
+    report_note(s->report, "%zu allowed, %zu denied, %zu reads of pages", s->allowed, s->denied, s->reads);
     mem_free(ended);
 }
 
@@ -246,7 +246,7 @@ static void run(const struct attempt *attempts, size_t count, const struct check
         const struct edn *v = a->invoke->value.items;
         good = attempt_valid(a);
         if (!good) {
-            report_unknown(r, "operation %lld is none of this workload", (long long)a->invoke->index);
+            report_unknown(r, "operation %lld does not belong to this workload", (long long)a->invoke->index);
         } else if (attempt_is(a, "roles")) {
             s.read[v[0].number][v[1].number] = v[2].number != 0;
             s.write[v[0].number][v[1].number] = v[3].number != 0;
@@ -262,4 +262,4 @@ static void run(const struct attempt *attempts, size_t count, const struct check
     arena_clear(&s.arena);
 }
 
-const struct check checker_access = {"access", "nothing that the roles refuse is done, ever; all that they allow is", run};
+const struct check checker_access = {"access", "operations that the roles forbid never take effect, and allowed ones are never denied", run};

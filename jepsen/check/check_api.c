@@ -78,9 +78,9 @@ static struct version *note(struct objects *s, struct edn name, struct edn value
         map_put(&s->versions, slice_of(&v->number, sizeof v->number), v);
         const struct attempt *write = map_get(&s->values, slice_of(&v->value, sizeof v->value));
         if (write == NULL)
-            anomaly(s, "garbage", "a value that nobody wrote", told, NULL);
+            anomaly(s, "garbage", "a value that no client wrote", told, NULL);
         else if (attempt_outcome(write) == OPERATION_FAIL)
-            anomaly(s, "aborted", "a value of a write that was refused", told, write->done);
+            anomaly(s, "aborted", "the value of a rejected write", told, write->done);
     } else if (v->name != name.number || v->value != value.number) {
         anomaly(s, "wrong-value", "one version, two contents", told, v->told);
     }
@@ -105,7 +105,7 @@ static void look_at_watch(struct objects *s, const struct attempt *a)
         struct edn line = log.items[i];
         s->watched++;
         if (line.items[2].number <= last)
-            anomaly(s, "watch-order", "a version that is not after the one before it", a->done, NULL);
+            anomaly(s, "watch-order", "a version that is not later than the previous one", a->done, NULL);
         last = MAX(last, line.items[2].number);
         note(s, line.items[0], line.items[1], line.items[2], a->done);
     }
@@ -124,7 +124,7 @@ static void look_for_gaps(struct objects *s, const struct attempt *a)
         while (at < log.count && log.items[at].items[2].number < s->order[i]->number)
             at++;
         if (at == log.count || log.items[at].items[2].number != s->order[i]->number) {
-            anomaly(s, "watch-gap", "a version within what it was told is missing", a->done, s->order[i]->told);
+            anomaly(s, "watch-gap", "the watch skipped a version", a->done, s->order[i]->told);
             return;
         }
     }
@@ -187,7 +187,7 @@ static void check_gets(struct objects *s, const struct attempt **gets, size_t co
             if (s->order[at]->name == name && (newest == NULL || s->order[at]->number > newest->number))
                 newest = s->order[at];
         if (newest != NULL && gets[i]->done->value.items[2].number < newest->number)
-            anomaly(s, "stale-read", "an older version than one that had been told of before it began", gets[i]->done, newest->told);
+            anomaly(s, "stale-read", "a version older than one that was observed before it began", gets[i]->done, newest->told);
     }
 }
 
@@ -232,7 +232,7 @@ static void run(const struct attempt *attempts, size_t count, const struct check
         const struct attempt *a = &attempts[i];
         good = attempt_valid(a);
         if (!good)
-            report_unknown(r, "operation %lld is no operation on objects", (long long)a->invoke->index);
+            report_unknown(r, "operation %lld is not an operation on objects", (long long)a->invoke->index);
         else if (is_write(a) && map_put(&s.values, slice_of(&a->invoke->value.items[1].number, sizeof(int64_t)), (void *)(uintptr_t)a) != NULL)
             report_unknown(r, "value %lld is written twice", (long long)a->invoke->value.items[1].number);
     }

@@ -118,7 +118,7 @@ static bool note_writers(struct appends *a, uint32_t number)
         struct writer *w = arena_alloc(&a->arena, sizeof *w);
         *w = (struct writer){.txn = number, .last = !appended_later(t, i), .key = name[0], .value = name[1]};
         if (map_put(&a->writers, slice_of(name, sizeof name), w) != NULL) {
-            report_unknown(a->report, "%lld is appended to key %lld twice: the order cannot be told", (long long)name[1], (long long)name[0]);
+            report_unknown(a->report, "%lld is appended to key %lld twice: the order cannot be determined", (long long)name[1], (long long)name[0]);
             return false;
         }
         key_of(a, name[0]);
@@ -174,7 +174,7 @@ static void look_at_read(struct appends *a, uint32_t number, uint32_t at)
     if (!internal_agrees(t, at, list, &touched))
         anomaly(a, "internal", number, "it does not see what it read or appended before", key, last);
     if (!is_prefix(list.count <= k->longest.count ? list : k->longest, list.count <= k->longest.count ? k->longest : list)) {
-        anomaly(a, "incompatible-order", number, "neither of two reads is the beginning of the other; the other one is", key, last);
+        anomaly(a, "incompatible-order", number, "neither of two reads is a prefix of the other; the other one is", key, last);
         if (report_count(a->report, "incompatible-order") <= REPORT_EXAMPLES_MAX)
             report_operation(a->report, "", a->txns[k->reader].attempt->done);
     }
@@ -184,7 +184,7 @@ static void look_at_read(struct appends *a, uint32_t number, uint32_t at)
     }
     const struct writer *w = list.count == 0 || touched ? NULL : writer_of(a, key, last);
     if (w != NULL && !w->last && w->txn != number)
-        anomaly(a, "G1b", number, "it sees what was between two appends of one transaction", key, last);
+        anomaly(a, "G1b", number, "it sees the state between two appends of one transaction", key, last);
 }
 
 static void look_at_order(struct appends *a, struct list_key *k)
@@ -193,9 +193,9 @@ static void look_at_order(struct appends *a, struct list_key *k)
         int64_t value = k->longest.items[i].number;
         struct writer *w = writer_of(a, k->key, value);
         if (w == NULL)
-            anomaly(a, "garbage", k->reader, "nobody appended it", k->key, value);
+            anomaly(a, "garbage", k->reader, "no client appended it", k->key, value);
         else if (w->seen)
-            anomaly(a, "duplicate-elements", k->reader, "it is there twice", k->key, value);
+            anomaly(a, "duplicate-elements", k->reader, "it appears twice", k->key, value);
         else if (a->txns[w->txn].outcome == OPERATION_FAIL)
             anomaly(a, "G1a", k->reader, "the transaction that appended it failed", k->key, value);
         if (w != NULL)
@@ -374,7 +374,7 @@ static void judge(struct appends *a, const struct check_options *o)
     if (a->graph.edge_count >= DEPENDENCIES_MAX)
         report_unknown(a->report, "more than %u dependencies", DEPENDENCIES_MAX);
     else if (!graph_cycles(&a->graph, o->steps_max, found_cycle, a))
-        report_unknown(a->report, "the search for cycles was given up: more than %llu steps", (unsigned long long)o->steps_max);
+        report_unknown(a->report, "the search for cycles was abandoned: more than %llu steps", (unsigned long long)o->steps_max);
 }
 
 static void run(const struct attempt *attempts, size_t count, const struct check_options *o, struct report *r)
@@ -386,7 +386,7 @@ static void run(const struct attempt *attempts, size_t count, const struct check
         a.txns[i].attempt = &attempts[i];
         good = txn_read(&a.txns[i]);
         if (!good)
-            report_unknown(r, "operation %lld is no transaction of appends and reads", (long long)attempts[i].invoke->index);
+            report_unknown(r, "operation %lld is not a transaction of appends and reads", (long long)attempts[i].invoke->index);
         else
             good = note_writers(&a, (uint32_t)i);
     }

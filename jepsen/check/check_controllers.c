@@ -109,9 +109,9 @@ static void look_at_end(const struct attempt *attempts, size_t count, const stru
     for (size_t i = 0; i < count; i++)
         rolled_out = rolled_out || (attempt_is(&attempts[i], "rollout") && attempt_outcome(&attempts[i]) != OPERATION_FAIL);
     if (!may_want(attempts, count, "scale", wanted) || (rolled_out && !may_want(attempts, count, "rollout", end[END_ROUND].number)))
-        anomaly(r, "lost-change", a, "not what was acknowledged last: replicas", wanted);
+        anomaly(r, "lost-change", a, "the replicas differ from the last acknowledged value:", wanted);
     if (end[END_THERE].number != wanted || end[END_UPDATED].number != wanted || end[END_SETTLED].number == 0)
-        anomaly(r, "not-converged", a, "a minute later it is not", wanted);
+        anomaly(r, "not-converged", a, "after a minute it has not converged to", wanted);
     if (end[END_STRANGE_SETS].number > 0)
         anomaly(r, "orphan", a, "ReplicaSets that it does not own:", end[END_STRANGE_SETS].number);
     if (end[END_OLD_SETS].number > HISTORY)
@@ -125,7 +125,7 @@ static void run(const struct attempt *attempts, size_t count, const struct check
     for (size_t i = 0; i < count; i++) {
         const struct attempt *a = &attempts[i];
         if (!attempt_valid(a)) {
-            report_unknown(r, "operation %lld is none of this workload", (long long)a->invoke->index);
+            report_unknown(r, "operation %lld does not belong to this workload", (long long)a->invoke->index);
             return;
         }
         if (attempt_is(a, "scale") && attempt_outcome(a) != OPERATION_FAIL)
@@ -143,9 +143,9 @@ static void run(const struct attempt *attempts, size_t count, const struct check
             look_at_end(attempts, count, a, r);
         }
     }
-    report_note(r, "%zu times scaled, %zu rolled out, %zu pods deleted, %zu looks", scales, rollouts, deletes, looks);
+    report_note(r, "%zu times scaled, %zu rolled out, %zu pods deleted, %zu observations", scales, rollouts, deletes, looks);
     if (ends == 0)
-        report_unknown(r, "nobody looked at the end whether it had converged");
+        report_unknown(r, "no final read checked whether it had converged");
 }
 
 const struct check checker_controllers = {"controllers", "a Deployment converges to its newest template, without too many pods and without orphans", run};

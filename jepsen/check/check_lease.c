@@ -159,7 +159,7 @@ static void run(const struct attempt *attempts, size_t count, const struct check
     struct leases s = {.report = r, .options = o, .attempts = attempts, .count = count};
     for (size_t i = 0; i < count; i++)
         if (!attempt_valid(&attempts[i])) {
-            report_unknown(r, "operation %lld is no operation on leases", (long long)attempts[i].invoke->index);
+            report_unknown(r, "operation %lld is not an operation on leases", (long long)attempts[i].invoke->index);
             return;
         }
     s.answers = mem_alloc((count + 1) * sizeof s.answers[0]);
@@ -192,4 +192,4 @@ static void run(const struct attempt *attempts, size_t count, const struct check
     mem_free(s.answers);
 }
 
-const struct check checker_lease = {"lease", "no lease ends early, none much too late", run};
+const struct check checker_lease = {"lease", "no lease expires early, and none much too late", run};

@@ -116,11 +116,11 @@ static void check_holds(struct locks *s)
         if (longest != NULL && longest->lock != h->lock)
             longest = NULL;
         if (longest != NULL && h->acquire->done->time_ns < sure_until(longest) && h->acquire->done->time_ns < sure_until(h))
-            two(s, "two-holders", longest->acquire->done, h->acquire->done, "both count on it at once");
+            two(s, "two-holders", longest->acquire->done, h->acquire->done, "both hold it at the same time");
         for (size_t j = i; j > 0 && s->holds[j - 1].lock == h->lock; j--)
             if (s->holds[j - 1].acquire->done->index < h->acquire->invoke->index) {
                 if (s->holds[j - 1].token >= h->token)
-                    two(s, "token-order", s->holds[j - 1].acquire->done, h->acquire->done, "a later holder has no larger token");
+                    two(s, "token-order", s->holds[j - 1].acquire->done, h->acquire->done, "a later holder does not have a larger token");
                 break;
             }
         if (longest == NULL || sure_until(h) > sure_until(longest))
@@ -194,7 +194,7 @@ static void check_forged(struct locks *s, const struct attempt *a)
     s->refused += attempt_outcome(a) == OPERATION_FAIL;
     if (attempt_ok(a) && hold_of(s, v.items[0].number, v.items[1].number) == NULL &&
         map_get(&s->unsure, slice_of(&v.items[0].number, sizeof(int64_t))) == NULL)
-        two(s, "forged", a->invoke, a->done, "accepted with a token that nobody was given");
+        two(s, "forged", a->invoke, a->done, "accepted with a token that was never issued");
 }
 
 static void run(const struct attempt *attempts, size_t count, const struct words *words, struct report *r)
@@ -202,7 +202,7 @@ static void run(const struct attempt *attempts, size_t count, const struct words
     struct locks s = {.report = r, .attempts = attempts, .count = count, .words = words};
     for (size_t i = 0; i < count; i++)
         if (!attempt_valid(&attempts[i], words)) {
-            report_unknown(r, "operation %lld is none of this workload", (long long)attempts[i].invoke->index);
+            report_unknown(r, "operation %lld does not belong to this workload", (long long)attempts[i].invoke->index);
             return;
         }
     s.holds = mem_alloc((count + 1) * sizeof s.holds[0]);
@@ -221,7 +221,7 @@ static void run(const struct attempt *attempts, size_t count, const struct words
         check_uses(&s, words->observe, "leader-order", "a leader seen after a later one", &s.observed);
     report_note(r, "%zu times held, %zu guarded writes, %zu refused, %zu times observed", s.hold_count, s.writes, s.refused, s.observed);
     if (s.hold_count == 0)
-        report_unknown(r, "nobody ever held anything");
+        report_unknown(r, "no lock was ever held");
     map_release(&s.by_token);
     map_release(&s.unsure);
     mem_free(s.holds);

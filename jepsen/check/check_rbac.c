@@ -100,7 +100,7 @@ static void passed_or_not(struct rbac *s, const struct attempt *a, size_t floor,
     bool owner = is_owner(r, a) && !attempt_is(a, "escalate");
     if (!owner) {
         if (passed)
-            anomaly(s, wrongly, a, NULL, "nobody has ever granted it");
+            anomaly(s, wrongly, a, NULL, "it was never granted");
         return;
     }
     size_t phase = floor + (floor % 2 == (size_t)passed ? 0 : 1);
@@ -108,9 +108,9 @@ static void passed_or_not(struct rbac *s, const struct attempt *a, size_t floor,
     if (phase == 0 || (change != NULL && change->invoke->index < a->done->index))
         *now = MAX(*now, phase);
     else if (passed)
-        anomaly(s, wrongly, a, floor == 0 ? NULL : r->changes[floor - 1], "this apiserver knew that it is not granted, and nobody has granted it since");
+        anomaly(s, wrongly, a, floor == 0 ? NULL : r->changes[floor - 1], "this apiserver had seen it revoked, and it was not granted since");
     else
-        anomaly(s, "refused-again", a, floor == 0 ? NULL : r->changes[floor - 1], "this apiserver knew that it is granted, and nobody has revoked it since");
+        anomaly(s, "refused-again", a, floor == 0 ? NULL : r->changes[floor - 1], "this apiserver had seen it granted, and it was not revoked since");
 }
 
 static void judge_end(struct rbac *s, const struct attempt *a, bool passed)
@@ -122,9 +122,9 @@ static void judge_end(struct rbac *s, const struct attempt *a, bool passed)
     if (last != NULL && (!attempt_ok(last) || last->done->index > a->invoke->index))
         return; /* nobody knows */
     if (passed && !wanted)
-        anomaly(s, "revoked-late", a, last, "long after the last change it passes");
+        anomaly(s, "revoked-late", a, last, "it is allowed long after the last change");
     else if (!passed && wanted)
-        anomaly(s, "granted-late", a, last, "long after the last change it is refused");
+        anomaly(s, "granted-late", a, last, "it is denied long after the last change");
 }
 
 /* --- values --- */
@@ -137,9 +137,9 @@ static void look_at(struct rbac *s, const struct attempt *a)
     for (uint32_t i = 0; i < seen.count; i++) {
         const struct attempt *write = map_get(&s->values, slice_of(&seen.items[i].number, sizeof(int64_t)));
         if (write == NULL || write->invoke->index > a->done->index || right_at(s, write) != r)
-            anomaly(s, "garbage", a, NULL, "a value that nobody had written there");
+            anomaly(s, "garbage", a, NULL, "a value that no client wrote to that object");
         else if (attempt_denied(write))
-            anomaly(s, "denied-executed", a, write, "a value of a write that was refused is there");
+            anomaly(s, "denied-executed", a, write, "the value of a denied write is present");
     }
 }
 
@@ -188,10 +188,10 @@ static void judge(struct rbac *s, const struct attempt *attempts, size_t count)
     for (size_t i = 0; i < count; i++)
         unseen += attempt_is(&attempts[i], "write") && attempt_denied(&attempts[i]) && right_at(s, &attempts[i])->last_look < attempts[i].done->index;
     if (unseen > 0)
-        report_unknown(s->report, "%zu refused writes whose objects nobody has looked at afterwards", unseen);
+        report_unknown(s->report, "%zu denied writes whose objects were not read afterwards", unseen);
     if (s->asked == 0)
-        report_unknown(s->report, "nobody asked at the end who may do what");
-    report_note(s->report, "%zu rights, granted or revoked %zu times; %zu requests passed, %zu refused; %zu questions at the end", s->right_count,
+        report_unknown(s->report, "the permissions were not checked at the end");
+    report_note(s->report, "%zu permissions, granted or revoked %zu times; %zu requests allowed, %zu denied; %zu final checks", s->right_count,
                 s->changes, s->passed, s->denied, s->asked);
     mem_free(events);
     mem_free(floors);
@@ -218,7 +218,7 @@ static bool note(struct rbac *s, const struct attempt *a)
 {
     const struct edn *v = a->invoke->value.items;
     if (is_change(a) && !note_change(s, a)) {
-        report_unknown(s->report, "operation %lld: changes of a right must come in turns, none after an unknown outcome", (long long)a->invoke->index);
+        report_unknown(s->report, "operation %lld: changes of a permission must be sequential, and none may follow an unknown outcome", (long long)a->invoke->index);
         return false;
     }
     if (attempt_is(a, "write") && map_put(&s->values, slice_of(&v[3].number, sizeof(int64_t)), (void *)(uintptr_t)a) != NULL) {
@@ -236,7 +236,7 @@ static void run(const struct attempt *attempts, size_t count, const struct check
     for (size_t i = 0; i < count && good; i++) {
         good = attempt_valid(&attempts[i]);
         if (!good)
-            report_unknown(r, "operation %lld is none of this workload", (long long)attempts[i].invoke->index);
+            report_unknown(r, "operation %lld does not belong to this workload", (long long)attempts[i].invoke->index);
         else
             s.right_count = MAX(s.right_count, (size_t)attempts[i].invoke->value.items[0].number + 1);
     }
@@ -253,4 +253,4 @@ static void run(const struct attempt *attempts, size_t count, const struct check
     map_release(&s.values);
 }
 
-const struct check checker_rbac = {"rbac", "each apiserver goes by grants and revocations in their order; what it refuses is never done", run};
+const struct check checker_rbac = {"rbac", "each apiserver applies grants and revocations in order; a denied request never takes effect", run};

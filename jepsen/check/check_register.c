@@ -281,12 +281,12 @@ static void check_key(struct search *s, struct register_op *ops, size_t count)
         struct register_op *o = ends[i];
         for (; begin < count && ops[begin].attempt->invoke->index < o->end; begin++)
             if (!begun(s, &ops[begin])) {
-                report_unknown(s->report, "more than %d operations under way, or %d of unknown outcome, on one register", OPEN_MAX, LOST_MAX);
+                report_unknown(s->report, "more than %d concurrent operations, or %d of unknown outcome, on one register", OPEN_MAX, LOST_MAX);
                 goto out;
             }
         returned(s, o);
         if (s->over) {
-            report_unknown(s->report, "the search of one register was given up after %llu steps, at operation %lld",
+            report_unknown(s->report, "the search of one register was abandoned after %llu steps, at operation %lld",
                            (unsigned long long)s->steps, (long long)o->attempt->done->index);
             goto out;
         }
@@ -353,7 +353,7 @@ static void run(const struct attempt *attempts, size_t count, const struct check
     for (size_t i = 0; i < count; i++) {
         struct edn key;
         if (!read_op(&attempts[i], &key, &all[n].op)) {
-            report_unknown(r, "operation %lld is no operation on a register", (long long)attempts[i].invoke->index);
+            report_unknown(r, "operation %lld is not an operation on a register", (long long)attempts[i].invoke->index);
             goto out;
         }
         if (attempt_outcome(&attempts[i]) == OPERATION_FAIL || (all[n].op.kind == REGISTER_READ && all[n].op.end == INT64_MAX))

@@ -77,13 +77,13 @@ static void look_for_strangers(struct sets *s, const struct attempt *a)
     for (uint32_t i = 0; i < seen.count; i++) {
         struct element *e = element_of(s, set, seen.items[i].number);
         if (e == NULL || e->add->invoke->index > a->done->index) {
-            anomaly(s, "unexpected", "nobody had tried to add it", set, seen.items[i].number, a->done);
+            anomaly(s, "unexpected", "no client tried to add it", set, seen.items[i].number, a->done);
             continue;
         }
         if (attempt_outcome(e->add) == OPERATION_FAIL)
             anomaly(s, "aborted", "its add had failed", set, e->value, a->done);
         if (e->stamp == s->reads)
-            anomaly(s, "duplicated", "it is there twice", set, e->value, a->done);
+            anomaly(s, "duplicated", "it appears twice", set, e->value, a->done);
         e->stamp = s->reads;
         e->known = MIN(e->known, a->done->index);
     }
@@ -127,7 +127,7 @@ static void run(const struct attempt *attempts, size_t count, const struct check
     (void)o;
     for (size_t i = 0; i < count; i++)
         if (!value_valid(&attempts[i])) {
-            report_unknown(r, "operation %lld is no add to or read of a set", (long long)attempts[i].invoke->index);
+            report_unknown(r, "operation %lld is neither an add to a set nor a read of one", (long long)attempts[i].invoke->index);
             return;
         }
     for (size_t i = 0; i < count; i++)

@@ -240,11 +240,11 @@ static void check_values(struct watches *w, struct revision *r)
             continue;
         const struct attempt *write = map_get(&w->values, slice_of(&e.value, sizeof e.value));
         if (write == NULL)
-            anomaly(w, "garbage", r->seen_by, r->number, "a value that nobody wrote");
+            anomaly(w, "garbage", r->seen_by, r->number, "a value that no client wrote");
         else if (attempt_outcome(write) == OPERATION_FAIL)
-            anomaly(w, "aborted", write, r->number, "a value of a write that failed");
+            anomaly(w, "aborted", write, r->number, "the value of a failed write");
         if (map_put(&w->placed, slice_of(&e.value, sizeof e.value), r) != NULL)
-            anomaly(w, "twice", r->seen_by, r->number, "a value that stands in an earlier revision too");
+            anomaly(w, "twice", r->seen_by, r->number, "a value that also appears in an earlier revision");
     }
 }
 
@@ -380,7 +380,7 @@ static void judge(struct watches *w)
     report_note(w->report, "%zu watches, %zu revisions, %zu events delivered; %zu revisions that no watch covered", w->watching_count,
                 w->order_count, w->events, unwatched);
     if (w->events == 0)
-        report_unknown(w->report, "no watch was given an event");
+        report_unknown(w->report, "no watch received an event");
     mem_free(w->order);
     mem_free(w->spans);
     map_release(&keys);
@@ -395,7 +395,7 @@ static void run(const struct attempt *attempts, size_t count, const struct check
         const struct attempt *a = &attempts[i];
         good = attempt_valid(a);
         if (!good)
-            report_unknown(r, "operation %lld is no write or watch", (long long)a->invoke->index);
+            report_unknown(r, "operation %lld is neither a write nor a watch", (long long)a->invoke->index);
         else if (attempt_is(a, "write"))
             note_write(&w, a);
         else if (attempt_is(a, "watch") && attempt_ok(a))

@@ -201,7 +201,7 @@ static unsigned argument(const char *text, unsigned limit)
     char *end;
     unsigned long value = strtoul(text, &end, 10);
     if (*text == '\0' || *end != '\0' || value > limit) {
-        (void)fprintf(stderr, "packets: %s: a number of at most %u\n", text, limit);
+        (void)fprintf(stderr, "packets: %s: must be a number of at most %u\n", text, limit);
         exit(2);
     }
     return (unsigned)value;

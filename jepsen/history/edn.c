@@ -139,7 +139,7 @@ static int read_number(struct reader *r, struct slice word, struct edn *ret)
         if (word.data[i] == 'N' && i + 1 == word.size)
             break;
         if (word.data[i] < '0' || word.data[i] > '9' || n > (INT64_MAX - 9) / 10)
-            return wrong(r, "a number that is no 64-bit integer");
+            return wrong(r, "a number that is not a 64-bit integer");
         n = n * 10 + (uint64_t)(word.data[i] - '0');
     }
     skip(r, word.size);
@@ -162,7 +162,7 @@ static int read_word(struct reader *r, struct edn *ret)
     else if (slice_is(word, "true") || slice_is(word, "false"))
         *ret = edn_bool(c == 't');
     else
-        return wrong(r, "a word that is no value");
+        return wrong(r, "a word that is not a value");
     skip(r, word.size);
     return 0;
 }

@@ -39,7 +39,7 @@ static int add_read(struct history *h, struct edn e, size_t line, struct err *re
     struct operation o = {.value = edn_get(e, "value"), .f = edn_text(edn_get(e, "f"))};
     struct edn process = edn_get(e, "process"), time = edn_get(e, "time"), index = edn_get(e, "index"), error = edn_get(e, "error");
     if (e.kind != EDN_MAP)
-        return err_set(reterr, ERR_BAD_REQUEST, "line %zu: an operation is a map", line);
+        return err_set(reterr, ERR_BAD_REQUEST, "line %zu: an operation must be a map", line);
     if (read_type(edn_get(e, "type"), &o.type) != 0)
         return err_set(reterr, ERR_BAD_REQUEST, "line %zu: :type must be :invoke, :ok, :fail or :info", line);
     if (edn_get(e, "f").kind != EDN_KEYWORD)
@@ -53,7 +53,7 @@ static int add_read(struct history *h, struct edn e, size_t line, struct err *re
     if (time.kind != EDN_INT && time.kind != EDN_NIL)
         return err_set(reterr, ERR_BAD_REQUEST, "line %zu: :time must be a number of nanoseconds", line);
     if (index.kind != EDN_NIL && (index.kind != EDN_INT || index.number != (int64_t)h->count))
-        return err_set(reterr, ERR_BAD_REQUEST, "line %zu: :index must be %zu: operations stand in their order, none left out", line,
+        return err_set(reterr, ERR_BAD_REQUEST, "line %zu: :index must be %zu: operations must be in order, without gaps", line,
                        h->count);
     if (h->count == HISTORY_OPERATIONS_MAX)
         return err_set(reterr, ERR_TOO_LARGE, "line %zu: more than %u operations", line, HISTORY_OPERATIONS_MAX);
@@ -114,11 +114,11 @@ int history_attempts(const struct history *h, struct attempt **ret, size_t *ret_
             continue;
         void *at = map_get(&open, process);
         if (at == OVER)
-            rv = err_set(reterr, ERR_BAD_REQUEST, "operation %zu: process %lld goes on after an :info", i, (long long)o->process);
+            rv = err_set(reterr, ERR_BAD_REQUEST, "operation %zu: process %lld continues after an :info", i, (long long)o->process);
         else if (o->type == OPERATION_INVOKE && at != NULL)
-            rv = err_set(reterr, ERR_BAD_REQUEST, "operation %zu: process %lld has one under way already", i, (long long)o->process);
+            rv = err_set(reterr, ERR_BAD_REQUEST, "operation %zu: process %lld already has an operation in flight", i, (long long)o->process);
         else if (o->type != OPERATION_INVOKE && at == NULL)
-            rv = err_set(reterr, ERR_BAD_REQUEST, "operation %zu: process %lld ends what it has not begun", i, (long long)o->process);
+            rv = err_set(reterr, ERR_BAD_REQUEST, "operation %zu: process %lld completes an operation that it has not invoked", i, (long long)o->process);
         else if (o->type == OPERATION_INVOKE) {
             attempts[n++] = (struct attempt){.invoke = o};
             map_put(&open, process, (void *)(uintptr_t)n);

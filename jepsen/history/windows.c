@@ -13,7 +13,7 @@ static int read_time(struct slice *line, double began_s, double *ret, struct err
         memcpy(number, word.data, MIN(word.size, sizeof number - 1));
     *ret = strtod(number, &end) - began_s;
     if (end == number || *end != '\0' || !isfinite(*ret))
-        return err_set(reterr, ERR_BAD_REQUEST, "a fault's time is no number: \"%.*s\"", SLICE_ARGS(word));
+        return err_set(reterr, ERR_BAD_REQUEST, "a fault's time is not a number: \"%.*s\"", SLICE_ARGS(word));
     return 0;
 }
 

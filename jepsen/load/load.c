@@ -72,7 +72,7 @@ static void write_line(struct load *l, struct operation *o)
     buf_reset(&l->line);
     operation_print(&l->line, o);
     if (fwrite(l->line.data, 1, l->line.size, l->options.history) != l->line.size)
-        PANIC("the history cannot be written: is the disk full?");
+        PANIC("cannot write the history: the disk may be full");
 }
 
 void load_invoke(struct process *p, const char *f, struct edn value)

@@ -319,5 +319,5 @@ static bool final(struct process *p, size_t index)
     return true;
 }
 
-const struct workload workload_access = {.name = "access", .help = "the store's roles: everybody asks for everything", .open = open, .close = close,
+const struct workload workload_access = {.name = "access", .help = "the store's roles: every client attempts every operation", .open = open, .close = close,
                                          .begin = begin, .final = final, .principals = WHO, .seat = seat};

@@ -335,5 +335,5 @@ static bool final(struct process *p, size_t index)
     return true;
 }
 
-const struct workload workload_rbac = {.name = "rbac", .help = "rights granted and revoked through the apiservers, and users who try", .kube = true,
+const struct workload workload_rbac = {.name = "rbac", .help = "permissions granted and revoked through the apiservers while users send requests", .kube = true,
                                        .open = open, .close = close, .begin = begin, .final = final, .principals = USERS, .seat = seat};

@@ -218,4 +218,4 @@ static bool final(struct process *p, size_t index)
     return true;
 }
 
-const struct workload workload_watch = {.name = "watch", .help = "watches from many revisions beside writes", .open = open, .close = close, .begin = begin, .final = final};
+const struct workload workload_watch = {.name = "watch", .help = "watches from many revisions, concurrent with writes", .open = open, .close = close, .begin = begin, .final = final};

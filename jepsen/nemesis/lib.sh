@@ -38,12 +38,12 @@ inventory_load() { # file
         name=''
         for word in $line; do
             key=${word%%=*} value=${word#*=}
-            case $key in name | tls | \#*) ;; *) [ -n "$name" ] || die 2 "$1: a line begins with name= or tls=: $line" ;; esac
+            case $key in name | tls | \#*) ;; *) [ -n "$name" ] || die 2 "$1: each line must begin with name= or tls=: $line" ;; esac
             case $key in
             \#*) break ;;
             tls) IFS=, read -r ca cert cert_key <<<"$value"; rsctl_flags=(--cacert "$ca" --cert "$cert" --key "$cert_key") ;;
             name)
-                [[ $value =~ ^[A-Za-z0-9._-]+$ ]] || die 2 "$1: name=$value: letters, digits, dot, dash"
+                [[ $value =~ ^[A-Za-z0-9._-]+$ ]] || die 2 "$1: name=$value: use only letters, digits, '.', '_' and '-'"
                 name=$value
                 members+=("$name")
                 peer_port[$name]=2380 client_port[$name]=2379 netns[$name]=- device[$name]=eth0 via[$name]='' http[$name]=''
@@ -59,18 +59,18 @@ inventory_load() { # file
             pid) pid_file[$name]=$value ;;
             data) data[$name]=$value ;;
             start) start_command[$name]=${line#*start=}; break ;;
-            *) die 2 "$1: unknown word $word" ;;
+            *) die 2 "$1: unknown field $word" ;;
             esac
         done
         [ -z "$name" ] || [ -n "${address[$name]:-}" ] || die 2 "$1: $name has no address="
     done <"$1"
-    [ "${#members[@]}" -gt 0 ] || die 2 "$1 names no member"
+    [ "${#members[@]}" -gt 0 ] || die 2 "$1 lists no members"
 }
 
 cluster_load() { # folder with cluster.json, made by keelson up
     local name where id base tag bridge networked
     command -v jq >/dev/null || die 1 "jq is missing: run make deps"
-    bin=$(jq -re .programs "$1/cluster.json") || die 1 "$1/cluster.json is damaged"
+    bin=$(jq -re .programs "$1/cluster.json") || die 1 "$1/cluster.json is corrupt"
     networked=$(jq -r .networked "$1/cluster.json")
     bridge=$(jq -r .subnet "$1/cluster.json")
     if [ "$networked" = true ]; then
@@ -96,7 +96,7 @@ cluster_open() {
     local folder=${CLUSTER_DIR:-$repository/.cluster}
     bin=$repository/build/bin
     if [ -n "$inventory_file" ]; then
-        [ -r "$inventory_file" ] || die 2 "inventory $inventory_file cannot be read"
+        [ -r "$inventory_file" ] || die 2 "cannot read the inventory $inventory_file"
         folder=$(cd "$(dirname "$inventory_file")" && pwd)
         inventory_load "$inventory_file"
     else
@@ -105,9 +105,9 @@ cluster_open() {
         cluster_load "$folder"
     fi
     cluster=$folder state=$folder/nemesis faults=${NEMESIS_FAULTS:-$bin/../faults}
-    mkdir -p "$state" || die 1 "cannot make $state"
+    mkdir -p "$state" || die 1 "cannot create $state"
     exec 9>"$state/.lock"
-    flock -w 60 9 || die 1 "another fault script has worked on this cluster for 60 s"
+    flock -w 60 9 || die 1 "another fault script has held this cluster's lock for 60 s"
 }
 
 # --- reaching a member ---
@@ -176,7 +176,7 @@ await_end() { # member, seconds
 }
 member_kill() { # member: kill -9, and wait until it is gone
     signal "$1" KILL
-    await_end "$1" 10 || die 1 "$1 does not end after kill -9"
+    await_end "$1" 10 || die 1 "$1 did not exit after kill -9"
 }
 # Starts what of it does not run, with the libraries that faults put under it ($state/preload.NAME: one per line).
 member_start() { # member
@@ -186,7 +186,7 @@ member_start() { # member
     until out=$(on "$1" env ${libraries:+LD_PRELOAD=$libraries} NEMESIS_FOLDER="${data[$1]}" NEMESIS_CONTROL="$state/control.$1" \
         ${start_command[$1]} 2>&1); do
         if [[ $out != *"another keelson"* ]] || [ $SECONDS -ge "$deadline" ]; then
-            echo "$fault: start of $1: $out" >&2
+            echo "$fault: cannot start $1: $out" >&2
             return 1
         fi
         pause 0.1
@@ -242,7 +242,7 @@ choose() { # selector
     minority) count=$(minority_size); [ "$count" -gt 0 ] || cannot "a cluster of ${#members[@]} has no minority"; chosen=("${names[@]:0:count}") ;;
     majority) count=$((${#members[@]} / 2 + 1)); chosen=("${names[@]:0:count}") ;;
     leader | followers | follower)
-        lead=$(leader) || die 1 "no member leads: nothing done"
+        lead=$(leader) || die 1 "the cluster has no leader: nothing was done"
         chosen=()
         for name in "${names[@]}"; do
             if [ "$1" = leader ]; then [ "$name" = "$lead" ]; else [ "$name" != "$lead" ]; fi && chosen+=("$name")
@@ -251,15 +251,15 @@ choose() { # selector
         ;;
     *)
         IFS=, read -ra chosen <<<"$1"
-        for name in "${chosen[@]}"; do [ -n "${address[$name]:-}" ] || die 2 "no member $name: there are ${members[*]}"; done
+        for name in "${chosen[@]}"; do [ -n "${address[$name]:-}" ] || die 2 "unknown member $name: the members are ${members[*]}"; done
         ;;
     esac
-    [ "${#chosen[@]}" -gt 0 ] || cannot "no member fits $1"
+    [ "${#chosen[@]}" -gt 0 ] || cannot "no member matches $1"
 }
 number() { # option, default, least, most → its value
     local value=${option[$1]:-$2}
     if ! [[ $value =~ ^[0-9]{1,9}$ ]] || [ "$((10#$value))" -lt "$3" ] || [ "$((10#$value))" -gt "$4" ]; then
-        die 2 "--$1 $value: a whole number, $3 to $4"
+        die 2 "--$1 $value: must be a whole number from $3 to $4"
     fi
     echo "$((10#$value))"
 }
@@ -277,7 +277,7 @@ undo_all() { # quietly; what failed stays in the list
     mapfile -t list <"$state/$fault.undo"
     for ((i = ${#list[@]} - 1; i >= 0; i--)); do
         line=${list[i]}
-        [[ $line =~ ^undo_[a-z_]+\  ]] || { [ -z "$line" ] || echo "$fault: an unfinished line: $line" >&2; continue; }
+        [[ $line =~ ^undo_[a-z_]+\  ]] || { [ -z "$line" ] || echo "$fault: skipping an incomplete undo line: $line" >&2; continue; }
         eval "$line" || { echo "$fault: failed: $line" >&2; failed=1; }
     done
     [ "$failed" = 0 ] || return 1
@@ -324,16 +324,16 @@ undo_table() { # member, name of an nft table
 table_set() { # member, table, rules of the input chain: replaces it whole
     undo undo_table "$1" "$2"
     inside "$1" nft "add table inet $2; delete table inet $2; table inet $2 { chain input { type filter hook input priority -300; $3 }; }" ||
-        die 1 "nft refuses the rules on $1"
+        die 1 "nft rejected the rules on $1"
 }
 apart() { # each member must have its own address and network, or rules cannot tell them apart
     local name other
     for name in "${members[@]}"; do
         for other in "${members[@]}"; do
             [ "$name" = "$other" ] || [ "${address[$name]}" != "${address[$other]}" ] ||
-                cannot "$name and $other share the address ${address[$name]}: packets between them cannot be told apart"
+                cannot "$name and $other share the address ${address[$name]}: packets between them cannot be distinguished"
         done
-        inside "$name" nft list tables >/dev/null 2>&1 || cannot "nft does not run on $name (is it installed, are you root?)"
+        inside "$name" nft list tables >/dev/null 2>&1 || cannot "cannot run nft on $name (is it installed, are you root?)"
     done
 }
 # Does the fault that is to begin build on the one that is active ($1)? Then that is not undone first. A script may say otherwise.
@@ -381,7 +381,7 @@ main() {
         if continues "$was"; then
             words=${was#* }
         else
-            [ "$was" != "active $words" ] || { echo "$fault: $words is active already"; return; }
+            [ "$was" != "active $words" ] || { echo "$fault: $words is already active"; return; }
             undo_all || die 1 "the earlier $was could not be undone: run jepsen/nemesis/heal"
         fi
         echo "starting $words" >"$state/$fault.active"

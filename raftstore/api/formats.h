@@ -40,7 +40,7 @@ enum format {
 
 #define X(name, byte, generation)                                                                                      \
     _Static_assert((generation) >= FORMATS_RELEASED && (generation) <= FORMATS_READ,                                   \
-                   #name " is of no generation that is read");
+                   #name " belongs to no supported generation");
 FORMAT_TABLE(X)
 #undef X
 

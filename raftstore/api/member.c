@@ -81,22 +81,22 @@ int configuration_decode(struct slice bytes, struct configuration *ret, struct e
     struct configuration c = {0};
     const char *at;
     if (!take(&bytes, 2, &at))
-        return err_set(reterr, ERR_CORRUPT, "a configuration of less than two bytes");
+        return err_set(reterr, ERR_CORRUPT, "the cluster configuration is shorter than two bytes");
     if (at[0] != FORMAT_CONFIGURATION && at[0] != FORMAT_CONFIGURATION_WITNESS)
-        return err_set(reterr, ERR_FORMAT, "a configuration of format %d; this program knows %d and %d", (uint8_t)at[0],
+        return err_set(reterr, ERR_FORMAT, "the cluster configuration has format %d; this program supports %d and %d", (uint8_t)at[0],
                        FORMAT_CONFIGURATION, FORMAT_CONFIGURATION_WITNESS);
     int flags = MEMBER_VOTER | MEMBER_AUTOMATIC | (at[0] == FORMAT_CONFIGURATION_WITNESS ? MEMBER_WITNESS : 0);
     size_t count = (uint8_t)at[1];
     if (count > CONSENSUS_MEMBERS_MAX)
-        return err_set(reterr, ERR_CORRUPT, "a configuration of %zu members; %d are possible", count, CONSENSUS_MEMBERS_MAX);
+        return err_set(reterr, ERR_CORRUPT, "the cluster configuration has %zu members; the maximum is %d", count, CONSENSUS_MEMBERS_MAX);
     while (c.count < count) {
         struct member m;
         if (!take_member(&bytes, flags, &m) || configuration_member(&c, m.id) != NULL)
-            return err_set(reterr, ERR_CORRUPT, "member %zu of a configuration makes no sense", c.count + 1);
+            return err_set(reterr, ERR_CORRUPT, "member %zu of the cluster configuration is invalid", c.count + 1);
         c.members[c.count++] = m;
     }
     if (bytes.size != 0)
-        return err_set(reterr, ERR_CORRUPT, "%zu bytes behind a configuration", bytes.size);
+        return err_set(reterr, ERR_CORRUPT, "%zu extra bytes follow the cluster configuration", bytes.size);
     *ret = c;
     return 0;
 }

@@ -54,22 +54,22 @@ bool configuration_adjacent(const struct configuration *a, const struct configur
     X(MEMBER_NOT_FOUND, ERR_NOT_FOUND, "etcdserver: member not found")                                                   \
     X(MEMBER_ID_EXISTS, ERR_EXISTS, "etcdserver: member ID already exist")                                               \
     X(MEMBER_ADDRESS_EXISTS, ERR_EXISTS, "etcdserver: Peer URLs already exists")                                         \
-    X(MEMBER_BAD_ADDRESS, ERR_INVALID, "etcdserver: given member URLs are invalid: HOST:PORT is wanted")                 \
+    X(MEMBER_BAD_ADDRESS, ERR_INVALID, "etcdserver: given member URLs are invalid: expected HOST:PORT")                 \
     X(MEMBER_NOT_LEARNER, ERR_INVALID, "etcdserver: can only promote a learner member")                                  \
     X(MEMBER_NOT_IN_SYNC, ERR_CONFLICT, "etcdserver: can only promote a learner member which is in sync with leader")    \
     X(MEMBER_TOO_MANY_LEARNERS, ERR_CONFLICT, "etcdserver: too many learner members in cluster")                         \
-    X(MEMBER_TOO_MANY, ERR_CONFLICT, "too many members in cluster: 8 are possible, and a ninth that replaces one")                                      \
+    X(MEMBER_TOO_MANY, ERR_CONFLICT, "too many members in cluster: the maximum is 8, plus a ninth that replaces one")                                      \
     X(MEMBER_UNHEALTHY, ERR_CONFLICT,                                                                                    \
-      "etcdserver: unhealthy cluster: too few voters would be left that answer; --force removes it all the same")        \
+      "etcdserver: unhealthy cluster: too few responding voters would remain; --force removes the member anyway")        \
     X(MEMBER_LAST_VOTER, ERR_CONFLICT, "etcdserver: unhealthy cluster: the last voter cannot be removed")                \
     X(MEMBER_LAST_STATE, ERR_CONFLICT,                                                                                  \
-      "etcdserver: unhealthy cluster: the last voter that keeps the state cannot be removed, a witness has none")        \
-    X(MEMBER_WITNESS_EXISTS, ERR_CONFLICT, "this cluster has a witness already, and one is possible: remove it first")   \
+      "etcdserver: unhealthy cluster: the last voter that holds the state cannot be removed, because a witness holds none")        \
+    X(MEMBER_WITNESS_EXISTS, ERR_CONFLICT, "this cluster already has a witness, and only one is allowed: remove it first")   \
     X(MEMBER_OTHER_KIND, ERR_INVALID,                                                                                    \
-      "a witness stays one, and no other member becomes one: remove it, and add it anew with an empty data folder")      \
-    X(MEMBER_BAD_TRANSFEREE, ERR_INVALID, "etcdserver: bad leader transferee: it is no other voter of this cluster")     \
+      "a member cannot change to or from a witness: remove it, and add it again with an empty data directory")      \
+    X(MEMBER_BAD_TRANSFEREE, ERR_INVALID, "etcdserver: bad leader transferee: it is not another voter of this cluster")     \
     X(MEMBER_WITNESS_LEADS, ERR_INVALID, "etcdserver: bad leader transferee: it is a witness, which keeps no state")      \
-    X(MEMBER_CHANGE_PENDING, ERR_UNAVAILABLE, "another change of membership is under way")
+    X(MEMBER_CHANGE_PENDING, ERR_UNAVAILABLE, "another membership change is in progress")
 
 enum member_refusal {
 #define X(name, code, text) name,

@@ -110,13 +110,13 @@ static void receive_refusal(struct store_client *c, struct unpack *u)
 static void receive_frame(struct store_client *c, struct slice payload)
 {
     if (payload.size < 2 || payload.data[0] != STORE_WIRE_FORMAT) {
-        client_hang_up(c, ERR_FORMAT, "unknown format of a frame: this client speaks format 1");
+        client_hang_up(c, ERR_FORMAT, "unknown frame format: this client supports format 1");
         return;
     }
     enum store_frame type = (enum store_frame)(uint8_t)payload.data[1];
     struct unpack u = unpack_of(slice_from(payload, 2));
     if (c->state == CLIENT_GREETING && type != STORE_WELCOME && type != STORE_REFUSED) {
-        client_hang_up(c, ERR_CORRUPT, "an answer before the welcome");
+        client_hang_up(c, ERR_CORRUPT, "received a response before the welcome frame");
         return;
     }
     switch ((int)type) {
@@ -128,7 +128,7 @@ static void receive_frame(struct store_client *c, struct slice payload)
     case STORE_EVENTS:
     case STORE_PROGRESS:
     case STORE_CLOSED: watch_frame(c, type, &u, payload); break;
-    default: client_hang_up(c, ERR_CORRUPT, "unknown type of a frame"); break;
+    default: client_hang_up(c, ERR_CORRUPT, "unknown frame type"); break;
     }
 }
 
@@ -197,7 +197,7 @@ static void run_tick(struct timer *t)
     if (!connected(c))
         return;
     if (now_ms(c) - c->heard_ms >= CLIENT_SILENCE_MS) {
-        client_hang_up(c, ERR_TIMEOUT, "no answer for a second and a half");
+        client_hang_up(c, ERR_TIMEOUT, "no response for 1.5 seconds");
         return;
     }
     if (c->state != CLIENT_READY)

@@ -128,7 +128,7 @@ void calls_lost(struct store_client *c)
         struct client_call *k = container_of(node, struct client_call, link);
         k->sent = false;
         if (k->parted)
-            call_end_later(k, ERR_UNAVAILABLE, "the connection was lost within an answer");
+            call_end_later(k, ERR_UNAVAILABLE, "the connection was lost during a response");
         else
             call_forget_parts(k);
     }
@@ -143,7 +143,7 @@ static void deadline_passed(struct timer *t)
     struct err why = {0};
     const char *effect = !is_write(k) ? "" : k->attempts == 0 ? "; the write was not sent" : "; the write may have happened";
     if (c->state == CLIENT_READY)
-        err_set(&why, ERR_TIMEOUT, "no answer from %s in time%s", c->endpoints[c->endpoint], effect);
+        err_set(&why, ERR_TIMEOUT, "no response from %s in time%s", c->endpoints[c->endpoint], effect);
     else
         err_set(&why, ERR_TIMEOUT, "no connection to the store (%s)%s", c->last.code == 0 ? "connecting" : c->last.message, effect);
     call_done(k, ERR_TIMEOUT, &why);
@@ -184,7 +184,7 @@ static void call_start(struct client_call *k, unsigned timeout_ms)
     k->call->arena = (struct arena){0};
     k->call->outdated = false;
     if (++c->call_count > c->calls_max) {
-        call_end_later(k, ERR_BUSY, "too many calls of this client under way");
+        call_end_later(k, ERR_BUSY, "this client has too many calls in flight");
         return;
     }
     if (c->closing) {
@@ -192,7 +192,7 @@ static void call_start(struct client_call *k, unsigned timeout_ms)
         return;
     }
     if (k->body.size > STORE_FRAME_BYTES_MAX - 256) {
-        call_end_later(k, ERR_TOO_LARGE, "the request is larger than the store takes");
+        call_end_later(k, ERR_TOO_LARGE, "the request exceeds the store's size limit");
         return;
     }
     call_enter(k);
@@ -467,7 +467,7 @@ void call_part(struct store_client *c, struct unpack *u, struct slice payload)
         *u = own;
     }
     if (!unpack_done(u))
-        client_hang_up(c, ERR_CORRUPT, "malformed part of an answer");
+        client_hang_up(c, ERR_CORRUPT, "malformed part of a response");
 }
 
 static bool decode_range(struct client_call *k, struct unpack *u)

@@ -110,13 +110,13 @@ static void configuration_to_raft(const struct configuration *from, struct raft_
 static int configuration_check(const struct configuration *c, struct err *reterr)
 {
     if (c->count > CONSENSUS_MEMBERS_MAX)
-        return err_set(reterr, ERR_INVALID, "the configuration has %zu members; %d are possible", c->count,
+        return err_set(reterr, ERR_INVALID, "the configuration has %zu members; the maximum is %d", c->count,
                        CONSENSUS_MEMBERS_MAX);
     for (size_t i = 0; i < c->count; i++) {
         if (c->members[i].id == 0)
             return err_set(reterr, ERR_INVALID, "member %zu of the configuration has id 0", i + 1);
         if (configuration_member(c, c->members[i].id) != &c->members[i])
-            return err_set(reterr, ERR_INVALID, "member id %llu stands twice in the configuration",
+            return err_set(reterr, ERR_INVALID, "member id %llu appears twice in the configuration",
                            (unsigned long long)c->members[i].id);
     }
     return 0;
@@ -617,7 +617,7 @@ int consensus_start(struct consensus *c, const struct consensus_start *s, struct
     c->scratch = NULL;
     c->scratch_capacity = 0;
     if (rv != 0)
-        return err_set(reterr, rv, "consensus does not start from this log: %s", err_text(rv));
+        return err_set(reterr, rv, "cannot start consensus from this log: %s", err_text(rv));
     c->term = only ? s->term : raft_current_term(&c->raft);
     c->vote = raft_voted_for(&c->raft);
     if (trail_last(&c->raft.trail) > 0) /* who never had an entry has lost none */

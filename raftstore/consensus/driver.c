@@ -218,7 +218,7 @@ static void carry_out_checked(struct driver *d, int rv, struct consensus_update 
     driver_carry_out(d, u);
     if (rv == ERR_INTERNAL) {
         struct err e;
-        err_set(&e, ERR_CORRUPT, "consensus refuses to go on (%s): a committed entry would be replaced", doing);
+        err_set(&e, ERR_CORRUPT, "consensus has stopped (%s): a committed entry would be replaced", doing);
         driver_fail(d, &e);
     }
 }
@@ -452,7 +452,7 @@ int driver_receive(struct driver *d, uint64_t from, struct slice message, struct
             loop_defer(&d->env->loop, &d->append_turn);
         }
         if (rv == ERR_CORRUPT)
-            err_set(reterr, rv, "member %016llx sent a message that cannot be true", (unsigned long long)from);
+            err_set(reterr, rv, "member %016llx sent an inconsistent message", (unsigned long long)from);
         break;
     }
     case PEER_PIECE: driver_snapshot_piece(d, from, &m); break;
@@ -650,7 +650,7 @@ int driver_new(struct env *env, const struct driver_options *o, struct machine m
         return rv;
     }
     if (state.tail_cut)
-        log_warn(env->log, "cut an unfinished batch from the log", "member=%016llx", (unsigned long long)o->member_id);
+        log_warn(env->log, "truncated an incomplete batch from the log", "member=%016llx", (unsigned long long)o->member_id);
     d->bytes_since_snapshot = 0; /* counted as entries are applied again */
     if (wal_bytes_after(d->wal, d->snapshot.index) >= GROWTH_FROM_BYTES)
         d->replay_last = wal_last_index(d->wal);

@@ -146,7 +146,7 @@ bool driver_reads(struct driver *d, uint64_t to, unsigned formats)
     if (c == NULL || c->heard_ms == 0) /* nor has it had the time to */
         return reads >= formats;
     if (!c->too_old)
-        log_error(d->env->log, "a member does not read what the log holds: run a newer version on it; until then it gets nothing more",
+        log_error(d->env->log, "a member cannot read the log's format: upgrade it; until then it receives no more entries",
                   "member=%016llx reads=%u wanted=%u", (unsigned long long)to, reads, formats);
     c->too_old = true;
     return false;
@@ -171,9 +171,9 @@ static uint64_t best_successor(struct driver *d)
 int driver_transfer(struct driver *d, uint64_t to, struct err *reterr)
 {
     if (d->closing || d->failed || consensus_role(d->consensus) != ROLE_LEADER)
-        return err_set(reterr, ERR_NOT_LEADER, "this member does not lead");
+        return err_set(reterr, ERR_NOT_LEADER, "this member is not the leader");
     if (d->transfer.to != 0)
-        return err_set(reterr, ERR_BUSY, "leadership is being transferred already");
+        return err_set(reterr, ERR_BUSY, "a leadership transfer is already in progress");
     uint64_t target = to != 0 ? to : best_successor(d);
     const struct member *m = configuration_member(consensus_newest(d->consensus, NULL), target);
     if (m == NULL || !m->voter || target == d->options.member_id)

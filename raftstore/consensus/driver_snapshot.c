@@ -100,7 +100,7 @@ int driver_snapshot_load(struct driver *d, const struct wal_options *o, struct w
             d->snapshot = *snapfile_info(r);
         snapfile_close(r);
         if (rv == 0 && (d->snapshot.index != l.index || d->snapshot.term != l.term))
-            rv = err_set(reterr, ERR_CORRUPT, "snapshot %s is not what its name says", name);
+            rv = err_set(reterr, ERR_CORRUPT, "snapshot %s does not match its file name", name);
         if (rv != 0)
             return rv;
     }
@@ -620,7 +620,7 @@ static void verify_done(struct disk_job *job, int status, const struct err *why)
 
 static void install_failed(struct driver *d, struct err *e)
 {
-    err_wrap(e, e->code, "cannot take over the snapshot at %llu", (unsigned long long)d->incoming.index);
+    err_wrap(e, e->code, "cannot install the snapshot at %llu", (unsigned long long)d->incoming.index);
     driver_fail(d, e);
 }
 

@@ -66,7 +66,7 @@ static void log_grown(struct driver *d, uint64_t lacking)
 {
     bool grown = d->bytes_since_snapshot >= GROWN * driver_snapshot_threshold(d);
     if (grown && !d->witness.said_grown)
-        log_warn(d->env->log, "this witness's log grows: a member lacks what stands in it",
+        log_warn(d->env->log, "this witness's log is growing: a member lacks its entries",
                  "log_bytes=%llu member=%016llx", (unsigned long long)d->bytes_since_snapshot,
                  (unsigned long long)lacking);
     d->witness.said_grown = grown;
@@ -113,7 +113,7 @@ static void set_needed(struct driver *d, uint64_t member)
     const struct member *m = configuration_member(consensus_newest(d->consensus, NULL), member);
     if (m != NULL)
         log_error(d->env->log,
-                  "nobody can go on without a member that is away: it alone has what was written last. Start it",
+                  "the cluster cannot commit without a member that is down and alone has the latest entries: start it",
                   "member=%016llx name=\"%s\" address=%s", (unsigned long long)member, m->name, m->peer_address);
     else if (member == 0)
         log_info(d->env->log, "the member that was needed is back", "member=%016llx", (unsigned long long)before);

@@ -321,12 +321,12 @@ static void guest_dismiss(struct guest *g, uint64_t member)
     buf_append_char(&out, PEER_FORMAT_1);
     buf_append_char(&out, REFUSAL_KIND);
     buf_append_be64(&out, g->peer->configuration_index);
-    buf_append_str(&out, "it is no member of this cluster");
+    buf_append_str(&out, "it is not a member of this cluster");
     frame_end(&out, mark);
     struct slice bytes = buf_slice(&out);
     net_write(&g->peer->env->net, &g->conn, &bytes, 1);
     buf_release(&out);
-    log_warn(g->peer->env->log, "refused a peer connection", "from=%s member=%016llx why=\"it is no member of this cluster\"",
+    log_warn(g->peer->env->log, "refused a peer connection", "from=%s member=%016llx why=\"it is not a member of this cluster\"",
              g->conn.peer.address, (unsigned long long)member);
     g->closing = true;
     net_close(&g->peer->env->net, &g->conn, true);
@@ -370,7 +370,7 @@ static void guest_hello(struct guest *g, struct slice hello)
     char address[MEMBER_TEXT_MAX];
     if (hello.size < HELLO_BYTES || hello.data[1] != HELLO_KIND || (uint8_t)hello.data[2] > 1 ||
         !member_text(address, slice_from(hello, HELLO_BYTES))) {
-        guest_refuse(g, "its first frame is no hello");
+        guest_refuse(g, "its first frame is not a hello");
         return;
     }
     uint64_t member = be64_at(hello.data + 19);
@@ -382,7 +382,7 @@ static void guest_hello(struct guest *g, struct slice hello)
         return;
     }
     if (be64_at(hello.data + 27) != p->member_id) {
-        guest_refuse(g, "it looks for another member at this address");
+        guest_refuse(g, "it expects another member at this address");
         return;
     }
     struct link *known = link_to(p, member, false);
@@ -429,7 +429,7 @@ static void guest_on_open(struct net_conn *c)
 {
     struct guest *g = c->data;
     if (!good_name(g->peer, c))
-        guest_refuse(g, "its certificate is of the authority, but not one of a member");
+        guest_refuse(g, "its certificate is signed by the CA, but is not a member's certificate");
 }
 
 static void guest_on_read(struct net_conn *c, struct slice bytes)

@@ -241,9 +241,9 @@ int peer_message_decode(struct slice bytes, uint64_t from, uint64_t to, struct p
     struct peer_message m = {0};
     uint8_t format = take_u8(&r), kind = take_u8(&r);
     if (r.bad)
-        return err_set(reterr, ERR_CORRUPT, "a message of %zu bytes from member %016llx", bytes.size, (unsigned long long)from);
+        return err_set(reterr, ERR_CORRUPT, "malformed message of %zu bytes from member %016llx", bytes.size, (unsigned long long)from);
     if (format != PEER_FORMAT_1)
-        return err_set(reterr, ERR_FORMAT, "member %016llx sent format %u; this program knows %d", (unsigned long long)from,
+        return err_set(reterr, ERR_FORMAT, "member %016llx sent format %u; this program supports %d", (unsigned long long)from,
                        format, PEER_FORMAT_1);
     m.kind = (enum peer_kind)kind;
     bool known = take_message(&r, &m);
@@ -253,7 +253,7 @@ int peer_message_decode(struct slice bytes, uint64_t from, uint64_t to, struct p
     }
     if (!known || r.bad || r.rest.size != 0) {
         peer_message_release(&m);
-        return err_set(reterr, known ? ERR_CORRUPT : ERR_FORMAT, "member %016llx sent a message of kind %u that does not parse",
+        return err_set(reterr, known ? ERR_CORRUPT : ERR_FORMAT, "member %016llx sent a malformed message of kind %u",
                        (unsigned long long)from, kind);
     }
     *ret = m;

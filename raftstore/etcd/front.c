@@ -44,7 +44,8 @@ void etcd_fail(struct etcd_call *c, int status, const char *message)
 void etcd_malformed(struct etcd_call *c)
 {
     etcd_of(c)->limits.own[ETCD_LIMIT_BROKEN_MESSAGE]++;
-    grpc_finish(&c->grpc, GRPC_INTERNAL, SLICE("grpc: error unmarshalling request: it is no message of this method"));
+    grpc_finish(&c->grpc, GRPC_INTERNAL,
+                SLICE("grpc: error unmarshalling request: not a valid message for this method"));
 }
 
 void etcd_write_number(struct etcd_call *c, struct slice message, enum store_command_kind kind)

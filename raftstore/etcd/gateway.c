@@ -145,7 +145,7 @@ static void on_cut(struct grpc_serving *g)
     if (j->x != NULL && j->began)
         http_end(j->x, false);
     else if (j->x != NULL)
-        refuse(j->x, GRPC_UNAVAILABLE, "the answer was cut off");
+        refuse(j->x, GRPC_UNAVAILABLE, "the response was truncated");
     leave(j);
 }
 
@@ -213,7 +213,7 @@ static void ask(struct etcd_front *f, struct http_exchange *x, const struct etcd
     if (!g->over && (!j->streams || is_said))
         g->ops->message(g, message);
     if (!g->over)
-        g->ops->half_closed(g);
+        g->ops->said_all(g);
 }
 
 void etcd_call_detached(struct etcd_front *f, const char *method, struct slice message)
@@ -233,7 +233,7 @@ void etcd_front_json(struct etcd_front *f, struct http_exchange *x)
     else if (!slice_is(x->request.method, "POST"))
         http_respond(x, 405, plain, ARRAY_LEN(plain), SLICE("Method Not Allowed\n"), NULL);
     else if (f->server == NULL || x->request.peer == NULL)
-        refuse(x, GRPC_UNAVAILABLE, "this member is not there to be asked");
+        refuse(x, GRPC_UNAVAILABLE, "this member is not serving requests");
     else if (read_request(route, x->request.body, &message, &why) != 0)
         refuse(x, GRPC_INVALID_ARGUMENT, why.message);
     else

@@ -129,7 +129,7 @@ void etcd_hash(struct caller *caller, uint64_t id, const struct kv_header *h, co
         return;
     }
     if (c->asked != 0 && c->asked != h->revision) {
-        grpc_finish(&c->grpc, GRPC_UNIMPLEMENTED, SLICE("only the newest revision has a hash here"));
+        grpc_finish(&c->grpc, GRPC_UNIMPLEMENTED, SLICE("only the hash of the newest revision is available"));
         return;
     }
     struct buf *out = etcd_response_begin(c, h, &mark);

@@ -50,7 +50,7 @@ static void end(struct etcd_call *c, size_t mark)
     etcd_response_end(c, mark);
     if (grpc_unsent(&c->grpc) <= CONNECTION_PENDING_BYTES_MAX || c->caller.closing)
         return;
-    log_warn(etcd_of(c)->env->log, "closed a watch of a client that does not read", "address=%s unsent_bytes=%zu",
+    log_warn(etcd_of(c)->env->log, "closed the watch of a client that is not reading", "address=%s unsent_bytes=%zu",
              c->caller.peer->address, grpc_unsent(&c->grpc));
     c->caller.closing = true;
     etcd_of(c)->limits.own[ETCD_LIMIT_SLOW_WATCH]++;

@@ -24,7 +24,7 @@ static int read_exact(void *arg, uint64_t offset, void *bytes, size_t size, stru
     size_t got = 0;
     int status = disk_read(&r->env->disk, r->name, offset, bytes, size, &got, reterr);
     if (status == 0 && got != size)
-        return err_set(reterr, ERR_CORRUPT, "it ends at byte %llu", (unsigned long long)(offset + got));
+        return err_set(reterr, ERR_CORRUPT, "it is truncated at byte %llu", (unsigned long long)(offset + got));
     return status;
 }
 
@@ -63,7 +63,7 @@ static int check_sum(struct reading *r, uint64_t size, struct err *reterr)
     r->has_sum = status == 0;
 #ifndef FUZZING_BUILD_MODE_UNSAFE_FOR_PRODUCTION /* every checksum is right */
     if (status == 0 && memcmp(r->sum, said, sizeof said) != 0)
-        return err_set(reterr, ERR_CORRUPT, "its checksum is wrong: it was damaged or cut off");
+        return err_set(reterr, ERR_CORRUPT, "its checksum is wrong: it is damaged or truncated");
 #endif
     return status;
 }
@@ -119,7 +119,7 @@ static int take_version(struct reading *r, struct slice key, struct slice value,
 {
     struct kv kv;
     if (!read_version(key, value, &kv))
-        return err_set(reterr, ERR_CORRUPT, "what stands there is no version of a key");
+        return err_set(reterr, ERR_CORRUPT, "the record is not a valid version of a key");
     int status = r->change == NULL ? 0 : r->change->run(r->change->arg, &kv, reterr);
     if (status == 1)
         intake_pass(r->into, kv.mod_revision);
@@ -138,7 +138,7 @@ static int take_lease(struct reading *r, struct slice key, struct slice value, s
         else if (f.number == 2)
             seconds = (int64_t)f.value;
     if (in.bad)
-        return err_set(reterr, ERR_CORRUPT, "what stands there is no lease");
+        return err_set(reterr, ERR_CORRUPT, "the record is not a valid lease");
     return intake_lease(r->into, id, seconds, reterr);
 }
 
@@ -160,7 +160,7 @@ static int take_permission(struct reading *r, struct slice role, struct slice pe
         default: break;
         }
     if (in.bad || c.rights == 0 || c.rights >= AUTH_RIGHTS_END)
-        return err_set(reterr, ERR_CORRUPT, "what stands there is no role");
+        return err_set(reterr, ERR_CORRUPT, "the record is not a valid role");
     return change_auth(r, &c, reterr);
 }
 
@@ -172,7 +172,7 @@ static int take_role(struct reading *r, struct slice key, struct slice value, st
     while (status == 0 && proto_next(&in, &f))
         if (f.number == 2)
             status = take_permission(r, key, f.bytes, reterr);
-    return status != 0 || !in.bad ? status : err_set(reterr, ERR_CORRUPT, "what stands there is no role");
+    return status != 0 || !in.bad ? status : err_set(reterr, ERR_CORRUPT, "the record is not a valid role");
 }
 
 static int take_user(struct reading *r, struct slice key, struct slice value, struct err *reterr)
@@ -187,7 +187,7 @@ static int take_user(struct reading *r, struct slice key, struct slice value, st
         while (proto_next(&options, &f))
             c.no_password |= f.number == 1 && f.value != 0;
     }
-    int status = in.bad ? err_set(reterr, ERR_CORRUPT, "what stands there is no user") : change_auth(r, &c, reterr);
+    int status = in.bad ? err_set(reterr, ERR_CORRUPT, "the record is not a valid user") : change_auth(r, &c, reterr);
     for (in = proto_reader(value); status == 0 && proto_next(&in, &f);)
         if (f.number == 3)
             status =
@@ -229,7 +229,7 @@ static int take_meta(struct reading *r, struct slice key, struct slice value, st
     if (!slice_is(key, "finishedCompactRev") && !slice_is(key, "scheduledCompactRev"))
         return 0;
     if (!revision_of(value, &revision))
-        return err_set(reterr, ERR_CORRUPT, "%.*s is no revision", SLICE_ARGS(key));
+        return err_set(reterr, ERR_CORRUPT, "%.*s is not a revision", SLICE_ARGS(key));
     intake_settle(r->into, 0, revision);
     return 0;
 }
@@ -260,8 +260,8 @@ static int check_end(struct reading *r, struct bolt_source *source, bool uncheck
     if (has_sum)
         return check_sum(r, source->size, reterr);
     return err_set(reterr, ERR_INVALID,
-                   "it has no checksum, as a file that was copied from a member's folder, or one that is cut "
-                   "off: --skip-hash-check takes it all the same");
+                   "it has no checksum, so it was copied from a member's data directory or is truncated: "
+                   "--skip-hash-check accepts it anyway");
 }
 
 int etcdfile_check(struct env *env, const char *name, struct err *reterr)

@@ -28,7 +28,7 @@ static int load_file(struct disk *disk, const char *name, const char magic[8], c
     if (rv != 0)
         return err_set(reterr, rv, "%s", why.message);
     if (got < 12 || memcmp(bytes, magic, 8) != 0 || crc32c(0, bytes, got - 4) != be32_at(bytes + got - 4))
-        return err_set(reterr, ERR_CORRUPT, "the file %s of the data folder is damaged: remove it and the log, and start with --existing or --join", name);
+        return err_set(reterr, ERR_CORRUPT, "the file %s in the data directory is damaged: remove it and the log, and start with --existing or --join", name);
     *ret = slice_of(bytes + 8, got - 12);
     return 1;
 }
@@ -41,15 +41,15 @@ int identity_load(struct disk *disk, struct identity *ret, struct err *reterr)
     if (rv != 1)
         return rv;
     if (body.size != IDENTITY_BYTES - 12)
-        return err_set(reterr, ERR_CORRUPT, "the file " IDENTITY_NAME " of the data folder has %zu bytes", body.size);
+        return err_set(reterr, ERR_CORRUPT, "the file " IDENTITY_NAME " in the data directory has %zu bytes", body.size);
     if (body.data[0] != FORMAT)
-        return err_set(reterr, ERR_FORMAT, "the file " IDENTITY_NAME " has format %d; this program knows %d",
+        return err_set(reterr, ERR_FORMAT, "the file " IDENTITY_NAME " has format %d; this program supports %d",
                        (uint8_t)body.data[0], FORMAT);
     *ret = (struct identity){.damaged = (uint8_t)body.data[1], .setting_aside = body.data[2] == 1, .witness = body.data[3] == 1,
                              .member_id = be64_at(body.data + 20), .replaces = be64_at(body.data + 28),
                              .named_id = be64_at(body.data + 36)};
     memcpy(ret->cluster_id, body.data + 4, 16);
-    return ret->member_id != 0 ? 1 : err_set(reterr, ERR_CORRUPT, "the file " IDENTITY_NAME " names no member");
+    return ret->member_id != 0 ? 1 : err_set(reterr, ERR_CORRUPT, "the file " IDENTITY_NAME " has no member ID");
 }
 
 void identity_members_load(struct disk *disk, struct configuration *ret)

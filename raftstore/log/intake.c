@@ -53,15 +53,15 @@ static int refuse(struct err *reterr, const struct kv *kv, int status, const cha
 int intake_version(struct intake *t, const struct kv *kv, struct err *reterr)
 {
     if (kv->key.size == 0 || kv->mod_revision < mvcc_revision(t->mvcc))
-        return refuse(reterr, kv, ERR_CORRUPT, "is not behind the one before it");
+        return refuse(reterr, kv, ERR_CORRUPT, "is out of order");
     if (kv->key.size + kv->value.size > KV_REQUEST_BYTES_MAX)
-        return refuse(reterr, kv, ERR_TOO_LARGE, "has more bytes than this store keeps under one key (2 MiB)");
+        return refuse(reterr, kv, ERR_TOO_LARGE, "exceeds this store's size limit for one key (2 MiB)");
     struct version *older = tree_get(t->mvcc->tree.root, kv->key);
     if (older != NULL && older->mod_revision >= kv->mod_revision)
-        return refuse(reterr, kv, ERR_CORRUPT, "is there twice");
+        return refuse(reterr, kv, ERR_CORRUPT, "appears twice");
     if (kv->version < 0 || kv->version >= (int64_t)1 << 39 ||
         (kv->version > 0 && (kv->create_revision < 1 || kv->create_revision > kv->mod_revision)))
-        return refuse(reterr, kv, ERR_CORRUPT, "says of itself what cannot be");
+        return refuse(reterr, kv, ERR_CORRUPT, "has inconsistent metadata");
     version_put(t->mvcc, version_new(t->mvcc, kv, older));
     t->mvcc->revision = kv->mod_revision;
     pack(t, kv);

@@ -69,7 +69,7 @@ static int parse_header(const char at[HEADER_BYTES], struct snapfile_info *ret, 
     if (be64_at(at) != HEADER_MAGIC || crc32c(0, at, HEADER_BYTES - 4) != be32_at(at + HEADER_BYTES - 4))
         return err_set(reterr, ERR_CORRUPT, "its header is damaged");
     if (at[8] != SNAPFILE_FORMAT)
-        return err_set(reterr, ERR_FORMAT, "its format is %d; this program knows %d", (uint8_t)at[8], SNAPFILE_FORMAT);
+        return err_set(reterr, ERR_FORMAT, "its format is %d; this program supports %d", (uint8_t)at[8], SNAPFILE_FORMAT);
     *ret = (struct snapfile_info){
         .file_id = be64_at(at + 32),
         .index = be64_at(at + 40),
@@ -79,7 +79,7 @@ static int parse_header(const char at[HEADER_BYTES], struct snapfile_info *ret, 
     memcpy(ret->cluster_id, at + 16, 16);
     uint32_t size = be32_at(at + CONFIGURATION_AT);
     if (ret->index == 0 || ret->term == 0 || size > CONFIGURATION_BYTES_MAX)
-        return err_set(reterr, ERR_CORRUPT, "its header makes no sense");
+        return err_set(reterr, ERR_CORRUPT, "its header is invalid");
     return configuration_decode(slice_of(at + CONFIGURATION_AT + 4, size), &ret->configuration, reterr);
 }
 
@@ -279,7 +279,7 @@ static int read_exact(struct snapfile_reader *r, uint64_t offset, void *bytes, s
     size_t got;
     int rv = disk_read(&r->env->disk, r->name, offset, bytes, size, &got, reterr);
     if (rv == 0 && got != size)
-        rv = err_set(reterr, ERR_CORRUPT, "it ends at byte %llu", (unsigned long long)(offset + got));
+        rv = err_set(reterr, ERR_CORRUPT, "it is truncated at byte %llu", (unsigned long long)(offset + got));
     return rv;
 }
 
@@ -313,7 +313,7 @@ static int read_footer(struct snapfile_reader *r, const char at[FOOTER_BYTES], s
     if (crc32c(0, at, FOOTER_BYTES - 4) != be32_at(at + FOOTER_BYTES - 4) || be32_at(at + 4) != r->crc ||
         be64_at(at + 8) != r->pieces || be64_at(at + 16) != r->info.state_bytes ||
         r->offset + FOOTER_BYTES != r->info.file_bytes)
-        return err_set(reterr, ERR_CORRUPT, "its footer does not fit what stands before it");
+        return err_set(reterr, ERR_CORRUPT, "its footer does not match its contents");
     r->info.hash = be64_at(at + 24);
     r->finished = true;
     return 0;
@@ -367,8 +367,7 @@ int snapfile_check_state(const struct snapfile_reader *r, struct machine machine
 {
     if (machine.ops->hash(machine.impl) == r->info.hash)
         return 0;
-    return err_set(reterr, ERR_CORRUPT, "snapshot %s: the state restored from it has another hash than the one saved; "
-                   "a member must rejoin with an empty data folder", r->name);
+    return err_set(reterr, ERR_CORRUPT, "snapshot %s: the restored state does not match the saved hash; the member must rejoin with an empty data directory", r->name);
 }
 
 /* The next pieces of a file, read, checked and decompressed while those before them are worked on. */

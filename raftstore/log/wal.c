@@ -178,7 +178,7 @@ int wal_entries(struct wal *w, uint64_t index, size_t n, size_t bytes_max, struc
         return err_set(reterr, ERR_COMPACTED, "entry %llu is compacted; the log begins at %llu",
                        (unsigned long long)index, (unsigned long long)w->base_index + 1);
     if (index > wal_last_index(w))
-        return err_set(reterr, ERR_NOT_FOUND, "entry %llu is not there; the log ends at %llu",
+        return err_set(reterr, ERR_NOT_FOUND, "entry %llu does not exist; the log ends at %llu",
                        (unsigned long long)index, (unsigned long long)wal_last_index(w));
     for (; count < n && index + count <= wal_last_index(w); count++) {
         struct wal_slot *s = wal_slot_at(w, index + count);

@@ -87,7 +87,7 @@ static int read_whole(struct wal_recovery *r, const struct found *f, uint64_t *r
         size_t got;
         int rv = disk_read(&r->wal->env->disk, name, at, into, want, &got, reterr);
         if (rv == 0 && got != want)
-            rv = err_set(reterr, ERR_IO, "%s gave %llu of %llu bytes", name, (unsigned long long)(at + got),
+            rv = err_set(reterr, ERR_IO, "%s: read only %llu of %llu bytes", name, (unsigned long long)(at + got),
                          (unsigned long long)f->size);
         if (rv != 0)
             return rv;
@@ -120,7 +120,7 @@ static int read_header(struct wal *w, struct found *f, struct err *reterr)
     if (f->kind == 1 && f->header.number != f->number)
         f->kind = ERR_CORRUPT;
     if (f->kind == 1 && memcmp(f->header.cluster_id, w->options.cluster_id, 16) != 0)
-        return err_set(reterr, ERR_IDENTITY, "%s belongs to another cluster; give this member its own data folder", name);
+        return err_set(reterr, ERR_IDENTITY, "%s belongs to another cluster; give this member its own data directory", name);
     if (f->kind == 1 && f->header.member_id != w->options.member_id)
         return err_set(reterr, ERR_IDENTITY, "%s belongs to member %016llx; this is member %016llx", name,
                        (unsigned long long)f->header.member_id, (unsigned long long)w->options.member_id);
@@ -237,7 +237,7 @@ static int replay_segment(struct wal_recovery *r, const struct found *f, uint64_
     }
     bool last = *end == 0;
     if (rv != 0 || (!last && at != limit) || (last && !torn_tail(w, f, bytes, at, written)))
-        rv = err_set(reterr, ERR_CORRUPT, "%s is damaged at byte %llu; this member must rejoin with an empty data folder",
+        rv = err_set(reterr, ERR_CORRUPT, "%s is damaged at byte %llu; this member must rejoin with an empty data directory",
                      name, (unsigned long long)at);
     r->tail_cut = rv == 0 && last && !blank_from(bytes, at, written);
     *end = at;
@@ -249,8 +249,7 @@ static int check_chain(const struct wal *w, const struct found *f, uint64_t end,
     const struct wal_header *h = &f->header;
     if (h->first_sequence != w->sequence || h->previous_crc != w->crc || h->previous_end != end ||
         (!h->reset && h->first_index != w->written_index + 1))
-        return err_set(reterr, ERR_CORRUPT, "segment %llu does not continue the one before it; this member must rejoin "
-                       "with an empty data folder", (unsigned long long)f->number);
+        return err_set(reterr, ERR_CORRUPT, "segment %llu does not continue the previous one; this member must rejoin with an empty data directory", (unsigned long long)f->number);
     return 0;
 }
 

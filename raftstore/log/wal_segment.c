@@ -65,7 +65,7 @@ int wal_header_decode(const char block[WAL_BLOCK_BYTES], struct wal_header *ret,
     if (be64_at(block) != SEGMENT_MAGIC || be32_at(block + HEADER_BYTES - 4) != crc32c(0, block, HEADER_BYTES - 4))
         return err_set(reterr, ERR_CORRUPT, "its header is damaged");
     if (block[8] != WAL_FORMAT_1)
-        return err_set(reterr, ERR_FORMAT, "its format is %d; this program knows %d", (uint8_t)block[8], WAL_FORMAT_1);
+        return err_set(reterr, ERR_FORMAT, "its format is %d; this program supports %d", (uint8_t)block[8], WAL_FORMAT_1);
     *ret = (struct wal_header){
         .member_id = be64_at(block + 32),
         .nonce = be64_at(block + 40),

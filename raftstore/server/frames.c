@@ -99,7 +99,7 @@ static void conn_flush(struct connection *c)
         return;
     if (too_slow(c)) {
         f->metrics.slow_closed++;
-        log_warn(f->options.env->log, "closed a client that does not read", "address=%s unsent_bytes=%zu", c->net.peer.address,
+        log_warn(f->options.env->log, "closed the connection of a client that is not reading", "address=%s unsent_bytes=%zu", c->net.peer.address,
                  conn_unsent(c));
         conn_close(c, false);
         return;
@@ -410,7 +410,7 @@ static void on_leases(struct connection *c, uint64_t id, struct unpack *u)
     if (unpack_done(u))
         serve_leases(&c->caller, id, lease, with_keys);
     else
-        malformed(c, id, "malformed request about leases");
+        malformed(c, id, "malformed lease request");
 }
 
 static void on_members(struct connection *c, uint64_t id, struct unpack *u)
@@ -419,7 +419,7 @@ static void on_members(struct connection *c, uint64_t id, struct unpack *u)
     if (!u->bad)
         serve_members(&c->caller, id, serializable);
     else
-        malformed(c, id, "malformed request for the members");
+        malformed(c, id, "malformed member list request");
 }
 
 static void on_member(struct connection *c, uint64_t id, struct unpack *u)
@@ -428,7 +428,7 @@ static void on_member(struct connection *c, uint64_t id, struct unpack *u)
     if (member_request_decode(u, &m))
         serve_member(&c->caller, id, &m);
     else
-        malformed(c, id, "malformed request about members");
+        malformed(c, id, "malformed membership request");
 }
 
 static void on_snapshot(struct connection *c, uint64_t id, struct unpack *u)
@@ -437,7 +437,7 @@ static void on_snapshot(struct connection *c, uint64_t id, struct unpack *u)
     if (!u->bad)
         serve_snapshot(&c->caller, id, number);
     else
-        malformed(c, id, "malformed request for a snapshot");
+        malformed(c, id, "malformed snapshot request");
 }
 
 /* --- frames in: watches --- */
@@ -487,7 +487,7 @@ static void on_call(struct connection *c, const struct frame_row *row, struct un
 static void on_frame(struct connection *c, struct slice payload)
 {
     if (payload.size < 2 || payload.data[0] != STORE_WIRE_FORMAT) {
-        refuse(&c->caller, ERR_FORMAT, "unknown format of a frame: this member speaks format 1");
+        refuse(&c->caller, ERR_FORMAT, "unknown frame format: this member supports format 1");
         return;
     }
     uint8_t type = (uint8_t)payload.data[1];
@@ -495,9 +495,9 @@ static void on_frame(struct connection *c, struct slice payload)
     struct unpack u = unpack_of(slice_from(payload, 2));
     c->frames->metrics.requests_total++;
     if (!c->welcomed && type != STORE_HELLO)
-        refuse(&c->caller, ERR_INVALID, "a hello must come first");
+        refuse(&c->caller, ERR_INVALID, "the first frame must be a hello");
     else if (row == NULL || (row->call == NULL && row->serve == NULL))
-        refuse(&c->caller, ERR_INVALID, "unknown type of a frame");
+        refuse(&c->caller, ERR_INVALID, "unknown frame type");
     else if (row->call != NULL)
         on_call(c, row, &u);
     else

@@ -164,7 +164,7 @@ int http_keys_render(struct mvcc *m, struct slice path, bool recursive, struct b
     }
     struct slice cause = path.size == 0 ? SLICE("/") : path;
     if (status == ERR_TOO_LARGE)
-        return http_keys_error(out, 413, 400, "Too much below this path: ask for a longer one", cause, mvcc_revision(m));
+        return http_keys_error(out, 413, 400, "Too many keys under this path: request a longer one", cause, mvcc_revision(m));
     if (path.size == 0) { /* an empty store has a root all the same */
         buf_reset(out);
         buf_printf(out, "%s{\"key\":\"/\",\"dir\":true,\"nodes\":[],\"modifiedIndex\":0,\"createdIndex\":0}}\n", head);
@@ -223,7 +223,7 @@ static void round_done(struct read_index *round, int status)
     if (k->x != NULL && status == 0)
         answer(k->options, k->x, k->recursive);
     else if (k->x != NULL)
-        refuse(k->options, k->x, 503, 301, "During Leader Election", "no leader answered; serializable=true reads this member as it is");
+        refuse(k->options, k->x, 503, 301, "During Leader Election", "no leader responded; serializable=true reads this member's local state");
     mem_free(k);
 }
 
@@ -243,12 +243,12 @@ void http_keys(const struct http_keys_options *o, struct http_exchange *x)
 {
     bool recursive, serializable, wait;
     if (!slice_is(x->request.method, "GET")) {
-        refuse(o, x, 405, 107, "This view is read-only", "GET is all it takes");
+        refuse(o, x, 405, 107, "This view is read-only", "only GET is supported");
         return;
     }
     if (!read_flag(x->request.query, "recursive", &recursive) || !read_flag(x->request.query, "serializable", &serializable) ||
         !read_flag(x->request.query, "wait", &wait) || wait) {
-        refuse(o, x, 400, 209, "Invalid field", "recursive and serializable are true or false; there is no wait");
+        refuse(o, x, 400, 209, "Invalid field", "recursive and serializable must be true or false; wait is not supported");
         return;
     }
     if (serializable) {

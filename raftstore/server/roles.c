@@ -55,11 +55,11 @@ int roles_parse(struct slice text, struct roles **ret, struct err *reterr)
     struct roles *r = NEW(struct roles);
     buf_append_slice(&r->text, text);
     struct slice rest = buf_slice(&r->text);
-    int status = rest.size > 0 ? 0 : err_set(reterr, ERR_BAD_REQUEST, "roles: WHO=RIGHT[:PREFIX],… is wanted");
+    int status = rest.size > 0 ? 0 : err_set(reterr, ERR_BAD_REQUEST, "roles: expected WHO=RIGHT[:PREFIX],…");
     while (status == 0 && rest.size > 0) {
         struct slice item = slice_cut(&rest, ','), right = item, who = slice_cut(&right, '=');
         if (r->count == ROLES_MAX)
-            status = err_set(reterr, ERR_BAD_REQUEST, "roles: at most %d are possible", ROLES_MAX);
+            status = err_set(reterr, ERR_BAD_REQUEST, "roles: the maximum is %d", ROLES_MAX);
         else if (!parse_who(who, &r->roles[r->count]) || !parse_right(right, &r->roles[r->count]))
             status = err_set(reterr, ERR_BAD_REQUEST, "roles: \"%.*s\" is not WHO=RIGHT[:PREFIX]: WHO is cn:NAME, o:NAME or *; RIGHT is read, "
                              "write, readwrite (these with a prefix), maintenance, member or all", (int)MIN(item.size, (size_t)100), item.data);

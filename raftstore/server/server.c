@@ -109,7 +109,7 @@ bool caller_admits(struct caller *c, uint64_t id, unsigned rights)
 {
     bool room = c->call_count < CONNECTION_CALLS_MAX, allowed = may_any(c, rights);
     if (!room)
-        caller_refuse(c, id, STORE_TOO_MANY_REQUESTS, "too many under way on this connection");
+        caller_refuse(c, id, STORE_TOO_MANY_REQUESTS, "too many requests in flight on this connection");
     else if (!allowed)
         caller_refuse(c, id, STORE_PERMISSION_DENIED, "this certificate's roles do not allow it");
     return room && allowed;
@@ -118,7 +118,7 @@ bool caller_admits(struct caller *c, uint64_t id, unsigned rights)
 /* The client goes to another of its endpoints, with all that it has under way; a status it may ask for. */
 bool caller_served(struct caller *c, uint64_t id)
 {
-    static const char why[] = "this member is a witness: it keeps no state and serves no clients; name the other members' addresses, too";
+    static const char why[] = "this member is a witness, which holds no state and serves no clients: add the other members' addresses to the endpoints";
 #ifdef PLANT_WITNESS_READS
     return true;
 #endif

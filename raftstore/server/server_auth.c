@@ -263,8 +263,8 @@ static void answer_token(struct password *p)
     struct kv_header h = server_header(p->server);
     struct buf token = {0};
     if (!p->fits)
-        log_warn(p->server->env->log, "a wrong password", "user=\"%.*s\" address=%s", SLICE_ARGS(buf_slice(&p->user)),
-                 c->peer == NULL ? "" : c->peer->address);
+        log_warn(p->server->env->log, "authentication failed: wrong password", "user=\"%.*s\" address=%s",
+                 SLICE_ARGS(buf_slice(&p->user)), c->peer == NULL ? "" : c->peer->address);
     if (!p->fits || u == NULL || u->since != p->since || !auth_of(c)->enabled) {
         caller_refuse(c, p->id, STORE_AUTH_FAILED, "");
         return;

@@ -206,7 +206,7 @@ static void read_answer(struct read *r)
     } else if (!paged) {
         send_whole(r, result);
     } else if (!mvcc_hold(m, at, &r->hold)) {
-        read_refuse(r, STORE_TOO_MANY_REQUESTS, "too many long answers under way on this member");
+        read_refuse(r, STORE_TOO_MANY_REQUESTS, "too many large responses in flight on this member");
     } else {
         r->holding = true;
         r->measuring = r->caller->front->measure != NULL;
@@ -259,7 +259,7 @@ void reads_restored(struct server *s)
         if (!r->holding) /* it has not begun */
             continue;
         r->holding = false; /* the store that was held is gone */
-        read_fail(r, ERR_UNAVAILABLE, "this member has just taken over a snapshot: ask again");
+        read_fail(r, ERR_UNAVAILABLE, "this member has just installed a snapshot: retry");
     }
 }
 
@@ -340,9 +340,9 @@ void reads_tick(struct server *s)
         else if (may_answer_now(r))
             read_answer_soon(r);
         else if (leaderless && !r->is_ask)
-            read_refuse(r, STORE_NO_LEADER, "this member knows none, ask another");
+            read_refuse(r, STORE_NO_LEADER, "this member knows of no leader, try another member");
         else if (r->deadline_ms < now && !r->is_ask)
-            read_refuse(r, STORE_TIMED_OUT, "no leader answered in time");
+            read_refuse(r, STORE_TIMED_OUT, "no leader responded in time");
         else
             read_start(r);
     }

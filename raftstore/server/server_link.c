@@ -99,7 +99,7 @@ static void on_member(struct server *s, uint64_t from, struct unpack *u)
     if (!u->bad && member_request_decode(u, &m))
         serve_member(c, id, &m);
     else
-        caller_error(c, id, ERR_INVALID, "malformed request about members");
+        caller_error(c, id, ERR_INVALID, "malformed membership request");
 }
 
 /* The member that passed it on answers its client from its own apply; only a refusal goes back. */
@@ -108,7 +108,7 @@ static void on_forward(struct server *s, uint64_t from, struct unpack *u)
     struct slice bytes = u->in;
     struct store_command command;
     if (!command_decode(u, &command)) {
-        log_warn(s->env->log, "a member passed on a malformed write", "member=%016llx", (unsigned long long)from);
+        log_warn(s->env->log, "a member forwarded a malformed write", "member=%016llx", (unsigned long long)from);
         return;
     }
     int status = serve_forwarded(s, slice_of(bytes.data, bytes.size - u->in.size));
@@ -157,7 +157,7 @@ static void on_verdict(struct server *s, uint64_t from, struct unpack *u)
     bool guilty = unpack_bool(u);
     (void)from;
     if (unpack_done(u) && guilty)
-        server_quarantine(s, "the leader and a majority have another state");
+        server_quarantine(s, "the state differs from that of the leader and a majority");
 }
 
 void server_passed(struct server *s, uint64_t from, struct slice bytes)
@@ -173,7 +173,7 @@ void server_passed(struct server *s, uint64_t from, struct slice bytes)
     if (type < ARRAY_LEN(rows) && rows[type] != NULL)
         rows[type](s, from, &u);
     else /* another version's: writes are sent again and in the end refused */
-        log_warn(s->env->log, "a member says what this program does not know", "member=%016llx", (unsigned long long)from);
+        log_warn(s->env->log, "a member sent an unknown message", "member=%016llx", (unsigned long long)from);
 }
 
 void server_peer_lost(struct server *s, uint64_t member)

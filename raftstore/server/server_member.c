@@ -118,8 +118,7 @@ static int witness_checked(const struct member_call *k, const struct configurati
         const struct member *m = &c->members[i];
         if (m->id != s->options.member_id && m->id != k->member.replaces && m->id != k->member.id &&
             (consensus->formats == NULL || consensus->formats(consensus->impl, m->id) < FORMATS_WITNESS))
-            return err_set(reterr, ERR_CONFLICT, "member %016llx (%s, %s) runs a version that knows no witness, or is not connected: "
-                           "upgrade and start it first", (unsigned long long)m->id, m->name[0] != '\0' ? m->name : "without a name",
+            return err_set(reterr, ERR_CONFLICT, "member %016llx (%s, %s) is not connected, or its version does not support witnesses: upgrade and start it first", (unsigned long long)m->id, m->name[0] != '\0' ? m->name : "without a name",
                            m->peer_address);
     }
     return 0;
@@ -230,7 +229,7 @@ static void pass_on(struct member_call *k)
     struct server *s = k->server;
     struct buf values = {0};
     if (k->request.witness && !leader_knows_witnesses(s)) {
-        call_fail(k, ERR_CONFLICT, "the leader runs a version that knows no witness: upgrade it first");
+        call_fail(k, ERR_CONFLICT, "the leader's version does not support witnesses: upgrade it first");
         return;
     }
     pack_uint(&values, k->link_id);
@@ -286,13 +285,13 @@ static void drive(struct member_call *k)
     if (k->proposing)
         return;
     if (k->deadline_ms < server_now_ms(s)) {
-        call_fail(k, ERR_UNAVAILABLE, "no leader took the change of membership in time; list the members to see whether it happened");
+        call_fail(k, ERR_UNAVAILABLE, "no leader accepted the membership change in time; list the members to see whether it happened");
         return;
     }
     if (server_leads(s))
         lead(k);
     else if (k->caller->member_id != 0) /* who passed it to us knows the leader, or will */
-        call_fail(k, ERR_NOT_LEADER, "this member does not lead");
+        call_fail(k, ERR_NOT_LEADER, "this member is not the leader");
     else if (!k->sent)
         pass_on(k);
 }
@@ -356,7 +355,7 @@ static bool may_change(struct caller *c, uint64_t id, const struct member_reques
     struct err why;
     int status = caller_is_root(c, &why);
     if (status == 0 && from != NULL && from->witness && apply_auth(s->options.apply)->enabled)
-        status = err_set(&why, ERR_UNAVAILABLE, "a witness has passed it on, which knows no users: ask another member");
+        status = err_set(&why, ERR_UNAVAILABLE, "the request was forwarded by a witness, which cannot authenticate users: use another member");
     if (status == 0 || (m->verb == MEMBER_ADD && s->options.roles != NULL && c->peer != NULL && caller_may(c, ROLE_MEMBER, NULL)))
         return true;
     if (m->verb == MEMBER_ADD && configuration_member(members, m->id) != NULL) {
@@ -384,7 +383,7 @@ void serve_member(struct caller *c, uint64_t id, const struct member_request *m)
         return;
     struct member_call *k = call_new(c, id, m);
     if (c->server->member_call_count > MEMBER_REQUESTS_MAX)
-        call_fail(k, ERR_BUSY, "too many changes of membership are waiting on this member");
+        call_fail(k, ERR_BUSY, "too many membership changes are waiting on this member");
     else if (!take_texts(k))
         call_fail(k, (member_refuse(MEMBER_BAD_ADDRESS, &why)), why.message);
     else if (m->new_address && address_taken(k))

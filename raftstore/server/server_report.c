@@ -63,15 +63,14 @@ static void hand_over(struct server *s)
     if (!server_leads(s) || s->options.consensus.transfer == NULL)
         return;
     if (s->options.consensus.transfer(s->options.consensus.impl, 0, &why) != 0)
-        log_warn(s->env->log, "a quarantined leader cannot hand over", "why=\"%s\"", why.message);
+        log_warn(s->env->log, "a quarantined leader cannot transfer leadership", "why=\"%s\"", why.message);
 }
 
 int server_trusted(const struct server *s, struct err *reterr)
 {
     if (!s->quarantined)
         return 0;
-    return store_err(reterr, STORE_STATE_CORRUPT, "this member's state is damaged, or differs from that of the others: restart it; if "
-                     "it comes to this again, test its memory, empty its data folder and let it rejoin");
+    return store_err(reterr, STORE_STATE_CORRUPT, "this member's state is damaged or differs from the other members': restart it; if this happens again, test its memory, empty its data directory and let it rejoin");
 }
 
 void server_quarantine(struct server *s, const char *why)
@@ -80,7 +79,7 @@ void server_quarantine(struct server *s, const char *why)
     if (s->quarantined)
         return;
     s->quarantined = true;
-    log_error(s->env->log, "this member's state is not to be trusted: it is quarantined and answers no client until it is restarted",
+    log_error(s->env->log, "this member's state cannot be trusted: it is quarantined and serves no clients until it is restarted",
               "member=%016llx why=\"%s\"", (unsigned long long)s->options.member_id, why);
     hand_over(s);
     int status = server_trusted(s, &refusal);
@@ -134,7 +133,7 @@ static bool judge(struct server *s, const struct member_report *r)
     if (voters_agreeing(s, r, true) >= majority)
         return true;
     if (voters_agreeing(s, r, false) >= majority)
-        server_quarantine(s, "a majority of the others has another state than this leader");
+        server_quarantine(s, "this leader's state differs from that of a majority");
     return false;
 }
 
@@ -143,7 +142,7 @@ bool serve_report(struct server *s, uint64_t member, bool low, uint64_t index, u
     uint64_t own;
     struct member_report *r = report_of(s, member);
     if (low != r->low)
-        log_warn(s->env->log, low ? "a member's disk is nearly full" : "a member's disk has room again", "member=%016llx",
+        log_warn(s->env->log, low ? "a member's disk is nearly full" : "a member's disk has free space again", "member=%016llx",
                  (unsigned long long)member);
     r->low = low;
     r->formats = formats;
@@ -227,7 +226,7 @@ void scrub_tick(struct server *s)
     s->scrub.running = true;
     if (apply_scrub(s->options.apply, step, &whole, &why) != 0) {
         s->metrics.scrub_failures++;
-        log_error(s->env->log, "the state does not give its own hash", "member=%016llx revision=%lld why=\"%s\"",
+        log_error(s->env->log, "the state does not match its hash", "member=%016llx revision=%lld why=\"%s\"",
                   (unsigned long long)s->options.member_id, (long long)mvcc_revision(server_store(s)), why.message);
         server_quarantine(s, why.message);
     } else if (whole) {

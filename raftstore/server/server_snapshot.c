@@ -69,7 +69,7 @@ void snapshot_streams_tick(struct server *s)
             continue;
         stream_free(t);
         if (waiting != NULL)
-            caller_error(waiting, id, ERR_TIMEOUT, "the snapshot was not read for too long: begin again");
+            caller_error(waiting, id, ERR_TIMEOUT, "the snapshot download was idle for too long: start again");
     }
 }
 
@@ -146,7 +146,7 @@ static struct snapshot_stream *begin(struct caller *c, uint64_t id, bool for_etc
     if (c->snapshot != NULL && !c->snapshot->working)
         stream_free(c->snapshot); /* the client has begun again */
     if (c->snapshot != NULL || c->server->snapshot_count >= SERVER_SNAPSHOTS_MAX) {
-        caller_error(c, id, ERR_BUSY, "as many snapshots as possible are being read from this member");
+        caller_error(c, id, ERR_BUSY, "too many snapshots are being downloaded from this member");
         return NULL;
     }
     if (describe(c->server, &info) != 0 && !for_etcd) { /* clients of etcd would try again and again; an empty store is one, too */
@@ -162,7 +162,7 @@ void serve_snapshot(struct caller *c, uint64_t id, uint64_t number)
     if (!caller_served(c, id) || !caller_admits(c, id, ROLE_MAINTENANCE) || !caller_root(c, id)) /* it is every key there is */
         return;
     if (number > 0 && (t == NULL || t->working || t->next != number)) {
-        caller_error(c, id, ERR_NOT_FOUND, "the snapshot that was being read is gone: the connection was lost or slept; begin again");
+        caller_error(c, id, ERR_NOT_FOUND, "the snapshot download was canceled, because its connection was lost or idle: start again");
         return;
     }
     if (number == 0 && (t = begin(c, id, false)) == NULL)

@@ -36,14 +36,14 @@ void space_tick(struct server *s)
     s->space.admitted_bytes = 0;
     int status = disk_space(&s->env->disk, &space, &why);
     if (status != 0) { /* what it was stays; a disk that is really gone ends the process at the next write */
-        log_warn(s->env->log, "the disk does not say how full it is", "why=\"%s\"", why.message);
+        log_warn(s->env->log, "cannot get the disk's free space", "why=\"%s\"", why.message);
         return;
     }
     if (s->options.space_floor_bytes == 0)
         s->options.space_floor_bytes = server_space_floor(space.total_bytes);
     bool low = space.free_bytes < bytes_needed(s);
     if (low != s->space.low)
-        log_warn(s->env->log, low ? "the disk is nearly full: writes are refused" : "the disk has room again: writes are taken",
+        log_warn(s->env->log, low ? "the disk is nearly full: writes are refused" : "the disk has free space again: writes are accepted",
                  "free_bytes=%llu floor_bytes=%llu", (unsigned long long)space.free_bytes,
                  (unsigned long long)s->options.space_floor_bytes);
     s->space.low = low;
@@ -84,11 +84,10 @@ static int room(struct server *s, struct err *reterr)
     uint64_t bytes = mvcc_bytes(server_store(s));
     size_t silent, voters, low = reports_low(s, &silent, &voters);
     if (s->space.low)
-        return store_err(reterr, STORE_NO_SPACE, "the leader's disk has %llu bytes free, but a snapshot and the floor of %llu "
-                         "need %llu: free some, or delete keys and compact", (unsigned long long)s->space.free_bytes,
+        return store_err(reterr, STORE_NO_SPACE, "the leader's disk has %llu bytes free, but a snapshot and the floor of %llu need %llu: free disk space, or delete keys and compact", (unsigned long long)s->space.free_bytes,
                          (unsigned long long)s->options.space_floor_bytes, (unsigned long long)bytes_needed(s));
     if (low > 0 && voters - low - silent < voters / 2 + 1)
-        return store_err(reterr, STORE_NO_SPACE, "the disks of %zu of %zu members are below their floor, and %zu are not there", low,
+        return store_err(reterr, STORE_NO_SPACE, "the disks of %zu of %zu members are below their free space floor, and %zu members do not respond", low,
                          voters, silent);
     if (s->options.quota_bytes != 0 && bytes > s->options.quota_bytes)
         return store_err(reterr, STORE_NO_SPACE, "the state has %llu bytes, more than the quota of %llu: delete keys and compact",

@@ -134,7 +134,7 @@ static int watch_check(struct caller *c, uint64_t id, const struct kv_span *span
     if (find_watch(c, id) != NULL)
         return err_set(reterr, ERR_INVALID, "watch: the id %llu is in use on this connection", (unsigned long long)id);
     if (c->watch_count >= CONNECTION_WATCHES_MAX)
-        return store_err(reterr, STORE_TOO_MANY_REQUESTS, "%d watches on this connection, and no more are allowed", CONNECTION_WATCHES_MAX);
+        return store_err(reterr, STORE_TOO_MANY_REQUESTS, "this connection has reached the limit of %d watches", CONNECTION_WATCHES_MAX);
     return 0;
 }
 

@@ -169,8 +169,7 @@ static struct write *write_new(struct server *s, const struct store_command *com
 
 static int knows_no_users(struct err *reterr)
 {
-    (void)store_err(reterr, STORE_NOT_CAPABLE, "a member runs a version that knows no users, or is not connected to the leader: "
-                                               "upgrade and start it first");
+    (void)store_err(reterr, STORE_NOT_CAPABLE, "a member is not connected to the leader, or its version does not support users: upgrade and start it first");
     return ERR_FORMAT; /* nobody is to try at once again */
 }
 
@@ -289,16 +288,16 @@ void write_bounced(struct server *s, const uint8_t *client, uint64_t sequence, i
     if (w->caller != NULL && status == ERR_FORMAT)
         caller_error(w->caller, w->id, knows_no_users(&why), why.message);
     else if (w->caller != NULL)
-        caller_refuse(w->caller, w->id, STORE_NO_SPACE, "the leader has no room, or too many members have none");
+        caller_refuse(w->caller, w->id, STORE_NO_SPACE, "the leader, or too many members, lack free disk space");
     write_drop(s, w);
 }
 
 static void give_up(struct server *s, struct write *w, bool leaderless)
 {
     if (w->caller != NULL && leaderless)
-        caller_refuse(w->caller, w->id, STORE_NO_LEADER, "this member knows none, ask another; the write may still happen");
+        caller_refuse(w->caller, w->id, STORE_NO_LEADER, "this member knows of no leader, try another member; the write may still happen");
     else if (w->caller != NULL)
-        caller_refuse(w->caller, w->id, STORE_TIMED_OUT, "no leader took the write in time; it may still happen");
+        caller_refuse(w->caller, w->id, STORE_TIMED_OUT, "no leader accepted the write in time; it may still happen");
     write_drop(s, w);
 }
 
@@ -341,7 +340,7 @@ void server_result(struct server *s, const struct store_command *c, struct slice
     struct store_result head;
     bool lost = w->doubtful && result_decode(&u, &head) && head.status == ERR_OUTCOME_UNKNOWN;
     if (w->caller != NULL && lost)
-        caller_error(w->caller, w->id, ERR_UNAVAILABLE, "the outcome was skipped over with a snapshot: ask again");
+        caller_error(w->caller, w->id, ERR_UNAVAILABLE, "the write's result was lost when a snapshot was installed: retry");
     else if (w->caller != NULL)
         written(w, result);
     write_drop(s, w);

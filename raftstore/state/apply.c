@@ -443,7 +443,7 @@ static void apply_entry(void *machine, uint64_t index, uint64_t term, struct sli
     (void)term;
     /* Committed by a quorum, so it cannot be refused; and what it does must not be guessed. */
     if (!entry_open(data, &stamp, &u))
-        PANIC("log entry %llu has format %u, but this version knows only those up to %u: run a newer one on this member",
+        PANIC("log entry %llu has format %u, but this version supports only formats up to %u: upgrade this member",
               (unsigned long long)index, data.size == 0 ? 0u : (unsigned)(uint8_t)data.data[0], FORMAT_ENTRY_AUTH);
     a->cluster_time_ms = MAX(a->cluster_time_ms, stamp);
     sessions_expire(&a->sessions, a->cluster_time_ms);
@@ -561,7 +561,7 @@ static void apply_unpin(void *machine, void *pin)
 static int restore_head(struct apply_restore *r, struct slice piece, struct err *reterr)
 {
     if (r->head.size == 0 && (piece.size < HEAD_PREFIX_BYTES || (piece.data[0] != FORMAT_STATE && piece.data[0] != FORMAT_STATE_AUTH)))
-        return err_set(reterr, ERR_FORMAT, "snapshot of the store has format %u, but this version knows only those up to %u",
+        return err_set(reterr, ERR_FORMAT, "snapshot of the store has format %u, but this version supports only formats up to %u",
                        piece.size == 0 ? 0u : (unsigned)(uint8_t)piece.data[0], FORMAT_STATE_AUTH);
     buf_append_slice(&r->head, piece);
     uint64_t size = be64_at(r->head.data + 1);

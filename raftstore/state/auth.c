@@ -602,5 +602,5 @@ int auth_scrub(struct auth *a, bool roles, size_t max, bool *ret_whole, struct e
 {
     const bool good = roles ? sum_check(&a->role_sum, max, role_part_hash, ret_whole)
                             : sum_check(&a->user_sum, max, user_part_hash, ret_whole);
-    return good ? 0 : err_set(reterr, ERR_CORRUPT, "a user or role in memory is not what it was written as");
+    return good ? 0 : err_set(reterr, ERR_CORRUPT, "a user or role in memory is corrupt");
 }

@@ -229,7 +229,7 @@ static uint64_t part_hash(const struct sum_part *p, size_t *cost)
 
 int leases_scrub(struct leases *l, size_t max, bool *ret_whole, struct err *reterr)
 {
-    return sum_check(&l->sum, max, part_hash, ret_whole) ? 0 : err_set(reterr, ERR_CORRUPT, "a lease in memory is not what it was written as");
+    return sum_check(&l->sum, max, part_hash, ret_whole) ? 0 : err_set(reterr, ERR_CORRUPT, "a lease in memory is corrupt");
 }
 
 uint64_t leases_hash(const struct leases *l)

@@ -162,7 +162,7 @@ static int restore_header(struct mvcc *m, struct slice *in, struct err *reterr)
 static int parse_record(struct slice *in, struct kv *ret, struct err *reterr)
 {
     if (in->size < RECORD_BYTES)
-        return corrupt(reterr, "a cut record");
+        return corrupt(reterr, "a truncated record");
     const char *p = in->data;
     size_t key_size = be32_at(p + 1), value_size = be32_at(p + 5);
     if (key_size == 0 || key_size > KV_REQUEST_BYTES_MAX || value_size > KV_REQUEST_BYTES_MAX ||

@@ -17,7 +17,7 @@ void scrub_follow(struct mvcc *m, struct slice key, uint64_t change)
 static int differs(struct mvcc *m, const char *what, struct err *reterr)
 {
     m->scrub.running = false;
-    return err_set(reterr, ERR_CORRUPT, "the keys in memory are not what they were written as: %s", what);
+    return err_set(reterr, ERR_CORRUPT, "the keys in memory are corrupt: %s", what);
 }
 
 static uint64_t hash_version(const struct version *v)

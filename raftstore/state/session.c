@@ -225,7 +225,7 @@ static uint64_t part_hash(const struct sum_part *p, size_t *cost)
 
 int sessions_scrub(struct sessions *s, size_t max, bool *ret_whole, struct err *reterr)
 {
-    return sum_check(&s->sum, max, part_hash, ret_whole) ? 0 : err_set(reterr, ERR_CORRUPT, "a session in memory is not what it was written as");
+    return sum_check(&s->sum, max, part_hash, ret_whole) ? 0 : err_set(reterr, ERR_CORRUPT, "a session in memory is corrupt");
 }
 
 uint64_t sessions_hash(const struct sessions *s)

@@ -25,7 +25,7 @@ static void *restore_begin(void *machine) { return machine; }
 static int restore_piece(void *restore, struct slice piece, struct err *reterr)
 {
     (void)restore;
-    return err_set(reterr, ERR_CORRUPT, "%zu bytes of state for a witness, which keeps none", piece.size);
+    return err_set(reterr, ERR_CORRUPT, "received %zu bytes of state, but a witness holds none", piece.size);
 }
 
 static int restore_end(void *machine, void *restore, bool commit, struct err *reterr)

@@ -172,24 +172,24 @@ static int bench_disk(struct bench *b, const struct bench_load *load)
 }
 
 static const struct bench_load loads[] = {
-    {"put", "one key, --value-bytes", bench_closed_loop, &bench_put},
+    {"put", "put one key with a value of --value-bytes", bench_closed_loop, &bench_put},
     {"fill", "transactions of --per-txn puts", bench_closed_loop, &bench_fill},
-    {"cas", "Kubernetes' write: put if the revision is the one last seen, else read", bench_closed_loop, &bench_cas},
-    {"get", "linearizable reads of keys that put wrote", bench_closed_loop, &bench_get},
-    {"sget", "the same, serializable", bench_closed_loop, &bench_sget},
-    {"list", "linearizable ranges of all keys that put wrote", bench_closed_loop, &bench_list},
-    {"keepalive", "of --keys leases", bench_keepalives, &bench_keepalive},
-    {"pace", "--rate puts a second for --seconds, whether answered or not", bench_pace, NULL},
-    {"watch", "--total puts by one writer, --watchers of their prefix", bench_watch, &bench_put},
-    {"follow", "--watchers of what others put, until each has had --total events", bench_watch, NULL},
-    {"api-create", "apiserver: pods, one after the other", bench_api_create, NULL},
-    {"api-status", "apiserver: PUT of the status of one of --keys pods", bench_api_status, NULL},
-    {"api-get", "apiserver: one of --keys pods", bench_api_get, NULL},
-    {"api-list", "apiserver: all pods", bench_api_list, NULL},
-    {"api-watch", "apiserver: --watchers, and --rate statuses a second for --seconds", bench_api_watch, NULL},
-    {"api-flood", "apiserver: all pods, with gzip, again and again for --seconds", bench_api_flood, NULL},
-    {"api-lease", "apiserver: the Lease of node --name renewed --rate times a second for --seconds", bench_api_lease, NULL},
-    {"disk", "4 KiB write and sync, one after the other, in --data", bench_disk, NULL},
+    {"cas", "Kubernetes' write: put if the revision is unchanged, otherwise read", bench_closed_loop, &bench_cas},
+    {"get", "linearizable reads of the keys that the load put wrote", bench_closed_loop, &bench_get},
+    {"sget", "serializable reads of the keys that the load put wrote", bench_closed_loop, &bench_sget},
+    {"list", "linearizable ranges over all keys that the load put wrote", bench_closed_loop, &bench_list},
+    {"keepalive", "renewals of --keys leases", bench_keepalives, &bench_keepalive},
+    {"pace", "--rate puts per second for --seconds, without waiting for responses", bench_pace, NULL},
+    {"watch", "--total puts by one writer, with --watchers watching their prefix", bench_watch, &bench_put},
+    {"follow", "--watchers watch other clients' puts until each has received --total events", bench_watch, NULL},
+    {"api-create", "apiserver: create pods", bench_api_create, NULL},
+    {"api-status", "apiserver: update the status of one of --keys pods", bench_api_status, NULL},
+    {"api-get", "apiserver: get one of --keys pods", bench_api_get, NULL},
+    {"api-list", "apiserver: list all pods", bench_api_list, NULL},
+    {"api-watch", "apiserver: --watchers watch --rate status updates per second for --seconds", bench_api_watch, NULL},
+    {"api-flood", "apiserver: list all pods with gzip, repeatedly for --seconds", bench_api_flood, NULL},
+    {"api-lease", "apiserver: renew the Lease of node --name --rate times per second for --seconds", bench_api_lease, NULL},
+    {"disk", "sequential 4 KiB writes, each followed by a sync, in --data", bench_disk, NULL},
 };
 
 static const struct bench_load *find_load(const char *name)
@@ -213,7 +213,7 @@ static const char *check(const struct bench *b)
     if (!within(b->rate, 1, 100000) || !within(b->seconds, 1, 3600) || !within(b->watchers, 1, 1000000))
         return "--rate must be 1 to 100000, --seconds 1 to 3600, --watchers 1 to 1000000";
     if (!within(b->settings, 0, 1000) || (b->http2 && b->cert == NULL))
-        return "--settings must be 0 to 1000, --http2 wants --cert";
+        return "--settings must be 0 to 1000, and --http2 requires --cert";
     return NULL;
 }
 
@@ -256,27 +256,27 @@ int main(int argc, char **argv)
     struct bench b = {.endpoints = "127.0.0.1:2379", .data = ".", .clients = 64, .total = 10000, .value_bytes = 256, .keys = 10000,
                       .connections = 8, .per_txn = 1, .rate = 300, .seconds = 10, .watchers = 1000, .name = "bench", .settings = 16};
     const struct flag flags[] = {
-        {"endpoints", FLAG_TEXT, &b.endpoints, "members' client addresses", 0, "RSCTL_ENDPOINTS"},
-        {"cacert", FLAG_TEXT, &b.ca, "certificate authority", 0, "RSCTL_CACERT"},
-        {"cert", FLAG_TEXT, &b.cert, "own certificate", 0, "RSCTL_CERT"},
-        {"key", FLAG_TEXT, &b.key, "its key", 0, "RSCTL_KEY"},
-        {"clients", FLAG_INT, &b.clients, "requests under way at a time", 0, NULL},
-        {"connections", FLAG_INT, &b.connections, "connections they share", 0, NULL},
-        {"total", FLAG_INT, &b.total, "requests in all", 0, NULL},
-        {"value-bytes", FLAG_INT, &b.value_bytes, "size of a value", 0, NULL},
-        {"keys", FLAG_INT, &b.keys, "different keys, or leases", 0, NULL},
-        {"per-txn", FLAG_INT, &b.per_txn, "fill: puts of one transaction", 0, NULL},
-        {"rate", FLAG_INT, &b.rate, "pace: puts a second", 0, NULL},
-        {"seconds", FLAG_INT, &b.seconds, "pace: how long", 0, NULL},
-        {"settings", FLAG_INT, &b.settings, "api-*: environment variables of a pod; none: 3 KB are stored, 16: 5", 0, NULL},
-        {"http2", FLAG_BOOL, &b.http2, "api-*: speak HTTP/2", 0, NULL},
-        {"first", FLAG_INT, &b.first, "api-create: number in the first name", 0, NULL},
+        {"endpoints", FLAG_TEXT, &b.endpoints, "client addresses of the members, or addresses of the API servers", 0, "RSCTL_ENDPOINTS"},
+        {"cacert", FLAG_TEXT, &b.ca, "CA certificate of the servers", 0, "RSCTL_CACERT"},
+        {"cert", FLAG_TEXT, &b.cert, "client certificate", 0, "RSCTL_CERT"},
+        {"key", FLAG_TEXT, &b.key, "private key of --cert", 0, "RSCTL_KEY"},
+        {"clients", FLAG_INT, &b.clients, "number of concurrent requests", 0, NULL},
+        {"connections", FLAG_INT, &b.connections, "number of connections that the clients share", 0, NULL},
+        {"total", FLAG_INT, &b.total, "total number of requests", 0, NULL},
+        {"value-bytes", FLAG_INT, &b.value_bytes, "size of each value in bytes", 0, NULL},
+        {"keys", FLAG_INT, &b.keys, "number of distinct keys or leases", 0, NULL},
+        {"per-txn", FLAG_INT, &b.per_txn, "fill: puts per transaction", 0, NULL},
+        {"rate", FLAG_INT, &b.rate, "pace: puts per second", 0, NULL},
+        {"seconds", FLAG_INT, &b.seconds, "pace: duration in seconds", 0, NULL},
+        {"settings", FLAG_INT, &b.settings, "api-*: number of environment variables per pod; a stored pod has 3 KB with none and 5 KB with 16", 0, NULL},
+        {"http2", FLAG_BOOL, &b.http2, "api-*: use HTTP/2", 0, NULL},
+        {"first", FLAG_INT, &b.first, "api-create: number in the name of the first pod", 0, NULL},
         {"token", FLAG_TEXT, &b.token, "api-*: bearer token, for plain HTTP", 0, NULL},
-        {"name", FLAG_TEXT, &b.name, "api-lease: the Lease's name", 0, NULL},
-        {"cpu-of", FLAG_TEXT, &b.cpu_of, "api-*: tell what requests cost these processes, as PID,PID+PID", 0, NULL},
+        {"name", FLAG_TEXT, &b.name, "api-lease: name of the Lease", 0, NULL},
+        {"cpu-of", FLAG_TEXT, &b.cpu_of, "api-*: report the CPU time per request of these processes, as PID,PID+PID", 0, NULL},
         {"group", FLAG_TEXT, &b.group, "api-*: GROUP/VERSION of a custom resource named pods, instead of pods", 0, NULL},
-        {"watchers", FLAG_INT, &b.watchers, "watch: how many, over the connections", 0, NULL},
-        {"data", FLAG_TEXT, &b.data, "disk: folder to write in", 0, NULL},
+        {"watchers", FLAG_INT, &b.watchers, "watch: number of watchers, spread over the connections", 0, NULL},
+        {"data", FLAG_TEXT, &b.data, "disk: directory to write in", 0, NULL},
         {0},
     };
     struct flags_result parsed;

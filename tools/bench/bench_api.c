@@ -94,7 +94,7 @@ static void answered(struct bench_http *h)
     b->bytes += (int64_t)h->body_bytes;
     if (h->status != w->request->expected) {
         struct err why;
-        (void)err_set(&why, ERR_INTERNAL, "%s answered %d", w->request->method, h->status);
+        (void)err_set(&why, ERR_INTERNAL, "%s returned %d", w->request->method, h->status);
         bench_failed(b, &why);
     }
     if (b->started < b->total)
@@ -217,7 +217,7 @@ static void saw_events(struct bench_http *h, struct slice piece)
 
 static void watch_ended(struct bench_http *h)
 {
-    bench_failed(h->b, &(struct err){.message = "a watch ended"});
+    bench_failed(h->b, &(struct err){.message = "a watch was closed"});
     uv_env_stop(h->b->uv);
 }
 
@@ -261,7 +261,7 @@ static void writer_answered(struct bench_http *h)
     struct bench *b = f->b;
     b->latencies_us[b->finished++] = (uint32_t)((bench_now_ns(b) - f->writer.began_ns) / 1000);
     if (h->status != 200)
-        bench_failed(b, &(struct err){.message = "a status was refused"});
+        bench_failed(b, &(struct err){.message = "a status update was rejected"});
 }
 
 /* Writes that are due go one after the other: what is behind is caught up with at once. */

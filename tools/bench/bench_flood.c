@@ -122,7 +122,7 @@ static void list_answered(struct bench_http *h)
     }
     if (h->status != 200) {
         struct err why;
-        (void)err_set(&why, ERR_INTERNAL, "a list was answered with %d", h->status);
+        (void)err_set(&why, ERR_INTERNAL, "a list returned %d", h->status);
         bench_failed(h->b, &why);
     }
     note(c);
@@ -174,7 +174,7 @@ static void lease_answered(struct bench_http *h)
     note(c);
     if (h->status != 200 && h->status != 201) {
         struct err why;
-        (void)err_set(&why, ERR_INTERNAL, "the Lease's renewal was answered with %d", h->status);
+        (void)err_set(&why, ERR_INTERNAL, "the Lease's renewal returned %d", h->status);
         bench_failed(b, &why);
         uv_env_stop(b->uv);
         return;

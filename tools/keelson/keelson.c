@@ -10,92 +10,92 @@
 #include "tools/keelson/cmd/keelson_commands.h"
 
 const struct keelson_verb keelson_verbs[] = {
-    {.about = "On hosts of your own"},
+    {.about = "Install a cluster on your hosts"},
     {"init", keelson_init, KEELSON_INIT_USAGE, "make this host the first master of a new cluster",
      "keelson init --name k8s.example.com"},
-    {"join", keelson_join, KEELSON_JOIN_USAGE,
-     "make this host a node of a cluster, one more master, or the witness of two",
+    {"join", keelson_join, KEELSON_JOIN_USAGE, "join this host to a cluster as a node, a master or a witness",
      "keelson join https://10.0.0.11:6443 --token abcdef.0123456789abcdef --ca-hash sha256:…"},
-    {"token", keelson_token, KEELSON_TOKEN_USAGE, "on a master: print what another host joins with",
-     "keelson token --master"},
+    {"token", keelson_token, KEELSON_TOKEN_USAGE,
+     "on a master: create a token, and print the command that joins another host with it", "keelson token --master"},
     {"master", keelson_master, KEELSON_MASTER_USAGE,
-     "tell who the masters are, who leads and how far behind each is; or take one out that is gone for good",
-     "keelson master remove host-b"},
-    {"node", keelson_node, KEELSON_NODE_USAGE, "have all pods leave a node, as disruption budgets allow, or come again",
+     "list the masters with their roles and lag, or remove a permanently lost master", "keelson master remove host-b"},
+    {"node", keelson_node, KEELSON_NODE_USAGE,
+     "evict all pods from a node, respecting disruption budgets, or make it schedulable again",
      "keelson node drain host-d"},
     {"ingress", keelson_ingress, KEELSON_INGRESS_USAGE,
-     "have this host take requests for Ingresses, at its ports 80 and 443, or no more", "keelson ingress on"},
+     "start or stop serving Ingresses on ports 80 and 443 of this host", "keelson ingress on"},
     {"upgrade", keelson_upgrade, KEELSON_UPGRADE_USAGE,
-     "go over to the programs that are installed now, one master after the other; a cluster of keelson up: to those of "
-     "this release, or of the one in --to",
+     "restart this host's processes with the installed release, one master at a time; a cluster of keelson up switches "
+     "to this release, or to the one in --to",
      "apt install ./keelson_*.deb && keelson upgrade"},
     {"kubeconfig", keelson_kubeconfig, KEELSON_KUBECONFIG_USAGE,
-     "on a master: print a new kubeconfig, of an administrator or of a person",
+     "on a master: print a new kubeconfig for an administrator or a user",
      "keelson kubeconfig --user ann --group dev --valid 8h"},
     {"pki", keelson_pki, KEELSON_PKI_USAGE,
-     "on a master: exchange the cluster's authorities while it serves, then, once everybody has new kubeconfigs, trust "
-     "the "
-     "old ones no more (--finish); tokens of ServiceAccounts stay valid, as a key of their own signs them",
+     "on a master: rotate the cluster's CAs without downtime; once all users have new kubeconfigs, --finish stops "
+     "trusting the old CAs; ServiceAccount tokens stay valid, because a separate key signs them",
      "keelson pki rotate-ca"},
     {"snapshot", keelson_snapshot, KEELSON_SNAPSHOT_USAGE,
-     "on a master: take a backup; on an empty host: make the cluster's first master from one",
+     "on a master: save a backup; on an empty host: restore the cluster's first master from a backup",
      "keelson snapshot save /mnt/cluster.backup"},
     {"recover", keelson_recover, KEELSON_RECOVER_USAGE,
-     "on the master that is left, when most masters are lost for good: go on alone, with all that it holds",
+     "on a surviving master, after quorum is permanently lost: continue as the only master, with its data",
      "keelson recover"},
-    {"run", keelson_run, KEELSON_RUN_USAGE, "become one of this host's processes, as systemd's units do",
-     "keelson run apiserver"},
-    {.about = "A cluster on this machine"},
+    {"run", keelson_run, KEELSON_RUN_USAGE,
+     "run one of this host's processes in the foreground, as the systemd units do", "keelson run apiserver"},
+    {.about = "Run a cluster on this machine"},
     {"up", keelson_up,
      "up [--masters 3] [--nodes 2] [--dir .cluster] [--keep=false] [--load-balancer] [--dual-stack] "
      "[--ingress] "
      "| " KEELSON_EPHEMERAL_USAGE,
-     "start a cluster and wait until it is Ready; with --keep=false what ends by itself stays so, with --load-balancer "
-     "Services of that type get addresses, with --dual-stack there is IPv6, too; --ephemeral: a control plane for a "
-     "test, gone when this process ends",
+     "start a local cluster and wait until it is Ready; --ephemeral starts a control plane for tests, which is deleted "
+     "when the command exits",
      "keelson up --masters 1 --nodes 1"},
     {"down", keelson_down, KEELSON_DOWN_USAGE,
      "stop the cluster and delete it; on an installed host, remove its part of the cluster but keep volumes and "
      "backups",
      "keelson down"},
     {"balance", keelson_balance, "balance --listen A:P --targets A:P,… --ca F --cert F --key F",
-     "the relay in front of the masters",
+     "run the API load balancer, which forwards connections to the masters that are ready",
      "keelson balance --listen 127.0.0.1:6443 --targets 10.0.0.11:6443 --ca ca.crt --cert a.crt --key a.key"},
     {"keep", keelson_keep, "keep [--dir .cluster]",
-     "start again what ends by itself, and on an installed host renew certificates and take backups; up and init do "
-     "this",
+     "run the supervisor, which restarts processes that exit, and on an installed host renews certificates and takes "
+     "backups; up and init start it",
      "keelson keep"},
-    {"envtest", keelson_envtest, KEELSON_ENVTEST_USAGE, "what test suites with KUBEBUILDER_ASSETS start by these names",
-     "keelson envtest etcd --help"},
-    {.about = "Of both"},
+    {"envtest", keelson_envtest, KEELSON_ENVTEST_USAGE,
+     "stand in for etcd or kube-apiserver in test suites that use KUBEBUILDER_ASSETS", "keelson envtest etcd --help"},
+    {.about = "Inspect and operate either kind of cluster"},
     {"status", keelson_status, KEELSON_STATUS_USAGE,
-     "what runs, what died, who leads, which nodes are Ready; exit code 3 if something died", "keelson status"},
+     "show processes, leaders, nodes and certificates; exit code 3 if a process has died", "keelson status"},
     {"doctor", keelson_doctor, KEELSON_DOCTOR_USAGE,
-     "name what is wrong with this machine and the cluster, each with its remedy; exit code 3 if anything is",
+     "check this machine and the cluster, and print each problem with its remedy; exit code 3 if there are any",
      "keelson doctor"},
-    {"logs", keelson_logs, KEELSON_LOGS_USAGE, "what a process of this host wrote", "keelson logs apiserver -f"},
+    {"logs", keelson_logs, KEELSON_LOGS_USAGE, "print the log of a process on this machine",
+     "keelson logs apiserver -f"},
     {"image", keelson_image, KEELSON_IMAGE_USAGE,
      "import, list or remove the images of the nodes on this machine; FILE is an archive of docker save, an OCI "
      "layout, or - for standard input",
      "docker save shop:1 | keelson image import -"},
-    {"why", keelson_why, KEELSON_WHY_USAGE, "why the pod is on its node, or on none, and what would help",
+    {"why", keelson_why, KEELSON_WHY_USAGE,
+     "explain why a pod is pending and what would help, or why it was scheduled to its node",
      "keelson why pod/web-0 -n shop"},
     {"start", keelson_start, "start MEMBER [--dir .cluster]",
-     "start what of it does not run: master-N, node-N or balance; of an installed host master, node or balance",
+     "start a member's stopped processes; MEMBER is master-N, node-N or balance, or on an installed host master, node "
+     "or balance",
      "keelson start master-1"},
-    {"stop", keelson_stop, "stop MEMBER [--dir .cluster]", "end its processes; containers of a node run on",
-     "keelson stop node-2"},
-    {"kill", keelson_kill, "kill MEMBER [--dir .cluster]", "kill -9 everything of it, containers too",
+    {"stop", keelson_stop, "stop MEMBER [--dir .cluster]",
+     "stop a member's processes; a node's containers keep running", "keelson stop node-2"},
+    {"kill", keelson_kill, "kill MEMBER [--dir .cluster]", "send SIGKILL to a member's processes and containers",
      "keelson kill master-1"},
-    {"completion", keelson_completion, KEELSON_COMPLETION_USAGE, "a script that completes commands and flags",
+    {"completion", keelson_completion, KEELSON_COMPLETION_USAGE, "print a shell completion script",
      ". <(keelson completion bash)"},
     {0},
 };
 
 static void usage(FILE *to)
 {
-    (void)fprintf(to, "keelson: a Kubernetes-compatible cluster, on hosts of your own or on this machine\n"
-                      "usage: keelson COMMAND [arguments]; keelson help COMMAND tells its flags, with an example\n");
+    (void)fprintf(to, "keelson: a Kubernetes-compatible cluster, on your own hosts or on this machine\nusage: keelson "
+                      "COMMAND [arguments]; keelson help COMMAND shows its flags and an example\n");
     for (const struct keelson_verb *v = keelson_verbs; v->about != NULL; v++)
         if (v->name == NULL)
             (void)fprintf(to, "\n%s:\n\n", v->about);

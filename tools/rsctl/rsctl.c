@@ -24,54 +24,54 @@ static int run_version(struct rsctl *r)
 static int run_shell(struct rsctl *r);
 
 const struct rsctl_verb rsctl_verbs[] = {
-    {"get", "KEY [END]", "keys and their values", rsctl_get,
+    {"get", "KEY [END]", "get keys and their values", rsctl_get,
      "kind namespace all-namespaces pretty prefix from-key keys-only count-only print-value-only limit order sort-by rev consistency min-mod-rev max-mod-rev "
      "min-create-rev max-create-rev",
      "  rsctl get greeting\n  rsctl get --prefix --keys-only /registry/pods/\n  rsctl get greeting --rev 7 -w json\n"
      "  rsctl get -k pods -n default web-0\n  rsctl get -k deployments --all-namespaces --keys-only\n", "simple json fields table", 0},
-    {"put", "KEY [VALUE]", "sets a key; without VALUE its value is standard input", rsctl_put,
+    {"put", "KEY [VALUE]", "set a key; without VALUE, the value is read from standard input", rsctl_put,
      "prev-kv ignore-value ignore-lease lease", "  rsctl put greeting hello\n  rsctl put big <file\n", "simple json fields", 0},
-    {"del", "KEY [END]", "removes keys", rsctl_del, "kind namespace prefix from-key prev-kv range", "  rsctl del greeting\n  rsctl del --prefix old/\n  rsctl del -k leases -n kube-node-lease n1\n", "simple json fields", 0},
-    {"txn", "", "compares, then one of two lists of operations, from standard input", rsctl_txn, "interactive",
+    {"del", "KEY [END]", "delete keys", rsctl_del, "kind namespace prefix from-key prev-kv range", "  rsctl del greeting\n  rsctl del --prefix old/\n  rsctl del -k leases -n kube-node-lease n1\n", "simple json fields", 0},
+    {"txn", "", "run a transaction from standard input: comparisons, then the operations on success and on failure", rsctl_txn, "interactive",
      "  printf 'version(\"lock\") = \"0\"\\n\\nput lock me\\n\\nget lock\\n\\n' | rsctl txn\n", "simple json fields", 0},
-    {"watch", "KEY [END]", "prints changes as they happen", rsctl_watch, "kind namespace all-namespaces pretty prefix from-key rev prev-kv progress-notify print-value-only",
+    {"watch", "KEY [END]", "print changes as they happen", rsctl_watch, "kind namespace all-namespaces pretty prefix from-key rev prev-kv progress-notify print-value-only",
      "  rsctl watch --prefix /registry/pods/ -w lines\n  rsctl watch -k pods --all-namespaces\n  rsctl watch greeting --rev 7 -w json\n", "simple json fields lines", 0},
-    {"compact", "REVISION", "forgets history before a revision", rsctl_compact, "physical", "  rsctl compact 1000\n", "simple json", 0},
-    {"compaction", "REVISION", "the same", rsctl_compact, "physical", "  rsctl compaction 1000\n", "simple json", 0},
-    {"endpoint", "status|health|hashkv", "about each member in --endpoints", rsctl_endpoint, "cluster", "  rsctl endpoint status --cluster -w table\n", "simple json fields table", 0},
-    {"member", "list|add NAME|promote ID|remove ID|update ID", "the members of the cluster, and changes of them", rsctl_member,
+    {"compact", "REVISION", "discard the history before a revision", rsctl_compact, "physical", "  rsctl compact 1000\n", "simple json", 0},
+    {"compaction", "REVISION", "alias of compact", rsctl_compact, "physical", "  rsctl compaction 1000\n", "simple json", 0},
+    {"endpoint", "status|health|hashkv", "show the status, health or hash of each member in --endpoints", rsctl_endpoint, "cluster", "  rsctl endpoint status --cluster -w table\n", "simple json fields table", 0},
+    {"member", "list|add NAME|promote ID|remove ID|update ID", "list or change the members of the cluster", rsctl_member,
      "consistency peer-urls client-urls learner force", "  rsctl member list\n  rsctl member add m4 --peer-urls 10.0.0.4:2380\n", "simple json fields table", 0},
-    {"move-leader", "ID", "hands leadership to another voter", rsctl_move_leader, "", "  rsctl move-leader 00000000000000a2\n", "simple json", 0},
-    {"lease", "grant TTL|revoke ID|timetolive ID|keep-alive ID|list", "keys that go when nobody renews them", rsctl_lease, "keys once",
+    {"move-leader", "ID", "transfer leadership to another voter", rsctl_move_leader, "", "  rsctl move-leader 00000000000000a2\n", "simple json", 0},
+    {"lease", "grant TTL|revoke ID|timetolive ID|keep-alive ID|list", "manage leases, whose keys are deleted unless the lease is renewed", rsctl_lease, "keys once",
      "  rsctl lease grant 60\n  rsctl lease timetolive 32695410dcc0ca06 --keys\n", "simple json fields", 0},
-    {"lock", "NAME [CMD…]", "holds a lock: while CMD runs, or until interrupted", rsctl_lock, "ttl",
+    {"lock", "NAME [CMD…]", "hold a lock while CMD runs, or until interrupted", rsctl_lock, "ttl",
      "  rsctl lock jobs/nightly ./nightly.sh --all\n  rsctl lock jobs/nightly --ttl 30\n", "simple json fields table", 2},
-    {"elect", "NAME PROPOSAL", "stands for election and leads until interrupted, or listens who leads", rsctl_elect, "ttl listen",
+    {"elect", "NAME PROPOSAL", "campaign in an election and lead until interrupted, or observe the leader", rsctl_elect, "ttl listen",
      "  rsctl elect region/eu host-7\n  rsctl elect region/eu --listen\n", "simple json fields table", 0},
-    {"check", "perf", "puts for a minute as a small, medium or large cluster's clients would, and judges the answers", rsctl_check,
+    {"check", "perf", "benchmark writes for a minute with the load of a small, medium or large cluster, and report pass or fail", rsctl_check,
      "load check:prefix duration auto-compact", "  rsctl check perf\n  rsctl check perf --load m --duration 30s --auto-compact\n", "simple json", 0},
-    {"top", "", "members, their roles, lag and latency, as they change", rsctl_top, "interval once",
+    {"top", "", "show a live view of the members with their roles, lag and latency", rsctl_top, "interval once",
      "  rsctl top\n  rsctl top --once -w json\n", "simple json", 0},
-    {"snapshot", "save FILE|status FILE|verify FILE|restore FILE", "the whole store as a file, and a new cluster from it", rsctl_snapshot,
+    {"snapshot", "save FILE|status FILE|verify FILE|restore FILE", "save the store to a file, inspect such a file, or restore a new cluster from it", rsctl_snapshot,
      "data-dir cluster-id member-id members clients bump-revision mark-compacted skip-hash-check kubernetes",
      "  rsctl snapshot save backup\n  rsctl snapshot status backup -w table\n", "simple json fields table", 0},
-    {"import", "", "a running etcd's data, with revisions and leases, as the folders of a new cluster", rsctl_import,
+    {"import", "", "copy a running etcd, with revisions and leases, into the data directories of a new cluster", rsctl_import,
      "data-dir cluster-id members clients kubernetes",
      "  rsctl import --endpoints https://10.0.0.1:2379 --cacert ca.crt --cert client.crt --key client.key --data-dir new \\\n"
      "      --members 00000000000000b1=10.0.0.1:2480 --clients 00000000000000b1=10.0.0.1:2479\n", "simple json", 0},
-    {"export", "FILE", "the whole store as a file that etcd restores", rsctl_export, "", "  rsctl export to-etcd.db\n", "simple json", 0},
-    {"recover", "", "a new cluster from the folder of one member, when the majority is lost for good", rsctl_recover,
+    {"export", "FILE", "save the store to a file that etcd can restore", rsctl_export, "", "  rsctl export to-etcd.db\n", "simple json", 0},
+    {"recover", "", "create a new cluster from one member's data directory, after quorum is permanently lost", rsctl_recover,
      "data-dir cluster-id bump-revision mark-compacted dry-run",
      "  rsctl recover --data-dir /var/lib/m1 --dry-run\n  rsctl recover --data-dir /var/lib/m1\n", "simple json", 0},
-    {"tree", "[PREFIX]", "keys below /registry, or another prefix, as a tree: how many, how large", rsctl_tree, "depth rev",
+    {"tree", "[PREFIX]", "show the keys under /registry or PREFIX as a tree, with counts and sizes", rsctl_tree, "depth rev",
      "  rsctl tree\n  rsctl tree /registry/pods --depth 2\n", "simple json", 0},
-    {"diff", "REVISION REVISION [PREFIX]", "what was added (+), removed (-) and changed (~) between two revisions", rsctl_diff, "",
+    {"diff", "REVISION REVISION [PREFIX]", "show the keys added (+), removed (-) and changed (~) between two revisions", rsctl_diff, "",
      "  rsctl diff 1200 1300\n  rsctl diff 1200 1300 /registry/deployments -w json\n", "simple json", 0},
-    {"history", "KEY", "each version of a key that is still readable, and what changed", rsctl_history, "kind namespace",
+    {"history", "KEY", "show each uncompacted version of a key, and what changed", rsctl_history, "kind namespace",
      "  rsctl history /registry/pods/default/web-0\n  rsctl history -k deploy web\n", "simple json", 0},
-    {"shell", "", "commands from standard input, one a line, over one connection", run_shell, "*", "  echo put a 1 | rsctl shell\n", "simple json fields table", 0},
-    {"completion", "bash|zsh", "a script that completes commands and flags", rsctl_completion, "", "  . <(rsctl completion bash)\n", "simple", 0},
-    {"version", "", "of this client and its protocol", run_version, "", "  rsctl version\n", "simple json", 0},
+    {"shell", "", "run commands from standard input, one per line, over one connection", run_shell, "*", "  echo put a 1 | rsctl shell\n", "simple json fields table", 0},
+    {"completion", "bash|zsh", "print a shell completion script", rsctl_completion, "", "  . <(rsctl completion bash)\n", "simple", 0},
+    {"version", "", "print the version of rsctl and of its protocol", run_version, "", "  rsctl version\n", "simple json", 0},
     {0},
 };
 
@@ -142,7 +142,7 @@ static void print_help(const struct flag *flags)
     struct flag common[RSCTL_FLAGS_MAX];
     struct buf text = {0}, usage = {0};
     rsctl_flags_of(&(struct rsctl_verb){.name = "", .flags = ""}, flags, common);
-    buf_append_str(&usage, "rsctl: looks into the store of a cluster, and keeps it\nusage: rsctl [flags] COMMAND [arguments]\n\nCommands; \"rsctl help COMMAND\" tells more:\n");
+    buf_append_str(&usage, "rsctl: inspect and administer the store of a cluster\nusage: rsctl [flags] COMMAND [arguments]\n\nCommands; \"rsctl help COMMAND\" shows details:\n");
     for (const struct rsctl_verb *v = rsctl_verbs; v->name != NULL; v++)
         buf_printf(&usage, "  %-13s%s\n", v->name, v->help);
     usage.data[--usage.size] = '\0';
@@ -276,7 +276,7 @@ static int parse_format(struct rsctl *r, const struct rsctl_verb *verb)
             r->format = (enum rsctl_format)i;
             return RSCTL_OK;
         }
-    return rsctl_usage("--write-out is \"%s\", but %s writes %s", r->flags.write_out, verb->name, verb->formats);
+    return rsctl_usage("--write-out is \"%s\", but %s supports %s", r->flags.write_out, verb->name, verb->formats);
 }
 
 /* An empty variable of the environment is as good as none. */
@@ -290,8 +290,8 @@ static int load_tls(struct rsctl *r, const struct rsctl_verb *verb)
     if (!ca && !cert && !key && (!speaks_grpc || strstr(r->flags.endpoints, "https://") == NULL))
         return RSCTL_OK;
     if (speaks_grpc ? cert != key : !ca || !cert || !key)
-        return rsctl_usage(speaks_grpc ? "--cert and --key are wanted together"
-                                             : "--cacert, --cert and --key (or RSCTL_CACERT, RSCTL_CERT and RSCTL_KEY) are wanted together");
+        return rsctl_usage(speaks_grpc ? "--cert and --key must be given together"
+                                             : "--cacert, --cert and --key (or RSCTL_CACERT, RSCTL_CERT and RSCTL_KEY) must be given together");
     const struct tls_options o = {.certificate_file = cert ? r->flags.cert : NULL, .key_file = key ? r->flags.key : NULL,
                                   .ca_file = ca ? r->flags.ca : NULL, .system_authorities = !ca};
     return tls_new(&o, &r->tls, &err) == 0 ? RSCTL_OK : rsctl_complain(err.code, err.message);
@@ -304,7 +304,7 @@ static int read_user(struct rsctl *r)
         return RSCTL_OK;
     struct slice password = slice_str(r->flags.user), name = slice_cut(&password, ':');
     if (name.size == 0)
-        return rsctl_usage("--user is \"%s\"; NAME[:PASSWORD] is wanted", r->flags.user);
+        return rsctl_usage("--user is \"%s\", but must be NAME[:PASSWORD]", r->flags.user);
     r->user = mem_slice_dup(name);
     r->password = strchr(r->flags.user, ':') != NULL ? mem_slice_dup(password) : mem_strdup(getpass("Password: "));
     return r->password != NULL ? RSCTL_OK : rsctl_usage("--user %s: no password was given", r->user);
@@ -352,7 +352,7 @@ static int run_command(struct rsctl *r, int argc, char **argv, const struct flag
     const struct rsctl_verb *verb = find_verb(name);
     struct flags_result parsed;
     if (verb == NULL)
-        return rsctl_usage("unknown command \"%s\"; rsctl --help lists the known ones", name);
+        return rsctl_usage("unknown command \"%s\"; rsctl --help lists the commands", name);
     int code = help ? RSCTL_OK : rsctl_parse_command(verb, all, argc, argv, &parsed);
     if (code != RSCTL_OK)
         return code;

@@ -270,7 +270,7 @@ static int remove_keys(struct check *c)
             code = find_keys(c, REMOVE_STEP);
     }
     if (code != RSCTL_OK)
-        fprintf(stderr, "rsctl: keys of the check are left: rsctl del --prefix %.*s\n", SLICE_ARGS(c->span.key));
+        fprintf(stderr, "rsctl: the check's keys were not removed: run rsctl del --prefix %.*s\n", SLICE_ARGS(c->span.key));
     if (code != RSCTL_OK || !c->r->flags.auto_compact || c->revision == 0)
         return code;
     rsctl_call_init(&call, c->r, compacted);
@@ -284,7 +284,7 @@ static int look(struct check *c)
 {
     int code = find_keys(c, 1);
     if (code == RSCTL_OK && c->found > 0)
-        return rsctl_usage("there are keys below %.*s already: rsctl del --prefix %.*s, or another --prefix", SLICE_ARGS(c->span.key), SLICE_ARGS(c->span.key));
+        return rsctl_usage("keys already exist under %.*s: run rsctl del --prefix %.*s, or choose another --prefix", SLICE_ARGS(c->span.key), SLICE_ARGS(c->span.key));
     return code;
 }
 
@@ -295,7 +295,7 @@ static int allow_descriptors(const struct check_load *l)
         return RSCTL_OK;
     limit.rlim_cur = MIN(limit.rlim_max, (rlim_t)l->clients + DESCRIPTORS);
     if (limit.rlim_cur < l->clients + DESCRIPTORS || setrlimit(RLIMIT_NOFILE, &limit) != 0)
-        return rsctl_complain(ERR_NO_SPACE, "load wants more open files than this process may have: see ulimit -Hn");
+        return rsctl_complain(ERR_NO_SPACE, "the load needs more open files than this process is allowed: see ulimit -Hn");
     return RSCTL_OK;
 }
 
@@ -312,7 +312,7 @@ static int run_check(struct check *c)
     if (code != RSCTL_OK)
         return code;
     if (c->signals > 0) {
-        fprintf(stderr, "rsctl: interrupted after %.1f s; the keys of the check are removed\n", c->figures.seconds);
+        fprintf(stderr, "rsctl: interrupted after %.1f s; the check's keys were removed\n", c->figures.seconds);
         return RSCTL_ERROR;
     }
     return check_judge(c->load, &c->figures, c->r->format, &c->r->out) ? RSCTL_OK : RSCTL_ERROR;
@@ -324,11 +324,11 @@ int rsctl_check(struct rsctl *r)
     const struct rsctl_flags all = {.prefix = true};
     const char *prefix = r->flags.check_prefix;
     if (r->argument_count != 1 || strcmp(r->arguments[0], "perf") != 0)
-        return rsctl_usage("check wants perf");
+        return rsctl_usage("check requires the subcommand perf");
     if (c.load == NULL)
         return rsctl_usage("--load is \"%s\", but must be s, m, l or xl", r->flags.load);
     if (prefix[0] == '\0' || strlen(prefix) > CHECK_PREFIX_MAX)
-        return rsctl_usage("--prefix must have 1 to %d bytes: all keys below it are removed in the end", CHECK_PREFIX_MAX);
+        return rsctl_usage("--prefix must have 1 to %d bytes: all keys under it are removed afterwards", CHECK_PREFIX_MAX);
     if (r->flags.duration_ms < DURATION_MIN_MS || r->flags.duration_ms > DURATION_MAX_MS)
         return rsctl_usage("--duration must be 1s to 10m");
     int code = allow_descriptors(c.load);

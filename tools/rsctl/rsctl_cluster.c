@@ -119,7 +119,7 @@ static void status_fields(struct rsctl *r, const struct endpoint *e)
 
 static const char *needs(struct arena *a, const struct store_status_result *s)
 {
-    return s->needed == 0 ? "" : arena_printf(a, "needs member %llx, which is away and alone has what was written last: start it", (unsigned long long)s->needed);
+    return s->needed == 0 ? "" : arena_printf(a, "needs member %llx, which is down and alone has the latest entries: start it", (unsigned long long)s->needed);
 }
 
 static void status_row(struct print_table *t, const struct endpoint *e)
@@ -267,7 +267,7 @@ int rsctl_endpoint(struct rsctl *r)
         mem_free(all);
         return code;
     }
-    return rsctl_usage("endpoint wants one of status, health, hashkv");
+    return rsctl_usage("endpoint requires one of status, health, hashkv");
 }
 
 static void members_json(struct rsctl *r, const struct store_call *call)
@@ -368,7 +368,7 @@ static void print_added(struct rsctl *r, struct store_call *call)
         buf_printf(&r->out, "%s%.*s", first ? "" : ",", SLICE_ARGS(m->client_address));
         first = false;
     }
-    buf_printf(&r->out, " --name %s --listen-peer %s --listen-client HOST:PORT --data FOLDER …\n", r->member.name, r->member.peer_address);
+    buf_printf(&r->out, " --name %s --listen-peer %s --listen-client HOST:PORT --data DIRECTORY …\n", r->member.name, r->member.peer_address);
 }
 
 static void print_promoted(struct rsctl *r, struct store_call *call) { print_change(r, call, "promoted in"); }
@@ -410,7 +410,7 @@ static int run_add(struct rsctl *r)
                                               .peer_address = rsctl_address(r, r->flags.peer_urls),
                                               .client_address = rsctl_address(r, r->flags.client_urls)};
     if (r->member.peer_address == NULL)
-        return rsctl_usage("member add wants --peer-urls HOST:PORT, where the others will reach it");
+        return rsctl_usage("member add requires --peer-urls HOST:PORT, where the other members will reach it");
     while (r->member.id == 0)
         r->member.id = random_u64(&r->env->random);
     return change(r, print_added);
@@ -435,7 +435,7 @@ static int run_update(struct rsctl *r)
     r->member.peer_address = rsctl_address(r, r->flags.peer_urls);
     r->member.client_address = rsctl_address(r, r->flags.client_urls);
     if (r->member.peer_address == NULL && r->member.client_address == NULL)
-        return rsctl_usage("member update wants --peer-urls or --client-urls HOST:PORT");
+        return rsctl_usage("member update requires --peer-urls or --client-urls HOST:PORT");
     return change(r, print_updated);
 }
 
@@ -455,13 +455,13 @@ int rsctl_member(struct rsctl *r)
             return rsctl_usage("bad member ID arg (\"%s\"), expecting ID in Hex", r->arguments[1]);
         return verbs[i].run(r);
     }
-    return rsctl_usage("member wants one of list, add NAME --peer-urls HOST:PORT, promote ID, remove ID, update ID --peer-urls HOST:PORT");
+    return rsctl_usage("member requires one of list, add NAME --peer-urls HOST:PORT, promote ID, remove ID, update ID --peer-urls HOST:PORT");
 }
 
 int rsctl_move_leader(struct rsctl *r)
 {
     if (r->argument_count != 1 || !parse_member_id(r->arguments[0], &r->member.id))
-        return rsctl_usage("move-leader wants the ID of a member, in hexadecimal");
+        return rsctl_usage("move-leader requires the ID of a member, in hexadecimal");
     r->member.verb = STORE_MEMBER_LEAD;
     return change(r, print_led);
 }

@@ -49,5 +49,5 @@ int rsctl_completion(struct rsctl *r)
         completion_print(&c, zsh, &r->out);
     }
     mem_free(own);
-    return r->out.size > 0 ? RSCTL_OK : rsctl_usage("completion wants bash or zsh");
+    return r->out.size > 0 ? RSCTL_OK : rsctl_usage("completion requires bash or zsh");
 }

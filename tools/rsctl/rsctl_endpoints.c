@@ -105,5 +105,5 @@ int rsctl_endpoints_of_cluster(struct rsctl *r)
     rsctl_call_init(&call, r, take_members);
     store_member_list(rsctl_client(r), &call.call, true, r->flags.timeout_ms); /* also when there is no leader to ask */
     int code = rsctl_finish(&call);
-    return code == RSCTL_OK && r->endpoint_count == 0 ? rsctl_complain(ERR_UNAVAILABLE, "no member has told where clients reach it: name them with --endpoints") : code;
+    return code == RSCTL_OK && r->endpoint_count == 0 ? rsctl_complain(ERR_UNAVAILABLE, "no member has published its client address: specify the addresses with --endpoints") : code;
 }

@@ -68,7 +68,7 @@ void rsctl_taking_end(struct rsctl_taking *t)
 {
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&t->left_out, &at)) != NULL;)
-        (void)fprintf(stderr, "rsctl: %s is left out: keelson does not serve it\n", e->key);
+        (void)fprintf(stderr, "rsctl: skipping %s: keelson does not serve it\n", e->key);
     map_release(&t->left_out);
     buf_release(&t->value);
 }
@@ -197,7 +197,7 @@ static void on_part(struct grpc_call *g, struct slice message)
     struct proto_field f;
     while (proto_next(&in, &f))
         if (f.number == 3 && c->status == 0 && write_all(c->file, f.bytes) != 0)
-            c->status = err_set_errno(&c->why, errno, "the snapshot cannot be written");
+            c->status = err_set_errno(&c->why, errno, "cannot write the snapshot");
         else if (f.number == 3)
             rsctl_progress(&c->progress, c->progress.count + f.bytes.size);
     if (c->status != 0)
@@ -231,11 +231,11 @@ static int receive(struct call *c, const char *part)
     for (size_t i = 0; i < c->r->endpoint_count; i++) {
         c->file = open(part, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
         if (c->file < 0)
-            return err_set_errno(&c->why, errno, "%s cannot be written", part);
+            return err_set_errno(&c->why, errno, "cannot write %s", part);
         c->progress.count = 0;
         (void)run(c, c->r->endpoints[i]);
         if (c->status == 0 && fsync(c->file) != 0)
-            c->status = err_set_errno(&c->why, errno, "%s cannot be written", part);
+            c->status = err_set_errno(&c->why, errno, "cannot write %s", part);
         close(c->file);
         if (!elsewhere(c))
             break;
@@ -255,7 +255,7 @@ int rsctl_download(struct rsctl *r, const char *path, uint64_t *ret_bytes)
     if (status == 0)
         status = check_path(part, &c.why);
     if (status == 0 && rename(part, path) != 0)
-        status = err_set_errno(&c.why, errno, "%s cannot be renamed to %s", part, path);
+        status = err_set_errno(&c.why, errno, "cannot rename %s to %s", part, path);
     if (status != 0)
         (void)unlink(part); /* it may not be there */
     *ret_bytes = c.progress.count;

@@ -12,65 +12,65 @@
 void rsctl_flag_table(struct rsctl_flags *f, struct flag out[RSCTL_FLAGS_MAX])
 {
     const struct flag table[] = {
-        {"endpoints", FLAG_TEXT, &f->endpoints, "members' client addresses: HOST:PORT,…", 0, "RSCTL_ENDPOINTS"},
-        {"cacert", FLAG_TEXT, &f->ca, "certificate authority of the members", 0, "RSCTL_CACERT"},
-        {"cert", FLAG_TEXT, &f->cert, "own certificate", 0, "RSCTL_CERT"},
-        {"key", FLAG_TEXT, &f->key, "its key", 0, "RSCTL_KEY"},
-        {"user", FLAG_TEXT, &f->user, "where the store judges users: NAME[:PASSWORD], if not whom the certificate names", 0, "RSCTL_USER"},
-        {"command-timeout", FLAG_MS, &f->timeout_ms, "for one request, with fail-over", 0, NULL},
-        {"write-out", FLAG_TEXT, &f->write_out, "the form of what is written; simple is the default, and lines that of watch on a terminal", 'w', NULL},
+        {"endpoints", FLAG_TEXT, &f->endpoints, "client addresses of the members, as HOST:PORT,…", 0, "RSCTL_ENDPOINTS"},
+        {"cacert", FLAG_TEXT, &f->ca, "CA certificate of the members", 0, "RSCTL_CACERT"},
+        {"cert", FLAG_TEXT, &f->cert, "client certificate", 0, "RSCTL_CERT"},
+        {"key", FLAG_TEXT, &f->key, "private key of --cert", 0, "RSCTL_KEY"},
+        {"user", FLAG_TEXT, &f->user, "NAME[:PASSWORD] to log in with if authentication is enabled; default: the user in the certificate", 0, "RSCTL_USER"},
+        {"command-timeout", FLAG_MS, &f->timeout_ms, "timeout of one request, including failover", 0, NULL},
+        {"write-out", FLAG_TEXT, &f->write_out, "output format; the default is simple, or lines for watch on a terminal", 'w', NULL},
         {"hex", FLAG_BOOL, &f->hex, "print bytes as \\x..", 0, NULL},
-        {"kind", FLAG_TEXT, &f->kind, "instead of a KEY: the Kubernetes object NAME of this kind (plural, singular or short), or all of them", 'k', NULL},
-        {"namespace", FLAG_TEXT, &f->object_namespace, "with --kind: where it is (default)", 'n', NULL},
-        {"all-namespaces", FLAG_BOOL, &f->all_namespaces, "with --kind: those of all namespaces", 'A', NULL},
-        {"pretty", FLAG_BOOL, &f->pretty, "JSON values on several lines; on a terminal that is the default", 0, NULL},
-        {"prefix", FLAG_BOOL, &f->prefix, "all keys that begin with KEY", 0, NULL},
-        {"from-key", FLAG_BOOL, &f->from_key, "all keys from KEY on", 0, NULL},
-        {"keys-only", FLAG_BOOL, &f->keys_only, "get: no values", 0, NULL},
-        {"count-only", FLAG_BOOL, &f->count_only, "get: only how many", 0, NULL},
-        {"print-value-only", FLAG_BOOL, &f->value_only, "get: only values", 0, NULL},
-        {"limit", FLAG_INT, &f->limit, "get: at most so many", 0, NULL},
-        {"order", FLAG_TEXT, &f->order, "get: ASCEND or DESCEND", 0, NULL},
-        {"sort-by", FLAG_TEXT, &f->sort_by, "get: KEY, VERSION, CREATE, MODIFY or VALUE", 0, NULL},
-        {"rev", FLAG_INT, &f->rev, "get, tree: as of this revision; watch: from it on", 0, NULL},
+        {"kind", FLAG_TEXT, &f->kind, "select Kubernetes objects of this kind (plural, singular or short name) instead of a KEY: one by NAME, or all", 'k', NULL},
+        {"namespace", FLAG_TEXT, &f->object_namespace, "with --kind: namespace of the objects; default: default", 'n', NULL},
+        {"all-namespaces", FLAG_BOOL, &f->all_namespaces, "with --kind: select objects in all namespaces", 'A', NULL},
+        {"pretty", FLAG_BOOL, &f->pretty, "indent JSON values; this is the default on a terminal", 0, NULL},
+        {"prefix", FLAG_BOOL, &f->prefix, "select all keys that begin with KEY", 0, NULL},
+        {"from-key", FLAG_BOOL, &f->from_key, "select all keys greater than or equal to KEY", 0, NULL},
+        {"keys-only", FLAG_BOOL, &f->keys_only, "get: print only the keys", 0, NULL},
+        {"count-only", FLAG_BOOL, &f->count_only, "get: print only the number of keys", 0, NULL},
+        {"print-value-only", FLAG_BOOL, &f->value_only, "get: print only the values", 0, NULL},
+        {"limit", FLAG_INT, &f->limit, "get: maximum number of keys", 0, NULL},
+        {"order", FLAG_TEXT, &f->order, "get: sort order, ASCEND or DESCEND", 0, NULL},
+        {"sort-by", FLAG_TEXT, &f->sort_by, "get: sort by KEY, VERSION, CREATE, MODIFY or VALUE", 0, NULL},
+        {"rev", FLAG_INT, &f->rev, "get, tree: read at this revision; watch: start at this revision", 0, NULL},
         {"consistency", FLAG_TEXT, &f->consistency, "get, member list: l (linearizable) or s (serializable)", 0, NULL},
-        {"min-mod-rev", FLAG_INT, &f->min_mod, "get: least modification revision", 0, NULL},
-        {"max-mod-rev", FLAG_INT, &f->max_mod, "get: greatest modification revision", 0, NULL},
-        {"min-create-rev", FLAG_INT, &f->min_create, "get: least creation revision", 0, NULL},
-        {"max-create-rev", FLAG_INT, &f->max_create, "get: greatest creation revision", 0, NULL},
-        {"prev-kv", FLAG_BOOL, &f->prev_kv, "put, del, watch: what was there before", 0, NULL},
-        {"ignore-value", FLAG_BOOL, &f->ignore_value, "put: keep the value", 0, NULL},
-        {"ignore-lease", FLAG_BOOL, &f->ignore_lease, "put: keep the lease", 0, NULL},
-        {"lease", FLAG_TEXT, &f->lease_text, "put: attach to this lease (hexadecimal)", 0, NULL},
+        {"min-mod-rev", FLAG_INT, &f->min_mod, "get: minimum modification revision", 0, NULL},
+        {"max-mod-rev", FLAG_INT, &f->max_mod, "get: maximum modification revision", 0, NULL},
+        {"min-create-rev", FLAG_INT, &f->min_create, "get: minimum creation revision", 0, NULL},
+        {"max-create-rev", FLAG_INT, &f->max_create, "get: maximum creation revision", 0, NULL},
+        {"prev-kv", FLAG_BOOL, &f->prev_kv, "put, del, watch: also print the previous key and value", 0, NULL},
+        {"ignore-value", FLAG_BOOL, &f->ignore_value, "put: keep the current value", 0, NULL},
+        {"ignore-lease", FLAG_BOOL, &f->ignore_lease, "put: keep the current lease", 0, NULL},
+        {"lease", FLAG_TEXT, &f->lease_text, "put: attach the key to this lease (hexadecimal)", 0, NULL},
         {"keys", FLAG_BOOL, &f->keys, "lease timetolive: show the attached keys", 0, NULL},
-        {"once", FLAG_BOOL, &f->once, "lease keep-alive: renew once and end; top: print one view and end", 0, NULL},
-        {"ttl", FLAG_INT, &f->ttl, "lock, elect: seconds after which it ends when this process does not say that it lives", 0, NULL},
-        {"listen", FLAG_BOOL, &f->listen, "elect: print who leads, whenever that changes", 'l', NULL},
-        {"load", FLAG_TEXT, &f->load, "check perf: s, m, l or xl: 50, 200, 500 or 1000 clients, 150, 1000, 8000 or 15000 puts a second", 0, NULL},
-        {"check:prefix", FLAG_TEXT, &f->check_prefix, "check perf: where its keys stand; nothing else may stand there", 0, NULL},
-        {"duration", FLAG_MS, &f->duration_ms, "check perf: 1s to 10m", 0, NULL},
-        {"auto-compact", FLAG_BOOL, &f->auto_compact, "check perf: forget the history of its keys in the end", 0, NULL},
-        {"interval", FLAG_MS, &f->interval_ms, "top: between two views", 0, NULL},
-        {"cluster", FLAG_BOOL, &f->cluster, "endpoint: all members of the cluster, whichever --endpoints names", 0, NULL},
+        {"once", FLAG_BOOL, &f->once, "lease keep-alive: renew once and exit; top: print one view and exit", 0, NULL},
+        {"ttl", FLAG_INT, &f->ttl, "lock, elect: seconds after which the lock or leadership expires if this process stops renewing it", 0, NULL},
+        {"listen", FLAG_BOOL, &f->listen, "elect: print the leader whenever it changes", 'l', NULL},
+        {"load", FLAG_TEXT, &f->load, "check perf: s, m, l or xl, for 50, 200, 500 or 1000 clients and 150, 1000, 8000 or 15000 puts per second", 0, NULL},
+        {"check:prefix", FLAG_TEXT, &f->check_prefix, "check perf: prefix for the check's keys, which must be unused", 0, NULL},
+        {"duration", FLAG_MS, &f->duration_ms, "check perf: duration of the check, from 1s to 10m", 0, NULL},
+        {"auto-compact", FLAG_BOOL, &f->auto_compact, "check perf: compact the history afterwards", 0, NULL},
+        {"interval", FLAG_MS, &f->interval_ms, "top: time between updates", 0, NULL},
+        {"cluster", FLAG_BOOL, &f->cluster, "endpoint: use all members of the cluster, not only those in --endpoints", 0, NULL},
         {"peer-urls", FLAG_TEXT, &f->peer_urls, "member add, update: HOST:PORT for other members", 0, NULL},
         {"client-urls", FLAG_TEXT, &f->client_urls, "member add, update: HOST:PORT for clients", 0, NULL},
-        {"learner", FLAG_BOOL, &f->learner, "member add: it stays a learner until it is promoted by hand", 0, NULL},
-        {"force", FLAG_BOOL, &f->force, "member remove: also when too few voters that answer are left", 0, NULL},
-        {"range", FLAG_BOOL, &f->range, "del: END is the end of a range (the default)", 0, NULL},
-        {"interactive", FLAG_BOOL, &f->interactive, "txn: ask on a terminal", 'i', NULL},
-        {"depth", FLAG_INT, &f->depth, "tree: so many levels; 0: all", 0, NULL},
-        {"data-dir", FLAG_TEXT, &f->data_dir, "snapshot restore: the folder to make; import: where those of the members are made; recover: the one that is left", 0, NULL},
-        {"cluster-id", FLAG_TEXT, &f->cluster_id, "snapshot restore, import, recover: of the new cluster; 32 hexadecimal digits", 0, NULL},
-        {"member-id", FLAG_TEXT, &f->member_id, "snapshot restore: whose folder it is; 16 hexadecimal digits", 0, NULL},
-        {"members", FLAG_TEXT, &f->members, "snapshot restore, import: of the new cluster: ID=HOST:PORT,…", 0, NULL},
-        {"clients", FLAG_TEXT, &f->clients, "snapshot restore, import: their client addresses: ID=HOST:PORT,…", 0, NULL},
-        {"bump-revision", FLAG_INT, &f->bump_revision, "snapshot restore, recover: revisions go on so much later", 0, NULL},
-        {"mark-compacted", FLAG_BOOL, &f->mark_compacted, "snapshot restore, recover: forget the revisions before", 0, NULL},
-        {"kubernetes", FLAG_BOOL, &f->kubernetes, "import, snapshot status, verify, restore: of a kube-apiserver's etcd: its objects become what keelson's apiserver stores", 0, NULL},
-        {"skip-hash-check", FLAG_BOOL, &f->skip_hash_check, "snapshot status, verify, restore: take etcd's file without its checksum, as a copy of member/snap/db is", 0, NULL},
-        {"dry-run", FLAG_BOOL, &f->dry_run, "recover: only say what the folder holds", 0, NULL},
-        {"progress-notify", FLAG_BOOL, &f->progress_notify, "watch: say how far it is when quiet", 0, NULL},
-        {"physical", FLAG_BOOL, &f->physical, "compact: accepted; memory always goes in the background", 0, NULL},
+        {"learner", FLAG_BOOL, &f->learner, "member add: keep the member a learner until it is promoted manually", 0, NULL},
+        {"force", FLAG_BOOL, &f->force, "member remove: remove it even if too few responding voters remain for a quorum", 0, NULL},
+        {"range", FLAG_BOOL, &f->range, "del: treat END as the end of a range (the default)", 0, NULL},
+        {"interactive", FLAG_BOOL, &f->interactive, "txn: prompt for input on a terminal", 'i', NULL},
+        {"depth", FLAG_INT, &f->depth, "tree: number of levels to show; 0 shows all", 0, NULL},
+        {"data-dir", FLAG_TEXT, &f->data_dir, "snapshot restore: data directory to create; import: parent of the members' data directories; recover: the surviving data directory", 0, NULL},
+        {"cluster-id", FLAG_TEXT, &f->cluster_id, "snapshot restore, import, recover: ID of the new cluster, 32 hexadecimal digits", 0, NULL},
+        {"member-id", FLAG_TEXT, &f->member_id, "snapshot restore: ID of the member to restore, 16 hexadecimal digits", 0, NULL},
+        {"members", FLAG_TEXT, &f->members, "snapshot restore, import: peer addresses of the new cluster's members, as ID=HOST:PORT,…", 0, NULL},
+        {"clients", FLAG_TEXT, &f->clients, "snapshot restore, import: client addresses of the new cluster's members, as ID=HOST:PORT,…", 0, NULL},
+        {"bump-revision", FLAG_INT, &f->bump_revision, "snapshot restore, recover: increase the revision by this amount", 0, NULL},
+        {"mark-compacted", FLAG_BOOL, &f->mark_compacted, "snapshot restore, recover: mark all earlier revisions as compacted", 0, NULL},
+        {"kubernetes", FLAG_BOOL, &f->kubernetes, "import, snapshot status, verify, restore: the data is from a kube-apiserver's etcd; convert its objects to keelson's storage format", 0, NULL},
+        {"skip-hash-check", FLAG_BOOL, &f->skip_hash_check, "snapshot status, verify, restore: accept an etcd file without a checksum, such as a copy of member/snap/db", 0, NULL},
+        {"dry-run", FLAG_BOOL, &f->dry_run, "recover: only print what the data directory holds", 0, NULL},
+        {"progress-notify", FLAG_BOOL, &f->progress_notify, "watch: print the current revision periodically while there are no events", 0, NULL},
+        {"physical", FLAG_BOOL, &f->physical, "compact: accepted and ignored; memory is always freed in the background", 0, NULL},
         {0},
     };
     _Static_assert(ARRAY_LEN(table) <= RSCTL_FLAGS_MAX, "the table fits");
@@ -115,7 +115,7 @@ int rsctl_read_lease(struct rsctl_flags *f)
 {
     if (f->lease_text == NULL || rsctl_lease_id(f->lease_text, &f->lease))
         return RSCTL_OK;
-    return rsctl_usage("--lease is \"%s\", but must be a lease's id: hexadecimal digits", f->lease_text);
+    return rsctl_usage("--lease is \"%s\", but must be a lease ID in hexadecimal", f->lease_text);
 }
 
 int rsctl_parse_flags(struct rsctl_flags *f, int argc, char **argv, const char ***ret_arguments, size_t *ret_count)
@@ -176,7 +176,7 @@ int rsctl_parse_command(const struct rsctl_verb *verb, const struct flag *all, i
     mem_free(words);
     if (code == 0)
         return RSCTL_OK;
-    return rsctl_usage("%s: %.*s; \"rsctl help %s\" lists those that it takes", verb->name, (int)strcspn(err.message, ";"), err.message, verb->name);
+    return rsctl_usage("%s: %.*s; \"rsctl help %s\" lists its flags", verb->name, (int)strcspn(err.message, ";"), err.message, verb->name);
 }
 
 /* --- keys --- */
@@ -199,14 +199,14 @@ int rsctl_span(const struct rsctl_flags *f, const char *const *arguments, size_t
 {
     bool all = f->prefix || f->from_key;
     if (n < 1 || n > 2)
-        return rsctl_usage("a KEY and perhaps an END are wanted, got %zu arguments", n);
+        return rsctl_usage("expected a KEY and an optional END, got %zu arguments", n);
     if (f->prefix && f->from_key)
-        return rsctl_usage("--prefix and --from-key exclude each other");
+        return rsctl_usage("--prefix and --from-key are mutually exclusive");
     if (n == 2 && all)
-        return rsctl_usage("END cannot go with --prefix or --from-key");
+        return rsctl_usage("END cannot be combined with --prefix or --from-key");
     struct slice key = slice_str(arguments[0]);
     if (key.size == 0 && !all)
-        return rsctl_usage("the KEY is empty: with --prefix or --from-key that means all keys");
+        return rsctl_usage("the KEY is empty: add --prefix or --from-key to select all keys");
     *ret = (struct kv_span){.key = key.size == 0 ? slice_of("\0", 1) : key};
     if (n == 2)
         ret->end = slice_str(arguments[1]);
@@ -259,7 +259,7 @@ int rsctl_range(const struct rsctl_flags *f, struct kv_span span, struct kv_rang
     if (code != RSCTL_OK)
         return code;
     if (f->keys_only && f->count_only)
-        return rsctl_usage("--keys-only and --count-only exclude each other");
+        return rsctl_usage("--keys-only and --count-only are mutually exclusive");
     return parse_order(f, ret);
 }
 

@@ -64,7 +64,7 @@ static int newest_revision(struct import *m, int64_t *ret)
     proto_put_bytes(&request, 1, SLICE("\0")); /* a key that nobody has */
     int status = rsctl_ask_etcd(m->r, "/etcdserverpb.KV/Range", buf_slice(&request), &answer, &m->why);
     if (status == 0 && revision_of(buf_slice(&answer), ret) != 0)
-        status = err_set(&m->why, ERR_CORRUPT, "an answer without a revision: the endpoint is no etcd");
+        status = err_set(&m->why, ERR_CORRUPT, "the response has no revision: the endpoint is not etcd");
     buf_release(&request);
     buf_release(&answer);
     return status;
@@ -110,7 +110,7 @@ static int take_event(struct import *m, struct slice event)
 {
     struct kv kv;
     if (!read_event(event, &kv))
-        return err_set(&m->why, ERR_CORRUPT, "etcd told of a change that is none");
+        return err_set(&m->why, ERR_CORRUPT, "etcd sent a malformed watch event");
     if (intake_has(&m->intake, kv.key, kv.mod_revision))
         return 0;
     int status = rsctl_take(&m->taking, &kv, &m->why);
@@ -135,8 +135,8 @@ static void on_events(struct grpc_call *g, struct slice message)
         }
     if (m->status == 0 && compacted > 0)
         m->status = err_set(&m->why, ERR_COMPACTED,
-                            "etcd has forgotten what it changed after revision %lld, and remembers from %lld on: begin "
-                            "again, or let it compact less often",
+                            "etcd has compacted its changes after revision %lld, and its history starts at %lld: start "
+                            "again, or make etcd compact less often",
                             (long long)intake_revision(&m->intake), (long long)compacted);
     if (m->status != 0 || canceled)
         grpc_call_cancel(g);
@@ -213,7 +213,7 @@ static bool said_so(struct import *m)
 static void wait_for_etcd(struct import *m, bool *answers)
 {
     if (*answers)
-        (void)fprintf(stderr, "rsctl: %s; trying on\n", m->why.message);
+        (void)fprintf(stderr, "rsctl: %s; retrying\n", m->why.message);
     *answers = false;
     if (m->why.code == ERR_UNAUTHORIZED)
         (void)rsctl_authenticate(m->r); /* it complains itself */
@@ -241,9 +241,10 @@ static int follow(struct import *m)
         answers = true;
         own = intake_revision(&m->intake);
         if (own >= newest && !level)
-            (void)fprintf(stderr,
-                          "Up to date at revision %lld. Stop what writes to etcd, then press Enter to switch.\n",
-                          (long long)own);
+            (void)fprintf(
+                stderr,
+                "Up to date at revision %lld. Stop all clients that write to etcd, then press Enter to switch.\n",
+                (long long)own);
         else if (terminal)
             (void)fprintf(stderr, "\rrevision %lld of %lld ", (long long)own, (long long)newest);
         level |= own >= newest;
@@ -263,7 +264,7 @@ static int catch_up(struct import *m, int64_t revision)
         if (intake_revision(&m->intake) > own)
             moved_ms = heard_ms = now_ms;
         if (now_ms > moved_ms + STILL_MS)
-            return err_set(&m->why, ERR_TIMEOUT, "etcd is at revision %lld, but tells of no change after %lld",
+            return err_set(&m->why, ERR_TIMEOUT, "etcd is at revision %lld, but sent no change after %lld",
                            (long long)revision, (long long)own);
         if (now_ms > heard_ms + SILENT_MS) {
             heard_ms = now_ms;
@@ -329,7 +330,7 @@ static void look_at_users(struct import *m)
             revision = f.number == 3 ? f.value : revision;
     if (revision > m->intake.auth_revision)
         (void)fprintf(stderr,
-                      "rsctl: users or roles were changed after the snapshot was taken, and stay as they were then\n");
+                      "rsctl: users or roles changed after the snapshot was taken; those changes are not imported\n");
     buf_release(&answer);
 }
 
@@ -347,11 +348,11 @@ static int write_one(struct import *m, size_t i, struct raftstore_backup *b)
     char *part = folder_of(m, i, ".part"), *folder = folder_of(m, i, "");
     int code = rsctl_remove_folder(part) == 0
                    ? RSCTL_OK
-                   : rsctl_complain(ERR_IO, "what an interrupted import left cannot be removed");
+                   : rsctl_complain(ERR_IO, "cannot remove the files of an interrupted import");
     if (code == RSCTL_OK)
         code = rsctl_write_folder(b, part, &m->options, 0, false);
     if (code == RSCTL_OK && rename(part, folder) != 0) {
-        err_set_errno(&m->why, errno, "%s cannot be renamed to %s", part, folder);
+        err_set_errno(&m->why, errno, "cannot rename %s to %s", part, folder);
         code = rsctl_complain(ERR_IO, m->why.message);
     }
     mem_free(part);
@@ -403,8 +404,8 @@ static void tell(struct import *m, const struct raftstore_backup *b, double seco
         return;
     }
     buf_printf(out,
-               "Imported %lld keys at revision %lld; the switch took %.1f s. Each member's folder goes to its machine, "
-               "and is started with:\n",
+               "Imported %lld keys at revision %lld; the switch took %.1f s. Copy each member's directory to its "
+               "machine, and start it with:\n",
                (long long)b->keys, (long long)b->revision, seconds);
     for (size_t i = 0; i < m->options.members.count; i++) {
         char *folder = folder_of(m, i, "");
@@ -462,7 +463,7 @@ static int parse(struct import *m)
     const struct rsctl_flags *f = &m->r->flags;
     char first[17] = "", cluster[2 * STORE_ID_BYTES + 1] = "";
     if (f->data_dir == NULL || f->members == NULL || f->clients == NULL || m->r->argument_count > 0)
-        return rsctl_usage("import wants --data-dir, --members and --clients, and no arguments");
+        return rsctl_usage("import requires --data-dir, --members and --clients, and takes no arguments");
     (void)snprintf(first, sizeof first, "%s", f->members); /* any of them will do */
     (void)snprintf(cluster, sizeof cluster, "%016llx%016llx", (unsigned long long)random_u64(&m->r->env->random) | 1,
                    (unsigned long long)random_u64(&m->r->env->random));
@@ -470,14 +471,14 @@ static int parse(struct import *m)
         raftstore_parse_members(&m->options, f->members, f->clients, NULL, &m->why) != 0)
         return rsctl_usage("%s", m->why.message);
     if (mkdir(f->data_dir, 0700) != 0 && errno != EEXIST) {
-        err_set_errno(&m->why, errno, "%s cannot be made", f->data_dir);
+        err_set_errno(&m->why, errno, "cannot create %s", f->data_dir);
         return failed(m);
     }
     for (size_t i = 0; i < m->options.members.count; i++) {
         char *folder = folder_of(m, i, "");
         bool there = access(folder, F_OK) == 0;
         if (there)
-            err_set(&m->why, ERR_EXISTS, "%s is there already: import into a new folder", folder);
+            err_set(&m->why, ERR_EXISTS, "%s already exists: import into a new directory", folder);
         mem_free(folder);
         if (there)
             return failed(m);
@@ -499,9 +500,10 @@ static int run(struct import *m)
             code = switch_over(m, &again);
         if (code != RSCTL_OK || !again)
             return code;
-        (void)fprintf(stderr, "rsctl: etcd is still written to: stop what does it, then press Enter again\n");
+        (void)fprintf(stderr,
+                      "rsctl: etcd is still being written to: stop the clients that write, then press Enter again\n");
         if (m->input_over)
-            return rsctl_complain(ERR_CONFLICT, "nothing was imported: run it again");
+            return rsctl_complain(ERR_CONFLICT, "nothing was imported: run the command again");
     }
     return code;
 }

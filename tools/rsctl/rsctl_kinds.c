@@ -134,15 +134,15 @@ void rsctl_key_name(struct buf *out, struct slice key)
 static int check_kind(const struct rsctl_flags *f, const struct rsctl_kind *k, size_t n)
 {
     if (n > 1)
-        return rsctl_usage("with --kind at most one NAME is wanted, got %zu arguments", n);
+        return rsctl_usage("--kind takes at most one NAME, got %zu arguments", n);
     if (f->from_key)
-        return rsctl_usage("--kind and --from-key exclude each other");
+        return rsctl_usage("--kind and --from-key are mutually exclusive");
     if (!k->namespaced && (f->object_namespace != NULL || f->all_namespaces))
-        return rsctl_usage("%s are in no namespace: leave --namespace and --all-namespaces out", k->plural);
+        return rsctl_usage("%s are cluster-scoped: omit --namespace and --all-namespaces", k->plural);
     if (f->object_namespace != NULL && f->all_namespaces)
-        return rsctl_usage("--namespace and --all-namespaces exclude each other");
+        return rsctl_usage("--namespace and --all-namespaces are mutually exclusive");
     if (f->all_namespaces && n > 0)
-        return rsctl_usage("a NAME is of one namespace: --namespace instead of --all-namespaces");
+        return rsctl_usage("a NAME belongs to one namespace: use --namespace instead of --all-namespaces");
     return RSCTL_OK;
 }
 
@@ -150,9 +150,9 @@ static int kind_key(const struct rsctl_flags *f, const struct rsctl_kind *k, con
 {
     const char *ns = f->object_namespace != NULL ? f->object_namespace : "default";
     if (strchr(ns, '/') != NULL || ns[0] == '\0')
-        return rsctl_usage("--namespace is \"%s\", which is no name", ns);
+        return rsctl_usage("--namespace is \"%s\", which is not a valid name", ns);
     if (name != NULL && (strchr(name, '/') != NULL || name[0] == '\0'))
-        return rsctl_usage("\"%s\" is no name of an object: --namespace says where it is", name);
+        return rsctl_usage("\"%s\" is not a valid object name: give its namespace with --namespace", name);
     buf_printf(key, "/registry/%s/", k->prefix);
     if (k->namespaced && !f->all_namespaces)
         buf_printf(key, "%s/", ns);
@@ -165,7 +165,7 @@ int rsctl_target(const struct rsctl_flags *f, const char *const *arguments, size
     const struct rsctl_kind *k;
     struct err err;
     if (f->kind == NULL && (f->object_namespace != NULL || f->all_namespaces))
-        return rsctl_usage("--namespace and --all-namespaces want --kind");
+        return rsctl_usage("--namespace and --all-namespaces require --kind");
     if (f->kind == NULL)
         return rsctl_span(f, arguments, n, &ret->end, &ret->span);
     if (rsctl_kind_find(f->kind, &k, &err) != 0)

@@ -41,7 +41,7 @@ int rsctl_put(struct rsctl *r)
     struct kv_op op = {.kind = KV_OP_PUT};
     bool given = r->argument_count == 2;
     if (r->argument_count < 1 || r->argument_count > 2)
-        return rsctl_usage("put wants a KEY and a VALUE (or the value on standard input), got %zu arguments", r->argument_count);
+        return rsctl_usage("put requires a KEY and a VALUE (or the value on standard input), got %zu arguments", r->argument_count);
     if (!given && !r->flags.ignore_value && !rsctl_read_input(&value, KV_REQUEST_BYTES_MAX))
         return rsctl_usage("the value on standard input is over %u bytes or cannot be read", KV_REQUEST_BYTES_MAX);
     op.put = (struct kv_put){.key = slice_str(r->arguments[0]), .value = given ? slice_str(r->arguments[1]) : buf_slice(&value),
@@ -58,7 +58,7 @@ int rsctl_del(struct rsctl *r)
 {
     struct rsctl_target target = {0};
     if (r->flags.kind != NULL && r->argument_count == 0)
-        return rsctl_usage("del --kind wants a NAME: all of a kind go with del --prefix and their keys");
+        return rsctl_usage("del --kind requires a NAME: to delete all objects of a kind, use del --prefix with their keys' prefix");
     int code = rsctl_target(&r->flags, r->arguments, r->argument_count, &target);
     const struct kv_op op = {.kind = KV_OP_DELETE, .delete = {.span = target.span, .prev_kv = r->flags.prev_kv}};
     if (code == RSCTL_OK)
@@ -83,7 +83,7 @@ int rsctl_compact(struct rsctl *r)
     struct rsctl_call call;
     int64_t revision;
     if (r->argument_count != 1)
-        return rsctl_usage("compact wants a REVISION, got %zu arguments", r->argument_count);
+        return rsctl_usage("compact requires a REVISION, got %zu arguments", r->argument_count);
     if (!rsctl_number(r->arguments[0], &revision))
         return rsctl_usage("\"%s\" is not a revision", r->arguments[0]);
     rsctl_call_init(&call, r, print_compact);

@@ -174,7 +174,7 @@ static int run_with_id(struct rsctl *r, const char *what)
     struct rsctl_call call;
     int64_t id;
     if (!rsctl_lease_id(r->arguments[1], &id))
-        return rsctl_usage("\"%s\" is not a lease id: hexadecimal digits, as lease grant prints them", r->arguments[1]);
+        return rsctl_usage("\"%s\" is not a lease ID: use the hexadecimal digits that lease grant prints", r->arguments[1]);
     if (strcmp(what, "keep-alive") == 0)
         return run_keep_alive(r, id);
     if (strcmp(what, "revoke") == 0) {
@@ -197,10 +197,10 @@ int rsctl_lease(struct rsctl *r)
         return rsctl_finish(&call);
     }
     if (r->argument_count != 2)
-        return rsctl_usage("lease wants grant TTL, revoke ID, timetolive ID, keep-alive ID or list");
+        return rsctl_usage("lease requires grant TTL, revoke ID, timetolive ID, keep-alive ID or list");
     if (strcmp(what, "grant") == 0)
         return run_grant(r);
     if (strcmp(what, "revoke") == 0 || strcmp(what, "timetolive") == 0 || strcmp(what, "keep-alive") == 0)
         return run_with_id(r, what);
-    return rsctl_usage("lease wants grant, revoke, timetolive, keep-alive or list, not \"%s\"", what);
+    return rsctl_usage("lease requires grant, revoke, timetolive, keep-alive or list, not \"%s\"", what);
 }

@@ -105,7 +105,7 @@ static int run_command(struct session *s, const char *const *words, size_t n)
     int rv = command_start(&c, argv);
     mem_free(argv);
     if (rv != 0) {
-        fprintf(stderr, "rsctl: %s does not start: %s\n", words[0], strerror(rv));
+        fprintf(stderr, "rsctl: cannot start %s: %s\n", words[0], strerror(rv));
         return rv == ENOENT ? 127 : 126; /* as shells have it */
     }
     timer_init(&c.kill, command_kill);
@@ -151,7 +151,7 @@ int rsctl_lock(struct rsctl *r)
 {
     struct session s;
     if (r->argument_count < 1)
-        return rsctl_usage("lock wants a NAME, and perhaps a command to run while it is held");
+        return rsctl_usage("lock requires a NAME, and optionally a command to run while it is held");
     int code = check_name(r, "lock", r->arguments[0]);
     if (code != RSCTL_OK)
         return code;
@@ -282,7 +282,7 @@ static int listen_to(struct rsctl *r)
 int rsctl_elect(struct rsctl *r)
 {
     if (r->argument_count < 1 || (r->flags.listen ? r->argument_count != 1 : r->argument_count != 2))
-        return rsctl_usage("elect wants a NAME and a PROPOSAL, or --listen and a NAME");
+        return rsctl_usage("elect requires a NAME and a PROPOSAL, or --listen and a NAME");
     int code = check_name(r, "election", r->arguments[0]);
     return code != RSCTL_OK ? code : r->flags.listen ? listen_to(r) : campaign(r);
 }

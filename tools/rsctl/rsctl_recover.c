@@ -87,8 +87,7 @@ static int look_for_others(struct recovery *y)
         const struct member *m = &c->members[i];
         if (m->id == y->folder.member_id || (!answers(y->r, m->client_address) && !answers(y->r, m->peer_address)))
             continue;
-        snprintf(text, sizeof text, "member %016llx answers at %s: while the majority runs, use member remove and member add; else stop "
-                 "what is left, and recover from the folder with the most (rsctl recover --dry-run tells)", (unsigned long long)m->id,
+        snprintf(text, sizeof text, "member %016llx responds at %s: if the cluster has a quorum, use member remove and member add; otherwise stop the remaining members, and recover from the newest data directory (compare them with rsctl recover --dry-run)", (unsigned long long)m->id,
                  m->client_address[0] != '\0' ? m->client_address : m->peer_address);
         return rsctl_complain(ERR_CONFLICT, text);
     }
@@ -162,7 +161,7 @@ int rsctl_remove_folder(const char *folder)
 static int write_folder(struct recovery *y)
 {
     if (rsctl_remove_folder(y->to) != 0) {
-        err_set(&y->why, ERR_IO, "%s is left of an interrupted recovery and cannot be removed: %s", y->to, strerror(errno));
+        err_set(&y->why, ERR_IO, "cannot remove %s, which an interrupted recovery left behind: %s", y->to, strerror(errno));
         return rsctl_complain(ERR_IO, y->why.message);
     }
     y->uv = uv_env_new("rsctl", LOG_ERROR);
@@ -185,7 +184,7 @@ static int move(struct recovery *y, const char *from, const char *to)
     int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int rv = fd < 0 || rename(from, to) != 0 || fsync(fd) != 0 ? -1 : 0;
     if (rv != 0)
-        err_set(&y->why, ERR_IO, "%s cannot be renamed to %s: %s; do it by hand, or run the command again", from, to, strerror(errno));
+        err_set(&y->why, ERR_IO, "cannot rename %s to %s: %s; rename it manually, or run the command again", from, to, strerror(errno));
     if (fd >= 0)
         close(fd);
     mem_free(parent);
@@ -195,11 +194,10 @@ static int move(struct recovery *y, const char *from, const char *to)
 static void tell_how(struct recovery *y, const uint8_t cluster_id[STORE_ID_BYTES], int64_t revision)
 {
     struct buf *out = &y->r->out;
-    buf_printf(out, "Recovered: %s is now the folder of the only member of a new cluster; its revision goes on from %lld.\n"
-                    "The folder as it was: %s\n\nStart this member as before, but with\n  --cluster-id ",
+    buf_printf(out, "Recovered: %s is now the data directory of the only member of a new cluster; its revision continues from %lld.\nThe previous directory is kept in: %s\n\nStart this member as before, but with\n  --cluster-id ",
                y->from, (long long)revision, y->kept);
     print_id(out, cluster_id);
-    buf_append_str(out, "\nand every other one with that and --existing, its data folder emptied. They come in one after the other by themselves.\n");
+    buf_append_str(out, "\nStart every other member with that flag, --existing and an empty data directory. They join automatically, one at a time.\n");
 }
 
 static void tell_done(struct recovery *y)
@@ -239,7 +237,7 @@ static int plan(struct recovery *y)
         }
     }
     if (memcmp(y->options.cluster_id, y->folder.cluster_id, STORE_ID_BYTES) == 0)
-        return rsctl_usage("--cluster-id is the one it has: the new cluster needs its own, or old members could join it");
+        return rsctl_usage("--cluster-id is the current ID: the new cluster needs a different one, or old members could join it");
     return RSCTL_OK;
 }
 
@@ -298,8 +296,7 @@ static int finish(struct recovery *y)
     if (status == 0)
         status = disk_list(&uv_env_env(y->uv)->disk, see_snapshot, name, &err);
     if (status == 0 && name[0] == '\0')
-        status = err_set(&err, ERR_CORRUPT, "%s holds no snapshot, though an interrupted recovery had made it: rename %s back to %s, and "
-                         "begin anew", y->to, y->kept, y->from);
+        status = err_set(&err, ERR_CORRUPT, "%s lacks the snapshot that an interrupted recovery created: rename %s back to %s, and start again", y->to, y->kept, y->from);
     if (status == 0)
         status = raftstore_backup_open(uv_env_env(y->uv), name, &b, &err);
     uv_env_free(y->uv);
@@ -319,17 +316,17 @@ static int run(struct recovery *y)
     if (!there && kept && made)
         return finish(y);
     if (!there)
-        return rsctl_complain(ERR_NOT_FOUND, "the folder of --data-dir is not there");
+        return rsctl_complain(ERR_NOT_FOUND, "the directory of --data-dir does not exist");
     if (!kept || y->r->flags.dry_run)
         return recover(y);
-    snprintf(text, sizeof text, "%s is there already, from an earlier recovery: move it away first", y->kept);
+    snprintf(text, sizeof text, "%s already exists from an earlier recovery: move it away first", y->kept);
     return rsctl_complain(ERR_EXISTS, text);
 }
 
 int rsctl_recover(struct rsctl *r)
 {
     if (r->flags.data_dir == NULL || r->flags.data_dir[0] == '\0' || r->argument_count > 0)
-        return rsctl_usage("recover wants --data-dir, the folder of a member that does not run, and no arguments");
+        return rsctl_usage("recover requires --data-dir, the data directory of a stopped member, and takes no arguments");
     struct recovery y = {.r = r, .from = with_suffix(r->flags.data_dir, ""), .to = with_suffix(r->flags.data_dir, ".recovering"),
                          .kept = with_suffix(r->flags.data_dir, ".before-recovery")};
     int code = run(&y);

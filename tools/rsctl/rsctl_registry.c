@@ -101,7 +101,7 @@ int rsctl_tree(struct rsctl *r)
     struct tree_print t = {.path_size = 1};
     struct buf scratch = {0};
     if (r->argument_count > 1)
-        return rsctl_usage("tree wants at most a PREFIX");
+        return rsctl_usage("tree takes at most one PREFIX");
     if (r->flags.depth < 0 || r->flags.depth >= TREE_DEPTH_MAX)
         return rsctl_usage("--depth is %lld, but must be 0 (all) to %d", (long long)r->flags.depth, TREE_DEPTH_MAX - 1);
     struct slice name = slice_str(prefix);
@@ -189,7 +189,7 @@ int rsctl_diff(struct rsctl *r)
     struct buf scratch = {0};
     struct side old = {0}, new = {0};
     if (r->argument_count < 2 || r->argument_count > 3 || !parse_revision(r->arguments[0], &from) || !parse_revision(r->arguments[1], &to))
-        return rsctl_usage("diff wants two revisions, both positive numbers, and perhaps a PREFIX");
+        return rsctl_usage("diff requires two positive revisions, and optionally a PREFIX");
     struct kv_span span = span_of(r->argument_count == 3 ? r->arguments[2] : "", &scratch);
     int code = ask_side(r, &old, &span, from);
     if (code == RSCTL_OK)
@@ -299,7 +299,7 @@ int rsctl_history(struct rsctl *r)
     struct history h = {.watch = {.on_events = history_events, .on_progress = history_progress, .on_closed = history_closed}, .r = r};
     struct rsctl_target target = {0};
     if (r->argument_count != 1 || r->arguments[0][0] == '\0')
-        return rsctl_usage("history wants a KEY, or --kind and a NAME");
+        return rsctl_usage("history requires a KEY, or --kind and a NAME");
     int code = rsctl_target(&r->flags, r->arguments, 1, &target);
     struct slice key = target.span.key;
     if (code == RSCTL_OK)

@@ -152,7 +152,7 @@ static int revoke(struct session *s)
     }
     if (c.status == 0 || c.status == ERR_NOT_FOUND)
         return RSCTL_OK;
-    char *text = mem_printf("%s %s could not be given back and ends by itself within %" PRIu64 " s: %s", s->what, s->name, s->ttl_ms / 1000,
+    char *text = mem_printf("%s %s could not be released and expires within %" PRIu64 " s: %s", s->what, s->name, s->ttl_ms / 1000,
                             c.status == ERR_CANCELED ? "interrupted" : c.why.message);
     int code = rsctl_complain(c.status, text);
     mem_free(text);
@@ -303,7 +303,7 @@ int session_acquire(struct session *s, struct slice value, bool print)
     s->print = print;
     int code = queue_up(s, value);
     if (code == RSCTL_OK && s->create_revision == 0)
-        return rsctl_complain(ERR_INTERNAL, "the store's answer lacks the key that was put");
+        return rsctl_complain(ERR_INTERNAL, "the store's response lacks the key that was put");
     if (code == RSCTL_OK)
         code = look_ahead(s);
     while (code == RSCTL_OK && s->ahead.size > 0) {

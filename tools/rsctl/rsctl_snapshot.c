@@ -30,7 +30,7 @@ static int place_open(struct rsctl *r, const char *path, struct place *ret)
     const char *slash = strrchr(path, '/');
     const char *name = slash == NULL ? path : slash + 1;
     if (name[0] == '\0' || strlen(name) > NAME_BYTES_MAX)
-        return rsctl_usage("\"%s\" names no file: a name of 1 to %d bytes is wanted", path, NAME_BYTES_MAX);
+        return rsctl_usage("\"%s\" is not a valid file name: it must have 1 to %d bytes", path, NAME_BYTES_MAX);
     ret->name = name;
     ret->folder = slash == NULL ? mem_strdup(".") : mem_strdup(slash == path ? "/" : path);
     if (slash != NULL && slash != path)
@@ -225,7 +225,7 @@ static int load(struct rsctl *r, struct place *place, struct raftstore_backup *r
     if (code == RSCTL_OK && etcdfile_is(r->env, place->name))
         return load_etcdfile(r, place->name, ret);
     if (code == RSCTL_OK && (r->flags.skip_hash_check || r->flags.kubernetes))
-        return rsctl_usage("--skip-hash-check and --kubernetes are for files of etcd, and %s is none", r->arguments[1]);
+        return rsctl_usage("--skip-hash-check and --kubernetes are only for etcd files, and %s is not one", r->arguments[1]);
     if (code == RSCTL_OK && raftstore_backup_open(r->env, place->name, ret, &err) != 0)
         code = rsctl_complain(err.code, err.message);
     return code;
@@ -251,7 +251,7 @@ static int run_verify(struct rsctl *r)
     int code = load(r, &place, &b);
     if (code == RSCTL_OK) {
         if (r->format == RSCTL_SIMPLE)
-            buf_printf(&r->out, "%s is whole\n", r->arguments[1]);
+            buf_printf(&r->out, "%s is intact\n", r->arguments[1]);
         else
             print_status(r, &b);
         raftstore_backup_release(&b);
@@ -283,9 +283,9 @@ static int parse_restore(const struct rsctl_flags *f, struct raftstore_options *
 {
     struct err err;
     if (f->data_dir == NULL || f->member_id == NULL || f->cluster_id == NULL || f->members == NULL || f->clients == NULL)
-        return rsctl_usage("snapshot restore wants --data-dir, --member-id, --cluster-id, --members and --clients");
+        return rsctl_usage("snapshot restore requires --data-dir, --member-id, --cluster-id, --members and --clients");
     if (access(f->data_dir, F_OK) == 0)
-        return rsctl_complain(ERR_EXISTS, "the folder of --data-dir is there already: restore into a new one");
+        return rsctl_complain(ERR_EXISTS, "the directory of --data-dir already exists: restore into a new one");
     int status = raftstore_parse_ids(o, f->member_id, f->cluster_id, &err);
     if (status == 0)
         status = raftstore_parse_members(o, f->members, f->clients, NULL, &err);
@@ -318,11 +318,11 @@ static int run_restore(struct rsctl *r)
         return rsctl_usage("--cluster-id must not be all zero");
     code = load(r, &place, &b);
     if (code == RSCTL_OK && memcmp(b.cluster_id, o.cluster_id, STORE_ID_BYTES) == 0)
-        code = rsctl_usage("--cluster-id is that of the cluster that was saved: the new one needs its own, or old members could join it");
+        code = rsctl_usage("--cluster-id is the ID of the saved cluster: the new cluster needs a different one, or old members could join it");
     else if (code == RSCTL_OK)
         code = rsctl_write_folder(&b, r->flags.data_dir, &o, r->flags.bump_revision, r->flags.mark_compacted);
     if (code == RSCTL_OK)
-        buf_printf(&r->out, "Restored %lld keys to %s; the revision goes on from %lld\n", (long long)b.keys, r->flags.data_dir,
+        buf_printf(&r->out, "Restored %lld keys to %s; the revision continues from %lld\n", (long long)b.keys, r->flags.data_dir,
                    (long long)(b.revision + r->flags.bump_revision));
     raftstore_backup_release(&b);
     mem_free(place.folder);
@@ -338,5 +338,5 @@ int rsctl_snapshot(struct rsctl *r)
     for (size_t i = 0; i < ARRAY_LEN(verbs); i++)
         if (r->argument_count == 2 && strcmp(r->arguments[0], verbs[i].name) == 0)
             return verbs[i].run(r);
-    return rsctl_usage("snapshot wants save FILE, status FILE, verify FILE or restore FILE");
+    return rsctl_usage("snapshot requires save FILE, status FILE, verify FILE or restore FILE");
 }

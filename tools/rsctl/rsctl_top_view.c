@@ -152,7 +152,7 @@ static void put_heading(const struct top_view *v, const struct top_screen *scree
         leader = m->state == TOP_ANSWERS && m->status.role == STORE_LEADER ? m : leader;
     }
     time_format(v->wall_ms * 1000, 0, time);
-    put(&l, arena_printf(&a, "%s  %zu of %zu members answer, %s", time, answer, v->count,
+    put(&l, arena_printf(&a, "%s  %zu of %zu members respond, %s", time, answer, v->count,
                          leader == NULL ? "no leader among them" : arena_printf(&a, "%s leads", leader->name[0] != '\0' ? leader->name : leader->address)));
     line_end(out, screen, "");
     l.left = screen->width == 0 ? UINT32_MAX : screen->width;

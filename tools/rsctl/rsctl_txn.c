@@ -130,7 +130,7 @@ static int build_op(struct txn_input *t, const struct rsctl_flags *f, const char
     *ret = (struct kv_op){0};
     if (strcmp(verb, "put") == 0) {
         if (n != 2)
-            return rsctl_usage("put wants a key and a value");
+            return rsctl_usage("put requires a key and a value");
         ret->kind = KV_OP_PUT;
         ret->put = (struct kv_put){.key = slice_str(arguments[0]), .value = slice_str(arguments[1]), .prev_kv = f->prev_kv,
                                    .lease = f->lease, .ignore_value = f->ignore_value, .ignore_lease = f->ignore_lease};
@@ -146,7 +146,7 @@ static int build_op(struct txn_input *t, const struct rsctl_flags *f, const char
         return rsctl_range(f, span, &ret->range);
     }
     if (strcmp(verb, "del") != 0)
-        return rsctl_usage("unknown operation \"%s\": put, get and del are known", verb);
+        return rsctl_usage("unknown operation \"%s\": expected put, get or del", verb);
     ret->kind = KV_OP_DELETE;
     ret->delete = (struct kv_delete){span, f->prev_kv};
     return RSCTL_OK;
@@ -178,7 +178,7 @@ static int parse_line(struct txn_input *t, int part, struct slice line)
     if (*count == KV_TXN_OPS_MAX)
         return bad_line("too many lines", line);
     if (part == 0 && !parse_compare(t, line, &t->compares[*count]))
-        return bad_line("malformed compare, such as mod(\"key\") > \"0\"", line);
+        return bad_line("malformed comparison; an example is mod(\"key\") > \"0\"", line);
     int code = part == 0 ? RSCTL_OK : parse_op(t, line, &t->ops[part - 1][*count]);
     if (code == RSCTL_OK)
         ++*count;

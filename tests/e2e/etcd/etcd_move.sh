@@ -123,7 +123,7 @@ until_true 20 "our members" ready 25731
 until_true 20 "and the other one" ready 25741
 seen 25731 640 620 >"$work/have"
 same "what our members have" "$work/want" "$work/have"
-expect "again into the same folder" 'is there already' "$(import "$work/moved" </dev/null)"
+expect "again into the same folder" 'already exists' "$(import "$work/moved" </dev/null)"
 
 step "a writer that does not stop"
 python3 -c ' # so fast that there is always a change between two looks
@@ -146,7 +146,7 @@ kill "$etcd" && wait "$etcd"
 expect "without a checksum" 'has no checksum.*--skip-hash-check' "$(restore "$work/etcd/member/snap/db" "$work/stopped")"
 expect "with the flag" "^Restored [0-9]+ keys" "$(restore "$work/etcd/member/snap/db" "$work/stopped" --skip-hash-check)"
 head -c 1000000 "$work/from-etcd.db" >"$work/cut.db"
-expect "a file that is cut off" 'is cut off|has no checksum' "$(restore "$work/cut.db" "$work/cut" --skip-hash-check)"
+expect "a file that is cut off" 'is cut off|is truncated|has no checksum' "$(restore "$work/cut.db" "$work/cut" --skip-hash-check)"
 cp "$work/from-etcd.db" "$work/flipped.db"
 printf '!!!!' | dd of="$work/flipped.db" bs=1 seek=100000 conv=notrunc status=none # no character of the random base64 value
 expect "a damaged one" 'its checksum is wrong' "$(restore "$work/flipped.db" "$work/flipped")"

@@ -17,9 +17,9 @@ wrong() { # host, expected, arguments
     expect "${*:3}" "$2" "$said"
     [ ! -e "$work/$1/cluster.json" ] || fail "${*:3} has left a cluster"
 }
-wrong 1 'an address of one link alone' init --address fe80::1
-wrong 1 'hosts of IPv6 alone .* have routes' init --pod-network vxlan
-wrong 1 'dual-stack needs a host with IPv4' init --dual-stack
+wrong 1 'a link-local address cannot be used' init --address fe80::1
+wrong 1 'an IPv6-only host .* supports only routes' init --pod-network vxlan
+wrong 1 'dual-stack needs a host with an IPv4 address' init --dual-stack
 out=$(host 1 init --host alpha --pods 2>&1) || fail "init: $out"
 expect "init" "ready: https://\[$six:1\]:6443" "$out"
 take_lines "$out"
@@ -27,8 +27,8 @@ expect "the line for others" "^https://\[$six:1\]:6443\$" "${node[1]}"
 export KUBECONFIG=$work/1/admin.kubeconfig
 
 step "a node and one more master"
-wrong 2 "the masters have IPv6 .* and this host $network.2" "${node[@]}" --host bravo --address "$network.2"
-wrong 2 "the masters have IPv6, and this host $network.2" "${master[@]}" --host bravo --address "$network.2"
+wrong 2 "the masters use IPv6 .* but this host's address is $network.2" "${node[@]}" --host bravo --address "$network.2"
+wrong 2 "the masters use IPv6, but this host's address is $network.2" "${master[@]}" --host bravo --address "$network.2"
 host 2 "${node[@]}" --host bravo >/dev/null || fail "join as a node"
 host 3 "${master[@]}" --host charlie >/dev/null || fail "join as a master"
 expect "their addresses" "^$six:1 fd00:10:244:[0-9a-f]*:*/64 $six:2 fd00:10:244:[0-9a-f]*:*/64 \$" "$(kubectl get nodes -o json |
@@ -55,7 +55,7 @@ expect "a pod reaches what is no pod, in its node's name" "^ok\$" "$(kubectl exe
 
 step "Ingresses"
 kubectl create ingress web --class=keelson --rule='/*=web:80' >/dev/null || fail "an Ingress"
-expect "on" "are taken at $six:1, ports 80 and 443" "$(host 1 ingress on 2>&1)"
+expect "on" "serving Ingresses at $six:1, ports 80 and 443" "$(host 1 ingress on 2>&1)"
 from_outside() { curl -gsS -m 5 "http://[$six:1]/" | grep on-bravo; }
 until_true 10 "the Ingress leads to the pod" from_outside
 host 1 ingress off >/dev/null || fail "off"

@@ -118,7 +118,7 @@ for mode in "$@"; do
         step "keelson upgrade starts netproxy on a master of an older release, which has none"
         read -r pid _ <"$work/3/pids/master.netproxy"
         rm "$work/3/pids/master.netproxy" && kill "$pid" && on 3 "$bin/netproxy" --cleanup
-        expect "doctor" "netproxy does not run, so webhooks" "$(host 3 doctor)"
+        expect "doctor" "netproxy is not running, so webhooks" "$(host 3 doctor)"
         expect "upgrade" "starting netproxy" "$(host 3 upgrade 2>&1)"
         reaches "$far.3" "$(tunnel_address "$far.3")"
     fi

@@ -8,7 +8,7 @@ private_mounts 1 2 3
 second_subnet
 
 step "two hosts in one subnet, the third in the other"
-expect "a way that there is not" "there are auto, routes, vxlan, wireguard and none" "$(host 1 init --pod-network bgp 2>&1)"
+expect "a way that there is not" "must be auto, routes, vxlan, wireguard or none" "$(host 1 init --pod-network bgp 2>&1)"
 out=$(host 1 init --host alpha --pods --dual-stack 2>&1) || fail "init: $out"
 take_lines "$out"
 export KUBECONFIG=$work/1/admin.kubeconfig
@@ -79,7 +79,7 @@ until_true 20 "its pod is reached again" again
 step "all hosts change to WireGuard: nothing of pods is readable between them, on one link neither"
 change() { sed -i 's/"podNetwork": "auto"/"podNetwork": "wireguard"/' "$work/$1/cluster.json" && host "$1" stop node && host "$1" start node; }
 change 3 >/dev/null || fail "change"
-differs() { grep "of this host and of charlie do not reach each other" <<<"$(host 1 doctor)"; }
+differs() { grep "on this host and on charlie cannot reach each other" <<<"$(host 1 doctor)"; }
 until_true 10 "doctor tells who is the only one" differs
 change 2 >/dev/null &
 changing=$!

@@ -79,8 +79,8 @@ wait "$rotation" 2>/dev/null
 flock "$work/2/pki" sh -c 'cd "$1" && cp admin.crt admin.crt.next && cp scheduler.crt other && mv other admin.crt' sh "$work/2/pki" || fail "an interrupted renewal"
 host 3 pki rotate-ca >"$work/rotate.3" 2>&1 || fail "go on: $(cat "$work/rotate.3")"
 [ ! -e "$work/2/pki/admin.crt.next" ] || fail "the interrupted renewal is not completed"
-refuse_output "go on" "making new authorities" cat "$work/rotate.3"
-expect "who is away" "not Ready, and follow once they are: echo" "$(cat "$work/rotate.3")"
+refuse_output "go on" "creating new CAs" cat "$work/rotate.3"
+expect "who is away" "not Ready, and will catch up when they return: echo" "$(cat "$work/rotate.3")"
 expect "what comes next" "keelson pki rotate-ca --finish" "$(cat "$work/rotate.3")"
 signed() { on "$1" openssl s_client -connect "$network.$1:$2" "${@:3}" </dev/null 2>/dev/null | openssl x509 -noout -issuer; }
 new=$(openssl x509 -noout -subject -in "$work/1/pki/ca.crt" | cut -d= -f2-)
@@ -121,7 +121,7 @@ pids | grep -v '^5' | diff "$work/pids" - || fail "processes were started anew"
 
 step "hosts join by the new ones"
 host 5 down >/dev/null || fail "down"
-expect "an old line" "not the cluster that the hash belongs to" "$(host 5 "${node[@]}" 2>&1)"
+expect "an old line" "does not match the CA of the cluster" "$(host 5 "${node[@]}" 2>&1)"
 read -ra node <<<"$(host 3 token | grep -oE 'join .*')"
 host 5 "${node[@]}" --host echo >/dev/null || fail "join"
 ready() { kubectl get node echo --no-headers | grep -w Ready; }

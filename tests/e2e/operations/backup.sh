@@ -9,8 +9,8 @@ export COPIES=$work/copies
 mkdir "$COPIES"
 
 step "three masters, a backup every ten seconds"
-expect "a command without a file" "\{\} has to stand" "$(host 1 init --backup-command "cp x" 2>&1)"
-expect "too often" "from 10s to a year" "$(host 1 init --backup-every 3s 2>&1)"
+expect "a command without a file" "must contain \{\}" "$(host 1 init --backup-command "cp x" 2>&1)"
+expect "too often" "from 10s to one year" "$(host 1 init --backup-every 3s 2>&1)"
 # shellcheck disable=SC2016 # the command's own
 out=$(host 1 init --host alpha --backup-every 10s --backup-command 'test -d "$COPIES" && cp {} "$COPIES"' 2>&1) || fail "init: $out"
 take_lines "$out"
@@ -64,12 +64,12 @@ wrong() { # what, expected, arguments
     expect "$1" "$2" "$said"
     [ ! -e "$work/4/cluster.json" ] || fail "$1 has left a cluster"
 }
-wrong "another key" "this is not its key, or it is damaged" snapshot restore "$work/saved" --key "$(printf %064d 0)"
-wrong "no key" "this is no key of backups" snapshot restore "$work/saved" --key abc
-wrong "another file" "is no backup that keelson made" snapshot restore tests/e2e/operations/backup.sh --key "$key"
+wrong "another key" "the key is wrong, or the file is corrupt" snapshot restore "$work/saved" --key "$(printf %064d 0)"
+wrong "no key" "not a backup key" snapshot restore "$work/saved" --key abc
+wrong "another file" "is not a keelson backup" snapshot restore tests/e2e/operations/backup.sh --key "$key"
 head -c "$(($(stat -c %s "$work/saved") - 100))" "$work/saved" >"$work/cut"
 said=$(host 4 snapshot restore "$work/cut" --key "$key" --host delta 2>&1) && fail "a file that was cut short is restored"
-expect "cut short" "is damaged, or was cut short" "$said"
+expect "cut short" "is corrupt or truncated" "$said"
 out=$(host 4 snapshot restore "$work/saved" --key "$key" --host delta 2>&1) || fail "restore: $out"
 take_lines "$out"
 at=4 KUBECONFIG=$work/4/admin.kubeconfig

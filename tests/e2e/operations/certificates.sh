@@ -8,7 +8,7 @@ hosts=5
 long=${SECONDS_LONG:-135}
 
 step "three masters and two nodes, with certificates of two minutes"
-expect "too short" "a time from 1m to ten years" "$(host 1 init --certificates-valid 30s 2>&1)"
+expect "too short" "a duration from 1m to ten years" "$(host 1 init --certificates-valid 30s 2>&1)"
 out=$(host 1 init --host alpha --certificates-valid 2m 2>&1) || fail "init: $out"
 take_lines "$out"
 export KUBECONFIG=$work/1/admin.kubeconfig
@@ -73,17 +73,17 @@ valid 4 10250
 for i in 1 2 3 4; do
     said=$(host "$i" status)
     expect "status of host $i" "running" "$said"
-    refuse "status of host $i" "ENDED|SOON" "$said"
-    [ "$(grep -c 'is renewed' "$work/$i/logs/balance.keeper.log")" -gt 1 ] || fail "host $i has renewed nothing"
+    refuse "status of host $i" "EXPIRED|SOON" "$said"
+    [ "$(grep -c 'renewed the certificate' "$work/$i/logs/balance.keeper.log")" -gt 1 ] || fail "host $i has renewed nothing"
 done
 expect "status" "apiserver-master +0\.00 " "$(host 1 status)"
 refuse_output "logs" "certificate has expired|certificate was refused" cat "$work"/[1-4]/logs/*
 
 step "a node that was off until its certificates had ended"
-expect "status" "node +0 .*HAS ENDED" "$(host 5 status)"
+expect "status" "node +0 .*EXPIRED" "$(host 5 status)"
 read -ra node <<<"$(host 2 token | grep -oE 'join .*')"
 out=$(host 5 "${node[@]}" --host echo) || fail "join again: $out"
-expect "join again" "its certificates have ended" "$out"
+expect "join again" "its certificates have expired" "$out"
 ready() { kubectl get node echo --no-headers | grep -w Ready; }
 until_true 20 "it is Ready" ready
 
@@ -94,5 +94,5 @@ expect "whoami" "Username +ann" "$said"
 expect "whoami" "Groups +\[dev " "$said"
 expect "what she may" "^no$" "$(kubectl --kubeconfig "$work/ann" auth can-i get secrets 2>&1 | tail -n 1)"
 host 1 kubeconfig >"$work/admin" && kubectl --kubeconfig "$work/admin" get nodes >/dev/null || fail "an administrator's"
-expect "on a node" "this host is no master" "$(host 4 kubeconfig 2>&1)"
+expect "on a node" "this host is not a master" "$(host 4 kubeconfig 2>&1)"
 expect "an odd name" "usage" "$(host 1 kubeconfig --user 'a: b' 2>&1)"

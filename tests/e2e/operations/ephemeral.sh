@@ -83,7 +83,7 @@ kill -9 "$(awk '{print $1}' "$folder/pids/master-1.apiserver")"
 wait "${parents[0]}"
 gone "$pids" "$folder" "$link" "$port" || fail "keelson ended before its cluster had"
 [ "$(cat "$home/four.status")" = 1 ] || fail "a cluster that breaks is an error"
-expect "its last words" "apiserver has ended" "$(cat "$home/four.out")"
+expect "its last words" "apiserver has exited" "$(cat "$home/four.out")"
 
 step "what was killed with its janitor is swept by the next one"
 parents=()
@@ -103,9 +103,9 @@ kill "${parents[0]}"
 
 step "bad input"
 touch "$home/mine"
-expect "a file that is there" "mine is there already" "$(as_user "$bin/keelson" up --ephemeral --kubeconfig "$home/mine" 2>&1)"
+expect "a file that is there" "mine already exists" "$(as_user "$bin/keelson" up --ephemeral --kubeconfig "$home/mine" 2>&1)"
 expect "nodes" "no nodes" "$("$bin/keelson" up --ephemeral --nodes 2 2>&1)"
-expect "--kubeconfig alone" "goes with --ephemeral" "$("$bin/keelson" up --kubeconfig x 2>&1)"
+expect "--kubeconfig alone" "requires --ephemeral" "$("$bin/keelson" up --kubeconfig x 2>&1)"
 expect "an argument that the apiserver does not know" "unknown flag.*zork" "$(as_user "$bin/keelson" up --ephemeral --apiserver-arguments --zork 2>&1)"
 
 step "etcd and kube-apiserver under the flags of controller-runtime's envtest"
@@ -138,7 +138,7 @@ kube_apiserver=("$assets/kube-apiserver" --allow-privileged=true --authorization
 server=$!
 helpers+=("$server")
 until_true 20 "/healthz" curl -fksS "https://127.0.0.1:$api/healthz"
-expect "what is not honoured" "of no effect here: --service-cluster-ip-range=10.0.0.0/24$" "$(cat "$work/api.err")"
+expect "what is not honoured" "ignoring unsupported flags: --service-cluster-ip-range=10.0.0.0/24$" "$(cat "$work/api.err")"
 unset KUBECONFIG
 ask() { "$assets/kubectl" --server "https://127.0.0.1:$api" --certificate-authority "$work/certs/apiserver.crt" --client-certificate "$work/certs/admin.crt" --client-key "$work/certs/admin.key" "$@" 2>&1; }
 expect "once /healthz is good all is there" "^namespace/default$" "$(ask get namespace default -o name)"
@@ -167,5 +167,5 @@ python3 -m http.server --bind 127.0.0.1 --directory "$work/certs" "$api" >/dev/n
 helpers+=($!)
 until_true 10 "a server" curl -fsS "http://127.0.0.1:$api/"
 "${kube_apiserver[@]}" "--etcd-servers=http://127.0.0.1:$api" 2>"$work/api.err"
-expect "another program's port" "is no store of keelson" "$(cat "$work/api.err")"
-expect "no kubectl" "there is none in PATH: install it" "$(mkdir "$work/few" && ln -s "$(command -v readlink)" "$work/few/" && PATH=$work/few "$assets/kubectl" version 2>&1)"
+expect "another program's port" "is not keelson's store" "$(cat "$work/api.err")"
+expect "no kubectl" "not found in PATH: install it" "$(mkdir "$work/few" && ln -s "$(command -v readlink)" "$work/few/" && PATH=$work/few "$assets/kubectl" version 2>&1)"

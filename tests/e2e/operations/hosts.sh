@@ -13,7 +13,7 @@ take_lines "$out"
 export KUBECONFIG=$work/1/admin.kubeconfig
 request /api/v1/namespaces/default/endpoints/kubernetes || fail "init returned before other hosts can join"
 again=$(host 1 init 2>&1) || fail "init once more: $again"
-expect "init once more" "going on with what was begun" "$again"
+expect "init once more" "resuming the installation" "$again"
 
 step "what is wrong is told with its remedy"
 wrong() { # host, expected, arguments
@@ -25,10 +25,10 @@ wrong() { # host, expected, arguments
     [ ! -e "$work/$host/cluster.json" ] || fail "$* has left a cluster"
 }
 wrong 6 "keelson token" join "${node[1]}" --token abc --ca-hash "${node[5]}"
-wrong 6 "not the cluster that the hash belongs to" join "${node[1]}" --token "${node[3]}" --ca-hash "sha256:$(printf %064d 0)"
-wrong 6 "its time is over: keelson token prints" join "${node[1]}" --token aaaaaa.aaaaaaaaaaaaaaaa --ca-hash "${node[5]}"
-wrong 6 "this one is for a master" join "${node[1]}" --token "${master[3]}" --ca-hash "${node[5]}"
-wrong 6 "this one is for nodes" join "${node[1]}" --token "${node[3]}" --ca-hash "${node[5]}" --master
+wrong 6 "does not match the CA of the cluster" join "${node[1]}" --token "${node[3]}" --ca-hash "sha256:$(printf %064d 0)"
+wrong 6 "has expired: run keelson token" join "${node[1]}" --token aaaaaa.aaaaaaaaaaaaaaaa --ca-hash "${node[5]}"
+wrong 6 "is a master's token" join "${node[1]}" --token "${master[3]}" --ca-hash "${node[5]}"
+wrong 6 "is a node's token" join "${node[1]}" --token "${node[3]}" --ca-hash "${node[5]}" --master
 wrong 6 "$network.99" join "https://$network.99:6443" --token "${node[3]}" --ca-hash "${node[5]}"
 wrong 6 "loopback address" init --address 127.0.1.1
 wrong 6 "this host has no such address" init --address 192.0.2.7
@@ -36,7 +36,7 @@ nsenter --net="/run/netns/$name-6" python3 -c "import signal, socket; s = socket
 helpers+=("$!")
 listens() { on 6 ss -ltn | grep :2380; }
 until_true 10 "somebody has a port" listens
-wrong 6 "port 2380 of $network.6 is taken" init --host foxtrot
+wrong 6 "port 2380 of $network.6 is in use" init --host foxtrot
 
 step "two more masters, two nodes, one of them on a master"
 host 2 "${master[@]}" --host bravo || fail "join as a master"
@@ -45,7 +45,7 @@ host 4 "${node[@]}" --host delta || fail "join as a node"
 read -ra node <<<"$(host 2 token | grep -oE 'join .*')"
 host 5 "${node[@]}" --host echo || fail "join with another master's token"
 expect "join another cluster" "belongs to another cluster: keelson down" "$(host 5 join "${node[1]}" --token "${node[3]}" --ca-hash "sha256:$(printf %064d 0)" 2>&1)"
-expect "join once more" "this host has joined" "$(host 5 "${node[@]}" 2>&1)"
+expect "join once more" "this host has already joined" "$(host 5 "${node[@]}" 2>&1)"
 nodes() { [ "$(kubectl get nodes --no-headers | awk '{print $1, $2}' | tr '\n' ' ')" = "charlie Ready delta Ready echo Ready " ]; }
 until_true 20 "three nodes are Ready" nodes
 until_true 20 "three stores are healthy" stores
@@ -79,7 +79,7 @@ expect "status of a node" "node +$network.4 +nodeagent +running" "$(host 4 statu
 expect "logs" "node is registered" "$(host 4 logs nodeagent 2>&1)"
 said=$(host 3 doctor 2>&1)
 case $? in 0 | 3) ;; *) fail "doctor: $said" ;; esac
-refuse "doctor" "not Ready|does not answer|has ended|cannot be read|is missing" "$said"
+refuse "doctor" "not Ready|does not respond|has exited|cannot read|is missing" "$said"
 
 step "a node's certificates are good for nothing else"
 as_node() { on 4 curl -s -o /dev/null -w '%{http_code}' --cacert "$work/4/pki/ca.crt" --cert "$work/4/pki/node.crt" --key "$work/4/pki/node.key" "https://127.0.0.1:6443$1"; }
@@ -112,7 +112,7 @@ at=2 KUBECONFIG=$work/2/admin.kubeconfig
 scaled() { kubectl scale deployment/web --replicas=8; }
 until_true 20 "another master takes a write" scaled
 until_true 40 "8 of 8 Running" running app=web 8
-expect "doctor" "the master alpha .* does not answer" "$(host 2 doctor 2>&1)"
+expect "doctor" "the master alpha .* does not respond" "$(host 2 doctor 2>&1)"
 
 step "and comes back"
 ip link set "$name.1" up && host 1 start master >/dev/null && host 1 start balance >/dev/null || fail "start"
@@ -135,7 +135,7 @@ touch "$work/load"
 writes &
 load=$!
 for i in 1 2 3 4 5; do host "$i" upgrade >"$work/upgrade.$i" 2>&1 & done
-for i in 1 2 3 4 5; do until_true 120 "host $i runs them" grep "runs what is installed" "$work/upgrade.$i"; done
+for i in 1 2 3 4 5; do until_true 120 "host $i runs them" grep "runs the installed release" "$work/upgrade.$i"; done
 rm "$work/load"
 wait "$load"
 [ ! -s "$work/failed" ] || fail "of $(cat "$work/written") writes meanwhile: $(head -n 5 "$work/failed")"
@@ -144,16 +144,16 @@ echo "  $(cat "$work/written") writes meanwhile, none failed"
 running app=web 8 || fail "pods: $(kubectl get pods)"
 
 step "a node is emptied"
-expect "drain" "delta is empty" "$(host 2 node drain delta 2>&1)"
+expect "drain" "delta is drained" "$(host 2 node drain delta 2>&1)"
 [ "$(kubectl get pods -o 'jsonpath={range .items[*]}{.spec.nodeName}{"\n"}{end}' | grep -c '^delta$')" = 0 ] || fail "pods are left: $(kubectl get pods -o wide)"
-expect "resume" "pods come to delta again" "$(host 2 node resume delta 2>&1)"
+expect "resume" "delta is schedulable again" "$(host 2 node resume delta 2>&1)"
 until_true 40 "8 of 8 Running" running app=web 8
 
 step "a master leaves for good"
-expect "itself" "run this on another master" "$(host 1 master remove alpha 2>&1)"
-expect "remove" "bravo is no master any more: run keelson down there" "$(host 1 master remove bravo 2>&1)"
+expect "itself" "run this command on another master" "$(host 1 master remove alpha 2>&1)"
+expect "remove" "bravo is no longer a master: run keelson down there" "$(host 1 master remove bravo 2>&1)"
 out=$(host 2 down 2>&1) || fail "down: $out"
-expect "doctor" "two masters stand still" "$(host 1 doctor 2>&1)"
+expect "doctor" "has two masters and loses quorum" "$(host 1 doctor 2>&1)"
 read -ra master <<<"$(host 1 token --master | grep -oE 'join .*')"
 host 2 "${master[@]}" --host bravo || fail "join again"
 until_true 30 "three stores are healthy" stores

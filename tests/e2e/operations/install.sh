@@ -8,7 +8,7 @@ root=$work/root
 
 step "copy"
 make install PREFIX=/usr DESTDIR="$root" >"$work/log" 2>&1 || fail "make install: $(tail -n 3 "$work/log")"
-expect "a prefix that is none" "an absolute path is needed" "$(tools/install.sh "$bin" build/images usr "$root" 2>&1)"
+expect "a prefix that is none" "must be an absolute path" "$(tools/install.sh "$bin" build/images usr "$root" 2>&1)"
 expect "keelson --help" "keelson init" "$("$root/usr/bin/keelson" --help)"
 for page in man1/keelson.1:"keelson init" man1/rsctl.1:"member" man8/keelson-apiserver.8:"\-\-listen" man8/keelson-raftstore.8:"\-\-data"; do
     text=$(LC_ALL=C.UTF-8 man --warnings -l "$root/usr/share/man/${page%%:*}" 2>&1) || fail "$page: $text"
@@ -39,4 +39,4 @@ grep -qF "\"$root/usr/lib/keelson/images\"" "$CLUSTER_DIR/cluster.json" || fail 
 until_true 20 "the default account" kubectl get serviceaccount default
 kubectl run web --image=keelson/demo:1 -l app=web >/dev/null || fail "kubectl run"
 until_true 30 "a pod runs" running app=web 1
-expect "run in a cluster that is no host's" "no installed host's" "$(keelson run raftstore 2>&1)"
+expect "run in a cluster that is no host's" "was created by keelson up" "$(keelson run raftstore 2>&1)"

@@ -27,9 +27,9 @@ n=0
 writes 2>/dev/null && fail "a minority takes a write"
 begun=$SECONDS
 said=$(host 3 status) || fail "status: $said"
-expect "status" "the API does not answer, so nodes, backups and idle objects are not known" "$said"
+expect "status" "the API does not respond, so nodes, backups and idle objects are unknown" "$said"
 expect "status for programs" "no answer|ended" "$(host 3 status -o json | jq -r .apiProblem)"
-expect "doctor" "the API does not answer" "$(host 3 doctor)"
+expect "doctor" "the API does not respond" "$(host 3 doctor)"
 [ $((SECONDS - begun)) -lt 30 ] || fail "status, twice, and doctor have taken $((SECONDS - begun)) s" # 5 s each; 75 s when each question waits
 host 2 start master >/dev/null && host 2 stop master >/dev/null || fail "start and stop"
 
@@ -41,7 +41,7 @@ jq --arg id "$id" '.id = $id | .stores = ""' "$work/3/cluster.json" >"$work/json
 "$bin/rsctl" recover --data-dir "$store" --cluster-id "$id" >/dev/null || fail "rsctl recover"
 out=$(host 3 recover 2>&1) || fail "recover: $out"
 expect "recover" "ready: https://$network.3:6443" "$out"
-expect "the old store" "the store as it was: $store.before-recovery" "$out"
+expect "the old store" "the previous store is kept in $store.before-recovery" "$out"
 take_lines "$out"
 expect "the data" "^b$" "$(kubectl get configmap kept -o 'jsonpath={.data.a}')"
 writes >/dev/null || fail "it takes no write"

@@ -158,7 +158,7 @@ for workload in set api; do
 done
 equal() { [ "$(rsctl endpoint hashkv | awk -F', ' '{ print $2, $3 }' | sort -u | wc -l)" = 1 ]; }
 until_true 15 "all members have the same state" equal
-if grep -hE "refused a member's message|says what this program does not know|unknown format" "$CLUSTER_DIR"/logs/*.raftstore.log; then
+if grep -hE "refused a member's message|says what this program does not know|sent an unknown message|unknown format" "$CLUSTER_DIR"/logs/*.raftstore.log; then
     fail "a member does not understand another one"
 fi
 if grep -hE 'PANIC|assertion|SIGSEGV|SIGABRT' "$CLUSTER_DIR"/logs/*.log; then fail "a process crashed"; fi
@@ -169,5 +169,5 @@ make build/release/later/raftstore/raftstore >"$work/make" 2>&1 || fail "make: $
 mkdir "$later" && cp "$bin"/* "$later/" && cp --remove-destination build/release/later/raftstore/raftstore "$later/raftstore" || fail "programs"
 out=$(keelson upgrade --to "$later" 2>&1) || fail "a release to come: $out"
 out=$(keelson upgrade --to "$old" 2>&1) && fail "it went back: $out"
-expect "refused by name" "the store holds formats up to generation 4, and $old/raftstore reads those up to 1" "$out"
+expect "refused by name" "the store holds formats up to generation 4, but $old/raftstore reads only up to 1" "$out"
 runs "$later"

@@ -11,7 +11,7 @@ take_lines "$out"
 host 2 "${master[@]}" --host bravo >/dev/null || fail "join"
 third=("${master[@]/--master/--witness}")
 out=$(host 3 "${third[@]}" --host charlie --pods 2>&1) && fail "a witness runs pods"
-expect "a witness with pods" "--witness: such a host runs nothing else" "$out"
+expect "a witness with pods" "--witness cannot be combined with" "$out"
 out=$(host 3 "${third[@]}" --host charlie 2>&1) || fail "join --witness: $out"
 expect "join --witness" "joined: charlie is a witness" "$out"
 out=$(host 3 "${third[@]}" --host charlie 2>&1) || fail "join --witness again: $out"
@@ -22,7 +22,7 @@ for i in 1 2 3; do
     expect "masters, by host $i" "^charlie +$network.3:2379 +witness" "$(host "$i" status)"
 done
 expect "json" '"role": *"witness"' "$(host 1 status -o json)"
-refuse "what is wrong on the witness" "the API|the master|of this cluster|does not answer" "$(host 3 doctor)" # the machine itself may have its faults
+refuse "what is wrong on the witness" "the API|the master|of this cluster|does not respond" "$(host 3 doctor)" # the machine itself may have its faults
 
 step "new authorities, which the witness follows"
 pids() { for i in 1 2 3; do host "$i" status | awk -v h="$i" '$4 == "running" {print h, $1, $3, $5}'; done; }
@@ -99,7 +99,7 @@ has_dropped() {
 }
 until_true 60 "the witness drops what the second lacks" has_dropped
 host 1 kill master >/dev/null && host 2 start master >/dev/null || fail "kill and start"
-named() { host "$1" master list 2>/dev/null | grep -q "nothing can be written before alpha is back"; }
+named() { host "$1" master list 2>/dev/null | grep -q "writes are blocked until alpha is back"; }
 until_true 30 "the second names it" named 2
 until_true 30 "the witness names it" named 3
 host 1 start master >/dev/null || fail "start"

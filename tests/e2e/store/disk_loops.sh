@@ -134,7 +134,7 @@ touch "$dir/enough"
 wait "${writing[@]}"
 writing=()
 check_all || fail "at the end"
-grep -h "the log is damaged\|sets it aside" "$dir"/m?.log && fail "a log was taken for damaged"
+grep -h "the log is damaged\|setting it aside" "$dir"/m?.log && fail "a log was taken for damaged"
 for _ in $(seq 100); do
     hashes=$(rs endpoint hashkv | cut -d, -f2,3 | sort -u | wc -l)
     [ "$hashes" = 1 ] && break

@@ -126,7 +126,7 @@ rs member remove "$(id_of "$gone")" >/dev/null || fail "removal of the leader"
 settle 4
 for _ in $(seq 200); do kill -0 "${pids[$gone]}" 2>/dev/null || break; pause; done
 kill -0 "${pids[$gone]}" 2>/dev/null && fail "the removed member runs on"
-grep -q "was removed from the cluster; to use this machine" "$dir/m$gone.log" || fail "the removed member says $(tail -n 3 "$dir/m$gone.log")"
+grep -q "was removed from the cluster; to add this machine" "$dir/m$gone.log" || fail "the removed member says $(tail -n 3 "$dir/m$gone.log")"
 follower=
 for i in 1 2 3 4 5; do [ "$i" != "$gone" ] && [ "$i" != "$(leader)" ] && follower=$i; done
 rs member remove "$(id_of "$follower")" >/dev/null || fail "removal of a follower"
@@ -170,7 +170,7 @@ if [ "$victim" = 1 ]; then found 1; else join "$victim"; fi
 for _ in $(seq 600); do rs member list >"$dir/list" && ! grep -q "$before" "$dir/list" && break; pause; done
 [ "$(rs member list | grep -c "$before")" = 0 ] || fail "the damaged member's old id is there still"
 ls "$dir/m$victim"/damaged-1-log-* >/dev/null || fail "the damaged log was not set aside"
-grep -q "the log is damaged: this member sets it aside" "$dir/m$victim.log" || fail "it does not say so"
+grep -q "the log is damaged: setting it aside" "$dir/m$victim.log" || fail "it does not say so"
 settle 3
 ok "a damaged log was set aside and its member is back"
 
@@ -187,7 +187,7 @@ wait "${pids[8]}" 2>/dev/null
 unset "pids[8]"
 flip_bit "$dir/alone"
 (alone) >"$dir/out" 2>&1 && fail "a damaged member that is alone starts"
-grep -q "no other member is known to get everything from: restore a snapshot" "$dir/out" || fail "it says $(cat "$dir/out")"
+grep -q "no other member is known to recover from: restore a snapshot" "$dir/out" || fail "it says $(cat "$dir/out")"
 rm -rf "$dir/alone"
 (alone --existing) >"$dir/out" 2>&1 && fail "a member alone starts with an empty folder that was lost"
 grep -q "no other member is known" "$dir/out" || fail "it says $(cat "$dir/out")"

@@ -69,7 +69,7 @@ begin=$EPOCHREALTIME
 put "${at[$lead]}" 5s && fail "a minority accepts writes"
 echo "  minority refuses after $(elapsed "$begin") s"
 nemesis partition start majority --member "$lead"
-expect "second start" "active already" "$said"
+expect "second start" "already active" "$said"
 settled
 nemesis partition start client --member master-1
 put "${at[master-1]}" 1s && fail "a client reaches master-1"

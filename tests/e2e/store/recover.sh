@@ -30,16 +30,16 @@ revision=$(rs get last -w fields | grep '"Revision"' | cut -d' ' -f3)
 
 refused 1 "in use" recover --data-dir "$dir/m3"
 stop 3 TERM
-refused 1 "answers at 127.0.0.1:25211" recover --data-dir "$dir/m3"
+refused 1 "responds at 127.0.0.1:25211" recover --data-dir "$dir/m3"
 [ -d "$dir/m3" ] && [ ! -e "$dir/m3.recovering" ] && [ ! -e "$dir/m3.before-recovery" ] || fail "a refusal leaves something: $(ls "$dir")"
 stop 1 9
-refused 1 "answers at 127.0.0.1:25212" recover --data-dir "$dir/m3"
+refused 1 "responds at 127.0.0.1:25212" recover --data-dir "$dir/m3"
 stop 2 9
 mkdir "$dir/empty"
-refused 1 "there is no log in it" recover --data-dir "$dir/empty"
-refused 1 "is not there" recover --data-dir "$dir/none"
-refused 128 "wants --data-dir" recover
-refused 128 "needs its own" recover --data-dir "$dir/m3" --cluster-id "$cluster"
+refused 1 "it holds no log" recover --data-dir "$dir/empty"
+refused 1 "does not exist" recover --data-dir "$dir/none"
+refused 128 "requires --data-dir" recover
+refused 128 "needs a different one" recover --data-dir "$dir/m3" --cluster-id "$cluster"
 before=$(cd "$dir/m3" && ls)
 found=$(rs recover --data-dir "$dir/m3" --dry-run) || fail "dry run"
 grep -q "^Found: member 00000000000000a3, .* revision $revision, 902 keys$" <<<"$found" || fail "dry run says $found"

@@ -32,7 +32,7 @@ refused "a value that is no number" 128 "must be a whole number" get a --limit m
 refused "an unknown command" 128 'unknown command "nope"' nope
 refused "help of an unknown command" 128 'unknown command "nope"' help nope
 refused "no command" 128 ""
-refused "an unknown format" 128 "but get writes simple json fields table" get a -w yaml
+refused "an unknown format" 128 "but get supports simple json fields table" get a -w yaml
 refused "no key" 128 "a KEY" get
 refused "an endpoint without a port" 128 "is not HOST:PORT" --endpoints 127.0.0.1 get a
 refused "nobody there" 2 "no connection" --endpoints 127.0.0.1:25090 --command-timeout 1s get a

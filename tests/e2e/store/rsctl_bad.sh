@@ -51,7 +51,7 @@ unhealthy() { # pattern
 ) || exit 1
 refused 1 "cannot read /nowhere/ca: No such file" get a --cacert /nowhere/ca
 refused 2 "no key that fits the certificate" get a --key "$dir/reader.key"
-refused 128 "are wanted together" get a --cert ""
+refused 128 "must be given together" get a --cert ""
 (
     unset RSCTL_CERT RSCTL_KEY RSCTL_CACERT
     refused 2 "no connection to the store" get a --command-timeout 1s
@@ -98,9 +98,9 @@ refused 1 "has been compacted" diff 2 3
 refused 1 "has been compacted" compact 2
 refused 128 "a KEY" get
 refused 128 "a KEY" get a b c
-refused 128 "END cannot go with" get a b --prefix
-refused 128 "exclude each other" get a --prefix --from-key
-refused 128 "exclude each other" get a --keys-only --count-only
+refused 128 "END cannot be combined with" get a b --prefix
+refused 128 "mutually exclusive" get a --prefix --from-key
+refused 128 "mutually exclusive" get a --keys-only --count-only
 refused 128 "the KEY is empty" get ""
 refused 128 "must be ASCEND or DESCEND" get a --order UP
 refused 128 "must be KEY, VERSION" get a --sort-by SIZE
@@ -108,35 +108,35 @@ refused 128 "must be l or s" get a --consistency x
 refused 128 "must be l or s" member list --consistency x
 refused 128 "a KEY and a VALUE" put
 refused 3 "key is not provided" put "" x
-refused 128 "must be a lease's id" put a b --lease xyz
+refused 128 "must be a lease ID" put a b --lease xyz
 refused 1 "requested lease not found" put a b --lease 77
 refused 128 "a KEY" del
 refused 128 "is not a time to live" lease grant soon
 refused 3 "too large lease TTL" lease grant 99999999999
-refused 128 "lease wants grant" lease
-refused 128 "lease wants grant" lease renew 7
-refused 128 "is not a lease id" lease revoke xyz
-refused 128 "is not a lease id" lease timetolive -- -7
+refused 128 "lease requires grant" lease
+refused 128 "lease requires grant" lease renew 7
+refused 128 "is not a lease ID" lease revoke xyz
+refused 128 "is not a lease ID" lease timetolive -- -7
 refused 1 "requested lease not found" lease revoke 77
-refused 128 "endpoint wants one of" endpoint
-refused 128 "endpoint wants one of" endpoint status all
-refused 128 "member wants one of" member
-refused 128 "member wants one of" member add
-refused 128 "wants --peer-urls" member add m4
+refused 128 "endpoint requires one of" endpoint
+refused 128 "endpoint requires one of" endpoint status all
+refused 128 "member requires one of" member
+refused 128 "member requires one of" member add
+refused 128 "requires --peer-urls" member add m4
 refused 128 "expecting ID in Hex" member remove xyz
 refused 1 "member not found" member remove 77
 refused 128 "in hexadecimal" move-leader xyz
 refused 3 "bad leader transferee" move-leader 77
-refused 128 "snapshot wants save" snapshot
-refused 128 "snapshot wants save" snapshot save
+refused 128 "snapshot requires save" snapshot
+refused 128 "snapshot requires save" snapshot save
 refused 1 "No such file" snapshot status "$dir/none"
 refused 1 "" snapshot verify "$dir/ca.crt"
 refused 1 "" snapshot save "$dir/none/backup"
-refused 128 "wants --data-dir" snapshot restore "$dir/none"
-refused 128 "wants --data-dir" recover
-refused 128 "at most a PREFIX" tree a b
-refused 128 "two revisions" diff 1 x
-refused 128 "history wants a KEY" history
+refused 128 "requires --data-dir" snapshot restore "$dir/none"
+refused 128 "requires --data-dir" recover
+refused 128 "at most one PREFIX" tree a b
+refused 128 "two positive revisions" diff 1 x
+refused 128 "history requires a KEY" history
 refused 128 "version takes no" version now
 refused 128 "shell takes no" shell now
 refused 128 "must be a time such as" get a --command-timeout never

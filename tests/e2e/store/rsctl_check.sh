@@ -27,10 +27,10 @@ kill -INT "${pids[check]}"
 wait "${pids[check]}"
 is "an interrupted check" 1 $?
 unset "pids[check]"
-grep -q "interrupted after .* s; the keys of the check are removed" "$dir/err" || fail "$(cat "$dir/err")"
+grep -q "interrupted after .* s; the check's keys were removed" "$dir/err" || fail "$(cat "$dir/err")"
 is "keys that are left" 0 "$(rs get --prefix "" --count-only)"
 rs put /rsctl-check-perf/mine x >/dev/null || fail put
-refused 128 "there are keys below /rsctl-check-perf/ already" check perf
+refused 128 "keys already exist under /rsctl-check-perf/" check perf
 is "a key of others" 1 "$(rs get --prefix /rsctl-check-perf/ --count-only)"
 rs del --prefix /rsctl-check-perf/ >/dev/null || fail del
 ok "interrupted, it removes its keys; it touches nobody else's"
@@ -49,8 +49,8 @@ grep -q "^FAIL: .* writes failed: " "$dir/out" || fail "$(cat "$dir/out" "$dir/e
 is "keys that are left" 0 "$(rs get --prefix /rsctl-check-perf/ --count-only)"
 ok "failed writes fail it"
 
-refused 128 "wants perf" check
-refused 128 "wants perf" check datascale
+refused 128 "requires the subcommand perf" check
+refused 128 "requires the subcommand perf" check datascale
 refused 128 "must be s, m, l or xl" check perf --load xxl
 refused 128 "must be 1s to 10m" check perf --duration 1h
 refused 128 "must have 1 to 256 bytes" check perf --prefix ""

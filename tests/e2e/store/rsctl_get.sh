@@ -120,8 +120,8 @@ ok "every format that a command has"
 
 for c in "put a b" "del a" txn "lease list" "compact 5" "move-leader 1" version "top --once" "tree a" "diff 4 5" "history a" "check perf"; do
     # shellcheck disable=SC2086 # words
-    refused 128 "but ${c%% *} writes" $c -w table
+    refused 128 "but ${c%% *} supports" $c -w table
 done
-refused 128 "but endpoint writes" endpoint status -w lines
-refused 128 "but completion writes simple" completion bash -w json
+refused 128 "but endpoint supports" endpoint status -w lines
+refused 128 "but completion supports simple" completion bash -w json
 ok "other formats are refused"

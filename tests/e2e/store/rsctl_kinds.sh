@@ -76,14 +76,14 @@ refused 128 'unknown kind "deploymnts"; near: deployments' get -k deploymnts
 refused 128 'near: nodes, pods, podtemplates' watch -k pod -A -k podt
 refused 128 'unknown kind "xyzzy"; known: apiservices,' get -k xyzzy
 refused 128 "at most one NAME" get -k pods a b
-refused 128 "are in no namespace" get -k nodes -n default
-refused 128 "exclude each other" get -k pods -n a -A
-refused 128 "a NAME is of one namespace" get -k pods -A web
-refused 128 "exclude each other" get -k pods --from-key
-refused 128 "want --kind" get -n default a
-refused 128 "is no name of an object" get -k pods default/web
-refused 128 "which is no name" get -k pods -n a/b
-refused 128 "wants a NAME" del -k pods
+refused 128 "are cluster-scoped" get -k nodes -n default
+refused 128 "mutually exclusive" get -k pods -n a -A
+refused 128 "a NAME belongs to one namespace" get -k pods -A web
+refused 128 "mutually exclusive" get -k pods --from-key
+refused 128 "require --kind" get -n default a
+refused 128 "is not a valid object name" get -k pods default/web
+refused 128 "which is not a valid name" get -k pods -n a/b
+refused 128 "requires a NAME" del -k pods
 refused 128 "unknown flag --all-namespaces" del -k pods --all-namespaces
-refused 128 "history wants a KEY" history -k pods
+refused 128 "history requires a KEY" history -k pods
 ok "bad lines are refused"

@@ -21,7 +21,7 @@ rs lock a/b -- sh -c 'kill -PIPE $$; exit 0'
 is "a command minds SIGPIPE" 141 $?
 rs lock a/b /nowhere/at/all 2>"$dir/err"
 is "no such command" 127 $?
-grep -q "/nowhere/at/all does not start: No such file" "$dir/err" || fail "$(cat "$dir/err")"
+grep -q "cannot start /nowhere/at/all: No such file" "$dir/err" || fail "$(cat "$dir/err")"
 rs lock a/b "$dir" 2>"$dir/err"
 is "what is no program" 126 $?
 rs lock a/b -- sh -c 'rsctl=$1; key=$RSCTL_LOCK_KEY rev=$RSCTL_LOCK_REV
@@ -123,10 +123,10 @@ kill "${pids[etwo]}" && wait "${pids[etwo]}" || fail "the end of two"
 unset "pids[etwo]"
 ok "elections, also while the store's leader is killed"
 
-refused 128 "wants a NAME" lock
+refused 128 "requires a NAME" lock
 refused 128 "is empty" lock ""
 refused 128 "must be 1 to" lock a --ttl 0 -- true
-refused 128 "wants a NAME and a PROPOSAL" elect a
-refused 128 "wants a NAME and a PROPOSAL" elect a b -l
+refused 128 "requires a NAME and a PROPOSAL" elect a
+refused 128 "requires a NAME and a PROPOSAL" elect a b -l
 refused 2 "no connection" lock a --endpoints 127.0.0.1:24099 --command-timeout 1s -- true
 ok "bad lines are refused"

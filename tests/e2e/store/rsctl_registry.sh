@@ -46,7 +46,7 @@ cmp -s "$dir/out" "$dir/wanted" || fail "tree says $(cat "$dir/out")"
     jq '[.kvs[] | (.key, .value | @base64d | length)] | add')" ] || fail "bytes of the tree"
 [ "$(rs tree /nothing | wc -l)" = 1 ] || fail "an empty tree"
 refused 128 'must be 0 (all) to' tree --depth 99
-refused 128 'at most a PREFIX' tree a b
+refused 128 'at most one PREFIX' tree a b
 
 rs diff "$first" "$last" >"$dir/out" || fail diff
 printf '%s\n' '- /registry/nodes/n1' '+ /registry/nodes/n2' "~ $pod" \
@@ -55,8 +55,8 @@ cmp -s "$dir/out" "$dir/wanted" || fail "diff says $(cat "$dir/out")"
 [ "$(rs diff "$first" "$last" /registry/nodes -w json | jq -c '[.[] | [.type, .key]]')" = '[["removed","/registry/nodes/n1"],["added","/registry/nodes/n2"]]' ] || fail "diff as json"
 [ "$(rs diff "$first" "$last" $pod -w json | jq -c '[.[].changes[] | .path]')" = '["metadata.managedFields","spec.replicas","spec.ports[1]"]' ] || fail "fields of diff as json"
 [ "$(rs diff "$first" "$first" -w json)" = '[]' ] || fail "no difference"
-refused 128 'two revisions' diff 3
-refused 128 'two revisions' diff 3 -- -4
+refused 128 'two positive revisions' diff 3
+refused 128 'two positive revisions' diff 3 -- -4
 refused 1 'future' diff "$first" 99999
 
 rs history /registry/nodes/n1 | cut -d' ' -f3-6 >"$dir/out" || fail history
@@ -73,9 +73,9 @@ sed -E 's/^20[-0-9T:.]+Z  [0-9]+  //' "$dir/lines" >"$dir/out"
 printf '%s\n' 'ADDED     pods default/web' 'ADDED     pods other/api' 'ADDED     nodes n1' 'MODIFIED  pods default/web' '    spec.replicas: 1 → 3' \
     '    spec.ports[1]: (none) → 443' 'MODIFIED  pods other/api' '    value: 12345 → 1234567' 'DELETED   nodes n1' 'ADDED     nodes n2' >"$dir/wanted"
 cmp -s "$dir/out" "$dir/wanted" || fail "watch -w lines says $(cat "$dir/lines")"
-refused 128 'but get writes simple json fields table' get a -w lines
+refused 128 'but get supports simple json fields table' get a -w lines
 rs compact "$last" >/dev/null || fail compact
 [ "$(rs history $pod -w json | jq -c '[.[] | [.type, .version, (.changes | length)]]')" = '[["MODIFIED",2,0]]' ] || fail "history after compaction: $(rs history $pod)"
 refused 1 'has been compacted' diff "$first" "$last"
-refused 128 'history wants a KEY' history
+refused 128 'history requires a KEY' history
 ok "tree, diff, history, watch -w lines"

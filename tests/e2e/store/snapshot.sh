@@ -103,7 +103,7 @@ restore() { # number, then what differs
 }
 for i in 1 2 3; do restore $i >"$dir/out" || fail "restore"; done
 restore 1 2>"$dir/err" && fail "restored over a folder"
-grep -q "is there already" "$dir/err" || fail "restore over a folder says $(cat "$dir/err")"
+grep -q "already exists" "$dir/err" || fail "restore over a folder says $(cat "$dir/err")"
 for i in 1 2 3; do start b $i; done
 for i in 1 2 3; do ready b $i || fail "member $i of the restored cluster does not get ready"; done
 RSCTL_ENDPOINTS=$(endpoints b)
@@ -141,12 +141,12 @@ refused "restore of a cut file" 1 "snapshot damaged: " snapshot restore "$dir/da
 [ ! -e "$dir/x" ] || fail "a refused restore leaves a folder"
 refused "no file" 1 "cannot" snapshot status "$dir/nothing"
 refused "no folder" 1 "cannot open" snapshot save "$dir/none/backup"
-refused "the same cluster id" 128 "needs its own" snapshot restore "$dir/backup" --data-dir "$dir/x" \
+refused "the same cluster id" 128 "needs a different one" snapshot restore "$dir/backup" --data-dir "$dir/x" \
     --member-id 00000000000000b1 --cluster-id ${cluster[a]} --members "$(list b 0)" --clients "$(list b 10)"
-refused "no members" 128 "wants --data-dir" snapshot restore "$dir/backup" --data-dir "$dir/x"
-refused "a member that is not in the list" 128 "does not hold" snapshot restore "$dir/backup" --data-dir "$dir/x" \
+refused "no members" 128 "requires --data-dir" snapshot restore "$dir/backup" --data-dir "$dir/x"
+refused "a member that is not in the list" 128 "does not contain" snapshot restore "$dir/backup" --data-dir "$dir/x" \
     --member-id 00000000000000c1 --cluster-id ${cluster[b]} --members "$(list b 0)" --clients "$(list b 10)"
-refused "an unknown verb" 128 "wants save FILE" snapshot keep "$dir/backup"
+refused "an unknown verb" 128 "requires save FILE" snapshot keep "$dir/backup"
 refused "nobody there" 2 "" --endpoints 127.0.0.1:25099 --command-timeout 2s snapshot save "$dir/other"
 [ ! -e "$dir/other" ] && [ ! -e "$dir/other.part" ] || fail "a save that failed leaves a file"
 ok "damaged files and bad requests are refused with the reason"

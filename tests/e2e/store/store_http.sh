@@ -77,7 +77,7 @@ start $url --http-plain-keys
 get /a/b | grep -q '"value":"1"' || fail "plain by flag: $(get /a/b)"
 stop
 (run --http-plain-keys --listen-http 0.0.0.0:24223) 2>"$dir/err" && fail "plain keys were offered to everybody"
-grep -q "wants --listen-http on 127.0.0.1" "$dir/err" || fail "plain keys: $(cat "$dir/err")"
+grep -q "requires --listen-http on 127.0.0.1" "$dir/err" || fail "plain keys: $(cat "$dir/err")"
 ok "plain on loopback, by flag only"
 
 # Roles: each certificate may do what its name was given, and no more.
@@ -108,7 +108,7 @@ denied writer snapshot save "$dir/stolen"
 as keeper snapshot save "$dir/saved" >/dev/null || fail "a snapshot for who maintains: $(cat "$dir/err")"
 url=https://127.0.0.1:24223
 get /a/b | grep -q '"value":"1"' || fail "keys for who may read all"
-curl -s --cacert "$dir/ca.crt" --cert "$dir/reader.crt" --key "$dir/reader.key" $url/v2/keys/a | grep -q 'may not read all' || fail "keys for everybody"
+curl -s --cacert "$dir/ca.crt" --cert "$dir/reader.crt" --key "$dir/reader.key" $url/v2/keys/a | grep -q 'requires permission to read all' || fail "keys for everybody"
 stop
 (run --roles cn:x=reads) 2>"$dir/err" && fail "bad roles were taken"
 grep -q "is not WHO=RIGHT" "$dir/err" || fail "bad roles: $(cat "$dir/err")"

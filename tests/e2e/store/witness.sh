@@ -47,11 +47,11 @@ is_ready 3 || fail "the witness is not there after that"
 is "etcdctl by a list with the witness" yes "$(etcd "$witness_client,$masters" get asked --print-value-only)"
 refused 3 "it is a witness, which keeps no state" move-leader "$(grep ', true$' "$dir/list" | cut -d, -f1)"
 "$bin/raftstore" --cluster-id $cluster --witness --members 1=a:1 --listen-peer 127.0.0.1:1 --listen-client 127.0.0.1:1 --data "$dir/none" 2>"$dir/err" && fail "a witness begins a cluster"
-grep -q -- "--witness wants --join" "$dir/err" || fail "it says $(cat "$dir/err")"
+grep -q -- "--witness requires --join" "$dir/err" || fail "it says $(cat "$dir/err")"
 stop 3
 witness --log-level info
 wait "${pids[m3]}" && fail "a witness's folder is taken for that of another member"
-grep -q "the data folder is a witness's" "$dir/m3.log" || fail "it says $(tail -n 2 "$dir/m3.log")"
+grep -q "the data directory belongs to a witness" "$dir/m3.log" || fail "it says $(tail -n 2 "$dir/m3.log")"
 witness
 ready 3
 ok "clients are sent to the others: $(grep -o 'this member is a witness[^;]*' "$dir"/m3.log | head -n 1)"
@@ -77,11 +77,11 @@ begin_writing one
 writes_go_on "with all"
 stop 2
 writes_go_on "with one member and the witness"
-before=$(grep -c '"leads"\|leads ' "$dir/m3.log")
+before=$(grep -c 'became leader' "$dir/m3.log")
 start 2 "${sizes[@]}"
 stop 1
 writes_go_on "when the other one is gone before it could tell what was written"
-after=$(grep -c '"leads"\|leads ' "$dir/m3.log")
+after=$(grep -c 'became leader' "$dir/m3.log")
 start 1 "${sizes[@]}"
 ready 1
 end_writing
@@ -125,13 +125,13 @@ is_needed() { # by both that are there; the third does not answer, which makes t
 until_true 20 "it is said who is needed" is_needed
 rs --endpoints 127.0.0.1:$((port + 12)) --command-timeout 2s put nobody can >/dev/null 2>&1 && fail "a write without the member that has what was written"
 is_ready 2 && fail "a member is ready that waits for another"
-grep -q "nobody can go on without a member that is away.*member=00000000000000a1" "$dir/m3.log" || fail "the witness does not say whom to start"
+grep -q "cannot commit without a member that is down.*member=00000000000000a1" "$dir/m3.log" || fail "the witness does not say whom to start"
 start 1 "${sizes[@]}"
 ready 1
 ready 2
 writes() { rs put everybody "is back" >/dev/null 2>&1; }
 until_true 20 "writes with the one that was needed" writes
-ok "all wait for the one who has what was written last, and say so: $(grep -ho 'nobody can go on.*' "$dir/m3.log" | head -n 1)"
+ok "all wait for the one who has what was written last, and say so: $(grep -ho 'the cluster cannot commit.*' "$dir/m3.log" | head -n 1)"
 
 rs get k/ --prefix --keys-only | grep . | sort >"$dir/found"
 [ -z "$(sort "$dir/acknowledged" | comm -23 - "$dir/found")" ] || fail "lost: $(sort "$dir/acknowledged" | comm -23 - "$dir/found" | head)"

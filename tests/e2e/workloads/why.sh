@@ -22,7 +22,7 @@ node large 8 '' '"taints":[{"key":"dedicated","value":"db","effect":"NoSchedule"
 
 step "a pod that got a node"
 pod placed 800m ''
-until_true 10 "the decision" says placed "Of 2 nodes only small could take it."
+until_true 10 "the decision" says placed "Of 2 nodes, only small could run it."
 pod tolerant 1 '"tolerations":[{"key":"dedicated","operator":"Exists"}],'
 until_true 10 "the scores" says tolerant "SCORES BY"
 out=$(keelson why tolerant -n default)
@@ -66,7 +66,7 @@ expect "its decision" '^  an older text$' "$(keelson why waits)"
 
 step "a pod behind a gate, and none"
 pod gated 1 '"schedulingGates":[{"name":"example.com/quota"}],'
-expect "the gate" 'scheduling gates away: example.com/quota$' "$(keelson why gated)"
+expect "the gate" 'scheduling gates are removed: example.com/quota$' "$(keelson why gated)"
 expect "no pod" 'pods "nobody" not found' "$(keelson why pod/nobody 2>&1)"
 keelson why deployment/web 2>/dev/null
 [ $? = 2 ] || fail "a deployment is no pod"

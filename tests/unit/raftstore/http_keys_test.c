@@ -63,7 +63,7 @@ static void bounds(void **state UNUSED)
         buf_printf(&key, "/many/%06d", i);
         put(m, buf_slice(&key), SLICE(""));
     }
-    check(m, "/many", false, 413, "{\"errorCode\":400,\"message\":\"Too much below this path: ask for a longer one\",\"cause\":\"/many\",\"index\":20002}\n");
+    check(m, "/many", false, 413, "{\"errorCode\":400,\"message\":\"Too many keys under this path: request a longer one\",\"cause\":\"/many\",\"index\":20002}\n");
     char *value = mem_zalloc(1u << 20);
     memset(value, 'x', 1u << 20);
     for (int i = 0; i < 20; i++) {

@@ -223,14 +223,14 @@ static void witness(void **state)
     assert_int_equal(configuration_decode(buf_slice(&b), &back, &e), ERR_CORRUPT);
     buf_release(&b);
 
-    refused(member_add(&c, &second, &e), &e, ERR_CONFLICT, "has a witness already");
+    refused(member_add(&c, &second, &e), &e, ERR_CONFLICT, "already has a witness");
     again.replaces = 7;
     memcpy(again.peer_address, w.peer_address, sizeof again.peer_address);
     assert_ok(member_add(&c, &again, &e));
     again.witness = false;
-    refused(member_add(&c, &again, &e), &e, ERR_INVALID, "a witness stays one");
+    refused(member_add(&c, &again, &e), &e, ERR_INVALID, "cannot change to or from a witness");
     assert_ok(member_remove(&c, 1, &e));
-    refused(member_remove(&c, 2, &e), &e, ERR_CONFLICT, "the last voter that keeps the state");
+    refused(member_remove(&c, 2, &e), &e, ERR_CONFLICT, "the last voter that holds the state");
 }
 
 static void files(void **state)

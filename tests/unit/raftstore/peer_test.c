@@ -46,7 +46,7 @@ static void on_refused(void *arg, uint64_t member, uint64_t configuration_index,
 {
     struct world *w = arg;
     assert_int_equal(member, 1);
-    assert_non_null(strstr(why, "no member"));
+    assert_non_null(strstr(why, "not a member"));
     w->refusals++;
     w->refused_index = configuration_index;
 }

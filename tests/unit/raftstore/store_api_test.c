@@ -634,8 +634,8 @@ static void without_a_leader_callers_are_sent_elsewhere(void **state)
     await(&m, &a.answers, 3);
     uint64_t waited = clock_monotonic_ms(&m.env->clock) - began;
     assert_true(waited >= LEADERLESS_MS); /* an election may end first */
-    assert_told(&a, "[2 error etcdserver: no leader: this member knows none, ask another; the write may still happen]"
-                    "[3 error etcdserver: no leader: this member knows none, ask another]");
+    assert_told(&a, "[2 error etcdserver: no leader: this member knows of no leader, try another member; the write may still happen]"
+                    "[3 error etcdserver: no leader: this member knows of no leader, try another member]");
     serve_range(&a.caller, 4, &(struct kv_range){.span = {SLICE("a"), SLICE("")}, .serializable = true});
     assert_told(&a, "[4 range 0]");
     m.leaderless = false;

@@ -96,7 +96,7 @@ static void bad_histories(void **state)
     static const struct {
         const char *text, *why;
     } cases[] = {
-        {"7", "line 1: an operation is a map"},
+        {"7", "line 1: an operation must be a map"},
         {"{:process 0 :type :invoke :f :read}\n{:process 0 :type :maybe :f :read}", "line 2: :type"},
         {"{:process 0 :type :invoke :f 3}", "line 1: :f"},
         {"{:process -1 :type :invoke :f :read}", "line 1: :process"},

@@ -400,7 +400,7 @@ static void top_fits_its_screen(void **state)
     struct buf b = {0};
     top_sum(&v, NULL);
     top_print(&v, &(struct top_screen){0}, &b);
-    assert_non_null(strstr(b.data, "2 of 3 members answer, m[1 leads\n"));
+    assert_non_null(strstr(b.data, "2 of 3 members respond, m[1 leads\n"));
     assert_null(strchr(b.data, '\033')); /* nobody's name steers the terminal */
     assert_non_null(strstr(b.data, "127.0.0.1:3 (refused)\n"));
     assert_non_null(strstr(b.data, "  fails  "));

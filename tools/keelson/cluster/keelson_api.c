@@ -98,7 +98,7 @@ int api_request(struct api *a, const char *method, const char *path, const struc
     else if (status == 401 && a->options.token != NULL)
         (void)err_set(
             why, ERR_UNAUTHORIZED,
-            "--token: the cluster does not know it, or its time is over: keelson token prints a new one on a master");
+            "--token: the token is unknown or has expired: run keelson token on a master to create a new one");
     else if (status >= 300)
         (void)err_set(why, ERR_UNAVAILABLE, "%s %s: %d %.*s", method, path, status,
                       SLICE_ARGS(*ret == NULL ? slice_of(a->call.response.data, MIN(a->call.response.size, (size_t)300))
@@ -169,7 +169,7 @@ int api_await(struct api *a, const char *path, bool (*is)(const struct json *res
         if (status == 200 && is(*ret))
             return 0;
         if (clock_monotonic_ms(clock) >= end)
-            return err_set(why, ERR_TIMEOUT, "not within %u s%s%s", timeout_ms / 1000, status == 200 ? "" : ": ",
+            return err_set(why, ERR_TIMEOUT, "timed out after %u s%s%s", timeout_ms / 1000, status == 200 ? "" : ": ",
                            status == 200 ? "" : last.message);
         sleep_ms(AGAIN_MS);
     }

@@ -46,7 +46,7 @@ int directory_make(const char *path, unsigned mode, struct err *reterr)
 {
     struct stat st;
     if (mkdir(path, (mode_t)mode) != 0 && (errno != EEXIST || stat(path, &st) != 0 || !S_ISDIR(st.st_mode)))
-        return err_set_errno(reterr, errno == EEXIST ? ENOTDIR : errno, "make folder %s", path);
+        return err_set_errno(reterr, errno == EEXIST ? ENOTDIR : errno, "create the directory %s", path);
     return 0;
 }
 
@@ -75,8 +75,10 @@ int directory_prepare(const char *directory, struct cluster *c, struct err *rete
     if (fits)
         (void)snprintf(c->directory, sizeof c->directory, "%s", absolute);
     else
-        rv = err_set(reterr, ERR_BAD_REQUEST,
-                     "folder %.200s: too long, or with spaces, quotes or commas: choose another --dir", absolute);
+        rv =
+            err_set(reterr, ERR_BAD_REQUEST,
+                    "directory %.200s: the path is too long or contains spaces, quotes or commas: choose another --dir",
+                    absolute);
     free(absolute);
     return rv;
 }
@@ -111,7 +113,8 @@ int cluster_lock(const char *directory, struct err *reterr)
     if (fd < 0)
         rv = err_set_errno(reterr, errno, "open %s", path);
     else if (!lock_soon(fd))
-        rv = err_set(reterr, ERR_BUSY, "another keelson works on the cluster in %s: wait for it", directory);
+        rv = err_set(reterr, ERR_BUSY, "another keelson command is changing the cluster in %s: wait for it to finish",
+                     directory);
     mem_free(path);
     return rv; /* the descriptor stays open: the lock is held until this process ends */
 }
@@ -141,7 +144,8 @@ int cluster_load(const char *directory, struct cluster *ret, struct err *reterr)
     if (rv == 0 && (rv = plan_parse(buf_slice(&text), ret, reterr)) < 0)
         (void)err_wrap(reterr, rv, "%s", path);
     if (rv == 0 && strcmp(ret->directory, absolute) != 0)
-        rv = err_set(reterr, ERR_IDENTITY, "the cluster in %s was made in %s: move it back", absolute, ret->directory);
+        rv = err_set(reterr, ERR_IDENTITY, "the cluster in %s was created in %s: move it back", absolute,
+                     ret->directory);
     if (rv == 0)
         ret->own_identities = cluster_has_identities(ret);
     buf_release(&text);
@@ -231,7 +235,7 @@ struct tls *cluster_identity(const struct cluster *c, const char *ca, const char
                     &tls, NULL) == 0)
             return tls;
     }
-    (void)err_set(reterr, ERR_TLS, "the certificates in %s/pki cannot be read", c->directory);
+    (void)err_set(reterr, ERR_TLS, "cannot read the certificates in %s/pki", c->directory);
     return NULL;
 }
 
@@ -243,7 +247,7 @@ int programs_find(struct cluster *c, struct err *reterr)
     ssize_t n = readlink("/proc/self/exe", c->programs, sizeof c->programs - 1);
     char *slash = n <= 0 ? NULL : memrchr(c->programs, '/', (size_t)n);
     if (slash == NULL)
-        return err_set_errno(reterr, errno, "find the own program");
+        return err_set_errno(reterr, errno, "find the keelson executable");
     *slash = '\0';
     for (size_t i = 0; i < ARRAY_LEN(needed); i++) {
         char path[600];

@@ -51,7 +51,7 @@ static int run_argv(struct buf *out, struct err *reterr, char *const *argv)
     int fds[2];
     struct buf text = {0};
     if (pipe2(fds, O_CLOEXEC) != 0)
-        return err_set_errno(reterr, errno, "make a pipe");
+        return err_set_errno(reterr, errno, "create a pipe");
     pid_t pid = fork();
     if (pid == 0) {
         (void)dup2(fds[1], 1);
@@ -108,7 +108,7 @@ int host_output(struct buf *out, struct err *reterr, const char *program, ...)
 
 int random_bytes(void *ret, size_t size, struct err *reterr)
 {
-    return getrandom(ret, size, 0) == (ssize_t)size ? 0 : err_set_errno(reterr, errno, "ask for random numbers");
+    return getrandom(ret, size, 0) == (ssize_t)size ? 0 : err_set_errno(reterr, errno, "get random bytes");
 }
 
 /* --- network --- */
@@ -489,7 +489,7 @@ int process_start(const struct cluster *c, const struct member *m, const struct 
     int report[2];
     char why[512];
     if (pipe2(report, O_CLOEXEC) != 0)
-        return err_set_errno(reterr, errno, "make a pipe");
+        return err_set_errno(reterr, errno, "create a pipe");
     (void)fflush(stdout);
     pid_t pid = fork();
     if (pid == 0)
@@ -680,7 +680,7 @@ int process_end(const struct cluster *c, const struct member *m, const char *pro
         wait_end(pid, monotonic_ms() + END_WAIT_MS);
     }
     if (process_state(c, m, process, &pid) == PROCESS_RUNNING)
-        return err_set(reterr, ERR_TIMEOUT, "%s does not end: see keelson status", process);
+        return err_set(reterr, ERR_TIMEOUT, "%s did not exit: see keelson status", process);
     process_forget(c, m, process);
     return 0;
 }
@@ -701,7 +701,7 @@ int member_end(const struct cluster *c, const struct member *m, int signal, bool
         plan_release(&plans[i]);
     }
     if (!ended)
-        return err_set(reterr, ERR_TIMEOUT, "processes of %s do not end: see keelson status", m->name);
+        return err_set(reterr, ERR_TIMEOUT, "the processes of %s did not exit: see keelson status", m->name);
     return 0;
 }
 
@@ -745,7 +745,7 @@ void leftovers(const struct cluster *c, struct buf *out)
     }
     if (text_file_read("/proc/self/mountinfo", &mounts, NULL) == 0 &&
         memmem(mounts.data, mounts.size, c->directory, strlen(c->directory)) != NULL)
-        buf_printf(out, "mounts below %s\n", c->directory);
+        buf_printf(out, "mounts under %s\n", c->directory);
     buf_release(&mounts);
 }
 

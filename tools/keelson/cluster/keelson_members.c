@@ -223,7 +223,7 @@ static int find_keys(const struct cluster *c, char *ret, size_t size, struct err
             (void)snprintf(ret, size, "%s", s.list[i].address);
             return 0;
         }
-    return rv != 0 ? rv : err_set(reterr, ERR_UNAVAILABLE, "no master answers");
+    return rv != 0 ? rv : err_set(reterr, ERR_UNAVAILABLE, "no master responds");
 }
 
 int members_do(const struct cluster *c, const struct kv_op *op, struct buf *ret_value, struct err *reterr)

@@ -33,7 +33,8 @@ int plan_subnet(const char *tag, struct slice routes, unsigned *ret, struct err 
             return 0;
         }
     }
-    return err_set(reterr, ERR_NO_SPACE, "no free network: all of 172.30.1.0/24 to 172.30.254.0/24 are in use here");
+    return err_set(reterr, ERR_NO_SPACE,
+                   "no free subnet: 172.30.1.0/24 to 172.30.254.0/24 are all in use on this machine");
 }
 
 static void member_add(struct cluster *c, enum member_kind kind, unsigned number, uint64_t id)
@@ -59,9 +60,9 @@ static void member_add(struct cluster *c, enum member_kind kind, unsigned number
 int plan_members(struct cluster *c, unsigned masters, unsigned nodes, const uint64_t *ids, struct err *reterr)
 {
     if (masters != 1 && masters != 3 && masters != 5)
-        return err_set(reterr, ERR_BAD_REQUEST, "--masters %u: 1, 3 or 5", masters);
+        return err_set(reterr, ERR_BAD_REQUEST, "--masters %u: must be 1, 3 or 5", masters);
     if (nodes > KEELSON_NODES_MAX)
-        return err_set(reterr, ERR_BAD_REQUEST, "--nodes %u: at most %d", nodes, KEELSON_NODES_MAX);
+        return err_set(reterr, ERR_BAD_REQUEST, "--nodes %u: the maximum is %d", nodes, KEELSON_NODES_MAX);
     c->masters = masters;
     c->nodes = nodes;
     c->member_count = 0;
@@ -771,11 +772,12 @@ int plan_parse(struct slice text, struct cluster *c, struct err *reterr)
                      !text_take(object, "ingressArguments", c->ingress_arguments, sizeof c->ingress_arguments)) ||
                     (c->installed && !host_take(json_get(object, "installed"), c)) ||
                     !members_take(json_get(object, "members"), c)))
-        rv = err_set(reterr, ERR_CORRUPT, "a field is missing or wrong");
+        rv = err_set(reterr, ERR_CORRUPT, "a field is missing or invalid");
     if (rv == 0)
         plan_tag(c->directory, c->tag);
     else
-        rv = err_wrap(reterr, ERR_CORRUPT, "cluster.json is damaged (remove the folder after ending what runs)");
+        rv = err_wrap(reterr, ERR_CORRUPT,
+                      "cluster.json is corrupt (stop the cluster's processes, then remove its directory)");
     json_doc_free(d);
     return rv;
 }

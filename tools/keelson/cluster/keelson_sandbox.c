@@ -341,7 +341,7 @@ static int make_directory(const char *path, const struct sandbox *s, struct err 
     directory_remove(path);
     int rv = directory_make(path, 0700, reterr);
     if (rv == 0 && (chown(path, 0, user->pw_gid) != 0 || chmod(path, S_ISGID | 0750) != 0))
-        rv = err_set_errno(reterr, errno, "give %s to %s", path, s->user);
+        rv = err_set_errno(reterr, errno, "change the group of %s to that of %s", path, s->user);
     return rv;
 }
 

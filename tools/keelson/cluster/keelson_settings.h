@@ -15,8 +15,8 @@
 #define POD_NETWORK_DEFAULT "auto"
 #define POD_NETWORK_IPV6 "routes" /* tunnels are between addresses of IPv4 */
 #define POD_NETWORK_HELP                                                                                               \
-    "between hosts: auto (routes on one link, VXLAN elsewhere), routes, vxlan or wireguard; none: that of "            \
-    "/etc/cni/net.d; the same on all"
+    "how pods reach other hosts: auto (routes within a subnet, VXLAN otherwise), routes, vxlan, wireguard, or none "   \
+    "(use /etc/cni/net.d); must be the same on all hosts"
 
 #define ROTATION_KEYS "keelson/exchange/" /* store prefix through which a witness takes part in a CA rotation */
 

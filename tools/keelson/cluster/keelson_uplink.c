@@ -292,7 +292,7 @@ void uplink_open(const struct cluster *c)
                       err.message);
     /* With IPv6 forwarding a machine ignores router advertisements, and may lose its own default route. */
     if (ipv6 && !sysctl_is_on(IPV6_FORWARDING))
-        (void)printf("the cluster reaches no other host over IPv6 until you set net.ipv6.conf.all.forwarding=1\n");
+        (void)printf("the cluster cannot reach other hosts over IPv6 until you set net.ipv6.conf.all.forwarding=1\n");
 }
 
 void uplink_close(const struct cluster *c)
@@ -303,7 +303,8 @@ void uplink_close(const struct cluster *c)
     (void)snprintf(table, sizeof table, "keelson-%s", c->tag);
     (void)host_run(NULL, "nft", "delete", "table", "inet", table, NULL); /* absent is as good */
     if (firewall_set(c, false, &err) != 0)
-        (void)fprintf(stderr, "keelson: warning: the cluster's chains stay in the firewall: %s\n", err.message);
+        (void)fprintf(stderr, "keelson: warning: cannot remove the cluster's chains from the firewall: %s\n",
+                      err.message);
     const int lock = settings_lock(file, sizeof file);
     (void)host_run(NULL, "ip", "link", "del", bridge, NULL);
     if (bridges_count() == 0)

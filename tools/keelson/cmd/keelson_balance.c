@@ -365,7 +365,7 @@ static void on_probe(struct timer *timer)
 static int target_add(struct balance *b, struct slice address, struct err *reterr)
 {
     if (b->target_count == TARGETS_MAX || address.size == 0 || address.size >= sizeof b->targets[0].address)
-        return err_set(reterr, ERR_BAD_REQUEST, "--targets: 1 to %d of HOST:PORT are needed", TARGETS_MAX);
+        return err_set(reterr, ERR_BAD_REQUEST, "--targets must list 1 to %d addresses as HOST:PORT", TARGETS_MAX);
     struct target *t = &b->targets[b->target_count++];
     t->balance = b;
     list_init(&t->pairs);
@@ -480,7 +480,7 @@ static int targets_add(struct balance *b, const char *list, struct err *reterr)
         if (rv != 0)
             return rv;
     }
-    return b->target_count > 0 ? 0 : err_set(reterr, ERR_BAD_REQUEST, "--targets is missing: see keelson --help");
+    return b->target_count > 0 ? 0 : err_set(reterr, ERR_BAD_REQUEST, "--targets is required: see keelson --help");
 }
 
 /* Those behind the first one may be another machine's for now. */
@@ -490,7 +490,7 @@ static int listen_all(struct balance *b, const char *addresses, struct err *rete
     for (struct slice rest = slice_str(addresses); rv == 0 && rest.size > 0;) {
         struct slice one = slice_cut(&rest, ',');
         if (b->listening == LISTENERS_MAX)
-            return err_set(reterr, ERR_BAD_REQUEST, "--listen: at most %d of HOST:PORT", LISTENERS_MAX);
+            return err_set(reterr, ERR_BAD_REQUEST, "--listen takes at most %d addresses as HOST:PORT", LISTENERS_MAX);
         struct net_listener *l = &b->listeners[b->listening];
         char *address = mem_slice_dup(one);
         *l = (struct net_listener){.on_accept = on_accept, .on_close = on_listener_closed, .data = b};
@@ -513,19 +513,23 @@ int keelson_balance(struct keelson_args a)
         {.name = "listen",
          .type = FLAG_TEXT,
          .target = &listen,
-         .help = "HOST:PORT to serve; behind a ',' one that this machine may get later"},
-        {.name = "targets", .type = FLAG_TEXT, .target = &targets, .help = "HOST:PORT of the apiservers, with ','"},
+         .help = "HOST:PORT to listen on; a second one, after a comma, may be an address that this machine does not "
+                 "have yet"},
+        {.name = "targets",
+         .type = FLAG_TEXT,
+         .target = &targets,
+         .help = "API servers as HOST:PORT, separated by commas"},
         {.name = "learned",
          .type = FLAG_TEXT,
          .target = &learned,
-         .help = "file of masters that the API names: read at the start, and kept up to date"},
+         .help = "file that caches the masters' addresses; it is read at startup and updated from the API"},
         {.name = "resting",
          .type = FLAG_TEXT,
          .target = &resting,
-         .help = "file that names one that gets no new connections, while it is there"},
-        {.name = "ca", .type = FLAG_TEXT, .target = &ca, .help = "CA of the cluster (PEM)"},
-        {.name = "cert", .type = FLAG_TEXT, .target = &cert, .help = "client certificate for /readyz"},
-        {.name = "key", .type = FLAG_TEXT, .target = &key, .help = "its key"},
+         .help = "file that, while it exists, names an API server that gets no new connections"},
+        {.name = "ca", .type = FLAG_TEXT, .target = &ca, .help = "CA certificate of the cluster (PEM)"},
+        {.name = "cert", .type = FLAG_TEXT, .target = &cert, .help = "client certificate for checking /readyz (PEM)"},
+        {.name = "key", .type = FLAG_TEXT, .target = &key, .help = "private key of --cert (PEM)"},
         {0},
     };
     struct flags_result result;

@@ -68,7 +68,7 @@ static void print_refused(const struct json *decision, struct buf *out)
     }
     const int64_t others = json_int_at(decision, "others", 0);
     if (others > 0)
-        buf_printf(out, "%d other node%s could not take it, either\n", (int)others, others == 1 ? "" : "s");
+        buf_printf(out, "%d other node%s could not run it either\n", (int)others, others == 1 ? "" : "s");
     buf_release(&names);
 }
 
@@ -77,10 +77,10 @@ static void print_changes(const struct json *decision, struct buf *out)
     const struct json *changes = json_get(decision, "changes"), *preemption = json_get(decision, "makesRoom");
     struct json_iterator i = json_iterate(changes);
     if (preemption != NULL)
-        buf_printf(out, "\nRoom is being made on %.*s, which these pods leave: %.*s\n",
+        buf_printf(out, "\nMaking room on %.*s by preempting these pods: %.*s\n",
                    SLICE_ARGS(json_string_at(preemption, "node")), SLICE_ARGS(json_string_at(preemption, "pods")));
     else if (json_size(changes) > 0)
-        buf_append_str(out, json_size(changes) > 1 ? "\nAny of these would help, the least first:\n"
+        buf_append_str(out, json_size(changes) > 1 ? "\nAny of these changes would help, smallest first:\n"
                                                    : "\nThis would help:\n");
     while (preemption == NULL && json_next(&i))
         buf_printf(out, "  %.*s\n", SLICE_ARGS(json_string(i.value)));
@@ -126,13 +126,14 @@ static void print_placed(const struct json *decision, struct slice node, struct 
     const int64_t nodes = json_int_at(decision, "nodes", 0);
     const size_t shown = json_size(json_get(decision, "scores"));
     if (shown == 1) {
-        buf_printf(out, "Of %d node%s only %.*s could take it.\n", (int)nodes, nodes == 1 ? "" : "s", SLICE_ARGS(node));
+        buf_printf(out, "Of %d node%s, only %.*s could run it.\n", (int)nodes, nodes == 1 ? "" : "s", SLICE_ARGS(node));
         return;
     }
     if (shown < SCORES_SHOWN)
-        buf_printf(out, "%zu of %d nodes could take it.\n", shown, (int)nodes);
+        buf_printf(out, "%zu of %d nodes could run it.\n", shown, (int)nodes);
     else
-        buf_printf(out, "Of %d nodes it had the highest score, or one as high; these follow.\n", (int)nodes);
+        buf_printf(out, "Of %d nodes, this one had the highest score or tied for it. The best scores follow.\n",
+                   (int)nodes);
     print_scores(decision, out);
 }
 
@@ -142,7 +143,7 @@ static void print_without_event(const struct json *pod, struct buf *out)
     struct json_iterator i = json_iterate(json_at(pod, "spec.schedulingGates"));
     struct slice scheduler = json_string_at(pod, "spec.schedulerName");
     if (json_size(i.container) > 0) {
-        buf_append_str(out, "It is not looked at before somebody takes its scheduling gates away:");
+        buf_append_str(out, "It is not scheduled until its scheduling gates are removed:");
         while (json_next(&i))
             buf_printf(out, " %.*s", SLICE_ARGS(json_string_at(i.value, "name")));
         buf_append_char(out, '\n');
@@ -152,9 +153,10 @@ static void print_without_event(const struct json *pod, struct buf *out)
     while (json_next(&i))
         if (slice_is(json_string_at(i.value, "type"), "PodScheduled") && json_string_at(i.value, "message").size > 0)
             buf_printf(out, "%.*s\n", SLICE_ARGS(json_string_at(i.value, "message")));
-    buf_printf(
-        out, "No decision of the scheduler %.*s is kept: they go with the pod's events, an hour after the last one.\n",
-        SLICE_ARGS(scheduler));
+    buf_printf(out,
+               "No decision of the scheduler %.*s is recorded: decisions expire with the pod's events, an hour after "
+               "the last one.\n",
+               SLICE_ARGS(scheduler));
 }
 
 /* Whoever may write events could have put commands for the terminal there. */

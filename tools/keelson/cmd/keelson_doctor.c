@@ -76,28 +76,29 @@ static void programs(struct doctor *d)
     } needed[] = {{"ip", "iproute2"}, {"crun", "crun"}, {"skopeo", "skopeo"}, {"sysctl", "procps"}};
     for (size_t i = 0; d->c->nodes > 0 && i < ARRAY_LEN(needed); i++)
         if (!on_path(needed[i].name))
-            doctor_report(d, "install it: apt install the package of that name (ip: iproute2, sysctl: procps)",
-                          "%s is missing, which nodes need", needed[i].name);
+            doctor_report(d, "install the package of that name with apt (ip is in iproute2, sysctl in procps)",
+                          "%s is missing, and nodes need it", needed[i].name);
     if (d->c->ingress && access(KEELSON_HAPROXY, X_OK) != 0)
-        doctor_report(d, "apt install haproxy", KEELSON_HAPROXY " is missing, which takes requests for Ingresses");
+        doctor_report(d, "apt install haproxy", KEELSON_HAPROXY " is missing, and the ingress controller needs it");
     if ((d->c->nodes > 0 || plan_routes_only(d->c)) && strcmp(d->c->pod_network, "wireguard") == 0 && !on_path("wg"))
-        doctor_report(d, "apt install wireguard-tools", "wg is missing: this host reaches no pod of another host");
+        doctor_report(d, "apt install wireguard-tools", "wg is missing: this host cannot reach pods on other hosts");
     if (d->c->nodes > 0 && access("/usr/lib/cni/bridge", X_OK) != 0)
         doctor_report(d, "apt install containernetworking-plugins",
-                      "the CNI plugins are missing in /usr/lib/cni: pods get no network");
+                      "the CNI plugins are missing from /usr/lib/cni: pods get no network");
 }
 
 static void forwarding(struct doctor *d)
 {
     struct buf text = {0};
     if (d->c->nodes > 0 && text_file_read("/proc/sys/net/ipv4/ip_forward", &text, NULL) == 0 && text.data[0] == '0')
-        doctor_report(d, "sysctl -w net.ipv4.ip_forward=1, and the same line in /etc/sysctl.d/keelson.conf",
-                      "this machine forwards no packets: pods reach no other host");
+        doctor_report(d, "run sysctl -w net.ipv4.ip_forward=1, and add the setting to /etc/sysctl.d/keelson.conf",
+                      "IPv4 forwarding is off: pods cannot reach other hosts");
     buf_reset(&text);
     if (strchr(d->c->pod_cidr, ',') != NULL &&
         text_file_read("/proc/sys/net/ipv6/conf/all/forwarding", &text, NULL) == 0 && text.data[0] == '0')
-        doctor_report(d, "sysctl -w net.ipv6.conf.all.forwarding=1, and the same line in /etc/sysctl.d/keelson.conf",
-                      "this machine forwards no packets of IPv6: pods reach no other host by it");
+        doctor_report(d,
+                      "run sysctl -w net.ipv6.conf.all.forwarding=1, and add the setting to /etc/sysctl.d/keelson.conf",
+                      "IPv6 forwarding is off: pods cannot reach other hosts over IPv6");
     buf_release(&text);
 }
 
@@ -137,7 +138,8 @@ static void space(struct doctor *d)
     const uint64_t free_mb = (uint64_t)fs.f_bavail * fs.f_frsize >> 20;
     if (percent < 10 || free_mb < 1024)
         doctor_report(d, "delete logs, unused images or old backups; the store refuses writes on a full disk",
-                      "%llu MB are free where %s is (%u %%)", (unsigned long long)free_mb, d->c->directory, percent);
+                      "only %llu MB are free on the disk of %s (%u %%)", (unsigned long long)free_mb, d->c->directory,
+                      percent);
 }
 
 static int by_size(const void *a, const void *b)
@@ -175,8 +177,7 @@ static void syncs(struct doctor *d)
         return;
     qsort(ms, SYNCS, sizeof ms[0], by_size);
     if (ms[SYNCS / 2] > SYNC_MS_MAX)
-        doctor_report(d,
-                      "put the store on a disk of its own, or on a faster one: each write of the cluster waits for it",
+        doctor_report(d, "move the store to a dedicated or faster disk: every write to the cluster waits for it",
                       "the disk takes %.0f ms to sync 4 KiB", ms[SYNCS / 2]);
 }
 
@@ -184,7 +185,7 @@ static void time_set(struct doctor *d)
 {
     struct timex t = {.modes = 0};
     if (adjtimex(&t) == TIME_ERROR && (t.status & STA_UNSYNC) != 0)
-        doctor_report(d, "timedatectl set-ntp true, or run chrony: certificates and Leases go by the clock",
+        doctor_report(d, "run timedatectl set-ntp true, or chrony: certificates and Leases depend on the clock",
                       "the clock of this machine is not synchronized");
 }
 
@@ -192,8 +193,8 @@ static void files(struct doctor *d)
 {
     struct rlimit limit;
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_max < 65536)
-        doctor_report(d, "raise the hard limit: LimitNOFILE= of the unit, or /etc/security/limits.conf",
-                      "processes may open %llu files at most: each watch and each pod takes some",
+        doctor_report(d, "raise the hard limit with LimitNOFILE= in the unit, or in /etc/security/limits.conf",
+                      "the limit of open files is only %llu: every watch and every pod needs some",
                       (unsigned long long)limit.rlim_max);
 }
 
@@ -209,7 +210,7 @@ static void certificates(struct doctor *d)
         char *path = mem_printf("%s/%s", directory, e->d_name);
         if (slice_has_suffix(slice_str(e->d_name), SLICE(".crt")) && text_file_read(path, &pem, NULL) == 0 &&
             pki_certificate_until(buf_slice(&pem), &until, NULL) == 0 && until - time(NULL) < DAYS_LEFT_MIN * 86400)
-            doctor_report(d, "it is renewed by itself while this host runs: look into the log of keelson keep",
+            doctor_report(d, "the supervisor should have renewed it: check keelson logs keeper",
                           "the certificate %s expires in %lld days", path, (long long)(until - time(NULL)) / 86400);
         mem_free(path);
         buf_release(&pem);
@@ -227,10 +228,10 @@ static void processes(struct doctor *d)
         for (size_t j = 0; j < count; j++) {
             const char *member = d->c->members[i].name;
             if (process_state(d->c, &d->c->members[i], plans[j].name, NULL) == PROCESS_DIED)
-                doctor_report(d, "keelson logs shows its last log lines; keelson start starts it again",
-                              "%s of %s has ended by itself", plans[j].name, member);
+                doctor_report(d, "keelson logs shows its last log lines; keelson start restarts it",
+                              "%s of %s has exited unexpectedly", plans[j].name, member);
             else if (restarts_of(d->c, &d->c->members[i], plans[j].name) >= 5)
-                doctor_report(d, "its log says why it exits", "%s of %s was started again %u times", plans[j].name,
+                doctor_report(d, "keelson logs shows why it exits", "%s of %s has restarted %u times", plans[j].name,
                               member, restarts_of(d->c, &d->c->members[i], plans[j].name));
             plan_release(&plans[j]);
         }
@@ -243,8 +244,8 @@ static void proxies(struct doctor *d)
     static const struct {
         const char *name, *effect;
         unsigned port;
-    } rows[] = {{"netproxy", "Services and DNS may not answer there", 10256},
-                {"ingress", "requests for Ingresses may not be answered there", 10254}};
+    } rows[] = {{"netproxy", "Services and DNS may not work there", 10256},
+                {"ingress", "requests for Ingresses may fail there", 10254}};
     for (size_t i = 0; i < d->c->member_count * ARRAY_LEN(rows); i++) {
         const struct member *m = &d->c->members[i / ARRAY_LEN(rows)];
         const char *name = rows[i % ARRAY_LEN(rows)].name;
@@ -258,7 +259,7 @@ static void proxies(struct doctor *d)
             process_state(d->c, m, name, NULL) == PROCESS_RUNNING) { /* a unit's state is that of any member */
             struct api *a = api_open(&(struct api_options){.address = address, .plain = true});
             if (api_request(a, "GET", "/readyz", NULL, doc, &response, &err) != 200)
-                doctor_report(d, "keelson logs and its name say more; it goes on trying by itself",
+                doctor_report(d, "it retries automatically; keelson logs PROCESS shows the cause",
                               "%s of %s is not ready, so %s: %s", name, plan_title(d->c, m),
                               plan_has_node(d->c, m) ? rows[i % ARRAY_LEN(rows)].effect : UNREACHED, err.message);
             api_close(a);
@@ -278,7 +279,7 @@ static void master_routes(struct doctor *d)
             d, "route the pod network to this host, or join it again with --pods so that the network plugin runs here",
             "with --pod-network none a master without pods has no routes to pods, so " UNREACHED);
     else if (process_state(d->c, m, "netproxy", NULL) == PROCESS_STOPPED)
-        doctor_report(d, "keelson upgrade starts it", "netproxy does not run, so " UNREACHED);
+        doctor_report(d, "keelson upgrade starts it", "netproxy is not running, so " UNREACHED);
 }
 
 static void virtual_address(struct doctor *d)
@@ -286,7 +287,7 @@ static void virtual_address(struct doctor *d)
     struct err err;
     if (d->c->masters > 0 && d->c->virtual_address[0] != '\0' &&
         virtual_address_check(d->c->virtual_address, NULL, &err) != 0)
-        doctor_report(d, "set another virtualAddress in cluster.json of each master", "%s", err.message);
+        doctor_report(d, "set a different virtualAddress in cluster.json on every master", "%s", err.message);
 }
 
 static void masters(struct doctor *d)
@@ -297,24 +298,25 @@ static void masters(struct doctor *d)
     if (d->c->masters == 0 && !d->c->witness)
         return;
     if (members_fetch(d->c, &s, &err) != 0) {
-        doctor_report(d, "start it: keelson start; keelson status shows what does not run", "%s", err.message);
+        doctor_report(d, "start it with keelson start; keelson status shows which processes are not running", "%s",
+                      err.message);
         return;
     }
     for (size_t i = 0; i < s.count; i++) {
         voters += !s.list[i].is_learner;
         if (!s.list[i].responds)
-            doctor_report(d, "start it, or take it out for good: keelson master remove",
-                          "the master %s (%s) does not answer", s.list[i].name, s.list[i].address);
+            doctor_report(d, "start it, or remove it permanently with keelson master remove",
+                          "the master %s (%s) does not respond", s.list[i].name, s.list[i].address);
         else if (s.list[i].lag > BEHIND_MAX)
-            doctor_report(d, "it catches up by itself; when it does not, its disk or network is too slow",
+            doctor_report(d, "it should catch up automatically; otherwise its disk or network is too slow",
                           "the master %s is %llu entries behind", s.list[i].name, (unsigned long long)s.list[i].lag);
     }
     if (member_needed(&s) != NULL)
-        doctor_report(d, "start it", "nothing can be written before %s is back: it alone has what was written last",
+        doctor_report(d, "start it", "writes are blocked until %s is back: only that master has the latest entries",
                       member_needed(&s));
     if (voters == 2)
-        doctor_report(d, "let one more join, if only as a witness: keelson token --master",
-                      "two masters stand still as soon as one of them is lost");
+        doctor_report(d, "join a third master or a witness: keelson token --master",
+                      "the cluster has two masters and loses quorum if either fails");
 }
 
 /* --- what the API tells --- */
@@ -336,10 +338,12 @@ static void api(struct doctor *d)
         return;
     }
     if (d->api == NULL)
-        doctor_report(d, "its files are in the directory pki", "the certificates of this cluster cannot be read");
+        doctor_report(d, "check the files in the cluster's pki directory",
+                      "cannot read the certificates of this cluster");
     else if (api_request(d->api, "GET", "/readyz", NULL, doc, &response, &err) != 200) {
-        doctor_report(d, "a majority of the masters has to run, and to reach each other", "the API does not answer: %s",
-                      err.message);
+        doctor_report(
+            d, "the store needs a quorum: a majority of the masters must be running and able to reach each other",
+            "the API does not respond: %s", err.message);
         api_close(d->api); /* the questions behind this one would wait in vain */
         d->api = NULL;
     }
@@ -353,7 +357,7 @@ static void nodes(struct doctor *d)
     while (json_next(&i)) {
         const struct json *ready = condition_of(i.value, "Ready");
         if (!slice_is(json_string_at(ready, "status"), "True"))
-            doctor_report(d, "keelson doctor on that host says more; kubectl delete node, when it is gone for good",
+            doctor_report(d, "run keelson doctor on that host, or kubectl delete node if it is permanently gone",
                           "the node %.*s is not Ready: %.*s", SLICE_ARGS(json_string_at(i.value, "metadata.name")),
                           SLICE_ARGS(json_string_at(ready, "message")));
         const struct slice mode =
@@ -364,7 +368,7 @@ static void nodes(struct doctor *d)
                 d,
                 "set the same podNetwork in cluster.json of all hosts; then keelson stop node and keelson start node "
                 "(master, on a master without pods)",
-                "pods of this host and of %.*s do not reach each other: their hosts differ in --pod-network",
+                "pods on this host and on %.*s cannot reach each other: the hosts differ in --pod-network",
                 SLICE_ARGS(json_string_at(i.value, "metadata.name")));
     }
     json_doc_free(doc);
@@ -391,8 +395,8 @@ static void pods(struct doctor *d)
         const struct json *placed = condition_of(i.value, "PodScheduled");
         if (slice_is(json_string_at(placed, "status"), "False") && ++waiting <= NAMED_MAX)
             doctor_report(
-                d, "keelson why pod/NAME -n NAMESPACE says which node lacks what",
-                "the pod %.*s/%.*s is on no node: %.*s", SLICE_ARGS(json_string_at(i.value, "metadata.namespace")),
+                d, "keelson why pod/NAME -n NAMESPACE shows why each node was rejected",
+                "the pod %.*s/%.*s is unschedulable: %.*s", SLICE_ARGS(json_string_at(i.value, "metadata.namespace")),
                 SLICE_ARGS(json_string_at(i.value, "metadata.name")), SLICE_ARGS(json_string_at(placed, "message")));
     }
     if (waiting > NAMED_MAX)

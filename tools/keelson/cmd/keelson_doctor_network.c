@@ -91,7 +91,7 @@ static void check_pods(struct doctor *d, const struct firewall *f)
         buf_append_str(&remedy, "netproxy adds these rules itself unless KEELSON_OPEN_FIREWALL=false: keelson logs "
                                 "netproxy says why it has not");
     if (no_forwarding)
-        doctor_report(d, remedy.data, "%s drops forwarded packets: pods reach neither each other nor the outside",
+        doctor_report(d, remedy.data, "%s drops forwarded packets: pods cannot reach each other or external hosts",
                       f->name);
     if (no_dns)
         doctor_report(d, remedy.data, "%s blocks port 53 from pods: they have no DNS", f->name);
@@ -103,7 +103,8 @@ static void check_pods(struct doctor *d, const struct firewall *f)
             buf_printf(&remedy, "%s -I INPUT -s %s -p tcp --dport 6443 -j ACCEPT", f->name, f->pods);
     }
     if (no_api)
-        doctor_report(d, remedy.data, "%s blocks 6443/tcp from this host's pods: they do not reach its API", f->name);
+        doctor_report(d, remedy.data, "%s blocks 6443/tcp from this host's pods: they cannot reach its API server",
+                      f->name);
     buf_release(&remedy);
 }
 

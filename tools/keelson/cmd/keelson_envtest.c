@@ -39,67 +39,76 @@ struct flag_mapping {
 };
 
 static const struct flag_mapping api_flags[] = {
-    {"etcd-servers", NULL, "URL of the store, a program etcd of this folder", false},
-    {"bind-address", NULL, "to listen on, with --secure-port", false},
-    {"secure-port", NULL, "its port", false},
-    {"advertise-address", NULL, "where others reach it; none: --bind-address", false},
-    {"cert-dir", NULL, "folder of apiserver.crt and apiserver.key", false},
-    {"tls-cert-file", NULL, "serving certificate; none: the one in --cert-dir", false},
-    {"tls-private-key-file", NULL, "its key", false},
-    {"client-ca-file", "client-ca", "authority of clients' certificates", false},
-    {"service-account-signing-key-file", "service-account-key-file", "key of the tokens of service accounts", false},
-    {"service-account-key-file", NULL, "tokens are checked with the signing key's other half", false},
-    {"service-account-issuer", "service-account-issuer", "issuer of those tokens", false},
-    {"allow-privileged", NULL, "always so", false},
-    {"kubelet-certificate-authority", "kubelet-ca", "authority of the nodes' agents", false},
-    {"kubelet-client-certificate", "kubelet-cert", "certificate for them", false},
-    {"kubelet-client-key", "kubelet-key", "its key", false},
-    {"authorization-mode", "authorization-mode", "Node, RBAC, Webhook, AlwaysAllow, AlwaysDeny", true},
-    {"authorization-webhook-config-file", "authorization-webhook-config-file", "whom the mode Webhook asks", false},
-    {"authorization-webhook-version", "authorization-webhook-version", "v1 or v1beta1", false},
-    {"enable-admission-plugins", "enable-admission-plugins", "beside the usual ones", true},
-    {"disable-admission-plugins", "disable-admission-plugins", "of the usual ones", true},
-    {"anonymous-auth", "anonymous-auth", "who shows no credentials is system:anonymous", false},
-    {"token-auth-file", "token-auth-file", "users by tokens", false},
-    {"enable-bootstrap-token-auth", "enable-bootstrap-token-auth", "tokens for joining", false},
-    {"authentication-config", "authentication-config", "an AuthenticationConfiguration", false},
-    {"authentication-token-webhook-config-file", "authentication-token-webhook-config-file",
-     "who is asked about tokens", false},
-    {"authentication-token-webhook-version", "authentication-token-webhook-version", "v1 or v1beta1", false},
-    {"oidc-issuer-url", "oidc-issuer-url", "an issuer of OpenID Connect tokens", false},
-    {"oidc-client-id", "oidc-client-id", "whom its tokens are for", false},
-    {"oidc-ca-file", "oidc-ca-file", "authority of its server", false},
-    {"oidc-username-claim", "oidc-username-claim", "the user's name", false},
-    {"oidc-username-prefix", "oidc-username-prefix", "before that name", false},
-    {"oidc-groups-claim", "oidc-groups-claim", "the user's groups", false},
-    {"oidc-groups-prefix", "oidc-groups-prefix", "before each of them", false},
-    {"requestheader-client-ca-file", "requestheader-client-ca-file", "authority of front proxies", false},
-    {"requestheader-allowed-names", "requestheader-allowed-names", "names that their certificates may have", true},
-    {"requestheader-username-headers", "requestheader-username-headers", "headers with the user's name", true},
-    {"requestheader-group-headers", "requestheader-group-headers", "headers with groups", true},
-    {"requestheader-extra-headers-prefix", "requestheader-extra-headers-prefix", "of headers with more", true},
-    {"proxy-client-cert-file", "proxy-client-cert-file", "certificate for aggregated servers", false},
-    {"proxy-client-key-file", "proxy-client-key-file", "its key", false},
-    {"audit-policy-file", "audit-policy-file", "an audit Policy", false},
-    {"audit-log-path", "audit-log-path", "the file that requests are logged to", false},
-    {"encryption-provider-config", "encryption-provider-config", "what is encrypted in the store", false},
-    {"event-ttl", "event-ttl", "how long events are kept", false},
-    {"max-requests-inflight", "max-requests-inflight", "reads under way at once", false},
-    {"max-mutating-requests-inflight", "max-mutating-requests-inflight", "the same of writes", false},
-    {"enable-priority-and-fairness", "enable-priority-and-fairness", "requests share the server by priority levels",
+    {"etcd-servers", NULL, "URL of the store, which must be the etcd program of this directory", false},
+    {"bind-address", NULL, "IP address to listen on", false},
+    {"secure-port", NULL, "port to listen on", false},
+    {"advertise-address", NULL, "IP address at which clients reach the server; default: --bind-address", false},
+    {"cert-dir", NULL, "directory with apiserver.crt and apiserver.key", false},
+    {"tls-cert-file", NULL, "serving certificate; default: the one in --cert-dir", false},
+    {"tls-private-key-file", NULL, "private key of --tls-cert-file", false},
+    {"client-ca-file", "client-ca", "CA that signs client certificates", false},
+    {"service-account-signing-key-file", "service-account-key-file", "key that signs ServiceAccount tokens", false},
+    {"service-account-key-file", NULL, "ignored: tokens are verified with the public half of the signing key", false},
+    {"service-account-issuer", "service-account-issuer", "issuer of ServiceAccount tokens", false},
+    {"allow-privileged", NULL, "ignored: privileged containers are always allowed", false},
+    {"kubelet-certificate-authority", "kubelet-ca", "CA that signs the node agents' server certificates", false},
+    {"kubelet-client-certificate", "kubelet-cert", "client certificate for requests to node agents", false},
+    {"kubelet-client-key", "kubelet-key", "private key of --kubelet-client-certificate", false},
+    {"authorization-mode", "authorization-mode", "list of authorizers: Node, RBAC, Webhook, AlwaysAllow, AlwaysDeny",
+     true},
+    {"authorization-webhook-config-file", "authorization-webhook-config-file",
+     "kubeconfig of the authorization webhook", false},
+    {"authorization-webhook-version", "authorization-webhook-version", "version of SubjectAccessReview: v1 or v1beta1",
      false},
+    {"enable-admission-plugins", "enable-admission-plugins", "admission plugins to enable in addition to the defaults",
+     true},
+    {"disable-admission-plugins", "disable-admission-plugins", "default admission plugins to disable", true},
+    {"anonymous-auth", "anonymous-auth", "treat requests without credentials as system:anonymous", false},
+    {"token-auth-file", "token-auth-file", "file of static bearer tokens and their users", false},
+    {"enable-bootstrap-token-auth", "enable-bootstrap-token-auth", "accept bootstrap tokens", false},
+    {"authentication-config", "authentication-config", "file with an AuthenticationConfiguration", false},
+    {"authentication-token-webhook-config-file", "authentication-token-webhook-config-file",
+     "kubeconfig of the token authentication webhook", false},
+    {"authentication-token-webhook-version", "authentication-token-webhook-version",
+     "version of TokenReview: v1 or v1beta1", false},
+    {"oidc-issuer-url", "oidc-issuer-url", "URL of the OpenID Connect issuer", false},
+    {"oidc-client-id", "oidc-client-id", "client ID that OIDC tokens must be issued for", false},
+    {"oidc-ca-file", "oidc-ca-file", "CA of the OIDC issuer's server", false},
+    {"oidc-username-claim", "oidc-username-claim", "OIDC claim that holds the user name", false},
+    {"oidc-username-prefix", "oidc-username-prefix", "prefix for OIDC user names", false},
+    {"oidc-groups-claim", "oidc-groups-claim", "OIDC claim that holds the user's groups", false},
+    {"oidc-groups-prefix", "oidc-groups-prefix", "prefix for OIDC group names", false},
+    {"requestheader-client-ca-file", "requestheader-client-ca-file", "CA that signs the certificates of front proxies",
+     false},
+    {"requestheader-allowed-names", "requestheader-allowed-names",
+     "common names allowed in the certificates of front proxies", true},
+    {"requestheader-username-headers", "requestheader-username-headers", "request headers that hold the user name",
+     true},
+    {"requestheader-group-headers", "requestheader-group-headers", "request headers that hold the user's groups", true},
+    {"requestheader-extra-headers-prefix", "requestheader-extra-headers-prefix",
+     "prefixes of request headers that hold extra user information", true},
+    {"proxy-client-cert-file", "proxy-client-cert-file", "client certificate for requests to aggregated API servers",
+     false},
+    {"proxy-client-key-file", "proxy-client-key-file", "private key of --proxy-client-cert-file", false},
+    {"audit-policy-file", "audit-policy-file", "file with the audit Policy", false},
+    {"audit-log-path", "audit-log-path", "file to write the audit log to", false},
+    {"encryption-provider-config", "encryption-provider-config", "file that configures encryption at rest", false},
+    {"event-ttl", "event-ttl", "how long Events are kept", false},
+    {"max-requests-inflight", "max-requests-inflight", "maximum number of concurrent reads", false},
+    {"max-mutating-requests-inflight", "max-mutating-requests-inflight", "maximum number of concurrent writes", false},
+    {"enable-priority-and-fairness", "enable-priority-and-fairness", "enable API Priority and Fairness", false},
     {0},
 };
 
 static const struct flag_mapping etcd_flags[] = {
-    {"data-dir", NULL, "folder of the data, made when missing", false},
-    {"listen-client-urls", NULL, "http://HOST:PORT of /health, and what --etcd-servers names", false},
-    {"advertise-client-urls", NULL, "the same as --listen-client-urls", false},
-    {"listen-peer-urls", NULL, "accepted: the store has one member", false},
-    {"initial-advertise-peer-urls", NULL, "accepted: the store has one member", false},
-    {"name", "name", "of the member", false},
-    {"quota-backend-bytes", "quota-bytes", "of state, above which only what deletes is taken", false},
-    {"unsafe-no-fsync", "unsafe-no-fsync", "sync nothing to the disk", false},
+    {"data-dir", NULL, "data directory; created if missing", false},
+    {"listen-client-urls", NULL, "http://HOST:PORT that serves /health; pass it to --etcd-servers", false},
+    {"advertise-client-urls", NULL, "ignored: --listen-client-urls is used", false},
+    {"listen-peer-urls", NULL, "ignored: the store has one member", false},
+    {"initial-advertise-peer-urls", NULL, "ignored: the store has one member", false},
+    {"name", "name", "name of the member", false},
+    {"quota-backend-bytes", "quota-bytes", "size of the state in bytes above which only deletions are accepted", false},
+    {"unsafe-no-fsync", "unsafe-no-fsync", "do not sync writes to disk", false},
     {0},
 };
 
@@ -136,11 +145,11 @@ static const char *value_of(struct given_flags *f, const char *name, const char 
 
 static void help(const char *program, const struct flag_mapping *rows)
 {
-    (void)printf("%s: %s under the flags of %s, for test suites (KUBEBUILDER_ASSETS)\n\n", program,
+    (void)printf("%s: %s with the flags of %s, for test suites (KUBEBUILDER_ASSETS)\n\n", program,
                  rows == api_flags ? "keelson's apiserver" : "keelson's store", program);
     for (; rows->name != NULL; rows++)
         (void)printf("  --%-42s %s\n", rows->name, rows->help);
-    (void)printf("\nOther flags are accepted, told of on standard error, and have no effect.\n");
+    (void)printf("\nOther flags are accepted and ignored, with a warning on standard error.\n");
 }
 
 static void word(struct process_plan *p, const char *name, const char *value)
@@ -161,7 +170,7 @@ static void pass_on(struct given_flags *f, const char *program, const struct fla
             buf_printf(&text, " --%s=%s", f->all[i].name, f->all[i].value);
     }
     if (text.size > 0)
-        (void)fprintf(stderr, "%s: of no effect here:%s\n", program, text.data);
+        (void)fprintf(stderr, "%s: ignoring unsupported flags:%s\n", program, text.data);
     for (const struct flag_mapping *row = rows; row->name != NULL; row++) {
         buf_reset(&text);
         for (size_t i = 0; i < f->count; i++) {
@@ -184,7 +193,7 @@ static int url_address(const char *flag, const char *url, char *ret, size_t size
 {
     struct slice text = slice_str(url), one = slice_cut(&text, ',');
     if (!slice_has_prefix(one, SLICE("http://")))
-        return err_set(reterr, ERR_BAD_REQUEST, "--%s %s: only http://HOST:PORT", flag, url);
+        return err_set(reterr, ERR_BAD_REQUEST, "--%s %s: the URL must be http://HOST:PORT", flag, url);
     one = slice_from(one, strlen("http://"));
     one.size -= one.size > 0 && one.data[one.size - 1] == '/';
     const bool local = slice_has_prefix(one, SLICE("localhost:"));
@@ -205,7 +214,8 @@ static int address_read(const char *text, struct sockaddr_in *ret, struct err *r
                                 .sin_port = htons((uint16_t)(colon == NULL ? 0 : strtoul(colon + 1, NULL, 10)))};
     return inet_pton(AF_INET, host, &ret->sin_addr) == 1
                ? 0
-               : err_set(reterr, ERR_BAD_REQUEST, "address %s: only a numeric IPv4 HOST:PORT, or localhost", text);
+               : err_set(reterr, ERR_BAD_REQUEST, "address %s: HOST:PORT must have a numeric IPv4 address or localhost",
+                         text);
 }
 
 /* --- etcd --- */
@@ -227,7 +237,7 @@ static int identity(const char *directory, char *member, char *cluster, struct e
         rv = text_file_read(path, &text, reterr);
     }
     if (rv == 0 && sscanf(text.data, "%16[0-9a-f] %32[0-9a-f]", member, cluster) != 2)
-        rv = err_set(reterr, ERR_CORRUPT, "%s is damaged: remove the folder %s", path, directory);
+        rv = err_set(reterr, ERR_CORRUPT, "%s is corrupt: remove the directory %s", path, directory);
     buf_release(&text);
     mem_free(path);
     return rv;
@@ -290,17 +300,17 @@ static int find_store(const char *address, char *ret, size_t size, struct err *r
     const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0 || connect(fd, (struct sockaddr *)&to, sizeof to) != 0 ||
         write(fd, ask, strlen(ask)) != (ssize_t)strlen(ask)) {
-        rv = err_set_errno(reterr, errno, "--etcd-servers: ask %s", address);
+        rv = err_set_errno(reterr, errno, "--etcd-servers: connect to %s", address);
     } else {
         while (got < sizeof response - 1 && (n = read(fd, response + got, sizeof response - 1 - got)) > 0)
             got += (size_t)n;
         response[got] = '\0';
         const char *at = strstr(response, mark);
         if (at == NULL)
-            rv = err_set(reterr, ERR_BAD_REQUEST,
-                         "--etcd-servers: what answers at %s is no store of keelson: the program etcd must be the one "
-                         "in this folder",
-                         address);
+            rv = err_set(
+                reterr, ERR_BAD_REQUEST,
+                "--etcd-servers: the server at %s is not keelson's store: use the etcd program of this directory",
+                address);
         else
             (void)snprintf(ret, size, "%.*s", (int)strcspn(at + strlen(mark), " \r\n"), at + strlen(mark));
     }

@@ -82,7 +82,7 @@ static int directory_lock(struct cluster *c, int *ret_lock, struct err *reterr)
     for (int i = 0; i < DIRECTORY_TRIES; i++) {
         char path[400];
         if (snprintf(path, sizeof path, "%s/" NAME_PREFIX "XXXXXX", base) >= (int)sizeof path || mkdtemp(path) == NULL)
-            return err_set_errno(reterr, errno, "make a folder in %s (TMPDIR names another place)", base);
+            return err_set_errno(reterr, errno, "create a directory in %s (set TMPDIR to use another one)", base);
         int lock = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         if (lock >= 0 && flock(lock, LOCK_EX | LOCK_NB) == 0 && access(path, F_OK) == 0) {
             char *absolute = realpath(path, NULL);
@@ -96,12 +96,14 @@ static int directory_lock(struct cluster *c, int *ret_lock, struct err *reterr)
             *ret_lock = lock;
             return fits ? 0
                         : err_set(reterr, ERR_BAD_REQUEST,
-                                  "folder %s: too long, or with spaces, quotes or commas: set TMPDIR to another", base);
+                                  "directory %s: the path is too long or contains spaces, quotes or commas: set TMPDIR "
+                                  "to another one",
+                                  base);
         }
         if (lock >= 0)
             (void)close(lock);
     }
-    return err_set(reterr, ERR_BUSY, "no folder of our own in %s", base);
+    return err_set(reterr, ERR_BUSY, "cannot create and lock a directory in %s", base);
 }
 
 /* --- the kubeconfig where the user wants it: a link to ours --- */
@@ -126,7 +128,8 @@ static int link_make(const char *link, const char *directory, struct err *reterr
 {
     char target[600];
     (void)snprintf(target, sizeof target, "%s/admin.kubeconfig", directory);
-    return link == NULL || symlink(target, link) == 0 ? 0 : err_set_errno(reterr, errno, "make --kubeconfig %s", link);
+    return link == NULL || symlink(target, link) == 0 ? 0
+                                                      : err_set_errno(reterr, errno, "create --kubeconfig %s", link);
 }
 
 /* Nobody's file is replaced, but for a link into a cluster that is gone. */
@@ -139,7 +142,7 @@ static int link_check(const char *link, struct err *reterr)
     if (S_ISLNK(st.st_mode) && access(link, F_OK) != 0 && readlink(link, target, sizeof target - 1) > 0 &&
         strstr(target, "/" NAME_PREFIX) != NULL && unlink(link) == 0)
         return 0;
-    return err_set(reterr, ERR_CONFLICT, "--kubeconfig %s is there already: remove it, or name another file", link);
+    return err_set(reterr, ERR_CONFLICT, "--kubeconfig %s already exists: remove it, or choose another path", link);
 }
 
 /* A process of its own session, so that no signal of a terminal reaches it. It gets the lock when the last one has
@@ -276,7 +279,7 @@ static int wait_end(const struct cluster *c, int parent, struct err *reterr)
         if (rv == 0 && fds[0].revents == 0 && fds[1].revents == 0 && fds[2 + i].revents != 0) {
             struct buf tail = {0};
             log_tail(c, m, plans[i].name, 5, &tail);
-            rv = err_set(reterr, ERR_UNAVAILABLE, "%s has ended, and the cluster with it; its last words:\n%s",
+            rv = err_set(reterr, ERR_UNAVAILABLE, "%s has exited, so the cluster was stopped; its last log lines:\n%s",
                          plans[i].name, tail.size == 0 ? "(none)" : tail.data);
             buf_release(&tail);
         }
@@ -290,7 +293,7 @@ static int watch_parent(int *ret, struct err *reterr)
 {
     const pid_t parent = getppid();
     *ret = parent <= 1 ? -1 : (int)syscall(SYS_pidfd_open, parent, 0);
-    return getppid() == parent ? 0 : err_set(reterr, ERR_CANCELED, "who wanted this cluster has ended");
+    return getppid() == parent ? 0 : err_set(reterr, ERR_CANCELED, "the parent process has exited");
 }
 
 static int run(struct cluster *c, struct inherited *inherited, const char *kubeconfig, int parent, struct err *reterr)

@@ -51,7 +51,7 @@ int keelson_image(struct keelson_args a)
         {.name = "node",
          .type = FLAG_TEXT,
          .target = &node,
-         .help = "only this node; default: all nodes on this machine"},
+         .help = "use only this node; default: all nodes on this machine"},
         {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "directory of the cluster"},
         {0},
     };

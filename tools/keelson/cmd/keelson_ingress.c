@@ -108,13 +108,13 @@ static int turn_on(struct cluster *c, const struct member *m, struct api *a, str
         rv = member_start(c, m, reterr);
     const int status = rv != 0 ? 0 : try_list(c, reterr);
     if (status == 403)
-        (void)printf("This node may not read yet what Ingresses name. Let it, where you have kubectl:\n"
-                     "  kubectl create clusterrolebinding " ROLE ":%s --clusterrole=" ROLE " --user=%s:%s\n",
+        (void)printf("The ingress controller on this host lacks permissions. Grant them as an administrator:\n  "
+                     "kubectl create clusterrolebinding " ROLE ":%s --clusterrole=" ROLE " --user=%s:%s\n",
                      c->host, user_prefix(c), c->host);
     else if (rv == 0)
         rv = status < 0 ? status : await_ready(m, reterr);
     if (rv == 0 && status == 200)
-        (void)printf("requests for Ingresses are taken at %s, ports 80 and 443\n", m->address);
+        (void)printf("serving Ingresses at %s, ports 80 and 443\n", m->address);
     return rv;
 }
 
@@ -134,8 +134,7 @@ static int turn_off(struct cluster *c, const struct member *m, struct api *a, st
     if (rv == 0)
         rv = bind_role(c, false, reterr);
     if (rv == 0 && c->masters == 0)
-        (void)printf("Where you have kubectl, take its right away, too:\n  kubectl delete clusterrolebinding " ROLE
-                     ":%s\n",
+        (void)printf("Revoke its permissions as an administrator:\n  kubectl delete clusterrolebinding " ROLE ":%s\n",
                      c->host);
     return rv;
 }
@@ -154,10 +153,11 @@ int keelson_ingress(struct keelson_args a)
     if (!on && strcmp(what, "off") != 0)
         return complain_usage(KEELSON_INGRESS_USAGE);
     if (!c.installed || m == NULL) {
-        (void)fprintf(stderr, c.installed
-                                  ? "keelson: this host runs no pods, and knows no way to those of others\n"
-                                  : "keelson: this is for installed hosts: keelson up --ingress makes a cluster "
-                                    "with it\n");
+        (void)fprintf(
+            stderr,
+            c.installed
+                ? "keelson: the ingress controller needs a host that runs pods, and this one does not\n"
+                : "keelson: this command is for installed hosts: create a local cluster with keelson up --ingress\n");
         return 1;
     }
     struct tls *tls = cluster_identity(&c, "ca", "node", &err);

@@ -25,26 +25,36 @@ int keelson_init(struct keelson_args a)
         {.name = "certificates-valid",
          .type = FLAG_TEXT,
          .target = &valid,
-         .help = "how long, such as 2160h; they are renewed by themselves when two thirds are over"},
-        {.name = "backup-every", .type = FLAG_TEXT, .target = &every, .help = "such as 1h; 0s: never"},
+         .help = "validity of new certificates, such as 2160h; they are renewed automatically after two thirds of it"},
+        {.name = "backup-every",
+         .type = FLAG_TEXT,
+         .target = &every,
+         .help = "interval between backups, such as 1h; 0s disables them"},
         {.name = "backup-command",
          .type = FLAG_TEXT,
          .target = &command,
-         .help = "copies each backup elsewhere, such as 'rclone copy {} remote:'; {} is its file"},
-        {.name = "name", .type = FLAG_TEXT, .target = &name, .help = "a DNS name that leads to all masters"},
+         .help = "command that copies each backup off the host, such as 'rclone copy {} remote:'; {} is replaced by "
+                 "the file"},
+        {.name = "name", .type = FLAG_TEXT, .target = &name, .help = "DNS name that resolves to all masters"},
         {.name = "virtual-address",
          .type = FLAG_TEXT,
          .target = &virtual_address,
-         .help = "one that no machine has, of the masters' network: a healthy master has it at any time"},
-        {.name = "address", .type = FLAG_TEXT, .target = &o.address, .help = "of this host, as others reach it"},
-        {.name = "host", .type = FLAG_TEXT, .target = &o.host, .help = "what its Node is called; the host's name"},
-        {.name = "pods", .type = FLAG_BOOL, .target = &o.node, .help = "this master runs pods, too"},
+         .help = "unused IPv4 address in the masters' subnet, which one healthy master holds at a time"},
+        {.name = "address",
+         .type = FLAG_TEXT,
+         .target = &o.address,
+         .help = "IP address at which other hosts reach this host"},
+        {.name = "host",
+         .type = FLAG_TEXT,
+         .target = &o.host,
+         .help = "name of this host's Node; default: the hostname"},
+        {.name = "pods", .type = FLAG_BOOL, .target = &o.node, .help = "also run pods on this master"},
         {.name = "pod-network", .type = FLAG_TEXT, .target = &o.pod_network, .help = POD_NETWORK_HELP},
         {.name = "dual-stack",
          .type = FLAG_BOOL,
          .target = &dual_stack,
-         .help = "Services and pods have addresses of IPv6 beside those of IPv4"},
-        {.name = "dir", .type = FLAG_TEXT, .target = &o.directory, .help = "folder of this host's part of the cluster"},
+         .help = "give Services and pods both IPv4 and IPv6 addresses"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &o.directory, .help = "state directory of this host"},
         {0},
     };
     struct flags_result result;
@@ -58,20 +68,21 @@ int keelson_init(struct keelson_args a)
         return complain_usage(KEELSON_INIT_USAGE);
     const int64_t valid_s = duration_parse_s(valid, CERTIFICATE_S_MAX);
     if (valid_s < CERTIFICATE_S_MIN) {
-        (void)fprintf(
-            stderr, "keelson: --certificates-valid %s: a time from 1m to ten years is needed, such as 8760h\n", valid);
+        (void)fprintf(stderr,
+                      "keelson: --certificates-valid %s: must be a duration from 1m to ten years, such as 8760h\n",
+                      valid);
         return 2;
     }
     const int64_t every_s = duration_parse_s(every, BACKUP_S_MAX);
     if (every_s < 0 || (every_s > 0 && every_s < BACKUP_S_MIN)) {
-        (void)fprintf(stderr, "keelson: --backup-every %s: a time from 10s to a year is needed, such as 6h, or 0s\n",
-                      every);
+        (void)fprintf(
+            stderr, "keelson: --backup-every %s: must be a duration from 10s to one year, such as 6h, or 0s\n", every);
         return 2;
     }
     if (strlen(command) >= sizeof c.backup_command || (command[0] != '\0' && strstr(command, "{}") == NULL)) {
         (void)fprintf(stderr,
-                      "keelson: --backup-command: {} has to stand where the file's name belongs, as in 'rclone copy {} "
-                      "remote:', and at most %zu letters in all\n",
+                      "keelson: --backup-command must contain {} for the file name, as in 'rclone copy {} remote:', "
+                      "and have at most %zu characters\n",
                       sizeof c.backup_command - 1);
         return 2;
     }
@@ -81,13 +92,13 @@ int keelson_init(struct keelson_args a)
         return complain(&err);
     int rv = install_begin(&o, &c, &err);
     if (rv == 1 && (c.masters == 0 || c.stores[0] != '\0')) {
-        (void)fprintf(stderr, "keelson: this host has joined a cluster already (%s)\n", c.directory);
+        (void)fprintf(stderr, "keelson: this host has already joined a cluster (%s)\n", c.directory);
         return 1;
     }
     if (rv == 1)
-        (void)printf("going on with what was begun in %s\n", c.directory);
+        (void)printf("resuming the installation in %s\n", c.directory);
     if (rv == 0 && c.ipv6 && (dual_stack || virtual_address[0] != '\0'))
-        rv = err_set(&err, ERR_BAD_REQUEST, "%s needs a host with IPv4, and this one is %s",
+        rv = err_set(&err, ERR_BAD_REQUEST, "%s needs a host with an IPv4 address, but this host's address is %s",
                      dual_stack ? "--dual-stack" : "--virtual-address", c.members[0].address);
     if (rv == 0) {
         (void)snprintf(c.public_name, sizeof c.public_name, "%s", name);
@@ -97,7 +108,7 @@ int keelson_init(struct keelson_args a)
         c.certificate_s = (unsigned)valid_s;
         c.backup_s = (unsigned)every_s;
         (void)snprintf(c.backup_command, sizeof c.backup_command, "%s", command);
-        (void)printf("making the cluster's authorities\n");
+        (void)printf("creating the cluster's CAs\n");
         rv = certificates_make(&c, &err);
         if (rv == 0)
             rv = front_proxy_make(&c, &err);
@@ -117,9 +128,15 @@ int keelson_token(struct keelson_args a)
     bool master = false;
     unsigned valid_ms = FLAG_MS_NONE;
     const struct flag flags[] = {
-        {.name = "master", .type = FLAG_BOOL, .target = &master, .help = "for one more master, valid for an hour"},
-        {.name = "valid", .type = FLAG_MS, .target = &valid_ms, .help = "how long; a node's for a day"},
-        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "folder of this host's part of the cluster"},
+        {.name = "master",
+         .type = FLAG_BOOL,
+         .target = &master,
+         .help = "create a token for a master or a witness instead of a node"},
+        {.name = "valid",
+         .type = FLAG_MS,
+         .target = &valid_ms,
+         .help = "validity of the token; default: 24h for a node, 1h for a master"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "state directory of this host"},
         {0},
     };
     struct cluster c = {0};
@@ -130,7 +147,7 @@ int keelson_token(struct keelson_args a)
     struct tls *tls = NULL;
     struct api *api = c.installed && c.masters > 0 ? install_admin(&c, &tls, NULL) : NULL;
     rv = api == NULL ? err_set(&err, ERR_BAD_REQUEST,
-                               "tokens are made on a master that keelson init or join --master installed")
+                               "run keelson token on a master that was installed with keelson init or join --master")
                      : install_print_join(api, &c, master,
                                           valid_ms > 0 && valid_ms != FLAG_MS_NONE ? valid_ms / 1000
                                           : master                                 ? TOKEN_MASTER_S

@@ -48,10 +48,9 @@ static int take_ca(struct joining *j, const struct json *map, struct err *reterr
         cluster = json_get(json_element(json_get(config, "clusters"), 0), "cluster");
     int rv = base64_decode(json_string(json_get(cluster, "certificate-authority-data")), &j->ca) == 0 && j->ca.size > 0
                  ? pki_key_hash(buf_slice(&j->ca), hash, reterr)
-                 : err_set(reterr, ERR_CORRUPT, "%s does not name its authority", j->address);
+                 : err_set(reterr, ERR_CORRUPT, "%s does not publish its CA certificate", j->address);
     if (rv == 0 && strcmp(hash, j->hash) != 0)
-        rv = err_set(reterr, ERR_IDENTITY, "--ca-hash: who answers at %s is not the cluster that the hash belongs to",
-                     j->address);
+        rv = err_set(reterr, ERR_IDENTITY, "--ca-hash does not match the CA of the cluster at %s", j->address);
     buf_release(&text);
     json_doc_free(d);
     return rv;
@@ -125,7 +124,7 @@ static int join_node(struct joining *j, struct err *reterr)
     int64_t since_s = 0;
     token_print(&j->token, &text);
     struct api *a = api_open(&(struct api_options){.address = j->address, .ca = j->ca.data, .token = text.data});
-    (void)printf("asking for this node's certificates\n");
+    (void)printf("requesting this node's certificates\n");
     int rv = node_certificate(a, j->c, "node", false, &since_s, reterr);
     if (rv == 0)
         rv = check_clock(since_s, reterr);
@@ -157,7 +156,7 @@ static int take_cas(struct joining *j, struct err *reterr)
     plain.key[0] = '\0'; /* that part stays here */
     token_print(&plain, &text);
     struct api *a = api_open(&(struct api_options){.address = j->address, .ca = j->ca.data, .token = text.data});
-    (void)printf("taking the cluster's authorities\n");
+    (void)printf("fetching the cluster's CAs\n");
     int rv = token_take_cas(a, &j->token, j->c, reterr);
     api_close(a);
     buf_release(&text);
@@ -231,8 +230,7 @@ static int take_url(const char *url, char *ret, size_t size, struct err *reterr)
     while (rest.size > 0 && rest.data[rest.size - 1] == '/')
         rest.size--;
     if (rest.size == 0 || rest.size > size - 6 || memchr(rest.data, '/', rest.size) != NULL)
-        return err_set(reterr, ERR_BAD_REQUEST, "%s: a master's address is needed, such as https://10.0.0.11:6443",
-                       url);
+        return err_set(reterr, ERR_BAD_REQUEST, "%s is not a master's address, such as https://10.0.0.11:6443", url);
     const bool has_port = rest.data[0] == '[' ? rest.data[rest.size - 1] != ']' : slice_find(rest, ':') < rest.size;
     (void)snprintf(ret, size, "%.*s%s", SLICE_ARGS(rest), has_port ? "" : ":6443");
     return 0;
@@ -248,7 +246,7 @@ static int same_cluster(const struct joining *j, struct err *reterr)
         rv = pki_key_hash(buf_slice(&ca), hash, reterr);
     if (rv == 0 && strcmp(hash, j->hash) != 0)
         rv = err_set(reterr, ERR_EXISTS,
-                     "this host belongs to another cluster: keelson down takes it out, with its data");
+                     "this host belongs to another cluster: keelson down removes it from there and deletes its data");
     buf_release(&ca);
     return rv == 0 ? 1 : rv;
 }
@@ -257,13 +255,13 @@ static int join(const struct install_options *o, struct joining *j, struct err *
 {
     int rv = install_begin(o, j->c, reterr);
     if (rv == 1 && is_locked_out(j->c)) {
-        (void)printf("this host has joined, and its certificates have ended since\n");
+        (void)printf("this host has already joined, but its certificates have expired\n");
         rv = 0;
     }
     if (rv == 1)
         rv = same_cluster(j, reterr);
     if (rv == 1)
-        (void)printf("this host has joined: starting what does not run\n");
+        (void)printf("this host has already joined: starting its stopped processes\n");
     if (rv == 0) {
         rv = find_ca(j, reterr);
         if (rv == 0)
@@ -288,18 +286,27 @@ int keelson_join(struct keelson_args a)
     const char *token = "";
     bool pods = false;
     const struct flag flags[] = {
-        {.name = "token", .type = FLAG_TEXT, .target = &token, .help = "as keelson init or keelson token printed it"},
-        {.name = "ca-hash", .type = FLAG_TEXT, .target = &j.hash, .help = "of the cluster's authority: sha256:…"},
-        {.name = "master", .type = FLAG_BOOL, .target = &o.master, .help = "one more master"},
+        {.name = "token",
+         .type = FLAG_TEXT,
+         .target = &token,
+         .help = "join token, as printed by keelson init or keelson token"},
+        {.name = "ca-hash", .type = FLAG_TEXT, .target = &j.hash, .help = "hash of the cluster's CA, as sha256:…"},
+        {.name = "master", .type = FLAG_BOOL, .target = &o.master, .help = "join as a master"},
         {.name = "witness",
          .type = FLAG_BOOL,
          .target = &o.witness,
-         .help = "no master, but the third vote of two: a small host will do"},
-        {.name = "pods", .type = FLAG_BOOL, .target = &pods, .help = "this master runs pods, too"},
-        {.name = "address", .type = FLAG_TEXT, .target = &o.address, .help = "of this host, as others reach it"},
-        {.name = "host", .type = FLAG_TEXT, .target = &o.host, .help = "what its Node is called; the host's name"},
+         .help = "join as a witness: the third vote for two masters, which needs only a small host"},
+        {.name = "pods", .type = FLAG_BOOL, .target = &pods, .help = "also run pods on this master"},
+        {.name = "address",
+         .type = FLAG_TEXT,
+         .target = &o.address,
+         .help = "IP address at which other hosts reach this host"},
+        {.name = "host",
+         .type = FLAG_TEXT,
+         .target = &o.host,
+         .help = "name of this host's Node; default: the hostname"},
         {.name = "pod-network", .type = FLAG_TEXT, .target = &o.pod_network, .help = POD_NETWORK_HELP},
-        {.name = "dir", .type = FLAG_TEXT, .target = &o.directory, .help = "folder of this host's part of the cluster"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &o.directory, .help = "state directory of this host"},
         {0},
     };
     struct flags_result result;
@@ -315,16 +322,17 @@ int keelson_join(struct keelson_args a)
     o.node = pods || (!o.master && !o.witness);
     o.ipv6 = j.address[0] == '[';
     if (rv == 0 && o.witness && (o.master || pods))
-        rv = err_set(&err, ERR_BAD_REQUEST, "--witness: such a host runs nothing else");
+        rv = err_set(&err, ERR_BAD_REQUEST, "--witness cannot be combined with --master or --pods");
     if (rv == 0 && (o.master || o.witness) && o.pod_network != NULL)
-        rv = err_set(&err, ERR_BAD_REQUEST, "--pod-network: masters take it from those that there are");
+        rv = err_set(&err, ERR_BAD_REQUEST,
+                     "--pod-network is only for nodes: a master or a witness uses the setting of the existing masters");
     if (rv == 0)
         rv = token_parse(token, &j.token, &err);
     if (rv == 0 && (o.master || o.witness) != (j.token.key[0] != '\0'))
         rv = err_set(&err, ERR_BAD_REQUEST,
                      o.master || o.witness
-                         ? "--token: this one is for nodes: keelson token --master prints a master's"
-                         : "--token: this one is for a master: add --master, or --witness, or take a node's");
+                         ? "--token is a node's token: create one for a master with keelson token --master"
+                         : "--token is a master's token: add --master or --witness, or use a node's token");
     if (rv == 0)
         rv = join(&o, &j, &err);
     buf_release(&j.ca);

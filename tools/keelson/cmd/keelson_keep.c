@@ -51,8 +51,8 @@ static void restart(const struct cluster *c, const struct member *m, const struc
     if (process_state(c, m, p->name, NULL) == PROCESS_DIED) { /* still so, now that nobody else works here */
         unsigned count = restarts_add(c, m, p->name);
         int rv = process_start(c, m, p, &err);
-        (void)fprintf(stderr, "%s of %s had ended: %s (%u times so far)\n", p->name, m->name,
-                      rv == 0 ? "started again" : err.message, count);
+        (void)fprintf(stderr, "%s of %s exited: %s (%u times so far)\n", p->name, m->name,
+                      rv == 0 ? "restarted" : err.message, count);
     }
     (void)close(lock);
     k->began_ms = monotonic_ms();

@@ -44,10 +44,16 @@ int keelson_kubeconfig(struct keelson_args a)
 {
     const char *directory = KEELSON_STATE_DIR, *user = NULL, *group = NULL, *valid = NULL;
     const struct flag flags[] = {
-        {.name = "user", .type = FLAG_TEXT, .target = &user, .help = "a person, who may do what roles allow"},
-        {.name = "group", .type = FLAG_TEXT, .target = &group, .help = "one that the person is in"},
-        {.name = "valid", .type = FLAG_TEXT, .target = &valid, .help = "how long: nobody can withdraw it earlier"},
-        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "folder of this host's part of the cluster"},
+        {.name = "user",
+         .type = FLAG_TEXT,
+         .target = &user,
+         .help = "user name, whose permissions come from RBAC; default: an administrator"},
+        {.name = "group", .type = FLAG_TEXT, .target = &group, .help = "group of the user"},
+        {.name = "valid",
+         .type = FLAG_TEXT,
+         .target = &valid,
+         .help = "validity of the certificate, which cannot be revoked; default: 8760h"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "state directory of this host"},
         {0},
     };
     struct cluster c = {0};
@@ -58,9 +64,9 @@ int keelson_kubeconfig(struct keelson_args a)
     const int64_t valid_s = valid == NULL ? CERTIFICATE_S_DEFAULT : duration_parse_s(valid, CERTIFICATE_S_MAX);
     if (valid_s < CERTIFICATE_S_MIN || (user != NULL && !is_plain(user)) || (group != NULL && !is_plain(group)))
         return complain_usage(KEELSON_KUBECONFIG_USAGE
-                              " (names of letters, digits and -_.@:+; a time from 1m to 87600h)");
-    rv = c.masters == 0                  ? err_set(&err, ERR_BAD_REQUEST, "this host is no master: run this on one")
-         : user == NULL && group != NULL ? err_set(&err, ERR_BAD_REQUEST, "--group goes with --user")
+                              " (names consist of letters, digits and -_.@:+; the validity is from 1m to 87600h)");
+    rv = c.masters == 0 ? err_set(&err, ERR_BAD_REQUEST, "this host is not a master: run this command on a master")
+         : user == NULL && group != NULL ? err_set(&err, ERR_BAD_REQUEST, "--group requires --user")
          : user == NULL                  ? print(&c, "kubernetes-admin", "system:masters", valid_s, &err)
                                          : print(&c, user, group, valid_s, &err);
     return rv == 0 ? 0 : complain(&err);

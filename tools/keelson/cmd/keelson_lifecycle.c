@@ -110,7 +110,7 @@ int keelson_down(struct keelson_args a)
     cgroups_remove(&c);
     leftovers(&c, &left);
     if (left.size > 0) {
-        (void)fprintf(stderr, "keelson: still there, try again:\n%s", left.data);
+        (void)fprintf(stderr, "keelson: these could not be removed; run keelson down again:\n%s", left.data);
         buf_release(&left);
         return 1;
     }
@@ -120,7 +120,7 @@ int keelson_down(struct keelson_args a)
     files_remove(&c, volumes > 0);
     char *backups = mem_printf("%s/backups", c.directory);
     if (access(backups, F_OK) == 0)
-        (void)printf("cluster in %s is down; its backups, and the key that opens them, stay there\n", c.directory);
+        (void)printf("cluster in %s is down; its backups and their key are kept there\n", c.directory);
     else
         (void)printf("cluster in %s is down%s\n", c.directory, volumes > 0 ? "" : "; nothing is left");
     if (volumes > 0)

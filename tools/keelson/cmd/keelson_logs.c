@@ -39,9 +39,13 @@ int keelson_logs(struct keelson_args a)
     bool follows = false;
     int64_t lines = 100;
     const struct flag flags[] = {
-        {.name = "follow", .letter = 'f', .type = FLAG_BOOL, .target = &follows, .help = "go on with what comes"},
-        {.name = "lines", .letter = 'n', .type = FLAG_INT, .target = &lines, .help = "of the end"},
-        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "folder of the cluster"},
+        {.name = "follow", .letter = 'f', .type = FLAG_BOOL, .target = &follows, .help = "keep printing new lines"},
+        {.name = "lines",
+         .letter = 'n',
+         .type = FLAG_INT,
+         .target = &lines,
+         .help = "number of most recent lines to print"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "directory of the cluster"},
         {0},
     };
     struct cluster c = {0};
@@ -53,7 +57,8 @@ int keelson_logs(struct keelson_args a)
     if (lines < 0)
         return complain_usage(KEELSON_LOGS_USAGE);
     if (!find(&c, wanted, &place)) {
-        (void)fprintf(stderr, "keelson: nothing here is called %s: keelson status names the processes\n", wanted);
+        (void)fprintf(stderr, "keelson: this machine has no process named %s: keelson status lists the processes\n",
+                      wanted);
         return 1;
     }
     (void)snprintf(number, sizeof number, "%lld", (long long)lines);

@@ -21,7 +21,7 @@ static int print_members(const struct members_state *s)
                      (unsigned long long)m->lag);
     }
     if (member_needed(s) != NULL)
-        (void)printf("nothing can be written before %s is back: it alone has what was written last\n",
+        (void)printf("writes are blocked until %s is back: only that master has the latest entries\n",
                      member_needed(s));
     return 0;
 }
@@ -77,12 +77,12 @@ static int remove_one(const struct cluster *c, const struct members_state *s, co
     const struct member_state *m = find(s, name);
     struct err err;
     if (m == NULL) {
-        (void)fprintf(stderr, "keelson: there is no master %s: keelson master list names them\n", name);
+        (void)fprintf(stderr, "keelson: there is no master %s: keelson master list shows the masters\n", name);
         return 1;
     }
     if (strcmp(name, c->host) == 0) {
-        (void)fprintf(stderr, "keelson: this host is %s: run this on another master, and then keelson down here\n",
-                      name);
+        (void)fprintf(
+            stderr, "keelson: %s is this host: run this command on another master, then run keelson down here\n", name);
         return 1;
     }
     if (members_remove(c, m->id, &err) != 0)
@@ -91,7 +91,7 @@ static int remove_one(const struct cluster *c, const struct members_state *s, co
         remove_tunnel(c, m);
     if (c->installed)
         release_address(c, m->name);
-    (void)printf("%s is no master any more%s\n", name, m->responds ? ": run keelson down there" : "");
+    (void)printf("%s is no longer a master%s\n", name, m->responds ? ": run keelson down there" : "");
     return 0;
 }
 
@@ -117,7 +117,7 @@ int keelson_master(struct keelson_args a)
     if (rv >= 0)
         return rv;
     if (c.masters == 0 && !(c.witness && lists)) {
-        (void)fprintf(stderr, "keelson: this host is a node: ask a master\n");
+        (void)fprintf(stderr, "keelson: this host is not a master: run this command on a master\n");
         return 1;
     }
     if (members_fetch(&c, &s, &err) != 0)

@@ -71,10 +71,10 @@ static int evict_all(struct api *a, const char *name, struct buf *last, struct e
         json_set_string(d, metadata, "namespace", ns);
         int responded = api_request(a, "POST", evictions, eviction, d, &response, &why);
         if (responded >= 200 && responded < 300) {
-            (void)printf("%.*s/%.*s goes\n", SLICE_ARGS(ns), SLICE_ARGS(pod));
+            (void)printf("%.*s/%.*s evicted\n", SLICE_ARGS(ns), SLICE_ARGS(pod));
         } else if (responded != 404) { /* a budget, mostly: asked again */
             buf_reset(last);
-            buf_printf(last, "%.*s/%.*s stays: %s", SLICE_ARGS(ns), SLICE_ARGS(pod), why.message);
+            buf_printf(last, "%.*s/%.*s cannot be evicted: %s", SLICE_ARGS(ns), SLICE_ARGS(pod), why.message);
         }
         mem_free(evictions);
     }
@@ -89,7 +89,7 @@ static int drain(struct api *a, const char *name, struct err *reterr)
     const time_t end = time(NULL) + DRAIN_S;
     int left = cordon(a, name, true, reterr);
     if (left == 0)
-        (void)printf("no new pods come to %s\n", name);
+        (void)printf("%s is cordoned\n", name);
     while (left >= 0 && (left = evict_all(a, name, &last, reterr)) > 0) {
         (void)fflush(stdout);
         if (time(NULL) >= end)
@@ -127,7 +127,8 @@ int keelson_node(struct keelson_args a)
     tls_unref(tls);
     if (rv != 0)
         return complain(&err);
-    (void)printf(drains ? "%s is empty: keelson node resume %s lets pods come again\n" : "pods come to %s again\n",
+    (void)printf(drains ? "%s is drained: keelson node resume %s makes it schedulable again\n"
+                        : "%s is schedulable again\n",
                  name, name);
     return 0;
 }

@@ -39,10 +39,10 @@ static int refuse_majority(const struct cluster *c, struct err *reterr)
         return 0;
     for (size_t i = 0; i < s.count; i++)
         if (s.list[i].leads && s.needed == 0) /* a witness may lead, and all wait for who is lost */
-            return err_set(reterr, ERR_CONFLICT,
-                           "the cluster has a leader, %s: nothing is to be recovered; keelson master remove takes out "
-                           "a master that is lost",
-                           s.list[i].name);
+            return err_set(
+                reterr, ERR_CONFLICT,
+                "the cluster has a leader, %s, and needs no recovery: remove a lost master with keelson master remove",
+                s.list[i].name);
     return 0;
 }
 
@@ -95,7 +95,8 @@ static int put_aside(struct recovering *r, struct err *reterr)
     char *aside = mem_printf("%s.%.12s", r->kept, r->c->id);
     int rv = rename(r->kept, aside) == 0 ? 0 : err_set_errno(reterr, errno, "rename %s", r->kept);
     if (rv == 0)
-        (void)printf("the store as it was: %s (remove it when nothing is missing)\n", aside);
+        (void)printf("the previous store is kept in %s (remove it once you have checked that no data is missing)\n",
+                     aside);
     mem_free(aside);
     return rv;
 }
@@ -110,7 +111,7 @@ static int recover(struct recovering *r, struct err *reterr)
     if (rv != 0)
         return rv;
     if (!done) {
-        (void)printf("making its store a cluster of its own\n");
+        (void)printf("converting its store to a single-member cluster\n");
         rv = make_alone(r, reterr);
     }
     if (rv == 0)
@@ -126,9 +127,8 @@ int keelson_recover(struct keelson_args a)
     if (rv >= 0)
         return rv;
     if (!c.installed || c.masters == 0) {
-        (void)fprintf(stderr,
-                      "keelson: run this on a master that keelson init or join --master installed; rsctl recover "
-                      "does the same to any other store\n");
+        (void)fprintf(stderr, "keelson: run keelson recover on a master that was installed with keelson init or join "
+                              "--master; for any other store, use rsctl recover\n");
         return 1;
     }
     struct recovering r = {.c = &c,

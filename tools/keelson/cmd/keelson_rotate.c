@@ -144,7 +144,7 @@ static int begin(struct rotation *e, struct err *reterr)
     struct json_doc *d = json_doc_new();
     struct json *secret, *all = NULL, *map = json_new_object(d), *data = json_ensure_object(d, map, "data"), *response;
     char hash[PKI_HASH_TEXT];
-    (void)printf("making new authorities\n");
+    (void)printf("creating new CAs\n");
     int rv = make_secret(e, d, reterr);
     if (rv == 0)
         rv = api_result(api_request(e->api, "GET", ROTATION_SECRETS "/" ROTATION_NAME, NULL, d, &secret, reterr),
@@ -240,8 +240,8 @@ static int master_advance(struct rotation *e, const struct member_state *m, enum
            (rv = read_data(e, reterr)) == 0 && step_at(e, "done.", host) < step) {
         if (time(NULL) > end)
             rv = err_set(reterr, ERR_TIMEOUT,
-                         "the master %s has not followed for %d minutes: keelson logs keeper there says why. Then run "
-                         "this again, it goes on",
+                         "the master %s has not completed this step after %d minutes: check keelson logs keeper there, "
+                         "then run this command again to resume",
                          host, WAIT_S / 60);
         sleep_ms(1000);
     }
@@ -303,13 +303,13 @@ static int nodes_advance(struct rotation *e, enum rotation_step step, struct err
             break;
         if (time(NULL) > end)
             rv = err_set(reterr, ERR_TIMEOUT,
-                         "nodes have not followed for %d minutes: %s. keelson logs keeper there says why (a host of an "
-                         "older release has to be upgraded). Then run this again, it goes on",
+                         "these nodes have not completed this step after %d minutes: %s. Check keelson logs keeper "
+                         "there and upgrade hosts of an older release, then run this command again to resume",
                          WAIT_S / 60, now.names);
         sleep_ms(1000);
     }
     if (rv == 0 && now.away > 0)
-        (void)printf("  not Ready, and follow once they are: %s\n", now.names);
+        (void)printf("  not Ready, and will catch up when they return: %s\n", now.names);
     return rv;
 }
 
@@ -330,10 +330,9 @@ static int rotate_all(struct rotation *e, struct err *reterr)
     char now[TIME_TEXT_MAX];
     int rv = e->data == NULL ? begin(e, reterr) : 0;
     if (rv == 0)
-        rv =
-            all_hosts_advance(e, ROTATION_TRUST, "1 of 3: hosts trust the new authorities beside the old ones", reterr);
+        rv = all_hosts_advance(e, ROTATION_TRUST, "1 of 3: hosts trust both the old and the new CAs", reterr);
     if (rv == 0)
-        rv = all_hosts_advance(e, ROTATION_ISSUE, "2 of 3: hosts get certificates of the new authorities", reterr);
+        rv = all_hosts_advance(e, ROTATION_ISSUE, "2 of 3: hosts get certificates from the new CAs", reterr);
     if (rv == 0)
         rv = install_publish_ca(e->api, e->c, reterr);
     if (rv == 0 && json_get(e->data, "since") == NULL) {
@@ -346,13 +345,12 @@ static int rotate_all(struct rotation *e, struct err *reterr)
 static void print_next_steps(const struct rotation *e)
 {
     const struct slice since = json_string_at(e->data, "since");
-    (void)printf("every host has new certificates, and the old ones are still valid\n\n"
-                 "These end with the last step, so make them anew before it:\n"
-                 "  kubeconfigs of people that are older than %.*s: keelson kubeconfig [--user NAME --group GROUP]\n"
-                 "  copies of a master's admin.kubeconfig: copy it again\n"
-                 "  lines for hosts that are to join: keelson token [--master]\n"
-                 "Tokens of ServiceAccounts stay valid. Then, on a master:\n  keelson pki rotate-ca --finish\n",
-                 SLICE_ARGS(since));
+    (void)printf(
+        "every host has new certificates, and the old ones are still valid\n\nThe last step invalidates the following, "
+        "so replace them first:\n  users' kubeconfigs created before %.*s: keelson kubeconfig [--user NAME --group "
+        "GROUP]\n  copies of a master's admin.kubeconfig: copy it again\n  unused join commands: keelson token "
+        "[--master]\nServiceAccount tokens stay valid. Then run on a master:\n  keelson pki rotate-ca --finish\n",
+        SLICE_ARGS(since));
 }
 
 static int may_finish(const struct rotation *e, bool force, struct err *reterr)
@@ -360,8 +358,8 @@ static int may_finish(const struct rotation *e, bool force, struct err *reterr)
     struct nodes_seen now;
     if (e->data == NULL || json_get(e->data, "since") == NULL)
         return err_set(reterr, ERR_BAD_REQUEST,
-                       "not every host has new certificates yet: keelson pki rotate-ca gives them, and says what comes "
-                       "before --finish");
+                       "not every host has new certificates yet: run keelson pki rotate-ca without --finish first, and "
+                       "follow its instructions");
     int rv = look_at_nodes(e, ROTATION_ISSUE, &now, reterr);
     if (rv == 0 && now.away + now.behind > 0 && !force)
         rv = err_set(reterr, ERR_BAD_REQUEST,
@@ -387,7 +385,7 @@ static int finish(struct rotation *e, bool force, struct err *reterr)
 {
     int rv = may_finish(e, force, reterr);
     if (rv == 0)
-        rv = all_hosts_advance(e, ROTATION_ALONE, "3 of 3: hosts trust the new authorities alone", reterr);
+        rv = all_hosts_advance(e, ROTATION_ALONE, "3 of 3: hosts trust only the new CAs", reterr);
     if (rv == 0)
         rv = install_publish_ca(e->api, e->c, reterr);
     if (rv == 0)
@@ -397,7 +395,7 @@ static int finish(struct rotation *e, bool force, struct err *reterr)
     if (rv == 0) /* the last one: before it is gone, the command goes on when it is run again */
         rv = drop(e, ROTATION_MAPS "/" ROTATION_NAME, reterr);
     if (rv == 0)
-        (void)printf("the authorities are exchanged: what the old ones have signed is not valid any more\n");
+        (void)printf("the CAs are rotated: certificates signed by the old CAs are no longer valid\n");
     return rv;
 }
 
@@ -413,9 +411,10 @@ static int find_masters(struct rotation *e, struct err *reterr)
         if (rv != 0 || silent == NULL)
             return rv;
         if (left == 0)
-            return err_set(reterr, ERR_UNAVAILABLE,
-                           "the master %s does not answer: start it, or take it out for good (keelson master remove)",
-                           silent);
+            return err_set(
+                reterr, ERR_UNAVAILABLE,
+                "the master %s does not respond: start it, or remove it permanently with keelson master remove",
+                silent);
         sleep_ms(1000);
     }
 }
@@ -448,12 +447,12 @@ int keelson_pki(struct keelson_args a)
         {.name = "finish",
          .type = FLAG_BOOL,
          .target = &finishes,
-         .help = "the last step: the old ones are trusted no more"},
+         .help = "run the last step: stop trusting the old CAs"},
         {.name = "force",
          .type = FLAG_BOOL,
          .target = &force,
-         .help = "also while nodes have no new certificates: they join again"},
-        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "folder of this host's part of the cluster"},
+         .help = "with --finish: continue even if some nodes have no new certificates; they must then join again"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "state directory of this host"},
         {0},
     };
     struct cluster c = {0};
@@ -466,7 +465,7 @@ int keelson_pki(struct keelson_args a)
         return complain_usage(KEELSON_PKI_USAGE);
     rv = !c.installed || c.masters == 0
              ? err_set(&err, ERR_BAD_REQUEST,
-                       "authorities are exchanged on a master that keelson init or join --master installed")
+                       "run keelson pki rotate-ca on a master that was installed with keelson init or join --master")
              : rotate(&c, finishes, force, &err);
     return rv == 0 ? 0 : complain(&err);
 }

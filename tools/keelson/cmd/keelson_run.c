@@ -34,11 +34,11 @@ int keelson_run(struct keelson_args a)
         {.name = "prepare",
          .type = FLAG_BOOL,
          .target = &prepares,
-         .help = "do not run it, but copy its command line and credentials for the user of its systemd unit"},
+         .help = "do not run the process, but copy its command line and credentials for the user of its systemd unit"},
         {.name = "finish",
          .type = FLAG_BOOL,
          .target = &finishes,
-         .help = "do not run it, but stop the processes of an older release that it has replaced"},
+         .help = "do not run the process, but stop the processes of an older release that it has replaced"},
         {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "directory of the cluster"},
         {0}};
     struct buf known = {0};
@@ -63,9 +63,10 @@ int keelson_run(struct keelson_args a)
         }
     }
     if (rv < 0 && c.installed)
-        (void)fprintf(stderr, "keelson: this host has no %s: it has %s\n", name, known.data);
+        (void)fprintf(stderr, "keelson: this host has no process named %s: it has %s\n", name, known.data);
     else if (rv < 0)
-        (void)fprintf(stderr, "keelson: the cluster in %s is no installed host's: keelson start starts its members\n",
+        (void)fprintf(stderr,
+                      "keelson: the cluster in %s was created by keelson up: start its members with keelson start\n",
                       c.directory);
     buf_release(&known);
     return rv < 0 ? 1 : rv;

@@ -106,7 +106,8 @@ static int restore(struct restoring *r, struct err *reterr)
     if (rv == 0)
         rv = install_begin(&r->install, c, reterr);
     if (rv == 1 && c->exists)
-        rv = err_set(reterr, ERR_EXISTS, "%s holds a cluster: a backup is restored on an empty host", c->directory);
+        rv = err_set(reterr, ERR_EXISTS, "%s already holds a cluster: restore the backup on an empty host",
+                     c->directory);
     if (rv == 0)
         rv = make_master(r, all, reterr);
     buf_release(&text);
@@ -160,12 +161,12 @@ static int run_save(const char *directory, const char *file, struct cluster *c, 
     int rv = cluster_load(directory, c, reterr);
     if (rv == 0 && (!c->installed || c->masters == 0))
         rv = err_set(reterr, ERR_BAD_REQUEST,
-                     "backups are taken on a master that keelson init or join --master installed; rsctl snapshot save "
-                     "saves the store of any other cluster");
+                     "take backups on a master that was installed with keelson init or join --master; for any other "
+                     "cluster, use rsctl snapshot save");
     if (rv == 0)
         rv = backup_save(c, file, reterr);
     if (rv == 0)
-        (void)printf("saved: %s\nwhoever restores it needs the key in %s/backup.key\n", file, c->directory);
+        (void)printf("saved: %s\nrestoring it requires the key in %s/backup.key\n", file, c->directory);
     return rv;
 }
 
@@ -178,20 +179,17 @@ int keelson_snapshot(struct keelson_args a)
         {.name = "key",
          .type = FLAG_TEXT,
          .target = &key,
-         .help = "restore: of backups, as init printed it, or a file that holds it"},
+         .help = "restore: the backup key that keelson init printed, or a file that contains it"},
         {.name = "address",
          .type = FLAG_TEXT,
          .target = &r.install.address,
-         .help = "restore: of this host, as others reach it"},
+         .help = "restore: IP address at which other hosts reach this host"},
         {.name = "host",
          .type = FLAG_TEXT,
          .target = &r.install.host,
-         .help = "restore: what its Node is called; the host's name"},
-        {.name = "pods", .type = FLAG_BOOL, .target = &r.install.node, .help = "restore: this master runs pods, too"},
-        {.name = "dir",
-         .type = FLAG_TEXT,
-         .target = &r.install.directory,
-         .help = "folder of this host's part of the cluster"},
+         .help = "restore: name of this host's Node; default: the hostname"},
+        {.name = "pods", .type = FLAG_BOOL, .target = &r.install.node, .help = "restore: also run pods on this master"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &r.install.directory, .help = "state directory of this host"},
         {0},
     };
     struct flags_result result;

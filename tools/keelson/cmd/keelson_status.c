@@ -193,7 +193,7 @@ static void print_json(const struct cluster *c, const struct row *rows, size_t c
 
 /* --- for people --- */
 
-static const char *named(const char *name) { return name[0] == '\0' ? "nobody that answers" : name; }
+static const char *named(const char *name) { return name[0] == '\0' ? "an unknown member" : name; }
 
 static void print_leaders(const struct cluster *c)
 {
@@ -251,7 +251,7 @@ static void print_text(const struct cluster *c, const struct row *rows, size_t c
         print_leaders(c);
     }
     if (c->masters > 0 && api->api == NULL)
-        (void)printf("the API does not answer, so nodes, backups and idle objects are not known: %s\n",
+        (void)printf("the API does not respond, so nodes, backups and idle objects are unknown: %s\n",
                      api->why.message);
     if (c->installed && api->api != NULL)
         backup_describe(c, api->api, &idle);
@@ -262,15 +262,15 @@ static void print_text(const struct cluster *c, const struct row *rows, size_t c
     if (api->api != NULL)
         stored_idle(c, &idle);
     if (idle.size > 0)
-        (void)printf("%sidle: nothing has acted on them yet, an upgrade may set them going; begun: they began to act "
-                     "long after they were stored\n",
+        (void)printf("%sidle: no controller has acted on them yet, and an upgrade may activate them; begun: they "
+                     "became active long after they were created\n",
                      idle.data);
     buf_release(&idle);
     if (died)
-        (void)printf("a process has died: %s has its last words; %skeelson start MEMBER starts it again\n",
+        (void)printf("a process has died: %s has its last log lines; %skeelson start MEMBER restarts it\n",
                      log_location(c, place, sizeof place),
                      c->units || process_state(c, &c->members[c->member_count - 1], "keeper", NULL) == PROCESS_RUNNING
-                         ? "it is started again by itself after a while, or at once: "
+                         ? "it restarts automatically after a delay, or "
                          : "");
 }
 
@@ -278,8 +278,12 @@ int keelson_status(struct keelson_args a)
 {
     const char *directory = cluster_directory(), *output = "";
     const struct flag flags[] = {
-        {.name = "output", .letter = 'o', .type = FLAG_TEXT, .target = &output, .help = "json"},
-        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "folder of the cluster"},
+        {.name = "output",
+         .letter = 'o',
+         .type = FLAG_TEXT,
+         .target = &output,
+         .help = "output format: json; default: text"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "directory of the cluster"},
         {0},
     };
     struct cluster c = {0};

@@ -63,11 +63,10 @@ static int ports_choose(struct cluster *c, struct err *reterr)
 static int ingress_possible(const struct cluster *c, unsigned nodes, struct err *reterr)
 {
     if (nodes == 0)
-        return err_set(reterr, ERR_BAD_REQUEST, "--ingress: nodes take the requests, and this cluster has none");
+        return err_set(reterr, ERR_BAD_REQUEST, "--ingress needs nodes, and this cluster has none");
     if (strlen(c->directory) > INGRESS_DIRECTORY_BYTES_MAX)
         return err_set(reterr, ERR_BAD_REQUEST,
-                       "--ingress: HAProxy has a socket in %s, whose name is too long: choose another --dir",
-                       c->directory);
+                       "--ingress: the path %s is too long for HAProxy's socket: choose a shorter --dir", c->directory);
     return access(KEELSON_HAPROXY, X_OK) == 0
                ? 0
                : err_set(reterr, ERR_NOT_FOUND, "--ingress needs " KEELSON_HAPROXY ": apt install haproxy");
@@ -79,15 +78,15 @@ static int ipv6_possible(const struct cluster *c, struct err *reterr)
     const struct {
         bool wanted;
         const char *flag, *why;
-    } rows[] = {{c->dual_stack, "--dual-stack", "it is one or the other"},
-                {c->balances, "--load-balancer", "its addresses are of IPv4"}};
+    } rows[] = {{c->dual_stack, "--dual-stack", "a cluster is either IPv6-only or dual-stack"},
+                {c->balances, "--load-balancer", "its addresses are IPv4"}};
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         if (rows[i].wanted)
-            return err_set(reterr, ERR_BAD_REQUEST, "--ipv6 does not go with %s: %s", rows[i].flag, rows[i].why);
+            return err_set(reterr, ERR_BAD_REQUEST, "--ipv6 cannot be combined with %s: %s", rows[i].flag, rows[i].why);
     return c->networked
                ? 0
                : err_set(reterr, ERR_BAD_REQUEST,
-                         "--ipv6 needs root: without it masters have ports of 127.0.0.1, and there are no nodes");
+                         "--ipv6 needs root: without root, the masters listen on 127.0.0.1 and there are no nodes");
 }
 
 static int plan_make(struct cluster *c, unsigned masters, unsigned nodes, struct err *reterr)
@@ -98,7 +97,7 @@ static int plan_make(struct cluster *c, unsigned masters, unsigned nodes, struct
     if (c->ipv6 && ipv6_possible(c, reterr) != 0)
         return ERR_BAD_REQUEST;
     if (!c->networked && nodes > 0)
-        (void)printf("no root: masters only, on loopback ports\n");
+        (void)printf("not running as root: starting only masters, on loopback ports\n");
     if (!c->networked)
         nodes = 0;
     c->dns_relay = c->networked && !c->ipv6 && uplink_wants_dns_relay();
@@ -164,7 +163,7 @@ static void take_down(const struct cluster *c)
     struct buf left = {0};
     leftovers(c, &left);
     if (left.size > 0)
-        (void)fprintf(stderr, "keelson: still there: %s", left.data);
+        (void)fprintf(stderr, "keelson: these could not be removed: %s", left.data);
     buf_release(&left);
 }
 
@@ -182,7 +181,7 @@ static int up(struct cluster *c, unsigned masters, unsigned nodes, bool known, s
         if (rv < 0)
             return rv;
     } else {
-        (void)printf("the cluster in %s is there and stopped: starting it with its data\n", c->directory);
+        (void)printf("the cluster in %s exists and is stopped: starting it with its data\n", c->directory);
         take_down(c); /* what a reboot or a crash may have left */
     }
     rv = front_proxy_make(c, reterr);
@@ -203,58 +202,60 @@ int keelson_up(struct keelson_args a)
     bool kept = true, balances = false, ingress = false, ephemeral = false, static_masters = false, dual_stack = false,
          ipv6 = false;
     const struct flag flags[] = {
-        {.name = "masters", .type = FLAG_INT, .target = &masters, .help = "1, 3 or 5; else 3"},
-        {.name = "nodes", .type = FLAG_INT, .target = &nodes, .help = "how many run pods; else 2"},
-        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "folder of the cluster; else .cluster"},
+        {.name = "masters", .type = FLAG_INT, .target = &masters, .help = "number of masters: 1, 3 or 5; default: 3"},
+        {.name = "nodes", .type = FLAG_INT, .target = &nodes, .help = "number of nodes; default: 2"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "directory of the cluster; default: .cluster"},
         {.name = "ephemeral",
          .type = FLAG_BOOL,
          .target = &ephemeral,
-         .help = "one master without nodes for a test: it lives in memory and ends with this process, which stays"},
+         .help = "run one master without nodes in memory, for tests; the command stays in the foreground, and the "
+                 "cluster is deleted when it exits"},
         {.name = "kubeconfig",
          .type = FLAG_TEXT,
          .target = &kubeconfig,
-         .help = "of an ephemeral cluster: the file that leads to its kubeconfig, once it is ready"},
+         .help = "with --ephemeral: path of a link to the kubeconfig, created when the cluster is ready"},
         {.name = "keep",
          .type = FLAG_BOOL,
          .target = &kept,
-         .help = "of a new cluster: start again what ends by itself"},
+         .help = "new cluster: restart processes that exit unexpectedly"},
         {.name = "static-masters",
          .type = FLAG_BOOL,
          .target = &static_masters,
-         .help = "of a new cluster: masters have node agents, which run their programs as static pods"},
+         .help = "new cluster: run the masters' programs as static pods of their own node agents"},
         {.name = "load-balancer",
          .type = FLAG_BOOL,
          .target = &balances,
-         .help = "of a new cluster: Services of type LoadBalancer get addresses of its network"},
+         .help = "new cluster: give Services of type LoadBalancer addresses from the cluster's subnet"},
         {.name = "dual-stack",
          .type = FLAG_BOOL,
          .target = &dual_stack,
-         .help = "of a new cluster: Services, pods and nodes have addresses of IPv6 beside those of IPv4"},
+         .help = "new cluster: give Services, pods and nodes both IPv4 and IPv6 addresses"},
         {.name = "ipv6",
          .type = FLAG_BOOL,
          .target = &ipv6,
-         .help = "of a new cluster: Services, pods, nodes and masters have addresses of IPv6 alone"},
+         .help = "new cluster: give Services, pods, nodes and masters only IPv6 addresses"},
         {.name = "ingress",
          .type = FLAG_BOOL,
          .target = &ingress,
-         .help = "of a new cluster: its nodes take requests for Ingresses, at their ports 80 and 443"},
+         .help = "new cluster: serve Ingresses on ports 80 and 443 of every node"},
         {.name = "ingress-arguments",
          .type = FLAG_TEXT,
          .target = &ingress_arguments,
-         .help = "the same, with more words of their command lines, such as \"--default-certificate default/any\""},
+         .help = "new cluster: extra arguments for the ingress controllers, such as \"--default-certificate "
+                 "default/any\"; implies --ingress"},
         {.name = "store-roles",
          .type = FLAG_TEXT,
          .target = &roles,
-         .help = "of a new cluster: more roles of its store, as raftstore --roles takes them"},
+         .help = "new cluster: extra roles for the store, in the syntax of raftstore --roles"},
         {.name = "store-arguments",
          .type = FLAG_TEXT,
          .target = &arguments,
-         .help = "of a new cluster: more words of its stores' command lines, such as \"--snapshot-log-bytes 1m\""},
+         .help = "new cluster: extra arguments for the stores, such as \"--snapshot-log-bytes 1m\""},
         {.name = "apiserver-arguments",
          .type = FLAG_TEXT,
          .target = &api_arguments,
-         .help = "of a new cluster: more words of its apiservers' command lines, such as \"--event-ttl 10m\"; {master} "
-                 "stands for the master's name"},
+         .help = "new cluster: extra arguments for the API servers, such as \"--event-ttl 10m\"; {master} is replaced "
+                 "by the master's name"},
         {0},
     };
     struct flags_result result;
@@ -269,14 +270,13 @@ int keelson_up(struct keelson_args a)
                       ingress_arguments[0] != '\0' || (masters != NOT_GIVEN && masters != 1) ||
                       (nodes != NOT_GIVEN && nodes != 0))) {
         (void)fprintf(
-            stderr,
-            "keelson: an ephemeral cluster has one master, no nodes, and a folder that is gone with it: leave out "
-            "--masters, --nodes, --load-balancer, --static-masters, --dual-stack, --ipv6, --ingress and --dir\n");
+            stderr, "keelson: an ephemeral cluster has one master, no nodes and a temporary directory: omit --masters, "
+                    "--nodes, --load-balancer, --static-masters, --dual-stack, --ipv6, --ingress and --dir\n");
         return 2;
     }
     if (!ephemeral && kubeconfig != NULL) {
-        (void)fprintf(
-            stderr, "keelson: --kubeconfig goes with --ephemeral; of other clusters it is admin.kubeconfig in --dir\n");
+        (void)fprintf(stderr,
+                      "keelson: --kubeconfig requires --ephemeral; other clusters have admin.kubeconfig in --dir\n");
         return 2;
     }
     masters = ephemeral ? 1 : masters == NOT_GIVEN ? 3 : masters;
@@ -314,8 +314,9 @@ int keelson_up(struct keelson_args a)
     if (rv == 0 && anything_runs(&old)) {
         if (old.networked)
             uplink_open(&old); /* a firewall may have been flushed or installed since */
-        (void)printf("the cluster in %s is running: nothing changed (keelson status shows it, keelson down ends it)\n",
-                     c.directory);
+        (void)printf(
+            "the cluster in %s is running: nothing changed (keelson status shows it, keelson down deletes it)\n",
+            c.directory);
         return 0;
     }
     if (rv < 0 && rv != ERR_NOT_FOUND)

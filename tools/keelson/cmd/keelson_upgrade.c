@@ -42,7 +42,7 @@ unsigned count_old(const struct cluster *c, const struct member *m, bool names)
         if (process_state(c, m, plans[i].name, &pid) == PROCESS_RUNNING && process_is_old(pid, plans[i].argv[0])) {
             old++;
             if (names)
-                (void)printf("%s%s%s runs another program\n", plans[i].name, c->installed ? "" : " of ",
+                (void)printf("%s%s%s runs a different release\n", plans[i].name, c->installed ? "" : " of ",
                              c->installed ? "" : m->name);
         }
         plan_release(&plans[i]);
@@ -109,12 +109,13 @@ static int lease_acquire(struct api *a, const char *host, struct err *reterr)
         if (rv != 1)
             return rv;
         if (strcmp(holder, printed) != 0)
-            (void)printf("waiting: it is %s's turn\n", holder);
+            (void)printf("waiting for %s to finish its upgrade\n", holder);
         (void)fflush(stdout);
         (void)snprintf(printed, sizeof printed, "%s", holder);
         sleep_ms(1000);
     }
-    return err_set(reterr, ERR_TIMEOUT, "%s has had its turn for %d minutes: look there", printed, WAIT_S / 60);
+    return err_set(reterr, ERR_TIMEOUT, "%s has held the upgrade lease for %d minutes: check that host", printed,
+                   WAIT_S / 60);
 }
 
 static void lease_release(struct api *a)
@@ -136,8 +137,8 @@ int masters_check_health(const struct cluster *c, struct err *reterr)
     int rv = members_fetch(c, &s, reterr);
     for (size_t i = 0; rv == 0 && i < s.count; i++)
         if (!s.list[i].responds || s.list[i].is_learner || s.list[i].lag > LAG_MAX)
-            rv = err_set(reterr, ERR_UNAVAILABLE, "the master %s %s: nothing is restarted before it is well",
-                         s.list[i].name, !s.list[i].responds ? "does not answer" : "has not caught up");
+            rv = err_set(reterr, ERR_UNAVAILABLE, "the master %s %s: nothing is restarted until it is healthy",
+                         s.list[i].name, !s.list[i].responds ? "does not respond" : "has not caught up");
     return rv;
 }
 
@@ -162,11 +163,11 @@ int formats_check(const struct cluster *c, const char *programs, struct err *ret
     for (size_t i = 0; rv == 0 && i < s.count; i++)
         written = MAX(written, s.list[i].formats);
     if (rv == 0 && written > read)
-        rv = err_set(
-            reterr, ERR_FORMAT,
-            "the store holds formats up to generation %llu, and %s/raftstore reads those up to %u: it would not "
-            "start, so nothing was changed. Take a release that reads them (raftstore --formats says so)",
-            (unsigned long long)written, programs, read);
+        rv =
+            err_set(reterr, ERR_FORMAT,
+                    "the store holds formats up to generation %llu, but %s/raftstore reads only up to %u and would not "
+                    "start, so nothing was changed. Use a release that reads them (check with raftstore --formats)",
+                    (unsigned long long)written, programs, read);
     return rv;
 }
 
@@ -250,7 +251,8 @@ static int upgrade_host(struct cluster *c, struct err *reterr)
         rv = member_start(c, &c->members[0], reterr);
     }
     if (rv == 0)
-        (void)printf(any ? "this host runs what is installed\n" : "this host runs what is installed: nothing to do\n");
+        (void)printf(any ? "this host runs the installed release\n"
+                         : "this host runs the installed release: nothing to do\n");
     return rv;
 }
 
@@ -261,8 +263,9 @@ int keelson_upgrade(struct keelson_args a)
         {.name = "to",
          .type = FLAG_TEXT,
          .target = &to,
-         .help = "of a cluster of keelson up: folder of another release's programs, such as those to go back to"},
-        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "folder of the cluster"},
+         .help =
+             "for a cluster of keelson up: directory with the programs of another release, for example to roll back"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "directory of the cluster"},
         {0},
     };
     struct cluster c = {0};
@@ -271,9 +274,8 @@ int keelson_upgrade(struct keelson_args a)
     if (rv >= 0)
         return rv;
     if (c.installed && to != NULL) {
-        (void)fprintf(stderr,
-                      "keelson: --to is for clusters of keelson up: install the older package on this host, and "
-                      "run its keelson upgrade\n");
+        (void)fprintf(stderr, "keelson: --to is only for clusters of keelson up: to roll back this host, install the "
+                              "older package and run its keelson upgrade\n");
         return 2;
     }
     rv = c.installed ? cluster_lock(c.directory, &err) : 0;

@@ -147,7 +147,7 @@ int balancer_replace(const struct cluster *c, const struct member *m, struct err
     struct process_plan plans[KEELSON_PROCESSES_MAX];
     const size_t count = plan_processes(c, m, plans);
     int rv = 0;
-    (void)printf("replacing the relay\n");
+    (void)printf("replacing the API load balancer\n");
     (void)fflush(stdout);
     for (size_t i = 0; i < count; i++) {
         int old = 0;

@@ -40,7 +40,8 @@ static int take_lock(const struct cluster *c, struct err *reterr)
             return fd;
         sleep_ms(LOCK_TRY_MS);
     }
-    return err_set(reterr, ERR_BUSY, "another keelson works on the cluster in %s: wait for it", c->directory);
+    return err_set(reterr, ERR_BUSY, "another keelson command is changing the cluster in %s: wait for it to finish",
+                   c->directory);
 }
 
 /* --- one master --- */
@@ -63,7 +64,7 @@ static int serves(const struct cluster *c, const struct member *m, struct err *r
     struct json *response;
     int rv = api_await(a, "/readyz", is_any, SERVES_MS, d, &response, reterr);
     if (rv != 0)
-        rv = err_wrap(reterr, rv, "%s does not serve", m->name);
+        rv = err_wrap(reterr, rv, "%s is not ready", m->name);
     json_doc_free(d);
     api_close(a);
     tls_unref(tls);
@@ -179,8 +180,8 @@ static int find_programs(struct cluster *c, const char *to, struct err *reterr)
     int rv = absolute != NULL && access(program, X_OK) == 0 && strlen(absolute) < sizeof c->programs
                  ? 0
                  : err_set(reterr, ERR_NOT_FOUND,
-                           "--to %s: this is no folder of a release's programs: %s is missing (make builds them into "
-                           "build/release/bin)",
+                           "--to %s: the directory does not hold a release's programs: %s is missing (make builds them "
+                           "into build/release/bin)",
                            to, program);
     if (rv == 0)
         (void)snprintf(c->programs, sizeof c->programs, "%s", absolute);

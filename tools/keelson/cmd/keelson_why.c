@@ -113,8 +113,8 @@ int keelson_why(struct keelson_args a)
 {
     const char *directory = cluster_directory(), *namespace = "default", *endpoint;
     const struct flag flags[] = {
-        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "folder of the cluster"},
-        {.name = "namespace", .letter = 'n', .type = FLAG_TEXT, .target = &namespace, .help = "of the pod"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "directory of the cluster"},
+        {.name = "namespace", .letter = 'n', .type = FLAG_TEXT, .target = &namespace, .help = "namespace of the pod"},
         {0}};
     struct cluster c = {0};
     const char *wanted = NULL;
@@ -127,7 +127,7 @@ int keelson_why(struct keelson_args a)
         return complain_usage(KEELSON_WHY_USAGE);
     struct tls *admin = cluster_identity(&c, "ca", "admin", NULL);
     if (admin == NULL) {
-        (void)fprintf(stderr, "keelson: the administrator's certificate in %s/pki cannot be read\n", c.directory);
+        (void)fprintf(stderr, "keelson: cannot read the administrator's certificate in %s/pki\n", c.directory);
         return 1;
     }
     plan_endpoint(&c, address, sizeof address);

@@ -31,7 +31,7 @@
 #define RENEW_MS 2500
 #define RETRY_MS 800
 #define LIFE_S 3
-_Static_assert(RENEW_MS + LIFE_S * 1000 < LEASE_MS, "two masters could have the address at a time");
+_Static_assert(RENEW_MS + LIFE_S * 1000 < LEASE_MS, "two masters could hold the address at the same time");
 
 /* --- is it a good one? --- */
 
@@ -47,7 +47,7 @@ int virtual_address_check(const char *address, char ret_device[IF_NAMESIZE], str
     struct buf networks = {0};
     bool found = false;
     if (inet_pton(AF_INET, address, &in) != 1)
-        return err_set(reterr, ERR_BAD_REQUEST, "the virtual address %s is no IPv4 address", address);
+        return err_set(reterr, ERR_BAD_REQUEST, "the virtual address %s is not an IPv4 address", address);
     (void)getifaddrs(&all); /* none are found then */
     for (const struct ifaddrs *i = all; i != NULL && !found; i = i->ifa_next) {
         if (i->ifa_addr == NULL || i->ifa_addr->sa_family != AF_INET || (i->ifa_flags & IFF_LOOPBACK) != 0 ||
@@ -62,11 +62,11 @@ int virtual_address_check(const char *address, char ret_device[IF_NAMESIZE], str
                    network >> 16 & 255, network >> 8 & 255, network & 255, __builtin_popcount(mask), i->ifa_name);
     }
     freeifaddrs(all);
-    int rv = found ? 0
-                   : err_set(reterr, ERR_BAD_REQUEST,
-                             "the virtual address %s is not of a network of this host (%.300s): nobody would find it "
-                             "here",
-                             address, networks.size == 0 ? "it has none" : networks.data);
+    int rv =
+        found ? 0
+              : err_set(reterr, ERR_BAD_REQUEST,
+                        "the virtual address %s is not in any subnet of this host (%.300s), so it would be unreachable",
+                        address, networks.size == 0 ? "it has none" : networks.data);
     buf_release(&networks);
     return rv;
 }
@@ -99,7 +99,7 @@ int virtual_address_is_free(const char *address, struct err *reterr)
     int rv = virtual_address_check(address, device, reterr);
     if (rv == 0 && is_own(address))
         rv = err_set(reterr, ERR_ADDRESS_IN_USE,
-                     "the virtual address %s is one of this host already: one that no machine has is needed", address);
+                     "the virtual address %s is already assigned to this host: choose an unused address", address);
     if (rv != 0)
         return rv;
     (void)host_run(NULL, "ip", "neigh", "del", address, "dev", device, NULL); /* what was known may be old */
@@ -110,9 +110,9 @@ int virtual_address_is_free(const char *address, struct err *reterr)
         (void)host_output(&text, NULL, "ip", "-4", "neigh", "show", "to", address, "dev", device, NULL);
         const char *who = text.size == 0 ? NULL : memmem(text.data, text.size, "lladdr ", 7);
         if (who != NULL)
-            rv = err_set(reterr, ERR_ADDRESS_IN_USE,
-                         "the virtual address %s is taken: the machine with the hardware address %.17s has it", address,
-                         who + 7);
+            rv =
+                err_set(reterr, ERR_ADDRESS_IN_USE,
+                        "the virtual address %s is in use by the machine with the MAC address %.17s", address, who + 7);
         buf_release(&text);
     }
     return rv;
@@ -144,9 +144,9 @@ static void renew(struct holder *h)
     (void)snprintf(lifetime, sizeof lifetime, "%d", LIFE_S);
     if (host_run(&why, "ip", "addr", "replace", address, "dev", h->device, "valid_lft", lifetime, "preferred_lft",
                  lifetime, NULL) != 0)
-        log_error(h->env->log, "the virtual address cannot be had", "reason=\"%s\"", why.message);
+        log_error(h->env->log, "cannot assign the virtual address", "reason=\"%s\"", why.message);
     else if (h->announcements > 0 && arp_announce(h->c->virtual_address, &why) != 0)
-        log_warn(h->env->log, "neighbours were not told of the virtual address", "reason=\"%s\"", why.message);
+        log_warn(h->env->log, "cannot announce the virtual address by ARP", "reason=\"%s\"", why.message);
     h->announcements -= h->announcements > 0;
 }
 
@@ -155,7 +155,7 @@ static void *take(void *arg)
     struct holder *h = arg;
     h->has = true;
     h->announcements = ANNOUNCEMENTS;
-    log_info(h->env->log, "this master has the virtual address", "address=%s", h->c->virtual_address);
+    log_info(h->env->log, "this master holds the virtual address", "address=%s", h->c->virtual_address);
     renew(h);
     return h;
 }
@@ -168,7 +168,7 @@ static void give_up(void *session, void (*closed)(void *arg), void *arg)
     (void)snprintf(address, sizeof address, "%s/32", h->c->virtual_address);
     (void)host_run(NULL, "ip", "addr", "del", address, "dev", h->device, NULL); /* else the kernel does it soon */
     h->has = false;
-    log_info(h->env->log, "this master gives the virtual address up", "address=%s", h->c->virtual_address);
+    log_info(h->env->log, "this master released the virtual address", "address=%s", h->c->virtual_address);
     closed(arg);
 }
 

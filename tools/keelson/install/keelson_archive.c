@@ -51,7 +51,7 @@ int archive_key_parse(struct slice text, uint8_t ret[ARCHIVE_KEY_SIZE], struct e
         text.size--;
     return key_from_hex(text, ret, ARCHIVE_KEY_SIZE)
                ? 0
-               : err_set(reterr, ERR_BAD_REQUEST, "this is no key of backups: it has 64 digits from 0 to f");
+               : err_set(reterr, ERR_BAD_REQUEST, "not a backup key: a key has 64 lower-case hexadecimal digits");
 }
 
 /* --- blocks --- */
@@ -115,7 +115,7 @@ int archive_open(struct archive *a, const char *path, struct err *reterr)
     return fread(begin, 1, MAGIC_SIZE, a->file) == MAGIC_SIZE && memcmp(begin, magic, MAGIC_SIZE) == 0 &&
                    fread(a->nonce, 1, SALT_SIZE, a->file) == SALT_SIZE
                ? 0
-               : err_set(reterr, ERR_FORMAT, "%s is no backup that keelson made", path);
+               : err_set(reterr, ERR_FORMAT, "%s is not a keelson backup", path);
 }
 
 int archive_take(struct archive *a, struct buf *out, struct err *reterr)
@@ -141,8 +141,8 @@ int archive_take(struct archive *a, struct buf *out, struct err *reterr)
     if (rv == 0)
         return 0;
     return err_set(reterr, ERR_CORRUPT,
-                   a->number == 1 ? "%s does not open: this is not its key, or it is damaged"
-                                  : "%s is damaged, or was cut short",
+                   a->number == 1 ? "cannot decrypt %s: the key is wrong, or the file is corrupt"
+                                  : "%s is corrupt or truncated",
                    a->path);
 }
 

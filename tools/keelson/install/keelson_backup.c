@@ -107,7 +107,7 @@ static int put_handover(const struct cluster *c, struct archive *a, struct err *
     int rv = handover_print(c, d, all, reterr);
     json_print(all, &text);
     if (rv == 0 && text.size > ARCHIVE_BLOCK)
-        rv = err_set(reterr, ERR_TOO_LARGE, "the files of the authorities are longer than %d bytes", ARCHIVE_BLOCK);
+        rv = err_set(reterr, ERR_TOO_LARGE, "the CA files are larger than %d bytes", ARCHIVE_BLOCK);
     if (rv == 0)
         rv = archive_put(a, buf_slice(&text), false, reterr);
     buf_release(&text);
@@ -322,9 +322,9 @@ void backup_describe(const struct cluster *c, struct api *a, struct buf *out)
     struct err why;
     struct record r = {.d = json_doc_new()};
     if (record_read(a, &r, &why) != 0)
-        buf_printf(out, "backups: nobody here knows now: %s\n", why.message);
+        buf_printf(out, "backups: unknown: %s\n", why.message);
     else if (c->backup_s == 0)
-        buf_printf(out, "backups: none are taken (backupSeconds in cluster.json)\n");
+        buf_printf(out, "backups: disabled (backupSeconds in cluster.json)\n");
     else if (time_of(&r, "taken") == 0)
         buf_printf(out, "backups: none yet\n");
     else

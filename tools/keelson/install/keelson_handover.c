@@ -92,13 +92,13 @@ int handover_take(const struct json *all, struct cluster *c, struct err *reterr)
                      take_text(all, "backupCommand", c->backup_command, sizeof c->backup_command) &&
                      take_text(all, "apiserverArguments", c->apiserver_arguments, sizeof c->apiserver_arguments)
                  ? 0
-                 : err_set(reterr, ERR_CORRUPT, "what the cluster hands over names no cluster");
+                 : err_set(reterr, ERR_CORRUPT, "the cluster settings in the token or backup are invalid");
     if (rv == 0 && pod_network.size > 0 && !take_text(all, "podNetwork", c->pod_network, sizeof c->pod_network))
-        rv = err_set(reterr, ERR_CORRUPT, "what the cluster hands over names no way between pods");
+        rv = err_set(reterr, ERR_CORRUPT, "the cluster settings in the token or backup have an invalid podNetwork");
     if (rv == 0 && json_bool_at(all, "ipv6", false) != c->ipv6) /* its Services have addresses of that family */
         rv = err_set(reterr, ERR_BAD_REQUEST,
-                     "the masters have IPv%c, and this host %s: name its address with --address", c->ipv6 ? '4' : '6',
-                     c->members[0].address);
+                     "the masters use IPv%c, but this host's address is %s: choose another one with --address",
+                     c->ipv6 ? '4' : '6', c->members[0].address);
     c->dual_stack = json_bool_at(all, "dualStack", false);
     c->certificate_s = (unsigned)json_int_at(all, "certificateSeconds", CERTIFICATE_S_DEFAULT);
     c->backup_s = (unsigned)json_int_at(all, "backupSeconds", BACKUP_S_DEFAULT);
@@ -107,7 +107,7 @@ int handover_take(const struct json *all, struct cluster *c, struct err *reterr)
         if (is_optional(i) && text.size == 0)
             continue;
         char *file = mem_printf("%s/pki/%s", c->directory, authorities[i]);
-        rv = text.size == 0 ? err_set(reterr, ERR_CORRUPT, "what the cluster hands over has no %s", authorities[i])
+        rv = text.size == 0 ? err_set(reterr, ERR_CORRUPT, "the token or backup lacks the file %s", authorities[i])
                             : file_write(file, text, 0600, reterr);
         mem_free(file);
     }

@@ -38,7 +38,7 @@ static int take_host(const char *given, struct cluster *c, struct err *reterr)
 {
     char name[256] = "";
     if (given == NULL && gethostname(name, sizeof name - 1) != 0)
-        return err_set_errno(reterr, errno, "find the name of this host");
+        return err_set_errno(reterr, errno, "get the hostname");
     if (given != NULL)
         (void)snprintf(name, sizeof name, "%s", given);
     size_t size = strlen(name);
@@ -51,8 +51,8 @@ static int take_host(const char *given, struct cluster *c, struct err *reterr)
     if (!good || strcmp(name, "localhost") == 0)
         return err_set(
             reterr, ERR_BAD_REQUEST,
-            "\"%s\" cannot be the name of a Node (letters, digits, '-' and '.', at most %zu): choose one with --host",
-            name, sizeof c->host - 1);
+            "\"%s\" is not a valid Node name (letters, digits, '-' and '.', at most %zu): choose one with --host", name,
+            sizeof c->host - 1);
     memcpy(c->host, name, size + 1);
     return 0;
 }
@@ -90,9 +90,10 @@ static int find_address(int family, char *ret, size_t size, struct err *reterr)
     int rv =
         count == 1 ? 0
         : count == 0
-            ? err_set(reterr, ERR_NOT_FOUND, "this host has no address that others reach: name one with --address")
+            ? err_set(reterr, ERR_NOT_FOUND,
+                      "this host has no address that other hosts can reach: specify one with --address")
             : err_set(reterr, ERR_BAD_REQUEST,
-                      "this host has several addresses (%.300s): name the one that other hosts reach with --address",
+                      "this host has several addresses (%.300s): specify the one that other hosts reach with --address",
                       others.data);
     buf_release(&others);
     return rv;
@@ -104,12 +105,11 @@ static int take_address(const char *text, char ret[IP_TEXT_MAX], struct err *ret
     static const uint8_t loopback6[16] = {[15] = 1};
     struct ip ip;
     if (!ip_read(slice_str(text), &ip))
-        return err_set(reterr, ERR_BAD_REQUEST, "--address %s: an IP address of this host is needed", text);
+        return err_set(reterr, ERR_BAD_REQUEST, "--address %s: must be an IP address of this host", text);
     if (ip_family(&ip) == IP_V4 ? ip.bytes[0] == 127 : memcmp(ip.bytes, loopback6, sizeof loopback6) == 0)
-        return err_set(reterr, ERR_BAD_REQUEST, "--address %s: other hosts do not reach this one by a loopback address",
-                       text);
+        return err_set(reterr, ERR_BAD_REQUEST, "--address %s: other hosts cannot reach a loopback address", text);
     if (ip_is_of_one_link(&ip))
-        return err_set(reterr, ERR_BAD_REQUEST, "--address %s: an address of one link alone is none for a host", text);
+        return err_set(reterr, ERR_BAD_REQUEST, "--address %s: a link-local address cannot be used", text);
     ip_print(&ip, ret);
     return 0;
 }
@@ -140,9 +140,9 @@ static int port_check(const char *address, unsigned port, struct err *reterr)
         return err_set(reterr, ERR_BAD_REQUEST, "--address %s: this host has no such address", address);
     if (rv == EADDRINUSE)
         return err_set(reterr, ERR_ADDRESS_IN_USE,
-                       "port %u of %s is taken: end what listens there (ss -ltnp 'sport = :%u' names it)", port,
-                       address, port);
-    return rv == 0 ? 0 : err_set_errno(reterr, rv, "listen at %s", text);
+                       "port %u of %s is in use: stop the process that listens there (ss -ltnp 'sport = :%u' shows it)",
+                       port, address, port);
+    return rv == 0 ? 0 : err_set_errno(reterr, rv, "listen on %s", text);
 }
 
 static int ports_check(const struct cluster *c, const char *address, struct err *reterr)
@@ -173,8 +173,9 @@ static int plan_new(const struct install_options *o, struct cluster *c, struct e
     if (rv != 0)
         return rv;
     if (strchr(address, ':') != NULL && o->pod_network != NULL && strcmp(o->pod_network, POD_NETWORK_IPV6) != 0)
-        return err_set(reterr, ERR_BAD_REQUEST, "--pod-network %s: hosts of IPv6 alone (%s) have " POD_NETWORK_IPV6,
-                       o->pod_network, address);
+        return err_set(reterr, ERR_BAD_REQUEST,
+                       "--pod-network %s: an IPv6-only host (%s) supports only " POD_NETWORK_IPV6, o->pod_network,
+                       address);
     if (o->pod_network != NULL && strcmp(o->pod_network, "wireguard") == 0 &&
         host_run(NULL, "wg", "--version", NULL) != 0)
         return err_set(reterr, ERR_NOT_FOUND, "--pod-network wireguard: wg is missing: apt install wireguard-tools");
@@ -195,18 +196,17 @@ int install_begin(const struct install_options *o, struct cluster *c, struct err
 {
     struct cluster old = {0};
     if (o->pod_network != NULL && !pod_network_is(o->pod_network))
-        return err_set(reterr, ERR_BAD_REQUEST, "--pod-network %s: there are auto, routes, vxlan, wireguard and none",
+        return err_set(reterr, ERR_BAD_REQUEST, "--pod-network %s: must be auto, routes, vxlan, wireguard or none",
                        o->pod_network);
     if (geteuid() != 0)
-        return err_set(reterr, ERR_PERMISSION, "run this as root: it starts what serves this host");
+        return err_set(reterr, ERR_PERMISSION, "run this as root: it installs and starts this host's services");
     int rv = directory_prepare(o->directory, c, reterr);
     if (rv == 0)
         rv = cluster_lock(c->directory, reterr);
     if (rv == 0)
         rv = cluster_load(c->directory, &old, reterr);
     if (rv == 0 && !old.installed)
-        return err_set(reterr, ERR_EXISTS, "%s holds a cluster that keelson up made: choose another --dir",
-                       c->directory);
+        return err_set(reterr, ERR_EXISTS, "%s holds a cluster of keelson up: choose another --dir", c->directory);
     if (rv == 0) {
         *c = old;
         return 1;
@@ -235,10 +235,10 @@ int install_learn_masters(struct api *a, struct cluster *c, struct err *reterr)
     int rv = status < 0 ? status : status != 200 ? reterr->code : 0;
     if (rv == 0 && apis.size > 0 && (apis.data[0] == '[') != c->ipv6)
         rv = err_set(reterr, ERR_BAD_REQUEST,
-                     "the masters have IPv%c (%s), and this host %s: name its address with --address",
+                     "the masters use IPv%c (%s), but this host's address is %s: choose another one with --address",
                      c->ipv6 ? '4' : '6', apis.data, c->members[0].address);
     if (rv == 0 && (apis.size == 0 || apis.size >= sizeof c->apiservers || stores.size >= sizeof c->stores))
-        rv = err_set(reterr, ERR_UNAVAILABLE, "the Service kubernetes names no masters, or too many");
+        rv = err_set(reterr, ERR_UNAVAILABLE, "the Service kubernetes lists no masters, or too many");
     if (rv == 0) {
         (void)snprintf(c->apiservers, sizeof c->apiservers, "%s", apis.data);
         (void)snprintf(c->stores, sizeof c->stores, "%s", stores.data);
@@ -268,7 +268,7 @@ int install_claim_pods(struct api *a, struct cluster *c, struct err *reterr)
         (void)snprintf(c->pod_cidr, sizeof c->pod_cidr, "%.*s%s%.*s", SLICE_ARGS(first), second.size > 0 ? "," : "",
                        (int)second.size, second.size > 0 ? second.data : "");
     } else
-        rv = err_wrap(reterr, rv, "addresses for the pods of %s", c->host);
+        rv = err_wrap(reterr, rv, "allocate a pod CIDR for %s", c->host);
     mem_free(path);
     mem_free(body);
     json_doc_free(d);
@@ -380,7 +380,7 @@ static int await_vote(const struct cluster *c, struct err *reterr)
         sleep_ms(LOOK_MS);
     }
     char place[600];
-    return err_set(reterr, ERR_TIMEOUT, "this witness does not vote yet (%s says why)",
+    return err_set(reterr, ERR_TIMEOUT, "this witness has not become a voter (see %s)",
                    log_location(c, place, sizeof place));
 }
 
@@ -396,14 +396,15 @@ int install_start(struct cluster *c, struct err *reterr)
     if (rv == 0 && c->masters > 0) {
         char own[80];
         ip_host_port(slice_str(c->members[0].address), 6443, own, sizeof own);
-        (void)printf("waiting for this master to serve\n");
+        (void)printf("waiting for this master to be ready\n");
         (void)fflush(stdout);
         rv = await(c, "ca", "admin", own, "/readyz", responds, SERVES_MS, reterr);
         if (rv != 0)
-            rv = err_wrap(reterr, rv, "this master does not serve (%s says why)", log_location(c, place, sizeof place));
+            rv =
+                err_wrap(reterr, rv, "this master did not become ready (see %s)", log_location(c, place, sizeof place));
     }
     if (rv == 0 && c->witness) {
-        (void)printf("waiting for this witness to vote\n");
+        (void)printf("waiting for this witness to become a voter\n");
         (void)fflush(stdout);
         rv = await_vote(c, reterr);
     }
@@ -413,8 +414,7 @@ int install_start(struct cluster *c, struct err *reterr)
         (void)fflush(stdout);
         rv = await(c, "ca", c->masters > 0 ? "admin" : "node", "127.0.0.1:6443", path, node_is_ready, READY_MS, reterr);
         if (rv != 0)
-            rv = err_wrap(reterr, rv, "this node does not get Ready (%s says why)",
-                          log_location(c, place, sizeof place));
+            rv = err_wrap(reterr, rv, "this node did not become Ready (see %s)", log_location(c, place, sizeof place));
         mem_free(path);
     }
     return rv;

@@ -145,15 +145,15 @@ int install_finish(struct cluster *c, struct err *reterr)
         ip_host_port(slice_str(c->members[0].address), 6443, own, sizeof own);
         (void)printf("ready: https://%s\nexport KUBECONFIG=%s/admin.kubeconfig\n\n", own, c->directory);
         if (first)
-            (void)printf(
-                "Backups are of use only with this key, which is in none of them (it is in %s/backup.key). Keep it "
-                "elsewhere:\n  %s\n\n",
-                c->directory, key);
-        (void)printf("Two more masters make the cluster survive the loss of one. On each, within an hour:\n");
+            (void)printf("Restoring a backup requires this key, which is in %s/backup.key but in no backup. Keep a "
+                         "copy off this host:\n  %s\n\n",
+                         c->directory, key);
+        (void)printf("With three masters, the cluster survives the loss of one. To add a master, run this on it within "
+                     "an hour:\n");
         rv = install_print_join(a, c, true, TOKEN_MASTER_S, reterr);
     }
     if (rv == 0) {
-        (void)printf("On hosts that are to run pods, within a day:\n");
+        (void)printf("To add a node, run this on it within a day:\n");
         rv = install_print_join(a, c, false, TOKEN_NODE_S, reterr);
     }
     api_close(a);

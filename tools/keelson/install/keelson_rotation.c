@@ -113,8 +113,7 @@ int rotation_open(const struct cluster *c, struct slice base64, struct json_doc 
     int rv = backup_key_bytes(c, key, reterr);
     if (rv == 0 && !unseal(slice_of((const char *)key, sizeof key), base64, &text))
         rv = err_set(reterr, ERR_CORRUPT,
-                     "the new authorities do not open with %s/backup.key: copy that file from another master",
-                     c->directory);
+                     "cannot decrypt the new CAs with %s/backup.key: copy that file from another master", c->directory);
     if (rv == 0)
         rv = json_parse(d, buf_slice(&text), ret, reterr);
     buf_release(&text);
@@ -212,9 +211,8 @@ static int take_store(const struct cluster *c, const struct json *data, enum rot
         rv = pki_read(c, "store-ca.key", &key, reterr);
     else if (rv == 0 && (rv = shared_key(c, shared, reterr)) == 0 &&
              !unseal(slice_of(shared, SHARED_KEY_SIZE), json_string_at(a, "sealed"), &key))
-        rv =
-            err_set(reterr, ERR_CORRUPT,
-                    "the key of the store's new authority does not open with the old one: let this witness join again");
+        rv = err_set(reterr, ERR_CORRUPT,
+                     "cannot decrypt the key of the store's new CA with the old key: join this witness again");
     json_set_string(d, a, "key", buf_slice(&key));
     if (rv == 0)
         rv = take_ca(c, "store-ca", a, step, reterr);
@@ -294,7 +292,7 @@ static int take_step(const struct cluster *c, struct api *a, const struct json *
         rv = certificates_renew(c, true, reterr);
     for (size_t i = 0, count = leaves_of(c, leaves); rv == 0 && i < count; i++)
         if (!leaf_is_current(c, &leaves[i]))
-            rv = err_set(reterr, ERR_UNAVAILABLE, "the certificate %s is not of the new authority yet", leaves[i].file);
+            rv = err_set(reterr, ERR_UNAVAILABLE, "the certificate %s is not signed by the new CA yet", leaves[i].file);
     if (rv == 0 && c->masters > 0)
         rv = kubeconfig_make(c, reterr);
     if (rv == 0)
@@ -318,8 +316,7 @@ static int follow(const struct cluster *c, struct api *a, const struct json *dat
     if (step != ROTATION_NONE && (c->witness || !is_marked(c, mark))) {
         rv = take_step(c, a, data, step, reterr);
         if (rv == 0)
-            (void)fprintf(stderr, "the authorities are exchanged: this host has taken the step \"%s\"\n",
-                          rotation_step_name(step));
+            (void)fprintf(stderr, "CA rotation: this host has completed the step \"%s\"\n", rotation_step_name(step));
         if (rv == 0)
             rv = report(c, a, mark, step, reterr);
     }

@@ -44,7 +44,7 @@ int token_parse(const char *text, struct join_token *ret, struct err *reterr)
         !take_part(secret, LETTERS, ret->secret, sizeof ret->secret) ||
         (rest.size > 0 && !take_part(rest, DIGITS, ret->key, sizeof ret->key)))
         return err_set(reterr, ERR_BAD_REQUEST,
-                       "--token: this is not the whole of one: a master prints it with keelson token [--master]");
+                       "--token is malformed or incomplete: run keelson token [--master] on a master to create one");
     return 0;
 }
 
@@ -179,7 +179,7 @@ static int unseal(const struct join_token *t, struct slice sealed, struct buf *o
         rv = cipher_gcm_open(slice_of((const char *)key, sizeof key), (const uint8_t *)bytes.data, slice_str(t->id),
                              slice_from(buf_slice(&bytes), CIPHER_GCM_NONCE_SIZE), out);
     buf_release(&bytes);
-    return rv == 0 ? 0 : err_set(reterr, ERR_CORRUPT, "--token: its last part does not open the cluster's authorities");
+    return rv == 0 ? 0 : err_set(reterr, ERR_CORRUPT, "--token: its last part does not decrypt the cluster's CAs");
 }
 
 int token_take_cas(struct api *a, const struct join_token *t, struct cluster *c, struct err *reterr)

@@ -90,7 +90,7 @@ static int died_check(struct waiting *w)
             if (rv == 0 && process_state(w->c, m, plans[j].name, NULL) == PROCESS_DIED) {
                 struct buf tail = {0};
                 log_tail(w->c, m, plans[j].name, LOG_LINES_SHOWN, &tail);
-                rv = err_set(&w->err, ERR_UNAVAILABLE, "%s of %s has ended; its last words:\n%s", plans[j].name,
+                rv = err_set(&w->err, ERR_UNAVAILABLE, "%s of %s has exited; its last log lines:\n%s", plans[j].name,
                              m->name, tail.size == 0 ? "(none)" : tail.data);
                 buf_release(&tail);
             }
@@ -133,7 +133,7 @@ static void on_first_made(struct http_call *call, int status, const struct err *
     if (status < 0)
         w->last = *why;
     else if (!made)
-        (void)err_set(&w->last, ERR_UNAVAILABLE, "%s: the API answers %d: %.*s", w->first_url, call->http_status,
+        (void)err_set(&w->last, ERR_UNAVAILABLE, "%s: the API returned %d: %.*s", w->first_url, call->http_status,
                       (int)MIN(call->response.size, (size_t)200), call->response.size == 0 ? "" : call->response.data);
     buf_release(&call->response);
     buf_release(&call->content_type);
@@ -175,7 +175,7 @@ static void on_response(struct http_call *call, int status, const struct err *wh
     else if (status < 0)
         w->last = *why;
     else
-        (void)err_set(&w->last, ERR_UNAVAILABLE, "the API answers %d", call->http_status);
+        (void)err_set(&w->last, ERR_UNAVAILABLE, "the API returned %d", call->http_status);
     bool responded = status == 0 && call->http_status == 200;
     buf_release(&call->response);
     buf_release(&call->content_type);
@@ -215,7 +215,7 @@ static void on_probe(struct timer *t)
 static void on_deadline(struct timer *t)
 {
     struct waiting *w = container_of(t, struct waiting, deadline);
-    finish(w, err_set(&w->err, ERR_TIMEOUT, "%zu of %u nodes Ready after %d s (last answer: %.200s)", w->ready,
+    finish(w, err_set(&w->err, ERR_TIMEOUT, "%zu of %u nodes Ready after %d s (last response: %.200s)", w->ready,
                       nodes_of(w->c), READY_WAIT_MS / 1000, w->last.message[0] == '\0' ? "fine" : w->last.message));
 }
 
@@ -223,7 +223,7 @@ static void on_interrupt(void *arg)
 {
     struct waiting *w = arg;
     if (!w->over)
-        finish(w, err_set(&w->err, ERR_CANCELED, "interrupted: what was started is ended again"));
+        finish(w, err_set(&w->err, ERR_CANCELED, "interrupted: stopping the processes that were started"));
 }
 
 int wait_ready(const struct cluster *c, struct err *reterr)

@@ -60,8 +60,8 @@ static int ask(const struct cluster *c, const struct leaf *l, struct err *reterr
     plan_endpoint(c, endpoint, sizeof endpoint);
     if (certificate_validity(c, "node", &validity, reterr) != 0 || validity.until_s <= time(NULL))
         return err_set(reterr, ERR_UNAUTHORIZED,
-                       "this node was off for so long that its certificate has ended: keelson token on a master prints "
-                       "the line that makes it join again");
+                       "this node's certificate expired while the host was off: run keelson token on a master, and "
+                       "join again with the command that it prints");
     struct tls *tls = cluster_identity(c, "ca", "node", reterr);
     if (tls == NULL)
         return ERR_TLS;
@@ -139,7 +139,7 @@ int certificates_renew(const struct cluster *c, bool rotated, struct err *reterr
         if (rv != 0)
             return err_wrap(reterr, rv, "renew the certificate %s", l->file);
         time_format(validity.until_s * 1000000, 0, until);
-        (void)fprintf(stderr, "certificate %s is renewed: valid until %s\n", l->file, until);
+        (void)fprintf(stderr, "renewed the certificate %s: valid until %s\n", l->file, until);
         admin |= strcmp(l->file, "admin") == 0;
     }
     if (pending.code != 0)
@@ -169,8 +169,8 @@ static void validity_print(const struct cluster *c, const char *file, struct buf
         (void)snprintf(left, sizeof left, "%.2f", (double)left_s / 86400);
     if (c->installed || late)
         buf_printf(out, "%-28s %-10s %s%s\n", file, left, until,
-                   left_s <= 0 ? "  HAS ENDED"
-                   : late      ? "  ENDS SOON"
+                   left_s <= 0 ? "  EXPIRED"
+                   : late      ? "  EXPIRES SOON"
                                : "");
 }
 
