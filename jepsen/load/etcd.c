@@ -1,3 +1,4 @@
+/* The workloads' client for etcd's API; see etcd.h. */
 #include "common/base.h"
 
 #include "jepsen/load/etcd.h"
@@ -8,7 +9,7 @@
 #include <stdio.h>
 
 #define AGAIN_MS 50    /* before another member is tried */
-#define PREFIX_BYTES 5 /* of a message of gRPC: not compressed, and its size */
+#define PREFIX_BYTES 5 /* of a gRPC message: the compression flag and the size */
 
 enum method { RANGE, TXN, COMPACT, GRANT, REVOKE, KEEPALIVE };
 static const char *const methods[] = {"/etcdserverpb.KV/Range",          "/etcdserverpb.KV/Txn",
@@ -21,7 +22,7 @@ struct watching {
     struct http2_stream stream;
     struct buf said, heard;
     int64_t start_revision, compact_revision;
-    int status; /* why it ends */
+    int status; /* why the watch is closing */
     struct err why;
 };
 
@@ -119,7 +120,7 @@ static void put_txn(struct buf *out, const struct kv_txn *t)
         put_op(out, 3, &t->failure[i]);
 }
 
-/* --- answers, which are known to be well-formed once `bad` is false at the end --- */
+/* --- responses, which are well-formed if `bad` is false at the end --- */
 
 static struct kv read_kv(struct slice message)
 {
@@ -184,7 +185,7 @@ static struct kv_op_result read_op(struct slice message, struct arena *arena)
     struct kv_op_result result = {0};
     struct proto_reader r = proto_reader(message);
     struct proto_field f = {0}, inner;
-    (void)proto_next(&r, &f); /* the one that there is */
+    (void)proto_next(&r, &f); /* the only field */
     result.kind = (enum kv_op_kind)(f.number - 1);
     r = proto_reader(f.bytes);
     if (result.kind == KV_OP_RANGE)
@@ -216,7 +217,7 @@ static struct kv_txn_result read_txn(struct slice message, struct arena *arena)
     return all;
 }
 
-/* Of a lease: how long it lives; 0: it is gone. */
+/* Returns a lease's TTL; 0: it has expired. */
 static uint64_t read_ttl(struct slice message)
 {
     struct proto_reader r = proto_reader(message);
@@ -246,7 +247,7 @@ static void take_answer(struct etcd_client *c, struct store_call *call, struct s
 
 /* --- a call --- */
 
-/* What the store says of a refusal, by etcd's own texts; anything else leaves open what has happened. */
+/* Maps etcd's error texts to a definite rejection. Any other error leaves the outcome unknown. */
 static int refusal_of(const struct err *why)
 {
     static const char before[] = " desc = ";
@@ -259,7 +260,7 @@ static void finished(struct timer *t)
 {
     struct etcd_client *c = container_of(t, struct etcd_client, close);
     if (c->call != NULL || c->watching.watch != NULL)
-        return; /* their ends come here, too */
+        return; /* their completions also come here */
     void (*closed)(void *arg) = c->closed;
     void *arg = c->closed_arg;
     for (size_t i = 0; i < c->endpoint_count; i++)
@@ -298,7 +299,7 @@ static void answered(struct grpc_call *g, int status, const struct err *why)
     else if (status != ERR_CANCELED)
         err.code = status = refusal_of(&err);
     call->sent = sent;
-    c->call = NULL; /* `done` may begin the next one */
+    c->call = NULL; /* `done` may start the next call */
     call->done(call, status, status == 0 ? NULL : &err);
     arena_clear(&arena);
     buf_release(&response);
@@ -376,7 +377,7 @@ void etcd_lease_keepalive(struct etcd_client *c, struct store_call *call, int64_
 static void end_watch(struct watching *g, int status, const char *why)
 {
     if (g->status != 0)
-        return; /* the first end counts */
+        return; /* only the first status counts */
     g->status = err_set(&g->why, status, "%s", why);
     http2_close(&g->connection);
 }
@@ -399,8 +400,8 @@ static struct kv_event read_event(struct slice message)
     return e;
 }
 
-/* An answer may hold several revisions, each whole. */
-static void tell_events(struct store_watch *w, struct slice message, size_t count)
+/* A response may hold several revisions, each complete. */
+static void deliver_events(struct store_watch *w, struct slice message, size_t count)
 {
     struct arena arena = {0};
     struct kv_event *events = arena_alloc(&arena, count * sizeof events[0]);
@@ -444,9 +445,10 @@ static void heard_message(struct watching *g, struct slice message)
         (void)snprintf(text, sizeof text, "the watch was canceled: %.*s", SLICE_ARGS(reason));
         end_watch(g, g->compact_revision != 0 ? ERR_COMPACTED : row != NULL ? row->status : ERR_UNAVAILABLE, text);
     } else if (events > 0) {
-        tell_events(g->watch, message, events);
+        deliver_events(g->watch, message, events);
     } else if ((!created || g->start_revision == 0) && g->watch->on_progress != NULL) {
-        g->watch->on_progress(g->watch, revision_of(header)); /* one from now on begins behind this revision */
+        g->watch->on_progress(g->watch,
+                              revision_of(header)); /* a watch without a start revision begins after this one */
     }
 }
 
@@ -465,7 +467,7 @@ static void on_data(struct http2_stream *s, struct slice bytes)
 
 static void on_header(struct http2_stream *s, struct slice name, struct slice value)
 {
-    (void)s; /* a refusal ends the stream, and is told as a message before */
+    (void)s; /* a rejection closes the stream, and arrives as a message first */
     (void)name;
     (void)value;
 }
@@ -481,7 +483,7 @@ static void on_watch_closed(struct http2 *h, const struct err *why)
     struct etcd_client *c = container_of(g, struct etcd_client, watching);
     struct store_watch *w = g->watch;
     const struct err reason = g->why;
-    (void)why; /* told by on_done */
+    (void)why; /* reported by on_done */
     buf_release(&g->said);
     buf_release(&g->heard);
     g->watch = NULL;
@@ -489,8 +491,8 @@ static void on_watch_closed(struct http2 *h, const struct err *why)
     settle(c);
 }
 
-/* Asks for progress, which is answered once the watch has caught up. */
-static void say_progress(struct watching *g)
+/* Requests progress, which arrives once the watch has caught up. */
+static void request_progress(struct watching *g)
 {
     buf_append_char(&g->said, 0);
     buf_append_be32(&g->said, 2);
@@ -536,7 +538,7 @@ void etcd_watch_start(struct etcd_client *c, struct store_watch *w, const struct
                                       .done = on_done,
                                       .data = g}};
     say_create(g, o);
-    say_progress(g);
+    request_progress(g);
     http2_connect(&g->connection, c->env, &(struct net_connect_options){.address = c->endpoints[c->at], .tls = c->tls});
     http2_request(&g->connection, &g->stream);
     next_endpoint(c);
@@ -553,7 +555,7 @@ void etcd_watch_progress(struct etcd_client *c)
     struct watching *g = &c->watching;
     if (g->watch == NULL || g->status != 0)
         return;
-    say_progress(g);
+    request_progress(g);
     http2_say(&g->connection, &g->stream);
 }
 
@@ -577,7 +579,7 @@ void etcd_client_close(struct etcd_client *c, void (*closed)(void *arg), void *a
 {
     c->closed = closed;
     c->closed_arg = arg;
-    if (c->call != NULL && timer_armed(&c->again)) { /* between two members */
+    if (c->call != NULL && timer_armed(&c->again)) { /* waiting to try the next member */
         loop_timer_stop(&c->env->loop, &c->again);
         c->end_ms = 0;
         ask(&c->again);

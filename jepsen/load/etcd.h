@@ -1,12 +1,12 @@
-/* Load through etcd's API: the calls of the store's own client library that the workloads make, over gRPC. Arguments,
- * answers and errors are those of raftstore/api/client.h, so that the same workloads and checkers serve both.
+/* Runs the workloads through etcd's API: the calls of the store's client library that they use, over gRPC. Arguments,
+ * results and errors are those of raftstore/client.h, so the same workloads and checkers serve both APIs.
  *
- * A request that may have reached a member is never sent again. What is then known of a write:
+ * A request that may have reached a member is never sent again. The outcome of a failed write is then:
  *
- *   a refusal with a text of the store's own   it did not happen
- *   "request timed out", "no leader"           it may have: the member gave up waiting for the others
- *   a deadline, a lost connection, the rest    it may have
- *   no connection                              it did not happen; another member is asked in time */
+ *   rejected with one of the store's texts     it did not happen
+ *   "request timed out", "no leader"           unknown: the member stopped waiting for the others
+ *   a deadline, a lost connection, the rest    unknown
+ *   no connection                              it did not happen; another member is tried until the timeout */
 #ifndef JEPSEN_LOAD_ETCD_H
 #define JEPSEN_LOAD_ETCD_H
 
@@ -15,7 +15,7 @@
 
 struct etcd_client;
 
-/* One call and one watch at a time. A watch ends with its connection. */
+/* Supports one call and one watch at a time. A watch closes with its connection. */
 struct etcd_client *etcd_client_new(struct env *env, const struct store_client_options *o);
 void etcd_client_close(struct etcd_client *c, void (*closed)(void *arg), void *arg);
 

@@ -1,3 +1,4 @@
+/* Encodes and decodes changes of users and roles; see auth_change.h. */
 #include "common/base.h"
 
 #include "raftstore/api/auth_change.h"

@@ -1,11 +1,12 @@
-/* The one place where values are what the codec makes of them, on their way to the store and back. */
+/* Applies the client's codec to all values on their way to and from the store. The other files of the client call
+ * it. */
 #include "common/base.h"
 
 #include "raftstore/client/client_internal.h"
 
 void codec_open(const struct store_client *c, struct kv *kv, struct arena *arena, bool *ret_outdated)
 {
-    if (c->codec != NULL && kv->value.size > 0) /* keys alone were asked for */
+    if (c->codec != NULL && kv->value.size > 0) /* empty if only keys were requested */
         kv->value = c->codec->open(c->codec->data, kv->key, kv->value, arena, ret_outdated);
 }
 

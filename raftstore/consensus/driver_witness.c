@@ -1,27 +1,28 @@
-/* A witness votes and stores the log, and keeps no state: with it, two members that keep the state can lose one of
- * them.
+/* The driver's rules for a witness, called by driver.c. A witness votes and stores the log, but holds no state. With
+ * it, a cluster of two members with state survives the loss of one.
  *
- * Its log is what one of these two may lack, so it drops nothing by itself. The leader knows what each has on its disk,
- * and tells the witness up to where its log may go (PEER_COVERED):
+ * Either of those two may lack entries of the witness's log, so the witness never truncates it by itself. The leader
+ * knows what each member has on disk, and sends the index up to which the witness may drop entries (PEER_COVERED):
  *
- *   every member with state has the entry ──▶ it may go
- *   the leader's snapshot covers it, everybody who is there has it, and the others are away ──▶ it may go
+ *   every member with state has the entry ──▶ drop
+ *   the leader's snapshot covers it, every reachable member has it, and the others are down ──▶ drop
  *
- * It leads only while nobody else can: it has entries that the member which is there lacks. It proposes nothing, sends
- * what is lacking, and hands over as soon as that member has all. When that member lacks what has been dropped, nobody
- * can go on without the one whose snapshot covers it; then everybody is told whom to start (PEER_NEEDED). */
+ * A witness leads only while no other member can, because it has entries that the reachable member lacks. It
+ * proposes nothing, sends the missing entries, and transfers leadership as soon as that member has caught up. If
+ * that member lacks dropped entries, the cluster cannot continue without the member whose snapshot covers them. The
+ * witness then announces which member must be started (PEER_NEEDED). */
 #include "common/base.h"
 
 #include "raftstore/consensus/driver_parts.h"
 
-#define TELL_MS 250
-#define NEEDED_MS 1500 /* what a witness has said counts so long */
-#define GROWN 4        /* times the length at which a log is cut: then it is said why this one is not */
+#define ANNOUNCE_MS 250
+#define NEEDED_MS 1500 /* how long a witness's PEER_NEEDED stays valid */
+#define GROWN 4        /* multiples of the snapshot threshold at which a witness warns that its log grows */
 
 /* --- a leader with state --- */
 
-/* Up to where a witness's log may go. *ret_lacking: who lacks most of what stands behind it; 0: nobody lacks anything.
- */
+/* Returns the index up to which a witness may drop its log. *ret_lacking is the member that is furthest behind, or
+ * 0. */
 static uint64_t covered(struct driver *d, uint64_t *ret_lacking)
 {
     const uint64_t own = MIN(wal_durable_index(d->wal), d->applied);
@@ -29,12 +30,12 @@ static uint64_t covered(struct driver *d, uint64_t *ret_lacking)
     const struct configuration *c = consensus_newest(d->consensus, &newest);
     (void)consensus_configuration(d->consensus, &committed);
     *ret_lacking = 0;
-    if (newest != committed) /* who is being removed may stay, and we know no more how far it is */
+    if (newest != committed) /* a member that is being removed may stay, and its progress is no longer known */
         return 0;
     for (size_t i = 0; i < c->count; i++) {
         const struct member *m = &c->members[i];
         if (m->witness ||
-            m->id == d->options.member_id) /* learners count: they may vote by the time that the witness drops it */
+            m->id == d->options.member_id) /* learners count: they may vote by the time the witness drops the entry */
             continue;
         uint64_t match = consensus_match(d->consensus, m->id);
         if (match < all) {
@@ -50,7 +51,7 @@ static uint64_t covered(struct driver *d, uint64_t *ret_lacking)
     return MAX(all, MIN(present, d->snapshot.index));
 }
 
-static void tell_witness(struct driver *d)
+static void send_covered(struct driver *d)
 {
     const struct configuration *c = consensus_newest(d->consensus, NULL);
     struct peer_message m = {.kind = PEER_COVERED, .covered = {.term = consensus_term(d->consensus)}};
@@ -84,11 +85,12 @@ static void on_covered(struct driver *d, uint64_t from, const struct peer_messag
 
 /* --- the witness leads --- */
 
-/* Who is away and alone has what everybody else lacks; 0: somebody who is there can go on, or it is not known yet. */
+/* Returns the unreachable member that alone has entries which all others lack. 0: a reachable member can continue,
+ * or it is not known yet. */
 static uint64_t find_needed(struct driver *d)
 {
     const struct configuration *c = consensus_newest(d->consensus, NULL);
-    uint64_t away = 0;
+    uint64_t down = 0;
     bool lacks = false;
     for (size_t i = 0; i < c->count; i++) {
         const struct member *m = &c->members[i];
@@ -99,9 +101,9 @@ static uint64_t find_needed(struct driver *d)
         if (live && (contact == NULL || !contact->lacks_dropped))
             return 0;
         lacks |= live;
-        away = away == 0 && !live ? m->id : away;
+        down = down == 0 && !live ? m->id : down;
     }
-    return lacks && driver_settled(d) ? away : 0;
+    return lacks && driver_settled(d) ? down : 0;
 }
 
 static void set_needed(struct driver *d, uint64_t member)
@@ -119,7 +121,7 @@ static void set_needed(struct driver *d, uint64_t member)
         log_info(d->env->log, "the member that was needed is back", "member=%016llx", (unsigned long long)before);
 }
 
-static void tell_needed(struct driver *d)
+static void send_needed(struct driver *d)
 {
     const struct configuration *c = consensus_newest(d->consensus, NULL);
     struct peer_message m = {.kind = PEER_NEEDED, .needed = {consensus_term(d->consensus), find_needed(d)}};
@@ -144,10 +146,10 @@ void driver_witness_heard(struct driver *d, struct contact *c)
     if (match > 0)
         c->lacks_dropped = false;
     if (m != NULL && m->voter && !m->witness && match == consensus_last_index(d->consensus) && d->transfer.to == 0)
-        (void)driver_transfer(d, m->id, NULL); /* refused: its next answer brings us here again */
+        (void)driver_transfer(d, m->id, NULL); /* if refused, the member's next response retries it */
 }
 
-/* --- everybody --- */
+/* --- all members --- */
 
 static void on_needed(struct driver *d, uint64_t from, const struct peer_message *m)
 {
@@ -155,7 +157,7 @@ static void on_needed(struct driver *d, uint64_t from, const struct peer_message
         return;
     d->witness.needed_ms = driver_now_ms(d);
     set_needed(d, m->needed.member);
-    driver_pulse_start(d); /* forgets it in time */
+    driver_pulse_start(d); /* the pulse expires it */
 }
 
 void driver_witness_message(struct driver *d, uint64_t from, const struct peer_message *m)
@@ -175,15 +177,15 @@ bool driver_witness_pulse(struct driver *d, uint64_t now_ms)
         return d->witness.needed != 0;
     }
     bool concerned = d->options.witness || configuration_witness(consensus_newest(d->consensus, NULL)) != NULL;
-    if (!concerned || now_ms - d->witness.told_ms < TELL_MS)
+    if (!concerned || now_ms - d->witness.told_ms < ANNOUNCE_MS)
         return concerned;
     d->witness.told_ms = now_ms;
     if (d->options.witness) {
         d->witness.needed_ms = now_ms;
-        tell_needed(d);
+        send_needed(d);
     } else {
         set_needed(d, 0);
-        tell_witness(d);
+        send_covered(d);
     }
     return true;
 }

@@ -1,5 +1,4 @@
-/* The service Auth. What changes something is a write like others; a password is hashed before, so that the log knows
- * none. */
+/* etcd's Auth service. A change is an ordinary write. Passwords are hashed first, so the log never contains one. */
 #include "common/base.h"
 #include "common/encoding/base64.h"
 #include "raftstore/etcd/messages.h"
@@ -32,7 +31,7 @@ void etcd_auth_disable(struct etcd_call *c, struct slice message)
     change(c, &(struct auth_change){.verb = AUTH_DISABLE});
 }
 
-/* Of messages whose first two fields are texts: a user and a role, in this order where there are both. */
+/* For messages whose first two fields are strings: a user and a role, in this order if both are present. */
 static void change_names(struct etcd_call *c, struct slice message, enum auth_verb verb)
 {
     struct etcd_fields fields;
@@ -51,7 +50,8 @@ void etcd_user_revoke(struct etcd_call *c, struct slice message) { change_names(
 void etcd_role_add(struct etcd_call *c, struct slice message) { change_names(c, message, AUTH_ROLE_ADD); }
 void etcd_role_delete(struct etcd_call *c, struct slice message) { change_names(c, message, AUTH_ROLE_DELETE); }
 
-/* etcd 3.5 refuses what could never hold a key. It is no matter of the state, which older members judge, too. */
+/* etcd 3.5 rejects a range that can never hold a key. The check is not in the state machine, which must behave as on
+ * older members. */
 static bool holds_some(const struct kv_span *span)
 {
     const bool open = span->end.size == 0 || slice_equal(span->end, SLICE("\0"));
@@ -90,10 +90,10 @@ void etcd_role_revoke(struct etcd_call *c, struct slice message)
         etcd_malformed(c);
 }
 
-/* --- changes with a password: a new user, or another one for him. Their messages differ in the last fields --- */
+/* --- a new user or a new password; the two messages differ only in their last fields --- */
 
 struct credentials {
-    struct slice name, password, ready; /* ready: the hash, in base64 as etcd has it */
+    struct slice name, password, ready; /* ready: an existing hash, in base64 as in etcd */
     bool no_password;
 };
 
@@ -146,12 +146,12 @@ void etcd_hashed(struct caller *caller, uint64_t id, struct slice hash)
     struct credentials of;
     (void)id;
     const bool good = read_credentials(c, buf_slice(&c->kept), &of);
-    ASSERT(good); /* as it was before */
+    ASSERT(good); /* it was parsed before */
     change_credentials(c, &of, hash);
     explicit_bzero(c->kept.data, c->kept.size);
 }
 
-/* --- questions --- */
+/* --- queries --- */
 
 void etcd_authenticate(struct etcd_call *c, struct slice message)
 {

@@ -1,3 +1,4 @@
+/* The field tables of the Auth service's messages; see auth_messages.h. */
 #include "common/base.h"
 
 #include "raftstore/etcd/auth_messages.h"

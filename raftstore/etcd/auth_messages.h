@@ -1,4 +1,4 @@
-/* Messages of the service Auth, for the rows in routes.c. All requests that change something get the same answer. */
+/* Messages of the Auth service, for the rows in routes.c. All requests that change something have the same response. */
 #ifndef RAFTSTORE_ETCD_AUTH_MESSAGES_H
 #define RAFTSTORE_ETCD_AUTH_MESSAGES_H
 

@@ -1,11 +1,12 @@
+/* Connections and calls of the etcd frontend; see front.h. */
 #include "common/base.h"
 #include "raftstore/api/store_limits.h"
 #include "raftstore/etcd/messages.h"
 #include "raftstore/etcd/methods.h"
 #include "raftstore/etcd/parts.h"
 
-#define MESSAGE_BYTES_MAX (KV_REQUEST_BYTES_MAX + 512 * 1024) /* as of our own frames */
-#define SILENT_MS 30000 /* then a client is asked whether it is there; silent for twice as long it is gone */
+#define MESSAGE_BYTES_MAX (KV_REQUEST_BYTES_MAX + 512 * 1024) /* as in the native protocol */
+#define SILENT_MS 30000 /* a client is pinged after this much silence, and dropped after twice as much */
 
 static struct etcd_call *of_caller(struct caller *c) { return container_of(c, struct etcd_call, caller); }
 static struct etcd_call *of_grpc(struct grpc_serving *g) { return container_of(g, struct etcd_call, grpc); }
@@ -14,9 +15,9 @@ static struct etcd_connection *of_serving(struct http2_serving *s)
     return container_of(s, struct etcd_connection, serving);
 }
 
-/* --- answers --- */
+/* --- responses --- */
 
-/* Clients of etcd know an error by its whole text, so what we say beyond etcd's is left out. */
+/* etcd's clients match the whole text of an error, so our additions to etcd's text are dropped. */
 void etcd_fail(struct etcd_call *c, int status, const char *message)
 {
     static const struct {
@@ -91,7 +92,7 @@ static void on_written(struct caller *caller, uint64_t id, const struct kv_heade
     struct store_result head;
     (void)id;
     bool good = result_decode(&u, &head);
-    ASSERT(good); /* it is our own state machine's */
+    ASSERT(good); /* our own state machine encoded it */
     at.revision = head.revision;
     if (head.status == ERR_OUTCOME_UNKNOWN) {
         identity_lost(&f->identity, &c->write);
@@ -140,7 +141,7 @@ static const struct caller_front front = {.error = on_error,
                                           .full = is_full,
                                           .refuse = on_refuse};
 
-static void too_late(struct timer *t)
+static void on_deadline(struct timer *t)
 {
     struct etcd_call *c = container_of(t, struct etcd_call, deadline);
     grpc_finish(&c->grpc, GRPC_DEADLINE_EXCEEDED, SLICE("context deadline exceeded"));
@@ -214,13 +215,13 @@ struct etcd_call *etcd_call_new(struct etcd_front *f, const struct net_peer *pee
     c->grpc.ops = &ops;
     c->grpc.message_max = MESSAGE_BYTES_MAX;
     list_init(&c->write.link);
-    timer_init(&c->deadline, too_late);
+    timer_init(&c->deadline, on_deadline);
     caller_begin(&c->caller, f->server, &front, peer);
     return c;
 }
 
-/* Each call is refused, not the connection: clients show a call's status to their user, and dial again in silence.
- * Probes are answered, as they are under /health. */
+/* Rejects each call rather than the connection, because clients show a call's status but reconnect silently. Health
+ * probes are served, as they are under /health. */
 static void on_called_plain(struct grpc_serving *g)
 {
     if (strcmp(g->method, "/grpc.health.v1.Health/Check") == 0) {
@@ -250,7 +251,7 @@ static void on_limit(struct http2_serving *s, enum http2_limit which)
     of_serving(s)->front->limits.http[HTTP_LIMIT_HTTP2 + which]++;
 }
 
-/* Whoever waits for room: the server looks through them all. */
+/* Any caller will do: the server checks all that wait for buffer space. */
 static void on_room(struct http2_serving *s) { caller_drained(&of_serving(s)->front->identity.caller); }
 
 static void on_over(struct http2_serving *s) { frames_guest_close(of_serving(s)->net); }
@@ -265,8 +266,8 @@ static void *guest_begin(void *arg, struct net_conn *net)
     return c;
 }
 
-/* Each method of HTTP/1.1 differs from "PRI * HTTP/2.0" within three bytes. */
-static void tell_apart(struct etcd_connection *c)
+/* Every HTTP/1.1 method differs from "PRI * HTTP/2.0" within three bytes. */
+static void detect_protocol(struct etcd_connection *c)
 {
     if (c->first.size < 3)
         return;
@@ -293,7 +294,7 @@ static void guest_read(void *guest, struct slice bytes)
     struct buf first = {0};
     if (c->state == CONNECTION_NEW) {
         buf_append_slice(&c->first, bytes);
-        tell_apart(c);
+        detect_protocol(c);
         if (c->state == CONNECTION_NEW)
             return;
         first = c->first;
@@ -316,7 +317,7 @@ static void guest_drained(void *guest)
         etcd_passthrough_drained(c->passthrough);
 }
 
-/* The HTTP server has its own bounds of time. */
+/* The HTTP server has its own timeouts. */
 static bool guest_tick(void *guest)
 {
     struct etcd_connection *c = guest;
@@ -353,7 +354,7 @@ static void guests_closed(void *arg)
 
 struct frames_guests etcd_front_guests(struct etcd_front *f)
 {
-    return (struct frames_guests){.first_bytes = "CDGHOPT", /* of methods, and of "PRI * HTTP/2.0" */
+    return (struct frames_guests){.first_bytes = "CDGHOPT", /* initials of the HTTP methods, and of "PRI * HTTP/2.0" */
                                   .begin = guest_begin,
                                   .read = guest_read,
                                   .drained = guest_drained,
@@ -375,7 +376,7 @@ struct etcd_front *etcd_front_new(struct env *env, bool tls, bool plain_clients,
     return f;
 }
 
-/* A listener on [::] sees clients of IPv4 under the last of these. */
+/* A listener on [::] sees IPv4 clients with the last of these prefixes. */
 bool etcd_front_admits(const struct etcd_front *f, const struct net_peer *peer)
 {
     const struct slice from = slice_str(peer->address);

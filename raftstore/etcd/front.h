@@ -1,6 +1,7 @@
-/* etcd's v3 API on the client port: gRPC over HTTP/2 and JSON over HTTP/1.1, for unmodified clients of etcd. A front of
- * store_api.h, beside frames.h: rights, bounds and texts are the server's. A call is a caller of its own, so that a
- * slow watch does not hold up its neighbours. */
+/* etcd's v3 API on the client port, for unmodified etcd clients: gRPC over HTTP/2 and JSON over HTTP/1.1.
+ * raftstore.c creates it. Like frames.h it is a frontend of store_api.h, so permissions, limits and error texts
+ * belong to the server. Each call is a separate caller, so that a slow watch does not block the others on its
+ * connection. */
 #ifndef RAFTSTORE_ETCD_FRONT_H
 #define RAFTSTORE_ETCD_FRONT_H
 
@@ -10,7 +11,7 @@
 #include "raftstore/etcd/limits.h"
 #include "raftstore/server/frames.h"
 
-#define ETCD_API_VERSION "3.5.16" /* whose behaviour this is */
+#define ETCD_API_VERSION "3.5.16" /* the etcd version that is imitated */
 #define ETCD_PLAIN_REFUSAL                                                                                             \
     "raftstore: clients without TLS are served on loopback only: start the member with --ca, --cert and --key, or "    \
     "with --plain-etcd-clients"
@@ -18,23 +19,23 @@
 struct etcd_front;
 struct server;
 
-/* An HTTP server within the process: `join` opens `c`, a connection to it whose requests are `peer`'s, and gives 0 or
- * why not. `join` NULL: HTTP/1.1 is not spoken. */
+/* An HTTP server in this process. `join` opens `c` as a connection to it on behalf of `peer`, and returns 0 or an
+ * error. If `join` is NULL, HTTP/1.1 is not served. */
 struct etcd_http {
     int (*join)(void *arg, const struct net_peer *peer, struct net_conn *c, struct err *reterr);
     void *arg;
 };
 
 struct etcd_front *etcd_front_new(struct env *env, bool tls, bool plain_clients, const struct etcd_http *http);
-/* Without `tls` and `plain_clients`, only who comes from loopback. The others are to hear ETCD_PLAIN_REFUSAL. */
+/* Without `tls` or `plain_clients`, only clients on loopback are admitted. Others should get ETCD_PLAIN_REFUSAL. */
 bool etcd_front_admits(const struct etcd_front *f, const struct net_peer *peer);
 struct etcd_limits *etcd_front_limits(struct etcd_front *f);
-/* For frames_options: connections that begin as HTTP/2 does are served here. */
+/* For frames_options: connections that begin like HTTP are served here. */
 struct frames_guests etcd_front_guests(struct etcd_front *f);
-/* The server whose connections these are; before the first of them. */
+/* Sets the server, before the first connection. */
 void etcd_front_serve(struct etcd_front *f, struct server *s);
-/* Answers what that server was asked under /v3/. */
+/* Handles a request under /v3/ that the HTTP server has received. */
 void etcd_front_json(struct etcd_front *f, struct http_exchange *x);
-void etcd_front_free(struct etcd_front *f); /* when the server's connections are closed */
+void etcd_front_free(struct etcd_front *f); /* after the server's connections are closed */
 
 #endif

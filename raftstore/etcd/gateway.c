@@ -1,7 +1,7 @@
-/* The services as JSON over HTTP, as etcd's gateway has them: what comes in is made the gRPC message that it stands for
- * and goes the way of all others.
+/* etcd's JSON gateway, called by the HTTP server. It converts each request to its gRPC message, which is then handled
+ * like any other call.
  *
- *   asked ──▶ under way ──(answered, cut, or the client left)──▶ over ──(the turn's end)──▶ freed */
+ *   received ──▶ in flight ──(responded, cut off, or client left)──▶ finished ──(end of loop iteration)──▶ freed */
 #include "common/base.h"
 #include "common/mem.h"
 #include "raftstore/etcd/methods.h"
@@ -9,14 +9,14 @@
 
 #include <stdio.h>
 
-#define ANSWER_BYTES_MAX (16 * 1024 * 1024) /* of a message: all of it is turned into JSON in one go */
+#define RESPONSE_BYTES_MAX (16 * 1024 * 1024) /* per message, which is converted to JSON in one piece */
 
 struct etcd_json {
     struct etcd_call *call;
-    struct http_exchange *x; /* NULL: over, or an errand */
+    struct http_exchange *x; /* NULL: finished, or a detached call */
     const struct etcd_route *route;
     struct net_peer peer; /* the connection may be gone before the call */
-    struct buf text;      /* the answer, of a call that has one */
+    struct buf text;      /* the response of a unary call */
     bool streams, began;
     struct deferred over;
     struct list link; /* in front->json */
@@ -36,7 +36,7 @@ static int http_status(enum grpc_status code)
     return code >= 0 && (size_t)code < ARRAY_LEN(statuses) ? statuses[code] : 500;
 }
 
-/* --- answers --- */
+/* --- responses --- */
 
 static void put_error(struct buf *out, enum grpc_status code, struct slice message)
 {
@@ -55,7 +55,7 @@ static void refuse(struct http_exchange *x, enum grpc_status code, const char *m
     buf_release(&out);
 }
 
-/* The exchange is the HTTP server's again. The call has callers up the stack, and is freed when they are done. */
+/* Returns the exchange to the HTTP server. The call is still in use up the stack, so it is freed later. */
 static void leave(struct etcd_json *j)
 {
     j->x = NULL;
@@ -92,16 +92,16 @@ static void on_message(struct grpc_serving *g, struct slice message)
     if (j->x == NULL)
         return;
     struct json_doc *d = json_doc_new();
-    struct json *answer = NULL;
+    struct json *response = NULL;
     struct err why;
-    const int status = protobuf_read(d, j->route->response, message, &answer, &why);
+    const int status = protobuf_read(d, j->route->response, message, &response, &why);
     if (status == 0) {
         buf_append_str(&j->text, j->streams ? "{\"result\":" : "");
-        json_print(answer, &j->text);
+        json_print(response, &j->text);
         buf_append_str(&j->text, j->streams ? "}\n" : "");
     }
     json_doc_free(d);
-    if (status != 0) /* a text that is none in JSON */
+    if (status != 0) /* a string that JSON cannot represent */
         grpc_finish(g, GRPC_INTERNAL, slice_str(why.message));
     else if (j->streams)
         write_line(j, 200);
@@ -164,7 +164,7 @@ static void client_took(struct http_exchange *x)
     caller_drained(&j->call->caller);
 }
 
-/* No body is an empty message, or none in a stream. */
+/* An empty body is an empty message, or no message in a stream. */
 static int read_request(const struct etcd_route *route, struct slice body, struct buf *out, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
@@ -179,7 +179,7 @@ static int read_request(const struct etcd_route *route, struct slice body, struc
 static struct etcd_json *begin(struct etcd_front *f, const struct net_peer *peer, const char *method)
 {
     static const struct grpc_carrier carrier = {
-        .message_max = ANSWER_BYTES_MAX, .message = on_message, .unsent = unsent, .finish = on_finish, .cut = on_cut};
+        .message_max = RESPONSE_BYTES_MAX, .message = on_message, .unsent = unsent, .finish = on_finish, .cut = on_cut};
     struct etcd_json *j = NEW(struct etcd_json);
     if (peer != NULL)
         j->peer = *peer;
@@ -200,7 +200,7 @@ static void ask(struct etcd_front *f, struct http_exchange *x, const struct etcd
     struct etcd_json *j = begin(f, r->peer, route->method);
     struct grpc_serving *g = &j->call->grpc;
     const struct etcd_method *method = etcd_method(route->method);
-    const bool is_said = r->body.size > 0;
+    const bool has_body = r->body.size > 0;
     j->x = x;
     j->route = route;
     x->data = j;
@@ -210,7 +210,7 @@ static void ask(struct etcd_front *f, struct http_exchange *x, const struct etcd
     g->wants_leader = slice_is(http_header_get(r->headers, r->header_count, "Grpc-Metadata-Hasleader"), "true");
     j->streams = method != NULL && method->half_closed != NULL;
     g->ops->called(g);
-    if (!g->over && (!j->streams || is_said))
+    if (!g->over && (!j->streams || has_body))
         g->ops->message(g, message);
     if (!g->over)
         g->ops->said_all(g);
@@ -243,7 +243,7 @@ void etcd_front_json(struct etcd_front *f, struct http_exchange *x)
 
 void etcd_json_end_all(struct etcd_front *f)
 {
-    while (!list_empty(&f->json)) { /* one may leave an errand behind */
+    while (!list_empty(&f->json)) { /* closing one may add a detached call */
         struct etcd_json *j = container_of(f->json.next, struct etcd_json, link);
         if (j->x != NULL)
             grpc_cut(&j->call->grpc);

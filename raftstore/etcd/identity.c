@@ -1,8 +1,9 @@
+/* The session under which this member writes for etcd's clients; see struct etcd_identity in parts.h. */
 #include "common/base.h"
 #include "raftstore/api/store_limits.h"
 #include "raftstore/etcd/parts.h"
 
-#define USED_MS (SESSION_EXPIRY_MS / 2) /* unused for longer, a session may be about to be forgotten */
+#define USED_MS (SESSION_EXPIRY_MS / 2) /* a session that was idle for longer may be about to expire */
 
 static struct etcd_call *of_write(struct etcd_write *w) { return container_of(w, struct etcd_call, write); }
 static struct etcd_identity *of_caller(struct caller *c) { return container_of(c, struct etcd_identity, caller); }
@@ -64,7 +65,7 @@ static void opened(struct caller *caller, uint64_t id, const struct kv_header *h
     (void)h;
     bool good = result_decode(&u, &head) && head.kind == RESULT_SESSION;
     struct slice client = unpack_bytes(&u);
-    ASSERT(good && !u.bad && client.size == STORE_ID_BYTES); /* it is our own state machine's */
+    ASSERT(good && !u.bad && client.size == STORE_ID_BYTES); /* our own state machine encoded it */
     memcpy(i->client, client.data, STORE_ID_BYTES);
     i->state = IDENTITY_OPEN;
     i->next = 1;

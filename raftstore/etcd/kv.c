@@ -1,4 +1,4 @@
-/* The service KV. */
+/* etcd's KV service. methods.c lists its functions. */
 #include "common/base.h"
 #include "raftstore/api/store_limits.h"
 #include "raftstore/etcd/messages.h"
@@ -19,8 +19,8 @@ void etcd_kv_range(struct etcd_call *c, struct slice message)
         serve_range(&c->caller, 0, &range);
 }
 
-/* A message begins with its length, and the numbers at its end are not known before: they take as much room as they
- * may. */
+/* A message begins with its length, but the numbers at its end are not known yet. So they are padded to their
+ * maximum size. */
 #define END_BYTES (2 + 11)
 
 void etcd_range_measure(struct caller *caller, uint64_t id, const struct kv_header *h, const struct kv *kvs, size_t n)
@@ -84,7 +84,7 @@ void etcd_range_end(struct caller *caller, uint64_t id, const struct kv_header *
 
 /* --- writes --- */
 
-/* Each is a transaction; one of a single operation is answered like that operation. */
+/* Every write is a transaction. A single put or deletion gets the response of that operation. */
 static void write_op(struct etcd_call *c, const struct kv_op *op)
 {
     const struct kv_txn txn = {.success = op, .success_count = 1};
@@ -131,7 +131,7 @@ static struct kv_txn_result read_result(struct etcd_front *f, struct unpack *u)
 {
     struct kv_txn_result result;
     bool good = txn_result_decode(u, &f->arena, &result);
-    ASSERT(good); /* it is our own state machine's */
+    ASSERT(good); /* our own state machine encoded it */
     return result;
 }
 

@@ -1,10 +1,10 @@
-/* The service Lease. */
+/* etcd's Lease service. methods.c lists its functions. */
 #include "common/base.h"
 #include "raftstore/api/store_limits.h"
 #include "raftstore/etcd/messages.h"
 #include "raftstore/etcd/methods.h"
 
-#define TTL_LEAST_S 2 /* as etcd has it with its own election timeout; who asks for less gets that */
+#define TTL_LEAST_S 2 /* etcd's minimum with its default election timeout; shorter TTLs are raised to it */
 
 static struct etcd_call *of_caller(struct caller *c) { return container_of(c, struct etcd_call, caller); }
 
@@ -29,14 +29,14 @@ struct seen_lease {
     int64_t id, granted_s;
 };
 
-/* One of a RESULT_LEASES, without keys. */
+/* Decodes one lease of a RESULT_LEASES without keys. */
 static struct seen_lease next_lease(struct unpack *u)
 {
     struct seen_lease l = {.id = unpack_int(u)};
     l.granted_s = unpack_int(u);
-    (void)unpack_uint(u); /* what is left of it */
+    (void)unpack_uint(u); /* the remaining time */
     uint64_t keys = unpack_uint(u);
-    ASSERT(!u->bad && keys == 0); /* it is our own state machine's */
+    ASSERT(!u->bad && keys == 0); /* our own state machine encoded it */
     return l;
 }
 
@@ -57,7 +57,7 @@ void etcd_lease_revoke(struct etcd_call *c, struct slice message)
     etcd_write_number(c, message, COMMAND_LEASE_REVOKE);
 }
 
-/* --- a stream of renewals: all that came while the last write was under way are the next one --- */
+/* --- a stream of renewals: those that arrive during a write are batched into the next one --- */
 
 static void renew(struct etcd_call *c)
 {
@@ -91,7 +91,7 @@ void etcd_lease_keepalive(struct etcd_call *c, struct slice message)
     }
 }
 
-/* The result has those that are there, in the order of the request; for one that is gone the answer is a time of 0. */
+/* The result lists the leases that exist, in the order of the request. A missing one gets a TTL of 0. */
 void etcd_lease_renewed(struct etcd_call *c, const struct kv_header *h, struct unpack *u)
 {
     uint64_t left = unpack_uint(u);
@@ -124,7 +124,7 @@ void etcd_lease_half_closed(struct etcd_call *c)
     renew(c);
 }
 
-/* --- what is known of them --- */
+/* --- queries --- */
 
 void etcd_lease_time_to_live(struct etcd_call *c, struct slice message)
 {
@@ -135,7 +135,8 @@ void etcd_lease_time_to_live(struct etcd_call *c, struct slice message)
     }
     c->asked = (int64_t)fields.number[1];
     c->asks_one = true;
-    serve_lease(&c->caller, 0, c->asked == 0 ? -1 : c->asked, fields.number[2] != 0); /* 0 is none, and would be all */
+    serve_lease(&c->caller, 0, c->asked == 0 ? -1 : c->asked,
+                fields.number[2] != 0); /* no lease has ID 0, which would select all */
 }
 
 void etcd_lease_list(struct etcd_call *c, struct slice message)

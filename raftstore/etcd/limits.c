@@ -1,3 +1,4 @@
+/* Counts and exports the etcd frontend's limit hits; see limits.h. */
 #include "common/base.h"
 #include "raftstore/etcd/limits.h"
 
@@ -14,7 +15,7 @@ void etcd_limits_print(const struct etcd_limits *l, struct buf *out)
                                                       [ETCD_LIMIT_BROKEN_MESSAGE] = "broken_message",
                                                       [ETCD_LIMIT_SLOW_WATCH] = "slow_watch",
                                                       [ETCD_LIMIT_PLAIN_CLIENT] = "plain_client"};
-    /* As the apiserver names them. There are no tunnels. */
+    /* The names are the apiserver's. There are no tunnels. */
     static const char *const http1[HTTP_LIMIT_HTTP2] = {
         [HTTP_LIMIT_BODY_BYTES] = "body_bytes",  [HTTP_LIMIT_HEADER_BYTES] = "header_bytes",
         [HTTP_LIMIT_HEADERS] = "headers",        [HTTP_LIMIT_CONNECTIONS] = "connections",

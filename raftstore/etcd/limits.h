@@ -1,4 +1,4 @@
-/* How often clients of etcd have met each bound of their front: raftstore_limit_hits_total{limit="…"}. */
+/* Counts how often etcd's clients have hit each limit of their frontend: raftstore_limit_hits_total{limit="…"}. */
 #ifndef RAFTSTORE_ETCD_LIMITS_H
 #define RAFTSTORE_ETCD_LIMITS_H
 
@@ -8,7 +8,7 @@
 
 enum etcd_limit {
     ETCD_LIMIT_MESSAGE_BYTES,  /* ResourceExhausted */
-    ETCD_LIMIT_BROKEN_MESSAGE, /* Internal; Unimplemented for one that is compressed */
+    ETCD_LIMIT_BROKEN_MESSAGE, /* Internal, or Unimplemented for a compressed message */
     ETCD_LIMIT_SLOW_WATCH,     /* CONNECTION_PENDING_BYTES_MAX: cut */
     ETCD_LIMIT_PLAIN_CLIENT,   /* without TLS and not from loopback: PermissionDenied */
     ETCD_LIMIT_COUNT
@@ -16,7 +16,7 @@ enum etcd_limit {
 
 struct etcd_limits {
     uint64_t own[ETCD_LIMIT_COUNT];
-    uint64_t http[HTTP_LIMIT_COUNT]; /* of HTTP/1.1, which JSON comes over, and of HTTP/2 */
+    uint64_t http[HTTP_LIMIT_COUNT]; /* of HTTP/1.1, which carries JSON, and of HTTP/2 */
 };
 
 void etcd_limits_print(const struct etcd_limits *l, struct buf *out);

@@ -1,10 +1,11 @@
-/* The services Lock and Election, as etcd has them and its clients' libraries do: who wants a name puts a key below it,
- * named after his lease, and the oldest key there has it. Each waits for the one before him only.
+/* etcd's Lock and Election services, with the algorithm of etcd's client libraries. methods.c lists their functions.
+ * A contender puts a key under the name, derived from its lease, and the oldest key holds the name. Each contender
+ * watches only its predecessor. One that disconnects while it waits has its key deleted.
  *
- *   (granting ─▶) joining ─▶ (proclaiming ─▶) waiting ─▶ checking ─▶ held     Lock, Campaign; who leaves while he waits
- *                                               ▲  │                          takes his key with him
- *                                               └──┘ the one before has gone
- *   following                                                                 Leader, Observe: who has it */
+ *   Lock, Campaign:   (granting ─▶) joining ─▶ (proclaiming ─▶) waiting ─▶ checking ─▶ held
+ *                                                                 ▲  │
+ *                                                                 └──┘ the predecessor is gone
+ *   Leader, Observe:  following */
 #include "common/base.h"
 #include "common/mem.h"
 #include "raftstore/api/store_limits.h"
@@ -13,10 +14,10 @@
 
 #include <inttypes.h>
 
-#define OWN_LEASE_S 60 /* of who comes without one; nobody renews it */
+#define OWN_LEASE_S 60 /* for a client without a lease; it is never renewed */
 
 struct etcd_place {
-    struct caller caller; /* of reads and watches; writes are the call's */
+    struct caller caller; /* for reads and watches; writes use the call's */
     struct etcd_call *call;
     enum {
         PLACE_GRANTING,
@@ -32,8 +33,8 @@ struct etcd_place {
     struct kv_header joined;
     bool is_lock, waited;
 
-    struct buf found_key, found; /* by the last look; as field 2 of a message */
-    int64_t found_revision, told_revision;
+    struct buf found_key, found; /* from the last read; `found` is encoded as field 2 of a message */
+    int64_t found_revision, sent_revision;
     uint64_t watch; /* 0: none */
     struct deferred look;
 };
@@ -42,7 +43,7 @@ static struct etcd_place *of_caller(struct caller *c) { return container_of(c, s
 
 static void look_soon(struct etcd_place *p) { loop_defer(&etcd_of(p->call)->env->loop, &p->look); }
 
-/* --- looking --- */
+/* --- reads --- */
 
 static void look(struct deferred *d)
 {
@@ -72,7 +73,7 @@ static void watch(struct etcd_place *p, const struct kv_span *span, int64_t revi
                 &(struct watch_request){.id = id, .span = *span, .start_revision = revision, .filters = filters});
 }
 
-static void answer_held(struct etcd_place *p, const struct kv_header *h)
+static void respond_held(struct etcd_place *p, const struct kv_header *h)
 {
     struct etcd_call *c = p->call;
     size_t mark;
@@ -91,11 +92,11 @@ static void answer_held(struct etcd_place *p, const struct kv_header *h)
     etcd_response_end(c, mark);
 }
 
-static void tell_leader(struct etcd_place *p, const struct kv_header *h)
+static void send_leader(struct etcd_place *p, const struct kv_header *h)
 {
     size_t mark;
     buf_append_slice(etcd_response_begin(p->call, h, &mark), buf_slice(&p->found));
-    p->told_revision = p->found_revision;
+    p->sent_revision = p->found_revision;
     etcd_response_end(p->call, mark);
 }
 
@@ -107,13 +108,13 @@ static void follow(struct etcd_place *p, const struct kv_header *h)
         etcd_fail(p->call, ERR_NOT_FOUND, "election: no leader");
         return;
     }
-    if (is_there && p->found_revision != p->told_revision)
-        tell_leader(p, h);
+    if (is_there && p->found_revision != p->sent_revision)
+        send_leader(p, h);
     if (streams)
         watch(p, is_there ? &one : &all, h->revision + 1, is_there ? 0 : WATCH_NO_DELETE);
 }
 
-/* A long value comes as a part, and nothing behind it. */
+/* A large value arrives as a part, followed by an empty result. */
 static void on_part(struct caller *caller, uint64_t id, const struct kv *kvs, size_t n)
 {
     struct etcd_place *p = of_caller(caller);
@@ -135,13 +136,13 @@ static void on_range(struct caller *caller, uint64_t id, const struct kv_header 
     } else if (p->state == PLACE_WAITING && found) {
         p->waited = true;
         watch(p, &(struct kv_span){.key = buf_slice(&p->found_key)}, h->revision + 1, WATCH_NO_PUT);
-    } else if (p->state == PLACE_WAITING && p->waited) { /* meanwhile the lease may have ended */
+    } else if (p->state == PLACE_WAITING && p->waited) { /* the lease may have expired meanwhile */
         p->state = PLACE_CHECKING;
         look_soon(p);
     } else if (p->state == PLACE_CHECKING && !found) {
         etcd_fail(p->call, ERR_NOT_FOUND, p->is_lock ? "mutex: session is expired" : "election: session expired");
     } else {
-        answer_held(p, p->is_lock && p->waited ? h : &p->joined);
+        respond_held(p, p->is_lock && p->waited ? h : &p->joined);
     }
 }
 
@@ -158,7 +159,7 @@ static void on_events(struct caller *caller, uint64_t id, int64_t revision, bool
     (void)revision;
     (void)last;
     (void)n;
-    (void)events; /* what is so now counts */
+    (void)events; /* only the current state matters */
     look_soon(of_caller(caller));
 }
 
@@ -177,7 +178,7 @@ static void on_closed(struct caller *caller, uint64_t id, int status, int64_t co
     (void)compact_revision;
     if (status == ERR_COMPACTED)
         look_soon(p);
-    else if (status != ERR_CANCELED) /* that was us */
+    else if (status != ERR_CANCELED) /* we canceled it ourselves */
         etcd_fail(p->call, status, message);
 }
 
@@ -191,7 +192,7 @@ static void on_refuse(struct caller *caller, int status, const char *message)
     etcd_fail(of_caller(caller)->call, status, message);
 }
 
-/* --- places --- */
+/* --- contenders --- */
 
 static struct etcd_place *place_new(struct etcd_call *c, struct slice name)
 {
@@ -218,7 +219,7 @@ static struct etcd_place *place_new(struct etcd_call *c, struct slice name)
     return p;
 }
 
-/* The key goes only if it is still this one. */
+/* Deletes the key only if it has not been re-created. */
 static void put_removal(struct buf *out, struct slice key, int64_t created)
 {
     const size_t compare = proto_begin(out, 1);
@@ -257,7 +258,7 @@ void etcd_place_free(struct etcd_call *c)
 
 /* --- writes --- */
 
-/* `then` if the key is the one that was created at that revision; 0: if there is none. */
+/* Runs `then` if the key was created at that revision, or if it does not exist and `created` is 0. */
 static void write_if(struct etcd_call *c, struct slice key, int64_t created, const struct kv_op *then,
                      const struct kv_op *otherwise)
 {
@@ -307,7 +308,7 @@ static void begin(struct etcd_call *c, struct slice message, bool is_lock)
 void etcd_lock(struct etcd_call *c, struct slice message) { begin(c, message, true); }
 void etcd_campaign(struct etcd_call *c, struct slice message) { begin(c, message, false); }
 
-/* Who asks again under the same lease has his place already; in an election he may have another value now. */
+/* A client that retries with the same lease keeps its place. In an election, it may have a new value. */
 static void joined(struct etcd_place *p, const struct kv_header *h, const struct kv_txn_result *result)
 {
     const struct kv *old = result->succeeded ? NULL : &result->results[0].range.kvs[0];
@@ -327,7 +328,7 @@ void etcd_place_written(struct etcd_call *c, const struct kv_header *h, struct u
         return;
     }
     bool good = txn_result_decode(u, &f->arena, &result);
-    ASSERT(good); /* it is our own state machine's */
+    ASSERT(good); /* our own state machine encoded it */
     const bool has_gone = p->state == PLACE_PROCLAIMING && !result.succeeded;
     if (p->state == PLACE_JOINING)
         joined(p, h, &result);
@@ -344,7 +345,10 @@ void etcd_place_written(struct etcd_call *c, const struct kv_header *h, struct u
     }
 }
 
-void etcd_unlock(struct etcd_call *c, struct slice message) { etcd_kv_delete(c, message); /* reads the same */ }
+void etcd_unlock(struct etcd_call *c, struct slice message)
+{
+    etcd_kv_delete(c, message); /* the messages have the same layout */
+}
 
 /* --- elections --- */
 
@@ -353,14 +357,14 @@ void etcd_leader(struct etcd_call *c, struct slice message)
     struct etcd_fields fields;
     if (!etcd_read_fields(message, &fields)) {
         etcd_malformed(c);
-    } else if (c->place == NULL) { /* one election a call */
+    } else if (c->place == NULL) { /* one election per call */
         struct etcd_place *p = place_new(c, fields.text[1]);
         p->state = PLACE_FOLLOWING;
         look_soon(p);
     }
 }
 
-/* A message whose first field says who leads. */
+/* Decodes a message whose first field identifies the leader. */
 static bool read_leader(struct etcd_call *c, struct slice message, struct etcd_fields *ret, struct slice *ret_value)
 {
     struct etcd_fields fields;
@@ -383,7 +387,7 @@ void etcd_proclaim(struct etcd_call *c, struct slice message)
     const struct kv_put put = {.key = leader.text[2],
                                .value = value,
                                .lease = (int64_t)leader.number[4],
-                               .ignore_lease = leader.number[4] == 0}; /* it stays with the one it has */
+                               .ignore_lease = leader.number[4] == 0}; /* the key keeps its current lease */
     write_if(c, put.key, (int64_t)leader.number[3], &(struct kv_op){.kind = KV_OP_PUT, .put = put}, NULL);
 }
 

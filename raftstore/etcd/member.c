@@ -1,4 +1,4 @@
-/* The services Cluster, Maintenance and Health. */
+/* etcd's Cluster, Maintenance and Health services. methods.c lists their functions. */
 #include "common/base.h"
 #include "raftstore/etcd/messages.h"
 #include "raftstore/etcd/methods.h"
@@ -8,7 +8,7 @@ static struct etcd_call *of_caller(struct caller *c) { return container_of(c, st
 
 /* --- members --- */
 
-/* "https://10.0.0.1:2380" is the address that we know members by. */
+/* Strips the scheme from "https://10.0.0.1:2380", because members are known by HOST:PORT. */
 static struct slice address_of(struct slice url)
 {
     static const char *const schemes[] = {"https://", "http://"};
@@ -138,7 +138,7 @@ void etcd_hash(struct caller *caller, uint64_t id, const struct kv_header *h, co
     etcd_response_end(c, mark);
 }
 
-/* Nothing has to be cleared here: with room there are writes. */
+/* Alarms never need clearing: writes resume as soon as there is free space. */
 void etcd_alarm(struct etcd_call *c, struct slice message)
 {
     struct kv_header h = caller_header(&c->caller);
@@ -159,7 +159,7 @@ void etcd_alarm(struct etcd_call *c, struct slice message)
     etcd_response_end(c, mark);
 }
 
-/* --- what has nothing to do here, and answers so --- */
+/* --- methods without effect, and health --- */
 
 void etcd_done(struct etcd_call *c, struct slice message)
 {
@@ -178,7 +178,7 @@ void etcd_healthy(struct etcd_call *c, struct slice message)
     struct proto_field f;
     size_t mark;
     while (proto_next(&r, &f))
-        if (f.number == 1 && f.bytes.size > 0) { /* a service by name; the server has none */
+        if (f.number == 1 && f.bytes.size > 0) { /* a named service; the server has none */
             etcd_fail(c, ERR_NOT_FOUND, "unknown service");
             return;
         }

@@ -1,3 +1,4 @@
+/* Decodes and encodes etcd's messages; see messages.h. */
 #include "common/base.h"
 #include "raftstore/etcd/messages.h"
 
@@ -155,7 +156,7 @@ bool etcd_read_fields(struct slice message, struct etcd_fields *ret)
     return !r.bad;
 }
 
-/* --- answers --- */
+/* --- responses --- */
 
 void etcd_put_header(struct buf *out, const struct kv_header *h)
 {
@@ -182,7 +183,7 @@ size_t etcd_kv_size(const struct kv *kv)
     return 1 + proto_varint_size(size) + size;
 }
 
-/* Values are long, so their length is counted before instead of moving them. */
+/* Values are large, so the length is computed first instead of moving them afterwards. */
 void etcd_put_kv(struct buf *out, unsigned number, const struct kv *kv)
 {
     const size_t size = content_size(kv);
@@ -231,11 +232,11 @@ void etcd_put_op_result(struct buf *out, const struct kv_op_result *r)
         for (size_t i = 0; i < r->delete.prev_count; i++)
             etcd_put_kv(out, 3, &r->delete.prevs[i]);
         break;
-    case KV_OP_TXN: break; /* not by itself */
+    case KV_OP_TXN: break; /* never occurs alone */
     }
 }
 
-/* Within a transaction etcd tells the revision and nothing else, and of a transaction in it not even that. */
+/* Within a transaction, etcd's headers have only the revision, and those of a nested transaction are empty. */
 static void put_txn_result(struct buf *out, const struct kv_txn_result *r, const struct kv_header *h, int64_t revision)
 {
     const struct kv_header inner = {.revision = revision}, none = {0};

@@ -1,7 +1,8 @@
+/* The table of gRPC methods; see methods.h. */
 #include "common/base.h"
 #include "raftstore/etcd/methods.h"
 
-/* What is asked most stands first. */
+/* The most frequent methods come first. */
 static const struct etcd_method methods[] = {
     {"/etcdserverpb.KV/Range", etcd_kv_range, NULL, NULL, false},
     {"/etcdserverpb.KV/Txn", etcd_kv_txn, etcd_kv_txn_written, NULL, false},

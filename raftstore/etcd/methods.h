@@ -1,4 +1,5 @@
-/* The methods that are served, and what the server answers to them: but for watches, which are in watch.c. */
+/* The gRPC methods that are served, and the callbacks that encode the server's results. front.c calls them. Those of
+ * watches are in parts.h. */
 #ifndef RAFTSTORE_ETCD_METHODS_H
 #define RAFTSTORE_ETCD_METHODS_H
 

@@ -1,4 +1,4 @@
-/* What the files of this room share. */
+/* The structs and functions that the files of the etcd frontend share. */
 #ifndef RAFTSTORE_ETCD_PARTS_H
 #define RAFTSTORE_ETCD_PARTS_H
 
@@ -11,11 +11,11 @@
 
 struct etcd_call;
 
-/* The identity under which this member's writes for its clients happen once: a session of the replicated state. A
- * client of etcd has none of its own, so a write whose answer is lost is not repeated; the client hears that it may
- * have happened.
+/* The session of the replicated state under which this member's writes for etcd's clients are executed exactly once. An
+ * etcd client has no session of its own, so a write whose result is lost is not retried. The client gets an error that
+ * leaves the outcome unknown.
  *
- *   none ──(a write)──▶ opening ──▶ open ──(the session is not known any more, or was unused for long)──▶ none */
+ *   none ──(a write)──▶ opening ──▶ open ──(the session has expired, or was idle for too long)──▶ none */
 struct etcd_identity {
     struct caller caller;
     enum { IDENTITY_NONE, IDENTITY_OPENING, IDENTITY_OPEN } state;
@@ -27,7 +27,7 @@ struct etcd_identity {
 
 struct etcd_write {
     struct list link;
-    uint64_t sequence, generation; /* sequence 0: it waits */
+    uint64_t sequence, generation; /* sequence 0: it is waiting */
     enum store_command_kind kind;
     struct buf body; /* while it waits */
 };
@@ -41,11 +41,11 @@ struct etcd_front {
     struct etcd_limits limits;
     struct etcd_identity identity;
     struct list json; /* calls in JSON, gateway.c */
-    struct buf body;  /* of the write at hand */
+    struct buf body;  /* of the current write */
     struct arena arena;
 };
 
-/* What speaks gRPC begins with "PRI"; all else is HTTP/1.1, and passed on. */
+/* A gRPC connection begins with "PRI". Any other is HTTP/1.1, and is passed through to the HTTP server. */
 struct etcd_connection {
     struct http2_serving serving;
     struct etcd_front *front;
@@ -53,17 +53,17 @@ struct etcd_connection {
     uint64_t began_ms;
     bool admitted; /* etcd_front_admits */
     enum { CONNECTION_NEW, CONNECTION_HTTP2, CONNECTION_PASSTHROUGH } state;
-    struct buf first; /* of a new one: less than tells what it speaks */
+    struct buf first; /* its first bytes, until they identify the protocol */
     struct etcd_passthrough *passthrough;
 };
 
 struct etcd_method {
     const char *path;
     void (*message)(struct etcd_call *c, struct slice message);
-    /* What a write has resulted in; `u` stands at its body. NULL where nothing is written. */
+    /* Handles a write's result; `u` is positioned at its body. NULL for methods that do not write. */
     void (*written)(struct etcd_call *c, const struct kv_header *h, struct unpack *u);
-    void (*half_closed)(struct etcd_call *c); /* of streams; NULL: the answer ends the call */
-    bool no_codes; /* etcd answers it through a client of its own, whose errors have no code any more */
+    void (*half_closed)(struct etcd_call *c); /* for streams; NULL: the response completes the call */
+    bool no_codes; /* etcd serves it through an internal client, which loses the errors' codes */
 };
 
 struct etcd_call {
@@ -73,10 +73,10 @@ struct etcd_call {
     const struct etcd_method *method;
     struct etcd_write write;
     struct timer deadline;
-    int64_t asked;           /* a lease, a member or a revision that the answer is about */
-    bool asks_one, received; /* one lease; a message */
+    int64_t asked;           /* the lease, member or revision that the response is about */
+    bool asks_one, received; /* the request is for one lease; a message has arrived */
 
-    size_t range_bytes; /* kv.c: of an answer in parts, its key-values */
+    size_t range_bytes; /* kv.c: size of the key-values of a response in parts */
     struct kv_header range_header;
     bool range_begun;
     struct buf renewals; /* lease.c: ids, of which the first `renewing` are being written */
@@ -85,32 +85,32 @@ struct etcd_call {
     struct buf kept;              /* auth.c: a message whose password is being hashed */
     struct etcd_watches *watches; /* watch.c */
     struct etcd_place *place;     /* lock.c */
-    struct etcd_json *json;       /* gateway.c; NULL: it speaks gRPC */
+    struct etcd_json *json;       /* gateway.c; NULL for gRPC */
 };
 
 /* front.c */
 struct etcd_call *etcd_call_new(struct etcd_front *f,
-                                const struct net_peer *peer); /* freed by the `gone` of its grpc */
+                                const struct net_peer *peer); /* freed by its grpc's `gone` callback */
 static inline struct etcd_front *etcd_of(const struct etcd_call *c) { return c->front; }
-void etcd_fail(struct etcd_call *c, int status, const char *message); /* ends the call */
+void etcd_fail(struct etcd_call *c, int status, const char *message); /* completes the call */
 void etcd_malformed(struct etcd_call *c);
-/* A write whose command is the first field of its message, a number. */
+/* Submits a write whose command body is the number in the message's first field. */
 void etcd_write_number(struct etcd_call *c, struct slice message, enum store_command_kind kind);
-/* An answer with one message: what is put into the buffer between the two, after the header. */
+/* Send one response message: the header, and the fields that are appended to the buffer between the two calls. */
 struct buf *etcd_response_begin(struct etcd_call *c, const struct kv_header *h, size_t *ret_mark);
 void etcd_response_end(struct etcd_call *c, size_t mark);
 
 /* identity.c */
 void identity_begin(struct etcd_identity *i, struct etcd_front *f);
 void identity_end(struct etcd_identity *i);
-/* Carries out what stands in front->body; `written` of the method hears of it, or the call fails. */
+/* Submits the command in front->body. Then the method's `written` is called, or the call fails. */
 void etcd_write(struct etcd_call *c, enum store_command_kind kind);
-/* The write has an answer, or nobody waits for it any more. False: its session is not known, and it may have happened
- * or not. */
+/* identity_settle: the write has a result, or its client has left. identity_lost: its session is unknown, so it may
+ * or may not have happened. */
 void identity_settle(struct etcd_identity *i, struct etcd_write *w);
 void identity_lost(struct etcd_identity *i, const struct etcd_write *w);
 
-/* passthrough.c: a connection whose bytes go to an HTTP server. NULL: there is none. */
+/* passthrough.c: a connection whose bytes go to the HTTP server. NULL: there is no HTTP server. */
 struct etcd_passthrough *etcd_passthrough_begin(struct etcd_front *f, struct net_conn *client);
 void etcd_passthrough_read(struct etcd_passthrough *p, struct slice bytes);
 void etcd_passthrough_drained(struct etcd_passthrough *p);
@@ -118,7 +118,7 @@ void etcd_passthrough_end(struct etcd_passthrough *p); /* the client's connectio
 
 /* gateway.c */
 void etcd_json_end_all(struct etcd_front *f);
-/* A call on the member's own behalf, whose answer nobody waits for. */
+/* Starts a call on the member's own behalf, and discards its response. */
 void etcd_call_detached(struct etcd_front *f, const char *method, struct slice message);
 
 void etcd_place_free(struct etcd_call *c); /* lock.c */

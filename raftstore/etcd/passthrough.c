@@ -1,5 +1,5 @@
-/* Bytes of a connection that is not ours to understand, both ways between its client and the HTTP server. Who reads
- * more slowly than the other side speaks holds it up. */
+/* Copies the bytes of an HTTP/1.1 connection between its client and the HTTP server, for front.c. A slow reader
+ * pauses the other side. */
 #include "common/base.h"
 #include "common/mem.h"
 #include "raftstore/etcd/parts.h"
@@ -36,7 +36,7 @@ static void on_drain(struct net_conn *c) { apply_backpressure(c->data); }
 static void on_close(struct net_conn *c, const struct err *why)
 {
     struct etcd_passthrough *p = c->data;
-    (void)why; /* it has said all */
+    (void)why; /* the server has sent everything */
     p->server_closed = true;
     if (p->client != NULL)
         frames_guest_close(p->client);

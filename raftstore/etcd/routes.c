@@ -1,4 +1,4 @@
-/* What is asked in JSON: paths, the methods behind them and their messages. Names, numbers and types are etcd's. */
+/* The JSON gateway's paths, methods and messages. Names, numbers and types are etcd's. */
 #include "common/base.h"
 #include "raftstore/etcd/auth_messages.h"
 #include "raftstore/etcd/routes.h"

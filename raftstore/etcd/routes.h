@@ -1,4 +1,4 @@
-/* etcd's v3 API as its JSON gateway has it: which method stands behind a path, and how its messages read. */
+/* The routes of etcd's JSON gateway, for gateway.c: the gRPC method of each path, and the fields of its messages. */
 #ifndef RAFTSTORE_ETCD_ROUTES_H
 #define RAFTSTORE_ETCD_ROUTES_H
 

@@ -1,9 +1,9 @@
-/* Maintenance/Snapshot: a file that etcd restores, in as many messages as it takes. */
+/* Maintenance/Snapshot: streams a file that etcd can restore. methods.c lists its functions. */
 #include "common/base.h"
 #include "raftstore/etcd/messages.h"
 #include "raftstore/etcd/methods.h"
 
-/* It says nothing. */
+/* The request has no fields. */
 void etcd_snapshot_message(struct etcd_call *c, struct slice message)
 {
     (void)c;

@@ -1,22 +1,23 @@
-/* The service Watch: one stream with any number of watches, whose ids are the server's, too. */
+/* etcd's Watch service: one stream has any number of watches, and the server uses the same IDs. front.c and
+ * methods.c call it. */
 #include "common/base.h"
 #include "raftstore/api/store_limits.h"
 #include "raftstore/etcd/messages.h"
 #include "raftstore/etcd/methods.h"
 
-#define PROGRESS_MS 5000 /* for who asks to hear of revisions that bring it nothing */
+#define PROGRESS_MS 5000 /* interval of progress notifications, if requested */
 #define OF_THE_STREAM ((uint64_t)-1)
 
 struct etcd_watch {
     uint64_t id;
-    bool fragment;     /* events of one revision may come in several answers */
-    bool notify, told; /* told: that it is there */
-    unsigned asked;    /* progress that the whole stream waits for */
-    struct buf held;   /* events of a revision of which more follow */
+    bool fragment;          /* the events of one revision may be split over several responses */
+    bool notify, confirmed; /* confirmed: its creation has been confirmed */
+    unsigned asked;         /* progress requests that the stream is waiting for */
+    struct buf held;        /* events of a revision that is not complete yet */
 };
 
-/* A request for progress is answered when each watch has heard of its own, those too that begin meanwhile: clients take
- * the answer for all that they have. */
+/* The response to a progress request waits for the progress of every watch, including those created meanwhile,
+ * because clients apply it to all their watches. */
 struct etcd_watches {
     struct map by_id;
     uint64_t next_id;
@@ -32,7 +33,7 @@ static struct etcd_watch *find(const struct etcd_call *c, uint64_t id)
     return map_get(&c->watches->by_id, key_of(&id));
 }
 
-/* --- answers --- */
+/* --- responses --- */
 
 static struct buf *begin(struct etcd_call *c, uint64_t id, int64_t revision, size_t *ret_mark)
 {
@@ -44,7 +45,7 @@ static struct buf *begin(struct etcd_call *c, uint64_t id, int64_t revision, siz
     return out;
 }
 
-/* A client that does not read is cut off: it comes back and goes on from the last revision that it has seen. */
+/* A client that does not read is disconnected. It reconnects and resumes from the last revision that it has seen. */
 static void end(struct etcd_call *c, size_t mark)
 {
     etcd_response_end(c, mark);
@@ -57,13 +58,13 @@ static void end(struct etcd_call *c, size_t mark)
     grpc_cut(&c->grpc);
 }
 
-/* First of all, when nothing speaks against it. */
-static void tell(struct etcd_call *c, struct etcd_watch *w)
+/* Confirms the watch's creation, once, before any other response for it. */
+static void confirm(struct etcd_call *c, struct etcd_watch *w)
 {
     size_t mark;
-    if (w->told)
+    if (w->confirmed)
         return;
-    w->told = true;
+    w->confirmed = true;
     proto_put_uint(begin(c, w->id, 0, &mark), 3, true);
     end(c, mark);
 }
@@ -77,13 +78,13 @@ static void send_events(struct etcd_call *c, struct etcd_watch *w, int64_t revis
     end(c, mark);
 }
 
-/* Who resumes does so behind the last revision that it saw an event of, so all of one stand in one answer. */
+/* A client resumes after the last revision of which it saw an event, so all events of a revision go in one response. */
 void etcd_watch_events(struct caller *caller, uint64_t id, int64_t revision, bool last, size_t n, struct slice events)
 {
     struct etcd_call *c = of_caller(caller);
     struct etcd_watch *w = find(c, id);
     (void)n;
-    tell(c, w);
+    confirm(c, w);
     if (w->fragment || (last && w->held.size == 0)) {
         send_events(c, w, revision, !last, events);
         return;
@@ -102,12 +103,12 @@ static void send_progress(struct etcd_call *c, uint64_t id, int64_t revision)
     end(c, mark);
 }
 
-static void received(struct etcd_call *c, struct etcd_watch *w, int64_t revision)
+static void progress_received(struct etcd_call *c, struct etcd_watch *w, int64_t revision)
 {
     struct etcd_watches *all = c->watches;
     w->asked--;
     all->least = MIN(all->least, revision);
-    if (--all->awaited == 0 && all->least != INT64_MAX) /* else all of them are closed */
+    if (--all->awaited == 0 && all->least != INT64_MAX) /* otherwise all watches have closed */
         send_progress(c, OF_THE_STREAM, all->least);
 }
 
@@ -115,9 +116,9 @@ void etcd_watch_progress(struct caller *caller, uint64_t id, int64_t revision, b
 {
     struct etcd_call *c = of_caller(caller);
     struct etcd_watch *w = find(c, id);
-    tell(c, w);
+    confirm(c, w);
     if (asked)
-        received(c, w, revision);
+        progress_received(c, w, revision);
     else if (w->notify)
         send_progress(c, id, revision);
 }
@@ -134,11 +135,11 @@ void etcd_watch_closed(struct caller *caller, uint64_t id, int status, int64_t c
     struct etcd_watch *w = find(c, id);
     const struct store_error_row *row = store_error_find(slice_str(message));
     size_t mark;
-    /* One that was never there has no number, and etcd gives its reason as gRPC's libraries print an error. */
-    struct buf *out = begin(c, w->told ? id : OF_THE_STREAM, 0, &mark);
-    proto_put_uint(out, 3, !w->told);
+    /* A watch that was never created has no ID, and etcd formats its reason as gRPC's libraries print an error. */
+    struct buf *out = begin(c, w->confirmed ? id : OF_THE_STREAM, 0, &mark);
+    proto_put_uint(out, 3, !w->confirmed);
     proto_put_uint(out, 4, true);
-    if (!w->told && row != NULL) {
+    if (!w->confirmed && row != NULL) {
         struct buf reason = {0};
         buf_printf(&reason, "rpc error: code = %s desc = %s", grpc_name((enum grpc_status)row->grpc_code), row->text);
         proto_put_bytes(out, 6, buf_slice(&reason));
@@ -149,7 +150,7 @@ void etcd_watch_closed(struct caller *caller, uint64_t id, int status, int64_t c
         proto_put_bytes(out, 6, slice_str(row != NULL ? row->text : message));
     end(c, mark);
     while (w->asked > 0)
-        received(c, w, INT64_MAX);
+        progress_received(c, w, INT64_MAX);
     (void)map_remove(&c->watches->by_id, key_of(&id)); /* is `w` */
     drop(w);
 }
@@ -177,7 +178,7 @@ static void create(struct etcd_call *c, struct slice message)
         case 2: request.span.end = f.bytes; break;
         case 3: request.start_revision = (int64_t)f.value; break;
         case 4: w->notify = f.value != 0; break;
-        case 5: /* one after the other, or packed */
+        case 5: /* repeated or packed */
             for (size_t i = 0; i < f.bytes.size; i++)
                 request.filters |= f.bytes.data[i] == 0 ? WATCH_NO_PUT : WATCH_NO_DELETE;
             if (f.wire == PROTO_VARINT)
@@ -190,7 +191,7 @@ static void create(struct etcd_call *c, struct slice message)
         }
     }
     if (request.span.key.size == 0)
-        request.span.key = slice_of("\0", 1); /* from the first key on */
+        request.span.key = slice_of("\0", 1); /* from the first key */
     const bool twice = request.id != 0 && find(c, request.id) != NULL;
     while (request.id == 0 && find(c, all->next_id) != NULL)
         all->next_id++;
@@ -206,14 +207,14 @@ static void create(struct etcd_call *c, struct slice message)
         mem_free(w);
         return;
     }
-    (void)map_put(&all->by_id, key_of(&w->id), w); /* there is no other */
+    (void)map_put(&all->by_id, key_of(&w->id), w); /* the ID is unused */
     serve_watch(&c->caller, &request);
     w = find(c, request.id);
     if (w != NULL) {
-        tell(c, w);
+        confirm(c, w);
         if (all->awaited > 0)
             ask(c, w);
-    } else if (request.id + 1 == all->next_id) { /* it was refused, and leaves its number */
+    } else if (request.id + 1 == all->next_id) { /* it was rejected, so its ID is reused */
         all->next_id--;
     }
 }
@@ -248,7 +249,7 @@ void etcd_watch_message(struct etcd_call *c, struct slice message)
         ask_progress(c);
 }
 
-/* Who asks for nothing more still listens. */
+/* A client that has closed its side still receives events. */
 void etcd_watch_half_closed(struct etcd_call *c) { (void)c; }
 
 void etcd_watches_free(struct etcd_call *c)

@@ -1,9 +1,9 @@
-/* etcd's database, which is also what its snapshots are: bbolt's format (common/bolt) with a bucket `key`, where each
- * version of a key stands under its revision, and small ones beside it. Behind a snapshot stands the SHA-256 of all
- * before it.
+/* Reads and writes etcd's database format, for import, export and etcd's Snapshot call. It is a bbolt file
+ * (common/encoding/bolt). The bucket `key` holds each version of a key under its revision, and a few small buckets hold
+ * the rest. A snapshot is a database followed by its SHA-256.
  *
- * What is made has all that is readable here: the newest version of each key, and the history from the compact revision
- * on; leases, users and roles. */
+ * An export has everything that is readable here: the newest version of each key, the history from the compact revision
+ * on, leases, users and roles. */
 #ifndef RAFTSTORE_ETCDFILE_H
 #define RAFTSTORE_ETCDFILE_H
 
@@ -17,7 +17,7 @@
 
 struct etcdfile_lease;
 
-/* What stands in a small bucket, as of the beginning. */
+/* The contents of a small bucket, captured at the start. */
 struct etcdfile_pairs {
     struct slice (*pairs)[2]; /* key and value, in order */
     size_t count;
@@ -29,15 +29,15 @@ struct etcdfile_maker {
     void *pin;
     struct etcdfile_lease *leases;
     size_t lease_count;
-    struct arena memory; /* of the next ones */
+    struct arena memory; /* holds the following fields' data */
     struct etcdfile_pairs auth, users, roles;
-    uint64_t file_bytes; /* of all that comes; known after the first part */
+    uint64_t file_bytes; /* size of the whole file; known after the first part */
     bool last;
 
-    /* what follows is of etcdfile_make.c */
+    /* the rest is private to etcdfile_make.c */
     const struct tree_node *root;
     int64_t revision, compact_revision;
-    const struct version **old; /* what is readable and older than the history, by revision */
+    const struct version **old; /* readable versions that are older than the history, by revision */
     size_t old_count;
     struct etcdfile_place {
         size_t bucket, old;
@@ -54,25 +54,26 @@ struct etcdfile_maker {
 
 /* Pins the state as of now. `info`: index, term and configuration. */
 void etcdfile_begin(struct etcdfile_maker *m, struct apply *a, const struct snapfile_info *info);
-/* Appends what comes next, about 256 KiB or one version; sets m->last with the checksum. On any thread, one call at a
- * time. The first one takes a look at every key, and 8 bytes of memory for each that is older than the history. */
+/* Appends the next part, about 256 KiB or one version, and sets m->last with the checksum. May run on any thread,
+ * one call at a time. The first call visits every key, and needs 8 bytes of memory for each that is older than the
+ * history. */
 void etcdfile_make(struct etcdfile_maker *m, struct buf *out);
 void etcdfile_end(struct etcdfile_maker *m); /* unpins */
 
-/* Changes a version before it is taken: 0; 1: it is left out; or why it cannot be. What `kv` borrows then lives until
- * the next call. */
+/* Transforms a version before it is imported. Returns 0, 1 to skip it, or an error. Memory that `kv` then borrows
+ * stays valid until the next call. */
 struct etcdfile_change {
     int (*run)(void *arg, struct kv *kv, struct err *reterr);
     void *arg;
 };
 
-/* Does the file begin like a database of bbolt? False too when it cannot be read. */
+/* True if the file begins like a bbolt database. False if it cannot be read. */
 bool etcdfile_is(struct env *env, const char *name);
-/* Only the checksum of a snapshot. ERR_CORRUPT, ERR_INVALID: it has none, ERR_IO. */
+/* Verifies only a snapshot's checksum. ERR_CORRUPT, ERR_INVALID if it has none, ERR_IO. */
 int etcdfile_check(struct env *env, const char *name, struct err *reterr);
-/* All of a file into `t`, which is new. A database that was copied from a member's folder has no checksum: ERR_INVALID
- * then, unless `unchecked`. ERR_CORRUPT, ERR_FORMAT, ERR_IO, and those of intake.h; the message names the file.
- * `change` may be NULL. */
+/* Reads a whole file into `t`, which must be new. A database that was copied from a member's data directory has no
+ * checksum, which is ERR_INVALID unless `unchecked`. Other errors are ERR_CORRUPT, ERR_FORMAT, ERR_IO and those of
+ * intake.h; the message names the file. `change` may be NULL. */
 int etcdfile_read(struct env *env, const char *name, bool unchecked, const struct etcdfile_change *change,
                   struct intake *t, struct err *reterr);
 

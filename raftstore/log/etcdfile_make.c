@@ -1,3 +1,4 @@
+/* Writes the store's state as an etcd snapshot; see etcdfile.h. */
 #include "common/base.h"
 #include "common/encoding/json.h"
 #include "common/mem.h"
@@ -9,7 +10,7 @@
 #include <stdlib.h>
 
 #define PART_BYTES (256u * 1024)
-#define CLUSTER_VERSION "3.5.0" /* what etcd calls the one whose API is served */
+#define CLUSTER_VERSION "3.5.0" /* etcd's name for the API version that is served */
 
 struct etcdfile_lease {
     int64_t id, seconds;
@@ -133,7 +134,7 @@ static int by_revision(const void *a, const void *b)
     return slice_compare(version_key(x), version_key(y));
 }
 
-/* Versions older than the history that a reader at the compact revision sees. */
+/* Finds the versions older than the history that a read at the compact revision sees. */
 static void find_old(struct etcdfile_maker *m)
 {
     struct tree_cursor c;
@@ -167,7 +168,7 @@ static const struct version *next_version(const struct etcdfile_maker *m, struct
     return p->chunk->items[p->chunk_at++];
 }
 
-/* Two numbers with a line between them, and "t" behind them for a deletion. */
+/* Two numbers separated by '_', followed by "t" for a deletion. */
 static void put_revision(struct buf *out, int64_t main, int64_t sub)
 {
     buf_append_be64(out, (uint64_t)main);
@@ -175,7 +176,7 @@ static void put_revision(struct buf *out, int64_t main, int64_t sub)
     buf_append_be64(out, (uint64_t)sub);
 }
 
-/* mvccpb.KeyValue; of a deletion only the key. */
+/* Encodes an mvccpb.KeyValue; for a deletion, only the key. */
 static struct slice print_version(struct etcdfile_maker *m, const struct version *v)
 {
     const struct kv kv = version_head(v);
@@ -199,7 +200,7 @@ static struct slice print_version(struct etcdfile_maker *m, const struct version
     return slice_of(out->data, out->size + measured);
 }
 
-/* Etcd counts what one revision has changed; of what is older than the history nobody sees how. */
+/* etcd numbers the changes within a revision. For versions older than the history, their order is not observable. */
 static bool put_version(struct etcdfile_maker *m)
 {
     const struct version *v = next_version(m, &m->at);
@@ -256,7 +257,7 @@ static int by_printed_id(const void *a, const void *b)
     return strcmp(x, y);
 }
 
-/* Whoever restores the file names members of its own, and these are dropped. */
+/* A restore specifies its own members and drops these. */
 static void put_members(struct etcdfile_maker *m)
 {
     struct configuration c = m->info.configuration;
@@ -299,8 +300,8 @@ static void put_compacted(struct etcdfile_maker *m, struct slice name, int64_t r
         bolt_put(&m->writer, name, buf_slice(&m->value));
 }
 
-/* Etcd takes the newest version's revision for the store's. After a restore here there may be none that new
- * (mvcc_bump): a compaction there says the same, and no revision is given out twice. */
+/* etcd uses the newest version's revision as the store's. After a restore (mvcc_bump), no version may be that new. A
+ * compaction at that revision conveys it, so that no revision is assigned twice. */
 static int64_t compacted(const struct etcdfile_maker *m)
 {
     return m->revision > MAX(m->at.main, (int64_t)1) ? m->revision : m->compact_revision;
@@ -321,7 +322,7 @@ static void put_meta(struct etcdfile_maker *m)
     put_number(m, SLICE("term"), m->info.term);
 }
 
-/* In order of their names. `put` NULL: the keys, one at a time. */
+/* In the order of their names. `put` NULL: the keys, which are written one at a time. */
 static const struct {
     const char *name;
     void (*put)(struct etcdfile_maker *m);
@@ -331,7 +332,7 @@ static const struct {
     {"members_removed", put_nothing}, {"meta", put_meta},
 };
 
-/* A bucket, or a version of a key. False: that was all. */
+/* Writes a bucket, or one version of a key. False: nothing is left. */
 static bool put_next(struct etcdfile_maker *m)
 {
     if (m->at.bucket == ARRAY_LEN(buckets))

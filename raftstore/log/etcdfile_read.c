@@ -1,3 +1,4 @@
+/* Reads an etcd snapshot or database into an intake; see etcdfile.h. */
 #include "common/base.h"
 #include "common/encoding/bolt/reader.h"
 #include "common/mem.h"
@@ -5,7 +6,7 @@
 #include "raftstore/log/etcdfile.h"
 
 #define REVISION_BYTES 17
-#define ALIGNED_BYTES 512 /* a database is as many of these; what stands behind is the checksum */
+#define ALIGNED_BYTES 512 /* a database's size is a multiple of this; any remainder is the checksum */
 #define SUM_BYTES (1024u * 1024)
 
 struct reading {
@@ -61,7 +62,7 @@ static int check_sum(struct reading *r, uint64_t size, struct err *reterr)
     if (status == 0)
         status = make_sum(r, size, r->sum, reterr);
     r->has_sum = status == 0;
-#ifndef FUZZING_BUILD_MODE_UNSAFE_FOR_PRODUCTION /* every checksum is right */
+#ifndef FUZZING_BUILD_MODE_UNSAFE_FOR_PRODUCTION /* fuzzing accepts every checksum */
     if (status == 0 && memcmp(r->sum, said, sizeof said) != 0)
         return err_set(reterr, ERR_CORRUPT, "its checksum is wrong: it is damaged or truncated");
 #endif
@@ -70,7 +71,7 @@ static int check_sum(struct reading *r, uint64_t size, struct err *reterr)
 
 /* --- buckets --- */
 
-/* Each key of a bucket; one that is not there is empty. */
+/* Visits each key of a bucket. A missing bucket counts as empty. */
 static int each(struct reading *r, const char *bucket,
                 int (*take)(struct reading *r, struct slice key, struct slice value, struct err *reterr),
                 struct err *reterr)
@@ -94,7 +95,7 @@ static bool revision_of(struct slice key, int64_t *ret)
     return *ret >= 1 && *ret < INT64_MAX / 2;
 }
 
-/* A version as etcd keeps it; ret->version 0: the key was deleted. */
+/* Decodes a version in etcd's format; ret->version 0: the key was deleted. */
 static bool read_version(struct slice key, struct slice value, struct kv *ret)
 {
     struct proto_reader r = proto_reader(value);
@@ -108,7 +109,7 @@ static bool read_version(struct slice key, struct slice value, struct kv *ret)
         case 4: ret->version = (int64_t)f.value; break;
         case 5: ret->value = f.bytes; break;
         case 6: ret->lease = (int64_t)f.value; break;
-        default: break; /* 3 stands in the key, too */
+        default: break; /* field 3 is also in the key */
         }
     if (deleted)
         *ret = (struct kv){.key = ret->key};
@@ -131,7 +132,7 @@ static int take_lease(struct reading *r, struct slice key, struct slice value, s
     struct proto_reader in = proto_reader(value);
     struct proto_field f;
     int64_t id = 0, seconds = 0;
-    (void)key; /* the id, too */
+    (void)key; /* the key repeats the ID */
     while (proto_next(&in, &f))
         if (f.number == 1)
             id = (int64_t)f.value;
@@ -195,8 +196,8 @@ static int take_user(struct reading *r, struct slice key, struct slice value, st
     return status;
 }
 
-/* What seals tokens has to be the same for all members, whose folders may be made one by one; and nobody may know it
- * who does not know everything. */
+/* The token key must be the same on all members, whose data directories may be created one by one. It must also be
+ * unknown to any party that does not have all the data. */
 static int enable_auth(struct reading *r, struct err *reterr)
 {
     uint8_t key[SHA256_SIZE];
@@ -222,7 +223,7 @@ static int take_auth(struct reading *r, struct slice key, struct slice value, st
     return slice_is(key, "authEnabled") && value.size == 1 && value.data[0] != 0 ? enable_auth(r, reterr) : 0;
 }
 
-/* A compaction that was under way counts as done: etcd takes it up again when it starts. */
+/* A compaction in progress counts as done, because etcd resumes it when it starts. */
 static int take_meta(struct reading *r, struct slice key, struct slice value, struct err *reterr)
 {
     int64_t revision;
@@ -249,7 +250,7 @@ static int read_all(struct reading *r, struct err *reterr)
     return 0;
 }
 
-/* Of *source, which then ends before the checksum. */
+/* Checks the checksum of *source, which afterwards ends before it. */
 static int check_end(struct reading *r, struct bolt_source *source, bool unchecked, struct err *reterr)
 {
     int status = disk_size(&r->env->disk, r->name, &source->size, reterr);

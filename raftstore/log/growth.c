@@ -1,3 +1,4 @@
+/* Pre-faults memory for a growing state; see growth.h. */
 #include "common/base.h"
 
 #include "raftstore/log/growth.h"

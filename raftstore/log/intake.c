@@ -1,3 +1,4 @@
+/* Builds a state from another store's versions; see intake.h. */
 #include "common/base.h"
 #include "common/mem.h"
 #include "raftstore/api/formats.h"
@@ -6,7 +7,7 @@
 #include "raftstore/state/session.h"
 
 #define FIRST_INDEX 1
-#define HEAD_PREFIX_BYTES 9 /* the format, and how long the head is: docs/internals/formats.md, "State in a snapshot" */
+#define HEAD_PREFIX_BYTES 9 /* the format and the head's length: docs/internals/formats.md, "State in a snapshot" */
 #define PIECE_BYTES (1024u * 1024)
 #define UNPACKED_BYTES_MIN (64u * 1024 * 1024)
 #define STEPS 4096
@@ -33,7 +34,7 @@ bool intake_has(const struct intake *t, struct slice key, int64_t revision)
     return v != NULL && v->mod_revision == revision;
 }
 
-/* Compresses what has come when that is much of the whole: a pass looks at every key. */
+/* Compresses new values only when they are a large share of the total, because a pass visits every key. */
 static void pack(struct intake *t, const struct kv *kv)
 {
     t->unpacked_bytes += kv->value.size;
@@ -89,12 +90,12 @@ void intake_settle(struct intake *t, int64_t revision, int64_t compact_revision)
 {
     t->mvcc->revision = MAX(t->mvcc->revision, MAX(revision, compact_revision));
     if (compact_revision > mvcc_compact_revision(t->mvcc))
-        (void)mvcc_compact(t->mvcc, compact_revision, NULL); /* it is between the two */
+        (void)mvcc_compact(t->mvcc, compact_revision, NULL); /* the revision is within range */
     while (mvcc_compact_step(t->mvcc, STEPS))
         ;
 }
 
-/* Sessions, of which there are none, leases, and users if there are any. */
+/* Appends the sessions (there are none), the leases, and the users if there are any. */
 static void put_head(const struct intake *t, struct buf *out)
 {
     struct sessions none;
@@ -113,7 +114,7 @@ static void put_head(const struct intake *t, struct buf *out)
     sessions_release(&none);
 }
 
-/* Sessions and leases as they are restored, and no keys yet. */
+/* Restores the sessions and leases, but no keys yet. */
 static int restore_head(const struct intake *t, struct apply *into, struct err *reterr)
 {
     const struct machine m = apply_machine(into);
@@ -136,7 +137,7 @@ static int restore_head(const struct intake *t, struct apply *into, struct err *
     return status != 0 ? status : ended;
 }
 
-/* Nobody points into a store but by its own address. */
+/* Safe, because nothing points into a struct mvcc except by its own address. */
 static void exchange(struct mvcc *a, struct mvcc *b)
 {
     const struct mvcc was = *a;
@@ -150,7 +151,8 @@ int intake_give(struct intake *t, struct apply *into, struct err *reterr)
     if (status != 0)
         return status;
     exchange(t->mvcc, apply_mvcc(into));
-    leases_attach_all((struct leases *)(uintptr_t)apply_leases(into), apply_mvcc(into)); /* it is ours to fill */
+    leases_attach_all((struct leases *)(uintptr_t)apply_leases(into),
+                      apply_mvcc(into)); /* the new state is ours to modify */
     return 0;
 }
 

@@ -1,13 +1,15 @@
-/* Who asks, while users are judged (state/auth.h): the one whom his token names, else the common name of his
- * certificate; this process itself is root. What he may read is judged here, at the state that answers him; what he may
- * write when it is applied, for which his name goes with the command.
+/* Authenticates the server's callers while authentication is enabled (state/auth.h). The user is the one in the
+ * token, or otherwise the common name of the certificate. This process itself is root. A read is authorized here,
+ * against the state that serves it. A write is authorized when it is applied, so the user's name is added to the
+ * command.
  *
- * A token is sealed with a key of the replicated state, so any member can read it, also after a restart. It names the
- * user, the revision of his credentials, which ends it with them, and when it was made: by the calendar, since the
- * cluster's own clock stands while all are away. A member remembers those that are used, which prolongs them there.
+ * A token is encrypted with a key of the replicated state, so any member can read it, also after a restart. It
+ * contains the user, the revision of the user's credentials, whose change invalidates it, and its creation time.
+ * That is wall-clock time, because cluster time stands still while all members are down. A member remembers the
+ * tokens in use, and each use extends a token's life on that member.
  *
- *   authenticate ──a round──▶ waiting ──▶ hashing, on the disk's bulk thread ──▶ token     (serve_authenticate)
- *   a new password ─────────▶ waiting ──▶ hashing ──▶ hash                                 (serve_hash_password) */
+ *   authenticate ──read index──▶ waiting ──▶ hashing, on the disk's bulk thread ──▶ token   (serve_authenticate)
+ *   a new password ────────────▶ waiting ──▶ hashing ──▶ hash                               (serve_hash_password) */
 #include "common/base.h"
 
 #include "common/encoding/base64.h"
@@ -15,7 +17,7 @@
 #include "common/crypto/password.h"
 #include "raftstore/server/server_internal.h"
 
-#define TOKEN_BYTES_MAX 4096 /* longer is none */
+#define TOKEN_BYTES_MAX 4096 /* a longer token is invalid */
 
 static struct auth *auth_of(const struct caller *c) { return apply_auth(c->server->options.apply); }
 
@@ -40,7 +42,7 @@ void tokens_release(struct server *s)
     map_release(&s->tokens.used);
 }
 
-/* Proposed again at the next tick while it is not applied: only the first counts. */
+/* Proposed again at each tick until it is applied; only the first one takes effect. */
 static void propose_key(struct server *s)
 {
     uint8_t key[AUTH_KEY_BYTES];
@@ -51,7 +53,7 @@ static void propose_key(struct server *s)
     buf_release(&command);
 }
 
-/* A new key when it is time, and no word more about tokens that nobody has used for too long. */
+/* Rotates the key when it is due, and forgets tokens that have been idle for too long. */
 void tokens_tick(struct server *s)
 {
     const uint64_t now = server_now_ms(s);
@@ -93,7 +95,7 @@ static bool unseal(const uint8_t key[AUTH_KEY_BYTES], struct slice sealed, struc
                            slice_from(sealed, CIPHER_GCM_NONCE_SIZE), out) == 0;
 }
 
-/* NULL: it is none, or too old. */
+/* NULL: the token is invalid or expired. */
 static struct token *token_open(struct server *s, struct slice text)
 {
     const struct auth *a = apply_auth(s->options.apply);
@@ -122,7 +124,7 @@ static bool log_in(struct caller *c, struct slice text)
     struct server *s = c->server;
     const struct auth *a = auth_of(c);
     const uint64_t now = server_now_ms(s);
-    if (s->tokens.enabled_at != a->enabled_at) { /* it was enabled anew: older ones are void */
+    if (s->tokens.enabled_at != a->enabled_at) { /* re-enabling invalidates older tokens */
         tokens_release(s);
         s->tokens.enabled_at = a->enabled_at;
     }
@@ -138,23 +140,23 @@ static bool log_in(struct caller *c, struct slice text)
         token_free(t);
         t = known;
     } else if (t != known) {
-        (void)map_put(&s->tokens.used, text, t); /* there was none */
+        (void)map_put(&s->tokens.used, text, t); /* the key is new */
     }
     if (t != NULL)
         t->used_ms = now;
     return true;
 }
 
-/* --- who it is, and what he may read --- */
+/* --- authentication, and authorization of reads --- */
 
-/* 0, and an empty name: nobody. */
+/* Returns 0 and an empty name for an anonymous caller. */
 static int name_of(struct caller *c, struct slice *ret, struct err *reterr)
 {
     if (c->peer == NULL) {
         *ret = SLICE(AUTH_ROOT);
         return 0;
     }
-    /* A call keeps the user that it began with, so a stream outlives its token, but not his credentials. */
+    /* A call keeps the user that it began with, so a stream outlives its token, but not the user's credentials. */
     if (c->user.size == 0 && c->token != NULL && !log_in(c, slice_str(c->token)))
         return store_err(reterr, STORE_INVALID_TOKEN, "%s", "");
     if (c->user.size == 0) {
@@ -209,12 +211,12 @@ bool caller_root(struct caller *c, uint64_t id)
 int caller_signs(struct caller *c, struct store_command *command, struct buf *body, struct err *reterr)
 {
     struct slice user;
-    if (command->kind == COMMAND_AS) /* a name is what we put to it */
+    if (command->kind == COMMAND_AS) /* only the server may add a user name */
         return err_set(reterr, ERR_INVALID, "unknown command %d", (int)command->kind);
     if (!auth_of(c)->enabled)
         return 0;
     int status = name_of(c, &user, reterr);
-    if (status == 0 && user.size == 0) /* the log is not for strangers */
+    if (status == 0 && user.size == 0) /* anonymous writes must not reach the log */
         status = store_err(reterr, STORE_USER_EMPTY, "%s", "");
     if (status == 0 && command->kind != COMMAND_SESSION_OPEN)
         *command = command_as(command, user, body);
@@ -225,10 +227,10 @@ int caller_signs(struct caller *c, struct store_command *command, struct buf *bo
 
 struct password {
     struct server *server;
-    struct caller *caller; /* NULL: it has gone */
+    struct caller *caller; /* NULL: it has disconnected */
     struct list link;      /* in server->passwords; the first is being hashed */
     uint64_t id, since;
-    struct buf text, user; /* user: whose it is to be; empty: it is a new one */
+    struct buf text, user; /* user: whose password to verify; empty: hash a new password */
     struct buf known;      /* his hash */
     uint8_t salt[PASSWORD_SALT_BYTES];
     char hash[PASSWORD_HASH_BYTES + 1];
@@ -256,7 +258,7 @@ static void password_free(struct password *p)
     mem_free(p);
 }
 
-static void answer_token(struct password *p)
+static void respond_token(struct password *p)
 {
     struct caller *c = p->caller;
     const struct auth_user *u = auth_user(auth_of(c), buf_slice(&p->user));
@@ -288,7 +290,7 @@ static void worked(struct disk_job *job, int status, const struct err *why)
     else if (status != 0)
         caller_error(p->caller, p->id, status, why->message);
     else if (p->user.size > 0)
-        answer_token(p);
+        respond_token(p);
     else
         p->caller->front->hashed(p->caller, p->id, slice_str(p->hash));
     password_free(p);
@@ -297,7 +299,7 @@ static void worked(struct disk_job *job, int status, const struct err *why)
     server_finish_close(s);
 }
 
-/* One at a time, so that a snapshot's pieces have their turn on the same thread. */
+/* One at a time, so that a snapshot's pieces also get time on the same thread. */
 static void next_password(struct server *s)
 {
     struct password *p;
@@ -352,16 +354,16 @@ void serve_hash_password(struct caller *c, uint64_t id, struct slice text)
     next_password(c->server);
 }
 
-/* --- requests that are answered from the newest state --- */
+/* --- linearizable requests --- */
 
-struct question {
+struct auth_query {
     enum users_ask ask;
     struct slice name, password;
 };
 
 static void authenticate(struct read *r)
 {
-    const struct question *q = r->data;
+    const struct auth_query *q = r->data;
     struct caller *c = r->caller;
     const struct auth *a = auth_of(c);
     const struct auth_user *u = auth_user(a, q->name);
@@ -382,8 +384,8 @@ static void authenticate(struct read *r)
     next_password(c->server);
 }
 
-/* Everybody may know himself, and the roles that he has. */
-static int may_know(struct caller *c, const struct question *q, struct err *reterr)
+/* Every user may read their own record and their own roles. */
+static int authorize_query(struct caller *c, const struct auth_query *q, struct err *reterr)
 {
     struct slice user;
     const struct auth *a = auth_of(c);
@@ -397,24 +399,24 @@ static int may_know(struct caller *c, const struct question *q, struct err *rete
     return status != 0 ? status : auth_allow_root(a, user, reterr);
 }
 
-static void tell(struct read *r)
+static void respond_users(struct read *r)
 {
-    const struct question *q = r->data;
+    const struct auth_query *q = r->data;
     struct kv_header h = server_header(r->server);
     struct err why;
-    int status = may_know(r->caller, q, &why);
+    int status = authorize_query(r->caller, q, &why);
     if (status != 0)
         caller_error(r->caller, r->id, status, why.message);
     else
         r->caller->front->users(r->caller, r->id, &h, auth_of(r->caller), q->name);
 }
 
-static void ask(struct caller *c, uint64_t id, const struct question *q, void (*proved)(struct read *r))
+static void ask(struct caller *c, uint64_t id, const struct auth_query *q, void (*proved)(struct read *r))
 {
     if (!caller_served(c, id) || !caller_admits(c, id, 0))
         return;
     struct read *r = read_new(c, id, proved);
-    struct question *own = r->data = arena_dup(&r->arena, q, sizeof *q);
+    struct auth_query *own = r->data = arena_dup(&r->arena, q, sizeof *q);
     own->name = arena_slice(&r->arena, q->name);
     own->password = arena_slice(&r->arena, q->password);
     read_start(r);
@@ -422,25 +424,25 @@ static void ask(struct caller *c, uint64_t id, const struct question *q, void (*
 
 void serve_authenticate(struct caller *c, uint64_t id, struct slice name, struct slice password)
 {
-    ask(c, id, &(struct question){.name = name, .password = password}, authenticate);
+    ask(c, id, &(struct auth_query){.name = name, .password = password}, authenticate);
 }
 
 void serve_users(struct caller *c, uint64_t id, enum users_ask what, struct slice name)
 {
-    ask(c, id, &(struct question){.ask = what, .name = name, .password = SLICE("")}, tell);
+    ask(c, id, &(struct auth_query){.ask = what, .name = name, .password = SLICE("")}, respond_users);
 }
 
-/* --- where there never was a user or role --- */
+/* --- before the first user or role --- */
 
-/* An entry about users binds the cluster to versions that read it. So only those that bring one are logged; to all
- * others an empty state has its answer. */
-static void answer_for_nobody(struct read *r)
+/* An entry about users commits the cluster to versions that can read it. So only changes that create a user or role
+ * are logged; all others are evaluated against an empty state. */
+static void respond_from_empty_state(struct read *r)
 {
     const struct store_command *command = r->data;
     struct caller *c = r->caller;
     struct kv_header h = server_header(r->server);
     struct auth_change change;
-    struct auth nobody;
+    struct auth empty;
     struct err why;
     struct buf result = {0};
     if (auth_of(c)->known) { /* by now */
@@ -448,10 +450,10 @@ static void answer_for_nobody(struct read *r)
         return;
     }
     const bool good = auth_change_decode(command->body, &change);
-    ASSERT(good); /* as it was before */
-    auth_init(&nobody);
-    int status = auth_apply(&nobody, &change, &why);
-    auth_release(&nobody);
+    ASSERT(good); /* it was decoded before */
+    auth_init(&empty);
+    int status = auth_apply(&empty, &change, &why);
+    auth_release(&empty);
     if (status == 0)
         result_begin(&result, h.revision, RESULT_NONE);
     else
@@ -467,7 +469,7 @@ bool caller_changes_nobody(struct caller *c, uint64_t id, const struct store_com
         (change.verb == AUTH_USER_ADD && change.user.size > 0) ||
         (change.verb == AUTH_ROLE_ADD && change.role.size > 0))
         return false;
-    struct read *r = read_new(c, id, answer_for_nobody);
+    struct read *r = read_new(c, id, respond_from_empty_state);
     struct store_command *own = r->data = arena_dup(&r->arena, command, sizeof *command);
     own->body = arena_slice(&r->arena, command->body);
     read_start(r);

@@ -1,4 +1,4 @@
-/* Users and roles: changes, snapshots, hashes. Who may do what is auth_rights.c. */
+/* Users and roles: changes, snapshots and hashes; see auth.h. Authorization is in auth_rights.c. */
 #include "common/base.h"
 
 #include "raftstore/state/auth.h"
@@ -100,7 +100,7 @@ static uint64_t role_hash(const struct auth_role *r, size_t *ret_size)
     return hash_of(&encoded, ret_size);
 }
 
-#define PART_BYTES 64 /* that cost as much as a part without any */
+#define PART_BYTES 64 /* bytes that cost as much as an empty part */
 
 static uint64_t user_part_hash(const struct sum_part *p, size_t *cost)
 {
@@ -120,7 +120,7 @@ static uint64_t role_part_hash(const struct sum_part *p, size_t *cost)
 
 /* --- changes --- */
 
-/* Each change of a user or role stands between the two calls, so that sums and sizes follow. */
+/* Every change of a user or role goes between these two calls, which keep sums and sizes current. */
 static void user_open(struct auth *a, const struct auth_user *u)
 {
     size_t size;
@@ -154,7 +154,7 @@ static struct auth_user *user_add(struct auth *a, struct slice name, struct slic
 {
     struct auth_user *u = NEW(struct auth_user);
     *u = (struct auth_user){.name = own(name), .secret = own(secret), .no_password = no_password, .since = since};
-    (void)map_put(&a->users, u->name, u); /* there is no other */
+    (void)map_put(&a->users, u->name, u); /* the name is new */
     sum_add(&a->user_sum, &u->part, 0);
     return u;
 }
@@ -168,7 +168,7 @@ static struct auth_role *role_add(struct auth *a, struct slice name)
     return r;
 }
 
-/* The place of a role among a user's, or where it would stand. */
+/* Returns the index of a role in a user's roles, or where it would be inserted. */
 static size_t role_at(const struct auth_user *u, struct slice role)
 {
     size_t at = 0, end = u->role_count;
@@ -318,7 +318,7 @@ static int compare_spans(const struct kv_span *a, const struct kv_span *b)
     return order != 0 ? order : slice_compare(a->end, b->end);
 }
 
-/* The place of the permission for a span, or where it would stand. */
+/* Returns the index of the permission for a span, or where it would be inserted. */
 static size_t permission_at(const struct auth_role *r, const struct kv_span *span)
 {
     size_t at = 0, end = r->count;

@@ -1,5 +1,6 @@
-/* Who may do what. The permissions of all of a user's roles are merged into stretches of keys when he first comes after
- * a change, so that a request costs a search or two, however many roles and ranges there are. */
+/* Authorizes requests; see auth.h. At a user's first request after a change, the permissions of all their roles are
+ * merged into ranges of keys. A request then costs one or two binary searches, however many roles and ranges there
+ * are. */
 #include "common/base.h"
 
 #include "raftstore/state/auth.h"
@@ -15,7 +16,7 @@ static struct auth_stretch stretch_of(const struct kv_span *span, struct arena *
 {
     if (span->end.size != 0)
         return (struct auth_stretch){span->key, span->end, is_open(span->end)};
-    char *after = arena_alloc(arena, span->key.size + 1); /* the least key behind this one */
+    char *after = arena_alloc(arena, span->key.size + 1); /* the smallest key after this one */
     if (span->key.size > 0)
         memcpy(after, span->key.data, span->key.size);
     return (struct auth_stretch){span->key, {after, span->key.size + 1}, false};
@@ -26,7 +27,7 @@ static int compare(const void *a, const void *b)
     return slice_compare(((const struct auth_stretch *)a)->from, ((const struct auth_stretch *)b)->from);
 }
 
-/* Makes one of those that overlap or touch; `all` is sorted. Returns how many are left. */
+/* Merges ranges that overlap or touch; `all` is sorted. Returns the new count. */
 static size_t join(struct auth_stretch *all, size_t n)
 {
     size_t last = 0;
@@ -75,7 +76,7 @@ static void merge(const struct auth *a, struct auth_user *u)
     u->merged.revision = a->revision;
 }
 
-/* The last of the stretches that do not begin behind `key`; NULL: all do. */
+/* Returns the last range that begins at or before `key`, or NULL. */
 static const struct auth_stretch *find(const struct auth_stretch *all, size_t n, struct slice key)
 {
     size_t at = 0, end = n;
@@ -104,8 +105,8 @@ static int deny(struct slice user, struct err *reterr)
     return store_err(reterr, STORE_PERMISSION_DENIED, "user \"%.*s\"", (int)MIN(user.size, (size_t)100), user.data);
 }
 
-/* The user, where there is somebody to judge: NULL, and *ret_status. */
-static struct auth_user *who(const struct auth *a, struct slice user, int *ret_status, struct err *reterr)
+/* Returns the user. For an anonymous or unknown one, returns NULL and sets *ret_status. */
+static struct auth_user *find_user(const struct auth *a, struct slice user, int *ret_status, struct err *reterr)
 {
     struct auth_user *u = user.size == 0 ? NULL : auth_user(a, user);
     *ret_status = u != NULL ? 0 : user.size == 0 ? store_err(reterr, STORE_USER_EMPTY, "%s", "") : deny(user, reterr);
@@ -118,7 +119,7 @@ int auth_allow(struct auth *a, struct slice user, unsigned right, const struct k
     int status;
     if (!a->enabled)
         return 0;
-    struct auth_user *u = who(a, user, &status, reterr);
+    struct auth_user *u = find_user(a, user, &status, reterr);
     if (u == NULL || is_root(u))
         return status;
 #ifndef PLANT_STALE_RIGHTS
@@ -142,7 +143,7 @@ int auth_allow_root(const struct auth *a, struct slice user, struct err *reterr)
     return is_root(u) ? 0 : deny(user, reterr);
 }
 
-/* Whoever hangs a key on a lease could end it, and so all other keys that hang on it. */
+/* A user who may attach a key to a lease could revoke it, and so delete all other attached keys. */
 int auth_allow_lease(struct auth *a, const struct leases *l, struct slice user, unsigned right, int64_t id,
                      struct err *reterr)
 {
@@ -151,7 +152,7 @@ int auth_allow_lease(struct auth *a, const struct leases *l, struct slice user, 
     int status;
     if (!a->enabled)
         return 0;
-    const struct auth_user *u = who(a, user, &status, reterr);
+    const struct auth_user *u = find_user(a, user, &status, reterr);
     if (u == NULL || lease == NULL)
         return status;
     const bool known = right == AUTH_WRITE && lease->writer == u && lease->writer_revision == a->revision;
@@ -190,7 +191,7 @@ int auth_allow_txn(struct auth *a, const struct leases *l, struct slice user, co
     int status = 0;
     if (!a->enabled)
         return 0;
-    if (user.size == 0) /* also for nothing at all */
+    if (user.size == 0) /* even for an empty transaction */
         return store_err(reterr, STORE_USER_EMPTY, "%s", "");
     for (size_t i = 0; status == 0 && i < txn->compare_count; i++)
         status = auth_allow(a, user, AUTH_READ, &txn->compares[i].span, reterr);

@@ -1,15 +1,16 @@
-/* Large values are kept compressed, in the history and outside: a Kubernetes object becomes a tenth. A pass over all
- * keys, in their order and some bytes at a time, compresses what came since the last one, and begins when that is much.
- * A version is new for a while and then not: all that a key's newest version replaced was looked at when that one was.
+/* Compresses large values in memory, both current and historical; a Kubernetes object shrinks to a tenth. An
+ * incremental pass over all keys, in order, compresses the versions written since the last pass. It starts when
+ * there are enough of them. A version counts as new only until a pass has seen it, and a pass sees it together with
+ * all that it replaced.
  *
- * Nobody sees it from outside: hashes, sizes and snapshots are those of the values themselves. */
+ * This is invisible from outside: hashes, sizes and snapshots are those of the uncompressed values. */
 #include "common/base.h"
 
 #include "raftstore/state/mvcc_internal.h"
 
-#define KEY_COST 64 /* of looking at a version, as bytes */
+#define KEY_COST 64 /* cost of visiting a version, in bytes */
 #ifdef KEELSON_SLOW_CHECKS
-#define VALUE_BYTES_MIN 32 /* tests are small */
+#define VALUE_BYTES_MIN 32 /* the tests' values are small */
 #define PASS_BYTES 0
 #else
 #define VALUE_BYTES_MIN 512
@@ -28,7 +29,7 @@ void pack_free(struct mvcc *m)
     buf_release(&m->pack.next);
 }
 
-/* A compressed copy, if that is at least a quarter smaller. */
+/* Returns a compressed copy, if that is at least a quarter smaller. */
 static struct version *packed_of(struct mvcc *m, const struct version *v)
 {
     struct dictionary *dictionary;
@@ -41,7 +42,7 @@ static struct version *packed_of(struct mvcc *m, const struct version *v)
     return packed.size == 0 ? NULL : version_packed_copy(v, packed, dictionary);
 }
 
-/* `newer` is what replaced it; NULL: nothing has. Returns what stands in its place now. */
+/* `newer` is the version that replaced it, or NULL. Returns the version that now takes its place. */
 static struct version *pack_version(struct mvcc *m, struct version *newer, struct version *v)
 {
     struct version *packed = packed_of(m, v);
@@ -58,8 +59,8 @@ static struct version *pack_version(struct mvcc *m, struct version *newer, struc
     return packed;
 }
 
-/* The versions of a key that are new; `all`: it was left halfway, so there may be others behind those that are not.
- * False: there are more than `*bytes`. */
+/* Compresses a key's new versions. `all`: the previous call stopped halfway, so new versions may follow old ones.
+ * Returns false if they exceed `*bytes`. */
 static bool pack_key(struct mvcc *m, struct version *v, bool all, size_t *bytes)
 {
     for (struct version *newer = NULL; v != NULL && (all || v->packed_size == VERSION_FRESH);

@@ -1,8 +1,9 @@
+/* The state machine of a witness; see witness.h. */
 #include "common/base.h"
 
 #include "raftstore/state/witness.h"
 
-/* "witness": a snapshot with state never fits, nor one without into another machine. */
+/* "witness": so a witness never accepts a snapshot with state, and no other member accepts a witness's. */
 #define HASH 0x7769746e657373ull
 
 static void apply(void *machine, uint64_t index, uint64_t term, struct slice data)

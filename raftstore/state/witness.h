@@ -1,5 +1,5 @@
-/* The machine of a witness: it takes every entry and makes nothing of it. Its snapshots are empty, and are what its log
- * is cut behind (consensus/driver_witness.c). */
+/* The state machine of a witness, which raftstore.c gives to the driver. It ignores every entry. Its snapshots are
+ * empty, and only mark where its log is truncated (consensus/driver_witness.c). */
 #ifndef RAFTSTORE_WITNESS_H
 #define RAFTSTORE_WITNESS_H
 
@@ -10,8 +10,8 @@ struct witness {
     struct machine_ops ops;
 };
 
-/* `w` must outlive it. `of`: the machine of the others, whose entries a witness may have to send them; NULL: it sends
- * none. */
+/* `w` must outlive it. `of` is the other members' state machine, whose entries a witness may have to send them;
+ * NULL: it sends none. */
 struct machine witness_machine(struct witness *w, const struct machine_ops *of);
 
 #endif

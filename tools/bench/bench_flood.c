@@ -1,5 +1,5 @@
-/* A flood of lists, and a heartbeat beside it: api-flood asks as kubectl and client-go do, with gzip, and comes again
- * after a second when it is told 429; api-lease renews one Lease like a node. Both run for --seconds. */
+/* Two loads of bench.c that run for --seconds. api-flood lists as kubectl and client-go do, with gzip, and retries a
+ * second after a 429. api-lease renews one Lease, like a node's heartbeat. */
 #include "common/base.h"
 
 #include "tools/bench/bench_http.h"
@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define AGAIN_MS 1000 /* what Retry-After says */
+#define AGAIN_MS 1000 /* the value of Retry-After */
 #define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
 
 struct flood;
@@ -28,7 +28,7 @@ struct flood {
     int64_t count;
     void (*send)(struct caller *c);
     struct timer end;
-    bool over, open_counts; /* open_counts: what is not answered at the end took at least that long */
+    bool over, open_counts; /* open_counts: a request that is unfinished at the end counts with its time so far */
     int64_t refused;
 };
 
@@ -59,7 +59,7 @@ static void note(struct caller *c)
         b->latencies_us[b->finished++] = (uint32_t)MIN((bench_now_ns(b) - c->began_ns) / 1000, (uint64_t)UINT32_MAX);
 }
 
-/* All connect first: handshakes are no part of it. */
+/* All clients connect first, so that handshakes are not measured. */
 static int run(struct bench *b, const char *name, struct flood *f, void (*answered)(struct bench_http *h))
 {
     const char *endpoints[STORE_ENDPOINTS_MAX];
@@ -78,7 +78,7 @@ static int run(struct bench *b, const char *name, struct flood *f, void (*answer
     }
     uv_env_run(b->uv, NULL, NULL);
     printf("%s: %" PRId64 " clients are connected\n", name, b->ready);
-    (void)fflush(stdout); /* for who waits for that line; it is no part of what is measured */
+    (void)fflush(stdout); /* a script waits for that line; it is not measured */
     const uint64_t began = bench_now_ns(b);
     loop_timer_start(&b->env->loop, &f->end, (uint64_t)b->seconds * 1000);
     for (int64_t i = 0; i < f->count && b->failed == 0; i++)
@@ -136,7 +136,7 @@ int bench_api_flood(struct bench *b, const struct bench_load *load)
     return run(b, load->name, &f, list_answered);
 }
 
-/* Of the Lease as it is now, which the next renewal has to name. */
+/* Records the Lease's current version, which the next renewal must name. */
 static void saw_lease(struct bench_http *h, struct slice piece)
 {
     static const char mark[] = "\"resourceVersion\":\"";

@@ -1,4 +1,4 @@
-/* keelson: makes clusters, and looks after them. One row per verb. */
+/* The entry point of `keelson`, which creates and administers clusters: the table of commands, and their help. */
 #include "common/base.h"
 #include "tools/keelson/keelson.h"
 
@@ -103,7 +103,7 @@ static void usage(FILE *to)
             (void)fprintf(to, "  keelson %s\n      %s\n", v->usage, v->about);
 }
 
-/* A verb that did not take its flags as it should would refuse this one, and do nothing. */
+/* A command that failed to call take_flags would reject the flag --tell, and do nothing. */
 void verb_describe(const struct keelson_verb *v, struct command_description *ret)
 {
     char name[] = "verb", flag[] = "--tell", *argv[] = {name, flag, NULL};
@@ -140,7 +140,7 @@ int main(int argc, char **argv)
     for (const struct keelson_verb *v = keelson_verbs; v->about != NULL; v++) {
         if (v->name == NULL || strcmp(name, v->name) != 0)
             continue;
-        const int own = v->run == keelson_envtest ? MIN(argc, 3) : argc; /* its programs help by themselves */
+        const int own = v->run == keelson_envtest ? MIN(argc, 3) : argc; /* its programs print their own help */
         for (int i = 2; i < own; i++)
             help |= asks_for_help(argv[i]);
         return help ? help_about(v) : v->run((struct keelson_args){argc - 1, argv + 1, NULL});

@@ -1,4 +1,4 @@
-/* keelson completion: what the shells' function (common/process/completion.h) has to know of keelson. */
+/* keelson completion: describes the commands and flags to the shell function of common/process/completion.h. */
 #include "common/base.h"
 #include "tools/keelson/keelson.h"
 
@@ -9,7 +9,7 @@
 
 #define VERBS_MAX 64
 
-/* What a capital word of a usage stands for. */
+/* The values of the placeholders in a usage line. */
 static const struct {
     const char *word, *names;
 } named[] = {
@@ -27,7 +27,7 @@ static void put_values(const char *verb, const char *flag, struct buf *out)
         buf_append_str(out, "1 3 5");
 }
 
-/* Behind the verb's name; one of several usages names it again. */
+/* Returns the usage after the command's name, up to an alternative that repeats the name. */
 static char *arguments_of(const struct keelson_verb *v)
 {
     const char *rest = v->usage + strlen(v->name), *more = "";

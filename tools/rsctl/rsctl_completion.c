@@ -1,4 +1,4 @@
-/* rsctl completion: what the shells' function (common/process/completion.h) has to know of rsctl. */
+/* rsctl completion: describes the commands and flags to the shell function of common/process/completion.h. */
 #include "common/base.h"
 
 #include "tools/rsctl/rsctl_kinds.h"

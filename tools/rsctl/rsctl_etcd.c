@@ -1,3 +1,4 @@
+/* Requests to etcd, and reading of its files; see rsctl_etcd.h. */
 #include "apiserver/kinds/kubernetes_storage.h"
 #include "common/base.h"
 #include "common/http/grpc.h"
@@ -42,7 +43,7 @@ void rsctl_progress_end(struct rsctl_progress *p)
 
 /* --- files --- */
 
-/* A version that was deleted has no value: only its key says whether it is left out. */
+/* A deleted version has no value, so only its key decides whether it is skipped. */
 static int take_kubernetes(struct rsctl_taking *t, struct kv *kv, struct err *reterr)
 {
     buf_reset(&t->value);
@@ -80,7 +81,7 @@ int rsctl_read_etcdfile(struct rsctl_taking *taking, struct env *env, const char
     rsctl_progress_begin(&taking->progress, taking->r, "versions read");
     int status = etcdfile_read(env, name, taking->r->flags.skip_hash_check, &change, t, &err);
     rsctl_progress_end(&taking->progress);
-    taking->progress.terminal = false; /* what comes now is told otherwise */
+    taking->progress.terminal = false; /* later progress is reported differently */
     return status == 0 ? RSCTL_OK : rsctl_complain(status, err.message);
 }
 
@@ -113,7 +114,7 @@ static void on_signal(void *arg)
     grpc_call_cancel(&c->grpc);
 }
 
-/* From one endpoint. */
+/* Runs the call against one endpoint. */
 static int run(struct call *c, const char *address)
 {
     c->done = false;
@@ -129,8 +130,8 @@ static int run(struct call *c, const char *address)
     return c->status;
 }
 
-/* Another one may answer; what was said to be wrong is wrong there, too. */
-static bool elsewhere(const struct call *c)
+/* True if another endpoint may succeed. A rejected request would be rejected there too. */
+static bool may_fail_over(const struct call *c)
 {
     return c->status != 0 && c->status != ERR_CANCELED &&
            (c->grpc.code == GRPC_STATUS_NONE || c->grpc.code == GRPC_UNAVAILABLE ||
@@ -144,11 +145,11 @@ int rsctl_ask_etcd(struct rsctl *r, const char *method, struct slice request, st
         (void)run(&c, r->endpoints[i]);
         if (c.status == 0)
             *response = c.grpc.response;
-        if (elsewhere(&c))
+        if (may_fail_over(&c))
             continue;
-        const char *answered = r->endpoints[i]; /* it is the first to be asked from now on */
+        const char *responded = r->endpoints[i]; /* tried first from now on */
         r->endpoints[i] = r->endpoints[0];
-        r->endpoints[0] = answered;
+        r->endpoints[0] = responded;
         break;
     }
     return c.status == 0 ? 0 : err_set(reterr, c.status, "%s", c.why.message);
@@ -156,7 +157,7 @@ int rsctl_ask_etcd(struct rsctl *r, const char *method, struct slice request, st
 
 int rsctl_authenticate(struct rsctl *r)
 {
-    struct buf request = {0}, answer = {0};
+    struct buf request = {0}, response = {0};
     struct proto_field f;
     struct err err;
     if (r->user == NULL)
@@ -165,12 +166,12 @@ int rsctl_authenticate(struct rsctl *r)
     r->token = NULL;
     proto_put_bytes(&request, 1, slice_str(r->user));
     proto_put_bytes(&request, 2, slice_str(r->password));
-    int status = rsctl_ask_etcd(r, "/etcdserverpb.Auth/Authenticate", buf_slice(&request), &answer, &err);
-    for (struct proto_reader in = proto_reader(buf_slice(&answer)); status == 0 && proto_next(&in, &f);)
+    int status = rsctl_ask_etcd(r, "/etcdserverpb.Auth/Authenticate", buf_slice(&request), &response, &err);
+    for (struct proto_reader in = proto_reader(buf_slice(&response)); status == 0 && proto_next(&in, &f);)
         if (f.number == 2 && r->token == NULL)
             r->token = mem_slice_dup(f.bytes);
     buf_release(&request);
-    buf_release(&answer);
+    buf_release(&response);
     return status == 0 ? RSCTL_OK : rsctl_complain(status, err.message);
 }
 
@@ -189,7 +190,7 @@ static int write_all(int file, struct slice bytes)
     return 0;
 }
 
-/* The loop waits for the disk, and etcd for the loop. */
+/* Writing blocks the loop, which applies backpressure to etcd. */
 static void on_part(struct grpc_call *g, struct slice message)
 {
     struct call *c = g->data;
@@ -204,10 +205,10 @@ static void on_part(struct grpc_call *g, struct slice message)
         grpc_call_cancel(g);
 }
 
-static int check(const char *folder, const char *name, struct err *reterr)
+static int check(const char *directory, const char *name, struct err *reterr)
 {
     struct uv_env *uv = uv_env_new("rsctl", LOG_ERROR);
-    int status = uv_env_add_files(uv, folder, reterr);
+    int status = uv_env_add_files(uv, directory, reterr);
     if (status == 0)
         status = etcdfile_check(uv_env_env(uv), name, reterr);
     uv_env_free(uv);
@@ -219,13 +220,13 @@ static int check_path(const char *path, struct err *reterr)
     const char *slash = strrchr(path, '/');
     if (slash == NULL)
         return check(".", path, reterr);
-    char *folder = slash == path ? mem_strdup("/") : mem_slice_dup(slice_of(path, (size_t)(slash - path)));
-    int status = check(folder, slash + 1, reterr);
-    mem_free(folder);
+    char *directory = slash == path ? mem_strdup("/") : mem_slice_dup(slice_of(path, (size_t)(slash - path)));
+    int status = check(directory, slash + 1, reterr);
+    mem_free(directory);
     return status;
 }
 
-/* From the first endpoint that gives one. */
+/* Downloads from the first endpoint that succeeds. */
 static int receive(struct call *c, const char *part)
 {
     for (size_t i = 0; i < c->r->endpoint_count; i++) {
@@ -237,7 +238,7 @@ static int receive(struct call *c, const char *part)
         if (c->status == 0 && fsync(c->file) != 0)
             c->status = err_set_errno(&c->why, errno, "cannot write %s", part);
         close(c->file);
-        if (!elsewhere(c))
+        if (!may_fail_over(c))
             break;
     }
     return c->status;
@@ -257,7 +258,7 @@ int rsctl_download(struct rsctl *r, const char *path, uint64_t *ret_bytes)
     if (status == 0 && rename(part, path) != 0)
         status = err_set_errno(&c.why, errno, "cannot rename %s to %s", part, path);
     if (status != 0)
-        (void)unlink(part); /* it may not be there */
+        (void)unlink(part); /* it may not exist */
     *ret_bytes = c.progress.count;
     mem_free(part);
     return status == 0 ? RSCTL_OK : rsctl_complain(status, c.why.message);

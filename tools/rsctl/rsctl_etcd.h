@@ -1,4 +1,4 @@
-/* What rsctl's verbs share that speak with etcd, or with a store of ours in its language, or read its files. */
+/* Shared by the rsctl commands that use etcd's API, against etcd or our store, or that read etcd's files. */
 #ifndef TOOLS_RSCTL_ETCD_H
 #define TOOLS_RSCTL_ETCD_H
 
@@ -6,7 +6,7 @@
 #include "raftstore/raftstore.h"
 #include "tools/rsctl/rsctl.h"
 
-/* A number that grows, on a terminal, now and then. */
+/* A progress counter, updated periodically on a terminal. */
 struct rsctl_progress {
     struct rsctl *r;
     const char *what; /* "versions read" */
@@ -17,29 +17,32 @@ void rsctl_progress_begin(struct rsctl_progress *p, struct rsctl *r, const char 
 void rsctl_progress(struct rsctl_progress *p, uint64_t count);
 void rsctl_progress_end(struct rsctl_progress *p);
 
-/* What is done with each version on its way: with --kubernetes it becomes what our apiservers store. */
+/* Transforms each imported version. With --kubernetes, it converts objects to the format that our apiservers store. */
 struct rsctl_taking {
     struct rsctl *r;
     struct rsctl_progress progress;
     struct buf value;
     struct map left_out; /* "IPAddress of networking.k8s.io/v1beta1"; values unused */
 };
-int rsctl_take(void *taking, struct kv *kv, struct err *reterr); /* as etcdfile_change has it */
-void rsctl_taking_end(struct rsctl_taking *t);                   /* says what was left out */
+int rsctl_take(void *taking, struct kv *kv, struct err *reterr); /* a callback of struct etcdfile_change */
+void rsctl_taking_end(struct rsctl_taking *t);                   /* prints what was skipped */
 
-/* The file `name` of env's folder, etcd's snapshot or database, into `t`, as the flags say. Complains; an exit code. */
+/* Reads the etcd snapshot or database `name` in env's directory into `t`, according to the flags. Prints any error,
+ * and returns an exit code. */
 int rsctl_read_etcdfile(struct rsctl_taking *taking, struct env *env, const char *name, struct intake *t);
 
-/* Of --user, for the header "token", in r->token; NULL without one. Complains; an exit code. */
+/* Logs in as --user and sets r->token, for the header "token"; NULL without --user. Prints any error, and returns an
+ * exit code. */
 int rsctl_authenticate(struct rsctl *r);
-/* One message there and one back, from whichever endpoint answers first. 0, or the last one's error. */
+/* Makes a unary call to the first endpoint that responds. Returns 0, or the last endpoint's error. */
 int rsctl_ask_etcd(struct rsctl *r, const char *method, struct slice request, struct buf *response, struct err *reterr);
-/* A snapshot into the file `path`, whole, synced and checked; else there is none. Complains; an exit code. */
+/* Downloads a snapshot to `path`, which exists only if it is complete, synced and verified. Prints any error, and
+ * returns an exit code. */
 int rsctl_download(struct rsctl *r, const char *path, uint64_t *ret_bytes);
 
-/* rsctl_snapshot.c: the folder of a member that begins with this state; it must not be there. Complains; an exit code.
- */
-int rsctl_write_folder(struct raftstore_backup *b, const char *folder, const struct raftstore_options *o, int64_t bump,
-                       bool compact);
+/* rsctl_snapshot.c: creates the data directory of a member that starts with this state; it must not exist. Prints
+ * any error, and returns an exit code. */
+int rsctl_write_folder(struct raftstore_backup *b, const char *directory, const struct raftstore_options *o,
+                       int64_t bump, bool compact);
 
 #endif

@@ -1,4 +1,4 @@
-/* rsctl export: the whole store as a file that etcd restores. */
+/* rsctl export: saves the whole store to a file that etcd can restore. */
 #include "common/base.h"
 #include "tools/rsctl/rsctl_etcd.h"
 

@@ -1,10 +1,10 @@
-/* rsctl import: a running etcd's data, moved to the folders of a new cluster's members, with revisions and leases.
+/* rsctl import: copies a running etcd's data, with revisions and leases, to the data directories of a new cluster.
  *
- *   a snapshot ──▶ read ──▶ followed by a watch ──(the user says so)──▶ all up to etcd's newest revision ──▶ folders
- * ──▶ looked at once more ▲ │ └────────────────────────(somebody has written to etcd
- * meanwhile)──────────────────────────────┘
+ *   read a snapshot ──▶ follow a watch ──(Enter)──▶ catch up ──▶ write directories ──▶ check the revision ──▶ done
+ *                             ▲                                                                │
+ *                             └──────────────────(etcd was written to meanwhile)───────────────┘
  *
- * Until there are folders nothing but the snapshot is on the disk, so an interrupted import is run again. */
+ * Until the directories are written, only the snapshot is on disk, so an interrupted import must be run again. */
 #include "common/base.h"
 #include "common/http/grpc.h"
 #include "common/encoding/json.h"
@@ -18,12 +18,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define EVENTS_BYTES_MAX (64 * 1024 * 1024) /* of one message: etcd cuts what is longer than a request */
-#define LOOK_MS 250                         /* at standard input, and whether the watch is there */
-#define TELL_MS 1000
-#define SILENT_MS 5000 /* of a watch that should have more to tell: it is begun anew then */
+#define EVENTS_BYTES_MAX (64 * 1024 * 1024) /* per message: etcd fragments those larger than a request */
+#define LOOK_MS 250                         /* interval of checking standard input and the watch */
+#define REPORT_MS 1000
+#define SILENT_MS 5000 /* a watch that is behind and silent for this long is restarted */
 #define SWITCH_TRIES 3
-#define STILL_MS 60000 /* without a revision that is there: then something is wrong */
+#define STILL_MS 60000 /* the import fails if an expected revision takes this long */
 
 struct import {
     struct rsctl *r;
@@ -34,15 +34,15 @@ struct import {
     struct buf request; /* the watch's */
     struct timer timer;
     bool watching, interrupted, input_over;
-    int status; /* why it cannot go on */
+    int status; /* why the import cannot continue */
     struct err why;
 };
 
-/* --- asking etcd --- */
+/* --- requests to etcd --- */
 
-static int revision_of(struct slice answer, int64_t *ret)
+static int revision_of(struct slice response, int64_t *ret)
 {
-    struct proto_reader in = proto_reader(answer);
+    struct proto_reader in = proto_reader(response);
     struct proto_field f;
     *ret = 0;
     while (proto_next(&in, &f)) {
@@ -57,16 +57,16 @@ static int revision_of(struct slice answer, int64_t *ret)
     return *ret > 0 ? 0 : ERR_CORRUPT;
 }
 
-/* As the majority has it. */
+/* Uses a linearizable read. */
 static int newest_revision(struct import *m, int64_t *ret)
 {
-    struct buf request = {0}, answer = {0};
-    proto_put_bytes(&request, 1, SLICE("\0")); /* a key that nobody has */
-    int status = rsctl_ask_etcd(m->r, "/etcdserverpb.KV/Range", buf_slice(&request), &answer, &m->why);
-    if (status == 0 && revision_of(buf_slice(&answer), ret) != 0)
+    struct buf request = {0}, response = {0};
+    proto_put_bytes(&request, 1, SLICE("\0")); /* a key that does not exist */
+    int status = rsctl_ask_etcd(m->r, "/etcdserverpb.KV/Range", buf_slice(&request), &response, &m->why);
+    if (status == 0 && revision_of(buf_slice(&response), ret) != 0)
         status = err_set(&m->why, ERR_CORRUPT, "the response has no revision: the endpoint is not etcd");
     buf_release(&request);
-    buf_release(&answer);
+    buf_release(&response);
     return status;
 }
 
@@ -105,7 +105,7 @@ static bool read_event(struct slice event, struct kv *ret)
     return !in.bad && (deleted || ret->version > 0);
 }
 
-/* A watch begins at the newest revision that is there, since not all of it may be. */
+/* Skips versions that are already imported: a watch starts at the newest imported revision, which may be incomplete. */
 static int take_event(struct import *m, struct slice event)
 {
     struct kv kv;
@@ -142,7 +142,7 @@ static void on_events(struct grpc_call *g, struct slice message)
         grpc_call_cancel(g);
 }
 
-/* It is begun anew when the timer fires, with the endpoint that has answered last. */
+/* The watch restarts when the timer fires, at the endpoint that responded last. */
 static void on_watch_done(struct grpc_call *g, int status, const struct err *why)
 {
     struct import *m = g->data;
@@ -158,9 +158,9 @@ static void watch(struct import *m)
     buf_reset(&m->request);
     size_t create = proto_begin(&m->request, 1);
     proto_put_bytes(&m->request, 1, SLICE("\0"));
-    proto_put_bytes(&m->request, 2, SLICE("\0")); /* from that key to the end: all */
+    proto_put_bytes(&m->request, 2, SLICE("\0")); /* from that key to the end: all keys */
     proto_put_uint(&m->request, 3, (uint64_t)intake_revision(&m->intake));
-    proto_put_uint(&m->request, 8, 1); /* in several messages, if need be */
+    proto_put_uint(&m->request, 8, 1); /* allow fragmented responses */
     proto_end(&m->request, create);
     m->watch = (struct grpc_call){.address = m->r->endpoints[0],
                                   .tls = m->r->tls,
@@ -184,8 +184,8 @@ static void on_signal(void *arg)
     uv_env_stop(m->r->uv);
 }
 
-/* Takes changes for a while. False: it cannot go on. */
-static bool look_on(struct import *m)
+/* Imports changes for a while. False: the import cannot continue. */
+static bool import_changes(struct import *m)
 {
     if (!m->watching)
         watch(m);
@@ -196,8 +196,8 @@ static bool look_on(struct import *m)
     return m->status == 0;
 }
 
-/* A line, or the end of standard input, is the word to switch. */
-static bool said_so(struct import *m)
+/* A line, or the end of standard input, is the signal to switch. */
+static bool switch_requested(struct import *m)
 {
     struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
     char byte = 0;
@@ -209,36 +209,36 @@ static bool said_so(struct import *m)
     return m->input_over;
 }
 
-/* It may be without a leader for a while, and tokens end when nobody used them. */
-static void wait_for_etcd(struct import *m, bool *answers)
+/* etcd may have no leader for a while, and unused tokens expire. */
+static void wait_for_etcd(struct import *m, bool *responds)
 {
-    if (*answers)
+    if (*responds)
         (void)fprintf(stderr, "rsctl: %s; retrying\n", m->why.message);
-    *answers = false;
+    *responds = false;
     if (m->why.code == ERR_UNAUTHORIZED)
-        (void)rsctl_authenticate(m->r); /* it complains itself */
+        (void)rsctl_authenticate(m->r); /* it prints its own errors */
 }
 
 static int follow(struct import *m)
 {
     const bool terminal = isatty(STDERR_FILENO) == 1;
-    uint64_t told_ms = 0;
-    bool level = false, answers = true;
-    for (bool said = said_so(m); !said; said = said_so(m)) {
+    uint64_t reported_ms = 0;
+    bool level = false, responds = true;
+    for (bool requested = switch_requested(m); !requested; requested = switch_requested(m)) {
         int64_t newest, own;
-        if (!look_on(m))
+        if (!import_changes(m))
             return m->status;
-        if (clock_monotonic_ms(&m->r->env->clock) < told_ms + TELL_MS)
+        if (clock_monotonic_ms(&m->r->env->clock) < reported_ms + REPORT_MS)
             continue;
         int status = newest_revision(m, &newest);
-        told_ms = clock_monotonic_ms(&m->r->env->clock);
+        reported_ms = clock_monotonic_ms(&m->r->env->clock);
         if (status == ERR_CANCELED)
             return status;
         if (status != 0) {
-            wait_for_etcd(m, &answers);
+            wait_for_etcd(m, &responds);
             continue;
         }
-        answers = true;
+        responds = true;
         own = intake_revision(&m->intake);
         if (own >= newest && !level)
             (void)fprintf(
@@ -252,13 +252,13 @@ static int follow(struct import *m)
     return 0;
 }
 
-/* Until everything up to `revision` is there. */
+/* Waits until everything up to `revision` is imported. */
 static int catch_up(struct import *m, int64_t revision)
 {
     struct clock *clock = &m->r->env->clock;
     uint64_t moved_ms = clock_monotonic_ms(clock), heard_ms = moved_ms;
     for (int64_t own = intake_revision(&m->intake); own < revision; own = intake_revision(&m->intake)) {
-        if (!look_on(m))
+        if (!import_changes(m))
             return m->status;
         const uint64_t now_ms = clock_monotonic_ms(clock);
         if (intake_revision(&m->intake) > own)
@@ -280,29 +280,29 @@ static bool is_alive(void *arg, int64_t id) { return map_get(arg, slice_of(&id, 
 
 static int take_new_lease(struct import *m, int64_t id)
 {
-    struct buf request = {0}, answer = {0};
+    struct buf request = {0}, response = {0};
     struct proto_field f;
     int64_t seconds = 0;
     proto_put_uint(&request, 1, (uint64_t)id);
-    int status = rsctl_ask_etcd(m->r, "/etcdserverpb.Lease/LeaseTimeToLive", buf_slice(&request), &answer, &m->why);
-    for (struct proto_reader in = proto_reader(buf_slice(&answer)); status == 0 && proto_next(&in, &f);)
+    int status = rsctl_ask_etcd(m->r, "/etcdserverpb.Lease/LeaseTimeToLive", buf_slice(&request), &response, &m->why);
+    for (struct proto_reader in = proto_reader(buf_slice(&response)); status == 0 && proto_next(&in, &f);)
         if (f.number == 4)
             seconds = (int64_t)f.value;
-    if (status == 0 && seconds > 0) /* else it has just ended, with its keys */
+    if (status == 0 && seconds > 0) /* otherwise it has just expired, with its keys */
         status = intake_lease(&m->intake, id, seconds, &m->why);
     buf_release(&request);
-    buf_release(&answer);
+    buf_release(&response);
     return status;
 }
 
-/* No watch tells of them. Those of the snapshot are known, so only the new ones are asked about. */
+/* Watches do not report leases. Those of the snapshot are known, so only new ones are queried. */
 static int take_leases(struct import *m)
 {
-    struct buf answer = {0};
+    struct buf response = {0};
     struct map alive = {0};
     struct proto_field f;
-    int status = rsctl_ask_etcd(m->r, "/etcdserverpb.Lease/LeaseLeases", SLICE(""), &answer, &m->why);
-    for (struct proto_reader in = proto_reader(buf_slice(&answer)); status == 0 && proto_next(&in, &f);) {
+    int status = rsctl_ask_etcd(m->r, "/etcdserverpb.Lease/LeaseLeases", SLICE(""), &response, &m->why);
+    for (struct proto_reader in = proto_reader(buf_slice(&response)); status == 0 && proto_next(&in, &f);) {
         struct proto_reader lease = proto_reader(f.number == 2 ? f.bytes : SLICE(""));
         while (status == 0 && proto_next(&lease, &f)) {
             int64_t id = (int64_t)f.value;
@@ -314,62 +314,64 @@ static int take_leases(struct import *m)
     if (status == 0)
         intake_keep_leases(&m->intake, is_alive, &alive);
     map_release(&alive);
-    buf_release(&answer);
+    buf_release(&response);
     return status;
 }
 
-/* Nor of users: passwords are never told. Etcd 3.4 does not even say that something has changed. */
-static void look_at_users(struct import *m)
+/* Changes of users cannot be followed, because passwords are never returned. etcd 3.4 does not even reveal that
+ * there was a change. */
+static void check_users(struct import *m)
 {
-    struct buf answer = {0};
+    struct buf response = {0};
     struct proto_field f;
     struct err err;
     uint64_t revision = 0;
-    if (rsctl_ask_etcd(m->r, "/etcdserverpb.Auth/AuthStatus", SLICE(""), &answer, &err) == 0)
-        for (struct proto_reader in = proto_reader(buf_slice(&answer)); proto_next(&in, &f);)
+    if (rsctl_ask_etcd(m->r, "/etcdserverpb.Auth/AuthStatus", SLICE(""), &response, &err) == 0)
+        for (struct proto_reader in = proto_reader(buf_slice(&response)); proto_next(&in, &f);)
             revision = f.number == 3 ? f.value : revision;
     if (revision > m->intake.auth_revision)
         (void)fprintf(stderr,
                       "rsctl: users or roles changed after the snapshot was taken; those changes are not imported\n");
-    buf_release(&answer);
+    buf_release(&response);
 }
 
-/* --- folders --- */
+/* --- data directories --- */
 
-static char *folder_of(const struct import *m, size_t i, const char *suffix)
+static char *directory_of(const struct import *m, size_t i, const char *suffix)
 {
     return mem_printf("%s/%016llx%s", m->r->flags.data_dir, (unsigned long long)m->options.members.members[i].id,
                       suffix);
 }
 
-/* Each has its name when it is whole: a member that began with half of one would found an empty cluster. */
+/* A directory gets its final name only when it is complete, because a member with a partial one would create an
+ * empty cluster. */
 static int write_one(struct import *m, size_t i, struct raftstore_backup *b)
 {
-    char *part = folder_of(m, i, ".part"), *folder = folder_of(m, i, "");
+    char *part = directory_of(m, i, ".part"), *directory = directory_of(m, i, "");
     int code = rsctl_remove_folder(part) == 0
                    ? RSCTL_OK
                    : rsctl_complain(ERR_IO, "cannot remove the files of an interrupted import");
     if (code == RSCTL_OK)
         code = rsctl_write_folder(b, part, &m->options, 0, false);
-    if (code == RSCTL_OK && rename(part, folder) != 0) {
-        err_set_errno(&m->why, errno, "cannot rename %s to %s", part, folder);
+    if (code == RSCTL_OK && rename(part, directory) != 0) {
+        err_set_errno(&m->why, errno, "cannot rename %s to %s", part, directory);
         code = rsctl_complain(ERR_IO, m->why.message);
     }
     mem_free(part);
-    mem_free(folder);
+    mem_free(directory);
     return code;
 }
 
-static void remove_folders(const struct import *m)
+static void remove_directories(const struct import *m)
 {
     for (size_t i = 0; i < m->options.members.count; i++) {
-        char *folder = folder_of(m, i, "");
-        (void)rsctl_remove_folder(folder); /* it may not be there */
-        mem_free(folder);
+        char *directory = directory_of(m, i, "");
+        (void)rsctl_remove_folder(directory); /* it may not exist */
+        mem_free(directory);
     }
 }
 
-static int write_folders(struct import *m, struct raftstore_backup *ret)
+static int write_directories(struct import *m, struct raftstore_backup *ret)
 {
     int code =
         raftstore_backup_take(&m->intake, ret, &m->why) == 0 ? RSCTL_OK : rsctl_complain(m->why.code, m->why.message);
@@ -380,7 +382,7 @@ static int write_folders(struct import *m, struct raftstore_backup *ret)
 
 /* --- the command --- */
 
-static void tell_json(struct import *m, const struct raftstore_backup *b, double seconds)
+static void print_json(struct import *m, const struct raftstore_backup *b, double seconds)
 {
     struct buf *out = &m->r->out;
     buf_printf(out, "{\"revision\":%lld,\"totalKey\":%lld,\"seconds\":%.1f,\"cluster\":\"", (long long)b->revision,
@@ -388,19 +390,19 @@ static void tell_json(struct import *m, const struct raftstore_backup *b, double
     print_id(out, m->options.cluster_id);
     buf_append_str(out, "\",\"folders\":[");
     for (size_t i = 0; i < m->options.members.count; i++) {
-        char *folder = folder_of(m, i, "");
+        char *directory = directory_of(m, i, "");
         buf_append_str(out, i == 0 ? "" : ",");
-        json_print_string(slice_str(folder), out);
-        mem_free(folder);
+        json_print_string(slice_str(directory), out);
+        mem_free(directory);
     }
     buf_append_str(out, "]}\n");
 }
 
-static void tell(struct import *m, const struct raftstore_backup *b, double seconds)
+static void print_result(struct import *m, const struct raftstore_backup *b, double seconds)
 {
     struct buf *out = &m->r->out;
     if (m->r->format == RSCTL_JSON) {
-        tell_json(m, b, seconds);
+        print_json(m, b, seconds);
         return;
     }
     buf_printf(out,
@@ -408,18 +410,18 @@ static void tell(struct import *m, const struct raftstore_backup *b, double seco
                "machine, and start it with:\n",
                (long long)b->keys, (long long)b->revision, seconds);
     for (size_t i = 0; i < m->options.members.count; i++) {
-        char *folder = folder_of(m, i, "");
-        buf_printf(out, "  raftstore --data %s --member-id %016llx --cluster-id ", folder,
+        char *directory = directory_of(m, i, "");
+        buf_printf(out, "  raftstore --data %s --member-id %016llx --cluster-id ", directory,
                    (unsigned long long)m->options.members.members[i].id);
         print_id(out, m->options.cluster_id);
         buf_printf(out, " --members %s --clients %s …\n", m->r->flags.members, m->r->flags.clients);
-        mem_free(folder);
+        mem_free(directory);
     }
 }
 
 static int failed(const struct import *m) { return rsctl_complain(m->why.code, m->why.message); }
 
-/* Everything up to the revision that etcd has when it is asked. *ret_again: somebody has written to it since. */
+/* Imports everything up to etcd's current revision. *ret_again: etcd was written to meanwhile. */
 static int switch_over(struct import *m, bool *ret_again)
 {
     const uint64_t begin_ms = clock_monotonic_ms(&m->r->env->clock);
@@ -428,15 +430,15 @@ static int switch_over(struct import *m, bool *ret_again)
     *ret_again = false;
     if (newest_revision(m, &revision) != 0 || catch_up(m, revision) != 0 || take_leases(m) != 0)
         return failed(m);
-    look_at_users(m);
-    int code = write_folders(m, &b);
+    check_users(m);
+    int code = write_directories(m, &b);
     if (code == RSCTL_OK && newest_revision(m, &now) != 0)
         code = failed(m);
     *ret_again = code == RSCTL_OK && now != b.revision;
     if (code != RSCTL_OK || *ret_again)
-        remove_folders(m);
+        remove_directories(m);
     else
-        tell(m, &b, (double)(clock_monotonic_ms(&m->r->env->clock) - begin_ms) / 1000);
+        print_result(m, &b, (double)(clock_monotonic_ms(&m->r->env->clock) - begin_ms) / 1000);
     if (*ret_again)
         intake_take_back(&m->intake, b.apply);
     raftstore_backup_release(&b);
@@ -464,7 +466,7 @@ static int parse(struct import *m)
     char first[17] = "", cluster[2 * STORE_ID_BYTES + 1] = "";
     if (f->data_dir == NULL || f->members == NULL || f->clients == NULL || m->r->argument_count > 0)
         return rsctl_usage("import requires --data-dir, --members and --clients, and takes no arguments");
-    (void)snprintf(first, sizeof first, "%s", f->members); /* any of them will do */
+    (void)snprintf(first, sizeof first, "%s", f->members); /* any member's ID will do */
     (void)snprintf(cluster, sizeof cluster, "%016llx%016llx", (unsigned long long)random_u64(&m->r->env->random) | 1,
                    (unsigned long long)random_u64(&m->r->env->random));
     if (raftstore_parse_ids(&m->options, first, f->cluster_id != NULL ? f->cluster_id : cluster, &m->why) != 0 ||
@@ -475,18 +477,18 @@ static int parse(struct import *m)
         return failed(m);
     }
     for (size_t i = 0; i < m->options.members.count; i++) {
-        char *folder = folder_of(m, i, "");
-        bool there = access(folder, F_OK) == 0;
+        char *directory = directory_of(m, i, "");
+        bool there = access(directory, F_OK) == 0;
         if (there)
-            err_set(&m->why, ERR_EXISTS, "%s already exists: import into a new directory", folder);
-        mem_free(folder);
+            err_set(&m->why, ERR_EXISTS, "%s already exists: import into a new directory", directory);
+        mem_free(directory);
         if (there)
             return failed(m);
     }
     return RSCTL_OK;
 }
 
-/* A lease that ends is a change, too: once or twice that is no writer. */
+/* An expiring lease is a change too, so one or two retries do not mean that a client is still writing. */
 static int run(struct import *m)
 {
     int code = rsctl_authenticate(m->r);

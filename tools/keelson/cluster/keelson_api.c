@@ -1,3 +1,4 @@
+/* Blocking requests to the API; see keelson_api.h. */
 #include "common/base.h"
 #include "tools/keelson/cluster/keelson_api.h"
 
@@ -90,7 +91,7 @@ int api_request(struct api *a, const char *method, const char *path, const struc
     *ret = NULL;
     int status = a->status != 0 ? a->status : a->call.http_status;
     if (a->status == 0 && json_parse(d, buf_slice(&a->call.response), ret, NULL) != 0)
-        *ret = NULL; /* /readyz answers with words */
+        *ret = NULL; /* /readyz responds with plain text */
     if (a->interrupted)
         status = err_set(why, ERR_CANCELED, "interrupted");
     else if (a->status != 0)

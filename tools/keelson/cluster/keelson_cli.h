@@ -20,10 +20,11 @@ struct keelson_args {
     struct command_description *description; /* NULL: run the command; otherwise only fill this in */
 };
 
-/* Every command parses its flags with this before it does anything else. With `a.told` it returns ERR_CANCELED. */
+/* Every command parses its flags with this before it does anything else. With `a.description` it only fills that in,
+ * and returns ERR_CANCELED. */
 int take_flags(struct keelson_args a, const struct flag *flags, struct flags_result *ret, struct err *reterr);
-/* Parses the flags, among which --dir sets `*folder`, and one argument (none if `ret_argument` is NULL). Then loads the
- * cluster. Returns an exit code, or a negative number if the command should continue. */
+/* Parses the flags, among which --dir sets `*directory`, and one argument (none if `ret_argument` is NULL). Then
+ * loads the cluster. Returns an exit code, or a negative number if the command should continue. */
 int cluster_open(struct keelson_args a, const struct flag *flags, const char *usage, const char *const *directory,
                  struct cluster *ret, const char **ret_argument);
 /* cluster_open for a command whose only flag is --dir. */

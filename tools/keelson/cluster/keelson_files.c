@@ -55,7 +55,7 @@ static int remove_one(const char *path, const struct stat *st, int kind, struct 
     (void)st;
     (void)kind;
     (void)at;
-    (void)remove(path); /* the folder itself tells in the end */
+    (void)remove(path); /* best effort: whatever fails stays visible in the directory */
     return 0;
 }
 
@@ -95,7 +95,7 @@ int subdirectories_make(const struct cluster *c, struct err *reterr)
     return rv;
 }
 
-/* The keeper holds it for the moment in which it starts something. */
+/* Retries, because the supervisor holds the lock briefly while it starts a process. */
 static bool lock_soon(int fd)
 {
     for (int i = 0; i < LOCK_TRIES; i++) {
@@ -116,7 +116,7 @@ int cluster_lock(const char *directory, struct err *reterr)
         rv = err_set(reterr, ERR_BUSY, "another keelson command is changing the cluster in %s: wait for it to finish",
                      directory);
     mem_free(path);
-    return rv; /* the descriptor stays open: the lock is held until this process ends */
+    return rv; /* the descriptor stays open, so the lock is held until this process exits */
 }
 
 int cluster_try_lock(const char *directory)
@@ -212,7 +212,7 @@ int pki_read(const struct cluster *c, const char *file, struct buf *out, struct 
 /* netproxy's certificate is issued after that of the ingress. */
 bool cluster_has_identities(const struct cluster *c)
 {
-    /* Of `keelson up`: the last certificate that is issued. The load balancer follows that member. */
+    /* For `keelson up`, checks the certificate that is issued last: that of the member before the load balancer. */
     char *path = c->installed
                      ? mem_printf("%s/pki/netproxy.crt", c->directory)
                      : mem_printf("%s/pki/netproxy-%s.crt", c->directory, c->members[c->member_count - 2].name);
@@ -258,8 +258,7 @@ int programs_find(struct cluster *c, struct err *reterr)
     return 0;
 }
 
-/* Beside the programs when they are installed; build/release/bin → build/images; unless KEELSON_IMAGES says otherwise.
- */
+/* Uses KEELSON_IMAGES if it is set. Otherwise looks next to the installed programs, and then in build/images. */
 int images_find(struct cluster *c, struct err *reterr)
 {
     const char *given = getenv("KEELSON_IMAGES");

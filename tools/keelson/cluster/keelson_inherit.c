@@ -26,7 +26,7 @@ const struct socket_range *socket_range_of(const char *process)
 void sockets_pass(const int *fds, size_t count)
 {
     char text[24];
-    for (size_t i = 0; i < count; i++) /* first out of the way: the numbers wanted may be in use among them */
+    for (size_t i = 0; i < count; i++) /* moved aside first, because the target numbers may be among `fds` */
         (void)dup2(fds[i], ASIDE_FD + (int)i);
     for (size_t i = 0; i < count; i++) {
         (void)dup2(ASIDE_FD + (int)i, FIRST_SOCKET_FD + (int)i);
@@ -44,8 +44,8 @@ void inherited_take(const struct inherited *h, const char *process)
     const struct socket_range *socket_range = socket_range_of(process);
     ASSERT(socket_range != NULL);
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != h->parent_pid)
-        _exit(126); /* who would have ended this process has ended already */
+        _exit(126); /* the parent exited before the signal was armed */
     memcpy(fds, h->sockets + socket_range->first, socket_range->count * sizeof fds[0]);
-    fds[socket_range->count] = h->lock; /* no socket: it only stays open */
+    fds[socket_range->count] = h->lock; /* not a socket: it only has to stay open */
     sockets_pass(fds, socket_range->count + 1);
 }

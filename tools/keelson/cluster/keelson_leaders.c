@@ -1,4 +1,4 @@
-/* Who leads: each store is asked about itself, and the API for the Leases of controllers and scheduler, all at once. */
+/* Queries each store for its role, and the API for the Leases of the controllers and the scheduler, in parallel. */
 #include "common/base.h"
 #include "tools/keelson/cluster/keelson_leaders.h"
 
@@ -19,19 +19,19 @@ struct store_request {
     const struct member *member;
     struct store_client *client;
     struct store_call call;
-    uint64_t term; /* in which it leads; 0: it does not */
+    uint64_t term; /* the term in which it leads; 0: not the leader */
 };
 
 struct lease_request {
     struct batch *batch;
     struct http_call call;
-    char url[192], *name; /* of the holder */
+    char url[192], *name; /* name: receives the holder's identity */
     size_t name_size;
 };
 
 struct batch {
     struct uv_env *uv;
-    unsigned open; /* questions; then clients that are being closed */
+    unsigned open; /* pending requests, and later the clients that are closing */
     struct store_request stores[KEELSON_MASTERS_MAX];
     struct lease_request leases[2];
 };
@@ -47,7 +47,7 @@ static void client_closed(void *arg) { over(arg); }
 static void store_responded(struct store_call *call, int status, const struct err *why)
 {
     struct store_request *q = container_of(call, struct store_request, call);
-    (void)why; /* who does not answer does not lead */
+    (void)why; /* a member that does not respond is not the leader */
     if (status == 0 && call->status.role == STORE_LEADER)
         q->term = call->header.term;
     over(q->batch);
@@ -129,7 +129,7 @@ void leaders_find(const struct cluster *c, struct leaders *ret)
     close_clients(&a);
     for (unsigned i = 0; i < c->masters; i++) {
         if (a.stores[i].term <= term)
-            continue; /* who was cut off may believe that it still leads, in an older term */
+            continue; /* a partitioned member may still believe that it leads, in an older term */
         term = a.stores[i].term;
         (void)snprintf(ret->store, sizeof ret->store, "%s", a.stores[i].member->name);
     }

@@ -1,3 +1,4 @@
+/* Queries and changes the store's membership; see keelson_members.h. */
 #include "common/base.h"
 #include "tools/keelson/cluster/keelson_members.h"
 
@@ -93,7 +94,7 @@ struct state_request {
 static void on_status(struct store_call *call, int status, const struct err *why)
 {
     struct state_request *q = container_of(call, struct state_request, request.call);
-    (void)why; /* who does not answer is told as such */
+    (void)why; /* the member is reported as not responding */
     if (status == 0) {
         q->member->responds = true;
         q->member->leads = call->status.role == STORE_LEADER;
@@ -124,7 +125,8 @@ static void look_at_each(struct batch *a, struct members_state *ret)
         store_client_close(each[i].request.client, over, a);
     }
     run(a);
-    for (size_t i = 0; i < ret->count; i++) { /* who was cut off may believe that it still leads, in an older term */
+    for (size_t i = 0; i < ret->count;
+         i++) { /* a partitioned member may still believe that it leads, in an older term */
         ret->list[i].leads = ret->list[i].leads && each[i].term == ret->term;
         ret->list[i].lag = ret->list[i].responds ? most - ret->list[i].applied : 0;
     }
@@ -169,7 +171,7 @@ int members_fetch(const struct cluster *c, struct members_state *ret, struct err
     return rv;
 }
 
-/* --- one leaves, or a key is asked for --- */
+/* --- removal, and single keys --- */
 
 struct single_request {
     struct request request;
@@ -210,7 +212,7 @@ int members_remove(const struct cluster *c, uint64_t id, struct err *reterr)
     return finish(&a, &q.request, reterr);
 }
 
-/* A witness has no keys, so it asks a master. */
+/* Finds a member that can serve keys. A witness has none, so it uses a master. */
 static int find_keys(const struct cluster *c, char *ret, size_t size, struct err *reterr)
 {
     struct members_state s;

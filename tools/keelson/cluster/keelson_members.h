@@ -1,4 +1,5 @@
-/* The store's members as they are now, and one who leaves for good. */
+/* Blocking access to the store for the commands of `keelson`: the state of its members, their removal, and single
+ * keys. */
 #ifndef TOOLS_KEELSON_MEMBERS_H
 #define TOOLS_KEELSON_MEMBERS_H
 
@@ -13,7 +14,7 @@ struct member_state {
     char name[64], address[64]; /* address: for clients */
     bool responds, leads, is_learner;
     bool witness;          /* it votes and stores the log, keeps no state, and runs nothing but a store */
-    uint64_t applied, lag; /* entries; lag: behind the one that has most */
+    uint64_t applied, lag; /* in log entries; lag: behind the most advanced member */
     uint64_t formats;      /* the newest generation that its log may hold (docs/internals/formats.md) */
 };
 
@@ -21,16 +22,16 @@ struct members_state {
     struct member_state list[STORE_MEMBERS_MAX];
     size_t count;
     uint64_t term;
-    uint64_t needed; /* the one without which nobody can go on; 0: none */
+    uint64_t needed; /* ID of the member that writes are waiting for; 0: none */
 };
 
-/* ERR_UNAVAILABLE: the master on this host does not answer. */
+/* ERR_UNAVAILABLE: the store on this host does not respond. */
 int members_fetch(const struct cluster *c, struct members_state *ret, struct err *reterr);
 const char *member_role(const struct member_state *m);    /* "leader", … */
-const char *member_needed(const struct members_state *s); /* its name; NULL: nobody is */
+const char *member_needed(const struct members_state *s); /* the name of `needed`, or NULL */
 int members_remove(const struct cluster *c, uint64_t id, struct err *reterr);
-/* One operation on the store's own keys, where a witness finds what no API tells it. *ret_value, which may be NULL, is
- * what a range has found: nothing, or the first value. */
+/* Runs one operation directly on the store, which is how a witness gets data without the API. For a range, appends
+ * the first value, if any, to `ret_value`, which may be NULL. */
 int members_do(const struct cluster *c, const struct kv_op *op, struct buf *ret_value, struct err *reterr);
 
 #endif

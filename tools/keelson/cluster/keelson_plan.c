@@ -1,4 +1,4 @@
-/* Names, addresses, ports and command lines of a cluster: pure. */
+/* Computes the names, addresses, ports and command lines of a cluster, without I/O; see keelson_plan.h. */
 #include "common/base.h"
 #include "tools/keelson/cluster/keelson_settings.h"
 
@@ -89,7 +89,7 @@ void plan_host(struct cluster *c, bool master, bool node, const char *address, u
     c->installed = true;
     c->certificate_s = CERTIFICATE_S_DEFAULT;
     c->backup_s = BACKUP_S_DEFAULT;
-    if (address[0] != '\0') /* else it is told by cluster.json */
+    if (address[0] != '\0') /* otherwise cluster.json has it */
         c->ipv6 = strchr(address, ':') != NULL;
     if (c->pod_network[0] == '\0')
         (void)snprintf(c->pod_network, sizeof c->pod_network, c->ipv6 ? POD_NETWORK_IPV6 : POD_NETWORK_DEFAULT);
@@ -147,7 +147,7 @@ const char *plan_dns_address(const struct cluster *c) { return c->ipv6 ? KEELSON
 
 void plan_cgroup(const struct cluster *c, const struct member *m, char *text, size_t size)
 {
-    if (c->installed) { /* one host, unless others are played on it */
+    if (c->installed) { /* the tag distinguishes simulated hosts on one machine */
         bool usual = strcmp(c->directory, KEELSON_STATE_DIR) == 0;
         (void)snprintf(text, size, "keelson%s%s", usual ? "" : "-", usual ? "" : c->tag);
         return;
@@ -173,7 +173,7 @@ void plan_endpoint(const struct cluster *c, char *text, size_t size)
 
 void plan_public_endpoint(const struct cluster *c, char *text, size_t size)
 {
-    if (c->installed) /* a name, or an address that moves, outlives the first master */
+    if (c->installed) /* a DNS name or a virtual address outlives the first master */
         host_port(c->public_name[0] != '\0'       ? c->public_name
                   : c->virtual_address[0] != '\0' ? c->virtual_address
                                                   : c->members[0].address,
@@ -242,7 +242,7 @@ static void flag_address(struct process_plan *p, const char *flag, const char *h
     arg(p, "%s", address);
 }
 
-/* An installed host reaches the masters by its own relay, wherever they are. */
+/* An installed host reaches the masters through its own API load balancer. */
 static void flag_apiservers(struct process_plan *p, const struct cluster *c)
 {
     char endpoint[80];
@@ -255,7 +255,7 @@ static void flag_apiservers(struct process_plan *p, const struct cluster *c)
     arg(p, "https://%s", endpoint);
 }
 
-/* "{master}" in a word is the master's name: for files that each process needs of its own. */
+/* Replaces "{master}" in an argument by the master's name, for files that each process needs for itself. */
 static void extra_arguments(struct process_plan *p, const struct member *m, const char *words)
 {
     static const char place[] = "{master}";
@@ -298,8 +298,7 @@ static void plan_raftstore(const struct cluster *c, const struct member *m, stru
     arg(p, "%s", plan_title(c, m));
     arg(p, "--peer-name");
     arg(p, "keelson:store-members");
-    arg(p, "--roles"); /* clients: the apiservers, rsctl of who keeps the cluster, and a witness that gets new
-                          authorities */
+    arg(p, "--roles"); /* clients: the API servers, the administrator's rsctl, and a witness during CA rotation */
     arg(p,
         "o:keelson:store-members=member,o:keelson:store-members=readwrite:" ROTATION_KEYS
         ",o:keelson:store-clients=readwrite,o:keelson:store-clients=maintenance%s%s",
@@ -308,7 +307,7 @@ static void plan_raftstore(const struct cluster *c, const struct member *m, stru
         arg(p, "--existing");
     if (m->kind == MEMBER_WITNESS)
         arg(p, "--witness");
-    if (c->inherited != NULL) { /* gone with its cluster anyway, and often in memory */
+    if (c->inherited != NULL) { /* the data is deleted with the cluster, and is often in memory */
         arg(p, "--unsafe-no-fsync");
         arg(p, "--segment-bytes");
         arg(p, "1m");
@@ -350,7 +349,7 @@ static void plan_apiserver(const struct cluster *c, const struct member *m, stru
     }
     if (c->installed) {
         arg(p, "--enable-bootstrap-token-auth");
-        arg(p, "--shutdown-delay-duration"); /* two looks of every host's relay */
+        arg(p, "--shutdown-delay-duration"); /* two health checks of every host's load balancer */
         arg(p, "500ms");
     }
     extra_arguments(p, m, c->apiserver_arguments);
@@ -416,7 +415,7 @@ static void plan_nodeagent(const struct cluster *c, const struct member *m, stru
         arg(p, "--cni-conf-dir");
         arg(p, "/etc/cni/net.d");
     } else if (c->installed && strcmp(c->pod_network, "routes") != 0) {
-        arg(p, "--tunnel-bytes"); /* in time: a host of another subnet may join later */
+        arg(p, "--tunnel-bytes"); /* reserved now, because a host in another subnet may join later */
         arg(p, strcmp(c->pod_network, "wireguard") == 0 ? "60" : "50");
     }
 }
@@ -442,7 +441,7 @@ static void plan_netproxy(const struct cluster *c, const struct member *m, struc
     arg(p, "--node-ip");
     arg(p, "%s", m->address);
     const bool both = c->installed ? strchr(c->pod_cidr, ',') != NULL : c->dual_stack;
-    arg(p, "--cluster-cidr"); /* what the pods of an installed host have, its masters have said */
+    arg(p, "--cluster-cidr"); /* on an installed host, the masters have assigned the pods' IP families */
     arg(p, c->ipv6 ? KEELSON_POD_NETWORK6 : both ? KEELSON_POD_NETWORKS : KEELSON_POD_NETWORK);
     arg(p, "--dns-address");
     arg(p, "%s", plan_dns_address(c));
@@ -450,7 +449,7 @@ static void plan_netproxy(const struct cluster *c, const struct member *m, struc
         arg(p, "--pod-network");
         arg(p, "%s", c->pod_network);
     }
-    if (!c->installed) /* the launcher makes the routes, but only between its own hosts */
+    if (!c->installed) /* `keelson up` creates routes only between its own members */
         arg(p, "--masquerade-pods");
 }
 
@@ -459,7 +458,8 @@ bool plan_routes_only(const struct cluster *c)
     return c->installed && c->masters > 0 && c->nodes == 0 && strcmp(c->pod_network, "none") != 0;
 }
 
-/* A master of an older release has no certificate for it yet. That of the controllers may write keelson-masters. */
+/* A master of an older release has no certificate for it yet, and uses that of the controllers, which may write
+ * keelson-masters. */
 static void plan_master_netproxy(const struct cluster *c, const struct member *m, struct process_plan *p)
 {
     arg(p, "--master-ip");
@@ -497,7 +497,8 @@ static void plan_ingress(const struct cluster *c, const struct member *m, struct
 
 static void plan_balance(const struct cluster *c, const struct member *m, struct process_plan *p)
 {
-    const bool borrows = c->installed && c->masters == 0 && !c->own_identities; /* until the masters issue its own */
+    const bool borrows =
+        c->installed && c->masters == 0 && !c->own_identities; /* until the masters issue its own certificate */
     char own[80];
     arg(p, "balance");
     arg(p, "--listen");
@@ -550,12 +551,12 @@ size_t plan_master(const struct cluster *c, const struct member *m, struct proce
     plan_client(c, m, begin(c, ret, &n, "controllers", "controllers"), "controller-manager", PORT_CONTROLLERS);
     flag_file(&ret[n - 1], "cluster-signing-cert-file", c, "ca.crt");
     flag_file(&ret[n - 1], "cluster-signing-key-file", c, "ca.key");
-    if (c->balances && c->networked) { /* beyond the last node's */
+    if (c->balances && c->networked) { /* above the last node's address */
         arg(&ret[n - 1], "--load-balancer-addresses");
         arg(&ret[n - 1], "172.30.%u.180-172.30.%u.250", c->subnet, c->subnet);
     }
     if (c->installed) {
-        arg(&ret[n - 1], "--cluster-signing-duration"); /* nodes ask for theirs without saying how long */
+        arg(&ret[n - 1], "--cluster-signing-duration"); /* nodes request certificates without a duration */
         arg(&ret[n - 1], "%us", c->certificate_s);
         arg(&ret[n - 1], "--allocate-node-cidrs");
         arg(&ret[n - 1], "--cluster-cidr");
@@ -585,7 +586,7 @@ size_t plan_processes(const struct cluster *c, const struct member *m, struct pr
             plan_balance(c, m, begin(c, ret, &n, "balance", "keelson"));
         if (c->dns_relay)
             plan_dns_relay(m, &ret[n++]);
-        if (c->kept || c->installed) { /* it renews certificates, too */
+        if (c->kept || c->installed) { /* the supervisor also renews certificates */
             struct process_plan *keeper = begin(c, ret, &n, "keeper", "keelson");
             arg(keeper, "keep");
             arg(keeper, "--dir");
@@ -743,7 +744,7 @@ int plan_parse(struct slice text, struct cluster *c, struct err *reterr)
         rv = err_set(reterr, ERR_FORMAT, "unknown format");
     if (rv == 0) {
         c->networked = json_bool_at(object, "networked", false);
-        c->kept = json_bool_at(object, "kept", false); /* one that the released version made has no such process */
+        c->kept = json_bool_at(object, "kept", false); /* a cluster of the first release has no supervisor */
         c->balances = json_bool_at(object, "loadBalancer", false);
         c->dns_relay = json_bool_at(object, "dnsRelay", false);
         c->static_masters = json_bool_at(object, "staticMasters", false);

@@ -1,3 +1,4 @@
+/* Prepares the private files and users of the systemd units; see keelson_sandbox.h. */
 #include "common/base.h"
 #include "tools/keelson/cluster/keelson_sandbox.h"
 
@@ -70,7 +71,7 @@ static const char *put_copy(struct copier *k, const char *original, struct slice
     return path;
 }
 
-/* False: it is no file that the process reads. /var/log has the audit log, which it writes. */
+/* False if the path is not a file that the process reads. /var/log has the audit log, which it writes. */
 static bool read_input(const struct copier *k, const char *path, struct buf *out)
 {
     struct stat st;
@@ -146,7 +147,7 @@ static int copy_all(const struct cluster *c, const struct sandbox *s, const stru
                     struct err *reterr)
 {
     struct copier k = {.c = c, .sandbox = s};
-    const mode_t mask = umask(027); /* an administrator's may exclude the group */
+    const mode_t mask = umask(027); /* an administrator's umask may exclude the group */
     buf_append(out, p->argv[0], strlen(p->argv[0]) + 1);
     for (size_t i = 1; i < p->argc; i++) {
         const char *word = p->argv[i], *equals = word[0] == '-' ? strchr(word, '=') : NULL;
@@ -226,7 +227,7 @@ static int move_learned_file(const struct cluster *c, const char *name, struct e
     const bool exists = lstat(link, &st) == 0;
     int rv = 0;
     if (!exists)
-        (void)unlink(file); /* absent is as good */
+        (void)unlink(file); /* it may not exist */
     if ((!exists || !S_ISLNK(st.st_mode)) && ((exists && rename(link, file) != 0) || symlink(target, link) != 0))
         rv = err_set_errno(reterr, errno, "move %s", link);
     mem_free(link);

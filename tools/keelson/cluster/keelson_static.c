@@ -1,6 +1,6 @@
-/* Masters as static pods: each master's host has a node agent, which runs its store, apiserver, controllers and
- * scheduler from manifests in its folder, as kubelets of kubeadm's masters do. The command lines are those that the
- * launcher would start itself. */
+/* Runs masters as static pods, as kubeadm does. Each master has a node agent, which runs its store, apiserver,
+ * controllers and scheduler from manifests in its directory. The command lines are those that `keelson` would run
+ * itself. `keelson up --static-masters` calls it. */
 #include "common/base.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
@@ -17,7 +17,7 @@
 
 static const struct part {
     const char *name;
-    unsigned port;             /* where it tells whether it lives */
+    unsigned port;             /* of its liveness probe */
     const char *scheme, *host; /* NULL: the master's address */
 } parts[] = {
     {"raftstore", 2381, "HTTP", "127.0.0.1"},
@@ -36,7 +36,7 @@ static void put_directory(struct json_doc *d, struct json *spec, struct json *mo
     json_set_str(d, from, "type", "Directory");
     json_append(json_get(spec, "volumes"), volume);
     json_set_str(d, mount, "name", name);
-    json_set_str(d, mount, "mountPath", path); /* as the command line has it */
+    json_set_str(d, mount, "mountPath", path); /* the path that the command line uses */
     if (read_only)
         json_set_bool(d, mount, "readOnly", true);
     json_append(mounts, mount);
@@ -91,7 +91,7 @@ static struct json *manifest(struct json_doc *d, const struct cluster *c, const 
     return pod;
 }
 
-/* A name of its own first, which the agent does not read: it never sees half a manifest. */
+/* Writes to a hidden file first, so that the agent never reads half a manifest. */
 static int manifest_write(const char *directory, const char *name, const struct json *pod, struct err *reterr)
 {
     struct buf text = {0};

@@ -1,5 +1,6 @@
-/* An installed host under systemd: one unit a process, keelson-NAME.service, which runs `keelson run NAME`. What runs
- * does so after a boot, too; what `keelson stop` ended stays so until `keelson start`. */
+/* Controls the systemd units of an installed host, for keelson_host.c. Each process has a unit,
+ * keelson-NAME.service, which runs `keelson run NAME`. A started unit also starts after a boot. One that `keelson
+ * stop` stopped stays stopped until `keelson start`. */
 #include "common/base.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
@@ -48,7 +49,7 @@ enum process_state unit_state(const char *process, int *ret_pid, unsigned *ret_r
     enum process_state state = PROCESS_STOPPED;
     unit_name(process, unit);
     if (host_output(&all, NULL, "systemctl", "show", "-p", "ActiveState,MainPID,NRestarts", unit, NULL) == 0) {
-        int pid = (int)strtol(property(&all, "MainPID").data, NULL, 10); /* a line's end ends a number */
+        int pid = (int)strtol(property(&all, "MainPID").data, NULL, 10); /* strtol stops at the newline */
         state = pid > 0                                               ? PROCESS_RUNNING
                 : slice_is(property(&all, "ActiveState"), "inactive") ? PROCESS_STOPPED
                                                                       : PROCESS_DIED;
@@ -61,7 +62,7 @@ enum process_state unit_state(const char *process, int *ret_pid, unsigned *ret_r
     return state;
 }
 
-/* A unit is started once its process is ready, which the caller waits for by other means. */
+/* Does not block: systemd would wait until the process is ready, which the caller checks itself. */
 int unit_start(const char *process, struct err *reterr)
 {
     char unit[UNIT_SIZE];
@@ -76,12 +77,12 @@ int unit_end(const char *process, bool kill, struct err *reterr)
 {
     char unit[UNIT_SIZE];
     unit_name(process, unit);
-    if (kill) /* nothing to kill is as good */
+    if (kill) /* it may not be running */
         (void)host_run(NULL, "systemctl", "kill", "--kill-who=main", "--signal=KILL", unit, NULL);
     int rv = host_run(reterr, "systemctl", "stop", unit, NULL);
     if (rv == 0)
         sandbox_remove(process);
-    if (kill) /* else it stands among the failed ones for good */
+    if (kill) /* otherwise it stays in the list of failed units */
         (void)host_run(NULL, "systemctl", "reset-failed", unit, NULL);
     return rv == 0 ? host_run(reterr, "systemctl", "-q", "disable", unit, NULL) : rv;
 }

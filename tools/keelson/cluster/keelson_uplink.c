@@ -49,7 +49,7 @@ static int settings_lock(char *ret_path, size_t size)
     struct stat st = {0};
     const int fd = open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC);
     if (fd >= 0 && fstat(fd, &st) == 0)
-        (void)flock(fd, LOCK_EX); /* unlocked is better than not at all */
+        (void)flock(fd, LOCK_EX); /* continue even without the lock */
     (void)snprintf(ret_path, size, "/run/keelson-forwarding-%llu", (unsigned long long)st.st_ino);
     return fd;
 }
@@ -301,7 +301,7 @@ void uplink_close(const struct cluster *c)
     struct err err;
     plan_bridge(c, bridge, sizeof bridge);
     (void)snprintf(table, sizeof table, "keelson-%s", c->tag);
-    (void)host_run(NULL, "nft", "delete", "table", "inet", table, NULL); /* absent is as good */
+    (void)host_run(NULL, "nft", "delete", "table", "inet", table, NULL); /* it may not exist */
     if (firewall_set(c, false, &err) != 0)
         (void)fprintf(stderr, "keelson: warning: cannot remove the cluster's chains from the firewall: %s\n",
                       err.message);

@@ -1,7 +1,7 @@
-/* balance: one address in front of the masters. A TCP relay that knows nothing of what it carries: it asks each replica
- * for /readyz every 200 ms, gives new connections to ready ones in turn, and cuts the connections of one that does not
- * answer, so that clients come back to a living one at once. It never uses a replica of an older epoch than the newest
- * that it has seen (keelson_epoch.h). */
+/* keelson balance: the API load balancer, a TCP proxy in front of the masters. It checks each API server's /readyz
+ * every 200 ms and assigns new connections round-robin to the ready ones. It closes the connections of a server that
+ * does not respond, so that clients reconnect to a live one at once. It never uses a server whose epoch is older
+ * than the newest that it has seen (keelson_epoch.h). */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_epoch.h"
 
@@ -24,13 +24,13 @@
 #define LISTENERS_MAX 2 /* loopback, and the virtual address of the masters */
 #define PROBE_MS 200
 #define LEARN_MIN_MS 1000
-#define DRAIN_MS 3000 /* requests under way may end after a signal */
+#define DRAIN_MS 3000 /* time for requests in flight to finish after a signal */
 #define LEARN_MAX_MS 60000
 #define PROBE_TIMEOUT_MS 1000
-#define FAILURES_UNTIL_DEAD 2 /* of probes in a row that found nobody */
+#define FAILURES_UNTIL_DEAD 2 /* consecutive probes without a response */
 #define CONNECTIONS_MAX 4096
-#define QUIET_MS 100      /* after an answer: nobody is waiting for one */
-#define ROUND_TRIPS_MIN 3 /* of a client that keeps its connection: the first two are the handshake and one request */
+#define QUIET_MS 100      /* after a response: no request is in flight */
+#define ROUND_TRIPS_MIN 3 /* of a persistent connection: the first two are the handshake and one request */
 #define PENDING_BYTES_MAX (256 * 1024)
 #define CONNECT_TIMEOUT_MS 1000
 
@@ -54,19 +54,19 @@ struct pair {
     struct net_conn client, server;
     bool client_open, server_open, server_connected; /* not yet closed; connected */
     struct target *target;
-    uint64_t responded_ms; /* when the server said something last; 0: the client has spoken since */
-    unsigned round_trips;  /* so many times the client has spoken after an answer */
+    uint64_t responded_ms; /* when the server last sent data; 0: the client has sent data since */
+    unsigned round_trips;  /* how often the client has sent data after a response */
     unsigned tried;        /* bit set of targets */
-    struct buf held;       /* from the client, before the server is there */
+    struct buf held;       /* the client's data, until the server is connected */
     struct list link;
 };
 
 struct balance {
-    const char *resting; /* file that names the target that is about to leave; NULL: none ever does */
-    const char *learned; /* file of the masters that the API named last; NULL: the targets stay as they are */
+    const char *resting; /* file that names the target to drain; NULL: none is ever drained */
+    const char *learned; /* file that caches the masters from the API; NULL: the targets are fixed */
     uint64_t epoch;      /* the newest that any target has had */
     struct timer learn, drain;
-    unsigned learn_ms; /* until it is asked again: longer and longer while nothing changes */
+    unsigned learn_ms; /* interval of discovery, which grows while nothing changes */
     struct http_call learn_call;
     char learn_url[160];
     bool learning;
@@ -82,7 +82,7 @@ struct balance {
     bool closing;
 };
 
-/* --- relaying --- */
+/* --- forwarding --- */
 
 static void pair_connect(struct pair *p);
 static void close_check(struct balance *b);
@@ -183,7 +183,7 @@ static void on_server_close(struct net_conn *c, const struct err *why)
     bool connected = p->server_connected;
     p->server_open = p->server_connected = false;
     if (!connected && p->client_open && !p->balance->closing) {
-        pair_connect(p); /* nothing was sent yet: the next one */
+        pair_connect(p); /* nothing was sent yet, so try the next target */
         return;
     }
     other_close(p, true);
@@ -195,8 +195,8 @@ static const struct net_conn_callbacks client_callbacks = {
 static const struct net_conn_callbacks server_callbacks = {
     .on_open = on_server_open, .on_read = on_server_read, .on_close = on_server_close, .on_drain = on_server_drain};
 
-/* Ready ones in turn, then any that is not known to be dead, then the dead. After a recovery, one that has not
- * responded may be an old master that has just booted. */
+/* Chooses round-robin among the ready targets, then among those not known to be dead, then among the dead. After a
+ * recovery, a target that has not responded may be an old master that has just booted. */
 static struct target *target_choose(struct balance *b, unsigned tried)
 {
     static const enum target_state order[] = {TARGET_READY, TARGET_UNKNOWN, TARGET_UNREADY, TARGET_DEAD};
@@ -258,7 +258,8 @@ static void cut(struct target *t)
     }
 }
 
-/* Whoever works on a master says so before: it gets no new connections, and loses those that clients keep for later. */
+/* An upgrade names a master in this file before it stops it. The master then gets no new connections, and its idle
+ * ones are closed. */
 static bool draining(const struct target *t)
 {
     struct buf text = {0};
@@ -360,7 +361,7 @@ static void on_probe(struct timer *timer)
     http_call_start(&t->balance->env->http, &t->call);
 }
 
-/* --- masters that come and go --- */
+/* --- discovery of masters --- */
 
 static int target_add(struct balance *b, struct slice address, struct err *reterr)
 {
@@ -384,13 +385,13 @@ static bool target_known(const struct balance *b, struct slice address)
     return false;
 }
 
-/* One that has left stays a target, found dead, until this process starts anew: its address may come back. */
+/* A master that has left stays a dead target until this process restarts, because its address may come back. */
 static void learn(struct balance *b, struct slice response)
 {
     struct json_doc *d = json_doc_new();
     struct json *endpoints = NULL;
     struct buf all = {0};
-    (void)json_parse(d, response, &endpoints, NULL); /* no JSON names nobody */
+    (void)json_parse(d, response, &endpoints, NULL); /* invalid JSON lists no masters */
     struct json_iterator i = json_iterate(json_get(json_element(json_get(endpoints, "subsets"), 0), "addresses"));
     while (json_next(&i)) {
         char address[80];
@@ -400,7 +401,7 @@ static void learn(struct balance *b, struct slice response)
             b->learn_ms = LEARN_MIN_MS;
     }
     if (all.size > 0)
-        (void)file_write(b->learned, buf_slice(&all), 0644, NULL); /* the next look writes it again */
+        (void)file_write(b->learned, buf_slice(&all), 0644, NULL); /* the next discovery writes it again */
     buf_release(&all);
     json_doc_free(d);
 }
@@ -408,7 +409,7 @@ static void learn(struct balance *b, struct slice response)
 static void on_learned(struct http_call *call, int status, const struct err *why)
 {
     struct balance *b = call->data;
-    (void)why; /* nobody serves now */
+    (void)why; /* no master is available; retried below */
     b->learning = false;
     if (status == 0 && call->http_status == 200 && !b->closing)
         learn(b, buf_slice(&call->response));
@@ -439,7 +440,7 @@ static void on_learn(struct timer *timer)
     http_call_start(&b->env->http, &b->learn_call);
 }
 
-/* --- life --- */
+/* --- startup and shutdown --- */
 
 static void on_listener_closed(struct net_listener *l)
 {
@@ -468,7 +469,7 @@ static void on_signal(void *arg)
     close_check(b);
 }
 
-/* What lasts longer than a request ends with the process. */
+/* Connections that outlast a request, such as watches, close when the process exits. */
 static void drained(struct timer *timer) { uv_env_stop(container_of(timer, struct balance, drain)->uv); }
 
 static int targets_add(struct balance *b, const char *list, struct err *reterr)
@@ -483,7 +484,7 @@ static int targets_add(struct balance *b, const char *list, struct err *reterr)
     return b->target_count > 0 ? 0 : err_set(reterr, ERR_BAD_REQUEST, "--targets is required: see keelson --help");
 }
 
-/* Those behind the first one may be another machine's for now. */
+/* Addresses after the first may currently belong to another machine. */
 static int listen_all(struct balance *b, const char *addresses, struct err *reterr)
 {
     int rv = 0;
@@ -576,5 +577,5 @@ out:
     tls_unref(b->tls);
     if (rv < 0)
         (void)complain(&err);
-    return rv < 0 ? 1 : 0; /* memory and connections go with the process */
+    return rv < 0 ? 1 : 0; /* the exit frees memory and connections */
 }

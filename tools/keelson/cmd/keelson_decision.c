@@ -1,11 +1,11 @@
-/* The scheduler's last decision about a pod, as it stands beside its events (docs/reference/api.md). */
+/* Formats the scheduler's last decision about a pod, which is stored with its events (docs/reference/api.md). */
 #include "common/base.h"
 #include "common/env/clock.h"
 #include "common/encoding/json.h"
 #include "common/mem.h"
 #include "tools/keelson/cmd/keelson_decision.h"
 
-#define SCORES_SHOWN 4 /* nodes; when there are fewer, no others could take the pod */
+#define SCORES_SHOWN 4 /* nodes; if fewer are listed, no others could run the pod */
 
 static int64_t time_of(const struct json *event)
 {
@@ -86,7 +86,7 @@ static void print_changes(const struct json *decision, struct buf *out)
         buf_printf(out, "  %.*s\n", SLICE_ARGS(json_string(i.value)));
 }
 
-/* A plugin a line, a node a column. */
+/* Prints one row per plugin and one column per node. */
 static void print_scores(const struct json *decision, struct buf *out)
 {
     const struct json *scores = json_get(decision, "scores");
@@ -137,7 +137,7 @@ static void print_placed(const struct json *decision, struct slice node, struct 
     print_scores(decision, out);
 }
 
-/* Without an event: what the pod itself tells. */
+/* Without an event, prints what the pod's own fields show. */
 static void print_without_event(const struct json *pod, struct buf *out)
 {
     struct json_iterator i = json_iterate(json_at(pod, "spec.schedulingGates"));
@@ -159,7 +159,7 @@ static void print_without_event(const struct json *pod, struct buf *out)
                SLICE_ARGS(scheduler));
 }
 
-/* Whoever may write events could have put commands for the terminal there. */
+/* Replaces control characters, because any client that may write events could inject terminal commands. */
 static void disarm(struct buf *text)
 {
     for (size_t i = 0; i < text->size; i++)

@@ -1,4 +1,4 @@
-/* The text of `keelson why`. Pure. */
+/* Produces the text of `keelson why`, without I/O. keelson_why.c calls it. */
 #ifndef TOOLS_KEELSON_DECISION_H
 #define TOOLS_KEELSON_DECISION_H
 

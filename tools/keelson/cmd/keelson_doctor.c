@@ -1,5 +1,5 @@
-/* doctor: names what is wrong with this machine and its cluster, each with its remedy. One row a question; each tells
- * nothing when all is well. */
+/* keelson doctor: prints each problem of this machine and its cluster with a remedy. The table `checks` has one
+ * function per check, which prints nothing if it finds no problem. */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_address.h"
 #include "tools/keelson/cluster/keelson_api.h"
@@ -27,11 +27,11 @@
 #include "tools/keelson/cmd/keelson_commands.h"
 
 #define SYNCS 20
-#define SYNC_MS_MAX 20.0 /* the store waits for each write of a majority */
+#define SYNC_MS_MAX 20.0 /* every write waits for a sync on a majority of the masters */
 #define DAYS_LEFT_MIN 30
 #define BEHIND_MAX 10000 /* entries */
 #define UNREACHED "webhooks, aggregated API servers and proxied requests may fail on this master"
-#define NAMED_MAX 5 /* of many alike */
+#define NAMED_MAX 5 /* problems of one kind that are listed individually */
 
 void doctor_report(struct doctor *d, const char *remedy, const char *format, ...)
 {
@@ -102,7 +102,7 @@ static void forwarding(struct doctor *d)
     buf_release(&text);
 }
 
-/* Then a container's memory limit covers swap. cgroup v2 always does since Linux 6.1. */
+/* True if a container's memory limit covers swap. With cgroup v2 it always does since Linux 6.1. */
 static bool accounts_swap(void)
 {
     return access("/sys/fs/cgroup/cgroup.controllers", F_OK) == 0 ||
@@ -151,7 +151,7 @@ static int by_size(const void *a, const void *b)
 static double now_ms(void)
 {
     struct timespec t;
-    (void)clock_gettime(CLOCK_MONOTONIC, &t); /* always there */
+    (void)clock_gettime(CLOCK_MONOTONIC, &t); /* cannot fail */
     return (double)t.tv_sec * 1e3 + (double)t.tv_nsec / 1e6;
 }
 
@@ -238,7 +238,7 @@ static void processes(struct doctor *d)
     }
 }
 
-/* Services, DNS and Ingresses on this machine's nodes. */
+/* Checks netproxy and the ingress controller on this machine's nodes. */
 static void proxies(struct doctor *d)
 {
     static const struct {
@@ -256,7 +256,7 @@ static void proxies(struct doctor *d)
         ip_host_port(slice_str(m->address), rows[i % ARRAY_LEN(rows)].port, address, sizeof address);
         const bool is_its = m->kind == MEMBER_NODE || (m->kind == MEMBER_MASTER && plan_routes_only(d->c));
         if (is_its &&
-            process_state(d->c, m, name, NULL) == PROCESS_RUNNING) { /* a unit's state is that of any member */
+            process_state(d->c, m, name, NULL) == PROCESS_RUNNING) { /* with units, process_state ignores the member */
             struct api *a = api_open(&(struct api_options){.address = address, .plain = true});
             if (api_request(a, "GET", "/readyz", NULL, doc, &response, &err) != 200)
                 doctor_report(d, "it retries automatically; keelson logs PROCESS shows the cause",
@@ -319,7 +319,7 @@ static void masters(struct doctor *d)
                       "the cluster has two masters and loses quorum if either fails");
 }
 
-/* --- what the API tells --- */
+/* --- objects in the API --- */
 
 static struct json *ask(struct doctor *d, struct json_doc *doc, const char *path)
 {
@@ -333,7 +333,7 @@ static void api(struct doctor *d)
     struct json_doc *doc = json_doc_new();
     struct json *response;
     struct err err;
-    if (d->c->witness) { /* it has no certificate for that */
+    if (d->c->witness) { /* it has no certificate for the API */
         json_doc_free(doc);
         return;
     }
@@ -344,7 +344,7 @@ static void api(struct doctor *d)
         doctor_report(
             d, "the store needs a quorum: a majority of the masters must be running and able to reach each other",
             "the API does not respond: %s", err.message);
-        api_close(d->api); /* the questions behind this one would wait in vain */
+        api_close(d->api); /* the remaining checks would only time out */
         d->api = NULL;
     }
     json_doc_free(doc);

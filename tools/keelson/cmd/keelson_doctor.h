@@ -13,7 +13,7 @@ struct doctor {
 
 /* Prints a problem and its remedy. */
 void doctor_report(struct doctor *d, const char *remedy, const char *format, ...) PRINTF_ARGS(3, 4);
-/* The same for something that is good to know. It does not change the exit code. */
+/* Prints a note and advice. It does not change the exit code. */
 void doctor_note(const char *advice, const char *format, ...) PRINTF_ARGS(2, 3);
 
 /* keelson_doctor_network.c */

@@ -176,7 +176,7 @@ void doctor_firewalls(struct doctor *d)
     buf_release(&tables);
 }
 
-/* Of the device that `ip addr show` finds by these two words; 0: there is none. */
+/* Returns the MTU of the device that `ip addr show KEY VALUE` finds, or 0. */
 static unsigned long mtu_of(const char *key, const char *value)
 {
     struct buf text = {0};

@@ -1,6 +1,6 @@
-/* envtest: stands in for etcd and kube-apiserver where a test suite starts them by itself, as Go's controller-runtime
- * does. Their flags become those of raftstore and apiserver, and this process becomes that program: who started it sees
- * its end and can end it. What is not honoured is said on standard error. */
+/* keelson envtest: substitutes for etcd and kube-apiserver in test suites that start them themselves, as Go's
+ * controller-runtime does. It translates their flags to those of raftstore and apiserver and then executes that
+ * program, so the parent can wait for it and signal it. Unsupported flags are reported on standard error. */
 #include "common/base.h"
 #include "tools/keelson/cmd/keelson_commands.h"
 
@@ -32,10 +32,10 @@ struct given_flags {
     bool help, version;
 };
 
-/* Where a flag goes. One without `ours` is read by name, or holds here anyway. */
+/* Maps a flag to ours. A flag without `ours` is read by name, or needs no translation. */
 struct flag_mapping {
     const char *name, *ours, *help;
-    bool list; /* given twice, both count */
+    bool list; /* repeated values accumulate */
 };
 
 static const struct flag_mapping api_flags[] = {
@@ -154,11 +154,11 @@ static void help(const char *program, const struct flag_mapping *rows)
 
 static void word(struct process_plan *p, const char *name, const char *value)
 {
-    if (p->argc < KEELSON_ARGS_MAX - 1) /* fewer rows than that */
+    if (p->argc < KEELSON_ARGS_MAX - 1) /* the tables have fewer rows than that */
         p->argv[p->argc++] = mem_printf("--%s=%s", name, value);
 }
 
-/* The flags that have a name of ours, and a word about those that have no effect. */
+/* Translates the flags that have an equivalent, and warns about the unknown ones. */
 static void pass_on(struct given_flags *f, const char *program, const struct flag_mapping *rows, struct process_plan *p)
 {
     struct buf text = {0};
@@ -188,7 +188,7 @@ static void pass_on(struct given_flags *f, const char *program, const struct fla
 
 /* --- addresses --- */
 
-/* "http://localhost:2379" as a numeric HOST:PORT; of several, with ',', the first. */
+/* Converts "http://localhost:2379" to a numeric HOST:PORT. Uses the first URL of a list. */
 static int url_address(const char *flag, const char *url, char *ret, size_t size, struct err *reterr)
 {
     struct slice text = slice_str(url), one = slice_cut(&text, ',');
@@ -220,7 +220,7 @@ static int address_read(const char *text, struct sockaddr_in *ret, struct err *r
 
 /* --- etcd --- */
 
-/* The store asks for numbers of its cluster and member that stay; the folder keeps them. */
+/* The store needs stable cluster and member IDs, so they are kept in the data directory. */
 static int identity(const char *directory, char *member, char *cluster, struct err *reterr)
 {
     uint64_t ids[3];
@@ -243,8 +243,8 @@ static int identity(const char *directory, char *member, char *cluster, struct e
     return rv;
 }
 
-/* A port for the store's own protocol, beside the one that the flags name. Bound here and handed over, so that it stays
- * ours. */
+/* Binds a port for the store's native protocol, in addition to the one in the flags. The store inherits the socket,
+ * so no other process can take the port. */
 static int store_port(char *ret, size_t size, struct err *reterr)
 {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
@@ -272,7 +272,7 @@ static int plan_etcd(struct given_flags *f, struct process_plan *p, struct err *
         return rv;
     word(p, "listen-http", http);
     word(p, "listen-client", client);
-    word(p, "listen-peer", "127.0.0.1:0"); /* nobody comes */
+    word(p, "listen-peer", "127.0.0.1:0"); /* no peer connects */
     word(p, "member-id", member);
     word(p, "cluster-id", cluster);
     (void)snprintf(text, sizeof text, "%s=%s", member, client);
@@ -286,7 +286,7 @@ static int plan_etcd(struct given_flags *f, struct process_plan *p, struct err *
 
 /* --- kube-apiserver --- */
 
-/* The store says at its plain address where its clients come in. */
+/* Gets the store's client address from its HTTP port. */
 static int find_store(const char *address, char *ret, size_t size, struct err *reterr)
 {
     static const char ask[] = "GET /debug/state HTTP/1.0\r\n\r\n", mark[] = " client ";
@@ -368,7 +368,7 @@ int keelson_envtest(struct keelson_args a)
     if (s == NULL)
         return complain_usage(KEELSON_ENVTEST_USAGE);
     int rv = flags_take(a.argc - 1, a.argv + 1, &f, &err);
-    if (rv == 0 && f.version) { /* both are asked in this way which they are */
+    if (rv == 0 && f.version) { /* test suites query both programs' versions this way */
         (void)printf(strcmp(s->name, "etcd") == 0 ? "etcd Version: 3.5.0 (keelson)\n" : "Kubernetes v1.32.5+keelson\n");
         return 0;
     }

@@ -1,12 +1,12 @@
-/* up --ephemeral: a control plane for somebody's tests, which ends with who asked for it and leaves nothing behind.
+/* keelson up --ephemeral: a control plane for tests, which stops with its parent and leaves nothing behind.
  *
- * Its folder lies in memory where there is room, and is locked by this process and by all that it starts: whoever holds
- * the lock lives. The janitor waits for the lock and removes the folder, so that a kill -9 leaves nothing either;
- * should that be killed too, the next one who starts a cluster sweeps. The processes of the cluster end with this one,
- * and this one with its parent.
+ * Its directory is in memory if there is enough space. This process and all its children hold a lock on the directory.
+ * A janitor process waits for that lock and then removes the directory, so even SIGKILL leaves nothing. If the janitor
+ * is killed too, the next ephemeral cluster removes the directory. The cluster's processes exit with this process, and
+ * this process exits with its parent.
  *
- * Their ports are bound here before any of them runs, and handed over. So clusters that start at the same moment never
- * meet, and a process that is up before the one it needs waits for an answer instead of trying again and again. */
+ * All ports are bound here before any process starts, and the processes inherit the sockets. So concurrent clusters
+ * never collide, and a process that starts before its server waits for a response instead of retrying. */
 #include "common/base.h"
 #include "tools/keelson/cmd/keelson_commands.h"
 
@@ -37,16 +37,16 @@
 
 #define NAME_PREFIX "keelson-ephemeral-"
 #define MEMORY_DIRECTORY "/dev/shm"
-#define MEMORY_FREE_MIN (512ull * 1024 * 1024) /* containers often have 64 MB there */
-#define PORT_FIRST 20000u                      /* below those that the kernel gives to clients */
+#define MEMORY_FREE_MIN (512ull * 1024 * 1024) /* containers often have only 64 MB there */
+#define PORT_FIRST 20000u                      /* below the kernel's ephemeral ports */
 #define PORT_LAST 32000u
 #define PORTS_STEP 10u
 #define DIRECTORY_TRIES 100
 #define BACKLOG 1024
 
-/* --- the folder --- */
+/* --- the directory --- */
 
-/* What a cluster left whose janitor was killed with it. */
+/* Removes the directories of clusters whose janitor was killed too. */
 static void sweep(const char *base)
 {
     char pattern[600];
@@ -75,7 +75,7 @@ static const char *choose_base(void)
     return base == NULL || base[0] == '\0' ? "/tmp" : base;
 }
 
-/* Made and locked. Somebody who sweeps may take it for left over in between: then the next one. */
+/* Creates and locks a directory. Retries, because a concurrent sweep may remove it between the two steps. */
 static int directory_lock(struct cluster *c, int *ret_lock, struct err *reterr)
 {
     const char *base = choose_base();
@@ -121,7 +121,7 @@ static bool link_is_ours(const char *link, const char *directory)
 static void link_remove(const char *link, const char *directory)
 {
     if (link != NULL && link_is_ours(link, directory))
-        (void)unlink(link); /* gone is as good */
+        (void)unlink(link); /* it may already be gone */
 }
 
 static int link_make(const char *link, const char *directory, struct err *reterr)
@@ -132,7 +132,7 @@ static int link_make(const char *link, const char *directory, struct err *reterr
                                                       : err_set_errno(reterr, errno, "create --kubeconfig %s", link);
 }
 
-/* Nobody's file is replaced, but for a link into a cluster that is gone. */
+/* Refuses to replace any file except a link into a cluster that no longer exists. */
 static int link_check(const char *link, struct err *reterr)
 {
     struct stat st;
@@ -145,8 +145,8 @@ static int link_check(const char *link, struct err *reterr)
     return err_set(reterr, ERR_CONFLICT, "--kubeconfig %s already exists: remove it, or choose another path", link);
 }
 
-/* A process of its own session, so that no signal of a terminal reaches it. It gets the lock when the last one has
- * ended. */
+/* The janitor has its own session, so that no terminal signal reaches it. It gets the lock when the cluster's last
+ * process has exited. */
 static pid_t janitor_start(const struct cluster *c, const char *kubeconfig)
 {
     (void)fflush(stdout);
@@ -157,7 +157,7 @@ static pid_t janitor_start(const struct cluster *c, const char *kubeconfig)
     for (size_t i = 0; i < ARRAY_LEN(ignored); i++)
         (void)signal(ignored[i], SIG_IGN);
     (void)setsid();
-    (void)syscall(SYS_close_range, 0U, ~0U, 0U); /* the lock among them, and what our caller waits for the end of */
+    (void)syscall(SYS_close_range, 0U, ~0U, 0U); /* including the lock, and pipes whose end our parent waits for */
     int fd = open(c->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     while (fd >= 0 && flock(fd, LOCK_EX) != 0 && errno == EINTR) {
     }
@@ -186,7 +186,7 @@ static void close_all(int *fds, size_t count)
         (void)close(fds[i]);
 }
 
-/* A run of ports that nobody else has, from a place that others hardly begin at. */
+/* Binds a range of free ports. A random starting point makes collisions unlikely. */
 static int ports_take(struct inherited *h, unsigned *ret_base, struct err *reterr)
 {
     unsigned start = 0;
@@ -235,7 +235,7 @@ static int make_files(struct cluster *c, struct err *reterr)
     return rv == 0 ? files_make(c, reterr) : rv;
 }
 
-/* Store and apiserver, or those that are their clients and have nothing to do before. */
+/* Starts the store and the apiserver, or with `clients` the processes that need them first. */
 static int start(const struct cluster *c, bool clients, struct inherited *h, struct err *reterr)
 {
     struct process_plan plans[KEELSON_PROCESSES_MAX];
@@ -252,7 +252,8 @@ static int start(const struct cluster *c, bool clients, struct inherited *h, str
     return rv;
 }
 
-/* Until somebody wants the end, or a process has ended by itself: then its last words are the error. */
+/* Waits for a signal, or for the parent or a process to exit. The last case is an error with the process's last log
+ * lines. */
 static int wait_end(const struct cluster *c, int parent, struct err *reterr)
 {
     struct process_plan plans[KEELSON_PROCESSES_MAX];
@@ -288,7 +289,7 @@ static int wait_end(const struct cluster *c, int parent, struct err *reterr)
     return rv;
 }
 
-/* *ret -1: nobody whose end could be seen, as for the first process of a container. */
+/* Sets *ret to -1 if there is no parent to watch, as for the first process of a container. */
 static int watch_parent(int *ret, struct err *reterr)
 {
     const pid_t parent = getppid();
@@ -305,7 +306,7 @@ static int run(struct cluster *c, struct inherited *inherited, const char *kubec
         rv = ports_take(inherited, &base, reterr);
     if (rv < 0)
         return rv;
-    for (size_t i = 0; i < c->member_count; i++) /* no relay stands before the only master */
+    for (size_t i = 0; i < c->member_count; i++) /* the only master has no load balancer */
         c->members[i].port_base = base;
     c->inherited = inherited;
     rv = make_files(c, reterr);
@@ -324,8 +325,8 @@ static int run(struct cluster *c, struct inherited *inherited, const char *kubec
         rv = wait_end(c, parent, reterr);
     }
     (void)member_end(c, &c->members[0], SIGKILL, true,
-                     NULL);                  /* what it cannot end holds the lock, and the folder stays */
-    while (waitpid(-1, NULL, WNOHANG) > 0) { /* what had ended by itself */
+                     NULL);                  /* a process that survives holds the lock, and the directory stays */
+    while (waitpid(-1, NULL, WNOHANG) > 0) { /* reap processes that had already exited */
     }
     return rv;
 }
@@ -335,7 +336,7 @@ int ephemeral_up(struct cluster *c, const char *kubeconfig, struct err *reterr)
     struct inherited inherited = {.parent_pid = (int)getpid()};
     char link[4096 + 600];
     int parent = -1, rv = watch_parent(&parent, reterr);
-    if (kubeconfig != NULL) { /* whoever removes it may stand elsewhere */
+    if (kubeconfig != NULL) { /* made absolute, because it may be removed from another directory */
         char *here = kubeconfig[0] == '/' ? NULL : getcwd(NULL, 0);
         (void)snprintf(link, sizeof link, "%s%s%s", here == NULL ? "" : here, here == NULL ? "" : "/", kubeconfig);
         free(here);
@@ -353,7 +354,7 @@ int ephemeral_up(struct cluster *c, const char *kubeconfig, struct err *reterr)
     (void)close(inherited.lock);
     if (janitor > 0)
         (void)waitpid(janitor, NULL, 0);
-    link_remove(kubeconfig, c->directory); /* where there was no janitor, or it was killed */
+    link_remove(kubeconfig, c->directory); /* in case the janitor did not start or was killed */
     directory_remove(c->directory);
     return rv;
 }

@@ -1,5 +1,5 @@
-/* `keelson image`: the images of this host's node, or of all nodes of `keelson up`. It names the nodes; their agent's
- * program knows their directories and runtimes, and does the work (nodeagent/command/image_command.h). */
+/* keelson image: manages the images of this host's node, or of all nodes of `keelson up`. It only selects the nodes.
+ * The nodeagent program knows their directories and runtimes, and does the work (nodeagent/command/image_command.h). */
 #include "common/base.h"
 #include "tools/keelson/cmd/keelson_commands.h"
 

@@ -1,7 +1,6 @@
-/* ingress on: this host takes requests for Ingresses. Its user must be bound to a role that reads Secrets. A master
- * does that itself; another host prints the command for an administrator.
- *
- * ingress off: no more; HAProxy ends once it has answered what is under way. */
+/* keelson ingress: starts or stops this host's ingress controller. Its user must be bound to a role that reads
+ * Secrets. A master creates the binding itself; another host prints the command for an administrator. After `ingress
+ * off`, HAProxy exits once its requests in flight are complete. */
 #include "common/base.h"
 #include "tools/keelson/cmd/keelson_commands.h"
 #include "tools/keelson/cluster/keelson_api.h"
@@ -25,7 +24,7 @@
 /* The prefix of the ingress' user name. */
 static const char *user_prefix(const struct cluster *c) { return c->own_identities ? HOST_INGRESS : "system:node"; }
 
-/* On a master; elsewhere nobody here may. */
+/* Does nothing on a host that is not a master, which lacks the permission. */
 static int bind_role(const struct cluster *c, bool on, struct err *reterr)
 {
     char address[80];
@@ -125,7 +124,7 @@ static int turn_off(struct cluster *c, const struct member *m, struct api *a, st
         return rv;
     haproxies_end(c, m, -1);
     char *state = mem_printf("%s/data/%s/ingress/last-good.pem", c->directory, m->name);
-    (void)unlink(state); /* a later `ingress on` must not serve its routes; absent is as good */
+    (void)unlink(state); /* a later `ingress on` must not serve its routes; it may not exist */
     mem_free(state);
     c->ingress = false;
     rv = cluster_save(c, reterr);

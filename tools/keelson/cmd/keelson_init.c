@@ -1,5 +1,5 @@
-/* init: this host becomes the first master of a new cluster. Run again after it was cut short, it goes on. And token,
- * which prints what other hosts join with. */
+/* keelson init makes this host the first master of a new cluster, and resumes if it is run again after an
+ * interruption. keelson token prints the command that joins another host. */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_address.h"
 #include "tools/keelson/pki/keelson_certificates.h"
@@ -86,7 +86,7 @@ int keelson_init(struct keelson_args a)
                       sizeof c.backup_command - 1);
         return 2;
     }
-    struct cluster known = {0}; /* of a command that is run again the address is in use, by this very cluster */
+    struct cluster known = {0}; /* when the command is run again, this cluster itself holds the address */
     if (virtual_address[0] != '\0' && cluster_load(o.directory, &known, NULL) != 0 &&
         virtual_address_is_free(virtual_address, &err) != 0)
         return complain(&err);

@@ -1,9 +1,8 @@
-/* join: this host becomes a node of a cluster, or one more master. Run again after it was cut short, it goes on.
+/* keelson join: makes this host a node, a master or a witness. It resumes if it is run again after an interruption.
  *
- *   find the authority, by its hash ──▶ a node: have certificates signed, with the token
- *                                   ├─▶ a master: take the authorities, which the token opens, and sign by itself
- *                                   └─▶ a witness: the same, but it keeps the store's authority alone
- *   ──▶ take addresses for pods ──▶ start */
+ *   fetch the CA and ─┬─▶ node: request certificates with the token ────────────────┬─▶ get a pod CIDR ──▶ start
+ *   check its hash    ├─▶ master: decrypt the CAs with the token, sign its own ─────┤   (if it runs pods)
+ *                     └─▶ witness: like a master, but keep only the store CA's key ─┘ */
 #include "common/base.h"
 #include "tools/keelson/pki/keelson_certificates.h"
 #include "tools/keelson/install/keelson_identities.h"
@@ -24,7 +23,7 @@
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cmd/keelson_commands.h"
 
-#define CLOCK_S 60 /* clocks may be so far apart */
+#define CLOCK_S 60 /* tolerated difference between the clocks */
 
 struct joining {
     struct cluster *c;
@@ -34,7 +33,7 @@ struct joining {
     struct buf ca;
 };
 
-/* --- the authority --- */
+/* --- the CA --- */
 
 static int take_ca(struct joining *j, const struct json *map, struct err *reterr)
 {
@@ -56,7 +55,7 @@ static int take_ca(struct joining *j, const struct json *map, struct err *reterr
     return rv;
 }
 
-/* Whoever answers is asked for the authority, and believed once its hash is right. */
+/* Fetches the CA without verifying the server, and trusts it only if its hash matches. */
 static int find_ca(struct joining *j, struct err *reterr)
 {
     struct api *a = api_open(&(struct api_options){.address = j->address});
@@ -87,7 +86,7 @@ static int check_clock(int64_t since_s, struct err *reterr)
                          (llabs(late) + 30) / 60, late > 0 ? "behind" : "ahead of");
 }
 
-/* One that was off until its certificates ended. */
+/* True for a node that was off until its certificates expired. */
 static bool is_locked_out(const struct cluster *c)
 {
     struct validity validity;
@@ -95,8 +94,8 @@ static bool is_locked_out(const struct cluster *c)
            (certificate_validity(c, "node", &validity, NULL) != 0 || validity.until_s <= time(NULL));
 }
 
-/* The approver compares the address with the request's source, and a relay such as the virtual address would replace
- * that. So the request goes straight to an apiserver, and to `balancer` only if none is reachable. */
+/* The approver compares the address with the request's source, which a load balancer such as the virtual address
+ * would replace. So the request goes straight to an apiserver, and to `balancer` only if none is reachable. */
 static int serving_certificate(const struct cluster *c, struct tls *tls, struct api *balancer, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
@@ -147,13 +146,13 @@ static int join_node(struct joining *j, struct err *reterr)
     return rv;
 }
 
-/* --- one more master, or a witness --- */
+/* --- a master or a witness --- */
 
 static int take_cas(struct joining *j, struct err *reterr)
 {
     struct buf text = {0};
     struct join_token plain = j->token;
-    plain.key[0] = '\0'; /* that part stays here */
+    plain.key[0] = '\0'; /* the key is never sent */
     token_print(&plain, &text);
     struct api *a = api_open(&(struct api_options){.address = j->address, .ca = j->ca.data, .token = text.data});
     (void)printf("fetching the cluster's CAs\n");
@@ -166,11 +165,11 @@ static int take_cas(struct joining *j, struct err *reterr)
 static void remove_pki(const struct cluster *c, const char *file)
 {
     char *path = mem_printf("%s/pki/%s", c->directory, file);
-    (void)unlink(path); /* absent is as good */
+    (void)unlink(path); /* it may not exist */
     mem_free(path);
 }
 
-/* The masters' addresses are an administrator's to ask for; a small host is not to be one for longer than that. */
+/* Only an administrator may read the masters' addresses. The witness deletes those credentials right afterwards. */
 static int join_witness(struct joining *j, struct err *reterr)
 {
     static const struct leaf admin = {"admin", "kubernetes-admin", "system:masters", NULL, "ca", false, true};
@@ -204,7 +203,7 @@ static int join_master(struct joining *j, struct err *reterr)
         return rv != 0 ? rv : ERR_TLS;
     struct api *a = api_open(&(struct api_options){.address = j->address, .tls = tls});
     rv = install_learn_masters(a, j->c, reterr);
-    if (rv == 0) { /* its own, too, which serves soon */
+    if (rv == 0) { /* add its own address, which will serve soon */
         char own[80], *others = mem_strdup(j->c->apiservers);
         ip_host_port(slice_str(j->c->members[0].address), 6443, own, sizeof own);
         (void)snprintf(j->c->apiservers, sizeof j->c->apiservers, "%s,%s", own, others);
@@ -219,7 +218,7 @@ static int join_master(struct joining *j, struct err *reterr)
     return rv == 0 ? files_make(j->c, reterr) : rv;
 }
 
-/* --- the verb --- */
+/* --- the command --- */
 
 static int take_url(const char *url, char *ret, size_t size, struct err *reterr)
 {
@@ -236,7 +235,7 @@ static int take_url(const char *url, char *ret, size_t size, struct err *reterr)
     return 0;
 }
 
-/* What an earlier command has begun here is gone on with only if it was for the same cluster. */
+/* An earlier installation is resumed only if it was for the same cluster. */
 static int same_cluster(const struct joining *j, struct err *reterr)
 {
     struct buf ca = {0};

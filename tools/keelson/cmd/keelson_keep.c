@@ -1,11 +1,11 @@
-/* keep: starts again what has ended by itself, whatever part of the cluster it is, and on installed hosts sees to what
- * has to be done now and then. Runs beside the balancer.
+/* keelson keep: the supervisor, which runs next to the API load balancer. It restarts any process of the cluster that
+ * exits unexpectedly, and on an installed host it runs the periodic tasks.
  *
- *   running ──ended──▶ waiting ──back-off over──▶ started again ──▶ running
+ *   running ──exits──▶ waiting ──back-off expires──▶ restarted ──▶ running
  *
- * Who is stopped or killed by keelson has no pid file any more, and is left alone; so is everything while another
- * keelson works on the cluster, and a cluster that fault scripts break on purpose (its folder `nemesis`): they start
- * again what they killed. */
+ * A process that `keelson stop` or `keelson kill` stopped has no pid file, and is not restarted. Nothing is restarted
+ * while another keelson command holds the cluster's lock. Nor is anything in a cluster with a directory `nemesis`,
+ * because the fault scripts restart what they kill. */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_address.h"
 #include "tools/keelson/install/keelson_rotation.h"
@@ -32,13 +32,13 @@
 #define COPIES_MS 1000 /* between two refreshes of the units' credentials */
 #define BACKOFF_MIN_MS 1000
 #define BACKOFF_MAX_MS 60000
-#define TASK_RETRY_S 4   /* after it has failed once; then twice as long each time, up to 8 minutes */
-#define OLDER_NODES_S 10 /* a node that was rolled back waits so long for its permissions */
-#define STABLE_MS 60000  /* who has run for so long begins with the shortest wait again */
+#define TASK_RETRY_S 4   /* after the first failure; then doubled each time, up to 8 minutes */
+#define OLDER_NODES_S 10 /* the longest that a rolled-back node waits for its permissions */
+#define STABLE_MS 60000  /* after running this long, a process starts with the shortest back-off again */
 
 struct kept {
-    uint64_t due_ms;   /* 0: it runs, or was stopped */
-    uint64_t began_ms; /* when it was last started again */
+    uint64_t due_ms;   /* 0: it is running, or was stopped */
+    uint64_t began_ms; /* when it was last restarted */
     unsigned backoff_ms;
 };
 
@@ -47,8 +47,8 @@ static void restart(const struct cluster *c, const struct member *m, const struc
     struct err err;
     int lock = cluster_try_lock(c->directory);
     if (lock < 0)
-        return;                                               /* the next look */
-    if (process_state(c, m, p->name, NULL) == PROCESS_DIED) { /* still so, now that nobody else works here */
+        return;                                               /* retried at the next check */
+    if (process_state(c, m, p->name, NULL) == PROCESS_DIED) { /* checked again under the lock */
         unsigned count = restarts_add(c, m, p->name);
         int rv = process_start(c, m, p, &err);
         (void)fprintf(stderr, "%s of %s exited: %s (%u times so far)\n", p->name, m->name,
@@ -75,16 +75,16 @@ static void look(const struct cluster *c, const struct member *m, const struct p
         restart(c, m, p, k);
 }
 
-/* --- what has to be done now and then --- */
+/* --- periodic tasks --- */
 
-/* Runs in a process of its own, as it may have to wait for others: who ends meanwhile is started again all the same. */
+/* A task runs in its own process, because it may block and must not delay restarts. */
 struct task {
-    int64_t (*due_s)(const struct cluster *c); /* 0: nothing is to be done, as things are */
+    int64_t (*due_s)(const struct cluster *c); /* 0: nothing to do at present */
     int (*run)(const struct cluster *c, struct err *reterr);
     int64_t pause_s; /* after it has succeeded; 0: due_s decides */
-    int64_t next_s;  /* 0: to be asked */
+    int64_t next_s;  /* 0: call due_s */
     unsigned failures;
-    pid_t pid; /* 0: it does not run */
+    pid_t pid; /* 0: not running */
 };
 
 static void task_check(const struct cluster *c, struct task *w)
@@ -98,11 +98,11 @@ static void task_check(const struct cluster *c, struct task *w)
     w->pid = fork();
     if (w->pid == 0) {
         struct err err;
-        (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* else it could write into a folder that is being removed */
+        (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* otherwise it could write into a directory that is being removed */
         int rv = w->run(c, &err);
         _exit(rv == 0 ? 0 : complain(&err));
     }
-    w->pid = MAX(w->pid, 0); /* not now, then: the next look */
+    w->pid = MAX(w->pid, 0); /* if fork failed, the next check retries */
 }
 
 static void task_exited(struct task *w, int status)
@@ -118,13 +118,13 @@ static void reap(struct task *tasks, size_t count)
 {
     int status;
     pid_t pid;
-    while ((pid = waitpid(-1, &status, WNOHANG)) > 0) /* others were started again from here */
+    while ((pid = waitpid(-1, &status, WNOHANG)) > 0) /* restarted processes are children too */
         for (size_t i = 0; i < count; i++)
             if (tasks[i].pid == pid)
                 task_exited(&tasks[i], status);
 }
 
-/* Not a chore: it is too frequent for a process of its own, and a back-off would delay a renewed certificate. */
+/* Not a task: it is too frequent for its own process, and a back-off would delay a renewed certificate. */
 static void refresh_copies(const struct cluster *c, bool *failing)
 {
     struct err err;

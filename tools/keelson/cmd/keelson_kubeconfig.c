@@ -1,4 +1,5 @@
-/* kubeconfig: on a master, a new one for an administrator or for a person. It names a master as others reach it. */
+/* keelson kubeconfig: on a master, prints a new kubeconfig for an administrator or a user, with the API's public
+ * address. */
 #include "common/base.h"
 #include "tools/keelson/pki/keelson_certificates.h"
 
@@ -11,7 +12,7 @@
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cmd/keelson_commands.h"
 
-/* What is in a file as it stands has to be no syntax of it. */
+/* The name is written into YAML unescaped, so it must not contain special characters. */
 static bool is_plain(const char *name)
 {
     for (const char *at = name; *at != '\0'; at++)

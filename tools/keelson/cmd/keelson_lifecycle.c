@@ -1,4 +1,4 @@
-/* down, start, stop, kill. */
+/* keelson down, start, stop and kill: they delete a cluster, or start and stop its members. */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_backup.h"
 #include "tools/keelson/pki/keelson_certificates.h"
@@ -15,7 +15,7 @@
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cmd/keelson_commands.h"
 
-#define VOLUMES "data/node/volumes" /* of an installed host, below its directory */
+#define VOLUMES "data/node/volumes" /* of an installed host, relative to its directory */
 
 /* How many persistent volumes are in the directory of an installed host. */
 static size_t volumes_count(const struct cluster *c)
@@ -50,7 +50,7 @@ static void remove_except(const char *path, const char *kept)
         (void)closedir(directory);
 }
 
-/* What was made by this program; the folder itself only when nothing else is in it. */
+/* Removes the files that keelson created, and the directory itself only if it is then empty. */
 static void files_remove(const struct cluster *c, bool keep_volumes)
 {
     char *data = mem_printf("%s/data", c->directory), *volumes = mem_printf("%s/" VOLUMES, c->directory);
@@ -69,7 +69,7 @@ static void files_remove(const struct cluster *c, bool keep_volumes)
         mem_free(path);
     }
     char *backups = mem_printf("%s/backups", c->directory), *key = mem_printf("%s/backup.key", c->directory);
-    if (access(backups, F_OK) != 0) /* else it goes on being needed */
+    if (access(backups, F_OK) != 0) /* otherwise the backups still need the key */
         (void)unlink(key);
     mem_free(backups);
     mem_free(key);
@@ -100,7 +100,7 @@ int keelson_down(struct keelson_args a)
     }
     if (cluster_lock(c.directory, &err) < 0)
         return complain(&err);
-    for (size_t i = c.member_count; i > 0; i--) /* nodes before masters: agents need not notice */
+    for (size_t i = c.member_count; i > 0; i--) /* nodes first, so that their agents do not see the masters fail */
         if (c.members[i - 1].kind == MEMBER_NODE && member_end(&c, &c.members[i - 1], SIGKILL, true, &err) < 0)
             (void)complain(&err);
     for (size_t i = c.member_count; i > 0; i--)

@@ -1,4 +1,4 @@
-/* logs: what a process of this host's part of the cluster has written. */
+/* keelson logs: prints the log of a process on this machine. */
 #include "common/base.h"
 #include "tools/keelson/cmd/keelson_commands.h"
 
@@ -10,7 +10,7 @@
 #include "common/process/flags.h"
 #include "common/mem.h"
 
-/* The first process of that name; "master-2.apiserver" names one of several. Its file, or its unit. */
+/* Finds the log file or unit of the first process with that name. "master-2.apiserver" selects one of several. */
 static bool find(const struct cluster *c, const char *wanted, char **ret_place)
 {
     for (size_t i = 0; i < c->member_count; i++) {

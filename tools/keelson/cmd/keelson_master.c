@@ -1,4 +1,4 @@
-/* master: who they are, and one who leaves for good. */
+/* keelson master: lists the masters, or removes one permanently. */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_identities.h"
 #include "tools/keelson/install/keelson_install.h"
@@ -13,7 +13,7 @@ static int print_members(const struct members_state *s)
 {
     size_t width = 22;
     for (size_t i = 0; i < s->count; i++)
-        width = MAX(width, strlen(s->list[i].address)); /* of IPv6 they are longer */
+        width = MAX(width, strlen(s->list[i].address)); /* IPv6 addresses are longer */
     (void)printf("%-20s %-*s %-10s %8s\n", "MASTER", (int)width, "STORE", "ROLE", "BEHIND");
     for (size_t i = 0; i < s->count; i++) {
         const struct member_state *m = &s->list[i];
@@ -26,7 +26,7 @@ static int print_members(const struct members_state *s)
     return 0;
 }
 
-/* Their hosts are whom people know; a member's own number tells two of one name apart. */
+/* Users know masters by their host names. Only the member ID distinguishes two with the same name. */
 static const struct member_state *find(const struct members_state *s, const char *name)
 {
     for (size_t i = 0; i < s->count; i++)

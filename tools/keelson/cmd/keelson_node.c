@@ -1,5 +1,5 @@
-/* node drain: no new pods come to a node, and those that are there go, as disruption budgets allow. Those of DaemonSets
- * and static ones stay, as with kubectl drain. node resume lets pods come again. */
+/* keelson node drain cordons a node and evicts its pods, respecting disruption budgets. DaemonSet pods and static
+ * pods stay, as with kubectl drain. keelson node resume uncordons it. */
 #include "common/base.h"
 #include "tools/keelson/cmd/keelson_commands.h"
 #include "tools/keelson/cluster/keelson_api.h"
@@ -23,7 +23,7 @@ static int cordon(struct api *a, const char *name, bool closed, struct err *rete
     struct json *node, *response;
     char *path = kube_path("/api/v1/nodes/%s", name);
     int status = 409;
-    for (int tries = 0; status == 409 && tries < 10; tries++) { /* nodes report themselves all the time */
+    for (int tries = 0; status == 409 && tries < 10; tries++) { /* the node's status updates cause conflicts */
         status = api_request(a, "GET", path, NULL, d, &node, reterr);
         if (status != 200)
             break;
@@ -46,7 +46,7 @@ static bool stays(const struct json *pod)
            slice_is(phase, "Failed");
 }
 
-/* Asks for each to go that has not been asked. Returns how many are still there; < 0: ERR_*. */
+/* Evicts each pod that is not terminating yet. Returns the number of pods that remain, or ERR_*. */
 static int evict_all(struct api *a, const char *name, struct buf *last, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
@@ -72,7 +72,7 @@ static int evict_all(struct api *a, const char *name, struct buf *last, struct e
         int responded = api_request(a, "POST", evictions, eviction, d, &response, &why);
         if (responded >= 200 && responded < 300) {
             (void)printf("%.*s/%.*s evicted\n", SLICE_ARGS(ns), SLICE_ARGS(pod));
-        } else if (responded != 404) { /* a budget, mostly: asked again */
+        } else if (responded != 404) { /* usually a disruption budget; retried */
             buf_reset(last);
             buf_printf(last, "%.*s/%.*s cannot be evicted: %s", SLICE_ARGS(ns), SLICE_ARGS(pod), why.message);
         }

@@ -1,9 +1,9 @@
-/* recover: most masters are lost for good. The one on this host goes on alone, with all that its store holds:
+/* keelson recover: after quorum is permanently lost, this host's master continues alone with its store's data.
  *
- *   store stopped ──▶ new id noted ──▶ made that cluster's only member (rsctl recover) ──▶ started ──▶ others may join
+ *   stop the store ──▶ save a new cluster ID ──▶ rsctl recover: become the only member ──▶ start ──▶ let hosts join
  *
- * Cut short, it goes on when it is run again: the store's folder of before keeps the name that rsctl gave it until all
- * is done. */
+ * It resumes if it is run again after an interruption: the previous data directory keeps the name that rsctl gave it
+ * until all steps are done. */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_epoch.h"
 #include "tools/keelson/install/keelson_install.h"
@@ -22,7 +22,7 @@
 
 struct recovering {
     struct cluster *c;
-    char *rsctl, *store, *kept; /* the folder, and what rsctl calls the one of before */
+    char *rsctl, *store, *kept; /* kept: the name that rsctl gives the previous data directory */
 };
 
 static int refuse_majority(const struct cluster *c, struct err *reterr)
@@ -35,10 +35,10 @@ static int refuse_majority(const struct cluster *c, struct err *reterr)
         voters += !s.list[i].is_learner;
         responding += !s.list[i].is_learner && s.list[i].responds;
     }
-    if (2 * responding <= voters) /* who led them may not have noticed yet */
+    if (2 * responding <= voters) /* without a quorum, the leader may not have noticed yet */
         return 0;
     for (size_t i = 0; i < s.count; i++)
-        if (s.list[i].leads && s.needed == 0) /* a witness may lead, and all wait for who is lost */
+        if (s.list[i].leads && s.needed == 0) /* a witness may lead while all wait for a lost member */
             return err_set(
                 reterr, ERR_CONFLICT,
                 "the cluster has a leader, %s, and needs no recovery: remove a lost master with keelson master remove",
@@ -61,7 +61,8 @@ static int read_id(const struct recovering *r, char *ret, size_t size, struct er
     return rv;
 }
 
-/* The new cluster's id stands in cluster.json before the store has it: whoever finds two ids goes on with that one. */
+/* The new cluster ID is saved in cluster.json before the store has it. A rerun that finds two different IDs
+ * continues with the saved one. */
 static int plan(struct recovering *r, struct err *reterr)
 {
     struct cluster *c = r->c;
@@ -73,7 +74,7 @@ static int plan(struct recovering *r, struct err *reterr)
     if (rv != 0)
         return rv;
     (void)snprintf(c->apiservers, sizeof c->apiservers, "%.63s:6443", c->members[0].address);
-    c->stores[0] = '\0'; /* nobody is left to join */
+    c->stores[0] = '\0'; /* no other member is left to join */
     return cluster_save(c, reterr);
 }
 
@@ -81,15 +82,15 @@ static int make_alone(struct recovering *r, struct err *reterr)
 {
     struct cluster before = *r->c;
     struct err why;
-    int rv = access(r->store, F_OK) == 0 ? plan(r, reterr) : 0; /* not there: between rsctl's two renames */
+    int rv = access(r->store, F_OK) == 0 ? plan(r, reterr) : 0; /* missing: interrupted between rsctl's two renames */
     if (rv == 0)
         rv = host_run(reterr, r->rsctl, "recover", "--data-dir", r->store, "--cluster-id", r->c->id, NULL);
     if (rv != 0 && access(r->store, F_OK) == 0 && cluster_save(&before, &why) == 0)
-        (void)member_start(&before, &before.members[0], &why); /* as it was; what was wrong is told already */
+        (void)member_start(&before, &before.members[0], &why); /* roll back; the original error is already in reterr */
     return rv;
 }
 
-/* Out of the way of the next recovery, and still there for who misses something. */
+/* Renames the previous store, so that it does not block the next recovery and its data stays available. */
 static int put_aside(struct recovering *r, struct err *reterr)
 {
     char *aside = mem_printf("%s.%.12s", r->kept, r->c->id);

@@ -1,8 +1,8 @@
-/* pki rotate-ca: exchanges the authorities of a cluster while it serves (keelson_rotation.h). This process only says
- * how far each host shall go, and waits for it: masters one after the other, then all nodes. What was begun is in the
- * cluster, so that the command goes on wherever and whenever it is run again.
+/* keelson pki rotate-ca: rotates a cluster's CAs without downtime (keelson_rotation.h). This process only publishes
+ * the step that each host should take, and waits for it: one master at a time, then all nodes. The progress is
+ * stored in the cluster, so the command can be resumed at any time on any master.
  *
- *   new authorities ──▶ trust ──▶ issue ──(people fetch new kubeconfigs)──▶ --finish: alone ──▶ over */
+ *   create new CAs ──▶ trust ──▶ issue ──(users fetch new kubeconfigs)──▶ --finish: alone ──▶ done */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_rotation.h"
 
@@ -24,9 +24,9 @@
 #include "tools/keelson/cluster/keelson_host.h"
 
 #define RBAC_PUBLIC "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-public/"
-#define WAIT_S 300 /* for one more host: a node looks once a minute while it knows of no exchange */
+#define WAIT_S 300 /* without progress; a node polls once a minute until it knows of a rotation */
 #define NAMED_MAX 200
-#define LOOKS 4 /* more, for masters that do not answer */
+#define LOOKS 4 /* retries for masters that do not respond */
 
 static const char role[] =
     "{\"metadata\":{\"name\":\"keelson:authorities\"},\"rules\":[{\"apiGroups\":[\"\"],\"resources\":[\"configmaps\"],"
@@ -44,7 +44,7 @@ struct rotation {
     struct json *data; /* of the ConfigMap, as last read; NULL: there is none */
 };
 
-/* --- what is there --- */
+/* --- the ConfigMap --- */
 
 static int read_data(struct rotation *e, struct err *reterr)
 {
@@ -76,7 +76,7 @@ static bool is_master(const struct rotation *e, struct slice host)
     return false;
 }
 
-/* --- new authorities --- */
+/* --- new CAs --- */
 
 static int make_one(const struct cluster *c, size_t at, struct json_doc *d, struct json *all, struct err *reterr)
 {
@@ -88,7 +88,7 @@ static int make_one(const struct cluster *c, size_t at, struct json_doc *d, stru
     (void)snprintf(other, sizeof other, "%s.made", file);
     (void)snprintf(files[1], sizeof files[1], "%s.made.crt", file);
     (void)snprintf(files[2], sizeof files[2], "%s.made.key", file);
-    /* Another name than the old one's: some look for an authority by it alone. */
+    /* The name must differ from the old CA's, because some clients look a CA up by name alone. */
     (void)snprintf(title, sizeof title, "%s %llx", name, (unsigned long long)time(NULL));
     char *certificate = mem_printf("%s/pki/%s.crt", c->directory, file),
          *key = mem_printf("%s/pki/%s.key", c->directory, file);
@@ -107,7 +107,7 @@ static int make_one(const struct cluster *c, size_t at, struct json_doc *d, stru
     if (rv == 0)
         rv = pki_read(c, files[2], &text, reterr);
     json_set_string(d, one, "key", buf_slice(&text));
-    for (size_t i = 1; i < 3; i++) { /* they are in the cluster soon, and nowhere else */
+    for (size_t i = 1; i < 3; i++) { /* from now on they are stored only in the cluster */
         char *path = mem_printf("%s/pki/%s", c->directory, files[i]);
         (void)unlink(path);
         mem_free(path);
@@ -119,7 +119,7 @@ static int make_one(const struct cluster *c, size_t at, struct json_doc *d, stru
     return rv;
 }
 
-/* The Secret comes first and is made once: who finds one goes on with it. */
+/* The Secret is created first and only once. A rerun continues with the existing one. */
 static int make_secret(struct rotation *e, struct json_doc *d, struct err *reterr)
 {
     struct json *all = json_new_object(d), *secret = json_new_object(d), *response;
@@ -187,7 +187,7 @@ static int set_step(const struct rotation *e, const char *prefix, const char *ho
     return rv;
 }
 
-/* A witness knows the store alone: it finds there what it shall do. */
+/* A witness can reach only the store, so its instructions are written there. */
 static int ask_witness(struct rotation *e, const char *host, enum rotation_step step, struct err *reterr)
 {
     static const char *const parts[] = {"old", "new", "cross", "sealed"};
@@ -254,7 +254,7 @@ static int master_advance(struct rotation *e, const struct member_state *m, enum
 /* --- nodes --- */
 
 struct nodes_seen {
-    unsigned done, away; /* away: not Ready, and behind */
+    unsigned done, away; /* away: not Ready, and has not completed the step */
     unsigned behind;     /* Ready */
     char names[NAMED_MAX];
 };
@@ -392,14 +392,14 @@ static int finish(struct rotation *e, bool force, struct err *reterr)
         rv = rotation_witness_clear(e->c, reterr);
     if (rv == 0)
         rv = drop(e, ROTATION_SECRETS "/" ROTATION_NAME, reterr);
-    if (rv == 0) /* the last one: before it is gone, the command goes on when it is run again */
+    if (rv == 0) /* deleted last: while it exists, a rerun resumes */
         rv = drop(e, ROTATION_MAPS "/" ROTATION_NAME, reterr);
     if (rv == 0)
         (void)printf("the CAs are rotated: certificates signed by the old CAs are no longer valid\n");
     return rv;
 }
 
-/* A busy one may miss a question. */
+/* Retries, because a busy master may miss a request. */
 static int find_masters(struct rotation *e, struct err *reterr)
 {
     for (unsigned left = LOOKS;; left--) {

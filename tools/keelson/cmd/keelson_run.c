@@ -9,7 +9,7 @@
 
 #include "tools/keelson/cluster/keelson_sandbox.h"
 
-/* Becomes the process, in the place of this one. */
+/* Replaces this process with the planned one. Returns only if that fails. */
 static int become(const struct cluster *c, const struct process_plan *p)
 {
     struct err err;

@@ -1,10 +1,9 @@
-/* snapshot: a backup now, and the first master of the same cluster from one, on an empty host:
+/* keelson snapshot: saves a backup, or restores the cluster's first master from one on an empty host.
  *
- *   opened ──▶ planned ──▶ authorities written, certificates signed ──▶ store restored ──▶ started ──▶ opened to other
- * hosts
+ *   open the backup ──▶ plan ──▶ write CAs, issue certificates ──▶ restore the store ──▶ start ──▶ let hosts join
  *
- * The store gets an identity of its own, so that members of the lost one cannot come back into it. Cut short, it goes
- * on when it is run again. */
+ * The store gets a new cluster ID, so that members of the lost cluster cannot rejoin it. A restore resumes if it is run
+ * again after an interruption. */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_backup.h"
 #include "tools/keelson/install/keelson_handover.h"
@@ -28,7 +27,7 @@ struct restoring {
     const char *file;
     struct archive archive;
     struct cluster *c;
-    char *store, *half; /* its folder, and while it is being made */
+    char *store, *half; /* the data directory, and its temporary name during the restore */
 };
 
 /* --- the store --- */
@@ -60,7 +59,7 @@ static int restore_store(struct restoring *r, struct err *reterr)
          *members = mem_printf("%s=%s", m->store_id, peer), *clients = mem_printf("%s=%s", m->store_id, client),
          *data = mem_printf("%s/data/%s", r->c->directory, m->name);
     install_clear_rsctl_env();
-    directory_remove(r->half); /* of one that was cut short */
+    directory_remove(r->half); /* left by an interrupted restore */
     int rv = unpack(r, snapshot, reterr);
     if (rv == 0)
         rv = directory_make(data, 0755, reterr);
@@ -124,9 +123,9 @@ static int restore(struct restoring *r, struct err *reterr)
     return rv == 0 ? install_start_alone(c, reterr) : rv;
 }
 
-/* --- the verb --- */
+/* --- the command --- */
 
-/* The key itself, or a file that holds it. */
+/* `text` is the key itself, or a file that contains it. */
 static int take_key(const char *text, uint8_t ret[ARCHIVE_KEY_SIZE], struct err *reterr)
 {
     struct buf file = {0};

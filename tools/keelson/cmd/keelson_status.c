@@ -1,4 +1,4 @@
-/* status: what runs here and who leads, for people, or as JSON for their programs. */
+/* keelson status: prints this machine's processes and the cluster's leaders, as text or JSON. */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_backup.h"
 #include "tools/keelson/pki/keelson_certificates.h"
@@ -46,10 +46,10 @@ static size_t look(const struct cluster *c, struct row *rows)
     return n;
 }
 
-/* Whoever does not answer one small question within REQUEST_MS is not asked for more. */
+/* If the API does not respond to one small request within REQUEST_MS, no further requests are sent. */
 struct responses {
     struct tls *tls;
-    struct api *api; /* NULL: the API does not answer, as `why` says, or this host is no master */
+    struct api *api; /* NULL: the API does not respond (see `why`), or this host is not a master */
     struct err why;
     struct json_doc *d;
     const struct json *nodes;
@@ -191,7 +191,7 @@ static void print_json(const struct cluster *c, const struct row *rows, size_t c
     json_doc_free(d);
 }
 
-/* --- for people --- */
+/* --- as text --- */
 
 static const char *named(const char *name) { return name[0] == '\0' ? "an unknown member" : name; }
 
@@ -231,7 +231,7 @@ static void print_text(const struct cluster *c, const struct row *rows, size_t c
         (void)printf("cluster %s, https://%s, %u masters, %u nodes\n", c->directory, endpoint, c->masters, c->nodes);
     size_t width = 16;
     for (size_t i = 0; i < count; i++)
-        width = MAX(width, strlen(rows[i].member->address)); /* of IPv6 they are longer */
+        width = MAX(width, strlen(rows[i].member->address)); /* IPv6 addresses are longer */
     (void)printf("%-12s %-*s %-12s %-8s %-8s %s\n", "MEMBER", (int)width, "ADDRESS", "PROCESS", "STATE", "PID",
                  "RESTARTS");
     for (size_t i = 0; i < count; i++) {

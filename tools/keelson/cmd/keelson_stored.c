@@ -1,5 +1,5 @@
-/* Objects that were stored while nothing acted on them, by a release without their controller: those that an upgrade
- * sets going, and for a week afterwards those that it has set going. */
+/* Finds objects that were stored under a release without their controller, for `keelson status`. It lists those that
+ * an upgrade would activate, and for a week afterwards those that it has activated. */
 #include "common/base.h"
 
 #include "common/env/clock.h"
@@ -19,8 +19,8 @@
 
 #define REQUEST_MS 2000
 #define PAGES_MAX 20             /* of 500 objects, for each kind */
-#define NAMES_MAX 10             /* told of each kind */
-#define NEW_US 60000000          /* so young an object may not have had its turn */
+#define NAMES_MAX 10             /* names listed per kind */
+#define NEW_US 60000000          /* a controller may not have seen a younger object yet */
 #define REPORTED_US 604800000000 /* a week */
 
 struct look {
@@ -28,11 +28,11 @@ struct look {
     struct kube_client *client;
     int64_t now_us;
     struct map first_revisions; /* uid of the owner → int64_t *: when its controller first saw it */
-    bool admits;                /* this release of the apiserver looks at what admission is configured with */
+    bool admits;                /* this release of the apiserver enforces admission configuration */
     unsigned row, pages, waiting, begun;
     char *next; /* path of the page after this one */
     struct kube_call call;
-    struct buf names[2]; /* of the current row: not acted on yet; begun late */
+    struct buf names[2]; /* of the current row: idle objects, and those activated late */
     struct buf *out;
 };
 
@@ -74,7 +74,7 @@ static int64_t cron_job(const struct look *l, const struct json *o)
     return due_s > 0 && due_s < (l->now_us - NEW_US) / 1000000 ? 0 : -1;
 }
 
-/* Its conditions say that its controller looked at it, and not when it did so first. */
+/* Its conditions show that its controller has seen it, but not when it first did. */
 static int64_t autoscaler(const struct look *l, const struct json *o)
 {
     (void)l;
@@ -87,7 +87,7 @@ static int64_t quota(const struct look *l, const struct json *o)
     return json_at(o, "status.hard") != NULL ? -1 : 0;
 }
 
-/* Nothing in these says whether anybody has looked at them. */
+/* These objects have no status that shows whether they are enforced. */
 static int64_t configuration(const struct look *l, const struct json *o)
 {
     (void)o;
@@ -169,7 +169,7 @@ static void responded(struct kube_call *call, int status, struct slice body, con
     struct look *l = container_of(call, struct look, call);
     struct json_doc *d = json_doc_new();
     struct json *list = NULL;
-    (void)why; /* `keelson status` tells by itself who does not run */
+    (void)why; /* `keelson status` reports stopped processes elsewhere */
     mem_free(l->next);
     l->next = NULL;
     if (strcmp(rows[l->row].path, METRICS) == 0) {
@@ -191,7 +191,7 @@ static void responded(struct kube_call *call, int status, struct slice body, con
         }
     }
     json_doc_free(d);
-    if (status != 0 && status != ERR_NOT_FOUND) /* the next one would be as long in coming */
+    if (status != 0 && status != ERR_NOT_FOUND) /* the next request would time out too */
         uv_env_stop(l->uv);
     else if (l->next != NULL)
         ask(l);

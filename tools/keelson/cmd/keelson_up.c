@@ -1,4 +1,5 @@
-/* up: plan, certificates, network, processes, and the wait until every node is Ready. Nothing is left half running. */
+/* keelson up: plans a local cluster, creates its certificates and network, starts its processes, and waits until
+ * every node is Ready. After a failure, nothing is left running. */
 #include "common/base.h"
 #include "tools/keelson/cluster/keelson_settings.h"
 
@@ -23,7 +24,7 @@
 #define PORT_BASE_FIRST 16400
 #define PORTS_PER_MEMBER 10
 #define NOT_GIVEN FLAG_INT_NONE
-#define INGRESS_DIRECTORY_BYTES_MAX 58 /* with /data/node-64/ingress 80, which is as much as the ingress takes */
+#define INGRESS_DIRECTORY_BYTES_MAX 58 /* plus /data/node-64/ingress this makes 80, the ingress controller's limit */
 
 /* --- plan --- */
 
@@ -39,7 +40,7 @@ static bool port_is_free(unsigned port)
     return free;
 }
 
-/* Without root every member has its own run of ports on loopback. */
+/* Without root, every member has its own range of ports on loopback. */
 static int ports_choose(struct cluster *c, struct err *reterr)
 {
     unsigned base = PORT_BASE_FIRST;
@@ -72,7 +73,7 @@ static int ingress_possible(const struct cluster *c, unsigned nodes, struct err 
                : err_set(reterr, ERR_NOT_FOUND, "--ingress needs " KEELSON_HAPROXY ": apt install haproxy");
 }
 
-/* What has no address of IPv6 yet is named, not left out. */
+/* Features that lack IPv6 support are refused, not silently dropped. */
 static int ipv6_possible(const struct cluster *c, struct err *reterr)
 {
     const struct {
@@ -157,7 +158,7 @@ static int start_all(const struct cluster *c, struct err *reterr)
 static void take_down(const struct cluster *c)
 {
     for (size_t i = 0; i < c->member_count; i++)
-        (void)member_end(c, &c->members[i], SIGKILL, true, NULL); /* what does not end is told by leftovers() */
+        (void)member_end(c, &c->members[i], SIGKILL, true, NULL); /* leftovers() reports processes that survive */
     network_remove(c);
     cgroups_remove(c);
     struct buf left = {0};
@@ -182,7 +183,7 @@ static int up(struct cluster *c, unsigned masters, unsigned nodes, bool known, s
             return rv;
     } else {
         (void)printf("the cluster in %s exists and is stopped: starting it with its data\n", c->directory);
-        take_down(c); /* what a reboot or a crash may have left */
+        take_down(c); /* clean up after a reboot or a crash */
     }
     rv = front_proxy_make(c, reterr);
     if (rv == 0)

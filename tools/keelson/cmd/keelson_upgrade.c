@@ -1,9 +1,8 @@
-/* upgrade: this host's processes go over to the programs that are installed now. Installing them has restarted nothing.
- * Masters go one after the other, wherever the command was given: a Lease says whose turn it is, and nobody begins
- * while another master is missing.
+/* keelson upgrade: restarts this host's processes with the installed programs. Installing a package restarts nothing.
+ * Masters upgrade one at a time, even if the command runs on several: each must hold a Lease, and none starts while
+ * another master is unhealthy.
  *
- *   what runs an older program? ──▶ wait for the turn ──▶ are the others well? ──▶ restart ──▶ serve ──▶ next one's
- * turn */
+ *   find old processes ──▶ acquire the Lease ──▶ check the masters ──▶ restart ──▶ ready ──▶ release the Lease */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_identities.h"
 #include "tools/keelson/install/keelson_install.h"
@@ -26,11 +25,11 @@
 
 #define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
 #define LEASE "keelson-upgrade"
-#define LEASE_S 180 /* whoever has died in his turn holds up the others for so long */
+#define LEASE_S 180 /* how long a master that dies during its upgrade blocks the others */
 #define WAIT_S 900
 #define LAG_MAX 1000
 
-/* --- what is old --- */
+/* --- old processes --- */
 
 unsigned count_old(const struct cluster *c, const struct member *m, bool names)
 {
@@ -50,7 +49,7 @@ unsigned count_old(const struct cluster *c, const struct member *m, bool names)
     return old;
 }
 
-/* --- whose turn it is --- */
+/* --- the upgrade Lease --- */
 
 static struct json *new_lease(struct json_doc *d, const char *holder, struct slice version)
 {
@@ -76,7 +75,7 @@ static bool is_free(const struct json *lease, const char *host)
            since_us / 1000000 + LEASE_S < (int64_t)time(NULL);
 }
 
-/* 0: it is ours. 1: another one's, whom `ret_holder` names. */
+/* Returns 0 if this host now holds the Lease, and 1 if `ret_holder` does. */
 static int lease_try(struct api *a, const char *host, char *ret_holder, size_t size, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
@@ -123,7 +122,7 @@ static void lease_release(struct api *a)
     struct json_doc *d = json_doc_new();
     struct json *lease, *response;
     struct err err;
-    if (api_request(a, "GET", LEASES "/" LEASE, NULL, d, &lease, &err) == 200) /* else it ends by itself */
+    if (api_request(a, "GET", LEASES "/" LEASE, NULL, d, &lease, &err) == 200) /* otherwise it expires */
         (void)api_request(a, "PUT", LEASES "/" LEASE,
                           new_lease(d, "", json_string_at(lease, "metadata.resourceVersion")), d, &response, &err);
     json_doc_free(d);
@@ -142,7 +141,7 @@ int masters_check_health(const struct cluster *c, struct err *reterr)
     return rv;
 }
 
-/* Releases that do not know the question read the first generation. */
+/* Releases without --formats read only the first generation. */
 static unsigned formats_read_by(const char *programs)
 {
     char *program = mem_printf("%s/raftstore", programs);
@@ -171,14 +170,15 @@ int formats_check(const struct cluster *c, const char *programs, struct err *ret
     return rv;
 }
 
-/* The apiserver first: it serves on until every relay has seen that it leaves, and needs its store for that. */
+/* The apiserver stops first. It keeps serving until every load balancer has noticed, and needs its store meanwhile. */
 void apiserver_end(const struct cluster *c, const struct member *m)
 {
     int pid = 0;
     if (m->kind != MEMBER_MASTER || process_state(c, m, "apiserver", &pid) != PROCESS_RUNNING)
         return;
     (void)kill(pid, SIGTERM);
-    for (int i = 0; i < 100 && process_state(c, m, "apiserver", NULL) == PROCESS_RUNNING; i++) /* the rest ends it */
+    for (int i = 0; i < 100 && process_state(c, m, "apiserver", NULL) == PROCESS_RUNNING;
+         i++) /* after that, member_end stops it */
         sleep_ms(50);
 }
 
@@ -242,7 +242,7 @@ static int upgrade_host(struct cluster *c, struct err *reterr)
         rv = m->kind == MEMBER_MASTER    ? upgrade_master(c, reterr)
              : m->kind == MEMBER_WITNESS ? upgrade_witness(c, m, reterr)
              : m->kind == MEMBER_BALANCE && !c->units && !c->witness
-                 ? balancer_replace(c, m, reterr) /* a unit is one process at a time */
+                 ? balancer_replace(c, m, reterr) /* a unit cannot run two processes at once */
                  : restart(c, m, reterr);
     }
     if (rv == 0 && lacks_netproxy(c)) {

@@ -1,9 +1,10 @@
-/* A newer relay takes the place of the one that runs, and nobody's request ends for it.
+/* Replaces a running API load balancer without failing any request. `keelson upgrade` calls it.
  *
- * On installed hosts both listen beside each other, and the old one ends when its requests have. The relay of a cluster
- * that keelson up made may be of a release whose port nobody else can have and that cuts all its connections when it
- * ends. So the new one gets that very socket, and the old one, which still takes some of the connections, is ended in a
- * moment in which it has none: it is halted, looked at, and sent on if that was no such moment. */
+ * On an installed host, the old and the new process listen at the same time, and the old one exits when its requests
+ * are complete. In a cluster of `keelson up`, the old one may be of a release that does not share its port and
+ * closes all connections when it exits. So the new one inherits its socket. The old one still accepts some
+ * connections, and is killed at a moment when it has none: it is stopped with SIGSTOP, inspected, and continued if
+ * it has any. */
 #include "common/base.h"
 #include "tools/keelson/cmd/keelson_upgrade.h"
 
@@ -21,13 +22,13 @@
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
-#define IDLE_TRIES 2000 /* to find it without a connection; who watches through it is cut after them */
+#define IDLE_TRIES 2000 /* attempts to catch it without a connection; after them, watches are cut */
 #define IDLE_TRY_MS 5
 
 /* --- sockets of another process --- */
 
 struct balancer_sockets {
-    int listener; /* ours now, or -1 */
+    int listener; /* our duplicate of it, or -1 */
     unsigned connections;
 };
 
@@ -74,7 +75,7 @@ static struct balancer_sockets look_into(int pid, const struct sockaddr_storage 
     return found;
 }
 
-/* --- a relay that somebody else's release may have started --- */
+/* --- a load balancer of `keelson up`, which may be of an older release --- */
 
 static void end_when_idle(int pid, const struct sockaddr_storage *address)
 {
@@ -88,7 +89,7 @@ static void end_when_idle(int pid, const struct sockaddr_storage *address)
         (void)kill(pid, SIGCONT);
         sleep_ms(IDLE_TRY_MS);
     }
-    (void)kill(pid, SIGKILL); /* also where it is halted */
+    (void)kill(pid, SIGKILL); /* this also works on a stopped process */
 }
 
 static int take_over(const struct cluster *c, const struct member *m, const struct process_plan *p, int old,
@@ -101,7 +102,7 @@ static int take_over(const struct cluster *c, const struct member *m, const stru
     if (rv_address != 0)
         return rv_address;
     const struct balancer_sockets sockets = look_into(old, &address);
-    if (sockets.listener < 0) { /* this machine does not give it away: then connections fail for a moment */
+    if (sockets.listener < 0) { /* the kernel does not allow taking the socket, so connections fail briefly */
         (void)kill(old, SIGTERM);
         return process_start(c, m, p, reterr);
     }
@@ -114,13 +115,13 @@ static int take_over(const struct cluster *c, const struct member *m, const stru
     return rv;
 }
 
-/* --- one of an installed host --- */
+/* --- the load balancer of an installed host --- */
 
 static unsigned listeners(void)
 {
     struct buf text = {0};
     unsigned n = 0;
-    (void)text_file_read("/proc/net/tcp", &text, NULL); /* none is seen then, and the wait ends by its time */
+    (void)text_file_read("/proc/net/tcp", &text, NULL); /* on failure the count is 0, and the wait times out */
     for (struct slice rest = buf_slice(&text); rest.size > 0;) {
         struct slice line = slice_cut(&rest, '\n');
         n += memmem(line.data, line.size, "0100007F:192B 00000000:0000 0A", 30) != NULL; /* 127.0.0.1:6443, listening */
@@ -129,7 +130,7 @@ static unsigned listeners(void)
     return n;
 }
 
-/* The new one listens beside the old one before that ends. */
+/* The new process listens alongside the old one before that is stopped. */
 static int start_beside(const struct cluster *c, const struct member *m, const struct process_plan *p, int old,
                         bool awaits, struct err *reterr)
 {

@@ -1,11 +1,10 @@
-/* upgrade, of a cluster that keelson up made: every member is on this machine, so this process takes them one after the
- * other, whatever release they are of, and has each started by the release that it goes over to, which knows its own
- * command lines.
+/* keelson upgrade for a cluster of `keelson up`. All members are on this machine, so this process upgrades one after
+ * the other, whatever release they run. The target release starts each member, because it knows its own command lines.
  *
- *   relay ──▶ each master: are the others well? ──▶ it rests ──▶ end ──▶ start ──▶ well again ──▶ the next one ──▶
- * nodes
+ *   load balancer ──▶ masters ──▶ nodes
+ *   each master: check all masters ──▶ drain ──▶ stop ──▶ start ──▶ wait until all are healthy
  *
- * Going back, nodes come first: they may be older than their masters, not newer. */
+ * A rollback starts with the nodes, which may be older than their masters but not newer. */
 #include "common/base.h"
 #include "tools/keelson/cluster/keelson_api.h"
 #include "tools/keelson/pki/keelson_certificates.h"
@@ -25,13 +24,13 @@
 
 #define LOCK_TRIES 60
 #define LOCK_TRY_MS 50
-#define DRAIN_MS 1500 /* the relay looks every 200 ms; what is under way is over by then */
+#define DRAIN_MS 1500 /* the load balancer probes every 200 ms; requests in flight finish by then */
 #define SERVES_MS 60000
-#define HEALTH_TRIES 20            /* of those that should be */
-#define RESTARTED_HEALTH_TRIES 240 /* of a master whose store was away */
+#define HEALTH_TRIES 20            /* for masters that should already be healthy */
+#define RESTARTED_HEALTH_TRIES 240 /* for a master whose store was restarted */
 #define HEALTH_TRY_MS 250
 
-/* Held while something is ended, and given back while another release starts it. */
+/* The lock is held while a member stops, and released while the other release starts it. */
 static int take_lock(const struct cluster *c, struct err *reterr)
 {
     for (int i = 0; i < LOCK_TRIES; i++) {
@@ -84,7 +83,7 @@ static int await_healthy(const struct cluster *c, int tries, struct err *reterr)
     return rv;
 }
 
-/* New requests go to the others from now on, and those that it has come to their end. */
+/* While a master drains, new requests go to the others and its requests in flight finish. */
 static int set_draining(const struct cluster *c, const struct member *m, bool draining, struct err *reterr)
 {
     char address[80];
@@ -94,7 +93,7 @@ static int set_draining(const struct cluster *c, const struct member *m, bool dr
     if (draining)
         rv = file_write(path, slice_str(address), 0644, reterr);
     else
-        (void)unlink(path); /* absent is as good */
+        (void)unlink(path); /* it may not exist */
     mem_free(path);
     if (rv == 0 && draining)
         sleep_ms(DRAIN_MS);
@@ -149,9 +148,9 @@ static int upgrade_members(const struct cluster *c, enum member_kind kind, struc
     return rv;
 }
 
-/* --- the whole --- */
+/* --- entry points --- */
 
-/* A command that was cut short left a master at rest, and perhaps ended. */
+/* An interrupted upgrade may have left a master draining, or stopped. */
 static int resume_drained(const struct cluster *c, struct err *reterr)
 {
     char *path = mem_printf(KEELSON_DRAINING_FILE, c->directory);
@@ -201,7 +200,7 @@ static unsigned count_all(const struct cluster *c, bool back)
 
 int upgrade_local(struct cluster *c, const char *to, struct err *reterr)
 {
-    const bool back = to != NULL; /* this release's relay serves masters of any other, and stays */
+    const bool back = to != NULL; /* this release's load balancer works with any masters, so it stays */
     if (c->networked && geteuid() != 0)
         return err_set(reterr, ERR_PERMISSION, "the cluster was started by root: run this as root");
     int rv = resume_drained(c, reterr);
@@ -220,7 +219,7 @@ int upgrade_local(struct cluster *c, const char *to, struct err *reterr)
     if (rv == 0)
         rv = netproxy_certificates_update(c, reterr);
     if (rv == 0)
-        rv = cluster_save(c, reterr); /* what is started from now on, by whomever, is of that release */
+        rv = cluster_save(c, reterr); /* from now on every restart uses that release */
     const struct member *balancer = plan_find(c, "balance");
     if (rv == 0 && !back && count_old(c, balancer, false) > 0)
         rv = balancer_replace(c, balancer, reterr);

@@ -1,4 +1,4 @@
-/* why: the pod and its events are read, and what the scheduler noted there is printed. */
+/* keelson why: reads a pod and its events, and prints the scheduler's recorded decision. */
 #include "common/base.h"
 #include "tools/keelson/cmd/keelson_commands.h"
 
@@ -37,7 +37,7 @@ static void responded(struct kube_call *call, int status, struct slice body, con
     uv_env_stop(q->uv);
 }
 
-/* Waits for the answer, which lives in `d`. */
+/* Waits for the response, which is allocated in `d`. */
 static int ask(struct uv_env *uv, struct kube_client *client, const char *path, struct json_doc *d, struct json **ret,
                struct err *reterr)
 {
@@ -49,7 +49,7 @@ static int ask(struct uv_env *uv, struct kube_client *client, const char *path, 
     return q.status;
 }
 
-/* *ret stays NULL for an event without a decision. */
+/* Leaves *ret NULL for an event without a decision. */
 static int read_decision(struct uv_env *uv, struct kube_client *client, const struct json *event, struct json_doc *d,
                          struct json **ret, struct err *reterr)
 {
@@ -95,7 +95,7 @@ static int look(struct uv_env *uv, struct kube_client *client, struct slice name
     return rv == 0 ? 0 : complain(&err);
 }
 
-/* "pod/web-0", as kubectl takes it, or the name alone. Empty: it is no pod. */
+/* Accepts "pod/web-0", as kubectl does, or the name alone. Returns an empty name for any other kind. */
 static struct slice pod_name(const char *argument)
 {
     static const char *const kinds[] = {"pod", "pods", "po"};

@@ -1,3 +1,4 @@
+/* The masters' virtual address; see keelson_address.h. */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_address.h"
 
@@ -24,16 +25,17 @@
 #define BEGIN_S 60
 #define LOOK_MS 1000
 #define PROBE_MS 900
-#define FAILURES_MAX 2  /* of /readyz in a row: the apiserver is not ready */
-#define ANNOUNCEMENTS 3 /* the neighbours, of the new place: one may be lost */
-/* Who has not renewed the Lease for RENEW_MS has given the address up; who died just before has it for LIFE_S more. */
+#define FAILURES_MAX 2  /* consecutive failures of /readyz until the apiserver counts as not ready */
+#define ANNOUNCEMENTS 3 /* gratuitous ARP announcements, because one may be lost */
+/* A master that cannot renew the Lease for RENEW_MS releases the address. One that dies just before keeps it for
+ * LIFE_S more. */
 #define LEASE_MS 6000
 #define RENEW_MS 2500
 #define RETRY_MS 800
 #define LIFE_S 3
 _Static_assert(RENEW_MS + LIFE_S * 1000 < LEASE_MS, "two masters could hold the address at the same time");
 
-/* --- is it a good one? --- */
+/* --- validation --- */
 
 static uint32_t ipv4_of(const struct sockaddr *a)
 {
@@ -48,7 +50,7 @@ int virtual_address_check(const char *address, char ret_device[IF_NAMESIZE], str
     bool found = false;
     if (inet_pton(AF_INET, address, &in) != 1)
         return err_set(reterr, ERR_BAD_REQUEST, "the virtual address %s is not an IPv4 address", address);
-    (void)getifaddrs(&all); /* none are found then */
+    (void)getifaddrs(&all); /* on failure the list is empty */
     for (const struct ifaddrs *i = all; i != NULL && !found; i = i->ifa_next) {
         if (i->ifa_addr == NULL || i->ifa_addr->sa_family != AF_INET || (i->ifa_flags & IFF_LOOPBACK) != 0 ||
             (i->ifa_flags & IFF_UP) == 0 || ipv4_of(i->ifa_netmask) == UINT32_MAX)
@@ -82,13 +84,13 @@ static bool is_own(const char *address)
     return own;
 }
 
-/* The kernel asks the network for who has it before it sends anything there. */
+/* Sends an empty datagram, which makes the kernel resolve the address by ARP. */
 static void provoke_arp(const char *address)
 {
     struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(9)}; /* discard */
     const int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     (void)inet_pton(AF_INET, address, &to.sin_addr);
-    (void)sendto(fd, "", 0, 0, (struct sockaddr *)&to, sizeof to); /* nobody need take it */
+    (void)sendto(fd, "", 0, 0, (struct sockaddr *)&to, sizeof to); /* only the ARP request matters */
     if (fd >= 0)
         (void)close(fd);
 }
@@ -102,7 +104,7 @@ int virtual_address_is_free(const char *address, struct err *reterr)
                      "the virtual address %s is already assigned to this host: choose an unused address", address);
     if (rv != 0)
         return rv;
-    (void)host_run(NULL, "ip", "neigh", "del", address, "dev", device, NULL); /* what was known may be old */
+    (void)host_run(NULL, "ip", "neigh", "del", address, "dev", device, NULL); /* the cached entry may be stale */
     provoke_arp(address);
     for (int i = 0; rv == 0 && i < 12; i++) {
         struct buf text = {0};
@@ -118,7 +120,7 @@ int virtual_address_is_free(const char *address, struct err *reterr)
     return rv;
 }
 
-/* --- who has it --- */
+/* --- the election --- */
 
 struct holder {
     const struct cluster *c;
@@ -127,8 +129,8 @@ struct holder {
     struct tls *tls;
     struct tls_watch credentials;
     struct kube_client *client;
-    struct leader *leader; /* NULL: the own apiserver is not ready */
-    bool leaving;          /* the election, for now or for good */
+    struct leader *leader; /* NULL: this master's apiserver is not ready */
+    bool leaving;          /* leaving the election, temporarily or permanently */
     struct http_call probe;
     char url[96], device[IF_NAMESIZE];
     struct timer look;
@@ -160,13 +162,13 @@ static void *take(void *arg)
     return h;
 }
 
-/* Gone before the Lease is given back. */
+/* The address is removed before the Lease is released. */
 static void give_up(void *session, void (*closed)(void *arg), void *arg)
 {
     struct holder *h = session;
     char address[80];
     (void)snprintf(address, sizeof address, "%s/32", h->c->virtual_address);
-    (void)host_run(NULL, "ip", "addr", "del", address, "dev", h->device, NULL); /* else the kernel does it soon */
+    (void)host_run(NULL, "ip", "addr", "del", address, "dev", h->device, NULL); /* otherwise it expires soon */
     h->has = false;
     log_info(h->env->log, "this master released the virtual address", "address=%s", h->c->virtual_address);
     closed(arg);
@@ -204,7 +206,7 @@ static void leave(struct holder *h)
 static void probed(struct http_call *call, int status, const struct err *why)
 {
     struct holder *h = call->data;
-    (void)why; /* the keeper's log would be full of it */
+    (void)why; /* logging it would flood the supervisor's log */
     const bool ready = status == 0 && call->http_status == 200;
     buf_release(&call->response);
     buf_release(&call->content_type);
@@ -241,7 +243,7 @@ static void look(struct timer *t)
     http_call_start(&h->env->http, &h->probe);
 }
 
-/* While no master has it, whoever answers is a stranger. */
+/* While no master holds the Lease, any machine that responds at the address is a foreign one. */
 static int check_first(const struct cluster *c, struct tls *tls, struct err *reterr)
 {
     char address[80];
@@ -272,7 +274,7 @@ int virtual_address_run(const struct cluster *c, struct err *reterr)
     struct holder h = {.c = c};
     char own[80], endpoint[96];
     int rv = virtual_address_check(c->virtual_address, h.device, reterr);
-    if (rv == 0) /* the apiserver's has to name it */
+    if (rv == 0) /* the apiserver's certificate must include the address */
         rv = renewal_run(c, reterr);
     h.tls = rv == 0 ? cluster_identity(c, "ca", "admin", reterr) : NULL;
     if (h.tls == NULL)
@@ -295,5 +297,5 @@ int virtual_address_run(const struct cluster *c, struct err *reterr)
         loop_timer_start(&h.env->loop, &h.look, 0);
         uv_env_run(h.uv, NULL, NULL);
     }
-    return rv; /* memory and connections go with the process */
+    return rv; /* the exit frees memory and connections */
 }

@@ -1,11 +1,10 @@
-/* A virtual address of the masters: one of them has it at a time, on the network that it is of, and its relay answers
- * there. A part of the keeper.
+/* The masters' virtual address, a task of the supervisor. One master at a time assigns it to the interface of its
+ * subnet, and that master's API load balancer listens on it.
  *
- *   own apiserver ready ──▶ stands for election ──Lease won──▶ has the address ──Lease lost, or not ready──▶ gives it
- * up
+ *   apiserver ready ──▶ candidate ──wins the Lease──▶ holds the address ──loses the Lease, or not ready──▶ releases it
  *
- * The kernel takes the address away some seconds after it was last renewed. So a process that is dead, or hangs, has
- * lost it, too, before another master may win the Lease. */
+ * The address expires in the kernel a few seconds after its last renewal. So a dead or hung process loses it before
+ * another master can win the Lease. */
 #ifndef TOOLS_KEELSON_ADDRESS_H
 #define TOOLS_KEELSON_ADDRESS_H
 
@@ -14,13 +13,14 @@
 
 #include <net/if.h>
 
-/* Could this machine have the address? ERR_BAD_REQUEST: it is none, or of no network here. `ret_device`: may be NULL.
- */
+/* Checks that this machine could hold the address. ERR_BAD_REQUEST: it is invalid, or in none of its subnets.
+ * `ret_device` may be NULL. */
 int virtual_address_check(const char *address, char ret_device[IF_NAMESIZE], struct err *reterr);
-/* Asks the network who has it. ERR_ADDRESS_IN_USE: another machine, or this one by itself. Takes a second. */
+/* Probes the address by ARP, which takes about a second. ERR_ADDRESS_IN_USE: another machine or this one already has
+ * it. */
 int virtual_address_is_free(const char *address, struct err *reterr);
 
 int64_t virtual_address_due_s(const struct cluster *c);               /* 0: there is none */
-int virtual_address_run(const struct cluster *c, struct err *reterr); /* until it is another one */
+int virtual_address_run(const struct cluster *c, struct err *reterr); /* runs until the setting changes */
 
 #endif

@@ -1,3 +1,4 @@
+/* The encrypted file format of backups; see keelson_archive.h. */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_archive.h"
 
@@ -90,7 +91,7 @@ int archive_put(struct archive *a, struct slice block, bool last, struct err *re
     struct buf sealed = {0};
     uint8_t size[4];
     ASSERT(block.size <= ARCHIVE_BLOCK);
-    ASSERT(a->number < UINT32_MAX); /* a nonce serves once */
+    ASSERT(a->number < UINT32_MAX); /* a nonce must never repeat */
     next_nonce(a);
     cipher_gcm_seal(key_of(a), a->nonce, about(last), block, &sealed);
     for (size_t i = 0; i < sizeof size; i++)
@@ -149,6 +150,6 @@ int archive_take(struct archive *a, struct buf *out, struct err *reterr)
 void archive_close(struct archive *a)
 {
     if (a->file != NULL)
-        (void)fclose(a->file); /* what was written is synced, or of no use */
+        (void)fclose(a->file); /* the data is already synced, or will be discarded */
     a->file = NULL;
 }

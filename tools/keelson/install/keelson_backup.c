@@ -1,3 +1,4 @@
+/* Takes and schedules backups; see keelson_backup.h. */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_backup.h"
 
@@ -19,7 +20,7 @@
 #define RECORD "keelson-backups"
 #define KEPT 10
 #define LOOK_S 60
-#define CLAIM_S 900 /* who has not finished by then has failed */
+#define CLAIM_S 900 /* a master that has not finished by then has failed */
 
 /* --- the key --- */
 
@@ -48,7 +49,7 @@ int backup_key_make(const struct cluster *c, char ret[ARCHIVE_KEY_TEXT], struct 
     uint8_t bytes[ARCHIVE_KEY_SIZE];
     int rv = 0;
     if (key_read(c, &old, NULL) == 0 && archive_key_parse(buf_slice(&old), bytes, NULL) == 0)
-        (void)snprintf(ret, ARCHIVE_KEY_TEXT, "%s", old.data); /* backups of an earlier cluster may be here */
+        (void)snprintf(ret, ARCHIVE_KEY_TEXT, "%s", old.data); /* backups of an earlier cluster may still need it */
     else if ((rv = archive_key_make(ret, reterr)) == 0)
         rv = backup_key_keep(c, ret, reterr);
     buf_release(&old);
@@ -157,7 +158,7 @@ int backup_save(const struct cluster *c, const char *path, struct err *reterr)
     return rv;
 }
 
-/* --- who takes the next one --- */
+/* --- the record in the ConfigMap --- */
 
 struct record {
     struct json_doc *d;
@@ -179,7 +180,7 @@ static int record_read(struct api *a, struct record *r, struct err *reterr)
     return 0;
 }
 
-/* 1: somebody else has written it since it was read. */
+/* Returns 1 if another master has written the record since it was read. */
 static int record_write(struct api *a, struct record *r, struct err *reterr)
 {
     struct json *now;
@@ -208,16 +209,16 @@ static void set_time(struct record *r, const char *key)
     json_set_str(r->d, r->data, key, text);
 }
 
-/* --- what is due --- */
+/* --- the periodic task --- */
 
-/* Their names sort by time. */
+/* The file names sort by time. */
 static void remove_old(const char *directory)
 {
     char *pattern = mem_printf("%s/*.backup", directory);
     glob_t found;
     if (glob(pattern, 0, NULL, &found) == 0) {
         for (size_t i = 0; i + KEPT < found.gl_pathc; i++)
-            (void)unlink(found.gl_pathv[i]); /* else the next time */
+            (void)unlink(found.gl_pathv[i]); /* otherwise the next backup removes it */
         globfree(&found);
     }
     mem_free(pattern);
@@ -246,7 +247,7 @@ static int take(const struct cluster *c, struct record *r, struct err *reterr)
     return rv;
 }
 
-/* The file's name goes to the shell as its first parameter, so that it is one word whatever it holds. */
+/* The file name is passed as the shell's first parameter, so that it stays one word whatever it contains. */
 static int copy(const struct cluster *c, struct record *r, struct err *reterr)
 {
     struct buf script = {0};

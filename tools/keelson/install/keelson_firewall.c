@@ -1,3 +1,4 @@
+/* Analyzes a firewall's listing; see keelson_firewall.h. */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_firewall.h"
 
@@ -85,7 +86,7 @@ static bool accepts(struct slice rule)
 
 static bool names_pods(struct slice rule, const char *pods) { return has(rule, pods) || has(rule, "cni0"); }
 
-/* Of "--dport 6443", "--dports 22,2379:2380", "dport { 22, 2379-2380 }" or "dport @set". */
+/* Parses "--dport 6443", "--dports 22,2379:2380", "dport { 22, 2379-2380 }" or "dport @set". */
 static bool lists_port(struct slice rule, unsigned long port)
 {
     char text[1024];

@@ -1,5 +1,6 @@
-/* Pure: what a host firewall blocks of the cluster's traffic, read from its listing, for keelson doctor. It follows
- * no jumps. A port counts as open when any rule could accept it, so a firewall that works is not reported. */
+/* Finds which of the cluster's traffic a host firewall blocks, from its listing and without I/O, for keelson doctor.
+ * It follows no jumps. A port counts as open if any rule could accept it, so a firewall that works is never
+ * reported. */
 #ifndef TOOLS_KEELSON_FIREWALL_H
 #define TOOLS_KEELSON_FIREWALL_H
 

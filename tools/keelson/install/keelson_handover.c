@@ -1,3 +1,4 @@
+/* Converts a cluster's keys and settings to and from JSON; see keelson_handover.h. */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_handover.h"
 
@@ -9,7 +10,7 @@
 
 #define ENCRYPTION_FLAG "--encryption-provider-config"
 
-/* What a master needs to sign for itself, and to know the tokens of others. */
+/* The files that a master needs to sign its own certificates and to verify the other masters' tokens. */
 static const char *const authorities[] = {
     "ca.crt",
     "ca.key",
@@ -18,14 +19,14 @@ static const char *const authorities[] = {
     "front-proxy-ca.crt",
     "front-proxy-ca.key",
     "service-account.key",
-    "ca.cross", /* of clusters whose authorities were exchanged */
+    "ca.cross", /* exists only after a CA rotation */
 };
-#define OPTIONAL 1 /* so many at the end */
+#define OPTIONAL 1 /* the number of optional files at the end */
 
 static bool is_optional(size_t at) { return at >= ARRAY_LEN(authorities) - OPTIONAL; }
-#define WITNESS_FILES 4 /* the first ones; of the cluster's it lets go as soon as it has joined */
+#define WITNESS_FILES 4 /* a witness gets only the first files, and deletes ca.key after it has joined */
 
-/* Where the keys are that the apiservers encrypt with; "" when they do not. */
+/* Finds the path of the API servers' encryption configuration; "" if they have none. */
 static void encryption_file(const char *words, char *ret, size_t size)
 {
     struct slice rest = slice_str(words);
@@ -95,7 +96,7 @@ int handover_take(const struct json *all, struct cluster *c, struct err *reterr)
                  : err_set(reterr, ERR_CORRUPT, "the cluster settings in the token or backup are invalid");
     if (rv == 0 && pod_network.size > 0 && !take_text(all, "podNetwork", c->pod_network, sizeof c->pod_network))
         rv = err_set(reterr, ERR_CORRUPT, "the cluster settings in the token or backup have an invalid podNetwork");
-    if (rv == 0 && json_bool_at(all, "ipv6", false) != c->ipv6) /* its Services have addresses of that family */
+    if (rv == 0 && json_bool_at(all, "ipv6", false) != c->ipv6) /* the cluster's Services use that IP family */
         rv = err_set(reterr, ERR_BAD_REQUEST,
                      "the masters use IPv%c, but this host's address is %s: choose another one with --address",
                      c->ipv6 ? '4' : '6', c->members[0].address);
@@ -111,7 +112,8 @@ int handover_take(const struct json *all, struct cluster *c, struct err *reterr)
                             : file_write(file, text, 0600, reterr);
         mem_free(file);
     }
-    if (rv == 0 && path.size > 0 && !c->witness && access(path.data, F_OK) != 0) /* somebody may have copied it */
+    if (rv == 0 && path.size > 0 && !c->witness &&
+        access(path.data, F_OK) != 0) /* an administrator may have copied it already */
         rv = file_write(path.data, json_string_at(all, "encryption.text"), 0600, reterr);
     return rv;
 }

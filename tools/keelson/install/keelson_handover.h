@@ -1,8 +1,7 @@
-/* What makes a host a master of the same cluster: its authorities and keys, and what it was told when it was made. A
- * master's token hands it over, and a backup holds it. As JSON: id, publicName, virtualAddress, podNetwork,
- * certificateSeconds, backupSeconds, backupCommand, apiserverArguments, files (by name in pki/), encryption (the file
- * of the apiserver's
- * --encryption-provider-config: path, text). */
+/* The data that makes a host a master of an existing cluster: its CAs, keys and settings. A master's token carries
+ * it, and a backup contains it. Its JSON has id, publicName, virtualAddress, podNetwork, certificateSeconds,
+ * backupSeconds, backupCommand, apiserverArguments, files (by name in pki/) and encryption (path and text of the
+ * apiserver's --encryption-provider-config). */
 #ifndef TOOLS_KEELSON_HANDOVER_H
 #define TOOLS_KEELSON_HANDOVER_H
 
@@ -11,7 +10,7 @@
 #include "tools/keelson/cluster/keelson_settings.h"
 
 int handover_print(const struct cluster *c, struct json_doc *d, struct json *all, struct err *reterr);
-/* Writes the files, and sets what `c` says of the cluster. */
+/* Writes the files, and copies the cluster's settings into `c`. */
 int handover_take(const struct json *all, struct cluster *c, struct err *reterr);
 
 #endif

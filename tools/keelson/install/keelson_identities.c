@@ -142,7 +142,7 @@ static int declare(const struct cluster *c, bool on, struct err *reterr)
     if (rv == 0 && on)
         rv = file_write(path, SLICE(""), 0644, reterr);
     else if (rv == 0)
-        (void)unlink(path); /* absent is as good */
+        (void)unlink(path); /* it may not exist */
     mem_free(path);
     api_close(a);
     tls_unref(tls);
@@ -156,7 +156,7 @@ int identities_run(const struct cluster *c, struct err *reterr)
     struct cluster *now = mem_alloc(sizeof *now);
     *now = *c;
     int rv = c->own_identities ? 0 : identities_obtain(now, reterr);
-    if (rv == 0 && !terminate_borrowers(now)) /* else the task is due again at once */
+    if (rv == 0 && !terminate_borrowers(now)) /* otherwise the task is due again at once */
         rv = declare(now, true, reterr);
     mem_free(now);
     return rv;

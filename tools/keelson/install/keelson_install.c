@@ -1,3 +1,4 @@
+/* Plans, checks and starts an installed host; see keelson_install.h. */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_install.h"
 #include "tools/keelson/install/keelson_epoch.h"
@@ -31,9 +32,9 @@
 #define LOOK_MS 500
 #define MASTERS_PATH "/api/v1/namespaces/default/endpoints/kubernetes"
 
-/* --- who this host is --- */
+/* --- this host's name and address --- */
 
-/* A Node's name has small letters only, whatever the host's has. */
+/* A Node's name is in lower case, whatever the hostname is. */
 static int take_host(const char *given, struct cluster *c, struct err *reterr)
 {
     char name[256] = "";
@@ -57,14 +58,15 @@ static int take_host(const char *given, struct cluster *c, struct err *reterr)
     return 0;
 }
 
-/* Is it the same on every link? */
+/* False for a link-local address. */
 static bool is_global(const struct sockaddr *a)
 {
     return a->sa_family != AF_INET6 ||
            !IN6_IS_ADDR_LINKLOCAL(&((const struct sockaddr_in6 *)(const void *)a)->sin6_addr);
 }
 
-/* Of those that this host has, the one that others reach: the only one that is neither loopback nor a container's. */
+/* Finds the address at which other hosts reach this one: the only one that is neither loopback nor on a container
+ * network. */
 static int find_address(int family, char *ret, size_t size, struct err *reterr)
 {
     struct ifaddrs *all = NULL;
@@ -99,7 +101,7 @@ static int find_address(int family, char *ret, size_t size, struct err *reterr)
     return rv;
 }
 
-/* Into its usual form, as the kernel tells it. */
+/* Validates the address and converts it to the canonical form that the kernel uses. */
 static int take_address(const char *text, char ret[IP_TEXT_MAX], struct err *reterr)
 {
     static const uint8_t loopback6[16] = {[15] = 1};
@@ -114,7 +116,7 @@ static int take_address(const char *text, char ret[IP_TEXT_MAX], struct err *ret
     return 0;
 }
 
-/* A host without IPv4 is found by IPv6. */
+/* A host without an IPv4 address uses IPv6. */
 static int choose_address(const struct install_options *o, char *ret, size_t size, struct err *reterr)
 {
     if (o->address != NULL)
@@ -180,7 +182,7 @@ static int plan_new(const struct install_options *o, struct cluster *c, struct e
         host_run(NULL, "wg", "--version", NULL) != 0)
         return err_set(reterr, ERR_NOT_FOUND, "--pod-network wireguard: wg is missing: apt install wireguard-tools");
     c->units = units_wanted(c->directory);
-    c->kept = !c->units; /* systemd does so by itself */
+    c->kept = !c->units; /* systemd restarts processes itself */
     plan_tag(c->directory, c->tag);
     c->witness = o->witness;
     (void)snprintf(c->pod_network, sizeof c->pod_network, "%s", o->pod_network == NULL ? "" : o->pod_network);
@@ -215,7 +217,7 @@ int install_begin(const struct install_options *o, struct cluster *c, struct err
     return rv == 0 ? subdirectories_make(c, reterr) : rv;
 }
 
-/* --- what the API knows --- */
+/* --- data from the API --- */
 
 int install_learn_masters(struct api *a, struct cluster *c, struct err *reterr)
 {
@@ -368,7 +370,7 @@ int install_start_alone(struct cluster *c, struct err *reterr)
     return rv == 0 ? forget_masters(c, reterr) : rv;
 }
 
-/* Before it votes the cluster is no safer than without it. */
+/* Until the witness votes, it adds no fault tolerance. */
 static int await_vote(const struct cluster *c, struct err *reterr)
 {
     struct members_state s;
@@ -391,7 +393,7 @@ int install_start(struct cluster *c, struct err *reterr)
     c->own_identities = cluster_has_identities(c);
     for (size_t i = 0; rv == 0 && i < c->member_count; i++)
         if (c->members[i].kind != MEMBER_NODE ||
-            c->pod_cidr[0] != '\0') /* the first master's API has to be there for that */
+            c->pod_cidr[0] != '\0') /* the first master's node needs the API to get its pod CIDR */
             rv = member_start(c, &c->members[i], reterr);
     if (rv == 0 && c->masters > 0) {
         char own[80];

@@ -148,7 +148,8 @@ static struct slice host_of(const struct json *subject)
     return SLICE("");
 }
 
-/* After a rollback of the masters nobody would bind a node again. The garbage collector deletes it with `binding`. */
+/* After a rollback of the masters, no supervisor would bind a node again. The garbage collector deletes this binding
+ * with `binding`. */
 static struct json *rollback_binding(struct json_doc *d, const struct json *binding)
 {
     struct json *o =
@@ -205,7 +206,7 @@ static int follow_ingresses(struct api *a, struct json_doc *d, const struct json
     return rv;
 }
 
-/* --- the whole --- */
+/* --- entry points --- */
 
 static int follow(struct api *a, struct err *reterr)
 {

@@ -21,7 +21,7 @@
     {RBAC "clusterrolebindings",                                                                                       \
      "{\"metadata\":{\"name\":\"" name "\"}," ROLE_OF "\"" role "\"}," GROUP "\"" group "\"}]}"}
 
-/* What hosts may do who join, and nodes afterwards. */
+/* The permissions of joining hosts, and of nodes afterwards. */
 static const struct {
     const char *path, *object;
 } permissions[] = {
@@ -43,7 +43,7 @@ static const struct {
      "\"kind\":"
      "\"Role\",\"name\":\"keelson:cluster-info\"},\"subjects\":[{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":"
      "\"User\",\"name\":\"system:anonymous\"}]}"},
-    /* Each host's relay asks which masters there are. */
+    /* Each host's API load balancer reads the masters' addresses. */
     {RBAC "namespaces/default/roles",
      "{\"metadata\":{\"name\":\"keelson:masters\"},\"rules\":[{\"apiGroups\":[\"\"],"
      "\"resources\":[\"endpoints\"],\"resourceNames\":[\"kubernetes\"],\"verbs\":[\"get\"]}]}"},
@@ -53,7 +53,7 @@ static const struct {
      "\"User\",\"name\":\"keelson-balance\"}]}"},
 };
 
-/* Where hosts that know nobody yet find the authority, as kubeadm's do. */
+/* Joining hosts read the CA from cluster-info without credentials, as with kubeadm. */
 int install_publish_ca(struct api *a, const struct cluster *c, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
@@ -71,7 +71,7 @@ int install_publish_ca(struct api *a, const struct cluster *c, struct err *reter
     json_print(map, &text);
     if (rv == 0)
         rv = api_make(a, "/api/v1/namespaces/kube-public/configmaps", text.data, reterr);
-    if (rv == 0) { /* one that is there may name others */
+    if (rv == 0) { /* an existing one may have an old CA or address */
         int status = api_request(a, "PATCH", "/api/v1/namespaces/kube-public/configmaps/cluster-info", map, d,
                                  &response, reterr);
         rv = api_result(status, reterr);
@@ -109,8 +109,8 @@ int install_print_join(struct api *a, const struct cluster *c, bool master, unsi
         rv = token_create(a, c, master, valid_s, &token, reterr);
     if (rv == 0) {
         token_print(&token, &text);
-        const bool implied =
-            master || strcmp(c->pod_network, POD_NETWORK_DEFAULT) == 0; /* masters are, by those there are */
+        const bool implied = master || strcmp(c->pod_network, POD_NETWORK_DEFAULT) ==
+                                           0; /* a master takes the mode from the existing masters */
         (void)printf("  keelson join https://%s --token %s --ca-hash sha256:%s%s%s%s\n", address, text.data, hash,
                      implied ? "" : " --pod-network ", implied ? "" : c->pod_network, master ? " --master" : "");
     }

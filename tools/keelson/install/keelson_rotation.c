@@ -1,3 +1,4 @@
+/* Each host's part of a CA rotation; see keelson_rotation.h. */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_rotation.h"
 
@@ -19,7 +20,7 @@
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
-/* While nothing is exchanged; there may be thousands of nodes. */
+/* Polling intervals while no rotation is in progress. There may be thousands of nodes. */
 #define LOOK_S 10
 #define NODE_LOOK_S 60
 
@@ -47,7 +48,7 @@ const char *rotation_ca(size_t at, const char **ret_name)
     return all[at].file;
 }
 
-/* --- what is sealed --- */
+/* --- encryption --- */
 
 static int seal(struct slice key, struct slice text, struct buf *ret, struct err *reterr)
 {
@@ -73,7 +74,7 @@ static bool unseal(struct slice key, struct slice base64, struct buf *ret)
     return opens;
 }
 
-/* What masters and a witness both know, and nobody else: the key of the store's authority. */
+/* Derives a key from the store CA's key, which only the masters and a witness have. */
 static int shared_key(const struct cluster *c, char ret[TLS_SHA256_TEXT], struct err *reterr)
 {
     struct buf text = {0};
@@ -132,12 +133,12 @@ static int put(const struct cluster *c, const char *file, struct slice text, uns
 
 static void both_of(enum rotation_step step, struct slice old, struct slice new, struct buf *out)
 {
-    buf_append_slice(out, step == ROTATION_TRUST ? old : new); /* the first one is whose key signs */
+    buf_append_slice(out, step == ROTATION_TRUST ? old : new); /* the CA that signs comes first */
     if (step != ROTATION_ALONE)
         buf_append_slice(out, step == ROTATION_TRUST ? new : old);
 }
 
-/* One authority of a master. Its key and certificate take the place of the others one right after the other. */
+/* Installs one CA on a master. Its key and certificate replace the old ones in two consecutive renames. */
 static int take_ca(const struct cluster *c, const char *file, const struct json *a, enum rotation_step step,
                    struct err *reterr)
 {
@@ -198,8 +199,7 @@ static int take_public(const struct cluster *c, const struct json *data, enum ro
     return rv;
 }
 
-/* The key comes sealed with the one that it takes the place of. It may have done so already, when power was lost then.
- */
+/* The new key is encrypted with the key that it replaces. After a power loss, it may have replaced that key already. */
 static int take_store(const struct cluster *c, const struct json *data, enum rotation_step step, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
@@ -222,7 +222,7 @@ static int take_store(const struct cluster *c, const struct json *data, enum rot
     return rv;
 }
 
-/* --- how far this host is: "ID STEP" --- */
+/* --- this host's progress: "ID STEP" --- */
 
 static char *mark_path(const struct cluster *c) { return mem_printf("%s/pki/exchange", c->directory); }
 
@@ -251,14 +251,14 @@ int64_t rotation_due_s(const struct cluster *c)
     const bool in_progress = access(path, F_OK) == 0;
     struct validity validity;
     int64_t pause_s = in_progress ? 1 : c->masters > 0 || c->witness ? LOOK_S : NODE_LOOK_S;
-    /* Whose certificates are short-lived wants no old authority for long. */
+    /* A node with short-lived certificates polls more often, so that it drops the old CA sooner. */
     if (pause_s == NODE_LOOK_S && certificate_validity(c, "node", &validity, NULL) == 0)
         pause_s = MIN(pause_s, (validity.until_s - validity.since_s) / 60);
     mem_free(path);
     return time(NULL) + pause_s;
 }
 
-/* A witness tells in the store, the others in the API. */
+/* A witness reports its progress in the store, and other hosts in the API. */
 static int report(const struct cluster *c, struct api *a, const char *mark, enum rotation_step step, struct err *reterr)
 {
     if (c->witness)
@@ -297,7 +297,7 @@ static int take_step(const struct cluster *c, struct api *a, const struct json *
         rv = kubeconfig_make(c, reterr);
     if (rv == 0)
         rv = sandboxes_refresh(c, reterr);
-    if (rv == 0) /* processes look at their files every second */
+    if (rv == 0) /* processes check their files every second */
         sleep_ms(2 * TLS_WATCH_MS);
     return rv;
 }
@@ -312,7 +312,7 @@ static int follow(const struct cluster *c, struct api *a, const struct json *dat
     const struct slice id = json_string_at(data, "id");
     int rv = 0;
     (void)snprintf(mark, sizeof mark, "%.*s %s", SLICE_ARGS(id), rotation_step_name(step));
-    /* A witness's wish stands until it has told. */
+    /* A witness's instructions stay in the store until it has reported. */
     if (step != ROTATION_NONE && (c->witness || !is_marked(c, mark))) {
         rv = take_step(c, a, data, step, reterr);
         if (rv == 0)
@@ -329,7 +329,7 @@ static int follow(const struct cluster *c, struct api *a, const struct json *dat
 static void remove_mark(const struct cluster *c)
 {
     char *path = mark_path(c);
-    (void)unlink(path); /* absent is as good */
+    (void)unlink(path); /* it may not exist */
     mem_free(path);
 }
 
@@ -344,11 +344,12 @@ static int follow_api(const struct cluster *c, struct err *reterr)
     struct json_doc *d = json_doc_new();
     struct json *map;
     int status = api_request(a, "GET", ROTATION_MAPS "/" ROTATION_NAME, NULL, d, &map, reterr);
-    int rv =
-        status > 0 && status != 200 && status != 404 && status != 403 ? reterr->code : 0; /* < 0: nobody answers now */
+    int rv = status > 0 && status != 200 && status != 404 && status != 403
+                 ? reterr->code
+                 : 0; /* < 0: the API is unreachable at present */
     if (status == 200)
         rv = follow(c, a, json_get(map, "data"), reterr);
-    else if (rv == 0 && status > 0) /* 403: nodes are allowed to see it once there is one */
+    else if (rv == 0 && status > 0) /* 403: nodes get permission to read it only when a rotation starts */
         remove_mark(c);
     json_doc_free(d);
     api_close(a);
@@ -391,7 +392,8 @@ static int follow_store(const struct cluster *c, struct err *reterr)
     int rv = rotation_witness_get(c, c->host, &message, reterr);
     if (rv == 0 && message.size == 0)
         remove_mark(c);
-    else if (rv == 0 && json_parse(d, buf_slice(&message), &data, NULL) == 0) /* else it is what this host has told */
+    else if (rv == 0 &&
+             json_parse(d, buf_slice(&message), &data, NULL) == 0) /* otherwise the value is this host's own report */
         rv = follow(c, NULL, data, reterr);
     json_doc_free(d);
     buf_release(&message);

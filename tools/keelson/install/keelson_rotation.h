@@ -1,21 +1,20 @@
-/* The exchange of a cluster's authorities: keelson pki rotate-ca says how far everybody shall go, and the keeper of
- * each host follows and tells when it is there. Nobody shows a certificate that somebody else does not trust yet:
+/* CA rotation. `keelson pki rotate-ca` publishes the step that each host should take. Each host's supervisor takes
+ * it and reports back. No host presents a certificate before all others trust its CA:
  *
- *   trust: both are trusted ──▶ issue: certificates are made by the new ones ──▶ alone: the old ones are trusted no
- * more
+ *   trust: both CAs are trusted ──▶ issue: the new CAs sign ──▶ alone: the old CAs are no longer trusted
  *
- * The ConfigMap kube-public/keelson-authorities holds, readable by nodes:
- *   id                   of the new authority: the first digits of its key's hash
- *   old, new             the Kubernetes authorities, PEM
- *   nodes, master.HOST   the step that nodes, and that master, shall take; absent: none yet
- *   done.HOST            the step that a master has taken. A node notes "ID STEP" at its Node
- *   since                when the first certificate was made by the new ones
- * The Secret kube-system/keelson-authorities holds all authorities with their keys, encrypted with backup.key, which
- * each master has. Both go with the last step.
+ * Nodes can read the ConfigMap kube-public/keelson-authorities:
+ *   id                   the first digits of the hash of the new CA's key
+ *   old, new             the Kubernetes CAs, as PEM
+ *   nodes, master.HOST   the step that the nodes, or that master, should take; absent: none yet
+ *   done.HOST            the step that a master has completed. A node annotates its Node with "ID STEP"
+ *   since                when the new CAs issued their first certificate
+ * The Secret kube-system/keelson-authorities holds all CAs with their keys, encrypted with backup.key, which every
+ * master has. The last step deletes both objects.
  *
- * A witness has no certificate that the API knows. Its wish, and then what it has done, stand in the store itself:
- *   keelson/exchange/HOST   JSON: id, step, old, new as above, store-ca (old, new, cross, and the new key, sealed with
- *                           the old one); once it is done, "ID STEP" */
+ * A witness has no certificate for the API. Its instructions, and later its report, are a key in the store:
+ *   keelson/exchange/HOST   JSON with id, step, old and new as above, and store-ca (old, new, cross, and the new key
+ *                           encrypted with the old one); after the step, "ID STEP" */
 #ifndef TOOLS_KEELSON_ROTATION_H
 #define TOOLS_KEELSON_ROTATION_H
 
@@ -33,22 +32,23 @@ enum rotation_step { ROTATION_NONE, ROTATION_TRUST, ROTATION_ISSUE, ROTATION_ALO
 enum rotation_step rotation_step_of(struct slice name);
 const char *rotation_step_name(enum rotation_step step);
 
-/* The authorities that there are: file in pki/ without its ending, name. NULL behind the last one. */
+/* Returns the file name in pki/, without its extension, and the name of the CA at this index. NULL after the last
+ * one. */
 const char *rotation_ca(size_t at, const char **ret_name);
 
-/* What the Secret holds, as JSON by authority: old, new, key, cross; and of the store's "sealed", the key for a
- * witness, which rotation_seal adds. */
+/* Encrypt and decrypt the Secret's JSON, which has old, new, key and cross for each CA. rotation_seal adds "sealed"
+ * to the store's CA: its key, encrypted for a witness. */
 int rotation_seal(const struct cluster *c, struct json_doc *d, struct json *all, struct buf *ret, struct err *reterr);
 
 int rotation_open(const struct cluster *c, struct slice sealed, struct json_doc *d, struct json **ret,
                   struct err *reterr);
 
-/* What stands in the store for a witness: *ret stays empty where nothing does. */
+/* Write and read a witness's key in the store. *ret stays empty if the key does not exist. */
 int rotation_witness_put(const struct cluster *c, const char *host, struct slice message, struct err *reterr);
 int rotation_witness_get(const struct cluster *c, const char *host, struct buf *ret, struct err *reterr);
-int rotation_witness_clear(const struct cluster *c, struct err *reterr); /* all of them */
+int rotation_witness_clear(const struct cluster *c, struct err *reterr); /* deletes the keys of all witnesses */
 
-/* The keeper's part; also of the master where the command runs, which does not wait for its keeper. */
+/* The supervisor's task. The master that runs the command also calls it, instead of waiting for its supervisor. */
 int64_t rotation_due_s(const struct cluster *c);
 int rotation_follow(const struct cluster *c, struct err *reterr);
 

@@ -1,3 +1,4 @@
+/* Checks the nodes' server certificates; see keelson_serving.h. */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_serving.h"
 

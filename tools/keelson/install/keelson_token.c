@@ -1,3 +1,4 @@
+/* Creates and uses join tokens; see keelson_token.h. */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_token.h"
 
@@ -16,7 +17,7 @@
 #define SECRETS "/api/v1/namespaces/kube-system/secrets"
 #define ROLES "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-system/roles"
 #define BINDINGS "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-system/rolebindings"
-#define SEALED "keelson-authorities" /* member of the token's Secret */
+#define SEALED "keelson-authorities" /* key in the token's Secret */
 
 /* --- the text --- */
 
@@ -53,9 +54,9 @@ void token_print(const struct join_token *t, struct buf *out)
     buf_printf(out, "%s.%s%s%s", t->id, t->secret, t->key[0] == '\0' ? "" : ".", t->key);
 }
 
-/* --- making one --- */
+/* --- creation --- */
 
-/* Bytes beyond the last whole round of the letters would make some of them more likely. */
+/* Rejects bytes above the last whole multiple of the alphabet's size, which would bias the result. */
 static int random_text(const char *letters, char *ret, size_t size, struct err *reterr)
 {
     const size_t count = strlen(letters);
@@ -71,7 +72,7 @@ static int random_text(const char *letters, char *ret, size_t size, struct err *
     return 0;
 }
 
-/* A nonce, and behind it the sealed JSON of the files. */
+/* Appends a nonce, followed by the encrypted JSON of the files. */
 static int seal(const struct cluster *c, const struct join_token *t, struct buf *out, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
@@ -105,7 +106,7 @@ static int put_sealed(const struct cluster *c, const struct join_token *t, struc
     return rv;
 }
 
-/* The token may read its own Secret. Both go with it. */
+/* Lets the token read its own Secret. The Role and its binding are deleted with the Secret. */
 static int let_read(struct api *a, const struct join_token *t, struct slice uid, struct err *reterr)
 {
     char *metadata =

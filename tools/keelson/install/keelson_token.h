@@ -1,5 +1,6 @@
-/* What lets a host join: a bootstrap token of Kubernetes' own form, ID.SECRET. A master's has a third part, the key
- * that opens the cluster's authorities, which lie sealed beside the token and go with it. */
+/* Join tokens, for init, token and join. A token is a Kubernetes bootstrap token, ID.SECRET. A master's token has a
+ * third part: the key that decrypts a copy of the cluster's CAs, which is stored in the token's Secret and deleted
+ * with it. */
 #ifndef TOOLS_KEELSON_TOKEN_H
 #define TOOLS_KEELSON_TOKEN_H
 
@@ -11,18 +12,18 @@
 #define TOKEN_MASTER_S 3600
 
 struct join_token {
-    char id[7], secret[17], key[33]; /* key: "" of a node's */
+    char id[7], secret[17], key[33]; /* key: "" in a node's token */
 };
 
-/* ERR_BAD_REQUEST: it has not that form. */
+/* ERR_BAD_REQUEST: the text is malformed. */
 int token_parse(const char *text, struct join_token *ret, struct err *reterr);
 void token_print(const struct join_token *t, struct buf *out);
 
-/* `a` is an administrator's. The authorities of a master's token are read from the cluster's folder. */
+/* `a` is an administrator. For a master's token, the CAs are read from the cluster's directory. */
 int token_create(struct api *a, const struct cluster *c, bool master, unsigned valid_s, struct join_token *ret,
                  struct err *reterr);
 
-/* Writes the authorities into the folder of `c`, and the cluster's id into it. `a` has the token. */
+/* Writes the CAs into the directory of `c`, and sets the cluster's ID in `c`. `a` authenticates with the token. */
 int token_take_cas(struct api *a, const struct join_token *t, struct cluster *c, struct err *reterr);
 
 #endif

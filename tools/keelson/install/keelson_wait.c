@@ -1,4 +1,4 @@
-/* The wait until the API answers and every node is Ready, or one of the processes has ended. */
+/* Waits for a cluster to become ready; see keelson_wait.h. */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_wait.h"
 #include "tools/keelson/cluster/keelson_api.h"
@@ -13,11 +13,11 @@
 
 #define READY_WAIT_MS 120000
 #define PROBE_MS 250
-#define PROBE_SOON_MS 5 /* of a cluster that somebody's test waits for */
+#define PROBE_SOON_MS 5 /* for an ephemeral cluster, which a test is waiting for */
 #define PROBE_TIMEOUT_MS 3000
 #define LOG_LINES_SHOWN 5
 
-/* What `kubectl cluster-info` lists, and what pods ask by its address. Its endpoints are no pods, so it has none. */
+/* `kubectl cluster-info` lists this Service, and pods query its address. netproxy serves it, so it has no endpoints. */
 void dns_service_print(const struct cluster *c, struct buf *out)
 {
     buf_printf(
@@ -32,17 +32,17 @@ void dns_service_print(const struct cluster *c, struct buf *out)
         plan_dns_address(c));
 }
 
-/* What pods want. A controller makes it in every namespace, a moment later. */
+/* Pods need it. A controller creates it in every namespace, but slightly later. */
 static const char default_account[] =
     "{\"apiVersion\":\"v1\",\"kind\":\"ServiceAccount\",\"metadata\":{\"name\":\"default\"}}";
 
-/* Ingresses get the default class when they are made, so it has to be there before any. */
+/* Ingresses get the default class when they are created, so the class must exist first. */
 static const char ingress_class[] =
     "{\"apiVersion\":\"networking.k8s.io/"
     "v1\",\"kind\":\"IngressClass\",\"metadata\":{\"name\":\"keelson\",\"annotations\":{"
     "\"ingressclass.kubernetes.io/is-default-class\":\"true\"}},\"spec\":{\"controller\":\"keelson.io/ingress\"}}";
 
-/* Made when all are ready, one after the other. */
+/* An object that is created, in order, once all nodes are Ready. */
 struct first {
     const char *path, *object;
 };
@@ -58,11 +58,11 @@ struct waiting {
     struct first firsts[3];
     size_t first_count, made;
     bool calling, over;
-    bool made_all; /* what is left is that the master says so itself: it may be making everybody's roles */
+    bool made_all; /* only /readyz remains: the apiserver may still be creating the default roles */
     size_t ready;
     int status;
     struct err err;
-    struct err last; /* why the API does not answer yet */
+    struct err last; /* why the API does not respond yet */
 };
 
 static unsigned nodes_of(const struct cluster *c) { return c->nodes + (c->static_masters ? c->masters : 0); }
@@ -114,7 +114,7 @@ static size_t count_ready(struct slice body)
     return ready;
 }
 
-/* There already: a cluster that was started again. Refused as busy: the probe brings us here again. */
+/* The object already exists in a restarted cluster. If the API is busy, the next probe retries. */
 static void make_first(struct waiting *w);
 
 static void ask_master(struct waiting *w)
@@ -197,8 +197,7 @@ static void on_response(struct http_call *call, int status, const struct err *wh
 static void on_probe(struct timer *t)
 {
     struct waiting *w = container_of(t, struct waiting, probe);
-    siginfo_t ended = {
-        0}; /* whoever starts a cluster for itself has its processes for children: that is a cheaper look */
+    siginfo_t ended = {0}; /* an ephemeral cluster's processes are our children, so waitid is a cheaper check */
     const bool look =
         w->c->inherited == NULL || waitid(P_ALL, 0, &ended, WEXITED | WNOHANG | WNOWAIT) != 0 || ended.si_pid != 0;
     int rv = look ? died_check(w) : 0;

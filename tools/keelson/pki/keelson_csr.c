@@ -1,4 +1,5 @@
-/* A node asks the cluster for its certificates: with a token when it joins, with the one that it has when it renews. */
+/* Requests a node's certificates from the cluster: with a token when it joins, and with its current certificate when
+ * it renews. */
 #include "common/base.h"
 #include "tools/keelson/pki/keelson_certificates.h"
 

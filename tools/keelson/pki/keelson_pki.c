@@ -1,4 +1,4 @@
-/* Authorities of a cluster and the certificates that they sign. */
+/* Creates a cluster's CAs and issues certificates with them; see keelson_certificates.h. */
 #include "common/base.h"
 #include "tools/keelson/pki/keelson_certificates.h"
 
@@ -25,7 +25,7 @@ static void path_of(const struct cluster *c, const char *file, const char *endin
 static int64_t now_s(void)
 {
     struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now); /* always there */
+    (void)clock_gettime(CLOCK_REALTIME, &now); /* cannot fail */
     return now.tv_sec;
 }
 
@@ -79,7 +79,7 @@ static void component_leaf(const struct cluster *c, const char *file, const char
     (void)snprintf(ret->common_name, sizeof ret->common_name, "keelson:%s:%s", file, c->host);
 }
 
-/* Of a member of `keelson up`. */
+/* For a member of `keelson up`. */
 static void netproxy_leaf(const struct member *m, struct leaf *ret)
 {
     *ret = (struct leaf){.organization = HOST_NETPROXY, .ca_file = "ca", .client = true};
@@ -101,7 +101,7 @@ size_t leaves_of(const struct cluster *c, struct leaf ret[LEAVES_MAX])
         {"ingress", "keelson-ingress", NULL, NULL, "ca", false, true}, /* an installed host has its own */
     };
     size_t count = 0;
-    if (c->masters > 0) { /* another host has no need of them */
+    if (c->masters > 0) { /* other hosts do not need them */
         memcpy(ret, clients, sizeof clients);
         count = ARRAY_LEN(clients) - c->installed;
     }
@@ -187,8 +187,8 @@ static bool is_api(const struct leaf *l) { return l->server && strncmp(l->file, 
 /* Every host's API load balancer listens on loopback, so a node's certificate must not be valid there. */
 static bool is_kubelet(const struct leaf *l) { return l->server && strncmp(l->file, "kubelet-", 8) == 0; }
 
-/* After an exchange of authorities some know the old one only, such as pods that read it when they began: the old one's
- * word for the new one goes with the certificate. */
+/* After a CA rotation, some clients trust only the old CA, such as pods that read it at startup. So the cross
+ * certificate, in which the old CA signs the new one, is appended. */
 static int chain_append(const struct cluster *c, const char *ca_file, const char *certificate, struct err *reterr)
 {
     struct buf text = {0};
@@ -241,7 +241,7 @@ int leaf_issue(const struct cluster *c, const struct leaf *l, struct err *reterr
         .server = l->server,
         .client = l->client,
         .now_s = now_s(),
-        /* Of other clusters nobody renews them. */
+        /* Only an installed host renews its certificates. */
         .seconds = !c->installed ? (int64_t)CA_DAYS * 86400 : c->certificate_s,
         .certificate_file = certificate,
         .key_file = key,
@@ -275,7 +275,8 @@ int ca_make(const struct cluster *c, const char *file, const char *name, struct 
     return pki_make_ca(name, now_s(), CA_DAYS, certificate, key, reterr);
 }
 
-/* What aggregated servers know the apiservers by. A cluster that was made without gets it when it is started again. */
+/* Aggregated API servers authenticate the apiservers by this certificate. An older cluster gets it when it is
+ * restarted. */
 int front_proxy_make(const struct cluster *c, struct err *reterr)
 {
     struct leaf leaves[LEAVES_MAX];
@@ -320,7 +321,7 @@ int netproxy_certificates_update(struct cluster *c, struct err *reterr)
         netproxy_leaf(&c->members[i], &l);
         path_of(c, l.file, "crt", path);
         if (!wanted)
-            (void)unlink(path); /* absent is as good */
+            (void)unlink(path); /* it may not exist */
         else if (plan_has_node(c, &c->members[i]) && !leaf_is_current(c, &l))
             rv = leaf_issue(c, &l, reterr);
     }
@@ -347,7 +348,7 @@ int user_certificate_issue(const struct cluster *c, const char *user, const char
 {
     const char *const organizations[] = {group, NULL};
     char ca[PATH_SIZE], ca_key[PATH_SIZE], certificate[PATH_SIZE], key[PATH_SIZE], file[64];
-    (void)snprintf(file, sizeof file, "person-%d", (int)getpid()); /* nobody else's, and gone again soon */
+    (void)snprintf(file, sizeof file, "person-%d", (int)getpid()); /* unique, and deleted below */
     path_of(c, "ca", "crt", ca);
     path_of(c, "ca", "key", ca_key);
     path_of(c, file, "crt.next", certificate);

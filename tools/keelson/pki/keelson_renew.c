@@ -1,5 +1,6 @@
-/* Certificates of an installed host are renewed when two thirds of their time are over: a master signs its own, a node
- * asks the cluster with the certificate that it still has. Processes take the new files up by themselves. */
+/* Renews an installed host's certificates after two thirds of their validity; the supervisor calls it. A master
+ * signs its own, and a node requests new ones with its current certificate. Processes reload the new files
+ * themselves. */
 #include "common/base.h"
 #include "tools/keelson/pki/keelson_certificates.h"
 
@@ -16,11 +17,11 @@
 #include "common/crypto/tls.h"
 #include "tools/keelson/cluster/keelson_files.h"
 
-#define LOOK_AGAIN_S 3600 /* at the latest: somebody may have exchanged the files, or set the clock */
+#define LOOK_AGAIN_S 3600 /* at the latest, in case the files were replaced or the clock was set */
 
 static int64_t due_s(const struct validity *l) { return l->since_s + (l->until_s - l->since_s) / 3 * 2; }
 
-/* All that is here: the authorities that it has, and what they signed. */
+/* Lists the host's CAs and the certificates that they signed. */
 static size_t files_of(const struct cluster *c, struct leaf leaves[LEAVES_MAX], const char *ret[LEAVES_MAX + 3])
 {
     static const char *const authorities[] = {"ca", "store-ca", "front-proxy-ca"};
@@ -147,7 +148,7 @@ int certificates_renew(const struct cluster *c, bool rotated, struct err *reterr
     return rv == 0 && (admin || kubeconfig_is_stale(c)) ? kubeconfig_make(c, reterr) : rv;
 }
 
-/* --- for people --- */
+/* --- as text --- */
 
 static void validity_print(const struct cluster *c, const char *file, struct buf *out)
 {
@@ -159,7 +160,7 @@ static void validity_print(const struct cluster *c, const char *file, struct buf
         return;
     }
     const int64_t left_s = validity.until_s - now_s;
-    /* What is renewed in time is no news. */
+    /* A certificate that is renewed on time is not flagged. */
     const bool late = left_s <= 0 || now_s > due_s(&validity) + (validity.until_s - due_s(&validity)) / 2;
     char until[TIME_TEXT_MAX], left[32];
     time_format(validity.until_s * 1000000, 0, until);
