@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
-# Makes FOLDER/keelson_VERSION_ARCHITECTURE.deb of what was built. One that is built on Debian 12 installs on 12 and 13: libraries
-# that one of them lacks, or has under another name, lie beside the programs, which look there first (RPATH in the Makefile).
-#   tools/deb.sh BIN IMAGES VERSION FOLDER
+# Packages a finished build as DIR/keelson_VERSION_ARCHITECTURE.deb. A package built on Debian 12 installs on 12 and 13: libraries
+# that one of them lacks, or has under another name, are shipped next to the programs, which search there first (RPATH in the Makefile).
+#   tools/deb.sh BIN IMAGES VERSION DIR
 set -euo pipefail
-[ $# = 4 ] || { echo "usage: tools/deb.sh BIN IMAGES VERSION FOLDER" >&2; exit 2; }
+[ $# = 4 ] || { echo "usage: tools/deb.sh BIN IMAGES VERSION DIR" >&2; exit 2; }
 here=$(cd "$(dirname "$0")" && pwd)
 bin=$1 images=$2 version=$3 folder=$4
 for program in dpkg-deb dpkg-shlibdeps; do
     command -v "$program" >/dev/null || { echo "deb: $program is missing: install dpkg-dev" >&2; exit 1; }
 done
-# What programs call: containers, images, pods' networks and host ports, addresses and routes, sysctl.
+# Packages that the programs run, for containers, images, pod networks and host ports, addresses and routes, and sysctl.
 runs="crun, skopeo, curl, libarchive13 | libarchive13t64, zstd, containernetworking-plugins, iptables, iproute2, procps, ca-certificates"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -47,7 +47,7 @@ Description: Kubernetes-compatible control plane and nodes
  "keelson init" makes a host the first master of a cluster, and prints the
  commands that join other hosts.
 CONTROL
-# Nothing that runs is started again by an installation. Data stays until "keelson down" of its folder.
+# Installing restarts no running process. Data stays until "keelson down" removes it.
 cat >"$root/DEBIAN/postinst" <<'SCRIPT'
 #!/bin/sh
 ! command -v systemd-sysusers >/dev/null || systemd-sysusers keelson.conf || exit

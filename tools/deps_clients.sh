@@ -33,7 +33,7 @@ golang-k8s-sigs-structured-merge-diff-dev golang-k8s-sigs-yaml-dev golang-k8s-ut
 case "${VERSION_ID:-}" in
 12) go=1.23 compiler=bookworm-backports ;;
 13) go=1.24 compiler=trixie ;;
-*) die "Debian 12 or 13 is required, but this is ${PRETTY_NAME:-unknown}" ;;
+*) die "Debian 12 or 13 is needed, this is ${PRETTY_NAME:-unknown}" ;;
 esac
 
 stamp_of() { sha256sum | cut -d' ' -f1; }
@@ -58,7 +58,7 @@ go_part() {
     grep -q ' 0\.32\.' <<<"$(apt-cache madison golang-k8s-client-go-dev)" || die "apt does not know golang-k8s-client-go-dev 0.32: apt-get update, or run tools/deps.sh as root"
     # shellcheck disable=SC2086
     (mkdir "$fresh/debs" && chmod 755 "$fresh" && cd "$fresh/debs" && apt-get -q download "golang-$go-go/$compiler" "golang-$go-src/$compiler" $(printf '%s/trixie ' $libraries)) \
-        >"$fresh/log" 2>&1 || { cat "$fresh/log" >&2; die "the packages of client-go could not be downloaded"; }
+        >"$fresh/log" 2>&1 || { cat "$fresh/log" >&2; die "the packages of client-go could not be loaded"; }
     echo "deps: client-go: $(find "$fresh/debs" -name '*.deb' | wc -l) packages, $(du -sm "$fresh/debs" | cut -f1) MB"
     for deb in "$fresh"/debs/*.deb; do
         dpkg-deb --fsys-tarfile "$deb" | tar -x -C "$fresh" --exclude='*_test.go' --exclude='./usr/share/doc' --exclude='*/testdata' --exclude='./usr/share/lintian' --exclude="./usr/share/go-$go/test"
@@ -83,12 +83,12 @@ node_part() {
     # shellcheck disable=SC2064
     trap "rm -rf '$fresh'" EXIT
     cp tests/clients/node/package.json tests/clients/node/package-lock.json "$fresh"
-    (cd "$fresh" && npm ci --ignore-scripts --omit=dev --no-audit --no-fund >log 2>&1) || { cat "$fresh/log" >&2; die "the JavaScript client could not be downloaded"; }
+    (cd "$fresh" && npm ci --ignore-scripts --omit=dev --no-audit --no-fund >log 2>&1) || { cat "$fresh/log" >&2; die "the JavaScript client could not be loaded"; }
     rm "$fresh/log"
     echo "$stamp" >"$fresh/stamp"
     replace "$cache/node" "$fresh"
     trap - EXIT
-    echo "deps: JavaScript client downloaded in $((SECONDS - begin)) s, $(du -sm "$cache/node" | cut -f1) MB in $cache/node"
+    echo "deps: JavaScript client loaded in $((SECONDS - begin)) s, $(du -sm "$cache/node" | cut -f1) MB in $cache/node"
 }
 
 case "${1:-all}" in

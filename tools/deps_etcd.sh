@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Brings etcd 3.5, which Debian 12 does not have, into the cache of tools/deps_clients.sh: etcd-3.5/etcd and etcdctl, unpacked from Debian 13's
-# packages beside the system. Where the system's own etcd is that new, there is nothing to do. Prints nothing when all is there.
-#   deps_etcd.sh folder    where they are
+# Downloads etcd 3.5, which Debian 12 lacks, into the cache of tools/deps_clients.sh: etcd-3.5/etcd and etcdctl, unpacked from Debian 13's
+# packages without installing them. Does nothing if the system's etcd is new enough. Prints nothing if both are present.
+#   deps_etcd.sh folder    prints their directory
 set -euo pipefail
 version=3.5.16-4
 folder=$("$(dirname "$0")/deps_clients.sh" folder)/etcd-3.5

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Brings the clients of etcd that only `make check-all` runs into the cache of tools/deps_clients.sh. Debian's packages are unpacked, not
-# installed: Patroni and PostgreSQL would become services of the machine. Prints nothing when all is there.
-#   etcd-clients/patroni/    a root with Patroni, PostgreSQL, and what they need and the system lacks
+# Downloads the etcd clients that only `make check-all` runs into the cache of tools/deps_clients.sh. Debian's packages are unpacked, not
+# installed: Patroni and PostgreSQL would become services of the machine. Prints nothing if all are present.
+#   etcd-clients/patroni/    a root with Patroni, PostgreSQL, and the dependencies that the system lacks
 #   etcd-clients/go/         etcd's Go client 3.5: a GOPATH that goes before the one of deps_clients.sh
-#   etcd-clients/coredns/    CoreDNS from conda-forge, where there is micromamba
-#   deps_etcd_clients.sh folder    where they are
+#   etcd-clients/coredns/    CoreDNS from conda-forge, if micromamba is installed
+#   deps_etcd_clients.sh folder    prints their directory
 set -euo pipefail
 folder=$("$(dirname "$0")/deps_clients.sh" folder)/etcd-clients
 case "${1:-all}" in
@@ -13,7 +13,7 @@ all) ;;
 *) echo "deps: tools/deps_etcd_clients.sh [folder]" >&2 && exit 1 ;;
 esac
 
-# What the Go client is made of beyond the libraries of client-go.
+# The Go client's dependencies that client-go does not already have.
 go_libraries="golang-etcd-server-dev golang-github-coreos-go-semver-dev golang-github-coreos-go-systemd-dev golang-go.uber-atomic-dev
 golang-go.uber-multierr-dev golang-go.uber-zap-dev golang-google-genproto-dev golang-google-grpc-dev"
 
@@ -30,7 +30,7 @@ load_patroni() {
     local server named lacking
     server=$(apt-cache depends postgresql | awk '/^ *Depends: postgresql-[0-9]/ {print $2}')
     named="patroni python3-etcd python3-psycopg2 $server ${server/-/-client-}"
-    # Of what apt would install with them only the libraries; LLVM is for compiling queries.
+    # Only the libraries among their dependencies, and not LLVM, which just compiles queries.
     # shellcheck disable=SC2086 # lists of names
     lacking=$(apt-get -s --no-install-recommends install $named | awk '$1 == "Inst" && $2 ~ /^(lib|python3-)/ && $2 !~ /^lib(llvm|z3)|-(dev|perl)$/ {print $2}') || return
     # shellcheck disable=SC2046,SC2086
@@ -45,7 +45,7 @@ load_coredns() { # version
     micromamba create -y -p "$PWD/one" -c conda-forge "coredns=$1" && cp one/bin/coredns . && rm -rf one
 }
 
-part() { # name, what it is made from: made beside its place, and moved there whole
+part() { # name, inputs: built in a temporary directory, and then renamed into place
     local place=$folder/$1
     [ "$(cat "$place/stamp" 2>/dev/null)" != "$*" ] || return 0
     fresh=$(mktemp -d "$place.XXXXXX")

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Brings programs that only tests call into the cache of tools/deps_clients.sh: Helm 3 and 4 and a newer kubectl, as
-# kube/helm-VERSION and kube/kubectl-VERSION; with `long` also Kubernetes' own kubelet and kube-proxy, for `make check-all` and figures
-# beside theirs. They come from conda-forge, by micromamba, which nobody has to have: without it their stories are skipped.
-#   deps_kube.sh [long]    loads what is missing, and prints nothing when all is there
-#   deps_kube.sh folder    where they are
+# Downloads programs that only tests use into the cache of tools/deps_clients.sh: Helm 3 and 4 and a newer kubectl, as
+# kube/helm-VERSION and kube/kubectl-VERSION; with `long` also Kubernetes' own kubelet and kube-proxy, for `make check-all` and comparative
+# benchmarks. They come from conda-forge through micromamba, which is optional: without it their end-to-end tests are skipped.
+#   deps_kube.sh [long]    downloads the missing ones, and prints nothing if all are present
+#   deps_kube.sh folder    prints their directory
 set -euo pipefail
 programs="helm=helm=3.17.3 helm=helm=4.2.0 kubectl=client=1.34.3" # each with its package
 folder=$("$(dirname "$0")/deps_clients.sh" folder)/kube
@@ -27,7 +27,7 @@ for one in $programs; do
         echo "deps: $name $version could not be downloaded" >&2
         exit 1
     fi
-    cp "$fresh/one/bin/$name" "$fresh/$name" && mv "$fresh/$name" "$folder/$name-$version" # whole, or not there
+    cp "$fresh/one/bin/$name" "$fresh/$name" && mv "$fresh/$name" "$folder/$name-$version" # appears atomically
     rm -rf "$fresh"
     echo "deps: $name $version downloaded"
 done

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Unpacks Debian 13's Prometheus into the cache of tools/deps_clients.sh, for tests alone: installed, it would be started as a service.
-# That of Debian 12 cannot discover a cluster's nodes.
+# Unpacks Debian 13's Prometheus into the cache of tools/deps_clients.sh, for tests. Installing it would start it as a service.
+# Debian 12's version cannot discover a cluster's nodes.
 # Prints nothing when it is there.
-#   deps_prometheus.sh           loads it if it is missing
-#   deps_prometheus.sh folder    where it is
+#   deps_prometheus.sh           downloads it if it is missing
+#   deps_prometheus.sh folder    prints its directory
 set -euo pipefail
 folder=$("$(dirname "$0")/deps_clients.sh" folder)/prometheus
 [ "${1:-}" != folder ] || { echo "$folder" && exit; }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Adds keelson/master:1 to a layout that tools/images.sh made: the programs of a master with their libraries, for masters that run as static
-# pods. Quick when it is there already.
+# pods. Does little if the image already exists.
 #   tools/images_master.sh PROGRAMS DIR
 set -euo pipefail
 [ $# = 2 ] || { echo "usage: tools/images_master.sh PROGRAMS DIR" >&2; exit 2; }
@@ -28,8 +28,8 @@ done | sort -u | while read -r library; do
     mkdir -p "$root$(dirname "$library")"
     cp -L "$library" "$root$library"
 done
-[ ! -e /etc/ssl/certs/ca-certificates.crt ] || cp -L /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/" # for webhooks and issuers outside
-cp -r /usr/share/zoneinfo "$root/usr/share/"                                                                    # of CronJobs
+[ ! -e /etc/ssl/certs/ca-certificates.crt ] || cp -L /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/" # for external webhooks and issuers
+cp -r /usr/share/zoneinfo "$root/usr/share/"                                                                    # for CronJobs
 umoci repack --image "$work/layout:master" "$work/b" 2>/dev/null
 umoci config --image "$work/layout:master" --config.env PATH=/bin --config.workingdir /
 umoci gc --layout "$work/layout" >/dev/null 2>&1

@@ -1,20 +1,20 @@
 #!/usr/bin/env bash
 # Adds keelson/postgres:1 to a layout that tools/images.sh made: the PostgreSQL server of this machine's Debian, from its packages,
-# over busybox. The packages are only unpacked: nothing is installed here. Quick when it is there already.
+# over busybox. The packages are only unpacked: nothing is installed here. Does little if the image already exists.
 #   tools/images_postgres.sh DIR
-# The container runs as any user; its database is in /data, made at the first start, with the password POSTGRES_PASSWORD.
+# The container runs as any user; its database is in /data, created at the first start, with the password POSTGRES_PASSWORD.
 set -euo pipefail
 [ $# = 1 ] || { echo "usage: tools/images_postgres.sh DIR" >&2; exit 2; }
 here=$(cd "$(dirname "$0")" && pwd)
 dir=$(cd "$1" && pwd)
 exec 9>"$dir.lock"
-flock 9 # tests of a new clone come here at the same time
+flock 9 # in a new clone, several tests run this at the same time
 stamp=$(cat "$dir/.stamp" "$here/images_postgres.sh" | sha256sum | cut -d' ' -f1)
 [ "$(cat "$dir/.stamp-postgres" 2>/dev/null)" = "$stamp" ] && exit 0
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-# What the server needs, without what only its installation does.
+# The server's dependencies, except those that only its installation needs.
 package=$(apt-cache depends postgresql | awk '/^ *Depends: postgresql-[0-9]/ {print $2}')
 [ -n "$package" ] || { echo "images: apt cannot find the package postgresql" >&2; exit 1; }
 apt-cache depends --recurse --no-recommends --no-suggests --no-conflicts --no-breaks --no-replaces --no-enhances "$package" |
@@ -57,7 +57,7 @@ chmod 1777 "$root/data" "$root/run/postgresql"
 echo 'postgres:x:999:999:PostgreSQL:/data:/bin/sh' >>"$root/etc/passwd"
 cat >"$root/bin/run-postgres" <<'EOF'
 #!/bin/sh
-# The folder may be a mount with files of its own, so the database lies below it.
+# The directory may be a mount with other files, so the database is in a subdirectory.
 export PGDATA=${PGDATA:-/data/db}
 if [ ! -s "$PGDATA/PG_VERSION" ]; then
     rm -rf "$PGDATA.new"
@@ -65,7 +65,7 @@ if [ ! -s "$PGDATA/PG_VERSION" ]; then
     initdb -D "$PGDATA.new" -U postgres --auth-host=scram-sha-256 --pwfile=/tmp/password --locale=C --encoding=UTF8 || exit
     rm /tmp/password
     echo "host all all all scram-sha-256" >>"$PGDATA.new/pg_hba.conf"
-    mv "$PGDATA.new" "$PGDATA" # whole, or not there
+    mv "$PGDATA.new" "$PGDATA" # appears atomically
 fi
 exec postgres -D "$PGDATA" -c listen_addresses='*' "$@"
 EOF

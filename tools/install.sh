@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Copies what was built to where a system has its programs. keelson finds the other programs and the images beside itself.
+# Installs a finished build, for `make install` and tools/deb.sh. keelson finds the other programs and the images next to itself.
 #   PREFIX/lib/keelson                        all programs, and images/
 #   PREFIX/lib/keelson/envtest                for KUBEBUILDER_ASSETS (tools/envtest)
 #   PREFIX/bin/{keelson,rsctl}                links to two of them
 #   PREFIX/lib/systemd/system                 units (tools/systemd)
 #   PREFIX/lib/sysusers.d                     their users
 #   PREFIX/share                              manual pages, completion for bash and zsh
-#   tools/install.sh BIN IMAGES PREFIX [DESTDIR]          STRIP=1: without what only debuggers read
+#   tools/install.sh BIN IMAGES PREFIX [DESTDIR]          STRIP=1: without debug information
 set -euo pipefail
 [ $# -ge 3 ] || { echo "usage: tools/install.sh BIN IMAGES PREFIX [DESTDIR]" >&2; exit 2; }
 here=$(cd "$(dirname "$0")" && pwd)
@@ -19,7 +19,7 @@ install -d "$root/bin" "$lib/images" "$lib/envtest" "$units/keelson-.service.d" 
 
 for program in keelson rsctl $components; do
     install ${STRIP:+-s} "$bin/$program" "$lib/$program.new"
-    mv -f "$lib/$program.new" "$lib/$program" # what runs cannot be written to, but another can take its place
+    mv -f "$lib/$program.new" "$lib/$program" # a running program cannot be overwritten, but it can be replaced
 done
 for program in keelson rsctl; do
     ln -sfn "../lib/keelson/$program" "$root/bin/$program"
@@ -32,7 +32,7 @@ install -m 644 "$bin"/../man/man8/* "$man/man8/"
 install "$here/envtest/etcd" "$here/envtest/kubectl" "$lib/envtest/"
 install "$here/envtest/etcd" "$lib/envtest/kube-apiserver"
 
-# The index last: agents that run read it.
+# The index comes last, because running node agents read it.
 cp -R "$images/blobs" "$images/oci-layout" "$lib/images/"
 chmod -R a+rX "$lib/images"
 install -m 644 "$images/index.json" "$lib/images/index.new"
