@@ -1,12 +1,20 @@
 /*   new ──caches whole──▶ bootstrap (system namespaces) ──▶ ready ──close──▶ draining ──nothing open──▶ closed */
 #include "common/base.h"
 
+#include "apiserver/apiserver.h"
 #include "apiserver/audit/audit.h"
 #include "apiserver/auth/authz/node_authz.h"
+#include "apiserver/auth/authz/rbac.h"
 #include "apiserver/auth/servers.h"
+#include "apiserver/cluster/cluster.h"
+#include "apiserver/core.h"
+#include "apiserver/discovery/discovery.h"
 #include "apiserver/flow/flow.h"
+#include "apiserver/proxy/proxy.h"
+#include "apiserver/read/read.h"
 #include "apiserver/request/request.h"
 #include "apiserver/verbs/admission/review.h"
+#include "apiserver/write/write.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 
@@ -19,7 +27,7 @@ bool apiserver_ready(const struct apiserver *a)
     for (size_t i = 0; i < KINDS_MAX; i++)
         if (a->caches[i] != NULL && !watch_cache_synced(a->caches[i]))
             return false;
-    return !a->closing && !a->leaving && a->bootstrapped && node_graph_whole(a->authorizer.nodes->graph) && now - a->store_seen_ms < STORE_SILENCE_MS;
+    return !a->closing && !a->leaving && a->bootstrapped && node_graph_whole(a->authorizer->nodes->graph) && now - a->store_seen_ms < STORE_SILENCE_MS;
 }
 
 void apiserver_trust(struct apiserver *a, const char *client_ca, const char *proxy_ca)
@@ -93,9 +101,10 @@ static void finish_close(struct deferred *d)
     old_events_free(a->old_events);
     compaction_free(a->compaction);
     auth_free(a);
-    rbac_free(a->authorizer.rbac);
-    node_graph_free(a->authorizer.nodes->graph);
-    mem_free(a->authorizer.nodes);
+    rbac_free(a->authorizer->rbac);
+    node_graph_free(a->authorizer->nodes->graph);
+    mem_free(a->authorizer->nodes);
+    mem_free(a->authorizer);
     openapi_cache_free(a->openapi);
     audit_metrics(a->audit, NULL);
     expressions_free(a->expressions);
@@ -182,7 +191,8 @@ static void authorizer_make(struct apiserver *a)
         .volumes = a->caches[kinds_index(&kind_persistentvolume)],
         .attachments = a->caches[kinds_index(&kind_volumeattachment)],
     };
-    a->authorizer = (struct authorizer){.rbac = rbac_new(&rbac), .nodes = nodes};
+    a->authorizer = NEW(struct authorizer);
+    *a->authorizer = (struct authorizer){.rbac = rbac_new(&rbac), .nodes = nodes};
 }
 
 static void start_conversion(void *impl, struct conversion *c) { conversion_start(impl, c); }
@@ -204,6 +214,7 @@ int apiserver_new(struct env *env, const struct apiserver_options *o, struct api
         return code;
     struct apiserver *a = NEW(struct apiserver);
     a->env = env;
+    a->hooks = &core_hooks;
     a->plugins = plugins;
     a->any_tls = any_tls;
     a->store = o->store;
@@ -291,7 +302,7 @@ void apiserver_close(struct apiserver *a, void (*closed)(void *arg), void *arg)
     claims_stop(a);
     old_events_stop(a);
     compaction_stop(a);
-    node_graph_stop(a->authorizer.nodes->graph);
+    node_graph_stop(a->authorizer->nodes->graph);
     LIST_FOR_EACH(node, &a->requests)
     end_request(container_of(node, struct api_request, link));
     auth_close(a);

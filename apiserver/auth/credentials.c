@@ -2,6 +2,7 @@
  * sort of token is tried until one knows it. A credential that nobody accepts is 401, none is system:anonymous. */
 #include "common/base.h"
 
+#include "apiserver/auth/auth.h"
 #include "apiserver/auth/authn/authn.h"
 #include "apiserver/auth/authn/bootstrap_token.h"
 #include "apiserver/auth/settings.h"

@@ -1,6 +1,9 @@
 /* Nobody grants through a role or a binding what he does not hold himself, unless he may `escalate` or `bind`. */
 #include "common/base.h"
 
+#include "apiserver/auth/auth.h"
+#include "apiserver/auth/authz/authz.h"
+#include "apiserver/auth/authz/rbac.h"
 #include "apiserver/request/request.h"
 #include "common/map.h"
 #include "common/mem.h"
@@ -129,7 +132,7 @@ static bool may_anyway(struct api_request *r, const char *verb, const char *reso
                            .resource = slice_str(resource),
                            .namespace = namespace,
                            .name = name};
-    return authorizer_allows(&r->api->authorizer, &r->user, &a, NULL);
+    return authorizer_allows(r->api->authorizer, &r->user, &a, NULL);
 }
 
 static int by_key(const void *a, const void *b) { return slice_compare(map_key(a), map_key(b)); }
@@ -204,13 +207,13 @@ int escalation_check(struct api_request *r, const struct json *object, const str
         return 0;
     struct grants g = {.r = r, .namespace = namespace};
     const struct json *rules =
-        role ? json_get(object, "rules") : rbac_role_rules(r->api->authorizer.rbac, kind, namespace, ref);
+        role ? json_get(object, "rules") : rbac_role_rules(r->api->authorizer->rbac, kind, namespace, ref);
     if (!role && rules == NULL)
         return failure_not_found(&r->failure, slice_is(kind, "Role") ? &kind_role : &kind_clusterrole, ref);
     if (json_get(object, "aggregationRule") != NULL ||
         json_get(old, "aggregationRule") != NULL) /* it may gather anything */
         return refuse(r, object, SLICE("must have cluster-admin privileges to use the aggregationRule"));
-    rbac_rules(r->api->authorizer.rbac, &r->user, namespace, add_held, &g);
+    rbac_rules(r->api->authorizer->rbac, &r->user, namespace, add_held, &g);
     struct json_iterator i = json_iterate(rules);
     while (!exhausted(&g) && json_next(&i))
         look_at_rule(&g, i.value);

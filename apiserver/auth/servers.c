@@ -16,7 +16,7 @@ static void auth_idle(void *arg)
 /* Who may come and what they may do, as the command line has it. */
 void auth_make(struct apiserver *a, const struct auth_settings *s)
 {
-    struct authorizer *z = &a->authorizer;
+    struct authorizer *z = a->authorizer;
     if (s == NULL) {
         (void)modes_parse(NULL, &z->modes, NULL); /* the default is well formed */
         return;
@@ -46,7 +46,7 @@ void auth_make(struct apiserver *a, const struct auth_settings *s)
 
 bool auth_open(const struct apiserver *a)
 {
-    bool open = webhook_open(a->authorizer.webhook) || webhook_open(a->token_webhook);
+    bool open = webhook_open(a->authorizer->webhook) || webhook_open(a->token_webhook);
     for (size_t i = 0; i < a->issuer_count; i++)
         open |= oidc_open(a->issuers[i]);
     return open;
@@ -54,7 +54,7 @@ bool auth_open(const struct apiserver *a)
 
 void auth_close(struct apiserver *a)
 {
-    webhook_close(a->authorizer.webhook);
+    webhook_close(a->authorizer->webhook);
     webhook_close(a->token_webhook);
     for (size_t i = 0; i < a->issuer_count; i++)
         oidc_close(a->issuers[i]);
@@ -62,7 +62,7 @@ void auth_close(struct apiserver *a)
 
 void auth_free(struct apiserver *a)
 {
-    webhook_free(a->authorizer.webhook);
+    webhook_free(a->authorizer->webhook);
     webhook_free(a->token_webhook);
     for (size_t i = 0; i < a->issuer_count; i++)
         oidc_free(a->issuers[i]);

@@ -1,6 +1,6 @@
 #include "common/base.h"
 
-#include "apiserver/auth/authn/authentication_config.h"
+#include "apiserver/auth/authentication_config.h"
 #include "apiserver/auth/authz/modes.h"
 #include "apiserver/auth/settings.h"
 #include "apiserver/auth/authn/token_file.h"

@@ -7,6 +7,7 @@
 #include "apiserver/cache/converter.h"
 #include "apiserver/fields/kind.h"
 #include "common/base.h"
+#include "apiserver/fields/print/format.h"
 #include "common/buf.h"
 #include "common/env/env.h"
 #include "common/kube/selector.h"
@@ -74,7 +75,6 @@ bool selection_matches(const struct selection *s, const struct kind *k, const st
 int selection_check(const struct selection *s, const struct kind *k, struct err *reterr);
 
 enum event_type { EVENT_ADDED, EVENT_MODIFIED, EVENT_DELETED, EVENT_TYPES };
-enum event_format { EVENT_JSON, EVENT_TABLE, EVENT_TABLE_OBJECT, EVENT_TABLE_NONE, EVENT_PARTIAL, EVENT_POD_NETWORK, EVENT_FORMATS };
 
 struct cache_event {
     int64_t revision;

@@ -4,6 +4,8 @@
 
 #include "apiserver/auth/settings.h"
 #include "apiserver/cluster/bootstrap_objects.h"
+#include "apiserver/cluster/cluster.h"
+#include "apiserver/cluster/self.h"
 #include "apiserver/request/request.h"
 #include "common/mem.h"
 
@@ -99,9 +101,7 @@ static void finish(struct bootstrap *b)
         return;
     }
     a->bootstrapped = true;
-    claims_start(a);
-    flow_status_start(a);
-    old_events_start(a);
+    a->hooks->bootstrapped(a);
     log_info(a->env->log, "what every cluster has is there", "objects=%zu", b->next);
     bootstrap_free(b);
 }

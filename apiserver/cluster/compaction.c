@@ -5,6 +5,7 @@
  * is told that it is gone. */
 #include "common/base.h"
 
+#include "apiserver/cluster/cluster.h"
 #include "apiserver/request/request.h"
 #include "common/mem.h"
 

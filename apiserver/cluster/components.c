@@ -10,6 +10,7 @@
  * is behind. */
 #include "common/base.h"
 
+#include "apiserver/cluster/cluster.h"
 #include "apiserver/request/made.h"
 #include "common/env/clock.h"
 #include "common/mem.h"

@@ -7,6 +7,8 @@
  * before this one has seen all that the store had. */
 #include "common/base.h"
 
+#include "apiserver/cluster/cluster.h"
+#include "apiserver/cluster/self.h"
 #include "apiserver/kinds/custom_status.h"
 #include "apiserver/request/request.h"
 #include "common/env/clock.h"
@@ -160,7 +162,7 @@ static void catch_up(struct definitions *s)
     }
     mem_free(page.objects);
     forget_gone(s);
-    metadata_definitions_changed(s->api);
+    s->api->hooks->definitions_changed(s->api);
 }
 
 /* ---- what is done for one ---- */

@@ -7,6 +7,8 @@
  * What the cluster has for it (Service, port, endpoints) is looked at every second, which costs microseconds. */
 #include "common/base.h"
 
+#include "apiserver/cluster/cluster.h"
+#include "apiserver/cluster/self.h"
 #include "apiserver/proxy/extension_openapi.h"
 #include "apiserver/proxy/service_target.h"
 #include "apiserver/request/request.h"

@@ -5,6 +5,8 @@
  *   idle ──a schema or level changed──▶ looking ──one is not as it should be──▶ writing ──▶ looking …──▶ idle */
 #include "common/base.h"
 
+#include "apiserver/cluster/cluster.h"
+#include "apiserver/cluster/self.h"
 #include "apiserver/request/request.h"
 #include "common/env/clock.h"
 #include "common/mem.h"

@@ -9,6 +9,8 @@
 #include "common/base.h"
 
 #include "apiserver/cluster/bootstrap_objects.h"
+#include "apiserver/cluster/cluster.h"
+#include "apiserver/cluster/self.h"
 #include "apiserver/request/request.h"
 #include "common/mem.h"
 

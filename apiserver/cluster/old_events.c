@@ -6,6 +6,7 @@
  *                           ▲  └──old ones──▶ removing ──PAUSE_MS──┘ */
 #include "common/base.h"
 
+#include "apiserver/cluster/cluster.h"
 #include "apiserver/request/request.h"
 #include "common/env/clock.h"
 #include "common/mem.h"

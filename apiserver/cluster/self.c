@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "apiserver/cluster/self.h"
 #include "apiserver/request/request.h"
 
 static void self_answered(struct http_exchange *x, int status, const struct http_header *headers, size_t n,
@@ -40,7 +41,7 @@ void self_send(struct self_call *c, const char *method)
                     .body = buf_slice(&c->body),
                     .peer = &c->peer},
     };
-    api_handle(c->api, &c->exchange);
+    c->api->hooks->handle(c->api, &c->exchange);
 }
 
 void self_release(struct self_call *c)

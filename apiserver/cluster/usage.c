@@ -8,6 +8,7 @@
  * printed. What is under way outlives a client that leaves, and holds the apiserver's close up for at most AGENT_MS. */
 #include "common/base.h"
 
+#include "apiserver/cluster/cluster.h"
 #include "apiserver/proxy/pod_target.h"
 #include "apiserver/request/made.h"
 #include "common/map.h"

@@ -2,6 +2,8 @@
  * All of it is read off the registry of kinds, and what aggregated servers have told (discovery_extensions.h). */
 #include "common/base.h"
 
+#include "apiserver/discovery/discovery.h"
+#include "apiserver/cluster/cluster.h"
 #include "apiserver/discovery/discovery_extensions.h"
 #include "apiserver/fields/version.h"
 #include "apiserver/flow/flow.h"
@@ -360,7 +362,7 @@ static void answer_health(struct api_request *r, struct slice path)
     struct buf out = {0}, scratch = {0};
     /* As with Kubernetes, /healthz is bad until the server has begun, and good from then on. */
     bool ready = slice_has_prefix(path, SLICE("/readyz")), begun = slice_has_prefix(path, SLICE("/livez")) || r->api->bootstrapped,
-         good = ready ? apiserver_ready(r->api) : begun;
+         good = ready ? r->api->hooks->ready(r->api) : begun;
     bool verbose = request_query(r, "verbose", &scratch);
     if (request_query(r, "store-id", &scratch)) { /* load balancers must not mix a recovered cluster with its origin */
         store_client_print_cluster(r->api->store, &out);

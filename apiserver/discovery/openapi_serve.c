@@ -3,6 +3,8 @@
  * it is first asked for: only clients up to 1.28 and generators of clients do. */
 #include "common/base.h"
 
+#include "apiserver/cluster/cluster.h"
+#include "apiserver/discovery/discovery.h"
 #include "apiserver/discovery/discovery_extensions.h"
 #include "apiserver/discovery/openapi.h"
 #include "apiserver/request/request.h"

@@ -4,11 +4,14 @@
  * caller may read them. */
 #include "common/base.h"
 
+#include "apiserver/auth/authz/authz.h"
+#include "apiserver/cluster/cluster.h"
+#include "apiserver/explain/explain.h"
 #include "apiserver/explain/finalizers.h"
 #include "apiserver/explain/survey.h"
-#include "apiserver/fields/managed/managed.h"
 #include "apiserver/kinds/core/pod_uses.h"
 #include "apiserver/proxy/extension.h"
+#include "apiserver/verbs/managed/managed.h"
 #include "common/map.h"
 #include "common/mem.h"
 
@@ -63,7 +66,7 @@ static bool is_namespace(const struct blockers *b) { return kinds_stored(b->requ
 
 static bool may_get(const struct blockers *b, const struct kind *k, struct slice name)
 {
-    return authorizer_may_read(&b->request->api->authorizer, &b->request->user, "get", k, SLICE(""), name);
+    return authorizer_may_read(b->request->api->authorizer, &b->request->user, "get", k, SLICE(""), name);
 }
 
 /* --- what has to go first --- */

@@ -11,6 +11,8 @@
  * grants it. */
 #include "common/base.h"
 
+#include "apiserver/auth/authz/authz.h"
+#include "apiserver/explain/explain.h"
 #include "apiserver/fields/field_set.h"
 #include "apiserver/fields/typed.h"
 #include "apiserver/request/request.h"
@@ -491,7 +493,7 @@ static void ask_namespace(struct api_request *r)
 
 static bool may_list(struct api_request *r, struct slice namespace)
 {
-    return authorizer_may_read(&r->api->authorizer, &r->user, "list", r->route.kind, namespace, r->route.name);
+    return authorizer_may_read(r->api->authorizer, &r->user, "list", r->route.kind, namespace, r->route.name);
 }
 
 void changes_begin(struct api_request *r)

@@ -2,6 +2,7 @@
 
 #include "apiserver/explain/decision.h"
 
+#include "apiserver/auth/authz/authz.h"
 #include "apiserver/request/request.h"
 
 /* Shaped like a custom resource's key, so that an encryption rule for "*.*" covers it. No plural has an underscore. */
@@ -29,7 +30,7 @@ static void loaded(struct api_request *r, struct store_call *call, int status, c
 
 static bool may_list_all(const struct api_request *r, const struct kind *k)
 {
-    return authorizer_may_read(&r->api->authorizer, &r->user, "list", k, SLICE(""), SLICE(""));
+    return authorizer_may_read(r->api->authorizer, &r->user, "list", k, SLICE(""), SLICE(""));
 }
 
 void decision_begin(struct api_request *r)

@@ -4,6 +4,7 @@
 #include "common/base.h"
 
 #include "apiserver/explain/survey.h"
+#include "apiserver/auth/authz/authz.h"
 #include "common/kube/client/share.h"
 #include "common/mem.h"
 
@@ -68,7 +69,7 @@ static void filled(struct cache_wait *w, int status)
 static bool may_list(const struct survey *s, const struct kind *k)
 {
     const struct api_request *r = s->request;
-    return authorizer_may_read(&r->api->authorizer, &r->user, "list", k, s->namespace, SLICE(""));
+    return authorizer_may_read(r->api->authorizer, &r->user, "list", k, s->namespace, SLICE(""));
 }
 
 static void counted(struct api_request *r, struct store_call *call, int status, const struct err *why)

@@ -2,7 +2,6 @@
 
 #include "apiserver/fields/convert.h"
 #include "apiserver/fields/schema.h"
-#include "apiserver/kinds/kinds.h"
 #include "common/encoding/json_scan.h"
 
 static void set_version(const struct kind *k, struct json_doc *d, struct json *object)

@@ -45,7 +45,7 @@ enum field_flags {
     FIELD_ATOMIC = 128, /* of an object or a map: one owner has all of it (x-kubernetes-map-type: atomic) */
 };
 
-struct user;  /* who asks; authz.h */
+struct user;  /* user.h */
 struct strict; /* what a decoder notes: schema.h */
 struct check; /* what a validation hook gets: where it is and where errors go; check.h */
 
@@ -229,6 +229,13 @@ struct kind {
      * once. */
     int64_t (*grace_seconds)(const struct json *object, int64_t asked);
 };
+
+#define API_VERSION_MAX 384 /* a group and a version */
+
+const struct kind *kinds_stored(const struct kind *k); /* the storage version, usually `k` itself */
+const struct subresource *kinds_subresource(const struct kind *k, struct slice name);
+bool kinds_has_verb(const char *verbs, const char *verb);                        /* in a comma-separated list */
+const char *kinds_api_version(const struct kind *k, char text[API_VERSION_MAX]); /* "v1", "apps/v1" */
 
 /* Can only a webhook make objects of this kind of what is stored? */
 static inline bool kind_is_foreign(const struct kind *k) { return k->webhook != NULL && k->stored_as != NULL; }

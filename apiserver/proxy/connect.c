@@ -7,6 +7,7 @@
 #include "common/base.h"
 
 #include "apiserver/proxy/pod_target.h"
+#include "apiserver/proxy/proxy.h"
 #include "apiserver/proxy/splice.h"
 #include "apiserver/request/request.h"
 #include "common/http/http_dial.h"

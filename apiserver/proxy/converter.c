@@ -6,6 +6,7 @@
 
 #include "apiserver/cache/converter.h"
 #include "apiserver/kinds/conversion.h"
+#include "apiserver/proxy/proxy.h"
 #include "apiserver/proxy/webhook_server.h"
 #include "common/mem.h"
 

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/proxy/pod_target.h"
+#include "apiserver/proxy/proxy.h"
 #include "apiserver/request/watch_socket.h"
 #include "apiserver/request/request.h"
 #include "common/kube/path.h"

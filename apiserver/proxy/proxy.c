@@ -14,6 +14,7 @@
 #include "apiserver/proxy/extension.h"
 #include "apiserver/proxy/html_links.h"
 #include "apiserver/proxy/pod_target.h"
+#include "apiserver/proxy/proxy.h"
 #include "apiserver/proxy/proxy_headers.h"
 #include "apiserver/proxy/proxy_target.h"
 #include "apiserver/proxy/service_target.h"

@@ -10,8 +10,11 @@
  * told to list everything again. Objects are read as they are stored, so no webhook is asked. */
 #include "common/base.h"
 
+#include "apiserver/auth/authz/authz.h"
+#include "apiserver/cluster/cluster.h"
 #include "apiserver/encryption/vault.h"
 #include "apiserver/flow/flow.h"
+#include "apiserver/read/read.h"
 #include "apiserver/request/request.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/object.h"
@@ -431,7 +434,7 @@ void metadata_begin(struct api_request *r)
         request_fail(r);
         return;
     }
-    if (!authorizer_may_read(&r->api->authorizer, &r->user, "list", NULL, SLICE(""), SLICE(""))) {
+    if (!authorizer_may_read(r->api->authorizer, &r->user, "list", NULL, SLICE(""), SLICE(""))) {
         request_fail_with(r, ERR_FORBIDDEN,
                           "the stream begins with all objects, so it needs the verb list on all resources");
         return;

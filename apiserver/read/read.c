@@ -7,7 +7,9 @@
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/convert.h"
 #include "apiserver/flow/flow.h"
+#include "apiserver/read/read.h"
 #include "apiserver/request/request.h"
+#include "apiserver/verbs/subresource.h"
 #include "common/mem.h"
 
 #include <inttypes.h>

@@ -6,6 +6,7 @@
 #include "common/base.h"
 
 #include "apiserver/flow/flow.h"
+#include "apiserver/read/read.h"
 #include "apiserver/request/watch_socket.h"
 #include "common/encoding/base64.h"
 #include "common/kube/query.h"

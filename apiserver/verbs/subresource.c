@@ -1,9 +1,9 @@
 #include "common/base.h"
 
 #include "apiserver/fields/lookup.h"
-#include "apiserver/fields/managed/managed.h"
 #include "apiserver/fields/patch/patch.h"
 #include "apiserver/kinds/kinds.h"
+#include "apiserver/verbs/managed/managed.h"
 #include "apiserver/verbs/resize.h"
 #include "apiserver/verbs/subresource.h"
 #include "common/env/clock.h"

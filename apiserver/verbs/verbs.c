@@ -1,12 +1,12 @@
 /* Creating, replacing, patching and applying: the order in which an object is decoded, filled, admitted and judged. */
 #include "common/base.h"
 
-#include "apiserver/fields/managed/apply.h"
 #include "apiserver/fields/convert.h"
 #include "apiserver/fields/go_text.h"
 #include "apiserver/fields/limits.h"
 #include "apiserver/fields/patch/patch.h"
 #include "apiserver/verbs/admission/admission.h"
+#include "apiserver/verbs/managed/apply.h"
 #include "apiserver/verbs/subresource.h"
 #include "apiserver/verbs/verbs_parts.h"
 #include "common/mem.h"
@@ -18,14 +18,6 @@ int decode_failure(struct failure *f, const struct kind *k, const struct err *wh
 {
     return failure_set(f, ERR_BAD_REQUEST, "%s in version \"%s\" cannot be handled as a %s: %s", k->name, k->version,
                        k->name, why->message);
-}
-
-/* What came in another version is filled and judged as such before it becomes what is stored; all else happens to that.
- */
-void remark(const struct remarks *r, const char *key, struct slice text)
-{
-    if (r->all != NULL)
-        json_set_string(r->doc, r->all, key, text);
 }
 
 static int as_stored(const struct verb_facts *v, struct json_doc *d, struct json *o, const struct json *old, struct failure *f)

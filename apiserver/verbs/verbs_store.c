@@ -2,7 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/limits.h"
-#include "apiserver/fields/managed/managed.h"
+#include "apiserver/verbs/managed/managed.h"
 #include "apiserver/verbs/subresource.h"
 #include "apiserver/verbs/verbs_parts.h"
 #include "common/saturate.h"

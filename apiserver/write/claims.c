@@ -11,8 +11,10 @@
  * was put, or that two objects of one state of the cache claim the same. */
 #include "common/base.h"
 
+#include "apiserver/cluster/self.h"
 #include "apiserver/request/request.h"
 #include "apiserver/write/claims.h"
+#include "apiserver/write/write.h"
 #include "common/env/clock.h"
 #include "common/kube/event.h"
 #include "common/kube/client/share.h"

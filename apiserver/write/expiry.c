@@ -7,6 +7,7 @@
  * cost one lease, and each lives for its time at least. */
 #include "common/base.h"
 
+#include "apiserver/write/write.h"
 #include "apiserver/write/write_parts.h"
 #include "common/mem.h"
 

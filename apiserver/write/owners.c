@@ -2,6 +2,7 @@
  * delete it; and who has an owner wait for the object needs the owner's finalizers. Off unless asked for. */
 #include "common/base.h"
 
+#include "apiserver/auth/authz/authz.h"
 #include "apiserver/verbs/admission/admission.h"
 #include "apiserver/write/write_parts.h"
 
@@ -15,7 +16,7 @@ static bool may_delete(const struct api_request *r)
                            .resource = slice_str(k->plural),
                            .namespace = r->route.namespace,
                            .name = buf_slice(&r->write->name)};
-    return authorizer_allows(&r->api->authorizer, &r->user, &a, NULL);
+    return authorizer_allows(r->api->authorizer, &r->user, &a, NULL);
 }
 
 static const struct kind *kind_of(const struct api_request *r, const struct json *owner)
@@ -51,7 +52,7 @@ static int check_blocking(struct api_request *r, const struct json *owner)
                            .subresource = SLICE("finalizers"),
                            .namespace = k->namespaced ? r->route.namespace : SLICE(""),
                            .name = json_string_at(owner, "name")};
-    return authorizer_allows(&r->api->authorizer, &r->user, &a, NULL)
+    return authorizer_allows(r->api->authorizer, &r->user, &a, NULL)
                ? 0
                : request_forbid(r, buf_slice(&r->write->name),
                                 "cannot set blockOwnerDeletion if an ownerReference refers to a resource you can't set "

@@ -2,7 +2,9 @@
  * texts of the table (unserved.h). The apiserver writes them one after the other, behind the answers. */
 #include "common/base.h"
 
+#include "apiserver/cluster/self.h"
 #include "apiserver/verbs/admission/unserved.h"
+#include "apiserver/write/write.h"
 #include "apiserver/write/write_parts.h"
 #include "common/env/clock.h"
 #include "common/kube/event.h"

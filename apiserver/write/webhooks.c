@@ -9,6 +9,7 @@
 
 #include "apiserver/proxy/webhook_server.h"
 #include "apiserver/verbs/admission/webhook.h"
+#include "apiserver/write/write.h"
 #include "apiserver/write/write_parts.h"
 #include "common/mem.h"
 

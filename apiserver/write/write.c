@@ -10,9 +10,14 @@
 #include "common/base.h"
 
 #include "apiserver/audit/audit.h"
+#include "apiserver/auth/auth.h"
+#include "apiserver/auth/authz/authz.h"
+#include "apiserver/explain/explain.h"
 #include "apiserver/fields/convert.h"
 #include "apiserver/verbs/admission/pod_warnings.h"
 #include "apiserver/verbs/admission/unserved.h"
+#include "apiserver/write/write.h"
+#include "apiserver/verbs/subresource.h"
 #include "apiserver/write/write_parts.h"
 #include "common/kube/names.h"
 #include "common/mem.h"
@@ -345,7 +350,7 @@ static int authorize_create(struct api_request *r)
     struct route route = r->route;
     struct ruling ruling = {.brief = true};
     route.verb = "create";
-    int code = authorize(&r->api->authorizer, &r->user, &route, &r->x->request, &ruling, &r->failure);
+    int code = authorize(r->api->authorizer, &r->user, &route, &r->x->request, &ruling, &r->failure);
     ruling_release(&ruling);
     return code;
 }

@@ -2,6 +2,7 @@
  * may judge the connection itself: the operation CONNECT, whose object is its options. */
 #include "common/base.h"
 
+#include "apiserver/write/write.h"
 #include "apiserver/write/write_parts.h"
 #include "common/kube/query.h"
 

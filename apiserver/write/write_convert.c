@@ -7,7 +7,8 @@
  * parsed */
 #include "common/base.h"
 
-#include "apiserver/fields/managed/apply.h"
+#include "apiserver/proxy/proxy.h"
+#include "apiserver/verbs/managed/apply.h"
 #include "apiserver/write/write_parts.h"
 #include "common/mem.h"
 

@@ -3,8 +3,8 @@
 #include "common/base.h"
 
 #include "apiserver/verbs/admission/admission.h"
-#include "apiserver/fields/managed/managed.h"
 #include "apiserver/cache/continue_token.h"
+#include "apiserver/verbs/managed/managed.h"
 #include "apiserver/write/write_parts.h"
 #include "common/kube/query.h"
 #include "common/encoding/yaml.h"

@@ -5,6 +5,7 @@
 #include "apiserver/fields/patch/patch.h"
 #include "apiserver/request/request.h"
 #include "apiserver/verbs/admission/review.h"
+#include "apiserver/verbs/verbs.h"
 #include "common/map.h"
 
 enum write_kind {
@@ -242,6 +243,19 @@ void classes_find(struct api_request *r, struct verb_facts *v);
 /* write_collection.c: a request_wait_fresh's, and after each object of a deletecollection the next, or the answer. */
 void collection_begin(struct api_request *r, int status);
 void collection_next(struct api_request *r);
+
+/* write_unstored.c. Begins the write of an object of kind `k` that is not stored, and parses the body. Sets the failure. */
+int unstored_parse(struct api_request *r, const struct kind *k);
+/* The parsed object. A mutating webhook replaces it. */
+struct json *unstored_object(const struct api_request *r);
+/* Calls `next` if webhooks and policies admit the object, and otherwise fails the request. */
+void unstored_admit(struct api_request *r, void (*next)(struct api_request *r));
+
+/* node_restriction.c: 0, or ERR_FORBIDDEN if the user is a node and the object is not its own. `object` is NULL for a
+ * deletion, `old` for a create. */
+int node_restriction_check(struct api_request *r, const struct json *object, const struct json *old);
+/* The same for a TokenRequest, which must be bound to a pod of that node. */
+int node_restriction_token(struct api_request *r, const struct json *token_request);
 
 /* signers.c: 0, or ERR_FORBIDDEN when who approves or signs a certificate request may not for its signer. Of other
  * kinds, 0. */

@@ -2,7 +2,9 @@
 #include "common/base.h"
 
 #include "apiserver/audit/audit.h"
+#include "apiserver/auth/authz/authz.h"
 #include "apiserver/verbs/admission/admission_policy.h"
+#include "apiserver/verbs/subresource.h"
 #include "apiserver/write/write_parts.h"
 #include "common/mem.h"
 
@@ -49,7 +51,7 @@ static void decide(void *impl, const struct cel_access *access, struct cel_decis
         user_add_group(&account, r->doc, SLICE("system:authenticated"));
         who = &account;
     }
-    ret->allowed = authorizer_allows(&r->api->authorizer, who, &a, NULL);
+    ret->allowed = authorizer_allows(r->api->authorizer, who, &a, NULL);
     buf_release(&name);
     buf_release(&group);
 }

@@ -1,7 +1,6 @@
 /* TokenRequests and reviews are not stored, but they pass admission as a CREATE, as in Kubernetes. */
 #include "common/base.h"
 
-#include "apiserver/request/admit.h"
 #include "apiserver/write/write_parts.h"
 
 int unstored_parse(struct api_request *r, const struct kind *k)

@@ -1,7 +1,6 @@
 /* The cluster as admission sees it: what this replica's caches hold. Trees and lists live in the request's memory. */
 #include "common/base.h"
 
-#include "apiserver/request/admit.h"
 #include "apiserver/write/write_parts.h"
 #include "common/mem.h"
 
@@ -69,7 +68,3 @@ void view_make(struct api_request *r)
     r->write->view = (struct admission_view){
         .plugins = r->api->plugins, .get = view_get, .list = view_list, .label = view_label, .impl = r};
 }
-
-const struct admission_view *write_view(const struct api_request *r) { return &r->write->view; }
-
-const struct json *write_requested_labels(const struct api_request *r) { return r->write->result.labels; }

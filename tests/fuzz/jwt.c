@@ -1,5 +1,7 @@
 /* Bearer tokens, into the authenticators of an apiserver on an in-process store. Each input serves as a token, as the
  * claims of a correctly signed token, as the claims of an OpenID Connect token, and as a JSON Web Key. */
+#include "apiserver/apiserver.h"
+#include "apiserver/auth/auth.h"
 #include "tests/fuzz/fuzz.h"
 
 #include "apiserver/auth/authn/oidc_claims.h"

@@ -1,7 +1,7 @@
 /* Small texts of requests: FieldsV1, lists of managedFields, label and field selectors. The first byte says which. */
+#include "apiserver/verbs/managed/managed.h"
 #include "tests/fuzz/fuzz.h"
 
-#include "apiserver/fields/managed/managed.h"
 #include "common/kube/selector.h"
 #include "tests/fuzz/api.h"
 

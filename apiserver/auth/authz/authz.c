@@ -85,30 +85,6 @@ static const struct rule rules[] = {
     {.verbs = "get", .paths = "/ui,/ui/*"}, /* files of ours without anybody's data */
 };
 
-#define GROUPS_FIRST 4
-
-void user_add_group(struct user *u, struct json_doc *d, struct slice group)
-{
-    const size_t n = u->group_count;
-    if (n == USER_GROUPS_MAX)
-        return;
-    if (n == 0 || (n >= GROUPS_FIRST && (n & (n - 1)) == 0)) { /* full: the room doubles */
-        struct slice *more = json_doc_alloc(d, MAX(2 * n, (size_t)GROUPS_FIRST) * sizeof *more);
-        for (size_t i = 0; i < n; i++)
-            more[i] = u->groups[i];
-        u->groups = more;
-    }
-    u->groups[u->group_count++] = group;
-}
-
-struct json *user_groups(const struct user *u, struct json_doc *d)
-{
-    struct json *groups = json_new_array(d);
-    for (size_t i = 0; i < u->group_count; i++)
-        json_append(groups, json_new_string(d, u->groups[i]));
-    return groups;
-}
-
 void user_from_peer(const struct net_peer *peer, struct json_doc *d, struct user *ret)
 {
     bool named = peer != NULL && peer->common_name[0] != '\0';
@@ -116,15 +92,6 @@ void user_from_peer(const struct net_peer *peer, struct json_doc *d, struct user
     for (size_t i = 0; named && i < peer->organization_count; i++)
         user_add_group(ret, d, slice_str(peer->organizations[i]));
     user_add_group(ret, d, named ? SLICE("system:authenticated") : SLICE("system:unauthenticated"));
-}
-
-bool user_in_group(const struct user *u, struct slice group)
-{
-    for (size_t i = 0; i < u->group_count; i++) {
-        if (slice_equal(u->groups[i], group))
-            return true;
-    }
-    return false;
 }
 
 void attributes_resource(const struct attributes *a, struct buf *out)

@@ -4,8 +4,9 @@
 #ifndef APISERVER_AUTHZ_H
 #define APISERVER_AUTHZ_H
 
-#include "apiserver/auth/remote/asked.h"
 #include "apiserver/fields/status.h"
+#include "apiserver/fields/user.h"
+#include "apiserver/request/asked.h"
 #include "apiserver/request/route.h"
 #include "common/base.h"
 #include "common/buf.h"
@@ -15,25 +16,8 @@ struct json;
 struct json_doc;
 struct selector;
 
-/* Twice what directories put into a token. Each binding of RBAC is held against all of them. */
-#define USER_GROUPS_MAX 512
-
-struct user {
-    struct slice name, uid;
-    struct slice address; /* "host:port" of the connection that showed its certificate; empty for other users */
-    struct slice *groups; /* user_add_group() makes room */
-    size_t group_count;
-    const struct json *extra; /* an object of lists of strings; NULL: none */
-    struct asked *asked;      /* what its request has heard from webhooks (asked.h); NULL: these are not asked */
-};
-
 /* A client certificate: its CN, and every O a group. Without one: system:anonymous. Borrows from `peer`. */
 void user_from_peer(const struct net_peer *peer, struct json_doc *d, struct user *ret);
-/* The list lives in `d`. Copies of a user share it: only one of them may get more. What comes behind USER_GROUPS_MAX is
- * dropped: whoever reads a list that may be longer refuses it. */
-void user_add_group(struct user *u, struct json_doc *d, struct slice group);
-bool user_in_group(const struct user *u, struct slice group);
-struct json *user_groups(const struct user *u, struct json_doc *d); /* as a list */
 
 /* What a caller wants to do. */
 struct attributes {

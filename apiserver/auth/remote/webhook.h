@@ -3,9 +3,9 @@
 #ifndef APISERVER_WEBHOOK_H
 #define APISERVER_WEBHOOK_H
 
-#include "apiserver/auth/remote/asked.h"
 #include "apiserver/auth/remote/endpoint.h"
 #include "common/base.h"
+#include "apiserver/request/asked.h"
 #include "common/env/env.h"
 #include "common/metrics.h"
 

@@ -2,8 +2,8 @@
 #include "common/base.h"
 
 #include "apiserver/fields/print/columns.h"
+#include "apiserver/fields/print/format.h"
 #include "apiserver/fields/print/pod_network.h"
-#include "apiserver/request/request.h"
 
 /* `{"kind":"PartialObjectMetadata",…,"metadata":{…}}` */
 void format_partial(struct slice json, const struct json *tree, struct buf *out)

@@ -1,6 +1,7 @@
 /* Eviction, policy/v1: answered, never stored. */
 #include "common/base.h"
 
+#include "apiserver/kinds/apps/apps.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_eviction[] = {

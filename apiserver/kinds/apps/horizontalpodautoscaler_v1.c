@@ -5,7 +5,7 @@
 
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/convert.h"
-#include "apiserver/kinds/kinds.h"
+#include "apiserver/kinds/apps/apps.h"
 #include "apiserver/kinds/shared/types.h"
 
 #define PREFIX "autoscaling.alpha.kubernetes.io/"

@@ -3,6 +3,7 @@
 
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/names.h"
+#include "apiserver/kinds/apps/apps.h"
 #include "apiserver/kinds/shared/types.h"
 
 #include <stdlib.h>

@@ -4,6 +4,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/names.h"
+#include "apiserver/kinds/apps/apps.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const char *const eviction_policies[] = {"AlwaysAllow", "IfHealthyBudget", NULL};

@@ -1,6 +1,7 @@
 /* Scale, autoscaling/v1: the body of the scale subresource; never stored. */
 #include "common/base.h"
 
+#include "apiserver/kinds/apps/apps.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_scale_spec[] = {

@@ -1,6 +1,7 @@
 /* What the reviews of access and of tokens share. */
 #include "common/base.h"
 
+#include "apiserver/kinds/auth/auth.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_field_selector_requirement[] = {

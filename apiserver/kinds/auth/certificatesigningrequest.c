@@ -3,10 +3,11 @@
 #include "common/base.h"
 
 #include "apiserver/fields/lookup.h"
-#include "apiserver/auth/authz/authz.h"
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/names.h"
+#include "apiserver/fields/user.h"
+#include "apiserver/kinds/auth/auth.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/kube/host_names.h"
 

@@ -4,6 +4,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/names.h"
+#include "apiserver/kinds/auth/auth.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_cluster_role_binding[] = {

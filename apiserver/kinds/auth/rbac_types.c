@@ -3,6 +3,7 @@
 
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
+#include "apiserver/kinds/auth/auth.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_policy_rule[] = {

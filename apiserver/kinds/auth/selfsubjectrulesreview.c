@@ -1,6 +1,7 @@
 /* SelfSubjectRulesReview, authorization.k8s.io/v1: answered, never stored. */
 #include "common/base.h"
 
+#include "apiserver/kinds/auth/auth.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_self_subject_rules_review_spec[] = {

@@ -1,6 +1,7 @@
 /* Binding, core/v1: written, never stored; names the node of a pod. */
 #include "common/base.h"
 
+#include "apiserver/kinds/core/core.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_binding[] = {

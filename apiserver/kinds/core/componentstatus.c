@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/print/columns.h"
+#include "apiserver/kinds/core/core.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_component_condition[] = {

@@ -3,6 +3,7 @@
 
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/names.h"
+#include "apiserver/kinds/core/core.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_event_source[] = {

@@ -3,7 +3,7 @@
 
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
-#include "apiserver/kinds/kinds.h"
+#include "apiserver/kinds/core/core.h"
 #include "apiserver/kinds/shared/types.h"
 
 #define WORD_BYTES_MAX 128

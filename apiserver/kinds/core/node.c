@@ -4,6 +4,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/lookup.h"
+#include "apiserver/kinds/core/core.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/ip.h"
 #include "common/kube/list_limits.h"

@@ -1,6 +1,7 @@
 /* NodeMetrics, metrics.k8s.io/v1beta1: never stored; cluster/usage.c asks the nodes when it is read. */
 #include "common/base.h"
 
+#include "apiserver/kinds/core/core.h"
 #include "apiserver/kinds/core/metrics_rows.h"
 
 static const struct field fields_node_metrics[] = {

@@ -5,6 +5,7 @@
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/names.h"
+#include "apiserver/kinds/core/core.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/kube/quantity.h"
 

@@ -3,6 +3,7 @@
 
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
+#include "apiserver/kinds/core/core.h"
 #include "common/encoding/base64.h"
 #include "apiserver/fields/patch/patch.h"
 #include "apiserver/kinds/shared/types.h"

@@ -6,6 +6,7 @@
 #include "apiserver/fields/print/json_path.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/names.h"
+#include "apiserver/kinds/extension/extension.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/kube/list_limits.h"
 

@@ -3,6 +3,7 @@
 
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
+#include "apiserver/kinds/extension/extension.h"
 #include "apiserver/kinds/shared/types.h"
 
 #define PRECEDENCE_MAX 10000

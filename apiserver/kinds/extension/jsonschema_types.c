@@ -5,6 +5,7 @@
 
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/schema.h"
+#include "apiserver/kinds/extension/extension.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/cel/regex.h"
 #include "common/mem.h"

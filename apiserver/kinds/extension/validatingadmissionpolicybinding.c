@@ -3,6 +3,7 @@
 
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
+#include "apiserver/kinds/extension/extension.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const char *const not_found_actions[] = {"Allow", "Deny", NULL};

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
+#include "apiserver/kinds/extension/extension.h"
 #include "apiserver/kinds/shared/types.h"
 #include "apiserver/kinds/extension/webhook_rows.h"
 

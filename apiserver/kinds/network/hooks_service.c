@@ -4,11 +4,11 @@
 
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/names.h"
+#include "apiserver/kinds/network/network.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/ip.h"
 #include "common/kube/service_limits.h"
 
-#include <arpa/inet.h>
 
 #define SERVICE_PORTS_MAX 100
 #define AFFINITY_SECONDS 10800
@@ -20,23 +20,6 @@ bool service_spec_is_type(const struct json *spec, const char *type)
 }
 
 bool service_spec_is_headless(const struct json *spec) { return slice_is(json_string_at(spec, "clusterIP"), "None"); }
-
-size_t ip_parse(struct slice text, unsigned char ret[IP_BYTES_MAX])
-{
-    char copy[INET6_ADDRSTRLEN];
-    if (text.size >= sizeof copy)
-        return 0;
-    memcpy(copy, text.data == NULL ? "" : text.data, text.size);
-    copy[text.size] = '\0';
-    return inet_pton(AF_INET, copy, ret) == 1 ? 4 : inet_pton(AF_INET6, copy, ret) == 1 ? 16 : 0;
-}
-
-void check_ip(struct check *c, const struct json *v)
-{
-    unsigned char address[IP_BYTES_MAX];
-    if (ip_parse(json_string(v), address) == 0)
-        check_fail_text(c, CHECK_INVALID, v == NULL ? SLICE("") : json_string(v), "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)");
-}
 
 void check_endpoint_ip(struct check *c, const struct json *v)
 {

@@ -3,6 +3,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
+#include "apiserver/kinds/network/network.h"
 #include "apiserver/kinds/network/service_networks.h"
 #include "apiserver/kinds/shared/types.h"
 

@@ -4,6 +4,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/names.h"
+#include "apiserver/kinds/network/network.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const char *const protocols[] = {"TCP", "UDP", "SCTP", NULL};
@@ -246,27 +247,6 @@ static void check_policy_peer(struct check *c, const struct json *v)
         check_fail(c, CHECK_FORBIDDEN, NULL, "may not specify both ipBlock and another peer");
 }
 
-struct network {
-    unsigned char bytes[IP_BYTES_MAX];
-    size_t size, bits;
-};
-
-/* "10.0.0.0/8". Bits behind the mask may be set, as Go's parser allows. */
-static bool network_parse(struct slice text, struct network *ret)
-{
-    struct slice rest = text, address = slice_cut(&rest, '/');
-    ret->bits = 0;
-    ret->size = ip_parse(address, ret->bytes);
-    if (ret->size == 0 || rest.size == 0 || rest.size > 3 || (rest.size > 1 && rest.data[0] == '0'))
-        return false;
-    for (size_t i = 0; i < rest.size; i++) {
-        if (rest.data[i] < '0' || rest.data[i] > '9')
-            return false;
-        ret->bits = ret->bits * 10 + (size_t)(rest.data[i] - '0');
-    }
-    return ret->bits <= ret->size * 8;
-}
-
 static bool network_holds(const struct network *outer, const struct network *inner)
 {
     if (outer->size != inner->size || inner->bits <= outer->bits)
@@ -275,15 +255,6 @@ static bool network_holds(const struct network *outer, const struct network *inn
         if (((outer->bytes[bit / 8] ^ inner->bytes[bit / 8]) >> (7 - bit % 8) & 1) != 0)
             return false;
     return true;
-}
-
-#define NO_NETWORK "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
-
-void check_cidr(struct check *c, const struct json *v)
-{
-    struct network n;
-    if (!network_parse(slice_trim(json_string(v)), &n))
-        check_fail(c, CHECK_INVALID, v, NO_NETWORK);
 }
 
 static void check_ip_block(struct check *c, const struct json *v)

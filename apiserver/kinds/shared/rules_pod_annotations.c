@@ -2,8 +2,8 @@
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
-#include "apiserver/kinds/kinds.h"
 #include "apiserver/kinds/shared/pod_rules.h"
+#include "apiserver/kinds/shared/shared.h"
 #include "common/map.h"
 
 #define MIRROR "kubernetes.io/config.mirror"

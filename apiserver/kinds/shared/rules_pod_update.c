@@ -4,7 +4,6 @@
 
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/lookup.h"
-#include "apiserver/kinds/kinds.h"
 #include "apiserver/kinds/shared/pod_rules.h"
 #include "apiserver/kinds/shared/types.h"
 

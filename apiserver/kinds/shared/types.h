@@ -3,6 +3,7 @@
 #define APISERVER_KINDS_TYPES_H
 
 #include "apiserver/fields/kind.h"
+#include "apiserver/kinds/shared/shared.h"
 
 struct buf;
 
@@ -14,13 +15,9 @@ extern const struct type type_node_selector, type_node_selector_term, type_resou
     type_resource_field_selector, type_object_field_selector, type_toleration;
 #define VOLUME_SOURCES_MAX 40
 extern const struct type type_volume, type_volume_source, type_pod_spec, type_pod_template_spec;
-extern const struct type type_scale, type_delete_options;
-extern const struct type type_event_source, type_persistent_volume_spec;
-extern const struct type type_condition, type_policy_rule, type_role_ref, type_subject;
-extern const struct type type_resource_attributes, type_non_resource_attributes, type_subject_access_review_status,
-    type_subject_access_review_spec, type_user_info;
+extern const struct type type_condition;
 
-/* Claims and volumes: persistentvolumeclaim.c, volume_types.c. The template is a claim whose rules wait until it is made. */
+/* Claims and volumes: claim_types.c, volume_types.c. The template is a claim whose rules wait until it is made. */
 extern const struct type type_persistent_volume_claim, type_persistent_volume_claim_spec, type_claim_template;
 extern const struct type type_host_path_volume_source, type_gce_persistent_disk_volume_source,
     type_aws_elastic_block_store_volume_source, type_nfs_volume_source, type_fc_volume_source,
@@ -29,25 +26,12 @@ extern const struct type type_host_path_volume_source, type_gce_persistent_disk_
 void check_access_modes(struct check *c, const struct json *v);
 void check_claim_spec(struct check *c, const struct json *v);
 struct cells;
-void access_modes_cell(const struct json *list, struct cells *out);
-void storage_class_cell(const struct json *o, struct cells *out);
 
-/* Jobs: job_types.c. */
-extern const struct type type_job_spec;
-void check_job_spec(struct check *c, const struct json *v);
-
-/* Both versions of the autoscaler show the same: horizontalpodautoscaler.c. */
-extern const struct column hpa_columns[];
-void hpa_row(const struct json *o, const struct column_now *now, struct cells *out);
-
-/* Defaults that depend on other fields: hooks_pod.c, hooks_workload.c, hooks_core.c. */
+/* Defaults that depend on other fields: hooks_pod.c, hooks_workload.c. */
 void fill_container(struct json_doc *d, struct json *v);
 void fill_deployment_strategy(struct json_doc *d, struct json *v);
-void fill_namespace(struct json_doc *d, struct json *v);
-void fill_node_status(struct json_doc *d, struct json *v);
 void fill_pod(struct json_doc *d, struct json *v);
 void fill_pod_spec(struct json_doc *d, struct json *v);
-void fill_service_spec(struct json_doc *d, struct json *v);
 
 /* Checks of one value: hooks_values.c. */
 void check_annotations(struct check *c, const struct json *v);
@@ -57,14 +41,12 @@ void check_dns_subdomain(struct check *c, const struct json *v);
 void check_env_name(struct check *c, const struct json *v);
 void check_finalizers(struct check *c, const struct json *v);
 void check_ip(struct check *c, const struct json *v);
-void check_cidr(struct check *c, const struct json *v); /* networkpolicy.c */
-void check_endpoint_ip(struct check *c, const struct json *v);
+void check_cidr(struct check *c, const struct json *v);
 void check_labels(struct check *c, const struct json *v);
 void check_not_negative(struct check *c, const struct json *v);
 void check_port(struct check *c, const struct json *v);
 void check_port_name(struct check *c, const struct json *v);
 void check_positive(struct check *c, const struct json *v);
-void check_affinity_timeout(struct check *c, const struct json *v);
 void check_resources(struct check *c, const struct json *v); /* names and amounts, of nodes too */
 void check_container_resources(struct check *c, const struct json *v);
 void check_container_resource(struct check *c, struct slice name);
@@ -94,7 +76,6 @@ void fill_volume(struct json_doc *d, struct json *v);
 void fill_image_volume(struct json_doc *d, struct json *v);
 void check_image_volume(struct check *c, const struct json *v);
 void check_requests(struct check *c, const struct json *v);
-void check_service_spec(struct check *c, const struct json *v);
 void check_selector_requirement(struct check *c, const struct json *v);
 void check_taint(struct check *c, const struct json *v);
 void check_toleration(struct check *c, const struct json *v);
@@ -121,37 +102,15 @@ struct cells;
 void workload_container_cells(const struct json *o, struct cells *out);
 void workload_wide_cells(const struct json *o, struct cells *out);
 
-/* Services: hooks_service.c. */
-struct claims;
-struct allocator;
-void prepare_service_update(struct json_doc *d, struct json *o, const struct json *old);
-void check_service_update(struct check *c, const struct json *object, const struct json *old);
-struct service_networks;
-void claim_service(const struct service_networks *n, const struct json *o, struct claims *out);
-int allocate_service(struct json_doc *d, struct json *o, const struct json *old, const struct allocator *a, struct check *c,
-                     struct err *reterr);
-void prepare_service_create(struct json_doc *d, struct json *o);
-/* hooks_service_families.c: fills in what a Service does not say of its families; `was`: its spec until now, or NULL. */
-void settle_service_families(struct json_doc *d, struct json *spec, const struct json *was, const struct service_networks *n,
-                             struct check *c);
-/* hooks_service.c: `spec` is a Service's. */
-bool service_spec_is_type(const struct json *spec, const char *type);
-bool service_spec_is_headless(const struct json *spec);
-void service_spec_set_list(struct json_doc *d, struct json *spec, const char *key, struct slice only); /* of one text */
-/* Nodes tell a load balancer whether they have pods of it. */
-bool service_needs_health_port(const struct json *spec);
-
-/* Roles and bindings: rbac_types.c. */
-extern const struct column role_columns[], binding_columns[];
-void check_policy_rules(struct check *c, const struct json *rules, bool namespaced);
-void check_role_ref(struct check *c, const struct json *v, bool namespaced);
-void check_role_ref_update(struct check *c, const struct json *object, const struct json *old);
-void binding_row(const struct json *o, const struct column_now *now, struct cells *out);
-void role_row(const struct json *o, const struct column_now *now, struct cells *out);
-
-/* Addresses: hooks_service.c. */
+/* Addresses: addresses.c. */
 #define IP_BYTES_MAX 16
 size_t ip_parse(struct slice text, unsigned char ret[IP_BYTES_MAX]); /* 4 or 16 bytes; 0: none */
+struct network {
+    unsigned char bytes[IP_BYTES_MAX];
+    size_t size, bits;
+};
+bool network_parse(struct slice text, struct network *ret);
+#define NO_NETWORK "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
 
 /* Lists of words and other values of many kinds: hooks_lists.c. */
 bool image_is_latest(struct slice image); /* by its tag, or for want of one; what is no image's name is not */
@@ -171,21 +130,6 @@ void check_driver_name(struct check *c, const char *field, const struct json *v)
 bool text_has(struct slice text, const char *part);
 bool is_blank(struct slice text); /* empty, or white space only */
 void fill_port_443(struct json_doc *d, struct json *v);
-
-/* Admission: webhook_types.c. */
-extern const struct type type_webhook_client_config, type_match_condition, type_rule_with_operations, type_match_resources;
-extern const char *const failure_policies[], *const match_policies[], *const side_effects[], *const api_extensions[];
-extern const struct column webhook_columns[], event_columns[];
-void check_match_conditions(struct check *c, const struct json *v);
-void check_review_versions(struct check *c, const struct json *v);
-void check_webhook_name(struct check *c, const struct json *v);
-void check_webhook_timeout(struct check *c, const struct json *v);
-void webhook_row(const struct json *o, const struct column_now *now, struct cells *out);
-
-/* Schemas of custom resources: jsonschema_types.c. */
-extern const struct type type_json_schema_props;
-/* Whether every value has a type. `place` ends the text of one that has none: "at the root". */
-void check_structural(struct check *c, const struct json *v, const char *place);
 
 /* What a pod and a pod template show in wide columns: "nginx,sidecar" of the containers' `field`. */
 void containers_text(const struct json *pod_spec, const char *field, struct buf *out);

@@ -5,6 +5,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/shared/types.h"
+#include "apiserver/kinds/storage/storage.h"
 
 static const char *const group_policies[] = {"File", "None", "ReadWriteOnceWithFSType", NULL};
 static const char *const lifecycle_modes[] = {"Persistent", "Ephemeral", NULL};

@@ -4,6 +4,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/shared/types.h"
+#include "apiserver/kinds/storage/storage.h"
 #include "common/kube/quantity.h"
 
 static void check_amount(struct check *c, const struct json *v);

@@ -6,6 +6,7 @@
 #include "apiserver/kinds/shared/pod_rules.h"
 #include "apiserver/kinds/shared/types.h"
 #include "apiserver/kinds/shared/volume_rows.h"
+#include "apiserver/kinds/storage/storage.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/quantity.h"
 
@@ -466,23 +467,6 @@ static void check_update(struct check *c, const struct json *object, const struc
     const struct json *here = json_get(now, "nodeAffinity"), *there = json_get(was, "nodeAffinity");
     if (there != NULL && (here == NULL || !json_equal(here, there)))
         check_fail_shown(c, "spec.nodeAffinity", CHECK_INVALID, "core.VolumeNodeAffinity{}", "field is immutable");
-}
-
-void check_access_modes(struct check *c, const struct json *v)
-{
-    static const char *const modes[] = {"ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod", NULL};
-    bool alone = false;
-    struct json_iterator i = json_iterate(v);
-    while (json_next(&i)) {
-        bool known = false;
-        for (size_t m = 0; modes[m] != NULL; m++)
-            known |= slice_is(json_string(i.value), modes[m]);
-        if (!known)
-            check_fail_one_of(c, i.value, modes);
-        alone |= slice_is(json_string(i.value), "ReadWriteOncePod");
-    }
-    if (alone && json_size(v) > 1)
-        check_fail(c, CHECK_FORBIDDEN, NULL, "may not use ReadWriteOncePod with other access modes");
 }
 
 /* "RWO,ROX": in this order, each once. */

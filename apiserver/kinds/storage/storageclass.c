@@ -6,6 +6,7 @@
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/shared/types.h"
+#include "apiserver/kinds/storage/storage.h"
 
 #include <ctype.h>
 

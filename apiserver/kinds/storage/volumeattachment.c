@@ -5,6 +5,7 @@
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/shared/types.h"
+#include "apiserver/kinds/storage/storage.h"
 
 static void check_attachment_source(struct check *c, const struct json *v);
 static void check_attachment_spec(struct check *c, const struct json *v);

@@ -131,3 +131,11 @@ bool admission_plugin_runs(uint64_t running_ones, const char *name)
     ASSERT(i < ARRAY_LEN(plugins));
     return (running_ones >> i & 1) != 0;
 }
+
+/* What came in another version is filled and judged as such before it becomes what is stored; all else happens to that.
+ */
+void remark(const struct remarks *r, const char *key, struct slice text)
+{
+    if (r->all != NULL)
+        json_set_string(r->doc, r->all, key, text);
+}

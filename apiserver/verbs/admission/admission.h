@@ -3,7 +3,7 @@
 #ifndef APISERVER_ADMISSION_H
 #define APISERVER_ADMISSION_H
 
-#include "apiserver/verbs/verbs.h"
+#include "apiserver/verbs/admission/facts.h"
 
 /* The cluster as plugins see it: the replica's caches, or a test's objects. Trees and lists live as long as the
  * request. */

@@ -1,8 +1,8 @@
 /* Who asks, by every sort of credential. What is expected follows Kubernetes' documentation of authentication: static
  * tokens, bootstrap tokens, OpenID Connect, webhook tokens, the authenticating proxy and anonymous requests. */
+#include "apiserver/auth/authentication_config.h"
 #include "tests/test.h"
 
-#include "apiserver/auth/authn/authentication_config.h"
 #include "apiserver/auth/authn/bootstrap_token.h"
 #include "apiserver/auth/authz/modes.h"
 #include "apiserver/auth/settings.h"

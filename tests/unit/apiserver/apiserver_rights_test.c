@@ -1,6 +1,8 @@
 /* Ways around authorization and admission, and what keelson's own endpoints show to whom. The statuses of Kubernetes'
  * endpoints are those of kube-apiserver 1.34: tests/differential/rights sends the same requests to it. */
 #define FIXTURE_TOKENS true
+#include "apiserver/auth/authz/authz.h"
+#include "apiserver/auth/authz/rbac.h"
 #include "tests/support/api/api_expect.h"
 
 #include "apiserver/request/request.h"
@@ -128,7 +130,7 @@ static void names_that_differ_after_a_nul_are_two_roles(void **state)
 static void a_change_parses_only_the_changed_role(void **state)
 {
     struct fixture *f = *state;
-    struct rbac *rbac = f->api->authorizer.rbac;
+    struct rbac *rbac = f->api->authorizer->rbac;
     EXPECT(f, CREATE(ROLES, ROLE("a", RULE("''", "'pods'", "'list'"))),
            CREATE(ROLES, ROLE("c", RULE("''", "'pods'", "'list'"))),
            CREATE(BINDINGS, BINDING("a", "Role", "a", "alice")), {"alice GET " NS "/pods", "", 200, ""});

@@ -1,7 +1,7 @@
 /* Sets of fields, who owns what, and server-side apply: by example, and over random objects of a real kind's table. */
+#include "apiserver/verbs/managed/apply.h"
 #include "tests/support/json_text.h"
 
-#include "apiserver/fields/managed/apply.h"
 #include "apiserver/fields/schema.h"
 #include "apiserver/kinds/kinds.h"
 #include "common/buf.h"

@@ -2,6 +2,7 @@
  * signer's name or for all of its domain. */
 #include "common/base.h"
 
+#include "apiserver/auth/authz/authz.h"
 #include "apiserver/write/write_parts.h"
 
 static bool may(const struct api_request *r, const char *verb, struct slice name)
@@ -11,7 +12,7 @@ static bool may(const struct api_request *r, const char *verb, struct slice name
                            .group = slice_str(r->route.kind->group),
                            .resource = SLICE("signers"),
                            .name = name};
-    return authorizer_allows(&r->api->authorizer, &r->user, &a, NULL);
+    return authorizer_allows(r->api->authorizer, &r->user, &a, NULL);
 }
 
 static bool may_for_signer(const struct api_request *r, const char *verb, struct slice signer)

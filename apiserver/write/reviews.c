@@ -1,8 +1,11 @@
 /* Reviews: questions about users and access. A body comes, its status is filled in, nothing is stored. */
 #include "common/base.h"
 
+#include "apiserver/auth/auth.h"
 #include "apiserver/auth/authz/modes.h"
-#include "apiserver/request/admit.h"
+#include "apiserver/auth/authz/rbac.h"
+#include "apiserver/write/write.h"
+#include "apiserver/write/write_parts.h"
 
 /* Kinds that only ask about the caller need no more than a name. */
 static struct slice text_at(const struct json *o, const char *path)
@@ -74,7 +77,7 @@ static int access_review(struct api_request *r, struct json *o)
                       json_at(o, "spec.resourceAttributes.namespace"), "must match metadata.namespace");
     if (r->failure.check.count > 0)
         return failure_invalid(&r->failure, r->route.kind, json_string_at(o, "metadata.name"));
-    enum decision decision = modes_decide(&r->api->authorizer, u, &a, &ruling);
+    enum decision decision = modes_decide(r->api->authorizer, u, &a, &ruling);
     struct json *status = json_new_object(r->doc);
     json_set_bool(r->doc, status, "allowed", decision == DECISION_YES);
     if (decision == DECISION_NO)
@@ -105,10 +108,10 @@ static int rules_review(struct api_request *r, struct json *o)
     struct json *status = json_new_object(r->doc);
     if (text_at(o, "spec.namespace").size == 0)
         return failure_set(&r->failure, ERR_BAD_REQUEST, "no namespace on request");
-    rbac_rules(r->api->authorizer.rbac, &r->user, text_at(o, "spec.namespace"), add_rule, &l);
+    rbac_rules(r->api->authorizer->rbac, &r->user, text_at(o, "spec.namespace"), add_rule, &l);
     json_set(r->doc, status, "resourceRules", l.resources);
     json_set(r->doc, status, "nonResourceRules", l.paths);
-    bool asks = modes_have(&r->api->authorizer.modes, "Webhook"); /* single questions only */
+    bool asks = modes_have(&r->api->authorizer->modes, "Webhook"); /* single questions only */
     json_set_bool(r->doc, status, "incomplete", asks);
     if (asks)
         json_set_str(r->doc, status, "evaluationError", "webhook authorizer does not support user rule resolution");

@@ -7,7 +7,7 @@
 #include "apiserver/auth/authz/node_authz.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/core/pod_uses.h"
-#include "apiserver/request/admit.h"
+#include "apiserver/write/write_parts.h"
 #include "common/encoding/base64.h"
 #include "common/kube/host_names.h"
 #include "common/crypto/pki_csr.h"
@@ -32,7 +32,7 @@ static bool differ(const struct json *a, const struct json *b, const char *path)
 
 static const struct json *find(struct api_request *r, const struct kind *k, struct slice name)
 {
-    return write_view(r)->get(write_view(r), k, r->route.namespace, name);
+    return r->write->view.get(&r->write->view, k, r->route.namespace, name);
 }
 
 /* --- its Node --- */
@@ -97,7 +97,7 @@ static int check_node(struct api_request *r, struct slice node, const struct jso
         return request_forbid(r, name, "node \"%.*s\" is not allowed to modify taints", SLICE_ARGS(node));
     if (differ(object, old, "metadata.ownerReferences"))
         return request_forbid(r, name, "node \"%.*s\" is not allowed to modify ownerReferences", SLICE_ARGS(node));
-    const struct json *now = r->route.sub != NULL && old != NULL ? write_requested_labels(r)
+    const struct json *now = r->route.sub != NULL && old != NULL ? r->write->result.labels
                                                                  : json_at(object, "metadata.labels"),
                       *was = json_at(old, "metadata.labels");
     forbidden_labels(now, was, true, &labels);
@@ -222,7 +222,7 @@ static int check_pod(struct api_request *r, struct slice node, const struct json
     if (status && differ(object, old, "status.resourceClaimStatuses"))
         return request_forbid(r, name_of(old), "node \"%.*s\" cannot update resource claim statuses", SLICE_ARGS(node));
     if (status && slice_equal(host_of(old), node) &&
-        values_differ(write_requested_labels(r), json_at(old, "metadata.labels")))
+        values_differ(r->write->result.labels, json_at(old, "metadata.labels")))
         return request_forbid(r, name_of(old), "node \"%.*s\" cannot update labels through pod status",
                               SLICE_ARGS(node));
     if (slice_equal(host_of(old), node))
@@ -338,7 +338,7 @@ static int check_audience(struct api_request *r, const struct json *pod, const s
                                  .name = r->route.name};
     if (json_size(audiences) > 1)
         return request_forbid(r, r->route.name, "node may only request 0 or 1 audiences");
-    if (pod_names_audience(write_view(r), pod, audience) || authorizer_allows(&r->api->authorizer, &r->user, &a, NULL))
+    if (pod_names_audience(&r->write->view, pod, audience) || authorizer_allows(r->api->authorizer, &r->user, &a, NULL))
         return 0;
     return request_forbid(
         r, r->route.name,

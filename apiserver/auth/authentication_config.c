@@ -1,6 +1,6 @@
 #include "common/base.h"
 
-#include "apiserver/auth/authn/authentication_config.h"
+#include "apiserver/auth/authentication_config.h"
 #include "common/encoding/json.h"
 #include "common/text_file.h"
 #include "common/crypto/tls.h"

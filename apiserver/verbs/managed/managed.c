@@ -1,6 +1,6 @@
 #include "common/base.h"
 
-#include "apiserver/fields/managed/managed.h"
+#include "apiserver/verbs/managed/managed.h"
 #include "apiserver/fields/schema.h"
 #include "apiserver/kinds/kinds.h"
 #include "common/env/clock.h"

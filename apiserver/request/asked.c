@@ -1,6 +1,6 @@
 #include "common/base.h"
 
-#include "apiserver/auth/remote/asked.h"
+#include "apiserver/request/asked.h"
 #include "common/mem.h"
 
 struct answer *answer_new(const char *key)

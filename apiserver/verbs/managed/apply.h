@@ -5,8 +5,8 @@
 #ifndef APISERVER_APPLY_H
 #define APISERVER_APPLY_H
 
-#include "apiserver/fields/managed/managed.h"
 #include "apiserver/fields/status.h"
+#include "apiserver/verbs/managed/managed.h"
 
 struct apply_options {
     struct managed_writer writer;

@@ -1,6 +1,6 @@
 #include "common/base.h"
 
-#include "apiserver/fields/managed/apply.h"
+#include "apiserver/verbs/managed/apply.h"
 #include "apiserver/fields/convert.h"
 #include "apiserver/fields/schema.h"
 #include "apiserver/kinds/kinds.h"

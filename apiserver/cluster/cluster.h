@@ -1,0 +1,76 @@
+/* The background work of an API server, which apiserver.c starts and stops, and the handlers of kinds that are
+ * computed instead of stored. */
+#ifndef APISERVER_CLUSTER_CLUSTER_H
+#define APISERVER_CLUSTER_CLUSTER_H
+
+#include "common/base.h"
+#include "common/buf.h"
+#include "common/ip.h"
+
+struct api_request;
+struct apiserver;
+struct bootstrap;
+struct compaction;
+struct components;
+struct definitions;
+struct extension;
+struct extensions;
+struct flow_status;
+struct masters;
+struct old_events;
+struct usages;
+
+/* bootstrap.c: the system namespaces, default roles and bindings, and the Service `kubernetes`. */
+void bootstrap_start(struct apiserver *a);
+void bootstrap_stop(struct apiserver *a);
+void bootstrap_free(struct bootstrap *b);
+
+/* masters.c: the live API servers, and the endpoints of the Service `kubernetes`. */
+void masters_start(struct apiserver *a);
+void masters_stop(struct apiserver *a);
+void masters_free(struct masters *m);
+void masters_service_address(const struct apiserver *a, char ret[IP_TEXT_MAX]); /* the cluster IP of that Service */
+
+/* flow_status.c: the Dangling condition of FlowSchemas. It starts after the bootstrap. */
+void flow_status_start(struct apiserver *a);
+void flow_status_stop(struct apiserver *a);
+void flow_status_free(struct flow_status *s);
+
+/* definitions.c: serves CRDs, writes their status and deletes their objects. */
+void definitions_start(struct apiserver *a);
+void definitions_stop(struct apiserver *a);
+void definitions_free(struct definitions *s);
+/* True if another replica may just have created a CRD for the requested resource. `after` is then called once the CRD cache
+ * is current. False: there is nothing to wait for. */
+bool definitions_may_have(struct api_request *r, void (*after)(struct api_request *r));
+/* All CRDs up to this revision are served; 0 while changes are being applied. */
+int64_t definitions_served(const struct apiserver *a);
+
+/* extensions.c: aggregated servers, their availability and their resources. */
+void extensions_start(struct apiserver *a);
+void extensions_stop(struct apiserver *a);
+void extensions_free(struct extensions *s);
+void extensions_print_metrics(const struct apiserver *a, struct buf *out);
+/* The server of a path, borrowed; NULL: this server. */
+const struct extension *extensions_find(const struct apiserver *a, struct slice path);
+/* All servers, the highest priority first, borrowed: at most EXTENSIONS_MAX. */
+size_t extensions_list(const struct apiserver *a, const struct extension **ret);
+
+/* old_events.c: deletes expired Events that are attached to no lease. */
+void old_events_start(struct apiserver *a);
+void old_events_stop(struct apiserver *a);
+void old_events_free(struct old_events *o);
+
+/* compaction.c: compacts revisions that are older than `age_ms` (0: never). A small store keeps the newest `keeps`. */
+void compaction_start(struct apiserver *a, unsigned age_ms, int64_t keeps);
+void compaction_stop(struct apiserver *a);
+void compaction_free(struct compaction *c);
+
+/* ComponentStatuses, and the resource metrics of nodes and pods. `_leave` detaches a request that is being freed; its calls in
+ * flight complete by themselves. */
+void components_begin(struct api_request *r);
+void components_leave(struct components *c);
+void usages_begin(struct api_request *r);
+void usages_leave(struct usages *u);
+
+#endif

@@ -1,0 +1,28 @@
+/* The authenticated user of a request. It is in this directory because kinds record their creator (`stamp_user`). */
+#ifndef APISERVER_FIELDS_USER_H
+#define APISERVER_FIELDS_USER_H
+
+#include "common/base.h"
+#include "common/encoding/json.h"
+
+/* Twice what directory services put into a token. Each RBAC binding is compared with all groups. */
+#define USER_GROUPS_MAX 512
+
+struct asked;
+
+struct user {
+    struct slice name, uid;
+    struct slice address; /* "host:port" of the connection that presented its certificate; empty for other users */
+    struct slice *groups; /* grown by user_add_group */
+    size_t group_count;
+    const struct json *extra; /* an object of lists of strings; NULL: none */
+    struct asked *asked;      /* the request's webhook responses (request/asked.h); NULL: webhooks are not called */
+};
+
+/* The list is allocated in `d`. Copies of a user share it, so only one copy may add groups. Groups beyond
+ * USER_GROUPS_MAX are dropped: a caller whose list may be longer must reject it first. */
+void user_add_group(struct user *u, struct json_doc *d, struct slice group);
+bool user_in_group(const struct user *u, struct slice group);
+struct json *user_groups(const struct user *u, struct json_doc *d); /* as a JSON array */
+
+#endif

@@ -1,0 +1,239 @@
+/* The type of a PersistentVolumeClaim and its validation. Pods and StatefulSets use them for claim templates. */
+#include "common/base.h"
+
+#include "apiserver/fields/check.h"
+#include "apiserver/kinds/shared/types.h"
+#include "common/kube/quantity.h"
+
+void check_access_modes(struct check *c, const struct json *v)
+{
+    static const char *const modes[] = {"ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod", NULL};
+    bool alone = false;
+    struct json_iterator i = json_iterate(v);
+    while (json_next(&i)) {
+        bool known = false;
+        for (size_t m = 0; modes[m] != NULL; m++)
+            known |= slice_is(json_string(i.value), modes[m]);
+        if (!known)
+            check_fail_one_of(c, i.value, modes);
+        alone |= slice_is(json_string(i.value), "ReadWriteOncePod");
+    }
+    if (alone && json_size(v) > 1)
+        check_fail(c, CHECK_FORBIDDEN, NULL, "may not use ReadWriteOncePod with other access modes");
+}
+
+static void check_storage(struct check *c, const struct json *v)
+{
+    struct quantity q;
+    const struct json *amount = json_get(json_at(v, "resources.requests"), "storage");
+    size_t mark = check_enter(c, "resources");
+    (void)check_enter_key(c, SLICE("storage"));
+    if (amount == NULL)
+        check_fail(c, CHECK_REQUIRED, NULL, "%s", "");
+    else if (quantity_parse(json_string(amount), &q, NULL) == 0 && q.nano <= 0)
+        check_fail(c, CHECK_INVALID, amount, "must be greater than zero");
+    check_leave(c, mark);
+}
+
+/* What data to begin with may be told in two places; where both do, they must agree. */
+static void check_source(struct check *c, const struct json *v)
+{
+    const struct json *source = json_get(v, "dataSource"), *ref = json_get(v, "dataSourceRef");
+    static const char *const parts[] = {"dataSource", "dataSourceRef"};
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
+        const struct json *part = json_get(v, parts[i]);
+        size_t mark = check_enter(c, parts[i]);
+        if (part != NULL && json_string_at(part, "name").size == 0)
+            check_fail_at(c, "name", CHECK_REQUIRED, NULL, "%s", "");
+        if (part != NULL && json_string_at(part, "kind").size == 0)
+            check_fail_at(c, "kind", CHECK_REQUIRED, NULL, "%s", "");
+        if (part != NULL && json_string_at(part, "apiGroup").size == 0 && json_string_at(part, "kind").size > 0 &&
+            !slice_is(json_string_at(part, "kind"), "PersistentVolumeClaim"))
+            check_fail_at(c, "", CHECK_INVALID, json_get(part, "kind"),
+                          "must be 'PersistentVolumeClaim' when referencing the default apiGroup");
+        check_leave(c, mark);
+    }
+    if (source != NULL && ref != NULL && json_get(ref, "namespace") == NULL && !json_equal(source, ref))
+        check_fail_at(c, "", CHECK_INVALID, json_get(source, "name"), "must match dataSourceRef");
+}
+
+void check_claim_spec(struct check *c, const struct json *v)
+{
+    if (json_size(json_get(v, "accessModes")) == 0)
+        check_fail_at(c, "accessModes", CHECK_REQUIRED, NULL, "at least 1 access mode is required");
+    check_storage(c, v);
+    size_t mark = check_enter(c, "accessModes");
+    check_access_modes(c, json_get(v, "accessModes"));
+    check_leave(c, mark);
+    mark = check_enter(c, "storageClassName");
+    if (json_string_at(v, "storageClassName").size > 0) /* "": a volume of no class */
+        check_dns_subdomain(c, json_get(v, "storageClassName"));
+    check_leave(c, mark);
+    static const char *const modes[] = {"Block", "Filesystem", NULL};
+    const struct json *mode = json_get(v, "volumeMode");
+    mark = check_enter(c, "volumeMode");
+    if (mode != NULL && !slice_is(json_string(mode), modes[0]) && !slice_is(json_string(mode), modes[1]))
+        check_fail_one_of(c, mode, modes);
+    check_leave(c, mark);
+    check_source(c, v);
+}
+
+static void check_claim(struct check *c, const struct json *v)
+{
+    size_t mark = check_enter(c, "spec");
+    check_claim_spec(c, json_get(v, "spec"));
+    check_leave(c, mark);
+}
+
+/* The older of the two fields knows claims and snapshots; what else stands there alone has never had an effect. */
+static bool is_old_source(const struct json *source)
+{
+    struct slice group = json_string_at(source, "apiGroup"), kind = json_string_at(source, "kind");
+    return (group.size == 0 && slice_is(kind, "PersistentVolumeClaim")) ||
+           (slice_is(group, "snapshot.storage.k8s.io") && slice_is(kind, "VolumeSnapshot"));
+}
+
+/* dataSource and dataSourceRef say the same unless the second names a namespace; one follows from the other. */
+static void fill_claim(struct json_doc *d, struct json *v)
+{
+    struct json *spec = json_get(v, "spec");
+    const struct json *ref = json_get(spec, "dataSourceRef");
+    if (ref == NULL && json_get(spec, "dataSource") != NULL && !is_old_source(json_get(spec, "dataSource")))
+        (void)json_remove(spec, "dataSource"); /* it is there */
+    const struct json *source = json_get(spec, "dataSource");
+    if (source != NULL && ref == NULL)
+        json_set(d, spec, "dataSourceRef", json_copy(d, source));
+    else if (source == NULL && ref != NULL && json_get(ref, "namespace") == NULL)
+        json_set(d, spec, "dataSource", json_copy(d, ref));
+}
+
+static const struct field fields_persistent_volume_claim_condition[] = {
+    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "What it is about."},
+    {.name = "status", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "True, False or Unknown."},
+    {.name = "lastProbeTime",
+     .type = FIELD_TIME,
+     .proto = 3,
+     .flags = FIELD_ALWAYS,
+     .doc = "When the condition was last looked at."},
+    {.name = "lastTransitionTime",
+     .type = FIELD_TIME,
+     .proto = 4,
+     .flags = FIELD_ALWAYS,
+     .doc = "When the condition last changed."},
+    {.name = "reason", .type = FIELD_STRING, .proto = 5, .doc = "Why, as one word for programs."},
+    {.name = "message", .type = FIELD_STRING, .proto = 6, .doc = "Why, in words for people."},
+    {.name = NULL},
+};
+static const struct type type_persistent_volume_claim_condition = {
+    .name = "PersistentVolumeClaimCondition",
+    .doc = "Something that holds of a claim.",
+    .definition = "io.k8s.api.core.v1.PersistentVolumeClaimCondition",
+    .fields = fields_persistent_volume_claim_condition};
+
+static const struct field fields_modify_volume_status[] = {
+    {.name = "targetVolumeAttributesClassName",
+     .type = FIELD_STRING,
+     .proto = 1,
+     .doc = "Class the volume is being changed to."},
+    {.name = "status",
+     .type = FIELD_STRING,
+     .proto = 2,
+     .flags = FIELD_ZERO,
+     .doc = "Pending, InProgress or Infeasible."},
+    {.name = NULL},
+};
+static const struct type type_modify_volume_status = {.name = "ModifyVolumeStatus",
+                                                      .doc = "A change of attributes under way.",
+                                                      .definition = "io.k8s.api.core.v1.ModifyVolumeStatus",
+                                                      .fields = fields_modify_volume_status};
+
+static const struct field fields_persistent_volume_claim_status[] = {
+    {.name = "phase", .type = FIELD_STRING, .proto = 1, .fallback = "\"Pending\"", .doc = "Pending, Bound or Lost."},
+    {.name = "accessModes",
+     .type = FIELD_STRING,
+     .shape = FIELD_LIST,
+     .proto = 2,
+     .doc = "Those of the volume it has."},
+    {.name = "capacity", .type = FIELD_QUANTITY, .shape = FIELD_MAP, .proto = 3, .doc = "How much the volume holds."},
+    {.name = "conditions",
+     .type = FIELD_OBJECT,
+     .shape = FIELD_LIST,
+     .object = &type_persistent_volume_claim_condition,
+     .proto = 4,
+     .list = LIST_MAP,
+     .list_keys = "type",
+     .patch = PATCH_MERGE,
+     .merge_key = "type",
+     .doc = "What holds of the object now, one entry per type."},
+    {.name = "allocatedResources",
+     .type = FIELD_QUANTITY,
+     .shape = FIELD_MAP,
+     .proto = 5,
+     .doc = "Size being grown to, by resource."},
+    {.name = "allocatedResourceStatuses",
+     .type = FIELD_STRING,
+     .shape = FIELD_MAP,
+     .proto = 7,
+     .doc = "How far growing has come, by resource."},
+    {.name = "currentVolumeAttributesClassName",
+     .type = FIELD_STRING,
+     .proto = 8,
+     .flags = FIELD_POINTER,
+     .doc = "Class whose attributes the volume has."},
+    {.name = "modifyVolumeStatus",
+     .type = FIELD_OBJECT,
+     .object = &type_modify_volume_status,
+     .proto = 9,
+     .doc = "A change of attributes under way."},
+    {.name = NULL},
+};
+static const struct type type_persistent_volume_claim_status = {.name = "PersistentVolumeClaimStatus",
+                                                                .doc = "State of a claim.",
+                                                                .definition =
+                                                                    "io.k8s.api.core.v1.PersistentVolumeClaimStatus",
+                                                                .fields = fields_persistent_volume_claim_status};
+
+static const struct field fields_persistent_volume_claim[] = {
+    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version the object is written in."},
+    {.name = "metadata",
+     .type = FIELD_OBJECT,
+     .object = &type_object_meta,
+     .proto = 1,
+     .flags = FIELD_ALWAYS,
+     .doc = "Name, labels and what else every object has."},
+    {.name = "spec",
+     .type = FIELD_OBJECT,
+     .object = &type_persistent_volume_claim_spec,
+     .proto = 2,
+     .flags = FIELD_ALWAYS,
+     .doc = "What is wanted."},
+    {.name = "status",
+     .type = FIELD_OBJECT,
+     .object = &type_persistent_volume_claim_status,
+     .proto = 3,
+     .flags = FIELD_ALWAYS,
+     .doc = "What was found; written by controllers."},
+    {.name = NULL},
+};
+const struct type type_persistent_volume_claim = {.name = "PersistentVolumeClaim",
+                                                  .doc = "A wish for storage, and the volume that fulfils it.",
+                                                  .definition = "io.k8s.api.core.v1.PersistentVolumeClaim",
+                                                  .fields = fields_persistent_volume_claim,
+                                                  .fill = fill_claim,
+                                                  .check = check_claim};
+
+/* In a StatefulSet nothing but its shape is looked at; each claim is judged when it is made. */
+static void fill_template(struct json_doc *d, struct json *v)
+{
+    json_set_str(d, v, "kind", "PersistentVolumeClaim");
+    json_set_str(d, v, "apiVersion", "v1");
+}
+
+const struct type type_claim_template = {
+    .name = "PersistentVolumeClaim",
+    .doc = "A claim to be made for each pod.",
+    .definition = "io.k8s.api.core.v1.PersistentVolumeClaim",
+    .fields = fields_persistent_volume_claim,
+    .fill = fill_template,
+};

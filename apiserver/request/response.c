@@ -1,0 +1,526 @@
+/* Builds the headers and the body of a response, and hands it to the exchange. */
+#include "common/base.h"
+
+#include "apiserver/fields/convert.h"
+#include "apiserver/request/request.h"
+#include "common/encoding/gzip.h"
+#include "common/mem.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define HEADERS_MAX (20 + WARNINGS_MAX)
+_Static_assert(STRICT_ERRORS_MAX == WARNINGS_MAX, "what is noted is what can be told");
+
+struct headers {
+    struct http_header list[HEADERS_MAX];
+    size_t count;
+    char audit[UUID_TEXT_SIZE], retry[16];
+    bool gzip;
+    struct buf warnings[WARNINGS_MAX], deprecated;
+};
+
+static void header_add(struct headers *h, const char *name, struct slice value)
+{
+    if (h->count < HEADERS_MAX)
+        h->list[h->count++] = (struct http_header){slice_str(name), value};
+}
+
+/* At most so many bytes of a text, and no half character. */
+static struct slice cut_text(struct slice text, size_t max)
+{
+    size_t n = MIN(text.size, max);
+    while (n < text.size && n > 0 && ((unsigned char)text.data[n] & 0xc0) == 0x80)
+        n--;
+    return slice_of(text.data, n);
+}
+
+static size_t texts_take(const struct strict *s, const char **texts, size_t n)
+{
+    for (size_t i = 0; i < s->count && n < WARNINGS_MAX; i++)
+        texts[n++] = s->texts[i];
+    return n;
+}
+
+/* When they are long, each is cut, and those beyond the bound are left out: a head has to fit into what clients take.
+ */
+static void warnings_make(struct api_request *r, struct headers *h)
+{
+    const char *texts[WARNINGS_MAX];
+    size_t bytes = 0, told = 0, unread = r->warn ? r->strict.count + r->strict.dropped : 0;
+    size_t n = texts_take(&r->notes, texts, unread > 0 ? texts_take(&r->strict, texts, 0) : 0);
+    for (size_t i = 0; i < n; i++)
+        bytes += strlen(texts[i]);
+    bool cuts = bytes > WARNINGS_BYTES_MAX;
+    for (bytes = 0; told < n && (!cuts || bytes < WARNINGS_BYTES_MAX); told++) {
+        struct slice text = slice_str(texts[told]);
+        if (cuts)
+            text = cut_text(text, WARNING_CUT_BYTES);
+        bytes += text.size;
+        buf_append_str(&h->warnings[told], "299 - ");
+        json_print_string(text, &h->warnings[told]);
+        header_add(h, "Warning", buf_slice(&h->warnings[told]));
+    }
+    if (told < unread + r->notes.count + r->notes.dropped)
+        limit_hit(&r->api->count.limits, LIMIT_WARNINGS);
+}
+
+static void headers_make(struct api_request *r, const char *content_type, struct headers *h)
+{
+    struct slice audit = http_header_get(r->x->request.headers, r->x->request.header_count, "Audit-Id");
+    struct response_ids ids;
+    r->api->hooks->ids(r, &ids);
+    random_uuid(&r->api->env->random, h->audit);
+    if (ids.audit != NULL)
+        audit = slice_str(ids.audit);
+    header_add(h, "Audit-Id", audit.size > 0 ? audit : slice_str(h->audit));
+    header_add(h, "Cache-Control", r->cache.control == NULL ? SLICE("no-cache, private") : slice_str(r->cache.control));
+    if (r->cache.etag[0] != '\0') {
+        header_add(h, "ETag", slice_str(r->cache.etag));
+        header_add(h, "Vary", SLICE("Accept"));
+    }
+    if (r->cache.location != NULL)
+        header_add(h, "Location", slice_str(r->cache.location));
+    if (r->cache.policy != NULL) {
+        header_add(h, "Content-Security-Policy", slice_str(r->cache.policy));
+        header_add(h, "X-Content-Type-Options", SLICE("nosniff"));
+        header_add(h, "Referrer-Policy", SLICE("no-referrer"));
+    }
+    bool yaml = r->accept.yaml && strcmp(content_type, "application/json") == 0;
+    header_add(h, "Content-Type", slice_str(yaml ? "application/yaml" : content_type));
+    if (h->gzip) {
+        header_add(h, "Content-Encoding", SLICE("gzip"));
+        header_add(h, "Vary", SLICE("Accept-Encoding"));
+    }
+    if (ids.flow_schema != NULL)
+        header_add(h, "X-Kubernetes-Pf-Flowschema-Uid", slice_str(ids.flow_schema));
+    if (ids.priority_level != NULL)
+        header_add(h, "X-Kubernetes-Pf-Prioritylevel-Uid", slice_str(ids.priority_level));
+    if (r->route.kind != NULL && r->route.kind->deprecated != NULL && r->route.about != ABOUT_MEMBERS) {
+        buf_append_str(&h->deprecated, "299 - ");
+        json_print_string(slice_str(r->route.kind->deprecated), &h->deprecated);
+        header_add(h, "Warning", buf_slice(&h->deprecated));
+    }
+    warnings_make(r, h);
+}
+
+static void headers_release(struct headers *h)
+{
+    for (size_t i = 0; i < WARNINGS_MAX; i++)
+        buf_release(&h->warnings[i]);
+    buf_release(&h->deprecated);
+}
+
+/* "q=0", "q=0.000": not wanted. */
+static bool weighs_nothing(struct slice weight)
+{
+    bool zero = slice_has_prefix(weight, SLICE("q="));
+    for (size_t i = 2; zero && i < weight.size; i++)
+        zero = weight.data[i] == '0' || weight.data[i] == '.';
+    return zero;
+}
+
+/* Does the client name gzip among what it takes (RFC 9110, section 12.5.3)? */
+static bool takes_gzip(const struct api_request *r)
+{
+    struct slice rest = http_header_get(r->x->request.headers, r->x->request.header_count, "Accept-Encoding");
+    while (rest.size > 0) {
+        struct slice weight = slice_cut(&rest, ',');
+        struct slice coding = slice_trim(slice_cut(&weight, ';'));
+        if (slice_is(coding, "gzip"))
+            return !weighs_nothing(slice_trim(weight));
+    }
+    return false;
+}
+
+/* For people: where `pretty` asks for it, and where it says nothing to browsers and tools for the command line, and
+ * whoever has something explained. */
+static bool wants_pretty(const struct api_request *r, const char *content_type)
+{
+    static const char *const yes[] = {"1", "t", "T", "true", "TRUE", "True"}, *const people[] = {"curl", "Wget",
+                                                                                                 "Mozilla/5.0"};
+    struct slice agent = http_header_get(r->x->request.headers, r->x->request.header_count, "User-Agent");
+    struct buf text = {0};
+    bool said = request_query(r, "pretty", &text) && text.size > 0;
+    bool wanted = !said && r->route.about != ABOUT_NOTHING;
+    for (size_t i = 0; said && i < ARRAY_LEN(yes); i++)
+        wanted |= slice_is(buf_slice(&text), yes[i]);
+    for (size_t i = 0; !said && i < ARRAY_LEN(people); i++)
+        wanted |= slice_has_prefix(agent, slice_str(people[i]));
+    buf_release(&text);
+    return wanted && slice_has_prefix(slice_str(content_type), SLICE("application/json"));
+}
+
+static void answer(struct api_request *r, int status, const char *content_type, struct slice body, struct bytes *shared)
+{
+    struct headers h = {.count = 0};
+    if (r->x == NULL)
+        return;
+    counts_answered(r, status);
+    r->api->hooks->responded(r, status, body);
+    struct buf small = {0}, pretty = {0};
+    if (wants_pretty(r, content_type)) {
+        pretty_write(&(struct pretty){.depth = 0}, body, &pretty);
+        body = buf_slice(&pretty);
+        shared = NULL;
+    }
+    h.gzip = body.size >= GZIP_BYTES_MIN && takes_gzip(r);
+    if (h.gzip) {
+        struct gzip *g = gzip_new();
+        gzip_write(g, body, true, &small);
+        gzip_free(g);
+        body = buf_slice(&small);
+        shared = NULL;
+    }
+    headers_make(r, content_type, &h);
+    if (r->failure.retry_after_seconds > 0) {
+        (void)snprintf(h.retry, sizeof h.retry, "%d", r->failure.retry_after_seconds); /* fits */
+        header_add(&h, "Retry-After", slice_str(h.retry));
+    }
+    struct http_exchange *x = r->x;
+    r->x = NULL;
+    http_respond(x, status, h.list, h.count, body, shared);
+    headers_release(&h);
+    buf_release(&small);
+    buf_release(&pretty);
+    request_settle(r);
+}
+
+void request_answer(struct api_request *r, int status, const char *content_type, struct slice body)
+{
+    answer(r, status, content_type, body, NULL);
+}
+
+/* If-None-Match: a list of tags, or "*"; weak ones count as well (RFC 9110, section 13.1.2). */
+static bool has_etag(const struct api_request *r)
+{
+    struct slice rest = http_header_get(r->x->request.headers, r->x->request.header_count, "If-None-Match");
+    while (rest.data != NULL) {
+        struct slice tag = slice_cut(&rest, ',');
+        while (tag.size > 0 && tag.data[0] == ' ')
+            tag = slice_from(tag, 1);
+        if (slice_has_prefix(tag, SLICE("W/")))
+            tag = slice_from(tag, 2);
+        if (slice_is(tag, "*") || slice_is(tag, r->cache.etag))
+            return true;
+    }
+    return false;
+}
+
+void request_answer_tagged(struct api_request *r, const char *content_type, struct slice body, uint64_t hash)
+{
+    hash += wants_pretty(r, content_type) ? 1 : 0;                                   /* other bytes, another tag */
+    (void)snprintf(r->cache.etag, sizeof r->cache.etag, "\"%016" PRIX64 "\"", hash); /* fits */
+    if (has_etag(r))
+        request_answer(r, 304, content_type, SLICE(""));
+    else
+        request_answer(r, 200, content_type, body);
+}
+
+void request_answer_bytes(struct api_request *r, int status, struct bytes *json)
+{
+    answer(r, status, "application/json", bytes_slice(json), json);
+}
+
+void request_fail(struct api_request *r)
+{
+    struct buf body = {0};
+    if ((r->failure.code == ERR_FORBIDDEN || r->failure.code == ERR_UNAUTHORIZED) && request_decides_again(r))
+        return;
+    limit_hit(&r->api->count.limits, r->failure.limit);
+    strict_release(&r->notes); /* of what did not happen */
+    status_failure(&r->failure, &body);
+    request_answer(r, err_http(r->failure.code), "application/json", buf_slice(&body));
+    buf_release(&body);
+}
+
+int request_fail_with(struct api_request *r, int code, const char *format, ...)
+{
+    char text[1024];
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof text, format, args); /* cut when longer */
+    va_end(args);
+    failure_set(&r->failure, code, "%s", text);
+    request_fail(r);
+    return code;
+}
+
+int request_forbid(struct api_request *r, struct slice name, const char *format, ...)
+{
+    char why[512];
+    struct buf resource = {0};
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(why, sizeof why, format, args); /* cut when longer */
+    va_end(args);
+    kind_resource_text(r->route.kind, &resource);
+    failure_about(&r->failure, r->route.kind, name);
+    int code =
+        failure_set(&r->failure, ERR_FORBIDDEN, "%s \"%.*s\" is forbidden: %s", resource.data, SLICE_ARGS(name), why);
+    buf_release(&resource);
+    return code;
+}
+
+/* A write whose outcome is unknown must not carry Retry-After: the client would repeat it. */
+void request_fail_store(struct api_request *r, int status, const struct err *why)
+{
+    switch (status) {
+    case ERR_COMPACTED: status = ERR_EXPIRED; break;
+    case ERR_CANCELED: status = ERR_UNAVAILABLE; break;
+    default: break;
+    }
+    failure_set(&r->failure, status, "the store did not carry it out: %s",
+                why == NULL ? err_text(status) : why->message);
+    request_fail(r);
+}
+
+bool request_found(struct api_request *r, const struct store_call *call, int status, const struct err *why,
+                   struct slice name)
+{
+    if (status != 0) {
+        request_fail_store(r, status, why);
+        return false;
+    }
+    if (call->range.kv_count == 0) {
+        failure_not_found(&r->failure, r->route.kind, name);
+        request_fail(r);
+        return false;
+    }
+    return true;
+}
+
+void request_fail_wait(struct api_request *r, int status)
+{
+    const struct err *why = r->entry == NULL || r->entry->cache == NULL ? NULL : watch_cache_trouble(r->entry->cache);
+    if (why != NULL) {
+        request_fail_with(r, ERR_UNEXPLAINED, "%s", why->message);
+        return;
+    }
+    if (status == ERR_TIMEOUT)
+        failure_limit(&r->failure, LIMIT_FRESH_WAIT);
+    request_fail_with(r, ERR_UNAVAILABLE, "the store does not answer: %s", err_text(status));
+}
+
+void request_fail_too_new(struct api_request *r, int64_t wanted, int64_t have)
+{
+    failure_limit(&r->failure, LIMIT_FRESH_WAIT);
+    r->failure.cause_reason = "ResourceVersionTooLarge";
+    r->failure.cause_message = "Too large resource version";
+    r->failure.retry_after_seconds = 1;
+    request_fail_with(r, ERR_TIMEOUT, "Timeout: Too large resource version: %" PRId64 ", current: %" PRId64, wanted,
+                      have);
+}
+
+/* A request that waits until the webhook has converted a stored object. */
+struct shown {
+    struct conversion conversion;
+    struct api_request *request;
+    request_converted_fn *then;
+    int64_t revision;
+    struct buf own, converted;
+    struct slice text;
+};
+
+/* `stored` is as `k` has it. */
+static void answer_object(struct api_request *r, int status, const struct kind *k, struct slice stored,
+                          int64_t revision);
+
+static void shown_converted(struct conversion *c, int status, const struct err *why)
+{
+    struct shown *s = c->data;
+    struct api_request *r = s->request;
+    if (r->x != NULL && status == 0)
+        s->then(r, buf_slice(&s->converted), s->revision);
+    else if (r->x != NULL)
+        request_fail_with(r, status, "%s", why->message);
+    buf_release(&s->own);
+    buf_release(&s->converted);
+    mem_free(s);
+    request_let_go(r);
+}
+
+void request_convert(struct api_request *r, const struct kind *k, struct slice stored, int64_t revision,
+                     request_converted_fn *then)
+{
+    const struct kind *from;
+    struct err why;
+    if (stored.data == NULL || !convert_needs_webhook(k, stored)) {
+        then(r, stored, revision);
+        return;
+    }
+    struct shown *s = NEW(struct shown);
+    if (convert_for_webhook(k, stored, &s->own, &from, &why) != 0) {
+        mem_free(s);
+        failure_from(&r->failure, &why);
+        request_fail(r);
+        return;
+    }
+    s->request = r;
+    s->then = then;
+    s->revision = revision;
+    s->text = buf_slice(&s->own);
+    s->conversion = (struct conversion){.from = from,
+                                        .to = k,
+                                        .objects = &s->text,
+                                        .count = 1,
+                                        .converted = &s->converted,
+                                        .done = shown_converted,
+                                        .data = s};
+    r->ops++;
+    r->api->converter.start(r->api->converter.impl, &s->conversion);
+}
+
+static void answer_converted(struct api_request *r, struct slice object, int64_t revision)
+{
+    answer_object(r, r->converted_status, r->route.kind, object, revision);
+}
+
+void request_answer_object(struct api_request *r, int status, const struct kind *k, struct slice stored,
+                           int64_t revision)
+{
+    struct buf own = {0};
+    struct err why;
+    if (convert_needs_webhook(k, stored)) {
+        ASSERT(k == r->route.kind);
+        r->converted_status = status;
+        request_convert(r, k, stored, revision, answer_converted);
+    } else if (!convert_reads(k)) {
+        answer_object(r, status, k, stored, revision);
+    } else if (convert_bytes(k, stored, &own, &why) == 0) {
+        answer_object(r, status, k, buf_slice(&own), revision);
+    } else {
+        failure_from(&r->failure, &why);
+        request_fail(r);
+    }
+    buf_release(&own);
+}
+
+static void answer_object(struct api_request *r, int status, const struct kind *k, struct slice stored,
+                          int64_t revision)
+{
+    struct buf json = {0}, out = {0};
+    struct err why;
+    int code = 0;
+    if (revision == 0)
+        buf_append_slice(&json, stored); /* a dry run's new object has none */
+    if (code == 0 && revision != 0)
+        code = splice_revision(stored, revision, &json, &why);
+    if (code != 0) {
+        failure_from(&r->failure, &why);
+        request_fail(r);
+    } else {
+        struct buf *shown = r->accept.format == EVENT_JSON ? &json : &out;
+        if (shown == &out)
+            format_object(k, r->accept.format, buf_slice(&json), clock_wall_ms(&r->api->env->clock), true, &out);
+        buf_append_char(shown, '\n');
+        request_answer(r, status, "application/json", buf_slice(shown));
+    }
+    buf_release(&json);
+    buf_release(&out);
+}
+
+void request_begin_stream(struct api_request *r, const char *content_type)
+{
+    struct headers h = {.count = 0, .gzip = r->gzip != NULL};
+    counts_answered(r, 200);
+    r->api->hooks->stream_began(r, 200);
+    headers_make(r, content_type, &h);
+    r->streaming = true;
+    http_begin(r->x, 200, h.list, h.count);
+    headers_release(&h);
+}
+
+void request_begin_relay(struct api_request *r, int status, const struct http_header *headers, size_t n)
+{
+    counts_answered(r, status);
+    r->api->hooks->stream_began(r, status);
+    r->api->hooks->release_seats(r); /* what is left to do for it is little */
+    r->streaming = true;
+    http_begin(r->x, status, headers, n);
+}
+
+void request_begin_long(struct api_request *r, const char *content_type)
+{
+    if (wants_pretty(r, content_type))
+        r->pretty = NEW(struct pretty);
+    if (takes_gzip(r))
+        r->gzip = gzip_new();
+    request_begin_stream(r, content_type);
+}
+
+void request_write(struct api_request *r, struct slice piece, bool last)
+{
+    struct buf small = {0}, pretty = {0};
+    if (r->pretty != NULL) {
+        pretty_write(r->pretty, piece, &pretty);
+        piece = buf_slice(&pretty);
+    }
+    if (r->gzip != NULL) {
+        gzip_write(r->gzip, piece, last, &small);
+        piece = buf_slice(&small);
+    }
+    r->api->hooks->stream_wrote(r, piece.size);
+    if (piece.size > 0) {
+        struct bytes *chunk = bytes_new(piece);
+        http_write(r->x, chunk);
+        bytes_unref(chunk);
+    }
+    buf_release(&pretty);
+    buf_release(&small);
+}
+
+void request_end_stream(struct api_request *r, bool clean)
+{
+    struct http_exchange *x = r->x;
+    if (x == NULL)
+        return;
+    r->x = NULL;
+    http_end(x, clean);
+    request_settle(r);
+}
+
+int request_upgrade(struct api_request *r, const struct http_header *headers, size_t n, struct http_tunnel *t)
+{
+    int rv = http_upgrade(r->x, headers, n, t);
+    if (rv < 0)
+        return rv;
+    counts_answered(r, 101);
+    r->api->hooks->stream_began(r, 101);
+    r->x = NULL;
+    request_settle(r);
+    return 0;
+}
+
+int request_upgrade_to(struct api_request *r, const struct http_header *headers, size_t n, struct http_tunnel *t,
+                       struct http_exchange *next)
+{
+    struct http_exchange *x = r->x;
+    next->data = r;
+    next->gone = x->gone;
+    next->drained = x->drained;
+    int rv = http_upgrade(x, headers, n, t);
+    if (rv < 0)
+        return rv;
+    counts_answered(r, 101);
+    r->streaming = true;
+    r->x = next;
+    return 0;
+}
+
+void request_fail_crowded(struct api_request *r, enum limit which)
+{
+    failure_limit(&r->failure, which);
+    r->failure.retry_after_seconds = 1;
+    request_fail_with(r, ERR_BUSY, "Too many requests, please try again later.");
+}
+
+bool request_decides_again(struct api_request *r)
+{
+    if (r->x == NULL || r->api->closing || r->asked.missing == NULL)
+        return false;
+    failure_release(&r->failure);
+    r->answer_wait.done = r->api->hooks->restart;
+    answer_wait(r->asked.missing, &r->answer_wait);
+    return true;
+}

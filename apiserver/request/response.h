@@ -1,0 +1,60 @@
+/* Responses to a request: whole, failed, streamed or upgraded. Every handler of a request calls these. */
+#ifndef APISERVER_REQUEST_RESPONSE_H
+#define APISERVER_REQUEST_RESPONSE_H
+
+#include "apiserver/fields/kind.h"
+#include "apiserver/fields/limits.h"
+#include "common/buf.h"
+#include "common/env/http.h"
+
+struct api_request;
+struct store_call;
+
+/* Each of these completes the response. */
+void request_answer(struct api_request *r, int status, const char *content_type, struct slice body);
+void request_answer_bytes(struct api_request *r, int status, struct bytes *json);
+/* 200 with an entity tag made of `hash`, or 304 if the client has that tag. */
+void request_answer_tagged(struct api_request *r, const char *content_type, struct slice body, uint64_t hash);
+/* `stored` has no resourceVersion. It is sent in the version of `k` and in the requested format. */
+void request_answer_object(struct api_request *r, int status, const struct kind *k, struct slice stored,
+                           int64_t revision);
+void request_fail(struct api_request *r); /* from r->failure */
+int request_fail_with(struct api_request *r, int code, const char *format, ...) PRINTF_ARGS(3, 4);
+/* 429. Nothing was done, so the client may repeat the request in a second. */
+void request_fail_crowded(struct api_request *r, enum limit which);
+void request_fail_store(struct api_request *r, int status, const struct err *why);
+/* A cache did not reach the required revision, because the store does not respond. */
+void request_fail_wait(struct api_request *r, int status);
+void request_fail_too_new(struct api_request *r, int64_t wanted, int64_t have);
+
+/* True if the last authentication or authorization lacked a webhook's response. The request then restarts when that
+ * arrives. request_fail calls this itself. */
+bool request_decides_again(struct api_request *r);
+/* Sets the failure of a denial by admission and returns its code, but does not respond. */
+int request_forbid(struct api_request *r, struct slice name, const char *format, ...) PRINTF_ARGS(3, 4);
+/* True if the store returned the requested object. Otherwise the request has failed. */
+bool request_found(struct api_request *r, const struct store_call *call, int status, const struct err *why,
+                   struct slice name);
+
+/* Calls `then` with the stored object, at once unless the conversion webhook first has to turn it into version `k`.
+ * If that fails, the request fails instead. */
+typedef void request_converted_fn(struct api_request *r, struct slice object, int64_t revision);
+void request_convert(struct api_request *r, const struct kind *k, struct slice stored, int64_t revision,
+                     request_converted_fn *then);
+
+/* Streamed responses. Each is completed with request_end_stream. */
+void request_begin_stream(struct api_request *r, const char *content_type);
+/* Relays another server's status and headers unchanged. */
+void request_begin_relay(struct api_request *r, int status, const struct http_header *headers, size_t n);
+/* A long response, which is compressed if the client accepts that. Its body is written with request_write. */
+void request_begin_long(struct api_request *r, const char *content_type);
+void request_write(struct api_request *r, struct slice piece, bool last);
+void request_end_stream(struct api_request *r, bool clean);
+
+/* As http_upgrade. On success the request is complete, and the tunnel owns the connection. */
+int request_upgrade(struct api_request *r, const struct http_header *headers, size_t n, struct http_tunnel *t);
+/* The same, but the request continues as a stream over `next`, whose ops must be set. */
+int request_upgrade_to(struct api_request *r, const struct http_header *headers, size_t n, struct http_tunnel *t,
+                       struct http_exchange *next);
+
+#endif

@@ -1,0 +1,115 @@
+/* The state of one API server, which apiserver.c creates and all directories above this one use. */
+#ifndef APISERVER_REQUEST_SERVER_H
+#define APISERVER_REQUEST_SERVER_H
+
+#include "apiserver/cache/converter.h"
+#include "apiserver/cache/registry.h"
+#include "apiserver/fields/limits.h"
+#include "apiserver/kinds/network/service_networks.h"
+#include "apiserver/request/counts.h"
+#include "common/env/env.h"
+#include "common/env/http.h"
+#include "common/fair_share.h"
+#include "common/mem.h"
+#include "common/metrics.h"
+#include "raftstore/api/client.h"
+
+#define SELF_USER "system:apiserver" /* of the API server's requests to itself */
+
+struct answer_wait;
+struct api_request;
+struct apiserver;
+
+/* Sent as response headers; each may be NULL. */
+struct response_ids {
+    const char *audit, *flow_schema, *priority_level;
+};
+
+/* The only calls that go up the order of the directories, besides `converter`. core.c implements them. */
+struct api_hooks {
+    /* For the audit log and flow control. */
+    void (*ids)(const struct api_request *r, struct response_ids *ret);
+    void (*responded)(struct api_request *r, int status, struct slice body);
+    void (*stream_began)(struct api_request *r, int status);
+    void (*stream_wrote)(struct api_request *r, size_t bytes);
+    void (*release_seats)(struct api_request *r); /* may be repeated */
+    /* Authenticates and authorizes a request again, after the webhook response that it lacked has arrived. */
+    void (*restart)(struct answer_wait *w);
+
+    void (*handle)(struct apiserver *a, struct http_exchange *x); /* api_handle */
+    bool (*ready)(const struct apiserver *a);                     /* apiserver_ready */
+    void (*bootstrapped)(struct apiserver *a);
+    void (*definitions_changed)(struct apiserver *a);
+};
+
+struct api_metrics {
+    struct metric *seconds, *watches, *watch_events, *watch_cuts, *store_seconds, *conflicts, *webhooks;
+    struct limit_metrics limits;
+};
+
+struct apiserver {
+    struct env *env;
+    const struct api_hooks *hooks;
+    struct store_client *store;
+    struct tls *kubelet_tls, *store_tls;
+    struct tls *any_tls; /* to whom a proxy is asked for by https: nobody's certificate is known there */
+    const char *advertise, *issuer, *client_ca;
+    struct service_networks service_networks;
+    const struct jwt_key *token_key;  /* NULL: no tokens */
+    const struct auth_settings *auth; /* NULL: all as by default */
+    struct oidc **issuers;            /* of tokens, beside this cluster */
+    size_t issuer_count;
+    struct webhook *token_webhook; /* NULL: none */
+    uint64_t plugins;              /* of admission that run */
+    unsigned bookmark_ms, repair_ms;
+    struct fair_pool request_shares, node_stream_shares;
+    size_t delete_collection_max;
+    struct registry *registry; /* every kind that is served, and its cache */
+    struct watch_cache
+        *caches[KINDS_MAX];          /* those of built-in kinds by kinds_index, for who names one; NULL: never stored */
+    struct definitions *definitions; /* of custom resources */
+    struct extensions *extensions;   /* aggregated servers */
+    const char *proxy_certificate_file, *proxy_key_file; /* that they know this one by; NULL: nothing */
+    const char *proxy_ca;   /* PEM of who vouches for front proxies, of which this is one; NULL: nobody */
+    struct mem_pool blocks; /* of requests' documents */
+    struct list requests, ops;
+    struct list quota_queues;     /* write_quota.c */
+    struct list hook_calls;       /* of webhooks, under way */
+    struct list conversions;      /* the same of those that convert */
+    struct list metadata_streams; /* read/metadata.c */
+    struct converter converter;
+    struct expressions *expressions;
+    size_t request_count;
+    struct metrics *metrics;
+    struct bytes *event_heads[EVENT_TYPES], *event_end; /* around an object in a watch: watch_frames_make */
+    struct api_metrics count;
+    struct request_counts request_counts;
+    struct bootstrap *bootstrap;     /* NULL once what every cluster has exists */
+    struct flow_status *flow_status; /* NULL: not yet bootstrapped */
+    struct masters *masters;         /* NULL: no address to advertise */
+    unsigned event_ttl_ms;
+    struct expiry *expiry;         /* leases that events hang on */
+    struct old_events *old_events; /* NULL until what every cluster has exists */
+    struct repair *repair;         /* of claims; NULL until what every cluster has exists */
+    struct unserved_events *unserved_events;
+    struct compaction *compaction; /* of the store's history; NULL: nobody asked for it */
+    struct authorizer *authorizer;
+    struct audit *audit; /* NULL: nothing is logged */
+    struct flow *flow;   /* priority and fairness */
+    struct openapi_cache *openapi;
+    bool bootstrapped;
+    const struct vault *vault; /* NULL: nothing is encrypted */
+    struct timer probe;        /* asks the store whether it answers */
+    uint64_t store_seen_ms;
+    int64_t store_revision;   /* the newest that it told then */
+    struct probe *probe_call; /* under way, or NULL */
+    bool closing, leaving;
+    struct list usage_readers; /* usage.c: who still has agents to ask; they take turns */
+    size_t usage_asks;         /* under way for all of them */
+    size_t caches_open, ops_open;
+    struct deferred finish;
+    void (*closed)(void *arg);
+    void *closed_arg;
+};
+
+#endif

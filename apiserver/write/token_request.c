@@ -1,0 +1,197 @@
+/* Issues ServiceAccount tokens. core.c calls it for POST serviceaccounts/NAME/token. */
+#include "common/base.h"
+
+#include "apiserver/auth/authn/authn.h"
+#include "apiserver/write/write.h"
+#include "apiserver/write/write_parts.h"
+#include "common/crypto/jwt.h"
+
+#define TOKEN_SECONDS_MIN 600
+#define TOKEN_SECONDS_MAX 4294967296
+
+static struct json *own_audience(struct api_request *r)
+{
+    struct json *list = json_new_array(r->doc);
+    json_append(list, json_new_string(r->doc, slice_str(r->api->issuer)));
+    return list;
+}
+
+static int token_invalid(struct api_request *r, const char *field, const struct json *bad, const char *text)
+{
+    check_fail_at(&r->failure.check, field, CHECK_INVALID, bad, "%s", text);
+    return failure_invalid(&r->failure, &kind_tokenrequest, (struct slice){NULL, 0});
+}
+
+static const struct json *cached_tree(struct api_request *r, const struct kind *k, struct slice name)
+{
+    struct buf key = {0};
+    struct json *tree = NULL;
+    if (k->namespaced)
+        buf_printf(&key, "%.*s/", SLICE_ARGS(r->route.namespace));
+    buf_append_slice(&key, name);
+    struct cached *o = watch_cache_get(r->api->caches[kinds_index(k)], buf_slice(&key));
+    if (o != NULL && json_parse(r->doc, bytes_slice(o->json), &tree, NULL) != 0)
+        tree = NULL;
+    buf_release(&key);
+    return tree;
+}
+
+static void add_about(struct json_doc *d, struct json *own, const char *field, const struct json *object)
+{
+    struct json *about = json_ensure_object(d, own, field);
+    json_set_string(d, about, "name", json_string_at(object, "metadata.name"));
+    json_set_string(d, about, "uid", json_string_at(object, "metadata.uid"));
+}
+
+/* The object a token is bound to: it must be there, and a pod must run as the account. */
+static int bind_token(struct api_request *r, const struct json *ref, struct json *own)
+{
+    struct slice kind = json_string_at(ref, "kind"), name = json_string_at(ref, "name"),
+                 uid = json_string_at(ref, "uid");
+    const struct kind *k = slice_is(kind, "Pod")      ? &kind_pod
+                           : slice_is(kind, "Secret") ? &kind_secret
+                           : slice_is(kind, "Node")   ? &kind_node
+                                                      : NULL;
+    struct slice version = json_string_at(ref, "apiVersion");
+    bool core = slice_find(version, '/') == version.size; /* no group before the version */
+    if (k == NULL)
+        return failure_set(&r->failure, ERR_BAD_REQUEST, "cannot bind token to object of type %s%.*s, Kind=%.*s",
+                           core ? "/" : "", SLICE_ARGS(version), SLICE_ARGS(kind));
+    const struct json *object = cached_tree(r, k, name);
+    if (object == NULL)
+        return failure_not_found(&r->failure, k, name);
+    if (uid.size > 0 && !slice_equal(uid, json_string_at(object, "metadata.uid")))
+        return failure_conflict_with(&r->failure, k, name,
+                                     ": the UID in the bound object reference (%.*s) does not match the UID in record. "
+                                     "The object might have been deleted and then recreated",
+                                     SLICE_ARGS(uid));
+    struct slice account = json_string_at(object, "spec.serviceAccountName"),
+                 node = json_string_at(object, "spec.nodeName");
+    if (k == &kind_pod && !slice_equal(account, r->route.name))
+        return token_invalid(r, "spec.boundObjectRef", json_get(ref, "name"),
+                             "the pod runs as another service account");
+    add_about(r->doc, own, k == &kind_pod ? "pod" : k == &kind_secret ? "secret" : "node", object);
+    const struct json *host = k == &kind_pod && node.size > 0 ? cached_tree(r, &kind_node, node) : NULL;
+    if (host != NULL)
+        add_about(r->doc, own, "node", host);
+    return 0;
+}
+
+static int claims_make(struct api_request *r, const struct json *o, const struct json *account, struct json *claims)
+{
+    struct json_doc *d = r->doc;
+    struct json *audiences = json_at(o, "spec.audiences");
+    int64_t now = clock_wall_ms(&r->api->env->clock) / 1000, seconds = json_int_at(o, "spec.expirationSeconds", 3600);
+    char id[UUID_TEXT_SIZE];
+    struct buf subject = {0};
+    if (seconds < TOKEN_SECONDS_MIN)
+        return token_invalid(r, "spec.expirationSeconds", json_at(o, "spec.expirationSeconds"),
+                             "may not specify a duration less than 10 minutes");
+    if (seconds > TOKEN_SECONDS_MAX)
+        return token_invalid(r, "spec.expirationSeconds", json_at(o, "spec.expirationSeconds"),
+                             "may not specify a duration larger than 2^32 seconds");
+    random_uuid(&r->api->env->random, id);
+    json_set(d, claims, "aud", json_size(audiences) > 0 ? json_copy(d, audiences) : own_audience(r));
+    json_set_int(d, claims, "exp", now + seconds);
+    json_set_int(d, claims, "iat", now);
+    json_set_str(d, claims, "iss", r->api->issuer);
+    json_set_str(d, claims, "jti", id);
+    struct json *own = json_new_object(d);
+    json_set_string(d, own, "namespace", r->route.namespace);
+    int code = 0;
+    const struct json *ref = json_at(o, "spec.boundObjectRef");
+    if (ref != NULL)
+        code = bind_token(r, ref, own);
+    add_about(d, own, "serviceaccount", account);
+    json_set(d, claims, "kubernetes.io", own);
+    json_set_int(d, claims, "nbf", now);
+    buf_printf(&subject, ACCOUNT_PREFIX "%.*s:%.*s", SLICE_ARGS(r->route.namespace), SLICE_ARGS(r->route.name));
+    json_set_string(d, claims, "sub", buf_slice(&subject));
+    buf_release(&subject);
+    return code;
+}
+
+static int token_issue(struct api_request *r, const struct json *account, struct json *o)
+{
+    struct json *claims = json_new_object(r->doc);
+    struct buf text = {0}, token = {0};
+    struct err why;
+    char until[TIME_TEXT_MAX];
+    int code = claims_make(r, o, account, claims);
+    json_print(claims, &text);
+    if (code == 0 && jwt_sign(r->api->token_key, buf_slice(&text), &token, &why) != 0)
+        code = failure_from(&r->failure, &why);
+    if (code == 0) {
+        struct json *status = json_ensure_object(r->doc, o, "status");
+        time_format(json_int_at(claims, "exp", 0) * 1000000, 0, until);
+        json_set_string(r->doc, status, "token", buf_slice(&token));
+        json_set_str(r->doc, status, "expirationTimestamp", until);
+        json_set(r->doc, json_ensure_object(r->doc, o, "spec"), "audiences",
+                 json_copy(r->doc, json_get(claims, "aud")));
+        struct json *meta = json_ensure_object(r->doc, o, "metadata");
+        time_format(json_int_at(claims, "iat", 0) * 1000000, 0, until);
+        json_set_str(r->doc, meta, "creationTimestamp", until);
+    }
+    buf_release(&text);
+    buf_release(&token);
+    return code;
+}
+
+static void token_admitted(struct api_request *r)
+{
+    struct json *o = unstored_object(r);
+    struct err why;
+    struct buf out = {0};
+    const struct json *account = cached_tree(r, &kind_serviceaccount, r->route.name);
+    int code = account == NULL ? failure_not_found(&r->failure, &kind_serviceaccount, r->route.name)
+                               : token_issue(r, account, o);
+    if (code == 0 && schema_decode(r->doc, kind_tokenrequest.type, o, NULL, &o, &why) != 0)
+        code = decode_failure(&r->failure, &kind_tokenrequest, &why);
+    if (code != 0) {
+        request_fail(r);
+        return;
+    }
+    json_print(o, &out);
+    buf_append_char(&out, '\n');
+    request_answer(r, 201, "application/json", buf_slice(&out));
+    buf_release(&out);
+}
+
+/* Webhooks and policies see the request with its defaults. */
+static void token_admit(struct api_request *r)
+{
+    struct json *o = unstored_object(r), *meta = json_ensure_object(r->doc, o, "metadata");
+    struct json *spec = json_ensure_object(r->doc, o, "spec");
+    json_set_string(r->doc, meta, "name", r->route.name);
+    json_set_string(r->doc, meta, "namespace", r->route.namespace);
+    if (json_size(json_get(spec, "audiences")) == 0)
+        json_set(r->doc, spec, "audiences", own_audience(r));
+    schema_default(r->doc, kind_tokenrequest.type, o);
+    unstored_admit(r, token_admitted);
+}
+
+static void token_again(struct api_request *r, int status)
+{
+    if (status != 0)
+        request_fail_wait(r, status);
+    else if (node_restriction_token(r, unstored_object(r)) != 0)
+        request_fail(r);
+    else
+        token_admit(r);
+}
+
+/* A node may ask for the token of a pod that our cache has not heard of yet: it is refused on the word of a fresh one
+ * alone. */
+void token_begin(struct api_request *r)
+{
+    if (r->api->token_key == NULL) {
+        request_fail_with(r, ERR_UNAVAILABLE, "this apiserver issues no tokens: it has no --service-account-key-file");
+    } else if (unstored_parse(r, &kind_tokenrequest) != 0) {
+        request_fail(r);
+    } else if (node_restriction_token(r, unstored_object(r)) != 0) {
+        failure_release(&r->failure);
+        request_wait_fresh(r, r->api->caches[kinds_index(&kind_pod)], token_again);
+    } else {
+        token_admit(r);
+    }
+}
