@@ -388,7 +388,7 @@ static bool seccomp_baseline(const struct subject *s, struct buf *out)
     return s->version < 19 ? seccomp_annotations(s, out) : seccomp(s, false, out);
 }
 
-static bool sysctls(const struct subject *s, struct buf *out)
+bool security_sysctl_is_safe(struct slice name, int version)
 {
     static const struct {
         const char *name;
@@ -407,15 +407,19 @@ static bool sysctls(const struct subject *s, struct buf *out)
         {"net.ipv4.tcp_rmem", 32},
         {"net.ipv4.tcp_wmem", 32},
     };
+    for (size_t k = 0; k < ARRAY_LEN(allowed); k++)
+        if (version >= allowed[k].since && slice_is(name, allowed[k].name))
+            return true;
+    return false;
+}
+
+static bool sysctls(const struct subject *s, struct buf *out)
+{
     struct texts bad = {.count = 0};
     struct json_iterator i = json_iterate(json_at(s->spec, "securityContext.sysctls"));
-    while (json_next(&i)) {
-        bool good = false;
-        for (size_t k = 0; k < ARRAY_LEN(allowed); k++)
-            good |= s->version >= allowed[k].since && slice_is(name_of(i.value), allowed[k].name);
-        if (!good)
+    while (json_next(&i))
+        if (!security_sysctl_is_safe(name_of(i.value), s->version))
             note(&bad, name_of(i.value));
-    }
     if (bad.count == 0)
         return true;
     buf_append_str(out, "forbidden sysctls (");

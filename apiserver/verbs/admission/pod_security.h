@@ -24,4 +24,6 @@ void security_policy_print(struct security_policy p, struct buf *out); /* "basel
  * (…)"; without `details` only the words before the brackets. `pod` has metadata and spec; a template is as good. */
 bool security_allows(struct security_policy p, const struct json *pod, bool details, struct buf *out);
 
+bool security_sysctl_is_safe(struct slice name, int version);
+
 #endif

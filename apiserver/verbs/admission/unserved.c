@@ -1,33 +1,122 @@
-/* One table. What begins to work loses its row. */
+/* The table of fields without effect. tools/docs.sh copies `rows` into docs/compatibility.md. */
 #include "common/base.h"
 
-#include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/kinds.h"
+#include "apiserver/verbs/admission/pod_security.h"
 #include "apiserver/verbs/admission/unserved.h"
 #include "common/mem.h"
 
-/* --- conditions on a value --- */
+/* Conditions on a value. `root` is where the row's path begins: the object, or the pod spec. */
+typedef bool condition_fn(const struct json *v, const struct json *root);
 
-static bool is_true(const struct json *v) { return json_bool(v, false); }
+static bool is_true(const struct json *v, UNUSED const struct json *root) { return json_bool(v, false); }
+static bool is_not_linux(const struct json *v, UNUSED const struct json *root)
+{
+    return !slice_is(json_string(v), "linux");
+}
+static bool is_not_default(const struct json *v, UNUSED const struct json *root)
+{
+    return !slice_is(json_string(v), "Default");
+}
+static bool is_not_memory(const struct json *v, UNUSED const struct json *root)
+{
+    return !slice_is(json_string(v), "Memory");
+}
 
-/* --- the table --- */
+static bool is_custom_metric(const struct json *v, UNUSED const struct json *root)
+{
+    return !slice_is(json_string(v), "Resource") && !slice_is(json_string(v), "ContainerResource");
+}
+
+/* With hostNetwork, the node forwards no ports. */
+static bool is_sctp_host_port(const struct json *v, const struct json *root)
+{
+    return slice_is(json_string(json_get(v, "protocol")), "SCTP") && json_int_at(v, "hostPort", 0) != 0 &&
+           !json_bool_at(root, "hostNetwork", false);
+}
+
+/* If the first separator of a name is '/', then '/' and '.' are swapped (sysctl.d(5)). */
+static bool is_unsafe_sysctl(const struct json *v, UNUSED const struct json *root)
+{
+    char *name = mem_slice_dup(json_string(v));
+    const bool swapped = name[strcspn(name, "./")] == '/';
+    for (char *c = name; swapped && *c != '\0'; c++)
+        if (*c == '/' || *c == '.')
+            *c = *c == '/' ? '.' : '/';
+    const bool safe = security_sysctl_is_safe(slice_str(name), SECURITY_LATEST);
+    mem_free(name);
+    return !safe;
+}
+
+static bool lacks_supported_source(const struct json *v, UNUSED const struct json *root)
+{
+    static const char *const sources[] = {"projected", "configMap",   "secret",    "emptyDir", "persistentVolumeClaim",
+                                          "hostPath",  "downwardAPI", "ephemeral", "csi",      "nfs",
+                                          "image",     "local"};
+    for (size_t i = 0; i < ARRAY_LEN(sources); i++)
+        if (json_get(v, sources[i]) != NULL)
+            return false;
+    return true;
+}
+
+#define PATH_LISTS_MAX 2
 
 struct row {
-    const struct kind *kind; /* NULL: the spec of every pod, and of every template that pods are made from */
-    const char *path;        /* "volumes[].emptyDir"; "": the object itself */
-    bool (*when)(const struct json *value); /* NULL: whenever it is there and not empty */
-    const char *text;                       /* behind the path, or the kind's name */
+    const struct kind *kind; /* NULL: the spec of every pod and pod template */
+    const char *path;        /* "volumes[].emptyDir", with at most PATH_LISTS_MAX lists; "": the object itself */
+    condition_fn *when;      /* NULL: whenever the field is set and not empty */
+    const char *text;        /* follows the path, or the name of the kind */
 };
 
 static const struct row rows[] = {
-    {&kind_csidriver, "spec.storageCapacity", is_true, "pods are placed without regard to the driver's capacity yet"},
-    {&kind_csidriver, "spec.seLinuxMount", is_true, "volumes are mounted without an SELinux context"},
+    {&kind_csidriver, "spec.storageCapacity", is_true,
+     "storage capacity tracking is not supported: the scheduler ignores the driver's capacity"},
+    {&kind_csidriver, "spec.seLinuxMount", is_true,
+     "SELinux mount options are not supported: volumes are mounted without an SELinux context"},
+    {&kind_horizontalpodautoscaler, "spec.metrics[].type", is_custom_metric,
+     "Pods, Object and External metrics are not supported: the autoscaler cannot read this metric"},
+    {&kind_persistentvolume, "spec", lacks_supported_source,
+     "volume types other than csi, hostPath, local and nfs are not supported: a pod that uses the volume does not "
+     "start"},
+    {&kind_persistentvolume, "spec.volumeAttributesClassName", NULL,
+     "VolumeAttributesClass is not supported: the field is ignored"},
+    {&kind_persistentvolumeclaim, "spec.volumeAttributesClassName", NULL,
+     "VolumeAttributesClass is not supported: the field is ignored"},
+    {&kind_statefulset, "spec.volumeClaimTemplates[].spec.volumeAttributesClassName", NULL,
+     "VolumeAttributesClass is not supported: the field is ignored"},
     {&kind_runtimeclass, "", NULL, "nodes have one runtime: a pod that names a runtime class does not start"},
-
     {NULL, "runtimeClassName", NULL, "nodes have one runtime: the pod does not start"},
+    {NULL, "resourceClaims", NULL, "dynamic resource allocation is not supported: the pod does not start"},
+    {NULL, "resources", NULL, "pod-level resources are not supported: the pod does not start"},
+    {NULL, "os.name", is_not_linux, "nodes run only Linux: the pod does not start"},
+    {NULL, "securityContext.windowsOptions", NULL, "nodes run only Linux: the pod does not start"},
+    {NULL, "securityContext.sysctls[].name", is_unsafe_sysctl,
+     "unsafe sysctls are not supported: the pod does not start"},
+    {NULL, "containers[].resources.claims", NULL,
+     "dynamic resource allocation is not supported: the pod does not start"},
+    {NULL, "containers[].securityContext.procMount", is_not_default,
+     "an unmasked /proc is not supported: the pod does not start"},
+    {NULL, "containers[].securityContext.windowsOptions", NULL, "nodes run only Linux: the pod does not start"},
+    {NULL, "containers[].ports[]", is_sctp_host_port, "a hostPort with SCTP is not supported: the pod does not start"},
+    {NULL, "initContainers[].resources.claims", NULL,
+     "dynamic resource allocation is not supported: the pod does not start"},
+    {NULL, "initContainers[].securityContext.procMount", is_not_default,
+     "an unmasked /proc is not supported: the pod does not start"},
+    {NULL, "initContainers[].securityContext.windowsOptions", NULL, "nodes run only Linux: the pod does not start"},
+    {NULL, "initContainers[].ports[]", is_sctp_host_port,
+     "a hostPort with SCTP is not supported: the pod does not start"},
+    {NULL, "volumes[]", lacks_supported_source,
+     "volume types other than configMap, csi, downwardAPI, emptyDir, ephemeral, hostPath, image, nfs, "
+     "persistentVolumeClaim, projected and secret are not supported: the pod does not start"},
+    {NULL, "volumes[].emptyDir.medium", is_not_memory,
+     "media other than Memory, such as huge pages, are not supported: the pod does not start"},
+    {NULL, "volumes[].projected.sources[].clusterTrustBundle", NULL,
+     "ClusterTrustBundle is not supported: the pod does not start"},
+    {NULL, "volumes[].ephemeral.volumeClaimTemplate.spec.volumeAttributesClassName", NULL,
+     "VolumeAttributesClass is not supported: the field is ignored"},
 };
 
-/* Where a kind has the spec of its pods. Kinds without a controller make none: their own row says enough. */
+/* The path of the pod spec in each kind that has one. */
 static const struct {
     const struct kind *kind;
     const char *path;
@@ -43,51 +132,57 @@ static const struct {
     {&kind_podtemplate, "template.spec"},
 };
 
-static bool is_something(const struct json *v)
+static bool is_set(const struct json *v)
 {
     enum json_type type = json_type(v);
     return type == JSON_STRING ? json_string(v).size > 0 : type == JSON_BOOL || type == JSON_NUMBER || json_size(v) > 0;
 }
 
-static struct json *at(const struct json *v, struct slice path)
-{
-    char *text = mem_slice_dup(path);
-    struct json *found = path.size == 0 ? (struct json *)(uintptr_t)v : json_at(v, text);
-    mem_free(text);
-    return found;
-}
+/* A walk along one row's path. Every write of a pod makes one for each row, so it allocates only for a match. */
+struct walk {
+    const struct row *row;
+    const char *prefix; /* the path of `root` */
+    const struct json *root;
+    size_t indexes[PATH_LISTS_MAX];
+    struct strict *notes;
+};
 
-/* What stands at a path and meets the row's condition, as text; behind a list all of its elements. */
-static void collect(const struct row *row, const struct json *v, struct slice path, struct buf *out)
+static void warn(const struct walk *w)
 {
     struct buf text = {0};
-    size_t list = slice_find(path, '[');
-    const struct json *found = at(v, slice_of(path.data, list));
-    if (list < path.size) {
-        struct slice rest = slice_from(path, list + strlen("[]"));
-        struct json_iterator i = json_iterate(found);
-        while (json_next(&i))
-            collect(row, i.value, rest.size > 0 ? slice_from(rest, 1) : rest, out);
-        return;
+    const size_t *index = w->indexes;
+    buf_printf(&text, "%s%s", w->prefix, *w->prefix == '\0' ? "" : ".");
+    for (const char *c = w->row->path; *c != '\0'; c++) {
+        buf_append_char(&text, *c);
+        if (*c == '[')
+            buf_printf(&text, "%zu", *index++);
     }
-    if (is_something(found) && (row->when == NULL || row->when(found))) {
-        value_text(found, &text);
-        buf_append_slice(out, buf_slice(&text));
-    }
+    strict_note(w->notes, mem_printf("%s: %s", text.data, w->row->text));
     buf_release(&text);
 }
 
-static void judge(const struct row *row, const char *prefix, const struct json *object, const struct json *old,
-                  struct strict *notes)
+/* `old` is the value at the same path in the old object, or NULL. `lists` counts the lists above `v`. */
+static void walk_path(struct walk *w, const struct json *v, const struct json *old, const char *path, size_t lists)
 {
-    struct buf now = {0}, was = {0};
-    collect(row, at(object, slice_str(prefix)), slice_str(row->path), &now);
-    if (now.size > 0 && old != NULL)
-        collect(row, at(old, slice_str(prefix)), slice_str(row->path), &was);
-    if (now.size > 0 && !slice_equal(buf_slice(&now), buf_slice(&was)))
-        strict_note(notes, mem_printf("%s%s%s: %s", prefix, *prefix == '\0' ? "" : ".", row->path, row->text));
-    buf_release(&now);
-    buf_release(&was);
+    while (v != NULL && *path != '\0' && *path != '[') {
+        path += *path == '.';
+        const struct slice key = slice_of(path, strcspn(path, ".["));
+        v = json_get_slice(v, key);
+        old = old == NULL ? NULL : json_get_slice(old, key);
+        path += key.size;
+    }
+    if (v == NULL)
+        return;
+    if (*path == '[') {
+        ASSERT(lists < PATH_LISTS_MAX);
+        struct json_iterator now = json_iterate(v), was = json_iterate(old);
+        for (w->indexes[lists] = 0; json_next(&now); w->indexes[lists]++)
+            walk_path(w, now.value, json_next(&was) ? was.value : NULL, path + strlen("[]"), lists + 1);
+        return;
+    }
+    const bool matches = is_set(v) && (w->row->when == NULL || w->row->when(v, w->root));
+    if (matches && (old == NULL || !json_equal(v, old)))
+        warn(w);
 }
 
 const char *unserved_pod_spec(const struct kind *k)
@@ -100,14 +195,17 @@ const char *unserved_pod_spec(const struct kind *k)
 
 void unserved_note(const struct kind *k, const struct json *object, const struct json *old, struct strict *notes)
 {
-    const char *spec = unserved_pod_spec(k);
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        const struct row *row = &rows[i];
+    const char *spec_path = unserved_pod_spec(k);
+    const struct json *spec = spec_path == NULL ? NULL : json_at(object, spec_path);
+    const struct json *old_spec = spec_path == NULL ? NULL : json_at(old, spec_path);
+    for (const struct row *row = rows; row < rows + ARRAY_LEN(rows); row++) {
         if (row->kind == k && *row->path == '\0' && old == NULL)
             strict_note(notes, mem_printf("%s: %s", k->name, row->text));
         else if (row->kind == k && *row->path != '\0')
-            judge(row, "", object, old, notes);
+            walk_path(&(struct walk){.row = row, .prefix = "", .root = object, .notes = notes}, object, old, row->path,
+                      0);
         else if (row->kind == NULL && spec != NULL)
-            judge(row, spec, object, old, notes);
+            walk_path(&(struct walk){.row = row, .prefix = spec_path, .root = spec, .notes = notes}, spec, old_spec,
+                      row->path, 0);
     }
 }

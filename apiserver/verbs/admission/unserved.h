@@ -1,5 +1,4 @@
-/* What is stored and has no effect yet: whoever writes it is told, in a Warning header. Nothing is ignored in silence.
- * Pure. */
+/* Finds fields that the API stores but that have no effect. The write path returns them as Warning headers. Pure. */
 #ifndef APISERVER_UNSERVED_H
 #define APISERVER_UNSERVED_H
 
@@ -8,11 +7,10 @@
 #include "common/base.h"
 #include "common/encoding/json.h"
 
-/* Notes in `notes` what of `object` has no effect; `old` (NULL: there was none): what it said already is not told
- * again. */
-/* Where objects of this kind describe their pods; NULL: they do not, or nobody makes them. */
+/* The path of the pod spec in objects of this kind; NULL: they have none. */
 const char *unserved_pod_spec(const struct kind *k);
 
+/* Adds a warning to `notes` for each such field, unless `old` (NULL for a create) has the same value there. */
 void unserved_note(const struct kind *k, const struct json *object, const struct json *old, struct strict *notes);
 
 #endif

@@ -1,4 +1,4 @@
-/* What is accepted and has no effect yet is told in Warning headers: once, to who asked for it; and in an event. */
+/* A field without effect gets one Warning header for the user who set it, and an Event. */
 #include "tests/support/api/api_fixture.h"
 
 #include <stdio.h>
@@ -13,7 +13,7 @@
     "\"metadata\":"                                                                                                    \
     "{\"labels\":{\"a\":\"b\"}},\"spec\":{" spec "\"containers\":[{\"name\":\"c\",\"image\":\"i:1\"}]}}}}"
 
-/* `user` NULL: an administrator. `text` NULL: nothing is told. */
+/* `user` NULL: an administrator. `text` NULL: no warning. Each line of `text` is a part of one warning. */
 static void expect(struct fixture *f, const char *user, const char *line, const char *body, int status,
                    const char *text)
 {
@@ -25,8 +25,13 @@ static void expect(struct fixture *f, const char *user, const char *line, const 
     }
     client_send(f, &c, line, NULL, strncmp(line, "PATCH", 5) == 0 ? "application/merge-patch+json" : NULL,
                 slice_str(body));
-    bool right = text == NULL ? c.warning_count == 0 : c.warning_count == 1 && strstr(c.warnings.data, text) != NULL;
-    if (c.status != status || !right)
+    size_t count = 0;
+    bool right = true;
+    for (struct slice rest = slice_str(text == NULL ? "" : text); rest.size > 0; count++) {
+        const struct slice part = slice_cut(&rest, '\n');
+        right &= c.warning_count > 0 && memmem(c.warnings.data, c.warnings.size, part.data, part.size) != NULL;
+    }
+    if (c.status != status || !right || c.warning_count != count)
         fail_msg("%s %s: %d, %zu warnings: %s", line, body, c.status, c.warning_count,
                  c.warnings.data == NULL ? "" : c.warnings.data);
     client_release(&c);
@@ -76,7 +81,8 @@ static void test_pods(void **state)
            201, NULL);
     expect(f, NULL, "POST " NS "/pods?dryRun=All",
            POD("\"volumes\":[{\"name\":\"a\",\"rbd\":{\"monitors\":[\"m\"],\"image\":\"i\"}}],"), 201,
-           "\"spec.volumes[0].rbd: deprecated in v1.28, non-functional in v1.31+\"");
+           "\"spec.volumes[0].rbd: deprecated in v1.28, non-functional in v1.31+\"\n\"spec.volumes[0]: volume types "
+           "other than");
     static const struct {
         const char *first, *second, *what; /* two ports */
     } ports[] = {
@@ -116,6 +122,156 @@ static void test_pods(void **state)
     expect(f, NULL, "PATCH " NS "/pods/p", "{\"metadata\":{\"labels\":{\"a\":\"b\"}}}", 200, NULL);
     expect(f, "system:kube-controller-manager", "DELETE " NS "/pods/p?gracePeriodSeconds=0", "", 200, NULL);
     expect(f, "system:kube-controller-manager", "POST " NS "/pods", kata, 201, NULL);
+}
+
+#define PODS NS "/pods"
+#define CLAIMS NS "/persistentvolumeclaims"
+#define VOLUMES "/api/v1/persistentvolumes"
+#define DRIVERS "/apis/storage.k8s.io/v1/csidrivers"
+#define SCALERS "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers"
+#define SETS "/apis/apps/v1/namespaces/default/statefulsets"
+
+/* Specs are written with ' for ". */
+static const struct {
+    const char *path, *spec, *warnings;
+} rows[] = {
+    {DRIVERS, "{'storageCapacity':true}", "spec.storageCapacity: "},
+    {DRIVERS, "{'seLinuxMount':true}", "spec.seLinuxMount: "},
+    {DRIVERS, "{'seLinuxMount':false}", NULL},
+    {SCALERS,
+     "{'scaleTargetRef':{'apiVersion':'apps/"
+     "v1','kind':'Deployment','name':'d'},'maxReplicas':2,'metrics':[{'type':'Pods','pods':{'metric':{'name':'m'},'"
+     "target':{'type':'AverageValue','averageValue':'1'}}}]}",
+     "spec.metrics[0].type: "},
+    {SCALERS,
+     "{'scaleTargetRef':{'apiVersion':'apps/"
+     "v1','kind':'Deployment','name':'d'},'maxReplicas':2,'metrics':[{'type':'External','external':{'metric':{'name':'"
+     "m'},'target':{'type':'AverageValue','averageValue':'1'}}}]}",
+     "spec.metrics[0].type: "},
+    {SCALERS,
+     "{'scaleTargetRef':{'apiVersion':'apps/"
+     "v1','kind':'Deployment','name':'d'},'maxReplicas':2,'metrics':[{'type':'Object','object':{'metric':{'name':'m'},'"
+     "target':{'type':'AverageValue','averageValue':'1'},'describedObject':{'kind':'Service','name':'s'}}}]}",
+     "spec.metrics[0].type: "},
+    {SCALERS,
+     "{'scaleTargetRef':{'apiVersion':'apps/"
+     "v1','kind':'Deployment','name':'d'},'maxReplicas':2,'metrics':[{'type':'Resource','resource':{'name':'cpu','"
+     "target':{'type':'AverageValue','averageValue':'1'}}}]}",
+     NULL},
+    {VOLUMES, "{'accessModes':['ReadWriteOnce'],'capacity':{'storage':'1Gi'},'fc':{'wwids':['w']}}",
+     "spec: volume types"},
+    {VOLUMES,
+     "{'accessModes':['ReadWriteOnce'],'capacity':{'storage':'1Gi'},'csi':{'driver':'a.b','volumeHandle':'h'}}", NULL},
+    {VOLUMES,
+     "{'accessModes':['ReadWriteOnce'],'capacity':{'storage':'1Gi'},'csi':{'driver':'a.b','volumeHandle':'h'},'"
+     "volumeAttributesClassName':'gold'}",
+     "spec.volumeAttributesClassName: "},
+    {CLAIMS,
+     "{'accessModes':['ReadWriteOnce'],'resources':{'requests':{'storage':'1Gi'}},'volumeAttributesClassName':'gold'}",
+     "spec.volumeAttributesClassName: "},
+    {SETS,
+     "{'selector':{'matchLabels':{'a':'b'}},'template':{'metadata':{'labels':{'a':'b'}},'spec':{'containers':[{'name':'"
+     "c','image':'i:1'}]}},'volumeClaimTemplates':[{'metadata':{'name':'v'},'spec':{'accessModes':['ReadWriteOnce'],'"
+     "resources':{'requests':{'storage':'1Gi'}},'volumeAttributesClassName':'gold'}}]}",
+     "spec.volumeClaimTemplates[0].spec.volumeAttributesClassName: "},
+    {PODS, "{'containers':[{'name':'c','image':'i:1'}],'resourceClaims':[{'name':'g','resourceClaimName':'g'}]}",
+     "spec.resourceClaims: "},
+    {PODS, "{'containers':[{'name':'c','image':'i:1'}],'resources':{'limits':{'cpu':'1'}}}", "spec.resources: "},
+    {PODS, "{'containers':[{'name':'c','image':'i:1'}],'resources':{}}", NULL},
+    {PODS, "{'containers':[{'name':'c','image':'i:1'}],'os':{'name':'windows'}}", "spec.os.name: "},
+    {PODS, "{'containers':[{'name':'c','image':'i:1'}],'os':{'name':'linux'}}", NULL},
+    {PODS, "{'containers':[{'name':'c','image':'i:1'}],'securityContext':{'windowsOptions':{'runAsUserName':'u'}}}",
+     "spec.securityContext.windowsOptions: "},
+    {PODS,
+     "{'containers':[{'name':'c','image':'i:1'}],'securityContext':{'sysctls':[{'name':'net.core.somaxconn','value':'1'"
+     "}]}}",
+     "spec.securityContext.sysctls[0].name: "},
+    {PODS,
+     "{'containers':[{'name':'c','image':'i:1'}],'securityContext':{'sysctls':[{'name':'net.ipv4.tcp_rmem','value':'1'}"
+     "]}}",
+     NULL},
+    {PODS,
+     "{'containers':[{'name':'c','image':'i:1'}],'securityContext':{'sysctls':[{'name':'net/ipv4/"
+     "tcp_wmem','value':'1'}]}}",
+     NULL},
+    {PODS,
+     "{'containers':[{'name':'d','image':'i:1','resources':{'claims':[{'name':'g'}]}}],'resourceClaims':[{'name':'g','"
+     "resourceClaimName':'g'}]}",
+     "spec.resourceClaims: \nspec.containers[0].resources.claims: "},
+    {PODS, "{'containers':[{'name':'d','image':'i:1','securityContext':{'procMount':'Unmasked'}}],'hostUsers':false}",
+     "spec.containers[0].securityContext.procMount: "},
+    {PODS, "{'containers':[{'name':'d','image':'i:1','securityContext':{'windowsOptions':{'runAsUserName':'u'}}}]}",
+     "spec.containers[0].securityContext.windowsOptions: "},
+    {PODS,
+     "{'containers':[{'name':'d','image':'i:1','ports':[{'containerPort':81},{'containerPort':80,'hostPort':80,'"
+     "protocol':'SCTP'}]}]}",
+     "spec.containers[0].ports[1]: "},
+    {PODS,
+     "{'containers':[{'name':'c','image':'i:1'}],'initContainers':[{'name':'d','image':'i:1','resources':{'claims':[{'"
+     "name':'g'}]}}],'resourceClaims':[{'name':'g','resourceClaimName':'g'}]}",
+     "spec.resourceClaims: \nspec.initContainers[0].resources.claims: "},
+    {PODS,
+     "{'containers':[{'name':'c','image':'i:1'}],'initContainers':[{'name':'d','image':'i:1','securityContext':{'"
+     "procMount':'Unmasked'}}],'hostUsers':false}",
+     "spec.initContainers[0].securityContext.procMount: "},
+    {PODS,
+     "{'containers':[{'name':'c','image':'i:1'}],'initContainers':[{'name':'d','image':'i:1','securityContext':{'"
+     "windowsOptions':{'runAsUserName':'u'}}}]}",
+     "spec.initContainers[0].securityContext.windowsOptions: "},
+    {PODS,
+     "{'containers':[{'name':'c','image':'i:1'}],'initContainers':[{'name':'d','image':'i:1','ports':[{'containerPort':"
+     "81},{'containerPort':80,'hostPort':80,'protocol':'SCTP'}]}]}",
+     "spec.initContainers[0].ports[1]: "},
+    {PODS, "{'containers':[{'name':'d','image':'i:1','securityContext':{'procMount':'Default'}}]}", NULL},
+    {PODS,
+     "{'containers':[{'name':'d','image':'i:1','ports':[{'containerPort':80,'hostPort':80,'protocol':'SCTP'}]}],'"
+     "hostNetwork':true}",
+     NULL},
+    {PODS, "{'containers':[{'name':'d','image':'i:1','ports':[{'containerPort':80,'protocol':'SCTP'}]}]}", NULL},
+    {PODS,
+     "{'containers':[{'name':'c','image':'i:1'}],'volumes':[{'name':'a','emptyDir':{}},{'name':'b','fc':{'wwids':['w']}"
+     "}]}",
+     "spec.volumes[1]: "},
+    {PODS, "{'containers':[{'name':'c','image':'i:1'}],'volumes':[{'name':'a','emptyDir':{}},{'name':'b'}]}", NULL},
+    {PODS,
+     "{'containers':[{'name':'c','image':'i:1'}],'volumes':[{'name':'a','emptyDir':{}},{'name':'b','emptyDir':{'medium'"
+     ":'HugePages'}}]}",
+     "spec.volumes[1].emptyDir.medium: "},
+    {PODS,
+     "{'containers':[{'name':'c','image':'i:1'}],'volumes':[{'name':'a','emptyDir':{}},{'name':'b','projected':{'"
+     "sources':[{'clusterTrustBundle':{'name':'n','path':'p'}}]}}]}",
+     "spec.volumes[1].projected.sources[0].clusterTrustBundle: "},
+    {PODS,
+     "{'containers':[{'name':'c','image':'i:1'}],'volumes':[{'name':'a','emptyDir':{}},{'name':'b','ephemeral':{'"
+     "volumeClaimTemplate':{'spec':{'accessModes':['ReadWriteOnce'],'resources':{'requests':{'storage':'1Gi'}},'"
+     "volumeAttributesClassName':'gold'}}}}]}",
+     "spec.volumes[1].ephemeral.volumeClaimTemplate.spec.volumeAttributesClassName: "},
+};
+
+static void test_rows(void **state)
+{
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        char *line = mem_printf("POST %s?dryRun=All", rows[i].path);
+        char *body = mem_printf("{'metadata':{'name':'p'},'spec':%s}", rows[i].spec);
+        for (char *c = strchr(body, '\''); c != NULL; c = strchr(c, '\''))
+            *c = '"';
+        expect(*state, NULL, line, body, 201, rows[i].warnings);
+        mem_free(line);
+        mem_free(body);
+    }
+}
+
+/* An update is warned only of the list elements that it changes. */
+static void test_list_update(void **state)
+{
+    struct fixture *f = *state;
+    expect(f, NULL, "POST /apis/apps/v1/namespaces/default/deployments",
+           TEMPLATE("\"volumes\":[{\"name\":\"a\",\"fc\":{\"wwids\":[\"w\"]}}],"), 201,
+           "spec.template.spec.volumes[0]: ");
+    expect(f, NULL, "PATCH /apis/apps/v1/namespaces/default/deployments/d",
+           "{\"spec\":{\"template\":{\"spec\":{\"volumes\":[{\"name\":\"a\",\"fc\":{\"wwids\":[\"w\"]}},{\"name\":"
+           "\"b\",\"fc\":{\"wwids\":[\"x\"]}}]}}}}",
+           200, "spec.template.spec.volumes[1]: ");
 }
 
 /* The one event about an object of that name; `message` NULL: there is none. */
@@ -168,6 +324,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_kinds, setup, teardown),
         cmocka_unit_test_setup_teardown(test_pods, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_rows, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_list_update, setup, teardown),
         cmocka_unit_test_setup_teardown(test_events, setup, teardown),
     };
     return RUN_TESTS(tests);
