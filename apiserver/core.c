@@ -72,20 +72,20 @@ static void not_found_path(struct api_request *r)
 
 static bool verb_allowed(const struct route *r)
 {
-    if (r->sub != NULL && r->sub->connects == CONNECTS_PROXY && strcmp(r->verb, "options") == 0)
+    if (r->sub != NULL && r->sub->connects == CONNECTS_PROXY && r->verb == ROUTE_OPTIONS)
         return true;
     if (r->subresource.size > 0)
-        return r->sub != NULL && kinds_has_verb(r->sub->verbs, r->verb);
-    return kinds_has_verb(r->kind->verbs, r->verb);
+        return r->sub != NULL && kinds_has_verb(r->sub->verbs, route_verb_name(r));
+    return kinds_has_verb(r->kind->verbs, route_verb_name(r));
 }
 
 /* POST to a name and the like: the path exists, the verb does not. */
 static bool shape_fits(const struct route *r)
 {
     bool named = r->name.size > 0;
-    if (strcmp(r->verb, "create") == 0)
+    if (r->verb == ROUTE_CREATE)
         return named == (r->subresource.size > 0);
-    if (strcmp(r->verb, "update") == 0 || strcmp(r->verb, "patch") == 0)
+    if (r->verb == ROUTE_UPDATE || r->verb == ROUTE_PATCH)
         return named;
     return true;
 }
@@ -93,8 +93,8 @@ static bool shape_fits(const struct route *r)
 /* A list that leaves out what cannot be decrypted would say that it is gone. */
 static bool lacks_some(const struct api_request *r)
 {
-    bool many = strcmp(r->route.verb, "list") == 0 || strcmp(r->route.verb, "watch") == 0 ||
-                strcmp(r->route.verb, "deletecollection") == 0;
+    bool many = r->route.verb == ROUTE_LIST || r->route.verb == ROUTE_WATCH ||
+                r->route.verb == ROUTE_DELETECOLLECTION;
     return many && vault_misses(r->api->vault, kinds_stored(r->route.kind)->storage_prefix);
 }
 
@@ -116,7 +116,7 @@ void api_set_begins(struct registry *registry)
 static void explain(struct api_request *r)
 {
     const struct route *route = &r->route;
-    if (strcmp(route->verb, "get") != 0 || route->sub != NULL || route->kind->never_stored || r->entry->begin != NULL) {
+    if (route->verb != ROUTE_GET || route->sub != NULL || route->kind->never_stored || r->entry->begin != NULL) {
         failure_generic(&r->failure, ERR_METHOD);
         request_fail(r);
     } else if (route->about == ABOUT_BLOCKERS) {
@@ -153,8 +153,8 @@ static void resource_request(struct api_request *r)
         return;
     }
     if (!verb_allowed(route) || !shape_fits(route) ||
-        (route->kind->namespaced && route->namespace.size == 0 && strcmp(route->verb, "list") != 0 &&
-         strcmp(route->verb, "watch") != 0)) {
+        (route->kind->namespaced && route->namespace.size == 0 && route->verb != ROUTE_LIST &&
+         route->verb != ROUTE_WATCH)) {
         failure_generic(&r->failure, ERR_METHOD);
         request_fail(r);
         return;
@@ -163,12 +163,11 @@ static void resource_request(struct api_request *r)
         request_fail_with(r, ERR_INTERNAL, "Internal error occurred: no key here opens some of the stored %s", route->kind->plural);
         return;
     }
-    if (r->entry->ending && strcmp(route->verb, "create") == 0) {
+    if (r->entry->ending && route->verb == ROUTE_CREATE) {
         request_fail_with(r, ERR_METHOD, "create not allowed while custom resource definition is terminating");
         return;
     }
-    bool reads =
-        strcmp(route->verb, "get") == 0 || strcmp(route->verb, "list") == 0 || strcmp(route->verb, "watch") == 0;
+    bool reads = route_reads(route);
     if (route->sub != NULL && strcmp(route->sub->name, "log") == 0)
         log_begin(r);
     else if (route->sub != NULL && route->sub->connects == CONNECTS_PROXY)
@@ -183,9 +182,9 @@ static void resource_request(struct api_request *r)
         review_begin(r);
     else if (!reads)
         write_begin(r);
-    else if (strcmp(route->verb, "get") == 0)
+    else if (route->verb == ROUTE_GET)
         read_get(r);
-    else if (strcmp(route->verb, "list") == 0)
+    else if (route->verb == ROUTE_LIST)
         read_list(r);
     else
         watch_begin(r);
@@ -194,7 +193,7 @@ static void resource_request(struct api_request *r)
 /* Reviews and tokens are answers to a question, not objects with columns. */
 static bool has_rows(const struct route *r)
 {
-    bool question = r->kind != NULL && r->kind->never_stored && strcmp(r->verb, "create") == 0;
+    bool question = r->kind != NULL && r->kind->never_stored && r->verb == ROUTE_CREATE;
     return !question && (r->sub == NULL || strcmp(r->sub->name, "token") != 0);
 }
 
@@ -217,7 +216,7 @@ static int negotiate(struct api_request *r)
 
 static void members_begin(struct api_request *r)
 {
-    if (strcmp(r->route.verb, "list") != 0) {
+    if (r->route.verb != ROUTE_LIST) {
         failure_generic(&r->failure, ERR_METHOD);
         request_fail(r);
     } else if (!authorizer_may_read(r->api->authorizer, &r->user, "list", &kind_componentstatus, SLICE(""), SLICE(""))) {

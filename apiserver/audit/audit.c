@@ -198,8 +198,7 @@ static void set_request(struct api_request *r)
     struct slice type = request_content_type(r), body = r->x->request.body;
     struct json *tree = NULL;
     struct buf text = {0};
-    if (r->route.kind == NULL || body.size == 0 || strcmp(r->route.verb, "patch") == 0 ||
-        slice_is(type, "application/json")) {
+    if (r->route.kind == NULL || body.size == 0 || r->route.verb == ROUTE_PATCH || slice_is(type, "application/json")) {
         set_object(r->audit, "requestObject", body);
         return;
     }
@@ -235,7 +234,7 @@ static void event_make(struct api_request *r, const struct audit_choice *choice)
     json_set_str(e->doc, e->event, "stage", "");
     buf_printf(&uri, "%.*s%s%.*s", SLICE_ARGS(q->path), q->query.size > 0 ? "?" : "", SLICE_ARGS(q->query));
     json_set_string(e->doc, e->event, "requestURI", buf_slice(&uri));
-    json_set_str(e->doc, e->event, "verb", r->route.verb);
+    json_set_str(e->doc, e->event, "verb", route_verb_name(&r->route));
     json_set(e->doc, e->event, "user", user_json(e->doc, &r->user));
     json_set(e->doc, e->event, "sourceIPs", sources(e->doc, q));
     set_some(e->doc, e->event, "userAgent", http_header_get(q->headers, q->header_count, "User-Agent"));
@@ -251,7 +250,7 @@ void audit_received(struct api_request *r)
         return;
     bool refused = r->failure.code != 0;
     struct attributes a = {.is_resource = r->route.is_resource,
-                           .verb = slice_str(r->route.verb),
+                           .verb = slice_str(route_verb_name(&r->route)),
                            .group = r->route.group,
                            .resource = r->route.resource,
                            .subresource = r->route.subresource,
@@ -318,7 +317,7 @@ static void set_name(const struct api_request *r, struct slice body)
     struct audit_event *e = r->audit;
     static const char *const paths[] = {"kind", "details.name", "metadata.name", "metadata.namespace", "metadata.uid"};
     struct json *answer = NULL, *ref = json_get(e->event, "objectRef");
-    if (strcmp(r->route.verb, "create") != 0 || r->route.name.size > 0 || ref == NULL || body.size == 0 ||
+    if (r->route.verb != ROUTE_CREATE || r->route.name.size > 0 || ref == NULL || body.size == 0 ||
         json_parse_paths(e->doc, body, paths, ARRAY_LEN(paths), &answer, NULL) != 0)
         return;
     bool refused = slice_is(json_string_at(answer, "kind"), "Status");
@@ -329,7 +328,7 @@ static void set_name(const struct api_request *r, struct slice body)
 /* A long list is a stream, too, but an answer like others. */
 static bool is_long(const struct route *r)
 {
-    return strcmp(r->verb, "watch") == 0 || (r->sub != NULL && (r->sub->connects || strcmp(r->sub->name, "log") == 0));
+    return r->verb == ROUTE_WATCH || (r->sub != NULL && (r->sub->connects || strcmp(r->sub->name, "log") == 0));
 }
 
 void audit_started(struct api_request *r, int status)

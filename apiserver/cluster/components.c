@@ -172,7 +172,7 @@ static void finish(struct components *c)
         r->components = NULL;
     if (r != NULL && r->x != NULL && r->route.about == ABOUT_MEMBERS) {
         answer_members(r, c);
-    } else if (r != NULL && r->x != NULL && strcmp(r->route.verb, "get") == 0) {
+    } else if (r != NULL && r->x != NULL && r->route.verb == ROUTE_GET) {
         answer_one(r, c);
     } else if (r != NULL && r->x != NULL && request_selection(r, &s) != 0) {
         request_fail(r);

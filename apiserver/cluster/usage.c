@@ -128,7 +128,7 @@ static bool print_pod(const struct json *pod, const struct cached *o, struct buf
 
 static void answer(struct api_request *r, const struct usages *u)
 {
-    bool one = strcmp(r->route.verb, "get") == 0, found = false;
+    bool one = r->route.verb == ROUTE_GET, found = false;
     struct made_list list = {0};
     if (!one)
         made_list_begin(&list, r);
@@ -376,7 +376,7 @@ static void begin(struct api_request *r, int status)
     list_init(&u->turn);
     r->usages = u;
     a->ops_open++;
-    if (strcmp(r->route.verb, "get") == 0)
+    if (r->route.verb == ROUTE_GET)
         select_one(u, measured);
     else
         select_all(u, measured, &s);

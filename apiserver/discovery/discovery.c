@@ -515,7 +515,7 @@ static bool answer_groups(struct api_request *r, struct slice path)
 bool discovery_answer(struct api_request *r)
 {
     struct slice path = r->x->request.path;
-    if (strcmp(r->route.verb, "get") != 0)
+    if (r->route.verb != ROUTE_GET)
         return false;
     if (path.size > 1 && path.data[path.size - 1] == '/')
         path.size--;

@@ -95,9 +95,9 @@ static bool asks(const struct api_request *r, const char *words)
 static size_t objects_of(const struct api_request *r)
 {
     const struct route *route = &r->route;
-    const char *verb = route->verb;
-    bool many = strcmp(verb, "list") == 0 || strcmp(verb, "deletecollection") == 0 ||
-                (strcmp(verb, "watch") == 0 && asks(r, "sendInitialEvents"));
+    const enum route_verb verb = route->verb;
+    bool many =
+        verb == ROUTE_LIST || verb == ROUTE_DELETECOLLECTION || (verb == ROUTE_WATCH && asks(r, "sendInitialEvents"));
     if (!many || r->entry == NULL || r->entry->cache == NULL || asks(r, "metadata.name"))
         return 1;
     size_t n = watch_cache_count_in(r->entry->cache, route->kind->namespaced ? route->namespace : SLICE(""));
@@ -185,8 +185,7 @@ static void enter_bounds(struct flow *f, struct flow_ticket *t)
 void flow_enter(struct api_request *r, void (*go)(struct api_request *r))
 {
     struct flow *f = r->api->flow;
-    const char *verb = r->route.verb;
-    bool watches = strcmp(verb, "watch") == 0;
+    bool watches = r->route.verb == ROUTE_WATCH;
     if (r->flow != NULL || flow_lasts(&r->route) || (watches && f->options.unfair)) {
         go(r);
         return;
@@ -194,7 +193,7 @@ void flow_enter(struct api_request *r, void (*go)(struct api_request *r))
     struct flow_ticket *t = r->flow = NEW(struct flow_ticket);
     t->request = r;
     t->go = go;
-    t->mutates = !watches && strcmp(verb, "get") != 0 && strcmp(verb, "list") != 0;
+    t->mutates = !route_reads(&r->route);
     list_init(&t->piece.link);
     if (f->options.unfair)
         enter_bounds(f, t);

@@ -154,7 +154,7 @@ bool flow_schema_matches(const struct flow_schema *s, const struct user *u, cons
         bool theirs = false;
         for (size_t k = 0; !theirs && k < rule->subject_count; k++)
             theirs = is_subject(&rule->subjects[k], u);
-        if (theirs && is_asked(rule, r, slice_str(r->verb), path))
+        if (theirs && is_asked(rule, r, slice_str(route_verb_name(r)), path))
             return true;
     }
     return false;

@@ -161,10 +161,10 @@ static void dump_request(const struct flow *f, const struct flow_ticket *t, unsi
     buf_printf(out, "%s, %s, %u, %u, %.*s, %s, %u, 0, 0s", t->count->level->name, t->count->schema, t->place.queue,
                index, SLICE_ARGS(told), arrived, t->place.seats);
     if (details)
-        buf_printf(out, ", %.*s, %s, %.*s, %.*s, %.*s, %.*s%s%.*s, %.*s, %.*s", SLICE_ARGS(r->user.name), route->verb,
-                   SLICE_ARGS(r->x->request.path), SLICE_ARGS(route->namespace), SLICE_ARGS(route->name),
-                   SLICE_ARGS(route->group), route->group.size > 0 ? "/" : "", SLICE_ARGS(route->version),
-                   SLICE_ARGS(route->resource), SLICE_ARGS(route->subresource));
+        buf_printf(out, ", %.*s, %s, %.*s, %.*s, %.*s, %.*s%s%.*s, %.*s, %.*s", SLICE_ARGS(r->user.name),
+                   route_verb_name(route), SLICE_ARGS(r->x->request.path), SLICE_ARGS(route->namespace),
+                   SLICE_ARGS(route->name), SLICE_ARGS(route->group), route->group.size > 0 ? "/" : "",
+                   SLICE_ARGS(route->version), SLICE_ARGS(route->resource), SLICE_ARGS(route->subresource));
     buf_append_char(out, '\n');
 }
 

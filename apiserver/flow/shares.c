@@ -30,8 +30,7 @@ bool share_exempts(const struct route *r, struct slice path)
 {
     if (r->is_resource)
         return slice_is(r->resource, "leases") && slice_is(r->group, "coordination.k8s.io") &&
-               r->about == ABOUT_NOTHING && strcmp(r->verb, "watch") != 0 &&
-               (r->name.size > 0 || strcmp(r->verb, "create") == 0);
+               r->about == ABOUT_NOTHING && r->verb != ROUTE_WATCH && (r->name.size > 0 || r->verb == ROUTE_CREATE);
     return slice_is(path, "/livez") || slice_is(path, "/readyz") || slice_is(path, "/healthz");
 }
 

@@ -425,8 +425,8 @@ static int parameters(struct api_request *r, struct metadata_stream *s)
 
 void metadata_begin(struct api_request *r)
 {
-    if (strcmp(r->route.verb, "watch") != 0) {
-        if (strcmp(r->route.verb, "list") == 0)
+    if (r->route.verb != ROUTE_WATCH) {
+        if (r->route.verb == ROUTE_LIST)
             failure_set(&r->failure, ERR_BAD_REQUEST,
                         "this is a watch: ask with watch=true, and it begins with all that there is");
         else

@@ -8,7 +8,6 @@
 #include <stdio.h>
 
 #define KEY_MAX 512
-#define MUTATING "create update patch delete deletecollection post put"
 
 struct counted {
     struct metric *requests, *by_verb, *seconds, *sli_seconds, *terminated;
@@ -25,25 +24,13 @@ struct labels {
 
 static const char *verb_label(const struct route *r)
 {
-    static const struct {
-        const char *verb, *label;
-    } words[] = {{"get", "GET"},
-                 {"list", "LIST"},
-                 {"watch", "WATCH"},
-                 {"create", "POST"},
-                 {"update", "PUT"},
-                 {"patch", "PATCH"},
-                 {"delete", "DELETE"},
-                 {"post", "POST"},
-                 {"put", "PUT"},
-                 {"options", "OPTIONS"},
-                 {"deletecollection", "DELETECOLLECTION"}};
-    if (r->sub != NULL && r->sub->connects != 0)
-        return "CONNECT";
-    for (size_t i = 0; i < ARRAY_LEN(words); i++)
-        if (strcmp(r->verb, words[i].verb) == 0)
-            return words[i].label;
-    return "OTHER";
+    static const char *const labels[] = {
+        [ROUTE_UNKNOWN] = "OTHER", [ROUTE_GET] = "GET",       [ROUTE_LIST] = "LIST",
+        [ROUTE_WATCH] = "WATCH",   [ROUTE_CREATE] = "POST",   [ROUTE_UPDATE] = "PUT",
+        [ROUTE_PATCH] = "PATCH",   [ROUTE_DELETE] = "DELETE", [ROUTE_DELETECOLLECTION] = "DELETECOLLECTION",
+        [ROUTE_POST] = "POST",     [ROUTE_PUT] = "PUT",       [ROUTE_OPTIONS] = "OPTIONS",
+    };
+    return r->sub != NULL && r->sub->connects != CONNECTS_NOT ? "CONNECT" : labels[r->verb];
 }
 
 /* Only words of ours: what somebody has made up in a path would be a new name each time. */
@@ -57,9 +44,9 @@ static struct labels labels_of(const struct route *r)
     l.version = r->kind->version;
     l.resource = r->kind->plural;
     l.subresource = r->sub == NULL ? "" : r->sub->name;
-    l.scope = r->name.size > 0 || strcmp(r->verb, "create") == 0 ? "resource"
-              : r->namespace.size > 0                            ? "namespace"
-                                                                 : "cluster";
+    l.scope = r->name.size > 0 || r->verb == ROUTE_CREATE ? "resource"
+              : r->namespace.size > 0                     ? "namespace"
+                                                          : "cluster";
     return l;
 }
 
@@ -85,7 +72,7 @@ static struct counted *count_new(struct metrics *m, const struct route *route, c
     struct counted *c = NEW(struct counted);
     struct buf labels = {0}, name = {0};
     print_labels(l, &labels);
-    buf_printf(&name, "apiserver_requests_total{verb=\"%s\",code=\"%d\"}", route->verb, status);
+    buf_printf(&name, "apiserver_requests_total{verb=\"%s\",code=\"%d\"}", route_verb_name(route), status);
     c->by_verb = metrics_counter(m, name.data, "Requests answered.");
     buf_reset(&name);
     buf_printf(&name, "apiserver_request_total{code=\"%d\",%s}", status, labels.data);
@@ -142,7 +129,8 @@ void counts_answered(struct api_request *r, int status)
 {
     struct apiserver *a = r->api;
     const struct labels l = labels_of(&r->route);
-    const char *const texts[] = {l.group, l.version, l.resource, l.subresource, l.scope, r->route.verb, l.verb};
+    const char *const texts[] = {l.group, l.version, l.resource, l.subresource, l.scope, route_verb_name(&r->route),
+                                 l.verb};
     char key[KEY_MAX];
     size_t size = sizeof status;
     memcpy(key, &status, sizeof status);
@@ -202,7 +190,9 @@ void counts_print_open(const struct apiserver *a, struct buf *out)
         const struct api_request *r = container_of(node, struct api_request, link);
         const struct labels l = labels_of(&r->route);
         if (!lasts(r)) {
-            *(strstr(MUTATING, r->route.verb) != NULL ? &writes : &reads) += 1;
+            const bool is_read =
+                route_reads(&r->route) || r->route.verb == ROUTE_OPTIONS || r->route.verb == ROUTE_UNKNOWN;
+            *(is_read ? &reads : &writes) += 1;
             continue;
         }
         buf_reset(&text);

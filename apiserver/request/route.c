@@ -4,32 +4,35 @@
 #include "apiserver/request/route.h"
 #include "common/kube/query.h"
 
-static const char *method_word(struct slice method)
+const char *route_verb_name(const struct route *r)
 {
-    static const struct {
-        const char *method, *word;
-    } words[] = {{"GET", "get"},     {"HEAD", "get"},      {"POST", "post"},      {"PUT", "put"},
-                 {"PATCH", "patch"}, {"DELETE", "delete"}, {"OPTIONS", "options"}};
-    for (size_t i = 0; i < ARRAY_LEN(words); i++) {
-        if (slice_is(method, words[i].method))
-            return words[i].word;
-    }
-    return "unknown";
+    static const char *const names[] = {[ROUTE_UNKNOWN] = "unknown", [ROUTE_GET] = "get", [ROUTE_LIST] = "list", [ROUTE_WATCH] = "watch", [ROUTE_CREATE] = "create", [ROUTE_UPDATE] = "update", [ROUTE_PATCH] = "patch", [ROUTE_DELETE] = "delete", [ROUTE_DELETECOLLECTION] = "deletecollection", [ROUTE_POST] = "post", [ROUTE_PUT] = "put", [ROUTE_OPTIONS] = "options", };
+    return names[r->verb];
 }
 
-static const char *resource_verb(const struct http_request *request, const struct route *r)
+static enum route_verb method_verb(struct slice method)
 {
-    const char *word = method_word(request->method);
-    bool collection = r->name.size == 0;
-    if (strcmp(word, "get") == 0)
-        return !collection ? "get" : query_bool(request->query, "watch") ? "watch" : "list";
-    if (strcmp(word, "post") == 0)
-        return "create";
-    if (strcmp(word, "put") == 0)
-        return "update";
-    if (strcmp(word, "delete") == 0 && collection)
-        return "deletecollection";
-    return word;
+    static const struct {
+        const char *method;
+        enum route_verb verb;
+    } verbs[] = {{"GET", ROUTE_GET}, {"HEAD", ROUTE_GET}, {"POST", ROUTE_POST}, {"PUT", ROUTE_PUT}, {"PATCH", ROUTE_PATCH}, {"DELETE", ROUTE_DELETE}, {"OPTIONS", ROUTE_OPTIONS}};
+    for (size_t i = 0; i < ARRAY_LEN(verbs); i++)
+        if (slice_is(method, verbs[i].method))
+            return verbs[i].verb;
+    return ROUTE_UNKNOWN;
+}
+
+static enum route_verb resource_verb(const struct http_request *request, const struct route *r)
+{
+    const enum route_verb verb = method_verb(request->method);
+    const bool collection = r->name.size == 0;
+    if (verb == ROUTE_GET && collection)
+        return query_bool(request->query, "watch") ? ROUTE_WATCH : ROUTE_LIST;
+    if (verb == ROUTE_DELETE && collection)
+        return ROUTE_DELETECOLLECTION;
+    if (verb == ROUTE_POST)
+        return ROUTE_CREATE;
+    return verb == ROUTE_PUT ? ROUTE_UPDATE : verb;
 }
 
 static void resource_parts(struct slice rest, struct route *r)
@@ -59,7 +62,7 @@ static void resource_parts(struct slice rest, struct route *r)
     if (!r->nested && slice_is(r->resource, "namespaces") && r->name.size > 0)
         r->namespace = r->name;
     if (old_watch)
-        r->verb = "watch";
+        r->verb = ROUTE_WATCH;
 }
 
 /* Behind a proxy stands a path of somebody else's. */
@@ -127,8 +130,8 @@ void route_parse(const struct http_request *request, struct route *ret)
             resource_parts(rest, &r);
         }
     }
-    if (r.verb == NULL)
-        r.verb = r.is_resource ? resource_verb(request, &r) : method_word(request->method);
+    if (r.verb == ROUTE_UNKNOWN)
+        r.verb = r.is_resource ? resource_verb(request, &r) : method_verb(request->method);
     *ret = r;
 }
 

@@ -19,6 +19,22 @@ enum route_about {
     ABOUT_MEMBERS,  /* "members", the same: those of the store */
 };
 
+/* A path that is not a resource has the verb of its method: get, post, put, patch, delete or options. */
+enum route_verb {
+    ROUTE_UNKNOWN,
+    ROUTE_GET,
+    ROUTE_LIST,
+    ROUTE_WATCH,
+    ROUTE_CREATE,
+    ROUTE_UPDATE,
+    ROUTE_PATCH,
+    ROUTE_DELETE,
+    ROUTE_DELETECOLLECTION,
+    ROUTE_POST,
+    ROUTE_PUT,
+    ROUTE_OPTIONS
+};
+
 struct route {
     bool is_resource;
     enum route_about about; /* of who asks about an object it is wanted that he may get it: the rest is as for that */
@@ -27,8 +43,14 @@ struct route {
     struct slice behind;     /* of a proxy: the path behind it with its '/', empty when there is none; borrowed too */
     const struct kind *kind; /* of a resource that exists; NULL otherwise */
     const struct subresource *sub; /* NULL: the object itself */
-    const char *verb;              /* "get", "list", "watch", …; non-resource: the method in lower case */
+    enum route_verb verb;
 };
+
+const char *route_verb_name(const struct route *r); /* as in RBAC rules: "get", "deletecollection" */
+static inline bool route_reads(const struct route *r)
+{
+    return r->verb == ROUTE_GET || r->verb == ROUTE_LIST || r->verb == ROUTE_WATCH;
+}
 
 /* Never fails: what no route fits has is_resource false. The kind is not looked for yet. */
 void route_parse(const struct http_request *request, struct route *ret);

@@ -40,7 +40,7 @@ static const struct file {
 bool ui_answer(struct api_request *r)
 {
     struct slice path = r->x->request.path;
-    if (strcmp(r->route.verb, "get") != 0 || !slice_has_prefix(path, SLICE(ROOT)))
+    if (r->route.verb != ROUTE_GET || !slice_has_prefix(path, SLICE(ROOT)))
         return false;
     if (slice_is(path, ROOT)) { /* the page names its files beside itself, also behind a proxy with a path of its own */
         r->cache.location = "ui/";

@@ -349,7 +349,7 @@ static int authorize_create(struct api_request *r)
 {
     struct route route = r->route;
     struct ruling ruling = {.brief = true};
-    route.verb = "create";
+    route.verb = ROUTE_CREATE;
     int code = authorize(r->api->authorizer, &r->user, &route, &r->x->request, &ruling, &r->failure);
     ruling_release(&ruling);
     return code;

@@ -233,8 +233,8 @@ static void check_field_manager(struct api_request *r, bool force)
 static int parse_query(struct api_request *r)
 {
     static const char *const levels[] = {"", "Ignore", "Strict", "Warn", NULL};
-    const char *options = strcmp(r->route.verb, "create") == 0   ? "CreateOptions"
-                          : strcmp(r->route.verb, "update") == 0 ? "UpdateOptions"
+    const char *options = r->route.verb == ROUTE_CREATE   ? "CreateOptions"
+                          : r->route.verb == ROUTE_UPDATE ? "UpdateOptions"
                                                                  : "PatchOptions";
     struct buf text = {0};
     struct check *c = &r->failure.check;
@@ -287,27 +287,27 @@ int write_parse(struct api_request *r)
     struct write *w = r->write;
     const char *sub = r->route.sub == NULL ? "" : r->route.sub->name;
     bool scale = strcmp(sub, "scale") == 0;
-    bool deletes = strncmp(r->route.verb, "delete", 6) == 0;
+    bool deletes = r->route.verb == ROUTE_DELETE || r->route.verb == ROUTE_DELETECOLLECTION;
     int code = deletes ? 0 : parse_query(r);
     if (code != 0)
         return code;
     find_manager(r);
-    if (strcmp(r->route.verb, "create") == 0) {
+    if (r->route.verb == ROUTE_CREATE) {
         if (strcmp(sub, "eviction") == 0)
             return parse_eviction(r);
         w->kind = strcmp(sub, "binding") == 0 ? WRITE_BIND : WRITE_CREATE;
         return parse_object(r);
     }
-    if (strcmp(r->route.verb, "update") == 0) {
+    if (r->route.verb == ROUTE_UPDATE) {
         w->kind = scale ? WRITE_SCALE : WRITE_UPDATE;
         return parse_object(r);
     }
-    if (strcmp(r->route.verb, "patch") == 0) {
+    if (r->route.verb == ROUTE_PATCH) {
         w->kind = scale ? WRITE_SCALE_PATCH : WRITE_PATCH;
         return parse_patch(r);
     }
     w->kind = WRITE_DELETE;
-    w->collection = strcmp(r->route.verb, "deletecollection") == 0;
+    w->collection = r->route.verb == ROUTE_DELETECOLLECTION;
     code = parse_delete(r);
     return code == 0 && w->collection ? parse_collection(r) : code;
 }

@@ -28,7 +28,7 @@ static void check_route(const struct http_request *q)
     struct route r;
     struct proxy_name name;
     route_parse(q, &r);
-    ASSERT(r.verb != NULL);
+    ASSERT(route_verb_name(&r) != NULL);
     ASSERT(is_segment(r.group) && is_segment(r.version) && is_segment(r.resource));
     ASSERT(is_segment(r.namespace) && is_segment(r.name));
     ASSERT(r.is_resource || r.resource.size + r.namespace.size + r.name.size + r.subresource.size == 0);

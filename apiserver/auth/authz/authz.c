@@ -172,7 +172,7 @@ static int refuse(const struct user *u, const struct route *r, const struct attr
     f->bare_details = !a->is_resource;
     if (!a->is_resource)
         return failure_set(f, ERR_FORBIDDEN, "forbidden: User \"%.*s\" cannot %s path \"%.*s\"%s", SLICE_ARGS(u->name),
-                           r->verb, SLICE_ARGS(a->path), why);
+                           route_verb_name(r), SLICE_ARGS(a->path), why);
     struct buf about = {0}, resource = {0}, where = {0};
     attributes_resource(a, &resource);
     buf_printf(&about, "%.*s", SLICE_ARGS(a->resource));
@@ -187,7 +187,7 @@ static int refuse(const struct user *u, const struct route *r, const struct attr
     failure_about(f, r->kind, a->name);
     int code = failure_set(
         f, ERR_FORBIDDEN, "%s is forbidden: User \"%.*s\" cannot %s resource \"%s\" in API group \"%.*s\"%s%s",
-        about.data, SLICE_ARGS(u->name), r->verb, resource.data, SLICE_ARGS(a->group), where.data, why);
+        about.data, SLICE_ARGS(u->name), route_verb_name(r), resource.data, SLICE_ARGS(a->group), where.data, why);
     buf_release(&about);
     buf_release(&resource);
     buf_release(&where);
@@ -237,7 +237,7 @@ int authorize(const struct authorizer *z, const struct user *u, const struct rou
               struct ruling *ruling, struct failure *f)
 {
     struct attributes a = {.is_resource = r->is_resource,
-                           .verb = slice_str(r->verb),
+                           .verb = slice_str(route_verb_name(r)),
                            .group = r->group,
                            .version = r->version,
                            .resource = r->resource,

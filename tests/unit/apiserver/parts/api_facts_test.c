@@ -428,8 +428,8 @@ static void compare_method(struct look *l, struct fixture *f, struct slice path,
     struct route r;
     route_parse(&c.x.request, &r);
     const char *verb = verb_of(json_string_at(facts, "action"));
-    if (verb != NULL && !unknown && strcmp(r.verb, verb) != 0)
-        differs(l, name, "is taken for the verb %s", r.verb);
+    if (verb != NULL && !unknown && strcmp(route_verb_name(&r), verb) != 0)
+        differs(l, name, "is taken for the verb %s", route_verb_name(&r));
     if (!c.ended)
         c.x.gone(&c.x); /* a stream, or a wait for a node */
     direct_run_ms(&f->d, 1);

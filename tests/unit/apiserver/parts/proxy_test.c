@@ -126,7 +126,7 @@ static void routes(void **state)
         route_set_kind(&r, kinds_find(r.group, r.version, r.resource));
         assert_true(slice_is(r.subresource, cases[i].subresource) && slice_is(r.behind, cases[i].behind));
         assert_int_equal(r.sub != NULL, cases[i].known);
-        assert_string_equal(r.verb, "options");
+        assert_int_equal(r.verb, ROUTE_OPTIONS);
     }
 }
 
