@@ -211,6 +211,12 @@ struct kind {
     void (*keep)(struct json_doc *d, struct json *object, const struct json *old, const char *subresource, const char *now);
     void (*check_create)(struct check *check, const struct json *object); /* what only new objects must fulfil */
     void (*check_update)(struct check *check, const struct json *object, const struct json *old);
+    /* Validates the metadata of a write to a subresource that can change it. */
+    void (*check_subresource_metadata)(struct check *check, const struct json *object, const struct json *old);
+    /* Removes the defaults of a new object that follow from fields which admission may change. */
+    void (*drop_derived)(struct json *object);
+    /* Whether an update of this subresource (NULL: of the object) can use more quota. NULL: only a create can. */
+    bool (*update_uses_quota)(const char *subresource);
     void (*claim)(const struct service_networks *n, const struct json *object, struct claims *out);
     /* Fills in free values of a new object (`old` NULL) or a changed one. What was asked for and cannot be is a failure of
      * `check`; an error is internal: nothing is free. */
@@ -220,6 +226,9 @@ struct kind {
     bool update_needs_version;  /* an update without resourceVersion is refused */
     bool update_creates;        /* PUT on a missing object makes it */
     bool create_keeps_status;   /* a new object may bring its status along (Node) */
+    bool status_takes_metadata; /* a write of the status may change metadata, to remove a finalizer (CRD) */
+    bool update_needs_classes;  /* admission reads the classes for an update too (PersistentVolumeClaim) */
+    bool create_needs_account;  /* admission reads the ServiceAccount of a new object (Pod) */
     bool no_generation;         /* kinds without metadata.generation */
     bool never_stored;          /* a body of subresources only: Binding, Scale */
     bool expires;               /* its objects go some time after their last write (expiry.c): Event */

@@ -143,8 +143,7 @@ void subresource_keep(const struct verb_facts *v, struct json_doc *d, struct jso
         keep_members(d, o, made);
     if (p->metadata == METADATA_OLD)
         keep_field(d, o, old, "metadata");
-    /* Kubernetes lets the status of a definition bring its metadata along: so its finalizer goes. */
-    if (p->metadata == METADATA_KEPT && stored != &kind_customresourcedefinition)
+    if (p->metadata == METADATA_KEPT && !stored->status_takes_metadata)
         keep_metadata(d, o, old);
 }
 
@@ -153,8 +152,8 @@ void subresource_check(const struct verb_facts *v, struct check *c, const struct
     const struct part *p = part_of(v);
     if (p != NULL && p->check != NULL)
         p->check(c, o, old);
-    if (v->kind == &kind_pod && p != NULL && p->metadata != METADATA_OLD)
-        check_pod_annotation_changes(c, o, old);
+    if (v->kind->check_subresource_metadata != NULL && p != NULL && p->metadata != METADATA_OLD)
+        v->kind->check_subresource_metadata(c, o, old);
 }
 
 bool subresource_counts(const struct verb_facts *v)
@@ -222,7 +221,7 @@ int verb_bind(const struct verb_facts *v, struct json_doc *d, const struct json 
     if (json_size(annotations) > 0)
         json_set(d, json_ensure_object(d, o, "metadata"), "annotations",
                  patch_merge(d, json_at(o, "metadata.annotations"), annotations));
-    check_pod_annotation_changes(&f->check, o, old); /* Kubernetes omits this, but the effect on a node is the same */
+    v->kind->check_subresource_metadata(&f->check, o, old); /* Kubernetes omits this, but the effect on a node is the same */
     if (f->check.count > 0)
         return failure_invalid(f, &kind_binding, v->name);
     set_scheduled(v, d, o);

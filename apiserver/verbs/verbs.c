@@ -135,8 +135,8 @@ static void record(const struct verb_facts *v, struct json_doc *d, const struct 
 
 void verb_default_added(const struct verb_facts *v, struct json_doc *d, struct json *o, const struct json *old)
 {
-    if (v->kind == &kind_pod && old == NULL && json_get(o, "status") != NULL)
-        (void)json_remove(json_get(o, "status"), "qosClass"); /* it follows from the resources, which may be new */
+    if (v->kind->drop_derived != NULL && old == NULL)
+        v->kind->drop_derived(o);
     schema_default(d, verb_stored_kind(v)->type, o);
 }
 
@@ -152,11 +152,11 @@ static int admit(const struct verb_facts *v, struct json_doc *d, struct json *o,
                  struct failure *f)
 {
     int code = admission_change(&(struct admission){v, d, o, old}, f);
-    if (code != 0 || v->kind != &kind_pod || old != NULL)
+    if (code != 0 || v->kind->drop_derived == NULL || old != NULL)
         return code;
-    (void)json_remove(json_get(o, "status"), "qosClass"); /* absent is as good */
-    kind_pod.type->fill(d, o);
-    ASSERT_SLOW(has_defaults(d, kind_pod.type, o));
+    v->kind->drop_derived(o);
+    v->kind->type->fill(d, o);
+    ASSERT_SLOW(has_defaults(d, v->kind->type, o));
     return 0;
 }
 

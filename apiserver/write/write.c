@@ -383,9 +383,9 @@ static enum stage_end change(struct api_request *r)
     if (is_new(w) && w->kind != WRITE_CREATE && authorize_create(r) != 0)
         return refuse(r);
     /* Of a claim that is there, classes say whether it may grow. */
-    if (is_new(w) || (r->route.kind == &kind_persistentvolumeclaim && r->route.sub == NULL && w->kind != WRITE_DELETE))
+    if (is_new(w) || (r->route.kind->update_needs_classes && r->route.sub == NULL && w->kind != WRITE_DELETE))
         classes_find(r, &w->facts);
-    if (is_new(w) && r->route.kind == &kind_pod) {
+    if (is_new(w) && r->route.kind->create_needs_account) {
         account_find(r, &w->facts);
         if (account_waits(r, &w->facts))
             return STAGE_WAITS;

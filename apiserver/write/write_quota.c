@@ -307,10 +307,7 @@ static bool is_counted(const struct api_request *r)
     const char *sub = r->route.sub == NULL ? NULL : r->route.sub->name;
     if (w->result.action != VERB_PUT || !k->namespaced || k->expires)
         return false;
-    if (w->creating)
-        return true;
-    return k == &kind_pod ? sub != NULL && strcmp(sub, "resize") == 0
-                          : sub == NULL && (k == &kind_service || k == &kind_persistentvolumeclaim);
+    return w->creating || (k->update_uses_quota != NULL && k->update_uses_quota(sub));
 }
 
 static bool has_quotas(const struct api_request *r)

@@ -636,6 +636,15 @@ static const struct selectable selectable[] = {
     {.label = NULL},
 };
 
+/* The QoS class follows from the resources. */
+static void drop_qos_class(struct json *o)
+{
+    if (json_get(o, "status") != NULL)
+        (void)json_remove(json_get(o, "status"), "qosClass"); /* absent is as good */
+}
+
+static bool is_resize(const char *subresource) { return subresource != NULL && strcmp(subresource, "resize") == 0; }
+
 const struct kind kind_pod = {
     .group = "",
     .version = "v1",
@@ -658,4 +667,8 @@ const struct kind kind_pod = {
     .grace_seconds = grace_seconds,
     .no_generation = true,
     .delete_answers_object = true,
+    .check_subresource_metadata = check_pod_annotation_changes,
+    .drop_derived = drop_qos_class,
+    .update_uses_quota = is_resize,
+    .create_needs_account = true,
 };

@@ -390,4 +390,5 @@ const struct kind kind_service = {
     .check_update = check_service_update,
     .no_generation = true,
     .update_creates = true,
+    .update_uses_quota = is_object_itself,
 };

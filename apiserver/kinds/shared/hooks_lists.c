@@ -133,3 +133,5 @@ void check_driver_name(struct check *c, const char *field, const struct json *v)
         check_fail_at(c, field, CHECK_INVALID, v, "%s", why.message);
     buf_release(&lower);
 }
+
+bool is_object_itself(const char *subresource) { return subresource == NULL; }

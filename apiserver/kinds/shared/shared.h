@@ -8,7 +8,5 @@ extern const struct type type_delete_options;
 
 /* Guaranteed, Burstable or BestEffort, of a pod's spec. */
 const char *pod_qos_class(const struct json *spec);
-/* Refuses changes of the annotations that are fixed at a pod's creation. Every write that can change annotations calls it. */
-void check_pod_annotation_changes(struct check *c, const struct json *pod, const struct json *old);
 
 #endif

@@ -128,11 +128,15 @@ void check_webhook_service(struct check *c, const struct json *v);
 void check_webhook_url(struct check *c, const struct json *v);
 void check_driver_name(struct check *c, const char *field, const struct json *v);
 bool text_has(struct slice text, const char *part);
+bool is_object_itself(const char *subresource); /* for `update_uses_quota` */
 bool is_blank(struct slice text); /* empty, or white space only */
 void fill_port_443(struct json_doc *d, struct json *v);
 
 /* What a pod and a pod template show in wide columns: "nginx,sidecar" of the containers' `field`. */
 void containers_text(const struct json *pod_spec, const char *field, struct buf *out);
 void selector_text(const struct json *label_selector, struct buf *out); /* "app=web,tier in (a,b)"; "<none>" */
+
+/* Refuses changes of the annotations that are fixed at a pod's creation. Every write that can change annotations calls it. */
+void check_pod_annotation_changes(struct check *c, const struct json *pod, const struct json *old);
 
 #endif

@@ -111,4 +111,6 @@ const struct kind kind_persistentvolumeclaim = {
     .check_update = check_update,
     .no_generation = true,
     .delete_answers_object = true,
+    .update_uses_quota = is_object_itself,
+    .update_needs_classes = true,
 };
