@@ -163,14 +163,14 @@ static void metrics_make(struct apiserver *a)
 {
     struct metrics *m = a->metrics = metrics_new();
     a->count = (struct api_metrics){
-        .seconds = metrics_histogram(m, "apiserver_request_seconds", "Time from request to answer, watches left out."),
-        .store_seconds = metrics_histogram(m, "apiserver_store_seconds", "Time of one call of the store."),
+        .seconds = metrics_histogram(m, "apiserver_request_seconds", "Request duration, excluding watches."),
+        .store_seconds = metrics_histogram(m, "apiserver_store_seconds", "Duration of calls to the store."),
         .watches = metrics_gauge(m, "apiserver_watches", "Open watches."),
         .watch_events = metrics_counter(m, "apiserver_watch_events_total", "Events written to watchers."),
-        .watch_cuts = metrics_counter(m, "apiserver_watch_cuts_total", "Watches ended because they fell behind."),
+        .watch_cuts = metrics_counter(m, "apiserver_watch_cuts_total", "Watches that were closed because they fell behind."),
         .conflicts = metrics_counter(m, "apiserver_write_conflicts_total",
-                                     "Transactions that lost a race and were decided again."),
-        .webhooks = metrics_counter(m, "apiserver_webhook_calls_total", "Calls of admission webhooks."),
+                                     "Transactions that were retried after a conflict."),
+        .webhooks = metrics_counter(m, "apiserver_webhook_calls_total", "Calls to admission webhooks."),
     };
     limits_register(&a->count.limits, m);
 }

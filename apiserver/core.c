@@ -160,7 +160,7 @@ static void resource_request(struct api_request *r)
         return;
     }
     if (lacks_some(r)) {
-        request_fail_with(r, ERR_INTERNAL, "Internal error occurred: no key here opens some of the stored %s", route->kind->plural);
+        request_fail_with(r, ERR_INTERNAL, "Internal error occurred: cannot decrypt some stored %s: their key is not in the encryption configuration", route->kind->plural);
         return;
     }
     if (r->entry->ending && route->verb == ROUTE_CREATE) {
@@ -221,7 +221,7 @@ static void members_begin(struct api_request *r)
         request_fail(r);
     } else if (!authorizer_may_read(r->api->authorizer, &r->user, "list", &kind_componentstatus, SLICE(""), SLICE(""))) {
         /* The request was authorized for the name in its field selector, but the response has all members. */
-        request_fail_with(r, ERR_FORBIDDEN, "the members are shown only to users who may list all componentstatuses");
+        request_fail_with(r, ERR_FORBIDDEN, "listing the store's members requires permission to list all componentstatuses");
     } else {
         components_begin(r);
     }

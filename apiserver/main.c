@@ -117,7 +117,7 @@ static void trust_anew(void *arg)
     struct err why;
     const int code = read_authorities(p, &client_ca, &proxy_ca, &why);
     if (code != 0)
-        log_warn(uv_env_env(p->uv)->log, "extension servers are told of the old authorities", "why=\"%s\"", why.message);
+        log_warn(uv_env_env(p->uv)->log, "cannot reload the CAs; extension servers still get the previous ones", "why=\"%s\"", why.message);
     const bool changed = !slice_equal(buf_slice(&client_ca), buf_slice(&p->client_ca)) ||
                          !slice_equal(buf_slice(&proxy_ca), buf_slice(&p->proxy_ca));
     if (code == 0 && changed && !p->stopping) {

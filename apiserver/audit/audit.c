@@ -33,12 +33,14 @@ int audit_folder(const struct audit_flags *f, char ret[AUDIT_FOLDER_MAX], bool *
     size_t size = slash == NULL ? 0 : (size_t)(slash - f->path);
     *ret_wanted = f->path != NULL && f->policy_file != NULL;
     if ((f->path == NULL) != (f->policy_file == NULL))
-        return err_set(reterr, ERR_BAD_REQUEST, "--audit-log-path and --audit-policy-file go together");
+        return err_set(reterr, ERR_BAD_REQUEST, "--audit-log-path and --audit-policy-file must be given together");
     if (f->days_max < 0 || f->files_max < 0 || f->megabytes_max < 0 || f->days_max > 100000 || f->files_max > 1000000 ||
         f->megabytes_max > 1000000)
-        return err_set(reterr, ERR_BAD_REQUEST, "--audit-log-maxage, -maxbackup, -maxsize: 0 or more, within reason");
+        return err_set(reterr, ERR_BAD_REQUEST,
+                       "--audit-log-maxage must be 0 to 100000, and --audit-log-maxbackup and --audit-log-maxsize must "
+                       "be 0 to 1000000");
     if (f->path != NULL && (strcmp(f->path, "-") == 0 || size >= AUDIT_FOLDER_MAX))
-        return err_set(reterr, ERR_BAD_REQUEST, "--audit-log-path wants a file");
+        return err_set(reterr, ERR_BAD_REQUEST, "--audit-log-path must name a file");
     memcpy(ret, slash == NULL ? "." : size == 0 ? "/" : f->path, MAX(size, (size_t)1));
     ret[MAX(size, (size_t)1)] = '\0';
     return 0;
@@ -75,7 +77,7 @@ void audit_metrics(struct audit *a, struct metrics *m)
     a->events = m == NULL ? NULL : metrics_counter(m, "apiserver_audit_event_total", "Audit events that were logged.");
     a->dropped = m == NULL ? NULL
                            : metrics_counter(m, "apiserver_audit_dropped_total",
-                                             "Audit events that are lost, as the disk was behind.");
+                                             "Audit events that were dropped because the disk was too slow.");
 }
 
 static void log_closed(void *arg)

@@ -44,7 +44,7 @@ static void job_done(struct disk_job *job, int status, const struct err *why)
     l->busy = false;
     if (status != 0 && now >= l->quiet_until_ms) {
         l->quiet_until_ms = now + QUIET_MS;
-        log_error(l->env->log, "the audit log cannot be written: events are lost", "why=\"%s\"", why->message);
+        log_error(l->env->log, "cannot write the audit log; events are lost", "why=\"%s\"", why->message);
     }
     switch (job->kind) {
     case DISK_CREATE:

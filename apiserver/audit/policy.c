@@ -46,7 +46,7 @@ static int only(const struct json *object, const char *known, const char *where,
             return err_set(reterr, ERR_BAD_REQUEST, "%s[%zu]: unknown field \"%.*s\"", where, number,
                            SLICE_ARGS(i.key));
         if (json_type(i.value) != JSON_NULL && is_list && json_type(i.value) != JSON_ARRAY)
-            return err_set(reterr, ERR_BAD_REQUEST, "%s[%zu].%.*s is no list", where, number, SLICE_ARGS(i.key));
+            return err_set(reterr, ERR_BAD_REQUEST, "%s[%zu].%.*s must be a list", where, number, SLICE_ARGS(i.key));
     }
     return 0;
 }
@@ -56,7 +56,7 @@ static int check_stages(const struct json *stages, struct err *reterr)
     struct json_iterator i = json_iterate(stages);
     while (json_next(&i)) {
         if (find(audit_stage_names, AUDIT_STAGES, json_string(i.value)) == AUDIT_STAGES)
-            return err_set(reterr, ERR_BAD_REQUEST, "omitStages: there is no stage \"%.*s\"",
+            return err_set(reterr, ERR_BAD_REQUEST, "omitStages: unknown stage \"%.*s\"",
                            SLICE_ARGS(json_string(i.value)));
     }
     return 0;
@@ -85,7 +85,7 @@ static int check_paths(const struct json *paths, struct err *reterr)
             slice_is(path, "*") || (path.size > 0 && path.data[0] == '/' && slice_find(path, '*') + 1 >= path.size);
         if (!fits)
             return err_set(reterr, ERR_BAD_REQUEST,
-                           "nonResourceURLs: \"%.*s\" is neither \"*\" nor a path, with '*' at its end only",
+                           "nonResourceURLs: \"%.*s\" must be \"*\" or a path, and '*' is allowed only at the end",
                            SLICE_ARGS(path));
     }
     return 0;
@@ -99,7 +99,8 @@ static int check_rule(const struct json *rule, size_t number, struct err *reterr
     struct slice level = json_string_at(rule, "level");
     int code = only(rule, known, "rules", number, reterr);
     if (code == 0 && find(audit_level_names, 4, level) == 4)
-        code = err_set(reterr, ERR_BAD_REQUEST, "rules[%zu].level: None, Metadata, Request or RequestResponse", number);
+        code = err_set(reterr, ERR_BAD_REQUEST, "rules[%zu].level must be None, Metadata, Request or RequestResponse",
+                       number);
     if (code == 0 && about_resources && json_size(json_get(rule, "nonResourceURLs")) > 0)
         code = err_set(reterr, ERR_BAD_REQUEST,
                        "rules[%zu]: rules cannot apply to both regular resources and non-resource URLs", number);
@@ -113,9 +114,9 @@ static int check(const struct json *root, struct err *reterr)
     struct json_iterator i = json_iterate(json_get(root, "rules"));
     if (!slice_is(json_string_at(root, "kind"), "Policy") ||
         !slice_is(json_string_at(root, "apiVersion"), "audit.k8s.io/v1"))
-        return err_set(reterr, ERR_BAD_REQUEST, "no Policy of audit.k8s.io/v1");
+        return err_set(reterr, ERR_BAD_REQUEST, "the file must be a Policy of audit.k8s.io/v1");
     if (json_size(json_get(root, "rules")) == 0)
-        return err_set(reterr, ERR_BAD_REQUEST, "a policy with 0 rules");
+        return err_set(reterr, ERR_BAD_REQUEST, "the policy has no rules");
     int code = only(root, "!kind !apiVersion !metadata rules omitStages !omitManagedFields", "policy", 0, reterr);
     code = code != 0 ? code : check_stages(json_get(root, "omitStages"), reterr);
     for (size_t n = 0; code == 0 && json_next(&i); n++)

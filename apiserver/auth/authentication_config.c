@@ -18,7 +18,7 @@ static int only(const struct json *object, const char *known, const char *where,
         while (rest.size > 0 && !found)
             found = slice_equal(slice_cut(&rest, ' '), i.key);
         if (!found)
-            return err_set(reterr, ERR_BAD_REQUEST, "%s.%.*s is not supported here", where, SLICE_ARGS(i.key));
+            return err_set(reterr, ERR_BAD_REQUEST, "%s.%.*s is not supported", where, SLICE_ARGS(i.key));
     }
     return 0;
 }
@@ -39,7 +39,7 @@ static int take_issuer(struct auth_settings *s, struct oidc_issuer *to, const st
         (discovery.size > 0 && !slice_has_prefix(discovery, SLICE("https://"))))
         return err_set(reterr, ERR_BAD_REQUEST, "issuer.url: URL scheme must be https");
     if (json_size(audiences) == 0 || json_size(audiences) > OIDC_LIST_MAX)
-        return err_set(reterr, ERR_BAD_REQUEST, "issuer.audiences: 1 to %d", OIDC_LIST_MAX);
+        return err_set(reterr, ERR_BAD_REQUEST, "issuer.audiences must have 1 to %d entries", OIDC_LIST_MAX);
     if (policy.size > 0 ? !slice_is(policy, "MatchAny") : json_size(audiences) > 1)
         return err_set(reterr, ERR_BAD_REQUEST,
                        "issuer.audienceMatchPolicy: must be MatchAny when multiple audiences are specified");
@@ -61,8 +61,8 @@ static int take_rules(struct auth_settings *s, struct oidc_issuer *to, const str
         struct slice name = json_string_at(i.value, "claim");
         code = only(i.value, "claim requiredValue", "claimValidationRules", reterr);
         if (code == 0 && (name.size == 0 || to->required_count == OIDC_LIST_MAX))
-            code =
-                err_set(reterr, ERR_BAD_REQUEST, "claimValidationRules: at most %d, each with a claim", OIDC_LIST_MAX);
+            code = err_set(reterr, ERR_BAD_REQUEST,
+                           "claimValidationRules must have at most %d entries, each with a claim", OIDC_LIST_MAX);
         if (code != 0)
             return code;
         to->required[to->required_count].name = keep(s, name);
@@ -99,7 +99,7 @@ static int take_mappings(struct auth_settings *s, struct oidc_issuer *to, const 
 static int take_jwt(struct auth_settings *s, const struct json *jwt, struct err *reterr)
 {
     if (s->issuer_count == OIDC_ISSUERS_MAX)
-        return err_set(reterr, ERR_BAD_REQUEST, "jwt: at most %d", OIDC_ISSUERS_MAX);
+        return err_set(reterr, ERR_BAD_REQUEST, "jwt must have at most %d entries", OIDC_ISSUERS_MAX);
     struct oidc_issuer *to = &s->issuers[s->issuer_count++];
     int code = only(jwt, "issuer claimValidationRules claimMappings", "jwt", reterr);
     code = code != 0 ? code : take_issuer(s, to, json_get(jwt, "issuer"), reterr);
@@ -107,7 +107,7 @@ static int take_jwt(struct auth_settings *s, const struct json *jwt, struct err 
     code = code != 0 ? code : take_mappings(s, to, json_get(jwt, "claimMappings"), reterr);
     for (size_t i = 0; code == 0 && &s->issuers[i] < to; i++) {
         if (strcmp(s->issuers[i].url, to->url) == 0)
-            code = err_set(reterr, ERR_BAD_REQUEST, "jwt: two issuers with the url %s", to->url);
+            code = err_set(reterr, ERR_BAD_REQUEST, "jwt: duplicate issuer URL %s", to->url);
     }
     return code;
 }
@@ -121,7 +121,8 @@ static int take_anonymous(struct auth_settings *s, const struct json *anonymous,
         return code;
     s->anonymous = json_bool_at(anonymous, "enabled", false);
     if (json_size(conditions) > (s->anonymous ? ANONYMOUS_PATHS_MAX : 0))
-        return err_set(reterr, ERR_BAD_REQUEST, "anonymous.conditions: at most %d, and none when enabled is false",
+        return err_set(reterr, ERR_BAD_REQUEST,
+                       "anonymous.conditions must have at most %d entries, and none if enabled is false",
                        ANONYMOUS_PATHS_MAX);
     while (json_next(&i) && code == 0) {
         code = only(i.value, "path", "anonymous.conditions", reterr);
@@ -140,7 +141,8 @@ int authentication_config_parse(struct slice yaml, struct auth_settings *s, stru
     if (code == 0 && (!slice_is(json_string_at(root, "kind"), "AuthenticationConfiguration") ||
                       (!slice_is(json_string_at(root, "apiVersion"), VERSION "v1beta1") &&
                        !slice_is(json_string_at(root, "apiVersion"), VERSION "v1alpha1"))))
-        code = err_set(reterr, ERR_BAD_REQUEST, "no AuthenticationConfiguration of " VERSION "v1beta1");
+        code =
+            err_set(reterr, ERR_BAD_REQUEST, "the file must be an AuthenticationConfiguration of " VERSION "v1beta1");
     code = code != 0 ? code : only(root, "apiVersion kind jwt anonymous", "AuthenticationConfiguration", reterr);
     struct json_iterator i = json_iterate(json_get(root, "jwt"));
     while (code == 0 && json_next(&i))

@@ -92,7 +92,7 @@ int authn_token(struct api_request *r, struct slice token, const struct json *au
                                .token = token,
                                .audiences = audiences,
                                .is_ours = names_us(audiences, r->api->issuer)};
-    struct err why = {.message = "invalid bearer token: nobody here knows it"};
+    struct err why = {.message = "invalid bearer token: no authenticator recognizes it"};
     for (size_t i = 0; i < ARRAY_LEN(sorts); i++) {
         struct user u = {.group_count = 0};
         if (sorts[i](&q, &u, &why) == 0) {
@@ -156,7 +156,7 @@ int authn_request(struct api_request *r)
         return 0;
     if (token.size > 0 && !r->browser_token.bad && !knows_accounts(r->api))
         return failure_set(&r->failure, ERR_UNAVAILABLE,
-                           "this apiserver has just started and does not know the accounts yet: try again");
+                           "this apiserver is starting and has not loaded the ServiceAccounts yet; try again");
     /* A proxy's certificate is no credential of its own. */
     bool bad = token.size > 0 || r->browser_token.bad || (q->peer != NULL && q->peer->proxy != NULL);
     return !bad && may_be_anonymous(s, q->path) ? 0 : failure_set(&r->failure, ERR_UNAUTHORIZED, "Unauthorized");

@@ -65,11 +65,13 @@ static int read_proxies(const struct auth_flags *f, struct auth_settings *s, str
     bool any =
         p->user_headers != NULL || p->group_headers != NULL || p->extra_prefixes != NULL || p->allowed_names != NULL;
     if (f->proxy_ca == NULL)
-        return any ? err_set(reterr, ERR_BAD_REQUEST, "--requestheader-… wants --requestheader-client-ca-file, too")
+        return any ? err_set(reterr, ERR_BAD_REQUEST,
+                             "the --requestheader-* flags require --requestheader-client-ca-file")
                    : 0;
     if (p->user_headers == NULL)
-        return err_set(reterr, ERR_BAD_REQUEST,
-                       "--requestheader-client-ca-file wants --requestheader-username-headers, such as X-Remote-User");
+        return err_set(
+            reterr, ERR_BAD_REQUEST,
+            "--requestheader-client-ca-file requires --requestheader-username-headers, such as X-Remote-User");
     return tls_new(&(struct tls_options){.ca_file = f->proxy_ca, .verify = TLS_VERIFY_IF_GIVEN}, &s->proxies, reterr);
 }
 
@@ -78,7 +80,9 @@ static int read_required(const char *text, struct oidc_issuer *to, struct err *r
     for (struct slice rest = slice_str(text); rest.size > 0;) {
         struct slice value = slice_cut(&rest, ','), name = slice_cut(&value, '=');
         if (name.size == 0 || value.data == NULL || to->required_count == OIDC_LIST_MAX)
-            return err_set(reterr, ERR_BAD_REQUEST, "--oidc-required-claim: claim=value,… at most %d", OIDC_LIST_MAX);
+            return err_set(reterr, ERR_BAD_REQUEST,
+                           "--oidc-required-claim must be a comma-separated list of at most %d claim=value pairs",
+                           OIDC_LIST_MAX);
         to->required[to->required_count].name = name;
         to->required[to->required_count++].value = value;
     }
@@ -112,7 +116,7 @@ static int read_issuer(const struct auth_flags *f, struct auth_settings *s, stru
     for (struct slice rest = slice_str(f->oidc_algorithms); rest.size > 0;) {
         struct slice name = slice_cut(&rest, ',');
         if (!slice_is(name, "RS256") && !slice_is(name, "ES256"))
-            return err_set(reterr, ERR_BAD_REQUEST, "--oidc-signing-algs: RS256 and ES256 only");
+            return err_set(reterr, ERR_BAD_REQUEST, "--oidc-signing-algs supports only RS256 and ES256");
     }
     struct oidc_issuer *to = &s->issuers[s->issuer_count++];
     *to = (struct oidc_issuer){.url = f->oidc_issuer,

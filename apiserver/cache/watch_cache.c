@@ -449,7 +449,7 @@ static void on_closed(struct store_watch *w, int status, int64_t compact_revisio
         finish_close(c);
         return;
     }
-    log_warn(c->env->log, "watch of the store ended; listing again",
+    log_warn(c->env->log, "the watch of the store was closed; listing again",
              "resource=%s code=%d compacted=%" PRId64 " why=\"%s\"", c->kind->plural, status, compact_revision,
              why == NULL ? "" : why->message);
     lose_watchers(c);
@@ -471,7 +471,7 @@ static void start_watch(struct watch_cache *c)
     c->live = true;
     c->revision = c->floor = c->changed = c->page_revision;
     store_watch_start(c->store, &c->watch, &o);
-    log_info(c->env->log, "cache is whole", "resource=%s objects=%zu revision=%" PRId64, c->kind->plural, c->objects.count,
+    log_info(c->env->log, "cache synced", "resource=%s objects=%zu revision=%" PRId64, c->kind->plural, c->objects.count,
              c->revision);
     moved(c);
     if (!list_empty(&c->waiting))
@@ -566,7 +566,7 @@ static void feed_trouble(void *arg, const struct err *why)
 {
     struct watch_cache *c = arg;
     if (c->trouble.code == 0)
-        log_warn(c->env->log, "objects are not converted", "resource=%s version=%s why=\"%s\"", c->kind->plural, c->kind->version,
+        log_warn(c->env->log, "cannot convert objects", "resource=%s version=%s why=\"%s\"", c->kind->plural, c->kind->version,
                  why->message);
     c->trouble = *why;
     LIST_FOR_EACH(node, &c->waiting)

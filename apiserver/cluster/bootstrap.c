@@ -45,7 +45,7 @@ static void bootstrap_answered(struct self_call *c, int status, struct slice bod
     if (there)
         b->next++;
     else if (bootstrap_object_at(b->next, &o))
-        log_warn(b->api->env->log, "cannot make an object of every cluster yet", "kind=%s name=%s status=%d why=\"%.*s\"", o.kind,
+        log_warn(b->api->env->log, "cannot create a bootstrap object; retrying", "kind=%s name=%s status=%d why=\"%.*s\"", o.kind,
                  o.name, status, (int)MIN(body.size, (size_t)200), body.data);
     loop_timer_start(&b->api->env->loop, &b->retry, there ? 0 : CACHE_RETRY_MS);
 }
@@ -102,7 +102,7 @@ static void finish(struct bootstrap *b)
     }
     a->bootstrapped = true;
     a->hooks->bootstrapped(a);
-    log_info(a->env->log, "what every cluster has is there", "objects=%zu", b->next);
+    log_info(a->env->log, "bootstrap complete", "objects=%zu", b->next);
     bootstrap_free(b);
 }
 

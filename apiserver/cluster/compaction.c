@@ -24,7 +24,7 @@ static void compacted(struct apiserver *a, struct store_call *call, int status, 
 {
     (void)call;
     if (status != 0 && status != ERR_COMPACTED)
-        log_warn(a->env->log, "the store's history was not compacted; again later", "why=\"%s\"",
+        log_warn(a->env->log, "cannot compact the store's history; retrying later", "why=\"%s\"",
                  why == NULL ? err_text(status) : why->message);
 }
 

@@ -255,14 +255,14 @@ static void add_leader(struct components *c, const char *component, const char *
         tree = NULL;
     if (json_string_at(tree, "spec.holderIdentity").size == 0 ||
         time_parse(json_string_at(tree, "spec.renewTime"), &renewed) != 0) {
-        (void)snprintf(x->error, sizeof x->error, "nobody holds the lease %s", key.data); /* fits */
+        (void)snprintf(x->error, sizeof x->error, "Lease %s has no holder", key.data); /* fits */
     } else {
         int64_t age = (now_us - renewed) / 1000000;
         x->healthy = age <= json_int_at(tree, "spec.leaseDurationSeconds", 0) + LEASE_SLACK_S;
         if (x->healthy)
             (void)snprintf(x->message, sizeof x->message, "ok"); /* fits */
         else
-            (void)snprintf(x->error, sizeof x->error, "the lease %s was renewed %" PRId64 "s ago", key.data,
+            (void)snprintf(x->error, sizeof x->error, "Lease %s was last renewed %" PRId64 "s ago", key.data,
                            age); /* fits */
     }
     buf_release(&key);

@@ -402,7 +402,7 @@ static void called(struct self_call *call, int http_status, struct slice body)
         return;
     }
     if (http_status != 409) /* another apiserver was first */
-        log_warn(s->api->env->log, "a definition of custom resources is not tended", "path=%.*s code=%d why=%.*s",
+        log_warn(s->api->env->log, "cannot reconcile a CRD", "path=%.*s code=%d why=%.*s",
                  SLICE_ARGS(buf_slice(&s->call.path)), http_status, (int)MIN(body.size, (size_t)200), body.data);
     loop_timer_start(&s->api->env->loop, &s->retry, CACHE_RETRY_MS);
 }

@@ -95,7 +95,7 @@ static void make_tls(struct tended *t)
         .verify = t->e.insecure ? TLS_VERIFY_NONE : TLS_VERIFY_PEER,
     };
     if (tls_new(&o, &t->e.tls, &why) != 0)
-        log_warn(a->env->log, "an aggregated server cannot be reached", "name=%s why=\"%s\"", t->e.name, why.message);
+        log_warn(a->env->log, "an aggregated server is unreachable", "name=%s why=\"%s\"", t->e.name, why.message);
 }
 
 /* What its server told stays: an object changes with each condition. */
@@ -210,17 +210,17 @@ static void take_openapi_v2(struct tended *t, struct slice document)
     if (t->e.openapi_v2_hash == hash)
         return;
     if (document.size >= EXTENSION_OPENAPI_BYTES_MAX)
-        why = "it is too long";
+        why = "it is too large";
     else if (extension_take_openapi_v2(&t->e, document) != 0)
-        why = "it is none";
+        why = "it is not a valid OpenAPI document";
     for (size_t i = 0; i < t->all->count; i++)
         all += t->all->list[i]->e.openapi_v2.size;
     if (why == NULL && all > EXTENSIONS_OPENAPI_BYTES_MAX)
-        why = "all together are too long";
+        why = "the documents of all aggregated servers together are too large";
     if (why != NULL) {
         buf_release(&t->e.openapi_v2);
-        log_warn(t->all->api->env->log, "the OpenAPI 2 document of an aggregated server is left out",
-                 "name=%s why=\"%s\"", t->e.name, why);
+        log_warn(t->all->api->env->log, "omitting the OpenAPI 2 document of an aggregated server", "name=%s why=\"%s\"",
+                 t->e.name, why);
     }
     t->e.openapi_v2_hash = hash;
 }
@@ -256,7 +256,8 @@ static void answered(struct http_dial *dial, int status, const struct err *why)
     } else if (good) {
         verdict_set(&t->verdict, "Passed", "all checks passed");
         if (extension_take_resources(&t->e, dial->body) != 0)
-            log_warn(s->api->env->log, "an aggregated server does not say what it serves", "name=%s", t->e.name);
+            log_warn(s->api->env->log, "cannot read the discovery document of an aggregated server", "name=%s",
+                     t->e.name);
     } else if (status == 0) {
         verdict_set(&t->verdict, "FailedDiscoveryCheck",
                     "failing or missing response from https://%s%s: bad status from https://%s%s: %d", t->address,
@@ -309,7 +310,7 @@ static void judge(struct tended *t)
         return;
     if (t->e.tls == NULL) {
         verdict_set(&t->verdict, "FailedDiscoveryCheck",
-                    "its caBundle, or this server's own certificate, cannot be used");
+                    "cannot load the APIService's caBundle or this apiserver's proxy client certificate");
     } else if (!extension_address(t->all->api, &t->e, t->address, &v)) {
         t->verdict = v;
         t->due_ms = 0;
@@ -351,9 +352,8 @@ static void written(struct self_call *call, int http_status, struct slice body)
 {
     struct extensions *s = container_of(call, struct extensions, call);
     if (http_status != 200 && http_status != 404 && http_status != 409) /* 409: another apiserver was first */
-        log_warn(s->api->env->log, "the condition of an aggregated server was not written",
-                 "path=%.*s code=%d why=%.*s", SLICE_ARGS(buf_slice(&s->call.path)), http_status,
-                 (int)MIN(body.size, (size_t)200), body.data);
+        log_warn(s->api->env->log, "cannot write the condition of an APIService", "path=%.*s code=%d why=%.*s",
+                 SLICE_ARGS(buf_slice(&s->call.path)), http_status, (int)MIN(body.size, (size_t)200), body.data);
     /* The next look sees what has become of it. */
 }
 

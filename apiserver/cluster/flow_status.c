@@ -143,7 +143,7 @@ static void written(struct self_call *call, int http_status, struct slice body)
         return;
     }
     if (http_status != 409) /* another apiserver was first */
-        log_warn(s->api->env->log, "the status of a flow schema was not written", "path=%.*s code=%d why=%.*s",
+        log_warn(s->api->env->log, "cannot write the status of a FlowSchema", "path=%.*s code=%d why=%.*s",
                  SLICE_ARGS(buf_slice(&s->call.path)), http_status, (int)MIN(body.size, (size_t)200), body.data);
     loop_timer_start(&s->api->env->loop, &s->retry, CACHE_RETRY_MS);
 }

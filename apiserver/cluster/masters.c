@@ -267,7 +267,7 @@ static void beat_done(struct store_call *call, int status, const struct err *why
     if (a->closing)
         return;
     if (status != 0) {
-        log_warn(a->env->log, "cannot tell the store that this apiserver lives", "why=\"%s\"",
+        log_warn(a->env->log, "cannot renew this apiserver's registration in the store", "why=\"%s\"",
                  why == NULL ? err_text(status) : why->message);
         again(m);
         return;
@@ -339,12 +339,12 @@ void masters_start(struct apiserver *a)
 {
     struct ip own;
     if (!read_advertised(a->advertise, &own)) {
-        log_warn(a->env->log, "no endpoints of the Service kubernetes: --advertise is no numeric HOST:PORT",
+        log_warn(a->env->log, "the Service kubernetes gets no endpoints: --advertise is not a numeric HOST:PORT",
                  "advertise=%s", a->advertise);
         return;
     }
     if (service_network_of(&a->service_networks, ip_family(&own)) == NULL)
-        log_warn(a->env->log, "pods do not reach the apiservers by the Service kubernetes: its address is of another family",
+        log_warn(a->env->log, "pods cannot reach the apiservers through the Service kubernetes: its cluster IP and --advertise are in different IP families",
                  "advertise=%s network=%s", a->advertise, a->service_networks.list[0].text);
     struct masters *m = NEW(struct masters);
     m->api = a;

@@ -49,7 +49,7 @@ static int64_t written_us(const struct cached *o)
 static void rest(struct old_events *e)
 {
     if (e->removed > 0)
-        log_info(e->api->env->log, "events without a lease were removed", "count=%zu", e->removed);
+        log_info(e->api->env->log, "deleted expired Events that had no lease", "count=%zu", e->removed);
     e->removed = 0;
     buf_reset(&e->next);
     loop_timer_start(&e->api->env->loop, &e->timer, SWEEP_MS);
@@ -60,7 +60,7 @@ static void removed(struct apiserver *a, struct store_call *call, int status, co
     struct old_events *e = a->old_events;
     (void)call;
     if (status != 0) {
-        log_warn(a->env->log, "old events were not removed; again later", "why=\"%s\"",
+        log_warn(a->env->log, "cannot delete expired Events; retrying later", "why=\"%s\"",
                  why == NULL ? err_text(status) : why->message);
         rest(e);
     } else {

@@ -226,13 +226,13 @@ static void asked(struct http_call *call, int status, const struct err *why)
     if (status != 0)
         bad = why != NULL ? *why : bad;
     else if (call->http_status != 200)
-        status = err_set(&bad, ERR_UNAVAILABLE, "it answered %d", call->http_status);
+        status = err_set(&bad, ERR_UNAVAILABLE, "it responded with status %d", call->http_status);
     else
         status = json_parse(d, buf_slice(&call->response), &summary, &bad);
     if (status == 0)
         keep_all(u, ask->node, summary);
     else
-        log_debug(u->api->env->log, "a node does not tell what it uses", "agent=%s why=\"%s\"", ask->address,
+        log_debug(u->api->env->log, "cannot read the resource usage of a node", "agent=%s why=\"%s\"", ask->address,
                   bad.message);
     json_doc_free(d);
     buf_release(&call->response);

@@ -400,7 +400,7 @@ static void answer_metrics(struct api_request *r)
                    (int64_t)watch_cache_count(e->cache));
     }
     metric_set(
-        metrics_gauge(r->api->metrics, "apiserver_requests_open", "Requests not yet answered, watches included."),
+        metrics_gauge(r->api->metrics, "apiserver_requests_open", "Requests in flight, including watches."),
         (int64_t)r->api->request_count);
     metrics_print(r->api->metrics, &out);
     counts_print_open(r->api, &out);

@@ -14,24 +14,24 @@ static const struct parameter {
     const char *name, *type, *doc;
     unsigned of; /* of enum reads */
 } parameters[] = {
-    {"allowWatchBookmarks", "boolean", "Send bookmarks: events that tell only how far the watch has come.", LISTS},
-    {"continue", "string", "Token of the page before: go on behind it.", LISTS},
-    {"dryRun", "string", "All: do everything but store the result.", CREATES | UPDATES | PATCHES | DELETES},
-    {"fieldManager", "string", "Who owns the fields that this request sets.", CREATES | UPDATES | PATCHES},
+    {"allowWatchBookmarks", "boolean", "Send BOOKMARK events, which carry only the current resourceVersion.", LISTS},
+    {"continue", "string", "Continue token from the previous page.", LISTS},
+    {"dryRun", "string", "All: run every stage, but do not store the result.", CREATES | UPDATES | PATCHES | DELETES},
+    {"fieldManager", "string", "Name of the manager of the fields that this request sets.", CREATES | UPDATES | PATCHES},
     {"fieldSelector", "string", "Only objects whose fields have these values.", LISTS},
     {"fieldValidation", "string", "What to do about unknown and duplicate fields: Ignore, Warn or Strict.",
      CREATES | UPDATES | PATCHES},
-    {"force", "boolean", "Of an apply: take conflicting fields over from their owners.", PATCHES},
-    {"gracePeriodSeconds", "integer", "Seconds the object has to end; 0: at once.", DELETES},
-    {"ignoreStoreReadErrorWithClusterBreakingPotential", "boolean", "Delete even what cannot be read.", DELETES},
+    {"force", "boolean", "For an apply: take ownership of conflicting fields.", PATCHES},
+    {"gracePeriodSeconds", "integer", "Seconds that the object has to terminate; 0 deletes it immediately.", DELETES},
+    {"ignoreStoreReadErrorWithClusterBreakingPotential", "boolean", "Delete the object even if it cannot be read.", DELETES},
     {"labelSelector", "string", "Only objects with these labels.", LISTS},
-    {"limit", "integer", "At most so many objects, and a token for the rest.", LISTS},
-    {"orphanDependents", "boolean", "Deprecated, see propagationPolicy: leave dependents alone.", DELETES},
-    {"propagationPolicy", "string", "What becomes of dependents: Orphan, Background or Foreground.", DELETES},
-    {"resourceVersion", "string", "How new the answer has to be.", LISTS},
-    {"resourceVersionMatch", "string", "How resourceVersion is meant: Exact or NotOlderThan.", LISTS},
-    {"sendInitialEvents", "boolean", "Of a watch: begin with what is there, and tell when that was all.", LISTS},
-    {"timeoutSeconds", "integer", "How long a list or a watch may take.", LISTS},
+    {"limit", "integer", "Maximum number of objects in the response; a continue token fetches the rest.", LISTS},
+    {"orphanDependents", "boolean", "Deprecated, see propagationPolicy: orphan the dependents.", DELETES},
+    {"propagationPolicy", "string", "How dependents are deleted: Orphan, Background or Foreground.", DELETES},
+    {"resourceVersion", "string", "The resourceVersion that the response must satisfy.", LISTS},
+    {"resourceVersionMatch", "string", "How resourceVersion is matched: Exact or NotOlderThan.", LISTS},
+    {"sendInitialEvents", "boolean", "For a watch: begin with the existing objects, followed by a bookmark.", LISTS},
+    {"timeoutSeconds", "integer", "Timeout of a list or watch, in seconds.", LISTS},
     {"watch", "boolean", "Send changes as they happen instead of a list.", LISTS},
 };
 
@@ -242,7 +242,7 @@ static void add_path(struct openapi *o, const struct place *p, struct json *path
     if (p->named)
         json_append(list, parameter(o, "path", "name", "string", "Name of the object."));
     if (p->behind)
-        json_append(list, parameter(o, "path", "path", "string", "Path at the other end."));
+        json_append(list, parameter(o, "path", "path", "string", "Path on the target server."));
     if (p->namespaced)
         json_append(list, parameter(o, "path", "namespace", "string", "Namespace of the object."));
     if (json_size(list) > 0)

@@ -52,23 +52,23 @@ static int take_keys(struct rule *r, enum method method, const char *name, const
 {
     struct json_iterator i = json_iterate(keys);
     if (json_size(keys) == 0)
-        return err_set(reterr, ERR_BAD_REQUEST, "%s: keys are missing", name);
+        return err_set(reterr, ERR_BAD_REQUEST, "%s: keys is missing or empty", name);
     while (json_next(&i)) {
         struct slice key = json_string_at(i.value, "name");
         if (r->key_count == PROVIDERS_KEYS_MAX)
-            return err_set(reterr, ERR_BAD_REQUEST, "more than %d keys of one resource", PROVIDERS_KEYS_MAX);
+            return err_set(reterr, ERR_BAD_REQUEST, "a resource has more than %d keys", PROVIDERS_KEYS_MAX);
         struct secret_key *k = &r->keys[r->key_count++];
         k->method = method;
         k->prefix = mem_printf(MARK "%s:v1:%.*s:", name, SLICE_ARGS(key));
         if (key.size == 0 || slice_find(key, ':') < key.size)
-            return err_set(reterr, ERR_BAD_REQUEST, "%s: a key wants a name without ':'", name);
+            return err_set(reterr, ERR_BAD_REQUEST, "%s: a key needs a name without ':'", name);
         if (base64_decode(json_string_at(i.value, "secret"), &k->secret) != 0 ||
             !cipher_key_fits(buf_slice(&k->secret)))
-            return err_set(reterr, ERR_BAD_REQUEST, "%s: the secret of key %.*s is no base64 of 16, 24 or 32 bytes",
+            return err_set(reterr, ERR_BAD_REQUEST, "%s: the secret of key %.*s must be 16, 24 or 32 bytes in base64",
                            name, SLICE_ARGS(key));
         for (size_t other = 0; other + 1 < r->key_count; other++) {
             if (strcmp(r->keys[other].prefix, k->prefix) == 0)
-                return err_set(reterr, ERR_BAD_REQUEST, "%s: two keys called %.*s", name, SLICE_ARGS(key));
+                return err_set(reterr, ERR_BAD_REQUEST, "%s: duplicate key name %.*s", name, SLICE_ARGS(key));
         }
     }
     return 0;
@@ -78,17 +78,17 @@ static int take_provider(struct rule *r, const struct json *provider, struct err
 {
     struct json_iterator i = json_iterate(provider);
     if (json_size(provider) != 1 || !json_next(&i))
-        return err_set(reterr, ERR_BAD_REQUEST, "providers: each is one of aesgcm, aescbc, identity");
+        return err_set(reterr, ERR_BAD_REQUEST,
+                       "providers: each entry must be exactly one of aesgcm, aescbc and identity");
     if (slice_is(i.key, "aesgcm"))
         return take_keys(r, METHOD_GCM, "aesgcm", json_get(i.value, "keys"), reterr);
     if (slice_is(i.key, "aescbc"))
         return take_keys(r, METHOD_CBC, "aescbc", json_get(i.value, "keys"), reterr);
     if (!slice_is(i.key, "identity"))
-        return err_set(reterr, ERR_BAD_REQUEST,
-                       "providers: %.*s is not supported here; there are aesgcm, aescbc and identity",
+        return err_set(reterr, ERR_BAD_REQUEST, "providers: %.*s is not supported; use aesgcm, aescbc or identity",
                        SLICE_ARGS(i.key));
     if (r->key_count == PROVIDERS_KEYS_MAX)
-        return err_set(reterr, ERR_BAD_REQUEST, "more than %d keys of one resource", PROVIDERS_KEYS_MAX);
+        return err_set(reterr, ERR_BAD_REQUEST, "a resource has more than %d keys", PROVIDERS_KEYS_MAX);
     r->keys[r->key_count++] = (struct secret_key){.method = METHOD_IDENTITY, .prefix = mem_strdup("")};
     return 0;
 }
@@ -129,7 +129,7 @@ static int check_resource(struct slice name, struct err *reterr)
     for (const struct kind *const *k = kinds_all(); *k != NULL && !known; k++)
         known = (*k)->group[0] == '\0' && !(*k)->never_stored && slice_is(name, (*k)->plural);
     return known ? 0
-                 : err_set(reterr, ERR_BAD_REQUEST, "resources: there is no \"%.*s\" in the core group",
+                 : err_set(reterr, ERR_BAD_REQUEST, "resources: the core group has no resource \"%.*s\"",
                            SLICE_ARGS(name));
 }
 
@@ -139,7 +139,7 @@ static int take_rule(struct rule *r, const struct json *entry, struct err *reter
     int code = 0;
     if (json_size(json_get(entry, "resources")) == 0 || json_size(json_get(entry, "resources")) > RESOURCES_MAX ||
         json_size(json_get(entry, "providers")) == 0)
-        return err_set(reterr, ERR_BAD_REQUEST, "resources: each entry has resources, at most %d, and providers",
+        return err_set(reterr, ERR_BAD_REQUEST, "resources: each entry needs providers and 1 to %d resources",
                        RESOURCES_MAX);
     while (code == 0 && json_next(&i)) {
         r->resources[r->resource_count++] = mem_slice_dup(json_string(i.value));
@@ -157,7 +157,8 @@ static int take(struct providers *to, const struct json *root, struct err *reter
     int code = 0;
     if (!slice_is(json_string_at(root, "kind"), "EncryptionConfiguration") ||
         !slice_is(json_string_at(root, "apiVersion"), "apiserver.config.k8s.io/v1"))
-        return err_set(reterr, ERR_BAD_REQUEST, "no EncryptionConfiguration of apiserver.config.k8s.io/v1");
+        return err_set(reterr, ERR_BAD_REQUEST,
+                       "the file must be an EncryptionConfiguration of apiserver.config.k8s.io/v1");
     if (json_size(rules) == 0 || json_size(rules) > PROVIDERS_RULES_MAX)
         return err_set(reterr, ERR_BAD_REQUEST, "resources: 1 to %d", PROVIDERS_RULES_MAX);
     while (code == 0 && json_next(&i))

@@ -74,8 +74,8 @@ static struct slice open_value(void *data, struct slice key, struct slice stored
         miss(v, key);
     if (opened == OPENED_NOT && now >= v->quiet_until_ms) {
         v->quiet_until_ms = now + QUIET_MS;
-        log_error(v->env->log, "no key opens a stored value: its key has to be in the file", "key=\"%.*s\" file=%s",
-                  SLICE_ARGS(key), v->file);
+        log_error(v->env->log, "cannot decrypt a stored value: add its key to the encryption configuration",
+                  "key=\"%.*s\" file=%s", SLICE_ARGS(key), v->file);
     }
     return stored;
 }
@@ -111,9 +111,9 @@ static void look(struct timer *t)
     if (file_stamp_same(v->stamp, file_stamp(v->file)))
         return;
     if (load(v, &why) == 0)
-        log_info(v->env->log, "keys of the store's values were read again", "file=%s", v->file);
+        log_info(v->env->log, "reloaded the encryption configuration", "file=%s", v->file);
     else
-        log_error(v->env->log, "keys of the store's values have changed and cannot be used: the old ones stay",
+        log_error(v->env->log, "cannot reload the encryption configuration; the previous keys stay in use",
                   "why=\"%s\"", why.message);
 }
 

@@ -189,10 +189,10 @@ static bool asks_himself(const struct blockers *b, const struct finalizer_setter
 static void print_setter(struct slice verb, const struct finalizer_setter *s, struct buf *out)
 {
     if (s->manager.size > 0)
-        buf_printf(out, "%.*s by %.*s at %.*s, which has to take it away", SLICE_ARGS(verb), SLICE_ARGS(s->manager),
+        buf_printf(out, "%.*s by %.*s at %.*s, which must remove it", SLICE_ARGS(verb), SLICE_ARGS(s->manager),
                    SLICE_ARGS(s->time));
     else
-        buf_append_str(out, "managedFields do not say who set it and has to take it away");
+        buf_append_str(out, "managedFields do not show which client set it; that client must remove it");
 }
 
 /* Appends "; now pods: 3 (a, b, c)", and puts the same into `one`. */
@@ -249,13 +249,13 @@ static void tell_known(struct blockers *b, struct slice name, const struct final
     struct buf text = {0};
     bool holds =
         f->waits == WAITS_FOR_PODS ? t->remains.size > 0 : f->waits == WAITS_FOR_CLAIM && volume_is_bound(b->object);
-    buf_printf(&text, "finalizer %.*s: %s takes it away when %s", SLICE_ARGS(name), f->remover, f->when);
+    buf_printf(&text, "finalizer %.*s: %s removes it when %s", SLICE_ARGS(name), f->remover, f->when);
     if (f->waits == WAITS_FOR_CLAIM && holds)
         buf_printf(&text, "; it is bound to %.*s/%.*s",
                    SLICE_ARGS(json_string_at(b->object, "spec.claimRef.namespace")),
                    SLICE_ARGS(json_string_at(b->object, "spec.claimRef.name")));
     if (t->remains.size > 0)
-        buf_append_str(&text, "; there are still ");
+        buf_append_str(&text, "; remaining: ");
     print_remains(t, &text);
     struct json *one = item(b, holds, &text);
     json_set_string(b->request->doc, one, "finalizer", name);
@@ -286,13 +286,13 @@ static void tell_silent_groups(struct blockers *b)
         struct buf text = {0};
         if (all[i]->available)
             continue;
-        buf_printf(&text, "API group %.*s/%.*s cannot be reached: what the namespace has there is not known",
+        buf_printf(&text, "API group %.*s/%.*s is unreachable: its objects in the namespace cannot be listed",
                    SLICE_ARGS(all[i]->group), SLICE_ARGS(all[i]->version));
         if (!may_get(b, &kind_apiservice, slice_str(all[i]->name))) { /* discovery shows this much to every user */
             (void)item(b, true, &text);                               /* all is said */
             continue;
         }
-        buf_printf(&text, " until Service %s/%s answers or APIService %s is deleted", all[i]->namespace,
+        buf_printf(&text, " until Service %s/%s responds or APIService %s is deleted", all[i]->namespace,
                    all[i]->service, all[i]->name);
         struct json *one = item(b, true, &text);
         json_set_str(b->request->doc, one, "apiService", all[i]->name);
@@ -309,12 +309,11 @@ static void tell_namespace(struct blockers *b)
             continue; /* it goes at the next look */
         buf_printf(&text, "finalizer %.*s: ", SLICE_ARGS(json_string(i.value)));
         if (slice_is(json_string(i.value), "kubernetes")) {
-            buf_append_str(&text,
-                           "the controller namespace takes it away when nothing is left in it; there are still ");
+            buf_append_str(&text, "the namespace controller removes it when the namespace is empty; remaining: ");
             print_remains(t, &text);
             set_remains(b, item(b, false, &text), t);
         } else {
-            buf_append_str(&text, "whoever set it takes it away through the subresource finalize");
+            buf_append_str(&text, "the client that set it must remove it through the finalize subresource");
             (void)item(b, true, &text); /* all is said */
         }
     }
@@ -367,10 +366,10 @@ static void tell_all(struct blockers *b)
         tell_namespace(b);
     if (node.size > 0) {
         struct buf text = {0};
-        buf_printf(
-            &text,
-            "node %.*s does not answer: its agent has to say that the pod's processes have ended; --force does without",
-            SLICE_ARGS(node));
+        buf_printf(&text,
+                   "node %.*s does not respond: its agent must confirm that the pod's processes have exited; --force "
+                   "deletes the pod without that",
+                   SLICE_ARGS(node));
         json_set_string(b->request->doc, item(b, true, &text), "node", node);
     }
 }
@@ -415,7 +414,7 @@ static void told(struct survey *survey)
         return;
     }
     if (r->notes.count > before)
-        strict_note(&r->notes, mem_printf("what still holds it up is told by: kubectl get --raw " ROUTE_ABOUT_PREFIX
+        strict_note(&r->notes, mem_printf("to see what blocks the deletion, run: kubectl get --raw " ROUTE_ABOUT_PREFIX
                                           "blockers%.*s",
                                           SLICE_ARGS(r->x->request.path)));
     b->after(r);
@@ -486,7 +485,7 @@ static void loaded(struct api_request *r, struct store_call *call, int status, c
     if (!request_found(r, call, status, why, r->route.name))
         return;
     if (json_parse(r->doc, call->range.kvs[0].value, &object, &bad) != 0) {
-        request_fail_with(r, ERR_CORRUPT, "the stored object cannot be read: %s", bad.message);
+        request_fail_with(r, ERR_CORRUPT, "cannot read the stored object: %s", bad.message);
     } else {
         struct blockers *b = blockers_new(r, object);
         b->all = true;

@@ -518,7 +518,7 @@ void changes_begin(struct api_request *r)
     c->from = MAX(from, (int64_t)0);
     if (!here) {
         c->floor = NO_HISTORY;
-        strict_note(&r->notes, mem_strdup("past versions are left out: they need the verb list"));
+        strict_note(&r->notes, mem_strdup("past versions are omitted: they require the verb list"));
     }
     if (here && !everywhere)
         ask_namespace(r);

@@ -41,8 +41,9 @@ void decision_begin(struct api_request *r)
     }
     /* Free resources and scores are computed from the pods of all namespaces. */
     if (!may_list_all(r, &kind_node) || !may_list_all(r, &kind_pod)) {
-        request_fail_with(r, ERR_FORBIDDEN,
-                          "a scheduling decision needs the verb list on nodes and on the pods of all namespaces");
+        request_fail_with(
+            r, ERR_FORBIDDEN,
+            "reading a scheduling decision requires the verb list on nodes and on the pods of all namespaces");
         return;
     }
     struct buf key = {0};

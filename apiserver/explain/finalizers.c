@@ -5,20 +5,20 @@
 
 static const struct finalizer known[] = {
     {"foregroundDeletion", "the garbage collector", "its dependents are gone", WAITS_FOR_DEPENDENTS},
-    {"orphan", "the garbage collector", "its dependents have no owner any more", WAITS_A_MOMENT},
-    {"kubernetes.io/pvc-protection", "the controller storage-protection", "no pod on a node uses the claim",
+    {"orphan", "the garbage collector", "its dependents are orphaned", WAITS_A_MOMENT},
+    {"kubernetes.io/pvc-protection", "the storage-protection controller", "no scheduled pod uses the claim",
      WAITS_FOR_PODS},
-    {"kubernetes.io/pv-protection", "the controller storage-protection", "the volume is bound to no claim",
+    {"kubernetes.io/pv-protection", "the storage-protection controller", "the volume is not bound to a claim",
      WAITS_FOR_CLAIM},
-    {"keelson.io/local-path", "the agent of the volume's node", "it has removed the folder", WAITS_A_MOMENT},
+    {"keelson.io/local-path", "the agent of the volume's node", "it has removed the directory", WAITS_A_MOMENT},
     {"customresourcecleanup.apiextensions.k8s.io", "the apiserver", "all objects of this kind are gone",
      WAITS_FOR_OBJECTS},
-    {"batch.kubernetes.io/job-tracking", "the controller job", "it has counted the pod's end", WAITS_A_MOMENT},
-    {"service.kubernetes.io/load-balancer-cleanup", "whoever gave the Service its load balancer", "that is taken down",
-     WAITS_A_MOMENT},
-    {"external-attacher/", "the storage driver's external-attacher", "the volume is detached", WAITS_A_MOMENT},
-    {"external-provisioner.volume.kubernetes.io/finalizer", "the storage driver's external-provisioner",
-     "it has deleted what the volume stands for", WAITS_A_MOMENT},
+    {"batch.kubernetes.io/job-tracking", "the job controller", "it has counted the finished pod", WAITS_A_MOMENT},
+    {"service.kubernetes.io/load-balancer-cleanup", "the Service's load balancer controller",
+     "the load balancer is deleted", WAITS_A_MOMENT},
+    {"external-attacher/", "the CSI driver's external-attacher", "the volume is detached", WAITS_A_MOMENT},
+    {"external-provisioner.volume.kubernetes.io/finalizer", "the CSI driver's external-provisioner",
+     "it has deleted the backing storage", WAITS_A_MOMENT},
 };
 
 const struct finalizer *finalizer_find(struct slice name)

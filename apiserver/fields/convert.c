@@ -65,7 +65,7 @@ int convert_from_stored(const struct kind *k, struct json_doc *d, const struct j
     ASSERT(convert_reads(k));
     const struct kind *own = version_named(k, json_string_at(stored, "apiVersion"));
     if (k->webhook != NULL && own != k)
-        return err_set(reterr, ERR_EXPIRED, "the %s is stored in a version that only the conversion webhook reads",
+        return err_set(reterr, ERR_EXPIRED, "the %s is stored in a version that requires the conversion webhook",
                        k->name);
     struct json *object = json_copy(d, stored);
     int code = k->type->rules == NULL ? 0 : read_again(own != NULL ? own : kinds_stored(k), d, object, &object, reterr);

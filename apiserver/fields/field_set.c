@@ -380,7 +380,7 @@ static int element_parse(struct arena *a, struct slice key, struct slice *ret, s
     case 'f': *ret = arena_slice(a, key); return 0;
     case 'i':
         if (!index_text(rest))
-            return err_set(reterr, ERR_BAD_REQUEST, "an index is a number, not \"%.*s\"",
+            return err_set(reterr, ERR_BAD_REQUEST, "a list index must be a number, not \"%.*s\"",
                            (int)MIN(rest.size, (size_t)200), rest.data);
         *ret = arena_slice(a, key);
         return 0;
@@ -389,7 +389,7 @@ static int element_parse(struct arena *a, struct slice key, struct slice *ret, s
         d = json_doc_new();
         code = json_parse(d, rest, &v, reterr);
         if (code == 0 && key.data[0] == 'k' && (json_type(v) != JSON_OBJECT || json_size(v) == 0))
-            code = err_set(reterr, ERR_BAD_REQUEST, "the key of a list's item is an object, not %.*s",
+            code = err_set(reterr, ERR_BAD_REQUEST, "the key of a list item must be an object, not %.*s",
                            (int)MIN(rest.size, (size_t)200), rest.data);
         if (code == 0)
             *ret = element_of(a, key.data[0] == 'k' ? "k:" : "v:", v);
@@ -408,7 +408,7 @@ static int parse_level(struct arena *a, const struct json *v, const struct field
     *ret = NULL;
     *ret_self = false;
     if (json_type(v) != JSON_OBJECT && json_type(v) != JSON_NULL)
-        return err_set(reterr, ERR_BAD_REQUEST, "fieldsV1 is made of objects");
+        return err_set(reterr, ERR_BAD_REQUEST, "fieldsV1 must contain only objects");
     while (code == 0 && json_type(v) == JSON_OBJECT && json_next(&i)) {
         const struct field_set *children = NULL;
         struct slice element;

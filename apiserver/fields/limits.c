@@ -9,7 +9,7 @@ static struct metric *counter_of(struct metrics *m, const char *limit)
 {
     char name[96];
     (void)snprintf(name, sizeof name, "apiserver_limit_hits_total{limit=\"%s\"}", limit); /* names are short */
-    return metrics_counter(m, name, "How often a bound of apiserver/fields/limits.h was met.");
+    return metrics_counter(m, name, "Times that a limit of the API server was reached.");
 }
 
 void limits_register(struct limit_metrics *l, struct metrics *m)

@@ -75,15 +75,15 @@ void flow_metrics(const struct flow *f, struct buf *out)
 {
     if (f->options.unfair)
         return;
-    of_levels(f, "nominal_limit_seats", "Seats of each priority level by its shares.", nominal, out);
+    of_levels(f, "nominal_limit_seats", "Nominal seats of each priority level, by its shares.", nominal, out);
     of_levels(f, "lower_limit_seats", "Seats that each priority level never lends.", lower, out);
-    of_levels(f, "upper_limit_seats", "Seats that each priority level may have at most.", upper, out);
-    of_levels(f, "current_limit_seats", "Seats that each priority level may have now.", current, out);
-    of_schemas(f, "dispatched_requests_total", "counter", "Requests that got seats.", dispatched, out);
-    of_schemas(f, "current_inqueue_requests", "gauge", "Requests that wait in queues.", waiting, out);
-    of_schemas(f, "current_executing_requests", "gauge", "Requests that have seats.", working, out);
-    of_schemas(f, "current_executing_seats", "gauge", "The seats that they have.", seats, out);
-    head("rejected_requests_total", "counter", "Requests that were refused, by reason.", out);
+    of_levels(f, "upper_limit_seats", "Maximum seats of each priority level.", upper, out);
+    of_levels(f, "current_limit_seats", "Current seat limit of each priority level.", current, out);
+    of_schemas(f, "dispatched_requests_total", "counter", "Requests that were dispatched.", dispatched, out);
+    of_schemas(f, "current_inqueue_requests", "gauge", "Requests that are waiting in queues.", waiting, out);
+    of_schemas(f, "current_executing_requests", "gauge", "Requests that are executing.", working, out);
+    of_schemas(f, "current_executing_seats", "gauge", "Seats that executing requests occupy.", seats, out);
+    head("rejected_requests_total", "counter", "Requests that were rejected, by reason.", out);
     for (size_t i = 0; i < f->schema_count; i++)
         for (size_t k = 0; k < FLOW_REASONS; k++)
             if (f->counts[i]->refused[k] > 0)
@@ -92,12 +92,13 @@ void flow_metrics(const struct flow *f, struct buf *out)
                            "rejected_requests_total{flow_schema=\"%s\",priority_level=\"%s\",reason=\"%s\"} %" PRIu64
                            "\n",
                            f->counts[i]->schema, f->counts[i]->level->name, reasons[k], f->counts[i]->refused[k]);
-    head("request_wait_duration_seconds", "histogram", "Time in queues, whether seats came of it or not.", out);
+    head("request_wait_duration_seconds", "histogram",
+         "Time that requests waited in queues, whether dispatched or rejected.", out);
     for (size_t i = 0; i < f->schema_count; i++) {
         times("request_wait_duration_seconds", f->counts[i], &f->counts[i]->waited, "execute=\"true\",", out);
         times("request_wait_duration_seconds", f->counts[i], &f->counts[i]->waited_in_vain, "execute=\"false\",", out);
     }
-    head("request_execution_seconds", "histogram", "Time with seats.", out);
+    head("request_execution_seconds", "histogram", "Execution time of requests.", out);
     for (size_t i = 0; i < f->schema_count; i++)
         times("request_execution_seconds", f->counts[i], &f->counts[i]->worked, "", out);
 }

@@ -128,7 +128,7 @@ int conversion_answer(const struct kind *from, const struct kind *to, const char
     struct err why;
     int code = 0;
     if (http_status != 200)
-        err_set(&why, ERR_UNEXPLAINED, "the server answered %d", http_status);
+        err_set(&why, ERR_UNEXPLAINED, "the server responded with status %d", http_status);
     else if (json_parse(d, answer, &review, &why) == 0)
         response = read_response(review, uid, &why);
     const struct json *list = json_get(response, "convertedObjects");

@@ -77,7 +77,7 @@ static const struct kind *const kinds[] = {
     &kind_added,
     NULL,
 };
-_Static_assert(ARRAY_LEN(kinds) <= KINDS_MAX, "the table of kinds has a bound");
+_Static_assert(ARRAY_LEN(kinds) <= KINDS_MAX, "KINDS_MAX is too small");
 
 const struct kind *const *kinds_all(void) { return kinds; }
 
@@ -166,7 +166,7 @@ int kinds_check(struct err *reterr)
             return code;
         for (size_t j = 0; j < i; j++) {
             if (clash(k, kinds[j]))
-                return err_set(reterr, ERR_INTERNAL, "kinds %s and %s stand twice in the table", k->name,
+                return err_set(reterr, ERR_INTERNAL, "kinds %s and %s are duplicates in the table", k->name,
                                kinds[j]->name);
         }
     }

@@ -38,9 +38,8 @@ static int unserved(struct slice key, struct slice api_version, struct slice kin
 {
     if (is_served(key))
         return err_set(reterr, ERR_FORMAT,
-                       "it is stored as %.*s of %.*s, which is not read here: have kube-apiserver write it anew first "
-                       "(kubectl get … -o json | "
-                       "kubectl replace -f -)",
+                       "it is stored as %.*s of %.*s, which keelson cannot read: rewrite it with kube-apiserver first "
+                       "(kubectl get … -o json | kubectl replace -f -)",
                        SLICE_ARGS(kind), SLICE_ARGS(api_version));
     buf_printf(out, "%.*s of %.*s", SLICE_ARGS(kind), SLICE_ARGS(api_version));
     return KUBERNETES_UNSERVED;

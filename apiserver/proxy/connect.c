@@ -92,7 +92,7 @@ static void agreed(struct connection *c)
         splice_shut(&c->splice.far);
         if (r != NULL && r->x != NULL)
             request_fail_with(r, rv, "the connection cannot be upgraded: %s",
-                              rv == ERR_BUSY ? "too many of its kind are open; try again later" : "HTTP/1.1 and an Upgrade are needed");
+                              rv == ERR_BUSY ? "too many upgraded connections are open; try again later" : "the request needs HTTP/1.1 and an Upgrade header");
         return;
     }
     r->connection = NULL;
@@ -118,7 +118,7 @@ static void on_answered(struct http_dial *d, int status, const struct err *why)
         request_fail_with(r, ERR_INTERNAL, "error dialing backend: node \"%s\" at %s: %s", c->node_name, c->address,
                           why->message);
     } else if (d->http_status < 400 || d->http_status > 599) {
-        request_fail_with(r, ERR_INTERNAL, "node \"%s\" at %s answered %d to a request for an upgrade", c->node_name, c->address,
+        request_fail_with(r, ERR_INTERNAL, "node \"%s\" at %s responded to the upgrade request with status %d", c->node_name, c->address,
                           d->http_status);
     } else {
         char text[128];

@@ -99,7 +99,7 @@ static void fail_from_node(struct api_request *r, const struct log_stream *l)
     while (text.size > 0 && text.data[text.size - 1] == '\n')
         text.size--;
     request_fail_with(r, code, "%.*s", (int)MIN(text.size, (size_t)900),
-                      text.size == 0 ? "the node agent refused" : text.data);
+                      text.size == 0 ? "the node agent rejected the request" : text.data);
 }
 
 static void on_done(struct http_call *c, int status, const struct err *why)

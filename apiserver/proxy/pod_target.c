@@ -111,7 +111,7 @@ int pod_target_node(struct api_request *r, const struct json *pod, char ret_addr
     char port[16];
     int agent_port;
     if (node == NULL || json_parse(r->doc, bytes_slice(node->json), &tree, NULL) != 0)
-        return failure_set(&r->failure, ERR_INTERNAL, "node \"%.*s\" of pod \"%.*s\" is not known", SLICE_ARGS(name),
+        return failure_set(&r->failure, ERR_INTERNAL, "node \"%.*s\" of pod \"%.*s\" not found", SLICE_ARGS(name),
                            SLICE_ARGS(r->route.name));
     if (pod_target_node_ip(r, tree, &ip, &agent_port) != 0)
         return r->failure.code;

@@ -241,8 +241,8 @@ static void agreed(struct proxying *p)
     }
     splice_shut(&p->splice.far);
     request_fail_with(r, rv == ERR_BUSY ? ERR_BUSY : ERR_UNAVAILABLE, "the connection cannot be upgraded: %s",
-                      rv == ERR_BUSY ? "too many of its kind are open; try again later"
-                                     : "nobody asked for it, or not by HTTP/1.1");
+                      rv == ERR_BUSY ? "too many upgraded connections are open; try again later"
+                                     : "the request needs HTTP/1.1 and an Upgrade header");
 }
 
 static void on_answered(struct http_dial *d, int status, const struct err *why)
@@ -260,7 +260,7 @@ static void on_answered(struct http_dial *d, int status, const struct err *why)
                        SLICE("the backend attempted to redirect this request, which is not permitted"));
     else if (r != NULL && r->x != NULL) {
         if (p->refused)
-            (void)snprintf(text, sizeof text, "error trying to reach service: it answered with the status %d", d->http_status);
+            (void)snprintf(text, sizeof text, "error trying to reach service: it responded with status %d", d->http_status);
         else /* cut when longer */
             (void)snprintf(text, sizeof text, "error trying to reach service: %s", why == NULL ? err_text(status) : why->message);
         refuse(p, text);
@@ -370,7 +370,7 @@ static void send_on(struct proxying *p, struct slice path)
                                  .tunnel = &p->splice.far.tunnel};
     set_headers(p, q);
     if (p->server_name != NULL && !proxy_add_user(&r->user, r->doc, p->headers, ARRAY_LEN(p->headers), &p->dial.header_count)) {
-        refuse(p, "error trying to reach service: who asks cannot be told in headers");
+        refuse(p, "error trying to reach service: the user's identity cannot be passed in headers");
         return;
     }
     p->dialing = true;
@@ -438,7 +438,7 @@ static void endpoints_ready(struct api_request *r, int status)
     struct slice ip;
     int port = 0;
     if (status != 0) {
-        request_fail_with(r, ERR_UNAVAILABLE, "the endpoints of service \"%.*s\" are not known: %s",
+        request_fail_with(r, ERR_UNAVAILABLE, "cannot read the endpoints of service \"%.*s\": %s",
                           SLICE_ARGS(p->name.name), err_text(status));
         return;
     }

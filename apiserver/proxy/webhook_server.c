@@ -65,7 +65,7 @@ int webhook_server_find(struct apiserver *a, const struct json *client, unsigned
     }
     buf_printf(&ret->url, "?timeout=%us", timeout_s);
     if (base64_decode(json_string_at(client, "caBundle"), &ret->authorities) != 0)
-        return err_set(reterr, ERR_BAD_REQUEST, "its caBundle is no base64");
+        return err_set(reterr, ERR_BAD_REQUEST, "its caBundle is not valid base64");
     return service == NULL ? 0 : find_endpoint(a, service, ret, reterr);
 }
 

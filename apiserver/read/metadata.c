@@ -414,7 +414,8 @@ static int parameters(struct api_request *r, struct metadata_stream *s)
     int code = 0;
     for (size_t i = 0; i < ARRAY_LEN(selectors); i++) /* who may do it was decided for all there is */
         if (request_query(r, selectors[i], &text) && text.size > 0)
-            code = failure_set(&r->failure, ERR_BAD_REQUEST, "%s is not supported here", selectors[i]);
+            code =
+                failure_set(&r->failure, ERR_BAD_REQUEST, "%s is not supported by the metadata stream", selectors[i]);
     buf_release(&text);
     if (code == 0)
         code = request_query_revision(r, false, &s->since);
@@ -428,7 +429,7 @@ void metadata_begin(struct api_request *r)
     if (r->route.verb != ROUTE_WATCH) {
         if (r->route.verb == ROUTE_LIST)
             failure_set(&r->failure, ERR_BAD_REQUEST,
-                        "this is a watch: ask with watch=true, and it begins with all that there is");
+                        "the metadata stream is a watch: add watch=true; it begins with all existing objects");
         else
             failure_generic(&r->failure, ERR_METHOD);
         request_fail(r);
@@ -453,5 +454,5 @@ void metadata_begin(struct api_request *r)
     if (parameters(r, s) != 0)
         request_fail(r);
     else if (!definitions_may_have(r, begin))
-        request_fail_with(r, ERR_UNAVAILABLE, "the definitions of custom resources are not read yet");
+        request_fail_with(r, ERR_UNAVAILABLE, "the CRDs are not loaded yet");
 }

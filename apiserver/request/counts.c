@@ -73,14 +73,14 @@ static struct counted *count_new(struct metrics *m, const struct route *route, c
     struct buf labels = {0}, name = {0};
     print_labels(l, &labels);
     buf_printf(&name, "apiserver_requests_total{verb=\"%s\",code=\"%d\"}", route_verb_name(route), status);
-    c->by_verb = metrics_counter(m, name.data, "Requests answered.");
+    c->by_verb = metrics_counter(m, name.data, "Completed requests.");
     buf_reset(&name);
     buf_printf(&name, "apiserver_request_total{code=\"%d\",%s}", status, labels.data);
-    c->requests = metrics_counter(m, name.data, "Requests answered, by what they asked for.");
+    c->requests = metrics_counter(m, name.data, "Completed requests, by verb, resource and status code.");
     buf_reset(&name);
     buf_printf(&name, "apiserver_request_duration_seconds{%s}", labels.data);
-    c->seconds = metrics_histogram_of(m, name.data, "Time from request to answer, watches left out.", bounds_ms,
-                                      ARRAY_LEN(bounds_ms));
+    c->seconds =
+        metrics_histogram_of(m, name.data, "Request duration, excluding watches.", bounds_ms, ARRAY_LEN(bounds_ms));
     buf_reset(&name);
     buf_printf(&name, "apiserver_request_sli_duration_seconds{%s}", labels.data);
     c->sli_seconds =
@@ -199,12 +199,12 @@ void counts_print_open(const struct apiserver *a, struct buf *out)
         print_labels(&l, &text);
         map_put(&lasting, buf_slice(&text), (char *)map_get(&lasting, buf_slice(&text)) + 1);
     }
-    buf_printf(out,
-               "# HELP apiserver_current_inflight_requests Requests under way that end by themselves.\n"
-               "# TYPE apiserver_current_inflight_requests gauge\n"
-               "apiserver_current_inflight_requests{request_kind=\"mutating\"} %zu\n"
-               "apiserver_current_inflight_requests{request_kind=\"readOnly\"} %zu\n",
-               writes, reads);
+    buf_printf(
+        out,
+        "# HELP apiserver_current_inflight_requests Requests in flight, excluding long-running ones.\n# TYPE "
+        "apiserver_current_inflight_requests gauge\napiserver_current_inflight_requests{request_kind=\"mutating\"} "
+        "%zu\napiserver_current_inflight_requests{request_kind=\"readOnly\"} %zu\n",
+        writes, reads);
     buf_append_str(out, "# HELP apiserver_longrunning_requests Watches, logs and connections that are open.\n"
                         "# TYPE apiserver_longrunning_requests gauge\n");
     for (size_t i = 0; (e = map_next(&lasting, &i)) != NULL;)

@@ -10,7 +10,7 @@
 #include <stdio.h>
 
 #define HEADERS_MAX (20 + WARNINGS_MAX)
-_Static_assert(STRICT_ERRORS_MAX == WARNINGS_MAX, "what is noted is what can be told");
+_Static_assert(STRICT_ERRORS_MAX == WARNINGS_MAX, "every note must fit into a Warning header");
 
 struct headers {
     struct http_header list[HEADERS_MAX];
@@ -270,8 +270,7 @@ void request_fail_store(struct api_request *r, int status, const struct err *why
     case ERR_CANCELED: status = ERR_UNAVAILABLE; break;
     default: break;
     }
-    failure_set(&r->failure, status, "the store did not carry it out: %s",
-                why == NULL ? err_text(status) : why->message);
+    failure_set(&r->failure, status, "the store request failed: %s", why == NULL ? err_text(status) : why->message);
     request_fail(r);
 }
 
@@ -299,7 +298,7 @@ void request_fail_wait(struct api_request *r, int status)
     }
     if (status == ERR_TIMEOUT)
         failure_limit(&r->failure, LIMIT_FRESH_WAIT);
-    request_fail_with(r, ERR_UNAVAILABLE, "the store does not answer: %s", err_text(status));
+    request_fail_with(r, ERR_UNAVAILABLE, "the store does not respond: %s", err_text(status));
 }
 
 void request_fail_too_new(struct api_request *r, int64_t wanted, int64_t have)

@@ -136,8 +136,8 @@ static int refuse(struct api_request *r, struct watch_socket *s, int code)
 {
     mem_free(s);
     return request_fail_with(r, code, "the connection cannot be upgraded: %s",
-                             code == ERR_BUSY ? "too many of its kind are open; try again later"
-                                              : "HTTP/1.1 and an Upgrade are needed");
+                             code == ERR_BUSY ? "too many upgraded connections are open; try again later"
+                                              : "the request needs HTTP/1.1 and an Upgrade header");
 }
 
 static bool begin(struct api_request *r, bool is_bytes)
@@ -152,7 +152,7 @@ static bool begin(struct api_request *r, bool is_bytes)
         return false;
     }
     if (!choose_protocol(http_header_get(q->headers, q->header_count, "Sec-WebSocket-Protocol"), &protocol)) {
-        request_fail_with(r, ERR_BAD_REQUEST, "Sec-WebSocket-Protocol must offer binary.k8s.io, or one alone, or none");
+        request_fail_with(r, ERR_BAD_REQUEST, "Sec-WebSocket-Protocol must include binary.k8s.io, name exactly one protocol, or be absent");
         return false;
     }
     int rv = websocket_accept(http_header_get(q->headers, q->header_count, "Sec-WebSocket-Key"), accept);

@@ -30,7 +30,7 @@ static int print_stored(const struct verb_facts *v, const struct json *canonical
     buf_reserve(out, PRINT_RESERVE);
     json_print(canonical, out);
     if (out->size > OBJECT_BYTES_MAX) {
-        failure_set(f, ERR_TOO_LARGE, "%s is %zu bytes large; at most %d can be stored", v->kind->name, out->size,
+        failure_set(f, ERR_TOO_LARGE, "%s has %zu bytes; at most %d can be stored", v->kind->name, out->size,
                     OBJECT_BYTES_MAX);
         return failure_limit(f, LIMIT_OBJECT_BYTES);
     }

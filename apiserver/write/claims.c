@@ -112,7 +112,7 @@ static void repair_told(struct self_call *call, int status, struct slice body)
 {
     struct repair *p = container_of(call, struct repair, call);
     if (status != 200 && status != 201)
-        log_warn(p->api->env->log, "no event about a claim", "status=%d why=\"%.*s\"", status,
+        log_warn(p->api->env->log, "cannot write the Event about a Service allocation", "status=%d why=\"%.*s\"", status,
                  (int)MIN(body.size, (size_t)200), body.data);
     finding_done(p);
 }
@@ -178,7 +178,7 @@ static void tell(struct repair *p, const struct claim_finding *f)
     struct json_doc *d = json_doc_new();
     struct buf reason = {0}, action = {0}, message = {0};
     describe(f, &reason, &action, &message);
-    log_warn(p->api->env->log, "claim of an object", "object=%s reason=%s message=\"%s\"", p->objects[f->object]->key,
+    log_warn(p->api->env->log, "problem with a Service's cluster IP or node port", "object=%s reason=%s message=\"%s\"", p->objects[f->object]->key,
              reason.data, message.data);
     struct event_facts facts = {.component = f->claim.range->component,
                                 .type = "Warning",
@@ -205,14 +205,14 @@ static void mend_done(struct store_call *call, int status, const struct err *why
     struct repair *p = a->repair;
     const struct claim_finding *f = &p->findings[p->next];
     if (status != 0) {
-        log_warn(a->env->log, "claims were not mended", "why=\"%s\"", why == NULL ? err_text(status) : why->message);
+        log_warn(a->env->log, "cannot repair Service allocations", "why=\"%s\"", why == NULL ? err_text(status) : why->message);
         round_over(p);
         return;
     }
     if (!call->txn.succeeded) { /* it changed meanwhile */
         finding_done(p);
     } else if (f->fault == CLAIM_LEAKED) {
-        log_warn(a->env->log, "the key of a claim that nobody makes was freed", "key=%s", f->claim.key);
+        log_warn(a->env->log, "freed an orphaned Service allocation", "key=%s", f->claim.key);
         finding_done(p);
     } else {
         tell(p, f);
@@ -252,7 +252,7 @@ static void finding_next(struct repair *p)
     while (p->next < p->finding_count) {
         const struct claim_finding *f = &p->findings[p->next];
         if (f->fault == CLAIM_LEAKED && f->rounds < CLAIM_LEAK_ROUNDS) {
-            log_warn(p->api->env->log, "key of a claim that nobody makes", "key=%s rounds=%zu", f->claim.key,
+            log_warn(p->api->env->log, "found an orphaned Service allocation", "key=%s rounds=%zu", f->claim.key,
                      f->rounds);
             p->next++;
             continue;
@@ -315,7 +315,7 @@ static void look_done(struct store_call *call, int status, const struct err *why
     if (!mend_ended(call))
         return;
     if (status != 0) {
-        log_warn(a->env->log, "claims were not compared with their objects", "why=\"%s\"",
+        log_warn(a->env->log, "cannot compare allocations with Services", "why=\"%s\"",
                  why == NULL ? err_text(status) : why->message);
         round_over(a->repair);
     } else {

@@ -185,7 +185,8 @@ static void token_again(struct api_request *r, int status)
 void token_begin(struct api_request *r)
 {
     if (r->api->token_key == NULL) {
-        request_fail_with(r, ERR_UNAVAILABLE, "this apiserver issues no tokens: it has no --service-account-key-file");
+        request_fail_with(r, ERR_UNAVAILABLE,
+                          "this apiserver cannot issue tokens: it has no --service-account-key-file");
     } else if (unstored_parse(r, &kind_tokenrequest) != 0) {
         request_fail(r);
     } else if (node_restriction_token(r, unstored_object(r)) != 0) {

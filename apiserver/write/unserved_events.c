@@ -51,8 +51,8 @@ static void sent(struct self_call *call, int status, struct slice body)
 {
     struct unserved_events *u = container_of(call, struct unserved_events, call);
     if (status != 201) /* its namespace may be gone by now */
-        log_info(call->api->env->log, "no event about an object without effect", "status=%d why=\"%.*s\"", status,
-                 (int)MIN(body.size, (size_t)200), body.data);
+        log_info(call->api->env->log, "cannot write the Event about an unsupported field", "status=%d why=\"%.*s\"",
+                 status, (int)MIN(body.size, (size_t)200), body.data);
     loop_defer(&call->api->env->loop, &u->next);
 }
 

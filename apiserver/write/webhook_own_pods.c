@@ -58,16 +58,16 @@ static void tell(struct api_request *r, struct slice webhook, struct slice names
 {
     const struct remarks remarks = audit_remarks(r);
     struct buf text = {0}, all = {0};
-    buf_printf(
-        &text,
-        "webhook \"%.*s\" was not asked: this pod is one of its own, and its Service %.*s/%.*s has no ready endpoint",
-        SLICE_ARGS(webhook), SLICE_ARGS(namespace), SLICE_ARGS(name));
+    buf_printf(&text,
+               "webhook \"%.*s\" was skipped: this pod is one of its backends, and its Service %.*s/%.*s has no ready "
+               "endpoint",
+               SLICE_ARGS(webhook), SLICE_ARGS(namespace), SLICE_ARGS(name));
     struct slice before = json_string(json_get(remarks.all, REMARK)); /* there may be several */
     buf_printf(&all, "%.*s%s%s", SLICE_ARGS(before), before.size > 0 ? "; " : "", text.data);
     if (before.size == 0 ||
         memmem(before.data, before.size, text.data, text.size) == NULL) /* else it is decided once more */
         remark(&remarks, REMARK, buf_slice(&all));
-    log_warn(r->api->env->log, "webhook was not asked about its own pod",
+    log_warn(r->api->env->log, "skipped a webhook for one of its own pods",
              "webhook=%.*s service=%.*s/%.*s pod=%.*s user=%.*s", SLICE_ARGS(webhook), SLICE_ARGS(namespace),
              SLICE_ARGS(name), SLICE_ARGS(buf_slice(&r->write->name)), SLICE_ARGS(r->user.name));
     strict_note(&r->notes, mem_slice_dup(buf_slice(&text)));

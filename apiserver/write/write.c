@@ -522,7 +522,7 @@ static void decide_on(struct api_request *r, struct slice old, int64_t revision)
     if (code == 0 && tree != NULL && convert_reads(stored))
         code = convert_from_stored(stored, r->doc, tree, &tree, &why);
     if (code != 0) {
-        request_fail_with(r, ERR_CORRUPT, "the stored object %.*s is damaged: %s", SLICE_ARGS(buf_slice(&w->key)),
+        request_fail_with(r, ERR_CORRUPT, "the stored object %.*s is corrupt: %s", SLICE_ARGS(buf_slice(&w->key)),
                           why.message);
         return;
     }

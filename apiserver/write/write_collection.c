@@ -70,6 +70,6 @@ void collection_begin(struct api_request *r, int status)
         return;
     }
     failure_limit(&r->failure, LIMIT_DELETE_COLLECTION);
-    request_fail_with(r, ERR_TOO_LARGE, "a deletecollection deletes at most %zu objects at once; select fewer",
+    request_fail_with(r, ERR_TOO_LARGE, "a deletecollection deletes at most %zu objects; use a narrower selector",
                       r->api->delete_collection_max);
 }

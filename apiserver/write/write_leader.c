@@ -79,7 +79,7 @@ static bool leader_lost(struct api_request *r, const struct kv_range_result *see
         return false;
     buf_release(&l.key);
     if (seen->kv_count == 0 || !still_leads(&l, seen->kvs[0].value)) {
-        failure_set(&r->failure, ERR_CONFLICT, "the sender does not lead by the Lease %.*s/%.*s any more",
+        failure_set(&r->failure, ERR_CONFLICT, "the sender no longer holds the Lease %.*s/%.*s",
                     SLICE_ARGS(l.namespace), SLICE_ARGS(l.name));
         request_fail(r);
         return true;

@@ -51,7 +51,7 @@ static int parse_apply(struct api_request *r)
     else if (json_type(tree) != JSON_OBJECT)
         code = failure_set(
             &r->failure, ERR_BAD_REQUEST,
-            "error decoding YAML: error unmarshaling JSON: while decoding JSON: the configuration is no object");
+            "error decoding YAML: error unmarshaling JSON: while decoding JSON: the configuration is not an object");
     else if (json_type(json_at(tree, "metadata.managedFields")) > JSON_NULL)
         code = failure_set(&r->failure, ERR_BAD_REQUEST, "metadata.managedFields must be nil");
     else if (!slice_is(json_string_at(tree, "apiVersion"), kinds_api_version(k, version)) ||

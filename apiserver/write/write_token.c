@@ -33,5 +33,5 @@ void token_note(struct api_request *r)
     if (r->api->token_key == NULL && r->write->creating &&
         slice_is(json_string_at(r->write->result.object, "type"), "kubernetes.io/service-account-token"))
         strict_note(&r->notes,
-                    mem_strdup("type: no token is filled in: this apiserver has no --service-account-key-file"));
+                    mem_strdup("type: no token is generated: this apiserver has no --service-account-key-file"));
 }

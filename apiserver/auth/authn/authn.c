@@ -70,7 +70,7 @@ static int check_bound(const struct api_request *r, const struct json *own, stru
         if (bound[i].kind == &kind_node && json_get(own, "pod") != NULL)
             continue; /* the token is bound to the pod, and only names its node */
         if ((about != NULL || i == 0) && !lives(r, bound[i].kind, namespace, about))
-            return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: its %s does not exist any more",
+            return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: its %s no longer exists",
                            bound[i].name);
     }
     return 0;
@@ -81,7 +81,7 @@ static int check_claims(const struct api_request *r, const struct json *claims, 
 {
     int64_t now = clock_wall_ms(&r->api->env->clock) / 1000;
     if (!slice_is(json_string_at(claims, "iss"), r->api->issuer))
-        return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: another issuer's");
+        return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: it is from another issuer");
     if (json_int_at(claims, "exp", 0) <= now - TOKEN_SKEW_SECONDS)
         return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: it has expired");
     if (json_int_at(claims, "nbf", 0) > now + TOKEN_SKEW_SECONDS)
@@ -143,10 +143,10 @@ int account_token(struct api_request *r, struct slice token, const struct json *
     struct buf text = {0};
     struct json *claims = NULL, *own = NULL;
     int code = r->api->token_key == NULL
-                   ? err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: this apiserver knows no tokens")
+                   ? err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: this apiserver has no --service-account-key-file")
                    : jwt_verify(r->api->token_key, token, &text, reterr);
     if (code == 0 && json_parse(r->doc, buf_slice(&text), &claims, reterr) != 0)
-        code = err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: its claims are damaged");
+        code = err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: its claims are malformed");
     if (code == 0 && slice_is(json_string_at(claims, "iss"), SECRET_TOKEN_ISSUER)) {
         code = json_size(audiences) == 0 || list_has_text(audiences, slice_str(r->api->issuer))
                    ? secret_token_check(r, token, claims, &own, reterr)
@@ -230,7 +230,7 @@ int impersonate(struct api_request *r)
         if (uid || extra)
             return failure_set(&r->failure, ERR_BAD_REQUEST, "impersonation of uids and extras is not supported");
         if (group && as.group_count == USER_GROUPS_MAX - 1) /* one more comes with every user */
-            return failure_set(&r->failure, ERR_BAD_REQUEST, "impersonation of more than %d groups",
+            return failure_set(&r->failure, ERR_BAD_REQUEST, "cannot impersonate more than %d groups",
                                USER_GROUPS_MAX - 1);
         if (group && (code = may_impersonate(r, "", "groups", q->headers[i].value)) == 0)
             user_add_group(&as, r->doc, q->headers[i].value);

@@ -63,7 +63,7 @@ static int add_groups(struct slice list, struct json_doc *d, struct user *u, str
         struct slice group = slice_cut(&list, ',');
         if (!group_fits(group) || u->group_count == USER_GROUPS_MAX - 1)
             return err_set(reterr, ERR_UNAUTHORIZED,
-                           "invalid bearer token: auth-extra-groups of its Secret has a bad group");
+                           "invalid bearer token: auth-extra-groups in its Secret has an invalid group");
         if (!user_in_group(u, group))
             user_add_group(u, d, group);
     }
@@ -78,13 +78,13 @@ int bootstrap_token_user(const struct json *secret, struct slice token, int64_t 
         !slice_is(json_string_at(secret, "type"), "bootstrap.kubernetes.io/token"))
         return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: there is no such bootstrap token");
     if (!same_secret(field(secret, "token-secret", d), given) || !slice_equal(field(secret, "token-id", d), id))
-        return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: it is not what its Secret has");
+        return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: it does not match its Secret");
     int64_t until_us = 0;
     struct slice until = field(secret, "expiration", d);
     if (until.size > 0 && (time_parse(until, &until_us) != 0 || until_us <= now_us))
         return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: it has expired");
     if (!slice_is(field(secret, "usage-bootstrap-authentication", d), "true"))
-        return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: it is not for authentication");
+        return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: its Secret does not allow authentication");
     struct buf name = {0};
     buf_printf(&name, "system:bootstrap:%.*s", SLICE_ARGS(id));
     struct user u = {.name = json_string(json_new_string(d, buf_slice(&name)))};

@@ -42,7 +42,7 @@ static int add_groups(const struct front_proxy *p, const struct http_request *q,
             if (!same_name(q->headers[i].name, name))
                 continue;
             if (u->group_count == USER_GROUPS_MAX - 1)
-                return err_set(reterr, ERR_UNAUTHORIZED, "a user of more than %d groups", USER_GROUPS_MAX - 1);
+                return err_set(reterr, ERR_UNAUTHORIZED, "the user has more than %d groups", USER_GROUPS_MAX - 1);
             user_add_group(u, d, q->headers[i].value);
         }
     }

@@ -77,8 +77,8 @@ static void fetch_over(struct oidc *o, const struct err *why)
     o->asking = false;
     o->fetched_ms = clock_monotonic_ms(&o->env->clock);
     if (why != NULL && !o->closing)
-        log_warn(o->env->log, "the keys of an issuer of tokens cannot be fetched", "issuer=%s why=\"%s\"",
-                 o->issuer->url, why->message);
+        log_warn(o->env->log, "cannot fetch the keys of an OIDC issuer", "issuer=%s why=\"%s\"", o->issuer->url,
+                 why->message);
     if (!o->closing)
         loop_timer_start(&o->env->loop, &o->next, why == NULL ? OIDC_REFRESH_MS : OIDC_AGAIN_MS);
     answer_come(a);
@@ -91,9 +91,9 @@ static int take_configuration(struct oidc *o, const struct json *answer, struct 
 {
     struct slice url = json_string_at(answer, "jwks_uri");
     if (!slice_is(json_string_at(answer, "issuer"), o->issuer->url))
-        return err_set(reterr, ERR_BAD_REQUEST, "%s is of another issuer", o->configuration_url);
+        return err_set(reterr, ERR_BAD_REQUEST, "%s names a different issuer", o->configuration_url);
     if (!slice_has_prefix(url, SLICE("https://")))
-        return err_set(reterr, ERR_BAD_REQUEST, "%s names no jwks_uri with https", o->configuration_url);
+        return err_set(reterr, ERR_BAD_REQUEST, "%s has no https jwks_uri", o->configuration_url);
     o->keys_url = mem_slice_dup(url);
     return 0;
 }
@@ -136,7 +136,7 @@ static void answered(struct http_call *c, int status, const struct err *why)
     if (status != 0)
         reason = *why;
     else if (c->http_status != 200)
-        code = err_set(&reason, ERR_UNAVAILABLE, "%s answers %d", c->url, c->http_status);
+        code = err_set(&reason, ERR_UNAVAILABLE, "%s responded with status %d", c->url, c->http_status);
     else if ((code = json_parse(d, buf_slice(&c->response), &answer, &reason)) == 0)
         code = keys ? take_keys(o, answer, &reason) : take_configuration(o, answer, &reason);
     buf_release(&c->response);
@@ -218,11 +218,11 @@ int oidc_token(struct oidc *o, struct slice token, struct asked *asked, struct j
                    : ERR_NOT_FOUND;
     if (code == 0 && !verify(o, token, json_string_at(head_tree, "kid"), &claims)) {
         want_keys(o, asked);
-        code = err_set(reterr, ERR_UNAUTHORIZED, "oidc: none of the issuer's keys has signed the token");
+        code = err_set(reterr, ERR_UNAUTHORIZED, "oidc: the token is not signed by any of the issuer's keys");
     }
     if (code == 0)
         code = json_parse(d, buf_slice(&claims), &tree, reterr) != 0
-                   ? err_set(reterr, ERR_UNAUTHORIZED, "oidc: damaged claims")
+                   ? err_set(reterr, ERR_UNAUTHORIZED, "oidc: malformed claims")
                    : oidc_user(o->issuer, tree, clock_wall_ms(&o->env->clock) / 1000, d, ret, reterr);
     buf_release(&head);
     buf_release(&claims);

@@ -24,7 +24,7 @@ static bool is_for(const struct json *audience, const struct oidc_issuer *issuer
 static int check(const struct oidc_issuer *issuer, const struct json *claims, int64_t now_s, struct err *reterr)
 {
     if (!slice_is(json_string_at(claims, "iss"), issuer->url))
-        return err_set(reterr, ERR_UNAUTHORIZED, "oidc: another issuer's token");
+        return err_set(reterr, ERR_UNAUTHORIZED, "oidc: the token is from another issuer");
     if (json_int_at(claims, "exp", 0) <= now_s)
         return err_set(reterr, ERR_UNAUTHORIZED, "oidc: the token has expired");
     if (json_int_at(claims, "nbf", 0) > now_s + EARLY_SECONDS)
@@ -73,7 +73,7 @@ static int add_groups(const struct oidc_claim *of, const struct json *value, str
         user_add_group(u, d, prefixed(d, of->prefix, json_string(i.value)));
     }
     return fits ? 0
-                : err_set(reterr, ERR_UNAUTHORIZED, "oidc: claim \"%.*s\" is neither a text nor a list of them",
+                : err_set(reterr, ERR_UNAUTHORIZED, "oidc: claim \"%.*s\" must be a string or a list of strings",
                           SLICE_ARGS(of->name));
 }
 

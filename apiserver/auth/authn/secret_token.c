@@ -72,9 +72,9 @@ int secret_token_check(struct api_request *r, struct slice token, const struct j
                  name = json_string(json_get(claims, CLAIM "service-account.name")),
                  uid = json_string(json_get(claims, CLAIM "service-account.uid"));
     if (!holds(find(r, &kind_secret, namespace, secret), token))
-        return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: its secret does not have it any more");
+        return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: its Secret no longer contains it");
     if (find_account(r, namespace, name, uid) == NULL)
-        return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: its serviceaccount does not exist any more");
+        return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: its serviceaccount no longer exists");
     struct json *own = json_new_object(r->doc), *account = json_ensure_object(r->doc, own, "serviceaccount");
     json_set_string(r->doc, own, "namespace", namespace);
     json_set_string(r->doc, account, "name", name);

@@ -33,12 +33,12 @@ static int take_field(struct slice *line, struct buf *out, struct err *reterr)
         } else {
             struct slice rest = slice_from(*line, i + 1);
             if (rest.size > 0 && rest.data[0] != ',')
-                return err_set(reterr, ERR_BAD_REQUEST, "text behind a quoted field");
+                return err_set(reterr, ERR_BAD_REQUEST, "unexpected text after a quoted field");
             *line = rest.size == 0 ? (struct slice){NULL, 0} : slice_from(rest, 1);
             return 0;
         }
     }
-    return err_set(reterr, ERR_BAD_REQUEST, "a quote that does not end");
+    return err_set(reterr, ERR_BAD_REQUEST, "unterminated quote");
 }
 
 static size_t count_groups(struct slice list)
@@ -59,9 +59,10 @@ static int add_line(struct token_file *f, struct slice line, struct err *reterr)
     for (; line.data != NULL && n < COLUMNS && code == 0; n++)
         code = take_field(&line, &fields[n], reterr);
     if (code == 0 && n < 3)
-        code = err_set(reterr, ERR_BAD_REQUEST, "at least 3 columns (token, user name, user uid), found %zu", n);
+        code =
+            err_set(reterr, ERR_BAD_REQUEST, "expected at least 3 columns (token, user name, user uid), found %zu", n);
     if (code == 0 && (fields[0].size == 0 || fields[1].size == 0))
-        code = err_set(reterr, ERR_BAD_REQUEST, "an empty token or user name");
+        code = err_set(reterr, ERR_BAD_REQUEST, "empty token or user name");
     if (code == 0 && count_groups(buf_slice(&fields[3])) >= USER_GROUPS_MAX) /* one more comes with every user */
         code = err_set(reterr, ERR_BAD_REQUEST, "more than %d groups", USER_GROUPS_MAX - 1);
     if (code == 0) {
@@ -71,7 +72,7 @@ static int add_line(struct token_file *f, struct slice line, struct err *reterr)
         tls_sha256_text(buf_slice(&fields[0]), key);
     }
     if (code == 0 && map_put(&f->users, slice_str(key), u) != NULL)
-        code = err_set(reterr, ERR_BAD_REQUEST, "a token that stood there before");
+        code = err_set(reterr, ERR_BAD_REQUEST, "duplicate token");
     for (size_t i = 0; i < COLUMNS; i++)
         buf_release(&fields[i]);
     return code;

@@ -39,7 +39,7 @@ int token_review_read(struct slice answer, const char *audience, struct json_doc
                      .uid = json_string_at(about, "uid"),
                      .extra = json_type(extra) == JSON_OBJECT && json_size(extra) > 0 ? extra : NULL};
     if (u.name.size == 0)
-        return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: the webhook names no user");
+        return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: the webhook returned no user name");
     struct json_iterator i = json_iterate(json_get(about, "groups"));
     while (json_next(&i)) {
         if (u.group_count == USER_GROUPS_MAX - 1) /* one more comes with every user */
@@ -58,7 +58,7 @@ int token_webhook(struct webhook *w, const char *version, struct slice token, co
     const struct answer *answer = webhook_ask(w, buf_slice(&review), asked);
     buf_release(&review);
     if (answer == NULL)
-        return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: the webhook was not asked");
+        return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: the webhook was not called");
     if (answer->text.size == 0)
         return err_set(reterr, ERR_UNAUTHORIZED, "%s", answer->why.data);
     return token_review_read(buf_slice(&answer->text), audience, d, ret, reterr);

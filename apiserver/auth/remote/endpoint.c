@@ -31,7 +31,7 @@ static int only(const struct json *object, const char *const *known, const char 
         for (size_t k = 0; known[k] != NULL && !found; k++)
             found = slice_is(i.key, known[k]);
         if (!found)
-            return err_set(reterr, ERR_BAD_REQUEST, "%s: %.*s is not supported here", file, SLICE_ARGS(i.key));
+            return err_set(reterr, ERR_BAD_REQUEST, "%s: %.*s is not supported", file, SLICE_ARGS(i.key));
     }
     return 0;
 }
@@ -70,9 +70,10 @@ static int take_tls(const struct json *cluster, const struct json *user, const c
         return code;
     e->unverified = json_bool_at(cluster, "insecure-skip-tls-verify", false);
     if ((certificate[0] == '\0') != (key[0] == '\0'))
-        return err_set(reterr, ERR_BAD_REQUEST, "%s: a client certificate and its key go together", file);
+        return err_set(reterr, ERR_BAD_REQUEST, "%s: a client certificate and its key must be given together", file);
     if (e->unverified && (ca[0] != '\0' || key[0] != '\0'))
-        return err_set(reterr, ERR_BAD_REQUEST, "%s: insecure-skip-tls-verify goes with no certificate", file);
+        return err_set(reterr, ERR_BAD_REQUEST,
+                       "%s: insecure-skip-tls-verify cannot be combined with a CA or a client certificate", file);
     if (key[0] != '\0' && ca[0] == '\0')
         return err_set(reterr, ERR_BAD_REQUEST, "%s: a client certificate needs a certificate-authority", file);
     if (ca[0] == '\0')
@@ -118,12 +119,12 @@ static int take(const struct json *root, const char *file, struct endpoint *e, s
     struct slice current = json_string_at(root, "current-context");
     const struct json *context = named(root, "contexts", current, "context");
     if (current.size == 0 || context == NULL)
-        return err_set(reterr, ERR_BAD_REQUEST, "%s: current-context names no context", file);
+        return err_set(reterr, ERR_BAD_REQUEST, "%s: current-context does not name an existing context", file);
     const struct json *cluster = named(root, "clusters", json_string_at(context, "cluster"), "cluster");
     const struct json *user = named(root, "users", json_string_at(context, "user"), "user");
     struct slice url = json_string_at(cluster, "server");
     if (!slice_has_prefix(url, SLICE("https://")) && !slice_has_prefix(url, SLICE("http://")))
-        return err_set(reterr, ERR_BAD_REQUEST, "%s: the context's cluster has no server with an URL", file);
+        return err_set(reterr, ERR_BAD_REQUEST, "%s: the context's cluster has no server URL", file);
     int code = only(cluster, of_cluster, file, reterr);
     code = code != 0 ? code : only(user, of_user, file, reterr);
     code = code != 0 ? code : take_tls(cluster, user, file, e, reterr);

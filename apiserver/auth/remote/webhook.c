@@ -53,9 +53,9 @@ struct webhook *webhook_new(struct env *env, const struct webhook_options *o)
     struct webhook *w = NEW(struct webhook);
     w->env = env;
     w->options = *o;
-    w->answered = counter(o, "answers", "Answers of a webhook for authentication or authorization.");
-    w->failed = counter(o, "failures", "Questions that it did not answer.");
-    w->found = counter(o, "kept", "Questions that an answer was kept for.");
+    w->answered = counter(o, "answers", "Responses from authentication and authorization webhooks.");
+    w->failed = counter(o, "failures", "Calls to authentication and authorization webhooks that failed.");
+    w->found = counter(o, "kept", "Authentication and authorization reviews that were served from the cache.");
     list_init(&w->kept);
     list_init(&w->questions);
     return w;
@@ -109,7 +109,7 @@ static int take(struct question *q, struct err *reterr)
     struct json *review = NULL;
     int code = json_parse(d, buf_slice(&q->http.response), &review, reterr);
     if (code == 0 && json_type(json_get(review, "status")) != JSON_OBJECT)
-        code = err_set(reterr, ERR_BAD_REQUEST, "the answer has no status");
+        code = err_set(reterr, ERR_BAD_REQUEST, "the response has no status");
     if (code == 0) {
         unsigned keep = json_bool_at(review, w->options.says_yes, false) ? w->options.yes_ms : w->options.no_ms;
         q->kept->until_ms = clock_monotonic_ms(&w->env->clock) + keep;
@@ -148,14 +148,14 @@ static void answered(struct http_call *c, int status, const struct err *why)
     if (status != 0)
         reason = *why;
     else if (c->http_status < 200 || c->http_status > 299)
-        status = err_set(&reason, ERR_UNAVAILABLE, "%s answers %d", c->url, c->http_status);
+        status = err_set(&reason, ERR_UNAVAILABLE, "%s responded with status %d", c->url, c->http_status);
     else
         status = take(q, &reason);
     metric_add(status == 0 ? w->answered : w->failed, 1);
     if (status != 0)
         buf_append_str(&q->kept->answer->why, reason.message);
     if (status != 0 && !w->closing)
-        log_warn(w->env->log, "a webhook did not answer", "webhook=%s why=\"%s\"", w->options.name, reason.message);
+        log_warn(w->env->log, "a webhook call failed", "webhook=%s why=\"%s\"", w->options.name, reason.message);
     question_over(q);
 }
 

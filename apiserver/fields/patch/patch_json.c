@@ -70,7 +70,7 @@ static int locate(struct patch_open *o, struct json *root, struct slice pointer,
             break;
         at = child(o, at, buf_slice(&ret->key));
         if (at == NULL)
-            return err_set(reterr, ERR_INVALID, "the path \"%.*s\" is not there", SLICE_ARGS(pointer));
+            return err_set(reterr, ERR_INVALID, "the path \"%.*s\" does not exist", SLICE_ARGS(pointer));
     }
     ret->parent = at;
     return 0;
@@ -170,7 +170,7 @@ static int carried_check(const struct json *value, size_t *carried, struct err *
     buf_release(&text);
     return *carried <= BODY_BYTES_MAX
                ? 0
-               : err_set(reterr, ERR_INVALID, "what a JSON patch copies and moves is larger than %d bytes",
+               : err_set(reterr, ERR_INVALID, "the values that the JSON patch copies and moves exceed %d bytes",
                          BODY_BYTES_MAX);
 }
 

@@ -39,7 +39,7 @@ static bool quoted(struct slice text, struct slice *ret)
 static int filter_step(struct slice text, struct step *ret, struct err *reterr)
 {
     if (!slice_has_prefix(text, SLICE("?(@")) || text.data[text.size - 1] != ')')
-        return err_set(reterr, ERR_INVALID, "a filter is written ?(@.name==\"value\")");
+        return err_set(reterr, ERR_INVALID, "a filter must have the form ?(@.name==\"value\")");
     struct slice inside = slice_of(text.data + 3, text.size - 4);
     size_t at = 0;
     while (at + 1 < inside.size && !(inside.data[at + 1] == '=' && (inside.data[at] == '=' || inside.data[at] == '!')))

@@ -13,13 +13,14 @@ static int parse_one(struct slice text, struct service_network *ret, struct err 
         .range = {.prefix = "serviceips/", .word = "ClusterIP", .component = "ipallocator-repair-controller"}};
     if (!ip_network_read(text, &n.all))
         return err_set(reterr, ERR_BAD_REQUEST,
-                       "--service-cluster-ip-range: '%.*s' is no network such as 10.96.0.0/16 or fd00:10:96::/112",
+                       "--service-cluster-ip-range: '%.*s' is not a CIDR such as 10.96.0.0/16 or fd00:10:96::/112",
                        SLICE_ARGS(text));
     const enum ip_family family = ip_family(&n.all.first);
     const unsigned inside = ip_family_bits(family) - ip_network_bits(&n.all);
     if (inside > INSIDE_BITS_MAX)
-        return err_set(reterr, ERR_BAD_REQUEST, "--service-cluster-ip-range: %.*s is too large; of %s it may be a /%u",
-                       SLICE_ARGS(text), ip_family_name(family), ip_family_bits(family) - INSIDE_BITS_MAX);
+        return err_set(reterr, ERR_BAD_REQUEST,
+                       "--service-cluster-ip-range: %.*s is too large; the largest %s range is a /%u", SLICE_ARGS(text),
+                       ip_family_name(family), ip_family_bits(family) - INSIDE_BITS_MAX);
     if (1u << inside < ADDRESSES_MIN)
         return err_set(reterr, ERR_BAD_REQUEST, "--service-cluster-ip-range: %.*s has fewer than %d addresses",
                        SLICE_ARGS(text), ADDRESSES_MIN);
@@ -36,13 +37,14 @@ int service_networks_parse(const char *text, struct service_networks *ret, struc
     struct slice rest = slice_str(text);
     do {
         if (n.count == ARRAY_LEN(n.list))
-            return err_set(reterr, ERR_BAD_REQUEST, "--service-cluster-ip-range: one network of each family at most");
+            return err_set(reterr, ERR_BAD_REQUEST,
+                           "--service-cluster-ip-range takes at most one CIDR of each IP family");
         const int code = parse_one(slice_trim(slice_cut(&rest, ',')), &n.list[n.count++], reterr);
         if (code != 0)
             return code;
     } while (rest.data != NULL);
     if (n.count == 2 && n.list[0].all.first.size == n.list[1].all.first.size)
-        return err_set(reterr, ERR_BAD_REQUEST, "--service-cluster-ip-range: %s and %s are of one family",
+        return err_set(reterr, ERR_BAD_REQUEST, "--service-cluster-ip-range: %s and %s are in the same IP family",
                        n.list[0].text, n.list[1].text);
     *ret = n;
     return 0;

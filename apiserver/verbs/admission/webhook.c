@@ -36,7 +36,7 @@ static int read_patch(struct json_doc *d, const struct json *response, const str
                        (int)MIN(type.size, (size_t)64), type.size == 0 ? "" : type.data);
     int code = base64_decode(text, &plain);
     if (code != 0)
-        err_set(reterr, code, "webhook returned a response.patch that is no base64");
+        err_set(reterr, code, "webhook returned a response.patch that is not valid base64");
     else
         code = json_parse(d, buf_slice(&plain), &operations, reterr);
     buf_release(&plain);
@@ -50,7 +50,7 @@ int webhook_answer_read(struct json_doc *d, int http_status, struct slice body, 
     struct json *review = NULL;
     struct webhook_answer a = {.allowed = false};
     if (http_status != 200)
-        return err_set(reterr, ERR_BAD_REQUEST, "the server answered %d", http_status);
+        return err_set(reterr, ERR_BAD_REQUEST, "the server responded with status %d", http_status);
     int code = json_parse(d, body, &review, reterr);
     if (code != 0)
         return code;
@@ -131,7 +131,7 @@ int webhook_patch(const struct review *q, const struct kind *as, struct slice na
         code = schema_decode(q->d, as->type, patched, NULL, &o, &why);
     if (code != 0) {
         struct buf text = {0};
-        buf_printf(&text, "its patch does not fit: %s", why.message);
+        buf_printf(&text, "cannot apply its patch: %s", why.message);
         code = webhook_failed(name, text.data, f);
         buf_release(&text);
         return code;

@@ -117,7 +117,7 @@ step "secrets in the store"
 stored() { rsctl get "/registry/secrets/default/$1" --print-value-only | tr -d '\0' | head -c 60; }
 kubectl create secret generic plain --from-literal=word=sesame >/dev/null || fail "a secret"
 expect "before there are keys" '^\{"' "$(stored plain)"
-reread() { [ "$(grep -c 'keys of the store.s values were read again' "$CLUSTER_DIR"/logs/master-1.apiserver.log)" -ge "$1" ]; }
+reread() { [ "$(grep -c 'reloaded the encryption configuration' "$CLUSTER_DIR"/logs/master-1.apiserver.log)" -ge "$1" ]; }
 keys "$first"
 until_true 10 "the first key" reread 1
 kubectl create secret generic young --from-literal=word=sesame >/dev/null || fail "a secret"
@@ -134,7 +134,7 @@ done
 keys "$first" # the wrong one: the file of a replica that was left behind
 until_true 10 "a key that opens nothing" reread 3
 kubectl get secret plain >"$work/out" 2>&1 && fail "read without its key"
-until_output 10 "lists do not leave out in silence" 'InternalError.*no key here opens' kubectl get secrets
+until_output 10 "lists do not leave out in silence" 'InternalError.*cannot decrypt some stored' kubectl get secrets
 kubectl get configmaps >/dev/null || fail "others are not concerned"
 keys "$second"
 until_true 10 "without the first key" reread 4

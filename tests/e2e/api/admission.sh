@@ -172,7 +172,7 @@ YAML
     expect "one that is ready and silent" 'failed calling webhook "pods.example.com"' "$(pod second --labels=app=hook)"
     ready false
     until_true 5 "nobody is ready" sh -c "'$kubectl_program' run a --image=x:1 --dry-run=server 2>&1 | grep -q 'no endpoints available for service'"
-    expect "its own pod may come" "Warning: webhook \"pods.example.com\" was not asked: this pod is one of its own, and its Service $ns/hook has no ready endpoint" \
+    expect "its own pod may come" "Warning: webhook \"pods.example.com\" was skipped: this pod is one of its backends, and its Service $ns/hook has no ready endpoint" \
         "$(pod second --labels=app=hook)"
     expect "the log" "webhook=pods.example.com service=$ns/hook pod=second user=kubernetes-admin" "$(cat "$CLUSTER_DIR"/logs/*apiserver*)"
     serve_https hook "$port"

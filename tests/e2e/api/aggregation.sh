@@ -143,7 +143,7 @@ until_true 45 "its condition" reason FailedDiscoveryCheck
 expect "other resources" '^configmaps ' "$(kubectl api-resources 2>/dev/null)"
 kubectl create namespace held >/dev/null && kubectl create configmap -n held c >/dev/null || fail "namespace"
 out=$(kubectl delete namespace held --wait=false 2>&1)
-expect "why it will not go" "Warning: API group aggregation.example.com/v1 cannot be reached: .* Service default/notes answers or APIService $name is deleted" "$out"
+expect "why it will not go" "Warning: API group aggregation.example.com/v1 is unreachable: .* Service default/notes responds or APIService $name is deleted" "$out"
 held() { kubectl get namespace held -o yaml | grep -A9 -B9 'type: NamespaceDeletionDiscoveryFailure' | grep -q 'reason: DiscoveryFailed'; }
 until_true 15 "a namespace waits for it" held
 emptied() { [ -z "$(kubectl get configmap -n held c --ignore-not-found -o name)" ]; }

@@ -12,7 +12,7 @@ step "a finalizer of somebody else"
 kubectl create configmap kept --from-literal=a=1 >/dev/null
 kubectl patch configmap kept --field-manager=backup-tool -p '{"metadata":{"finalizers":["example.com/backup"]}}' >/dev/null || fail "patch"
 out=$(deletion configmap kept)
-expect "who set it" 'Warning: finalizer example.com/backup: set by backup-tool at 20.*Z, which has to take it away' "$out"
+expect "who set it" 'Warning: finalizer example.com/backup: set by backup-tool at 20.*Z, which must remove it' "$out"
 path=$(sed -nE 's/^Warning: .*kubectl get --raw //p' <<<"$out")
 out=$(kubectl get --raw "$path")
 expect "the same later" '^ +"removedBy": "backup-tool"' "$out"
@@ -47,7 +47,7 @@ spec:
   containers: [{name: c, image: "x:1"}]
   volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]
 YAML
-expect "by whom" 'Warning: finalizer kubernetes.io/pvc-protection: .* when no pod on a node uses the claim; there are still pods 1 \(database\)' "$(deletion pvc data)"
+expect "by whom" 'Warning: finalizer kubernetes.io/pvc-protection: .* when no scheduled pod uses the claim; remaining: pods 1 \(database\)' "$(deletion pvc data)"
 kubectl delete pod database --force --grace-period=0 >/dev/null 2>&1
 until_true 10 "the claim goes" gone pvc data
 kubectl delete node explain-node >/dev/null
@@ -83,7 +83,7 @@ says NamespaceDeletionContentFailure "All content successfully deleted, may be w
 says NamespaceDeletionDiscoveryFailure "All resources successfully discovered" || fail "discovery"
 says NamespaceDeletionGroupVersionParsingFailure "All legacy kube types successfully parsed" || fail "parsing"
 expect "the same later" '"gadgets.explain.example.com": 1$' "$(kubectl get --raw $blockers/api/v1/namespaces/explain-shop)"
-expect "and when it is deleted again" 'there are still gadgets.explain.example.com 1 \(g\)' "$(deletion namespace explain-shop)"
+expect "and when it is deleted again" 'remaining: gadgets.explain.example.com 1 \(g\)' "$(deletion namespace explain-shop)"
 
 step "what may not be deleted"
 kubectl apply -f - >/dev/null <<'YAML' || fail "policy"

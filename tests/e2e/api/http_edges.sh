@@ -293,7 +293,7 @@ crowd_watches() { [ "$(hits tunnels)" -gt "${refused_before:-0}" ]; }
 until_true 60 "512 watches by WebSocket" crowd_watches
 one_more() { raw "$(by_socket "")" >"$work/one-more"; expect "one more" '^HTTP/1.1 429 ' "$(first_line <"$work/one-more")"; }
 hit_by tunnels "a tunnel too many" one_more
-expect "its Status" '"message":"the connection cannot be upgraded: too many of its kind are open; try again later","reason":"TooManyRequests"' "$(cat "$work/one-more")"
+expect "its Status" '"message":"the connection cannot be upgraded: too many upgraded connections are open; try again later","reason":"TooManyRequests"' "$(cat "$work/one-more")"
 still_serves "512 tunnels"
 kill "$crowd"
 wait "$crowd" 2>/dev/null

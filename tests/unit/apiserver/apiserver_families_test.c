@@ -152,13 +152,13 @@ static void test_flag(void **state)
     static const char *const rows[][2] = {
         {V4, NULL},
         {V6 "," V4, NULL},
-        {"", "is no network"},
-        {"10.96.0.0", "is no network"},
-        {V4 ",", "is no network"},
-        {V4 ",10.97.0.0/16", "are of one family"},
-        {V4 "," V6 ",10.97.0.0/16", "one network of each family"},
-        {"10.0.0.0/8", "too large; of IPv4 it may be a /12"},
-        {"fd00::/64", "too large; of IPv6 it may be a /108"},
+        {"", "is not a CIDR"},
+        {"10.96.0.0", "is not a CIDR"},
+        {V4 ",", "is not a CIDR"},
+        {V4 ",10.97.0.0/16", "are in the same IP family"},
+        {V4 "," V6 ",10.97.0.0/16", "one CIDR of each IP family"},
+        {"10.0.0.0/8", "too large; the largest IPv4 range is a /12"},
+        {"fd00::/64", "too large; the largest IPv6 range is a /108"},
         {"10.96.0.0/30", "fewer than 8 addresses"},
     };
     (void)state;

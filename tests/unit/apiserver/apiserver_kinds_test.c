@@ -850,7 +850,7 @@ static void test_component_statuses(void **state)
     assert_ok(json_parse(d, buf_slice(&c.answer), &o, NULL));
     static const char *const rows[] = {
         "[\"scheduler\",\"Healthy\",\"ok\",\"\"]",
-        "[\"controller-manager\",\"Unhealthy\",\"\",\"nobody holds the lease kube-system/kube-controller-manager\"]",
+        "[\"controller-manager\",\"Unhealthy\",\"\",\"Lease kube-system/kube-controller-manager has no holder\"]",
         "[\"etcd-0\",\"Healthy\",\"{\\\"health\\\":\\\"true\\\"}\",\"\"]",
         "[\"etcd-1\",\"Unhealthy\",\"\",\"connection refused\"]",
         "[\"etcd-2\",\"Healthy\",\"{\\\"health\\\":\\\"true\\\"}\",\"\"]"};

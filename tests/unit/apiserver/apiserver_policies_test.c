@@ -349,7 +349,7 @@ static void webhooks(void **state)
         {"DELETE " MAPS "/m", "", 200, ""},
         DROP_CHANGERS,
         MAKE_CHANGERS(HOOK("bad", "/bad", "")),
-        {DRY, MAP("m", "'a':'1'"), 500, "failed calling webhook \\'bad.example.com\\': its patch does not fit"},
+        {DRY, MAP("m", "'a':'1'"), 500, "failed calling webhook \\'bad.example.com\\': cannot apply its patch"},
         DROP_CHANGERS,
         MAKE_CHANGERS(HOOK("rename", "/rename", "")),
         {DRY, MAP("m", "'a':'1'"), 201, "'name':'m'"},
@@ -406,7 +406,7 @@ static void webhooks(void **state)
          201, ""},
         /* nobody is there to judge: the webhook's own pods may come, and nobody else */
         {"POST " NS "/pods", POD("own", "'app':'hook','x':'y'"), 201,
-         "Warning: 299 - 'webhook \\'no.example.com\\' was not asked: "},
+         "Warning: 299 - 'webhook \\'no.example.com\\' was skipped: "},
         {"PATCH " NS "/pods/own/status", "{'status':{'phase':'Running'}}", 200, "Running"},
         {"POST " NS "/pods", POD("else", "'app':'web'"), 500, "no endpoints available for service \\'hook\\'"},
         {"POST /api/v1/namespaces/other/pods", POD("own", "'app':'hook'"), 500, "no endpoints available"},

@@ -436,7 +436,7 @@ static void assert_token(struct fixture *f, const char *token, bool valid)
 {
     char *body = mem_printf("{'spec':{'token':'%s'}}", token);
     expect(f, "POST /apis/authentication.k8s.io/v1/tokenreviews", body, 201,
-           valid ? "'authenticated':true" : "does not exist any more");
+           valid ? "'authenticated':true" : "no longer exists");
     mem_free(body);
 }
 
@@ -560,7 +560,7 @@ static void past_versions_need_the_verb_list(void **state)
            CREATE(NS "/configmaps", "{'metadata':{'name':'c'},'data':{'former':'1'}}"),
            {"PATCH " NS "/configmaps/c?fieldManager=bob", "{'data':{'former':null,'b':'2'}}", 200, ""},
            {"alice GET " CHANGES NS "/configmaps/c?pretty=false", "", 200, "'manager':'bob'"},
-           {"alice GET " CHANGES NS "/configmaps/c", "", 200, "Warning: they need the verb list"});
+           {"alice GET " CHANGES NS "/configmaps/c", "", 200, "Warning: they require the verb list"});
     expect_as(f, alice, "GET " CHANGES NS "/configmaps/c", "", 200, "!former");
     EXPECT(f, {"DELETE " NS "/configmaps/c", "", 200, ""}, {"alice GET " CHANGES NS "/configmaps/c", "", 404, ""});
 }
@@ -593,7 +593,7 @@ static void blockers_name_only_what_the_caller_may_read(void **state)
            CREATE(NS "/pods", "{'metadata':{'name':'p'},'spec':{'nodeName':'n'," CONTAINERS "}}"));
     direct_run_ms(&f->d, 2000);
     EXPECT(f, {"GET " BLOCKERS NS, "", 200, "hidden-secret"}, {"GET " BLOCKERS NS, "", 200, "hidden/s"},
-           {"GET " BLOCKERS NS "/pods/p", "", 200, "does not answer"},
+           {"GET " BLOCKERS NS "/pods/p", "", 200, "does not respond"},
            {"alice GET " BLOCKERS NS, "", 200, "pods 1 (p)"},
            {"alice GET " BLOCKERS NS "?pretty=false", "", 200, "'restricted':true"});
     expect_as(f, alice, "GET " BLOCKERS NS, "", 200, "!hidden");

@@ -87,14 +87,14 @@ static void test_bad_policies(void **state)
     static const struct {
         const char *text, *why;
     } cases[] = {
-        {"{}", "no Policy of audit.k8s.io/v1"},
-        {HEAD, "a policy with 0 rules"},
-        {HEAD "rules: [{level: All}]", "rules[0].level: None, Metadata, Request or RequestResponse"},
+        {"{}", "the file must be a Policy of audit.k8s.io/v1"},
+        {HEAD, "the policy has no rules"},
+        {HEAD "rules: [{level: All}]", "rules[0].level must be None, Metadata, Request or RequestResponse"},
         {HEAD "rules: [{level: None, user: [a]}]", "rules[0]: unknown field \"user\""},
-        {HEAD "rules: [{level: None, users: a}]", "rules[0].users is no list"},
-        {HEAD "rules: [{level: None, omitStages: [Sometime]}]", "omitStages: there is no stage \"Sometime\""},
+        {HEAD "rules: [{level: None, users: a}]", "rules[0].users must be a list"},
+        {HEAD "rules: [{level: None, omitStages: [Sometime]}]", "omitStages: unknown stage \"Sometime\""},
         {HEAD "rules: [{level: None, nonResourceURLs: ['/a*b']}]",
-         "nonResourceURLs: \"/a*b\" is neither \"*\" nor a path, with '*' at its end only"},
+         "nonResourceURLs: \"/a*b\" must be \"*\" or a path, and '*' is allowed only at the end"},
         {HEAD "rules: [{level: None, nonResourceURLs: [/a], namespaces: [b]}]",
          "rules[0]: rules cannot apply to both regular resources and non-resource URLs"},
         {HEAD "rules: [{level: None, resources: [{group: '', resourceNames: [a]}]}]",
@@ -317,8 +317,8 @@ static void test_events(void **state)
          201,
          {EVENT("Metadata", "RequestReceived"),
           EVENT("Metadata",
-                "ResponseComplete") "webhook.admission.keelson.io/not-asked\":\"webhook *w.example.com*was not "
-                                    "asked: this pod is one of its own, and its Service default/hook has no "
+                "ResponseComplete") "webhook.admission.keelson.io/not-asked\":\"webhook *w.example.com*was "
+                                    "skipped: this pod is one of its backends, and its Service default/hook has no "
                                     "ready endpoint\""}},
         {"GET /api/v1/pods?watch=1&timeoutSeconds=1",
          "",

@@ -34,19 +34,19 @@ static void test_configuration(void **state)
     static const struct {
         const char *text, *why;
     } bad[] = {
-        {"{}", "no EncryptionConfiguration of apiserver.config.k8s.io/v1"},
+        {"{}", "the file must be an EncryptionConfiguration of apiserver.config.k8s.io/v1"},
         {HEAD, "resources: 1 to 32"},
-        {HEAD "- {resources: [secrets]}", "resources: each entry has resources, at most 256, and providers"},
+        {HEAD "- {resources: [secrets]}", "resources: each entry needs providers and 1 to 256 resources"},
         {HEAD "- {resources: [secret], providers: [{identity: {}}]}",
-         "resources: there is no \"secret\" in the core group"},
-        {SECRETS("{kms: {name: x}}"), "providers: kms is not supported here; there are aesgcm, aescbc and identity"},
-        {SECRETS("{secretbox: {keys: []}}"),
-         "providers: secretbox is not supported here; there are aesgcm, aescbc and identity"},
-        {SECRETS("{}"), "providers: each is one of aesgcm, aescbc, identity"},
-        {SECRETS("{aesgcm: {keys: []}}"), "aesgcm: keys are missing"},
-        {SECRETS(GCM("{name: a, secret: c2hvcnQ=}")), "aesgcm: the secret of key a is no base64 of 16, 24 or 32 bytes"},
-        {SECRETS(GCM("{name: 'a:b', secret: c2hvcnQ=}")), "aesgcm: a key wants a name without ':'"},
-        {SECRETS(GCM(KEY1 ", " KEY1)), "aesgcm: two keys called one"},
+         "resources: the core group has no resource \"secret\""},
+        {SECRETS("{kms: {name: x}}"), "providers: kms is not supported; use aesgcm, aescbc or identity"},
+        {SECRETS("{secretbox: {keys: []}}"), "providers: secretbox is not supported; use aesgcm, aescbc or identity"},
+        {SECRETS("{}"), "providers: each entry must be exactly one of aesgcm, aescbc and identity"},
+        {SECRETS("{aesgcm: {keys: []}}"), "aesgcm: keys is missing or empty"},
+        {SECRETS(GCM("{name: a, secret: c2hvcnQ=}")),
+         "aesgcm: the secret of key a must be 16, 24 or 32 bytes in base64"},
+        {SECRETS(GCM("{name: 'a:b', secret: c2hvcnQ=}")), "aesgcm: a key needs a name without ':'"},
+        {SECRETS(GCM(KEY1 ", " KEY1)), "aesgcm: duplicate key name one"},
     };
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(bad); i++) {

@@ -51,7 +51,7 @@ static void what_is_not_taken_is_told(void **state UNUSED)
             "IPAddress of networking.k8s.io/v1beta1");
     buf_reset(&value);
     envelope(&value, "networking.k8s.io/v1beta1", "Ingress", SLICE("?"));
-    becomes("/registry/ingress/default/n", buf_slice(&value), ERR_FORMAT, "write it anew");
+    becomes("/registry/ingress/default/n", buf_slice(&value), ERR_FORMAT, "rewrite it with kube-apiserver");
     buf_reset(&value);
     envelope(&value, "v1", "ConfigMap", SLICE("\x0a\x50 cut off"));
     becomes("/registry/configmaps/default/n", buf_slice(&value), ERR_CORRUPT, "it cannot be read");

@@ -246,13 +246,13 @@ static void handshakes_refused(void **state)
     struct viewer several = {.tunnel = NULL}, token = {.tunnel = NULL}, busy = {.refusal = ERR_BUSY},
                   old = {.tunnel = NULL}, stranger = {.tunnel = NULL}, future = {.tunnel = NULL};
     viewer_open(f, &several, "GET " MAPS "?watch=1", "v5.channel.k8s.io, v4.channel.k8s.io");
-    refused(f, &several, 400, "Sec-WebSocket-Protocol must offer binary.k8s.io");
+    refused(f, &several, 400, "Sec-WebSocket-Protocol must include binary.k8s.io");
     viewer_open(f, &token, "GET " MAPS "?watch=1", "base64url.bearer.authorization.k8s.io.YQ, x, binary.k8s.io");
     assert_string_equal(token.protocol.data, "binary.k8s.io");
     viewer_gone(f, &token);
     viewer_release(&token);
     viewer_open(f, &busy, "GET " MAPS "?watch=1", NULL);
-    refused(f, &busy, 429, "too many of its kind are open; try again later");
+    refused(f, &busy, 429, "too many upgraded connections are open; try again later");
     old.client.headers[old.client.header_count++] = (struct http_header){SLICE("Sec-WebSocket-Version"), SLICE("8")};
     viewer_open(f, &old, "GET " MAPS "?watch=1", NULL);
     refused(f, &old, 400, "Sec-WebSocket-Version must be 13");

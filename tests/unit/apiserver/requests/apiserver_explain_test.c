@@ -54,7 +54,7 @@ static void foreign_finalizers_name_their_manager(void **state)
     expect(f, "POST " NS "/configmaps?fieldManager=operator",
            "{'metadata':{'name':'a','finalizers':['example.com/hold']}}", 201, "");
     deletes(f, NS "/configmaps/a", "",
-            "finalizer example.com/hold: set by operator at |what still holds it up is told by: kubectl get "
+            "finalizer example.com/hold: set by operator at |to see what blocks the deletion, run: kubectl get "
             "--raw " BLOCKERS NS "/configmaps/a");
     expect(f, "GET " BLOCKERS NS "/configmaps/a", "", 200, "\"finalizer\": \"example.com/hold\"");
     expect(f, "GET " BLOCKERS NS "/configmaps/a?pretty=false", "", 200,
@@ -98,7 +98,7 @@ static void own_finalizers_are_told_when_they_last(void **state)
     expect(f, "POST " NS "/configmaps", "{'metadata':{'name':'owner'}}", 201, "'uid':");
     deletes(f, NS "/configmaps/owner", "{'propagationPolicy':'Foreground'}", "");
     deletes(f, NS "/configmaps/owner", "{'propagationPolicy':'Foreground'}",
-            "finalizer foregroundDeletion: the garbage collector takes it away when its dependents are gone");
+            "finalizer foregroundDeletion: the garbage collector removes it when its dependents are gone");
     expect(f, "POST " NS "/configmaps", "{'metadata':{'name':'left'}}", 201, "");
     deletes(f, NS "/configmaps/left", "{'propagationPolicy':'Orphan'}", "");
     expect(f, "POST " NS "/configmaps", "{'metadata':{'name':'plain'}}", 201, "");
@@ -123,7 +123,7 @@ static void dependents_are_counted(void **state)
     deletes(f, NS "/configmaps/owner", "{'propagationPolicy':'Foreground'}", "");
     deletes(
         f, NS "/configmaps/owner", "{'propagationPolicy':'Foreground'}",
-        "there are still secrets 6 (d0, d1, d2, d3, d4, …)|finalizer example.com/hold of secrets d3: set by operator");
+        "remaining: secrets 6 (d0, d1, d2, d3, d4, …)|finalizer example.com/hold of secrets d3: set by operator");
     expect(f, "GET " BLOCKERS NS "/configmaps/owner?pretty=false", "", 200, "'remaining':{'secrets':6}");
     json_doc_free(d);
 }
@@ -150,9 +150,9 @@ static void a_claim_names_the_pods_that_use_it(void **state)
     }
     deletes(f, NS "/persistentvolumeclaims/free", "", "");
     deletes(f, NS "/persistentvolumeclaims/data", "",
-            "finalizer kubernetes.io/pvc-protection: the controller storage-protection takes it away when no pod on a "
-            "node uses the "
-            "claim; there are still pods 1 (db-0)");
+            "finalizer kubernetes.io/pvc-protection: the storage-protection controller removes it when no scheduled "
+            "pod uses the "
+            "claim; remaining: pods 1 (db-0)");
 }
 
 static void a_volume_names_its_claim(void **state)
@@ -200,7 +200,7 @@ static void a_namespace_tells_what_stands_in_it(void **state)
     make_widgets(f);
     expect(f, "POST /api/v1/namespaces/shop/secrets", "{'metadata':{'name':'s'}}", 201, "");
     deletes(f, "/api/v1/namespaces/shop", "", "finalizer example.com/hold of widgets.example.com w: set by operator");
-    deletes(f, "/api/v1/namespaces/shop", "", "there are still secrets 1 (s), widgets.example.com 1 (w)");
+    deletes(f, "/api/v1/namespaces/shop", "", "remaining: secrets 1 (s), widgets.example.com 1 (w)");
     expect(f, "GET " BLOCKERS "/api/v1/namespaces/shop?pretty=false", "", 200,
            "'remaining':{'secrets':1,'widgets.example.com':1}");
     expect(f, "POST /api/v1/namespaces", "{'metadata':{'name':'empty'}}", 201, "");
@@ -225,9 +225,10 @@ static void a_server_that_is_away_is_named(void **state)
            201, "");
     expect(f, "POST /api/v1/namespaces", "{'metadata':{'name':'shop'}}", 201, "");
     direct_run_ms(&f->d, 2000);
-    deletes(f, "/api/v1/namespaces/shop", "",
-            "API group notes.example.com/v1 cannot be reached: what the namespace has there is not known until Service "
-            "kube-system/notes answers or APIService v1.notes.example.com is deleted");
+    deletes(
+        f, "/api/v1/namespaces/shop", "",
+        "API group notes.example.com/v1 is unreachable: its objects in the namespace cannot be listed until Service "
+        "kube-system/notes responds or APIService v1.notes.example.com is deleted");
 }
 
 /* --- changes --- */

@@ -14,7 +14,7 @@ static int ask_leading(struct fixture *f, const char *leads, const char *line, c
                 slice_str(body));
     int status = c.status;
     if (status == 409)
-        assert_non_null(strstr(c.answer.data, "the sender does not lead by the Lease "));
+        assert_non_null(strstr(c.answer.data, "the sender no longer holds the Lease "));
     client_release(&c);
     return status;
 }

@@ -304,7 +304,7 @@ static void delete_collection(void **state)
     put_map(f, "b", 1);
     put_map(f, "c", 1);
     refused(f, "DELETE " MAPS, NULL, SLICE(""), 413, "RequestEntityTooLarge",
-            "a deletecollection deletes at most 2 objects at once; select fewer");
+            "a deletecollection deletes at most 2 objects; use a narrower selector");
     assert_int_equal(ask(f, "GET " MAPS "/a", "", NULL, NULL), 200);
     assert_int_equal(ask(f, "DELETE " MAPS "?fieldSelector=metadata.name!=c", "", NULL, NULL), 200);
     assert_int_equal(ask(f, "GET " MAPS "/a", "", NULL, NULL), 404);
@@ -399,9 +399,9 @@ static void fresh_wait(void **state)
     assert_hits(f, LIMIT_FRESH_WAIT, 2);
     f->d.mute = true;
     put_map(f, "unheard-of", 1);
-    refused(f, "GET " MAPS, NULL, SLICE(""), 503, "ServiceUnavailable", "the store does not answer: timed out");
+    refused(f, "GET " MAPS, NULL, SLICE(""), 503, "ServiceUnavailable", "the store does not respond: timed out");
     refused(f, "GET " MAPS "?watch=1", NULL, SLICE(""), 503, "ServiceUnavailable",
-            "the store does not answer: timed out");
+            "the store does not respond: timed out");
     f->d.mute = false;
     assert_hits(f, LIMIT_FRESH_WAIT, 4);
 }

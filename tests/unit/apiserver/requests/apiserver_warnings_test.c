@@ -59,7 +59,7 @@ static void test_kinds(void **state)
     expect(f, NULL, "POST " NS "/secrets",
            "{\"metadata\":{\"name\":\"t\",\"annotations\":{\"kubernetes.io/service-account.name\":\"x\"}},"
            "\"type\":\"kubernetes.io/service-account-token\"}",
-           201, "\"type: no token is filled in: this apiserver has no --service-account-key-file");
+           201, "\"type: no token is generated: this apiserver has no --service-account-key-file");
     expect(f, NULL, "PATCH /api/v1/namespaces/default",
            "{\"metadata\":{\"labels\":{\"pod-security.kubernetes.io/enforce\":\"restricted\"}}}", 200, NULL);
 }
