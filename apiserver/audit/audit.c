@@ -1,3 +1,4 @@
+/* Builds the audit event of a request, stage by stage, and writes it to the log. */
 #include "common/base.h"
 
 #include "apiserver/audit/audit.h"
@@ -24,7 +25,7 @@ struct audit_event {
     struct json_doc *doc;
     struct json *event;
     char id[UUID_TEXT_SIZE];
-    bool started, refused; /* refused: nobody knows who asked */
+    bool started, refused; /* refused: authentication failed */
 };
 
 int audit_folder(const struct audit_flags *f, char ret[AUDIT_FOLDER_MAX], bool *ret_wanted, struct err *reterr)
@@ -58,7 +59,7 @@ int audit_new(struct env *env, const struct audit_flags *f, struct audit **ret, 
     a->env = env;
     int code = text_file_read(f->policy_file, &text, reterr);
     if (code == 0 && (code = audit_policy_parse(buf_slice(&text), &a->policy, reterr)) != 0)
-        (void)err_wrap(reterr, code, "%s", f->policy_file); /* the same code */
+        (void)err_wrap(reterr, code, "%s", f->policy_file); /* returns the same code */
     code = code != 0 ? code : audit_log_new(env, &o, &a->log, reterr);
     buf_release(&text);
     if (code == 0) {
@@ -143,7 +144,7 @@ static bool is_address(struct slice s)
     return good;
 }
 
-/* Whom proxies on the way name, then who is connected. */
+/* The source IPs: those in the proxy headers, then the peer's address. */
 static struct json *sources(struct json_doc *d, const struct http_request *q)
 {
     struct json *list = json_new_array(d);
@@ -178,12 +179,12 @@ static void without_managers(struct json *object)
     struct json_iterator i = json_iterate(json_get(object, "items"));
     struct json *metadata = json_get(object, "metadata");
     if (json_type(metadata) == JSON_OBJECT)
-        (void)json_remove(metadata, "managedFields"); /* absent is as well */
+        (void)json_remove(metadata, "managedFields");
     while (json_type(i.container) == JSON_ARRAY && json_next(&i))
         without_managers(i.value);
 }
 
-/* An object as JSON; what cannot be read, or is too large, is left out. */
+/* Adds an object as JSON. An unreadable or oversized object is omitted. */
 static void set_object(struct audit_event *e, const char *name, struct slice json)
 {
     struct json *tree = NULL;
@@ -194,7 +195,7 @@ static void set_object(struct audit_event *e, const char *name, struct slice jso
     json_set(e->doc, e->event, name, tree);
 }
 
-/* Bodies come as JSON, YAML and protobuf; a patch is told as it is. */
+/* A body may be JSON, YAML or protobuf. A patch is logged unchanged. */
 static void set_request(struct api_request *r)
 {
     struct slice type = request_content_type(r), body = r->x->request.body;
@@ -209,7 +210,7 @@ static void set_request(struct api_request *r)
         set_object(r->audit, "requestObject", buf_slice(&text));
         buf_release(&text);
     }
-    failure_release(&r->failure); /* whoever carries it out says so himself */
+    failure_release(&r->failure); /* the handler reports the error itself */
 }
 
 static void event_make(struct api_request *r, const struct audit_choice *choice)
@@ -248,7 +249,7 @@ static void event_make(struct api_request *r, const struct audit_choice *choice)
 
 void audit_received(struct api_request *r)
 {
-    if (r->api->audit == NULL || r->audit != NULL) /* one that is decided again was told of */
+    if (r->api->audit == NULL || r->audit != NULL) /* a restarted request is already logged */
         return;
     bool refused = r->failure.code != 0;
     struct attributes a = {.is_resource = r->route.is_resource,
@@ -280,7 +281,7 @@ void audit_acts_as(struct api_request *r)
         json_set(e->doc, e->event, "impersonatedUser", user_json(e->doc, &r->user));
 }
 
-/* What a refusal says; of other answers the code alone. */
+/* Records the Status of a failure, and only the code of other responses. */
 static void set_status(struct audit_event *e, int status, struct slice body)
 {
     static const char *const told[] = {"status", "message", "reason", "details"};
@@ -313,7 +314,7 @@ struct remarks audit_remarks(const struct api_request *r)
     return e == NULL ? (struct remarks){NULL, NULL} : (struct remarks){e->doc, json_get(e->event, "annotations")};
 }
 
-/* The name of a new object is in the answer, at the latest. */
+/* The name of a new object may be known only from the response. */
 static void set_name(const struct api_request *r, struct slice body)
 {
     struct audit_event *e = r->audit;
@@ -327,7 +328,7 @@ static void set_name(const struct api_request *r, struct slice body)
     set_some(e->doc, ref, "uid", json_string_at(answer, "metadata.uid"));
 }
 
-/* A long list is a stream, too, but an answer like others. */
+/* A large list is streamed too, but is not a long-running request. */
 static bool is_long(const struct route *r)
 {
     return r->verb == ROUTE_WATCH || (r->sub != NULL && (r->sub->connects || strcmp(r->sub->name, "log") == 0));
@@ -363,7 +364,8 @@ void audit_over(struct api_request *r)
         set_status(e, 200, (struct slice){NULL, 0});
         json_set_str(e->doc, json_get(e->event, "responseStatus"), "message", "Connection closed early");
     }
-    tell(r, e->refused ? AUDIT_STARTED : AUDIT_COMPLETE); /* a request of nobody's ends there, as in Kubernetes */
+    tell(r, e->refused ? AUDIT_STARTED
+                       : AUDIT_COMPLETE); /* the last stage of an unauthenticated request, as in Kubernetes */
     json_doc_free(e->doc);
     mem_free(e);
     r->audit = NULL;

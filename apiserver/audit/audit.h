@@ -1,5 +1,5 @@
-/* The audit log: who asked for what, and what became of it, as events of audit.k8s.io/v1, one a line. Decides by the
- * policy how much of a request is told, and hands lines to the log, which nobody waits for. */
+/* The audit log: one audit.k8s.io/v1 Event per line. The policy selects the level of each request. Writing never
+ * blocks a request. core.c calls these functions. */
 #ifndef APISERVER_AUDIT_H
 #define APISERVER_AUDIT_H
 
@@ -19,25 +19,25 @@ struct audit_flags {
 };
 
 #define AUDIT_FOLDER_MAX 4096
-/* Where the log is: env's disk has to be that folder. ERR_BAD_REQUEST: only one of policy and path, or bad numbers.
- * *ret_wanted: both are given. */
+/* Returns the directory of the log, which must be the root of env's disk. *ret_wanted is true if both the policy and
+ * the path are given. ERR_BAD_REQUEST: only one of them is given, or a number is out of range. */
 int audit_folder(const struct audit_flags *f, char ret[AUDIT_FOLDER_MAX], bool *ret_wanted, struct err *reterr);
-/* ERR_BAD_REQUEST about the policy, errors of the files. */
+/* ERR_BAD_REQUEST for an invalid policy, or the error of a file. */
 int audit_new(struct env *env, const struct audit_flags *f, struct audit **ret, struct err *reterr);
-void audit_metrics(struct audit *a, struct metrics *m); /* where it counts; NULL: nowhere any more. `a` may be NULL */
+void audit_metrics(struct audit *a, struct metrics *m);                  /* NULL `m` unregisters; `a` may be NULL */
 void audit_close(struct audit *a, void (*closed)(void *arg), void *arg); /* after the last event; `a` may be NULL */
 
-/* Of one request, in this order; nothing without a log. */
-void audit_received(struct api_request *r); /* it is known who asks, or r->failure says why not */
-void audit_acts_as(struct api_request *r);  /* r->user is somebody else now, perhaps */
+/* Called for each request in this order. Without a log they do nothing. */
+void audit_received(struct api_request *r); /* authenticated, or r->failure has the reason */
+void audit_acts_as(struct api_request *r);  /* impersonation may have changed r->user */
 void audit_decided(struct api_request *r, bool allowed, struct slice reason); /* the latest decision counts */
 void audit_started(struct api_request *r, int status);                        /* a stream begins */
-void audit_answered(struct api_request *r, int status, struct slice body);    /* a whole answer */
+void audit_answered(struct api_request *r, int status, struct slice body);    /* a complete response */
 void audit_over(struct api_request *r);                                       /* the request is freed next */
 
-/* Where decisions about the request remark something. */
+/* The annotations that decisions add to the request's audit event. */
 struct remarks audit_remarks(const struct api_request *r);
-/* The id that answers carry; NULL: none. */
+/* The value of the response's Audit-Id header; NULL: none. */
 const char *audit_id(const struct api_request *r);
 
 #endif

@@ -1,7 +1,7 @@
-/*   idle ──lines──▶ writing ──▶ idle
- *     │ the file is full            ▲
- *     └──▶ renaming ──▶ creating ──▶ removing (old files, one after the other) ──┘
- * One job of the disk at a time; lines gather meanwhile. */
+/* Writes and rotates the audit log. One disk job runs at a time, and lines are buffered meanwhile.
+ *
+ *   idle ──lines──▶ writing ──▶ idle
+ *     └──file is full──▶ renaming ──▶ creating ──▶ removing old files ──▶ idle */
 #include "common/base.h"
 
 #include "apiserver/audit/log.h"
@@ -12,15 +12,15 @@
 #include <stdlib.h>
 
 #define NAME_MAX_BYTES 256
-#define QUIET_MS 10000 /* between two lines about a disk that does not take them */
+#define QUIET_MS 10000 /* minimum interval between log lines about write errors */
 
 struct audit_log {
     struct env *env;
     struct audit_log_options options;
-    char name[NAME_MAX_BYTES], other[NAME_MAX_BYTES]; /* other: what is renamed to, or removed */
-    size_t stem;                                      /* of `name`: before its last dot */
+    char name[NAME_MAX_BYTES], other[NAME_MAX_BYTES]; /* other: the target of a rename or removal */
+    size_t stem;                                      /* length of `name` before its last dot */
     struct buf pending, writing;
-    uint64_t size, full; /* of the file; where it ends */
+    uint64_t size, full; /* current size of the file, and the size at which it rotates */
     bool exists, busy, cleans;
     struct disk_job job;
     uint64_t quiet_until_ms;
@@ -52,11 +52,11 @@ static void job_done(struct disk_job *job, int status, const struct err *why)
         l->size = 0;
         l->full = l->options.bytes_max;
         if (status != 0)
-            buf_reset(&l->pending); /* nowhere to put them; the next line tries again */
+            buf_reset(&l->pending); /* no file is open; the next line retries */
         break;
     case DISK_RENAME:
         l->exists = status != 0;
-        l->full += status == 0 ? 0 : l->options.bytes_max; /* it grows instead, until it is tried again */
+        l->full += status == 0 ? 0 : l->options.bytes_max; /* after a failure, the file grows until the next attempt */
         break;
     case DISK_REMOVE: l->cleans = status == 0; break;
     case DISK_WRITE: l->size += status == 0 ? l->writing.size : 0; break;
@@ -107,7 +107,7 @@ static int64_t time_of(const struct audit_log *l, const char *name)
     return time_parse(slice_of(text, WHEN_SIZE + 1), &us) == 0 ? us / 1000 : INT64_MAX;
 }
 
-/* One old file that is too many, or too old; false: there is none. */
+/* Removes one rotated file that exceeds the count or age limit. False: there is none. */
 static bool remove_one(struct audit_log *l)
 {
     struct old_files f = {.log = l};
@@ -123,7 +123,7 @@ static bool remove_one(struct audit_log *l)
     return true;
 }
 
-/* Whole lines, as many as the file has room for, and one at least in a new file. */
+/* The size of the whole lines that fit into the file. A new file takes at least one line. */
 static size_t take(const struct audit_log *l)
 {
     struct slice all = buf_slice(&l->pending);

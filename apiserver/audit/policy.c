@@ -1,3 +1,4 @@
+/* Parses an audit Policy and matches requests against its rules. */
 #include "common/base.h"
 
 #include "apiserver/audit/policy.h"
@@ -7,7 +8,7 @@
 
 struct audit_policy {
     struct json_doc *doc;
-    struct json *root; /* checked, and read as it is */
+    struct json *root; /* validated; the rules are matched on this tree */
 };
 
 const char *const audit_level_names[] = {"None", "Metadata", "Request", "RequestResponse"};
@@ -30,7 +31,8 @@ static bool has(const struct json *list, struct slice value)
     return found;
 }
 
-/* Members are among `known` ("a b"), those that are set are lists of texts but for the ones behind a '!'. */
+/* Checks that every member is in `known` ("a b"). Each must be a list of strings, unless its name in `known` has the
+ * prefix '!'. */
 static int only(const struct json *object, const char *known, const char *where, size_t number, struct err *reterr)
 {
     struct json_iterator i = json_iterate(object);
@@ -159,7 +161,7 @@ static bool path_fits(const struct json *paths, struct slice path)
     return fits;
 }
 
-/* "pods", "pods/log", "pods/\*" (with all that is below), "*\/status", "*". */
+/* Patterns: "pods", "pods/log", "pods/\*" (with all subresources), "*\/status", "*". */
 static bool resource_fits(struct slice pattern, const struct attributes *a)
 {
     struct slice sub = pattern, name = slice_cut(&sub, '/');

@@ -1,4 +1,4 @@
-/* --audit-policy-file: Kubernetes' Policy. The first rule that fits a request says how much of it is logged. Pure. */
+/* Kubernetes' audit Policy (--audit-policy-file), for audit.c. The first matching rule sets a request's level. Pure. */
 #ifndef APISERVER_AUDIT_POLICY_H
 #define APISERVER_AUDIT_POLICY_H
 
@@ -20,9 +20,9 @@ struct audit_choice {
 
 /* ERR_BAD_REQUEST names the rule and what is wrong. */
 int audit_policy_parse(struct slice yaml, struct audit_policy **ret, struct err *reterr);
-void audit_policy_free(struct audit_policy *p); /* NULL is fine */
+void audit_policy_free(struct audit_policy *p); /* accepts NULL */
 
-/* `u` NULL: nobody knows who asks. Where no rule fits nothing is logged. */
+/* `u` is NULL for an unauthenticated request. If no rule matches, nothing is logged. */
 struct audit_choice audit_policy_choose(const struct audit_policy *p, const struct user *u, const struct attributes *a);
 
 #endif

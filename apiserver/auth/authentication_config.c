@@ -1,3 +1,4 @@
+/* Parses an AuthenticationConfiguration file. */
 #include "common/base.h"
 
 #include "apiserver/auth/authentication_config.h"
@@ -158,7 +159,7 @@ int authentication_config_read(const char *file, struct auth_settings *s, struct
     struct buf text = {0};
     int code = text_file_read(file, &text, reterr);
     if (code == 0 && (code = authentication_config_parse(buf_slice(&text), s, reterr)) != 0)
-        (void)err_wrap(reterr, code, "%s", file); /* the same code */
+        (void)err_wrap(reterr, code, "%s", file); /* returns the same code */
     buf_release(&text);
     return code;
 }

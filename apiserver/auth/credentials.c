@@ -1,5 +1,6 @@
-/* Who asks, as Kubernetes finds out: a front proxy's word, a client certificate, a bearer token, in this order; each
- * sort of token is tried until one knows it. A credential that nobody accepts is 401, none is system:anonymous. */
+/* Authenticates a request in Kubernetes' order: front proxy, client certificate, bearer token. Each token
+ * authenticator runs until one recognizes the token. A rejected credential gets 401. A request without one is
+ * system:anonymous. */
 #include "common/base.h"
 
 #include "apiserver/auth/auth.h"
@@ -14,10 +15,10 @@
 
 struct token_question {
     struct api_request *r;
-    const struct auth_settings *settings; /* NULL: all as by default */
+    const struct auth_settings *settings; /* NULL: the defaults */
     struct slice token;
     const struct json *audiences;
-    bool is_ours; /* this apiserver is among the audiences: most tokens name none and are for it alone */
+    bool is_ours; /* this apiserver is among the audiences; most tokens name none and are valid only for it */
 };
 
 static int of_file(const struct token_question *q, struct user *ret, struct err *why)
@@ -64,7 +65,7 @@ static int of_webhook(const struct token_question *q, struct user *ret, struct e
                          q->r->doc, ret, why);
 }
 
-/* Each: 0, ERR_NOT_FOUND (not of its sort) or ERR_UNAUTHORIZED with the reason. */
+/* Each returns 0, ERR_NOT_FOUND (not its type of token) or ERR_UNAUTHORIZED with the reason. */
 static int (*const sorts[])(const struct token_question *q, struct user *ret,
                             struct err *why) = {of_file, of_account, of_bootstrap, of_issuers, of_webhook};
 
@@ -100,7 +101,7 @@ int authn_token(struct api_request *r, struct slice token, const struct json *au
             *ret = u;
             return 0;
         }
-        if (r->asked.missing != NULL) /* those behind it are asked when it has said no */
+        if (r->asked.missing != NULL) /* the later ones run after this one has responded */
             break;
     }
     return err_set(reterr, ERR_UNAUTHORIZED, "%s", why.message);
@@ -123,7 +124,7 @@ static bool may_be_anonymous(const struct auth_settings *s, struct slice path)
     return allowed;
 }
 
-/* A token holds while its account, and what it is bound to, are there: nobody can say so before they were read. */
+/* A token is valid while its ServiceAccount and bound object exist, so these caches must be synced. */
 static bool knows_accounts(const struct apiserver *a)
 {
     static const struct kind *const kinds[] = {&kind_serviceaccount, &kind_secret, &kind_pod, &kind_node};
@@ -157,7 +158,7 @@ int authn_request(struct api_request *r)
     if (token.size > 0 && !r->browser_token.bad && !knows_accounts(r->api))
         return failure_set(&r->failure, ERR_UNAVAILABLE,
                            "this apiserver is starting and has not loaded the ServiceAccounts yet; try again");
-    /* A proxy's certificate is no credential of its own. */
+    /* A proxy's certificate is not a credential by itself. */
     bool bad = token.size > 0 || r->browser_token.bad || (q->peer != NULL && q->peer->proxy != NULL);
     return !bad && may_be_anonymous(s, q->path) ? 0 : failure_set(&r->failure, ERR_UNAUTHORIZED, "Unauthorized");
 }

@@ -1,4 +1,5 @@
-/* Nobody grants through a role or a binding what he does not hold himself, unless he may `escalate` or `bind`. */
+/* Prevents privilege escalation, for the write path. A role or binding may grant only permissions that its writer
+ * holds, unless the writer has the verb `escalate` or `bind`. */
 #include "common/base.h"
 
 #include "apiserver/auth/auth.h"
@@ -11,8 +12,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define GRANTS_MAX 20000  /* single permissions looked at in one write */
-#define STEPS_MAX 2000000 /* strings of the writer's own rules that they are compared with */
+#define GRANTS_MAX 20000  /* individual permissions that one write may check */
+#define STEPS_MAX 2000000 /* comparisons with strings of the writer's own rules */
 
 struct grants {
     struct api_request *r;
@@ -21,7 +22,7 @@ struct grants {
     size_t held_count, held_capacity;
     size_t last; /* index of the rule that matched last: the next permission mostly matches it or its successor */
     size_t looked_at, steps;
-    struct map missing; /* what, as text, to a struct buf of its verbs */
+    struct map missing; /* resource, name or path → struct buf of its verbs */
 };
 
 static bool exhausted(const struct grants *g) { return g->looked_at > GRANTS_MAX || g->steps > STEPS_MAX; }
@@ -45,7 +46,7 @@ static size_t rule_size(const struct json *rule)
     return size;
 }
 
-/* By roles alone: what other modes allow cannot be granted through them. */
+/* Checks only RBAC: permissions from other modes cannot be granted through roles. */
 static bool holds(struct grants *g, const struct attributes *a)
 {
     for (size_t i = 0; i < g->held_count && !exhausted(g); i++) {
@@ -59,14 +60,14 @@ static bool holds(struct grants *g, const struct attributes *a)
     return authz_system(&g->r->user, a);
 }
 
-/* What is missing is told once for each resource, name or path, with its verbs: {APIGroups:["apps"],
- * Resources:["deployments"], Verbs:["get" "list"]} */
+/* Missing permissions are grouped by resource, name or path: {APIGroups:["apps"], Resources:["deployments"],
+ * Verbs:["get" "list"]} */
 static void note_missing(struct grants *g, struct slice what, struct slice verb)
 {
     struct buf *verbs = map_get(&g->missing, what);
     if (verbs == NULL) {
         verbs = NEW(struct buf);
-        (void)map_put(&g->missing, what, verbs); /* it was not there */
+        (void)map_put(&g->missing, what, verbs); /* the key is new */
     }
     buf_append_str(verbs, verbs->size == 0 ? "" : " ");
     json_print_string(verb, verbs);
@@ -81,7 +82,7 @@ static void look(struct grants *g, const struct attributes *a, const char *forma
     va_list args;
     char what[1024];
     va_start(args, format);
-    (void)vsnprintf(what, sizeof what, format, args); /* cut when longer */
+    (void)vsnprintf(what, sizeof what, format, args); /* truncates a longer text */
     va_end(args);
     note_missing(g, slice_str(what), a->verb);
 }
@@ -160,7 +161,8 @@ static int refuse_missing(struct grants *g, const struct json *object)
         json_print_string(user->groups[i], &text);
     }
     buf_append_str(&text, "]) is attempting to grant RBAC permissions not currently held:");
-    qsort(g->missing.entries, g->missing.used, sizeof *g->missing.entries, by_key); /* nobody asks it by key any more */
+    qsort(g->missing.entries, g->missing.used, sizeof *g->missing.entries,
+          by_key); /* there are no more lookups by key */
     for (size_t i = 0; i < g->missing.used; i++) {
         struct buf *verbs = g->missing.entries[i].value;
         buf_printf(&text, "\n{%sVerbs:[%s]}", g->missing.entries[i].key, verbs->data);
@@ -180,7 +182,7 @@ static bool only_collects_garbage(struct json_doc *d, const struct json *object,
     static const char *const exempt[] = {"ownerReferences", "finalizers", "managedFields", "resourceVersion"};
     struct json *now = json_share(d, object), *was = json_share(d, old);
     for (size_t i = 0; i < ARRAY_LEN(exempt); i++) {
-        (void)json_remove(json_get(now, "metadata"), exempt[i]); /* absent is as good */
+        (void)json_remove(json_get(now, "metadata"), exempt[i]); /* it may be absent */
         (void)json_remove(json_get(was, "metadata"), exempt[i]);
     }
     return json_equal(now, was);
@@ -211,7 +213,7 @@ int escalation_check(struct api_request *r, const struct json *object, const str
     if (!role && rules == NULL)
         return failure_not_found(&r->failure, slice_is(kind, "Role") ? &kind_role : &kind_clusterrole, ref);
     if (json_get(object, "aggregationRule") != NULL ||
-        json_get(old, "aggregationRule") != NULL) /* it may gather anything */
+        json_get(old, "aggregationRule") != NULL) /* aggregation can add any rule */
         return refuse(r, object, SLICE("must have cluster-admin privileges to use the aggregationRule"));
     rbac_rules(r->api->authorizer->rbac, &r->user, namespace, add_held, &g);
     struct json_iterator i = json_iterate(rules);

@@ -1,3 +1,4 @@
+/* Creates and closes the authorization modes, webhook clients and OIDC issuers. */
 #include "common/base.h"
 
 #include "apiserver/auth/authz/modes.h"
@@ -13,7 +14,6 @@ static void auth_idle(void *arg)
     loop_defer(&a->env->loop, &a->finish);
 }
 
-/* Who may come and what they may do, as the command line has it. */
 void auth_make(struct apiserver *a, const struct auth_settings *s)
 {
     struct authorizer *z = a->authorizer;

@@ -1,5 +1,5 @@
-/* What an apiserver keeps of its settings for authentication and authorization while it runs: the modes, and the
- * servers that it asks. */
+/* The runtime state of authentication and authorization: the modes and the clients of remote servers. apiserver.c
+ * calls these. */
 #ifndef APISERVER_SERVERS_H
 #define APISERVER_SERVERS_H
 
@@ -8,8 +8,8 @@
 struct apiserver;
 struct auth_settings;
 
-void auth_make(struct apiserver *a, const struct auth_settings *s); /* `s` NULL: all as by default */
-void auth_close(struct apiserver *a); /* a->finish runs when nothing is under way any more */
+void auth_make(struct apiserver *a, const struct auth_settings *s); /* `s` NULL: the defaults */
+void auth_close(struct apiserver *a);                               /* a->finish runs when no call is in flight */
 bool auth_open(const struct apiserver *a);
 void auth_free(struct apiserver *a);
 

@@ -1,3 +1,4 @@
+/* Validates the authentication and authorization flags, and reads their files. */
 #include "common/base.h"
 
 #include "apiserver/auth/authentication_config.h"
@@ -53,7 +54,7 @@ static int read_tokens(const struct auth_flags *f, struct auth_settings *s, stru
         return 0;
     int code = text_file_read(f->token_file, &text, reterr);
     if (code == 0 && (code = token_file_parse(buf_slice(&text), &s->tokens, reterr)) != 0)
-        (void)err_wrap(reterr, code, "%s", f->token_file); /* the same code */
+        (void)err_wrap(reterr, code, "%s", f->token_file); /* returns the same code */
     buf_release(&text);
     return code;
 }
@@ -89,7 +90,8 @@ static int read_required(const char *text, struct oidc_issuer *to, struct err *r
     return 0;
 }
 
-/* "-" is no prefix; none given: names but for addresses of mail carry their issuer, so that nobody takes another's. */
+/* "-" means no prefix. By default, names other than email addresses get the issuer as a prefix, so that they cannot
+ * collide with other users. */
 static struct slice username_prefix(const struct auth_flags *f, struct auth_settings *s)
 {
     if (f->oidc_username_prefix != NULL)
@@ -152,7 +154,7 @@ int auth_settings_read(const struct auth_flags *f, struct auth_settings *ret, st
     if (code == 0 && f->authentication_config != NULL)
         code = authentication_config_read(f->authentication_config, s, reterr);
     if (code == 0 && modes_have(&s->modes, "AlwaysAllow"))
-        s->anonymous = false; /* as in Kubernetes: or everybody who comes by could do everything */
+        s->anonymous = false; /* as in Kubernetes; otherwise any client could do everything */
     if (code != 0)
         auth_settings_release(s);
     return code;

@@ -1,4 +1,4 @@
-/* What the command line says about who may come and what they may do, and the files that it names, read and checked. */
+/* The authentication and authorization settings, which main.c reads from the flags and the files that they name. */
 #ifndef APISERVER_SETTINGS_H
 #define APISERVER_SETTINGS_H
 
@@ -10,7 +10,7 @@
 #include "common/err.h"
 #include "common/mem.h"
 
-/* As given; NULL: not. Borrowed. */
+/* The flags as given; NULL: not given. Borrowed. */
 struct auth_flags {
     const char *authorization_mode, *authorization_webhook_file, *authorization_webhook_version;
     unsigned authorized_ttl, unauthorized_ttl; /* ms */
@@ -28,28 +28,28 @@ struct auth_flags {
 
 struct auth_settings {
     struct modes modes;
-    struct endpoint access_webhook; /* without an URL: none */
+    struct endpoint access_webhook; /* without a URL: none */
     const char *access_webhook_version;
-    unsigned authorized_ms, unauthorized_ms; /* how long its answers are kept */
+    unsigned authorized_ms, unauthorized_ms; /* cache TTLs of its responses */
 
-    struct arena memory;       /* of texts below */
+    struct arena memory;       /* of the strings below */
     struct token_file *tokens; /* NULL: none */
     bool bootstrap_tokens;
-    struct tls *proxies; /* the authority of front proxies; NULL: there are none */
+    struct tls *proxies; /* the CA of front proxies; NULL: there are none */
     struct front_proxy front_proxy;
     struct oidc_issuer issuers[OIDC_ISSUERS_MAX];
     size_t issuer_count;
     struct endpoint token_webhook; /* without an URL: none */
     const char *token_webhook_version;
     unsigned token_ms;
-    bool anonymous; /* who shows nothing is system:anonymous, where it asks for one of these paths; none: for any */
+    bool anonymous; /* requests without credentials are system:anonymous on these paths; if there are none, on all */
     struct slice anonymous_paths[ANONYMOUS_PATHS_MAX];
     size_t anonymous_path_count;
 };
 
-/* Defaults as Kubernetes has them. */
+/* Kubernetes' defaults. */
 void auth_flags_default(struct auth_flags *f);
-/* ERR_BAD_REQUEST names the flag; errors about the files name these. */
+/* ERR_BAD_REQUEST names the flag. An error about a file names the file. */
 int auth_settings_read(const struct auth_flags *f, struct auth_settings *ret, struct err *reterr);
 void auth_settings_release(struct auth_settings *s);
 

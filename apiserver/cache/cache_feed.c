@@ -1,3 +1,4 @@
+/* Queues batches of store events and converts them in order. */
 #include "common/base.h"
 
 #include "apiserver/cache/cache_feed.h"
@@ -27,8 +28,8 @@ static void texts_free(struct cache_feed *f)
     f->originals = f->converted = NULL;
 }
 
-/* In the order in which begin() has put them there. What could not be read there is left out, as the cache leaves out
- * what is damaged. */
+/* The converted objects are in the order that begin() collected. Unreadable ones are omitted, as the cache omits
+ * corrupt objects. */
 static void put_in(struct cache_feed *f, struct feed_batch *b)
 {
     size_t n = 0, at = 0, asked = 0;
@@ -64,7 +65,7 @@ static void converted(struct conversion *c, int status, const struct err *why)
         batch_free(f, b);
         f->dropped = false;
         if (list_empty(&f->batches))
-            f->idle(f->arg); /* which may free all of it */
+            f->idle(f->arg); /* may free `f` */
         else
             run(f);
         return;

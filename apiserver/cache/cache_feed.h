@@ -1,6 +1,5 @@
-/* What a cache gets from the store, where only a webhook can make of it what the cache shows: batches, taken in their
- * order, each once all of it is converted. While the webhook fails, the first one is tried again and the others wait.
- */
+/* Feeds a watch cache whose version needs a conversion webhook. Batches from the store are delivered in order, each
+ * after all its objects are converted. While the webhook fails, the first batch is retried and the others wait. */
 #ifndef APISERVER_CACHE_FEED_H
 #define APISERVER_CACHE_FEED_H
 
@@ -13,25 +12,25 @@
 struct feed_batch {
     struct list link;
     struct arena memory;
-    struct kv_event *events; /* with values as the cache's kind has them, once it is taken */
+    struct kv_event *events; /* on delivery, the values are in the cache's version */
     size_t count, bytes;
     int64_t revision;
-    bool is_page, more; /* of the initial list, and there is more of it */
+    bool is_page, more; /* a page of the initial list; more pages follow */
 };
 
 struct cache_feed {
     struct env *env;
-    const struct kind *kind; /* that the cache shows */
+    const struct kind *kind; /* the cache's version */
     struct converter by;
     void (*take)(void *arg, const struct feed_batch *b);
-    void (*trouble)(void *arg, const struct err *why); /* it will be tried again */
-    void (*idle)(void *arg);                           /* what was under way when it was cleared has ended */
+    void (*trouble)(void *arg, const struct err *why); /* the batch will be retried */
+    void (*idle)(void *arg); /* the conversion that was in flight during a clear has completed */
     void *arg;
 
     struct list batches; /* private from here */
     size_t bytes;
     struct feed_batch *current; /* being converted */
-    bool dropped;               /* and nobody wants it any more */
+    bool dropped;               /* its result is no longer needed */
     struct conversion conversion;
     struct slice *texts;
     struct buf *originals, *converted;
@@ -39,8 +38,8 @@ struct cache_feed {
     struct timer retry;
 };
 
-void feed_init(struct cache_feed *f); /* what is above is set */
-/* `b` says what it is; its events are copied. */
+void feed_init(struct cache_feed *f); /* set the public fields first */
+/* `b` describes the batch. Its events are copied. */
 void feed_add(struct cache_feed *f, const struct feed_batch *b);
 void feed_clear(struct cache_feed *f);
 bool feed_is_idle(const struct cache_feed *f);

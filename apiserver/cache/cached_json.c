@@ -1,4 +1,5 @@
-/* The bytes of a cached object: as they are while many want them, compressed from then on. */
+/* The JSON of a cached object, for the watch cache. It is kept uncompressed while it is in demand, and compressed
+ * afterwards. */
 #include "common/base.h"
 
 #include "apiserver/cache/watch_cache.h"

@@ -1,4 +1,5 @@
-/* The seam to whoever converts objects between versions of a custom resource: its webhook (proxy/converter.c). */
+/* The interface through which caches and responses call the conversion webhook of a CRD. proxy/converter.c
+ * implements it. */
 #ifndef APISERVER_CONVERTER_H
 #define APISERVER_CONVERTER_H
 
@@ -7,12 +8,12 @@
 #include "common/buf.h"
 #include "common/err.h"
 
-/* Embedded by the caller, whose all of it is again in `done`: that runs once, never inside the start. */
+/* Embedded by the caller, which owns it again in `done`. `done` runs once, and never inside `start`. */
 struct conversion {
     const struct kind *from, *to;
     const struct slice *objects; /* JSON, borrowed until done */
-    size_t count;                /* one at least */
-    struct buf *converted;       /* as many, of the caller: filled in canonical form when the status is 0 */
+    size_t count;                /* at least one */
+    struct buf *converted;       /* `count` buffers of the caller, filled in canonical form if the status is 0 */
     void (*done)(struct conversion *c, int status, const struct err *why);
     void *data;
 };

@@ -1,9 +1,10 @@
+/* A sorted sequence of pointers, in blocks. */
 #include "common/base.h"
 
 #include "apiserver/cache/ordered.h"
 #include "common/mem.h"
 
-/* Objects lie anywhere, and whoever goes through them looks at each: memory is asked for so many of them in advance. */
+/* Objects are scattered in memory and an iteration reads each, so it prefetches this many ahead. */
 #define AHEAD 12
 
 static struct slice first_key(const struct ordered_block *b) { return cached_key(b->objects[0]); }
@@ -14,7 +15,7 @@ static size_t block_of(const struct ordered *o, struct slice key)
 {
     size_t low = 0, high = o->block_count;
     if (high > 0 && slice_compare(first_key(&o->blocks[high - 1]), key) <= 0)
-        return high - 1; /* a load comes in the objects' order */
+        return high - 1; /* the initial list arrives sorted */
     while (low < high) {
         size_t middle = low + (high - low) / 2;
         if (slice_compare(first_key(&o->blocks[middle]), key) <= 0)
@@ -97,8 +98,8 @@ static void drop_block(struct ordered *o, size_t at)
     memmove(o->blocks + at, o->blocks + at + 1, (o->block_count - at) * sizeof o->blocks[0]);
 }
 
-/* A full block gives half of its objects to a new one. What comes at the very end begins one: those before stay full.
- */
+/* Splits a full block in half. An insertion at the very end starts a new block instead, so that the earlier ones
+ * stay full. */
 static struct ordered_place make_room(struct ordered *o, struct ordered_place p)
 {
     struct ordered_block *b = &o->blocks[p.block];

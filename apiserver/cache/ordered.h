@@ -1,5 +1,5 @@
-/* The objects of a cache in the order of their keys: blocks of pointers, so that an object that comes among half a
- * million others moves a thousand of them at most. */
+/* The objects of a watch cache, sorted by key. The pointers are kept in blocks, so an insertion among half a million
+ * objects moves at most a thousand. */
 #ifndef APISERVER_ORDERED_H
 #define APISERVER_ORDERED_H
 
@@ -19,19 +19,19 @@ struct ordered {
     size_t block_count, block_capacity, count;
 };
 
-/* Where an object stands, or would stand: good until something comes or goes. */
+/* The position that an object has or would have. Valid until the next insertion or removal. */
 struct ordered_place {
     size_t block, at;
 };
 
 struct ordered_place ordered_find(const struct ordered *o, struct slice key, bool *ret_found);
-size_t ordered_rank(const struct ordered *o, struct ordered_place p); /* how many stand before */
-/* The object there, and on to the next one; NULL at the end. */
+size_t ordered_rank(const struct ordered *o, struct ordered_place p); /* the number of objects before it */
+/* Returns the object at the position and advances; NULL at the end. */
 struct cached *ordered_next(const struct ordered *o, struct ordered_place *p);
 
-/* Keeps the reference; returns the object replaced, or NULL, as a reference of the caller's. */
+/* Takes the reference. Returns the replaced object, whose reference passes to the caller, or NULL. */
 struct cached *ordered_put(struct ordered *o, struct cached *object);
 struct cached *ordered_remove(struct ordered *o, struct slice key); /* the same */
-void ordered_clear(struct ordered *o);                              /* gives all references back */
+void ordered_clear(struct ordered *o);                              /* releases all references */
 
 #endif

@@ -1,3 +1,4 @@
+/* Registers built-in kinds and the kinds of CRDs. */
 #include "common/base.h"
 
 #include "apiserver/cache/registry.h"
@@ -6,7 +7,7 @@
 
 #include <stdlib.h>
 
-/* The entries of one definition. */
+/* The entries of one CRD. */
 struct defined {
     size_t count;
     struct registry_entry *entries[];
@@ -14,12 +15,12 @@ struct defined {
 
 struct registry {
     struct registry_hooks hooks;
-    struct list entries;       /* all there are, also those that are served no more */
-    struct map by_path;        /* "group/version/plural": what requests find */
+    struct list entries;       /* all entries, including those that are no longer served */
+    struct map by_path;        /* "group/version/plural" → the served entry */
     struct map definitions;    /* struct defined, by name */
     const struct kind **kinds; /* registry_kinds */
     size_t built_in;
-    bool stale; /* `kinds` is of before the last definition: they come in bunches, and are listed once */
+    bool stale; /* `kinds` is out of date; CRDs arrive in bursts, so it is rebuilt on demand */
     uint64_t changes;
 };
 
@@ -42,7 +43,7 @@ static void make_findable(struct registry *r, struct registry_entry *e)
     struct buf path = {0};
     path_of(e->kind, &path);
     if (*e->kind->plural != '\0')
-        (void)map_put(&r->by_path, buf_slice(&path), e); /* nothing else stands there */
+        (void)map_put(&r->by_path, buf_slice(&path), e); /* the key is new */
     buf_release(&path);
 }
 
@@ -55,7 +56,7 @@ static int by_group(const void *a, const void *b)
     return order != 0 ? order : strcmp(p->plural, q->plural);
 }
 
-/* All of a group stand together. */
+/* The kinds of one group are adjacent. */
 static size_t take_group(struct registry *r, size_t n, const struct kind **others, size_t count, const char *group)
 {
     for (size_t i = 0; i < count; i++)
@@ -185,7 +186,7 @@ static void undefine(struct registry *r, struct slice definition)
     for (size_t i = 0; d != NULL && i < d->count; i++) {
         struct registry_entry *e = d->entries[i];
         path_of(e->kind, &path);
-        (void)map_remove(&r->by_path, buf_slice(&path)); /* put there by us */
+        (void)map_remove(&r->by_path, buf_slice(&path)); /* it exists */
         if (e->cache != NULL)
             watch_cache_cut(e->cache);
         registry_unref(e);
@@ -212,7 +213,7 @@ void registry_define(struct registry *r, struct slice definition, struct custom_
         for (size_t i = 0; i < d->count; i++)
             d->entries[i]->stored = d->entries[i] == stored ? stored : registry_ref(stored);
         (void)map_put(&r->definitions, definition, d); /* removed above */
-        custom_kinds_unref(kinds);                     /* each entry has its own */
+        custom_kinds_unref(kinds);                     /* each entry has its own reference */
     }
     r->stale = true;
     r->changes++;

@@ -1,6 +1,5 @@
-/* What a replica serves, made at run time: an entry for each kind, whether it is built in or comes from the definition
- * of a custom resource. An entry is counted: who answers a request for its kind holds it, so that a definition may
- * change or go meanwhile. */
+/* The kinds that a replica serves: one entry for each built-in kind and each version of a CRD. Entries are
+ * reference-counted. A request holds the entry of its kind, so the CRD may change or be deleted meanwhile. */
 #ifndef APISERVER_REGISTRY_H
 #define APISERVER_REGISTRY_H
 
@@ -18,48 +17,46 @@ struct registry_entry {
     void *registry_arg; /* of the hooks */
     unsigned references;
     const struct kind *kind;
-    struct custom_kinds *custom;   /* that `kind` is of; NULL: it is built in */
-    struct registry_entry *stored; /* of the version that its objects are kept in; mostly itself */
-    struct watch_cache *cache;     /* NULL: nobody asked for it, or it has none */
+    struct custom_kinds *custom;   /* the owner of `kind`; NULL: it is built in */
+    struct registry_entry *stored; /* the entry of the storage version, usually this one */
+    struct watch_cache *cache;     /* NULL: not requested yet, or the kind is not stored */
     bool cache_closing;
-    void (*begin)(struct api_request *r); /* answers its requests; NULL: as usual */
-    bool hidden;                          /* a version that is not served; who cleans up still gets at the objects */
-    bool ending;                          /* its definition is being deleted: no new objects */
+    void (*begin)(struct api_request *r); /* the handler of its requests; NULL: the usual ones */
+    bool hidden;                          /* a version that is not served; CRD cleanup can still reach its objects */
+    bool ending;                          /* its CRD is being deleted, so creates are refused */
 };
 
 struct registry_hooks {
-    void (*unused)(
-        void *arg,
-        struct registry_entry *e); /* nobody holds it, but it has a cache: registry_free_entry once that is closed */
+    void (*unused)(void *arg,
+                   struct registry_entry
+                       *e); /* it has a cache but no references: call registry_free_entry once the cache is closed */
     void *arg;
 };
 
-struct registry *registry_new(const struct registry_hooks *hooks); /* with all that is built in; hooks may be NULL */
-void registry_free(struct registry *r);                            /* caches are closed, nobody holds an entry */
+struct registry *registry_new(const struct registry_hooks *hooks); /* with all built-in kinds; `hooks` may be NULL */
+void registry_free(struct registry *r); /* all caches must be closed and all entries released */
 
 struct registry_entry *registry_find(const struct registry *r, struct slice group, struct slice version,
-                                     struct slice plural); /* borrowed; NULL: none */
-struct registry_entry *registry_of(const struct registry *r,
-                                   const struct kind *k); /* of one that is built in; borrowed */
+                                     struct slice plural);                          /* borrowed; NULL: none */
+struct registry_entry *registry_of(const struct registry *r, const struct kind *k); /* for a built-in kind; borrowed */
 struct registry_entry *registry_ref(struct registry_entry *e);
-void registry_unref(struct registry_entry *e); /* NULL is fine */
+void registry_unref(struct registry_entry *e); /* accepts NULL */
 void registry_free_entry(struct registry_entry *e);
 
-/* The kinds of a definition, by its name, instead of what it had: takes `kinds`, NULL: none. Who watches the old ones
- * has to list again. */
+/* Replaces the kinds of the named CRD. Takes `kinds`; NULL removes them. Watchers of the old kinds must list again. */
 void registry_define(struct registry *r, struct slice definition, struct custom_kinds *kinds, bool ending);
 
-/* Calls `each` for every definition of which a version is served, with the entry that its objects are kept in. */
+/* Calls `each` for every CRD that has a served version, with the entry of its storage version. */
 void registry_definitions(const struct registry *r,
                           void (*each)(void *arg, struct slice definition, struct registry_entry *stored), void *arg);
 
-/* What is served, NULL-terminated: built-in kinds, then the others by group, the best version first. Borrowed until the
- * next definition. */
+/* The served kinds, NULL-terminated: built-in ones first, then the others by group, the preferred version first.
+ * Borrowed until the next registry_define. */
 const struct kind *const *registry_kinds(struct registry *r);
-uint64_t registry_changes(const struct registry *r); /* grows with each change of that */
+uint64_t registry_changes(const struct registry *r); /* increases when the served kinds change */
 struct list *registry_entries(struct registry *r);
 
-/* Is any kind of that version there? */
+/* Is any kind of that group and version served? */
 bool registry_serves(struct registry *r, struct slice group, struct slice version);
 
 #endif

@@ -1,5 +1,6 @@
-/* Namespaces; the Service `kubernetes`; the system's priority classes; the default StorageClass; whom extensions may
- * believe. Roles, flow control and groups stand in files of their own (bootstrap_parts.h). */
+/* The bootstrap namespaces, the Service `kubernetes`, the system PriorityClasses, the default StorageClass and the
+ * authentication ConfigMap of extension servers. Roles, flow control and APIServices have their own files
+ * (bootstrap_parts.h). */
 #include "common/base.h"
 
 #include "apiserver/cluster/bootstrap_objects.h"
@@ -59,7 +60,7 @@ static void put_text(struct json_doc *d, struct json *data, const char *name, co
         json_set_str(d, data, name, text);
 }
 
-/* A list with commas as the text of a JSON list. */
+/* Converts a comma-separated list to the text of a JSON array. */
 static void put_list(struct json_doc *d, struct json *data, const char *name, const char *words)
 {
     struct json *list = json_new_array(d);
@@ -71,7 +72,7 @@ static void put_list(struct json_doc *d, struct json *data, const char *name, co
     buf_release(&text);
 }
 
-/* How servers that extend the API learn whose certificates they may believe, and whose word about who asks. */
+/* This ConfigMap gives extension servers the client CA, the front-proxy CA and the identity headers. */
 static void put_map(size_t at, const struct bootstrap_facts *facts, struct buf *out)
 {
     (void)at;
@@ -195,7 +196,7 @@ static const struct part {
     {GROUPS, "APIService", bootstrap_group_name, put_group},
 };
 
-/* The part that object `*at` stands in, and its place there; NULL: there is none. */
+/* The part that contains object `*at`, which becomes the index within that part; NULL: past the end. */
 static const struct part *find(size_t *at)
 {
     for (size_t i = 0; i < ARRAY_LEN(parts); i++)

@@ -1,4 +1,4 @@
-/* The objects that every cluster has from its first moment, as tables. */
+/* Tables of the objects that bootstrap.c creates in every cluster. */
 #ifndef APISERVER_BOOTSTRAP_OBJECTS_H
 #define APISERVER_BOOTSTRAP_OBJECTS_H
 
@@ -11,18 +11,18 @@ struct bootstrap_object {
     const char *kind, *name;
 };
 
-/* In the order in which they are made; false: there are no more. */
+/* In the order of creation. False: past the end. */
 bool bootstrap_object_at(size_t at, struct bootstrap_object *ret);
 struct bootstrap_facts {
     unsigned port;            /* at which the apiserver listens */
     const char *address;      /* of the Service `kubernetes` */
-    const char *client_ca;    /* PEM of who vouches for clients; NULL: nobody */
-    const char *proxy_ca;     /* the same for front proxies */
-    struct front_proxy proxy; /* what they say, and how */
+    const char *client_ca;    /* PEM; NULL: none */
+    const char *proxy_ca;     /* the front-proxy CA, likewise */
+    struct front_proxy proxy; /* the headers and allowed names of front proxies */
 };
 /* Appends the object as JSON. */
 void bootstrap_object_print(size_t at, const struct bootstrap_facts *facts, struct buf *out);
-/* Of them, the Service `kubernetes`, which is made again when it was deleted (masters.c). */
+/* The Service `kubernetes`, which masters.c re-creates if it is deleted. */
 void bootstrap_service_print(const char *address, unsigned port, struct buf *out);
 
 #endif

@@ -1,4 +1,5 @@
-/* Parts of bootstrap_objects.h that stand in files of their own: by position within the part, appended as JSON. */
+/* The parts of bootstrap_objects.h that have their own files. Each function takes an index within its part, and the
+ * printers append JSON. */
 #ifndef APISERVER_BOOTSTRAP_PARTS_H
 #define APISERVER_BOOTSTRAP_PARTS_H
 
@@ -25,7 +26,7 @@ void bootstrap_level_print(size_t at, struct buf *out);
 const char *bootstrap_schema_name(size_t at);
 void bootstrap_schema_print(size_t at, struct buf *out);
 
-/* bootstrap_groups.c: an APIService of each version of a group that is served, and its rank. */
+/* bootstrap_groups.c: an APIService for each served group and version, with its priority. */
 const char *bootstrap_group_name(size_t at);
 void bootstrap_group_print(size_t at, struct buf *out);
 

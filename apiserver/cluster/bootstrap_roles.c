@@ -1,5 +1,5 @@
-/* Roles and bindings that every cluster has, by Kubernetes' names: those of people, of the system's parts and of its
- * controllers. Ours run as administrators and need none of them; second schedulers, provisioners and extension servers
+/* The default roles and bindings, under Kubernetes' names: for users, components and controllers. keelson's own
+ * components run as administrators and do not need them. Additional schedulers, provisioners and extension servers
  * are bound to them. */
 #include "common/base.h"
 
@@ -14,7 +14,7 @@
 struct rule {
     const char *groups; /* "core" is the group without a name */
     const char *resources, *verbs;
-    const char *paths; /* instead of both */
+    const char *paths; /* non-resource paths, instead of groups and resources */
     const char *names; /* of the objects; NULL: all */
 };
 
@@ -22,7 +22,8 @@ struct rule {
 #define CHANGE "create delete deletecollection patch update"
 #define READ "get list watch"
 
-/* The group "extensions" is served no more, but old manifests give roles in it, and who gives a role has to hold it. */
+/* The group "extensions" is no longer served. Old manifests still grant permissions in it, and their writer must
+ * hold these. */
 static const struct rule view[] = {
     {"core",
      "configmaps endpoints persistentvolumeclaims persistentvolumeclaims/status pods replicationcontrollers "
@@ -52,7 +53,7 @@ static const struct rule view[] = {
 
 static const struct rule metrics[] = {{"metrics.k8s.io", "pods nodes", READ, NULL, NULL}, {0}};
 
-/* Not the endpoints: they lead a Service's callers to addresses that their author could not reach himself. */
+/* Endpoints are excluded: they could point a Service's clients to addresses that the writer cannot reach. */
 static const struct rule edit[] = {
     {"core", "pods/attach pods/exec pods/portforward pods/proxy secrets services/proxy", READ, NULL, NULL},
     {"core", "serviceaccounts", "impersonate", NULL, NULL},
@@ -116,7 +117,7 @@ static const struct rule node_proxier[] = {
     {"core", "nodes", READ, NULL, NULL},
     {"core events.k8s.io", "events", "create patch update", NULL, NULL},
     {"discovery.k8s.io", "endpointslices", "list watch", NULL, NULL},
-    {"networking.k8s.io", "networkpolicies", "list watch", NULL, NULL}, /* and who may talk to whom by them */
+    {"networking.k8s.io", "networkpolicies", "list watch", NULL, NULL}, /* for policies between pods */
     {"core", "pods namespaces", "list watch", NULL, NULL},
     {0},
 };
@@ -130,7 +131,7 @@ static const struct rule netproxy[] = {
     {0},
 };
 
-/* ingress: what Ingresses name, and what is told about them. */
+/* ingress: the objects that Ingresses refer to, and the status that it writes. */
 static const struct rule ingress[] = {
     {"networking.k8s.io", "ingresses", "list watch", NULL, NULL},
     {"networking.k8s.io", "ingressclasses", "create list watch", NULL, NULL},
@@ -145,8 +146,7 @@ static const struct rule ingress[] = {
     {0},
 };
 
-/* Whose requests for a kubelet's client certificate need no person; to be bound to who brings up nodes, and to nodes.
- */
+/* Automatic approval of kubelet client CSRs. These roles are meant for bootstrap users and for nodes. */
 static const struct rule node_client[] = {
     {"certificates.k8s.io", "certificatesigningrequests/nodeclient", "create", NULL, NULL}, {0}};
 static const struct rule self_node_client[] = {
@@ -216,7 +216,7 @@ static const struct rule kubelet_admin[] = {
     {"core", "nodes/log nodes/metrics nodes/proxy nodes/stats", "*", NULL, NULL},
     {0},
 };
-/* Bound to nobody: nodes get their rights one by one, by what runs on them. */
+/* It has no subjects: the Node authorizer grants permissions by a node's pods. */
 static const struct rule node[] = {
     REVIEWS,
     {"core", "events", "create patch update", NULL, NULL},
@@ -250,7 +250,7 @@ static const struct rule approve_client[] = SIGNER("kube-apiserver-client"),
 #define CONTROLLER "system:controller:"
 
 static const struct controller_role {
-    const char *name; /* of role and binding; without the beginning that they share: of the account */
+    const char *name; /* of the role and binding; without the common prefix, of the ServiceAccount */
     struct rule rules[10];
 } controllers[] = {
     {CONTROLLER "attachdetach-controller",
@@ -414,8 +414,8 @@ static const struct controller_role {
 
 struct role {
     const char *name;
-    const char *part_of;    /* the role that takes its rules in; NULL */
-    const char *aggregates; /* the roles that are part of this one are its rules; NULL */
+    const char *part_of;    /* the role that aggregates this one, or NULL */
+    const char *aggregates; /* this role aggregates the roles with that `part_of`, or NULL */
     const struct rule *rules[LISTS_MAX];
 };
 
@@ -456,10 +456,10 @@ static const struct role roles[] = {
 };
 
 struct binding {
-    const char *role;    /* its name is the binding's too */
+    const char *role;    /* also the name of the binding */
     const char *groups;  /* words; NULL */
     const char *user;    /* NULL */
-    const char *account; /* of kube-system; NULL */
+    const char *account; /* in kube-system, or NULL */
 };
 
 static const struct binding bindings[] = {
@@ -482,9 +482,9 @@ static const struct binding bindings[] = {
 /* --- roles of single namespaces; each is bound by the name of its own, or another --- */
 
 static const struct local_role {
-    const char *name, *binding; /* binding NULL: of the same name */
+    const char *name, *binding; /* binding NULL: the same name */
     struct rule rules[4];
-    const char *users, *accounts; /* words; accounts of kube-system */
+    const char *users, *accounts; /* space-separated; ServiceAccounts are in kube-system */
     const char *groups;
 } system_roles[] =
     {
@@ -611,7 +611,7 @@ static void put_role(struct buf *out, const struct role *r)
     buf_append_char(out, '}');
 }
 
-/* Words of one kind each; `accounts` are kube-system's. */
+/* Each argument is a space-separated list of one kind of subject. `accounts` are in kube-system. */
 static void put_subjects(struct buf *out, const char *groups, const char *users, const char *accounts)
 {
     const struct {

@@ -1,8 +1,7 @@
-/* The store keeps every version of every key until somebody compacts it. Watchers and long lists need those of the last
- * minutes, so every replica notes the store's newest revision, and one interval later has it forget what is older. Who
- * asks what has changed (explain/changes.c) wants more: as long as the store is small, so many newest versions stay,
- * however old they are. Replicas need not agree: none asks for more than was old when it looked, and who comes second
- * is told that it is gone. */
+/* Compacts the store's history. Watches and paginated lists need the last minutes, so each replica notes the newest
+ * revision and compacts up to it one interval later. The history of changes (explain/changes.c) needs more, so a
+ * small store also keeps a fixed number of the newest revisions. Replicas need not coordinate: each compacts only
+ * revisions that were old enough, and a repeated compaction fails harmlessly. */
 #include "common/base.h"
 
 #include "apiserver/cluster/cluster.h"
@@ -15,9 +14,9 @@ struct compaction {
     struct apiserver *api;
     struct timer timer;
     unsigned age_ms;
-    int64_t keeps; /* versions that may stay longer */
+    int64_t keeps; /* revisions that a small store keeps longer */
     int64_t noted; /* the newest revision one interval ago; 0: not known */
-    int64_t old;   /* and two ago, while the store is asked how large it is */
+    int64_t old;   /* two intervals ago, while the store's size is being read */
 };
 
 static void compacted(struct apiserver *a, struct store_call *call, int status, const struct err *why)
@@ -28,7 +27,7 @@ static void compacted(struct apiserver *a, struct store_call *call, int status, 
                  why == NULL ? err_text(status) : why->message);
 }
 
-/* A store that is larger than the versions that are kept would be has large ones, or much to hold besides them. */
+/* If the store is larger than the kept revisions should be, it has large objects or much other data. */
 static void measured(struct apiserver *a, struct store_call *call, int status, const struct err *why)
 {
     const struct compaction *c = a->compaction;

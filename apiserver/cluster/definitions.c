@@ -1,10 +1,10 @@
-/* Definitions of custom resources: what each of them serves here, and what every replica does for them, whoever is
- * first: names are accepted, and when one is deleted its objects go before it.
+/* Serves the kinds of CRDs, and reconciles CRDs: it accepts their names, and deletes their objects before the CRD
+ * itself. Every replica does this, and the first write wins.
  *
- *   idle ──a definition changed──▶ looking ──one is not as it should be──▶ calling ──▶ looking …──▶ idle
+ *   idle ──a CRD changed──▶ scanning ──a CRD needs work──▶ calling ──▶ scanning … ──▶ idle
  *
- * A definition may have been made through another replica a moment ago. So nobody is told that a resource is not there
- * before this one has seen all that the store had. */
+ * Another replica may just have created a CRD. A resource is therefore reported missing only after the CRD cache has
+ * caught up with the store. */
 #include "common/base.h"
 
 #include "apiserver/cluster/cluster.h"
@@ -21,16 +21,16 @@
 #include <stdio.h>
 
 #define PATH "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/"
-#define CLEAN_AGAIN_MS 200 /* objects that are going take their time */
+#define CLEAN_AGAIN_MS 200 /* objects may take a while to terminate */
 
-/* One as it was last seen. */
+/* The last seen state of a CRD. */
 struct defined {
     int64_t revision;
-    char *version; /* uid and generation, and whether it is served: what its kinds are made of; NULL: none are */
+    char *version; /* UID, generation and served state that its kinds were built from; NULL: it has no kinds */
     char *group, *words, *kinds; /* accepted names, each between two newlines */
-    bool due;                    /* something is to be done for it */
+    bool due;                    /* it needs reconciling */
     bool warning_due;            /* it has too many versions, and no Event has said so since they changed */
-    uint64_t round;              /* the look that saw it */
+    uint64_t round;              /* the last scan that saw it */
 };
 
 struct definitions {
@@ -39,11 +39,11 @@ struct definitions {
     struct deferred look;
     struct timer retry;
     struct self_call call;
-    struct cache_wait fresh;         /* before a definition goes: are there really no objects? */
+    struct cache_wait fresh;         /* confirms that no objects remain before a CRD is removed */
     struct registry_entry *cleaning; /* whose cache is waited for; NULL: none */
-    bool is_fresh;                   /* that has ended */
+    bool is_fresh;                   /* that wait has completed */
     struct map defined;
-    uint64_t seen, round; /* watch_cache_changes at the last look */
+    uint64_t seen, round; /* watch_cache_changes at the last scan */
 };
 
 static struct watch_cache *cache_of(const struct definitions *s)
@@ -87,7 +87,7 @@ static void take_names(struct defined *d, const struct json *tree)
     buf_release(&kinds);
 }
 
-/* Only what kinds are made of makes new ones: who watches has to list again then. */
+/* Rebuilds the kinds only if their inputs changed, because watchers must then list again. */
 static void serve(struct definitions *s, struct slice name, struct defined *d, const struct json *tree)
 {
     bool established = custom_condition(tree, "Established"),
@@ -109,7 +109,7 @@ static void see(struct definitions *s, const struct cached *o)
     struct defined *d = map_get(&s->defined, o->name);
     if (d == NULL) {
         d = NEW(struct defined);
-        (void)map_put(&s->defined, o->name, d); /* it was not there */
+        (void)map_put(&s->defined, o->name, d); /* the key is new */
     }
     d->round = s->round;
     if (d->revision == o->revision)
@@ -117,7 +117,7 @@ static void see(struct definitions *s, const struct cached *o)
     struct json_doc *doc = json_doc_new();
     struct json *tree = NULL;
     struct bytes *json = cached_json(o);
-    if (json_parse(doc, bytes_slice(json), &tree, NULL) == 0) { /* the cache has judged it */
+    if (json_parse(doc, bytes_slice(json), &tree, NULL) == 0) { /* the cache has validated it */
         take_names(d, tree);
         serve(s, o->name, d, tree);
     }
@@ -127,7 +127,7 @@ static void see(struct definitions *s, const struct cached *o)
     d->due = true;
 }
 
-/* Names that became free may be wanted by another one. */
+/* Another CRD may be waiting for the names that became free. */
 static void forget_gone(struct definitions *s)
 {
     struct map_entry *e;
@@ -145,7 +145,7 @@ static void forget_gone(struct definitions *s)
         ((struct defined *)e->value)->due = true;
 }
 
-/* What the cache shows now is served when this returns. */
+/* Serves all CRDs that are in the cache now. */
 static void catch_up(struct definitions *s)
 {
     struct selection all = {.namespace = {NULL, 0}};
@@ -200,7 +200,7 @@ static bool is_taken(const struct asking *a, struct slice name, bool of_kind)
 static bool resource_is_taken(void *arg, struct slice name) { return is_taken(arg, name, false); }
 static bool kind_is_taken(void *arg, struct slice name) { return is_taken(arg, name, true); }
 
-/* A merge patch of this very version. */
+/* Sends a merge patch that is conditional on this resourceVersion. */
 static void send_patch(struct definitions *s, const struct cached *o, const char *subresource, struct json_doc *d,
                        struct json *patch)
 {
@@ -216,7 +216,8 @@ static void send_patch(struct definitions *s, const struct cached *o, const char
     self_send(&s->call, "PATCH");
 }
 
-/* By way of the status, as Kubernetes does: policies about definitions are for who writes them, and cannot keep one. */
+/* Writes through the status subresource, as Kubernetes does, so that admission policies for CRDs cannot block the
+ * removal. */
 static void send_finalizers(struct definitions *s, const struct cached *o, struct json_doc *d, const struct json *tree)
 {
     struct json *patch = json_new_object(d), *list = json_copy(d, json_at(tree, "metadata.finalizers"));
@@ -265,7 +266,7 @@ static void fresh(struct cache_wait *w, int status)
     loop_timer_start(&s->api->env->loop, &s->retry, status == 0 ? 0 : CACHE_RETRY_MS);
 }
 
-/* One request removes all that a namespace has; who has finalizers is waited for. */
+/* One request deletes all objects in a namespace. Objects with finalizers are waited for. */
 static bool delete_some(struct definitions *s, const struct kind *k, const struct cache_page *page)
 {
     for (size_t i = 0; i < page->count; i++) {
@@ -285,7 +286,7 @@ static bool delete_some(struct definitions *s, const struct kind *k, const struc
     return false;
 }
 
-/* Its objects, in the version that they are kept in; NULL: it was never served. */
+/* The entry of the CRD's storage version; NULL: it was never served. */
 static struct registry_entry *stored_entry(const struct definitions *s, const struct json *tree)
 {
     struct json_iterator i = json_iterate(json_at(tree, "spec.versions"));
@@ -296,8 +297,8 @@ static struct registry_entry *stored_entry(const struct definitions *s, const st
     return NULL;
 }
 
-/* True when it has no objects, by a cache that is as new as the store was after the definition said that it ends. Else
- * it does what there is to do. One definition at a time waits for that; each of them waits anew. */
+/* True if the CRD has no objects, according to a cache that was synced after the CRD became Terminating. Otherwise
+ * takes the next step. One CRD at a time waits for such a sync, and each needs its own. */
 static bool is_clean(struct definitions *s, const struct json *tree)
 {
     struct registry_entry *e = stored_entry(s, tree);
@@ -333,14 +334,14 @@ static bool has_cleanup(const struct json *tree)
     return false;
 }
 
-/* False when there is nothing left to do for it. */
+/* Returns false if the CRD needs no more work. */
 static bool tend_tree(struct definitions *s, const struct cached *o, struct defined *d, struct json_doc *doc,
                       const struct json *tree)
 {
     struct asking asking = {s, d, json_string_at(tree, "spec.group")};
     struct custom_taken taken = {resource_is_taken, kind_is_taken, &asking};
     bool ending = json_at(tree, "metadata.deletionTimestamp") != NULL;
-    if (ending && !has_cleanup(tree)) /* others hold it */
+    if (ending && !has_cleanup(tree)) /* only other finalizers remain */
         return false;
     if (d->warning_due) {
         d->warning_due = false;
@@ -374,7 +375,7 @@ static void join(struct definitions *s)
 {
     struct watch_cache *c = cache_of(s);
     if (list_empty(&s->watcher.link) && watch_cache_join(c, &s->watcher, watch_cache_revision(c), NULL) != 0)
-        loop_timer_start(&s->api->env->loop, &s->retry, CACHE_RETRY_MS); /* it is being filled */
+        loop_timer_start(&s->api->env->loop, &s->retry, CACHE_RETRY_MS); /* the cache is not synced yet */
 }
 
 static void look(struct deferred *deferred)
@@ -430,7 +431,7 @@ static void lost(struct cache_watcher *w, int64_t oldest)
 
 static void looked(struct api_request *r, int status)
 {
-    if (status == 0) /* else what is known has to do */
+    if (status == 0) /* otherwise the current cache is used */
         catch_up(r->api->definitions);
     request_find_kind(r);
     r->after_look(r);

@@ -1,10 +1,9 @@
-/* Aggregated servers. Every replica looks whether each of them can be reached, as its proxy would reach it, says so in
- * the APIService's condition Available, and keeps what the server tells of itself for discovery.
+/* Probes aggregated servers. Every replica calls each server as its proxy would, writes the APIService's Available
+ * condition, and keeps the server's discovery documents.
  *
- *   idle ──there is an endpoint, and it is time──▶ its resources ──▶ its OpenAPI 3 ──once a minute──▶ its OpenAPI 2 ──▶
- * idle
+ *   idle ──probe is due──▶ resources ──▶ OpenAPI 3 ──once a minute──▶ OpenAPI 2 ──▶ idle
  *
- * What the cluster has for it (Service, port, endpoints) is looked at every second, which costs microseconds. */
+ * A probe needs an endpoint. The Service, its port and its endpoints are checked every second, which takes microseconds. */
 #include "common/base.h"
 
 #include "apiserver/cluster/cluster.h"
@@ -24,25 +23,25 @@
 
 #define PATH "/apis/apiregistration.k8s.io/v1/apiservices/"
 #define LOOK_MS 1000
-#define ASK_AGAIN_MS 10000 /* one that answers */
-#define ASK_SOON_MS 2000   /* one that does not */
+#define ASK_AGAIN_MS 10000 /* for an available server */
+#define ASK_SOON_MS 2000   /* for an unavailable server */
 #define ASK_TIMEOUT_MS 5000
 #define OPENAPI_V2_AGAIN_MS 60000 /* the document is large, and few read it */
 
 enum asking { ASKS_NOTHING, ASKS_RESOURCES, ASKS_OPENAPI, ASKS_OPENAPI_V2 };
 
-/* One of them. */
+/* The state of one aggregated server. */
 struct tended {
     struct extension e;
     struct extensions *all;
     int64_t revision;       /* of the object as it was read */
-    uint64_t round;         /* the look that saw it */
-    bool gone;              /* and the question under way is waited for */
-    struct verdict verdict; /* no reason: none yet */
+    uint64_t round;         /* the last scan that saw it */
+    bool gone;              /* deleted; the call in flight must complete first */
+    struct verdict verdict; /* without a reason: no result yet */
     bool counted_down;      /* the latest change to unavailable is counted */
-    uint64_t due_ms;        /* when it is asked again; 0: at once */
+    uint64_t due_ms;        /* when to probe again; 0: at once */
     enum asking asking;
-    enum asking next; /* at the next look */
+    enum asking next; /* the call to make at the next scan */
     uint64_t openapi_v2_due_ms;
     char address[POD_TARGET_ADDRESS_MAX];
     char *path;
@@ -57,7 +56,7 @@ struct extensions {
     struct self_call call;
     struct tended *list[EXTENSIONS_MAX];
     size_t count;
-    uint64_t seen, round; /* watch_cache_changes at the last look */
+    uint64_t seen, round; /* watch_cache_changes at the last scan */
     bool stopped;
 };
 
@@ -98,7 +97,7 @@ static void make_tls(struct tended *t)
         log_warn(a->env->log, "an aggregated server is unreachable", "name=%s why=\"%s\"", t->e.name, why.message);
 }
 
-/* What its server told stays: an object changes with each condition. */
+/* Keeps the server's discovery documents, because every condition update changes the APIService. */
 static void take(struct tended *t, struct extension *now)
 {
     struct extension old = t->e;
@@ -119,7 +118,7 @@ static void see(struct extensions *s, const struct cached *o)
     struct json *tree = NULL;
     struct extension e;
     if (t != NULL && (t->revision == o->revision || t->asking != ASKS_NOTHING)) {
-        t->round = s->round; /* what a question under way needs is not taken from it: it is read at its end */
+        t->round = s->round; /* a call in flight still uses it, so it is read again after the call */
     } else if (json_parse(d, bytes_slice(o->json), &tree, NULL) == 0 && extension_read(tree, &e)) {
         if (t == NULL && s->count == EXTENSIONS_MAX) {
             log_warn(s->api->env->log, "too many aggregated servers", "name=%s served=%d", e.name, EXTENSIONS_MAX);
@@ -201,7 +200,7 @@ size_t extensions_list(const struct apiserver *a, const struct extension **ret)
 
 /* --- its server is asked --- */
 
-/* Who is too large, or one too many, is left out of the document, and that is told. */
+/* Omits and logs a document that is too large, alone or together with the others. */
 static void take_openapi_v2(struct tended *t, struct slice document)
 {
     size_t all = 0;
@@ -273,7 +272,7 @@ static void answered(struct http_dial *dial, int status, const struct err *why)
 
 static void ask(struct tended *t, enum asking what)
 {
-    /* Who may do everything, so that the answer is the server's and not that of its authorizer. */
+    /* Uses a user with all permissions, so that the server's authorizer does not reject the probe. */
     static const struct http_header headers[] = {{SLICE("Accept"), SLICE("application/json")},
                                                  {SLICE("Connection"), SLICE("close")},
                                                  {SLICE("X-Remote-User"), SLICE("system:kube-aggregator")},
@@ -284,7 +283,7 @@ static void ask(struct tended *t, enum asking what)
               : what == ASKS_OPENAPI_V2
                   ? mem_strdup("/openapi/v2")
                   : mem_printf("/apis/%.*s/%.*s", SLICE_ARGS(t->e.group), SLICE_ARGS(t->e.version));
-    (void)tls_refresh(t->e.tls, NULL); /* with an error what was in use stays so */
+    (void)tls_refresh(t->e.tls, NULL); /* after an error the previous certificates stay in use */
     t->asking = what;
     t->next = ASKS_NOTHING;
     t->dial = (struct http_dial){.env = a->env,
@@ -354,7 +353,7 @@ static void written(struct self_call *call, int http_status, struct slice body)
     if (http_status != 200 && http_status != 404 && http_status != 409) /* 409: another apiserver was first */
         log_warn(s->api->env->log, "cannot write the condition of an APIService", "path=%.*s code=%d why=%.*s",
                  SLICE_ARGS(buf_slice(&s->call.path)), http_status, (int)MIN(body.size, (size_t)200), body.data);
-    /* The next look sees what has become of it. */
+    /* The next scan sees the result. */
 }
 
 /* --- metrics --- */

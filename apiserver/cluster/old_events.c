@@ -1,9 +1,10 @@
-/* Events that hang on no lease: an apiserver that knew no time for them stored them, or a hand in the store. They are
- * removed when their time is over, a few in a transaction with pauses between, so that neither the store nor the
- * watchers notice how many they were. Events with a lease are gone before they would be found here.
+/* Deletes expired Events that have no lease, because an apiserver without a TTL or a manual edit stored them. It deletes
+ * a few per transaction and pauses in between, so that a large backlog loads neither the store nor the watchers. An
+ * Event with a lease expires before it would be found here.
  *
- *   resting ──SWEEP_MS──▶ looking ──page without old ones──▶ looking … ──last page──▶ resting
- *                           ▲  └──old ones──▶ removing ──PAUSE_MS──┘ */
+ *   idle ──SWEEP_MS──▶ scanning ──last page──▶ idle
+ *                        ▲  └──expired Events──▶ deleting
+ *                        └────────PAUSE_MS──────────┘ */
 #include "common/base.h"
 
 #include "apiserver/cluster/cluster.h"
@@ -13,10 +14,10 @@
 
 #define SWEEP_MS 300000
 #define PAUSE_MS 200
-#define PAGE_EVENTS 500 /* looked at in a turn */
+#define PAGE_EVENTS 500 /* examined in one event-loop iteration */
 #define REMOVED_AT_ONCE 100
 _Static_assert(REMOVED_AT_ONCE <= KV_TXN_OPS_MAX, "one transaction");
-#define SLACK_MS 180000 /* beyond the time: leases last a little longer, and clocks of masters differ */
+#define SLACK_MS 180000 /* added to the TTL: leases last a little longer, and clocks of masters differ */
 
 struct old_events {
     struct apiserver *api;
@@ -31,13 +32,13 @@ static int64_t time_of(const struct json *text)
     return time_parse(json_string(text), &us) == 0 ? us : 0;
 }
 
-/* When the server last wrote it, in microseconds; what clients say of time does not count. */
+/* The time of the server's last write, in microseconds. Timestamps from clients are ignored. */
 static int64_t written_us(const struct cached *o)
 {
     struct json_doc *d = json_doc_new();
     struct json *tree = NULL;
     int code = json_parse(d, bytes_slice(o->json), &tree, NULL);
-    ASSERT(code == 0); /* the cache has read it */
+    ASSERT(code == 0); /* the cache has validated it */
     int64_t newest = time_of(json_at(tree, "metadata.creationTimestamp"));
     struct json_iterator i = json_iterate(json_at(tree, "metadata.managedFields"));
     while (json_next(&i))
@@ -68,7 +69,7 @@ static void removed(struct apiserver *a, struct store_call *call, int status, co
     }
 }
 
-/* Each goes only as it was seen: a write in between gives it a lease. */
+/* Each deletion is conditional on the revision, because a later write attaches a lease. */
 static void remove_events(struct old_events *e, struct cached *const *list, size_t n)
 {
     struct arena memory = {0};
@@ -122,7 +123,7 @@ void old_events_start(struct apiserver *a)
     struct old_events *e = a->old_events = NEW(struct old_events);
     e->api = a;
     timer_init(&e->timer, look);
-    /* Replicas that start together take turns rather than race. */
+    /* The jitter keeps replicas that start together from racing. */
     loop_timer_start(&a->env->loop, &e->timer, random_below(&a->env->random, SWEEP_MS / 10));
 }
 

@@ -1,11 +1,11 @@
-/* NodeMetrics and PodMetrics: the agents of the nodes in question are asked when somebody reads, so that no replica has
- * to remember anything: an agent tells the rate of now (nodeagent's /stats/summary).
+/* Serves NodeMetrics and PodMetrics. Each read queries the node agents, whose /stats/summary has the current rates, so
+ * no replica keeps any state.
  *
- *   what is selected, by our caches ──▶ its nodes, one after the other ──all answered, or READER_MS are over──▶ answer
+ *   select from the caches ──▶ call each node ──all responded, or READER_MS passed──▶ respond
  *
- * All readers together have ASKS_MAX calls and take turns: who asks for one pod does not wait for who asks for
- * everything. An agent that does not answer leaves its pods out. Of an answer only what was asked for is kept, as it is
- * printed. What is under way outlives a client that leaves, and holds the apiserver's close up for at most AGENT_MS. */
+ * All requests share ASKS_MAX calls round robin, so a request for one pod does not wait behind one for all pods. The
+ * pods of an unresponsive agent are omitted. Only the selected metrics are kept, already printed. A call outlives a
+ * client that disconnects, and delays the apiserver's shutdown by at most AGENT_MS. */
 #include "common/base.h"
 
 #include "apiserver/cluster/cluster.h"
@@ -16,12 +16,12 @@
 
 #include <inttypes.h>
 
-#define ASKS_MAX 64     /* agents asked at once */
-#define AGENT_MS 2000   /* for the answer of one */
-#define READER_MS 10000 /* for all that one reader needs; the autoscaler asks every 15 s */
+#define ASKS_MAX 64     /* concurrent calls to agents */
+#define AGENT_MS 2000   /* timeout of one call */
+#define READER_MS 10000 /* timeout of one request; the autoscaler reads every 15 s */
 #define SUMMARY_BYTES_MAX (4 * 1024 * 1024)
 
-/* An agent that is asked. */
+/* A call to one node agent. */
 struct usage_ask {
     struct usages *owner;
     struct http_call call;
@@ -30,23 +30,23 @@ struct usage_ask {
     char *url;
 };
 
-/* A node or pod that was asked for. */
+/* A node or pod that the request selects. */
 struct usage_subject {
     struct cached *object; /* a reference */
-    char *members;         /* of its metrics; NULL: nobody told them */
+    char *members;         /* of its metrics; NULL: none were reported */
 };
 
 struct usages {
     struct apiserver *api;
-    struct api_request *request;    /* NULL: the client left */
+    struct api_request *request;    /* NULL: the client has disconnected */
     struct usage_subject *subjects; /* in order */
     size_t count;
     struct map by_key; /* of subjects */
-    struct map nodes;  /* name → struct usage_ask *, NULL before it is asked */
+    struct map nodes;  /* name → struct usage_ask *, NULL before the call */
     size_t next, open;
     uint64_t deadline_ms;
-    struct list turn;     /* of the apiserver's readers; in none when all is said */
-    struct deferred over; /* the calls' memory is the seam's until `done` has returned */
+    struct list turn;     /* in the apiserver's usage_readers; unlinked once all calls are made */
+    struct deferred over; /* the HTTP client owns the calls' memory until `done` has returned */
 };
 
 void usages_leave(struct usages *u)
@@ -76,7 +76,7 @@ static void print_moment(const struct json *measured, int64_t window_ms, struct 
 {
     int64_t at_us = 0;
     char time[TIME_TEXT_MAX];
-    (void)time_parse(json_string_at(measured, "cpu.time"), &at_us); /* the agent's own writing */
+    (void)time_parse(json_string_at(measured, "cpu.time"), &at_us); /* our agent wrote it */
     time_format(at_us, 0, time);
     buf_printf(out, ",\"timestamp\":\"%s\",\"window\":\"%" PRId64 ".%03" PRId64 "s\"", time, window_ms / 1000,
                window_ms % 1000);
@@ -102,7 +102,7 @@ static bool print_node(const struct json *node, const struct cached *o, struct b
     return true;
 }
 
-/* A pod is told of when all its containers have a rate: half of it would look like all of it. */
+/* A pod is reported only if all its containers have a rate, because a partial sum would look complete. */
 static bool print_pod(const struct json *pod, const struct cached *o, struct buf *out)
 {
     const struct json *containers = json_get(pod, "containers");
@@ -196,7 +196,7 @@ static void keep(struct usages *u, struct slice key, struct slice node, const st
         return;
     bool is_node = s->object->namespace.size == 0;
     if (!is_node && !slice_equal(cached_field(&kind_pod, s->object, SLICE("spec.nodeName")), node))
-        return; /* an agent speaks for its own pods */
+        return; /* an agent is trusted only about its own pods */
     if ((is_node ? print_node : print_pod)(measured, s->object, &members))
         s->members = mem_slice_dup(buf_slice(&members));
     buf_release(&members);
@@ -244,7 +244,7 @@ static void asked(struct http_call *call, int status, const struct err *why)
     take_turns(u->api);
 }
 
-/* One that is known to be silent would make everybody wait. */
+/* A node that is known to be unresponsive would delay every request. */
 static bool is_silent(const struct json *node)
 {
     struct json_iterator i = json_iterate(json_at(node, "status.conditions"));
@@ -288,7 +288,7 @@ static void ask_agent(struct usages *u, struct map_entry *node, const char *addr
     http_call_start(&a->env->http, &ask->call);
 }
 
-/* False: this reader asks nobody any more. */
+/* Returns false if this request has no more nodes to call. */
 static bool ask_next(struct usages *u)
 {
     char address[POD_TARGET_ADDRESS_MAX];
@@ -303,7 +303,8 @@ static bool ask_next(struct usages *u)
     return false;
 }
 
-/* One question for each reader after the other; who has no more leaves the line, and is answered after his last one. */
+/* Makes one call for each request, round robin. A request leaves the queue after its last call, and responds when
+ * that completes. */
 static void take_turns(struct apiserver *a)
 {
     struct usages *u;
@@ -346,7 +347,7 @@ static void find_nodes(struct usages *u)
         struct slice node = o->namespace.size == 0 ? o->name : cached_field(&kind_pod, o, SLICE("spec.nodeName"));
         (void)map_put(&u->by_key, cached_key(o), &u->subjects[i]); /* keys of a cache are unique */
         if (node.size > 0)
-            (void)map_put(&u->nodes, node, NULL); /* most have several pods */
+            (void)map_put(&u->nodes, node, NULL); /* most nodes have several pods */
     }
 }
 

@@ -1,5 +1,5 @@
-/* What the rules of a schema may cost at worst, and that it is not too much: each of them, and all together. Numbers
- * and texts are Kubernetes'. */
+/* Estimates the worst-case cost of a schema's CEL rules, and limits it for each rule and in total. The limits and
+ * messages are Kubernetes'. */
 #include "common/base.h"
 
 #include "apiserver/custom/parts.h"

@@ -1,6 +1,6 @@
-/* Types of custom resources, made at run time of the schemas in their definitions (apiextensions.k8s.io/v1,
- * openAPIV3Schema). To the engine such a type is one like the others (kind.h): it reads, fills and judges objects by
- * rules of its own (struct type_rules), and its table says who may own what. Pure. */
+/* Types of custom resources, built at run time from the openAPIV3Schema of a CRD. The generic code (fields/kind.h)
+ * uses them like built-in types. Decoding, defaulting and validation go through struct type_rules, and the field
+ * table only describes ownership. Pure. */
 #ifndef APISERVER_CUSTOM_CUSTOM_H
 #define APISERVER_CUSTOM_CUSTOM_H
 
@@ -12,15 +12,15 @@
 struct custom_options {
     const char *group, *version, *kind; /* copied */
     const struct type *metadata;        /* ObjectMeta; outlives the type */
-    const struct json *schema;          /* copied; NULL: everything is kept and nothing judged */
+    const struct json *schema;          /* copied; NULL: all fields are kept and none is validated */
 };
 
-/* `schema` was found good by custom_schema_check, or is of an older release: what is wrong in it has no effect. */
+/* `schema` has passed custom_schema_check, or an older release stored it. Its invalid parts have no effect. */
 struct type *custom_type_new(const struct custom_options *o);
-void custom_type_free(struct type *t); /* NULL is fine */
+void custom_type_free(struct type *t); /* accepts NULL */
 
-/* What keeps a schema from being used, beyond what its own type says of it: no types, rules that do not compile,
- * defaults that it refuses. Errors stand at the place where `c` is. */
+/* Checks what the schema's own field table cannot: missing types, rules that do not compile, and invalid defaults.
+ * Errors are reported at the current path of `c`. */
 void custom_schema_check(struct check *c, const struct json *schema);
 
 #endif

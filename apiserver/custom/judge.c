@@ -1,6 +1,5 @@
-/* Is a value what its schema says? Messages are those of Kubernetes' validators. What stood there before and has not
- * changed is not judged again, so that a schema may become stricter (KEP-4008). Rules come in a second walk, once the
- * types are right. */
+/* Validates a value against its schema, with Kubernetes' messages. Unchanged values are not validated again, so that
+ * a schema may become stricter (KEP-4008). CEL rules run in a second pass, once the types are correct. */
 #include "common/base.h"
 
 #include "apiserver/custom/parts.h"
@@ -17,7 +16,7 @@
 struct judge {
     struct custom_compiled *compiled;
     struct check *c;
-    struct custom_budget *budget; /* of the walk that looks at rules, and at nothing else; NULL: the one before it */
+    struct custom_budget *budget; /* set in the second pass, which runs only CEL rules; NULL in the first */
 };
 
 static void judge_value(const struct judge *j, const struct json *schema, const struct json *v, const struct json *old,
@@ -65,7 +64,7 @@ static void fail_type(struct check *c, const char *wanted, const char *got)
     check_fail_shown(c, "", CHECK_TYPE, shown, "%s in body must be of type %s: \"%s\"", place(c), wanted, got);
 }
 
-/* False when nothing more can be said of it. */
+/* Returns false if the value cannot be validated further. */
 static bool judge_type(struct check *c, const struct json *schema, const struct json *v)
 {
     struct slice type = json_string_at(schema, "type");
@@ -91,7 +90,7 @@ static bool enum_has(struct custom_compiled *compiled, const struct json *allowe
     if (values == NULL) {
         values = arena_alloc(&compiled->arena, sizeof *values);
         values_init(values, allowed);
-        (void)map_put(&compiled->enums, key, values); /* it was not there */
+        (void)map_put(&compiled->enums, key, values); /* the key is new */
     }
     return values_have(values, v);
 }
@@ -141,14 +140,14 @@ static bool pattern_matches(struct custom_compiled *compiled, struct slice patte
     struct regex *regex = map_get(&compiled->patterns, pattern);
     if (regex == NULL) {
         regex = regex_new(pattern.data, pattern.size, why, sizeof why);
-        if (regex == NULL) /* of an older release: no definition with it is taken any more */
+        if (regex == NULL) /* from an older release; such a CRD is now rejected */
             return true;
-        (void)map_put(&compiled->patterns, pattern, regex); /* it was not there */
+        (void)map_put(&compiled->patterns, pattern, regex); /* the key is new */
     }
     return regex_matches(regex, text.data, text.size);
 }
 
-/* Formats that Kubernetes knows; any other says nothing. */
+/* The formats that Kubernetes knows. Other formats are ignored. */
 static struct slice pattern_of(struct slice format)
 {
 #define BYTE "(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])"
@@ -222,7 +221,7 @@ static void judge_size(struct check *c, const struct json *schema, const struct 
 
 /* ---- allOf, anyOf, oneOf, not ---- */
 
-/* What a value would be told by another schema. */
+/* The number of errors that a value has against another schema. */
 static size_t complaints(const struct judge *j, const struct json *schema, const struct json *v, struct check *ret)
 {
     *ret = (struct check){.count = 0};
@@ -231,7 +230,7 @@ static size_t complaints(const struct judge *j, const struct json *schema, const
     return ret->count;
 }
 
-/* Such errors name the place in their text alone. */
+/* These errors have the path only in their message. */
 static void fail_choice(struct check *c, const char *format, const char *more)
 {
     struct buf path = c->path;
@@ -242,8 +241,7 @@ static void fail_choice(struct check *c, const char *format, const char *more)
     c->path = path;
 }
 
-/* How many of the schemas hold; of those that do not, the complaints of the nearest are told when `wanted` of them are
- * missing. */
+/* Counts the schemas that match. If fewer than `wanted` match, reports the errors of the closest one. */
 static size_t count_holding(const struct judge *j, const struct json *list, const struct json *v, bool tells)
 {
     struct check nearest = {.count = 0};
@@ -288,7 +286,7 @@ static void judge_choices(const struct judge *j, const struct json *schema, cons
 
 /* ---- what is inside ---- */
 
-/* Elements of a list of type map by their keys, as text. */
+/* The keys of an element of a list of type map, as text. */
 static void key_text(const struct json *schema, const struct json *element, struct buf *out)
 {
     struct json_iterator i = json_iterate(json_get(schema, "x-kubernetes-list-map-keys"));
@@ -297,7 +295,7 @@ static void key_text(const struct json *schema, const struct json *element, stru
         const struct json *value = json_get_slice(element, json_string(i.value));
         if (value == NULL)
             value = json_get(json_get_slice(json_at(schema, "items.properties"), json_string(i.value)), "default");
-        if (value == NULL) /* it is told as required */
+        if (value == NULL) /* reported as a missing required field */
             continue;
         buf_printf(out, "%s\"%.*s\":", out->size == 0 ? "{" : ",", SLICE_ARGS(json_string(i.value)));
         json_print(value, out);
@@ -305,7 +303,7 @@ static void key_text(const struct json *schema, const struct json *element, stru
     buf_append_str(out, out->size == 0 ? "{}" : "}");
 }
 
-/* `keys` NULL: of a set. */
+/* `keys` is NULL for a set. */
 static void fail_duplicate(struct check *c, const struct json *value, const char *keys)
 {
     struct buf shown = {0};
@@ -327,7 +325,7 @@ static void judge_items(const struct judge *j, const struct json *schema, const 
     struct json_iterator i = json_iterate(old);
     while (keyed && json_next(&i)) {
         key_text(schema, i.value, &key);
-        (void)map_put(&before, buf_slice(&key), i.value); /* of two the last */
+        (void)map_put(&before, buf_slice(&key), i.value); /* the last duplicate wins */
     }
     i = json_iterate(v);
     while (json_next(&i)) {
@@ -379,7 +377,7 @@ static void judge_members(const struct judge *j, const struct json *schema, cons
     }
 }
 
-/* What is to be said of the value itself. */
+/* Validates the value itself, without its children. */
 static void judge_itself(const struct judge *j, const struct json *schema, const struct json *v)
 {
     judge_enum(j, json_get(schema, "enum"), v);
@@ -422,7 +420,7 @@ static bool has_rules(const struct json *schema)
            (custom_rest(schema) != NULL && has_rules(custom_rest(schema)));
 }
 
-/* With such an error a rule could meet a value that it is not made for. */
+/* After such an error, a CEL rule could get a value of the wrong type. */
 static bool blocks_rules(const struct check *c, size_t first)
 {
     for (size_t i = first; i < c->count; i++)

@@ -7,7 +7,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 
-/* Patterns and rules are compiled when the first value asks for them, and then kept. */
+/* Patterns and rules are compiled at first use, and then kept. */
 struct custom_compiled {
     struct arena arena;  /* of types that rules are compiled against */
     struct map patterns; /* struct regex, by their text */
@@ -17,31 +17,29 @@ struct custom_compiled {
 };
 void custom_compiled_release(struct custom_compiled *c);
 
-/* Of most definitions there are no objects. So a schema is kept compressed, and what works on objects is made of it
- * when the first of them comes. */
+/* Most CRDs have no objects. A schema is therefore kept compressed, and is parsed when the first object arrives. */
 struct custom_type {
     struct type type;
     struct arena arena;
-    struct buf packed; /* the schema's text by gzip; a short one as it is */
+    struct buf packed; /* the schema's text, gzipped unless it is short */
     size_t text_size;
-    struct json_doc *doc;      /* NULL: no object has come */
+    struct json_doc *doc;      /* NULL: not parsed yet */
     const struct json *schema; /* in `doc`: custom_schema */
     const char *group, *version;
-    const struct type *metadata,
-        *wrapper; /* wrapper: an object with `metadata` and nothing else, for complaints with its path */
+    const struct type *metadata, *wrapper; /* wrapper: a type with only `metadata`, so that errors have the full path */
     struct custom_compiled *compiled;
 };
 
 static inline struct custom_type *custom_type_of(const struct type *t)
 {
-    return container_of((struct type *)(uintptr_t)t, struct custom_type, type); /* none of `type` itself is changed */
+    return container_of((struct type *)(uintptr_t)t, struct custom_type, type); /* `type` itself is not changed */
 }
 
-/* type.c. The schema, without what only people read; and all of it, in `d`. */
+/* type.c. The schema without descriptions, and the full schema in `d`. */
 const struct json *custom_schema(struct custom_type *x);
 struct json *custom_schema_read(const struct custom_type *x, struct json_doc *d);
 
-/* What a schema says of itself. */
+/* Accessors of a schema's extensions. */
 static inline bool custom_keeps(const struct json *schema)
 {
     return json_bool_at(schema, "x-kubernetes-preserve-unknown-fields", false);
@@ -58,38 +56,38 @@ static inline bool custom_is_meta(struct slice name)
 {
     return slice_is(name, "apiVersion") || slice_is(name, "kind") || slice_is(name, "metadata");
 }
-/* The schema of members that `properties` does not name; NULL: there is none, or anything. */
+/* The schema of members that `properties` does not name; NULL: there is none, or any value is allowed. */
 static inline const struct json *custom_rest(const struct json *schema)
 {
     const struct json *rest = json_get(schema, "additionalProperties");
     return json_type(rest) == JSON_OBJECT ? rest : NULL;
 }
 
-/* read.c: as struct type_rules has them. */
+/* read.c: the functions of struct type_rules. */
 int custom_decode(const struct type *t, struct json_doc *d, const struct json *in, struct strict *strict,
                   struct json **ret, struct err *reterr);
 void custom_fill(const struct type *t, struct json_doc *d, struct json *v);
-/* The defaults of what is below a value. */
+/* Sets the defaults below a value. */
 void custom_default(struct json_doc *d, const struct json *schema, struct json *v, bool root);
 
-/* judge.c. `old`: what stood there before, NULL when nothing did. */
+/* judge.c. `old` is the previous value, or NULL. */
 void custom_judge(struct custom_compiled *compiled, const struct json *schema, struct check *c, const struct json *v,
                   const struct json *old, bool root);
 
 /* rules.c: x-kubernetes-validations. */
 struct custom_budget {
     uint64_t left;
-    size_t work; /* that its rules have done: cel_work */
+    size_t work; /* the cel_work that its rules have used */
     bool spent;  /* and told */
 };
 void custom_rules_judge(struct custom_compiled *compiled, const struct json *schema, struct check *c,
                         const struct json *v, const struct json *old, bool root, struct custom_budget *budget);
 void custom_rules_free(void *rules);
 
-/* costs.c: what the rules of a schema cost at worst, summed up by who walks through it. */
+/* costs.c: the worst-case cost of a schema's rules, which the caller sums while it walks the schema. */
 #define CUSTOM_UNBOUNDED UINT64_MAX
 struct custom_costs {
-    size_t root; /* how much of the check's path is the schema's own */
+    size_t root; /* the length of the check's path at the schema's root */
     uint64_t total;
     struct {
         char *path;
@@ -97,20 +95,21 @@ struct custom_costs {
     } most[4];
     size_t count;
 };
-/* How often a value below this schema may stand in an object, when one of the schema does `repeats` times. */
+/* How often a child of this schema can occur in an object, if the schema's own value occurs `repeats` times. */
 uint64_t custom_costs_below(const struct json *schema, uint64_t repeats);
-/* Counts the expression at the check's place, and refuses it when it alone costs too much. */
+/* Adds the expression at the check's path, and rejects it if it alone is too expensive. */
 void custom_costs_add(struct custom_costs *costs, struct check *c, const char *what, uint64_t cost, uint64_t repeats);
-/* Refuses all together, at the check's place; releases the costs. */
+/* Rejects an excessive total at the check's path, and releases `costs`. */
 void custom_costs_end(struct custom_costs *costs, struct check *c);
 
-/* What is around a schema. */
+/* The context of a schema. */
 struct custom_scope {
     struct custom_costs *costs;
-    uint64_t repeats;  /* custom_costs_below */
-    const char *apart; /* the path of the list whose elements nobody knows again after an update; NULL: there is none */
+    uint64_t repeats; /* custom_costs_below */
+    const char
+        *apart; /* the path of an enclosing list whose elements cannot be correlated across an update; NULL: none */
 };
-/* Errors of compilation, of cost and of what a rule may not name, at the place of each rule. */
+/* Reports compilation errors, excessive costs and forbidden variables at the path of each rule. */
 void custom_rules_check(struct check *c, const struct json *schema, bool root, const struct custom_scope *scope);
 
 /* table.c: the fields of an object by its schema. */

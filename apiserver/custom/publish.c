@@ -1,9 +1,10 @@
+/* Converts a CRD's schema to the form that the OpenAPI documents publish. */
 #include "common/base.h"
 
 #include "apiserver/custom/parts.h"
 
-/* OpenAPI 2.0 has no words for these. Nor for members beside those that are named, which kubectl would refuse: where
- * any are allowed none is named. */
+/* Removes the keywords that OpenAPI 2.0 lacks. It also cannot allow unknown members beside named ones, and kubectl
+ * would reject them, so such a schema lists no properties. */
 static void strip(struct json *schema)
 {
     static const char *const unsaid[] = {"oneOf", "anyOf", "allOf", "not", "nullable", "x-kubernetes-validations"};

@@ -1,5 +1,5 @@
-/* Objects as their schema has them: what it does not name is dropped, members stand in the order of their names, and
- * what is missing gets its default. The rules are Kubernetes' (pruning and defaulting of structural schemas). */
+/* Decodes a custom resource by Kubernetes' rules for pruning and defaulting structural schemas. Unknown fields are
+ * dropped, members are sorted by name, and missing fields get their defaults. */
 #include "common/base.h"
 
 #include "apiserver/custom/parts.h"
@@ -9,12 +9,12 @@
 
 struct reader {
     struct json_doc *d;
-    struct strict *strict; /* NULL: nobody wants to know */
+    struct strict *strict; /* NULL: unknown fields are not reported */
     struct buf path;
     const struct custom_type *type;
 };
 
-/* What becomes of a value: read by a schema (NULL: it has no members that anybody knows), or kept whole. */
+/* How a value is decoded: by a schema (NULL: it has no known members), or kept whole. */
 struct how {
     const struct json *schema;
     bool keeps;
@@ -63,7 +63,7 @@ static struct json *in_order(struct json_doc *d, struct member *members, size_t 
     return out;
 }
 
-/* Of an object inside another one; what is wrong with it is told when it is judged. */
+/* The metadata of an embedded object. Validation reports its errors later. */
 static struct json *read_metadata(const struct reader *r, const struct json *v)
 {
     struct json *made = NULL;
@@ -76,7 +76,7 @@ static bool member_how(const struct how *of, const struct json *properties, stru
     const struct json *property = json_get_slice(properties, name);
     bool any = json_get(of->schema, "additionalProperties") != NULL;
     ret->schema = property != NULL ? property : custom_rest(of->schema);
-    ret->keeps = property == NULL && !any; /* if it is kept, then whole */
+    ret->keeps = property == NULL && !any; /* a preserved member is kept whole */
     return property != NULL || any || of->keeps;
 }
 
@@ -123,7 +123,7 @@ static struct json *read_value(struct reader *r, struct how how, const struct js
     return out;
 }
 
-/* As part of an object, so that complaints name their whole path. */
+/* Decodes it inside a wrapper object, so that errors have the full path. */
 static int read_root_metadata(struct reader *r, const struct json *v, struct json **ret, struct err *reterr)
 {
     struct json *wrapped = json_new_object(r->d), *made = NULL;
@@ -191,7 +191,7 @@ static bool is_bare_null(const struct json *schema, const struct json *v)
     return json_type(v) == JSON_NULL && !json_bool_at(schema, "nullable", false);
 }
 
-/* A null where none may be counts as missing. */
+/* A null in a field that is not nullable counts as missing. */
 static void default_properties(struct json_doc *d, const struct json *schema, struct json *v, bool root)
 {
     struct json_iterator i = json_iterate(json_get(schema, "properties"));
@@ -207,7 +207,7 @@ static void default_properties(struct json_doc *d, const struct json *schema, st
     }
     for (size_t k = 0; k < n; k++) {
         if (changes[k].value == NULL)
-            (void)json_remove_slice(v, changes[k].name); /* it is there */
+            (void)json_remove_slice(v, changes[k].name); /* it exists */
         else
             json_set_slice(d, v, changes[k].name, changes[k].value);
     }

@@ -1,5 +1,5 @@
-/* x-kubernetes-validations: rules in CEL over a value (`self`) and what it was (`oldSelf`), compiled against the types
- * that the schema gives them (KEP-2876). */
+/* x-kubernetes-validations: CEL rules over a value (`self`) and its previous value (`oldSelf`), compiled against the
+ * types in the schema (KEP-2876). */
 #include "common/base.h"
 
 #include "apiserver/custom/parts.h"
@@ -10,7 +10,7 @@
 struct rule {
     const struct json *json;
     struct cel_program *program, *message; /* message: of messageExpression; NULL: there is none */
-    bool needs_old;                        /* names oldSelf, and may not do without */
+    bool needs_old;                        /* it uses oldSelf, which is not optional */
     bool optional_old;
 };
 struct custom_rules {
@@ -21,9 +21,9 @@ struct custom_rules {
 
 /* ---- types ---- */
 
-#define REQUEST_BYTES_MAX 3145728 /* by which Kubernetes bounds what a schema leaves open */
+#define REQUEST_BYTES_MAX 3145728 /* Kubernetes' size estimate for values that a schema does not limit */
 
-/* A type of its own, as large as the schema lets its values be. */
+/* A copy of the type with the maximum size that the schema allows. */
 static const struct cel_type *sized(struct arena *a, const struct cel_type *t, uint64_t size_max, uint64_t bytes_min)
 {
     struct cel_type *own = arena_alloc(a, sizeof *own);
@@ -39,7 +39,7 @@ static uint64_t bound(const struct json *schema, const char *name, uint64_t othe
     return v == NULL ? otherwise : (uint64_t)MAX(json_int_or(v, 0), 0);
 }
 
-/* Members whose names are no names in CEL are written so. */
+/* Escapes a member name that is not a CEL identifier. */
 static const char *escaped(struct arena *a, struct slice key)
 {
     static const char *const reserved[] = {"true",     "false",   "null",      "in",       "as",  "break",  "const",
@@ -86,7 +86,7 @@ static const struct cel_type *metadata_type(struct arena *a)
     return t;
 }
 
-/* {} and what has to be there: a default is filled in later. */
+/* The minimum size: {} and the required members without defaults. */
 static uint64_t object_bytes(const struct json *schema, const struct cel_type *t)
 {
     struct json_iterator i = json_iterate(json_get(schema, "required"));
@@ -112,7 +112,7 @@ static const struct cel_type *object_type(struct arena *a, const struct json *sc
     size_t n = 0;
     if (rest != NULL) {
         const struct cel_type *value = type_of(a, rest, custom_embeds(rest));
-        uint64_t most = (REQUEST_BYTES_MAX - 2) / (value->bytes_min + 6); /* a key takes as much */
+        uint64_t most = (REQUEST_BYTES_MAX - 2) / (value->bytes_min + 6); /* a key takes this much */
         return sized(a, cel_type_map(a, cel_type_plain(CEL_STRING), value), bound(schema, "maxProperties", most), 2);
     }
     if (root) {
@@ -179,7 +179,7 @@ static const struct cel_type *type_of(struct arena *a, const struct json *schema
         return sized(a, cel_type_plain(CEL_BOOL), 0, 4);
     if (slice_is(type, "integer") || slice_is(type, "number"))
         return sized(a, cel_type_plain(slice_is(type, "integer") ? CEL_INT : CEL_DOUBLE), 0, 1);
-    return sized(a, cel_type_plain(CEL_DYN), REQUEST_BYTES_MAX - 2, 1); /* a number, or a text */
+    return sized(a, cel_type_plain(CEL_DYN), REQUEST_BYTES_MAX - 2, 1); /* a number or a string */
 }
 
 /* ---- compilation ---- */
@@ -246,10 +246,10 @@ static struct custom_rules *rules_of(struct custom_compiled *compiled, const str
     while (json_next(&i)) {
         struct buf errors = {0};
         (void)rule_compile(&compiled->arena, i.value, r->self, &r->list[r->count++],
-                           &errors); /* told when the definition came */
+                           &errors); /* reported when the CRD was written */
         buf_release(&errors);
     }
-    (void)map_put(&compiled->rules, key, r); /* it was not there */
+    (void)map_put(&compiled->rules, key, r); /* the key is new */
     return r;
 }
 
@@ -290,7 +290,7 @@ static void default_message(const struct json *rule, struct buf *out)
         buf_printf(out, "failed rule: %.*s", SLICE_ARGS(slice_trim(json_string_at(rule, "rule"))));
 }
 
-/* What the rule says of itself, in words that its author made of the value. */
+/* The result of the rule's messageExpression. */
 static void message_of(struct cel_run *run, const struct rule *rule, const struct cel_value *variables, struct buf *out)
 {
     struct cel_value text = rule->message == NULL ? cel_null() : cel_eval(run, rule->message, variables);
@@ -346,7 +346,7 @@ void custom_rules_judge(struct custom_compiled *compiled, const struct json *sch
     const struct custom_rules *rules = rules_of(compiled, schema, list, root);
     bool same = old != NULL && json_equal(v, old);
     cel_run_begin(&run, &arena, CEL_COST_MAX);
-    size_t work_max = run.work_max; /* of all rules of an object together, however many values they see */
+    size_t work_max = run.work_max; /* shared by all rules of an object, however many values they see */
     struct cel_value variables[2] = {cel_from_json(&run, v, rules->self), cel_null()}, was = cel_null();
     if (old != NULL)
         was = cel_from_json(&run, old, rules->self);
@@ -369,7 +369,7 @@ void custom_rules_judge(struct custom_compiled *compiled, const struct json *sch
     arena_clear(&arena);
 }
 
-/* As Go shows the rule that is at fault. */
+/* Prints the invalid rule as Go does. */
 static void fail_definition(struct check *c, const char *member, const struct json *rule, struct slice why)
 {
     static const struct {
@@ -389,7 +389,7 @@ static void fail_definition(struct check *c, const char *member, const struct js
     buf_release(&shown);
 }
 
-/* The rule's own path is that of its expression. */
+/* Errors are reported at the path of the rule's expression. */
 static void add_cost(struct custom_costs *costs, struct check *c, const char *member, const struct cel_program *p,
                      uint64_t repeats)
 {

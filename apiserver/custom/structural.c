@@ -1,5 +1,5 @@
-/* What a schema must be beyond having types everywhere, so that objects can be pruned, filled and owned by it. Texts
- * are those of Kubernetes (apiextensions, structural schemas). */
+/* The requirements of a structural schema, other than types, that pruning, defaulting and field ownership rely on.
+ * The messages are Kubernetes'. */
 #include "common/base.h"
 
 #include "apiserver/custom/parts.h"
@@ -18,7 +18,7 @@ static void check_pattern(struct check *c, const struct json *schema)
     regex_free(regex);
 }
 
-/* Inside allOf, anyOf, oneOf and not a schema may only judge: what a value is stands outside. */
+/* Inside allOf, anyOf, oneOf and not, a schema may only validate. The structure must be declared outside. */
 static void check_judging(struct check *c, const struct json *schema, bool may_type)
 {
     static const char *const outside[] = {"description",
@@ -51,7 +51,7 @@ static void check_judging(struct check *c, const struct json *schema, bool may_t
     check_leave(c, mark);
 }
 
-/* `may_type`: of an integer or string the two may be named there. */
+/* `may_type`: an int-or-string schema may name the two types there. */
 static void check_choices(struct check *c, const struct json *schema, bool may_type)
 {
     static const char *const lists[] = {"allOf", "anyOf", "oneOf"};
@@ -90,7 +90,7 @@ static void check_marks(struct check *c, const struct json *schema)
         check_fail_at(c, keeps, CHECK_INVALID, json_get(schema, keeps), "must be true or undefined");
 }
 
-/* A default is a value like others. */
+/* A default must be a valid value. */
 static void check_default(struct check *c, const struct json *schema)
 {
     const struct json *value = json_get(schema, "default");
@@ -109,7 +109,7 @@ static void check_default(struct check *c, const struct json *schema)
     json_doc_free(d);
 }
 
-/* Keys that tell elements apart are there in each of them. */
+/* Every element of a keyed list must have its keys. */
 static void check_keys(struct check *c, const struct json *schema)
 {
     const struct json *items = json_get(schema, "items"), *properties = json_get(items, "properties");
@@ -136,7 +136,7 @@ static void check_keys(struct check *c, const struct json *schema)
     }
 }
 
-/* Members are known again by their names; elements only where keys tell them apart. */
+/* Members are correlated by name, and list elements only by their keys. */
 static bool keeps_parts(const struct json *schema)
 {
     return !slice_is(json_string_at(schema, "type"), "array") ||

@@ -1,4 +1,4 @@
-/* The table of an object's fields, of its schema: who may own what, and how lists and maps are merged (typed.h). */
+/* Builds the field table of a schema, which describes ownership and how lists and maps merge (fields/typed.h). */
 #include "common/base.h"
 
 #include "apiserver/custom/parts.h"

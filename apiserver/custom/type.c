@@ -1,3 +1,4 @@
+/* Creates the type of a custom resource, and parses its schema at first use. */
 #include "common/base.h"
 
 #include "apiserver/custom/parts.h"
@@ -17,7 +18,7 @@ static void pack(struct custom_type *x, struct slice text)
         gzip_free(g);
         text = buf_slice(&out);
     }
-    buf_append_slice(&x->packed, text); /* no larger than it has to be */
+    buf_append_slice(&x->packed, text); /* allocates the exact size */
     buf_release(&out);
 }
 
@@ -51,7 +52,7 @@ static void drop_descriptions(struct json *schema)
     }
 }
 
-/* Read from its text a tree takes the least. */
+/* A tree uses the least memory when it is parsed from text. */
 static void open_type(struct custom_type *x)
 {
     struct json_doc *d = json_doc_new();

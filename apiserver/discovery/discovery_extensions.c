@@ -1,9 +1,10 @@
+/* Merges the resources of aggregated servers into discovery documents. */
 #include "common/base.h"
 
 #include "apiserver/discovery/discovery_extensions.h"
 #include "apiserver/proxy/extension_openapi.h"
 
-/* The element of a list in which this text stands at this path. */
+/* The first element of a list that has this string at this path. */
 static struct json *find(const struct json *list, const char *path, struct slice text, size_t *ret_index)
 {
     struct json_iterator i = json_iterate(list);
@@ -43,7 +44,7 @@ void extensions_into_groups(struct json_doc *d, struct json *document, const str
     }
 }
 
-/* Of a server that is away clients are told what it served, and that this may be old: they leave it out and say so. */
+/* An unavailable server is listed with its last known resources, marked as stale. Clients then omit it and warn. */
 static struct json *aggregated_version(struct json_doc *d, const struct extension *e)
 {
     struct json *v = json_new_object(d), *resources = NULL;
@@ -83,7 +84,7 @@ void extensions_into_openapi(struct json_doc *d, struct json *document, const st
     for (size_t i = 0; i < n; i++) {
         buf_reset(&path);
         buf_printf(&path, "apis/%.*s/%.*s", SLICE_ARGS(list[i]->group), SLICE_ARGS(list[i]->version));
-        (void)json_remove(paths, path.data); /* of a version that both have */
+        (void)json_remove(paths, path.data); /* if both servers have this version */
         if (list[i]->openapi.size == 0)
             continue;
         struct json *to = json_new_object(d);

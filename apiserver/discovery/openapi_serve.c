@@ -1,6 +1,6 @@
-/* OpenAPI documents as they are served: made from the tables once, one at a loop turn, and kept as shared bytes. A
- * document of version 3 stands under the hash of its content, so clients may keep it for good. Version 2 is made when
- * it is first asked for: only clients up to 1.28 and generators of clients do. */
+/* Serves the OpenAPI documents. They are built from the tables once, one per event-loop iteration, and kept as
+ * shared bytes. The URL of an OpenAPI 3 document has its content hash, so clients may cache it forever. OpenAPI 2 is
+ * built at the first request, because only clients up to 1.28 and client generators use it. */
 #include "common/base.h"
 
 #include "apiserver/cluster/cluster.h"
@@ -16,7 +16,7 @@
 #include <stdio.h>
 
 #define DOCUMENTS_MAX 128
-#define WARM_DELAY_MS 1000 /* after the start, which is others' */
+#define WARM_DELAY_MS 1000 /* so that startup work runs first */
 #define WARM_PAUSE_MS 10
 
 struct document {
@@ -32,7 +32,7 @@ struct openapi_cache {
     struct document documents[DOCUMENTS_MAX];
     size_t count;
     struct document v2_json, v2_protobuf;
-    uint64_t v2_of; /* what they were made of: v2_sources */
+    uint64_t v2_of; /* the v2_sources that they were built from */
 };
 
 static void document_path(const struct kind *k, struct buf *out)
@@ -104,7 +104,7 @@ void openapi_cache_free(struct openapi_cache *c)
     mem_free(c);
 }
 
-/* Another number when a kind or an aggregated server is new, gone or says something else. */
+/* A hash that changes when a kind or an aggregated server is added, removed or changed. */
 static uint64_t v2_sources(const struct apiserver *a)
 {
     const struct extension *list[EXTENSIONS_MAX];
@@ -134,7 +134,7 @@ static void make_v2(const struct apiserver *a, struct document *d, bool protobuf
 
 #define V2_PROTOBUF "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 
-/* Both spellings of the protobuf type are asked for; whoever accepts JSON, or says nothing, gets JSON. */
+/* Clients use two spellings of the protobuf type. A client that accepts JSON, or sends no Accept header, gets JSON. */
 static void answer_v2(struct api_request *r)
 {
     struct openapi_cache *c = r->api->openapi;
@@ -168,8 +168,8 @@ static struct document *document_at(struct openapi_cache *c, struct slice path)
     return NULL;
 }
 
-/* What definitions add to a version, of which there may be a thousand, is told by their hash; its document is made when
- * somebody reads it, and not kept. 0: it has built-in kinds only. */
+/* A hash of the CRDs in a group version; 0 if it has only built-in kinds. There may be a thousand such versions, so
+ * their documents are built for each request and not kept. */
 static uint64_t definitions_hash(const struct kind *const *first, const struct kind *const *end)
 {
     uint64_t hash = 0;
@@ -195,7 +195,7 @@ static bool is_first_of_version(const struct kind *const *first, const struct ki
     return *(*k)->plural != '\0';
 }
 
-/* Their documents are asked of them (extensions_find). */
+/* Requests for these documents are proxied to the aggregated servers (extensions_find). */
 static void add_extensions(struct api_request *r, struct buf *out)
 {
     const struct extension *list[EXTENSIONS_MAX];
@@ -238,8 +238,8 @@ static void answer_index(struct api_request *r)
     buf_release(&path);
 }
 
-/* A document under the hash of its content never changes: it may be kept for a year. Under another hash the client is
- * sent to the right one; without a hash it asks again each time. */
+/* A document that is requested with its content hash may be cached for a year. A wrong hash is redirected to the
+ * right one. Without a hash, the client must revalidate. */
 static void answer_document(struct api_request *r, struct slice path, const struct document *d)
 {
     char hash[17];

@@ -1,3 +1,4 @@
+/* Parses an EncryptionConfiguration, and encrypts and decrypts values. */
 #include "common/base.h"
 
 #include "apiserver/encryption/providers.h"
@@ -16,12 +17,12 @@ enum method { METHOD_GCM, METHOD_CBC, METHOD_IDENTITY };
 
 struct secret_key {
     enum method method;
-    char *prefix;      /* "k8s:enc:aesgcm:v1:key1:"; of identity: empty */
+    char *prefix;      /* "k8s:enc:aesgcm:v1:key1:"; empty for identity */
     struct buf secret; /* AES */
 };
 
 struct rule {
-    char *resources[RESOURCES_MAX]; /* "secrets", "deployments.apps", "*.apps", "*." (the core's), "*.*" */
+    char *resources[RESOURCES_MAX]; /* "secrets", "deployments.apps", "*.apps", "*." (the core group), "*.*" */
     size_t resource_count;
     struct secret_key keys[PROVIDERS_KEYS_MAX];
     size_t key_count;
@@ -93,8 +94,8 @@ static int take_provider(struct rule *r, const struct json *provider, struct err
     return 0;
 }
 
-/* The built-in kind whose objects are there; *ret_prefix: its part of the key, "pods", "services/specs", or that of a
- * custom resource, "GROUP/PLURAL"; empty: what the apiservers keep for themselves. */
+/* The built-in kind that is stored under this key. *ret_prefix is the kind's part of the key: "pods",
+ * "services/specs", or "GROUP/PLURAL" for a custom resource. It is empty for the apiservers' internal keys. */
 static const struct kind *kind_of_key(struct slice key, struct slice *ret_prefix)
 {
     *ret_prefix = (struct slice){NULL, 0};
@@ -118,11 +119,12 @@ static const struct kind *kind_of_key(struct slice key, struct slice *ret_prefix
 struct slice providers_prefix(struct slice key)
 {
     struct slice prefix;
-    (void)kind_of_key(key, &prefix); /* whose they are does not matter here */
+    (void)kind_of_key(key, &prefix); /* only the prefix is needed */
     return prefix;
 }
 
-/* One that nobody knows would encrypt nothing, and nobody would notice. Other groups may have custom resources. */
+/* A misspelled resource would silently encrypt nothing. Other groups are not checked, because they may have custom
+ * resources. */
 static int check_resource(struct slice name, struct err *reterr)
 {
     bool known = slice_find(name, '.') < name.size;
@@ -219,7 +221,7 @@ bool providers_seal(const struct providers *p, struct slice key, struct slice va
     buf_append_str(out, k->prefix);
     if (k->method == METHOD_GCM) {
         buf_append(out, nonce, CIPHER_GCM_NONCE_SIZE);
-        cipher_gcm_seal(buf_slice(&k->secret), nonce, key, value, out); /* and holds under this key of the store only */
+        cipher_gcm_seal(buf_slice(&k->secret), nonce, key, value, out); /* the ciphertext is bound to this store key */
     } else {
         buf_append(out, nonce, CIPHER_CBC_BLOCK_SIZE);
         cipher_cbc_seal(buf_slice(&k->secret), nonce, value, out);

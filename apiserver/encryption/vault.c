@@ -1,3 +1,4 @@
+/* The store codec, and the reload of its configuration file. */
 #include "common/base.h"
 
 #include "apiserver/encryption/providers.h"
@@ -5,19 +6,19 @@
 #include "common/mem.h"
 #include "common/text_file.h"
 
-#define QUIET_MS 10000 /* between two lines about values that no key opens */
+#define QUIET_MS 10000 /* minimum interval between log lines about undecryptable values */
 
 struct vault {
     struct env *env;
     const char *file;
-    struct file_stamp stamp; /* of what was read last, whether it could be used or not */
+    struct file_stamp stamp; /* of the file that was last read, whether it was valid or not */
     struct providers *providers;
     struct store_codec codec;
     struct timer look;
     uint64_t quiet_until_ms;
     char *missed[VAULT_MISSED_MAX]; /* prefixes in the registry */
     size_t missed_count;
-    void (*again)(void *arg); /* NULL: nobody wants to know */
+    void (*again)(void *arg); /* may be NULL */
     void *again_arg;
 };
 
@@ -84,10 +85,10 @@ static int load(struct vault *v, struct err *reterr)
 {
     struct buf text = {0};
     struct providers *fresh = NULL;
-    v->stamp = file_stamp(v->file); /* before it is read: what changes meanwhile is read again */
+    v->stamp = file_stamp(v->file); /* before the read, so that a concurrent change causes another reload */
     int code = text_file_read(v->file, &text, reterr);
     if (code == 0 && (code = providers_parse(buf_slice(&text), &fresh, reterr)) != 0)
-        (void)err_wrap(reterr, code, "%s", v->file); /* the same code */
+        (void)err_wrap(reterr, code, "%s", v->file); /* returns the same code */
     if (text.data != NULL)
         explicit_bzero(text.data, text.size);
     buf_release(&text);

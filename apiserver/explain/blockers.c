@@ -1,7 +1,7 @@
-/* What holds up an object's deletion: finalizers and who takes them away, objects that have to go first, API groups
- * that do not answer, a node that does not. A DELETE that leaves its object there tells in warnings what will not pass
- * by itself; GET /keelson.io/v1/blockers/… tells all of it, at any time. Other objects appear only if the
- * caller may read them. */
+/* Explains what blocks an object's deletion: finalizers and their owners, objects that must be deleted first,
+ * unavailable API groups, and an unresponsive node. A DELETE that leaves its object in place warns of the blockers
+ * that will not clear by themselves. GET /keelson.io/v1/blockers/… reports all of them. Other objects appear only if
+ * the caller may read them. */
 #include "common/base.h"
 
 #include "apiserver/auth/authz/authz.h"
@@ -19,13 +19,13 @@
 
 #define NAMES_TOLD_MAX 5
 
-/* Objects of one resource that have to go first. */
+/* Objects of one resource that must be deleted first. */
 struct remains {
     size_t count;
     struct slice names[NAMES_TOLD_MAX];
 };
 
-/* A finalizer of somebody else on some of them. */
+/* A third-party finalizer on some of these objects. */
 struct hold {
     size_t count;
     struct slice example; /* "widgets.example.com a" */
@@ -39,10 +39,10 @@ struct tally {
 struct blockers {
     struct api_request *request;
     const struct json *object;            /* of the request's document */
-    void (*after)(struct api_request *r); /* of a deletion, which only gets warnings; NULL: the request asks for all */
-    bool all;                             /* also what is about to pass by itself */
+    void (*after)(struct api_request *r); /* set for a deletion, which only gets warnings; NULL for a GET */
+    bool all;                             /* includes blockers that will clear by themselves */
     bool waits[WAITS_FOR_OBJECTS + 1];    /* what its finalizers wait for */
-    const struct kind *defines;           /* of a definition: its objects as they are stored */
+    const struct kind *defines;           /* for a CRD: the storage version of its objects */
     struct tally tallies[WAITS_FOR_OBJECTS + 1];
     struct survey survey;
     struct arena arena;
@@ -86,7 +86,7 @@ static void count_holds(struct blockers *b, struct tally *t, const struct json *
             if (finalizer_setter(json_get(metadata, "managedFields"), name, &s))
                 h->setter =
                     (struct finalizer_setter){arena_slice(&b->arena, s.manager), arena_slice(&b->arena, s.time)};
-            (void)map_put(&t->holds, name, h); /* there was none */
+            (void)map_put(&t->holds, name, h); /* the key is new */
         }
         h->count++;
     }
@@ -102,7 +102,7 @@ static void count(struct blockers *b, enum finalizer_waits waits, const struct k
     if (r == NULL) {
         r = arena_alloc(&b->arena, sizeof *r);
         *r = (struct remains){.count = 0};
-        (void)map_put(&t->remains, buf_slice(&resource), r); /* there was none */
+        (void)map_put(&t->remains, buf_slice(&resource), r); /* the key is new */
     }
     if (r->count < NAMES_TOLD_MAX)
         r->names[r->count] = arena_slice(&b->arena, o->name);
@@ -112,7 +112,7 @@ static void count(struct blockers *b, enum finalizer_waits waits, const struct k
     buf_release(&resource);
 }
 
-/* Does the object's foreground deletion wait for who has this metadata? */
+/* Does the foreground deletion wait for the object with this metadata? */
 static bool depends(const struct blockers *b, const struct json *metadata)
 {
     struct slice uid = json_string_at(b->object, "metadata.uid");
@@ -142,7 +142,7 @@ static void see(struct survey *survey, const struct kind *k, const struct cached
     struct json_doc *d = json_doc_new();
     struct json *tree = NULL;
     if (json_parse_paths(d, text, pod ? of_pods : metadata_only, pod ? 2 : 1, &tree, NULL) ==
-        0) { /* it was checked before */
+        0) { /* validated earlier */
         const struct json *metadata = json_get(tree, "metadata"), *spec = json_get(tree, "spec");
         struct claim_search search = {.claim = json_string_at(b->object, "metadata.name")};
         if (pod && json_string_at(spec, "nodeName").size > 0)
@@ -159,7 +159,7 @@ static void see(struct survey *survey, const struct kind *k, const struct cached
 
 /* --- what is told --- */
 
-/* `holds`: it will not pass by itself. */
+/* `holds`: the blocker will not clear by itself. */
 static struct json *item(struct blockers *b, bool holds, struct buf *message)
 {
     struct json_doc *d = b->request->doc;
@@ -173,7 +173,7 @@ static struct json *item(struct blockers *b, bool holds, struct buf *message)
     return one;
 }
 
-/* Programs know what they have set themselves, and would read of it in their logs each time. */
+/* A controller knows its own finalizers, and the warning would only fill its log. */
 static bool asks_himself(const struct blockers *b, const struct finalizer_setter *s)
 {
     const struct api_request *r = b->request;
@@ -195,7 +195,7 @@ static void print_setter(struct slice verb, const struct finalizer_setter *s, st
         buf_append_str(out, "managedFields do not show which client set it; that client must remove it");
 }
 
-/* Appends "; now pods: 3 (a, b, c)", and puts the same into `one`. */
+/* Appends "pods 3 (a, b, c)". */
 static void print_remains(const struct tally *t, struct buf *out)
 {
     struct map_entry *e;
@@ -235,7 +235,7 @@ static void tell_holds(struct blockers *b, const struct tally *t)
     }
 }
 
-/* As the controller storage-protection sees it. */
+/* By the rule of the storage-protection controller. */
 static bool volume_is_bound(const struct json *volume)
 {
     struct slice phase = json_string_at(volume, "status.phase");
@@ -268,7 +268,8 @@ static void tell_foreign(struct blockers *b, struct slice name)
 {
     struct finalizer_setter s = {.manager = {NULL, 0}};
     struct buf text = {0};
-    (void)finalizer_setter(json_at(b->object, "metadata.managedFields"), name, &s); /* else nobody is known */
+    (void)finalizer_setter(json_at(b->object, "metadata.managedFields"), name,
+                           &s); /* otherwise the setter stays empty */
     buf_printf(&text, "finalizer %.*s: ", SLICE_ARGS(name));
     print_setter(SLICE("set"), &s, &text);
     struct json *one = item(b, !asks_himself(b, &s), &text);
@@ -277,7 +278,7 @@ static void tell_foreign(struct blockers *b, struct slice name)
         json_set_string(b->request->doc, one, "removedBy", s.manager);
 }
 
-/* Nobody knows what they have in it. */
+/* An unavailable API group may still have objects in the namespace. */
 static void tell_silent_groups(struct blockers *b)
 {
     const struct extension *all[EXTENSIONS_MAX];
@@ -289,7 +290,7 @@ static void tell_silent_groups(struct blockers *b)
         buf_printf(&text, "API group %.*s/%.*s is unreachable: its objects in the namespace cannot be listed",
                    SLICE_ARGS(all[i]->group), SLICE_ARGS(all[i]->version));
         if (!may_get(b, &kind_apiservice, slice_str(all[i]->name))) { /* discovery shows this much to every user */
-            (void)item(b, true, &text);                               /* all is said */
+            (void)item(b, true, &text);                               /* it has no further fields */
             continue;
         }
         buf_printf(&text, " until Service %s/%s responds or APIService %s is deleted", all[i]->namespace,
@@ -306,7 +307,7 @@ static void tell_namespace(struct blockers *b)
     while (json_next(&i)) {
         struct buf text = {0};
         if (slice_is(json_string(i.value), "kubernetes") && t->remains.size == 0)
-            continue; /* it goes at the next look */
+            continue; /* the next reconcile removes it */
         buf_printf(&text, "finalizer %.*s: ", SLICE_ARGS(json_string(i.value)));
         if (slice_is(json_string(i.value), "kubernetes")) {
             buf_append_str(&text, "the namespace controller removes it when the namespace is empty; remaining: ");
@@ -330,7 +331,8 @@ static void tell_namespace(struct blockers *b)
     }
 }
 
-/* The agent says when a pod's processes have ended: one that is silent holds the pod. Empty: none does. */
+/* The pod's node if it is unresponsive, or empty. Its agent must confirm that the pod's processes have exited, so it
+ * blocks the deletion. */
 static struct slice silent_node(const struct blockers *b)
 {
     static const char *const paths[] = {"status.conditions"};
@@ -422,7 +424,7 @@ static void told(struct survey *survey)
 
 /* --- where to look --- */
 
-/* What its definition makes, as it is stored; NULL: nothing is served. */
+/* The storage version of a CRD's kind; NULL: it is not served. */
 static const struct kind *defined_kind(const struct blockers *b)
 {
     const struct kind *const *all = registry_kinds(b->request->api->registry);
@@ -443,7 +445,7 @@ static void begin(struct blockers *b)
         if (f != NULL)
             b->waits[f->waits] = true;
     }
-    /* Dependents mostly are gone in a moment, and there may be many. */
+    /* Dependents are usually deleted quickly, and there may be many. */
     b->waits[WAITS_FOR_DEPENDENTS] &= b->all;
     b->defines = b->waits[WAITS_FOR_OBJECTS] ? defined_kind(b) : NULL;
     b->items = json_new_array(r->doc);
@@ -473,8 +475,8 @@ void blockers_warn(struct api_request *r, const struct json *object, bool again,
 {
     struct blockers *b = blockers_new(r, object);
     b->after = after;
-    b->all =
-        again && !slice_has_prefix(r->user.name, SLICE("system:serviceaccount:")); /* a program asks again and again */
+    b->all = again &&
+             !slice_has_prefix(r->user.name, SLICE("system:serviceaccount:")); /* a controller repeats its deletions */
     begin(b);
 }
 

@@ -1,12 +1,14 @@
-/* Who changed which fields of an object, and when: GET /keelson.io/v1/changes/…. The store has every version of the
- * last minutes (cluster/compaction.c). They are walked from the newest on; what differs between two neighbours is what
- * the younger one's write did, and its managedFields tell who that was. Beyond the oldest one they still tell who wrote
- * which fields last.
+/* Serves an object's history of changes: GET /keelson.io/v1/changes/…. The store keeps all versions of the last minutes
+ * (cluster/compaction.c), which are read from the newest to the oldest. The difference between two neighbours is the
+ * newer one's write, and its managedFields name the writer. The managedFields of the oldest version show who last wrote
+ * each field before that.
  *
- *   version ◀──just before it── version …──▶ the first one ──▶ was there a deletion before? ──▶ the version before that
- *      └─ compacted: who wrote last ──▶ answer ◀── enough ─┘                    └─ none ──▶ answer
+ *   version ──▶ previous version … ──▶ creation ──an earlier deletion──▶ the version before it …
+ *      │                                  └──no earlier deletion──▶ respond
+ *      ├──compacted──▶ add the last writers ──▶ respond
+ *      └──CHANGES_MAX──▶ respond
  *
- * Of Secrets only the names of fields are told. The caller sees the past versions that a list at an exact
+ * For Secrets, only the names of fields are shown. The caller sees the past versions that a list at an exact
  * resourceVersion would return: none without the verb list, and none from before the creation of the namespace that
  * grants it. */
 #include "common/base.h"
@@ -24,9 +26,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define CHANGES_MAX 100 /* of one answer */
+#define CHANGES_MAX 100 /* per response */
 #define ANSWER_BYTES_MAX (1024 * 1024)
-#define FIELDS_MAX 200 /* of one change */
+#define FIELDS_MAX 200 /* per change */
 #define VALUE_BYTES_MAX 256
 #define DELETIONS_WAIT_MS 3000
 #define NO_HISTORY INT64_MAX
@@ -34,24 +36,24 @@
 /* One version of the object, as it was stored. */
 struct version {
     struct json_doc *d;      /* NULL: there is none */
-    const struct json *tree; /* NULL: it cannot be read, perhaps for want of a key */
+    const struct json *tree; /* NULL: unreadable, for example because its key is missing */
     int64_t revision, number;
 };
 
 struct changes {
     struct api_request *request;
-    const struct kind *kind; /* as it is stored */
+    const struct kind *kind; /* the storage version */
     bool hidden;             /* its values are secret */
     struct buf key, items, earlier;
     size_t count, count_max;
     int64_t from;             /* the revision to begin at; 0: now */
     int64_t floor;            /* the caller may not see older revisions; NO_HISTORY: only the current version */
-    int64_t next;             /* where another answer goes on; 0: there is no more */
-    struct version newer;     /* whose write is told once the one before it is known */
+    int64_t next;             /* where the next page begins; 0: there is none */
+    struct version newer;     /* its write is reported once the previous version is known */
     struct store_watch watch; /* for deletions */
     struct timer patience;
-    int64_t before, deletion; /* the last one before that revision; 0: none was seen */
-    int64_t readable;         /* the oldest revision, once the store has told it */
+    int64_t before, deletion; /* the last deletion before that revision; 0: none was seen */
+    int64_t readable;         /* the oldest revision that is not compacted, once it is known */
     int status;               /* of the watch */
 };
 
@@ -74,7 +76,7 @@ void changes_free(struct changes *c)
 
 /* --- one change --- */
 
-/* Values are cut to what a person reads. */
+/* Truncates a value to a readable length. */
 static struct json *shown(struct json_doc *d, const struct json *v)
 {
     struct buf text = {0};
@@ -88,7 +90,7 @@ static struct json *shown(struct json_doc *d, const struct json *v)
     if (own.size <= n) {
         value = json_copy(d, v);
     } else {
-        while (n > 0 && ((unsigned char)own.data[n] & 0xc0) == 0x80) /* not half a character */
+        while (n > 0 && ((unsigned char)own.data[n] & 0xc0) == 0x80) /* at a character boundary */
             n--;
         char *cut = mem_printf("%.*s… (%zu bytes)", (int)n, own.data, own.size);
         value = json_new_str(d, cut);
@@ -105,7 +107,7 @@ struct listing {
     size_t left_out;
 };
 
-/* What only keeps books of the others. */
+/* Fields that only track changes of other fields. */
 static bool is_bookkeeping(struct slice path)
 {
     static const char *const names[] = {".metadata.managedFields", ".metadata.generation", ".metadata.resourceVersion"};
@@ -118,7 +120,7 @@ static bool is_bookkeeping(struct slice path)
 static void list_field(void *arg, struct slice path, const struct json *before, const struct json *after)
 {
     struct listing *l = arg;
-    /* kubectl keeps whole configurations there, which the other fields tell as well. */
+    /* kubectl stores the whole configuration there, which repeats the other fields. */
     bool copy = slice_is(path, ".metadata.annotations.kubectl.kubernetes.io/last-applied-configuration");
     if (is_bookkeeping(path))
         return;
@@ -152,8 +154,8 @@ static const struct json *later(const struct json *a, const struct json *b)
     return a == NULL || slice_compare(json_string_at(a, "time"), json_string_at(b, "time")) < 0 ? b : a;
 }
 
-/* The entry of who made `now` of `old`: its time is another one since. Within one second it may not be; then it is who
- * owns what changed. NULL: nobody, as with a binding or a deletion. */
+/* The managedFields entry of the write from `old` to `now`: the one whose time changed. Times have whole seconds, so
+ * the fallback is the owner of the changed fields. NULL: none, as for a binding or a deletion. */
 static const struct json *author_of(const struct kind *k, const struct version *now, const struct version *old)
 {
     const struct json *found = NULL;
@@ -181,7 +183,7 @@ static const struct json *author_of(const struct kind *k, const struct version *
     return found;
 }
 
-/* When somebody asked for the deletion: its end is told, and how long it was given. */
+/* The time of the deletion request: deletionTimestamp minus the grace period. */
 static void set_deletion_time(struct json_doc *d, struct json *item, const struct json *tree)
 {
     int64_t end_us;
@@ -258,7 +260,7 @@ static void add_path(void *arg, struct slice path)
         l->left_out++;
 }
 
-/* What each manager wrote last, and what of it is still his. */
+/* Reports each manager's last write, and the fields that it still owns. */
 static void tell_earlier(struct changes *c, const struct version *oldest)
 {
     struct json_doc *d = json_doc_new();
@@ -270,7 +272,8 @@ static void tell_earlier(struct changes *c, const struct version *oldest)
         struct json *one = json_new_object(d);
         struct listing l = {.d = d, .fields = json_new_array(d)};
         set_author(d, one, i.value);
-        if (field_set_parse(&arena, json_get(i.value, "fieldsV1"), &set, NULL) == 0) /* else none can be told */
+        if (field_set_parse(&arena, json_get(i.value, "fieldsV1"), &set, NULL) ==
+            0) /* otherwise it has no fields to report */
             field_set_each(set, add_path, &l);
         json_set(d, one, "fields", l.fields);
         if (l.left_out > 0)
@@ -294,7 +297,7 @@ static void answer(struct changes *c)
     struct buf out = {0};
     char version[API_VERSION_MAX];
     if (c->count == 0 && c->earlier.size == 0) {
-        failure_not_found(&r->failure, r->route.kind, r->route.name); /* nor was it there of late */
+        failure_not_found(&r->failure, r->route.kind, r->route.name); /* it is not in the history either */
         request_fail(r);
         return;
     }
@@ -330,7 +333,7 @@ static void read_version(const struct kv *kv, struct version *ret)
 {
     struct json *tree = NULL;
     *ret = (struct version){.d = json_doc_new(), .revision = kv->mod_revision, .number = kv->version};
-    (void)json_parse(ret->d, kv->value, &tree, NULL); /* what cannot be opened is no JSON */
+    (void)json_parse(ret->d, kv->value, &tree, NULL); /* an undecryptable value is not JSON */
     ret->tree = tree;
 }
 
@@ -382,7 +385,7 @@ static void got(struct api_request *r, struct store_call *call, int status, cons
     }
 }
 
-/* The version that was there at that revision; 0: now. */
+/* Reads the object at that revision; 0: the current one. */
 static void ask(struct changes *c, int64_t revision)
 {
     struct kv_range range = {.span = {buf_slice(&c->key), {NULL, 0}}, .revision = revision};
@@ -421,7 +424,7 @@ static void start_watch(struct changes *c)
         .span = {buf_slice(&c->key), {NULL, 0}}, .start_revision = MAX(c->readable, (int64_t)1), .no_put = true};
     c->status = 0;
     c->deletion = 0;
-    c->request->ops++; /* it lives in the request */
+    c->request->ops++; /* keeps the request alive */
     loop_timer_start(&c->request->api->env->loop, &c->patience, DELETIONS_WAIT_MS);
     store_watch_start(c->request->api->store, &c->watch, &o);
 }
@@ -446,7 +449,7 @@ static void on_closed(struct store_watch *w, int status, int64_t compact_revisio
         return;
     }
     if (c->status == 0 && status == ERR_COMPACTED && compact_revision > c->readable) {
-        c->readable = compact_revision; /* all that is older is gone */
+        c->readable = compact_revision; /* older revisions are compacted */
         start_watch(c);
     } else if (c->status != ERR_CANCELED) {
         request_fail_store(r, c->status != 0 ? c->status : status, why);

@@ -1,3 +1,4 @@
+/* Builds the key of a scheduling decision, and serves it. */
 #include "common/base.h"
 
 #include "apiserver/explain/decision.h"

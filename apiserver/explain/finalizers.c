@@ -1,3 +1,4 @@
+/* The table of known finalizers. */
 #include "common/base.h"
 
 #include "apiserver/explain/finalizers.h"

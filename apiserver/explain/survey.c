@@ -1,6 +1,8 @@
-/*   count the objects of each kind ─▶ fill the cache of the next kind that has some ─▶ look at them, share by share
- *                                       ▲                                                   │
- *                                       └───────────────────────────────────────────────────┘ */
+/* Visits the objects of several kinds without blocking the event loop.
+ *
+ *   count each kind ──▶ sync the cache of the next non-empty kind ──▶ visit its objects in time slices
+ *                         ▲                                             │
+ *                         └─────────────────────────────────────────────┘ */
 #include "common/base.h"
 
 #include "apiserver/explain/survey.h"
@@ -18,7 +20,8 @@ static void next_kind(struct survey *s)
     bool late = clock_monotonic_ms(&a->env->clock) - s->began_ms > SURVEY_MS_MAX;
     s->cut |= s->at < s->found && (late || s->seen >= SURVEY_OBJECTS_MAX);
     if (s->at < s->found && !s->cut)
-        watch_cache_wait(api_cache(a, s->kinds[s->at]), &s->wait, 0, SURVEY_MS_MAX); /* filled is new enough here */
+        watch_cache_wait(api_cache(a, s->kinds[s->at]), &s->wait, 0,
+                         SURVEY_MS_MAX); /* any synced cache is new enough */
     else
         s->done(s);
 }
@@ -27,7 +30,7 @@ static void look(struct deferred *d)
 {
     struct survey *s = container_of(d, struct survey, turn);
     struct share share = share_begin(s->request->api->env);
-    if (s->request->x == NULL) /* the client left: the request is about to go, and this with it */
+    if (s->request->x == NULL) /* the client has disconnected; the request and the survey will be freed */
         return;
     while (s->object_next < s->object_count) {
         struct cached *o = s->objects[s->object_next++];
@@ -86,7 +89,7 @@ static void counted(struct api_request *r, struct store_call *call, int status, 
         count_next(s);
         return;
     }
-    s->cut = true; /* what was found so far is all that can be said */
+    s->cut = true; /* the result is incomplete */
     s->done(s);
 }
 
@@ -113,7 +116,7 @@ static void count_next(struct survey *s)
     arena_clear(&memory);
 }
 
-/* Each as it is stored, and once. */
+/* Lists each kind once, in its storage version. */
 static void list_kinds(struct survey *s)
 {
     struct registry *registry = s->request->api->registry;

@@ -1,5 +1,5 @@
-/* A look at all objects of a namespace, of one kind, or of everything, for who has to explain something about them. It
- * costs the store a count for each kind, and each loop turn a share of its time. */
+/* Visits all objects of a namespace, of one kind, or of the cluster, for blockers.c. It costs one count in the store
+ * for each kind, and one time slice of each event-loop iteration. */
 #ifndef APISERVER_SURVEY_H
 #define APISERVER_SURVEY_H
 
@@ -8,19 +8,17 @@
 #define SURVEY_OBJECTS_MAX 50000
 #define SURVEY_MS_MAX 2000
 
-/* Embedded, zero-initialised; the first members are set by who begins it. */
+/* Embedded and zero-initialised. The caller sets the first members. */
 struct survey {
-    struct api_request *request; /* it goes on while somebody waits for its answer */
+    struct api_request *request; /* the survey runs while its client is connected */
     struct slice namespace;      /* empty: everywhere */
-    const struct kind *only;     /* as it is stored; NULL: every kind but events, which expire */
+    const struct kind *only;     /* a storage version; NULL: every kind except Events, which expire */
     void (*see)(struct survey *s, const struct kind *k, const struct cached *o, struct slice json); /* borrowed */
     void (*done)(struct survey *s);
-    bool cut;        /* valid in done: it met a bound, or some cache could not be filled */
-    bool restricted; /* the caller may not list every kind, and the others are left out; set whether they have objects
-                        or not */
+    bool cut;        /* valid in `done`: a limit was reached, or a cache did not sync */
+    bool restricted; /* the caller may not list some kinds, which are skipped; set whether they have objects or not */
 
-    /* Counted are those before `counted`; of them the first `found` have objects there, and the others are given back.
-     */
+    /* The kinds before `counted` are counted. The first `found` of them have objects, and the others are released. */
     struct registry_entry **kinds;
     size_t kind_count, counted, found, at;
     struct cached **objects;
@@ -29,7 +27,7 @@ struct survey {
     struct deferred turn;
     uint64_t began_ms;
 };
-void survey_start(struct survey *s); /* `done` is called once, perhaps at once, unless it is released before */
+void survey_start(struct survey *s); /* calls `done` once, possibly at once, unless the survey is released first */
 void survey_release(struct survey *s);
 
 #endif

@@ -1,3 +1,4 @@
+/* Converts objects between the versions of a kind. */
 #include "common/base.h"
 
 #include "apiserver/fields/convert.h"
@@ -45,8 +46,7 @@ int convert_for_webhook(const struct kind *k, struct slice stored, struct buf *o
     return 0;
 }
 
-/* A schema may have changed since the object was stored: it shows the defaults of today, and no more than is known
- * today. */
+/* The schema may have changed since the object was stored, so the current defaults and pruning are applied. */
 static int read_again(const struct kind *stored, struct json_doc *d, const struct json *object, struct json **ret,
                       struct err *reterr)
 {

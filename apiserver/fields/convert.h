@@ -1,5 +1,5 @@
-/* Versions of a kind: objects of what is stored become objects of another version of it and back (kind.h, stored_as).
- * Pure. */
+/* Converts objects between the storage version and other versions of a kind (kind.h, stored_as), for caches,
+ * responses and writes. Pure. */
 #ifndef APISERVER_CONVERT_H
 #define APISERVER_CONVERT_H
 
@@ -9,8 +9,7 @@
 #include "common/err.h"
 #include "common/encoding/json.h"
 
-/* Is what is stored something else than what clients read? Of another version it is, and where a schema may have
- * changed since. */
+/* True if the stored form may differ from what clients read: in another version, or if the schema can change. */
 static inline bool convert_reads(const struct kind *k) { return k->stored_as != NULL || k->type->rules != NULL; }
 
 /* A custom resource stays in the version that was the storage version at its last write. Returns that version of `k`,
@@ -25,16 +24,15 @@ bool convert_needs_webhook(const struct kind *k, struct slice stored);
 int convert_for_webhook(const struct kind *k, struct slice stored, struct buf *out, const struct kind **ret_from,
                         struct err *reterr);
 
-/* `stored` as an object of `k`, in canonical form, in `d`. convert_reads(k). ERR_BAD_REQUEST when what the
- * conversion made does not fit the table, which is a damaged object or a mistake in the hook. */
+/* Converts `stored` to an object of `k`, in canonical form, in `d`. Requires convert_reads(k). ERR_BAD_REQUEST if
+ * the result does not fit the table, which means a corrupt object or a bug in the hook. */
 int convert_from_stored(const struct kind *k, struct json_doc *d, const struct json *stored, struct json **ret,
                         struct err *reterr);
 
-/* The same on bytes, which may or may not carry a resourceVersion. ERR_CORRUPT when they are no JSON. */
+/* The same for bytes, with or without a resourceVersion. ERR_CORRUPT if they are not JSON. */
 int convert_bytes(const struct kind *k, struct slice stored, struct buf *out, struct err *reterr);
 
-/* Turns `object`, decoded as `k` has it, into what is stored. Its defaults are filled and it is put into canonical form
- * by whoever writes it. */
+/* Converts `object`, decoded as `k`, to the storage version. The caller sets defaults and makes it canonical. */
 void convert_to_stored(const struct kind *k, struct json_doc *d, struct json *object);
 
 #endif

@@ -1,3 +1,4 @@
+/* Prints JSON values in Go's notation. */
 #include "common/base.h"
 
 #include "apiserver/fields/go_text.h"

@@ -1,4 +1,4 @@
-/* Values as Go's %v shows them, in messages that people of Kubernetes know: map[labels:map[a:b] list:[1 x]]. */
+/* Prints values as Go's %v does, for messages that imitate Kubernetes: map[labels:map[a:b] list:[1 x]]. */
 #ifndef APISERVER_GO_TEXT_H
 #define APISERVER_GO_TEXT_H
 

@@ -1,3 +1,4 @@
+/* Counts how often each limit is reached. */
 #include "common/base.h"
 
 #include "apiserver/fields/limits.h"

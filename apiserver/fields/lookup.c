@@ -1,3 +1,4 @@
+/* Sets and indexes over JSON lists. */
 #include "common/base.h"
 
 #include "apiserver/fields/field_set.h"
@@ -28,7 +29,7 @@ void values_init(struct values *v, const struct json *list)
     *v = (struct values){.list = list};
     while (json_size(list) > LOOKUP_FEW && json_next(&i)) {
         value_text(i.value, &text);
-        (void)map_put(&v->many, buf_slice(&text), v); /* once is enough */
+        (void)map_put(&v->many, buf_slice(&text), v); /* a duplicate is harmless */
     }
     buf_release(&text);
 }
@@ -72,7 +73,7 @@ void elements_init(struct elements *e, const struct json *list, const char *key)
     while (json_size(list) > LOOKUP_FEW && json_next(&i)) {
         struct slice text = json_string_at(i.value, key);
         if (map_get(&e->many, text) == NULL)
-            (void)map_put(&e->many, text, i.value); /* there was none */
+            (void)map_put(&e->many, text, i.value); /* the key is new */
     }
 }
 

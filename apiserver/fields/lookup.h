@@ -1,6 +1,5 @@
-/* Finds values of lists without walking them each time. Few are looked through, many are found
- * by their hash, so that short lists cost nothing. What is looked through is borrowed and does not change meanwhile.
- */
+/* Lookups in JSON lists for validation, defaulting and patches. A short list is scanned and a long one is hashed, so
+ * short lists allocate nothing. The list is borrowed and must not change meanwhile. */
 #ifndef APISERVER_LOOKUP_H
 #define APISERVER_LOOKUP_H
 
@@ -11,28 +10,28 @@
 
 #define LOOKUP_FEW 16
 
-/* Gives `to` copies of the members of `from` that it lacks. */
+/* Copies the members of `from` that `to` lacks. */
 void members_fill(struct json_doc *d, struct json *to, const struct json *from);
 
-/* The values of a list, equal as json_equal has it. */
+/* The set of a list's values, compared as by json_equal. */
 struct values {
     const struct json *list;
     struct map many;
 };
-void values_init(struct values *v, const struct json *list); /* NULL has none */
+void values_init(struct values *v, const struct json *list); /* NULL is an empty list */
 bool values_have(const struct values *v, const struct json *value);
 void values_release(struct values *v);
 
-/* What came by so far. Zero-initialised is empty. */
+/* The values seen so far. Zero-initialised is empty. */
 struct seen {
     struct map texts;
     struct buf text;
 };
-bool seen_before(struct seen *s, const struct json *value); /* and from now on it was */
+bool seen_before(struct seen *s, const struct json *value); /* also adds the value */
 bool seen_text_before(struct seen *s, struct slice text);
 void seen_release(struct seen *s);
 
-/* The elements of a list by the text of one of their members; of two the first. */
+/* Indexes the elements of a list by one string member. The first duplicate wins. */
 struct elements {
     const struct json *list;
     const char *key;
@@ -42,7 +41,7 @@ void elements_init(struct elements *e, const struct json *list, const char *key)
 struct json *elements_get(const struct elements *e, struct slice text);
 void elements_release(struct elements *e);
 
-/* Equal values have equal texts, others do not. */
+/* Two values have the same text if and only if they are equal. */
 void value_text(const struct json *value, struct buf *out);
 
 #endif

@@ -1,4 +1,4 @@
-/* The rules of names are everybody's: this is where the apiserver's files find them. */
+/* Forwards to the validation of names, which all components share. */
 #ifndef APISERVER_NAMES_H
 #define APISERVER_NAMES_H
 

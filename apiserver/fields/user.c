@@ -10,7 +10,7 @@ void user_add_group(struct user *u, struct json_doc *d, struct slice group)
     const size_t n = u->group_count;
     if (n == USER_GROUPS_MAX)
         return;
-    if (n == 0 || (n >= GROUPS_FIRST && (n & (n - 1)) == 0)) { /* full: the room doubles */
+    if (n == 0 || (n >= GROUPS_FIRST && (n & (n - 1)) == 0)) { /* full: the capacity doubles */
         struct slice *more = json_doc_alloc(d, MAX(2 * n, (size_t)GROUPS_FIRST) * sizeof *more);
         for (size_t i = 0; i < n; i++)
             more[i] = u->groups[i];

@@ -1,4 +1,4 @@
-/* Levels and schemas as they are stored, read anew when one of them has changed. */
+/* Loads the priority levels and FlowSchemas from the caches for flow.c, again after each change. */
 #include "common/base.h"
 
 #include "apiserver/flow/flow_parts.h"
@@ -6,8 +6,8 @@
 
 #include <stdlib.h>
 
-/* Every cluster has them, and they cannot be changed; until they are stored, or when a hand has deleted them, these are
- * in force. */
+/* The mandatory objects cannot be changed. These copies apply until they are stored, or after a manual deletion from
+ * the store. */
 static const char mandatory_levels[] =
     "[{\"metadata\":{\"name\":\"exempt\"},\"spec\":{\"type\":\"Exempt\"}},"
     "{\"metadata\":{\"name\":\"catch-all\"},\"spec\":{\"type\":\"Limited\",\"limited\":{\"nominalConcurrencyShares\":5,"
@@ -55,7 +55,7 @@ static void take_level(struct flow_levels *all, const struct json *object)
     flow_level_read(object, l);
 }
 
-/* Those whose object is gone stay while they have requests. */
+/* A deleted level stays until its requests have completed. */
 static void drop_levels(struct flow_levels *all)
 {
     size_t kept = 0;
@@ -96,8 +96,8 @@ static struct json *named(const struct json *objects, struct slice name)
     return NULL;
 }
 
-/* All objects of a kind, and of the mandatory ones those that are missing. `fixed`: what these are for is not up to who
- * wrote them. */
+/* All objects of a kind, plus the missing mandatory ones. `fixed`: stored objects cannot override the mandatory
+ * specs. */
 static struct json *all_of(struct flow *f, const struct watch_cache *stored_objects, const char *mandatory, bool fixed)
 {
     struct selection everything = {.namespace = {NULL, 0}};
@@ -124,7 +124,7 @@ static struct json *all_of(struct flow *f, const struct watch_cache *stored_obje
     return all;
 }
 
-/* A schema whose level is missing counts as if it were not there (its condition says Dangling). */
+/* A schema whose level is missing is ignored. Its condition is Dangling. */
 static void read_schemas(struct flow *f, const struct json *objects)
 {
     struct flow_count **old = f->counts;
@@ -168,5 +168,5 @@ void flow_refresh(struct flow *f)
     drop_levels(&f->levels);
     flow_levels_divide(&f->levels);
     json_doc_free(old);
-    flow_dispatch_soon(f); /* there may be more seats for those who wait */
+    flow_dispatch_soon(f); /* waiting requests may now have seats */
 }

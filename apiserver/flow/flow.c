@@ -1,3 +1,4 @@
+/* Admits requests, dispatches queued ones, and schedules the pieces of long responses. */
 #include "common/base.h"
 
 #include "apiserver/flow/flow_parts.h"
@@ -6,11 +7,10 @@
 
 #include <stdlib.h>
 
-#define TURN_NS                                                                                                        \
-    (4 * 1000000)        /* of a turn of the loop, for pieces of long answers and for requests that came late in one */
-#define LATE_MS 8        /* into a turn; whoever comes then begins when it is its turn */
-#define SEND_NS_A_BYTE 1 /* what sealing and the kernel take for it later: 0.8 s a GB */
-#define LET_IN 64        /* of a level's waiting requests, in a turn: some milliseconds */
+#define TURN_NS (4 * 1000000) /* of each event-loop iteration, for pieces of long responses and for late requests */
+#define LATE_MS 8             /* a request that arrives later in an iteration is scheduled instead of started */
+#define SEND_NS_A_BYTE 1      /* later cost of TLS and the kernel: 0.8 s per GB */
+#define LET_IN 64             /* queued requests of a level that start in one iteration: a few milliseconds */
 #define LOOK_MS 1000
 
 static uint64_t now_ms(const struct flow *f) { return clock_monotonic_ms(&f->api->env->clock); }
@@ -32,7 +32,7 @@ static void observe(struct flow_times *t, uint64_t ms)
     t->sum_ms += ms;
 }
 
-/* Out of its queue, or without its seats. */
+/* Removes the request from its queue, or releases its seats. */
 static void give_back(struct flow *f, struct flow_ticket *t, enum flow_reason why)
 {
     struct flow_count *c = t->count;
@@ -69,7 +69,7 @@ static void begin(struct flow_ticket *t, uint64_t waited_ms)
     observe(&c->waited, waited_ms);
 }
 
-/* A piece of work, or the beginning, that waits for the loop goes no more. */
+/* Cancels a scheduled piece of work or a scheduled start. */
 static void forget_piece(struct flow *f, struct flow_ticket *t)
 {
     flow_levels_forget(&f->levels, &t->piece);
@@ -84,14 +84,14 @@ bool flow_lasts(const struct route *r)
     return r->sub != NULL && (r->sub->connects != CONNECTS_NOT || strcmp(r->sub->name, "log") == 0);
 }
 
-/* Has the query such words? A guess, which is enough to tell how much work it will be. */
+/* Does the query contain this text? That is precise enough to estimate the work. */
 static bool asks(const struct api_request *r, const char *words)
 {
     struct slice query = r->x->request.query;
     return query.size > 0 && memmem(query.data, query.size, words, strlen(words)) != NULL;
 }
 
-/* How many objects it looks at. */
+/* Estimates how many objects the request reads. */
 static size_t objects_of(const struct api_request *r)
 {
     const struct route *route = &r->route;
@@ -119,8 +119,8 @@ static void await_loop(struct flow *f, struct flow_ticket *t, void (*work)(struc
     loop_defer(&f->api->env->loop, &f->work);
 }
 
-/* It has its seats. A flood of requests that come at once would hold the loop for as long as all of them take, and who
- * matters more would wait behind them: late in a turn they begin in the order of levels and flows. */
+/* Starts a request that has its seats. A flood of simultaneous requests would block the event loop and delay more
+ * important ones. Late in an iteration, requests therefore start in the order of levels and flows. */
 static void go_on(struct flow *f, struct flow_ticket *t)
 {
     const struct loop_turns *turns = f->api->env->loop.turns;
@@ -167,7 +167,7 @@ static void enter_level(struct flow *f, struct flow_ticket *t)
     }
 }
 
-/* Without levels there are two bounds, which administrators, health checks and the cluster's Leases pass. */
+/* Without priority levels there are two limits. Administrators, health checks and the cluster's Leases are exempt. */
 static void enter_bounds(struct flow *f, struct flow_ticket *t)
 {
     struct api_request *r = t->request;
@@ -215,7 +215,7 @@ void flow_leave(struct api_request *r)
     give_back(f, t, FLOW_REASON_GONE);
     forget_piece(f, t);
     if (t->count->level->quiescing)
-        f->seen = UINT64_MAX; /* this may have been the last */
+        f->seen = UINT64_MAX; /* this may have been its last request */
     flow_count_unref(t->count);
     t->count = NULL;
 }
@@ -229,7 +229,8 @@ void flow_forget(struct api_request *r)
 
 /* --- who waits --- */
 
-/* Whoever has got seats goes on only when all have theirs: it may change what is looked through here. */
+/* All seats are assigned before any request continues, because a request may change the lists that this iterates
+ * over. */
 static void dispatch(struct deferred *d)
 {
     struct flow *f = container_of(d, struct flow, dispatch);
@@ -296,7 +297,7 @@ static void do_piece(struct flow *f, struct flow_ticket *t)
     t->work(t->request);
     f->working = false;
     uint64_t ns = clock_monotonic_ns(&f->api->env->clock) - began_ns + t->sent_bytes * SEND_NS_A_BYTE;
-    ns = MAX(ns, UINT64_C(1)); /* none is free, also where time is not real */
+    ns = MAX(ns, UINT64_C(1)); /* every piece costs something, also with a simulated clock */
     f->spent_ns += ns;
     flow_levels_charge(&f->levels, &t->piece, ns);
     flow_count_unref(c);
@@ -326,7 +327,7 @@ void flow_work(struct api_request *r, void (*work)(struct api_request *r))
     await_loop(f, t, work);
 }
 
-/* At least one, and each at most once: where time is not real none passes here. */
+/* Runs at least one piece, and each piece at most once, because a simulated clock does not advance here. */
 static void work(struct deferred *d)
 {
     struct flow *f = container_of(d, struct flow, work);

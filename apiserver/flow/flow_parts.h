@@ -1,4 +1,4 @@
-/* What flow.c (the driver), config.c (what is configured) and report.c (what is told) share. */
+/* Shared by flow.c (dispatch), config.c (configuration) and report.c (metrics and debug tables). */
 #ifndef APISERVER_FLOW_PARTS_H
 #define APISERVER_FLOW_PARTS_H
 
@@ -15,10 +15,10 @@ static const unsigned flow_bounds_ms[] = {0, 5, 20, 50, 100, 200, 500, 1000, 200
 #define FLOW_BUCKETS ARRAY_LEN(flow_bounds_ms)
 
 struct flow_times {
-    uint64_t buckets[FLOW_BUCKETS + 1], sum_ms; /* each by itself; the last has what is longer */
+    uint64_t buckets[FLOW_BUCKETS + 1], sum_ms; /* not cumulative; the last one is +Inf */
 };
 
-/* What is told of a schema's requests. Kept while the schema is there, or any of them. */
+/* The metrics of one schema. Kept while the schema or any of its requests exists. */
 struct flow_count {
     unsigned references;
     char *schema, *uid;
@@ -33,20 +33,20 @@ struct flow {
     struct flow_options options;
     struct watch_cache *stored_schemas, *stored_levels;
     struct flow_levels levels;
-    struct flow_schema *schemas;    /* in the order in which they are asked */
+    struct flow_schema *schemas;    /* in matching order */
     struct flow_count **counts;     /* of each */
-    size_t schema_count, catch_all; /* catch_all: which of them has whoever no other one matches */
+    size_t schema_count, catch_all; /* catch_all: index of the schema for unmatched requests */
     struct json_doc *doc;           /* what the schemas borrow from */
     struct arena arena;
-    uint64_t seen; /* changes of both caches that this was made of; UINT64_MAX: none */
+    uint64_t seen; /* the change count of both caches at the last load; UINT64_MAX: none */
     size_t waiting;
-    size_t beginning;          /* have their seats, and wait for the loop to begin */
+    size_t beginning;          /* requests that have seats and wait to be started */
     unsigned reads, mutations; /* under way */
     struct deferred dispatch, work;
-    struct timer look; /* for who waits too long; runs while somebody waits */
-    uint64_t turn;     /* of the loop, in which spent_ns of work was done */
+    struct timer look; /* expires queued requests; runs while any is waiting */
+    uint64_t turn;     /* the event-loop iteration in which spent_ns was used */
     uint64_t spent_ns;
-    bool working; /* on a piece */
+    bool working; /* a piece is running */
 };
 
 /* A request's. */
@@ -57,12 +57,12 @@ struct flow_ticket {
     struct flow_piece piece;
     void (*go)(struct api_request *r);
     void (*work)(struct api_request *r);
-    uint64_t sent_bytes;           /* of the piece under way */
-    bool mutates, counted, begins; /* begins: one of those */
+    uint64_t sent_bytes;           /* by the current piece */
+    bool mutates, counted, begins; /* begins: counted in `beginning` */
 };
 
-void flow_refresh(struct flow *f);           /* levels and schemas are as the caches have them */
-void flow_count_unref(struct flow_count *c); /* NULL is fine */
-void flow_dispatch_soon(struct flow *f);     /* there may be seats for those who wait */
+void flow_refresh(struct flow *f);           /* reloads levels and schemas if the caches changed */
+void flow_count_unref(struct flow_count *c); /* accepts NULL */
+void flow_dispatch_soon(struct flow *f);     /* seats may be free for waiting requests */
 
 #endif

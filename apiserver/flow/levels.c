@@ -1,9 +1,10 @@
+/* Divides seats and event-loop time among priority levels. */
 #include "common/base.h"
 
 #include "apiserver/flow/levels.h"
 #include "common/mem.h"
 
-#define TIME_SCALE 64 /* so that little time over much weight is not nothing */
+#define TIME_SCALE 64 /* keeps a short time divided by a large weight above zero */
 
 struct flow_level *flow_level_new(struct slice name)
 {
@@ -66,7 +67,7 @@ void flow_levels_divide(struct flow_levels *all)
 
 static unsigned unused(const struct flow_level *l) { return l->nominal - MIN(l->nominal, l->queues.seats); }
 
-/* Of who is exempt nothing is counted as borrowed: nobody is kept waiting for it. */
+/* An exempt level never counts as borrowing, so no request waits because of it. */
 static unsigned borrowed(const struct flow_level *l)
 {
     return l->queues.limits.exempt ? 0 : l->queues.seats - MIN(l->nominal, l->queues.seats);
@@ -104,7 +105,7 @@ void flow_levels_await(struct flow_levels *all, struct flow_piece *p)
     struct flow_queue *queue = &l->queues.all[p->queue];
     ASSERT(list_empty(&p->link));
     if (list_empty(&l->pieces))
-        l->time = MAX(l->time, all->time); /* a pause saves nothing up */
+        l->time = MAX(l->time, all->time); /* idle time earns no credit */
     queue->time = MAX(queue->time, l->queue_time);
     p->number = p->number == 0 ? ++all->requests : p->number;
     list_push_back(&l->pieces, &p->link);
@@ -119,13 +120,13 @@ void flow_levels_forget(struct flow_levels *all, struct flow_piece *p)
     all->piece_count--;
 }
 
-/* Of the queue that had least, the request that began first: half an answer is of no use to anybody, so one is finished
+/* The oldest request of the queue that has used the least time. Half a response is useless, so one is finished
  * before the next. */
 static struct flow_piece *piece_of(struct flow_level *l)
 {
     struct flow_piece *next = LIST_FIRST(&l->pieces, struct flow_piece, link);
     if (l->queues.limits.exempt)
-        return next; /* they are one queue, and may be very many */
+        return next; /* exempt requests share one queue, which may be very long */
     LIST_FOR_EACH(node, &l->pieces)
     {
         struct flow_piece *p = container_of(node, struct flow_piece, link);
@@ -153,7 +154,7 @@ struct flow_piece *flow_levels_turn(struct flow_levels *all)
     return p;
 }
 
-/* Who is exempt weighs as much as all others together. */
+/* An exempt level weighs as much as all others together. */
 void flow_levels_charge(struct flow_levels *all, const struct flow_piece *p, uint64_t ns)
 {
     struct flow_level *l = p->level;

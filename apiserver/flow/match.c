@@ -1,3 +1,4 @@
+/* Matches requests against FlowSchemas. */
 #include "common/base.h"
 
 #include "apiserver/flow/match.h"
@@ -105,7 +106,7 @@ static bool names_resource(const struct flow_words *w, const struct route *r)
     return false;
 }
 
-/* A path, or with '*' behind its last '/' all below it. */
+/* An exact path, or a prefix that ends with '*' after a '/'. */
 static bool names_path(const struct flow_words *w, struct slice path)
 {
     if (names(w, path))
@@ -167,6 +168,6 @@ struct slice flow_distinguisher(const struct flow_schema *s, const struct user *
 
 uint64_t flow_number(const struct flow_schema *s, const struct user *u, const struct route *r)
 {
-    /* The second is mixed, so that a name in the one place is not the same name in the other. */
+    /* The second hash is mixed, so that swapping the two names gives another flow. */
     return hash_bytes(s->name) ^ hash_bytes(flow_distinguisher(s, u, r)) * 0x9e3779b97f4a7c15;
 }

@@ -1,5 +1,4 @@
-/* Which flow schema a request belongs to, and which of the schema's flows. Pure: schemas are read from their objects
- * once, requests are compared with words. */
+/* Finds the FlowSchema and the flow of a request, for flow.c. Schemas are parsed once into lists of strings. Pure. */
 #ifndef APISERVER_FLOW_MATCH_H
 #define APISERVER_FLOW_MATCH_H
 
@@ -11,20 +10,20 @@
 struct flow_words {
     const struct slice *list;
     size_t count;
-    bool all; /* '*' is among them */
+    bool all; /* the list contains '*' */
 };
 
 struct flow_subject {
     enum flow_subject_kind { FLOW_USER, FLOW_GROUP, FLOW_ACCOUNT } kind;
-    struct slice name, namespace; /* namespace: of an account */
-    bool all;                     /* whatever the name is */
+    struct slice name, namespace; /* namespace: of a ServiceAccount */
+    bool all;                     /* matches any name */
 };
 
 struct flow_rule {
     const struct flow_subject *subjects;
     const struct flow_resources {
         struct flow_words verbs, groups, resources, namespaces;
-        bool cluster; /* requests without a namespace too */
+        bool cluster; /* also matches requests without a namespace */
     } *resources;
     const struct flow_paths {
         struct flow_words verbs, paths;
@@ -40,15 +39,15 @@ struct flow_schema {
     size_t rule_count;
 };
 
-/* Reads a FlowSchema; all of it borrows from the object and lives in `arena`. */
+/* Reads a FlowSchema. The result borrows from the object and is allocated in `arena`. */
 void flow_schema_read(const struct json *object, struct arena *arena, struct flow_schema *ret);
-/* In which order they are asked: by precedence, then by name. For qsort. */
+/* The matching order, for qsort: by precedence, then by name. */
 int flow_schema_compare(const void *a, const void *b);
 
 bool flow_schema_matches(const struct flow_schema *s, const struct user *u, const struct route *r, struct slice path);
-/* The number of the request's flow: equal for those of one schema that are not told apart. */
+/* A hash of the request's flow: its schema and its distinguisher. */
 uint64_t flow_number(const struct flow_schema *s, const struct user *u, const struct route *r);
-/* What tells it from others of its schema; empty: nothing. */
+/* The request's flow distinguisher; empty: none. */
 struct slice flow_distinguisher(const struct flow_schema *s, const struct user *u, const struct route *r);
 
 #endif

@@ -1,9 +1,10 @@
+/* Shuffle sharding and fair queueing within one priority level. */
 #include "common/base.h"
 
 #include "apiserver/flow/queues.h"
 #include "common/mem.h"
 
-#define GUESS_MS 3 /* a request is charged with at its start; what it took, at its end */
+#define GUESS_MS 3 /* charged when a request starts, and corrected when it completes */
 
 void flow_queues_limit(struct flow_queues *q, const struct flow_limits *limits)
 {
@@ -41,8 +42,8 @@ void flow_queues_release(struct flow_queues *q)
     q->all = NULL;
 }
 
-/* Of the flow's hand the queue with the fewest seats. The hand is dealt without putting back: card i is one of those
- * that are left. */
+/* The queue with the fewest seats in the flow's hand. The hand is dealt without replacement: card i is one of the
+ * remaining queues. */
 static unsigned deal(const struct flow_queues *q, uint64_t flow)
 {
     unsigned hand[FLOW_HAND_MAX], best = 0, queues = MAX(q->limits.queues, 1u);
@@ -60,7 +61,7 @@ static unsigned deal(const struct flow_queues *q, uint64_t flow)
     return best;
 }
 
-/* Who is alone need not wait for more seats than there are. With none at all nobody goes: so a level is closed. */
+/* A request that is alone may run even if it needs more seats than exist. A level with no seats runs nothing. */
 static bool fits(const struct flow_queues *q, unsigned seats, unsigned free)
 {
     return q->limits.exempt || seats <= free || (q->working_count == 0 && free > 0);
@@ -92,7 +93,7 @@ enum flow_verdict flow_queues_arrive(struct flow_queues *q, struct flow_place *p
     if (!goes && queue->length >= q->limits.length)
         return FLOW_QUEUE_FULL;
     if (queue->length + queue->busy == 0)
-        queue->had = MAX(queue->had, q->now); /* a pause saves nothing up */
+        queue->had = MAX(queue->had, q->now); /* idle time earns no credit */
     p->seats = seats;
     queue->seats += seats;
     list_init(&p->in_queue);
@@ -122,7 +123,7 @@ struct flow_place *flow_queues_next(struct flow_queues *q, unsigned free, uint64
     struct flow_queue *next = NULL;
     if (q->waiting_count == 0)
         return NULL;
-    for (unsigned i = 1; i <= q->count; i++) { /* of equals the one behind the last */
+    for (unsigned i = 1; i <= q->count; i++) { /* ties are broken round robin */
         struct flow_queue *one = &q->all[(q->last + i) % q->count];
         if (one->length > 0 && (next == NULL || one->had < next->had))
             next = one;
@@ -146,7 +147,7 @@ void flow_queues_leave(struct flow_queues *q, struct flow_place *p, uint64_t now
         stop_waiting(q, p);
     } else {
         ASSERT(queue->busy > 0 && q->working_count > 0 && q->seats >= p->seats);
-        list_remove(&p->in_queue); /* whoever gathers those that got seats may have it there */
+        list_remove(&p->in_queue); /* the caller may have linked it into its list of dispatched requests */
         list_remove(&p->in_level);
         queue->busy--;
         q->working_count--;

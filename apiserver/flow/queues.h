@@ -1,69 +1,72 @@
-/* The queues of one priority level, purely, over given time: who is carried out, who waits, who is refused.
+/* The queues of one priority level, which decide whether a request runs, waits or is rejected. flow.c drives them and
+ * passes in the time. Pure.
  *
- *   arrives ──a seat is free, nobody waits──▶ has its seats ──leaves──▶ out
- *      ├──else──▶ waits in a queue ──its queue has had least──▶ has its seats
- *      └──its queue is full, or the level has none──▶ refused
+ *   arrives ──a seat is free and no request waits──▶ running ──leaves──▶ out
+ *      ├──otherwise──▶ queued ──its queue has had the least service──▶ running
+ *      └──its queue is full, or the level has no queues──▶ rejected
  *
- * Flows are spread over queues by shuffle sharding: each may use a hand of them, and takes the one with the least in
- * it, so that a flow with little to ask for hardly ever finds all of its hand full of others. Between queues the order
- * is that of start-time fair queueing (Goyal, Vin and Cheng 1996): each has an account of the seat-milliseconds that it
- * had, the smallest goes next, and who comes back after a pause begins where the others are. */
+ * Shuffle sharding spreads flows over the queues: each flow has a hand of queues and uses the least loaded one. A light
+ * flow therefore rarely finds its whole hand full. Queues are served by start-time fair queueing (Goyal, Vin and Cheng
+ * 1996): the queue that has used the fewest seat-milliseconds is next, and an idle queue resumes level with the others. */
 #ifndef APISERVER_FLOW_QUEUES_H
 #define APISERVER_FLOW_QUEUES_H
 
 #include "common/base.h"
 #include "common/list.h"
 
-#define FLOW_QUEUES_MAX 4096 /* of a level; a configuration with more of them has so many */
+#define FLOW_QUEUES_MAX 4096 /* per level; a larger configured number is capped */
 #define FLOW_HAND_MAX 20
-#define FLOW_WAIT_MS 15000 /* in a queue: then it is refused */
-#define FLOW_SEAT_MS 60000 /* who takes longer, as slow readers do, goes on without seats */
+#define FLOW_WAIT_MS 15000 /* a request that waits longer is rejected */
+#define FLOW_SEAT_MS 60000 /* a longer request, as of a slow reader, continues without seats */
 
 struct flow_limits {
     bool exempt;                   /* nobody waits */
-    unsigned queues, hand, length; /* queues 0: nobody waits, who finds no seat is refused */
+    unsigned queues, hand, length; /* queues 0: a request that finds no seat is rejected */
 };
 
 struct flow_queue {
     struct list waiting; /* of struct flow_place, the oldest first */
     unsigned length;     /* of that list */
-    unsigned seats;      /* that it has, and that it waits for */
+    unsigned seats;      /* in use and waited for */
     unsigned busy;       /* requests that have seats */
     uint64_t had;        /* virtual time: seat-milliseconds */
     uint64_t time;       /* virtual time of the loop, nanoseconds: levels.c */
 };
 
-/* A request in its level. Embedded by the caller; zero-initialised is out. */
+/* A request's state in its level. Embedded by the caller; zero-initialised means not in the level. */
 struct flow_place {
     enum flow_state { FLOW_OUT, FLOW_WAITS, FLOW_HAS_SEATS } state;
     unsigned queue, seats;
-    uint64_t since_ms, waited_ms; /* since: of the state */
+    uint64_t since_ms, waited_ms; /* since_ms: when it entered this state */
     struct list in_queue, in_level;
 };
 
 struct flow_queues {
     struct flow_limits limits;
     struct flow_queue *all;
-    unsigned count;                               /* of them; those behind limits.queues run empty */
-    struct list waiting, working;                 /* places, the longest there first */
+    unsigned count;                               /* allocated queues; those beyond limits.queues are draining */
+    struct list waiting, working;                 /* struct flow_place, the oldest first */
     unsigned waiting_count, working_count, seats; /* seats: in use */
-    uint64_t now;                                 /* virtual: where the queue was that went last */
+    uint64_t now;                                 /* virtual time of the queue that was served last */
     unsigned last;                                /* that queue */
 };
 
 void flow_queues_init(struct flow_queues *q, const struct flow_limits *limits);
-void flow_queues_limit(struct flow_queues *q, const struct flow_limits *limits); /* other ones; nobody is lost */
-void flow_queues_release(struct flow_queues *q);                                 /* everybody is out */
+void flow_queues_limit(struct flow_queues *q,
+                       const struct flow_limits *limits); /* changes the limits and keeps all requests */
+void flow_queues_release(struct flow_queues *q);          /* all requests must have left */
 
 enum flow_verdict { FLOW_GOES, FLOW_QUEUED, FLOW_NO_SEAT, FLOW_QUEUE_FULL };
-/* `free`: seats that the level may take now. `p` stays where it is until flow_queues_leave, unless it was refused. */
+/* `free`: the seats that the level may take now. Unless it is rejected, `p` must stay valid until flow_queues_leave. */
 enum flow_verdict flow_queues_arrive(struct flow_queues *q, struct flow_place *p, uint64_t flow, unsigned seats,
                                      unsigned free, uint64_t now_ms);
-/* Gives seats to the one whose turn it is; NULL: nobody waits, or there are too few for it, and nobody passes it. */
+/* Gives seats to the next request. NULL: none is waiting, or it needs more seats than are free. No request overtakes
+ * it. */
 struct flow_place *flow_queues_next(struct flow_queues *q, unsigned free, uint64_t now_ms);
-void flow_queues_leave(struct flow_queues *q, struct flow_place *p, uint64_t now_ms); /* harmless when it is out */
+void flow_queues_leave(struct flow_queues *q, struct flow_place *p,
+                       uint64_t now_ms); /* does nothing if it has already left */
 
-/* Somebody who has waited for FLOW_WAIT_MS, or has had seats for FLOW_SEAT_MS; NULL: nobody. */
+/* A request that has waited for FLOW_WAIT_MS or has held seats for FLOW_SEAT_MS; NULL: none. */
 struct flow_place *flow_queues_tired(const struct flow_queues *q, uint64_t now_ms);
 struct flow_place *flow_queues_slow(const struct flow_queues *q, uint64_t now_ms);
 

@@ -1,4 +1,4 @@
-/* What is told of flows: metrics under Kubernetes' names, and its three tables for people. */
+/* Prints the flow-control metrics under Kubernetes' names, and its three debug tables, for discovery.c. */
 #include "common/base.h"
 
 #include "apiserver/flow/flow_parts.h"
@@ -171,7 +171,7 @@ static void dump_request(const struct flow *f, const struct flow_ticket *t, unsi
 
 static void dump_requests(const struct flow *f, bool details, struct buf *out)
 {
-    buf_printf(out, /* Kubernetes spells one of them so */
+    buf_printf(out, /* Kubernetes has this misspelling */
                "PriorityLevelName, FlowSchemaName, QueueIndex, RequestIndexInQueue, FlowDistingsher, ArriveTime, "
                "InitialSeats, FinalSeats, "
                "AdditionalLatency%s\n",

@@ -1,3 +1,4 @@
+/* Assigns requests to fair-share holders. */
 #include "common/base.h"
 
 #include "apiserver/flow/shares.h"

@@ -1,3 +1,4 @@
+/* Builds ConversionReviews and validates their responses. */
 #include "common/base.h"
 
 #include "apiserver/fields/schema.h"
@@ -6,7 +7,7 @@
 #include "common/encoding/json.h"
 
 #define REVIEW_VERSION "apiextensions.k8s.io/v1"
-#define SHOWN_MAX 100 /* of what a webhook says, in errors */
+#define SHOWN_MAX 100 /* bytes of a webhook's text that an error quotes */
 #define SHOWN(s) (int)MIN((s).size, (size_t)SHOWN_MAX), (s).size == 0 ? "" : (s).data
 
 void conversion_question(const struct kind *to, const char *uid, const struct slice *objects, size_t n, struct buf *out)
@@ -30,7 +31,7 @@ int conversion_failed(const struct kind *from, const char *why, struct err *rete
                    from->version, from->name, why);
 }
 
-/* The list of converted objects; NULL: why not. */
+/* The list of converted objects, or NULL with the error set. */
 static const struct json *read_response(const struct json *review, const char *uid, struct err *why)
 {
     const struct json *response = json_get(review, "response"), *result = json_get(response, "result");
@@ -94,7 +95,7 @@ static int keep_metadata(struct json_doc *d, const struct json *in, struct json 
     return 0;
 }
 
-/* One of them, in canonical form. */
+/* Validates one converted object and prints it in canonical form. */
 static int take(const struct kind *to, struct json_doc *d, struct slice object, const struct json *converted,
                 struct buf *ret, struct err *why)
 {
@@ -112,7 +113,7 @@ static int take(const struct kind *to, struct json_doc *d, struct slice object, 
         code = schema_decode(d, to->type, out, NULL, &made, why);
     if (code == 0) {
         schema_default(d, to->type, made);
-        code = schema_decode(d, to->type, made, NULL, &made, why); /* defaults have their place, too */
+        code = schema_decode(d, to->type, made, NULL, &made, why); /* sorts the added defaults too */
     }
     if (code == 0)
         json_print(made, ret);

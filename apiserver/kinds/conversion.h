@@ -1,4 +1,4 @@
-/* Conversion of custom resources by a webhook: ConversionReview of apiextensions.k8s.io/v1. Pure. */
+/* The ConversionReview (apiextensions.k8s.io/v1) of a conversion webhook, for proxy/converter.c. Pure. */
 #ifndef APISERVER_CONVERSION_H
 #define APISERVER_CONVERSION_H
 
@@ -7,12 +7,12 @@
 #include "common/buf.h"
 #include "common/err.h"
 
-/* The body of the request; objects are JSON, and `uid` is to come back. */
+/* The request body. The objects are JSON, and the response must repeat `uid`. */
 void conversion_question(const struct kind *to, const char *uid, const struct slice *objects, size_t n,
                          struct buf *out);
 
-/* Its answer: each object as `to` has it, in canonical form, into ret[i]. Of the metadata only labels and annotations
- * are the webhook's. ERR_UNEXPLAINED with Kubernetes' text. */
+/* Reads the response: each object in version `to`, in canonical form, into ret[i]. Of the metadata, the webhook may
+ * change only labels and annotations. ERR_UNEXPLAINED with Kubernetes' message. */
 int conversion_answer(const struct kind *from, const struct kind *to, const char *uid, const struct slice *objects,
                       size_t n, int http_status, struct slice answer, struct buf *ret, struct err *reterr);
 

@@ -1,3 +1,4 @@
+/* Builds the kinds of a CRD. */
 #include "common/base.h"
 
 #include "apiserver/custom/custom.h"
@@ -10,9 +11,9 @@
 #include <stdlib.h>
 
 #define SELECTABLE_FIELDS_MAX 8 /* as in Kubernetes */
-#define SCALE_PATH_MAX 255      /* longer ones have no subresource */
+#define SCALE_PATH_MAX 255      /* a longer path disables the subresource */
 
-/* Without a webhook only apiVersion differs between versions, and whoever converts sets that. */
+/* Without a webhook, versions differ only in apiVersion, which the caller sets. */
 static void same(struct json_doc *d, struct json *object)
 {
     (void)d;
@@ -131,7 +132,7 @@ static void kind_make(struct arena *a, const struct json *spec, const struct jso
         .definition = hash,
         .update_needs_version = true,
     };
-    if (*k->list_name == '\0') /* of an older release */
+    if (*k->list_name == '\0') /* stored by an older release */
         k->list_name = NULL;
     k->storage_prefix = arena_printf(a, "%s/%s", k->group, k->plural);
     k->deprecated = warning_of(a, version, k);
@@ -210,7 +211,7 @@ void custom_kinds_unref(struct custom_kinds *k)
     mem_free(k);
 }
 
-/* "v11beta2": 11, beta, 2; false: no such name. */
+/* Parses "v11beta2" into 11, beta, 2. False: another form. */
 static bool version_parts(const char *text, long parts[3])
 {
     char *end;
@@ -230,7 +231,7 @@ static bool version_parts(const char *text, long parts[3])
 
 int custom_version_order(const char *a, const char *b)
 {
-    static const size_t order[] = {1, 0, 2}; /* how far it has come first */
+    static const size_t order[] = {1, 0, 2}; /* the stability level is compared first */
     long p[3], q[3];
     bool known = version_parts(a, p), also = version_parts(b, q);
     if (!known || !also)

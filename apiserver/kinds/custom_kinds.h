@@ -1,4 +1,4 @@
-/* The kinds that a definition of a custom resource makes: rows like those of kinds.h, one for each version. Pure. */
+/* The kinds of a CRD, for the registry: one row like those of kinds.h for each version. Pure. */
 #ifndef APISERVER_CUSTOM_KINDS_H
 #define APISERVER_CUSTOM_KINDS_H
 
@@ -12,22 +12,22 @@ struct custom_kind {
     bool served;
 };
 
-/* Counted; its parts live as long. */
+/* Reference-counted. It owns its parts. */
 struct custom_kinds {
     unsigned references;
     struct arena arena;
     struct json_doc *doc; /* of the webhook's clientConfig; NULL: there is none */
-    size_t stored, count; /* stored: index of the version that objects are kept in */
+    size_t stored, count; /* stored: index of the storage version */
     struct custom_kind list[];
 };
 
-/* NULL: nothing that could be served (no version is stored). */
+/* NULL if the CRD has no storage version. */
 struct custom_kinds *custom_kinds_new(const struct json *definition);
 struct custom_kinds *custom_kinds_ref(struct custom_kinds *k);
-void custom_kinds_unref(struct custom_kinds *k); /* NULL is fine */
+void custom_kinds_unref(struct custom_kinds *k); /* accepts NULL */
 
-/* As strcmp, the better version first: v10, v2, v1, v11beta2, v3beta1, v12alpha1, and then the others by their names.
- */
+/* As strcmp, with the preferred version first: v10, v2, v1, v11beta2, v3beta1, v12alpha1, then other names
+ * alphabetically. */
 int custom_version_order(const char *a, const char *b);
 
 #endif

@@ -1,3 +1,4 @@
+/* Computes the accepted names and conditions of a CRD. */
 #include "common/base.h"
 
 #include "apiserver/kinds/custom_status.h"
@@ -27,7 +28,7 @@ struct status {
     struct buf message;
 };
 
-/* Its time changes with its status only. */
+/* lastTransitionTime changes only with the status. */
 static void set_condition(struct status *s, const char *type, bool holds, const char *reason, const char *message)
 {
     const struct json *was = condition_of(s->definition, type);
@@ -100,7 +101,7 @@ struct json *custom_status(struct json_doc *d, const struct json *definition, co
                       s.conflict == NULL ? "no conflicts found" : s.message.data);
         if (s.conflict == NULL)
             set_condition(&s, "Established", true, "InitialNamesAccepted", "the initial names have been accepted");
-        else if (!custom_condition(definition, "Established")) /* who is served stays served */
+        else if (!custom_condition(definition, "Established")) /* an established CRD stays established */
             set_condition(&s, "Established", false, "NotAccepted", "not all names are accepted");
     }
     buf_release(&s.message);

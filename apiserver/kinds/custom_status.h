@@ -1,18 +1,18 @@
-/* What becomes of the definition of a custom resource: which names it gets, whether it is served. Pure. */
+/* The status of a CRD: its accepted names, and whether it is established. cluster/definitions.c writes it. Pure. */
 #ifndef APISERVER_CUSTOM_STATUS_H
 #define APISERVER_CUSTOM_STATUS_H
 
 #include "common/base.h"
 #include "common/encoding/json.h"
 
-/* Names of the same group that belong to others. */
+/* Reports the names that other CRDs of the group use. */
 struct custom_taken {
-    bool (*resource)(void *arg, struct slice name); /* plural, singular and short ones */
+    bool (*resource)(void *arg, struct slice name); /* plural, singular and short names */
     bool (*kind)(void *arg, struct slice name);     /* of objects and of lists */
     void *arg;
 };
 
-/* The status as it should be, in `d`; NULL: it is. */
+/* The desired status, in `d`; NULL: it is up to date. */
 struct json *custom_status(struct json_doc *d, const struct json *definition, const struct custom_taken *taken,
                            int64_t wall_us);
 

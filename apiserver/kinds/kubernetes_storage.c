@@ -1,3 +1,4 @@
+/* Converts the values of a kube-apiserver's etcd. */
 #include "common/base.h"
 
 #include "apiserver/fields/convert.h"
@@ -10,7 +11,7 @@
 
 #define PREFIX_BYTES_MAX 256
 
-/* Taken addresses and ports, and which apiservers there are. */
+/* Allocated cluster IPs and node ports, and the list of apiservers. */
 static const char *const own_keys[] = {"/registry/ranges/", "/registry/masterleases/", "compact_rev_key"};
 
 static const struct kind *find_kind(struct slice api_version, struct slice kind)
@@ -19,7 +20,7 @@ static const struct kind *find_kind(struct slice api_version, struct slice kind)
     return version.data == NULL ? kinds_find_name(SLICE(""), api_version, kind) : kinds_find_name(group, version, kind);
 }
 
-/* Does a kind that is served here stand below that key? */
+/* Is the key below the prefix of a served kind? */
 static bool is_served(struct slice key)
 {
     for (const struct kind *const *k = kinds_all(); *k != NULL; k++) {
@@ -33,7 +34,7 @@ static bool is_served(struct slice key)
     return false;
 }
 
-/* An object may be as old as the cluster, and nobody has written it since its version was the one that is stored. */
+/* An old object may still be stored in a version that has since been removed. */
 static int unserved(struct slice key, struct slice api_version, struct slice kind, struct buf *out, struct err *reterr)
 {
     if (is_served(key))
@@ -45,7 +46,7 @@ static int unserved(struct slice key, struct slice api_version, struct slice kin
     return KUBERNETES_UNSERVED;
 }
 
-/* Defaults are filled whenever Kubernetes reads an object, and here when it is written. */
+/* Kubernetes sets defaults on each read. keelson sets them on write, so they are set here. */
 static int store(struct json_doc *d, const struct kind *k, const struct json *tree, struct buf *out, struct err *reterr)
 {
     const struct kind *stored = kinds_stored(k);
@@ -63,7 +64,7 @@ static int store(struct json_doc *d, const struct kind *k, const struct json *tr
     code = schema_decode(d, stored->type, object, NULL, &object, reterr);
     if (code != 0)
         return code;
-    (void)json_remove(json_get(object, "metadata"), "resourceVersion"); /* the store has it beside the value */
+    (void)json_remove(json_get(object, "metadata"), "resourceVersion"); /* the store keeps the revision separately */
     json_print(object, out);
     return KUBERNETES_CHANGED;
 }
@@ -79,7 +80,7 @@ static void rename_columns(struct json_doc *d, struct json *version)
     }
 }
 
-/* What all versions have in common stands once, beside them. */
+/* In v1beta1, settings that all versions share are at the top of the spec. */
 static void definition_renew(struct json_doc *d, struct json *definition)
 {
     static const char *const common[][2] = {{"validation", "schema"},
@@ -109,7 +110,7 @@ static void definition_renew(struct json_doc *d, struct json *definition)
             json_set(d, webhook, "conversionReviewVersions", json_copy(d, reviews));
     }
     json_set_str(d, definition, "apiVersion",
-                 "apiextensions.k8s.io/v1"); /* whose table passes over what is left of the old one */
+                 "apiextensions.k8s.io/v1"); /* its table ignores the remaining old fields */
 }
 
 /* --- values --- */
@@ -132,8 +133,8 @@ static int from_protobuf(struct json_doc *d, struct slice key, struct slice valu
     return store(d, k, tree, out, reterr);
 }
 
-/* Definitions of custom kinds and APIServices, which are built in here; and custom resources, whose schema reads them.
- */
+/* JSON values are CRDs and APIServices, which are built-in kinds here, or custom resources, which their schema
+ * decodes later. */
 static int from_json(struct json_doc *d, struct slice value, struct buf *out, struct err *reterr)
 {
     struct json *tree;
@@ -166,7 +167,7 @@ int kubernetes_stored(struct slice key, struct slice value, struct buf *out, str
     json_doc_free(d);
     if (code >= 0)
         return code;
-    if (reterr != NULL && reterr->code == ERR_BAD_REQUEST) /* as of what a client sends */
+    if (reterr != NULL && reterr->code == ERR_BAD_REQUEST) /* the decoder reports errors as for a request */
         reterr->code = ERR_CORRUPT;
     return err_wrap(reterr, ERR_CORRUPT, "it cannot be read");
 }

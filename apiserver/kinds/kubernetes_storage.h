@@ -1,5 +1,5 @@
-/* What a kube-apiserver has stored, as this one stores it: the keys are the same, the values mostly protobuf there.
- * Pure. */
+/* Converts what a kube-apiserver has stored to keelson's format, for rsctl's import. The keys are the same, but most
+ * values are protobuf there. Pure. */
 #ifndef APISERVER_KUBERNETES_STORAGE_H
 #define APISERVER_KUBERNETES_STORAGE_H
 
@@ -8,13 +8,14 @@
 #include "common/err.h"
 
 enum kubernetes_value {
-    KUBERNETES_SAME,     /* it is right as it is */
-    KUBERNETES_CHANGED,  /* `out` stands in its place */
-    KUBERNETES_OWN,      /* that apiserver's own notes, which this one makes anew: its key is to be left out */
-    KUBERNETES_UNSERVED, /* of a kind that is not served here; `out` is its name and version */
+    KUBERNETES_SAME,     /* the value needs no change */
+    KUBERNETES_CHANGED,  /* `out` replaces the value */
+    KUBERNETES_OWN,      /* internal state that this apiserver rebuilds; omit the key */
+    KUBERNETES_UNSERVED, /* its kind is not served; `out` is its name and version */
 };
 
-/* Appends to `out`. One of the above, or ERR_CORRUPT, ERR_FORMAT (encrypted); the message does not name the key. */
+/* Appends to `out`. Returns one of the above, ERR_CORRUPT, or ERR_FORMAT for an encrypted value. The message does
+ * not name the key. */
 int kubernetes_stored(struct slice key, struct slice value, struct buf *out, struct err *reterr);
 
 #endif

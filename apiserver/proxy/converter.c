@@ -1,7 +1,7 @@
-/* Calls the webhook that converts a custom resource: at most so many objects, or bytes of them, in one question.
+/* Calls the conversion webhook of a CRD, in batches of limited count and size.
  *
- *   question ──answer──▶ next question … ──▶ done
- *       └─no answer, or a wrong one──▶ done */
+ *   call ──response──▶ next call … ──▶ done
+ *     └──no response, or an invalid one──▶ done */
 #include "common/base.h"
 
 #include "apiserver/cache/converter.h"
@@ -12,7 +12,7 @@
 
 #define TIMEOUT_S 30
 #define OBJECTS_MAX 500
-#define QUESTION_BYTES_MAX (1024 * 1024) /* or one object */
+#define QUESTION_BYTES_MAX (1024 * 1024) /* a single object may be larger */
 #define ANSWER_BYTES_MAX (8 * 1024 * 1024)
 
 struct converting {
@@ -23,7 +23,7 @@ struct converting {
     struct webhook_server server;
     struct buf body;
     struct deferred turn;
-    size_t at, asked; /* objects that are done, and those of the question under way */
+    size_t at, asked; /* objects that are converted, and objects in the current call */
     char uid[UUID_TEXT_SIZE];
     int status;
     struct err why;
@@ -128,7 +128,7 @@ void conversions_cancel(struct apiserver *a)
     LIST_FOR_EACH(node, &a->conversions)
     {
         struct converting *t = container_of(node, struct converting, link);
-        if (t->http.impl != NULL) /* else it ends by itself */
+        if (t->http.impl != NULL) /* otherwise it completes by itself */
             http_call_cancel(&a->env->http, &t->http);
     }
 }

@@ -1,3 +1,4 @@
+/* Reads an APIService, checks its availability and parses its server's discovery documents. */
 #include "common/base.h"
 
 #include "apiserver/proxy/extension.h"
@@ -28,7 +29,7 @@ bool extension_read(const struct json *api_service, struct extension *ret)
     if (service == NULL || group.size == 0 || slice_is(group, "apiregistration.k8s.io"))
         return false;
     struct extension e = {
-        .name = mem_slice_dup(json_string_at(api_service, "metadata.name")), /* "VERSION.GROUP": it was judged so */
+        .name = mem_slice_dup(json_string_at(api_service, "metadata.name")), /* "VERSION.GROUP", as validated */
         .namespace = mem_slice_dup(json_string_at(service, "namespace")),
         .service = mem_slice_dup(json_string_at(service, "name")),
         .port = (int)json_int_at(service, "port", 443),
@@ -37,7 +38,7 @@ bool extension_read(const struct json *api_service, struct extension *ret)
         .version_rank = json_int_at(spec, "versionPriority", 0),
         .available = is_available(api_service),
     };
-    (void)base64_decode(json_string_at(spec, "caBundle"), &e.authorities); /* it was judged when it was stored */
+    (void)base64_decode(json_string_at(spec, "caBundle"), &e.authorities); /* validated when it was stored */
     e.group = slice_str(e.name);
     e.version = slice_cut(&e.group, '.');
     e.server_name = mem_printf("%s.%s.svc", e.service, e.namespace);
@@ -76,7 +77,7 @@ void verdict_set(struct verdict *v, const char *reason, const char *format, ...)
 {
     va_list args;
     va_start(args, format);
-    (void)vsnprintf(v->message, sizeof v->message, format, args); /* cut when longer */
+    (void)vsnprintf(v->message, sizeof v->message, format, args); /* truncates a longer text */
     va_end(args);
     v->reason = reason;
     v->available = strcmp(reason, "Passed") == 0;
@@ -168,7 +169,7 @@ static void copy_strings(struct json_doc *d, const struct json *from, struct jso
         json_set(d, to, name, list);
 }
 
-/* What both a resource and a subresource say. Group and version are the list's, unless they have their own. */
+/* The fields that resources and subresources share. Group and version default to those of the list. */
 static struct json *describe(struct json_doc *d, const struct extension *e, const struct json *from)
 {
     struct json *to = json_new_object(d), *kind = json_new_object(d);
@@ -196,7 +197,7 @@ static void add_resource(struct json_doc *d, const struct extension *e, struct j
     struct json *known = find_resource(list, name), *subs, *one;
     if (name.size == 0 || (sub.size == 0 && known != NULL))
         return;
-    if (known == NULL) { /* a subresource may stand alone */
+    if (known == NULL) { /* a subresource may be listed without its resource */
         known = sub.size == 0 ? describe(d, e, from) : json_new_object(d);
         json_set_string(d, known, "resource", name);
         json_set_str(d, known, "scope", json_bool_at(from, "namespaced", false) ? "Namespaced" : "Cluster");
@@ -223,7 +224,8 @@ int extension_take_resources(struct extension *e, struct slice answer)
     int code = json_parse(d, answer, &tree, NULL);
     if (code != 0 || !slice_is(json_string_at(tree, "kind"), "APIResourceList"))
         code = ERR_FORMAT;
-    for (int subs = false; code == 0 && subs <= true; subs++) { /* which stand in their resources */
+    for (int subs = false; code == 0 && subs <= true;
+         subs++) { /* subresources are nested in their resources, so they come second */
         struct json_iterator i = json_iterate(json_get(tree, "resources"));
         while (json_next(&i))
             if (is_subresource(json_string_at(i.value, "name")) == subs)
@@ -246,7 +248,7 @@ int extension_take_openapi(struct extension *e, struct slice answer)
     int code = json_parse(d, answer, &tree, NULL) == 0 ? 0 : ERR_FORMAT;
     struct slice url = json_string(json_get(json_get(json_get(tree, "paths"), path), "serverRelativeURL")), rest = url;
     buf_reset(&e->openapi);
-    /* Only what leads to this very document is passed on to that server. */
+    /* Only a URL of exactly this document is proxied to that server. */
     if (code == 0 && slice_is(slice_cut(&rest, '?'), wanted))
         buf_append_slice(&e->openapi, url);
     mem_free(wanted);

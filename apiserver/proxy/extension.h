@@ -1,6 +1,5 @@
-/* Aggregated API servers: a version of a group that is served behind a Service, as its APIService says. Reading that,
- * judging it by what the cluster has, and reading what its server tells are pure; who keeps them up to date is
- * cluster/extensions.c. */
+/* An aggregated API server: one group version that is served behind a Service, as its APIService describes. These
+ * functions are pure. cluster/extensions.c keeps the state up to date. */
 #ifndef APISERVER_EXTENSION_H
 #define APISERVER_EXTENSION_H
 
@@ -16,22 +15,23 @@ struct extension {
     struct slice group, version; /* in it */
     char *namespace, *service;
     int port;
-    struct buf authorities; /* PEM; empty: those that this machine trusts */
-    bool insecure;          /* any certificate will do */
+    struct buf authorities; /* CAs in PEM; empty: the system's */
+    bool insecure;          /* the certificate is not verified */
     int64_t group_rank, version_rank;
-    bool available;        /* as its condition says, whoever wrote that */
-    char *server_name;     /* that its certificate carries */
-    struct tls *tls;       /* NULL: what it says cannot be used */
-    struct buf resources;  /* what it serves, as the elements of aggregated discovery; empty: it has not told */
-    struct buf openapi;    /* where its document is: "/openapi/v3/apis/example.com/v1?hash=1"; empty: nowhere */
-    struct buf openapi_v2; /* what OpenAPI 2 says of it: paths, definitions, parameters; empty: nothing */
+    bool available;        /* the Available condition, which any replica may have written */
+    char *server_name;     /* the name that its certificate must have */
+    struct tls *tls;       /* NULL: its TLS settings are invalid */
+    struct buf resources;  /* its resources in the form of aggregated discovery; empty: not known yet */
+    struct buf openapi;    /* the URL of its document: "/openapi/v3/apis/example.com/v1?hash=1"; empty: none */
+    struct buf openapi_v2; /* its OpenAPI 2 paths, definitions and parameters; empty: none */
     uint64_t openapi_v2_hash;
 };
 
-/* False: it is served here. Core and apiregistration.k8s.io always are, or nobody could mend them. */
+/* False: this server serves the group. That always holds for core and apiregistration.k8s.io, so that a broken
+ * APIService can be repaired. */
 bool extension_read(const struct json *api_service, struct extension *ret);
 void extension_release(struct extension *e);
-/* Is it in charge of this path? */
+/* Does it serve this path? */
 bool extension_has(const struct extension *e, struct slice path);
 
 /* The condition Available. */
@@ -41,14 +41,15 @@ struct verdict {
     char message[512];
 };
 void verdict_set(struct verdict *v, const char *reason, const char *format, ...) PRINTF_ARGS(3, 4);
-/* Before anybody is asked: true when there is an endpoint, of the port of this name. `service` NULL: there is none. */
+/* The check before any call: true if the Service has an endpoint with this port. `service` is NULL if it does not
+ * exist. */
 bool extension_judge(const struct extension *e, const struct json *service, const struct json *const *slices, size_t n,
                      struct slice *ret_port, struct verdict *ret);
-/* The object's conditions with this one in its place; NULL: it says so already. */
+/* The object's conditions with this one set; NULL: it is unchanged. */
 struct json *verdict_conditions(struct json_doc *d, const struct json *api_service, const struct verdict *v,
                                 int64_t wall_ms);
 
-/* Its answers: an APIResourceList, and the index of its OpenAPI documents. ERR_FORMAT: they are none. */
+/* Parse the server's APIResourceList and its OpenAPI index. ERR_FORMAT: an invalid document. */
 int extension_take_resources(struct extension *e, struct slice answer);
 int extension_take_openapi(struct extension *e, struct slice answer);
 

@@ -1,3 +1,4 @@
+/* Prunes and merges the OpenAPI 2 documents of aggregated servers. */
 #include "common/base.h"
 
 #include "apiserver/fields/lookup.h"
@@ -7,7 +8,7 @@
 
 #define GVK "x-kubernetes-group-version-kind"
 
-/* What is referred to, and how. */
+/* A section of the document that $ref can point to. */
 static const struct section {
     const char *name, *prefix;
 } sections[] = {{"definitions", "#/definitions/"}, {"parameters", "#/parameters/"}};
@@ -29,15 +30,15 @@ static void index_members(const struct json *object, struct map *ret)
 {
     struct json_iterator i = json_iterate(object);
     while (json_next(&i))
-        (void)map_put(ret, i.key, i.value); /* the last of a name that stands twice */
+        (void)map_put(ret, i.key, i.value); /* the last duplicate wins */
 }
 
 /* --- what is about one version --- */
 
-/* Definitions hold each other, so those that are still to be looked through wait in a list. */
+/* Definitions refer to each other, so the unvisited ones are kept in a work list. */
 struct pruning {
     struct json_doc *d;
-    struct map all[SECTIONS]; /* those that nobody has referred to yet */
+    struct map all[SECTIONS]; /* not referenced so far */
     struct json *kept[SECTIONS];
     const struct json **waiting;
     size_t count, capacity;
@@ -114,10 +115,10 @@ int extension_take_openapi_v2(struct extension *e, struct slice answer)
 
 struct adding {
     struct json_doc *d;
-    struct map there[SECTIONS], coming[SECTIONS], renamed[SECTIONS]; /* renamed: to a text */
+    struct map there[SECTIONS], coming[SECTIONS], renamed[SECTIONS]; /* renamed: old name → new name */
 };
 
-/* They say the same of the type, whatever objects are of it. */
+/* Compares two definitions, ignoring their group, version and kind. */
 static bool same_type(struct json_doc *d, const struct json *a, const struct json *b)
 {
     if (json_equal(a, b))
@@ -146,7 +147,7 @@ static void join_kinds(struct json_doc *d, struct json *there, const struct json
     }
 }
 
-/* A name that is free, or has the same already. */
+/* A name that is unused, or already has the same definition. */
 static char *other_name(struct adding *a, size_t s, struct slice name, const struct json *v)
 {
     for (unsigned n = 2;; n++) {
@@ -164,7 +165,7 @@ static void choose_names(struct adding *a, size_t s, const struct json *more)
     while (json_next(&i)) {
         const struct json *there = map_get(&a->there[s], i.key);
         if (there != NULL && !same_type(a->d, there, i.value))
-            (void)map_put(&a->renamed[s], i.key, other_name(a, s, i.key, i.value)); /* a name stands once */
+            (void)map_put(&a->renamed[s], i.key, other_name(a, s, i.key, i.value)); /* names are unique */
     }
 }
 

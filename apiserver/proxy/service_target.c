@@ -1,3 +1,4 @@
+/* Chooses an endpoint of a Service. */
 #include "common/base.h"
 
 #include "apiserver/proxy/proxy_target.h"
@@ -16,12 +17,12 @@ size_t service_slices(const struct apiserver *a, struct json_doc *d, struct slic
     struct cached **found = NULL;
     size_t n = 0, count = 0;
     buf_printf(&label, "kubernetes.io/service-name=%.*s", SLICE_ARGS(name));
-    if (selector_parse_labels(buf_slice(&label), &s.labels, NULL) == 0) /* else no slice can name it */
+    if (selector_parse_labels(buf_slice(&label), &s.labels, NULL) == 0) /* otherwise no slice can have this label */
         n = watch_cache_list(a->caches[kinds_index(&kind_endpoint_slice)], &s, &found);
     *ret = mem_alloc((n + 1) * sizeof **ret);
     for (size_t i = 0; i < n; i++) {
         struct json *tree = NULL;
-        if (json_parse(d, bytes_slice(found[i]->json), &tree, NULL) == 0) /* it was checked when it was stored */
+        if (json_parse(d, bytes_slice(found[i]->json), &tree, NULL) == 0) /* validated when it was stored */
             (*ret)[count++] = tree;
         cached_unref(found[i]);
     }
@@ -115,11 +116,11 @@ bool extension_address(const struct apiserver *a, const struct extension *e, cha
     struct slice port, ip;
     int at;
     if (o != NULL)
-        (void)json_parse(d, bytes_slice(o->json), &service, NULL); /* it was checked when it was stored */
+        (void)json_parse(d, bytes_slice(o->json), &service, NULL); /* validated when it was stored */
     size_t n = service_slices(a, d, slice_str(e->namespace), slice_str(e->service), &slices);
     bool found = extension_judge(e, service, slices, n, &port, ret);
     if (found) {
-        (void)service_choose(&a->env->random, slices, n, port, &ip, &at); /* there is one */
+        (void)service_choose(&a->env->random, slices, n, port, &ip, &at); /* there is at least one */
         found = proxy_is_address(ip);
         if (!found)
             verdict_set(ret, "FailedDiscoveryCheck", "address not allowed: %.*s", SLICE_ARGS(ip));

@@ -1,3 +1,4 @@
+/* Resolves a webhook's clientConfig and prepares its call. */
 #include "common/base.h"
 
 #include "apiserver/proxy/proxy_target.h"
@@ -40,8 +41,8 @@ static int find_endpoint(struct apiserver *a, const struct json *where, struct w
     return code;
 }
 
-/* Kubernetes joins the path anew, so that "//mutate" is "/mutate": many servers, and all in Go, answer the former with
- * a redirection. */
+/* Kubernetes cleans the path, so "//mutate" becomes "/mutate". Many servers, and all in Go, would redirect the
+ * former. */
 static void append_url(struct buf *out, struct slice url)
 {
     const size_t scheme = MIN(url.size, strlen("https://"));
@@ -89,7 +90,7 @@ void webhook_server_failure(const struct webhook_server *s, const struct err *wh
     static const char unknown[] = "tls: failed to verify certificate: x509: certificate signed by unknown authority";
     const char *text = why->message, *url = strstr(text, s->url.data);
     if (url != NULL &&
-        slice_has_prefix(slice_str(url + s->url.size), SLICE(": "))) /* the client names its request first */
+        slice_has_prefix(slice_str(url + s->url.size), SLICE(": "))) /* the client's message begins with the request */
         text = url + s->url.size + 2;
     buf_printf(out, "Post \"%s\": ", s->url.data);
     if (why->code == ERR_CONNECT && s->address[0] != '\0')

@@ -1,13 +1,14 @@
-/* The metadata of all custom resources in one stream: GET /keelson.io/v1/metadata?watch=true. Who wants to know of each
- * of them, as a garbage collector does, would else have a connection for every definition, mostly of nothing.
+/* Streams the metadata of all custom resources: GET /keelson.io/v1/metadata?watch=true. Without it, the garbage
+ * collector would need one mostly idle watch for each CRD. Each resource is in one of three lists:
  *
- *   due ──its cache is new enough──▶ ready ──all is told──▶ quiet
- *    ▲                                │ ▲──something came─────┘ │
- *    └──its cache is filled anew, or its definition made other──┘
+ *   due ──its cache is new enough──▶ ready ──everything is sent──▶ quiet
+ *    ▲                                │ ▲──────────an event─────────┘ │
+ *    └───────its cache was reset, or its CRD changed──────────────────┘
  *
- * Of a resource comes BEGIN, an ADDED for each object that is there, WHOLE, and from then on what changes; GONE is the
- * end of its definition. One that cannot go on from where the client was begins anew, and the others go on: nobody is
- * told to list everything again. Objects are read as they are stored, so no webhook is asked. */
+ * For each resource the stream sends BEGIN, an ADDED for each existing object, WHOLE, and then the changes. GONE means
+ * that its CRD was deleted. A resource that cannot resume at the client's revision starts again while the others
+ * continue, so the client never has to list everything. Objects are read in their storage version, so no webhook is
+ * called. */
 #include "common/base.h"
 
 #include "apiserver/auth/authz/authz.h"
@@ -25,18 +26,18 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define LOOK_SOON_MS 20 /* definitions mostly come in bunches */
-#define CACHES_AHEAD 16 /* that begin to fill while one is waited for */
+#define LOOK_SOON_MS 20 /* CRDs usually arrive in bursts */
+#define CACHES_AHEAD 16 /* caches that start to sync while the stream waits for one */
 
-/* One resource of it. */
+/* The state of one resource in the stream. */
 struct told {
     struct metadata_stream *stream;
     struct list link;             /* of `due`, `ready` or `quiet` */
-    struct registry_entry *entry; /* in the version that is stored; held */
+    struct registry_entry *entry; /* of the storage version; holds a reference */
     struct cache_watcher watcher; /* joined unless it is due */
-    int64_t since;                /* the client knows all up to it; 0: nothing */
-    uint64_t round;               /* the look that saw its definition */
-    bool whole;                   /* only what changes is left to tell; else `initial` comes first */
+    int64_t since;                /* the client has everything up to this revision; 0: nothing */
+    uint64_t round;               /* the last scan that saw its CRD */
+    bool whole;                   /* only changes remain to be sent; otherwise `initial` comes first */
     struct cached **initial;
     size_t initial_count, initial_next;
 };
@@ -44,14 +45,14 @@ struct told {
 struct metadata_stream {
     struct api_request *request;
     struct list link; /* of the apiserver */
-    struct map told;  /* struct told, by the name of the definition */
+    struct map told;  /* CRD name → struct sent */
     struct list due, ready, quiet;
-    struct told *waits; /* for its cache; the first of `due` */
+    struct told *waits; /* the first of `due`, whose cache is awaited */
     struct deferred turn;
     struct timer look, bookmark, timeout;
-    int64_t least; /* what the store had when it was asked for: no cache is read that is older */
-    int64_t since; /* what the client knows, at the first look */
-    int64_t all;   /* everything up to it was told, as the last bookmark said; 0: not yet */
+    int64_t least; /* the store's revision at the request; no older cache is read */
+    int64_t since; /* the client's revision, for the first scan */
+    int64_t all;   /* the revision of the last bookmark; 0: none yet */
     uint64_t timeout_ms, round;
     struct buf scratch;
 };
@@ -65,7 +66,7 @@ static void forget_initial(struct told *k)
     k->initial_count = k->initial_next = 0;
 }
 
-/* It is told of from the beginning once its cache has all of it. */
+/* Sends the resource from the beginning, once its cache is synced. */
 static void begin_anew(struct told *k)
 {
     forget_initial(k);
@@ -163,7 +164,7 @@ static void send_bookmark(struct metadata_stream *s)
     buf_release(&line);
 }
 
-/* The next line of one; false when nothing is left to tell. */
+/* Sends the next line of one resource. False: nothing is left. */
 static bool tell_next(struct told *k)
 {
     static const char *const changes[] = {"MODIFIED", "ADDED", "DELETED"};
@@ -182,7 +183,7 @@ static bool tell_next(struct told *k)
         return true;
     }
     struct cache_event *e = watch_cache_next(c, &k->watcher, &lost);
-    if (lost) { /* more came than the cache keeps while the client took nothing */
+    if (lost) { /* the client was too slow, and the cache has dropped events */
         limit_hit(&k->stream->request->api->count.limits, LIMIT_WATCH_RING);
         begin_anew(k);
         loop_timer_start(&k->stream->request->api->env->loop, &k->stream->look, 0);
@@ -193,7 +194,7 @@ static bool tell_next(struct told *k)
     return e != NULL;
 }
 
-/* True when all that there is was told: `all` then says up to when. */
+/* True if everything is sent. `all` is then the revision that was reached. */
 static bool complete(struct metadata_stream *s)
 {
     int64_t all = definitions_served(s->request->api);
@@ -205,7 +206,7 @@ static bool complete(struct metadata_stream *s)
     return s->all > 0;
 }
 
-/* A share of each turn of the loop, while the client takes what was written. */
+/* Sends for one time slice of each event-loop iteration, while the client keeps reading. */
 static void pump(struct metadata_stream *s)
 {
     struct api_request *r = s->request;
@@ -249,13 +250,13 @@ static void lost(struct cache_watcher *w, int64_t oldest)
     struct told *k = container_of(w, struct told, watcher);
     (void)oldest;
     begin_anew(k);
-    /* At once: when the definition is going, its objects may be gone in a moment, and their end is to be told. */
+    /* No delay: the objects of a terminating CRD may vanish soon, and their deletions must be sent. */
     loop_timer_start(&k->stream->request->api->env->loop, &k->stream->look, 0);
 }
 
 static void wait_for_next(struct metadata_stream *s);
 
-/* The cache of the first of `due` is new enough. */
+/* Called when the cache of the first of `due` is new enough. */
 static void filled(struct api_request *r, int status)
 {
     struct metadata_stream *s = r->metadata;
@@ -264,9 +265,9 @@ static void filled(struct api_request *r, int status)
     const struct selection everything = {.namespace = {NULL, 0}};
     struct cache_page page;
     s->waits = NULL;
-    /* Without the objects that cannot be decrypted it would say that they are gone. */
+    /* Omitting undecryptable objects would look like their deletion. */
     if (status != 0 || !watch_cache_synced(c) || vault_misses(r->api->vault, k->entry->kind->storage_prefix)) {
-        begin_anew(k); /* behind the others */
+        begin_anew(k); /* after the others */
         loop_timer_start(&r->api->env->loop, &s->look, CACHE_RETRY_MS);
         return;
     }
@@ -291,12 +292,12 @@ static void wait_for_next(struct metadata_stream *s)
         return;
     LIST_FOR_EACH(node, &s->due)
     if (ahead++ < CACHES_AHEAD)
-        (void)api_cache(r->api, container_of(node, struct told, link)->entry); /* begins to fill */
+        (void)api_cache(r->api, container_of(node, struct told, link)->entry); /* starts to sync */
     s->waits = LIST_FIRST(&s->due, struct told, link);
     request_wait(r, s->waits->entry->cache, s->least, FRESH_WAIT_MS, filled);
 }
 
-/* Of a definition that has not changed since then the client knows what there was. */
+/* The client's revision applies only to a CRD that has not changed since. */
 static int64_t known_since(const struct metadata_stream *s, struct slice definition)
 {
     const struct apiserver *a = s->request->api;
@@ -315,12 +316,12 @@ static void see(void *arg, struct slice definition, struct registry_entry *store
         list_init(&k->watcher.link);
         k->entry = registry_ref(stored);
         list_push_back(&s->due, &k->link);
-        (void)map_put(&s->told, definition, k); /* it was not there */
+        (void)map_put(&s->told, definition, k); /* the key is new */
     } else if (k->entry != stored && k != s->waits) {
         begin_anew(k);
         registry_unref(k->entry);
         k->entry = registry_ref(stored);
-    } else if (k->entry != stored) { /* once that has ended */
+    } else if (k->entry != stored) { /* after that wait has completed */
         loop_timer_start(&s->request->api->env->loop, &s->look, LOOK_SOON_MS);
     }
     k->round = s->round;
@@ -369,7 +370,7 @@ static void on_bookmark(struct timer *t)
     if (s->request->x == NULL)
         return;
     pump(s);
-    (void)complete(s); /* if not, the client hears at least that the stream is alive */
+    (void)complete(s); /* if not, the bookmark still shows that the stream is alive */
     send_bookmark(s);
     loop_timer_start(&s->request->api->env->loop, &s->bookmark, s->request->api->bookmark_ms);
 }
@@ -395,9 +396,9 @@ static void begin(struct api_request *r)
     }
     s->least = watch_cache_revision(definitions);
     if (s->since > s->least)
-        s->since = 0; /* of a store that was set back */
+        s->since = 0; /* the store was restored to an older revision */
     request_begin_stream(r, "application/json");
-    flow_leave(r); /* what comes now costs as it happens, and is cut in pieces */
+    flow_leave(r); /* the remaining work is incremental and split into pieces */
     if (r->x == NULL)
         return;
     r->x->drained = drained;
@@ -412,7 +413,7 @@ static int parameters(struct api_request *r, struct metadata_stream *s)
     static const char *const selectors[] = {"fieldSelector", "labelSelector"};
     struct buf text = {0};
     int code = 0;
-    for (size_t i = 0; i < ARRAY_LEN(selectors); i++) /* who may do it was decided for all there is */
+    for (size_t i = 0; i < ARRAY_LEN(selectors); i++) /* the request was authorized for all objects */
         if (request_query(r, selectors[i], &text) && text.size > 0)
             code =
                 failure_set(&r->failure, ERR_BAD_REQUEST, "%s is not supported by the metadata stream", selectors[i]);

@@ -1,3 +1,4 @@
+/* Tracks the webhook responses that a request waits for. */
 #include "common/base.h"
 
 #include "apiserver/request/asked.h"
@@ -39,7 +40,7 @@ void answer_wait(struct answer *a, struct answer_wait *w)
 void answer_come(struct answer *a)
 {
     a->here = true;
-    answer_ref(a); /* who waited may have been the last to hold it */
+    answer_ref(a); /* a waiter may hold the last reference */
     while (!list_empty(&a->waiting)) {
         struct answer_wait *w = LIST_FIRST(&a->waiting, struct answer_wait, link);
         list_remove(&w->link);

@@ -1,6 +1,6 @@
-/* Answers that come from elsewhere. Decisions never wait: one that lacks an answer notes which (`missing`) and refuses;
- * the request core then waits for it and decides the whole request again (core.c), with all that it has asked for so
- * far at hand. */
+/* Responses from authentication and authorization webhooks and OIDC issuers. A decision never waits: if it lacks a
+ * response, it records that in `missing` and denies. core.c then waits for the response and restarts the request,
+ * which keeps all responses that it has received. */
 #ifndef APISERVER_ASKED_H
 #define APISERVER_ASKED_H
 
@@ -12,9 +12,9 @@
 
 struct answer {
     uint32_t references;
-    char key[ANSWER_KEY_MAX]; /* of the question; empty: none */
-    bool here;                /* it has come, or will not come */
-    struct buf text;          /* JSON that was checked; empty: there is none, and `why` says so */
+    char key[ANSWER_KEY_MAX]; /* identifies the call; empty: none */
+    bool here;                /* it has arrived or failed */
+    struct buf text;          /* validated JSON; empty after a failure, which `why` describes */
     struct buf why;
     struct list waiting; /* of answer_wait */
 };
@@ -27,22 +27,22 @@ struct answer_wait {
 
 struct answer *answer_new(const char *key); /* one reference */
 struct answer *answer_ref(struct answer *a);
-void answer_unref(struct answer *a); /* NULL is fine */
+void answer_unref(struct answer *a); /* accepts NULL */
 void answer_wait(struct answer *a, struct answer_wait *w);
-void answer_come(struct answer *a); /* tells all who wait */
+void answer_come(struct answer *a); /* notifies all waiters */
 
-#define ASKED_MAX 128 /* of one request; what it asks beyond gets no answer */
+#define ASKED_MAX 128 /* per request; further calls get no response */
 
-/* What one request has asked for. Zero-initialised is nothing. */
+/* The calls of one request. Zero-initialised is empty. */
 struct asked {
-    struct answer **of; /* most requests ask for nothing */
+    struct answer **of; /* most requests make no call */
     size_t count, capacity;
     struct answer *missing; /* the latest decision lacks it; borrowed from `of` */
 };
 
-/* What it has asked for under this key, and has heard; NULL. */
+/* The response that the request has received under this key, or NULL. */
 struct answer *asked_find(const struct asked *asked, const char *key);
-/* Keeps a reference of its own, and notes one that has not come as missing. False: there is no room. */
+/* Takes a reference, and marks a pending response as missing. False: the list is full. */
 bool asked_add(struct asked *asked, struct answer *a);
 void asked_release(struct asked *asked);
 

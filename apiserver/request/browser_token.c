@@ -1,3 +1,4 @@
+/* Extracts a bearer token from the WebSocket subprotocols. */
 #include "common/base.h"
 
 #include "apiserver/request/browser_token.h"
@@ -7,7 +8,7 @@
 #define PREFIX "base64url.bearer.authorization.k8s.io."
 #define PROTOCOLS "Sec-WebSocket-Protocol"
 
-/* Sorts what is offered into the token and the rest. */
+/* Splits the offered subprotocols into the token and the rest. */
 static size_t sort(struct browser_token *t, struct slice offered)
 {
     size_t tokens = 0;

@@ -1,3 +1,4 @@
+/* Records and prints request metrics. */
 #include "common/base.h"
 
 #include "apiserver/request/counts.h"
@@ -17,7 +18,7 @@ struct counted {
 static const int64_t certificate_bounds[COUNTS_CERTIFICATE_BUCKETS] = {
     0, 1800, 3600, 7200, 21600, 43200, 86400, 172800, 345600, 604800, 2592000, 7776000, 15552000, 31104000};
 
-/* A request as the labels have it. */
+/* The metric labels of a request. */
 struct labels {
     const char *group, *version, *resource, *subresource, *verb, *scope;
 };
@@ -33,7 +34,7 @@ static const char *verb_label(const struct route *r)
     return r->sub != NULL && r->sub->connects != CONNECTS_NOT ? "CONNECT" : labels[r->verb];
 }
 
-/* Only words of ours: what somebody has made up in a path would be a new name each time. */
+/* Uses only known values, because arbitrary paths would create unlimited series. */
 static struct labels labels_of(const struct route *r)
 {
     struct labels l = {
@@ -181,7 +182,7 @@ static void print_objects(const struct apiserver *a, struct buf *out)
 
 void counts_print_open(const struct apiserver *a, struct buf *out)
 {
-    struct map lasting = {0}; /* how many, by labels */
+    struct map lasting = {0}; /* counts by labels */
     struct map_entry *e;
     struct buf text = {0};
     size_t reads = 0, writes = 0;

@@ -1,5 +1,5 @@
-/* Requests under the names that Kubernetes' dashboards ask for. What a request counts in is found by what it asks for,
- * without any text being made; names are printed when something is counted for the first time. */
+/* Request metrics under the names that Kubernetes' dashboards use. Responses record them. A series is found by a
+ * binary key, and its name is formatted only at first use. */
 #ifndef APISERVER_COUNTS_H
 #define APISERVER_COUNTS_H
 
@@ -23,7 +23,7 @@ struct request_counts {
 
 void counts_answered(struct api_request *r, int status);
 void counts_release(struct request_counts *c);
-/* What is open now: requests under way, watches and the like, and objects of each kind. */
+/* Prints the gauges: requests in flight, long-running requests, and objects of each kind. */
 void counts_print_open(const struct apiserver *a, struct buf *out);
 
 #endif

@@ -1,3 +1,4 @@
+/* Responds with computed objects and lists. */
 #include "common/base.h"
 
 #include "apiserver/fields/print/columns.h"
@@ -47,7 +48,7 @@ void made_list_add(struct made_list *l, struct slice members)
     if (l->any)
         buf_append_char(&l->out, ',');
     l->any = true;
-    if (r->accept.format == EVENT_JSON) { /* the list says what they are */
+    if (r->accept.format == EVENT_JSON) { /* the list's kind implies that of its items */
         buf_printf(&l->out, "{%.*s}", SLICE_ARGS(members));
         return;
     }

@@ -1,10 +1,10 @@
-/* Answers with objects that are kept nowhere but made when somebody asks: ComponentStatus, metrics. */
+/* Responses with objects that are computed for each request instead of stored: ComponentStatus and resource metrics. */
 #ifndef APISERVER_MADE_H
 #define APISERVER_MADE_H
 
 #include "apiserver/request/request.h"
 
-/* `members` are those of the object behind kind and apiVersion, as JSON: `"metadata":{…},"usage":{…}`. */
+/* `members` is the object's JSON after kind and apiVersion: `"metadata":{…},"usage":{…}`. */
 void made_answer(struct api_request *r, struct slice members);
 
 struct made_list {
@@ -14,6 +14,6 @@ struct made_list {
 };
 void made_list_begin(struct made_list *l, struct api_request *r);
 void made_list_add(struct made_list *l, struct slice members);
-void made_list_answer(struct made_list *l); /* releases the list, too */
+void made_list_answer(struct made_list *l); /* also releases the list */
 
 #endif

@@ -1,3 +1,4 @@
+/* Indents a JSON stream. */
 #include "common/base.h"
 
 #include "apiserver/request/pretty.h"

@@ -1,15 +1,14 @@
-/* JSON for people: the text as it comes, in pieces, with line breaks and two blanks for each level, as Go indents it.
- */
+/* Indents JSON piece by piece with two spaces per level, as Go does, for response.c. */
 #ifndef APISERVER_PRETTY_H
 #define APISERVER_PRETTY_H
 
 #include "common/base.h"
 #include "common/buf.h"
 
-/* Zero-initialised is the beginning of a text. */
+/* Zero-initialised at the start of a text. */
 struct pretty {
     size_t depth;
-    bool in_string, escaped, opened; /* opened: nothing stands in the innermost container yet */
+    bool in_string, escaped, opened; /* opened: the innermost container is still empty */
 };
 
 void pretty_write(struct pretty *p, struct slice piece, struct buf *out); /* of well-formed JSON without white space */

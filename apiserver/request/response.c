@@ -26,7 +26,7 @@ static void header_add(struct headers *h, const char *name, struct slice value)
         h->list[h->count++] = (struct http_header){slice_str(name), value};
 }
 
-/* At most so many bytes of a text, and no half character. */
+/* Truncates to at most `max` bytes, at a character boundary. */
 static struct slice cut_text(struct slice text, size_t max)
 {
     size_t n = MIN(text.size, max);
@@ -42,8 +42,8 @@ static size_t texts_take(const struct strict *s, const char **texts, size_t n)
     return n;
 }
 
-/* When they are long, each is cut, and those beyond the bound are left out: a head has to fit into what clients take.
- */
+/* If the warnings are too long, each is truncated and those beyond the limit are dropped, so that clients accept the
+ * headers. */
 static void warnings_make(struct api_request *r, struct headers *h)
 {
     const char *texts[WARNINGS_MAX];
@@ -111,7 +111,7 @@ static void headers_release(struct headers *h)
     buf_release(&h->deprecated);
 }
 
-/* "q=0", "q=0.000": not wanted. */
+/* "q=0" and "q=0.000" reject a coding. */
 static bool weighs_nothing(struct slice weight)
 {
     bool zero = slice_has_prefix(weight, SLICE("q="));
@@ -120,7 +120,7 @@ static bool weighs_nothing(struct slice weight)
     return zero;
 }
 
-/* Does the client name gzip among what it takes (RFC 9110, section 12.5.3)? */
+/* Does the client accept gzip (RFC 9110, section 12.5.3)? */
 static bool takes_gzip(const struct api_request *r)
 {
     struct slice rest = http_header_get(r->x->request.headers, r->x->request.header_count, "Accept-Encoding");
@@ -133,8 +133,8 @@ static bool takes_gzip(const struct api_request *r)
     return false;
 }
 
-/* For people: where `pretty` asks for it, and where it says nothing to browsers and tools for the command line, and
- * whoever has something explained. */
+/* The parameter `pretty` decides. Without it, JSON is indented for browsers, curl, Wget and the /keelson.io
+ * endpoints. */
 static bool wants_pretty(const struct api_request *r, const char *content_type)
 {
     static const char *const yes[] = {"1", "t", "T", "true", "TRUE", "True"}, *const people[] = {"curl", "Wget",
@@ -209,7 +209,7 @@ static bool has_etag(const struct api_request *r)
 
 void request_answer_tagged(struct api_request *r, const char *content_type, struct slice body, uint64_t hash)
 {
-    hash += wants_pretty(r, content_type) ? 1 : 0;                                   /* other bytes, another tag */
+    hash += wants_pretty(r, content_type) ? 1 : 0; /* a different body needs a different tag */
     (void)snprintf(r->cache.etag, sizeof r->cache.etag, "\"%016" PRIX64 "\"", hash); /* fits */
     if (has_etag(r))
         request_answer(r, 304, content_type, SLICE(""));
@@ -228,7 +228,7 @@ void request_fail(struct api_request *r)
     if ((r->failure.code == ERR_FORBIDDEN || r->failure.code == ERR_UNAUTHORIZED) && request_decides_again(r))
         return;
     limit_hit(&r->api->count.limits, r->failure.limit);
-    strict_release(&r->notes); /* of what did not happen */
+    strict_release(&r->notes); /* they are about a write that did not happen */
     status_failure(&r->failure, &body);
     request_answer(r, err_http(r->failure.code), "application/json", buf_slice(&body));
     buf_release(&body);
@@ -239,7 +239,7 @@ int request_fail_with(struct api_request *r, int code, const char *format, ...)
     char text[1024];
     va_list args;
     va_start(args, format);
-    (void)vsnprintf(text, sizeof text, format, args); /* cut when longer */
+    (void)vsnprintf(text, sizeof text, format, args); /* truncates a longer text */
     va_end(args);
     failure_set(&r->failure, code, "%s", text);
     request_fail(r);
@@ -252,7 +252,7 @@ int request_forbid(struct api_request *r, struct slice name, const char *format,
     struct buf resource = {0};
     va_list args;
     va_start(args, format);
-    (void)vsnprintf(why, sizeof why, format, args); /* cut when longer */
+    (void)vsnprintf(why, sizeof why, format, args); /* truncates a longer text */
     va_end(args);
     kind_resource_text(r->route.kind, &resource);
     failure_about(&r->failure, r->route.kind, name);
@@ -321,7 +321,7 @@ struct shown {
     struct slice text;
 };
 
-/* `stored` is as `k` has it. */
+/* `stored` is in the version of `k`. */
 static void answer_object(struct api_request *r, int status, const struct kind *k, struct slice stored,
                           int64_t revision);
 
@@ -434,7 +434,7 @@ void request_begin_relay(struct api_request *r, int status, const struct http_he
 {
     counts_answered(r, status);
     r->api->hooks->stream_began(r, status);
-    r->api->hooks->release_seats(r); /* what is left to do for it is little */
+    r->api->hooks->release_seats(r); /* relaying costs little */
     r->streaming = true;
     http_begin(r->x, status, headers, n);
 }

@@ -1,4 +1,5 @@
-/* Paths and query parameters to what is asked: resource or not, verb, names; and the Accept header. Pure. */
+/* Parses the method, path and query of a request into a route, and parses the Accept header. core.c calls these.
+ * Pure. */
 #ifndef APISERVER_ROUTE_H
 #define APISERVER_ROUTE_H
 
@@ -8,15 +9,15 @@
 #include "common/base.h"
 #include "common/env/http.h"
 
-/* What is asked about the object that the path behind ROUTE_ABOUT_PREFIX names, instead of the object itself. */
+/* Paths with this prefix ask for information about an object instead of the object itself. */
 #define ROUTE_ABOUT_PREFIX "/keelson.io/v1/"
 enum route_about {
-    ABOUT_NOTHING,  /* it is the object itself */
-    ABOUT_BLOCKERS, /* "blockers": what holds up its deletion */
-    ABOUT_CHANGES,  /* "changes": who changed which of its fields */
-    ABOUT_DECISION, /* "decision": the scheduler's, of an event */
-    ABOUT_ALL,      /* "metadata", with nothing behind it: that of all custom resources */
-    ABOUT_MEMBERS,  /* "members", the same: those of the store */
+    ABOUT_NOTHING,  /* the object itself */
+    ABOUT_BLOCKERS, /* "blockers": what blocks its deletion */
+    ABOUT_CHANGES,  /* "changes": its history of changes */
+    ABOUT_DECISION, /* "decision": the scheduler's decision of an Event */
+    ABOUT_ALL,      /* "metadata", without an object path: all custom resources */
+    ABOUT_MEMBERS,  /* "members", without an object path: the store's members */
 };
 
 /* A path that is not a resource has the verb of its method: get, post, put, patch, delete or options. */
@@ -37,10 +38,10 @@ enum route_verb {
 
 struct route {
     bool is_resource;
-    enum route_about about; /* of who asks about an object it is wanted that he may get it: the rest is as for that */
+    enum route_about about; /* the other members describe a get of the object, which is what is authorized */
     struct slice group, version, resource, namespace, name, subresource; /* borrowed from the path */
-    bool nested;             /* the resource follows "namespaces/NAME/" in the path, which only a namespaced kind may */
-    struct slice behind;     /* of a proxy: the path behind it with its '/', empty when there is none; borrowed too */
+    bool nested;             /* the resource follows "namespaces/NAME/", which is valid only for a namespaced kind */
+    struct slice behind;     /* of a proxy: the rest of the path with its '/', or empty; borrowed */
     const struct kind *kind; /* of a resource that exists; NULL otherwise */
     const struct subresource *sub; /* NULL: the object itself */
     enum route_verb verb;
@@ -52,20 +53,20 @@ static inline bool route_reads(const struct route *r)
     return r->verb == ROUTE_GET || r->verb == ROUTE_LIST || r->verb == ROUTE_WATCH;
 }
 
-/* Never fails: what no route fits has is_resource false. The kind is not looked for yet. */
+/* Never fails: any other path has is_resource false. The kind is not looked up yet. */
 void route_parse(const struct http_request *request, struct route *ret);
-/* The kind that group, version and resource name, and with it the subresource. */
+/* Sets the kind, and looks up the subresource. */
 void route_set_kind(struct route *r, const struct kind *k);
 
-/* How the client wants its answer. */
+/* The response format that the client accepts. */
 struct accepted {
     enum event_format format;
     bool table;
-    bool yaml; /* JSON is YAML, too: only its name changes */
+    bool yaml; /* JSON is valid YAML, so only the content type changes */
     bool stream;
 };
 
-/* ERR_NOT_ACCEPTABLE. `include` is the query's includeObject; `tables` false: what is asked for has no rows. */
+/* ERR_NOT_ACCEPTABLE. `include` is the query's includeObject. `tables` is false if the resource has no Table form. */
 int accept_parse(struct slice header, struct slice include, bool tables, struct accepted *ret, struct failure *f);
 
 /* Does an Accept header name this media type, whatever its parameters? */

@@ -52,30 +52,29 @@ struct apiserver {
     const struct api_hooks *hooks;
     struct store_client *store;
     struct tls *kubelet_tls, *store_tls;
-    struct tls *any_tls; /* to whom a proxy is asked for by https: nobody's certificate is known there */
+    struct tls *any_tls; /* for proxied https requests, whose certificates are not verified */
     const char *advertise, *issuer, *client_ca;
     struct service_networks service_networks;
     const struct jwt_key *token_key;  /* NULL: no tokens */
-    const struct auth_settings *auth; /* NULL: all as by default */
-    struct oidc **issuers;            /* of tokens, beside this cluster */
+    const struct auth_settings *auth; /* NULL: the defaults */
+    struct oidc **issuers;            /* external token issuers */
     size_t issuer_count;
     struct webhook *token_webhook; /* NULL: none */
-    uint64_t plugins;              /* of admission that run */
+    uint64_t plugins;              /* the enabled admission plugins */
     unsigned bookmark_ms, repair_ms;
     struct fair_pool request_shares, node_stream_shares;
     size_t delete_collection_max;
-    struct registry *registry; /* every kind that is served, and its cache */
-    struct watch_cache
-        *caches[KINDS_MAX];          /* those of built-in kinds by kinds_index, for who names one; NULL: never stored */
-    struct definitions *definitions; /* of custom resources */
-    struct extensions *extensions;   /* aggregated servers */
-    const char *proxy_certificate_file, *proxy_key_file; /* that they know this one by; NULL: nothing */
-    const char *proxy_ca;   /* PEM of who vouches for front proxies, of which this is one; NULL: nobody */
-    struct mem_pool blocks; /* of requests' documents */
+    struct registry *registry;                           /* every kind that is served, and its cache */
+    struct watch_cache *caches[KINDS_MAX];               /* of built-in kinds, by kinds_index; NULL: never stored */
+    struct definitions *definitions;                     /* CRDs */
+    struct extensions *extensions;                       /* aggregated servers */
+    const char *proxy_certificate_file, *proxy_key_file; /* the client certificate for them; NULL: none */
+    const char *proxy_ca;                                /* the front-proxy CA in PEM; NULL: none */
+    struct mem_pool blocks;                              /* of requests' documents */
     struct list requests, ops;
     struct list quota_queues;     /* write_quota.c */
-    struct list hook_calls;       /* of webhooks, under way */
-    struct list conversions;      /* the same of those that convert */
+    struct list hook_calls;       /* admission webhook calls in flight */
+    struct list conversions;      /* conversion webhook calls in flight */
     struct list metadata_streams; /* read/metadata.c */
     struct converter converter;
     struct expressions *expressions;
@@ -84,28 +83,28 @@ struct apiserver {
     struct bytes *event_heads[EVENT_TYPES], *event_end; /* around an object in a watch: watch_frames_make */
     struct api_metrics count;
     struct request_counts request_counts;
-    struct bootstrap *bootstrap;     /* NULL once what every cluster has exists */
+    struct bootstrap *bootstrap;     /* NULL after the bootstrap */
     struct flow_status *flow_status; /* NULL: not yet bootstrapped */
     struct masters *masters;         /* NULL: no address to advertise */
     unsigned event_ttl_ms;
-    struct expiry *expiry;         /* leases that events hang on */
-    struct old_events *old_events; /* NULL until what every cluster has exists */
-    struct repair *repair;         /* of claims; NULL until what every cluster has exists */
+    struct expiry *expiry;         /* store leases that Events are attached to */
+    struct old_events *old_events; /* NULL until the bootstrap is complete */
+    struct repair *repair;         /* of Service allocations; NULL until the bootstrap is complete */
     struct unserved_events *unserved_events;
-    struct compaction *compaction; /* of the store's history; NULL: nobody asked for it */
+    struct compaction *compaction; /* of the store's history; NULL: disabled */
     struct authorizer *authorizer;
     struct audit *audit; /* NULL: nothing is logged */
     struct flow *flow;   /* priority and fairness */
     struct openapi_cache *openapi;
     bool bootstrapped;
     const struct vault *vault; /* NULL: nothing is encrypted */
-    struct timer probe;        /* asks the store whether it answers */
+    struct timer probe;        /* checks that the store responds */
     uint64_t store_seen_ms;
-    int64_t store_revision;   /* the newest that it told then */
-    struct probe *probe_call; /* under way, or NULL */
+    int64_t store_revision;   /* at the last probe */
+    struct probe *probe_call; /* in flight, or NULL */
     bool closing, leaving;
-    struct list usage_readers; /* usage.c: who still has agents to ask; they take turns */
-    size_t usage_asks;         /* under way for all of them */
+    struct list usage_readers; /* usage.c: requests that still have agents to call, served round robin */
+    size_t usage_asks;         /* their calls in flight */
     size_t caches_open, ops_open;
     struct deferred finish;
     void (*closed)(void *arg);

@@ -1,3 +1,4 @@
+/* Embeds and serves the files of the web UI. */
 #include "common/base.h"
 
 #include "apiserver/ui/ui.h"
@@ -19,7 +20,7 @@ FILE_BYTES(ui_kinds_js, "kinds.js");
 FILE_BYTES(ui_detail_js, "detail.js");
 FILE_BYTES(ui_icon_svg, "icon.svg");
 
-/* Nothing but these files and this server's API, and in nobody's frame. */
+/* Allows only these files and this server's API, and forbids framing. */
 static const char policy[] =
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; "
     "form-action 'none'; frame-ancestors 'none'";
@@ -42,7 +43,7 @@ bool ui_answer(struct api_request *r)
     struct slice path = r->x->request.path;
     if (r->route.verb != ROUTE_GET || !slice_has_prefix(path, SLICE(ROOT)))
         return false;
-    if (slice_is(path, ROOT)) { /* the page names its files beside itself, also behind a proxy with a path of its own */
+    if (slice_is(path, ROOT)) { /* the UI uses relative URLs, so that it also works behind a proxy with a path prefix */
         r->cache.location = "ui/";
         request_answer(r, 307, "text/plain; charset=utf-8", SLICE(""));
         return true;

@@ -1,5 +1,5 @@
-/* /ui: a page for people, whose files are part of this program. They are the same for everybody and say nothing about
- * the cluster: what the page shows it asks the API for, as whoever signs in. */
+/* Serves the web UI at /ui, for core.c. Its files are embedded in the program and contain no cluster data. The UI
+ * calls the API with the credentials of the user who signs in. */
 #ifndef APISERVER_UI_H
 #define APISERVER_UI_H
 

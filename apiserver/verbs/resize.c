@@ -1,3 +1,4 @@
+/* Applies and validates an in-place resize. */
 #include "common/base.h"
 
 #include "apiserver/fields/lookup.h"
@@ -31,13 +32,13 @@ static bool take_list(struct json_doc *d, struct json *to, const struct json *fr
             if (json_get(k.value, fields[f]) != NULL)
                 json_set(d, i.value, fields[f], json_share(d, json_get(k.value, fields[f])));
             else
-                (void)json_remove(i.value, fields[f]); /* absent is as good */
+                (void)json_remove(i.value, fields[f]); /* it may be absent */
         }
     }
     return changed;
 }
 
-/* Until its node has looked at it, the status says that there is something to look at: the scheduler goes by that. */
+/* The status marks the resize as pending until the node has seen it. The scheduler relies on that. */
 static bool has_running_node(const struct json *pod)
 {
     struct slice phase = json_string_at(pod, "status.phase");
@@ -109,7 +110,7 @@ static void check_container_resize(struct check *c, const struct json *now, cons
                       "memory limits cannot be decreased unless resizePolicy is RestartContainer");
 }
 
-/* What may differ of them at all. */
+/* Compares the containers without the fields that a resize may change. */
 static const char *immutable(const struct json *now, const struct json *was, bool init)
 {
     static const char *const members[] = {"resources.limits", "resources.requests"};
@@ -137,7 +138,7 @@ static void check_list(struct check *c, const char *list, const struct json *now
     }
     while (json_next(&i) && json_next(&k)) {
         size_t mark = check_enter(c, list);
-        (void)check_enter_index(c, i.position - 1); /* left with `mark` */
+        (void)check_enter_index(c, i.position - 1); /* check_leave(mark) undoes it */
         const bool same = slice_equal(json_string_at(i.value, "name"), json_string_at(k.value, "name"));
         const char *why = same ? immutable(i.value, k.value, init) : NULL;
         if (!same)
@@ -150,7 +151,7 @@ static void check_list(struct check *c, const char *list, const struct json *now
     }
 }
 
-/* Agents that resize containers tell what they have. */
+/* A node agent that supports resize reports the containers' resources. */
 static bool node_resizes(const struct json *pod)
 {
     struct json_iterator i = json_iterate(json_at(pod, "status.containerStatuses"));

@@ -1,11 +1,13 @@
-/* pods/resize: other requests and limits for the containers of a pod that is there. Their node carries it out. Pure. */
+/* In-place resize (pods/resize): changes the requests and limits of an existing pod's containers. subresource.c
+ * calls these. Pure. */
 #ifndef APISERVER_RESIZE_H
 #define APISERVER_RESIZE_H
 
 #include "apiserver/fields/check.h"
 #include "common/encoding/json.h"
 
-/* `to` gets the resources of `from`. Where that has other containers it gets those too, for resize_check to refuse. */
+/* Copies the resources of `from` to `to`. If the containers differ, they are copied too, so that resize_check
+ * rejects them. */
 void resize_take(struct json_doc *d, struct json *to, const struct json *from);
 void resize_check(struct check *c, const struct json *o, const struct json *old);
 

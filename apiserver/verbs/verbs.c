@@ -20,6 +20,7 @@ int decode_failure(struct failure *f, const struct kind *k, const struct err *wh
                        k->name, why->message);
 }
 
+/* An object in another version is defaulted and validated in that version, then converted. All later steps see the result. */
 static int as_stored(const struct verb_facts *v, struct json_doc *d, struct json *o, const struct json *old, struct failure *f)
 {
     struct check before = {0};

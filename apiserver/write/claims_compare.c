@@ -1,3 +1,4 @@
+/* Compares the allocation keys in the store with the Services, in steps, for claims.c. Pure. */
 #include "common/base.h"
 
 #include "apiserver/write/claims.h"
@@ -13,9 +14,9 @@ void claim_owner(struct slice object, struct buf *out)
     buf_append_char(out, '}');
 }
 
-/* A key of the store, or one that an object should have. */
+/* An allocation key that is stored or should be. */
 struct holding {
-    size_t owner; /* of the objects; SIZE_MAX: of none that is there */
+    size_t owner; /* index of the object; SIZE_MAX: it does not exist */
     int64_t revision;
     bool used; /* its owner claims it */
 };
@@ -25,16 +26,16 @@ struct claims_comparison {
     const struct service_networks *networks;
     const struct claim_key *keys;
     size_t key_count;
-    struct map *leaks;    /* of the former comparison */
+    struct map *leaks;    /* from the previous comparison */
     struct map leaks_now; /* "key@revision" → comparisons in a row that found it */
-    struct map owners;    /* value of an object's keys → which one + 1 */
+    struct map owners;    /* value of an object's keys → its index + 1 */
     size_t object_count;
-    struct claim *claims; /* of all objects, one object's after the other's */
+    struct claim *claims; /* of all objects, in their order */
     size_t claim_count, claim_capacity;
-    size_t *first; /* of an object's claims; one more than there are objects */
+    size_t *first; /* index of each object's first claim, plus an end index */
     size_t first_capacity;
     struct map holdings; /* key → struct holding */
-    struct holding *all; /* made when all objects are there */
+    struct holding *all; /* allocated after all objects are added */
     size_t all_count;
     size_t stage, next; /* next: key or object of the stage */
     struct claims some; /* of the object that is added */
@@ -117,7 +118,7 @@ static void read_key(struct claims_comparison *c, size_t i)
     (void)holding_add(c, c->keys[i].key, owner == 0 ? SIZE_MAX : owner - 1, c->keys[i].revision); /* in the map */
 }
 
-/* Keys that their owner claims. */
+/* Marks the keys that their owner claims. */
 static void mark_used(struct claims_comparison *c, size_t object)
 {
     for (size_t n = c->first[object]; n < c->first[object + 1]; n++) {
@@ -171,7 +172,7 @@ static void judge_key(struct claims_comparison *c, size_t i)
         find(c, finding);
 }
 
-/* Each looks at one key or object at a time, and needs all that the one before it has found. */
+/* Each stage handles one key or object per step, and needs the full result of the previous stage. */
 static const struct stage {
     void (*look)(struct claims_comparison *c, size_t i);
     bool of_keys;

@@ -1,10 +1,10 @@
-/* Objects of kinds that expire hang on leases of the store, which removes them with the lease.
+/* Attaches objects of expiring kinds (Events) to store leases. The store deletes them when the lease expires.
  *
- *   none ──write──▶ asking ──granted──▶ in use ──REUSE or LEASE_OBJECTS_MAX──▶ none
- *                     │ who writes meanwhile waits
+ *   none ──write──▶ requesting ──granted──▶ in use ──reuse period or LEASE_OBJECTS_MAX──▶ none
+ *                       │ other writes wait
  *
- * A lease is used for a while by all such writes and lasts for the objects' time beyond that, so thousands of events
- * cost one lease, and each lives for its time at least. */
+ * All such writes share one lease for a reuse period, and the lease lasts for that period plus the TTL. Thousands of
+ * Events thus cost one lease, and each lives for at least its TTL. */
 #include "common/base.h"
 
 #include "apiserver/write/write.h"
@@ -12,7 +12,7 @@
 #include "common/mem.h"
 
 #define LEASE_REUSE_MS 60000
-#define LEASE_OBJECTS_MAX 1000 /* they go in one step of the store */
+#define LEASE_OBJECTS_MAX 1000 /* the store deletes them in one step */
 
 struct expiry {
     int64_t lease;
@@ -22,7 +22,7 @@ struct expiry {
     struct list waiting; /* of struct expiry_wait */
 };
 
-/* Short times get short leases. */
+/* A short TTL gets a short reuse period. */
 static uint64_t reuse_ms(const struct apiserver *a)
 {
     return MIN((uint64_t)a->event_ttl_ms / 10, (uint64_t)LEASE_REUSE_MS);
@@ -35,7 +35,7 @@ static void granted(struct apiserver *a, struct store_call *call, int status, co
     list_init(&waiting);
     e->asking = false;
     if (status == 0 && call->leases.count != 1)
-        status = ERR_CORRUPT; /* the store's answer makes no sense */
+        status = ERR_CORRUPT; /* an invalid response of the store */
     if (status == 0) {
         e->lease = call->leases.leases[0].id;
         e->used_until_ms = clock_monotonic_ms(&a->env->clock) + reuse_ms(a);
@@ -45,7 +45,7 @@ static void granted(struct apiserver *a, struct store_call *call, int status, co
     while (!list_empty(&waiting)) {
         struct expiry_wait *w = container_of(waiting.next, struct expiry_wait, link);
         list_remove(&w->link);
-        if (w->request->x == NULL) /* the client left */
+        if (w->request->x == NULL) /* the client has disconnected */
             continue;
         if (status == 0)
             write_repeat(w->request);

@@ -1,6 +1,6 @@
-/* How far the writes of a node go, which its rights (node_authz.c) leave open: its own Node but for taints, owners and
- * the labels that others steer pods by; its own Lease; its own pods; tokens for those. Kubernetes calls it
- * NodeRestriction, and the words are its own. */
+/* The admission plugin NodeRestriction, with Kubernetes' messages. It limits the writes that the Node authorizer
+ * allows. A node may write its own Node except taints, owners and protected labels, and its own Lease and pods, and
+ * may request tokens for these pods. */
 #include "common/base.h"
 
 #include "apiserver/auth/authz/node_audience.h"
@@ -44,7 +44,7 @@ static bool is_domain(struct slice name, const char *domain)
                                       slice_equal(slice_from(name, name.size - end.size), end));
 }
 
-/* Labels of Kubernetes' own domains are for others to set, but for those that tell what the node is. */
+/* In Kubernetes' domains, a node may set only the labels that describe it. */
 static bool label_allowed(struct slice key)
 {
     static const char *const told[] = {
@@ -69,7 +69,7 @@ static bool label_allowed(struct slice key)
     return !is_domain(domain, "kubernetes.io") && !is_domain(domain, "k8s.io");
 }
 
-/* Labels of `a` that `b` has not, or has otherwise, and that a node may not touch. */
+/* Finds the protected labels of `a` that are missing or different in `b`. */
 static void forbidden_labels(const struct json *a, const struct json *b, bool both, struct buf *out)
 {
     struct json_iterator i = json_iterate(a);
@@ -112,7 +112,7 @@ static int check_node(struct api_request *r, struct slice node, const struct jso
 static struct json *without_network_annotations(struct json_doc *d, const struct json *node)
 {
     struct json *copy = json_copy(d, node), *meta = json_get(copy, "metadata");
-    (void)json_remove(json_get(meta, "annotations"), HOST_POD_NETWORK_ANNOTATION); /* absent is as good */
+    (void)json_remove(json_get(meta, "annotations"), HOST_POD_NETWORK_ANNOTATION); /* it may be absent */
     (void)json_remove(json_get(meta, "annotations"), HOST_WIREGUARD_ANNOTATION);
     if (json_size(json_get(meta, "annotations")) == 0)
         (void)json_remove(meta, "annotations");
@@ -150,7 +150,7 @@ static bool owned_by(const struct json *pod, struct slice node)
            json_bool_at(owner, "controller", false) && !json_bool_at(owner, "blockOwnerDeletion", false);
 }
 
-/* The API objects that a pod refers to beside those of pod_uses; NULL: none. */
+/* The type of an API object that the pod refers to, besides those of pod_uses; NULL: none. */
 static const char *other_reference(const struct json *spec)
 {
     struct json_iterator volume = json_iterate(json_get(spec, "volumes"));
@@ -182,7 +182,7 @@ static int check_owner_uid(struct api_request *r, struct slice node, const struc
                                                     SLICE_ARGS(node), SLICE_ARGS(given), SLICE_ARGS(uid));
 }
 
-/* A node makes mirrors of pods that it was told of in files; through one it must get at nothing else. */
+/* A node may create mirror pods for its static pods, but must not gain access to other objects through them. */
 static int check_mirror(struct api_request *r, struct slice node, const struct json *pod)
 {
     const char *used = json_string_at(pod, "spec.serviceAccountName").size > 0 ? "a service account" : NULL;
@@ -253,7 +253,7 @@ static int check_claim(struct api_request *r, struct slice node, const struct js
         return request_forbid(r, name_of(object == NULL ? old : object), "may only update PVC status");
     struct json *now = json_copy(r->doc, json_get(object, "status")), *was = json_copy(r->doc, json_get(old, "status"));
     for (size_t i = 0; i < ARRAY_LEN(own); i++) {
-        (void)json_remove(now, own[i]); /* absent is as good */
+        (void)json_remove(now, own[i]); /* it may be absent */
         (void)json_remove(was, own[i]);
     }
     return json_size(now) == json_size(was) && (json_size(now) == 0 || json_equal(now, was)) &&
@@ -265,7 +265,7 @@ static int check_claim(struct api_request *r, struct slice node, const struct js
                      SLICE_ARGS(node));
 }
 
-/* That the folder of a deleted one is gone is all that a node says of a volume. */
+/* A node may only report that it has removed the directory of a deleted PV. */
 static int check_volume(struct api_request *r, struct slice node, const struct json *object, const struct json *old)
 {
     struct json *now = json_copy(r->doc, object), *was = json_copy(r->doc, old), *meta = json_get(was, "metadata");
@@ -274,7 +274,7 @@ static int check_volume(struct api_request *r, struct slice node, const struct j
         if (slice_is(json_string(i.value), FOLDER_HELD))
             json_iterator_remove(&i);
     if (json_size(json_get(meta, "finalizers")) == 0)
-        (void)json_remove(meta, "finalizers"); /* absent is as good */
+        (void)json_remove(meta, "finalizers"); /* it may be absent */
     (void)json_remove(meta, "managedFields");
     (void)json_remove(json_get(now, "metadata"), "managedFields");
     return json_get(meta, "deletionTimestamp") != NULL && json_equal(now, was)

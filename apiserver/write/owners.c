@@ -1,5 +1,6 @@
-/* OwnerReferencesPermissionEnforcement: owners decide when an object goes, so who changes them has to be allowed to
- * delete it; and who has an owner wait for the object needs the owner's finalizers. Off unless asked for. */
+/* The admission plugin OwnerReferencesPermissionEnforcement, which is disabled by default. Owners decide when an
+ * object is deleted, so changing them requires permission to delete it. Setting blockOwnerDeletion requires
+ * permission on the owner's finalizers. */
 #include "common/base.h"
 
 #include "apiserver/auth/authz/authz.h"

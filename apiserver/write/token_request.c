@@ -43,7 +43,7 @@ static void add_about(struct json_doc *d, struct json *own, const char *field, c
     json_set_string(d, about, "uid", json_string_at(object, "metadata.uid"));
 }
 
-/* The object a token is bound to: it must be there, and a pod must run as the account. */
+/* Binds the token to an object, which must exist. A pod must run as this ServiceAccount. */
 static int bind_token(struct api_request *r, const struct json *ref, struct json *own)
 {
     struct slice kind = json_string_at(ref, "kind"), name = json_string_at(ref, "name"),
@@ -180,8 +180,8 @@ static void token_again(struct api_request *r, int status)
         token_admit(r);
 }
 
-/* A node may ask for the token of a pod that our cache has not heard of yet: it is refused on the word of a fresh one
- * alone. */
+/* A node may request a token for a pod that is not in this cache yet, so a denial is checked again with a fresh
+ * cache. */
 void token_begin(struct api_request *r)
 {
     if (r->api->token_key == NULL) {

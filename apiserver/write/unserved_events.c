@@ -1,5 +1,5 @@
-/* What is made and has no effect yet, wholly or in part, tells so itself: one event about each such object, with the
- * texts of the table (unserved.h). The apiserver writes them one after the other, behind the answers. */
+/* Records one Event for each new object that has an unsupported field, with the texts of verbs/admission/unserved.c.
+ * The Events are written one at a time, after the responses. */
 #include "common/base.h"
 
 #include "apiserver/cluster/self.h"
@@ -10,7 +10,7 @@
 #include "common/kube/event.h"
 #include "common/mem.h"
 
-#define WAITING_MAX 1000 /* further ones are left out: who made the object was warned all the same */
+#define WAITING_MAX 1000 /* further Events are dropped; the client still gets its warning */
 
 struct unserved_event {
     struct list link;

@@ -1,6 +1,6 @@
-/* A webhook that judges pods may keep its own from starting, and then nobody can bring it back. So of pods that its
- * Service selects it is not asked while that Service has no ready endpoint. Each time is told in the audit log, the log
- * and the answer. Its configuration can always be changed (webhooks.c). */
+/* A webhook for pods can block its own pods from starting, and then cannot recover. It is therefore skipped for pods
+ * that its Service selects while that Service has no ready endpoint. Each skip appears in the audit log, the log and
+ * the response. Its configuration can always be changed (webhooks.c). */
 #include "common/base.h"
 
 #include "apiserver/audit/audit.h"
@@ -10,7 +10,7 @@
 
 #define REMARK "webhook.admission.keelson.io/not-asked"
 
-/* The pod as it is, or as it is to be made; NULL: the request is about none. */
+/* The existing or new pod; NULL: the request is not about a pod. */
 static const struct json *pod_of(struct api_request *r)
 {
     const struct write *w = r->write;
@@ -22,7 +22,7 @@ static const struct json *pod_of(struct api_request *r)
     char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(r->route.namespace), SLICE_ARGS(r->route.name));
     const struct cached *o = watch_cache_get(r->api->caches[kinds_index(&kind_pod)], slice_str(key));
     if (o != NULL)
-        (void)json_parse(r->doc, bytes_slice(o->json), &tree, NULL); /* it was checked when it was stored */
+        (void)json_parse(r->doc, bytes_slice(o->json), &tree, NULL); /* validated when it was stored */
     mem_free(key);
     return tree;
 }
@@ -39,7 +39,7 @@ static bool selects(const struct json *service, const struct json *pod)
     return json_size(selector) > 0;
 }
 
-/* Of any port: one that is ready could answer if it were asked rightly. */
+/* On any port: a ready endpoint shows that the webhook is running. */
 static bool has_ready_endpoint(struct api_request *r, struct slice namespace, struct slice name)
 {
     const struct json **slices = NULL;
@@ -64,8 +64,8 @@ static void tell(struct api_request *r, struct slice webhook, struct slice names
                SLICE_ARGS(webhook), SLICE_ARGS(namespace), SLICE_ARGS(name));
     struct slice before = json_string(json_get(remarks.all, REMARK)); /* there may be several */
     buf_printf(&all, "%.*s%s%s", SLICE_ARGS(before), before.size > 0 ? "; " : "", text.data);
-    if (before.size == 0 ||
-        memmem(before.data, before.size, text.data, text.size) == NULL) /* else it is decided once more */
+    if (before.size == 0 || memmem(before.data, before.size, text.data, text.size) ==
+                                NULL) /* otherwise this is a retry of the same write */
         remark(&remarks, REMARK, buf_slice(&all));
     log_warn(r->api->env->log, "skipped a webhook for one of its own pods",
              "webhook=%.*s service=%.*s/%.*s pod=%.*s user=%.*s", SLICE_ARGS(webhook), SLICE_ARGS(namespace),
@@ -86,7 +86,7 @@ bool webhook_spares_own_pod(struct api_request *r, const struct json *webhook)
     char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
     const struct cached *o = watch_cache_get(r->api->caches[kinds_index(&kind_service)], slice_str(key));
     if (o != NULL)
-        (void)json_parse(r->doc, bytes_slice(o->json), &service, NULL); /* it was checked when it was stored */
+        (void)json_parse(r->doc, bytes_slice(o->json), &service, NULL); /* validated when it was stored */
     mem_free(key);
     if (!selects(service, pod) || has_ready_endpoint(r, namespace, name))
         return false;

@@ -1,10 +1,9 @@
-/* Admission webhooks as stages of a write: those that may change the object one after the other, those that only judge
- * all at once.
+/* Calls admission webhooks as stages of a write: mutating ones in sequence, validating ones in parallel.
  *
- *   list ──▶ call ──answer──▶ call the next … ──all──▶ done
- *              └─refused, or failed and failurePolicy is Fail──▶ the request has failed
+ *   list ──▶ call ──response──▶ next call … ──last──▶ done
+ *              └──denied, or failed with failurePolicy Fail──▶ the request fails
  *
- * Who changed the object after others had seen it has those called once more that ask for it (reinvocationPolicy). */
+ * A webhook with reinvocationPolicy IfNeeded is called once more if a later one has changed the object. */
 #include "common/base.h"
 
 #include "apiserver/proxy/webhook_server.h"
@@ -19,8 +18,8 @@
 
 struct hook {
     const struct json *config; /* one of `webhooks` */
-    bool again;                /* it is its second turn */
-    size_t seen;               /* changes of the object, its own included, when it had answered */
+    bool again;                /* this is its reinvocation */
+    size_t seen;               /* the object's change count after its response */
 };
 
 struct hooks {
@@ -29,7 +28,7 @@ struct hooks {
     size_t count, next, changes, pending;
 };
 
-/* One call under way; it outlives its request's interest. */
+/* One call in flight. It may outlive the client's connection. */
 struct hook_call {
     struct http_call http;
     struct list link; /* of api->hook_calls */
@@ -74,7 +73,7 @@ static struct api_request *call_over(struct hook_call *c)
     return r;
 }
 
-/* 0, or the request is refused. */
+/* Returns 0, or the error that rejects the request. */
 static int take_answer(struct api_request *r, struct hook *h, const struct kind *as, const struct webhook_answer *a)
 {
     struct write *w = r->write;
@@ -120,7 +119,7 @@ static void answered(struct http_call *http, int status, const struct err *why)
                                                &bad)) != 0)
             buf_append_str(&text, bad.message);
         if (status == 0)
-            (void)take_answer(r, c->hook, c->as, &a); /* a refusal stands in r->failure */
+            (void)take_answer(r, c->hook, c->as, &a); /* a denial is recorded in r->failure */
         else
             note_failure(r, c->hook, text.data);
         buf_release(&text);
@@ -128,7 +127,7 @@ static void answered(struct http_call *http, int status, const struct err *why)
     const uint64_t waited_ms = clock_monotonic_ms(&r->api->env->clock) - c->began_ms;
     call_over(c);
     if (r->x != NULL && r->write->hooks->pending == 0) {
-        r->excused_ms += waited_ms; /* of calls that run together, the last one to end */
+        r->excused_ms += waited_ms; /* for parallel calls, only the last to complete */
         write_repeat(r);
     }
     request_let_go(r);
@@ -136,7 +135,7 @@ static void answered(struct http_call *http, int status, const struct err *why)
 
 /* --- calls --- */
 
-/* False: nothing is under way; what was wrong is noted. */
+/* False: no call was started, and the error is recorded. */
 static bool call(struct api_request *r, const struct review *q, struct hook *h, const struct kind *as)
 {
     struct hook_call *c = NEW(struct hook_call);
@@ -170,7 +169,7 @@ static bool call(struct api_request *r, const struct review *q, struct hook *h, 
     return true;
 }
 
-/* Is the webhook to be called? Its conditions may fail, and with them the request. */
+/* Does the webhook match? An error in its conditions may fail the request. */
 static bool wanted(struct api_request *r, const struct review *q, const struct hook *h, const struct kind **ret_as)
 {
     const struct json *conditions = json_get(h->config, "matchConditions");
@@ -196,7 +195,7 @@ static bool wanted(struct api_request *r, const struct review *q, const struct h
     return met == CONDITIONS_HOLD;
 }
 
-/* All there are, by configuration and place in it. */
+/* Lists all webhooks, ordered by configuration and position. */
 static void list_hooks(struct api_request *r, bool mutating)
 {
     struct write *w = r->write;
@@ -215,7 +214,7 @@ static void list_hooks(struct api_request *r, bool mutating)
     }
 }
 
-/* The next turn of one that may change the object; false: nobody is left. */
+/* Calls the next mutating webhook. False: none is left. */
 static bool call_next(struct api_request *r)
 {
     struct hooks *all = r->write->hooks;
@@ -243,12 +242,12 @@ static void call_all(struct api_request *r)
     for (; all->next < all->count && r->failure.code == 0; all->next++) {
         const struct kind *as;
         if (wanted(r, &q, &all->list[all->next], &as))
-            (void)call(r, &q, &all->list[all->next], as); /* if it cannot be, that is noted */
+            (void)call(r, &q, &all->list[all->next], as); /* an error is recorded */
     }
 }
 
-/* The Leases by which controllers and scheduler lead. They are renewed every second: if a webhook that is gone could
- * keep them waiting, nobody would be left who finds out that its pod is gone. */
+/* The leader-election Leases of the controllers and the scheduler, which are renewed every second. A dead webhook
+ * must not block them, because these components have to detect that its pod is gone. */
 static bool is_of_a_leader(const struct api_request *r)
 {
     const struct route *o = &r->route;
@@ -264,7 +263,7 @@ static bool are_there(const struct api_request *r, bool mutating)
            admission_plugin_runs(r->api->plugins, mutating ? "MutatingAdmissionWebhook" : "ValidatingAdmissionWebhook");
 }
 
-/* What webhooks put in, such as further containers, gets what all of its sort get. */
+/* Runs the built-in plugins again, for additions such as new containers. */
 static int change_again(struct api_request *r)
 {
     struct write *w = r->write;

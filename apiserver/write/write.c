@@ -1,12 +1,12 @@
-/* A write is a row of stages:
+/* Runs the stages of a write. core.c starts it.
  *
- *   load ─▶ change ─▶ webhooks ─▶ validate ─▶ judge ─▶ webhooks ─▶ reserve ─▶ commit ─▶ answer
- *     ▲       │ refused from a cached copy: load from the store                  │ lost the race
- *     └───────┴────────────────────────────────────────────────────────────────┘
+ *   load ─▶ change ─▶ webhooks ─▶ validate ─▶ admit ─▶ webhooks ─▶ reserve ─▶ commit ─▶ respond
+ *     ▲       │ rejected on a cached copy: load from the store                  │ conflict
+ *     └───────┴─────────────────────────────────────────────────────────────────┘
  *
- * Each ends, waits, or has the last word. What a stage decides is pure (verbs.h, admission.h). The first attempt uses
- * the cache's copy; nothing is refused on the word of the cache alone. What has to hold when the transaction is applied
- * is a list of conditions (write_commit.c), which know what to do when they do not. */
+ * Each stage completes, waits or responds. The decisions are pure (verbs.h, admission.h). The first attempt uses the
+ * cached object, but a rejection is always confirmed by the store. The preconditions of the transaction are a list of
+ * conditions (write_commit.c), each of which handles its own failure. */
 #include "common/base.h"
 
 #include "apiserver/audit/audit.h"
@@ -64,7 +64,9 @@ static void facts_make(struct api_request *r)
         .name = r->write->kind == WRITE_CREATE ? r->route.name : buf_slice(&r->write->name),
         .manager = r->write->manager.data,
         .now_us = clock_wall_ms(&r->api->env->clock) * 1000,
-        .strict = r->write->foreign != NULL ? NULL : &r->strict, /* what a webhook made is not the client's fault */
+        .strict = r->write->foreign != NULL
+                      ? NULL
+                      : &r->strict, /* unknown fields from a conversion webhook are not the client's fault */
         .user = &r->user,
         .drafts = true,
         .view = &r->write->view,
@@ -130,7 +132,7 @@ void write_load(struct api_request *r)
     buf_release(&stored);
 }
 
-/* A decision against is final only when the store itself told the object's state. */
+/* A rejection is final only if the object came from the store, not from the cache. */
 static enum stage_end refuse(struct api_request *r)
 {
     if (!r->write->from_cache) {
@@ -150,7 +152,7 @@ static bool add_strict_failure(struct api_request *r)
     struct buf text = {0};
     const struct kind *k = r->route.kind;
     strict_message(&r->strict, &text);
-    if (r->write->kind == WRITE_PATCH) { /* what is unknown came with the patch, but is told of its result */
+    if (r->write->kind == WRITE_PATCH) { /* unknown fields came with the patch, but are reported for its result */
         struct buf whole = {0};
         buf_printf(&whole, "strict decoding error: %s", text.data);
         patch_failure(&r->failure, r->write->patch, r->write->body, whole.data);
@@ -165,7 +167,7 @@ static bool add_strict_failure(struct api_request *r)
     return true;
 }
 
-/* What was wrong with decoding comes before what is wrong with the object. */
+/* Decoding errors take precedence over validation errors. */
 static bool refused(struct api_request *r, int code)
 {
     if (r->write->strict && r->strict.count > 0)
@@ -183,7 +185,7 @@ static void answer_scale(struct api_request *r, int64_t revision)
     buf_release(&text);
 }
 
-/* Kubernetes' own parts write what others asked for, and would only fill their logs. */
+/* System components write what others asked for, so warnings would only fill their logs. */
 static bool is_told(const struct api_request *r)
 {
     return !slice_has_prefix(r->user.name, SLICE("system:")) ||
@@ -192,7 +194,7 @@ static bool is_told(const struct api_request *r)
 
 static void answer_explained(struct api_request *r) { write_answer(r, r->write->answered); }
 
-/* Whoever deletes an object that stays is told what holds it. */
+/* A deletion that leaves its object in place is explained with warnings. */
 static bool wants_explanation(const struct api_request *r)
 {
     const struct write *w = r->write;
@@ -253,7 +255,7 @@ void write_fail_namespace(struct api_request *r, bool terminating)
     request_fail(r);
 }
 
-/* What Kubernetes warns of in `object` and did not in `old`. */
+/* Adds Kubernetes' warnings that apply to `object` but not to `old`. */
 static void note_news(struct api_request *r, const struct json *object, const struct json *old)
 {
     const struct kind *kind = kinds_stored(r->route.kind);
@@ -263,7 +265,7 @@ static void note_news(struct api_request *r, const struct json *object, const st
         object_warnings(kind, old, unserved_pod_spec(kind), &was);
     for (size_t i = 0; i < now.count; i++) {
         bool told = false;
-        for (size_t k = 0; k < was.count && !told; k++) /* both are bounded */
+        for (size_t k = 0; k < was.count && !told; k++) /* both lists are short */
             told = strcmp(now.texts[i], was.texts[k]) == 0;
         if (!told)
             strict_note(&r->notes, mem_strdup(now.texts[i]));
@@ -278,13 +280,13 @@ static void note(struct api_request *r, const struct json *old)
     const struct json *object = w->result.object;
     if (!is_told(r) || w->result.action != VERB_PUT || r->route.sub != NULL || w->kind == WRITE_DELETE)
         return;
-    /* Of a new pod, as it was sent: some of what is warned of is set right before it is stored. */
+    /* A create uses the body as it was sent, because defaulting corrects some of these settings. */
     note_news(r, w->kind == WRITE_CREATE ? w->body : object, old);
     unserved_note(kinds_stored(r->route.kind), object, old, &r->notes);
     token_note(r);
 }
 
-/* What depends on who writes it. */
+/* The admission checks that depend on the user. */
 static int check_writer(struct api_request *r, const struct json *old)
 {
     const struct json *now = r->write->result.object;
@@ -355,7 +357,7 @@ static int authorize_create(struct api_request *r)
     return code;
 }
 
-/* The object is not there, and is not to be made. */
+/* The object does not exist, and the verb does not create it. */
 static enum stage_end miss(struct api_request *r)
 {
     if (r->write->collection) {
@@ -382,7 +384,7 @@ static enum stage_end change(struct api_request *r)
         return miss(r);
     if (is_new(w) && w->kind != WRITE_CREATE && authorize_create(r) != 0)
         return refuse(r);
-    /* Of a claim that is there, classes say whether it may grow. */
+    /* The class of an existing PVC decides whether it may grow. */
     if (is_new(w) || (r->route.kind->update_needs_classes && r->route.sub == NULL && w->kind != WRITE_DELETE))
         classes_find(r, &w->facts);
     if (is_new(w) && r->route.kind->create_needs_account) {
@@ -395,7 +397,7 @@ static enum stage_end change(struct api_request *r)
     return refused(r, is_new(w) ? change_nothing(r) : change_old(r)) ? refuse(r) : STAGE_DONE;
 }
 
-/* What the verb left open so that others could change the object. */
+/* Finishes the draft that the verb left open for mutating webhooks. */
 static enum stage_end validate(struct api_request *r)
 {
     struct write *w = r->write;
@@ -410,7 +412,7 @@ static enum stage_end validate(struct api_request *r)
 static enum stage_end ask_changers(struct api_request *r) { return webhooks_run(r, true); }
 static enum stage_end ask_judges(struct api_request *r) { return webhooks_run(r, false); }
 
-/* The name that a create ends up with is known only now. */
+/* The final name of a created object is known only now. */
 static void take_created_name(struct api_request *r)
 {
     struct write *w = r->write;
@@ -435,7 +437,7 @@ static enum stage_end judge(struct api_request *r)
     return STAGE_OVER;
 }
 
-/* Is it answered without a transaction? */
+/* Can the write respond without a transaction? */
 static bool changes_nothing(const struct write *w)
 {
     return !w->creating && (w->result.action == VERB_NOTHING || (w->dry_run && w->claims == NULL));
@@ -444,12 +446,12 @@ static bool changes_nothing(const struct write *w)
 static enum stage_end reserve(struct api_request *r)
 {
     if (r->write->result.action == VERB_NOTHING && r->write->from_cache) {
-        write_load_from_store(r); /* a no-op must not answer with yesterday's object */
+        write_load_from_store(r); /* a no-op must not return a stale object */
         return STAGE_OVER;
     }
     if (r->write->result.action == VERB_NOTHING && r->write->outdated && r->write->kind != WRITE_DELETE &&
         !r->write->dry_run)
-        r->write->result.action = VERB_PUT; /* the same object under today's key: how what is stored gets encrypted */
+        r->write->result.action = VERB_PUT; /* rewrites the unchanged object with the current encryption key */
     if (r->write->result.action == VERB_NOTHING && r->write->decision.size > 0)
         r->write->result.action = VERB_PUT; /* the event is the same, but its decision may differ */
     if (r->write->result.action == VERB_NOTHING)
@@ -467,7 +469,7 @@ static enum stage_end commit(struct api_request *r)
     return STAGE_WAITS;
 }
 
-/* Of a connection: nothing is stored. */
+/* For a connection, which stores nothing. */
 static enum stage_end judge_connection(struct api_request *r)
 {
     if (policies_check(r) == 0)
@@ -482,8 +484,8 @@ static enum stage_end connect(struct api_request *r)
     return STAGE_OVER;
 }
 
-/* `load` is not in the row: it has several ways, all of which end in write_decide. What answers is write_answer. The
- * last stage is never done: what comes then comes from somewhere else. */
+/* Loading is not in this list: it has several paths, which all lead to write_decide. write_answer responds. The last
+ * stage never returns STAGE_DONE, because a callback continues the write. */
 typedef enum stage_end stage_fn(struct api_request *r);
 static stage_fn *const stages[] = {change, ask_changers, validate, judge, ask_judges, reserve, commit};
 static stage_fn *const connection_stages[] = {ask_changers, judge_connection, ask_judges, connect};

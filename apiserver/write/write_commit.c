@@ -1,5 +1,5 @@
-/* The one transaction of a write. What must hold for it is a list of conditions, each of which knows what a lost race
- * means for it; the first that was lost decides how the request goes on. */
+/* The transaction of a write. Its preconditions are a list of conditions, and each one handles its own conflict. The
+ * first failed condition decides how the request continues. */
 #include "common/base.h"
 
 #include "apiserver/write/write_parts.h"
@@ -65,7 +65,7 @@ static void object_join(struct api_request *r, struct write_txn *t)
 static void fail_generated(struct api_request *r)
 {
     struct write *w = r->write;
-    struct buf resource = {0}; /* unlucky, not wrong: the client may try again */
+    struct buf resource = {0}; /* a name collision: the client may retry */
     kind_resource_text(r->route.kind, &resource);
     failure_about(&r->failure, r->route.kind, buf_slice(&w->name));
     r->failure.retry_after_seconds = 1;
@@ -81,7 +81,7 @@ static void create_again(struct api_request *r)
     struct write *w = r->write;
     bool generated = json_string_at(w->body, "metadata.name").size == 0;
     metric_add(r->api->count.conflicts, 1);
-    if (w->kind != WRITE_CREATE) { /* someone else made it meanwhile */
+    if (w->kind != WRITE_CREATE) { /* another client has created it meanwhile */
         write_load_from_store(r);
     } else if (generated && ++w->attempts < GENERATE_ATTEMPTS_MAX) {
         write_decide_again(r);
@@ -127,7 +127,7 @@ static void namespace_join(struct api_request *r, struct write_txn *t)
     buf_release(&key);
 }
 
-/* It asks nothing: it is to blame when nobody else is. */
+/* It reads nothing, and is the cause if no other condition is. */
 static bool namespace_lost(struct api_request *r, const struct kv_range_result *seen)
 {
     (void)seen;
@@ -154,12 +154,12 @@ static void lost(struct api_request *r, const struct store_call *call)
         if (conditions[i]->lost(r, look == 0 ? NULL : &call->txn.results[look - 1].range))
             return;
     }
-    w->from_cache = false; /* it came back as it was, between the comparison and now there is nothing */
+    w->from_cache = false; /* the state has changed back since the comparison */
     if (write_tries_again(r))
         write_load_from_store(r);
 }
 
-/* A dry run shows what it was decided on. */
+/* A dry run responds with the revision that it read. */
 static void committed(struct api_request *r, struct store_call *call, int status, const struct err *why)
 {
     if (expiry_lost(r, status)) {

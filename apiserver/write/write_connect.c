@@ -1,12 +1,12 @@
-/* Who connects to a pod, a service or a node changes nothing there that admission could see, but policies and webhooks
- * may judge the connection itself: the operation CONNECT, whose object is its options. */
+/* Admission of a connection to a pod, Service or node. It changes no object, but policies and webhooks can match the
+ * operation CONNECT, whose object is the connection's options. */
 #include "common/base.h"
 
 #include "apiserver/write/write.h"
 #include "apiserver/write/write_parts.h"
 #include "common/kube/query.h"
 
-/* The query as the kind of options that Kubernetes has for it. */
+/* Converts the query to Kubernetes' options object. */
 static struct json *options_of(struct api_request *r, const char *kind)
 {
     static const char *const flags[] = {"stdin", "stdout", "stderr", "tty"};
@@ -54,7 +54,7 @@ static const char *kind_of(const struct api_request *r)
     return kinds[i].kind;
 }
 
-/* Nobody judges by the objects of a cluster in which nobody judges. */
+/* False if the cluster has no policy bindings and no webhooks. */
 static bool is_judged(const struct api_request *r)
 {
     const struct kind *const judges[] = {&kind_validatingadmissionpolicybinding, &kind_validatingwebhookconfiguration,

@@ -1,10 +1,11 @@
-/* Writes of a custom resource in a version that only a webhook can turn into what is stored. What the client sends is
- * read and judged in its version, converted, and from then on the write is one of the stored version; its answer is
- * converted back (request_answer_object). A patch is made on the object as the version's cache shows it, and is an
- * update from then on. A server-side apply is merged into that object, too, so the webhook gets only whole objects.
+/* Writes of a custom resource in a version that needs the conversion webhook. The body is decoded and validated in the
+ * client's version and then converted. From there on it is a write of the storage version, and request_answer_object
+ * converts the response back. A patch is applied to the object in that version's cache, and becomes an update. A
+ * server-side apply is merged into that object too, so the webhook gets only whole objects.
  *
- *   parsed ──(a patch: object from the cache)──▶ judged ──▶ converted ──▶ write_start … ──lost the race of a patch──▶
- * parsed */
+ *   parsed ──▶ validated ──▶ converted ──▶ write_start …
+ *     ▲                                        │ a patch has a conflict
+ *     └────────────────────────────────────────┘ */
 #include "common/base.h"
 
 #include "apiserver/proxy/proxy.h"
@@ -51,7 +52,7 @@ static void convert(struct api_request *r, struct json *o)
     conversion_start(r->api, &f->conversion);
 }
 
-/* The object as this version has it, from its cache; NULL: it is not there, or not yet. */
+/* The object in this version, from its cache; NULL: it is not there, or not yet. */
 static const struct json *shown_now(struct api_request *r)
 {
     struct buf key = {0};
@@ -62,12 +63,12 @@ static const struct json *shown_now(struct api_request *r)
     const struct cached *o = r->route.name.size == 0 ? NULL : watch_cache_get(request_cache(r), buf_slice(&key));
     r->write->foreign->revision = o == NULL ? 0 : o->revision;
     if (o != NULL)
-        (void)json_parse(r->doc, bytes_slice(o->json), &tree, NULL); /* the cache has judged it */
+        (void)json_parse(r->doc, bytes_slice(o->json), &tree, NULL); /* the cache has validated it */
     buf_release(&key);
     return tree;
 }
 
-/* What is refused here is told in the words of the version that the client speaks. */
+/* Errors here refer to the version that the client uses. */
 static void judge_and_convert(struct api_request *r, const struct json *body, const struct json *old, bool patched)
 {
     struct foreign_write *f = r->write->foreign;
@@ -78,7 +79,7 @@ static void judge_and_convert(struct api_request *r, const struct json *body, co
     int code = schema_decode(r->doc, k->type, body, &f->unread, &o, &why);
     if (code != 0) {
         (void)(patched ? patch_failure(&r->failure, PATCH_TYPE_MERGE, body, why.message)
-                       : decode_failure(&r->failure, k, &why)); /* the same code */
+                       : decode_failure(&r->failure, k, &why)); /* returns the same code */
         request_fail(r);
         return;
     }

@@ -1,5 +1,6 @@
-/* Who leads by a Lease names it with each write, and since when he has had it. The write is carried out only while that
- * is so: what he sent before he died, or slept through his time, does nothing once another one leads. */
+/* Fences the writes of a leader. Each write names the leader's Lease and its acquire time, and commits only while
+ * the sender still holds it. A write that a leader sent before it died or paused has no effect once another one
+ * leads. */
 #include "common/base.h"
 
 #include "apiserver/kinds/kinds.h"
@@ -14,7 +15,7 @@ struct leading {
     struct buf key; /* of the Lease in the store */
 };
 
-/* False: the request names no Lease, or is one's own write. */
+/* False: the request names no Lease, or writes that Lease itself. */
 static bool leading_read(const struct api_request *r, struct leading *ret)
 {
     struct slice rest = http_header_get(r->x->request.headers, r->x->request.header_count, HEADER);
@@ -39,7 +40,7 @@ static bool still_leads(const struct leading *l, struct slice lease)
            slice_equal(slice_of(since.data + 1, since.size - 2), l->since);
 }
 
-/* Of the Lease as the cache shows it; -1, which nothing has, when he does not lead by that. */
+/* The Lease's revision in the cache; -1, which matches nothing, if the sender does not hold it there. */
 static int64_t cached_revision(const struct api_request *r, const struct leading *l)
 {
     char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(l->namespace), SLICE_ARGS(l->name));
@@ -70,7 +71,7 @@ static void leader_join(struct api_request *r, struct write_txn *t)
     buf_release(&l.key);
 }
 
-/* A Lease changes whenever it is renewed: then the write is worth another try. */
+/* Each renewal changes the Lease's revision, so the write is retried. */
 static bool leader_lost(struct api_request *r, const struct kv_range_result *seen)
 {
     struct write *w = r->write;

@@ -1,27 +1,27 @@
-/* ResourceQuota: what a write uses more of is charged to the quotas of its namespace in the transaction that writes the
- * object, under the condition that they are as they were decided on. So the last free place is given once, whichever
- * replica gives it, and a write that fails has paid nothing.
+/* ResourceQuota admission, as a stage of a write. Added usage is charged to the namespace's quotas in the transaction
+ * that writes the object, on condition that they have not changed. The last free unit is thus granted only once across
+ * all replicas, and a failed write is charged nothing.
  *
- *   free ──charging write──▶ held ──transaction ended──▶ the next one's turn, or free
- *                             │ who charges meanwhile waits
+ *   free ──a write needs a charge──▶ held ──transaction completes──▶ held by the next write, or free
+ *                                     │ other writes wait
  *
- * In one replica the writes that charge a namespace take turns, and each knows what the one before it left: they would
- * only lose races against each other. */
+ * Within one replica, the writes that charge a namespace run in sequence, and each starts from the previous result.
+ * In parallel they would only conflict with each other. */
 #include "common/base.h"
 
 #include "apiserver/write/write_parts.h"
 #include "common/kube/quota.h"
 #include "common/mem.h"
 
-#define ATTEMPTS_MAX 100 /* lost to other replicas */
+#define ATTEMPTS_MAX 100 /* conflicts with other replicas */
 
-/* A quota as it is known; `charged` is what it becomes when the write goes through. */
+/* The known state of a quota. `charged` is its state after the write commits. */
 struct quota {
     struct buf key, bytes, charged; /* charged empty: it does not count the object */
     int64_t revision;
 };
 
-/* The turns of one namespace, while somebody wants one. */
+/* The queue of one namespace. It exists while a write holds it or waits for it. */
 struct quota_queue {
     struct list link; /* of api->quota_queues */
     struct apiserver *api;
@@ -30,7 +30,7 @@ struct quota_queue {
     struct list waiting; /* of struct write's `turn` */
     struct quota *quotas;
     size_t count;
-    bool fresh; /* the store told of them, or one of our own transactions */
+    bool fresh; /* the quotas came from the store or from this replica's own transaction */
     struct deferred next;
 };
 
@@ -85,7 +85,7 @@ static void learn(struct quota_queue *q, const struct kv_range_result *seen)
     q->fresh = true;
 }
 
-/* Those of the namespace in the store, without the end of the keys' prefix. */
+/* The store range of the namespace's quotas. */
 static struct kv_range range_of(struct arena *memory, const char *namespace)
 {
     const char *prefix = kind_resourcequota.storage_prefix;
@@ -110,13 +110,13 @@ static void next_turn(struct deferred *d)
     while (q->holder == NULL && !list_empty(&q->waiting)) {
         struct write *w = container_of(q->waiting.next, struct write, turn);
         list_remove(&w->turn);
-        if (w->turn_of->x == NULL) { /* the client left */
+        if (w->turn_of->x == NULL) { /* the client has disconnected */
             w->quota = NULL;
             continue;
         }
         q->holder = w->turn_of;
-        q->fresh = false;         /* for who is refused the store is asked in his own turn */
-        write_repeat(w->turn_of); /* `q` may be gone after it */
+        q->fresh = false;         /* a write that would be rejected reads the store again itself */
+        write_repeat(w->turn_of); /* this may free `q` */
         return;
     }
     if (q->holder == NULL)
@@ -140,7 +140,7 @@ void quota_leave(struct write *w)
         loop_defer(&q->api->env->loop, &q->next);
 }
 
-/* False: it is somebody else's turn. */
+/* False: another write holds the queue. */
 static bool take_turn(struct api_request *r)
 {
     struct apiserver *a = r->api;
@@ -176,11 +176,11 @@ static bool take_turn(struct api_request *r)
 
 /* --- the decision --- */
 
-/* What is to be charged, and how it is called. */
+/* The usage to charge, and its names. */
 struct charge {
     struct quota_object object;
     struct arena memory;
-    struct amounts delta; /* more than before; less is negative */
+    struct amounts delta; /* the increase; negative for a decrease */
     struct buf resource;
 };
 
@@ -192,7 +192,7 @@ static int refuse(struct api_request *r, const struct json *quota, const char *w
                             SLICE_ARGS(why));
 }
 
-/* Of the quota's bounds those that count such objects; an empty object when none does. */
+/* The quota's limits that apply to such objects; an empty object if none does. */
 static struct json *bounds_of(struct api_request *r, const struct charge *c, const struct json *quota)
 {
     struct json *own = json_new_object(r->doc);
@@ -203,7 +203,7 @@ static struct json *bounds_of(struct api_request *r, const struct charge *c, con
     return own;
 }
 
-/* What a pod has to say, and what the controller has to have counted, before anything can be charged. */
+/* Before a charge, a pod must specify the limited resources, and the controller must have counted the usage. */
 static int check_ready(struct api_request *r, const struct charge *c, const struct json *quota,
                        const struct json *bounds)
 {
@@ -242,7 +242,7 @@ static int exceed(struct api_request *r, const struct json *quota, const struct 
     return code;
 }
 
-/* Adds the charge to what is used. Using less is never refused. */
+/* Adds the charge to status.used. A decrease is never rejected. */
 static int charge_quota(struct api_request *r, struct charge *c, struct json *quota, const struct json *bounds,
                         struct buf *out)
 {
@@ -299,7 +299,7 @@ static int decide(struct api_request *r, struct charge *c, struct quota_queue *q
     return code;
 }
 
-/* Events are counted by nobody. Pods are when they are made or resized, services and claims whenever they change. */
+/* Events are never counted. Other objects are counted when created, and on the updates that their kind's row names. */
 static bool is_counted(const struct api_request *r)
 {
     const struct write *w = r->write;
@@ -372,7 +372,7 @@ enum stage_end quota_reserve(struct api_request *r)
         return STAGE_WAITS;
     if (charge(r) == 0)
         return STAGE_DONE;
-    if (!w->quota->fresh) { /* nobody is refused on the word of the cache alone */
+    if (!w->quota->fresh) { /* a rejection must be confirmed by the store */
         failure_release(&r->failure);
         return load(r);
     }
@@ -424,7 +424,7 @@ static void quota_join(struct api_request *r, struct write_txn *t)
         txn_look(t, range_of(&t->memory, q->namespace));
 }
 
-/* Is a quota that was charged another one by now, or gone? */
+/* Has a charged quota changed or been deleted? */
 static bool has_changed(const struct quota_queue *q, const struct kv_range_result *seen)
 {
     size_t same = 0, charged = 0;

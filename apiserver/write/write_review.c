@@ -1,4 +1,4 @@
-/* A write as policies and webhooks see it, and the policies' word on it. */
+/* Presents a write to policies and webhooks, and evaluates the policies. write.c and webhooks.c call it. */
 #include "common/base.h"
 
 #include "apiserver/audit/audit.h"
@@ -26,7 +26,7 @@ static struct json *user_of(struct api_request *r)
     return o;
 }
 
-/* An expression asks what the user of the request may do, or an account. */
+/* Authorizes a CEL check for the request's user or for a ServiceAccount. */
 static void decide(void *impl, const struct cel_access *access, struct cel_decision *ret)
 {
     const struct api_request *r = impl;
@@ -73,7 +73,7 @@ static struct json *options_of(struct api_request *r, const char *kind)
     return o;
 }
 
-/* As clients see it. */
+/* The object with its resourceVersion, as clients see it. */
 static const struct json *versioned(struct api_request *r, const struct json *o)
 {
     char text[24];
@@ -92,7 +92,7 @@ static const struct json *scale_shown(struct api_request *r, const struct json *
                                                                                                           : NULL;
 }
 
-/* Subresources with a body of their own show that. */
+/* A subresource with its own body shows that body. */
 static void show_objects(struct api_request *r, struct review *q)
 {
     const struct write *w = r->write;

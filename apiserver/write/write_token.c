@@ -1,5 +1,5 @@
-/* The token of a Secret of type kubernetes.io/service-account-token comes in the write that makes the Secret whole: the
- * key that signs tokens stays with the apiservers, and no right lets a client ask for one without an end. */
+/* Adds the token of a kubernetes.io/service-account-token Secret within the Secret's own write. The signing key thus
+ * stays with the apiservers, and no permission lets a client request a token that never expires. */
 #include "common/base.h"
 
 #include "apiserver/auth/authn/secret_token.h"

@@ -1,4 +1,4 @@
-/* The cluster as admission sees it: what this replica's caches hold. Trees and lists live in the request's memory. */
+/* The admission view over this replica's caches. Its trees and lists are allocated in the request's memory. */
 #include "common/base.h"
 
 #include "apiserver/write/write_parts.h"
@@ -13,7 +13,7 @@ static const struct json *tree_of(struct api_request *r, const struct cached *o)
 {
     struct json *tree = NULL;
     int code = json_parse(r->doc, bytes_slice(o->json), &tree, NULL);
-    ASSERT(code == 0); /* ingest has read it */
+    ASSERT(code == 0); /* the cache has validated it */
     return tree;
 }
 

@@ -1,4 +1,4 @@
-/* Who a bearer token stands for, and the tokens of service accounts. */
+/* Verifies ServiceAccount tokens for credentials.c, and handles impersonation for core.c. */
 #ifndef APISERVER_AUTHN_H
 #define APISERVER_AUTHN_H
 
@@ -15,7 +15,7 @@ struct api_request;
 int account_token(struct api_request *r, struct slice token, const struct json *audiences, struct user *ret,
                   struct err *reterr);
 
-/* r->user becomes whom the request wants to act as, if it may. The failure is set. */
+/* Replaces r->user with the impersonated user, if that is permitted. Sets the failure. */
 int impersonate(struct api_request *r);
 
 #endif

@@ -1,3 +1,4 @@
+/* Verifies a bootstrap token against its Secret. */
 #include "common/base.h"
 
 #include "apiserver/auth/authn/bootstrap_token.h"
@@ -21,7 +22,7 @@ bool bootstrap_token_shaped(struct slice token)
     return id.size == BOOTSTRAP_ID_SIZE && secret.size == BOOTSTRAP_SECRET_SIZE && small(id) && small(secret);
 }
 
-/* Takes as long for any other text of the same length. */
+/* Compares in constant time. */
 static bool same_secret(struct slice a, struct slice b)
 {
     unsigned char differs = a.size != b.size;
@@ -30,7 +31,7 @@ static bool same_secret(struct slice a, struct slice b)
     return differs == 0;
 }
 
-/* A member of the Secret's data as text in `d`; empty when it is not there. */
+/* A value of the Secret's data, decoded into `d`; empty if it is missing. */
 static struct slice field(const struct json *secret, const char *name, struct json_doc *d)
 {
     struct buf text = {0};

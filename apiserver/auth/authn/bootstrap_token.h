@@ -1,5 +1,5 @@
-/* Bootstrap tokens: ID.SECRET, kept in the Secret kube-system/bootstrap-token-ID of type bootstrap.kubernetes.io/token.
- * With one a new node asks for its certificate. Pure. */
+/* Bootstrap tokens have the form ID.SECRET, and are stored in the Secret kube-system/bootstrap-token-ID of type
+ * bootstrap.kubernetes.io/token. A new node requests its certificate with one. credentials.c calls this. Pure. */
 #ifndef APISERVER_BOOTSTRAP_TOKEN_H
 #define APISERVER_BOOTSTRAP_TOKEN_H
 
@@ -14,8 +14,8 @@
 /* [a-z0-9]{6}.[a-z0-9]{16} */
 bool bootstrap_token_shaped(struct slice token);
 
-/* Whom a token stands for by its Secret (NULL: there is none); the user's texts live in `d`. ERR_UNAUTHORIZED with the
- * reason. */
+/* The user of a token, given its Secret (NULL: not found). The user's strings are allocated in `d`. ERR_UNAUTHORIZED
+ * with the reason. */
 int bootstrap_token_user(const struct json *secret, struct slice token, int64_t now_us, struct json_doc *d,
                          struct user *ret, struct err *reterr);
 

@@ -1,3 +1,4 @@
+/* Reads the user from a front proxy's request headers. */
 #include "common/base.h"
 
 #include "apiserver/auth/authn/front_proxy.h"
@@ -49,8 +50,8 @@ static int add_groups(const struct front_proxy *p, const struct http_request *q,
     return 0;
 }
 
-/* What stands behind the prefix is the key, in small letters and with escapes, as no header's name has all characters.
- */
+/* The key is the rest of the header's name. It is in lower case and percent-encoded, because header names allow only
+ * some characters. */
 static void add_extra(struct json_doc *d, struct json *extra, struct slice name, struct slice value)
 {
     struct buf small = {0}, key = {0};
@@ -58,7 +59,7 @@ static void add_extra(struct json_doc *d, struct json *extra, struct slice name,
         buf_append_char(&small, (char)tolower((unsigned char)name.data[i]));
     if (http_percent_decode(buf_slice(&small), false, &key) != 0) {
         buf_reset(&key);
-        buf_append_slice(&key, buf_slice(&small)); /* as it is, as Kubernetes takes it */
+        buf_append_slice(&key, buf_slice(&small)); /* an invalid escape is kept, as in Kubernetes */
     }
     struct json *list = json_get_slice(extra, buf_slice(&key));
     if (list == NULL) {

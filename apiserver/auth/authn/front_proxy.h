@@ -1,4 +1,5 @@
-/* --requestheader-*: servers in front of this one that have found out who asks, and say so in headers. Pure. */
+/* Front proxies (--requestheader-*) authenticate a user and pass the identity in headers. credentials.c calls this.
+ * Pure. */
 #ifndef APISERVER_FRONT_PROXY_H
 #define APISERVER_FRONT_PROXY_H
 
@@ -7,14 +8,14 @@
 #include "common/err.h"
 #include "common/env/http.h"
 
-/* Lists with commas, as on the command line; NULL: empty. */
+/* Comma-separated lists, as on the command line; NULL: empty. */
 struct front_proxy {
-    const char *allowed_names; /* of certificates; empty: any that their authority signed */
+    const char *allowed_names; /* common names; empty: any certificate that the CA signed */
     const char *user_headers, *group_headers, *extra_prefixes;
 };
 
-/* Whom the proxy speaks for; texts are of the request, or live in `d`. ERR_NOT_FOUND: it is no proxy, or names nobody.
- * ERR_UNAUTHORIZED: it may not. */
+/* The user in the headers. Its strings borrow from the request or are allocated in `d`. ERR_NOT_FOUND: the peer is
+ * not a proxy, or names no user. ERR_UNAUTHORIZED: the proxy is not allowed. */
 int front_proxy_user(const struct front_proxy *p, const struct http_request *q, struct json_doc *d, struct user *ret,
                      struct err *reterr);
 

@@ -1,6 +1,8 @@
-/*   configuration ──▶ keys ──▶ resting ──refresh, or an unknown key──▶ keys
- *        ▲              │
- *        └──a pause─────┴── what fails is tried again; the keys that were there stay */
+/* Fetches an issuer's keys, and verifies tokens with them.
+ *
+ *   discovery ──▶ keys ──▶ idle ──refresh, or an unknown key──▶ keys
+ *       ▲           │
+ *       └──pause────┘ a failed fetch is retried, and the previous keys stay in use */
 #include "common/base.h"
 
 #include "apiserver/auth/authn/oidc.h"
@@ -14,16 +16,16 @@ struct oidc {
     const struct oidc_issuer *issuer;
     void (*idle)(void *arg);
     void *arg;
-    char key[ANSWER_KEY_MAX];           /* of its fetches among what a request has asked for */
+    char key[ANSWER_KEY_MAX];           /* identifies its fetches in a request's struct asked */
     char *configuration_url, *keys_url; /* keys_url: NULL until the configuration was read */
     struct jwt_key *keys[OIDC_KEYS_MAX];
     char *ids[OIDC_KEYS_MAX];
     size_t key_count;
     struct http_call http;
-    struct answer *fetch; /* under way, or about to be as somebody waits for it; NULL: neither */
+    struct answer *fetch; /* in flight, or scheduled because a request waits for it; NULL: neither */
     bool asking;
     struct timer next;
-    uint64_t fetched_ms; /* when the last one ended */
+    uint64_t fetched_ms; /* when the last fetch completed */
     bool closing;
 };
 
@@ -104,7 +106,7 @@ static bool is_wanted(const struct oidc *o, const struct jwt_key *key)
     return wanted == NULL || http_token_listed(slice_str(wanted), jwt_key_algorithm(key));
 }
 
-/* Keys for other algorithms stand among them; tokens under those are refused. */
+/* Ignores keys of other algorithms, so tokens that they signed are rejected. */
 static int take_keys(struct oidc *o, const struct json *answer, struct err *reterr)
 {
     struct json_iterator i = json_iterate(json_get(answer, "keys"));
@@ -180,7 +182,7 @@ void oidc_close(struct oidc *o)
         fetch_over(o, NULL);
 }
 
-/* The claims' text of a token that one of the keys signed. A token may leave out which. */
+/* Returns the claims of a token that one of the keys signed. The key ID is optional. */
 static bool verify(const struct oidc *o, struct slice token, struct slice id, struct buf *claims)
 {
     for (size_t i = 0; i < o->key_count; i++) {
@@ -191,8 +193,7 @@ static bool verify(const struct oidc *o, struct slice token, struct slice id, st
     return false;
 }
 
-/* Keys change: whoever brings a token under one that we do not have waits for the next fetch, once. Fetches that tokens
- * ask for keep a distance. */
+/* Keys rotate, so a request with an unknown key waits once for the next fetch. Such fetches are OIDC_PAUSE_MS apart. */
 static void want_keys(struct oidc *o, struct asked *asked)
 {
     if (asked == NULL || o->closing || asked_find(asked, o->key) != NULL)
@@ -203,7 +204,7 @@ static void want_keys(struct oidc *o, struct asked *asked)
         o->fetch = answer_new(o->key);
         loop_timer_start(&o->env->loop, &o->next, from > now ? from - now : 0);
     }
-    (void)asked_add(asked, o->fetch); /* without room for it the token is refused */
+    (void)asked_add(asked, o->fetch); /* if the list is full, the token is rejected */
 }
 
 int oidc_token(struct oidc *o, struct slice token, struct asked *asked, struct json_doc *d, struct user *ret,

@@ -1,5 +1,5 @@
-/* One external issuer of OpenID Connect tokens: its keys are fetched at the start, again now and then, and when a token
- * names a key that is not among them. Nobody waits for that on the loop (asked.h). */
+/* One external OpenID Connect issuer, for credentials.c. Its keys are fetched at startup, periodically, and when a
+ * token names an unknown key. A fetch never blocks the event loop (request/asked.h). */
 #ifndef APISERVER_OIDC_H
 #define APISERVER_OIDC_H
 
@@ -11,18 +11,18 @@ struct oidc;
 
 #define OIDC_CALL_MS 10000
 #define OIDC_AGAIN_MS 10000    /* after a fetch that failed */
-#define OIDC_REFRESH_MS 600000 /* so long at most a key counts that the issuer has taken back */
-#define OIDC_PAUSE_MS 2000     /* between two fetches that tokens ask for */
+#define OIDC_REFRESH_MS 600000 /* the longest time for which a revoked key stays valid */
+#define OIDC_PAUSE_MS 2000     /* between two fetches for unknown keys */
 #define OIDC_ANSWER_BYTES_MAX (256 * 1024)
 #define OIDC_KEYS_MAX 64
 
-/* The issuer is borrowed until it is freed; `idle` is called after oidc_close when nothing is under way any more. */
+/* Borrows the issuer until oidc_free. After oidc_close, `idle` is called when no fetch is in flight. */
 struct oidc *oidc_new(struct env *env, const struct oidc_issuer *issuer, void (*idle)(void *arg), void *arg);
 void oidc_close(struct oidc *o);
-bool oidc_open(const struct oidc *o); /* a fetch is under way */
+bool oidc_open(const struct oidc *o); /* a fetch is in flight */
 void oidc_free(struct oidc *o);
 
-/* ERR_NOT_FOUND: the token is not of this issuer. ERR_UNAUTHORIZED with the reason, or asked->missing is set. */
+/* ERR_NOT_FOUND: the token is from another issuer. ERR_UNAUTHORIZED with the reason, or with asked->missing set. */
 int oidc_token(struct oidc *o, struct slice token, struct asked *asked, struct json_doc *d, struct user *ret,
                struct err *reterr);
 

@@ -1,9 +1,10 @@
+/* Validates OIDC claims and maps them to a user. */
 #include "common/base.h"
 
 #include "apiserver/auth/authn/oidc_claims.h"
 #include "common/buf.h"
 
-#define EARLY_SECONDS 300 /* clocks may differ so much before a token that is not valid yet is refused */
+#define EARLY_SECONDS 300 /* allowed clock skew for a token that is not valid yet */
 
 static const struct json *claim(const struct json *claims, struct slice name) { return json_get_slice(claims, name); }
 
@@ -68,7 +69,7 @@ static int add_groups(const struct oidc_claim *of, const struct json *value, str
     bool fits = value == NULL || json_type(value) == JSON_NULL || json_type(value) == JSON_ARRAY;
     while (fits && json_type(value) == JSON_ARRAY && json_next(&i)) {
         fits = json_type(i.value) == JSON_STRING;
-        if (u->group_count == USER_GROUPS_MAX - 1) /* one more comes with every user */
+        if (u->group_count == USER_GROUPS_MAX - 1) /* every user gets one more group */
             return err_set(reterr, ERR_UNAUTHORIZED, "oidc: more than %d groups", USER_GROUPS_MAX - 1);
         user_add_group(u, d, prefixed(d, of->prefix, json_string(i.value)));
     }

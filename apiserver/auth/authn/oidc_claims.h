@@ -1,4 +1,4 @@
-/* What the claims of an OpenID Connect token say about its user, by the settings of its issuer. Pure. */
+/* Maps the claims of an OpenID Connect token to a user, by the settings of its issuer. oidc.c calls this. Pure. */
 #ifndef APISERVER_OIDC_CLAIMS_H
 #define APISERVER_OIDC_CLAIMS_H
 
@@ -15,13 +15,13 @@ struct oidc_claim {
     struct slice name, prefix;
 };
 
-/* Texts are borrowed. */
+/* Strings are borrowed. */
 struct oidc_issuer {
-    const char *url;                       /* as tokens have it under "iss" */
-    const char *discovery;                 /* where its configuration is; NULL: below `url` */
-    struct tls *tls;                       /* the authority of its server; NULL: who the system trusts */
-    const char *algorithms;                /* of its keys, with ','; NULL: all that we know */
-    struct slice audiences[OIDC_LIST_MAX]; /* a token is for one of them */
+    const char *url;                       /* the claim "iss" */
+    const char *discovery;                 /* URL of the discovery document; NULL: derived from `url` */
+    struct tls *tls;                       /* the CA of its server; NULL: the system's CAs */
+    const char *algorithms;                /* comma-separated; NULL: all supported ones */
+    struct slice audiences[OIDC_LIST_MAX]; /* a token must have one of them */
     size_t audience_count;
     struct oidc_claim username, groups, uid; /* groups, uid: an empty name for none */
     struct {
@@ -30,7 +30,8 @@ struct oidc_issuer {
     size_t required_count;
 };
 
-/* Of a token whose signature holds. `ret` borrows from `claims` and `d`. ERR_UNAUTHORIZED with the reason. */
+/* The token's signature must be verified already. `ret` borrows from `claims` and `d`. ERR_UNAUTHORIZED with the
+ * reason. */
 int oidc_user(const struct oidc_issuer *issuer, const struct json *claims, int64_t now_s, struct json_doc *d,
               struct user *ret, struct err *reterr);
 

@@ -1,3 +1,4 @@
+/* Signs and verifies the ServiceAccount tokens that are stored in Secrets. */
 #include "common/base.h"
 
 #include "apiserver/auth/authn/secret_token.h"
@@ -54,7 +55,7 @@ bool secret_token_make(struct api_request *r, const struct json *secret, struct 
     return code == 0;
 }
 
-/* Of a Secret that was made anew under the old name, the old token does not hold. */
+/* A Secret that was re-created under the same name invalidates the old token. */
 static bool holds(const struct json *secret, struct slice token)
 {
     struct buf own = {0};

@@ -1,5 +1,5 @@
-/* Tokens that live in Secrets of type kubernetes.io/service-account-token: they have no end of their own, and hold as
- * long as the Secret has them and the account is there. */
+/* Tokens in Secrets of type kubernetes.io/service-account-token. They do not expire: one is valid while its Secret
+ * contains it and its ServiceAccount exists. The write path creates them, and authn.c verifies them. */
 #ifndef APISERVER_SECRET_TOKEN_H
 #define APISERVER_SECRET_TOKEN_H
 
@@ -10,13 +10,13 @@
 
 struct api_request;
 
-#define SECRET_TOKEN_ISSUER "kubernetes/serviceaccount" /* of these tokens alone */
+#define SECRET_TOKEN_ISSUER "kubernetes/serviceaccount" /* used only by these tokens */
 
-/* Appends the token that belongs into `secret`, and returns true, when the secret is one for a token, has none, and
- * names an account that is there by its name and uid. */
+/* Appends a new token and returns true if `secret` has that type, has no token, and names an existing ServiceAccount
+ * by name and UID. */
 bool secret_token_make(struct api_request *r, const struct json *secret, struct buf *ret_token);
 
-/* What the claims of a `token` that this apiserver signed say of its account: in *ret as other tokens have it under
+/* Checks the claims of a `token` that this apiserver signed. *ret gets its ServiceAccount in the form of the claim
  * "kubernetes.io". ERR_UNAUTHORIZED with the reason. */
 int secret_token_check(struct api_request *r, struct slice token, const struct json *claims, struct json **ret,
                        struct err *reterr);

@@ -1,3 +1,4 @@
+/* Parses the static token file and looks up its users. */
 #include "common/base.h"
 
 #include "apiserver/auth/authn/token_file.h"
@@ -6,17 +7,17 @@
 #include "common/crypto/tls.h"
 
 struct holder {
-    struct slice name, uid, groups; /* as they stand in the file: with commas */
+    struct slice name, uid, groups; /* as in the file; groups are comma-separated */
 };
 
 struct token_file {
     struct arena memory;
-    struct map users; /* by the SHA-256 of their token: how long a look-up takes tells nothing about it */
+    struct map users; /* by the SHA-256 of the token, so that the lookup time does not leak the token */
 };
 
 #define COLUMNS 4 /* further ones are ignored, as Kubernetes does */
 
-/* One field as of RFC 4180: plain up to the next comma, or in quotes, where two of them stand for one. */
+/* Takes one CSV field (RFC 4180): plain up to the next comma, or quoted, with "" for a quote. */
 static int take_field(struct slice *line, struct buf *out, struct err *reterr)
 {
     buf_reset(out);
@@ -45,7 +46,7 @@ static size_t count_groups(struct slice list)
 {
     size_t n = 0;
     for (; list.size > 0; n++)
-        (void)slice_cut(&list, ','); /* only how many there are */
+        (void)slice_cut(&list, ','); /* only counted */
     return n;
 }
 
@@ -63,7 +64,7 @@ static int add_line(struct token_file *f, struct slice line, struct err *reterr)
             err_set(reterr, ERR_BAD_REQUEST, "expected at least 3 columns (token, user name, user uid), found %zu", n);
     if (code == 0 && (fields[0].size == 0 || fields[1].size == 0))
         code = err_set(reterr, ERR_BAD_REQUEST, "empty token or user name");
-    if (code == 0 && count_groups(buf_slice(&fields[3])) >= USER_GROUPS_MAX) /* one more comes with every user */
+    if (code == 0 && count_groups(buf_slice(&fields[3])) >= USER_GROUPS_MAX) /* every user gets one more group */
         code = err_set(reterr, ERR_BAD_REQUEST, "more than %d groups", USER_GROUPS_MAX - 1);
     if (code == 0) {
         u->name = arena_slice(&f->memory, buf_slice(&fields[1]));
@@ -87,7 +88,7 @@ int token_file_parse(struct slice text, struct token_file **ret, struct err *ret
         if (line.size > 0 && line.data[line.size - 1] == '\r')
             line.size--;
         if (line.size > 0 && (code = add_line(f, line, reterr)) != 0)
-            (void)err_wrap(reterr, code, "line %d", number); /* the same code */
+            (void)err_wrap(reterr, code, "line %d", number); /* returns the same code */
     }
     if (code == 0)
         *ret = f;

@@ -1,5 +1,5 @@
-/* --token-auth-file: users by tokens that stand in a file, one a line: token,user,uid,"group,group". Read once, at the
- * start. */
+/* Static tokens (--token-auth-file), one per line: token,user,uid,"group,group". settings.c reads the file once, at
+ * startup. */
 #ifndef APISERVER_TOKEN_FILE_H
 #define APISERVER_TOKEN_FILE_H
 
@@ -9,12 +9,12 @@
 
 struct token_file; /* keeps hashes of the tokens only */
 
-/* ERR_BAD_REQUEST names the line: less than three columns, an open quote, too many groups, no token, or one that stands
- * twice. */
+/* ERR_BAD_REQUEST names the line: fewer than three columns, an unterminated quote, too many groups, or an empty or
+ * duplicate token. */
 int token_file_parse(struct slice text, struct token_file **ret, struct err *reterr);
-void token_file_free(struct token_file *f); /* NULL is fine */
+void token_file_free(struct token_file *f); /* accepts NULL */
 
-/* Borrows from the file and `d`; false: it does not know the token. */
+/* Borrows from the file and `d`. False: an unknown token. */
 bool token_file_user(const struct token_file *f, struct slice token, struct json_doc *d, struct user *ret);
 
 #endif

@@ -1,3 +1,4 @@
+/* Builds TokenReviews and reads their status. */
 #include "common/base.h"
 
 #include "apiserver/auth/authn/token_webhook.h"
@@ -17,7 +18,7 @@ void token_review_make(const char *version, struct slice token, const char *audi
 static bool is_for(const struct json *audiences, const char *audience)
 {
     struct json_iterator i = json_iterate(audiences);
-    bool found = json_size(audiences) == 0; /* a server that knows nothing of audiences */
+    bool found = json_size(audiences) == 0; /* the server is not audience-aware */
     while (!found && json_next(&i))
         found = slice_is(json_string(i.value), audience);
     return found;
@@ -27,7 +28,7 @@ int token_review_read(struct slice answer, const char *audience, struct json_doc
                       struct err *reterr)
 {
     struct json *review = NULL;
-    if (json_parse(d, answer, &review, NULL) != 0) /* it was checked when it came */
+    if (json_parse(d, answer, &review, NULL) != 0) /* validated on arrival */
         return ERR_NOT_FOUND;
     const struct json *about = json_at(review, "status.user"), *extra = json_get(about, "extra");
     struct slice error = json_string_at(review, "status.error");
@@ -42,7 +43,7 @@ int token_review_read(struct slice answer, const char *audience, struct json_doc
         return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: the webhook returned no user name");
     struct json_iterator i = json_iterate(json_get(about, "groups"));
     while (json_next(&i)) {
-        if (u.group_count == USER_GROUPS_MAX - 1) /* one more comes with every user */
+        if (u.group_count == USER_GROUPS_MAX - 1) /* every user gets one more group */
             return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: more than %d groups", USER_GROUPS_MAX - 1);
         user_add_group(&u, d, json_string(i.value));
     }

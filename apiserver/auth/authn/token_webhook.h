@@ -1,5 +1,5 @@
-/* --authentication-token-webhook-config-file: a TokenReview is made of a token that nobody here knows, and its status
- * is read. */
+/* The authentication webhook (--authentication-token-webhook-config-file). credentials.c sends it a TokenReview for
+ * a token that no other authenticator recognizes. */
 #ifndef APISERVER_TOKEN_WEBHOOK_H
 #define APISERVER_TOKEN_WEBHOOK_H
 
@@ -11,8 +11,8 @@ struct webhook;
 
 /* `version`: "v1" or "v1beta1" of authentication.k8s.io; `audience`: this apiserver's. */
 void token_review_make(const char *version, struct slice token, const char *audience, struct buf *out);
-/* Whom a review that came back names; texts live in `d`. ERR_NOT_FOUND: it does not know the token. ERR_UNAUTHORIZED:
- * it says why, or the token is for others. */
+/* The user in a returned review; its strings are allocated in `d`. ERR_NOT_FOUND: the webhook does not know the
+ * token. ERR_UNAUTHORIZED: it returned an error, or the token is for another audience. */
 int token_review_read(struct slice answer, const char *audience, struct json_doc *d, struct user *ret,
                       struct err *reterr);
 

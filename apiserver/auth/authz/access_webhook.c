@@ -1,3 +1,4 @@
+/* Builds SubjectAccessReviews and reads their status. */
 #include "common/base.h"
 
 #include "apiserver/auth/authz/access_webhook.h"
@@ -11,7 +12,7 @@ static void set_some(struct json_doc *d, struct json *o, const char *name, struc
         json_set_string(d, o, name, value);
 }
 
-/* NULL: a term that a review has no operator for, and that only selects less. */
+/* NULL: a review has no such operator. Omitting the term only widens the selection. */
 static const char *operator_name(enum selector_operator o)
 {
     switch (o) {
@@ -84,7 +85,7 @@ enum decision access_review_read(struct slice answer, struct ruling *r)
     struct json_doc *d = json_doc_new();
     struct json *review = NULL;
     enum decision decision = DECISION_NONE;
-    if (json_parse(d, answer, &review, NULL) == 0) { /* it was checked when it came */
+    if (json_parse(d, answer, &review, NULL) == 0) { /* validated on arrival */
         bool allowed = json_bool_at(review, "status.allowed", false),
              denied = json_bool_at(review, "status.denied", false);
         if (allowed && denied)

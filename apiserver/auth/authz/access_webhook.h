@@ -1,5 +1,4 @@
-/* The authorization mode Webhook: a SubjectAccessReview is made of what somebody wants to do, and its status is read.
- */
+/* The authorization mode Webhook, which sends a SubjectAccessReview for each request. modes.c calls this. */
 #ifndef APISERVER_ACCESS_WEBHOOK_H
 #define APISERVER_ACCESS_WEBHOOK_H
 
@@ -9,7 +8,7 @@
 
 /* `version`: "v1" or "v1beta1" of authorization.k8s.io. */
 void access_review_make(const char *version, const struct user *u, const struct attributes *a, struct buf *out);
-/* What a review that came back says; its reason, or an error, is appended to the ruling. */
+/* The decision in a returned review. Its reason or error is appended to the ruling. */
 enum decision access_review_read(struct slice answer, struct ruling *r);
 
 struct webhook;

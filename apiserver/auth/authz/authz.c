@@ -1,4 +1,5 @@
-/* Rules are additive: a request is allowed when one row fits. "*" fits everything. */
+/* Authorizes requests, and holds the fixed rules of the system's own users. Rules are additive: one matching row
+ * allows a request. "*" matches everything. */
 #include "common/base.h"
 
 #include "apiserver/auth/authz/authz.h"
@@ -82,7 +83,7 @@ static const struct rule rules[] = {
      .resources = "leases",
      .verbs = "create,get,update,patch"},
     {.verbs = "get", .paths = "/healthz,/healthz/*,/livez,/livez/*,/readyz,/readyz/*,/version,/version/"},
-    {.verbs = "get", .paths = "/ui,/ui/*"}, /* files of ours without anybody's data */
+    {.verbs = "get", .paths = "/ui,/ui/*"}, /* static files without cluster data */
 };
 
 void user_from_peer(const struct net_peer *peer, struct json_doc *d, struct user *ret)
@@ -215,7 +216,7 @@ static int authorize_attributes(const struct authorizer *z, const struct user *u
     buf_append(&why, "", 0);
     if (ruling->reason.size > 0)
         buf_printf(&why, ": %s", ruling->reason.data);
-    /* Nobody says no, but somebody who might say yes could not be asked. */
+    /* No mode denied the request, but a mode that might allow it failed. */
     if (decision == DECISION_NONE && ruling->error.size > 0)
         code = failure_set(f, ERR_INTERNAL, "Internal Server Error: \"%.*s\": %s", SLICE_ARGS(a->path),
                            ruling->error.data);
@@ -250,7 +251,7 @@ int authorize(const struct authorizer *z, const struct user *u, const struct rou
     struct slice text;
     bool lists = slice_is(a.verb, "list") || slice_is(a.verb, "watch");
     bool many = r->is_resource && r->name.size == 0 && (lists || slice_is(a.verb, "deletecollection"));
-    /* One that cannot be read selects nothing here; the verb refuses it. */
+    /* An invalid selector is ignored here. The handler rejects it. */
     if (many && http_query_get(q->query, "fieldSelector", &scratch, &text) && text.size <= SELECTOR_BYTES_MAX &&
         selector_parse_fields(text, &fields, NULL) == 0) {
         a.fields = &fields;

@@ -1,6 +1,6 @@
-/* Who a caller is and what it may do: the authorization modes (modes.h) are asked in their order. Where nothing else is
- * said these are the rules of nodes (node_authz.h) and RBAC (rbac.h), to which a fixed table for the system's own users
- * belongs. */
+/* Authorization, for core.c and for handlers that check further permissions. The modes (modes.h) run in their order.
+ * The default modes are Node (node_authz.h) and RBAC (rbac.h), which includes a fixed table for the system's own
+ * users. */
 #ifndef APISERVER_AUTHZ_H
 #define APISERVER_AUTHZ_H
 
@@ -16,21 +16,21 @@ struct json;
 struct json_doc;
 struct selector;
 
-/* A client certificate: its CN, and every O a group. Without one: system:anonymous. Borrows from `peer`. */
+/* The user of a client certificate: the CN is the name, and each O is a group. Without a certificate:
+ * system:anonymous. Borrows from `peer`. */
 void user_from_peer(const struct net_peer *peer, struct json_doc *d, struct user *ret);
 
 /* What a caller wants to do. */
 struct attributes {
     bool is_resource;
     struct slice verb, group, version, resource, subresource, namespace, name, path;
-    struct slice selected_node; /* that a list's or a watch's field selector demands of spec.nodeName; empty: none */
-    const struct selector *fields,
-        *labels; /* of a list, a watch or a deletion of many, as a webhook is told; NULL: none */
+    struct slice selected_node; /* the spec.nodeName that the field selector of a list or watch requires; empty: none */
+    const struct selector *fields, *labels; /* of a list, watch or deletecollection, for the webhook; NULL: none */
 };
 /* "pods/log" */
 void attributes_resource(const struct attributes *a, struct buf *out);
 
-/* The fixed table alone. */
+/* Checks only the fixed table. */
 bool authz_system(const struct user *u, const struct attributes *a);
 
 #define AUTHZ_MODES 5
@@ -52,32 +52,32 @@ struct authorizer {
 };
 
 enum decision {
-    DECISION_NONE, /* no opinion: the next mode is asked; after the last, no */
+    DECISION_NONE, /* no opinion: the next mode runs; after the last one, the request is denied */
     DECISION_YES,
     DECISION_NO,
-    DECISION_LATER, /* an answer is missing */
+    DECISION_LATER, /* a webhook's response is pending */
 };
 
-/* What is said beside a decision. Zero-initialised; released after use. */
+/* The details of a decision. Zero-initialised; released after use. */
 struct ruling {
     struct buf reason, error;
-    bool unsure;      /* a newer cache of pods may answer otherwise */
-    bool pod_network; /* the caller may read only that part of pods (fields/pod_network.h) */
-    bool brief;       /* set before: nobody wants to know why something is allowed */
+    bool unsure;      /* a newer pod cache may change the decision */
+    bool pod_network; /* the caller may read only that part of pods (fields/print/pod_network.h) */
+    bool brief;       /* input: the reason for an approval is not needed */
 };
-void ruling_reason(struct ruling *r, struct slice reason); /* one more, where it is not empty */
+void ruling_reason(struct ruling *r, struct slice reason); /* appends, unless it is empty */
 void ruling_release(struct ruling *r);
 
-/* `reason` (may be NULL) gets why, where somebody says so. False as well where an answer is missing: a request that is
- * refused then is decided again once it has come. */
+/* `reason` (may be NULL) gets the mode's reason, if it gives one. Also false while a webhook's response is pending:
+ * a request that is then rejected restarts when the response arrives. */
 bool authorizer_allows(const struct authorizer *z, const struct user *u, const struct attributes *a,
                        struct buf *reason);
 /* The same for the verb "get" or "list", which endpoints ask before they show other objects. `k` NULL: every kind. An
  * empty namespace or name: all. */
 bool authorizer_may_read(const struct authorizer *z, const struct user *u, const char *verb, const struct kind *k,
                          struct slice namespace, struct slice name);
-/* 0, or ERR_FORBIDDEN with Kubernetes' text, or ERR_INTERNAL: nobody allows it, and somebody could not be asked. A list
- * or a watch whose field selector demands a name is one of that object. */
+/* 0, ERR_FORBIDDEN with Kubernetes' message, or ERR_INTERNAL if no mode allows the request and one failed. A list or
+ * watch whose field selector requires a name is authorized for that name. */
 int authorize(const struct authorizer *z, const struct user *u, const struct route *r, const struct http_request *q,
               struct ruling *ruling, struct failure *f);
 

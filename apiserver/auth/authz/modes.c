@@ -1,3 +1,4 @@
+/* The table of authorization modes. */
 #include "common/base.h"
 
 #include "apiserver/auth/authz/access_webhook.h"
@@ -29,7 +30,7 @@ static enum decision by_node(const struct authorizer *z, const struct user *u, c
     return answer == NODE_YES ? DECISION_YES : DECISION_NONE;
 }
 
-/* What Kubernetes grants the system's own users by bindings that every cluster has is our fixed table. */
+/* The fixed table replaces the default bindings with which Kubernetes authorizes its system users. */
 static enum decision by_rbac(const struct authorizer *z, const struct user *u, const struct attributes *a,
                              struct ruling *r)
 {
@@ -105,14 +106,14 @@ bool modes_have(const struct modes *m, const char *name)
 enum decision modes_decide(const struct authorizer *z, const struct user *u, const struct attributes *a,
                            struct ruling *r)
 {
-    /* Whatever the modes are, or nobody could mend them. */
+    /* This holds for all modes, so that an administrator can repair them. */
     if (user_in_group(u, SLICE("system:masters")))
         return DECISION_YES;
     for (size_t i = 0; i < z->modes.count; i++) {
         struct ruling one = {.brief = r->brief};
         enum decision decision = z->modes.of[i]->decide(z, u, a, &one);
         if (decision != DECISION_NONE)
-            buf_reset(&r->reason); /* who decides says why */
+            buf_reset(&r->reason); /* only the deciding mode gives the reason */
         ruling_reason(r, buf_slice(&one.reason));
         if (one.error.size > 0)
             buf_printf(&r->error, "%s%s", r->error.size > 0 ? ", " : "", one.error.data);

@@ -1,3 +1,4 @@
+/* Finds the audiences in a pod's projected and CSI volumes. */
 #include "common/base.h"
 
 #include "apiserver/auth/authz/node_audience.h"

@@ -1,3 +1,4 @@
+/* The rules of the Node authorizer. */
 #include "common/base.h"
 
 #include "apiserver/auth/authz/node_authz.h"
@@ -63,13 +64,13 @@ struct volume_search {
     struct json_doc *doc;
 };
 
-/* Does a volume's source name the Secret, which lies in `namespace` where the source does not say? */
+/* Does a volume source name the Secret? `namespace` applies if the source names none. */
 static bool names_secret(const struct json *source, struct slice namespace, const struct attributes *a)
 {
     struct json_iterator i = json_iterate(source);
     while (json_next(&i)) {
         struct slice name = json_string_at(i.value, "name"), own = json_string_at(i.value, "namespace");
-        /* secretRef, nodePublishSecretRef, …; what is for the controller alone no node needs. */
+        /* secretRef, nodePublishSecretRef, …; a node does not need the controller's Secrets. */
         bool reference = i.key.size >= strlen("secretRef") && !slice_has_prefix(i.key, SLICE("controller")) &&
                          slice_is(slice_from(i.key, i.key.size - strlen("ecretRef")), "ecretRef");
         if (reference && slice_equal(name, a->name) && slice_equal(own.size > 0 ? own : namespace, a->namespace))
@@ -107,7 +108,7 @@ static enum node_answer used_secret(const struct question *q, struct buf *why)
     return answer == NODE_NO ? used(q, POD_USES_SECRET, why) : answer;
 }
 
-/* A folder of this node, which its agent removes. */
+/* A local-path directory of this node, which its agent removes. */
 static bool is_own_folder(const struct question *q)
 {
     const struct cached *volume = watch_cache_get(q->z->volumes, q->a->name);
@@ -172,7 +173,7 @@ static enum node_answer own_lease(const struct question *q, struct buf *why)
 {
     if (!slice_is(q->a->namespace, LEASES_NAMESPACE))
         return no(why, "can only access leases in the \"" LEASES_NAMESPACE "\" system namespace");
-    /* The name of a new one is known when it is made. */
+    /* A create has no name yet. Admission checks it. */
     return slice_is(q->a->verb, "create") || slice_equal(q->a->name, q->node)
                ? NODE_YES
                : no(why, "can only access node lease with the same name as the requesting node");
@@ -187,7 +188,7 @@ static enum node_answer own_csi_node(const struct question *q, struct buf *why)
 
 static const struct row {
     const char *group, *resource, *subresource, *verbs;
-    enum node_answer (*condition)(const struct question *q, struct buf *why); /* what it asks beyond; NULL: nothing */
+    enum node_answer (*condition)(const struct question *q, struct buf *why); /* a further condition; NULL: none */
 } rows[] = {
     {"", "secrets", "", READ, used_secret},
     {"", "configmaps", "", READ, used_config_map},

@@ -1,5 +1,5 @@
-/* What a node may do: the Node authorizer. It reads what the pods bound to it use, single objects by name, its pods and
- * its own Node; how far its writes go is for node_restriction.c. */
+/* The Node authorizer, which modes.c calls. A node may read its own Node, its pods, and by name the objects that
+ * these pods use. write/node_restriction.c limits its writes. */
 #ifndef APISERVER_NODE_AUTHZ_H
 #define APISERVER_NODE_AUTHZ_H
 
@@ -14,17 +14,17 @@ struct node_authz {
     const struct watch_cache *pods, *claims, *volumes, *attachments; /* borrowed */
 };
 
-/* The node that a user stands for: system:node:NAME of the group system:nodes. False: no node. */
+/* The node of the user system:node:NAME in the group system:nodes. False: the user is not a node. */
 bool node_identity(const struct user *u, struct slice *ret_name);
 /* The same for the netproxy of a node (common/kube/host_names.h), which may patch two annotations of that Node. */
 bool netproxy_identity(const struct user *u, struct slice *ret_node);
 
 enum node_answer {
-    NODE_NO,     /* or no node at all */
-    NODE_UNSURE, /* no pod of the node uses it, as far as the cache of pods knows: a newer one may say otherwise */
+    NODE_NO,     /* also if the user is not a node */
+    NODE_UNSURE, /* no cached pod of the node uses the object; a newer cache may differ */
     NODE_YES,
 };
-/* `why` (may be NULL) gets the reason of a refusal, in Kubernetes' words; nothing when there is none to tell. */
+/* `why` (may be NULL) gets Kubernetes' reason for a denial, if there is one. */
 enum node_answer node_authz(const struct node_authz *z, const struct user *u, const struct attributes *a,
                             struct buf *why);
 

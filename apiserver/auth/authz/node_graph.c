@@ -1,9 +1,10 @@
-/*   waiting ──cache is whole──▶ counting ──last pod──▶ whole
- *      ▲───────────────────── cache begins anew ◀────────┘
+/* Counts the objects that each node's pods use.
  *
- * At every moment the numbers are those of the pods whose keys lie before `next`. So an event of such a pod takes the
- * state before it out and puts the one behind it in, and any other event is left to the counting that is still to
- * come. Nothing is kept of a single pod. */
+ *   waiting ──cache is synced──▶ counting ──last pod──▶ complete
+ *      ▲───────────────────cache is reset──────────────────┘
+ *
+ * The counts always cover exactly the pods whose keys are before `next`. An event of such a pod subtracts its old state
+ * and adds the new one. Other events are left to the counting that follows. No state is kept for single pods. */
 #include "common/base.h"
 
 #include "apiserver/auth/authz/node_graph.h"
@@ -13,7 +14,7 @@
 #include "common/mem.h"
 
 #define PODS_A_TURN 100     /* some 3 ms */
-#define CACHE_WAIT_MS 60000 /* then it is waited for again */
+#define CACHE_WAIT_MS 60000 /* the wait restarts after this time */
 
 struct node_graph {
     struct env *env;
@@ -31,10 +32,10 @@ struct node_uses {
 };
 
 struct use_count {
-    size_t pods; /* or places in them */
+    size_t pods; /* counts each reference within a pod */
 };
 
-/* One pod being counted in (`by` 1) or out (-1). */
+/* Adds one pod to the counts (`by` 1) or subtracts it (-1). */
 struct counting {
     struct node_uses *node;
     struct slice namespace;
@@ -58,9 +59,9 @@ static void count_use(void *arg, enum pod_use use, struct slice name)
     struct use_count *n = map_get(&c->node->counts, buf_slice(&key));
     if (n == NULL && c->by > 0) {
         n = NEW(struct use_count);
-        (void)map_put(&c->node->counts, buf_slice(&key), n); /* there was none */
+        (void)map_put(&c->node->counts, buf_slice(&key), n); /* the key is new */
     }
-    ASSERT(n != NULL); /* what goes was counted */
+    ASSERT(n != NULL); /* the pod was added earlier */
     n->pods += (size_t)c->by;
     if (n->pods == 0)
         mem_free(map_remove(&c->node->counts, buf_slice(&key)));
@@ -74,7 +75,7 @@ static struct node_uses *uses_of(struct node_graph *g, struct slice node)
     struct node_uses *u = map_get(&g->nodes, node);
     if (u == NULL) {
         u = NEW(struct node_uses);
-        (void)map_put(&g->nodes, node, u); /* there was none */
+        (void)map_put(&g->nodes, node, u); /* the key is new */
     }
     return u;
 }
@@ -88,7 +89,7 @@ static void count_pod(struct node_graph *g, const struct cached *pod, int by)
     struct json_doc *d = json_doc_new();
     struct bytes *text = cached_json(pod);
     int code = json_parse(d, bytes_slice(text), &tree, NULL);
-    ASSERT(code == 0); /* the cache has read it */
+    ASSERT(code == 0); /* the cache has validated it */
     bytes_unref(text);
     struct counting c = {uses_of(g, node), pod->namespace, by};
     struct slice account = json_string_at(tree, "spec.serviceAccountName");
@@ -118,7 +119,7 @@ static void forget(struct node_graph *g)
     g->whole = false;
 }
 
-/* Most events of a pod are of its status. */
+/* Most pod events change only the status. */
 static bool same_spec(const struct cached *a, const struct cached *b)
 {
     static const char *const paths[] = {"spec"};

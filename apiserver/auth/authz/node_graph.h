@@ -1,5 +1,5 @@
-/* Which Secrets, ConfigMaps, claims and accounts the pods of each node use, kept from the watch cache of pods: a number
- * for each node and object, changed by events, so that a question costs one look-up. */
+/* Indexes the Secrets, ConfigMaps, PVCs and ServiceAccounts that the pods of each node use. Events of the pod cache
+ * update one count for each node and object, so a query of the Node authorizer costs one lookup. */
 #ifndef APISERVER_NODE_GRAPH_H
 #define APISERVER_NODE_GRAPH_H
 
@@ -10,16 +10,16 @@
 
 struct node_graph;
 
-/* `pods` is borrowed. The pods that are there already are counted a few at a turn. */
+/* `pods` is borrowed. Existing pods are counted in batches, one per event-loop iteration. */
 struct node_graph *node_graph_new(struct env *env, struct watch_cache *pods);
 void node_graph_stop(struct node_graph *g); /* before the cache closes */
-void node_graph_free(struct node_graph *g); /* NULL is fine */
+void node_graph_free(struct node_graph *g); /* accepts NULL */
 
-/* All pods of the cache are counted. Until then a use may be missing. */
+/* True once all cached pods are counted. Until then a use may be missing. */
 bool node_graph_whole(const struct node_graph *g);
 bool node_graph_uses(const struct node_graph *g, struct slice node, enum pod_use use, struct slice namespace,
                      struct slice name);
-/* Calls `see` for every use of that sort until it says true, and says whether it did. */
+/* Calls `see` for each use of that type until it returns true, and returns whether it did. */
 bool node_graph_any(const struct node_graph *g, struct slice node, enum pod_use use,
                     bool (*see)(void *arg, struct slice namespace, struct slice name), void *arg);
 

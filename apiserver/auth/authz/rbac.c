@@ -1,3 +1,4 @@
+/* Evaluates RBAC roles and bindings from the watch caches. */
 #include "common/base.h"
 
 #include "apiserver/auth/remote/parsed_cache.h"
@@ -55,14 +56,13 @@ void rbac_free(struct rbac *r)
     mem_free(r);
 }
 
-/* What is written in an aggregated role is what a controller saw a moment ago: what counts is what the roles that it
- * picks say now. */
+/* The stored rules of an aggregated role may lag behind. This uses the current rules of the roles that it selects. */
 static const struct json *aggregated_rules(struct rbac *r, struct parsed_list roles, size_t which, struct slice name)
 {
     struct json *rules = map_get(&r->aggregated, name);
     if (rules == NULL) {
         rules = aggregation_rules(r->doc, roles.trees, roles.count, which);
-        (void)map_put(&r->aggregated, name, rules); /* there was none */
+        (void)map_put(&r->aggregated, name, rules); /* the key is new */
     }
     return rules;
 }

@@ -1,3 +1,4 @@
+/* Parses a webhook's kubeconfig file. */
 #include "common/base.h"
 
 #include "apiserver/auth/remote/endpoint.h"
@@ -22,7 +23,7 @@ static const struct json *named(const struct json *root, const char *list, struc
     return NULL;
 }
 
-/* A setting that would be read and not followed is worse than none. */
+/* Rejects unsupported settings instead of ignoring them. */
 static int only(const struct json *object, const char *const *known, const char *file, struct err *reterr)
 {
     struct json_iterator i = json_iterate(object);
@@ -36,13 +37,13 @@ static int only(const struct json *object, const char *const *known, const char 
     return 0;
 }
 
-/* `name` gives a path, relative to the kubeconfig's folder, `name`-data the bytes themselves, which come first. *ret
- * stays empty without either. */
+/* The field `name` is a path relative to the kubeconfig's directory. The field `name`-data has the content, and
+ * takes precedence. *ret stays empty if neither is set. */
 static int file_of(const struct json *object, const char *name, const char *file, char ret[PATH_BYTES_MAX],
                    struct err *reterr)
 {
     char data[64];
-    (void)snprintf(data, sizeof data, "%s-data", name); /* names of this file: they fit */
+    (void)snprintf(data, sizeof data, "%s-data", name); /* the names are short constants */
     struct slice path = json_string(json_get(object, name)), text = json_string(json_get(object, data));
     struct buf bytes = {0};
     int code = 0;

@@ -1,3 +1,4 @@
+/* Keeps parsed trees in step with a watch cache. */
 #include "common/base.h"
 
 #include "apiserver/auth/remote/parsed_cache.h"
@@ -31,7 +32,7 @@ static const struct json *parse(struct json_doc *d, const struct cached *o)
     struct json *tree = NULL;
     struct bytes *text = cached_json(o);
     int code = json_parse(d, bytes_slice(text), &tree, NULL);
-    ASSERT(code == 0); /* the cache has read it */
+    ASSERT(code == 0); /* the cache has validated it */
     bytes_unref(text);
     return tree;
 }
@@ -93,7 +94,7 @@ struct parsed_list parsed_cache_list(struct parsed_cache *c, struct slice namesp
         if (c->namespaces.size >= c->sweep_at)
             sweep(c);
         n = NEW(struct parsed_namespace);
-        (void)map_put(&c->namespaces, namespace, n); /* there was none */
+        (void)map_put(&c->namespaces, namespace, n); /* the key is new */
     }
     namespace_update(n, c->cache, namespace);
     return (struct parsed_list){n->trees, n->count};

@@ -1,8 +1,9 @@
-/*   posted ──2xx──▶ here, kept ──its time is over──▶ gone
+/* Calls a webhook and caches its responses.
+ *
+ *   posted ──2xx──▶ cached ──TTL expires──▶ removed
  *     │ ▲
- *     │ └──pause── 429, 5xx, hung up; at most WEBHOOK_TRIES
- *     └──anything else──▶ here without a text, not kept
- */
+ *     │ └──pause── 429, 5xx or a closed connection; at most WEBHOOK_TRIES
+ *     └──any other result──▶ failed, and not cached */
 #include "common/base.h"
 
 #include "apiserver/auth/remote/webhook.h"
@@ -16,9 +17,9 @@
 _Static_assert(TLS_SHA256_TEXT <= ANSWER_KEY_MAX, "a question's hash is its key");
 
 struct kept {
-    struct list link; /* in the order in which they came */
+    struct list link; /* in order of arrival */
     struct answer *answer;
-    uint64_t until_ms; /* 0: not here yet */
+    uint64_t until_ms; /* 0: not received yet */
 };
 
 struct question {
@@ -35,7 +36,7 @@ struct question {
 struct webhook {
     struct env *env;
     struct webhook_options options;
-    struct map by_key; /* of kept: by what is asked */
+    struct map by_key; /* review → struct kept */
     struct list kept, questions;
     struct metric *answered, *failed, *found;
     bool closing;
@@ -63,7 +64,7 @@ struct webhook *webhook_new(struct env *env, const struct webhook_options *o)
 
 static void forget(struct webhook *w, struct kept *k)
 {
-    (void)map_remove(&w->by_key, slice_str(k->answer->key)); /* it is there */
+    (void)map_remove(&w->by_key, slice_str(k->answer->key)); /* it exists */
     list_remove(&k->link);
     answer_unref(k->answer);
     mem_free(k);
@@ -94,14 +95,14 @@ static void question_over(struct question *q)
     buf_release(&q->body);
     mem_free(q);
     if (a->text.size == 0)
-        forget(w, k); /* who waits has it; who comes later asks anew */
+        forget(w, k); /* current waiters get the result; later requests call again */
     answer_come(a);
     answer_unref(a);
     if (w->closing && !webhook_open(w))
         w->options.idle(w->options.arg);
 }
 
-/* The review with its status, as JSON; how long it is kept depends on what it says. */
+/* Takes the returned review as JSON. Its status selects the cache TTL. */
 static int take(struct question *q, struct err *reterr)
 {
     struct webhook *w = q->webhook;
@@ -202,7 +203,7 @@ void webhook_close(struct webhook *w)
     }
 }
 
-/* Those that came first go first. What is under way stays: it is bounded by the requests that wait for it. */
+/* Evicts the oldest responses. Calls in flight stay; the requests that wait for them limit their number. */
 static void make_room(struct webhook *w)
 {
     LIST_FOR_EACH(node, &w->kept)
@@ -231,7 +232,7 @@ const struct answer *webhook_ask(struct webhook *w, struct slice review, struct 
     if (asked == NULL || w->closing)
         return NULL;
     tls_sha256_text(review, key);
-    /* One that the request has waited for counts for it, however short it is kept. */
+    /* A response that the request waited for stays valid for it, even with a short TTL. */
     const struct answer *own = asked_find(asked, key);
     if (own != NULL)
         return own;

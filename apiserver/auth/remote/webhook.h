@@ -1,5 +1,5 @@
-/* Questions to one webhook, as Kubernetes asks them: a review is posted, and comes back with its status. Answers are
- * kept for a while; who asks the same meanwhile shares the question that is under way. */
+/* The client of one authentication or authorization webhook. It posts a review, which comes back with a status.
+ * Responses are cached, and identical concurrent reviews share one call. */
 #ifndef APISERVER_WEBHOOK_H
 #define APISERVER_WEBHOOK_H
 
@@ -14,25 +14,25 @@ struct webhook;
 #define WEBHOOK_ANSWERS_MAX 8192
 #define WEBHOOK_ANSWER_BYTES_MAX (1024 * 1024)
 #define WEBHOOK_CALL_MS 30000
-#define WEBHOOK_TRIES 5      /* of a server that answers 429 or 5xx, or hangs up */
-#define WEBHOOK_AGAIN_MS 500 /* before the second try; each pause is half as long again as the last */
+#define WEBHOOK_TRIES 5      /* if the server returns 429 or 5xx, or closes the connection */
+#define WEBHOOK_AGAIN_MS 500 /* before the second attempt; each later pause is 1.5 times as long */
 
 struct webhook_options {
-    const char *name;                /* "authorization": of log lines and metrics */
+    const char *name;                /* "authorization", for log lines and metrics */
     const struct endpoint *endpoint; /* borrowed until closed */
-    const char *says_yes;            /* a path in the answer: "status.allowed" */
-    unsigned yes_ms, no_ms;          /* how long answers are kept */
+    const char *says_yes;            /* a path in the response: "status.allowed" */
+    unsigned yes_ms, no_ms;          /* cache TTLs of approvals and denials */
     struct metrics *metrics;
-    void (*idle)(void *arg); /* after webhook_close: nothing is under way */
+    void (*idle)(void *arg); /* after webhook_close, when no call is in flight */
     void *arg;
 };
 
 struct webhook *webhook_new(struct env *env, const struct webhook_options *o);
-void webhook_close(struct webhook *w);      /* what is under way ends, unanswered */
-bool webhook_open(const struct webhook *w); /* something is under way; false for NULL */
-void webhook_free(struct webhook *w);       /* once it is not; NULL is fine */
+void webhook_close(struct webhook *w);      /* cancels the calls in flight */
+bool webhook_open(const struct webhook *w); /* a call is in flight; false for NULL */
+void webhook_free(struct webhook *w);       /* when no call is in flight; accepts NULL */
 
-/* The answer to a review. NULL: it is not here yet (asked->missing), or cannot be asked for. Borrowed from `asked`. */
+/* The response to a review, borrowed from `asked`. NULL: it is pending (asked->missing), or the call cannot be made. */
 const struct answer *webhook_ask(struct webhook *w, struct slice review, struct asked *asked);
 
 #endif

@@ -1,5 +1,6 @@
-/* Merge patch is four lines of RFC 7386. Strategic merge walks target and patch together along the type's table: a
- * field's row says whether a list is merged, by which key, and whether a map drops what the patch does not retain. */
+/* Merge patch (RFC 7386) and strategic merge patch. The latter walks target and patch along the type's table. A
+ * field's row says whether a list is merged, by which key, and whether a map drops the keys that the patch does not
+ * retain. */
 #include "common/base.h"
 
 #include "apiserver/fields/lookup.h"
@@ -10,7 +11,7 @@
 
 #include <stdlib.h>
 
-/* Members keep their places; what is new follows in the order of the patch. */
+/* Members keep their order. New ones follow in the order of the patch. */
 struct json *patch_merge(struct json_doc *d, const struct json *target, const struct json *patch)
 {
     if (json_type(patch) != JSON_OBJECT)
@@ -45,7 +46,7 @@ static bool is_directive(struct slice key)
            slice_has_prefix(key, SLICE("$deleteFromPrimitiveList/"));
 }
 
-/* `patch` with its directives taken out, all the way down: what an element that was not there becomes. */
+/* A copy of `patch` without directives at any depth, for an element that did not exist. */
 static struct json *plain_copy(struct json_doc *d, const struct json *patch)
 {
     if (json_type(patch) == JSON_OBJECT) {
@@ -84,7 +85,7 @@ static int by_key(const void *a, const void *b)
     return slice_compare(*(const struct slice *)a, *(const struct slice *)b);
 }
 
-/* What Go's %v makes of a decoded value: map[a:1 b:[x y]]. */
+/* Prints a decoded value as Go's %v does: map[a:1 b:[x y]]. */
 static void go_text(const struct json *v, struct buf *out)
 {
     struct json_iterator i = json_iterate(v);
@@ -133,7 +134,7 @@ static int merge_element(struct merger *m, const struct field *f, struct patch_l
     size_t at = patch_list_find(out, key);
     struct slice word = json_string_at(element, "$patch");
     if (slice_is(word, "delete")) {
-        for (; at != SIZE_MAX; at = out->items[at].next) /* all of that key */
+        for (; at != SIZE_MAX; at = out->items[at].next) /* all elements with that key */
             out->items[at].value = NULL;
         return 0;
     }
@@ -153,7 +154,7 @@ static int merge_element(struct merger *m, const struct field *f, struct patch_l
     return 0;
 }
 
-/* Of texts and numbers: those that are not there yet. */
+/* Merges lists of scalars by adding the missing ones. */
 static struct json *merge_primitives(struct merger *m, const struct json *target, const struct json *patch)
 {
     struct patch_list out;
@@ -201,7 +202,7 @@ static struct json *without(struct merger *m, const struct json *list, const str
     return out;
 }
 
-/* What the patch says of the list `key` beside its elements; `value` is fresh, `live` what was there. */
+/* Applies the patch's directives for the list `key`. `value` is the new list, and `live` the original one. */
 static struct json *arrange(struct merger *m, const struct type *t, struct slice key, const struct json *patch,
                             const struct json *live, struct json *value)
 {
@@ -276,10 +277,10 @@ static int unknown_word(struct merger *m, struct slice word, const struct json *
     return code;
 }
 
-/* An object under merge: each of its members is made once, in its place. */
+/* An object that is being merged. Each member is built once, in its final position. */
 struct merging {
     const struct type *type;
-    const struct json *old, *patch, *kept; /* kept NULL: all are */
+    const struct json *old, *patch, *kept; /* kept NULL: all members are retained */
     bool directed;                         /* the patch has directives */
     struct json *out;
 };

@@ -1,3 +1,4 @@
+/* Indexes and reorders a list for strategic merge. */
 #include "common/base.h"
 
 #include "apiserver/fields/lookup.h"
@@ -36,7 +37,7 @@ void patch_list_append(struct patch_list *l, const struct json *value, bool fres
     } else if (key_value != NULL) {
         p = NEW(struct patch_place);
         *p = (struct patch_place){l->count, l->count};
-        (void)map_put(&l->by_key, buf_slice(&l->text), p); /* there was none */
+        (void)map_put(&l->by_key, buf_slice(&l->text), p); /* the key is new */
     }
     l->count++;
 }
@@ -74,7 +75,7 @@ static void put(const struct patch_item *item, struct json *out, struct json_doc
         json_append(out, item->fresh ? (struct json *)(uintptr_t)item->value : json_copy(d, item->value));
 }
 
-/* Indices of the elements that `order` names, as it names them. */
+/* The indexes of the elements that `order` names, in that order. */
 static size_t named(struct patch_list *l, struct patch_list *order, size_t *out)
 {
     size_t n = 0;

@@ -1,4 +1,4 @@
-/* A keyed list being merged: its elements in order, each found by the value of its key. Private to patch.c. */
+/* A keyed list that is being merged: its elements in order, indexed by key. Private to patch.c. */
 #ifndef APISERVER_PATCH_LIST_H
 #define APISERVER_PATCH_LIST_H
 
@@ -8,10 +8,10 @@
 #include "common/map.h"
 
 struct patch_item {
-    const struct json *value; /* NULL: taken out */
+    const struct json *value; /* NULL: removed */
     size_t next;              /* the next one with the same key; SIZE_MAX: none */
-    bool fresh;               /* made for the result, so that it need not be copied */
-    bool first;               /* of its key */
+    bool fresh;               /* allocated for the result, so it needs no copy */
+    bool first;               /* the first with its key */
 };
 
 struct patch_list {
@@ -24,15 +24,15 @@ struct patch_list {
 
 void patch_list_init(struct patch_list *l, const char *key, const struct json *list); /* NULL is empty */
 void patch_list_release(struct patch_list *l);
-/* Place of the first element whose key has this value; SIZE_MAX: none. An element without the key has none. */
+/* The position of the first element with this key; SIZE_MAX: none. An element without the key never matches. */
 size_t patch_list_find(struct patch_list *l, const struct json *key_value);
 void patch_list_append(struct patch_list *l, const struct json *value, bool fresh);
 /* The value of an element's key. */
 const struct json *patch_list_key(const struct patch_list *l, const struct json *element);
 
-/* The elements that `order` names come as it says, the others as they did in `live`, the list before the patch. An
- * other one stands before the next named one only where it did in `live`: so what is new comes before what was there.
- */
+/* The elements that `order` names follow that order. The others keep their order in `live`, the list before the
+ * patch. An unnamed element precedes the next named one only if it did in `live`, so new elements come before
+ * existing ones. */
 struct json *patch_list_ordered(struct patch_list *l, const struct json *order, const struct json *live,
                                 struct json_doc *d);
 

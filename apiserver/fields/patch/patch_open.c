@@ -1,3 +1,4 @@
+/* Indexes large containers for a JSON patch. */
 #include "common/base.h"
 
 #include "apiserver/fields/patch/patch_open.h"
@@ -21,7 +22,7 @@ static struct slice address(const struct json *const *c) { return slice_of((cons
 
 /* --- runs --- */
 
-/* The run that element `index` is in, or belongs behind, and its place there. */
+/* The run that contains element `index` or would get it, and the position in that run. */
 static size_t run_of(const struct opened *p, size_t *index)
 {
     size_t at = 0;
@@ -92,7 +93,7 @@ static struct opened *found(const struct patch_open *o, const struct json *c)
     return o->containers.size == 0 ? NULL : map_get(&o->containers, address(&c));
 }
 
-/* NULL: it is small. The tree keeps it, emptied. */
+/* NULL for a small container. An opened one stays in the tree, but is empty there. */
 static struct opened *opened(struct patch_open *o, struct json *c)
 {
     struct opened *p = found(o, c);
@@ -104,13 +105,13 @@ static struct opened *opened(struct patch_open *o, struct json *c)
     struct json_iterator i = json_iterate(c);
     while (json_next(&i)) {
         if (json_type(c) == JSON_OBJECT)
-            (void)map_put(&p->members, i.key, i.value); /* names stand once: verb_patch sees to it */
+            (void)map_put(&p->members, i.key, i.value); /* names are unique: verb_patch checks that */
         else
             insert(p, p->count, i.value);
         json_iterator_remove(&i);
     }
     const struct json *key = c;
-    (void)map_put(&o->containers, address(&key), p); /* it was not there */
+    (void)map_put(&o->containers, address(&key), p); /* the key is new */
     return p;
 }
 
@@ -167,14 +168,14 @@ void patch_member_set(struct patch_open *o, struct json *object, struct slice na
     if (p == NULL)
         json_set_slice(o->doc, object, name, value);
     else
-        (void)map_put(&p->members, name, value); /* in its place, or behind the last */
+        (void)map_put(&p->members, name, value); /* replaces in place, or appends */
 }
 
 void patch_member_remove(struct patch_open *o, struct json *object, struct slice name)
 {
     struct opened *p = opened(o, object);
     if (p == NULL)
-        (void)json_remove_slice(object, name); /* absent is as good */
+        (void)json_remove_slice(object, name); /* it may be absent */
     else
         (void)map_remove(&p->members, name);
 }

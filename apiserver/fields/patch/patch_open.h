@@ -1,7 +1,7 @@
-/* Large objects and lists while a JSON patch works on them. To find a member by its name, or an element by its place,
- * in a tree is a walk; ten thousand operations on a list of a hundred thousand would take seconds. So a container that
- * is large is opened the first time it is worked on: its members are found by their hash, its elements stand in short
- * runs. What it holds is written back when somebody wants it whole. Private to patch_json.c. */
+/* Indexes large objects and lists while a JSON patch is applied. A lookup in a tree is linear, so ten thousand
+ * operations on a list of a hundred thousand would take seconds. A large container is therefore opened at first use:
+ * its members are hashed, and its elements are kept in short runs. The content is written back when the whole value
+ * is needed. Private to patch_json.c. */
 #ifndef APISERVER_PATCH_OPEN_H
 #define APISERVER_PATCH_OPEN_H
 
@@ -20,12 +20,12 @@ size_t patch_size(struct patch_open *o, const struct json *c);
 struct json *patch_member(struct patch_open *o, struct json *object, struct slice name);
 void patch_member_set(struct patch_open *o, struct json *object, struct slice name, struct json *value);
 void patch_member_remove(struct patch_open *o, struct json *object, struct slice name);
-struct json *patch_element(struct patch_open *o, struct json *array, size_t index); /* it is there */
+struct json *patch_element(struct patch_open *o, struct json *array, size_t index); /* it must exist */
 void patch_element_set(struct patch_open *o, struct json *array, size_t index, struct json *value);
 void patch_element_remove(struct patch_open *o, struct json *array, size_t index);
 void patch_element_insert(struct patch_open *o, struct json *array, size_t index, struct json *value);
 
-/* Writes back what is open of `v` and below it: then it can be read as any other value. */
+/* Writes back the open containers in `v`, so that it can be read as any other value. */
 void patch_close(struct patch_open *o, struct json *v);
 
 #endif

@@ -1,3 +1,4 @@
+/* Parses and evaluates JSON paths. */
 #include "common/base.h"
 
 #include "apiserver/fields/print/json_path.h"
@@ -7,8 +8,8 @@ struct step {
     enum { STEP_NAME, STEP_INDEX, STEP_ALL, STEP_FILTER } kind;
     struct buf name;     /* STEP_NAME, without its escapes */
     int64_t index;       /* STEP_INDEX; negative ones count from the end */
-    struct slice path;   /* STEP_FILTER: behind the '@' */
-    struct slice wanted; /* and the text or number that has to stand there; data NULL: anything */
+    struct slice path;   /* STEP_FILTER: after the '@' */
+    struct slice wanted; /* the string or number to match; data NULL: any value */
     bool differs;        /* != */
 };
 
@@ -26,7 +27,7 @@ static int name_step(struct slice *rest, struct step *ret, struct err *reterr)
     return ret->name.size > 0 ? 0 : err_set(reterr, ERR_INVALID, "a name is missing");
 }
 
-/* Past a quoted text, which `ret` is then without its quotes; false: there is none. */
+/* Parses a quoted string into `ret`, without its quotes. False: there is none. */
 static bool quoted(struct slice text, struct slice *ret)
 {
     if (text.size < 2 || (text.data[0] != '"' && text.data[0] != '\'') || text.data[text.size - 1] != text.data[0])
@@ -71,7 +72,7 @@ static int index_step(struct slice text, struct step *ret, struct err *reterr)
     return 0;
 }
 
-/* The end of what a bracket opens; quotes may hold brackets. */
+/* The position of the closing bracket. Brackets inside quotes do not count. */
 static size_t bracket_end(struct slice s)
 {
     char quote = '\0';

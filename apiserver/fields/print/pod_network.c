@@ -1,3 +1,4 @@
+/* Prints the reduced form of a pod. */
 #include "common/base.h"
 
 #include "apiserver/fields/print/pod_network.h"

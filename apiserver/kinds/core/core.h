@@ -1,4 +1,4 @@
-/* The core kinds: pods, nodes, namespaces, events and configuration, for the table in kinds.c, and the types and hooks that they share. */
+/* The core kinds, for the table in kinds.c, and the types and hooks that they share. */
 #ifndef APISERVER_KINDS_CORE_CORE_H
 #define APISERVER_KINDS_CORE_CORE_H
 

@@ -1,4 +1,4 @@
-/* What NodeMetrics and PodMetrics have in common. */
+/* Field rows that NodeMetrics and PodMetrics share. */
 #ifndef APISERVER_KINDS_CORE_METRICS_ROWS_H
 #define APISERVER_KINDS_CORE_METRICS_ROWS_H
 

@@ -1,4 +1,4 @@
-/* NodeMetrics, metrics.k8s.io/v1beta1: never stored; cluster/usage.c asks the nodes when it is read. */
+/* NodeMetrics, metrics.k8s.io/v1beta1. It is never stored: cluster/usage.c queries the nodes for each read. */
 #include "common/base.h"
 
 #include "apiserver/kinds/core/core.h"
@@ -19,14 +19,14 @@ static const struct type type_node_metrics = {
 
 static void row(const struct json *o, const struct column_now *now, struct cells *out)
 {
-    (void)now; /* what is read has no age */
+    (void)now; /* metrics have no age column */
     cells_add(out, json_string_at(o, "metadata.name"));
     cells_add(out, json_string_at(o, "usage.cpu"));
     cells_add(out, json_string_at(o, "usage.memory"));
     cells_add(out, json_string_at(o, "window"));
 }
 
-/* kubectl finds it by its kind; by this name it would take it for a Node. */
+/* kubectl must find it by its kind, because this resource name also means Node. */
 const struct kind kind_nodemetrics = {
     .group = "metrics.k8s.io",
     .version = "v1beta1",

@@ -1,9 +1,10 @@
+/* Finds the object references in a pod spec. */
 #include "common/base.h"
 
 #include "apiserver/kinds/core/pod_uses.h"
 #include "common/buf.h"
 
-/* Members that name an object, wherever they stand: volumes, projected sources, environment. */
+/* Members that name an object, at any depth: in volumes, projected sources and the environment. */
 static const struct {
     const char *member, *name;
     enum pod_use use;
@@ -33,7 +34,7 @@ static void tell(const struct search *s, enum pod_use use, struct slice name)
         s->see(s->arg, use, name);
 }
 
-/* A volume that is made for the pod: its claim has the names of both. */
+/* The PVC of an ephemeral volume is named after the pod and the volume. */
 static void look_at_ephemeral(const struct search *s, const struct json *volume)
 {
     struct buf name = {0};
@@ -44,7 +45,7 @@ static void look_at_ephemeral(const struct search *s, const struct json *volume)
     buf_release(&name);
 }
 
-/* `member`: the one that the value, or the list it stands in, is of. No deeper than JSON is read. */
+/* `member` is the key of the value or of its list. The JSON parser limits the depth. */
 static void look(const struct search *s, struct slice member, const struct json *value)
 {
     struct json_iterator i = json_iterate(value);

@@ -1,4 +1,4 @@
-/* PodMetrics, metrics.k8s.io/v1beta1: never stored; cluster/usage.c asks the nodes when it is read. */
+/* PodMetrics, metrics.k8s.io/v1beta1. It is never stored: cluster/usage.c queries the nodes for each read. */
 #include "common/base.h"
 
 #include "apiserver/kinds/core/core.h"
@@ -49,14 +49,14 @@ static void sum_cell(const struct json *o, const char *path, struct cells *out)
 
 static void row(const struct json *o, const struct column_now *now, struct cells *out)
 {
-    (void)now; /* what is read has no age */
+    (void)now; /* metrics have no age column */
     cells_add(out, json_string_at(o, "metadata.name"));
     sum_cell(o, "usage.cpu", out);
     sum_cell(o, "usage.memory", out);
     cells_add(out, json_string_at(o, "window"));
 }
 
-/* kubectl finds it by its kind; by this name it would take it for a Pod. */
+/* kubectl must find it by its kind, because this resource name also means Pod. */
 const struct kind kind_podmetrics = {
     .group = "metrics.k8s.io",
     .version = "v1beta1",

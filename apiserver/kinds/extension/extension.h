@@ -10,7 +10,7 @@ extern const struct kind kind_apiservice, kind_customresourcedefinition, kind_fl
 
 /* jsonschema_types.c */
 extern const struct type type_json_schema_props;
-/* Whether every value has a type. `place` ends the text of one that has none: "at the root". */
+/* Checks that every value has a type. `place` ends the message: "at the root". */
 void check_structural(struct check *c, const struct json *v, const char *place);
 
 /* webhook_types.c */

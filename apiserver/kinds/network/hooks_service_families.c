@@ -1,5 +1,5 @@
-/* Which IP families a Service has: what it says, what follows from its addresses, and what the cluster has. Whether an
- * address is added or given up is never guessed: the policy says so. */
+/* Determines a Service's IP families from its spec, its cluster IPs and the cluster's CIDRs. Only ipFamilyPolicy
+ * decides whether an address is added or released. */
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
@@ -12,13 +12,14 @@ static bool is_policy(const struct json *spec, const char *policy)
     return slice_is(json_string_at(spec, "ipFamilyPolicy"), policy);
 }
 
-/* Nobody needs an address of ours then. */
+/* Such a Service needs no cluster IP. */
 static bool takes_any(const struct json *spec)
 {
     return service_spec_is_headless(spec) && json_size(json_get(spec, "selector")) == 0;
 }
 
-/* A cluster that has another family now gives and takes nothing by itself, and other changes are not refused for it. */
+/* If the cluster's families have changed, an existing Service keeps its addresses, and unrelated updates are still
+ * accepted. */
 static bool is_settled(const struct json *spec, const struct json *was)
 {
     static const char *const fields[] = {"type", "ipFamilyPolicy", "clusterIPs", "ipFamilies"};
@@ -43,7 +44,7 @@ static void fail_policy(struct check *c, const struct json *spec, const char *te
     check_fail_at(c, "spec.ipFamilyPolicy", CHECK_INVALID, json_get(spec, "ipFamilyPolicy"), "%s", text);
 }
 
-/* SingleStack alone is enough to give the second up; without it a shorter list is taken for a mistake. */
+/* SingleStack releases the second address. Without it, a shorter list is an error. */
 static void release_second(struct json *spec, const struct json *was, struct check *c)
 {
     static const struct {
@@ -87,7 +88,7 @@ static void infer(struct json_doc *d, struct json *spec, const struct service_ne
             return; /* "None" */
         if (service_network_of(n, ip_family(&address)) == NULL) {
             const size_t mark = check_enter(c, "spec.clusterIPs");
-            (void)check_enter_index(c, i); /* left with `mark` */
+            (void)check_enter_index(c, i); /* check_leave(mark) undoes it */
             check_fail(c, CHECK_INVALID, addresses, "%s is not configured on this cluster",
                        ip_family_name(ip_family(&address)));
             check_leave(c, mark);
@@ -111,7 +112,7 @@ static void check_configured(const struct json *spec, const struct service_netwo
         if (service_network_of(n, family_named(i.value)) != NULL)
             continue;
         const size_t mark = check_enter(c, "spec.ipFamilies");
-        (void)check_enter_index(c, i.position - 1); /* left with `mark` */
+        (void)check_enter_index(c, i.position - 1); /* check_leave(mark) undoes it */
         check_fail(c, CHECK_INVALID, i.value, "not configured on this cluster");
         check_leave(c, mark);
     }

@@ -16,10 +16,11 @@ void check_service_update(struct check *c, const struct json *object, const stru
 /* `spec` is a Service's. */
 bool service_spec_is_type(const struct json *spec, const char *type);
 bool service_spec_is_headless(const struct json *spec);
-void service_spec_set_list(struct json_doc *d, struct json *spec, const char *key, struct slice only); /* of one text */
+void service_spec_set_list(struct json_doc *d, struct json *spec, const char *key,
+                           struct slice only); /* a list of one string */
 
 /* hooks_service_families.c */
-/* Fills in what a Service does not say of its families; `was`: its spec until now, or NULL. */
+/* Defaults the IP families of a Service. `was` is its previous spec, or NULL. */
 void settle_service_families(struct json_doc *d, struct json *spec, const struct json *was,
                              const struct service_networks *n, struct check *c);
 
@@ -29,7 +30,7 @@ void claim_service(const struct service_networks *n, const struct json *o, struc
 int allocate_service(struct json_doc *d, struct json *o, const struct json *old, const struct allocator *a,
                      struct check *c, struct err *reterr);
 void prepare_service_create(struct json_doc *d, struct json *o);
-/* Nodes tell a load balancer whether they have pods of it. */
+/* A load balancer asks each node on this port whether it has pods of the Service. */
 bool service_needs_health_port(const struct json *spec);
 
 #endif

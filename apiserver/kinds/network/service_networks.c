@@ -1,3 +1,4 @@
+/* Parses --service-cluster-ip-range. */
 #include "common/base.h"
 
 #include "apiserver/kinds/network/service_networks.h"

@@ -35,7 +35,7 @@ static void check_storage(struct check *c, const struct json *v)
     check_leave(c, mark);
 }
 
-/* What data to begin with may be told in two places; where both do, they must agree. */
+/* dataSource and dataSourceRef must agree if both are set. */
 static void check_source(struct check *c, const struct json *v)
 {
     const struct json *source = json_get(v, "dataSource"), *ref = json_get(v, "dataSourceRef");
@@ -66,7 +66,7 @@ void check_claim_spec(struct check *c, const struct json *v)
     check_access_modes(c, json_get(v, "accessModes"));
     check_leave(c, mark);
     mark = check_enter(c, "storageClassName");
-    if (json_string_at(v, "storageClassName").size > 0) /* "": a volume of no class */
+    if (json_string_at(v, "storageClassName").size > 0) /* "" means no class */
         check_dns_subdomain(c, json_get(v, "storageClassName"));
     check_leave(c, mark);
     static const char *const modes[] = {"Block", "Filesystem", NULL};
@@ -85,7 +85,7 @@ static void check_claim(struct check *c, const struct json *v)
     check_leave(c, mark);
 }
 
-/* The older of the two fields knows claims and snapshots; what else stands there alone has never had an effect. */
+/* dataSource supports only PVCs and VolumeSnapshots. Any other value there has no effect. */
 static bool is_old_source(const struct json *source)
 {
     struct slice group = json_string_at(source, "apiGroup"), kind = json_string_at(source, "kind");
@@ -93,13 +93,13 @@ static bool is_old_source(const struct json *source)
            (slice_is(group, "snapshot.storage.k8s.io") && slice_is(kind, "VolumeSnapshot"));
 }
 
-/* dataSource and dataSourceRef say the same unless the second names a namespace; one follows from the other. */
+/* dataSource and dataSourceRef default to each other, unless dataSourceRef names a namespace. */
 static void fill_claim(struct json_doc *d, struct json *v)
 {
     struct json *spec = json_get(v, "spec");
     const struct json *ref = json_get(spec, "dataSourceRef");
     if (ref == NULL && json_get(spec, "dataSource") != NULL && !is_old_source(json_get(spec, "dataSource")))
-        (void)json_remove(spec, "dataSource"); /* it is there */
+        (void)json_remove(spec, "dataSource"); /* it exists */
     const struct json *source = json_get(spec, "dataSource");
     if (source != NULL && ref == NULL)
         json_set(d, spec, "dataSourceRef", json_copy(d, source));
@@ -223,7 +223,7 @@ const struct type type_persistent_volume_claim = {.name = "PersistentVolumeClaim
                                                   .fill = fill_claim,
                                                   .check = check_claim};
 
-/* In a StatefulSet nothing but its shape is looked at; each claim is judged when it is made. */
+/* A StatefulSet checks only the template's shape. Each PVC is validated when it is created. */
 static void fill_template(struct json_doc *d, struct json *v)
 {
     json_set_str(d, v, "kind", "PersistentVolumeClaim");

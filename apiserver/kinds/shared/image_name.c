@@ -1,4 +1,4 @@
-/* Names of images, as container runtimes take them: [host[:port]/]path[:tag][@digest]. */
+/* Parses image references as container runtimes do, for pod defaults: [host[:port]/]path[:tag][@digest]. */
 #include "common/base.h"
 
 #include "apiserver/kinds/shared/types.h"
@@ -7,7 +7,7 @@
 
 #define TAG_MAX 128
 
-/* Small letters and digits, with one '.', one or two '_', or any number of '-' between them. */
+/* Lower-case letters and digits, separated by one '.', one or two '_', or any number of '-'. */
 static bool is_path_part(struct slice s)
 {
     size_t i = 0;
@@ -46,7 +46,7 @@ static bool is_host(struct slice s)
     return port.data == NULL || port.size > 0;
 }
 
-/* Only a host has capitals, a dot or a port; others are paths at the usual registry. */
+/* The first component is a host if it has capitals, a dot or a port. Otherwise it is a path in the default registry. */
 static bool begins_with_host(struct slice first)
 {
     for (size_t i = 0; i < first.size; i++)

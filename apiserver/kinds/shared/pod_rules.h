@@ -1,12 +1,12 @@
-/* What the rows of a pod's spec ask of its values: one function a rule, by subject in the files rules_*.c. Private to
- * kinds/. Rules that a missing value breaks as well (FIELD_JUDGED) take NULL. */
+/* The validation rules that the rows of a pod spec refer to, one function each, in rules_*.c. Private to kinds/. A
+ * rule that also applies to a missing value (FIELD_JUDGED) accepts NULL. */
 #ifndef APISERVER_KINDS_SHARED_POD_RULES_H
 #define APISERVER_KINDS_SHARED_POD_RULES_H
 
 #include "apiserver/fields/kind.h"
 #include "common/base.h"
 
-/* rules_env.c: environment, and what a pod tells its containers of itself. */
+/* rules_env.c: the environment and the downward API. */
 void check_config_key(struct check *c, const struct json *v);
 void check_env_field(struct check *c, const struct json *v);
 void check_env_resource(struct check *c, const struct json *v);
@@ -26,7 +26,7 @@ void check_dns_option(struct check *c, const struct json *v);
 void check_pod_dns(struct check *c, const struct json *spec);
 void check_pod_ports(struct check *c, const struct json *spec);
 
-/* rules_security.c: users, groups, rights, kernel parameters. */
+/* rules_security.c: users, groups, privileges, sysctls. */
 void check_id(struct check *c, const struct json *v);
 void check_seccomp(struct check *c, const struct json *v);
 void check_app_armor(struct check *c, const struct json *v);
@@ -45,6 +45,8 @@ void check_pod_update(struct check *c, const struct json *object, const struct j
 
 /* rules_pod_annotations.c */
 void check_pod_annotations(struct check *c, const struct json *pod);
+/* Refuses changes of the annotations that are fixed at a pod's creation. Every write that can change annotations calls it. */
+void check_pod_annotation_changes(struct check *c, const struct json *pod, const struct json *old);
 void check_template_annotations(struct check *c, const struct json *template);
 
 /* rules_pod_os.c */
@@ -61,7 +63,7 @@ void check_projection(struct check *c, const struct json *v);
 void check_token_seconds(struct check *c, const struct json *v);
 void check_lun(struct check *c, const struct json *v);
 
-/* A reference to an object of the same namespace, to be inlined: its name must be there, or be a name as well. */
+/* A reference to an object in the same namespace, for inlining. Its name is required, or must also be a valid name. */
 extern const struct type type_needed_reference, type_needed_object_reference, type_judged_reference;
 
 #endif

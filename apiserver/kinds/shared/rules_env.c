@@ -1,4 +1,4 @@
-/* Environment variables from elsewhere, and what a pod tells its containers of itself: by variables or by files. */
+/* Validates environment sources and the downward API of a pod. */
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
@@ -38,7 +38,7 @@ void check_env_from(struct check *c, const struct json *v)
 
 /* --- fields of the pod --- */
 
-/* x of metadata.labels['x']; data NULL: the path names a field as a whole. */
+/* The x of metadata.labels['x']; data NULL: the path has no subscript. */
 static struct slice subscript(struct slice path)
 {
     size_t open = slice_find(path, '[');
@@ -48,7 +48,7 @@ static struct slice subscript(struct slice path)
     return slice_of(path.data + open + 2, path.size - open - 4);
 }
 
-/* What is no field of a pod at all, the path's own row tells (check_field_path). */
+/* check_field_path reports a path that is not a pod field at all. */
 static void check_field(struct check *c, const struct json *v, const char *const *allowed)
 {
     struct slice path = json_string_at(v, "fieldPath"), key = subscript(path);
@@ -85,7 +85,7 @@ static const char *const sizes[] = {"1",   "1k",  "1M",  "1G",  "1T",  "1P",  "1
                                     "1Ki", "1Mi", "1Gi", "1Ti", "1Pi", "1Ei", NULL};
 static const char *const shares[] = {"1m", "1", NULL};
 
-/* `name` is "limits.cpu" or the like: the unit that its amount is told in. */
+/* Validates the divisor for a resource `name` such as "limits.cpu". */
 static void check_divisor(struct check *c, struct slice name, struct slice divisor)
 {
     static const struct {
@@ -125,7 +125,7 @@ static void check_resource(struct check *c, const struct json *v)
 
 void check_env_resource(struct check *c, const struct json *v) { check_resource(c, v); }
 
-/* A file is no container's: it has to say whose resources it tells. */
+/* A file belongs to no container, so it must name one. */
 void check_file_resource(struct check *c, const struct json *v)
 {
     if (json_string_at(v, "containerName").size == 0)

@@ -1,4 +1,4 @@
-/* Where a pod may run: affinity to nodes and pods, and how pods are spread. */
+/* Validates a pod's node affinity, pod affinity and topology spread constraints. */
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
@@ -8,7 +8,7 @@
 #include "apiserver/kinds/shared/types.h"
 #include "common/kube/list_limits.h"
 
-/* Of a node's fields only its name can be asked for. */
+/* The only selectable field of a node is its name. */
 void check_node_fields(struct check *c, const struct json *v)
 {
     struct slice operator= json_string_at(v, "operator");
@@ -25,7 +25,7 @@ void check_node_fields(struct check *c, const struct json *v)
     struct json_iterator i = json_iterate(json_get(v, "values"));
     while (json_next(&i)) {
         size_t mark = check_enter(c, "values");
-        (void)check_enter_index(c, i.position - 1); /* left with `mark` */
+        (void)check_enter_index(c, i.position - 1); /* check_leave(mark) undoes it */
         if (name_check_subdomain(json_string(i.value), &why) != 0)
             check_fail(c, CHECK_INVALID, i.value, "%s", why.message);
         check_leave(c, mark);
@@ -46,7 +46,7 @@ void check_affinity_term(struct check *c, const struct json *v)
     static const char *const lists[] = {"matchLabelKeys", "mismatchLabelKeys"};
     struct err why;
     struct json_iterator i = json_iterate(json_get(v, "namespaces"));
-    while (json_next(&i)) /* the path of Kubernetes is this, without an index */
+    while (json_next(&i)) /* Kubernetes reports this path without an index */
         if (name_check_label(json_string(i.value), &why) != 0)
             check_fail_at(c, "namespace", CHECK_INVALID, i.value, "%s", why.message);
     for (size_t l = 0; l < ARRAY_LEN(lists); l++)
@@ -55,7 +55,7 @@ void check_affinity_term(struct check *c, const struct json *v)
     i = json_iterate(json_get(v, lists[0]));
     while (json_next(&i)) {
         size_t mark = check_enter(c, lists[0]);
-        (void)check_enter_index(c, i.position - 1); /* left with `mark` */
+        (void)check_enter_index(c, i.position - 1); /* check_leave(mark) undoes it */
         if (list_has(json_get(v, lists[1]), json_string(i.value).data))
             check_fail(c, CHECK_INVALID, i.value, "exists in both matchLabelKeys and mismatchLabelKeys");
         check_leave(c, mark);
@@ -85,14 +85,14 @@ void check_spread(struct check *c, const struct json *v)
                       "must not be specified when labelSelector is not set");
     while (json_next(&i)) {
         size_t mark = check_enter(c, "matchLabelKeys");
-        (void)check_enter_index(c, i.position - 1); /* left with `mark` */
+        (void)check_enter_index(c, i.position - 1); /* check_leave(mark) undoes it */
         if (selects_by(selector, i.value))
             check_fail(c, CHECK_INVALID, i.value, "exists in both matchLabelKeys and labelSelector");
         check_leave(c, mark);
     }
 }
 
-/* The first of two with one key and action is told. */
+/* Reports the first of two constraints with the same key and action. */
 void check_spreads(struct check *c, const struct json *v)
 {
     struct seen seen = {0};

@@ -57,7 +57,7 @@ static void check_port_names(struct check *c, const struct json *container)
     map_release(&names);
 }
 
-/* A raw device is a claim's; and it is no folder as well. */
+/* A raw block device must come from a PVC, and must not also be mounted. */
 static void check_devices(struct check *c, const struct json *container, const struct map *volumes)
 {
     struct map names = {0}, paths = {0};
@@ -66,7 +66,7 @@ static void check_devices(struct check *c, const struct json *container, const s
         const struct json *name = json_get(i.value, "name"), *path = json_get(i.value, "devicePath");
         const struct json *volume = map_get(volumes, json_string(name));
         size_t mark = check_enter(c, "volumeDevices");
-        (void)check_enter_index(c, i.position - 1); /* left with `mark` */
+        (void)check_enter_index(c, i.position - 1); /* check_leave(mark) undoes it */
         if (json_string(name).size > 0 && map_put(&names, json_string(name), c) != NULL)
             check_fail_at(c, "name", CHECK_INVALID, name, "must be unique");
         if (json_string(name).size > 0 && volume == NULL)
@@ -83,7 +83,7 @@ static void check_devices(struct check *c, const struct json *container, const s
     while (json_next(&i)) {
         const struct json *name = json_get(i.value, "name");
         size_t mark = check_enter(c, "volumeMounts");
-        (void)check_enter_index(c, i.position - 1); /* left with `mark` */
+        (void)check_enter_index(c, i.position - 1); /* check_leave(mark) undoes it */
         if (json_string(name).size > 0 && map_get(&names, json_string(name)) != NULL)
             check_fail_at(c, "name", CHECK_INVALID, name, "must not already exist in volumeDevices");
         check_leave(c, mark);
@@ -92,7 +92,7 @@ static void check_devices(struct check *c, const struct json *container, const s
     map_release(&paths);
 }
 
-/* Who never starts again cannot do so for other resources. */
+/* A container that never restarts cannot restart for a resize. */
 static void check_resize_policies(struct check *c, const struct json *container)
 {
     struct json_iterator i = json_iterate(json_get(container, "resizePolicy"));
@@ -106,7 +106,7 @@ static void check_resize_policies(struct check *c, const struct json *container)
     }
 }
 
-/* What only init containers may say, and what they may say only when they go on beside the others. */
+/* Fields that only init containers may have, and fields that only sidecars may have. */
 static void check_role(struct check *c, const struct json *container, bool init)
 {
     static const char *const lasting[] = {"lifecycle", "livenessProbe", "readinessProbe", "startupProbe"};
@@ -139,7 +139,7 @@ static void check_ephemeral_fields(struct check *c, const struct json *container
     struct json_iterator m = json_iterate(json_get(container, "volumeMounts"));
     while (json_next(&m)) {
         const size_t mark = check_enter(c, "volumeMounts");
-        (void)check_enter_index(c, m.position - 1); /* left with `mark` */
+        (void)check_enter_index(c, m.position - 1); /* check_leave(mark) undoes it */
         for (size_t k = 0; k < ARRAY_LEN(sub_paths); k++)
             if (json_string_at(m.value, sub_paths[k]).size > 0)
                 check_fail_at(c, sub_paths[k], CHECK_FORBIDDEN, NULL, NOT_EPHEMERAL);
@@ -155,7 +155,7 @@ static void check_ephemeral_containers(struct check *c, const struct json *v, co
     while (json_next(&i)) {
         const struct json *name = json_get(i.value, "name"), *target = json_get(i.value, "targetContainerName");
         const size_t mark = check_enter(c, "ephemeralContainers");
-        (void)check_enter_index(c, i.position - 1); /* left with `mark` */
+        (void)check_enter_index(c, i.position - 1); /* check_leave(mark) undoes it */
         check_mounts(c, i.value, volumes);
         check_devices(c, i.value, volumes);
         if (json_string(name).size > 0 && map_get(others, json_string(name)) != NULL)
@@ -180,7 +180,7 @@ static void check_containers(struct check *c, const struct json *v, const struct
             check_devices(c, i.value, volumes);
             check_port_names(c, i.value);
             check_role(c, i.value, l == 1);
-            /* Within one list the engine has seen duplicates already. */
+            /* The generic validation has already reported duplicates within one list. */
             struct slice name = json_string_at(i.value, "name");
             if (name.size > 0 && map_get(&names, name) != NULL && map_get(&names, name) != lists[l])
                 check_fail_at(c, "name", CHECK_DUPLICATE, json_get(i.value, "name"), "%s", "");
@@ -193,8 +193,8 @@ static void check_containers(struct check *c, const struct json *v, const struct
     map_release(&names);
 }
 
-/* Its users are nobody in namespaces of the machine, and may use none of its disks. Kubernetes has the fields' names
- * so. */
+/* A pod in a user namespace may not share host namespaces or use block devices. The field names are spelled as in
+ * Kubernetes. */
 static void check_own_users(struct check *c, const struct json *v)
 {
     static const struct {
@@ -208,7 +208,7 @@ static void check_own_users(struct check *c, const struct json *v)
         struct json_iterator i = json_iterate(json_get(v, lists[l]));
         while (json_next(&i)) {
             size_t mark = check_enter(c, lists[l]);
-            (void)check_enter_index(c, i.position - 1); /* left with `mark` */
+            (void)check_enter_index(c, i.position - 1); /* check_leave(mark) undoes it */
             if (json_size(json_get(i.value, "volumeDevices")) > 0)
                 check_fail_at(c, "volumeDevices", CHECK_FORBIDDEN, NULL, "when `hostUsers` is false");
             check_leave(c, mark);

@@ -3,7 +3,6 @@
 
 #include "apiserver/fields/check.h"
 #include "apiserver/kinds/shared/pod_rules.h"
-#include "apiserver/kinds/shared/shared.h"
 #include "common/map.h"
 
 #define MIRROR "kubernetes.io/config.mirror"
@@ -12,7 +11,7 @@
 static size_t enter_annotation(struct check *c, const char *path, struct slice key)
 {
     const size_t mark = check_enter(c, path);
-    (void)check_enter_key(c, key); /* left with `mark` */
+    (void)check_enter_key(c, key); /* check_leave(mark) undoes it */
     return mark;
 }
 

@@ -60,7 +60,7 @@ static void check_system(struct check *c, const struct json *spec, const struct 
         struct json_iterator i = json_iterate(json_get(spec, lists[l]));
         while (json_next(&i)) {
             const size_t mark = check_enter(c, lists[l]);
-            (void)check_enter_index(c, i.position - 1); /* left with `mark` */
+            (void)check_enter_index(c, i.position - 1); /* check_leave(mark) undoes it */
             forbid(c, i.value, rules->of_container, rules->message);
             check_leave(c, mark);
         }

@@ -1,5 +1,5 @@
-/* What may change of a pod once it is there: images, tolerations that are added, a deadline that comes nearer, gates
- * that open; and as long as a gate keeps it from being placed, where it may run. */
+/* Validates pod updates. Images may change, tolerations may be added, the deadline may be shortened, and scheduling
+ * gates may be removed. While a gate remains, the placement may change too. */
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
@@ -14,7 +14,7 @@ static void take(struct json_doc *d, struct json *to, const struct json *from, c
     if (json_get(from, field) != NULL)
         json_set(d, to, field, json_copy(d, json_get(from, field)));
     else
-        (void)json_remove(to, field); /* absent is as good */
+        (void)json_remove(to, field); /* it may be absent */
 }
 
 static void take_images(struct json_doc *d, struct json *to, const struct json *from, const char *list)
@@ -24,7 +24,7 @@ static void take_images(struct json_doc *d, struct json *to, const struct json *
         take(d, i.value, other.value, "image");
 }
 
-/* The new spec with all that may change as it was. */
+/* The new spec, with every mutable field reset to its old value. */
 static struct json *munged(struct json_doc *d, const struct json *now, const struct json *was)
 {
     static const char *const free_fields[] = {"activeDeadlineSeconds", "tolerations", "schedulingGates"};
@@ -44,7 +44,7 @@ static struct json *munged(struct json_doc *d, const struct json *now, const str
     struct json *affinity = json_ensure_object(d, spec, "affinity");
     take(d, affinity, json_get(was, "affinity"), "nodeAffinity");
     if (json_size(affinity) == 0 && json_get(was, "affinity") == NULL)
-        (void)json_remove(spec, "affinity"); /* it is there */
+        (void)json_remove(spec, "affinity"); /* it exists */
     return spec;
 }
 
@@ -67,7 +67,7 @@ static void check_gates(struct check *c, const struct json *now, const struct js
     while (json_next(&i)) {
         struct slice name = json_string_at(i.value, "name");
         size_t mark = check_enter(c, "spec.schedulingGates");
-        (void)check_enter_index(c, i.position - 1); /* left with `mark` */
+        (void)check_enter_index(c, i.position - 1); /* check_leave(mark) undoes it */
         if (elements_get(&before, name) == NULL)
             check_fail_at(c, "name", CHECK_FORBIDDEN, NULL,
                           "only deletion is allowed, but found new scheduling gate '%.*s'", SLICE_ARGS(name));
@@ -87,7 +87,7 @@ static void check_pod_deadline(struct check *c, const struct json *now, const st
                       "must be less than or equal to previous value");
 }
 
-/* All but the seconds, which may change. */
+/* The toleration without tolerationSeconds, which may change. */
 static struct slice toleration_text(const struct json *v, struct buf *out)
 {
     static const char *const fields[] = {"key", "operator", "value", "effect"};
@@ -105,7 +105,7 @@ static bool keeps_tolerations(const struct json *object, const struct json *old)
     struct buf text = {0};
     bool kept = true;
     while (json_next(&now))
-        (void)seen_text_before(&seen, toleration_text(now.value, &text)); /* twice is as good */
+        (void)seen_text_before(&seen, toleration_text(now.value, &text)); /* a duplicate is harmless */
     while (kept && json_next(&was))
         kept = seen_text_before(&seen, toleration_text(was.value, &text));
     seen_release(&seen);
@@ -113,7 +113,7 @@ static bool keeps_tolerations(const struct json *object, const struct json *old)
     return kept;
 }
 
-/* Both values of every field that changed, as a reader of a diff expects them. */
+/* Prints the old and new value of each changed field as a diff. */
 static void difference(const struct json *was, const struct json *now, struct buf *out)
 {
     struct json_iterator i = json_iterate(was);

@@ -1,4 +1,4 @@
-/* Ports of containers, what probes and hooks ask for, and how a pod finds names. */
+/* Validates the container ports, probes, lifecycle hooks and DNS settings of a pod. */
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
@@ -117,7 +117,7 @@ void check_pod_dns(struct check *c, const struct json *spec)
 
 /* --- ports of the node --- */
 
-/* Containers that run at the same time cannot have one port of the node. */
+/* Containers that run at the same time cannot share a host port. */
 static void check_host_ports(struct check *c, const struct json *container, struct seen *seen)
 {
     struct json_iterator i = json_iterate(json_get(container, "ports"));
@@ -127,7 +127,7 @@ static void check_host_ports(struct check *c, const struct json *container, stru
         if (port == 0)
             continue;
         size_t mark = check_enter(c, "ports");
-        (void)check_enter_index(c, i.position - 1); /* left with `mark` */
+        (void)check_enter_index(c, i.position - 1); /* check_leave(mark) undoes it */
         buf_reset(&text);
         buf_printf(&text, "%.*s/%.*s/%lld", SLICE_ARGS(json_string_at(i.value, "protocol")),
                    SLICE_ARGS(json_string_at(i.value, "hostIP")), (long long)port);
@@ -144,7 +144,7 @@ static void check_same_ports(struct check *c, const struct json *container)
     while (json_next(&i)) {
         const struct json *host = json_get(i.value, "hostPort");
         size_t mark = check_enter(c, "ports");
-        (void)check_enter_index(c, i.position - 1); /* left with `mark` */
+        (void)check_enter_index(c, i.position - 1); /* check_leave(mark) undoes it */
         if (json_int_or(host, 0) != 0 && json_int_or(host, 0) != json_int_at(i.value, "containerPort", 0))
             check_fail_at(c, "hostPort", CHECK_INVALID, host, "must match `containerPort` when `hostNetwork` is true");
         check_leave(c, mark);
@@ -157,7 +157,7 @@ void check_pod_ports(struct check *c, const struct json *spec)
     struct json_iterator i = json_iterate(json_get(spec, "containers"));
     while (json_next(&i)) {
         size_t mark = check_enter(c, "containers");
-        (void)check_enter_index(c, i.position - 1); /* left with `mark` */
+        (void)check_enter_index(c, i.position - 1); /* check_leave(mark) undoes it */
         check_host_ports(c, i.value, &together);
         if (json_bool_at(spec, "hostNetwork", false))
             check_same_ports(c, i.value);
@@ -167,7 +167,7 @@ void check_pod_ports(struct check *c, const struct json *spec)
     i = json_iterate(json_get(spec, "initContainers"));
     while (json_next(&i)) { /* they run one after the other */
         struct seen alone = {0};
-        size_t mark = check_enter(c, "initContainers[0]"); /* the path of Kubernetes names the first, whichever it is */
+        size_t mark = check_enter(c, "initContainers[0]"); /* Kubernetes always reports index 0 */
         check_host_ports(c, i.value, &alone);
         check_leave(c, mark);
         seen_release(&alone);

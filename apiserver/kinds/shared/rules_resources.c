@@ -1,4 +1,4 @@
-/* Names and amounts of resources, and how requests and limits go together. */
+/* Validates resource names and quantities, and requests against limits. */
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
@@ -15,16 +15,16 @@ static bool is_container_resource(struct slice name)
     return is_one_of(name, names) || is_pages(name);
 }
 
-/* Kubernetes' own; all others are devices and the like, of which a node has a whole number that nobody shares. */
+/* Kubernetes' own resources. All others are extended resources, which are whole numbers and cannot be shared. */
 static bool is_native(struct slice name)
 {
     return slice_find(name, '/') == name.size || text_has(name, "kubernetes.io/");
 }
 
-/* What is requested of them is what there is. */
+/* Resources that cannot be overcommitted. */
 static bool is_exact(struct slice name) { return !is_native(name) || is_pages(name); }
 
-/* As Go shows a resource.Quantity of thousandths. */
+/* The value is printed as Go prints a resource.Quantity in thousandths. */
 static void check_whole(struct check *c, const struct json *v, struct quantity q)
 {
     struct buf shown = {0};

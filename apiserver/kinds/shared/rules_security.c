@@ -1,4 +1,4 @@
-/* Users, groups, profiles and kernel parameters of pods and containers. */
+/* Validates the users, groups, security profiles and sysctls of pods and containers. */
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
@@ -66,10 +66,10 @@ void check_rights(struct check *c, const struct json *v)
 
 /* --- kernel parameters --- */
 
-/* Words of small letters, digits, '-' and '_', with '.' or '/' between them. */
+/* Segments of lower-case letters, digits, '-' and '_', separated by '.' or '/'. */
 static bool is_sysctl(struct slice name)
 {
-    bool inside = false, ends = false; /* of a word; with a letter or a digit */
+    bool inside = false, ends = false; /* inside a segment; it ends with a letter or digit */
     for (size_t i = 0; i < name.size; i++) {
         char c = name.data[i];
         bool letter = (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9');
@@ -81,7 +81,7 @@ static bool is_sysctl(struct slice name)
     return ends && name.size <= SYSCTL_BYTES_MAX;
 }
 
-/* The pod would change them for the whole node. */
+/* In a host namespace, the pod would change these for the whole node. */
 static void check_shared_sysctl(struct check *c, const struct json *name)
 {
     static const char *const shared[] = {"kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue."};
@@ -99,7 +99,7 @@ void check_sysctls(struct check *c, const struct json *v)
     while (json_next(&i)) {
         const struct json *name = json_get(i.value, "name");
         size_t mark = check_enter_index(c, i.position - 1);
-        (void)check_enter(c, "name"); /* left with `mark` */
+        (void)check_enter(c, "name"); /* check_leave(mark) undoes it */
         if (json_string(name).size > 0 && !is_sysctl(json_string(name)))
             check_fail(c, CHECK_INVALID, name,
                        "must have at most %d characters and match regex "

@@ -1,4 +1,4 @@
-/* Paths, numbers and unions of the volumes of a pod. */
+/* Validates the paths, numbers and sources of a pod's volumes. */
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
@@ -25,7 +25,7 @@ void check_no_way_up(struct check *c, const struct json *v)
         }
 }
 
-/* A file below a volume that the node agent fills: names with two dots at their beginning are its own. */
+/* A file in a volume that the node agent writes. Names that begin with ".." are reserved for the agent. */
 void check_file_path(struct check *c, const struct json *v)
 {
     struct slice path = json_string(v);

@@ -1,10 +1,11 @@
-/* The names of the IANA time zone database, 2025b, by their first word: a schedule that names no zone never runs. */
+/* The zone names of the IANA time zone database, 2025b, by area. CronJobs are validated with them, because a
+ * schedule in an unknown zone never runs. */
 #include "common/base.h"
 
 #include "apiserver/kinds/shared/types.h"
 
 static const struct {
-    const char *area, *places; /* words; what has no area stands under "" */
+    const char *area, *places; /* space-separated; zones without an area are under "" */
 } zones[] = {
     {"", "CET CST6CDT Cuba EET EST EST5EDT Egypt Eire GB GB-Eire GMT GMT+0 GMT-0 GMT0 Greenwich HST Hongkong Iceland "
          "Iran Israel Jamaica Japan Kwajalein Libya MET MST MST7MDT NZ NZ-CHAT Navajo PRC PST8PDT Poland Portugal ROC "

@@ -136,7 +136,4 @@ void fill_port_443(struct json_doc *d, struct json *v);
 void containers_text(const struct json *pod_spec, const char *field, struct buf *out);
 void selector_text(const struct json *label_selector, struct buf *out); /* "app=web,tier in (a,b)"; "<none>" */
 
-/* Refuses changes of the annotations that are fixed at a pod's creation. Every write that can change annotations calls it. */
-void check_pod_annotation_changes(struct check *c, const struct json *pod, const struct json *old);
-
 #endif

@@ -1,4 +1,4 @@
-/* One table, in Kubernetes' order: those that change objects run in it, then those that judge. */
+/* The table of admission plugins, in Kubernetes' order. The mutating steps run first, then the validating ones. */
 #include "common/base.h"
 
 #include "apiserver/verbs/admission/admission.h"
@@ -11,7 +11,7 @@ static const struct admission_plugin plugins[] = {
     {"LimitPodHardAntiAffinityTopology", true, NULL, admission_topology},
     {"LimitRanger", false, admission_limits_change, admission_limits_judge},
     {"ServiceAccount", false, admission_service_account, NULL},
-    {"NodeRestriction", false, NULL, NULL}, /* who writes decides: auth/node_restriction.c */
+    {"NodeRestriction", false, NULL, NULL}, /* depends on the user: write/node_restriction.c */
     {"TaintNodesByCondition", false, admission_taint, NULL},
     {"AlwaysPullImages", true, admission_pull_change, admission_pull_judge},
     {"PodSecurity", false, NULL, admission_security},
@@ -21,14 +21,14 @@ static const struct admission_plugin plugins[] = {
     {"StorageObjectInUseProtection", false, admission_protection, NULL},
     {"PersistentVolumeClaimResize", false, NULL, admission_resize},
     {"RuntimeClass", false, admission_runtime_change, admission_runtime_judge},
-    {"CertificateApproval", false, NULL, NULL}, /* who writes decides: write/signers.c */
+    {"CertificateApproval", false, NULL, NULL}, /* depends on the user: write/signers.c */
     {"CertificateSigning", false, NULL, NULL},
     {"ClusterTrustBundleAttest", false, NULL, NULL}, /* there is no such kind in v1 */
     {"CertificateSubjectRestriction", false, NULL, admission_certificate},
     {"DefaultIngressClass", false, admission_ingress_class, NULL},
-    {"OwnerReferencesPermissionEnforcement", true, NULL, NULL}, /* who writes decides: write/owners.c */
+    {"OwnerReferencesPermissionEnforcement", true, NULL, NULL}, /* depends on the user: write/owners.c */
     {"DenyServiceExternalIPs", true, NULL, admission_external_ips},
-    /* Stages of their own, or conditions of the transaction: */
+    /* These are stages of a write, or conditions of its transaction: */
     {"MutatingAdmissionWebhook", false, NULL, NULL},
     {"ValidatingAdmissionPolicy", false, NULL, admission_expressions},
     {"ValidatingAdmissionWebhook", false, NULL, NULL},
@@ -132,8 +132,6 @@ bool admission_plugin_runs(uint64_t running_ones, const char *name)
     return (running_ones >> i & 1) != 0;
 }
 
-/* What came in another version is filled and judged as such before it becomes what is stored; all else happens to that.
- */
 void remark(const struct remarks *r, const char *key, struct slice text)
 {
     if (r->all != NULL)

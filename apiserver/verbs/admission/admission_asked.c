@@ -1,4 +1,4 @@
-/* Plugins that run only where somebody asks for them. */
+/* The admission plugins that are disabled by default. */
 #include "common/base.h"
 
 #include "apiserver/kinds/kinds.h"
@@ -6,10 +6,10 @@
 
 static const char *const lists[] = {"initContainers", "containers", "ephemeralContainers"};
 
-/* AlwaysPullImages: who may not pull an image himself may not use one that lies on the node either. */
+/* AlwaysPullImages: a user who cannot pull an image must not use a copy that is on the node. */
 int admission_pull_change(const struct admission *a, struct failure *f)
 {
-    (void)f; /* it refuses nothing yet */
+    (void)f; /* this step rejects nothing */
     if (a->v->kind != &kind_pod || (a->v->subresource != NULL && strcmp(a->v->subresource, "ephemeralcontainers") != 0))
         return 0;
     for (size_t l = 0; l < ARRAY_LEN(lists); l++) {
@@ -46,7 +46,7 @@ static bool has(const struct json *list, const struct json *value)
     return false;
 }
 
-/* DenyServiceExternalIPs: those that are there may stay. */
+/* DenyServiceExternalIPs: existing external IPs may stay. */
 int admission_external_ips(const struct admission *a, struct failure *f)
 {
     if (a->v->kind != &kind_service || a->v->subresource != NULL)

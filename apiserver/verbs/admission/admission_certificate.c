@@ -1,3 +1,4 @@
+/* The admission plugin CertificateSubjectRestriction. */
 #include "common/base.h"
 
 #include "apiserver/kinds/kinds.h"
@@ -7,7 +8,7 @@
 
 #define CLIENT_SIGNER "kubernetes.io/kube-apiserver-client"
 
-/* What cannot be read is no certificate's beginning: its signer says so. */
+/* An unreadable request passes here. Its signer rejects it. */
 static bool asks_for_group(const struct json *csr, const char *group)
 {
     struct buf pem = {0};

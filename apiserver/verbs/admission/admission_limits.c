@@ -1,4 +1,4 @@
-/* LimitRanger. The texts are Kubernetes'. */
+/* The admission plugin LimitRanger. The messages are Kubernetes'. */
 #include "common/base.h"
 
 #include "apiserver/kinds/kinds.h"
@@ -28,7 +28,7 @@ static size_t container_values(const struct json *range)
     return count;
 }
 
-/* Each default is copied into each container, and each bound is compared with each container. */
+/* Each default is copied into each container, and each limit is compared with each container. */
 static int check_product(const struct admission *a, struct failure *f)
 {
     const struct json *const *ranges;
@@ -50,7 +50,7 @@ static int check_product(const struct admission *a, struct failure *f)
 
 /* --- what containers do not say --- */
 
-/* Of all items for containers together, the last of two counts. */
+/* Merges the defaults of all container items. The last duplicate wins. */
 static struct amounts defaults_of(struct arena *memory, const struct json *range, const char *member)
 {
     struct amounts all = {.memory = memory};
@@ -125,9 +125,9 @@ int admission_limits_change(const struct admission *a, struct failure *f)
 
 /* --- bounds --- */
 
-/* What is held against one item. */
+/* The resources that are checked against one item. */
 struct subject {
-    const struct amounts *requests, *limits; /* limits NULL: claims have none */
+    const struct amounts *requests, *limits; /* limits is NULL for a PVC */
     struct slice type;                       /* of the item */
     struct buf *errors;
     size_t count;
@@ -153,11 +153,11 @@ static const char *shown(struct arena *memory, const struct quantity *q)
     return copy;
 }
 
-/* `sign` 1: no more than `bound`, -1: no less. */
+/* `sign` is 1 for a maximum, -1 for a minimum. */
 static void check_bound(struct subject *s, const struct amount *bound, int sign, struct arena *memory)
 {
     const struct quantity *request = of(s->requests, bound->name), *limit = of(s->limits, bound->name);
-    bool by_limit = sign > 0 && s->limits != NULL; /* a maximum asks for a limit, a minimum for a request */
+    bool by_limit = sign > 0 && s->limits != NULL; /* a maximum requires a limit, a minimum a request */
     char *head = arena_printf(memory, "%s %.*s usage per %.*s is %s", sign > 0 ? "maximum" : "minimum",
                               SLICE_ARGS(bound->name), SLICE_ARGS(s->type), shown(memory, &bound->is));
     bool request_breaks = request != NULL && sign * quantity_compare(*request, bound->is) > 0,
@@ -241,7 +241,7 @@ static void check_range(const struct admission *a, const struct json *range, str
     }
 }
 
-/* Pods change what they ask for through `resize` alone. */
+/* A pod's resources change only through `resize`. */
 static bool is_bounded(const struct admission *a)
 {
     const char *sub = a->v->subresource;

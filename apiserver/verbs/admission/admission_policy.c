@@ -1,3 +1,4 @@
+/* Evaluates ValidatingAdmissionPolicies and their bindings. */
 #include "common/base.h"
 
 #include "apiserver/kinds/kinds.h"
@@ -6,7 +7,7 @@
 #include "common/mem.h"
 
 #define ANNOTATION_MAX (10 * 1024)
-#define MESSAGE_MAX (5 * 1024) /* a messageExpression's result beyond it does not count */
+#define MESSAGE_MAX (5 * 1024) /* a longer result of a messageExpression is ignored */
 
 /* One policy with one binding. */
 struct bound {
@@ -91,14 +92,14 @@ static void object_to(const struct bound *b, struct slice reason, struct slice m
         deny(b, reason, message);
 }
 
-/* The policy itself is at fault: failurePolicy says what follows. */
+/* An error of the policy itself, which failurePolicy handles. */
 static void fail(const struct bound *b, struct slice why)
 {
     if (!slice_is(json_string_at(b->policy, "spec.failurePolicy"), "Ignore"))
         object_to(b, (struct slice){NULL, 0}, why);
 }
 
-/* Its expression, its text, or the rule itself. */
+/* The messageExpression, else the message, else the rule itself. */
 static void message_of(struct evaluation *e, const struct json *rule, struct buf *out)
 {
     struct slice expression = json_string_at(rule, "messageExpression"), text = {NULL, 0};
@@ -131,7 +132,7 @@ static void judge_rules(const struct bound *b, struct evaluation *e)
         }
         buf_release(&text);
     }
-    /* One that cannot be made is an error of the policy, whether somebody reads it or not. */
+    /* An audit annotation that fails is an error of the policy, even without an audit log. */
     i = json_iterate(json_at(b->policy, "spec.auditAnnotations"));
     while (json_next(&i)) {
         struct buf text = {0};
@@ -194,7 +195,7 @@ static size_t judge_selected(const struct bound *b, const struct kind *k, struct
     return found;
 }
 
-/* Each object that the binding names is judged by on its own. */
+/* Evaluates the policy once for each parameter object of the binding. */
 static void judge_bound(const struct bound *b)
 {
     const struct json *param = json_at(b->policy, "spec.paramKind"), *ref = json_at(b->binding, "spec.paramRef");
@@ -245,7 +246,7 @@ int admission_policies(const struct review *q, struct strict *notes, const struc
     return f->code;
 }
 
-/* What was stored before may stay as it is. */
+/* Expressions that were stored before may stay unchanged. */
 int admission_expressions(const struct admission *a, struct failure *f)
 {
     const struct kind *k = a->v->kind;

@@ -1,10 +1,10 @@
-/* ValidatingAdmissionPolicy: rules that people write as expressions, bound to what they are for. */
+/* ValidatingAdmissionPolicy: CEL rules that bindings apply to requests. write/write_review.c calls this. */
 #ifndef APISERVER_ADMISSION_POLICY_H
 #define APISERVER_ADMISSION_POLICY_H
 
 #include "apiserver/verbs/admission/review.h"
 
-/* 0, or the first refusal; warnings are noted (`notes` may be NULL), and what is for the audit log is remarked. */
+/* Returns 0 or the first denial. Adds warnings to `notes` (may be NULL) and audit annotations to `remarks`. */
 int admission_policies(const struct review *q, struct strict *notes, const struct remarks *remarks, struct failure *f);
 
 #endif

@@ -1,4 +1,4 @@
-/* Priority: pods name a class, the number behind it is written into them. */
+/* The admission plugin Priority: copies the value of a pod's PriorityClass into the pod. */
 #include "common/base.h"
 
 #include "apiserver/kinds/kinds.h"
@@ -6,7 +6,7 @@
 
 #include <inttypes.h>
 
-/* Of several, which only a race can make, the one with the lowest value. */
+/* If a race has created several defaults, the one with the lowest value wins. */
 static const struct json *default_class(const struct admission_view *view)
 {
     const struct json *const *classes, *found = NULL;
@@ -20,7 +20,7 @@ static const struct json *default_class(const struct admission_view *view)
     return found;
 }
 
-/* What cannot change stays also where the client leaves it out. */
+/* Keeps immutable fields that an update omits. */
 static int keep(const struct admission *a)
 {
     static const char *const fields[] = {"priority", "preemptionPolicy"};

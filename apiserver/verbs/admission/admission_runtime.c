@@ -1,4 +1,4 @@
-/* RuntimeClass: what its pods need beyond their containers, and the nodes that have it. */
+/* The admission plugin RuntimeClass: applies the overhead and scheduling constraints of a pod's class. */
 #include "common/base.h"
 
 #include "apiserver/kinds/kinds.h"

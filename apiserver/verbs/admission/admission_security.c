@@ -1,5 +1,4 @@
-/* PodSecurity: a namespace's labels say which level its pods must keep to, and of which it warns, or
- * tells the audit log. */
+/* The admission plugin PodSecurity. A namespace's labels select the levels to enforce, to warn of and to audit. */
 #include "common/base.h"
 
 #include "apiserver/kinds/kinds.h"
@@ -9,7 +8,7 @@
 #include "common/mem.h"
 
 #define PREFIX "pod-security.kubernetes.io/"
-#define PODS_MAX 1000 /* that are looked at when a namespace gets stricter */
+#define PODS_MAX 1000 /* existing pods that are checked when a namespace becomes stricter */
 
 struct policy {
     struct security_policy enforce, warn, audit;
@@ -17,7 +16,7 @@ struct policy {
 
 typedef struct slice label_fn(const void *arg, const char *key);
 
-/* What is not said is privileged and the latest; who says only `enforce` is warned of templates by it, too. */
+/* The defaults are privileged and latest. If only `enforce` is set, it is also the level for warnings. */
 static struct policy policy_of(label_fn *label, const void *arg)
 {
     const struct security_policy any = {SECURITY_PRIVILEGED, SECURITY_LATEST};
@@ -26,7 +25,7 @@ static struct policy policy_of(label_fn *label, const void *arg)
                  warn = label(arg, PREFIX "warn"), warn_version = label(arg, PREFIX "warn-version");
     bool good = level.data != NULL && security_level_parse(level, &p.enforce.level);
     if (version.data != NULL)
-        (void)security_version_parse(version, &p.enforce.version); /* the latest where it cannot be read */
+        (void)security_version_parse(version, &p.enforce.version); /* latest, if it is invalid */
     if (warn.data != NULL && !security_level_parse(warn, &p.warn.level))
         p.warn.level = SECURITY_PRIVILEGED;
     if (warn_version.data != NULL)
@@ -53,7 +52,7 @@ static struct slice label_of_namespace(const void *arg, const char *key)
     return a->v->view->label(a->v->view, a->v->namespace, key);
 }
 
-/* An update matters only where it changes what runs: images, and containers that come. */
+/* An update is checked only if it changes images or adds containers. */
 static bool runs_the_same(const struct admission *a)
 {
     static const char *const lists[] = {"containers", "initContainers", "ephemeralContainers"};
@@ -72,7 +71,7 @@ static bool runs_the_same(const struct admission *a)
     return true;
 }
 
-/* "violates PodSecurity "baseline:latest": …"; false: it does not. */
+/* Prints "violates PodSecurity "baseline:latest": …". False: there is no violation. */
 static bool violates(struct security_policy p, const struct json *pod, const char *how, struct buf *out)
 {
     struct buf why = {0};
@@ -144,7 +143,7 @@ static void check_labels(struct check *c, const struct json *namespace)
     }
 }
 
-/* The pods that are there stay; what is wrong with them is told, each sort once. */
+/* Existing pods stay. Each distinct violation gets one warning. */
 static void warn_of_pods(const struct admission *a, struct security_policy p)
 {
     const struct admission_view *view = a->v->view;
@@ -180,7 +179,7 @@ static int judge_namespace(const struct admission *a, struct failure *f)
     struct check before = {.count = 0};
     check_labels(&f->check, a->object);
     check_labels(&before, a->old);
-    bool news = f->check.count > before.count; /* bad ones from earlier may stay */
+    bool news = f->check.count > before.count; /* existing invalid labels may stay */
     check_clear(&before);
     if (news)
         return failure_invalid(f, a->v->kind, json_string_at(a->object, "metadata.name"));
@@ -206,7 +205,7 @@ int admission_security(const struct admission *a, struct failure *f)
     }
     if (path == NULL || sub != NULL)
         return 0;
-    /* A template stands around its spec. */
+    /* The template is the parent of the spec. */
     char *template = mem_slice_dup(slice_of(path, strlen(path) - strlen(".spec")));
     int code = judge_pod(a, json_at(a->object, template), false, f);
     mem_free(template);

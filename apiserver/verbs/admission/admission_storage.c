@@ -1,4 +1,4 @@
-/* What admission does for claims and volumes: StorageObjectInUseProtection and PersistentVolumeClaimResize. */
+/* The admission plugins StorageObjectInUseProtection and PersistentVolumeClaimResize. */
 #include "common/base.h"
 
 #include "apiserver/kinds/kinds.h"
@@ -9,7 +9,7 @@ int admission_protection(const struct admission *a, struct failure *f)
 {
     const struct verb_facts *v = a->v;
     struct json_doc *d = a->d;
-    (void)f; /* it refuses nothing */
+    (void)f; /* it rejects nothing */
     const char *name = v->kind == &kind_persistentvolumeclaim ? "kubernetes.io/pvc-protection"
                        : v->kind == &kind_persistentvolume    ? "kubernetes.io/pv-protection"
                                                               : NULL;

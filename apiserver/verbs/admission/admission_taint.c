@@ -8,7 +8,7 @@ int admission_taint(const struct admission *a, struct failure *f)
 {
     static const char key[] = "node.kubernetes.io/not-ready", effect[] = "NoSchedule";
     struct json_doc *d = a->d;
-    (void)f; /* it refuses nothing */
+    (void)f; /* it rejects nothing */
     if (a->v->kind != &kind_node || a->old != NULL || a->v->subresource != NULL)
         return 0;
     struct json *spec = json_ensure_object(d, a->object, "spec");

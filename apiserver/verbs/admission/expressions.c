@@ -1,5 +1,5 @@
-/* Expressions of policies and webhooks. Each is compiled once and kept by its text and the variables it was compiled
- * with: policies change rarely, requests come all the time. */
+/* Compiles and evaluates the CEL expressions of policies and webhooks. Each is compiled once, and cached by its text
+ * and its declared variables. */
 #include "common/base.h"
 
 #include "apiserver/kinds/kinds.h"
@@ -7,7 +7,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 
-#define KEPT_MAX 4096 /* then all are thrown away, and those in use compiled again */
+#define KEPT_MAX 4096 /* a full cache is emptied */
 
 struct expression {
     struct cel_program *program; /* NULL: it does not compile */
@@ -57,7 +57,7 @@ static const struct expression *compiled(struct evaluation *v, struct slice text
         one = NEW(struct expression);
         if (cel_compile(text, &o, &one->program, &one->errors) != 0)
             one->program = NULL;
-        (void)map_put(&e->by_text, buf_slice(&key), one); /* there was none */
+        (void)map_put(&e->by_text, buf_slice(&key), one); /* the key is new */
         e->count++;
     }
     buf_release(&key);
@@ -140,7 +140,7 @@ void evaluation_add(struct evaluation *e, struct slice name, struct slice expres
         return;
     const struct expression *one = compiled(e, expression);
     if (one->program == NULL)
-        (void)evaluate(e, expression, &v, &why); /* tells why not */
+        (void)evaluate(e, expression, &v, &why); /* for its error message */
     else if ((v = cel_eval(&e->run, one->program, e->values)).kind == CEL_ERROR)
         buf_printf(&why, "composited variable \"%.*s\" fails to evaluate: %.*s", SLICE_ARGS(name), SLICE_ARGS(v.text));
     if (why.size > 0)
@@ -180,7 +180,7 @@ struct checking {
     size_t count;
 };
 
-/* What is given, but for `params` where the policy names none. */
+/* Declares the standard variables, without `params` if the policy has no paramKind. */
 static void checking_begin(struct checking *c, struct check *check, bool params)
 {
     *c = (struct checking){.check = check};
@@ -198,7 +198,7 @@ static const struct wanted anything = {{CEL_DYN, CEL_DYN}, ""}, truth = {{CEL_BO
                            words = {{CEL_STRING, CEL_STRING}, "string"},
                            note = {{CEL_STRING, CEL_NULL}, "one of [string null_type]"};
 
-/* `ret`: the program, for who wants to know more of it; NULL: nobody does. */
+/* `ret` (may be NULL) gets the compiled program. */
 static void check_one(struct checking *c, struct slice text, const struct wanted *wanted, struct cel_program **ret)
 {
     struct cel_options o = {.variables = c->variables, .variables_count = c->count};
@@ -223,7 +223,7 @@ static void check_one(struct checking *c, struct slice text, const struct wanted
         cel_program_free(program);
 }
 
-/* `member` of each element. */
+/* Checks `member` of each element. */
 static void check_list(struct checking *c, const struct json *list, const char *path, const char *member,
                        const struct wanted *wanted)
 {
@@ -246,7 +246,7 @@ void expressions_check_conditions(struct check *check, const struct json *list, 
     check_list(&c, list, path, "expression", &truth);
 }
 
-/* Each variable knows those before it, with their types. */
+/* Each variable may use the earlier ones, with their types. */
 void expressions_check_policy(struct check *check, const struct json *spec)
 {
     struct checking c;

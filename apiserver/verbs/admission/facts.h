@@ -6,33 +6,33 @@
 #include "apiserver/fields/schema.h"
 #include "apiserver/fields/status.h"
 
-/* What a decision tells the audit log: annotations of the request's event. */
+/* Annotations that a decision adds to the request's audit event. */
 struct remarks {
     struct json_doc *doc;
-    struct json *all; /* NULL: nobody logs it */
+    struct json *all; /* NULL: the request is not audited */
 };
 void remark(const struct remarks *r, const char *key, struct slice text);
 
 struct verb_facts {
-    const struct kind *kind;      /* as the request names it */
-    const struct kind *stored;    /* as its objects are kept, which mostly is the same; NULL: it is */
+    const struct kind *kind;      /* the requested version */
+    const struct kind *stored;    /* the storage version; NULL: the same as `kind` */
     const char *subresource;      /* NULL: the object itself */
     struct slice namespace, name; /* of the URL */
     const char *manager;          /* of the fields that are written (managed.h); NULL: unknown */
     int64_t now_us;
-    char uid[40];                      /* for a new object */
-    char suffix[8];                    /* for generateName */
-    struct strict *strict;             /* unknown fields are noted here */
-    const struct json *account;        /* of a new pod: the ServiceAccount it asks for; NULL: there is none */
-    bool mounts_tokens;                /* this apiserver makes tokens, and the namespace is there to have accounts */
-    const struct json *const *classes; /* of an object that may name one (admission_class_kind): all there are */
+    char uid[40];               /* for a new object */
+    char suffix[8];             /* for generateName */
+    struct strict *strict;      /* unknown fields are noted here */
+    const struct json *account; /* the ServiceAccount of a new pod; NULL: it does not exist */
+    bool mounts_tokens;         /* this apiserver issues tokens, and the namespace is ready for ServiceAccounts */
+    const struct json *const *classes; /* all classes that the object may name (admission_class_kind) */
     size_t class_count;
     const struct admission_view *view; /* admission.h; NULL: there is nothing else in the cluster */
-    struct strict *notes;              /* warnings for the client; NULL: nobody reads them */
+    struct strict *notes;              /* warnings for the client; may be NULL */
     struct remarks remarks;
-    const struct user *user;           /* who asks; NULL: nobody is known */
-    const struct allocator *allocator; /* for kinds that claim values; NULL: none are filled in */
-    bool drafts; /* creating and replacing end with a draft, which others may change before verb_finish */
+    const struct user *user;           /* NULL: unknown */
+    const struct allocator *allocator; /* for kinds that allocate values; NULL: nothing is allocated */
+    bool drafts; /* create and replace stop at a draft, which webhooks may change before verb_finish */
 };
 
 #endif

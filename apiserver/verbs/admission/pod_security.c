@@ -1,4 +1,4 @@
-/* One row per check, those of the baseline first, each by name: the order in which Kubernetes tells of them. */
+/* The Pod Security checks, one row each. They are in Kubernetes' reporting order: baseline first, then by name. */
 #include "common/base.h"
 
 #include "apiserver/verbs/admission/pod_security.h"
@@ -6,16 +6,16 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define VERSION_MAX 32 /* of the standards that are known here; later ones mean this */
+#define VERSION_MAX 32 /* the newest known version, which also applies to later ones */
 
 /* --- what checks gather --- */
 
-#define TEXTS_MAX 256 /* of names or values in one message; a pod with more is refused all the same */
+#define TEXTS_MAX 256 /* names or values in one message; a pod with more is still rejected */
 
 struct texts {
     struct slice list[TEXTS_MAX];
     size_t count;
-    size_t seen; /* with those that did not fit */
+    size_t seen; /* including those that did not fit */
 };
 
 static void note(struct texts *t, struct slice s)
@@ -30,7 +30,7 @@ static int by_text(const void *a, const void *b)
     return slice_compare(*(const struct slice *)a, *(const struct slice *)b);
 }
 
-/* Each value once, in order. */
+/* Sorts and removes duplicates. */
 static void sort(struct texts *t)
 {
     size_t n = 0;
@@ -54,7 +54,7 @@ static void containers(const struct texts *t, struct buf *out)
     join(t, "\"", out);
 }
 
-/* `pod and containers "a", "b"`: who says what is forbidden. */
+/* Prints the offenders: `pod and containers "a", "b"`. */
 static bool blame(bool pod, const struct texts *bad, struct buf *out)
 {
     if (!pod && bad->count == 0)
@@ -69,7 +69,7 @@ static bool blame(bool pod, const struct texts *bad, struct buf *out)
 struct subject {
     const struct json *metadata, *spec;
     int version;
-    bool windows; /* such pods have none of Linux' ways to be restricted */
+    bool windows; /* the Linux restrictions do not apply */
 };
 
 /* All containers of the pod, in Kubernetes' order. */
@@ -146,7 +146,7 @@ static bool app_armor(const struct subject *s, struct buf *out)
     return !any;
 }
 
-/* Containers that add what is not in the list, and what that is. */
+/* Finds the containers that add capabilities outside the list, and these capabilities. */
 static void find_added(const struct subject *s, const char *const *allowed, struct texts *bad, struct texts *values)
 {
     struct walk w = {.spec = s->spec};
@@ -308,7 +308,7 @@ static bool se_linux(const struct subject *s, struct buf *out)
     if (!pod && bad.count == 0)
         return true;
     buf_append_str(out, "seLinuxOptions (");
-    (void)blame(pod, &bad, out); /* somebody is to blame */
+    (void)blame(pod, &bad, out); /* there is an offender */
     buf_append_str(out, " set forbidden securityContext.seLinuxOptions: ");
     sort(&found.types);
     if (found.types.count > 0) {
@@ -323,7 +323,7 @@ static bool se_linux(const struct subject *s, struct buf *out)
 
 static bool is_seccomp(struct slice type) { return slice_is(type, "RuntimeDefault") || slice_is(type, "Localhost"); }
 
-/* Before 1.19 it was said by annotations. */
+/* Before 1.19, annotations set the seccomp profile. */
 static bool seccomp_annotations(const struct subject *s, struct buf *out)
 {
     static const char prefix[] = "container.seccomp.security.alpha.kubernetes.io/",
@@ -349,7 +349,7 @@ static bool seccomp_annotations(const struct subject *s, struct buf *out)
     return bad.count == 0;
 }
 
-/* `wanted`: to say nothing is not enough. */
+/* `wanted`: the profile must be set. */
 static bool seccomp(const struct subject *s, bool wanted, struct buf *out)
 {
     struct texts bad = {.count = 0}, silent = {.count = 0}, values = {.count = 0};
@@ -563,8 +563,8 @@ static bool seccomp_restricted(const struct subject *s, struct buf *out) { retur
 static const struct {
     enum security_level level;
     int since;
-    bool (*check)(const struct subject *s, struct buf *out); /* what it says ends before the closing bracket */
-    int until_restricted; /* from this version on a check of `restricted` says the same and more; 0: none does */
+    bool (*check)(const struct subject *s, struct buf *out); /* its message omits the closing parenthesis */
+    int until_restricted; /* from this version on, a check of `restricted` replaces it; 0: never */
 } checks[] = {
     {SECURITY_BASELINE, 0, app_armor, 0},
     {SECURITY_BASELINE, 0, capabilities_baseline, 22},

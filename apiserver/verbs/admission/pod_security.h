@@ -1,4 +1,4 @@
-/* Kubernetes' Pod Security Standards: what a level demands of a pod, in the version that is asked for. Pure. */
+/* Kubernetes' Pod Security Standards, by level and version, for the PodSecurity plugin. Pure. */
 #ifndef APISERVER_POD_SECURITY_H
 #define APISERVER_POD_SECURITY_H
 
@@ -8,20 +8,20 @@
 
 enum security_level { SECURITY_PRIVILEGED, SECURITY_BASELINE, SECURITY_RESTRICTED };
 
-#define SECURITY_LATEST 1000 /* of versions, which are the minor ones: 25 is v1.25 */
+#define SECURITY_LATEST 1000 /* versions are minor numbers: 25 is v1.25 */
 
 struct security_policy {
     enum security_level level;
     int version;
 };
 
-/* Labels' values. False: not one of them; then the strictest level and the latest version are in force. */
+/* Parse label values. For an invalid one they return false and set the strictest level or the latest version. */
 bool security_level_parse(struct slice text, enum security_level *ret);
 bool security_version_parse(struct slice text, int *ret);
 void security_policy_print(struct security_policy p, struct buf *out); /* "baseline:v1.25" */
 
-/* True: the pod is within the policy. Else `out` gets what is not, "privileged (container "a" must not …), hostPort
- * (…)"; without `details` only the words before the brackets. `pod` has metadata and spec; a template is as good. */
+/* True if the pod meets the policy. Otherwise `out` gets the violations, "privileged (container "a" must not …),
+ * hostPort (…)", or without `details` only their names. `pod` may also be a template. */
 bool security_allows(struct security_policy p, const struct json *pod, bool details, struct buf *out);
 
 bool security_sysctl_is_safe(struct slice name, int version);

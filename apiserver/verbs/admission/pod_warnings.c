@@ -1,3 +1,4 @@
+/* Finds the settings that Kubernetes warns of. */
 #include "common/base.h"
 
 #include "apiserver/fields/lookup.h"
@@ -26,7 +27,7 @@ static void note_labels(const struct json *selector, const char *path, struct st
                                           old_labels[i].label, old_labels[i].since, old_labels[i].instead));
 }
 
-/* Of the elements with one value of a member all but the first. */
+/* Warns of each element that repeats an earlier one's value of a member. */
 static void note_twins(const struct json *list, const char *path, const char *list_name, const char *member,
                        struct strict *notes)
 {
@@ -44,7 +45,7 @@ static void note_twins(const struct json *list, const char *path, const char *li
     seen_release(&seen);
 }
 
-/* Bytes come whole: `100m` of memory is a tenth of a byte. */
+/* `100m` of memory is a tenth of a byte. */
 static void note_fractions(const struct json *amounts, const char *path, const char *name, struct strict *notes)
 {
     static const char *const bytes[] = {"memory", "ephemeral-storage"};
@@ -91,7 +92,7 @@ static void note_key(const struct json *key, const char *path, struct strict *no
                                           old_labels[i].label, old_labels[i].since, old_labels[i].instead));
 }
 
-/* People who leave it out mean every pod. */
+/* A missing selector matches no pod, although users expect it to match all. */
 static void note_selector(const struct json *term, char *at, struct strict *notes)
 {
     if (json_get(term, "labelSelector") == NULL)
@@ -139,7 +140,7 @@ static void note_placement(const struct json *spec, const char *path, struct str
     }
 }
 
-/* Sources of volumes that Kubernetes has given up. */
+/* Deprecated volume sources. */
 static const struct {
     const char *source, *shown; /* shown: in the warning */
     bool pods_only;
@@ -165,7 +166,7 @@ static void note_source(const struct json *volume, const char *path, bool pod, s
 
 static const char *const container_lists[] = {"initContainers", "containers", "ephemeralContainers"};
 
-/* Of two containers that listen on one port only one gets it. Each port is compared with each, hence only the first. */
+/* Only one container can listen on a port. The comparison is quadratic, so only the first ports are checked. */
 static void note_ports(const struct json *spec, const char *path, struct strict *notes)
 {
     struct {
@@ -243,8 +244,8 @@ static void pod_warnings(const struct json *spec, const char *path, struct stric
 /* --- annotations that became fields, or mean nothing any more --- */
 
 static const struct {
-    const char *name; /* one that ends with '/' is the beginning of names */
-    bool volume;      /* of claims and volumes; else of pods */
+    const char *name; /* a prefix, if it ends with '/' */
+    bool volume;      /* applies to PVCs and PVs instead of pods */
     const char *text;
 } old_annotations[] = {
     {"scheduler.alpha.kubernetes.io/critical-pod", false,
@@ -273,7 +274,7 @@ static void note_annotations(const struct json *metadata, const char *path, bool
         }
 }
 
-/* kubernetes.io/tls: a server that reads it would not start. */
+/* A kubernetes.io/tls Secret with an invalid key pair would keep a server from starting. */
 static void note_pair(const struct json *secret, struct strict *notes)
 {
     const struct json *data = json_get(secret, "data");

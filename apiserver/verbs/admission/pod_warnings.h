@@ -1,4 +1,5 @@
-/* What Kubernetes warns of in pods, their templates, and volumes: it is taken, and is hardly what was meant. Pure. */
+/* Kubernetes' warnings about valid but suspicious settings in pods, templates and volumes. The write path returns
+ * them. Pure. */
 #ifndef APISERVER_POD_WARNINGS_H
 #define APISERVER_POD_WARNINGS_H
 
@@ -7,8 +8,8 @@
 #include "common/base.h"
 #include "common/encoding/json.h"
 
-/* `pod_spec`: where a pod's spec stands in objects of this kind, "spec.template.spec"; NULL: nowhere. In Kubernetes'
- * words. */
+/* `pod_spec` is the path of the pod spec in this kind, such as "spec.template.spec", or NULL. The messages are
+ * Kubernetes'. */
 void object_warnings(const struct kind *kind, const struct json *object, const char *pod_spec, struct strict *notes);
 
 #endif

@@ -1,3 +1,4 @@
+/* Matches a request against the rules and selectors of policies and webhooks. */
 #include "common/base.h"
 
 #include "apiserver/fields/convert.h"
@@ -53,7 +54,7 @@ static bool rule_matches(const struct review *q, const struct json *rule, const 
            has_name(json_get(rule, "resourceNames"), q->name);
 }
 
-/* The version asked for comes first; then, where others are equivalent, each that the objects have, too. */
+/* Tries the requested version first, then with matchPolicy Equivalent the kind's other versions. */
 static const struct kind *any_rule(const struct review *q, const struct json *rules, bool equivalent)
 {
     const struct kind *const *all = kinds_all();
@@ -90,7 +91,7 @@ static struct slice namespace_label(void *arg, struct slice key)
     return q->view->label(q->view, q->namespace, name);
 }
 
-/* What lies in no namespace is always meant, but for namespaces, which have labels of their own. */
+/* A cluster-scoped object always matches, except a Namespace, whose own labels are used. */
 static bool in_namespace(const struct review *q, const struct json *selector)
 {
     struct selector s = {0};
@@ -106,7 +107,7 @@ static bool in_namespace(const struct review *q, const struct json *selector)
     return is;
 }
 
-/* Either of both objects is enough, so that nobody gets around a rule by changing a label. */
+/* The old or the new object may match, so that a label change cannot evade a rule. */
 static bool selects(const struct review *q, const struct json *selector)
 {
     struct selector s = {0};
@@ -147,7 +148,7 @@ static struct json *triple(const struct review *q, const char *group, const char
     return o;
 }
 
-/* Of the objects: "autoscaling/v1 Scale" where the endpoint takes something else than its kind. */
+/* The kind of the objects, such as "autoscaling/v1 Scale" for a subresource with its own body. */
 static struct json *kind_of(const struct review *q, const struct kind *as)
 {
     struct slice rest = slice_str(q->body), version = slice_cut(&rest, ' '), group = SLICE("");

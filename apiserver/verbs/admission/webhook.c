@@ -1,3 +1,4 @@
+/* Builds AdmissionReviews and applies their responses. */
 #include "common/base.h"
 
 #include "apiserver/fields/convert.h"
@@ -76,7 +77,7 @@ int webhook_answer_read(struct json_doc *d, int http_status, struct slice body, 
     return code;
 }
 
-/* The code that the webhook wants its refusal to have, if it is one that refuses. */
+/* The error for the status code of a webhook's denial, if that is an error code. */
 static int code_of(int64_t http)
 {
     static const int codes[] = {ERR_BAD_REQUEST, ERR_UNAUTHORIZED, ERR_FORBIDDEN, ERR_NOT_FOUND, ERR_CONFLICT,
@@ -106,7 +107,7 @@ int webhook_failed(struct slice name, const char *why, struct failure *f)
                        SLICE_ARGS(name), why);
 }
 
-/* What a webhook cannot change: whom the request is about, and what only the server writes. */
+/* Restores what a webhook may not change: the object's identity and the fields that only the server writes. */
 static void keep_identity(struct json_doc *d, struct json *o, const struct json *before)
 {
     static const char *const kept[] = {"name",       "namespace",         "uid",          "creationTimestamp",
@@ -117,7 +118,7 @@ static void keep_identity(struct json_doc *d, struct json *o, const struct json 
         if (was != NULL)
             json_set(d, metadata, kept[i], json_share(d, was));
         else
-            (void)json_remove(metadata, kept[i]); /* absent is as good */
+            (void)json_remove(metadata, kept[i]); /* it may be absent */
     }
 }
 
