@@ -27,7 +27,7 @@ bool apiserver_ready(const struct apiserver *a)
     for (size_t i = 0; i < KINDS_MAX; i++)
         if (a->caches[i] != NULL && !watch_cache_synced(a->caches[i]))
             return false;
-    return !a->closing && !a->leaving && a->bootstrapped && node_graph_whole(a->authorizer->nodes->graph) && now - a->store_seen_ms < STORE_SILENCE_MS;
+    return !a->closing && !a->leaving && a->bootstrapped && node_graph_complete(a->authorizer->nodes->graph) && now - a->store_seen_ms < STORE_SILENCE_MS;
 }
 
 void apiserver_trust(struct apiserver *a, const char *client_ca, const char *proxy_ca)

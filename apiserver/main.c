@@ -137,10 +137,10 @@ static void read_anew(void *arg) { store_watches_stop(((struct process *)arg)->s
 /* What becomes of requests and of what they store. */
 static int start_keeping(struct process *p, const struct command_line *o, struct err *why)
 {
-    char folder[AUDIT_FOLDER_MAX];
+    char folder[AUDIT_DIRECTORY_MAX];
     bool audits;
     struct env *env = uv_env_env(p->uv);
-    int code = audit_folder(&o->audit, folder, &audits, why);
+    int code = audit_directory(&o->audit, folder, &audits, why);
     if (code == 0 && audits && (code = uv_env_add_files(p->uv, folder, why)) == 0)
         code = audit_new(env, &o->audit, &p->audit, why);
     if (code == 0 && o->encryption_config != NULL)

@@ -28,7 +28,7 @@ struct audit_event {
     bool started, refused; /* refused: authentication failed */
 };
 
-int audit_folder(const struct audit_flags *f, char ret[AUDIT_FOLDER_MAX], bool *ret_wanted, struct err *reterr)
+int audit_directory(const struct audit_flags *f, char ret[AUDIT_DIRECTORY_MAX], bool *ret_wanted, struct err *reterr)
 {
     const char *slash = f->path == NULL ? NULL : strrchr(f->path, '/');
     size_t size = slash == NULL ? 0 : (size_t)(slash - f->path);
@@ -40,7 +40,7 @@ int audit_folder(const struct audit_flags *f, char ret[AUDIT_FOLDER_MAX], bool *
         return err_set(reterr, ERR_BAD_REQUEST,
                        "--audit-log-maxage must be 0 to 100000, and --audit-log-maxbackup and --audit-log-maxsize must "
                        "be 0 to 1000000");
-    if (f->path != NULL && (strcmp(f->path, "-") == 0 || size >= AUDIT_FOLDER_MAX))
+    if (f->path != NULL && (strcmp(f->path, "-") == 0 || size >= AUDIT_DIRECTORY_MAX))
         return err_set(reterr, ERR_BAD_REQUEST, "--audit-log-path must name a file");
     memcpy(ret, slash == NULL ? "." : size == 0 ? "/" : f->path, MAX(size, (size_t)1));
     ret[MAX(size, (size_t)1)] = '\0';
@@ -108,7 +108,7 @@ static void set_some(struct json_doc *d, struct json *o, const char *name, struc
         json_set_string(d, o, name, value);
 }
 
-static void tell(struct api_request *r, enum audit_stage stage)
+static void log_stage(struct api_request *r, enum audit_stage stage)
 {
     struct audit *a = r->api->audit;
     struct audit_event *e = r->audit;
@@ -269,7 +269,7 @@ void audit_received(struct api_request *r)
     r->audit->refused = refused;
     if (refused)
         return;
-    tell(r, AUDIT_RECEIVED);
+    log_stage(r, AUDIT_RECEIVED);
     if (choice.level >= AUDIT_REQUEST)
         set_request(r);
 }
@@ -284,13 +284,13 @@ void audit_acts_as(struct api_request *r)
 /* Records the Status of a failure, and only the code of other responses. */
 static void set_status(struct audit_event *e, int status, struct slice body)
 {
-    static const char *const told[] = {"status", "message", "reason", "details"};
+    static const char *const logged[] = {"status", "message", "reason", "details"};
     struct json *answer = NULL, *out = json_new_object(e->doc);
     json_set(e->doc, out, "metadata", json_new_object(e->doc));
     if (status >= 400 && body.size > 0 && json_parse(e->doc, body, &answer, NULL) == 0) {
-        for (size_t i = 0; i < ARRAY_LEN(told); i++) {
-            if (json_get(answer, told[i]) != NULL)
-                json_set(e->doc, out, told[i], json_copy(e->doc, json_get(answer, told[i])));
+        for (size_t i = 0; i < ARRAY_LEN(logged); i++) {
+            if (json_get(answer, logged[i]) != NULL)
+                json_set(e->doc, out, logged[i], json_copy(e->doc, json_get(answer, logged[i])));
         }
     }
     json_set_int(e->doc, out, "code", status);
@@ -341,7 +341,7 @@ void audit_started(struct api_request *r, int status)
     r->audit->started = true;
     set_status(r->audit, status, (struct slice){NULL, 0});
     if (is_long(&r->route))
-        tell(r, AUDIT_STARTED);
+        log_stage(r, AUDIT_STARTED);
 }
 
 void audit_answered(struct api_request *r, int status, struct slice body)
@@ -364,8 +364,8 @@ void audit_over(struct api_request *r)
         set_status(e, 200, (struct slice){NULL, 0});
         json_set_str(e->doc, json_get(e->event, "responseStatus"), "message", "Connection closed early");
     }
-    tell(r, e->refused ? AUDIT_STARTED
-                       : AUDIT_COMPLETE); /* the last stage of an unauthenticated request, as in Kubernetes */
+    log_stage(r, e->refused ? AUDIT_STARTED
+                            : AUDIT_COMPLETE); /* the last stage of an unauthenticated request, as in Kubernetes */
     json_doc_free(e->doc);
     mem_free(e);
     r->audit = NULL;

@@ -18,10 +18,10 @@ struct audit_flags {
     int64_t days_max, files_max, megabytes_max;
 };
 
-#define AUDIT_FOLDER_MAX 4096
+#define AUDIT_DIRECTORY_MAX 4096
 /* Returns the directory of the log, which must be the root of env's disk. *ret_wanted is true if both the policy and
  * the path are given. ERR_BAD_REQUEST: only one of them is given, or a number is out of range. */
-int audit_folder(const struct audit_flags *f, char ret[AUDIT_FOLDER_MAX], bool *ret_wanted, struct err *reterr);
+int audit_directory(const struct audit_flags *f, char ret[AUDIT_DIRECTORY_MAX], bool *ret_wanted, struct err *reterr);
 /* ERR_BAD_REQUEST for an invalid policy, or the error of a file. */
 int audit_new(struct env *env, const struct audit_flags *f, struct audit **ret, struct err *reterr);
 void audit_metrics(struct audit *a, struct metrics *m);                  /* NULL `m` unregisters; `a` may be NULL */

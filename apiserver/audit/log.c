@@ -127,10 +127,10 @@ static bool remove_one(struct audit_log *l)
 static size_t take(const struct audit_log *l)
 {
     struct slice all = buf_slice(&l->pending);
-    uint64_t room = l->full > l->size ? l->full - l->size : 0;
-    if (all.size <= room)
+    uint64_t free_bytes = l->full > l->size ? l->full - l->size : 0;
+    if (all.size <= free_bytes)
         return all.size;
-    const char *end = room == 0 ? NULL : memrchr(all.data, '\n', (size_t)room);
+    const char *end = free_bytes == 0 ? NULL : memrchr(all.data, '\n', (size_t)free_bytes);
     if (end == NULL && l->size == 0)
         end = memchr(all.data, '\n', all.size);
     return end == NULL ? 0 : (size_t)(end - all.data) + 1;

@@ -100,7 +100,7 @@ static void drop_block(struct ordered *o, size_t at)
 
 /* Splits a full block in half. An insertion at the very end starts a new block instead, so that the earlier ones
  * stay full. */
-static struct ordered_place make_room(struct ordered *o, struct ordered_place p)
+static struct ordered_place split_if_full(struct ordered *o, struct ordered_place p)
 {
     struct ordered_block *b = &o->blocks[p.block];
     if (b->count < ORDERED_BLOCK)
@@ -128,7 +128,7 @@ struct cached *ordered_put(struct ordered *o, struct cached *object)
     }
     if (o->block_count == 0)
         add_block(o, 0);
-    p = make_room(o, p);
+    p = split_if_full(o, p);
     struct ordered_block *b = &o->blocks[p.block];
     reserve(b, b->count + 1);
     memmove(b->objects + p.at + 1, b->objects + p.at, (b->count - p.at) * sizeof(struct cached *));

@@ -335,8 +335,8 @@ static bool has_cleanup(const struct json *tree)
 }
 
 /* Returns false if the CRD needs no more work. */
-static bool tend_tree(struct definitions *s, const struct cached *o, struct defined *d, struct json_doc *doc,
-                      const struct json *tree)
+static bool reconcile_tree(struct definitions *s, const struct cached *o, struct defined *d, struct json_doc *doc,
+                           const struct json *tree)
 {
     struct asking asking = {s, d, json_string_at(tree, "spec.group")};
     struct custom_taken taken = {resource_is_taken, kind_is_taken, &asking};
@@ -359,13 +359,13 @@ static bool tend_tree(struct definitions *s, const struct cached *o, struct defi
     return status != NULL || ending;
 }
 
-static bool tend(struct definitions *s, const struct cached *o, struct defined *d)
+static bool reconcile(struct definitions *s, const struct cached *o, struct defined *d)
 {
     struct json_doc *doc = json_doc_new();
     struct json *tree = NULL;
     struct bytes *json = cached_json(o);
     bool more = json_parse(doc, bytes_slice(json), &tree, NULL) == 0 &&
-                tend_tree(s, o, d, doc, tree); /* the cache has judged it */
+                reconcile_tree(s, o, d, doc, tree); /* the cache has judged it */
     bytes_unref(json);
     json_doc_free(doc);
     return more;
@@ -391,7 +391,7 @@ static void look(struct deferred *deferred)
     for (size_t i = 0; !s->call.open && (e = map_next(&s->defined, &i)) != NULL;) {
         struct defined *d = e->value;
         const struct cached *o = d->due ? watch_cache_get(cache_of(s), map_key(e)) : NULL;
-        d->due = o != NULL && tend(s, o, d);
+        d->due = o != NULL && reconcile(s, o, d);
     }
 }
 

@@ -31,7 +31,7 @@
 enum asking { ASKS_NOTHING, ASKS_RESOURCES, ASKS_OPENAPI, ASKS_OPENAPI_V2 };
 
 /* The state of one aggregated server. */
-struct tended {
+struct probed {
     struct extension e;
     struct extensions *all;
     int64_t revision;       /* of the object as it was read */
@@ -54,7 +54,7 @@ struct extensions {
     struct deferred look;
     struct timer again;
     struct self_call call;
-    struct tended *list[EXTENSIONS_MAX];
+    struct probed *list[EXTENSIONS_MAX];
     size_t count;
     uint64_t seen, round; /* watch_cache_changes at the last scan */
     bool stopped;
@@ -67,14 +67,14 @@ static struct watch_cache *cache_of(const struct extensions *s)
 
 /* --- who there is --- */
 
-static void tended_free(struct tended *t)
+static void probed_free(struct probed *t)
 {
     extension_release(&t->e);
     mem_free(t->path);
     mem_free(t);
 }
 
-static struct tended *find(const struct extensions *s, struct slice name)
+static struct probed *find(const struct extensions *s, struct slice name)
 {
     for (size_t i = 0; i < s->count; i++)
         if (slice_is(name, s->list[i]->e.name))
@@ -82,15 +82,15 @@ static struct tended *find(const struct extensions *s, struct slice name)
     return NULL;
 }
 
-static void make_tls(struct tended *t)
+static void make_tls(struct probed *t)
 {
     const struct apiserver *a = t->all->api;
     struct err why;
     const struct tls_options o = {
         .certificate_file = a->proxy_certificate_file,
         .key_file = a->proxy_key_file,
-        .authorities = buf_slice(&t->e.authorities),
-        .system_authorities = t->e.authorities.size == 0,
+        .authorities = buf_slice(&t->e.ca_bundle),
+        .system_authorities = t->e.ca_bundle.size == 0,
         .verify = t->e.insecure ? TLS_VERIFY_NONE : TLS_VERIFY_PEER,
     };
     if (tls_new(&o, &t->e.tls, &why) != 0)
@@ -98,7 +98,7 @@ static void make_tls(struct tended *t)
 }
 
 /* Keeps the server's discovery documents, because every condition update changes the APIService. */
-static void take(struct tended *t, struct extension *now)
+static void take(struct probed *t, struct extension *now)
 {
     struct extension old = t->e;
     t->e = *now;
@@ -113,7 +113,7 @@ static void take(struct tended *t, struct extension *now)
 
 static void see(struct extensions *s, const struct cached *o)
 {
-    struct tended *t = find(s, o->name);
+    struct probed *t = find(s, o->name);
     struct json_doc *d = json_doc_new();
     struct json *tree = NULL;
     struct extension e;
@@ -125,7 +125,7 @@ static void see(struct extensions *s, const struct cached *o)
             extension_release(&e);
         } else {
             if (t == NULL)
-                t = s->list[s->count++] = NEW(struct tended);
+                t = s->list[s->count++] = NEW(struct probed);
             t->all = s;
             take(t, &e);
             t->revision = o->revision;
@@ -139,10 +139,10 @@ static void forget_gone(struct extensions *s)
 {
     size_t n = 0;
     for (size_t i = 0; i < s->count; i++) {
-        struct tended *t = s->list[i];
+        struct probed *t = s->list[i];
         t->gone = t->round != s->round;
         if (t->gone && t->asking == ASKS_NOTHING)
-            tended_free(t);
+            probed_free(t);
         else
             s->list[n++] = t;
     }
@@ -201,7 +201,7 @@ size_t extensions_list(const struct apiserver *a, const struct extension **ret)
 /* --- its server is asked --- */
 
 /* Omits and logs a document that is too large, alone or together with the others. */
-static void take_openapi_v2(struct tended *t, struct slice document)
+static void take_openapi_v2(struct probed *t, struct slice document)
 {
     size_t all = 0;
     uint64_t hash = hash_bytes(document);
@@ -224,7 +224,7 @@ static void take_openapi_v2(struct tended *t, struct slice document)
     t->e.openapi_v2_hash = hash;
 }
 
-static enum asking after(const struct tended *t, enum asking asked, bool good, uint64_t now)
+static enum asking after(const struct probed *t, enum asking asked, bool good, uint64_t now)
 {
     if (asked == ASKS_RESOURCES && good)
         return ASKS_OPENAPI;
@@ -233,7 +233,7 @@ static enum asking after(const struct tended *t, enum asking asked, bool good, u
 
 static void answered(struct http_dial *dial, int status, const struct err *why)
 {
-    struct tended *t = dial->data;
+    struct probed *t = dial->data;
     struct extensions *s = t->all;
     enum asking asked = t->asking;
     bool good = status == 0 && dial->http_status >= 200 && dial->http_status < 300;
@@ -270,7 +270,7 @@ static void answered(struct http_dial *dial, int status, const struct err *why)
     loop_defer(&s->api->env->loop, &s->look);
 }
 
-static void ask(struct tended *t, enum asking what)
+static void ask(struct probed *t, enum asking what)
 {
     /* Uses a user with all permissions, so that the server's authorizer does not reject the probe. */
     static const struct http_header headers[] = {{SLICE("Accept"), SLICE("application/json")},
@@ -302,7 +302,7 @@ static void ask(struct tended *t, enum asking what)
     http_dial_start(&t->dial);
 }
 
-static void judge(struct tended *t)
+static void check_availability(struct probed *t)
 {
     struct verdict v;
     if (t->asking != ASKS_NOTHING)
@@ -322,7 +322,7 @@ static void judge(struct tended *t)
 
 /* --- its condition --- */
 
-static void tell(struct tended *t)
+static void write_condition(struct probed *t)
 {
     struct extensions *s = t->all;
     const struct cached *o = watch_cache_get(cache_of(s), slice_str(t->e.name));
@@ -358,7 +358,7 @@ static void written(struct self_call *call, int http_status, struct slice body)
 
 /* --- metrics --- */
 
-static void count_outage(struct tended *t)
+static void count_outage(struct probed *t)
 {
     const bool down = t->verdict.reason != NULL && !t->verdict.available;
     if (down && !t->counted_down) {
@@ -393,9 +393,9 @@ static void look(struct deferred *deferred)
     for (size_t i = 0; i < s->count; i++) {
         if (s->list[i]->gone)
             continue;
-        judge(s->list[i]);
+        check_availability(s->list[i]);
         count_outage(s->list[i]);
-        tell(s->list[i]);
+        write_condition(s->list[i]);
     }
     if (s->count > 0 || !joined) /* else the watcher wakes us */
         loop_timer_start(&s->api->env->loop, &s->again, LOOK_MS);
@@ -449,7 +449,7 @@ void extensions_stop(struct apiserver *a)
 void extensions_free(struct extensions *s)
 {
     for (size_t i = 0; i < s->count; i++)
-        tended_free(s->list[i]);
+        probed_free(s->list[i]);
     self_release(&s->call);
     mem_free(s);
 }

@@ -186,7 +186,7 @@ static void finish(struct deferred *d)
 
 /* --- questions --- */
 
-static void take_turns(struct apiserver *a);
+static void dispatch_calls(struct apiserver *a);
 
 static void keep(struct usages *u, struct slice key, struct slice node, const struct json *measured)
 {
@@ -241,11 +241,11 @@ static void asked(struct http_call *call, int status, const struct err *why)
     u->api->usage_asks--;
     if (u->open == 0 && list_empty(&u->turn))
         loop_defer(&u->api->env->loop, &u->over);
-    take_turns(u->api);
+    dispatch_calls(u->api);
 }
 
 /* A node that is known to be unresponsive would delay every request. */
-static bool is_silent(const struct json *node)
+static bool is_unresponsive(const struct json *node)
 {
     struct json_iterator i = json_iterate(json_at(node, "status.conditions"));
     while (json_next(&i))
@@ -262,7 +262,7 @@ static bool find_agent(struct apiserver *a, struct slice name, char ret_address[
     struct json *tree = NULL;
     bool found = node != NULL &&
                  json_parse_paths(d, bytes_slice(node->json), paths, ARRAY_LEN(paths), &tree, NULL) == 0 &&
-                 !is_silent(tree) && pod_target_agent(tree, ret_address);
+                 !is_unresponsive(tree) && pod_target_agent(tree, ret_address);
     json_doc_free(d);
     return found;
 }
@@ -305,7 +305,7 @@ static bool ask_next(struct usages *u)
 
 /* Makes one call for each request, round robin. A request leaves the queue after its last call, and responds when
  * that completes. */
-static void take_turns(struct apiserver *a)
+static void dispatch_calls(struct apiserver *a)
 {
     struct usages *u;
     while (a->usage_asks < ASKS_MAX && (u = LIST_FIRST(&a->usage_readers, struct usages, turn)) != NULL) {
@@ -384,7 +384,7 @@ static void begin(struct api_request *r, int status)
     selection_release(&s);
     find_nodes(u);
     list_push_back(&a->usage_readers, &u->turn);
-    take_turns(a);
+    dispatch_calls(a);
 }
 
 void usages_begin(struct api_request *r)

@@ -70,9 +70,9 @@ void custom_fill(const struct type *t, struct json_doc *d, struct json *v);
 /* Sets the defaults below a value. */
 void custom_default(struct json_doc *d, const struct json *schema, struct json *v, bool root);
 
-/* judge.c. `old` is the previous value, or NULL. */
-void custom_judge(struct custom_compiled *compiled, const struct json *schema, struct check *c, const struct json *v,
-                  const struct json *old, bool root);
+/* validate.c. `old` is the previous value, or NULL. */
+void custom_validate(struct custom_compiled *compiled, const struct json *schema, struct check *c, const struct json *v,
+                     const struct json *old, bool root);
 
 /* rules.c: x-kubernetes-validations. */
 struct custom_budget {
@@ -80,8 +80,8 @@ struct custom_budget {
     size_t work; /* the cel_work that its rules have used */
     bool spent;  /* and told */
 };
-void custom_rules_judge(struct custom_compiled *compiled, const struct json *schema, struct check *c,
-                        const struct json *v, const struct json *old, bool root, struct custom_budget *budget);
+void custom_rules_validate(struct custom_compiled *compiled, const struct json *schema, struct check *c,
+                           const struct json *v, const struct json *old, bool root, struct custom_budget *budget);
 void custom_rules_free(void *rules);
 
 /* costs.c: the worst-case cost of a schema's rules, which the caller sums while it walks the schema. */

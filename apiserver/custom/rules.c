@@ -301,7 +301,7 @@ static void message_of(struct cel_run *run, const struct rule *rule, const struc
         default_message(rule->json, out);
 }
 
-static void judge_result(struct cel_run *run, const struct rule *rule, const struct cel_value *variables,
+static void check_result(struct cel_run *run, const struct rule *rule, const struct cel_value *variables,
                          const struct json *schema, struct cel_value result, struct check *c)
 {
     struct buf text = {0};
@@ -335,8 +335,8 @@ static void fail_budget(struct check *c, struct custom_budget *budget)
     budget->spent = true;
 }
 
-void custom_rules_judge(struct custom_compiled *compiled, const struct json *schema, struct check *c,
-                        const struct json *v, const struct json *old, bool root, struct custom_budget *budget)
+void custom_rules_validate(struct custom_compiled *compiled, const struct json *schema, struct check *c,
+                           const struct json *v, const struct json *old, bool root, struct custom_budget *budget)
 {
     const struct json *list = json_get(schema, "x-kubernetes-validations");
     struct arena arena = {0};
@@ -357,7 +357,7 @@ void custom_rules_judge(struct custom_compiled *compiled, const struct json *sch
             continue;
         variables[1] = !rule->optional_old ? was : old == NULL ? cel_optional_none() : cel_optional_of(&run, was);
         run.work_max = work_max - MIN(work_max, budget->work);
-        judge_result(&run, rule, variables, schema, cel_eval(&run, rule->program, variables), c);
+        check_result(&run, rule, variables, schema, cel_eval(&run, rule->program, variables), c);
         budget->left -= MIN(budget->left, run.cost);
         budget->work += run.work;
         if (budget->left == 0)

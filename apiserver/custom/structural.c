@@ -102,7 +102,7 @@ static void check_default(struct check *c, const struct json *schema)
     size_t mark = check_enter(c, "default"), before = c->value;
     c->value = c->path.size;
     custom_default(d, schema, filled, false);
-    custom_judge(&compiled, schema, c, filled, NULL, false);
+    custom_validate(&compiled, schema, c, filled, NULL, false);
     check_leave(c, mark);
     c->value = before;
     custom_compiled_release(&compiled);

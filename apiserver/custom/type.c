@@ -87,7 +87,7 @@ static void check_object(const struct type *t, struct check *c, const struct jso
     struct custom_type *x = custom_type_of(t);
     c->custom = true;
     schema_check_member(c, x->wrapper, "metadata", v);
-    custom_judge(x->compiled, custom_schema(x), c, v, old, true);
+    custom_validate(x->compiled, custom_schema(x), c, v, old, true);
 }
 
 static const struct type_rules rules = {fields_of, custom_decode, custom_fill, check_object, custom_publish};

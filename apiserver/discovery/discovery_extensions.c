@@ -48,10 +48,10 @@ void extensions_into_groups(struct json_doc *d, struct json *document, const str
 static struct json *aggregated_version(struct json_doc *d, const struct extension *e)
 {
     struct json *v = json_new_object(d), *resources = NULL;
-    bool told = e->resources.size > 0 && json_parse(d, buf_slice(&e->resources), &resources, NULL) == 0;
+    bool known = e->resources.size > 0 && json_parse(d, buf_slice(&e->resources), &resources, NULL) == 0;
     json_set_string(d, v, "version", e->version);
-    json_set_str(d, v, "freshness", e->available && told ? "Current" : "Stale");
-    json_set(d, v, "resources", told ? resources : json_new_array(d));
+    json_set_str(d, v, "freshness", e->available && known ? "Current" : "Stale");
+    json_set(d, v, "resources", known ? resources : json_new_array(d));
     return v;
 }
 

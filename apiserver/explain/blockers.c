@@ -17,12 +17,12 @@
 
 #include <stdio.h>
 
-#define NAMES_TOLD_MAX 5
+#define NAMES_SHOWN_MAX 5
 
 /* Objects of one resource that must be deleted first. */
 struct remains {
     size_t count;
-    struct slice names[NAMES_TOLD_MAX];
+    struct slice names[NAMES_SHOWN_MAX];
 };
 
 /* A third-party finalizer on some of these objects. */
@@ -104,7 +104,7 @@ static void count(struct blockers *b, enum finalizer_waits waits, const struct k
         *r = (struct remains){.count = 0};
         (void)map_put(&t->remains, buf_slice(&resource), r); /* the key is new */
     }
-    if (r->count < NAMES_TOLD_MAX)
+    if (r->count < NAMES_SHOWN_MAX)
         r->names[r->count] = arena_slice(&b->arena, o->name);
     r->count++;
     buf_printf(&resource, " %.*s", SLICE_ARGS(o->name));
@@ -174,7 +174,7 @@ static struct json *item(struct blockers *b, bool holds, struct buf *message)
 }
 
 /* A controller knows its own finalizers, and the warning would only fill its log. */
-static bool asks_himself(const struct blockers *b, const struct finalizer_setter *s)
+static bool is_callers_own(const struct blockers *b, const struct finalizer_setter *s)
 {
     const struct api_request *r = b->request;
     struct buf own = {0};
@@ -202,9 +202,9 @@ static void print_remains(const struct tally *t, struct buf *out)
     for (size_t i = 0, n = 0; (e = map_next(&t->remains, &i)) != NULL; n++) {
         const struct remains *r = e->value;
         buf_printf(out, "%s%s %zu (", n == 0 ? "" : ", ", e->key, r->count);
-        for (size_t k = 0; k < MIN(r->count, (size_t)NAMES_TOLD_MAX); k++)
+        for (size_t k = 0; k < MIN(r->count, (size_t)NAMES_SHOWN_MAX); k++)
             buf_printf(out, "%s%.*s", k == 0 ? "" : ", ", SLICE_ARGS(r->names[k]));
-        buf_append_str(out, r->count > NAMES_TOLD_MAX ? ", …)" : ")");
+        buf_append_str(out, r->count > NAMES_SHOWN_MAX ? ", …)" : ")");
     }
 }
 
@@ -220,7 +220,7 @@ static void set_remains(struct blockers *b, struct json *one, const struct tally
         json_set(d, one, "remaining", counts);
 }
 
-static void tell_holds(struct blockers *b, const struct tally *t)
+static void report_holds(struct blockers *b, const struct tally *t)
 {
     struct map_entry *e;
     for (size_t i = 0; (e = map_next(&t->holds, &i)) != NULL;) {
@@ -229,7 +229,7 @@ static void tell_holds(struct blockers *b, const struct tally *t)
         buf_printf(&text, "finalizer %s of %.*s%s: ", e->key, SLICE_ARGS(h->example),
                    h->count > 1 ? " and others" : "");
         print_setter(SLICE("set"), &h->setter, &text);
-        struct json *one = item(b, !asks_himself(b, &h->setter), &text);
+        struct json *one = item(b, !is_callers_own(b, &h->setter), &text);
         json_set_string(b->request->doc, one, "finalizer", map_key(e));
         json_set_int(b->request->doc, one, "objects", (int64_t)h->count);
     }
@@ -243,7 +243,7 @@ static bool volume_is_bound(const struct json *volume)
                                         !slice_is(phase, "Released") && !slice_is(phase, "Failed"));
 }
 
-static void tell_known(struct blockers *b, struct slice name, const struct finalizer *f)
+static void report_known(struct blockers *b, struct slice name, const struct finalizer *f)
 {
     const struct tally *t = &b->tallies[f->waits];
     struct buf text = {0};
@@ -261,10 +261,10 @@ static void tell_known(struct blockers *b, struct slice name, const struct final
     json_set_string(b->request->doc, one, "finalizer", name);
     json_set_str(b->request->doc, one, "removedBy", f->remover);
     set_remains(b, one, t);
-    tell_holds(b, t);
+    report_holds(b, t);
 }
 
-static void tell_foreign(struct blockers *b, struct slice name)
+static void report_foreign(struct blockers *b, struct slice name)
 {
     struct finalizer_setter s = {.manager = {NULL, 0}};
     struct buf text = {0};
@@ -272,14 +272,14 @@ static void tell_foreign(struct blockers *b, struct slice name)
                            &s); /* otherwise the setter stays empty */
     buf_printf(&text, "finalizer %.*s: ", SLICE_ARGS(name));
     print_setter(SLICE("set"), &s, &text);
-    struct json *one = item(b, !asks_himself(b, &s), &text);
+    struct json *one = item(b, !is_callers_own(b, &s), &text);
     json_set_string(b->request->doc, one, "finalizer", name);
     if (s.manager.size > 0)
         json_set_string(b->request->doc, one, "removedBy", s.manager);
 }
 
 /* An unavailable API group may still have objects in the namespace. */
-static void tell_silent_groups(struct blockers *b)
+static void report_unavailable_groups(struct blockers *b)
 {
     const struct extension *all[EXTENSIONS_MAX];
     size_t n = extensions_list(b->request->api, all);
@@ -300,7 +300,7 @@ static void tell_silent_groups(struct blockers *b)
     }
 }
 
-static void tell_namespace(struct blockers *b)
+static void report_namespace(struct blockers *b)
 {
     const struct tally *t = &b->tallies[WAITS_FOR_OBJECTS];
     struct json_iterator i = json_iterate(json_at(b->object, "spec.finalizers"));
@@ -318,8 +318,8 @@ static void tell_namespace(struct blockers *b)
             (void)item(b, true, &text); /* all is said */
         }
     }
-    tell_holds(b, t);
-    tell_silent_groups(b);
+    report_holds(b, t);
+    report_unavailable_groups(b);
     i = json_iterate(json_at(b->object, "status.conditions"));
     while (json_next(&i)) {
         struct buf text = {0};
@@ -333,7 +333,7 @@ static void tell_namespace(struct blockers *b)
 
 /* The pod's node if it is unresponsive, or empty. Its agent must confirm that the pod's processes have exited, so it
  * blocks the deletion. */
-static struct slice silent_node(const struct blockers *b)
+static struct slice unresponsive_node(const struct blockers *b)
 {
     static const char *const paths[] = {"status.conditions"};
     struct slice name = json_string_at(b->object, "spec.nodeName");
@@ -342,30 +342,30 @@ static struct slice silent_node(const struct blockers *b)
                                     : watch_cache_get(b->request->api->caches[kinds_index(&kind_node)], name);
     struct json_doc *d = json_doc_new();
     struct json *tree = NULL;
-    bool silent = false;
+    bool unresponsive = false;
     if (node != NULL)
         (void)json_parse_paths(d, bytes_slice(node->json), paths, 1, &tree, NULL); /* it was checked before */
     struct json_iterator i = json_iterate(json_at(tree, "status.conditions"));
     while (json_next(&i))
-        silent |= slice_is(json_string_at(i.value, "type"), "Ready") &&
-                  slice_is(json_string_at(i.value, "status"), "Unknown");
+        unresponsive |= slice_is(json_string_at(i.value, "type"), "Ready") &&
+                        slice_is(json_string_at(i.value, "status"), "Unknown");
     json_doc_free(d);
-    return silent && may_get(b, &kind_node, name) ? name : (struct slice){NULL, 0};
+    return unresponsive && may_get(b, &kind_node, name) ? name : (struct slice){NULL, 0};
 }
 
-static void tell_all(struct blockers *b)
+static void report_all(struct blockers *b)
 {
-    struct slice node = silent_node(b);
+    struct slice node = unresponsive_node(b);
     struct json_iterator i = json_iterate(json_at(b->object, "metadata.finalizers"));
     while (json_next(&i)) {
         const struct finalizer *f = finalizer_find(json_string(i.value));
         if (f != NULL)
-            tell_known(b, json_string(i.value), f);
+            report_known(b, json_string(i.value), f);
         else
-            tell_foreign(b, json_string(i.value));
+            report_foreign(b, json_string(i.value));
     }
     if (is_namespace(b))
-        tell_namespace(b);
+        report_namespace(b);
     if (node.size > 0) {
         struct buf text = {0};
         buf_printf(&text,
@@ -403,14 +403,14 @@ static void answer(struct blockers *b)
     buf_release(&text);
 }
 
-static void told(struct survey *survey)
+static void reported(struct survey *survey)
 {
     struct blockers *b = container_of(survey, struct blockers, survey);
     struct api_request *r = b->request;
     size_t before = r->notes.count;
     if (r->x == NULL)
         return;
-    tell_all(b);
+    report_all(b);
     if (b->after == NULL) {
         answer(b);
         return;
@@ -449,7 +449,7 @@ static void begin(struct blockers *b)
     b->waits[WAITS_FOR_DEPENDENTS] &= b->all;
     b->defines = b->waits[WAITS_FOR_OBJECTS] ? defined_kind(b) : NULL;
     b->items = json_new_array(r->doc);
-    b->survey = (struct survey){.request = b->request, .see = see, .done = told};
+    b->survey = (struct survey){.request = b->request, .see = see, .done = reported};
     if (is_namespace(b))
         b->survey.namespace = json_string_at(b->object, "metadata.name");
     else if (r->route.kind->namespaced)
@@ -460,7 +460,7 @@ static void begin(struct blockers *b)
     if (is_namespace(b) || b->survey.only != NULL || b->waits[WAITS_FOR_DEPENDENTS])
         survey_start(&b->survey);
     else
-        told(&b->survey);
+        reported(&b->survey);
 }
 
 static struct blockers *blockers_new(struct api_request *r, const struct json *object)

@@ -218,7 +218,7 @@ static void set_author(struct json_doc *d, struct json *item, const struct json 
 }
 
 /* `old` without a document: this is the first version. */
-static void tell_change(struct changes *c, const struct version *now, const struct version *old)
+static void report_change(struct changes *c, const struct version *now, const struct version *old)
 {
     struct json_doc *d = json_doc_new();
     struct json *item = json_new_object(d);
@@ -261,7 +261,7 @@ static void add_path(void *arg, struct slice path)
 }
 
 /* Reports each manager's last write, and the fields that it still owns. */
-static void tell_earlier(struct changes *c, const struct version *oldest)
+static void report_earlier(struct changes *c, const struct version *oldest)
 {
     struct json_doc *d = json_doc_new();
     struct json *list = json_new_array(d);
@@ -344,7 +344,7 @@ static void got(struct api_request *r, struct store_call *call, int status, cons
     struct changes *c = r->changes;
     struct version old;
     if (status == ERR_COMPACTED && c->newer.d != NULL) {
-        tell_earlier(c, &c->newer);
+        report_earlier(c, &c->newer);
         answer(c);
         return;
     }
@@ -364,13 +364,13 @@ static void got(struct api_request *r, struct store_call *call, int status, cons
         if (c->newer.d == NULL && c->count == 0 && c->from == 0) /* the current version, which get returns */
             read_version(&call->range.kvs[0], &c->newer);
         if (c->newer.d != NULL)
-            tell_earlier(c, &c->newer);
+            report_earlier(c, &c->newer);
         answer(c);
         return;
     }
     read_version(&call->range.kvs[0], &old);
     if (c->newer.d != NULL)
-        tell_change(c, &c->newer, &old);
+        report_change(c, &c->newer, &old);
     version_clear(&c->newer);
     c->newer = old;
     if (is_enough(c)) {
@@ -379,7 +379,7 @@ static void got(struct api_request *r, struct store_call *call, int status, cons
     } else if (old.number > 1) {
         ask(c, old.revision - 1);
     } else {
-        tell_change(c, &old, &(struct version){.d = NULL});
+        report_change(c, &old, &(struct version){.d = NULL});
         version_clear(&c->newer);
         find_deletion(c, old.revision);
     }
@@ -429,7 +429,7 @@ static void start_watch(struct changes *c)
     store_watch_start(c->request->api->store, &c->watch, &o);
 }
 
-static void tell_deletion(struct changes *c)
+static void report_deletion(struct changes *c)
 {
     struct json_doc *d = json_doc_new();
     struct json *item = json_new_object(d);
@@ -456,7 +456,7 @@ static void on_closed(struct store_watch *w, int status, int64_t compact_revisio
     } else if (c->deletion == 0) {
         answer(c);
     } else {
-        tell_deletion(c);
+        report_deletion(c);
         ask(c, c->deletion - 1);
     }
     request_let_go(r);

@@ -168,7 +168,7 @@ static void enter_level(struct flow *f, struct flow_ticket *t)
 }
 
 /* Without priority levels there are two limits. Administrators, health checks and the cluster's Leases are exempt. */
-static void enter_bounds(struct flow *f, struct flow_ticket *t)
+static void enter_without_levels(struct flow *f, struct flow_ticket *t)
 {
     struct api_request *r = t->request;
     unsigned *under_way = t->mutates ? &f->mutations : &f->reads;
@@ -196,7 +196,7 @@ void flow_enter(struct api_request *r, void (*go)(struct api_request *r))
     t->mutates = !route_reads(&r->route);
     list_init(&t->piece.link);
     if (f->options.unfair)
-        enter_bounds(f, t);
+        enter_without_levels(f, t);
     else
         enter_level(f, t);
 }
@@ -270,8 +270,8 @@ static void look(struct timer *timer)
         struct flow_place *p;
         while ((p = flow_queues_slow(q, now)) != NULL)
             give_back(f, container_of(p, struct flow_ticket, place), FLOW_REASON_GONE);
-        while ((p = flow_queues_tired(q, now)) != NULL)
-            refuse(f, container_of(p, struct flow_ticket, place), FLOW_REASON_TIRED);
+        while ((p = flow_queues_expired(q, now)) != NULL)
+            refuse(f, container_of(p, struct flow_ticket, place), FLOW_REASON_TIMEOUT);
     }
     if (f->waiting > 0)
         loop_timer_start(&f->api->env->loop, &f->look, LOOK_MS);
@@ -335,7 +335,7 @@ static void work(struct deferred *d)
     size_t left = f->levels.piece_count;
     f->turn = turn_of(f);
     f->spent_ns = 0;
-    while (left-- > 0 && f->spent_ns < TURN_NS && (p = flow_levels_turn(&f->levels)) != NULL)
+    while (left-- > 0 && f->spent_ns < TURN_NS && (p = flow_levels_next(&f->levels)) != NULL)
         do_piece(f, container_of(p, struct flow_ticket, piece));
     if (f->levels.piece_count > 0)
         loop_defer(&f->api->env->loop, &f->work);
@@ -369,7 +369,7 @@ struct flow *flow_new(struct apiserver *a, const struct flow_options *o)
     f->stored_schemas = a->caches[kinds_index(&kind_flowschema)];
     f->stored_levels = a->caches[kinds_index(&kind_prioritylevelconfiguration)];
     f->levels.seats =
-        (o->reads_max == FLOW_NO_BOUND ? 0 : o->reads_max) + (o->mutations_max == FLOW_NO_BOUND ? 0 : o->mutations_max);
+        (o->reads_max == FLOW_NO_LIMIT ? 0 : o->reads_max) + (o->mutations_max == FLOW_NO_LIMIT ? 0 : o->mutations_max);
     f->seen = UINT64_MAX;
     deferred_init(&f->dispatch, dispatch);
     deferred_init(&f->work, work);

@@ -17,7 +17,7 @@ struct route;
 struct flow_options {
     bool unfair; /* no priority levels, only the two limits */
     unsigned reads_max,
-        mutations_max; /* in flight; with fairness their sum is the server's seats; FLOW_NO_BOUND: no limit */
+        mutations_max; /* in flight; with fairness their sum is the server's seats; FLOW_NO_LIMIT: no limit */
 };
 
 struct flow *flow_new(struct apiserver *a, const struct flow_options *o);

@@ -8,7 +8,7 @@
 #include "apiserver/request/request.h"
 #include "common/env/loop.h"
 
-enum flow_reason { FLOW_REASON_NO_SEAT, FLOW_REASON_FULL, FLOW_REASON_TIRED, FLOW_REASON_GONE, FLOW_REASONS };
+enum flow_reason { FLOW_REASON_NO_SEAT, FLOW_REASON_FULL, FLOW_REASON_TIMEOUT, FLOW_REASON_GONE, FLOW_REASONS };
 
 /* Upper bounds of a histogram's buckets, in milliseconds, as Kubernetes has them. */
 static const unsigned flow_bounds_ms[] = {0, 5, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10000, 15000, 30000};

@@ -61,7 +61,7 @@ void flow_levels_divide(struct flow_levels *all)
         l->nominal = sum == 0 ? 0 : (unsigned)((l->shares * (uint64_t)all->seats + sum - 1) / sum);
         l->lendable = (unsigned)(((uint64_t)l->nominal * l->lendable_percent + 50) / 100);
         uint64_t most = (l->nominal * (uint64_t)MAX(l->borrowing_percent, (int64_t)0) + 50) / 100;
-        l->borrowing = l->borrowing_percent < 0 ? FLOW_NO_BOUND : (unsigned)MIN(most, (uint64_t)all->seats);
+        l->borrowing = l->borrowing_percent < 0 ? FLOW_NO_LIMIT : (unsigned)MIN(most, (uint64_t)all->seats);
     }
 }
 
@@ -137,7 +137,7 @@ static struct flow_piece *piece_of(struct flow_level *l)
     return next;
 }
 
-struct flow_piece *flow_levels_turn(struct flow_levels *all)
+struct flow_piece *flow_levels_next(struct flow_levels *all)
 {
     struct flow_level *next = NULL;
     for (size_t i = 0; i < all->count; i++) {

@@ -12,7 +12,7 @@
 #include "common/base.h"
 #include "common/encoding/json.h"
 
-#define FLOW_NO_BOUND UINT32_MAX
+#define FLOW_NO_LIMIT UINT32_MAX
 #define FLOW_SEATS_MAX 10        /* per request */
 #define FLOW_OBJECTS_OF_SEAT 100 /* listed objects per seat */
 
@@ -22,7 +22,7 @@ struct flow_level {
     bool quiescing;      /* its object is deleted, but it still has requests */
     unsigned shares, lendable_percent;
     int64_t borrowing_percent;             /* of the nominal seats; -1: no limit */
-    unsigned nominal, lendable, borrowing; /* seats; borrowing: FLOW_NO_BOUND */
+    unsigned nominal, lendable, borrowing; /* seats; borrowing: FLOW_NO_LIMIT */
     struct flow_queues queues;
     struct list pieces;  /* struct flow_piece, waiting for the event loop */
     uint64_t time;       /* virtual: nanoseconds of event-loop time, divided by its weight */
@@ -62,7 +62,7 @@ struct flow_piece {
 void flow_levels_await(struct flow_levels *all, struct flow_piece *p);
 void flow_levels_forget(struct flow_levels *all, struct flow_piece *p); /* does nothing if it is not waiting */
 /* Removes and returns the next piece to run; NULL: none is waiting. */
-struct flow_piece *flow_levels_turn(struct flow_levels *all);
+struct flow_piece *flow_levels_next(struct flow_levels *all);
 /* Charges the time that a piece took, whether it waited or not. */
 void flow_levels_charge(struct flow_levels *all, const struct flow_piece *p, uint64_t ns);
 

@@ -166,7 +166,7 @@ static struct flow_place *since(const struct list *places, uint64_t ms, uint64_t
     return p != NULL && now_ms - p->since_ms >= ms ? p : NULL;
 }
 
-struct flow_place *flow_queues_tired(const struct flow_queues *q, uint64_t now_ms)
+struct flow_place *flow_queues_expired(const struct flow_queues *q, uint64_t now_ms)
 {
     return since(&q->waiting, FLOW_WAIT_MS, now_ms);
 }

@@ -67,7 +67,7 @@ void flow_queues_leave(struct flow_queues *q, struct flow_place *p,
                        uint64_t now_ms); /* does nothing if it has already left */
 
 /* A request that has waited for FLOW_WAIT_MS or has held seats for FLOW_SEAT_MS; NULL: none. */
-struct flow_place *flow_queues_tired(const struct flow_queues *q, uint64_t now_ms);
+struct flow_place *flow_queues_expired(const struct flow_queues *q, uint64_t now_ms);
 struct flow_place *flow_queues_slow(const struct flow_queues *q, uint64_t now_ms);
 
 #endif

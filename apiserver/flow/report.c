@@ -10,7 +10,7 @@
 
 static const char *const reasons[FLOW_REASONS] = {[FLOW_REASON_NO_SEAT] = "concurrency-limit",
                                                   [FLOW_REASON_FULL] = "queue-full",
-                                                  [FLOW_REASON_TIRED] = "time-out",
+                                                  [FLOW_REASON_TIMEOUT] = "time-out",
                                                   [FLOW_REASON_GONE] = "cancelled"};
 
 static void head(const char *name, const char *type, const char *help, struct buf *out)
@@ -125,7 +125,7 @@ static void dump_levels(const struct flow *f, struct buf *out)
         buf_printf(out, "%s, %u, %s, %s, %u, %u, %" PRIu64 ", %" PRIu64 ", %" PRIu64 ", %" PRIu64 "\n", l->name, active,
                    l->queues.waiting_count + l->queues.working_count == 0 ? "true" : "false",
                    l->quiescing ? "true" : "false", l->queues.waiting_count, l->queues.working_count, gone,
-                   refused[FLOW_REASON_NO_SEAT] + refused[FLOW_REASON_FULL], refused[FLOW_REASON_TIRED],
+                   refused[FLOW_REASON_NO_SEAT] + refused[FLOW_REASON_FULL], refused[FLOW_REASON_TIMEOUT],
                    refused[FLOW_REASON_GONE]);
     }
 }
@@ -151,16 +151,16 @@ static void dump_request(const struct flow *f, const struct flow_ticket *t, unsi
     const struct api_request *r = t->request;
     const struct route *route = &r->route;
     char arrived[TIME_TEXT_MAX];
-    struct slice told = SLICE("");
+    struct slice reported = SLICE("");
     for (size_t i = 0; i < f->schema_count; i++)
         if (f->counts[i] == t->count)
-            told = flow_distinguisher(&f->schemas[i], &r->user, route);
+            reported = flow_distinguisher(&f->schemas[i], &r->user, route);
     time_format(
         (clock_wall_ms(&f->api->env->clock) - (int64_t)(clock_monotonic_ms(&f->api->env->clock) - t->place.since_ms)) *
             1000,
         6, arrived);
     buf_printf(out, "%s, %s, %u, %u, %.*s, %s, %u, 0, 0s", t->count->level->name, t->count->schema, t->place.queue,
-               index, SLICE_ARGS(told), arrived, t->place.seats);
+               index, SLICE_ARGS(reported), arrived, t->place.seats);
     if (details)
         buf_printf(out, ", %.*s, %s, %.*s, %.*s, %.*s, %.*s%s%.*s, %.*s, %.*s", SLICE_ARGS(r->user.name),
                    route_verb_name(route), SLICE_ARGS(r->x->request.path), SLICE_ARGS(route->namespace),

@@ -38,7 +38,7 @@ bool extension_read(const struct json *api_service, struct extension *ret)
         .version_rank = json_int_at(spec, "versionPriority", 0),
         .available = is_available(api_service),
     };
-    (void)base64_decode(json_string_at(spec, "caBundle"), &e.authorities); /* validated when it was stored */
+    (void)base64_decode(json_string_at(spec, "caBundle"), &e.ca_bundle); /* validated when it was stored */
     e.group = slice_str(e.name);
     e.version = slice_cut(&e.group, '.');
     e.server_name = mem_printf("%s.%s.svc", e.service, e.namespace);
@@ -52,7 +52,7 @@ void extension_release(struct extension *e)
     mem_free(e->namespace);
     mem_free(e->service);
     mem_free(e->server_name);
-    buf_release(&e->authorities);
+    buf_release(&e->ca_bundle);
     buf_release(&e->resources);
     buf_release(&e->openapi);
     buf_release(&e->openapi_v2);
@@ -95,8 +95,8 @@ static bool find_port(const struct json *service, int port, struct slice *ret_na
     return false;
 }
 
-bool extension_judge(const struct extension *e, const struct json *service, const struct json *const *slices, size_t n,
-                     struct slice *ret_port, struct verdict *ret)
+bool extension_check_endpoints(const struct extension *e, const struct json *service, const struct json *const *slices,
+                               size_t n, struct slice *ret_port, struct verdict *ret)
 {
     struct slice port = {NULL, 0}, ip;
     int number;

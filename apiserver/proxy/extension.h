@@ -15,8 +15,8 @@ struct extension {
     struct slice group, version; /* in it */
     char *namespace, *service;
     int port;
-    struct buf authorities; /* CAs in PEM; empty: the system's */
-    bool insecure;          /* the certificate is not verified */
+    struct buf ca_bundle; /* CAs in PEM; empty: the system's */
+    bool insecure;        /* the certificate is not verified */
     int64_t group_rank, version_rank;
     bool available;        /* the Available condition, which any replica may have written */
     char *server_name;     /* the name that its certificate must have */
@@ -43,8 +43,8 @@ struct verdict {
 void verdict_set(struct verdict *v, const char *reason, const char *format, ...) PRINTF_ARGS(3, 4);
 /* The check before any call: true if the Service has an endpoint with this port. `service` is NULL if it does not
  * exist. */
-bool extension_judge(const struct extension *e, const struct json *service, const struct json *const *slices, size_t n,
-                     struct slice *ret_port, struct verdict *ret);
+bool extension_check_endpoints(const struct extension *e, const struct json *service, const struct json *const *slices,
+                               size_t n, struct slice *ret_port, struct verdict *ret);
 /* The object's conditions with this one set; NULL: it is unchanged. */
 struct json *verdict_conditions(struct json_doc *d, const struct json *api_service, const struct verdict *v,
                                 int64_t wall_ms);

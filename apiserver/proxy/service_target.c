@@ -118,7 +118,7 @@ bool extension_address(const struct apiserver *a, const struct extension *e, cha
     if (o != NULL)
         (void)json_parse(d, bytes_slice(o->json), &service, NULL); /* validated when it was stored */
     size_t n = service_slices(a, d, slice_str(e->namespace), slice_str(e->service), &slices);
-    bool found = extension_judge(e, service, slices, n, &port, ret);
+    bool found = extension_check_endpoints(e, service, slices, n, &port, ret);
     if (found) {
         (void)service_choose(&a->env->random, slices, n, port, &ip, &at); /* there is at least one */
         found = proxy_is_address(ip);

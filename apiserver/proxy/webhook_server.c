@@ -65,7 +65,7 @@ int webhook_server_find(struct apiserver *a, const struct json *client, unsigned
         buf_printf(&ret->url, "%s%.*s", slice_has_prefix(path, SLICE("/")) ? "" : "/", SLICE_ARGS(path));
     }
     buf_printf(&ret->url, "?timeout=%us", timeout_s);
-    if (base64_decode(json_string_at(client, "caBundle"), &ret->authorities) != 0)
+    if (base64_decode(json_string_at(client, "caBundle"), &ret->ca_bundle) != 0)
         return err_set(reterr, ERR_BAD_REQUEST, "its caBundle is not valid base64");
     return service == NULL ? 0 : find_endpoint(a, service, ret, reterr);
 }
@@ -79,7 +79,7 @@ void webhook_server_call(struct webhook_server *s, struct slice body, unsigned t
                               .headers = s->headers,
                               .header_count = ARRAY_LEN(s->headers),
                               .body = body,
-                              .authorities = buf_slice(&s->authorities),
+                              .authorities = buf_slice(&s->ca_bundle),
                               .address = s->address[0] == '\0' ? NULL : s->address,
                               .external = true,
                               .timeout_ms = timeout_s * 1000};
@@ -106,5 +106,5 @@ void webhook_server_failure(const struct webhook_server *s, const struct err *wh
 void webhook_server_release(struct webhook_server *s)
 {
     buf_release(&s->url);
-    buf_release(&s->authorities);
+    buf_release(&s->ca_bundle);
 }

@@ -6,7 +6,7 @@
 #include "common/env/http_client.h"
 
 struct webhook_server {
-    struct buf url, authorities;
+    struct buf url, ca_bundle;
     char address[272]; /* an endpoint, or an ExternalName with the port; empty: the host of the URL */
     struct http_header headers[2];
 };

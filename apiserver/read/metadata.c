@@ -30,7 +30,7 @@
 #define CACHES_AHEAD 16 /* caches that start to sync while the stream waits for one */
 
 /* The state of one resource in the stream. */
-struct told {
+struct sent {
     struct metadata_stream *stream;
     struct list link;             /* of `due`, `ready` or `quiet` */
     struct registry_entry *entry; /* of the storage version; holds a reference */
@@ -45,9 +45,9 @@ struct told {
 struct metadata_stream {
     struct api_request *request;
     struct list link; /* of the apiserver */
-    struct map told;  /* CRD name → struct sent */
+    struct map sent;  /* CRD name → struct sent */
     struct list due, ready, quiet;
-    struct told *waits; /* the first of `due`, whose cache is awaited */
+    struct sent *waits; /* the first of `due`, whose cache is awaited */
     struct deferred turn;
     struct timer look, bookmark, timeout;
     int64_t least; /* the store's revision at the request; no older cache is read */
@@ -57,7 +57,7 @@ struct metadata_stream {
     struct buf scratch;
 };
 
-static void forget_initial(struct told *k)
+static void forget_initial(struct sent *k)
 {
     for (size_t i = k->initial_next; i < k->initial_count; i++)
         cached_unref(k->initial[i]);
@@ -67,7 +67,7 @@ static void forget_initial(struct told *k)
 }
 
 /* Sends the resource from the beginning, once its cache is synced. */
-static void begin_anew(struct told *k)
+static void restart(struct sent *k)
 {
     forget_initial(k);
     watch_cache_leave(&k->watcher);
@@ -77,7 +77,7 @@ static void begin_anew(struct told *k)
     list_push_back(&k->stream->due, &k->link);
 }
 
-static void told_free(struct told *k)
+static void sent_free(struct sent *k)
 {
     if (k->stream->waits == k) {
         watch_cache_wait_cancel(&k->stream->request->wait);
@@ -101,9 +101,9 @@ void metadata_free(struct metadata_stream *s)
     loop_timer_stop(loop, &s->bookmark);
     loop_timer_stop(loop, &s->timeout);
     list_remove(&s->link);
-    for (size_t i = 0; (e = map_next(&s->told, &i)) != NULL;)
-        told_free(e->value);
-    map_release(&s->told);
+    for (size_t i = 0; (e = map_next(&s->sent, &i)) != NULL;)
+        sent_free(e->value);
+    map_release(&s->sent);
     buf_release(&s->scratch);
     metric_add(s->request->api->count.watches, -1);
     mem_free(s);
@@ -120,7 +120,7 @@ static void send(struct metadata_stream *s, const struct buf *line)
 }
 
 /* `metadata`: JSON. */
-static void tell(struct told *k, const char *type, struct slice metadata)
+static void send_line(struct sent *k, const char *type, struct slice metadata)
 {
     const struct kind *kind = k->entry->kind;
     struct buf line = {0};
@@ -132,14 +132,14 @@ static void tell(struct told *k, const char *type, struct slice metadata)
     buf_release(&line);
 }
 
-static void tell_revision(struct told *k, const char *type, int64_t revision)
+static void send_revision(struct sent *k, const char *type, int64_t revision)
 {
     char metadata[64];
     int n = snprintf(metadata, sizeof metadata, "{\"resourceVersion\":\"%" PRId64 "\"}", revision); /* fits */
-    tell(k, type, slice_of(metadata, (size_t)n));
+    send_line(k, type, slice_of(metadata, (size_t)n));
 }
 
-static void tell_object(struct told *k, const char *type, const struct cached *o)
+static void send_object(struct sent *k, const char *type, const struct cached *o)
 {
     static const char *const paths[] = {"metadata"};
     struct slice metadata;
@@ -148,7 +148,7 @@ static void tell_object(struct told *k, const char *type, const struct cached *o
     ASSERT(code == 0 && metadata.size > 0); /* our own bytes, read once already at ingest */
     buf_reset(&k->stream->scratch);
     metadata_without_managers(metadata, &k->stream->scratch);
-    tell(k, type, buf_slice(&k->stream->scratch));
+    send_line(k, type, buf_slice(&k->stream->scratch));
     bytes_unref(json);
 }
 
@@ -165,32 +165,32 @@ static void send_bookmark(struct metadata_stream *s)
 }
 
 /* Sends the next line of one resource. False: nothing is left. */
-static bool tell_next(struct told *k)
+static bool send_next(struct sent *k)
 {
     static const char *const changes[] = {"MODIFIED", "ADDED", "DELETED"};
     struct watch_cache *c = k->entry->cache;
     bool lost;
     if (k->initial_next < k->initial_count) {
         struct cached *o = k->initial[k->initial_next++];
-        tell_object(k, "ADDED", o);
+        send_object(k, "ADDED", o);
         cached_unref(o);
         return true;
     }
     if (!k->whole) {
         forget_initial(k);
         k->whole = true;
-        tell_revision(k, "WHOLE", k->watcher.after);
+        send_revision(k, "WHOLE", k->watcher.after);
         return true;
     }
     struct cache_event *e = watch_cache_next(c, &k->watcher, &lost);
     if (lost) { /* the client was too slow, and the cache has dropped events */
         limit_hit(&k->stream->request->api->count.limits, LIMIT_WATCH_RING);
-        begin_anew(k);
+        restart(k);
         loop_timer_start(&k->stream->request->api->env->loop, &k->stream->look, 0);
         return true;
     }
     if (e != NULL)
-        tell_object(k, changes[e->is_delete ? 2 : e->previous == NULL ? 1 : 0], e->object);
+        send_object(k, changes[e->is_delete ? 2 : e->previous == NULL ? 1 : 0], e->object);
     return e != NULL;
 }
 
@@ -201,7 +201,7 @@ static bool complete(struct metadata_stream *s)
     if (!list_empty(&s->due) || !list_empty(&s->ready) || timer_armed(&s->look))
         return false;
     LIST_FOR_EACH(node, &s->quiet)
-    all = MIN(all, watch_cache_revision(container_of(node, struct told, link)->entry->cache));
+    all = MIN(all, watch_cache_revision(container_of(node, struct sent, link)->entry->cache));
     s->all = MAX(s->all, all);
     return s->all > 0;
 }
@@ -212,8 +212,8 @@ static void pump(struct metadata_stream *s)
     struct api_request *r = s->request;
     struct share share = share_begin(r->api->env);
     while (r->x != NULL && !list_empty(&s->ready) && r->x->pending_bytes < STREAM_WINDOW_BYTES) {
-        struct told *k = LIST_FIRST(&s->ready, struct told, link);
-        if (!tell_next(k)) {
+        struct sent *k = LIST_FIRST(&s->ready, struct sent, link);
+        if (!send_next(k)) {
             list_remove(&k->link);
             list_push_back(&s->quiet, &k->link);
         }
@@ -239,7 +239,7 @@ static void drained(struct http_exchange *x)
 
 static void wake(struct cache_watcher *w)
 {
-    struct told *k = container_of(w, struct told, watcher);
+    struct sent *k = container_of(w, struct sent, watcher);
     list_remove(&k->link);
     list_push_back(&k->stream->ready, &k->link);
     loop_defer(&k->stream->request->api->env->loop, &k->stream->turn);
@@ -247,9 +247,9 @@ static void wake(struct cache_watcher *w)
 
 static void lost(struct cache_watcher *w, int64_t oldest)
 {
-    struct told *k = container_of(w, struct told, watcher);
+    struct sent *k = container_of(w, struct sent, watcher);
     (void)oldest;
-    begin_anew(k);
+    restart(k);
     /* No delay: the objects of a terminating CRD may vanish soon, and their deletions must be sent. */
     loop_timer_start(&k->stream->request->api->env->loop, &k->stream->look, 0);
 }
@@ -260,14 +260,14 @@ static void wait_for_next(struct metadata_stream *s);
 static void filled(struct api_request *r, int status)
 {
     struct metadata_stream *s = r->metadata;
-    struct told *k = s->waits;
+    struct sent *k = s->waits;
     struct watch_cache *c = k->entry->cache;
     const struct selection everything = {.namespace = {NULL, 0}};
     struct cache_page page;
     s->waits = NULL;
     /* Omitting undecryptable objects would look like their deletion. */
     if (status != 0 || !watch_cache_synced(c) || vault_misses(r->api->vault, k->entry->kind->storage_prefix)) {
-        begin_anew(k); /* after the others */
+        restart(k); /* after the others */
         loop_timer_start(&r->api->env->loop, &s->look, CACHE_RETRY_MS);
         return;
     }
@@ -278,7 +278,7 @@ static void filled(struct api_request *r, int status)
         k->initial_count = page.count;
         int code = watch_cache_join(c, &k->watcher, watch_cache_revision(c), NULL);
         ASSERT(code == 0); /* it is synced */
-        tell_revision(k, "BEGIN", k->watcher.after);
+        send_revision(k, "BEGIN", k->watcher.after);
     }
     wake(&k->watcher);
     wait_for_next(s);
@@ -292,8 +292,8 @@ static void wait_for_next(struct metadata_stream *s)
         return;
     LIST_FOR_EACH(node, &s->due)
     if (ahead++ < CACHES_AHEAD)
-        (void)api_cache(r->api, container_of(node, struct told, link)->entry); /* starts to sync */
-    s->waits = LIST_FIRST(&s->due, struct told, link);
+        (void)api_cache(r->api, container_of(node, struct sent, link)->entry); /* starts to sync */
+    s->waits = LIST_FIRST(&s->due, struct sent, link);
     request_wait(r, s->waits->entry->cache, s->least, FRESH_WAIT_MS, filled);
 }
 
@@ -308,17 +308,17 @@ static int64_t known_since(const struct metadata_stream *s, struct slice definit
 static void see(void *arg, struct slice definition, struct registry_entry *stored)
 {
     struct metadata_stream *s = arg;
-    struct told *k = map_get(&s->told, definition);
+    struct sent *k = map_get(&s->sent, definition);
     if (k == NULL) {
-        k = NEW(struct told);
-        *k = (struct told){.stream = s, .since = known_since(s, definition), .watcher = {.wake = wake, .lost = lost}};
+        k = NEW(struct sent);
+        *k = (struct sent){.stream = s, .since = known_since(s, definition), .watcher = {.wake = wake, .lost = lost}};
         list_init(&k->link);
         list_init(&k->watcher.link);
         k->entry = registry_ref(stored);
         list_push_back(&s->due, &k->link);
-        (void)map_put(&s->told, definition, k); /* the key is new */
+        (void)map_put(&s->sent, definition, k); /* the key is new */
     } else if (k->entry != stored && k != s->waits) {
-        begin_anew(k);
+        restart(k);
         registry_unref(k->entry);
         k->entry = registry_ref(stored);
     } else if (k->entry != stored) { /* after that wait has completed */
@@ -333,13 +333,13 @@ static void look(struct metadata_stream *s)
     s->round++;
     registry_definitions(s->request->api->registry, see, s);
     s->since = 0;
-    for (size_t i = 0; (e = map_next(&s->told, &i)) != NULL;) {
-        struct told *k = e->value;
+    for (size_t i = 0; (e = map_next(&s->sent, &i)) != NULL;) {
+        struct sent *k = e->value;
         if (k->round == s->round)
             continue;
-        tell_revision(k, "GONE", definitions_served(s->request->api));
-        (void)map_remove(&s->told, map_key(e)); /* `k` */
-        told_free(k);
+        send_revision(k, "GONE", definitions_served(s->request->api));
+        (void)map_remove(&s->sent, map_key(e)); /* `k` */
+        sent_free(k);
     }
     wait_for_next(s);
     loop_defer(&s->request->api->env->loop, &s->turn);

@@ -47,21 +47,21 @@ static size_t texts_take(const struct strict *s, const char **texts, size_t n)
 static void warnings_make(struct api_request *r, struct headers *h)
 {
     const char *texts[WARNINGS_MAX];
-    size_t bytes = 0, told = 0, unread = r->warn ? r->strict.count + r->strict.dropped : 0;
+    size_t bytes = 0, sent = 0, unread = r->warn ? r->strict.count + r->strict.dropped : 0;
     size_t n = texts_take(&r->notes, texts, unread > 0 ? texts_take(&r->strict, texts, 0) : 0);
     for (size_t i = 0; i < n; i++)
         bytes += strlen(texts[i]);
     bool cuts = bytes > WARNINGS_BYTES_MAX;
-    for (bytes = 0; told < n && (!cuts || bytes < WARNINGS_BYTES_MAX); told++) {
-        struct slice text = slice_str(texts[told]);
+    for (bytes = 0; sent < n && (!cuts || bytes < WARNINGS_BYTES_MAX); sent++) {
+        struct slice text = slice_str(texts[sent]);
         if (cuts)
             text = cut_text(text, WARNING_CUT_BYTES);
         bytes += text.size;
-        buf_append_str(&h->warnings[told], "299 - ");
-        json_print_string(text, &h->warnings[told]);
-        header_add(h, "Warning", buf_slice(&h->warnings[told]));
+        buf_append_str(&h->warnings[sent], "299 - ");
+        json_print_string(text, &h->warnings[sent]);
+        header_add(h, "Warning", buf_slice(&h->warnings[sent]));
     }
-    if (told < unread + r->notes.count + r->notes.dropped)
+    if (sent < unread + r->notes.count + r->notes.dropped)
         limit_hit(&r->api->count.limits, LIMIT_WARNINGS);
 }
 

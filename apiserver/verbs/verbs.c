@@ -169,7 +169,7 @@ int verb_finish(const struct verb_facts *v, struct json_doc *d, const struct jso
     if (code == 0 && (old == NULL || v->subresource == NULL))
         code = allocate(v, d, o, old, f);
     if (code == 0) /* of what will be there */
-        code = admission_judge(&(struct admission){v, d, o, old}, f);
+        code = admission_validate(&(struct admission){v, d, o, old}, f);
     if (code != 0)
         return code;
     return old == NULL ? verb_store_new(v, d, o, ret, f) : verb_store(v, d, o, old, ret, f);

@@ -128,7 +128,7 @@ static void mark_used(struct claims_comparison *c, size_t object)
     }
 }
 
-static void judge_claim(struct claims_comparison *c, size_t object, const struct claim *claim)
+static void compare_claim(struct claims_comparison *c, size_t object, const struct claim *claim)
 {
     struct claim_finding finding = {.claim = *claim, .object = object, .fault = CLAIM_UNHELD};
     struct holding *h = map_get(&c->holdings, slice_str(claim->key));
@@ -148,13 +148,13 @@ static void judge_claim(struct claims_comparison *c, size_t object, const struct
     find(c, finding);
 }
 
-static void judge_object(struct claims_comparison *c, size_t object)
+static void compare_object(struct claims_comparison *c, size_t object)
 {
     for (size_t n = c->first[object]; n < c->first[object + 1]; n++)
-        judge_claim(c, object, &c->claims[n]);
+        compare_claim(c, object, &c->claims[n]);
 }
 
-static void judge_key(struct claims_comparison *c, size_t i)
+static void compare_key(struct claims_comparison *c, size_t i)
 {
     const struct claim_key *key = &c->keys[i];
     const struct holding *h = map_get(&c->holdings, key->key);
@@ -176,7 +176,7 @@ static void judge_key(struct claims_comparison *c, size_t i)
 static const struct stage {
     void (*look)(struct claims_comparison *c, size_t i);
     bool of_keys;
-} stages[] = {{read_key, true}, {mark_used, false}, {judge_object, false}, {judge_key, true}};
+} stages[] = {{read_key, true}, {mark_used, false}, {compare_object, false}, {compare_key, true}};
 
 bool claims_comparison_go_on(struct claims_comparison *c)
 {

@@ -15,7 +15,7 @@
 #include <stdio.h>
 
 #define MIRROR "kubernetes.io/config.mirror"
-#define FOLDER_HELD "keelson.io/local-path"
+#define LOCAL_PATH_FINALIZER "keelson.io/local-path"
 
 static struct slice name_of(const struct json *object) { return json_string_at(object, "metadata.name"); }
 static struct slice host_of(const struct json *pod) { return json_string_at(pod, "spec.nodeName"); }
@@ -271,7 +271,7 @@ static int check_volume(struct api_request *r, struct slice node, const struct j
     struct json *now = json_copy(r->doc, object), *was = json_copy(r->doc, old), *meta = json_get(was, "metadata");
     struct json_iterator i = json_iterate(json_get(meta, "finalizers"));
     while (json_next(&i))
-        if (slice_is(json_string(i.value), FOLDER_HELD))
+        if (slice_is(json_string(i.value), LOCAL_PATH_FINALIZER))
             json_iterator_remove(&i);
     if (json_size(json_get(meta, "finalizers")) == 0)
         (void)json_remove(meta, "finalizers"); /* it may be absent */
@@ -280,7 +280,7 @@ static int check_volume(struct api_request *r, struct slice node, const struct j
     return json_get(meta, "deletionTimestamp") != NULL && json_equal(now, was)
                ? 0
                : request_forbid(r, name_of(old),
-                                "node \"%.*s\" can only remove the finalizer " FOLDER_HELD
+                                "node \"%.*s\" can only remove the finalizer " LOCAL_PATH_FINALIZER
                                 " of a volume that is being deleted",
                                 SLICE_ARGS(node));
 }

@@ -74,7 +74,7 @@ static void make_event(const struct api_request *r, const struct strict *notes, 
     json_doc_free(d);
 }
 
-void unserved_events_tell(struct api_request *r)
+void unserved_events_record(struct api_request *r)
 {
     struct unserved_events *u = r->api->unserved_events;
     struct strict notes = {.count = 0};

@@ -54,7 +54,7 @@ static bool has_ready_endpoint(struct api_request *r, struct slice namespace, st
     return ready;
 }
 
-static void tell(struct api_request *r, struct slice webhook, struct slice namespace, struct slice name)
+static void report_skip(struct api_request *r, struct slice webhook, struct slice namespace, struct slice name)
 {
     const struct remarks remarks = audit_remarks(r);
     struct buf text = {0}, all = {0};
@@ -90,6 +90,6 @@ bool webhook_spares_own_pod(struct api_request *r, const struct json *webhook)
     mem_free(key);
     if (!selects(service, pod) || has_ready_endpoint(r, namespace, name))
         return false;
-    tell(r, json_string_at(webhook, "name"), namespace, name);
+    report_skip(r, json_string_at(webhook, "name"), namespace, name);
     return true;
 }

@@ -186,7 +186,7 @@ static void answer_scale(struct api_request *r, int64_t revision)
 }
 
 /* System components write what others asked for, so warnings would only fill their logs. */
-static bool is_told(const struct api_request *r)
+static bool gets_warnings(const struct api_request *r)
 {
     return !slice_has_prefix(r->user.name, SLICE("system:")) ||
            slice_has_prefix(r->user.name, SLICE("system:serviceaccount:"));
@@ -198,7 +198,8 @@ static void answer_explained(struct api_request *r) { write_answer(r, r->write->
 static bool wants_explanation(const struct api_request *r)
 {
     const struct write *w = r->write;
-    return w->kind == WRITE_DELETE && !w->evicting && !w->explained && w->result.action != VERB_DELETE && is_told(r);
+    return w->kind == WRITE_DELETE && !w->evicting && !w->explained && w->result.action != VERB_DELETE &&
+           gets_warnings(r);
 }
 
 void write_answer(struct api_request *r, int64_t revision)
@@ -256,7 +257,7 @@ void write_fail_namespace(struct api_request *r, bool terminating)
 }
 
 /* Adds Kubernetes' warnings that apply to `object` but not to `old`. */
-static void note_news(struct api_request *r, const struct json *object, const struct json *old)
+static void note_new_warnings(struct api_request *r, const struct json *object, const struct json *old)
 {
     const struct kind *kind = kinds_stored(r->route.kind);
     struct strict now = {.count = 0}, was = {.count = 0};
@@ -264,10 +265,10 @@ static void note_news(struct api_request *r, const struct json *object, const st
     if (now.count > 0 && old != NULL)
         object_warnings(kind, old, unserved_pod_spec(kind), &was);
     for (size_t i = 0; i < now.count; i++) {
-        bool told = false;
-        for (size_t k = 0; k < was.count && !told; k++) /* both lists are short */
-            told = strcmp(now.texts[i], was.texts[k]) == 0;
-        if (!told)
+        bool warned = false;
+        for (size_t k = 0; k < was.count && !warned; k++) /* both lists are short */
+            warned = strcmp(now.texts[i], was.texts[k]) == 0;
+        if (!warned)
             strict_note(&r->notes, mem_strdup(now.texts[i]));
     }
     strict_release(&now);
@@ -278,10 +279,10 @@ static void note(struct api_request *r, const struct json *old)
 {
     const struct write *w = r->write;
     const struct json *object = w->result.object;
-    if (!is_told(r) || w->result.action != VERB_PUT || r->route.sub != NULL || w->kind == WRITE_DELETE)
+    if (!gets_warnings(r) || w->result.action != VERB_PUT || r->route.sub != NULL || w->kind == WRITE_DELETE)
         return;
     /* A create uses the body as it was sent, because defaulting corrects some of these settings. */
-    note_news(r, w->kind == WRITE_CREATE ? w->body : object, old);
+    note_new_warnings(r, w->kind == WRITE_CREATE ? w->body : object, old);
     unserved_note(kinds_stored(r->route.kind), object, old, &r->notes);
     token_note(r);
 }
@@ -409,8 +410,8 @@ static enum stage_end validate(struct api_request *r)
     return STAGE_DONE;
 }
 
-static enum stage_end ask_changers(struct api_request *r) { return webhooks_run(r, true); }
-static enum stage_end ask_judges(struct api_request *r) { return webhooks_run(r, false); }
+static enum stage_end call_mutating_webhooks(struct api_request *r) { return webhooks_run(r, true); }
+static enum stage_end call_validating_webhooks(struct api_request *r) { return webhooks_run(r, false); }
 
 /* The final name of a created object is known only now. */
 static void take_created_name(struct api_request *r)
@@ -421,7 +422,7 @@ static void take_created_name(struct api_request *r)
     request_key(r, buf_slice(&w->name), &w->key);
 }
 
-static enum stage_end judge(struct api_request *r)
+static enum stage_end admit(struct api_request *r)
 {
     struct write *w = r->write;
     if (check_writer(r, w->tree) != 0 || policies_check(r) != 0)
@@ -470,7 +471,7 @@ static enum stage_end commit(struct api_request *r)
 }
 
 /* For a connection, which stores nothing. */
-static enum stage_end judge_connection(struct api_request *r)
+static enum stage_end admit_unstored(struct api_request *r)
 {
     if (policies_check(r) == 0)
         return STAGE_DONE;
@@ -487,8 +488,10 @@ static enum stage_end connect(struct api_request *r)
 /* Loading is not in this list: it has several paths, which all lead to write_decide. write_answer responds. The last
  * stage never returns STAGE_DONE, because a callback continues the write. */
 typedef enum stage_end stage_fn(struct api_request *r);
-static stage_fn *const stages[] = {change, ask_changers, validate, judge, ask_judges, reserve, commit};
-static stage_fn *const connection_stages[] = {ask_changers, judge_connection, ask_judges, connect};
+static stage_fn *const stages[] = {change, call_mutating_webhooks, validate, admit, call_validating_webhooks, reserve,
+                                   commit};
+static stage_fn *const connection_stages[] = {call_mutating_webhooks, admit_unstored, call_validating_webhooks,
+                                              connect};
 #define STAGE_RESERVE 5
 
 static void run_stages(struct api_request *r)

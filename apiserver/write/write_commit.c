@@ -9,7 +9,7 @@
 
 void txn_compare(struct write_txn *t, struct kv_compare compare)
 {
-    ASSERT(t->txn.compare_count < t->room);
+    ASSERT(t->txn.compare_count < t->capacity);
     t->compares[t->txn.compare_count++] = compare;
 }
 
@@ -17,7 +17,7 @@ void txn_do(struct write_txn *t, struct kv_op op)
 {
     if (t->dry_run)
         return;
-    ASSERT(t->txn.success_count < t->room);
+    ASSERT(t->txn.success_count < t->capacity);
     t->done[t->txn.success_count++] = op;
 }
 
@@ -170,7 +170,7 @@ static void committed(struct api_request *r, struct store_call *call, int status
         lost(r, call);
     } else {
         quota_paid(r, call->header.revision);
-        unserved_events_tell(r);
+        unserved_events_record(r);
         write_answer(r, r->write->dry_run ? r->write->revision : call->header.revision);
     }
 }
@@ -181,9 +181,9 @@ void write_commit(struct api_request *r)
     struct write_txn t = {.dry_run = w->dry_run};
     claims_update(r, w->tree);
     for (size_t i = 0; i < ARRAY_LEN(conditions); i++)
-        t.room += conditions[i]->size == NULL ? 2 : conditions[i]->size(r);
-    t.compares = arena_alloc(&t.memory, t.room * sizeof *t.compares);
-    t.done = arena_alloc(&t.memory, t.room * sizeof *t.done);
+        t.capacity += conditions[i]->size == NULL ? 2 : conditions[i]->size(r);
+    t.compares = arena_alloc(&t.memory, t.capacity * sizeof *t.compares);
+    t.done = arena_alloc(&t.memory, t.capacity * sizeof *t.done);
     for (size_t i = 0; i < ARRAY_LEN(conditions); i++) {
         size_t before = t.txn.failure_count;
         conditions[i]->join(r, &t);

@@ -55,19 +55,19 @@ static const char *kind_of(const struct api_request *r)
 }
 
 /* False if the cluster has no policy bindings and no webhooks. */
-static bool is_judged(const struct api_request *r)
+static bool has_admission_rules(const struct api_request *r)
 {
-    const struct kind *const judges[] = {&kind_validatingadmissionpolicybinding, &kind_validatingwebhookconfiguration,
-                                         &kind_mutatingwebhookconfiguration};
-    for (size_t i = 0; i < ARRAY_LEN(judges); i++)
-        if (watch_cache_count(r->api->caches[kinds_index(judges[i])]) > 0)
+    const struct kind *const kinds[] = {&kind_validatingadmissionpolicybinding, &kind_validatingwebhookconfiguration,
+                                        &kind_mutatingwebhookconfiguration};
+    for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
+        if (watch_cache_count(r->api->caches[kinds_index(kinds[i])]) > 0)
             return true;
     return false;
 }
 
 void admit_connection(struct api_request *r, void (*next)(struct api_request *r))
 {
-    if (!is_judged(r)) {
+    if (!has_admission_rules(r)) {
         next(r);
         return;
     }

@@ -69,7 +69,7 @@ static const struct json *shown_now(struct api_request *r)
 }
 
 /* Errors here refer to the version that the client uses. */
-static void judge_and_convert(struct api_request *r, const struct json *body, const struct json *old, bool patched)
+static void validate_and_convert(struct api_request *r, const struct json *body, const struct json *old, bool patched)
 {
     struct foreign_write *f = r->write->foreign;
     const struct kind *k = r->route.kind;
@@ -108,7 +108,7 @@ static void apply(struct api_request *r, const struct json *old)
     if (apply_config(&options, r->doc, old, strict_once(NULL, r->doc, w->foreign->patch), &merged, &r->failure) != 0)
         request_fail(r);
     else
-        judge_and_convert(r, merged, old, true);
+        validate_and_convert(r, merged, old, true);
 }
 
 int foreign_apply(struct api_request *r)
@@ -142,7 +142,7 @@ static void patch(struct api_request *r, int status)
         f->retries = slice_equal(json_string_at(old, "metadata.resourceVersion"),
                                  json_string_at(patched, "metadata.resourceVersion"));
         w->kind = WRITE_UPDATE;
-        judge_and_convert(r, patched, old, true);
+        validate_and_convert(r, patched, old, true);
     }
 }
 
@@ -157,7 +157,7 @@ bool foreign_begins(struct api_request *r)
         w->foreign->patch = w->body;
         request_wait_fresh(r, request_cache(r), patch);
     } else {
-        judge_and_convert(r, w->body, w->kind == WRITE_UPDATE ? shown_now(r) : NULL, false);
+        validate_and_convert(r, w->body, w->kind == WRITE_UPDATE ? shown_now(r) : NULL, false);
     }
     return true;
 }

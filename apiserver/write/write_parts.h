@@ -170,7 +170,7 @@ bool expiry_lost(struct api_request *r, int status);
 void expiry_leave(struct write *w);
 
 /* unserved_events.c: called before each response. It acts only after a create. */
-void unserved_events_tell(struct api_request *r);
+void unserved_events_record(struct api_request *r);
 
 /* The transaction while conditions add to it. Whatever they add lives in `memory`. */
 struct write_txn {
@@ -179,8 +179,8 @@ struct write_txn {
     struct kv_op *done;
     struct kv_op look[CONDITIONS_MAX]; /* one read for each condition, which runs if the transaction fails */
     struct kv_txn txn;
-    size_t room;  /* capacity of `compares` and `done` */
-    bool dry_run; /* compares and reads the same, but writes nothing */
+    size_t capacity; /* capacity of `compares` and `done` */
+    bool dry_run;    /* compares and reads the same, but writes nothing */
 };
 void txn_compare(struct write_txn *t, struct kv_compare compare);
 void txn_do(struct write_txn *t, struct kv_op op);

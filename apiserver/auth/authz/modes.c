@@ -49,8 +49,8 @@ static enum decision by_webhook(const struct authorizer *z, const struct user *u
     return access_webhook(z->webhook, z->webhook_version, u, a, r);
 }
 
-static enum decision by_nobody(const struct authorizer *z, const struct user *u, const struct attributes *a,
-                               struct ruling *r)
+static enum decision deny_all(const struct authorizer *z, const struct user *u, const struct attributes *a,
+                              struct ruling *r)
 {
     (void)z, (void)u, (void)a, (void)r;
     return DECISION_YES;
@@ -69,7 +69,7 @@ static const struct mode {
     enum decision (*decide)(const struct authorizer *z, const struct user *u, const struct attributes *a,
                             struct ruling *r);
 } modes[] = {
-    {"Node", by_node}, {"RBAC", by_rbac}, {"Webhook", by_webhook}, {"AlwaysAllow", by_nobody}, {"AlwaysDeny", never}};
+    {"Node", by_node}, {"RBAC", by_rbac}, {"Webhook", by_webhook}, {"AlwaysAllow", deny_all}, {"AlwaysDeny", never}};
 _Static_assert(ARRAY_LEN(modes) == AUTHZ_MODES, "each may be named once");
 
 int modes_parse(const char *text, struct modes *ret, struct err *reterr)

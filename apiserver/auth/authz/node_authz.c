@@ -109,24 +109,24 @@ static enum node_answer used_secret(const struct question *q, struct buf *why)
 }
 
 /* A local-path directory of this node, which its agent removes. */
-static bool is_own_folder(const struct question *q)
+static bool is_own_directory(const struct question *q)
 {
     const struct cached *volume = watch_cache_get(q->z->volumes, q->a->name);
     return volume != NULL && slice_equal(cached_field(&kind_persistentvolume, volume, SLICE("spec.nodeName")), q->node);
 }
 
-static enum node_answer own_folder(const struct question *q, struct buf *why)
+static enum node_answer own_directory(const struct question *q, struct buf *why)
 {
     if (q->a->selected_node.size > 0 && slice_equal(q->a->selected_node, q->node))
         return NODE_YES;
     if (q->a->name.size == 0)
         return no(why, "can only list/watch persistentvolumes with spec.nodeName field selector");
-    return related(q, is_own_folder(q), why);
+    return related(q, is_own_directory(q), why);
 }
 
 static enum node_answer used_volume(const struct question *q, struct buf *why)
 {
-    if (is_own_folder(q))
+    if (is_own_directory(q))
         return NODE_YES;
     struct json_doc *d = json_doc_new();
     const struct json *claim = json_at(tree_of(d, q->z->volumes, q->a->name), "spec.claimRef");
@@ -195,7 +195,7 @@ static const struct row {
     {"", "persistentvolumeclaims", "", "get", used_claim},
     {"", "persistentvolumeclaims", "status", "update,patch", used_claim},
     {"", "persistentvolumes", "", "get", used_volume},
-    {"", "persistentvolumes", "", "list,watch,patch", own_folder},
+    {"", "persistentvolumes", "", "list,watch,patch", own_directory},
     {"", "serviceaccounts", "", "get", used_account},
     {"", "serviceaccounts", "token", "create", used_account},
     {"", "pods", "", READ, own_pod},

@@ -13,7 +13,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 
-#define PODS_A_TURN 100     /* some 3 ms */
+#define PODS_PER_BATCH 100  /* some 3 ms */
 #define CACHE_WAIT_MS 60000 /* the wait restarts after this time */
 
 struct node_graph {
@@ -24,7 +24,7 @@ struct node_graph {
     struct deferred more;
     struct map nodes; /* name → struct node_uses */
     struct buf next;  /* meaningless once `whole` */
-    bool whole;
+    bool complete;
 };
 
 struct node_uses {
@@ -116,7 +116,7 @@ static void forget(struct node_graph *g)
     map_release(&g->nodes);
     g->nodes = (struct map){.entries = NULL};
     buf_reset(&g->next);
-    g->whole = false;
+    g->complete = false;
 }
 
 /* Most pod events change only the status. */
@@ -134,7 +134,7 @@ static bool same_spec(const struct cached *a, const struct cached *b)
 
 static void follow(struct node_graph *g, const struct cache_event *e)
 {
-    bool counted = g->whole || slice_compare(cached_key(e->object), buf_slice(&g->next)) < 0;
+    bool counted = g->complete || slice_compare(cached_key(e->object), buf_slice(&g->next)) < 0;
     if (!counted || (e->previous != NULL && !e->is_delete && same_spec(e->previous, e->object)))
         return;
     if (e->previous != NULL)
@@ -167,15 +167,15 @@ static void count_more(struct deferred *d)
     struct node_graph *g = container_of(d, struct node_graph, more);
     struct selection all = {.namespace = {NULL, 0}};
     struct cache_page page;
-    watch_cache_select(g->pods, &all, buf_slice(&g->next), PODS_A_TURN, &page);
+    watch_cache_select(g->pods, &all, buf_slice(&g->next), PODS_PER_BATCH, &page);
     for (size_t i = 0; i < page.count; i++) {
         count_pod(g, page.objects[i], 1);
         cached_unref(page.objects[i]);
     }
     mem_free(page.objects);
     buf_reset(&g->next);
-    g->whole = page.next == NULL;
-    if (!g->whole) {
+    g->complete = page.next == NULL;
+    if (!g->complete) {
         buf_append_slice(&g->next, cached_key(page.next));
         loop_defer(&g->env->loop, &g->more);
     }
@@ -226,7 +226,7 @@ void node_graph_free(struct node_graph *g)
     mem_free(g);
 }
 
-bool node_graph_whole(const struct node_graph *g) { return g->whole; }
+bool node_graph_complete(const struct node_graph *g) { return g->complete; }
 
 bool node_graph_uses(const struct node_graph *g, struct slice node, enum pod_use use, struct slice namespace,
                      struct slice name)

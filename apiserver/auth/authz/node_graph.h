@@ -16,7 +16,7 @@ void node_graph_stop(struct node_graph *g); /* before the cache closes */
 void node_graph_free(struct node_graph *g); /* accepts NULL */
 
 /* True once all cached pods are counted. Until then a use may be missing. */
-bool node_graph_whole(const struct node_graph *g);
+bool node_graph_complete(const struct node_graph *g);
 bool node_graph_uses(const struct node_graph *g, struct slice node, enum pod_use use, struct slice namespace,
                      struct slice name);
 /* Calls `see` for each use of that type until it returns true, and returns whether it did. */

@@ -52,8 +52,8 @@ static int file_of(const struct json *object, const char *name, const char *file
                                                 : text_file_of(buf_slice(&bytes), ret, reterr);
     } else if (path.size > 0) {
         const char *slash = path.data[0] == '/' ? NULL : strrchr(file, '/');
-        int folder = slash == NULL ? 0 : (int)(slash - file) + 1;
-        if (snprintf(ret, PATH_BYTES_MAX, "%.*s%.*s", folder, file, SLICE_ARGS(path)) >= PATH_BYTES_MAX)
+        int directory = slash == NULL ? 0 : (int)(slash - file) + 1;
+        if (snprintf(ret, PATH_BYTES_MAX, "%.*s%.*s", directory, file, SLICE_ARGS(path)) >= PATH_BYTES_MAX)
             code = err_set(reterr, ERR_BAD_REQUEST, "%s: the path of %s is too long", file, name);
     }
     buf_release(&bytes);

@@ -204,7 +204,7 @@ void webhook_close(struct webhook *w)
 }
 
 /* Evicts the oldest responses. Calls in flight stay; the requests that wait for them limit their number. */
-static void make_room(struct webhook *w)
+static void evict_oldest(struct webhook *w)
 {
     LIST_FOR_EACH(node, &w->kept)
     {
@@ -219,7 +219,7 @@ static void make_room(struct webhook *w)
 static struct kept *kept_new(struct webhook *w, const char key[TLS_SHA256_TEXT])
 {
     struct kept *k = NEW(struct kept);
-    make_room(w);
+    evict_oldest(w);
     k->answer = answer_new(key);
     (void)map_put(&w->by_key, slice_str(k->answer->key), k); /* nothing was there */
     list_push_back(&w->kept, &k->link);

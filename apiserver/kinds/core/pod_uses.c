@@ -28,7 +28,7 @@ struct search {
     void *arg;
 };
 
-static void tell(const struct search *s, enum pod_use use, struct slice name)
+static void report(const struct search *s, enum pod_use use, struct slice name)
 {
     if (name.size > 0)
         s->see(s->arg, use, name);
@@ -41,7 +41,7 @@ static void look_at_ephemeral(const struct search *s, const struct json *volume)
     if (json_type(json_get(volume, "ephemeral")) != JSON_OBJECT)
         return;
     buf_printf(&name, "%.*s-%.*s", SLICE_ARGS(s->pod), SLICE_ARGS(json_string_at(volume, "name")));
-    tell(s, POD_USES_CLAIM, buf_slice(&name));
+    report(s, POD_USES_CLAIM, buf_slice(&name));
     buf_release(&name);
 }
 
@@ -52,7 +52,7 @@ static void look(const struct search *s, struct slice member, const struct json 
     bool list = json_type(value) == JSON_ARRAY;
     for (size_t n = 0; n < ARRAY_LEN(users) && !list; n++)
         if (slice_is(member, users[n].member))
-            tell(s, users[n].use, json_string_at(value, users[n].name));
+            report(s, users[n].use, json_string_at(value, users[n].name));
     if (!list && slice_is(member, "volumes"))
         look_at_ephemeral(s, value);
     while (json_next(&i))

@@ -9,18 +9,18 @@
 static const struct admission_plugin plugins[] = {
     {"NamespaceLifecycle", false, NULL, NULL}, /* a condition of every write (write_commit.c) */
     {"LimitPodHardAntiAffinityTopology", true, NULL, admission_topology},
-    {"LimitRanger", false, admission_limits_change, admission_limits_judge},
+    {"LimitRanger", false, admission_limits_change, admission_limits_validate},
     {"ServiceAccount", false, admission_service_account, NULL},
     {"NodeRestriction", false, NULL, NULL}, /* depends on the user: write/node_restriction.c */
     {"TaintNodesByCondition", false, admission_taint, NULL},
-    {"AlwaysPullImages", true, admission_pull_change, admission_pull_judge},
+    {"AlwaysPullImages", true, admission_pull_change, admission_pull_validate},
     {"PodSecurity", false, NULL, admission_security},
-    {"Priority", false, admission_priority_change, admission_priority_judge},
+    {"Priority", false, admission_priority_change, admission_priority_validate},
     {"DefaultTolerationSeconds", false, admission_tolerations, NULL},
     {"DefaultStorageClass", false, admission_storage_class, NULL},
     {"StorageObjectInUseProtection", false, admission_protection, NULL},
     {"PersistentVolumeClaimResize", false, NULL, admission_resize},
-    {"RuntimeClass", false, admission_runtime_change, admission_runtime_judge},
+    {"RuntimeClass", false, admission_runtime_change, admission_runtime_validate},
     {"CertificateApproval", false, NULL, NULL}, /* depends on the user: write/signers.c */
     {"CertificateSigning", false, NULL, NULL},
     {"ClusterTrustBundleAttest", false, NULL, NULL}, /* there is no such kind in v1 */
@@ -56,13 +56,13 @@ int admission_change(const struct admission *a, struct failure *f)
     return code;
 }
 
-int admission_judge(const struct admission *a, struct failure *f)
+int admission_validate(const struct admission *a, struct failure *f)
 {
     uint64_t on = running(a);
     int code = 0;
     for (size_t i = 0; i < ARRAY_LEN(plugins) && code == 0; i++)
-        if (plugins[i].judge != NULL && (on >> i & 1) != 0)
-            code = plugins[i].judge(a, f);
+        if (plugins[i].validate != NULL && (on >> i & 1) != 0)
+            code = plugins[i].validate(a, f);
     return code;
 }
 

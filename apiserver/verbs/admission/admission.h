@@ -32,12 +32,12 @@ struct admission_plugin {
     bool off;         /* disabled by default */
     /* Both may be NULL if write/ or the kinds' validation implements the plugin. */
     int (*change)(const struct admission *a, struct failure *f);
-    int (*judge)(const struct admission *a, struct failure *f);
+    int (*validate)(const struct admission *a, struct failure *f);
 };
 
 /* The first runs before validation, the second after it. */
 int admission_change(const struct admission *a, struct failure *f);
-int admission_judge(const struct admission *a, struct failure *f);
+int admission_validate(const struct admission *a, struct failure *f);
 /* 403 `pods "x" is forbidden: …` */
 int admission_forbid(const struct admission *a, struct failure *f, const char *format, ...) PRINTF_ARGS(3, 4);
 
@@ -80,15 +80,15 @@ int admission_certificate(const struct admission *a, struct failure *f);
 /* LimitRanger: containers get default requests and limits from the namespace's LimitRanges. Containers, pods and
  * PVCs must stay within their ranges. */
 int admission_limits_change(const struct admission *a, struct failure *f);
-int admission_limits_judge(const struct admission *a, struct failure *f);
+int admission_limits_validate(const struct admission *a, struct failure *f);
 
 /* Priority: a pod gets the value of its PriorityClass or of the default one. Only one class may be the default. */
 int admission_priority_change(const struct admission *a, struct failure *f);
-int admission_priority_judge(const struct admission *a, struct failure *f);
+int admission_priority_validate(const struct admission *a, struct failure *f);
 
 /* RuntimeClass: a pod gets the overhead and scheduling constraints of its class. */
 int admission_runtime_change(const struct admission *a, struct failure *f);
-int admission_runtime_judge(const struct admission *a, struct failure *f);
+int admission_runtime_validate(const struct admission *a, struct failure *f);
 
 /* PodSecurity: the levels that the labels of a namespace demand. */
 int admission_security(const struct admission *a, struct failure *f);
@@ -98,7 +98,7 @@ int admission_expressions(const struct admission *a, struct failure *f);
 
 /* AlwaysPullImages, DenyServiceExternalIPs, LimitPodHardAntiAffinityTopology: disabled by default. */
 int admission_pull_change(const struct admission *a, struct failure *f);
-int admission_pull_judge(const struct admission *a, struct failure *f);
+int admission_pull_validate(const struct admission *a, struct failure *f);
 int admission_external_ips(const struct admission *a, struct failure *f);
 int admission_topology(const struct admission *a, struct failure *f);
 

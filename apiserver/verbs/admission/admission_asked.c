@@ -20,7 +20,7 @@ int admission_pull_change(const struct admission *a, struct failure *f)
     return 0;
 }
 
-int admission_pull_judge(const struct admission *a, struct failure *f)
+int admission_pull_validate(const struct admission *a, struct failure *f)
 {
     if (a->v->kind != &kind_pod || a->old != NULL)
         return 0;

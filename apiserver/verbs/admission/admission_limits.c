@@ -252,7 +252,7 @@ static bool is_bounded(const struct admission *a)
     return a->v->kind == &kind_persistentvolumeclaim && sub == NULL;
 }
 
-int admission_limits_judge(const struct admission *a, struct failure *f)
+int admission_limits_validate(const struct admission *a, struct failure *f)
 {
     const struct json *const *ranges;
     struct arena memory = {0};

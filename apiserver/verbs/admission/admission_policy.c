@@ -118,7 +118,7 @@ static void message_of(struct evaluation *e, const struct json *rule, struct buf
     buf_release(&why);
 }
 
-static void judge_rules(const struct bound *b, struct evaluation *e)
+static void evaluate_rules(const struct bound *b, struct evaluation *e)
 {
     struct json_iterator i = json_iterate(json_at(b->policy, "spec.validations"));
     while (json_next(&i)) {
@@ -147,7 +147,7 @@ static void judge_rules(const struct bound *b, struct evaluation *e)
     }
 }
 
-static void judge_with(const struct bound *b, const struct json *params)
+static void evaluate_with(const struct bound *b, const struct json *params)
 {
     struct evaluation e;
     struct buf why = {0};
@@ -159,7 +159,7 @@ static void judge_with(const struct bound *b, const struct json *params)
         struct json_iterator i = json_iterate(json_at(b->policy, "spec.variables"));
         while (json_next(&i))
             evaluation_add(&e, json_string_at(i.value, "name"), json_string_at(i.value, "expression"));
-        judge_rules(b, &e);
+        evaluate_rules(b, &e);
     }
     buf_release(&why);
     evaluation_end(&e);
@@ -176,8 +176,8 @@ static const struct kind *param_kind(const struct json *param)
     return k == NULL || k->never_stored || k->stored_as != NULL ? NULL : k;
 }
 
-static size_t judge_selected(const struct bound *b, const struct kind *k, struct slice namespace,
-                             const struct json *selector)
+static size_t evaluate_selected(const struct bound *b, const struct kind *k, struct slice namespace,
+                                const struct json *selector)
 {
     const struct json *const *all;
     struct selector s = {0};
@@ -189,18 +189,18 @@ static size_t judge_selected(const struct bound *b, const struct kind *k, struct
         if (!selector_matches_json(&s, json_at(all[i], "metadata.labels")))
             continue;
         found++;
-        judge_with(b, all[i]);
+        evaluate_with(b, all[i]);
     }
     selector_release(&s);
     return found;
 }
 
 /* Evaluates the policy once for each parameter object of the binding. */
-static void judge_bound(const struct bound *b)
+static void evaluate_binding(const struct bound *b)
 {
     const struct json *param = json_at(b->policy, "spec.paramKind"), *ref = json_at(b->binding, "spec.paramRef");
     if (param == NULL || ref == NULL) {
-        judge_with(b, NULL);
+        evaluate_with(b, NULL);
         return;
     }
     const struct kind *k = param_kind(param);
@@ -218,9 +218,9 @@ static void judge_bound(const struct bound *b)
     const struct json *one = name.size == 0 ? NULL : b->q->view->get(b->q->view, k, namespace, name);
     size_t found = one != NULL;
     if (one != NULL)
-        judge_with(b, one);
+        evaluate_with(b, one);
     else if (name.size == 0)
-        found = judge_selected(b, k, namespace, json_get(ref, "selector"));
+        found = evaluate_selected(b, k, namespace, json_get(ref, "selector"));
     if (found == 0 && !slice_is(json_string_at(ref, "parameterNotFoundAction"), "Allow"))
         fail(b, SLICE("failed to configure binding: no params found for policy binding with `Deny` "
                       "parameterNotFoundAction"));
@@ -241,7 +241,7 @@ int admission_policies(const struct review *q, struct strict *notes, const struc
                                 json_string_at(b.binding, "spec.policyName"));
         if (b.policy != NULL && review_matches(q, json_at(b.policy, "spec.matchConstraints"), "resourceRules", &b.as) &&
             review_matches(q, json_at(b.binding, "spec.matchResources"), "resourceRules", &as))
-            judge_bound(&b);
+            evaluate_binding(&b);
     }
     return f->code;
 }

@@ -67,7 +67,7 @@ int admission_priority_change(const struct admission *a, struct failure *f)
     return 0;
 }
 
-int admission_priority_judge(const struct admission *a, struct failure *f)
+int admission_priority_validate(const struct admission *a, struct failure *f)
 {
     if (a->v->kind != &kind_priorityclass || !json_bool_at(a->object, "globalDefault", false))
         return 0;

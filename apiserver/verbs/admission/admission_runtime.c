@@ -80,7 +80,7 @@ int admission_runtime_change(const struct admission *a, struct failure *f)
     return code;
 }
 
-int admission_runtime_judge(const struct admission *a, struct failure *f)
+int admission_runtime_validate(const struct admission *a, struct failure *f)
 {
     const struct json *class;
     if (a->v->kind != &kind_pod || a->old != NULL || a->v->view == NULL || find(a, &class, f) != 0)

@@ -99,7 +99,7 @@ static void log_policy(const struct remarks *r, const struct policy *p, const st
     buf_release(&text);
 }
 
-static int judge_pod(const struct admission *a, const struct json *pod, bool enforce, struct failure *f)
+static int validate_pod(const struct admission *a, const struct json *pod, bool enforce, struct failure *f)
 {
     struct policy p = policy_of(label_of_namespace, a);
     struct buf text = {0};
@@ -174,14 +174,14 @@ static void warn_of_pods(const struct admission *a, struct security_policy p)
     buf_release(&why);
 }
 
-static int judge_namespace(const struct admission *a, struct failure *f)
+static int validate_namespace(const struct admission *a, struct failure *f)
 {
     struct check before = {.count = 0};
     check_labels(&f->check, a->object);
     check_labels(&before, a->old);
-    bool news = f->check.count > before.count; /* existing invalid labels may stay */
+    bool has_new_errors = f->check.count > before.count; /* existing invalid labels may stay */
     check_clear(&before);
-    if (news)
+    if (has_new_errors)
         return failure_invalid(f, a->v->kind, json_string_at(a->object, "metadata.name"));
     check_clear(&f->check);
     struct security_policy now = policy_of(label_of_object, a->object).enforce,
@@ -198,16 +198,16 @@ int admission_security(const struct admission *a, struct failure *f)
     if (a->v->view == NULL)
         return 0;
     if (a->v->kind == &kind_namespace)
-        return sub == NULL ? judge_namespace(a, f) : 0;
+        return sub == NULL ? validate_namespace(a, f) : 0;
     if (a->v->kind == &kind_pod) {
         bool writes_spec = sub == NULL || strcmp(sub, "ephemeralcontainers") == 0 || strcmp(sub, "resize") == 0;
-        return writes_spec && !runs_the_same(a) ? judge_pod(a, a->object, true, f) : 0;
+        return writes_spec && !runs_the_same(a) ? validate_pod(a, a->object, true, f) : 0;
     }
     if (path == NULL || sub != NULL)
         return 0;
     /* The template is the parent of the spec. */
     char *template = mem_slice_dup(slice_of(path, strlen(path) - strlen(".spec")));
-    int code = judge_pod(a, json_at(a->object, template), false, f);
+    int code = validate_pod(a, json_at(a->object, template), false, f);
     mem_free(template);
     return code;
 }

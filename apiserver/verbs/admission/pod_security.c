@@ -55,7 +55,7 @@ static void containers(const struct texts *t, struct buf *out)
 }
 
 /* Prints the offenders: `pod and containers "a", "b"`. */
-static bool blame(bool pod, const struct texts *bad, struct buf *out)
+static bool print_offenders(bool pod, const struct texts *bad, struct buf *out)
 {
     if (!pod && bad->count == 0)
         return false;
@@ -136,9 +136,9 @@ static bool app_armor(const struct subject *s, struct buf *out)
     bool any = pod || bad.count + notes.count > 0;
     if (any) {
         buf_printf(out, "forbidden AppArmor profile%s (", values.count == 1 ? "" : "s");
-        bool told = blame(pod, &bad, out);
+        bool printed = print_offenders(pod, &bad, out);
         if (notes.count > 0)
-            buf_printf(out, "%sannotation%s", told ? " and " : "", notes.count == 1 ? "" : "s");
+            buf_printf(out, "%sannotation%s", printed ? " and " : "", notes.count == 1 ? "" : "s");
         buf_append_str(out, " must not set AppArmor profile type to ");
         join(&values, "\"", out);
     }
@@ -166,7 +166,7 @@ static void find_added(const struct subject *s, const char *const *allowed, stru
     sort(values);
 }
 
-static void tell_added(const struct texts *bad, const struct texts *values, struct buf *out)
+static void print_added(const struct texts *bad, const struct texts *values, struct buf *out)
 {
     containers(bad, out);
     buf_append_str(out, " must not include ");
@@ -184,7 +184,7 @@ static bool capabilities_baseline(const struct subject *s, struct buf *out)
     if (bad.count == 0)
         return true;
     buf_append_str(out, "non-default capabilities (");
-    tell_added(&bad, &values, out);
+    print_added(&bad, &values, out);
     return false;
 }
 
@@ -308,7 +308,7 @@ static bool se_linux(const struct subject *s, struct buf *out)
     if (!pod && bad.count == 0)
         return true;
     buf_append_str(out, "seLinuxOptions (");
-    (void)blame(pod, &bad, out); /* there is an offender */
+    (void)print_offenders(pod, &bad, out); /* there is an offender */
     buf_append_str(out, " set forbidden securityContext.seLinuxOptions: ");
     sort(&found.types);
     if (found.types.count > 0) {
@@ -370,7 +370,7 @@ static bool seccomp(const struct subject *s, bool wanted, struct buf *out)
     if (pod || bad.count > 0) {
         sort(&values);
         buf_append_str(out, "seccompProfile (");
-        (void)blame(pod, &bad, out); /* somebody is to blame */
+        (void)print_offenders(pod, &bad, out); /* somebody is to blame */
         buf_append_str(out, " must not set securityContext.seccompProfile.type to ");
         join(&values, "\"", out);
         return false;
@@ -435,7 +435,7 @@ static bool host_process(const struct subject *s, struct buf *out)
     if (!pod && bad.count == 0)
         return true;
     buf_append_str(out, "hostProcess (");
-    (void)blame(pod, &bad, out); /* somebody is to blame */
+    (void)print_offenders(pod, &bad, out); /* somebody is to blame */
     buf_append_str(out, " must not set securityContext.windowsOptions.hostProcess=true");
     return false;
 }
@@ -480,7 +480,7 @@ static bool capabilities_restricted(const struct subject *s, struct buf *out)
     }
     buf_append_str(out, keep.count > 0 && bad.count > 0 ? "; " : "");
     if (bad.count > 0)
-        tell_added(&bad, &values, out);
+        print_added(&bad, &values, out);
     return false;
 }
 
@@ -530,7 +530,7 @@ static bool non_root(const struct subject *s, struct buf *out)
     if (!pod && bad.count + silent.count == 0)
         return true;
     buf_append_str(out, "runAsNonRoot != true (");
-    if (blame(pod, &bad, out)) {
+    if (print_offenders(pod, &bad, out)) {
         buf_append_str(out, " must not set securityContext.runAsNonRoot=false");
     } else {
         buf_append_str(out, "pod or ");
@@ -551,7 +551,7 @@ static bool root_user(const struct subject *s, struct buf *out)
     if (!pod && bad.count == 0)
         return true;
     buf_append_str(out, "runAsUser=0 (");
-    (void)blame(pod, &bad, out); /* somebody is to blame */
+    (void)print_offenders(pod, &bad, out); /* somebody is to blame */
     buf_append_str(out, " must not set runAsUser=0");
     return false;
 }

@@ -28,8 +28,8 @@ static void note_labels(const struct json *selector, const char *path, struct st
 }
 
 /* Warns of each element that repeats an earlier one's value of a member. */
-static void note_twins(const struct json *list, const char *path, const char *list_name, const char *member,
-                       struct strict *notes)
+static void note_duplicates(const struct json *list, const char *path, const char *list_name, const char *member,
+                            struct strict *notes)
 {
     struct seen seen = {0};
     struct json_iterator i = json_iterate(list);
@@ -221,8 +221,8 @@ static void pod_warnings(const struct json *spec, const char *path, struct stric
         mem_free(at);
     }
     note_labels(json_get(spec, "nodeSelector"), path, notes);
-    note_twins(json_get(spec, "hostAliases"), path, "hostAliases", "ip", notes);
-    note_twins(json_get(spec, "imagePullSecrets"), path, "imagePullSecrets", "name", notes);
+    note_duplicates(json_get(spec, "hostAliases"), path, "hostAliases", "ip", notes);
+    note_duplicates(json_get(spec, "imagePullSecrets"), path, "imagePullSecrets", "name", notes);
     note_fractions(json_get(spec, "overhead"), path, "overhead", notes);
     for (size_t l = 0; l < ARRAY_LEN(container_lists); l++) {
         struct json_iterator i = json_iterate(json_get(spec, container_lists[l]));

@@ -94,8 +94,8 @@ static void how_it_is_judged(void **state)
         const struct json *slice = rows[i].slice == NULL ? NULL : parse(d, rows[i].slice);
         struct slice port;
         struct verdict v;
-        bool there = extension_judge(&e, rows[i].service == NULL ? NULL : parse(d, rows[i].service), &slice,
-                                     slice != NULL, &port, &v);
+        bool there = extension_check_endpoints(&e, rows[i].service == NULL ? NULL : parse(d, rows[i].service), &slice,
+                                               slice != NULL, &port, &v);
         assert_int_equal(there, rows[i].reason == NULL);
         if (there)
             continue;

@@ -97,8 +97,8 @@ static void waits_end(void **state)
     flow_queues_init(&q, &(struct flow_limits){.queues = 4, .hand = 2, .length = 9});
     assert_int_equal(arrive(&q, &a, 1, 1, 100), FLOW_GOES);
     assert_int_equal(arrive(&q, &b, 1, 1, 200), FLOW_QUEUED);
-    assert_null(flow_queues_tired(&q, 199 + FLOW_WAIT_MS));
-    assert_ptr_equal(flow_queues_tired(&q, 200 + FLOW_WAIT_MS), &b);
+    assert_null(flow_queues_expired(&q, 199 + FLOW_WAIT_MS));
+    assert_ptr_equal(flow_queues_expired(&q, 200 + FLOW_WAIT_MS), &b);
     assert_null(flow_queues_slow(&q, 99 + FLOW_SEAT_MS));
     assert_ptr_equal(flow_queues_slow(&q, 100 + FLOW_SEAT_MS), &a);
     flow_queues_leave(&q, &a, 300);
@@ -237,7 +237,7 @@ static void assert_invariants(const struct server *s, const struct random_reques
         const struct flow_queues *q = &l->queues;
         assert_int_equal(q->seats, seats[k]);
         assert_int_equal(q->waiting_count, waiting[k]);
-        assert_true(q->limits.exempt || l->borrowing == FLOW_NO_BOUND || q->seats <= l->nominal + l->borrowing);
+        assert_true(q->limits.exempt || l->borrowing == FLOW_NO_LIMIT || q->seats <= l->nominal + l->borrowing);
         assert_true(IMPLIES(q->limits.exempt || q->limits.queues == 0, q->waiting_count == 0));
         for (unsigned i = 0; i < q->count; i++)
             assert_true(q->all[i].length <= q->limits.length);
@@ -315,7 +315,7 @@ static void turns_of_the_loop(void **state)
     uint64_t had[6] = {0};
     (void)state;
     server_init(&s, 40, specs, 2);
-    assert_null(flow_levels_turn(&s.all));
+    assert_null(flow_levels_next(&s.all));
     for (unsigned i = 0; i < 6; i++) {
         /* 0 and 1 in one queue of the first level, 2 in another; 3, 4, 5 in one each of the second */
         p[i] = (struct flow_piece){.level = s.levels[i / 3], .queue = i < 2 ? 1 : i};
@@ -323,7 +323,7 @@ static void turns_of_the_loop(void **state)
         flow_levels_await(&s.all, &p[i]);
     }
     for (int round = 0; round < 4000; round++) {
-        struct flow_piece *one = flow_levels_turn(&s.all);
+        struct flow_piece *one = flow_levels_next(&s.all);
         const uint64_t ns = 1000000 + (uint64_t)(round % 7) * 100000;
         had[one - p] += ns;
         flow_levels_charge(&s.all, one, ns);

@@ -13,14 +13,14 @@
 
 #define BUDGET_OF_OBJECT ((uint64_t)10 * CEL_COST_MAX) /* of all rules together, as in Kubernetes */
 
-struct judge {
+struct validator {
     struct custom_compiled *compiled;
     struct check *c;
     struct custom_budget *budget; /* set in the second pass, which runs only CEL rules; NULL in the first */
 };
 
-static void judge_value(const struct judge *j, const struct json *schema, const struct json *v, const struct json *old,
-                        bool root);
+static void validate_value(const struct validator *j, const struct json *schema, const struct json *v,
+                           const struct json *old, bool root);
 
 static const char *place(const struct check *c)
 {
@@ -65,7 +65,7 @@ static void fail_type(struct check *c, const char *wanted, const char *got)
 }
 
 /* Returns false if the value cannot be validated further. */
-static bool judge_type(struct check *c, const struct json *schema, const struct json *v)
+static bool validate_type(struct check *c, const struct json *schema, const struct json *v)
 {
     struct slice type = json_string_at(schema, "type");
     const char *got = type_word(v);
@@ -95,7 +95,7 @@ static bool enum_has(struct custom_compiled *compiled, const struct json *allowe
     return values_have(values, v);
 }
 
-static void judge_enum(const struct judge *j, const struct json *allowed, const struct json *v)
+static void validate_enum(const struct validator *j, const struct json *allowed, const struct json *v)
 {
     struct buf list = {0};
     struct json_iterator i = json_iterate(allowed);
@@ -116,7 +116,7 @@ static void judge_enum(const struct judge *j, const struct json *allowed, const 
     buf_release(&list);
 }
 
-static void judge_number(struct check *c, const struct json *schema, const struct json *v)
+static void validate_number(struct check *c, const struct json *schema, const struct json *v)
 {
     const struct json *max = json_get(schema, "maximum"), *min = json_get(schema, "minimum"),
                       *step = json_get(schema, "multipleOf");
@@ -187,7 +187,7 @@ static struct slice pattern_of(struct slice format)
     return (struct slice){NULL, 0};
 }
 
-static void judge_text(const struct judge *j, const struct json *schema, const struct json *v)
+static void validate_text(const struct validator *j, const struct json *schema, const struct json *v)
 {
     struct slice text = json_string(v), pattern = json_string_at(schema, "pattern");
     int64_t max = json_int_at(schema, "maxLength", INT64_MAX), min = json_int_at(schema, "minLength", 0);
@@ -205,8 +205,8 @@ static void judge_text(const struct judge *j, const struct json *schema, const s
                    (int)MIN(text.size, (size_t)256), text.data);
 }
 
-static void judge_size(struct check *c, const struct json *schema, const struct json *v, const char *max,
-                       const char *min, const char *what)
+static void validate_size(struct check *c, const struct json *schema, const struct json *v, const char *max,
+                          const char *min, const char *what)
 {
     int64_t size = (int64_t)json_size(v), most = json_int_at(schema, max, INT64_MAX),
             least = json_int_at(schema, min, 0);
@@ -222,11 +222,11 @@ static void judge_size(struct check *c, const struct json *schema, const struct 
 /* ---- allOf, anyOf, oneOf, not ---- */
 
 /* The number of errors that a value has against another schema. */
-static size_t complaints(const struct judge *j, const struct json *schema, const struct json *v, struct check *ret)
+static size_t complaints(const struct validator *j, const struct json *schema, const struct json *v, struct check *ret)
 {
     *ret = (struct check){.count = 0};
     buf_append_slice(&ret->path, buf_slice(&j->c->path));
-    judge_value(&(struct judge){.compiled = j->compiled, .c = ret}, schema, v, NULL, false);
+    validate_value(&(struct validator){.compiled = j->compiled, .c = ret}, schema, v, NULL, false);
     return ret->count;
 }
 
@@ -242,7 +242,7 @@ static void fail_choice(struct check *c, const char *format, const char *more)
 }
 
 /* Counts the schemas that match. If fewer than `wanted` match, reports the errors of the closest one. */
-static size_t count_holding(const struct judge *j, const struct json *list, const struct json *v, bool tells)
+static size_t count_holding(const struct validator *j, const struct json *list, const struct json *v, bool reports)
 {
     struct check nearest = {.count = 0};
     struct json_iterator i = json_iterate(list);
@@ -256,20 +256,20 @@ static size_t count_holding(const struct judge *j, const struct json *list, cons
         if (nearer)
             nearest = own;
     }
-    if (tells && holding == 0)
+    if (reports && holding == 0)
         check_take(j->c, &nearest);
     check_clear(&nearest);
     return holding;
 }
 
-static void judge_choices(const struct judge *j, const struct json *schema, const struct json *v)
+static void validate_choices(const struct validator *j, const struct json *schema, const struct json *v)
 {
     const struct json *all = json_get(schema, "allOf"), *any = json_get(schema, "anyOf"),
                       *one = json_get(schema, "oneOf"), *negated = json_get(schema, "not");
     char found[48];
     struct json_iterator i = json_iterate(all);
     while (json_next(&i))
-        judge_value(&(struct judge){.compiled = j->compiled, .c = j->c}, i.value, v, NULL, false);
+        validate_value(&(struct validator){.compiled = j->compiled, .c = j->c}, i.value, v, NULL, false);
     if (json_size(any) > 0 && count_holding(j, any, v, true) == 0)
         fail_choice(j->c, "must validate at least one schema (anyOf)", "");
     size_t ones = json_size(one) == 0 ? 1 : count_holding(j, one, v, true);
@@ -315,7 +315,8 @@ static void fail_duplicate(struct check *c, const struct json *value, const char
     buf_release(&shown);
 }
 
-static void judge_items(const struct judge *j, const struct json *schema, const struct json *v, const struct json *old)
+static void validate_items(const struct validator *j, const struct json *schema, const struct json *v,
+                           const struct json *old)
 {
     struct slice kind = json_string_at(schema, "x-kubernetes-list-type");
     bool keyed = slice_is(kind, "map"), set = slice_is(kind, "set");
@@ -335,7 +336,7 @@ static void judge_items(const struct judge *j, const struct json *schema, const 
             key_text(schema, i.value, &key);
         else if (set)
             value_text(i.value, &key);
-        judge_value(j, items, i.value, keyed ? map_get(&before, buf_slice(&key)) : NULL, false);
+        validate_value(j, items, i.value, keyed ? map_get(&before, buf_slice(&key)) : NULL, false);
         if (j->budget == NULL && (keyed || set) && map_put(&seen, buf_slice(&key), i.value) != NULL)
             fail_duplicate(j->c, i.value, keyed ? key.data : NULL);
         check_leave(j->c, mark);
@@ -345,7 +346,7 @@ static void judge_items(const struct judge *j, const struct json *schema, const 
     buf_release(&key);
 }
 
-static void judge_required(struct check *c, const struct json *schema, const struct json *have)
+static void validate_required(struct check *c, const struct json *schema, const struct json *have)
 {
     struct json_iterator i = json_iterate(json_get(schema, "required"));
     while (json_next(&i))
@@ -358,8 +359,8 @@ static void judge_required(struct check *c, const struct json *schema, const str
     }
 }
 
-static void judge_members(const struct judge *j, const struct json *schema, const struct json *v,
-                          const struct json *old, bool root)
+static void validate_members(const struct validator *j, const struct json *schema, const struct json *v,
+                             const struct json *old, bool root)
 {
     const struct json *rest = custom_rest(schema);
     struct json_iterator i = json_iterate(v);
@@ -371,43 +372,43 @@ static void judge_members(const struct judge *j, const struct json *schema, cons
             continue;
         char *name = mem_slice_dup(i.key);
         size_t mark = check_enter(j->c, name);
-        judge_value(j, own, i.value, json_get_slice(old, i.key), false);
+        validate_value(j, own, i.value, json_get_slice(old, i.key), false);
         check_leave(j->c, mark);
         mem_free(name);
     }
 }
 
 /* Validates the value itself, without its children. */
-static void judge_itself(const struct judge *j, const struct json *schema, const struct json *v)
+static void validate_itself(const struct validator *j, const struct json *schema, const struct json *v)
 {
-    judge_enum(j, json_get(schema, "enum"), v);
+    validate_enum(j, json_get(schema, "enum"), v);
     switch (json_type(v)) {
-    case JSON_NUMBER: judge_number(j->c, schema, v); break;
-    case JSON_STRING: judge_text(j, schema, v); break;
-    case JSON_ARRAY: judge_size(j->c, schema, v, "maxItems", "minItems", "items"); break;
+    case JSON_NUMBER: validate_number(j->c, schema, v); break;
+    case JSON_STRING: validate_text(j, schema, v); break;
+    case JSON_ARRAY: validate_size(j->c, schema, v, "maxItems", "minItems", "items"); break;
     case JSON_OBJECT:
-        judge_size(j->c, schema, v, "maxProperties", "minProperties", "properties");
-        judge_required(j->c, schema, v);
+        validate_size(j->c, schema, v, "maxProperties", "minProperties", "properties");
+        validate_required(j->c, schema, v);
         break;
     default: break;
     }
-    judge_choices(j, schema, v);
+    validate_choices(j, schema, v);
 }
 
-static void judge_value(const struct judge *j, const struct json *schema, const struct json *v, const struct json *old,
-                        bool root)
+static void validate_value(const struct validator *j, const struct json *schema, const struct json *v,
+                           const struct json *old, bool root)
 {
     bool changed = old == NULL || !json_equal(v, old), rules = j->budget != NULL;
-    if (schema == NULL || (!rules && (!changed || !judge_type(j->c, schema, v))))
+    if (schema == NULL || (!rules && (!changed || !validate_type(j->c, schema, v))))
         return;
     if (!rules)
-        judge_itself(j, schema, v);
+        validate_itself(j, schema, v);
     if (json_type(v) == JSON_OBJECT)
-        judge_members(j, schema, v, old, root);
+        validate_members(j, schema, v, old, root);
     if (json_type(v) == JSON_ARRAY)
-        judge_items(j, schema, v, old);
+        validate_items(j, schema, v, old);
     if (rules)
-        custom_rules_judge(j->compiled, schema, j->c, v, old, root, j->budget);
+        custom_rules_validate(j->compiled, schema, j->c, v, old, root, j->budget);
 }
 
 static bool has_rules(const struct json *schema)
@@ -430,18 +431,18 @@ static bool blocks_rules(const struct check *c, size_t first)
     return false;
 }
 
-void custom_judge(struct custom_compiled *compiled, const struct json *schema, struct check *c, const struct json *v,
-                  const struct json *old, bool root)
+void custom_validate(struct custom_compiled *compiled, const struct json *schema, struct check *c, const struct json *v,
+                     const struct json *old, bool root)
 {
     struct custom_budget budget = {.left = BUDGET_OF_OBJECT};
     size_t before = c->count;
-    judge_value(&(struct judge){.compiled = compiled, .c = c}, schema, v, old, root);
+    validate_value(&(struct validator){.compiled = compiled, .c = c}, schema, v, old, root);
     if (compiled->rules_are == RULES_UNKNOWN)
         compiled->rules_are = has_rules(schema) ? RULES_THERE : RULES_NONE;
     if (compiled->rules_are == RULES_NONE)
         return;
     if (!blocks_rules(c, before)) {
-        judge_value(&(struct judge){.compiled = compiled, .c = c, .budget = &budget}, schema, v, old, root);
+        validate_value(&(struct validator){.compiled = compiled, .c = c, .budget = &budget}, schema, v, old, root);
         return;
     }
     struct buf path = c->path;
