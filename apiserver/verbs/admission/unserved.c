@@ -76,14 +76,13 @@ static const struct row rows[] = {
     {&kind_horizontalpodautoscaler, "spec.metrics[].type", is_custom_metric,
      "Pods, Object and External metrics are not supported: the autoscaler cannot read this metric"},
     {&kind_persistentvolume, "spec", lacks_supported_source,
-     "volume types other than csi, hostPath, local and nfs are not supported: a pod that uses the volume does not "
-     "start"},
+     "this volume type is not supported: a pod that uses it does not start (supported: csi, hostPath, local, nfs)"},
     {&kind_persistentvolume, "spec.volumeAttributesClassName", NULL,
-     "VolumeAttributesClass is not supported: the field is ignored"},
+     "VolumeAttributesClass is not supported: the field has no effect"},
     {&kind_persistentvolumeclaim, "spec.volumeAttributesClassName", NULL,
-     "VolumeAttributesClass is not supported: the field is ignored"},
+     "VolumeAttributesClass is not supported: the field has no effect"},
     {&kind_statefulset, "spec.volumeClaimTemplates[].spec.volumeAttributesClassName", NULL,
-     "VolumeAttributesClass is not supported: the field is ignored"},
+     "VolumeAttributesClass is not supported: the field has no effect"},
     {&kind_runtimeclass, "", NULL, "nodes have one runtime: a pod that names a runtime class does not start"},
     {NULL, "runtimeClassName", NULL, "nodes have one runtime: the pod does not start"},
     {NULL, "resourceClaims", NULL, "dynamic resource allocation is not supported: the pod does not start"},
@@ -106,14 +105,14 @@ static const struct row rows[] = {
     {NULL, "initContainers[].ports[]", is_sctp_host_port,
      "a hostPort with SCTP is not supported: the pod does not start"},
     {NULL, "volumes[]", lacks_supported_source,
-     "volume types other than configMap, csi, downwardAPI, emptyDir, ephemeral, hostPath, image, nfs, "
-     "persistentVolumeClaim, projected and secret are not supported: the pod does not start"},
+     "this volume type is not supported: the pod does not start (supported: configMap, csi, downwardAPI, emptyDir, "
+     "ephemeral, hostPath, image, nfs, persistentVolumeClaim, projected, secret)"},
     {NULL, "volumes[].emptyDir.medium", is_not_memory,
      "media other than Memory, such as huge pages, are not supported: the pod does not start"},
     {NULL, "volumes[].projected.sources[].clusterTrustBundle", NULL,
      "ClusterTrustBundle is not supported: the pod does not start"},
     {NULL, "volumes[].ephemeral.volumeClaimTemplate.spec.volumeAttributesClassName", NULL,
-     "VolumeAttributesClass is not supported: the field is ignored"},
+     "VolumeAttributesClass is not supported: the field has no effect"},
 };
 
 /* The path of the pod spec in each kind that has one. */

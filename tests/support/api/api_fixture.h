@@ -19,6 +19,7 @@ struct client {
     size_t header_count;
     int status;
     size_t warning_count;
+    struct buf all_warnings; /* one a line */
     bool answered, ended, clean;
 };
 
@@ -34,8 +35,12 @@ static void note_headers(struct client *c, const struct http_header *h, size_t n
     buf_append_slice(&c->content_type, http_header_get(h, n, "Content-Type"));
     buf_append_slice(&c->encoding, http_header_get(h, n, "Content-Encoding"));
     buf_append_slice(&c->etag, http_header_get(h, n, "ETag"));
-    for (size_t i = 0; i < n; i++)
-        c->warning_count += http_header_is(&h[i], "Warning");
+    for (size_t i = 0; i < n; i++) {
+        if (!http_header_is(&h[i], "Warning"))
+            continue;
+        c->warning_count++;
+        buf_printf(&c->all_warnings, "%.*s\n", SLICE_ARGS(h[i].value));
+    }
 }
 
 static void on_respond(struct http_exchange *x, int status, const struct http_header *h, size_t n, struct slice body,
@@ -130,6 +135,7 @@ static void client_release(struct client *c)
     buf_release(&c->answer);
     buf_release(&c->content_type);
     buf_release(&c->warnings);
+    buf_release(&c->all_warnings);
     buf_release(&c->encoding);
     buf_release(&c->etag);
 }

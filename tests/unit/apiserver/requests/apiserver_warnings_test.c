@@ -29,11 +29,11 @@ static void expect(struct fixture *f, const char *user, const char *line, const 
     bool right = true;
     for (struct slice rest = slice_str(text == NULL ? "" : text); rest.size > 0; count++) {
         const struct slice part = slice_cut(&rest, '\n');
-        right &= c.warning_count > 0 && memmem(c.warnings.data, c.warnings.size, part.data, part.size) != NULL;
+        right &= c.warning_count > 0 && memmem(c.all_warnings.data, c.all_warnings.size, part.data, part.size) != NULL;
     }
     if (c.status != status || !right || c.warning_count != count)
         fail_msg("%s %s: %d, %zu warnings: %s", line, body, c.status, c.warning_count,
-                 c.warnings.data == NULL ? "" : c.warnings.data);
+                 c.all_warnings.data == NULL ? "" : c.all_warnings.data);
     client_release(&c);
 }
 
@@ -159,7 +159,7 @@ static const struct {
      "target':{'type':'AverageValue','averageValue':'1'}}}]}",
      NULL},
     {VOLUMES, "{'accessModes':['ReadWriteOnce'],'capacity':{'storage':'1Gi'},'fc':{'wwids':['w']}}",
-     "spec: volume types"},
+     "spec: this volume type"},
     {VOLUMES,
      "{'accessModes':['ReadWriteOnce'],'capacity':{'storage':'1Gi'},'csi':{'driver':'a.b','volumeHandle':'h'}}", NULL},
     {VOLUMES,
