@@ -598,7 +598,7 @@ static void blockers_name_only_what_the_caller_may_read(void **state)
            {"alice GET " BLOCKERS NS "?pretty=false", "", 200, "'restricted':true"});
     expect_as(f, alice, "GET " BLOCKERS NS, "", 200, "!hidden");
     expect_as(f, alice, "GET " BLOCKERS NS, "", 200, "!secrets");
-    expect_as(f, alice, "GET " BLOCKERS NS "/pods/p", "", 200, "!does not answer");
+    expect_as(f, alice, "GET " BLOCKERS NS "/pods/p", "", 200, "!does not respond");
 }
 
 static void members_and_metadata_need_the_verb_list_on_all(void **state)

@@ -121,9 +121,8 @@ static void dependents_are_counted(void **state)
         mem_free(body);
     }
     deletes(f, NS "/configmaps/owner", "{'propagationPolicy':'Foreground'}", "");
-    deletes(
-        f, NS "/configmaps/owner", "{'propagationPolicy':'Foreground'}",
-        "remaining: secrets 6 (d0, d1, d2, d3, d4, …)|finalizer example.com/hold of secrets d3: set by operator");
+    deletes(f, NS "/configmaps/owner", "{'propagationPolicy':'Foreground'}",
+            "remaining: secrets 6 (d0, d1, d2, d3, d4, …)|finalizer example.com/hold of secrets d3: set by operator");
     expect(f, "GET " BLOCKERS NS "/configmaps/owner?pretty=false", "", 200, "'remaining':{'secrets':6}");
     json_doc_free(d);
 }
@@ -173,7 +172,7 @@ static void a_silent_node_holds_its_pods(void **state)
            "{'metadata':{'name':'n1'},'status':{'conditions':[{'type':'Ready','status':'Unknown'}]}}", 201, "");
     expect(f, "POST " NS "/pods",
            "{'metadata':{'name':'p'},'spec':{'nodeName':'n1','containers':[{'name':'c','image':'i'}]}}", 201, "");
-    deletes(f, NS "/pods/p", "", "node n1 does not answer");
+    deletes(f, NS "/pods/p", "", "node n1 does not respond");
 }
 
 #define WIDGETS "/apis/example.com/v1/namespaces/shop/widgets"

@@ -81,8 +81,8 @@ static void test_pods(void **state)
            201, NULL);
     expect(f, NULL, "POST " NS "/pods?dryRun=All",
            POD("\"volumes\":[{\"name\":\"a\",\"rbd\":{\"monitors\":[\"m\"],\"image\":\"i\"}}],"), 201,
-           "\"spec.volumes[0].rbd: deprecated in v1.28, non-functional in v1.31+\"\n\"spec.volumes[0]: volume types "
-           "other than");
+           "\"spec.volumes[0].rbd: deprecated in v1.28, non-functional in v1.31+\"\n\"spec.volumes[0]: this volume "
+           "type is not supported");
     static const struct {
         const char *first, *second, *what; /* two ports */
     } ports[] = {
