@@ -19,6 +19,20 @@ static const struct {
     {"beta.kubernetes.io/instance-type", "v1.17", "node.kubernetes.io/instance-type"},
 };
 
+/* A path, or an element of a list at that path. It is printed only for a warning, because most pods get none. */
+struct place {
+    const char *path, *list; /* list may be NULL */
+    size_t index;
+};
+
+/* Takes `rest`, the text after the place. */
+static void note_at(struct place at, char *rest, struct strict *notes)
+{
+    strict_note(notes, at.list == NULL ? mem_printf("%s.%s", at.path, rest)
+                                       : mem_printf("%s.%s[%zu].%s", at.path, at.list, at.index, rest));
+    mem_free(rest);
+}
+
 static void note_labels(const struct json *selector, const char *path, struct strict *notes)
 {
     for (size_t i = 0; i < ARRAY_LEN(old_labels); i++)
@@ -46,20 +60,22 @@ static void note_duplicates(const struct json *list, const char *path, const cha
 }
 
 /* `100m` of memory is a tenth of a byte. */
-static void note_fractions(const struct json *amounts, const char *path, const char *name, struct strict *notes)
+static void note_fractions(const struct json *amounts, struct place at, const char *name, struct strict *notes)
 {
     static const char *const bytes[] = {"memory", "ephemeral-storage"};
     for (size_t i = 0; i < ARRAY_LEN(bytes); i++) {
         struct quantity q;
         struct slice text = json_string(json_get(amounts, bytes[i]));
         if (text.size > 0 && quantity_parse(text, &q, NULL) == 0 && quantity_milli(q) % 1000 != 0)
-            strict_note(notes, mem_printf("%s.%s[%s]: fractional byte value \"%.*s\" is invalid, must be an integer",
-                                          path, name, bytes[i], SLICE_ARGS(text)));
+            note_at(at,
+                    mem_printf("%s[%s]: fractional byte value \"%.*s\" is invalid, must be an integer", name, bytes[i],
+                               SLICE_ARGS(text)),
+                    notes);
     }
 }
 
 /* A second definition is fine where it builds on the first: PATH=$(PATH):/more. */
-static void note_hidden(const struct json *env, const char *path, struct strict *notes)
+static void note_hidden(const struct json *env, struct place at, struct strict *notes)
 {
     struct seen seen = {0};
     struct json_iterator i = json_iterate(env);
@@ -70,18 +86,18 @@ static void note_hidden(const struct json *env, const char *path, struct strict 
         char *reference = mem_printf("$(%.*s)", SLICE_ARGS(name));
         const void *found = value.size == 0 ? NULL : memmem(value.data, value.size, reference, strlen(reference));
         if (found == NULL || slice_is(value, reference) || json_get(i.value, "valueFrom") != NULL)
-            strict_note(notes, mem_printf("%s.env[%zu]: hides previous definition of \"%.*s\"", path, i.position - 1,
-                                          SLICE_ARGS(name)));
+            note_at(at, mem_printf("env[%zu]: hides previous definition of \"%.*s\"", i.position - 1, SLICE_ARGS(name)),
+                    notes);
         mem_free(reference);
     }
     seen_release(&seen);
 }
 
-static void note_container(const struct json *container, const char *path, struct strict *notes)
+static void note_container(const struct json *container, struct place at, struct strict *notes)
 {
-    note_fractions(json_at(container, "resources.limits"), path, "resources.limits", notes);
-    note_fractions(json_at(container, "resources.requests"), path, "resources.requests", notes);
-    note_hidden(json_get(container, "env"), path, notes);
+    note_fractions(json_at(container, "resources.limits"), at, "resources.limits", notes);
+    note_fractions(json_at(container, "resources.requests"), at, "resources.requests", notes);
+    note_hidden(json_get(container, "env"), at, notes);
 }
 
 static void note_key(const struct json *key, const char *path, struct strict *notes)
@@ -157,11 +173,11 @@ static const struct {
     {"rbd", "rbd", false, "deprecated in v1.28, non-functional in v1.31+"},
 };
 
-static void note_source(const struct json *volume, const char *path, bool pod, struct strict *notes)
+static void note_source(const struct json *volume, struct place at, bool pod, struct strict *notes)
 {
     for (size_t i = 0; i < ARRAY_LEN(old_sources); i++)
         if (json_get(volume, old_sources[i].source) != NULL && (pod || !old_sources[i].pods_only))
-            strict_note(notes, mem_printf("%s.%s: %s", path, old_sources[i].shown, old_sources[i].text));
+            note_at(at, mem_printf("%s: %s", old_sources[i].shown, old_sources[i].text), notes);
 }
 
 static const char *const container_lists[] = {"initContainers", "containers", "ephemeralContainers"};
@@ -215,22 +231,16 @@ static void pod_warnings(const struct json *spec, const char *path, struct stric
 {
     note_placement(spec, path, notes);
     struct json_iterator v = json_iterate(json_get(spec, "volumes"));
-    while (json_next(&v)) {
-        char *at = mem_printf("%s.volumes[%zu]", path, v.position - 1);
-        note_source(v.value, at, true, notes);
-        mem_free(at);
-    }
+    while (json_next(&v))
+        note_source(v.value, (struct place){path, "volumes", v.position - 1}, true, notes);
     note_labels(json_get(spec, "nodeSelector"), path, notes);
     note_duplicates(json_get(spec, "hostAliases"), path, "hostAliases", "ip", notes);
     note_duplicates(json_get(spec, "imagePullSecrets"), path, "imagePullSecrets", "name", notes);
-    note_fractions(json_get(spec, "overhead"), path, "overhead", notes);
+    note_fractions(json_get(spec, "overhead"), (struct place){.path = path}, "overhead", notes);
     for (size_t l = 0; l < ARRAY_LEN(container_lists); l++) {
         struct json_iterator i = json_iterate(json_get(spec, container_lists[l]));
-        while (json_next(&i)) {
-            char *at = mem_printf("%s.%s[%zu]", path, container_lists[l], i.position - 1);
-            note_container(i.value, at, notes);
-            mem_free(at);
-        }
+        while (json_next(&i))
+            note_container(i.value, (struct place){path, container_lists[l], i.position - 1}, notes);
     }
     note_ports(spec, path, notes);
     if (json_int_at(spec, "terminationGracePeriodSeconds", 0) < 0)
@@ -291,10 +301,12 @@ static void note_pair(const struct json *secret, struct strict *notes)
 void object_warnings(const struct kind *kind, const struct json *object, const char *pod_spec, struct strict *notes)
 {
     if (pod_spec != NULL) {
-        char *metadata = mem_printf("%.*smetadata", (int)(strlen(pod_spec) - strlen("spec")), pod_spec);
+        char metadata[64];
+        const size_t parent = strlen(pod_spec) - strlen("spec");
+        ASSERT(parent + sizeof "metadata" <= sizeof metadata);
+        memcpy(mempcpy(metadata, pod_spec, parent), "metadata", sizeof "metadata");
         note_annotations(json_at(object, metadata), metadata, false, notes);
         pod_warnings(json_at(object, pod_spec), pod_spec, notes);
-        mem_free(metadata);
     }
     if (kind == &kind_secret && slice_is(json_string_at(object, "type"), "kubernetes.io/tls"))
         note_pair(object, notes);
@@ -308,7 +320,7 @@ void object_warnings(const struct kind *kind, const struct json *object, const c
     if (kind == &kind_persistentvolume || kind == &kind_persistentvolumeclaim)
         note_annotations(json_get(object, "metadata"), "metadata", true, notes);
     if (kind == &kind_persistentvolume)
-        note_source(json_get(object, "spec"), "spec", false, notes);
+        note_source(json_get(object, "spec"), (struct place){.path = "spec"}, false, notes);
     if (kind == &kind_persistentvolume &&
         slice_is(json_string_at(object, "spec.persistentVolumeReclaimPolicy"), "Recycle"))
         strict_note(

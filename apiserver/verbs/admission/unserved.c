@@ -192,19 +192,38 @@ const char *unserved_pod_spec(const struct kind *k)
     return NULL;
 }
 
+/* Adjacent rows that begin with the same member of the spec share its lookup. */
+static void check_pod_rows(const char *prefix, const struct json *spec, const struct json *old_spec,
+                           struct strict *notes)
+{
+    struct walk w = {.prefix = prefix, .root = spec, .notes = notes};
+    struct slice key = {0};
+    const struct json *member = NULL;
+    for (w.row = rows; w.row < rows + ARRAY_LEN(rows); w.row++) {
+        if (w.row->kind != NULL)
+            continue;
+        const struct slice first = slice_of(w.row->path, strcspn(w.row->path, ".["));
+        if (!slice_equal(first, key)) {
+            key = first;
+            member = json_get_slice(spec, key);
+        }
+        if (member != NULL)
+            walk_path(&w, member, json_get_slice(old_spec, key), w.row->path + key.size, 0);
+    }
+}
+
 void unserved_note(const struct kind *k, const struct json *object, const struct json *old, struct strict *notes)
 {
-    const char *spec_path = unserved_pod_spec(k);
-    const struct json *spec = spec_path == NULL ? NULL : json_at(object, spec_path);
-    const struct json *old_spec = spec_path == NULL ? NULL : json_at(old, spec_path);
     for (const struct row *row = rows; row < rows + ARRAY_LEN(rows); row++) {
-        if (row->kind == k && *row->path == '\0' && old == NULL)
-            strict_note(notes, mem_printf("%s: %s", k->name, row->text));
-        else if (row->kind == k && *row->path != '\0')
+        if (row->kind != k)
+            continue;
+        if (*row->path != '\0')
             walk_path(&(struct walk){.row = row, .prefix = "", .root = object, .notes = notes}, object, old, row->path,
                       0);
-        else if (row->kind == NULL && spec != NULL)
-            walk_path(&(struct walk){.row = row, .prefix = spec_path, .root = spec, .notes = notes}, spec, old_spec,
-                      row->path, 0);
+        else if (old == NULL)
+            strict_note(notes, mem_printf("%s: %s", k->name, row->text));
     }
+    const char *spec = unserved_pod_spec(k);
+    if (spec != NULL)
+        check_pod_rows(spec, json_at(object, spec), json_at(old, spec), notes);
 }
