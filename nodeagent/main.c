@@ -17,6 +17,7 @@
 #include "nodeagent/host/host.h"
 #include "nodeagent/command/image_command.h"
 #include "nodeagent/options.h"
+#include "nodeagent/server/server.h"
 #include "nodeagent/server/server_auth.h"
 
 struct process {

@@ -9,79 +9,15 @@
 #include "common/saturate.h"
 #include "nodeagent/node/agent.h"
 #include "nodeagent/node/agent_runtime.h"
+#include "nodeagent/node/pods.h"
 #include "nodeagent/server/forward.h"
 #include "nodeagent/runtime/image_node.h"
+#include "nodeagent/server/server.h"
 #include "nodeagent/server/streams.h"
 
 #define VOLUMES_MODE 0711 /* whoever may write into a volume does so from a pod */
 
 /* --- pods --- */
-
-static struct pod_worker *worker_get(struct nodeagent *a, const char *uid)
-{
-    return map_get(&a->workers, slice_str(uid));
-}
-
-static struct pod_worker *worker_make(struct nodeagent *a, const char *uid)
-{
-    if (a->workers.size >= AGENT_WORKERS_MAX) {
-        log_error(a->env->log, "too many pods on this node; one is not run", "uid=%s max=%d", uid, AGENT_WORKERS_MAX);
-        return NULL;
-    }
-    struct pod_worker *w = pod_worker_new(&a->worker_options, uid);
-    (void)map_put(&a->workers, slice_str(uid), w);
-    return w;
-}
-
-static bool has_pods(const struct nodeagent *a, const char *namespace)
-{
-    struct map_entry *e;
-    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;) {
-        const struct pod *p = pod_worker_pod(e->value);
-        if (p != NULL && strcmp(p->namespace, namespace) == 0)
-            return true;
-    }
-    return false;
-}
-
-static void on_forgotten(void *arg, struct pod_worker *w)
-{
-    struct nodeagent *a = arg;
-    const struct pod *p = pod_worker_pod(w);
-    char *uid = mem_strdup(pod_worker_uid(w));
-    (void)map_remove(&a->workers, slice_str(uid));
-    if (p != NULL && !has_pods(a, p->namespace))
-        mem_free(map_remove(&a->services, slice_str(p->namespace)));
-    pod_worker_free(w);
-    cgroup_node_changed(a->cgroups);
-    static_pods_ended(a->static_pods, uid);
-    mem_free(uid);
-}
-
-void agent_run(struct nodeagent *a, const char *uid, struct pod *p)
-{
-    struct pod_worker *w = worker_get(a, uid);
-    if (w == NULL && p->is_static)
-        pod_admission_static(a->admission, p);
-    if (w == NULL)
-        w = worker_make(a, uid);
-    if (w == NULL) {
-        pod_free(p);
-        return;
-    }
-    const bool is_new = pod_worker_pod(w) == NULL;
-    pod_worker_update(w, p);
-    cgroup_node_changed(a->cgroups); /* a pod's end and its resize come back here as its new status */
-    if (is_new)
-        shutdown_pod_came(a->shutdown, w);
-}
-
-void agent_mirrored(struct nodeagent *a, const char *uid, const char *mirror)
-{
-    struct pod_worker *w = worker_get(a, uid);
-    if (w != NULL)
-        pod_worker_mirrored(w, mirror);
-}
 
 static bool claim_used(void *arg, const struct pod *p, const char *claim)
 {
@@ -133,14 +69,6 @@ static const char *trouble_of(void *arg)
     return trouble != NULL ? trouble : health_trouble(&a->health, clock_monotonic_ms(&a->env->clock));
 }
 
-void agent_retry(struct nodeagent *a)
-{
-    struct map_entry *e;
-    health_started(&a->health);
-    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;)
-        pod_worker_retry(e->value);
-}
-
 static void on_pod_ended(void *arg)
 {
     struct nodeagent *a = arg;
@@ -151,20 +79,10 @@ static void on_pod_ended(void *arg)
 static struct json *node_of(void *arg, struct json_doc *d) { return pod_admission_node_object(((struct nodeagent *)arg)->admission, d); }
 static bool machine_ends(void *arg) { return shutdown_is_near(((struct nodeagent *)arg)->shutdown); }
 
-static void on_found(void *arg, const struct runtime_found *f)
-{
-    struct nodeagent *a = arg;
-    struct pod_worker *w = worker_get(a, f->uid);
-    if (w == NULL)
-        w = worker_make(a, f->uid);
-    if (w != NULL)
-        pod_worker_found(w, f);
-}
-
 static void on_ended(void *arg, const char *uid, const char *container, unsigned attempt, const struct runtime_exit *exit)
 {
     struct nodeagent *a = arg;
-    struct pod_worker *w = worker_get(a, uid);
+    struct pod_worker *w = agent_worker(a, uid);
     log_info(a->env->log, "container ended", "uid=%s container=%s attempt=%u code=%d", uid,
              container == NULL ? "(sandbox)" : container, attempt, exit->code);
     if (w != NULL)
@@ -194,12 +112,12 @@ static void on_changed(void *arg, struct object *old, struct object *new)
     /* Also if it looks like a mirror: an older apiserver lets users add that annotation to a running pod. A real mirror
      * has another UID than its static pod. */
     if (old != NULL && (new == NULL || strcmp(old->uid, new->uid) != 0)) {
-        struct pod_worker *w = worker_get(a, old->uid);
+        struct pod_worker *w = agent_worker(a, old->uid);
         if (w != NULL)
             pod_worker_gone(w);
         pod_admission_gone(a->admission, old->uid);
     }
-    if (new == NULL || (is_mirror && worker_get(a, new->uid) == NULL))
+    if (new == NULL || (is_mirror && agent_worker(a, new->uid) == NULL))
         return;
     if (pod_parse(bytes_slice(new->json), &p, &err) < 0) {
         pod_refused(a, new, &err);
@@ -208,48 +126,12 @@ static void on_changed(void *arg, struct object *old, struct object *new)
     pod_admission_update(a->admission, new, p);
 }
 
-/* A pod that had volumes and did not get as far as a sandbox: nothing tells its name any more. */
-static void find_holders(struct nodeagent *a)
-{
-    const char *uid;
-    for (size_t i = 0; (uid = csi_next_holder(a->csi, &i)) != NULL;)
-        if (worker_get(a, uid) == NULL)
-            on_found(a, &(struct runtime_found){.namespace = "default", .name = uid, .uid = uid});
-}
-
-/* Now it may be known which of the pods found on disk nobody wants any more. */
-void agent_pods_known(struct nodeagent *a)
-{
-    struct map_entry *e;
-    size_t orphans = 0;
-    if (!informer_synced(a->pods) || !static_pods_known(a->static_pods))
-        return;
-    find_holders(a);
-    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;)
-        if (pod_worker_pod(e->value) == NULL) {
-            orphans++;
-            pod_worker_gone(e->value);
-        }
-    log_info(a->env->log, "pods of this node are known", "pods=%zu orphans=%zu", a->workers.size - orphans, orphans);
-}
-
 static void on_synced(void *arg)
 {
     struct nodeagent *a = arg;
     static_pods_seen_all(a->static_pods);
     pod_admission_wake(a->admission);
     agent_pods_known(a);
-}
-
-struct pod_worker *agent_worker_named(struct nodeagent *a, struct slice namespace, struct slice name)
-{
-    struct map_entry *e;
-    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;) {
-        const struct pod *p = pod_worker_pod(e->value);
-        if (p != NULL && slice_is(namespace, p->namespace) && slice_is(name, p->name))
-            return e->value;
-    }
-    return NULL;
 }
 
 /* --- life --- */
@@ -290,7 +172,7 @@ static void client_open(struct nodeagent *a, const struct nodeagent_options *o)
     a->csi = csi_new(&csi);
     a->worker_options = (struct pod_worker_options){.env = a->env, .runtime = &a->runtime, .client = a->client,
                                                     .events = a->events, .csi = a->csi, .services = &a->services, .host_ip = a->node_ip,
-                                                    .forgotten = on_forgotten, .claim_used = claim_used, .resize_judge = resize_judge, .sandbox_tried = on_sandbox_tried, .ended = on_pod_ended, .arg = a};
+                                                    .forgotten = agent_worker_forgotten, .claim_used = claim_used, .resize_judge = resize_judge, .sandbox_tried = on_sandbox_tried, .ended = on_pod_ended, .arg = a};
     static const uint32_t bounds_ms[] = {5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000, 30000, 60000, 120000, 300000};
     a->worker_options.action_seconds = metrics_histogram_of(a->metrics, "kubelet_pod_worker_duration_seconds{operation_type=\"sync\"}",
                                                             "Duration of one action of a pod's worker.", bounds_ms, ARRAY_LEN(bounds_ms));
@@ -307,7 +189,7 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
                                           .agent_version = KUBE_VERSION, .port = o->port, .reserved = o->reserved};
     int rv = host_facts(a->root, &report->facts.host, reterr);
     if (rv == 0)
-        rv = runtime_recover(&a->runtime, on_found, a, reterr);
+        rv = runtime_recover(&a->runtime, agent_pod_found, a, reterr);
     if (rv < 0)
         return rv;
     char *selector = mem_printf("spec.nodeName=%s", a->name);
@@ -417,7 +299,7 @@ static void on_worker_closed(void *arg)
         csi_close(a->csi, on_csi_closed, a);
 }
 
-void agent_report_closed(void *arg)
+static void on_report_closed(void *arg)
 {
     struct nodeagent *a = arg;
     struct map_entry *e;
@@ -430,11 +312,7 @@ void agent_report_closed(void *arg)
 static void on_reclaim_closed(void *arg)
 {
     struct nodeagent *a = arg;
-    if (a->report != NULL)
-        report_close(a->report, agent_report_closed, a);
-    else if (a->version_argv[0] == NULL)
-        agent_report_closed(a);
-    /* else the version that is being asked for goes on */
+    agent_runtime_report_close(a, on_report_closed);
 }
 
 static void on_admission_closed(void *arg)

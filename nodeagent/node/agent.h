@@ -1,4 +1,4 @@
-/* Shared by nodeagent.c and server.c. */
+/* The agent's state. nodeagent.c creates it; the files of node/ and server/ share it. */
 #ifndef NODEAGENT_AGENT_H
 #define NODEAGENT_AGENT_H
 
@@ -11,7 +11,7 @@
 #include "nodeagent/node/evictor.h"
 #include "nodeagent/node/health.h"
 #include "nodeagent/image/image.h"
-#include "nodeagent/nodeagent.h"
+#include "nodeagent/node/agent_options.h"
 #include "nodeagent/node/pod_admission.h"
 #include "nodeagent/worker/pod_worker.h"
 #include "nodeagent/node/report.h"
@@ -39,6 +39,7 @@ struct nodeagent {
     bool runtime_was_down;
     struct netns_repair *netns_repair;
     void (*runtime_closed)(void *arg);
+    void (*report_closed)(void *arg); /* set while closing waits for version_run */
     char *runtime_program, *runtime_version; /* of its own */
     struct informer *pods;
     struct pod_admission *admission; /* NULL once it is closed */
@@ -72,17 +73,5 @@ struct nodeagent {
     bool closing;
     size_t workers_closing;
 };
-
-struct pod_worker *agent_worker_named(struct nodeagent *a, struct slice namespace, struct slice name);
-void agent_server_close(struct nodeagent *a); /* ends every log stream */
-
-/* For agent_runtime.c: the next step of closing, once nobody reports any more. */
-void agent_report_closed(void *agent);
-void agent_retry(struct nodeagent *a); /* no pod waits any longer for what the runtime did not do */
-
-/* For static_pods.c. */
-void agent_run(struct nodeagent *a, const char *uid, struct pod *p); /* takes `p` */
-void agent_mirrored(struct nodeagent *a, const char *uid, const char *mirror); /* its status goes to the pod `mirror` */
-void agent_pods_known(struct nodeagent *a); /* by every source but the API, which may be, too */
 
 #endif

@@ -7,6 +7,7 @@
 #include "nodeagent/runtime/cgroup.h"
 #include "nodeagent/image/credential_providers.h"
 #include "nodeagent/runtime/netns_repair.h"
+#include "nodeagent/node/pods.h"
 
 #define VERSION_TIMEOUT_MS 10000
 #define VERSION_AGAIN_MS 10000
@@ -58,8 +59,8 @@ static void on_version(struct proc_run *run, int status, const struct proc_exit 
     a->version_argv[0] = NULL;
     buf_release(&run->output);
     buf_release(&run->errors);
-    if (a->closing)
-        agent_report_closed(a);
+    if (a->report_closed != NULL)
+        a->report_closed(a);
 }
 
 static void version_ask(struct nodeagent *a)
@@ -194,6 +195,16 @@ void agent_runtime_report(struct nodeagent *a)
     if (a->cri == NULL)
         version_ask(a);
     /* else on_changed */
+}
+
+void agent_runtime_report_close(struct nodeagent *a, void (*closed)(void *arg))
+{
+    if (a->report != NULL)
+        report_close(a->report, closed, a);
+    else if (a->version_argv[0] != NULL)
+        a->report_closed = closed; /* on_version calls it */
+    else
+        closed(a);
 }
 
 struct json *agent_runtime_images(void *agent, struct json_doc *d, size_t max)

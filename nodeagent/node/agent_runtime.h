@@ -13,6 +13,8 @@ void agent_runtime_free(struct nodeagent *a);
 
 /* Begins to report the Node once the runtime has told its version. */
 void agent_runtime_report(struct nodeagent *a);
+/* Stops reporting, or waits for the version query. `closed` gets the agent, and may run inside the call. */
+void agent_runtime_report_close(struct nodeagent *a, void (*closed)(void *arg));
 
 struct json *agent_runtime_images(void *agent, struct json_doc *d, size_t max);
 void agent_runtime_make_room(struct nodeagent *a);            /* the disk is low: images that nobody uses go */

@@ -13,6 +13,7 @@
 #include "nodeagent/node/agent.h"
 #include "nodeagent/node/pod_admission_rules.h"
 #include "nodeagent/worker/pod_status.h"
+#include "nodeagent/node/pods.h"
 
 #define RETRY_MS 1000
 #define PREEMPTION_EXTRA_MS 15000 /* beyond the victims' grace period */

@@ -13,6 +13,7 @@
 #include "nodeagent/node/agent.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/node/manifest.h"
+#include "nodeagent/node/pods.h"
 
 #define MIRROR_AGAIN_MS 2000 /* after a call that failed */
 #define URL_TIMEOUT_MS 10000

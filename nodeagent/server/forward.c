@@ -10,6 +10,7 @@
 #include "common/mem.h"
 #include "nodeagent/server/channel_link.h"
 #include "nodeagent/server/spdy_link.h"
+#include "nodeagent/node/pods.h"
 
 #define PAIRS_MAX 256        /* of one client at a time: each is a process of ours */
 #define CHANNEL_PORTS_MAX 32 /* of one WebSocket: a channel number must fit one character */

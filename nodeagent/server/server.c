@@ -1,6 +1,7 @@
 /* What the agent serves: health, its pods, what they use, container logs, and (streams.c) exec and attach. A follower reads on where it stopped whenever the file has
  * grown, and ends when its container has ended and everything is told. */
 #include "common/base.h"
+#include "nodeagent/server/server.h"
 #include "nodeagent/node/agent.h"
 #include "nodeagent/node/agent_runtime.h"
 #include "nodeagent/server/cadvisor.h"
@@ -18,6 +19,7 @@
 #include "nodeagent/server/server_auth.h"
 #include "nodeagent/server/stats_summary.h"
 #include "nodeagent/server/streams.h"
+#include "nodeagent/node/pods.h"
 
 #define READ_BYTES (256 * 1024)
 #define FOLLOW_MS 200

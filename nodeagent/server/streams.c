@@ -9,6 +9,7 @@
 #include "common/kube/query.h"
 #include "common/mem.h"
 #include "nodeagent/server/session.h"
+#include "nodeagent/node/pods.h"
 
 #define BEGIN_MS 30000 /* until the client has opened what it asked for */
 #define LEAVE_MS 5000  /* for the client's answer to our farewell */

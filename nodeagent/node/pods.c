@@ -1,0 +1,125 @@
+/* The pod table; see pods.h. */
+#include "common/base.h"
+
+#include "common/mem.h"
+#include "nodeagent/node/agent.h"
+#include "nodeagent/node/pods.h"
+
+struct pod_worker *agent_worker(struct nodeagent *a, const char *uid)
+{
+    return map_get(&a->workers, slice_str(uid));
+}
+
+static struct pod_worker *worker_add(struct nodeagent *a, const char *uid)
+{
+    if (a->workers.size >= AGENT_WORKERS_MAX) {
+        log_error(a->env->log, "too many pods on this node; one is not run", "uid=%s max=%d", uid, AGENT_WORKERS_MAX);
+        return NULL;
+    }
+    struct pod_worker *w = pod_worker_new(&a->worker_options, uid);
+    (void)map_put(&a->workers, slice_str(uid), w);
+    return w;
+}
+
+static bool has_pods(const struct nodeagent *a, const char *namespace)
+{
+    struct map_entry *e;
+    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;) {
+        const struct pod *p = pod_worker_pod(e->value);
+        if (p != NULL && strcmp(p->namespace, namespace) == 0)
+            return true;
+    }
+    return false;
+}
+
+void agent_worker_forgotten(void *arg, struct pod_worker *w)
+{
+    struct nodeagent *a = arg;
+    const struct pod *p = pod_worker_pod(w);
+    char *uid = mem_strdup(pod_worker_uid(w));
+    (void)map_remove(&a->workers, slice_str(uid));
+    if (p != NULL && !has_pods(a, p->namespace))
+        mem_free(map_remove(&a->services, slice_str(p->namespace)));
+    pod_worker_free(w);
+    cgroup_node_changed(a->cgroups);
+    static_pods_ended(a->static_pods, uid);
+    mem_free(uid);
+}
+
+void agent_run(struct nodeagent *a, const char *uid, struct pod *p)
+{
+    struct pod_worker *w = agent_worker(a, uid);
+    if (w == NULL && p->is_static)
+        pod_admission_static(a->admission, p);
+    if (w == NULL)
+        w = worker_add(a, uid);
+    if (w == NULL) {
+        pod_free(p);
+        return;
+    }
+    const bool is_new = pod_worker_pod(w) == NULL;
+    pod_worker_update(w, p);
+    cgroup_node_changed(a->cgroups); /* a termination or resize also arrives here, as a status update */
+    if (is_new)
+        shutdown_pod_came(a->shutdown, w);
+}
+
+void agent_mirrored(struct nodeagent *a, const char *uid, const char *mirror)
+{
+    struct pod_worker *w = agent_worker(a, uid);
+    if (w != NULL)
+        pod_worker_mirrored(w, mirror);
+}
+
+void agent_retry(struct nodeagent *a)
+{
+    struct map_entry *e;
+    health_started(&a->health);
+    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;)
+        pod_worker_retry(e->value);
+}
+
+void agent_pod_found(void *arg, const struct runtime_found *f)
+{
+    struct nodeagent *a = arg;
+    struct pod_worker *w = agent_worker(a, f->uid);
+    if (w == NULL)
+        w = worker_add(a, f->uid);
+    if (w != NULL)
+        pod_worker_found(w, f);
+}
+
+/* Adds the pods that have CSI volumes but never got a sandbox. Their names are not recorded, so the UID is used. */
+static void add_volume_holders(struct nodeagent *a)
+{
+    const char *uid;
+    for (size_t i = 0; (uid = csi_next_holder(a->csi, &i)) != NULL;)
+        if (agent_worker(a, uid) == NULL)
+            agent_pod_found(a, &(struct runtime_found){.namespace = "default", .name = uid, .uid = uid});
+}
+
+void agent_pods_known(struct nodeagent *a)
+{
+    struct map_entry *e;
+    size_t orphans = 0;
+    if (!informer_synced(a->pods) || !static_pods_known(a->static_pods))
+        return;
+    add_volume_holders(a);
+    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;)
+        if (pod_worker_pod(e->value) == NULL) {
+            orphans++;
+            pod_worker_gone(e->value);
+        }
+    log_info(a->env->log, "pods of this node are known", "pods=%zu orphans=%zu", a->workers.size - orphans, orphans);
+}
+
+struct pod_worker *agent_worker_named(struct nodeagent *a, struct slice namespace, struct slice name)
+{
+    struct map_entry *e;
+    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;) {
+        const struct pod *p = pod_worker_pod(e->value);
+        if (p != NULL && slice_is(namespace, p->namespace) && slice_is(name, p->name))
+            return e->value;
+    }
+    return NULL;
+}
