@@ -271,105 +271,78 @@ int nodeagent_new(struct env *env, const struct nodeagent_options *o, struct nod
     return 0;
 }
 
-/* --- closing: streams and sessions, informers, report, workers, client, memory --- */
+/* --- closing --- */
 
-static void on_client_closed(void *arg)
+/* A step starts when the one before it has finished, because each part may use those below it. */
+enum close_step {
+    CLOSE_SHUTDOWN,
+    CLOSE_EVICTOR,
+    CLOSE_STATS,
+    CLOSE_STATIC_PODS,
+    CLOSE_SESSIONS,
+    CLOSE_FORWARDS,
+    CLOSE_INFORMER,
+    CLOSE_ADMISSION,
+    CLOSE_RECLAIM,
+    CLOSE_REPORT,
+    CLOSE_WORKERS,
+    CLOSE_CSI,
+    CLOSE_RUNTIME,
+    CLOSE_CLIENT,
+    CLOSE_MEMORY,
+};
+
+/* The callback of every close. Starts the next step once nothing of the current one is pending. */
+static void close_next(void *arg)
 {
     struct nodeagent *a = arg;
-    void (*closed)(void *arg) = a->closed;
-    void *closed_arg = a->closed_arg;
-    a->client = NULL;
-    agent_free(a);
-    closed(closed_arg);
-}
-
-static void on_runtime_closed(void *arg)
-{
-    struct nodeagent *a = arg;
-    kube_client_close(a->client, on_client_closed, a);
-}
-
-static void on_csi_closed(void *arg) { agent_runtime_close(arg, on_runtime_closed); }
-
-static void on_worker_closed(void *arg)
-{
-    struct nodeagent *a = arg;
-    ASSERT(a->workers_closing > 0);
-    if (--a->workers_closing == 0)
-        csi_close(a->csi, on_csi_closed, a);
-}
-
-static void on_report_closed(void *arg)
-{
-    struct nodeagent *a = arg;
-    struct map_entry *e;
-    a->workers_closing = a->workers.size + 1;
-    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;)
-        pod_worker_close(e->value, on_worker_closed, a);
-    on_worker_closed(a);
-}
-
-static void on_reclaim_closed(void *arg)
-{
-    struct nodeagent *a = arg;
-    agent_runtime_report_close(a, on_report_closed);
-}
-
-static void on_admission_closed(void *arg)
-{
-    struct nodeagent *a = arg;
-    volume_reclaim_close(a->reclaim, on_reclaim_closed, a);
-}
-
-static void on_informer_closed(void *arg)
-{
-    struct nodeagent *a = arg;
-    struct pod_admission *admission = a->admission;
-    a->admission = NULL;
-    pod_admission_close(admission, on_admission_closed, a);
-}
-
-static void on_forwards_closed(struct nodeagent *a)
-{
-    a->forwards_closed = NULL;
-    informer_close(a->pods, on_informer_closed, a);
-}
-
-static void on_sessions_closed(struct nodeagent *a)
-{
-    a->sessions_closed = NULL;
-    forward_close(a, on_forwards_closed);
-    if (a->forward_count == 0)
-        on_forwards_closed(a);
-}
-
-static void on_static_pods_closed(void *arg)
-{
-    struct nodeagent *a = arg;
-    streams_close(a, on_sessions_closed);
-    if (a->session_count == 0)
-        on_sessions_closed(a);
-}
-
-static void on_stats_closed(void *arg)
-{
-    struct nodeagent *a = arg;
-    static_pods_close(a->static_pods, on_static_pods_closed, a);
-}
-
-static void on_evictor_closed(void *arg)
-{
-    struct nodeagent *a = arg;
-    a->evictor = NULL;
-    stats_close(a->stats, on_stats_closed, a);
-    a->stats = NULL;
-}
-
-static void on_shutdown_closed(void *arg)
-{
-    struct nodeagent *a = arg;
-    a->shutdown = NULL;
-    evictor_close(a->evictor, on_evictor_closed, a);
+    ASSERT(a->closes_pending > 0);
+    if (--a->closes_pending > 0)
+        return;
+    a->closes_pending = 1;
+    switch ((enum close_step)a->close_step++) {
+    case CLOSE_SHUTDOWN: shutdown_close(a->shutdown, close_next, a); break;
+    case CLOSE_EVICTOR:
+        a->shutdown = NULL;
+        evictor_close(a->evictor, close_next, a);
+        break;
+    case CLOSE_STATS:
+        a->evictor = NULL;
+        stats_close(a->stats, close_next, a);
+        a->stats = NULL;
+        break;
+    case CLOSE_STATIC_PODS: static_pods_close(a->static_pods, close_next, a); break;
+    case CLOSE_SESSIONS: streams_close(a, close_next); break;
+    case CLOSE_FORWARDS: forward_close(a, close_next); break;
+    case CLOSE_INFORMER: informer_close(a->pods, close_next, a); break;
+    case CLOSE_ADMISSION: {
+        struct pod_admission *admission = a->admission;
+        a->admission = NULL;
+        pod_admission_close(admission, close_next, a);
+        break;
+    }
+    case CLOSE_RECLAIM: volume_reclaim_close(a->reclaim, close_next, a); break;
+    case CLOSE_REPORT: agent_runtime_report_close(a, close_next); break;
+    case CLOSE_WORKERS: {
+        struct map_entry *e;
+        a->closes_pending += a->workers.size;
+        for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;)
+            pod_worker_close(e->value, close_next, a);
+        close_next(a);
+        break;
+    }
+    case CLOSE_CSI: csi_close(a->csi, close_next, a); break;
+    case CLOSE_RUNTIME: agent_runtime_close(a, close_next); break;
+    case CLOSE_CLIENT: kube_client_close(a->client, close_next, a); break;
+    case CLOSE_MEMORY: {
+        void (*closed)(void *arg) = a->closed;
+        void *closed_arg = a->closed_arg;
+        a->client = NULL;
+        agent_free(a);
+        closed(closed_arg);
+        break;
+    }
+    }
 }
 
 void nodeagent_close(struct nodeagent *a, void (*closed)(void *arg), void *arg)
@@ -378,6 +351,7 @@ void nodeagent_close(struct nodeagent *a, void (*closed)(void *arg), void *arg)
     a->closing = true;
     a->closed = closed;
     a->closed_arg = arg;
+    a->closes_pending = 1;
     agent_server_close(a);
-    shutdown_close(a->shutdown, on_shutdown_closed, a);
+    close_next(a);
 }

@@ -64,14 +64,15 @@ struct nodeagent {
     struct fair_pool log_shares, session_shares, forward_shares; /* by the pod's namespace */
     struct list sessions; /* of exec and attach, streams.c */
     size_t session_count;
-    void (*sessions_closed)(struct nodeagent *a); /* once none is left; NULL: not closing */
+    void (*sessions_closed)(void *agent); /* once none is left; NULL: not closing */
     struct list forwards; /* clients of port-forward, forward.c */
     size_t forward_count;
-    void (*forwards_closed)(struct nodeagent *a); /* as of sessions */
+    void (*forwards_closed)(void *agent); /* as of sessions */
     void (*closed)(void *arg);
     void *closed_arg;
     bool closing;
-    size_t workers_closing;
+    unsigned close_step;   /* the next one; see nodeagent.c */
+    size_t closes_pending; /* of the current step */
 };
 
 #endif

@@ -403,8 +403,12 @@ void forward_serve(struct nodeagent *a, struct http_exchange *x, struct slice re
         forward_begin(a, x, &offer, w);
 }
 
-void forward_close(struct nodeagent *a, void (*closed)(struct nodeagent *a))
+void forward_close(struct nodeagent *a, void (*closed)(void *agent))
 {
+    if (a->forward_count == 0) {
+        closed(a);
+        return;
+    }
     a->forwards_closed = closed;
     LIST_FOR_EACH(at, &a->forwards)
     {

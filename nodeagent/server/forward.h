@@ -8,7 +8,7 @@
 
 /* GET or POST /portForward/{namespace}/{pod}; `rest` begins behind "/portForward/". Answers x. */
 void forward_serve(struct nodeagent *a, struct http_exchange *x, struct slice rest);
-/* Ends every client; `closed` runs, not inside the call, when the last one has ended; never when there is none. */
-void forward_close(struct nodeagent *a, void (*closed)(struct nodeagent *a));
+/* Ends every client; `closed` runs after the last one, and inside the call only if there is none. */
+void forward_close(struct nodeagent *a, void (*closed)(void *agent));
 
 #endif

@@ -376,8 +376,12 @@ void streams_serve(struct nodeagent *a, struct http_exchange *x, struct slice re
     arena_clear(&wanted.arena);
 }
 
-void streams_close(struct nodeagent *a, void (*closed)(struct nodeagent *a))
+void streams_close(struct nodeagent *a, void (*closed)(void *agent))
 {
+    if (a->session_count == 0) {
+        closed(a);
+        return;
+    }
     a->sessions_closed = closed;
     LIST_FOR_EACH (at, &a->sessions) {
         struct session *s = container_of(at, struct session, link);

@@ -9,7 +9,7 @@
 
 /* GET or POST /exec/{namespace}/{pod}/{container}?command=…, /attach/…; `rest` begins behind "/exec/". Answers x. */
 void streams_serve(struct nodeagent *a, struct http_exchange *x, struct slice rest, bool attach);
-/* Ends every session; `closed` runs, not inside the call, when the last one has ended; never when there is none. */
-void streams_close(struct nodeagent *a, void (*closed)(struct nodeagent *a));
+/* Ends every session; `closed` runs after the last one, and inside the call only if there is none. */
+void streams_close(struct nodeagent *a, void (*closed)(void *agent));
 
 #endif
