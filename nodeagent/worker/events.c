@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "common/kube/event.h"
 #include "common/kube/path.h"
 #include "common/list.h"
 #include "common/map.h"
@@ -103,83 +104,69 @@ static struct posting *posting_new(struct events *e, bool repeat)
     return p;
 }
 
-static void post_repeat(struct events *e, struct remembered *r, const char *now)
+static void post_repeat(struct events *e, struct remembered *r)
 {
+    char now[TIME_TEXT_MAX];
     struct posting *p = posting_new(e, true);
     if (p == NULL)
         return;
     r->count++;
+    time_format(clock_wall_ms(&e->env->clock) * 1000, 0, now);
     p->path = kube_path("/api/v1/namespaces/%s/events/%s", r->namespace, r->name);
     buf_printf(&p->body, "{\"count\":%lld,\"lastTimestamp\":\"%s\"}", (long long)r->count, now);
 }
 
-static void put_subject(struct json_doc *d, struct json *event, const struct events_subject *s)
+/* The fields of the subject that event_new reads. */
+static struct json *subject_object(struct json_doc *d, const struct events_subject *s)
 {
-    struct json *object = json_ensure_object(d, event, "involvedObject");
+    struct json *object = json_new_object(d), *meta = json_ensure_object(d, object, "metadata");
     json_set_str(d, object, "kind", s->kind);
     json_set_str(d, object, "apiVersion", "v1");
-    json_set_str(d, object, "name", s->name);
-    json_set_str(d, object, "uid", s->uid);
-    if (*s->namespace != '\0')
-        json_set_str(d, object, "namespace", s->namespace);
-    if (s->field_path != NULL)
-        json_set_str(d, object, "fieldPath", s->field_path);
+    json_set_str(d, meta, "namespace", s->namespace);
+    json_set_str(d, meta, "name", s->name);
+    json_set_str(d, meta, "uid", s->uid);
+    return object;
 }
 
-static void post_new(struct events *e, const struct events_subject *s, struct remembered *r, bool warning,
-                     const char *reason, const char *message, const char *now)
+static struct remembered *post_new(struct events *e, const struct events_subject *s, bool warning, const char *reason,
+                                   const char *message)
 {
-    struct posting *p = posting_new(e, false);
-    if (p == NULL)
-        return;
+    /* The time is part of the name, so a list is in the order of what happened. Within a millisecond our own count keeps
+     * the order, and the salt keeps two agents apart. */
+    const struct event_facts facts = {.component = e->component, .host = e->host, .type = warning ? "Warning" : "Normal",
+                                      .reason = reason, .message = message, .field_path = s->field_path,
+                                      .wall_us = clock_wall_ms(&e->env->clock) * 1000 + (int64_t)(e->posted++ % 1000),
+                                      .salt = random_u64(&e->env->random)};
     struct json_doc *d = json_doc_new();
-    struct json *event = json_new_object(d), *meta = json_ensure_object(d, event, "metadata");
-    json_set_str(d, event, "apiVersion", "v1");
-    json_set_str(d, event, "kind", "Event");
-    json_set_str(d, meta, "name", r->name);
-    json_set_str(d, meta, "namespace", r->namespace);
-    put_subject(d, event, s);
-    json_set_str(d, event, "reason", reason);
-    json_set_str(d, event, "message", message);
-    struct json *source = json_ensure_object(d, event, "source");
-    json_set_str(d, source, "component", e->component);
-    json_set_str(d, source, "host", e->host);
-    json_set_str(d, event, "firstTimestamp", now);
-    json_set_str(d, event, "lastTimestamp", now);
-    json_set_int(d, event, "count", 1);
-    json_set_str(d, event, "type", warning ? "Warning" : "Normal");
-    json_set_str(d, event, "reportingComponent", e->component);
-    json_set_str(d, event, "reportingInstance", e->host);
-    p->path = kube_path("/api/v1/namespaces/%s/events", r->namespace);
-    json_print(event, &p->body);
+    const struct json *event = event_new(d, subject_object(d, s), &facts);
+    struct remembered *r = NEW(struct remembered);
+    r->count = 1;
+    r->namespace = mem_slice_dup(json_string_at(event, "metadata.namespace"));
+    r->name = mem_slice_dup(json_string_at(event, "metadata.name"));
+    struct posting *p = posting_new(e, false);
+    if (p != NULL) {
+        p->path = kube_path("/api/v1/namespaces/%s/events", r->namespace);
+        json_print(event, &p->body);
+    }
     json_doc_free(d);
+    return r;
 }
 
 void events_post(struct events *e, const struct events_subject *s, bool warning, const char *reason, const char *format, ...)
 {
-    char message[1024], now[TIME_TEXT_MAX];
+    char message[1024];
     va_list arguments;
     va_start(arguments, format);
     (void)vsnprintf(message, sizeof message, format, arguments);
     va_end(arguments);
-    time_format(clock_wall_ms(&e->env->clock) * 1000, 0, now);
     char *key = mem_printf("%s/%s/%s/%s", s->uid, s->field_path == NULL ? "" : s->field_path, reason, message);
     struct remembered *r = map_get(&e->remembered, slice_str(key));
     if (r != NULL) {
-        post_repeat(e, r, now);
+        post_repeat(e, r);
     } else {
         if (e->remembered.size >= EVENTS_REMEMBERED_MAX)
             forget_all(e);
-        r = NEW(struct remembered);
-        r->count = 1;
-        r->namespace = mem_strdup(*s->namespace == '\0' ? "default" : s->namespace);
-        /* As recorders name them: the time in nanoseconds, so that a list stands in the order of what happened. Within a
-         * millisecond our own count keeps the order, and what is left of it keeps two agents apart. */
-        r->name = mem_printf("%.200s.%llx", s->name,
-                             (unsigned long long)clock_wall_ms(&e->env->clock) * 1000000 + e->posted++ % 1000 * 1000 +
-                                 random_u64(&e->env->random) % 1000);
-        (void)map_put(&e->remembered, slice_str(key), r);
-        post_new(e, s, r, warning, reason, message, now);
+        (void)map_put(&e->remembered, slice_str(key), post_new(e, s, warning, reason, message));
     }
     mem_free(key);
     send_next(e);
