@@ -35,7 +35,7 @@ static enum pod_resize resize_judge(void *arg, const struct pod *p, char *why)
     struct nodeagent *a = arg;
     struct map_entry *e;
     struct pod_room others = {0};
-    const struct report_amounts all = report_allocatable(&a->report_options.facts);
+    const struct node_amounts all = node_allocatable(&a->report_options.facts.host, &a->report_options.facts.reserved);
     const struct pod_room capacity = {(int64_t)all.cpu_milli, (int64_t)all.memory_bytes};
     for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;) {
         const struct pod *other = pod_worker_pod(e->value);

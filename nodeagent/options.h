@@ -24,7 +24,7 @@ struct options {
     const char *shutdown_by_priority;
     struct shutdown_plan shutdown; /* what these say */
     const char *system_reserved, *kube_reserved;
-    struct report_amounts reserved;
+    struct node_amounts reserved;
     unsigned manifests_every_ms, manifest_url_every_ms, runtime_request_ms;
     bool insecure_registry;
     int64_t gc_high_percent, gc_low_percent;

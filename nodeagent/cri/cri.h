@@ -11,7 +11,7 @@
 #include "common/base.h"
 #include "common/env/env.h"
 #include "nodeagent/runtime/netns.h"
-#include "nodeagent/node/report.h"
+#include "nodeagent/pod/resources.h"
 #include "nodeagent/runtime/runtime.h"
 
 struct credential_providers;
@@ -26,7 +26,7 @@ struct runtime_cri_options {
     const char *cluster_dns, *cluster_domain; /* NULL: none, "cluster.local" */
     const char *resolv_conf;                  /* this and the next two as in nodeagent_options */
     int64_t pod_pids_max;
-    struct report_amounts reserved;
+    struct node_amounts reserved;
     const struct netns_options *network;      /* of pods, where the runtime has no network of its own */
     unsigned gc_high_percent, gc_low_percent; /* of the images' disk (image_collect.h) */
     unsigned request_ms;                      /* how long it may take to answer; pulls and commands may take longer */

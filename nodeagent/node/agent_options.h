@@ -32,7 +32,7 @@ struct nodeagent_options {
     unsigned gc_high_percent, gc_low_percent;         /* disk usage at which image collection starts and stops */
     const char *manifests, *manifest_url;             /* sources of static pods (static_pods.h) */
     unsigned manifests_every_ms, manifest_url_every_ms;
-    struct report_amounts reserved;
+    struct node_amounts reserved;
     struct eviction eviction;      /* thresholds of node-pressure eviction */
     int64_t eviction_grace_ms;     /* maximum grace period of a pod that a soft threshold evicts */
     struct shutdown_plan shutdown; /* of a graceful node shutdown */

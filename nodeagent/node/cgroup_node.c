@@ -30,7 +30,7 @@ static void on_changed(struct deferred *d)
     for (size_t i = 0; (e = map_next(&n->agent->workers, &i)) != NULL;) {
         const struct pod *p = pod_worker_pod(e->value);
         if (p != NULL && p->qos == POD_QOS_BURSTABLE && !pod_worker_is_over(e->value))
-            milli += cgroup_pod_limits(p).cpu_request_milli;
+            milli += pod_cgroup_limits(p).cpu_request_milli;
     }
     if (milli != n->burstable_milli)
         group_set(n, "kubepods/burstable", milli, -1);
@@ -45,7 +45,7 @@ struct cgroup_node *cgroup_node_new(struct nodeagent *a, const char *root)
     *n = (struct cgroup_node){.agent = a, .root = mem_strdup(root), .burstable_milli = -1};
     deferred_init(&n->deferred, on_changed);
     /* The eviction threshold is not subtracted, so that eviction comes before the OOM killer. */
-    group_set(n, "kubepods", (int64_t)report_allocatable(facts).cpu_milli,
+    group_set(n, "kubepods", (int64_t)node_allocatable(&facts->host, &facts->reserved).cpu_milli,
               reserved_bytes < memory_bytes ? (int64_t)(memory_bytes - reserved_bytes) : -1);
     group_set(n, "kubepods/besteffort", 0, -1);
     return n;

@@ -14,7 +14,6 @@
 #include "common/mem.h"
 
 #define LEASE_SECONDS 40
-#define MEMORY_LOW_BYTES (100LL * 1024 * 1024)
 #define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
 
 enum report_state { REPORT_REGISTER, REPORT_CREATE, REPORT_LEASE, REPORT_LEASE_CREATE, REPORT_STATUS, REPORT_REST, REPORT_STATE_COUNT };
@@ -105,7 +104,7 @@ struct json *report_node(struct json_doc *d, const struct report_facts *f)
     return node;
 }
 
-int report_reserve(const char *text, struct report_amounts *r, struct err *reterr)
+int report_reserve(const char *text, struct node_amounts *r, struct err *reterr)
 {
     struct slice rest = slice_str(text);
     while (rest.size > 0) {
@@ -125,21 +124,7 @@ int report_reserve(const char *text, struct report_amounts *r, struct err *reter
     return 0;
 }
 
-static uint64_t without(uint64_t all, uint64_t reserved) { return all - MIN(all, reserved); }
-
-static struct report_amounts capacity_of(const struct report_facts *f)
-{
-    return (struct report_amounts){(uint64_t)f->host.cpu_count * 1000, f->host.memory_bytes, f->host.disk_bytes};
-}
-
-struct report_amounts report_allocatable(const struct report_facts *f)
-{
-    const struct report_amounts all = capacity_of(f), *r = &f->reserved;
-    return (struct report_amounts){without(all.cpu_milli, r->cpu_milli), without(all.memory_bytes, r->memory_bytes + MEMORY_LOW_BYTES),
-                                    without(all.disk_bytes, r->disk_bytes)};
-}
-
-static void put_resources(struct json_doc *d, struct json *status, const char *key, const struct report_amounts *amounts, unsigned pods_max)
+static void put_resources(struct json_doc *d, struct json *status, const char *key, const struct node_amounts *amounts, unsigned pods_max)
 {
     struct json *r = json_ensure_object(d, status, key);
     const uint64_t cpu_milli = amounts->cpu_milli;
@@ -161,7 +146,7 @@ static unsigned pods_max_of(const struct report_facts *f) { return f->pods_max >
 
 void report_put_allocatable(struct json_doc *d, struct json *status, const struct report_facts *f)
 {
-    const struct report_amounts allocatable = report_allocatable(f);
+    const struct node_amounts allocatable = node_allocatable(&f->host, &f->reserved);
     put_resources(d, status, "allocatable", &allocatable, pods_max_of(f));
 }
 
@@ -259,7 +244,7 @@ struct json *report_status(struct json_doc *d, const struct report_facts *f, int
                            const struct json *previous)
 {
     struct json *status = json_new_object(d), *addresses = json_new_array(d);
-    const struct report_amounts capacity = capacity_of(f);
+    const struct node_amounts capacity = node_capacity(&f->host);
     put_resources(d, status, "capacity", &capacity, pods_max_of(f));
     report_put_allocatable(d, status, f);
     put_conditions(d, status, f, now_ms, previous);

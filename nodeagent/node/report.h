@@ -7,6 +7,7 @@
 #include "common/kube/client/client.h"
 #include "nodeagent/node/eviction.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/pod/resources.h"
 
 #define REPORT_LEASE_MS 10000
 #define REPORT_STATUS_MS 300000
@@ -15,10 +16,6 @@
 #define REPORT_IMAGES_MAX 50
 #define REPORT_VOLUMES_FOLDER "keelson.io/volumes-folder" /* annotation of the Node: volumes are made below it */
 
-struct report_amounts {
-    uint64_t cpu_milli, memory_bytes, disk_bytes;
-};
-
 struct report_facts {
     const char *name, *node_ip, *pod_cidr, *runtime_version, *agent_version;
     const char *volumes_folder; /* where volumes of this node may be; NULL: it has none */
@@ -26,23 +23,20 @@ struct report_facts {
     unsigned pods_max; /* how many it takes; 0: REPORT_PODS_MAX */
     unsigned port; /* of the agent's own server */
     struct host_facts host;
-    struct report_amounts reserved; /* for the system and the agent: what is left is allocatable */
+    struct node_amounts reserved; /* for the system and the agent: what is left is allocatable */
     const char *trouble; /* why no pod starts here; NULL: they do */
     bool ends; /* the machine does, and takes no pods any more */
     bool pressure[EVICTION_RESOURCES]; /* too little is left of it, or was a while ago */
 };
 
 /* "cpu=500m,memory=1Gi,ephemeral-storage=1Gi" is added to what is kept from pods already. ERR_BAD_REQUEST. */
-int report_reserve(const char *text, struct report_amounts *r, struct err *reterr);
+int report_reserve(const char *text, struct node_amounts *r, struct err *reterr);
 
 /* Gives a Node labels ("disk=ssd,zone=a") and taints ("role=master:NoSchedule,slow:PreferNoSchedule"); each may be NULL.
  * ERR_BAD_REQUEST names what is neither. */
 int report_mark(struct json_doc *d, struct json *node, const char *labels, const char *taints, struct err *reterr);
 
-/* What is left for pods. */
-struct report_amounts report_allocatable(const struct report_facts *f);
-
-void report_put_allocatable(struct json_doc *d, struct json *status, const struct report_facts *f); /* the same, into a status */
+void report_put_allocatable(struct json_doc *d, struct json *status, const struct report_facts *f); /* node_allocatable, into a status */
 /* Extended resources that a client has added to the Node's capacity, changed or removed: sets in a merge patch of
  * status.allocatable what makes it follow. False: nothing differs. `node` may be NULL. */
 bool report_put_extended(struct json_doc *d, struct json *allocatable, const struct json *node);

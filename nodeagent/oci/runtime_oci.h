@@ -12,7 +12,7 @@
 #include "common/env/env.h"
 #include "nodeagent/image/image.h"
 #include "nodeagent/runtime/netns.h"
-#include "nodeagent/node/report.h"
+#include "nodeagent/pod/resources.h"
 #include "nodeagent/runtime/runtime.h"
 
 struct runtime_oci;
@@ -27,7 +27,7 @@ struct runtime_oci_options {
     const char *cluster_dns, *cluster_domain; /* NULL: none, "cluster.local" */
     const char *resolv_conf; /* this and the next two as in nodeagent_options */
     int64_t pod_pids_max;
-    struct report_amounts reserved;
+    struct node_amounts reserved;
     struct netns_options network;
     struct image_store *images;
     unsigned request_ms; /* how long the program may take to start a container, or for anything else but commands */

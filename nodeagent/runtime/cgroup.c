@@ -14,30 +14,6 @@ char *cgroup_path_of(const char *root, const struct pod *p, const char *containe
                       container == NULL ? "" : container);
 }
 
-static int64_t limit_sum(int64_t a, int64_t b) { return a < 0 || b <= 0 ? -1 : a + b; }
-static int64_t limit_max(int64_t a, int64_t b) { return a < 0 || b < 0 ? -1 : MAX(a, b); }
-
-static struct cgroup_limits limits_add(struct cgroup_limits s, const struct pod_resources *r)
-{
-    return (struct cgroup_limits){s.cpu_request_milli + MAX(r->cpu_request_milli < 0 ? r->cpu_limit_milli : r->cpu_request_milli, 0),
-                                  limit_sum(s.cpu_limit_milli, r->cpu_limit_milli), limit_sum(s.memory_limit_bytes, r->memory_limit_bytes)};
-}
-
-/* Init containers come first in the list. Each runs beside the sidecars before it, and the busiest moment counts. */
-struct cgroup_limits cgroup_pod_limits(const struct pod *p)
-{
-    struct cgroup_limits lasting = {0}, most = {0};
-    for (size_t i = 0; i < p->own_count; i++) {
-        const struct pod_container *c = &p->containers[i];
-        const struct cgroup_limits now = limits_add(lasting, &c->has);
-        if (!c->init || c->sidecar)
-            lasting = now;
-        most = (struct cgroup_limits){MAX(most.cpu_request_milli, now.cpu_request_milli), limit_max(most.cpu_limit_milli, now.cpu_limit_milli),
-                                      limit_max(most.memory_limit_bytes, now.memory_limit_bytes)};
-    }
-    return most;
-}
-
 static int put(const char *controller, const char *path, const char *file, int64_t value, struct err *reterr)
 {
     char *text = mem_printf("%lld", (long long)value);
@@ -80,7 +56,7 @@ static int limits_lift(const char *path, struct err *reterr)
 int cgroup_pod_limit(const char *root, const struct pod *p, bool unlimited, struct err *reterr)
 {
     char *path = cgroup_path_of(root, p, NULL);
-    struct cgroup_limits sums = cgroup_pod_limits(p);
+    struct cgroup_limits sums = pod_cgroup_limits(p);
     int rv = unlimited                     ? limits_lift(path, reterr)
              : host_cgroup_version() == 2 ? limits_v2(path, &sums, reterr)
                                           : limits_v1(path, &sums, reterr);

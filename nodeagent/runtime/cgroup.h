@@ -4,15 +4,10 @@
 
 #include "common/base.h"
 #include "common/err.h"
-#include "nodeagent/pod/pod_spec.h"
+#include "nodeagent/pod/resources.h"
 
 /* Terminated, of the caller (mem_free). `root` without slashes around; `container` NULL: the pod's own. */
 char *cgroup_path_of(const char *root, const struct pod *p, const char *container);
-/* What the containers of a pod may use together; -1: unlimited, because a container is. */
-struct cgroup_limits {
-    int64_t cpu_request_milli, cpu_limit_milli, memory_limit_bytes;
-};
-struct cgroup_limits cgroup_pod_limits(const struct pod *p);
 
 /* Creates a cgroup above pods, with the weight of that CPU request. `memory_bytes` -1: no limit is written. */
 int cgroup_group_set(const char *path, int64_t cpu_milli, int64_t memory_bytes, struct err *reterr);

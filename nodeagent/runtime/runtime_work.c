@@ -277,8 +277,8 @@ void runtime_work_pod_remove(struct runtime_work *w, void (*then)(struct runtime
 
 struct environment_facts runtime_work_facts(const struct runtime_work *w)
 {
-    const struct report_amounts allocatable =
-        report_allocatable(&(struct report_facts){.host = w->place->facts, .reserved = w->place->reserved});
+    const struct node_amounts allocatable =
+        node_allocatable(&w->place->facts, &w->place->reserved);
     return (struct environment_facts){.pod_ip = w->request->address,
                                       .host_ip = w->place->node_ip,
                                       .cpu_milli = (int64_t)allocatable.cpu_milli,

@@ -13,7 +13,7 @@
 #include "common/mem.h"
 #include "nodeagent/runtime/binds.h"
 #include "nodeagent/host/host.h"
-#include "nodeagent/node/report.h"
+#include "nodeagent/pod/resources.h"
 #include "nodeagent/runtime/runtime.h"
 #include "nodeagent/volume/volumes.h"
 
@@ -27,7 +27,7 @@ struct runtime_place {
     int64_t pod_pids_max;
     struct host_facts facts;
     struct runtime_features features;
-    struct report_amounts reserved; /* of the node, not for pods */
+    struct node_amounts reserved; /* of the node, not for pods */
     /* A process that has the mounts of the pod: its memory, and what is mounted for it alone. 0: there are none yet. */
     int (*mounts_of)(const struct runtime_place *p, const char *uid);
 };
@@ -35,7 +35,7 @@ struct runtime_place {
 struct runtime_place_options {
     const char *root, *self, *node_ip, *cluster_dns, *cluster_domain, *resolv_conf;
     int64_t pod_pids_max;
-    struct report_amounts reserved;
+    struct node_amounts reserved;
 };
 int runtime_place_init(struct runtime_place *p, struct env *env, const struct runtime_place_options *o,
                        struct err *reterr);

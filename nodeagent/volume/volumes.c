@@ -1,7 +1,7 @@
 #include "common/base.h"
 #include "nodeagent/volume/volumes.h"
 
-#include "nodeagent/runtime/cgroup.h"
+#include "nodeagent/pod/resources.h"
 #include "nodeagent/volume/csi_records.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/volume/volume_claim.h"
@@ -21,7 +21,7 @@ static void memory_list(const struct volumes *v, const struct pod_volume *volume
     struct json *entry = json_new_object(v->doc);
     json_set_str(v->doc, entry, "path", path);
     /* Its pages count as the pod's memory, so it is no larger than that. */
-    const int64_t limits[] = {volume->size_limit_bytes, cgroup_pod_limits(v->pod).memory_limit_bytes,
+    const int64_t limits[] = {volume->size_limit_bytes, pod_cgroup_limits(v->pod).memory_limit_bytes,
                               v->facts.memory_bytes};
     for (size_t i = 0; i < ARRAY_LEN(limits); i++)
         if (limits[i] > 0)

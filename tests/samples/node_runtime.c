@@ -114,7 +114,7 @@ static int carry_out(struct fake *r, struct runtime_call *c, struct err *reterr)
         sample_configure_container(c->pod, &c->pod->containers[c->index], c->fetched);
         container_start(r, c);
         break;
-    case RUNTIME_POD_LIMITS: (void)cgroup_pod_limits(c->pod); break; /* for the sanitizers */
+    case RUNTIME_POD_LIMITS: (void)pod_cgroup_limits(c->pod); break; /* for the sanitizers */
     case RUNTIME_CONTAINER_EXEC: c->exit_code = fault(r, 4); break;
     default: break;
     }

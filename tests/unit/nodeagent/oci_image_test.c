@@ -170,7 +170,7 @@ static void an_init_container_runs_beside_earlier_sidecars(void **state)
         "\"initContainers\":[{\"name\":\"s\",\"restartPolicy\":\"Always\",\"resources\":{\"limits\":"
         "{\"cpu\":\"1\",\"memory\":\"1Mi\"}}},{\"name\":\"i\",\"resources\":{\"limits\":{\"memory\":\"4Mi\"}}}],",
         "\"resources\":{\"limits\":{\"cpu\":\"2\",\"memory\":\"2Mi\"}},");
-    const struct cgroup_limits limits = cgroup_pod_limits(p);
+    const struct cgroup_limits limits = pod_cgroup_limits(p);
     assert_int_equal(limits.memory_limit_bytes, 5 << 20);
     assert_int_equal(limits.cpu_request_milli, 3000);
     assert_int_equal(limits.cpu_limit_milli, -1);
