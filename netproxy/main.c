@@ -5,6 +5,7 @@
 #include "common/ip.h"
 #include "common/kube/client/process.h"
 #include "common/mem.h"
+#include "common/text_file.h"
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_seed.h"
 #include "netproxy/dns/dns_process.h"
@@ -14,8 +15,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <unistd.h>
-
-#define RESOLV_CONF_BYTES_MAX 65536
 
 struct process {
     struct netproxy *proxy;
@@ -46,18 +45,6 @@ static void serving(void *arg)
         log_error(me->process->env->log, "no metrics beside DNS", "reason=\"%s\"", err.message);
 }
 
-static int read_resolv_conf(const char *path, struct buf *out, struct err *reterr)
-{
-    FILE *file = fopen(path, "re");
-    if (file == NULL)
-        return err_set_errno(reterr, errno, "--resolv-conf %s", path);
-    buf_reserve(out, RESOLV_CONF_BYTES_MAX);
-    out->size = fread(out->data, 1, RESOLV_CONF_BYTES_MAX, file);
-    int rv = ferror(file) != 0 ? err_set(reterr, ERR_IO, "--resolv-conf %s cannot be read", path) : 0;
-    (void)fclose(file); /* it was only read */
-    return rv;
-}
-
 static int start(void *component, struct kube_process *p, struct err *reterr)
 {
     struct process *me = component;
@@ -72,7 +59,9 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
     if (me->dns_port < 1 || me->dns_port > UINT16_MAX)
         return err_set(reterr, ERR_BAD_REQUEST, "--dns-port: 1 to 65535");
     uv_env_add_proc(p->uv);
-    int rv = me->resolv_conf[0] == '\0' || me->master_ip != NULL ? 0 : read_resolv_conf(me->resolv_conf, &resolv_conf, reterr);
+    int rv = me->resolv_conf[0] == '\0' || me->master_ip != NULL ? 0 : text_file_read(me->resolv_conf, &resolv_conf, reterr);
+    if (rv != 0)
+        (void)err_wrap(reterr, rv, "--resolv-conf");
     struct netproxy_options o = {
         .client = p->client,
         .uv = p->uv,
