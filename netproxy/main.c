@@ -42,7 +42,7 @@ static void serving(void *arg)
     struct health_options o = {.address = address, .ready = ready, .metrics = metrics, .arg = me};
     if (me->dns_address[0] != '\0' && me->dns_metrics_port > 0 &&
         health_new(me->process->uv, &o, &me->dns_health, &err) != 0)
-        log_error(me->process->env->log, "no metrics beside DNS", "reason=\"%s\"", err.message);
+        log_error(me->process->env->log, "cannot serve metrics on the DNS address", "reason=\"%s\"", err.message);
 }
 
 static int start(void *component, struct kube_process *p, struct err *reterr)
@@ -50,14 +50,14 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
     struct process *me = component;
     struct buf resolv_conf = {0};
     if (me->master_ip != NULL && (me->node_name != NULL || me->masquerade))
-        return err_set(reterr, ERR_BAD_REQUEST, "--master-ip is for a host without pods: omit --node-name and --masquerade-pods");
+        return err_set(reterr, ERR_BAD_REQUEST, "--master-ip is for a master without pods: omit --node-name and --masquerade-pods");
     if (me->node_name == NULL && me->master_ip == NULL)
-        return err_set(reterr, ERR_BAD_REQUEST, "--node-name is needed: which endpoints are of this node");
+        return err_set(reterr, ERR_BAD_REQUEST, "--node-name is required, to identify this node's endpoints");
     me->process = p;
     if (me->dns_metrics_port < 0 || me->dns_metrics_port > UINT16_MAX)
-        return err_set(reterr, ERR_BAD_REQUEST, "--dns-metrics-port: 0 to 65535");
+        return err_set(reterr, ERR_BAD_REQUEST, "--dns-metrics-port must be from 0 to 65535");
     if (me->dns_port < 1 || me->dns_port > UINT16_MAX)
-        return err_set(reterr, ERR_BAD_REQUEST, "--dns-port: 1 to 65535");
+        return err_set(reterr, ERR_BAD_REQUEST, "--dns-port must be from 1 to 65535");
     uv_env_add_proc(p->uv);
     int rv = me->resolv_conf[0] == '\0' || me->master_ip != NULL ? 0 : text_file_read(me->resolv_conf, &resolv_conf, reterr);
     if (rv != 0)
@@ -141,28 +141,28 @@ int main(int argc, char **argv)
     bool cleanup = false; /* it asks for nothing else, so it is not among the others' */
     const struct flag flags[] = {
         {"node-name", FLAG_TEXT, &me.node_name, "name of this node", 0, NULL},
-        {"cluster-cidr", FLAG_TEXT, &me.cluster_cidr, "network of all pods, of either family, or one of each with ','; other sources are masqueraded", 0, NULL},
-        {"cluster-domain", FLAG_TEXT, &me.cluster_domain, "domain of the names of services", 0, NULL},
-        {"dns-address", FLAG_TEXT, &me.dns_address, "address of the cluster's DNS, answered on this node; empty: none",
+        {"cluster-cidr", FLAG_TEXT, &me.cluster_cidr, "CIDR of all pods, or two comma-separated CIDRs for dual-stack; other sources are masqueraded", 0, NULL},
+        {"cluster-domain", FLAG_TEXT, &me.cluster_domain, "DNS domain of the cluster", 0, NULL},
+        {"dns-address", FLAG_TEXT, &me.dns_address, "IP address on which this node serves the cluster DNS; if empty, DNS is disabled",
          0, NULL},
-        {"dns-port", FLAG_INT, &me.dns_port, "its port", 0, NULL},
-        {"dns-metrics-port", FLAG_INT, &me.dns_metrics_port, "port of /metrics beside DNS; 0: none", 0, NULL},
-        {"resolv-conf", FLAG_TEXT, &me.resolv_conf, "whose servers are asked for other names; empty: nobody", 0, NULL},
-        {"dns-upstream", FLAG_TEXT, &me.dns_upstream, "asked instead of those: ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT, several with ','", 0,
+        {"dns-port", FLAG_INT, &me.dns_port, "port of the cluster DNS", 0, NULL},
+        {"dns-metrics-port", FLAG_INT, &me.dns_metrics_port, "port of /metrics on --dns-address; 0 disables it", 0, NULL},
+        {"resolv-conf", FLAG_TEXT, &me.resolv_conf, "file with the upstream DNS servers for names outside the cluster; if empty, none is read", 0, NULL},
+        {"dns-upstream", FLAG_TEXT, &me.dns_upstream, "comma-separated upstream DNS servers that replace those of --resolv-conf: ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT", 0,
          "KEELSON_DNS_UPSTREAM"},
-        {"proxy-mode", FLAG_TEXT, &me.mode, "what has the rules of services: nftables, or iptables with the names of chains that people know; ipvs, where the kernel has it; userspace: this process carries their connections", 0,
+        {"proxy-mode", FLAG_TEXT, &me.mode, "implementation of Services: nftables, iptables (with kube-proxy's chain names), ipvs, or userspace (netproxy relays the connections)", 0,
          "KEELSON_PROXY_MODE"},
-        {"node-ip", FLAG_TEXT, &me.node_ip, "address of this node, for --proxy-mode userspace and ipvs", 0, NULL},
-        {"ipvs-scheduler", FLAG_TEXT, &me.ipvs_scheduler, "how ipvs chooses an endpoint: rr, lc, sh …", 0, NULL},
+        {"node-ip", FLAG_TEXT, &me.node_ip, "IP address of this node, for --proxy-mode userspace and ipvs", 0, NULL},
+        {"ipvs-scheduler", FLAG_TEXT, &me.ipvs_scheduler, "IPVS scheduling algorithm, such as rr, lc or sh", 0, NULL},
         {"pod-network", FLAG_TEXT, &me.pod_network,
-         "how pods of other nodes are reached: auto (by routes on one link, by VXLAN elsewhere), routes, vxlan, wireguard; none: somebody else cares for it", 0, NULL},
+         "transport to the pods of other nodes: auto (routes within a subnet, VXLAN between subnets), routes, vxlan or wireguard; if unset, another program must provide it", 0, NULL},
         {"masquerade-pods", FLAG_BOOL, &me.masquerade,
-         "give the node's address to packets that pods send out of --cluster-cidr; --pod-network implies it", 0, NULL},
+         "masquerade traffic from pods to destinations outside --cluster-cidr; --pod-network implies it", 0, NULL},
         {"open-firewall", FLAG_BOOL, &me.open_firewall,
          "accept pod traffic before the default DROP of an iptables firewall, such as Docker's or ufw's", 0, "KEELSON_OPEN_FIREWALL"},
         {"master-ip", FLAG_TEXT, &me.master_ip,
-         "address of this host if it is a master without pods: keep only the routes of --pod-network, and no Service rules or DNS", 0, NULL},
-        {"cleanup", FLAG_BOOL, &cleanup, "given alone: take away the rules, routes and addresses that it has left on this machine, and end", 0, NULL},
+         "IP address of a master without pods, on which netproxy maintains only the routes of --pod-network, and no Service rules or DNS", 0, NULL},
+        {"cleanup", FLAG_BOOL, &cleanup, "remove netproxy's rules, routes and addresses from this host, and exit; must be the only flag", 0, NULL},
         {0},
     };
     if (argc > 1 && strcmp(argv[1], DNS_CHILD_FLAG) == 0)
@@ -171,8 +171,7 @@ int main(int argc, char **argv)
         return clean_up(me.dns_address);
     const struct kube_process_spec spec = {
         .component = "netproxy",
-        .usage = "netproxy: services into packet rules, and cluster DNS, on one node\n"
-                 "usage: netproxy --node-name NAME --apiservers URL,URL --ca FILE --cert FILE --key FILE",
+        .usage = "netproxy: implements Services, NetworkPolicies and the cluster DNS on one node\nusage: netproxy --node-name NAME --apiservers URL,URL --ca FILE --cert FILE --key FILE",
         .listen_http = "0.0.0.0:10256",
         .flags = flags,
         .start = start,

@@ -205,7 +205,7 @@ static void remove_others(struct netproxy *n)
         iptables_remove(n->iptables);
     } else if (n->by_iptables && backend_is_there(backend) &&
                backend_run(backend, "delete table ip kube-proxy\n", &why) != 0) {
-        log_warn(n->env->log, "rules of the other mode are left", "reason=\"%s\"", why.message);
+        log_warn(n->env->log, "cannot remove the rules of another proxy mode", "reason=\"%s\"", why.message);
     }
 }
 
@@ -224,7 +224,7 @@ static void committed(struct netproxy *n, int status, const struct err *why, boo
     }
     n->applied = false;
     n->last = *why;
-    log_error(n->env->log, "rules were not applied", "reason=\"%s\" retry_ms=%u", why->message, n->retry_ms);
+    log_error(n->env->log, "cannot apply the Service rules", "reason=\"%s\" retry_ms=%u", why->message, n->retry_ms);
     loop_timer_start(&n->env->loop, &n->settle, n->retry_ms);
     n->retry_ms = MIN(n->retry_ms * 2, (unsigned)NETPROXY_RETRY_MAX_MS);
 }
@@ -237,7 +237,7 @@ static void iptables_committed(void *arg, int status, const struct err *why)
         backend_flows_noted(n->stacks[0].backend);
         committed(n, status, why, false);
     } else if (status != 0) {
-        log_warn(n->env->log, "rules of the other mode are left", "reason=\"%s\"", why->message);
+        log_warn(n->env->log, "cannot remove the rules of another proxy mode", "reason=\"%s\"", why->message);
     }
     if ((watched_any(&n->watched) || !are_loaded(n)) && !timer_armed(&n->settle))
         loop_timer_start(&n->env->loop, &n->settle, 0);
@@ -459,7 +459,7 @@ static void inspect(struct timer *t)
             firewall_check(n->firewall);
     }
     if (rv != 0)
-        log_error(n->env->log, "rules were not restored", "reason=\"%s\" retry_ms=%d", why.message, NETPROXY_RETRY_MIN_MS);
+        log_error(n->env->log, "cannot restore the Service rules", "reason=\"%s\" retry_ms=%d", why.message, NETPROXY_RETRY_MIN_MS);
     n->inspects_again = rv != 0;
     loop_timer_start(&n->env->loop, &n->inspect, rv != 0 ? NETPROXY_RETRY_MIN_MS : NETFILTER_POLL_MS);
 }
@@ -483,7 +483,7 @@ static void watch_api(struct netproxy *n)
     n->open += 7;
     warnings_init(&n->warnings, n->env, n->client);
     if (n->node_ip != NULL)
-        log_warn(n->env->log, "network policies take clients of Services for their node: this mode works so", "node=%s", n->node_name);
+        log_warn(n->env->log, "in this proxy mode, NetworkPolicies see the node's address instead of the address of a Service's client", "node=%s", n->node_name);
     if (n->node_ip != NULL && n->ipvs_scheduler == NULL)
         n->relays = relays_new(&(struct relays_options){
             .env = n->env, .uv = n->uv, .cidr = n->cidr, .node_ip = n->node_ip, .hides_pods = n->masquerades});
@@ -495,7 +495,7 @@ static void watch_api(struct netproxy *n)
     for (size_t i = 0; i < n->stack_count; i++)
         backends[i] = n->stacks[i].backend;
     if (n->by_iptables && n->stack_count > 1)
-        log_warn(n->env->log, "Services have their rules of IPv6 in nftables: this mode is for IPv4", "table=\"ip6 kube-proxy\"");
+        log_warn(n->env->log, "this proxy mode supports only IPv4: using nftables for IPv6 Services", "table=\"ip6 kube-proxy\"");
     n->guard = guard_new(n->env, n->client, backends, n->stack_count, n->node_name);
     n->announcer = announcer_new(n->env, n->node_name, arp_announce);
     if (n->opens_firewall)
@@ -553,7 +553,7 @@ static void dns_listening(void *arg)
     struct netproxy *n = arg;
     n->dns_trouble = (struct err){0};
     if (n->dns_served != n->dns_port)
-        log_warn(n->env->log, "another program has the DNS port: queries to the cluster DNS are redirected", "listen=%s", n->dns_listen);
+        log_warn(n->env->log, "another program uses the DNS port: queries to the cluster DNS are redirected", "listen=%s", n->dns_listen);
     start_serving(n);
     dns_configured(n);
     watched_all(&n->watched);
@@ -607,7 +607,7 @@ static void serve_dns(struct netproxy *n, unsigned port)
 static void try_again(struct netproxy *n, const char *what, const char *why)
 {
     (void)err_set(&n->last, ERR_IO, "%s: %.200s", what, why);
-    log_error(n->env->log, "preparing the machine failed", "step=\"%s\" reason=\"%.200s\" retry_ms=%d", what, why,
+    log_error(n->env->log, "cannot prepare the host's network", "step=\"%s\" reason=\"%.200s\" retry_ms=%d", what, why,
               NETPROXY_RETRY_MIN_MS);
     loop_timer_start(&n->env->loop, &n->again, NETPROXY_RETRY_MIN_MS);
 }
@@ -733,7 +733,7 @@ static int make_stacks(const char *cluster_cidr, struct stack stacks[IP_FAMILIES
         struct backend *b = NULL;
         rv = backend_new(cidr, &b, reterr);
         if (rv == 0 && made[backend_family(b)].backend != NULL) {
-            rv = err_set(reterr, ERR_BAD_REQUEST, "--cluster-cidr %s: one network of each family at most", cluster_cidr);
+            rv = err_set(reterr, ERR_BAD_REQUEST, "--cluster-cidr %s: at most one CIDR per IP family is allowed", cluster_cidr);
             backend_free(b);
         } else if (rv == 0) {
             made[backend_family(b)] = (struct stack){.family = backend_family(b), .backend = b};
@@ -773,15 +773,15 @@ static int check_families(const struct netproxy_options *o, struct err *reterr)
     mem_free(four);
     mem_free(six);
     if (o->dns_address[0] != '\0' && !ip_read(slice_str(o->dns_address), &address))
-        rv = err_set(reterr, ERR_BAD_REQUEST, "--dns-address '%s' is no IP address", o->dns_address);
+        rv = err_set(reterr, ERR_BAD_REQUEST, "--dns-address '%s' is not an IP address", o->dns_address);
     else if (o->dns_address[0] != '\0' && !has[ip_family(&address)])
         rv = err_set(reterr, ERR_BAD_REQUEST, "--dns-address %s: pods have no %s (--cluster-cidr %s)", o->dns_address,
                      ip_family_name(ip_family(&address)), o->cluster_cidr);
     else if (!has[IP_V4] && strcmp(o->mode, "nftables") != 0)
-        rv = err_set(reterr, ERR_BAD_REQUEST, "--proxy-mode %s is for IPv4, which pods do not have (--cluster-cidr %s): use nftables",
+        rv = err_set(reterr, ERR_BAD_REQUEST, "--proxy-mode %s requires IPv4, but pods are IPv6-only (--cluster-cidr %s): use nftables",
                      o->mode, o->cluster_cidr);
     else if (!has[IP_V4] && o->pod_network[0] != '\0' && strcmp(o->pod_network, "routes") != 0)
-        rv = err_set(reterr, ERR_BAD_REQUEST, "--pod-network %s has tunnels between addresses of IPv4, which pods do not have (--cluster-cidr %s): use routes",
+        rv = err_set(reterr, ERR_BAD_REQUEST, "--pod-network %s requires IPv4 for its tunnels, but pods are IPv6-only (--cluster-cidr %s): use routes",
                      o->pod_network, o->cluster_cidr);
     return rv;
 }
@@ -799,13 +799,13 @@ static int routes_only_new(struct env *env, const struct netproxy_options *o, st
     if (!ip_read(slice_str(o->master_ip), &address))
         return err_set(reterr, ERR_BAD_REQUEST, "--master-ip '%s' is not an IP address", o->master_ip);
     if (ways == WAYS_NONE)
-        return err_set(reterr, ERR_BAD_REQUEST, "--master-ip needs --pod-network");
+        return err_set(reterr, ERR_BAD_REQUEST, "--master-ip requires --pod-network");
     if (ip_family(&address) == IP_V6 && ways != WAYS_ROUTES)
-        return err_set(reterr, ERR_BAD_REQUEST, "--pod-network %s needs an IPv4 --master-ip: use routes", o->pod_network);
+        return err_set(reterr, ERR_BAD_REQUEST, "--pod-network %s requires an IPv4 --master-ip: use routes", o->pod_network);
     struct slice rest = slice_str(o->cluster_cidr);
     do {
         if (!ip_network_read(slice_trim(slice_cut(&rest, ',')), &network))
-            return err_set(reterr, ERR_BAD_REQUEST, "--cluster-cidr '%s' is no network such as 10.244.0.0/16", o->cluster_cidr);
+            return err_set(reterr, ERR_BAD_REQUEST, "--cluster-cidr '%s' is not a CIDR such as 10.244.0.0/16", o->cluster_cidr);
     } while (rest.size > 0);
     ip_print(&address, text);
     struct netproxy *n = NEW(struct netproxy);
@@ -826,11 +826,11 @@ int netproxy_new(struct env *env, const struct netproxy_options *o, struct netpr
         return routes_only_new(env, o, ret, reterr);
     const bool ipvs = strcmp(o->mode, "ipvs") == 0, relays = strcmp(o->mode, "userspace") == 0;
     if (!relays && !ipvs && strcmp(o->mode, "nftables") != 0 && strcmp(o->mode, "iptables") != 0)
-        return err_set(reterr, ERR_BAD_REQUEST, "--proxy-mode '%s': there are nftables, iptables, ipvs and userspace", o->mode);
+        return err_set(reterr, ERR_BAD_REQUEST, "--proxy-mode '%s' must be nftables, iptables, ipvs or userspace", o->mode);
     if ((relays || ipvs) && (o->node_ip == NULL || !model_ipv4(slice_str(o->node_ip))))
-        return err_set(reterr, ERR_BAD_REQUEST, "--proxy-mode %s needs --node-ip, an IPv4 address of this node", o->mode);
+        return err_set(reterr, ERR_BAD_REQUEST, "--proxy-mode %s requires --node-ip, an IPv4 address of this node", o->mode);
     if (ipvs && o->ipvs_scheduler[strspn(o->ipvs_scheduler, "abcdefghijklmnopqrstuvwxyz")] != '\0')
-        return err_set(reterr, ERR_BAD_REQUEST, "--ipvs-scheduler '%s': rr, lc, sh or another that ipvsadm names", o->ipvs_scheduler);
+        return err_set(reterr, ERR_BAD_REQUEST, "--ipvs-scheduler '%s' must be rr, lc, sh or another scheduler of ipvsadm", o->ipvs_scheduler);
     struct stack stacks[IP_FAMILIES];
     size_t stack_count = 0;
     char upstreams[DNS_UPSTREAMS_MAX][64];
@@ -900,16 +900,16 @@ void netproxy_waits(const struct netproxy *n, struct buf *out)
     if (n->routes_only)
         (void)routes_ready(n->routes, out);
     else if (n->state == NETPROXY_PREPARING)
-        buf_printf(out, "it prepares this machine%s%s", n->last.code == 0 ? "" : ", which fails: ",
+        buf_printf(out, "preparing the host's network%s%s", n->last.code == 0 ? "" : " failed: ",
                    n->last.code == 0 ? "" : n->last.message);
     else if (n->dns_trouble.code != 0)
         buf_printf(out, "the cluster DNS cannot listen: %s", n->dns_trouble.message);
     else if (n->unsynced > 0)
-        buf_append_str(out, "the apiservers have not told it all Services and EndpointSlices yet");
+        buf_append_str(out, "Services and EndpointSlices have not been listed yet");
     else if (n->applied)
         buf_append_str(out, "the DNS process has not read all Services yet");
     else
-        buf_printf(out, "the packet rules are not in the kernel yet%s%s", n->last.code == 0 ? "" : ", which refuses them: ",
+        buf_printf(out, "the packet rules are not in the kernel yet%s%s", n->last.code == 0 ? "" : ", which rejects them: ",
                    n->last.code == 0 ? "" : n->last.message);
 }
 

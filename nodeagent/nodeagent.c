@@ -83,7 +83,7 @@ static void on_ended(void *arg, const char *uid, const char *container, unsigned
 {
     struct nodeagent *a = arg;
     struct pod_worker *w = agent_worker(a, uid);
-    log_info(a->env->log, "container ended", "uid=%s container=%s attempt=%u code=%d", uid,
+    log_info(a->env->log, "container exited", "uid=%s container=%s attempt=%u code=%d", uid,
              container == NULL ? "(sandbox)" : container, attempt, exit->code);
     if (w != NULL)
         pod_worker_ended(w, container, attempt, exit);
@@ -97,7 +97,7 @@ static void pod_refused(struct nodeagent *a, const struct object *o, const struc
     (void)snprintf(name, sizeof name, "%.*s", SLICE_ARGS(o->name));
     s.namespace = namespace;
     s.name = name;
-    log_warn(a->env->log, "pod cannot be run", "pod=%s why=%s", o->key, why->message);
+    log_warn(a->env->log, "cannot run a pod", "pod=%s why=%s", o->key, why->message);
     events_post(a->events, &s, true, "Failed", "%s", why->message);
 }
 

@@ -28,9 +28,9 @@ static int check_addresses(const char *flag, const char *text, bool networks, st
     do {
         const struct slice word = slice_cut(&rest, ',');
         if (networks ? !ip_network_read(word, &one) : !ip_read(word, &one.first))
-            return err_set(reterr, ERR_BAD_REQUEST, "--%s: '%.*s' is no %s", flag, SLICE_ARGS(word), networks ? "network such as 10.244.1.0/24" : "address");
+            return err_set(reterr, ERR_BAD_REQUEST, "--%s: '%.*s' is not %s", flag, SLICE_ARGS(word), networks ? "a CIDR such as 10.244.1.0/24" : "an IP address");
         if (one.first.size == before.first.size || (before.first.size > 0 && rest.data != NULL))
-            return err_set(reterr, ERR_BAD_REQUEST, "--%s %s: one of each family at most", flag, text);
+            return err_set(reterr, ERR_BAD_REQUEST, "--%s %s: at most one value per IP family is allowed", flag, text);
         before = one;
     } while (rest.data != NULL);
     return 0;
@@ -48,28 +48,28 @@ static int check(const struct options *o, struct err *reterr)
     };
     for (size_t i = 0; i < ARRAY_LEN(needed); i++)
         if (needed[i].value == NULL || *needed[i].value == '\0')
-            return err_set(reterr, ERR_BAD_REQUEST, "--%s is missing: see --help", needed[i].name);
+            return err_set(reterr, ERR_BAD_REQUEST, "--%s is required: see --help", needed[i].name);
     int rv = check_addresses("node-ip", o->node_ip, false, reterr);
     if (rv == 0)
         rv = check_addresses("pod-cidr", o->pod_cidr, true, reterr);
     if (rv != 0)
         return rv;
     if (o->root[0] != '/')
-        return err_set(reterr, ERR_BAD_REQUEST, "--root %s must begin with /", o->root);
+        return err_set(reterr, ERR_BAD_REQUEST, "--root %s must be an absolute path", o->root);
     if (o->volumes_folder != NULL && (o->volumes_folder[0] != '/' || !pod_path_descends(o->volumes_folder + 1)))
-        return err_set(reterr, ERR_BAD_REQUEST, "--volumes-folder %s must begin with / and be without '..'", o->volumes_folder);
+        return err_set(reterr, ERR_BAD_REQUEST, "--volumes-folder %s must be an absolute path without '..'", o->volumes_folder);
     if (strcmp(o->runtime, "crun") != 0 && strcmp(o->runtime, "runc") != 0)
-        return err_set(reterr, ERR_BAD_REQUEST, "--runtime %s: crun or runc", o->runtime);
+        return err_set(reterr, ERR_BAD_REQUEST, "--runtime %s must be crun or runc", o->runtime);
     if (o->gc_low_percent < 0 || o->gc_low_percent >= o->gc_high_percent || o->gc_high_percent > 100)
         return err_set(reterr, ERR_BAD_REQUEST, "--image-gc-low-threshold %lld must be below --image-gc-high-threshold %lld, both from 0 to 100",
                        (long long)o->gc_low_percent, (long long)o->gc_high_percent);
     if (o->config != NULL && (o->manifests != NULL || o->config[0] != '/'))
-        return err_set(reterr, ERR_BAD_REQUEST, "--config %s: it names a folder with manifests, as --pod-manifest-path does, and only one of them is taken",
+        return err_set(reterr, ERR_BAD_REQUEST, "--config %s: this is the older name of --pod-manifest-path; give an absolute directory, and set only one of them",
                        o->config);
     if (o->manifests_every_ms == 0 || o->manifest_url_every_ms == 0)
-        return err_set(reterr, ERR_BAD_REQUEST, "--file-check-frequency and --http-check-frequency must be more than 0");
+        return err_set(reterr, ERR_BAD_REQUEST, "--file-check-frequency and --http-check-frequency must be greater than 0");
     if (o->runtime_request_ms == 0)
-        return err_set(reterr, ERR_BAD_REQUEST, "--runtime-request-timeout must be more than 0");
+        return err_set(reterr, ERR_BAD_REQUEST, "--runtime-request-timeout must be greater than 0");
     if (o->eviction_grace_s < 0)
         return err_set(reterr, ERR_BAD_REQUEST, "--eviction-max-pod-grace-period must not be negative");
     if (o->tunnel_bytes < 0 || o->tunnel_bytes > 200)
@@ -81,9 +81,9 @@ static int check(const struct options *o, struct err *reterr)
     if (o->resolv_conf != NULL && *o->resolv_conf != '\0' && *o->resolv_conf != '/')
         return err_set(reterr, ERR_BAD_REQUEST, "--resolv-conf %s must be an absolute path", o->resolv_conf);
     if ((o->provider_config == NULL) != (o->provider_directory == NULL))
-        return err_set(reterr, ERR_BAD_REQUEST, "--image-credential-provider-config and --image-credential-provider-bin-dir need each other");
+        return err_set(reterr, ERR_BAD_REQUEST, "--image-credential-provider-config and --image-credential-provider-bin-dir must be set together");
     if (strchr(o->listen, ':') == NULL)
-        return err_set(reterr, ERR_BAD_REQUEST, "--listen %s: HOST:PORT is needed", o->listen);
+        return err_set(reterr, ERR_BAD_REQUEST, "--listen %s must be HOST:PORT", o->listen);
     return 0;
 }
 
@@ -96,7 +96,7 @@ static int socket_take(const char *flag, const char **value, struct err *reterr)
     }
     const char *path = strncmp(*value, "unix://", 7) == 0 ? *value + 7 : *value;
     if (path[0] != '/' || strlen(path) > SOCKET_PATH_MAX)
-        return err_set(reterr, ERR_BAD_REQUEST, "--%s %s: unix:///PATH is needed, of at most %d bytes", flag, *value, SOCKET_PATH_MAX);
+        return err_set(reterr, ERR_BAD_REQUEST, "--%s %s must be unix:///PATH, with at most %d bytes", flag, *value, SOCKET_PATH_MAX);
     *value = path;
     return 0;
 }
@@ -116,10 +116,10 @@ static int runtime_check(struct options *o, struct err *reterr)
     if (rv == 0)
         rv = socket_take("image-service-endpoint", &o->image_endpoint, reterr);
     if (rv == 0 && o->image_endpoint != NULL && o->runtime_endpoint == NULL)
-        return err_set(reterr, ERR_BAD_REQUEST, "--image-service-endpoint is for --container-runtime-endpoint, which is missing");
+        return err_set(reterr, ERR_BAD_REQUEST, "--image-service-endpoint requires --container-runtime-endpoint");
     for (size_t i = 0; i < ARRAY_LEN(own) && rv == 0 && o->runtime_endpoint != NULL; i++)
         if (own[i].is_set)
-            rv = err_set(reterr, ERR_BAD_REQUEST, "--%s: with --container-runtime-endpoint, tell that runtime in its own configuration",
+            rv = err_set(reterr, ERR_BAD_REQUEST, "--%s cannot be used with --container-runtime-endpoint: set it in that runtime's configuration",
                          own[i].name);
     return rv;
 }
@@ -137,7 +137,7 @@ static int endpoints_split(struct options *o, struct err *reterr)
     struct slice rest = slice_str(o->apiservers);
     while (rest.size > 0) {
         if (o->endpoint_count == KUBE_ENDPOINTS_MAX)
-            return err_set(reterr, ERR_BAD_REQUEST, "--apiservers: at most %d", KUBE_ENDPOINTS_MAX);
+            return err_set(reterr, ERR_BAD_REQUEST, "--apiservers: at most %d URLs are supported", KUBE_ENDPOINTS_MAX);
         o->endpoints[o->endpoint_count++] = mem_slice_dup(slice_cut(&rest, ','));
     }
     return 0;
@@ -153,66 +153,66 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
                             .system_reserved = "", .kube_reserved = "", .pod_pids_max = -1, .shutdown_by_priority = ""};
     const struct flag flags[] = {
         {.name = "name", .type = FLAG_TEXT, .target = &ret->name, .help = "name of the Node"},
-        {.name = "node-ip", .type = FLAG_TEXT, .target = &ret->node_ip, .help = "its address; of both families: with ','"},
-        {.name = "apiservers", .type = FLAG_TEXT, .target = &ret->apiservers, .help = "https://HOST:PORT, several with ','"},
-        {.name = "ca", .type = FLAG_TEXT, .target = &ret->ca, .help = "CA of the cluster (PEM)"},
-        {.name = "cert", .type = FLAG_TEXT, .target = &ret->cert, .help = "client certificate system:node:NAME (PEM)"},
-        {.name = "key", .type = FLAG_TEXT, .target = &ret->key, .help = "its key"},
-        {.name = "listen", .type = FLAG_TEXT, .target = &ret->listen, .help = "HTTPS for logs and health"},
-        {.name = "server-cert", .type = FLAG_TEXT, .target = &ret->server_cert, .help = "certificate for it"},
-        {.name = "server-key", .type = FLAG_TEXT, .target = &ret->server_key, .help = "its key"},
-        {.name = "root", .type = FLAG_TEXT, .target = &ret->root, .help = "folder of the agent: state, layers, logs"},
-        {.name = "volumes-folder", .type = FLAG_TEXT, .target = &ret->volumes_folder, .help = "where volumes are made for claims; none: below root"},
-        {.name = "pod-cidr", .type = FLAG_TEXT, .target = &ret->pod_cidr, .help = "network of this node's pods; of both families: with ','"},
-        {.name = "node-labels", .type = FLAG_TEXT, .target = &ret->labels, .help = "of the Node when it is made: disk=ssd,zone=a"},
-        {.name = "register-with-taints", .type = FLAG_TEXT, .target = &ret->taints, .help = "the same: key=value:NoSchedule,…"},
-        {.name = "max-pods", .type = FLAG_INT, .target = &ret->pods_max, .environment = "KEELSON_MAX_PODS", .help = "how many it takes"},
-        {.name = "images", .type = FLAG_TEXT, .target = &ret->images, .help = "OCI layout with preloaded images"},
-        {.name = "runtime", .type = FLAG_TEXT, .target = &ret->runtime, .help = "crun or runc"},
+        {.name = "node-ip", .type = FLAG_TEXT, .target = &ret->node_ip, .help = "IP address of the node; for dual-stack, two comma-separated addresses"},
+        {.name = "apiservers", .type = FLAG_TEXT, .target = &ret->apiservers, .help = "comma-separated URLs of the API servers, each https://HOST:PORT"},
+        {.name = "ca", .type = FLAG_TEXT, .target = &ret->ca, .help = "CA certificate file of the cluster (PEM)"},
+        {.name = "cert", .type = FLAG_TEXT, .target = &ret->cert, .help = "client certificate file for system:node:NAME (PEM)"},
+        {.name = "key", .type = FLAG_TEXT, .target = &ret->key, .help = "private key file for --cert (PEM)"},
+        {.name = "listen", .type = FLAG_TEXT, .target = &ret->listen, .help = "HOST:PORT of the HTTPS server for logs, exec, metrics and health checks"},
+        {.name = "server-cert", .type = FLAG_TEXT, .target = &ret->server_cert, .help = "serving certificate file for --listen (PEM)"},
+        {.name = "server-key", .type = FLAG_TEXT, .target = &ret->server_key, .help = "private key file for --server-cert (PEM)"},
+        {.name = "root", .type = FLAG_TEXT, .target = &ret->root, .help = "data directory for pod state, images and logs"},
+        {.name = "volumes-folder", .type = FLAG_TEXT, .target = &ret->volumes_folder, .help = "directory for local-path volumes; if unset, `volumes` in --root"},
+        {.name = "pod-cidr", .type = FLAG_TEXT, .target = &ret->pod_cidr, .help = "CIDR of this node's pods; for dual-stack, two comma-separated CIDRs"},
+        {.name = "node-labels", .type = FLAG_TEXT, .target = &ret->labels, .help = "labels of the Node when it registers, such as disk=ssd,zone=a"},
+        {.name = "register-with-taints", .type = FLAG_TEXT, .target = &ret->taints, .help = "comma-separated taints of the Node when it registers, such as key=value:NoSchedule"},
+        {.name = "max-pods", .type = FLAG_INT, .target = &ret->pods_max, .environment = "KEELSON_MAX_PODS", .help = "maximum number of pods on this node"},
+        {.name = "images", .type = FLAG_TEXT, .target = &ret->images, .help = "OCI layout directory with preloaded images"},
+        {.name = "runtime", .type = FLAG_TEXT, .target = &ret->runtime, .help = "OCI runtime: crun or runc"},
         {.name = "container-runtime-endpoint", .type = FLAG_TEXT, .target = &ret->runtime_endpoint, .environment = "KEELSON_CONTAINER_RUNTIME_ENDPOINT",
-         .help = "run pods on a runtime that the machine has: unix:///run/containerd/containerd.sock; none: the agent runs them"},
+         .help = "socket of a CRI runtime, such as unix:///run/containerd/containerd.sock; if unset, the built-in runtime is used"},
         {.name = "image-service-endpoint", .type = FLAG_TEXT, .target = &ret->image_endpoint, .environment = "KEELSON_IMAGE_SERVICE_ENDPOINT",
-         .help = "its images, if they are served elsewhere"},
+         .help = "socket of the CRI image service, if it differs from --container-runtime-endpoint"},
         {.name = "runtime-request-timeout", .type = FLAG_MS, .target = &ret->runtime_request_ms, .environment = "KEELSON_RUNTIME_REQUEST_TIMEOUT",
-         .help = "how long a runtime may take to start a container, or to answer; pulls and commands may take longer"},
-        {.name = "cgroup-root", .type = FLAG_TEXT, .target = &ret->cgroup_root, .help = "cgroup below which pods' cgroups are made"},
+         .help = "timeout of container runtime operations, except image pulls and exec"},
+        {.name = "cgroup-root", .type = FLAG_TEXT, .target = &ret->cgroup_root, .help = "parent cgroup of all pods"},
         {.name = "pause-image", .type = FLAG_TEXT, .target = &ret->pause_image, .help = "image of pod sandboxes"},
-        {.name = "cni-plugins", .type = FLAG_TEXT, .target = &ret->cni_plugins, .help = "folders of the CNI plugins, with ':' between them"},
+        {.name = "cni-plugins", .type = FLAG_TEXT, .target = &ret->cni_plugins, .help = "colon-separated directories of CNI plugins"},
         {.name = "cni-conf-dir", .type = FLAG_TEXT, .target = &ret->cni_conf_dir, .environment = "KEELSON_CNI_CONF_DIR",
-         .help = "pods get the network that the first file of this folder describes; none: the agent's own"},
-        {.name = "tunnel-bytes", .type = FLAG_INT, .target = &ret->tunnel_bytes, .help = "pods' packets are so much smaller than the node's, for what brings them to other nodes"},
-        {.name = "cluster-dns", .type = FLAG_TEXT, .target = &ret->cluster_dns, .help = "address of the cluster's DNS; none: pods ask the node's"},
-        {.name = "cluster-domain", .type = FLAG_TEXT, .target = &ret->cluster_domain, .help = "domain of services"},
+         .help = "directory of CNI configurations, of which the first is used; if unset, the built-in pod network is used"},
+        {.name = "tunnel-bytes", .type = FLAG_INT, .target = &ret->tunnel_bytes, .help = "bytes to subtract from the node's MTU for pods, to allow for tunnel headers"},
+        {.name = "cluster-dns", .type = FLAG_TEXT, .target = &ret->cluster_dns, .help = "IP address of the cluster DNS; if unset, pods use the node's DNS servers"},
+        {.name = "cluster-domain", .type = FLAG_TEXT, .target = &ret->cluster_domain, .help = "DNS domain of the cluster"},
         {.name = "resolv-conf", .type = FLAG_TEXT, .target = &ret->resolv_conf, .environment = "KEELSON_RESOLV_CONF",
          .help = "file that pods inherit DNS settings from; default: /etc/resolv.conf, or the upstream file of systemd-resolved"},
         {.name = "pod-max-pids", .type = FLAG_INT, .target = &ret->pod_pids_max, .environment = "KEELSON_POD_MAX_PIDS",
          .help = "maximum number of processes and threads in one pod; -1: unlimited"},
-        {.name = "insecure-registry", .type = FLAG_BOOL, .target = &ret->insecure_registry, .help = "pull without checking certificates, or over HTTP"},
+        {.name = "insecure-registry", .type = FLAG_BOOL, .target = &ret->insecure_registry, .help = "pull images without verifying TLS certificates, or over HTTP"},
         {.name = "image-credential-provider-config", .type = FLAG_TEXT, .target = &ret->provider_config, .environment = "KEELSON_IMAGE_CREDENTIAL_PROVIDER_CONFIG",
          .help = "CredentialProviderConfig file, or a directory of such files, for plugins that supply registry credentials"},
         {.name = "image-credential-provider-bin-dir", .type = FLAG_TEXT, .target = &ret->provider_directory, .environment = "KEELSON_IMAGE_CREDENTIAL_PROVIDER_BIN_DIR",
-         .help = "directory with the executables of those plugins"},
-        {.name = "image-gc-high-threshold", .type = FLAG_INT, .target = &ret->gc_high_percent, .help = "percent of the disk in use from which on unused images are removed"},
-        {.name = "image-gc-low-threshold", .type = FLAG_INT, .target = &ret->gc_low_percent, .help = "and down to which"},
-        {.name = "pod-manifest-path", .type = FLAG_TEXT, .target = &ret->manifests, .help = "folder with manifests of pods that run without the API; none: `manifests` below root"},
-        {.name = "config", .type = FLAG_TEXT, .target = &ret->config, .help = "the same, under its older name"},
-        {.name = "file-check-frequency", .type = FLAG_MS, .target = &ret->manifests_every_ms, .help = "how often it is read"},
-        {.name = "manifest-url", .type = FLAG_TEXT, .target = &ret->manifest_url, .help = "where such a manifest, or a list of them, is served"},
-        {.name = "http-check-frequency", .type = FLAG_MS, .target = &ret->manifest_url_every_ms, .help = "how often it is asked for"},
-        {.name = "eviction-hard", .type = FLAG_TEXT, .target = &ret->eviction_hard, .help = "pods are ended at once when less is left, one after the other"},
-        {.name = "eviction-soft", .type = FLAG_TEXT, .target = &ret->eviction_soft, .help = "the same after a while: memory.available<500Mi"},
-        {.name = "eviction-soft-grace-period", .type = FLAG_TEXT, .target = &ret->eviction_soft_grace, .help = "after how long: memory.available=1m30s"},
-        {.name = "eviction-max-pod-grace-period", .type = FLAG_INT, .target = &ret->eviction_grace_s, .help = "the most seconds that such a pod has to end"},
-        {.name = "eviction-pressure-transition-period", .type = FLAG_MS, .target = &ret->eviction_transition_ms, .help = "how long the Node's condition outlasts its cause"},
-        {.name = "system-reserved", .type = FLAG_TEXT, .target = &ret->system_reserved, .help = "what pods cannot ask for: cpu=500m,memory=1Gi,ephemeral-storage=1Gi"},
-        {.name = "kube-reserved", .type = FLAG_TEXT, .target = &ret->kube_reserved, .help = "the same, added to it"},
+         .help = "directory with the executables of credential provider plugins"},
+        {.name = "image-gc-high-threshold", .type = FLAG_INT, .target = &ret->gc_high_percent, .help = "disk usage in percent at which image garbage collection starts"},
+        {.name = "image-gc-low-threshold", .type = FLAG_INT, .target = &ret->gc_low_percent, .help = "disk usage in percent at which image garbage collection stops"},
+        {.name = "pod-manifest-path", .type = FLAG_TEXT, .target = &ret->manifests, .help = "directory of static pod manifests; if unset, `manifests` in --root"},
+        {.name = "config", .type = FLAG_TEXT, .target = &ret->config, .help = "older name of --pod-manifest-path"},
+        {.name = "file-check-frequency", .type = FLAG_MS, .target = &ret->manifests_every_ms, .help = "interval between reads of the static pod directory"},
+        {.name = "manifest-url", .type = FLAG_TEXT, .target = &ret->manifest_url, .help = "URL of a static pod manifest, or of a list of pods"},
+        {.name = "http-check-frequency", .type = FLAG_MS, .target = &ret->manifest_url_every_ms, .help = "interval between requests to --manifest-url"},
+        {.name = "eviction-hard", .type = FLAG_TEXT, .target = &ret->eviction_hard, .help = "thresholds below which pods are evicted immediately, one at a time"},
+        {.name = "eviction-soft", .type = FLAG_TEXT, .target = &ret->eviction_soft, .help = "thresholds below which pods are evicted after a grace period, such as memory.available<500Mi"},
+        {.name = "eviction-soft-grace-period", .type = FLAG_TEXT, .target = &ret->eviction_soft_grace, .help = "how long each soft threshold must be exceeded before an eviction, such as memory.available=1m30s"},
+        {.name = "eviction-max-pod-grace-period", .type = FLAG_INT, .target = &ret->eviction_grace_s, .help = "maximum termination grace period of a pod that a soft threshold evicts, in seconds"},
+        {.name = "eviction-pressure-transition-period", .type = FLAG_MS, .target = &ret->eviction_transition_ms, .help = "how long a pressure condition stays on the Node after the pressure has stopped"},
+        {.name = "system-reserved", .type = FLAG_TEXT, .target = &ret->system_reserved, .help = "resources reserved for the system, such as cpu=500m,memory=1Gi,ephemeral-storage=1Gi"},
+        {.name = "kube-reserved", .type = FLAG_TEXT, .target = &ret->kube_reserved, .help = "resources reserved for keelson's components, in addition to --system-reserved"},
         {.name = "shutdown-grace-period", .type = FLAG_MS, .target = &ret->shutdown_ms, .environment = "KEELSON_SHUTDOWN_GRACE_PERIOD",
-         .help = "how long the machine's end waits for pods, which end in order then; 0: it does not"},
+         .help = "how long a shutdown of the host waits for pods to terminate; 0 disables graceful node shutdown"},
         {.name = "shutdown-grace-period-critical-pods", .type = FLAG_MS, .target = &ret->shutdown_critical_ms,
-         .environment = "KEELSON_SHUTDOWN_GRACE_PERIOD_CRITICAL_PODS", .help = "the last part of that, for critical pods"},
+         .environment = "KEELSON_SHUTDOWN_GRACE_PERIOD_CRITICAL_PODS", .help = "final part of --shutdown-grace-period that is reserved for critical pods"},
         {.name = "shutdown-grace-period-by-pod-priority", .type = FLAG_TEXT, .target = &ret->shutdown_by_priority,
-         .environment = "KEELSON_SHUTDOWN_GRACE_PERIOD_BY_POD_PRIORITY", .help = "instead of both: 0=60s,100000=10s, lower priorities first"},
-        {.name = "log-level", .type = FLAG_TEXT, .target = &ret->log_level, .help = "debug, info, warn, error"},
+         .environment = "KEELSON_SHUTDOWN_GRACE_PERIOD_BY_POD_PRIORITY", .help = "shutdown grace period for each pod priority, such as 0=60s,100000=10s; replaces --shutdown-grace-period"},
+        {.name = "log-level", .type = FLAG_TEXT, .target = &ret->log_level, .help = "log level: debug, info, warn or error"},
         {0},
     };
     struct flags_result result;
@@ -221,11 +221,10 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
         return rv;
     bool stray = result.argument_count > 0;
     if (stray)
-        rv = err_set(reterr, ERR_BAD_REQUEST, "%s is no flag: see --help", result.arguments[0]);
+        rv = err_set(reterr, ERR_BAD_REQUEST, "unexpected argument %s: see --help", result.arguments[0]);
     if (result.help) {
         struct buf text = {0};
-        flags_help(flags, "nodeagent: runs the pods of one node\nusage: nodeagent --name NAME --apiservers URL,… [flags]\n"
-                           "       nodeagent --hollow N …: N nodes without containers; --hollow 1 --help lists its flags\n", &text);
+        flags_help(flags, "nodeagent: runs the pods of one node\nusage: nodeagent --name NAME --apiservers URL,… [flags]\n       nodeagent --hollow N …: simulates N nodes; --hollow 1 --help lists its flags\n", &text);
         (void)fwrite(text.data, 1, text.size, stdout);
         buf_release(&text);
         rv = 1;
@@ -248,7 +247,7 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
     if (rv == 0)
         rv = report_reserve(ret->kube_reserved, &ret->reserved, reterr);
     if (rv == 0 && log_level_parse(ret->log_level, &ret->level) < 0)
-        rv = err_set(reterr, ERR_BAD_REQUEST, "--log-level %s: debug, info, warn or error", ret->log_level);
+        rv = err_set(reterr, ERR_BAD_REQUEST, "--log-level %s must be debug, info, warn or error", ret->log_level);
     return rv == 0 ? endpoints_split(ret, reterr) : rv;
 }
 

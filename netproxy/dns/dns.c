@@ -753,10 +753,10 @@ int dns_upstreams_parse(struct slice list, char ret[DNS_UPSTREAMS_MAX][64], size
     size_t count = 0;
     while (list.size > 0) {
         if (count == DNS_UPSTREAMS_MAX)
-            return err_set(reterr, ERR_BAD_REQUEST, "--dns-upstream: at most %d servers", DNS_UPSTREAMS_MAX);
+            return err_set(reterr, ERR_BAD_REQUEST, "--dns-upstream: at most %d servers are supported", DNS_UPSTREAMS_MAX);
         const struct slice one = slice_cut(&list, ',');
         if (!dns_server_parse(one, ret[count++]))
-            return err_set(reterr, ERR_BAD_REQUEST, "--dns-upstream: '%.*s' is no address such as 10.0.0.2, 10.0.0.2:5353 or [fd00::2]:5353",
+            return err_set(reterr, ERR_BAD_REQUEST, "--dns-upstream: '%.*s' is not an address such as 10.0.0.2, 10.0.0.2:5353 or [fd00::2]:5353",
                            SLICE_ARGS(one));
     }
     *ret_count = count;

@@ -77,7 +77,7 @@ static void take_message(struct child *c, struct slice text)
     struct json *message;
     struct err why;
     if (json_parse(d, text, &message, &why) != 0) {
-        log_error(c->env->log, "cannot parse a message of netproxy", "reason=\"%s\"", why.message);
+        log_error(c->env->log, "cannot parse a message from netproxy", "reason=\"%s\"", why.message);
     } else if (json_get(message, "key") != NULL) {
         put_service(c, message);
     } else if (json_get(message, "complete") != NULL) {

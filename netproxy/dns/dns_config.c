@@ -33,7 +33,7 @@ struct dns_config {
 static int read_servers(const struct json *list, const char *own, struct dns_servers *ret, struct err *reterr)
 {
     if (json_type(list) != JSON_ARRAY || json_size(list) > DNS_UPSTREAMS_MAX)
-        return err_set(reterr, ERR_BAD_REQUEST, "a list of at most %d servers is needed, such as [\"10.0.0.2\"]",
+        return err_set(reterr, ERR_BAD_REQUEST, "must be a list of at most %d servers, such as [\"10.0.0.2\"]",
                        DNS_UPSTREAMS_MAX);
     for (struct json_iterator i = json_iterate(list); json_next(&i); ret->count++) {
         const struct slice text = json_string(i.value);
@@ -54,15 +54,15 @@ static int read_stub(struct slice key, const struct json *list, const char *doma
     for (size_t i = 0; i < MIN(key.size, sizeof name - 1); i++)
         name[i] = (char)tolower((unsigned char)key.data[i]);
     if (strlen(name) != key.size || !dns_name_valid(slice_str(name)))
-        return err_set(reterr, ERR_BAD_REQUEST, "it is not a domain name");
+        return err_set(reterr, ERR_BAD_REQUEST, "not a valid domain name");
     if (dns_name_within(name, domain))
         return err_set(reterr, ERR_BAD_REQUEST, "names in %s are never forwarded", domain);
     if (map_get(&ret->stubs, slice_str(name)) != NULL)
-        return err_set(reterr, ERR_BAD_REQUEST, "it is listed twice");
+        return err_set(reterr, ERR_BAD_REQUEST, "the domain is listed twice");
     struct dns_servers *servers = NEW(struct dns_servers);
     map_put(&ret->stubs, slice_str(name), servers);
     int rv = read_servers(list, own, servers, reterr);
-    return rv == 0 && servers->count == 0 ? err_set(reterr, ERR_BAD_REQUEST, "it has no server") : rv;
+    return rv == 0 && servers->count == 0 ? err_set(reterr, ERR_BAD_REQUEST, "the domain has no server") : rv;
 }
 
 static int read_stubs(const struct json *stubs, const char *domain, const char *own, struct dns_forwarding *ret,
@@ -70,7 +70,7 @@ static int read_stubs(const struct json *stubs, const char *domain, const char *
 {
     if (json_type(stubs) != JSON_OBJECT || json_size(stubs) > DNS_STUB_DOMAINS_MAX)
         return err_set(reterr, ERR_BAD_REQUEST,
-                       "a map of at most %d domains is needed, such as {\"corp.example\": [\"10.0.0.2\"]}",
+                       "must be a map of at most %d domains, such as {\"corp.example\": [\"10.0.0.2\"]}",
                        DNS_STUB_DOMAINS_MAX);
     for (struct json_iterator i = json_iterate(stubs); json_next(&i);)
         if (read_stub(i.key, i.value, domain, own, ret, reterr) != 0)

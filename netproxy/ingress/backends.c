@@ -52,10 +52,10 @@ static void read_annotations(struct arena *arena, const struct json *service, st
     b->proxy_protocol = slice_is(protocol, "v1") ? 1 : slice_is(protocol, "v2") ? 2 : 0;
     b->timeout_s = seconds < 0 ? 0 : (unsigned)seconds;
     if (protocol.size > 0 && b->proxy_protocol == 0)
-        b->wrong = arena_printf(arena, "keelson.io/proxy-protocol: '%.*s' has no effect: there are v1 and v2",
+        b->wrong = arena_printf(arena, "keelson.io/proxy-protocol: '%.*s' is ignored: use v1 or v2",
                                 SLICE_ARGS(protocol));
     if (timeout.size > 0 && seconds <= 0)
-        b->wrong = arena_printf(arena, "keelson.io/response-timeout: '%.*s' has no effect: a time from 1s to 24h",
+        b->wrong = arena_printf(arena, "keelson.io/response-timeout: '%.*s' is ignored: use a duration from 1s to 24h",
                                 SLICE_ARGS(timeout));
 }
 
@@ -136,7 +136,7 @@ const char *backends_find(struct backends *b, const struct view *view, struct sl
     const struct json *found = object == NULL ? NULL : port_find(object, port);
     const struct slice port_name = json_string_at(port, "name");
     if (object == NULL)
-        *ret_why = arena_printf(b->arena, "there is no Service %s", key.data);
+        *ret_why = arena_printf(b->arena, "Service %s not found", key.data);
     else if (slice_is(json_string_at(object, "spec.type"), "ExternalName"))
         *ret_why = arena_printf(b->arena, "Service %s is of type ExternalName, which has no pods", key.data);
     else if (found == NULL && port_name.size > 0)

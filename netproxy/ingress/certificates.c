@@ -24,7 +24,7 @@ static int decode(const struct json *secret, const char *name, struct buf *out, 
 {
     const struct slice text = json_string(json_get(json_get(secret, "data"), name));
     if (text.size == 0)
-        return err_set(reterr, ERR_TLS, "it has no %s", name);
+        return err_set(reterr, ERR_TLS, "the Secret has no %s", name);
     return base64_decode(text, out) == 0 ? 0 : err_set(reterr, ERR_TLS, "%s is not base64", name);
 }
 
@@ -46,7 +46,7 @@ int certificates_check(const struct certificates *c, struct slice key, struct er
 {
     const struct certificate *one = map_get(&c->by_secret, key);
     if (one == NULL)
-        return err_set(reterr, ERR_NOT_FOUND, "there is none of type kubernetes.io/tls");
+        return err_set(reterr, ERR_NOT_FOUND, "not found, or not of type kubernetes.io/tls");
     if (one->why.code != 0 && reterr != NULL)
         *reterr = one->why;
     return one->why.code;

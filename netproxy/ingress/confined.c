@@ -10,7 +10,7 @@
 int confined_main(int argc, char **argv)
 {
     struct err err;
-    int rv = argc < 5 ? err_set(&err, ERR_BAD_REQUEST, CONFINED_FLAG " is for the controller's own use") : 0;
+    int rv = argc < 5 ? err_set(&err, ERR_BAD_REQUEST, CONFINED_FLAG " is an internal flag of the controller") : 0;
     if (rv == 0) {
         const struct confine_path paths[] = {
             {"/usr", CONFINE_READ},

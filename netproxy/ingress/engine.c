@@ -232,7 +232,7 @@ static struct slice first_alert(struct slice text)
         if (slice_has_prefix(line, SLICE("[ALERT]")))
             return line;
     }
-    return SLICE("it does not say why");
+    return SLICE("no error message");
 }
 
 static void started(struct proc_run *run, int status, const struct proc_exit *exit)
@@ -242,7 +242,7 @@ static void started(struct proc_run *run, int status, const struct proc_exit *ex
     if (status != 0)
         e->failed = run->err;
     else if (exit->signal != 0 || exit->code != 0)
-        (void)err_set(&e->failed, ERR_INVALID, "HAProxy does not start: %.*s", SLICE_ARGS(alert));
+        (void)err_set(&e->failed, ERR_INVALID, "HAProxy failed to start: %.*s", SLICE_ARGS(alert));
     buf_release(&run->output);
     buf_release(&run->errors);
     e->state = ENGINE_FINDING;
@@ -290,7 +290,7 @@ static void found(struct engine *e, int pid)
         e->watching = true;
         proc_watch(&e->env->proc, &e->watch);
     } else if (e->failed.code == 0) {
-        (void)err_set(&e->failed, ERR_IO, "HAProxy has started and does not answer at %s", e->socket_path);
+        (void)err_set(&e->failed, ERR_IO, "HAProxy has started but does not respond at %s", e->socket_path);
     }
     over(e);
 }
@@ -321,7 +321,7 @@ static void heard(struct engine *e, bool whole)
         return;
     }
     if (!whole || wrong || !e->accepted(answer))
-        (void)err_set(&e->failed, ERR_IO, "HAProxy was told of pods and says: %.*s", (int)MIN(answer.size, (size_t)300),
+        (void)err_set(&e->failed, ERR_IO, "HAProxy rejected an endpoint update: %.*s", (int)MIN(answer.size, (size_t)300),
                       answer.size == 0 ? "" : answer.data);
     rest = slice_from(buf_slice(&e->lines), e->line);
     (void)slice_cut(&rest, '\n');

@@ -94,10 +94,10 @@ static const char *take_certificates(struct work *w, const struct listener *l, c
         const char *secret =
             arena_printf(&m->arena, "%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(json_string_at(i.value, "name")));
         if (group.size > 0 || (kind.size > 0 && !slice_is(kind, "Secret")))
-            return "only Secrets are certificates";
+            return "tls.certificateRefs: only Secrets are supported";
         if (!slice_equal(namespace, json_string_at(l->gateway, "metadata.namespace"))) {
             *ret_reason = "RefNotPermitted";
-            return "Secrets of other namespaces are not used: ReferenceGrants have no effect";
+            return "Secrets in other namespaces are not supported: ReferenceGrants have no effect";
         }
         if (w->in->view.certificate(w->in->view.arg, slice_str(secret), &why) != 0)
             return arena_printf(&m->arena, "Secret %s: %s", secret, why.message);
@@ -119,18 +119,18 @@ static const char *judge_listener(const struct work *w, struct listener *l, cons
     l->secure = slice_is(protocol, "HTTPS");
     *ret_reason = "UnsupportedProtocol";
     if (!l->secure && !slice_is(protocol, "HTTP"))
-        return "there are HTTP and HTTPS";
+        return "only the protocols HTTP and HTTPS are supported";
     *ret_reason = "PortUnavailable";
     if (port != (l->secure ? w->in->https_port : w->in->http_port))
-        return arena_printf(&w->model->arena, "HTTP has port %d and HTTPS port %d", (int)w->in->http_port,
+        return arena_printf(&w->model->arena, "the port must be %d for HTTP and %d for HTTPS", (int)w->in->http_port,
                             (int)w->in->https_port);
     *ret_reason = "UnsupportedValue";
     if (json_get(l->spec, "hostname") != NULL && !model_is_host(json_string_at(l->spec, "hostname")))
-        return "hostname: it is no name";
+        return "hostname: not a valid host name";
     if (l->secure && mode.size > 0 && !slice_is(mode, "Terminate"))
-        return "tls.mode: there is Terminate";
+        return "tls.mode: only Terminate is supported";
     if (from.size > 0 && !slice_is(from, "Same") && !slice_is(from, "All"))
-        return "allowedRoutes.namespaces.from: there are Same and All";
+        return "allowedRoutes.namespaces.from: only Same and All are supported";
     return NULL;
 }
 
@@ -157,7 +157,7 @@ static bool add_listener(struct work *w, const struct json *gateway, const struc
         json_set_str(w->d, kind, "kind", "HTTPRoute");
         json_append(kinds, kind);
     } else if (certificate == NULL) {
-        certificate = "allowedRoutes.kinds: there is HTTPRoute";
+        certificate = "allowedRoutes.kinds: only HTTPRoute is supported";
         certificate_reason = "InvalidRouteKinds";
     }
     l.good = why == NULL && certificate == NULL;
@@ -213,7 +213,7 @@ static void add_gateway(struct work *w, const struct json *gateway)
                       : arena_strdup(&w->model->arena, slice_str(why.message)));
     else
         condition(w, status, gateway, "Accepted", true, good == i.position ? "Accepted" : "ListenersNotValid",
-                  good == i.position ? "" : "the conditions of its listeners say what is wrong");
+                  good == i.position ? "" : "see the conditions of the Gateway's listeners");
     condition(w, status, gateway, "Programmed", good > 0, good > 0 ? "Programmed" : "Invalid", "");
 }
 
@@ -254,10 +254,10 @@ static const char *choice_of(struct work *w, struct attached *a, const struct js
     const char *why = NULL, *name = BACKEND_UNAVAILABLE;
     const char *reason = "BackendNotFound";
     if (group.size > 0 || (kind.size > 0 && !slice_is(kind, "Service"))) {
-        why = "backendRefs: only Services are backends";
+        why = "backendRefs: only Services are supported";
         reason = "InvalidKind";
     } else if (!slice_equal(own, namespace)) {
-        why = "backendRefs: Services of other namespaces are not used: ReferenceGrants have no effect";
+        why = "backendRefs: Services in other namespaces are not supported: ReferenceGrants have no effect";
         reason = "RefNotPermitted";
     } else {
         struct json *port = json_new_object(w->d);
@@ -392,11 +392,11 @@ static void read_rules(struct work *w, struct attached *a)
     else if (json_size(json_at(a->route, "spec.hostnames")) > HOSTNAMES_MAX)
         a->invalid = arena_printf(&w->model->arena, "hostnames: at most %d are supported", HOSTNAMES_MAX);
     else if (is_too_large(w, a->route))
-        a->invalid = arena_printf(&w->model->arena, "matches times hostnames times listeners: at most %d are supported",
+        a->invalid = arena_printf(&w->model->arena, "combinations of matches, hostnames and listeners: at most %d are supported",
                                   ROUTE_MATCHES_MAX);
     while (json_next(&host))
         if (!model_is_host(json_string(host.value)))
-            a->invalid = "hostnames: one of them is no name";
+            a->invalid = "hostnames: an entry is not a valid host name";
     a->rules = arena_alloc(&w->model->arena, (json_size(rules) + 1) * sizeof *a->rules);
     while (a->invalid == NULL && json_next(&i)) {
         if (read_rule(w, a, i.value, &a->rules[a->rule_count], &why) != 0)
@@ -484,10 +484,10 @@ static void add_parent(struct work *w, const struct attached *a, const struct js
             continue;
         if (!allows(l, a->route)) {
             reason = "NotAllowedByListeners";
-            message = "allowedRoutes of the listener has not its namespace or kind";
+            message = "the listener's allowedRoutes does not allow the route's namespace or kind";
         } else if (!attach(w, a, l)) {
             reason = "NoMatchingListenerHostname";
-            message = "none of its hostnames is one of the listener";
+            message = "no hostname of the route matches the listener";
         } else {
             accepted = true;
         }

@@ -419,7 +419,7 @@ static void engine_done(void *arg, int status, const struct err *why)
     n->failures++;
     n->last = *why;
     buf_reset(&n->frame);
-    log_error(n->env->log, "HAProxy goes on as before", "reason=\"%s\" retry_ms=%u", why->message, n->retry_ms);
+    log_error(n->env->log, "cannot update HAProxy; it keeps its previous configuration", "reason=\"%s\" retry_ms=%u", why->message, n->retry_ms);
     settle_in(n, n->retry_ms);
     n->retry_ms = MIN(n->retry_ms * 2, (unsigned)INGRESS_RETRY_MAX_MS);
 }
@@ -433,7 +433,7 @@ static void engine_resumed(void *arg, const struct err *why)
         log_info(n->env->log, "HAProxy serves the last good configuration", "directory=%s", n->config.folder);
     } else {
         n->failures++;
-        log_error(n->env->log, "HAProxy does not start with the last good configuration", "reason=\"%s\" retry_ms=%d",
+        log_error(n->env->log, "HAProxy failed to start with the last good configuration", "reason=\"%s\" retry_ms=%d",
                   why->message, RESUME_RETRY_MS);
         loop_timer_start(&n->env->loop, &n->resume, RESUME_RETRY_MS);
     }
@@ -445,7 +445,7 @@ static void engine_resumed(void *arg, const struct err *why)
 static void engine_died(void *arg)
 {
     struct ingress *n = arg;
-    log_error(n->env->log, "HAProxy has ended by itself", "retry_ms=%d", INGRESS_RETRY_MIN_MS);
+    log_error(n->env->log, "HAProxy exited unexpectedly", "retry_ms=%d", INGRESS_RETRY_MIN_MS);
     n->failures++;
     n->applied = false;
     loop_timer_start(&n->env->loop, &n->resume, INGRESS_RETRY_MIN_MS);
@@ -684,9 +684,9 @@ bool ingress_ready(const struct ingress *n) { return n->applied; }
 void ingress_waits(const struct ingress *n, struct buf *out)
 {
     if (n->unsynced > 0)
-        buf_append_str(out, "the apiservers have not told it all Ingresses, Services and Secrets yet");
+        buf_append_str(out, "Ingresses, Services and Secrets have not been listed yet");
     else
-        buf_printf(out, "HAProxy does not run yet%s%s", n->last.code == 0 ? "" : ": ",
+        buf_printf(out, "HAProxy is not running yet%s%s", n->last.code == 0 ? "" : ": ",
                    n->last.code == 0 ? "" : n->last.message);
 }
 

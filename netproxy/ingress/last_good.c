@@ -63,7 +63,7 @@ static int parse(struct slice bytes, const char *user, struct map *ret, struct e
         return err_set(reterr, ERR_CORRUPT, "wrong size, checksum or format");
     rest = slice_from(rest, 1);
     if (!slice_is(slice_cut(&rest, '\0'), user))
-        return err_set(reterr, ERR_CONFLICT, "it runs HAProxy as another user");
+        return err_set(reterr, ERR_CONFLICT, "the configuration was stored for another HAProxy user");
     while (rest.size > 0) {
         const struct slice name = slice_cut(&rest, '\0'), text = slice_cut(&rest, '\0');
         if (name.size == 0 || memchr(name.data, '/', name.size) != NULL) {

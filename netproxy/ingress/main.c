@@ -33,7 +33,7 @@ static void close_ingress(void *component, void (*closed)(void *arg), void *arg)
 static int take_list(const char *flag, const char *text, char **ret, struct err *reterr)
 {
     if (strspn(text, "0123456789abcdefABCDEF:./,") != strlen(text))
-        return err_set(reterr, ERR_BAD_REQUEST, "--%s '%s': addresses or networks such as 10.0.0.0/8, several with ','",
+        return err_set(reterr, ERR_BAD_REQUEST, "--%s '%s' must be comma-separated addresses or CIDRs, such as 10.0.0.0/8",
                        flag, text);
     *ret = mem_strdup(text);
     for (char *at = *ret; (at = strchr(at, ',')) != NULL;)
@@ -45,7 +45,7 @@ static int take_word(const char *flag, const char *text, struct err *reterr)
 {
     return strpbrk(text, " \t\r\n\"'\\#") == NULL
                ? 0
-               : err_set(reterr, ERR_BAD_REQUEST, "--%s '%s' has blanks, quotes or '#'", flag, text);
+               : err_set(reterr, ERR_BAD_REQUEST, "--%s '%s' must not contain spaces, quotes or '#'", flag, text);
 }
 
 static int check(const struct process *me, struct err *reterr)
@@ -55,13 +55,13 @@ static int check(const struct process *me, struct err *reterr)
     } words[] = {{"state", me->state},     {"haproxy-user", me->user},     {"haproxy-chroot", me->chroot},
                  {"address", me->address}, {"access-log", me->access_log}, {"haproxy-metrics", me->metrics_address}};
     if (me->node_name == NULL || me->state == NULL)
-        return err_set(reterr, ERR_BAD_REQUEST, "--node-name and --state are needed");
+        return err_set(reterr, ERR_BAD_REQUEST, "--node-name and --state are required");
     if (me->state[0] != '/' || strlen(me->state) > INGRESS_FOLDER_MAX)
-        return err_set(reterr, ERR_BAD_REQUEST, "--state '%s': an absolute path of at most %d bytes", me->state,
+        return err_set(reterr, ERR_BAD_REQUEST, "--state '%s' must be an absolute path of at most %d bytes", me->state,
                        INGRESS_FOLDER_MAX);
     if (me->http_port < 1 || me->http_port > UINT16_MAX || me->https_port < 1 || me->https_port > UINT16_MAX ||
         me->http_port == me->https_port)
-        return err_set(reterr, ERR_BAD_REQUEST, "--http-port and --https-port: 1 to 65535, two of them");
+        return err_set(reterr, ERR_BAD_REQUEST, "--http-port and --https-port must be different ports from 1 to 65535");
     for (size_t i = 0; i < ARRAY_LEN(words); i++)
         if (take_word(words[i].flag, words[i].text, reterr) != 0)
             return ERR_BAD_REQUEST;
@@ -90,7 +90,7 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
     struct disk durable = {0};
     int rv = check(me, reterr);
     if (rv == 0 && me->confine && (p->key == NULL || !uv_has_landlock()))
-        rv = err_set(reterr, ERR_BAD_REQUEST, "--haproxy-confine needs --key and a kernel with Landlock");
+        rv = err_set(reterr, ERR_BAD_REQUEST, "--haproxy-confine requires --key and a kernel with Landlock");
     if (rv == 0)
         rv = take_list("proxies", me->proxies, &proxies, reterr);
     if (rv == 0)
@@ -144,29 +144,29 @@ int main(int argc, char **argv)
                          .https_port = 443};
     const struct flag flags[] = {
         {"node-name", FLAG_TEXT, &me.node_name, "name of this node", 0, NULL},
-        {"state", FLAG_TEXT, &me.state, "folder for HAProxy's configuration; made when it is missing", 0, NULL},
-        {"address", FLAG_TEXT, &me.address, "where requests are taken", 0, NULL},
-        {"http-port", FLAG_INT, &me.http_port, "for HTTP", 0, NULL},
-        {"https-port", FLAG_INT, &me.https_port, "for HTTPS", 0, NULL},
+        {"state", FLAG_TEXT, &me.state, "directory for HAProxy's configuration; created if it is missing", 0, NULL},
+        {"address", FLAG_TEXT, &me.address, "IP address on which HAProxy listens", 0, NULL},
+        {"http-port", FLAG_INT, &me.http_port, "port on which HAProxy serves HTTP", 0, NULL},
+        {"https-port", FLAG_INT, &me.https_port, "port on which HAProxy serves HTTPS", 0, NULL},
         {"default-certificate", FLAG_TEXT, &me.certificate,
-         "NAMESPACE/NAME of the Secret for hosts that have none; empty: a certificate that nobody trusts", 0, NULL},
+         "NAMESPACE/NAME of the TLS Secret for hosts without their own; if empty, a self-signed certificate is used", 0, NULL},
         {"status-addresses", FLAG_TEXT, &me.addresses,
-         "addresses or names that Ingresses show as theirs, several with ','; empty: those of the nodes", 0, NULL},
-        {"node-selector", FLAG_TEXT, &me.node_selector, "labels of the nodes that have an ingress; empty: all have", 0,
+         "comma-separated addresses or host names to publish in the status of Ingresses; if empty, the nodes' addresses", 0, NULL},
+        {"node-selector", FLAG_TEXT, &me.node_selector, "label selector of the nodes that run the ingress controller; if empty, all nodes", 0,
          NULL},
         {"proxies", FLAG_TEXT, &me.proxies,
-         "networks of proxies in front, whose X-Forwarded- headers are believed, several with ','", 0, NULL},
+         "comma-separated CIDRs of proxies whose X-Forwarded- headers are trusted", 0, NULL},
         {"proxy-protocol-from", FLAG_TEXT, &me.proxy_protocol,
-         "networks whose connections begin with the PROXY protocol, several with ','", 0, NULL},
-        {"access-log", FLAG_TEXT, &me.access_log, "gets a line for each request as syslog: /dev/log or ADDRESS:PORT", 0,
+         "comma-separated CIDRs of clients that must use the PROXY protocol", 0, NULL},
+        {"access-log", FLAG_TEXT, &me.access_log, "syslog destination of the access log: /dev/log or ADDRESS:PORT", 0,
          NULL},
-        {"haproxy-metrics", FLAG_TEXT, &me.metrics_address, "ADDRESS:PORT of HAProxy's own /metrics; empty: none", 0,
+        {"haproxy-metrics", FLAG_TEXT, &me.metrics_address, "ADDRESS:PORT on which HAProxy serves /metrics; if empty, it is disabled", 0,
          NULL},
-        {"haproxy", FLAG_TEXT, &me.program, "the program", 0, NULL},
-        {"haproxy-user", FLAG_TEXT, &me.user, "whom it becomes when it is started by root; empty: nobody else", 0,
+        {"haproxy", FLAG_TEXT, &me.program, "name or path of the HAProxy executable", 0, NULL},
+        {"haproxy-user", FLAG_TEXT, &me.user, "user that HAProxy switches to when root starts it; if empty, it does not switch", 0,
          NULL},
         {"haproxy-chroot", FLAG_TEXT, &me.chroot,
-         "empty directory that becomes HAProxy's root together with that user, unless --access-log is a socket", 0,
+         "empty directory that HAProxy chroots to when it switches to --haproxy-user, unless --access-log is a socket", 0,
          "KEELSON_HAPROXY_CHROOT"},
         {"haproxy-confine", FLAG_BOOL, &me.confine,
          "limit HAProxy to system files and --state with Landlock, so that it cannot read --key", 0,
@@ -175,8 +175,7 @@ int main(int argc, char **argv)
     };
     const struct kube_process_spec spec = {
         .component = "ingress",
-        .usage = "ingress: Ingresses into the configuration of an HAProxy on this node\n"
-                 "usage: ingress --node-name NAME --state FOLDER --apiservers URL,URL --ca FILE --cert FILE --key FILE",
+        .usage = "ingress: configures an HAProxy on this node from Ingresses and Gateways\nusage: ingress --node-name NAME --state DIRECTORY --apiservers URL,URL --ca FILE --cert FILE --key FILE",
         .listen_http = "127.0.0.1:10254",
         .flags = flags,
         .start = start,

@@ -110,9 +110,9 @@ static void add_route(struct work *w, const struct json *ingress, struct route r
     if (owner != NULL) {
         tell(w, ingress, "Taken",
              r.sort == ROUTE_DEFAULT
-                 ? arena_printf(&m->arena, "the default backend of %s is that of Ingress %s",
+                 ? arena_printf(&m->arena, "the default backend of %s is already set by Ingress %s",
                                 r.host[0] == '\0' ? "all other hosts" : r.host, owner)
-                 : arena_printf(&m->arena, "%s%s leads where Ingress %s says", r.host, r.path, owner));
+                 : arena_printf(&m->arena, "%s%s is already routed by Ingress %s", r.host, r.path, owner));
         return;
     }
     map_put(&w->taken, slice_str(key), (void *)me);
@@ -125,7 +125,7 @@ static const char *backend_of(struct work *w, const struct json *ingress, const 
     const struct json *service = json_get(backend, "service");
     const char *why = NULL, *name = BACKEND_UNAVAILABLE;
     if (service == NULL)
-        why = "a backend that is a resource, not a Service, is not served";
+        why = "resource backends are not supported: use a Service";
     else
         name = backends_find(&w->out->backends, &w->in->view, json_string_at(ingress, "metadata.namespace"),
                              json_string_at(service, "name"), json_get(service, "port"), &why);
@@ -156,8 +156,7 @@ static void add_path(struct work *w, const struct json *ingress, const char *hos
     if (!path_is_possible(path)) {
         tell(w, ingress, "ImpossiblePath",
              arena_printf(&w->out->arena,
-                          "no request has the path \"%.*s\": blanks and characters beyond ASCII are "
-                          "written as %%20 there",
+                          "the path \"%.*s\" matches no request: percent-encode spaces and non-ASCII characters, as in %%20",
                           SLICE_ARGS(path)));
         return;
     }
@@ -216,7 +215,7 @@ static void add_host(struct work *w, const struct json *ingress, struct certific
         use->hosts[use->host_count++] = arena_strdup(&w->out->arena, host);
     } else if (strcmp(owner, use->secret) != 0) {
         tell(w, ingress, "Taken",
-             arena_printf(&w->out->arena, "the certificate of %.*s is that of Secret %s", SLICE_ARGS(host), owner));
+             arena_printf(&w->out->arena, "the certificate of %.*s is already set by Secret %s", SLICE_ARGS(host), owner));
     }
 }
 
@@ -268,7 +267,7 @@ static void tell_annotations(struct work *w, const struct json *ingress)
                  arena_printf(&w->out->arena, "the annotation %.*s has no effect", SLICE_ARGS(i.key)));
         else if (slice_is(i.key, redirect) && !slice_is(value, "false") && !slice_is(value, "true"))
             tell(w, ingress, "NotSupported",
-                 arena_printf(&w->out->arena, "%s: '%.*s' has no effect: there are true and false", redirect,
+                 arena_printf(&w->out->arena, "%s: '%.*s' is ignored: use true or false", redirect,
                               SLICE_ARGS(value)));
     }
 }
@@ -292,7 +291,7 @@ void model_make(const struct model_input *in, struct model *ret)
     for (size_t i = 0; i < in->class_count; i++)
         if (slice_is(json_string_at(in->classes[i], "spec.controller"), INGRESS_CONTROLLER) &&
             json_at(in->classes[i], "spec.parameters") != NULL)
-            tell(&w, in->classes[i], "NotSupported", "spec.parameters has no effect: this controller has none");
+            tell(&w, in->classes[i], "NotSupported", "spec.parameters has no effect: this controller takes no parameters");
     for (size_t i = 0; i < in->ingress_count; i++)
         if (is_ours(&w, in->ingresses[i]) && json_at(in->ingresses[i], "metadata.deletionTimestamp") == NULL) {
             ret->served = model_grown(ret->served, ret->served_count, sizeof *ret->served);

@@ -62,7 +62,7 @@ static void written(struct kube_call *call, int status, struct slice body, const
     e->told = status == 0 || status == ERR_EXISTS || status == ERR_NOT_FOUND;
     e->due_ms = clock_monotonic_ms(&t->env->clock) + RETRY_MS;
     if (!e->told && t->closed == NULL)
-        log_warn(t->env->log, "the API was not told", "path=%s reason=\"%s\" retry_ms=%d", e->path, why->message,
+        log_warn(t->env->log, "cannot write a status or an Event", "path=%s reason=\"%s\" retry_ms=%d", e->path, why->message,
                  RETRY_MS);
     t->open--;
     if (t->closed == NULL)

@@ -181,10 +181,10 @@ static void read_policy(struct guard *g, struct slice key)
             rv = policy_book_policy(&g->sides[i].book, policy, &why);
     if (rv != 0) {
         g->unread++;
-        log_error(g->env->log, "a network policy cannot be read and allows nothing", "policy=%.*s reason=\"%s\"",
+        log_error(g->env->log, "cannot parse a NetworkPolicy; it allows no traffic", "policy=%.*s reason=\"%s\"",
                   SLICE_ARGS(key), why.message);
         char *message =
-            mem_printf("The policy cannot be read, so it isolates its pods and allows nothing: %s", why.message);
+            mem_printf("The policy cannot be parsed, so it isolates its pods and allows no traffic: %s", why.message);
         warnings_post(&g->warnings, policy,
                       &(struct warning){"networking.k8s.io/v1", "NetworkPolicy", "InvalidNetworkPolicy", message});
         mem_free(message);
@@ -196,7 +196,7 @@ static void failed(struct guard *g, struct side *s, const struct err *why)
     g->failures++;
     s->begun = false;
     g->retry_ms = MIN(MAX(g->retry_ms * 2, (unsigned)RETRY_MIN_MS), (unsigned)RETRY_MAX_MS);
-    log_error(g->env->log, "network policies were not applied", "reason=\"%s\" retry_ms=%u", why->message, g->retry_ms);
+    log_error(g->env->log, "cannot apply the NetworkPolicies", "reason=\"%s\" retry_ms=%u", why->message, g->retry_ms);
     wake(g, g->retry_ms);
 }
 

@@ -145,7 +145,7 @@ static void compare_modes(struct routes *r, const char *odd, struct slice mode)
     } else if (r->odd_since_ms == 0) {
         r->odd_since_ms = now_ms;
     } else if (!r->warned && now_ms - r->odd_since_ms >= LOOK_MS) {
-        log_warn(r->env->log, "pods of another node are not reached, as it has another --pod-network",
+        log_warn(r->env->log, "cannot reach the pods of a node that has a different --pod-network",
                  "node=%s its=%.*s own=%s", odd, SLICE_ARGS(mode), ways_mode_name(r->self.mode));
         r->warned = true;
     }
@@ -238,7 +238,7 @@ static void commanded(struct proc_run *run, int status, const struct proc_exit *
                       status != 0             ? run->err.message
                       : run->errors.size == 0 ? ""
                                               : run->errors.data);
-        log_error(r->env->log, "routes to the pods of other nodes", "reason=\"%s\" retry_ms=%d", r->last.message,
+        log_error(r->env->log, "cannot list or change the routes to the pods of other nodes", "reason=\"%s\" retry_ms=%d", r->last.message,
                   RETRY_MS);
     }
     buf_release(&run->output);
@@ -270,7 +270,7 @@ static void change(struct routes *r)
     struct ways wanted;
     struct buf lines = {0};
     if (r->has.link[0] == '\0') {
-        log_error(r->env->log, "no device has this node's address", "address=%s retry_ms=%d", r->self.address,
+        log_error(r->env->log, "no network interface has this node's address", "address=%s retry_ms=%d", r->self.address,
                   RETRY_MS);
         r->state = ROUTES_NEW;
         settle_in(r, RETRY_MS);
@@ -288,9 +288,9 @@ static void change(struct routes *r)
     r->agreed_sum = r->has.sum;
     r->settled = r->settled || r->input.size == 0;
     if (r->input.size > 0 && ++r->changes > CHANGES_MAX) {
-        log_error(r->env->log, "ways to the pods of other nodes do not stay as they are made", "retry_ms=%d", LOOK_MS);
+        log_error(r->env->log, "the routes to the pods of other nodes keep changing back", "retry_ms=%d", LOOK_MS);
     } else if (r->input.size > 0) {
-        log_info(r->env->log, "ways to the pods of other nodes", "routes=%zu tunnels=%u none=%u",
+        log_info(r->env->log, "changing the routes to the pods of other nodes", "routes=%zu tunnels=%u none=%u",
                  wanted.nodes.size - wanted.tunnels, wanted.tunnels, wanted.none);
         command(r, ROUTES_CHANGING);
     }
@@ -306,7 +306,7 @@ static void published(struct kube_call *call, int status, struct slice body, con
     if (early)
         settle_in(r, EARLY_MS);
     if (status != 0 && !early && r->closed == NULL) /* it is looked at again soon */
-        log_error(r->env->log, "publishing how this node reaches others", "reason=\"%s\"", why->message);
+        log_error(r->env->log, "cannot publish this host's pod network mode and WireGuard key", "reason=\"%s\"", why->message);
     r->agreed = r->agreed && status == 0;
     r->publishes = false;
     part_over(r);
@@ -503,7 +503,7 @@ struct routes *routes_new(const struct routes_options *o)
 bool routes_ready(const struct routes *r, struct buf *why)
 {
     if (!r->settled && why != NULL && !is_synced(r))
-        buf_append_str(why, "the apiservers have not sent the list of Nodes yet");
+        buf_append_str(why, "Nodes have not been listed yet");
     else if (!r->settled && why != NULL)
         buf_printf(why, "the routes to pods are not in the kernel yet%s%s", r->last.code == 0 ? "" : ": ",
                    r->last.message);

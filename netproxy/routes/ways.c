@@ -34,7 +34,7 @@ int ways_mode_parse(const char *text, enum ways_mode *ret, struct err *reterr)
             *ret = mode;
             return 0;
         }
-    return err_set(reterr, ERR_BAD_REQUEST, "--pod-network '%s': there are auto, routes, vxlan and wireguard", text);
+    return err_set(reterr, ERR_BAD_REQUEST, "--pod-network '%s' must be auto, routes, vxlan or wireguard", text);
 }
 
 /* TUNNELS: it is a route. */

@@ -100,7 +100,7 @@ static void tell(struct timer *t)
         if (h->left == 0)
             continue;
         if (a->announce(e->key, &why) != 0)
-            log_warn(a->env->log, "neighbours were not told of an address", "reason=\"%s\"", why.message);
+            log_warn(a->env->log, "cannot announce a load balancer address", "reason=\"%s\"", why.message);
         more = --h->left > 0 || more;
     }
     if (more)
@@ -148,7 +148,7 @@ static void end(struct deferred *d)
 
 static void changed(struct announcer *a)
 {
-    log_info(a->env->log, a->adds ? "answers for an address" : "gave up an address", "address=%s", a->address);
+    log_info(a->env->log, a->adds ? "acquired a load balancer address" : "released a load balancer address", "address=%s", a->address);
     if (a->adds)
         hold(a, slice_str(a->address), TELL_TIMES);
     else
@@ -160,7 +160,7 @@ static void commanded(struct proc_run *run, int status, const struct proc_exit *
     struct announcer *a = run->data;
     bool good = status == 0 && exit->code == 0 && exit->signal == 0, listing = a->state == ANNOUNCER_LISTING;
     if (!good && a->closed == NULL)
-        log_error(a->env->log, "addresses of load balancers", "address=%s reason=\"%.*s\"", listing ? "" : a->address,
+        log_error(a->env->log, "cannot update the load balancer addresses", "address=%s reason=\"%.*s\"", listing ? "" : a->address,
                   status != 0 ? (int)strlen(run->err.message) : (int)MIN(run->errors.size, (size_t)200),
                   status != 0             ? run->err.message
                   : run->errors.size == 0 ? ""

@@ -796,7 +796,7 @@ int backend_new(const char *cluster_cidr, struct backend **ret, struct err *rete
 {
     struct ip_range network;
     if (!ip_network_read(slice_str(cluster_cidr), &network))
-        return err_set(reterr, ERR_BAD_REQUEST, "--cluster-cidr '%s' is no network such as 10.244.0.0/16", cluster_cidr);
+        return err_set(reterr, ERR_BAD_REQUEST, "--cluster-cidr '%s' is not a CIDR such as 10.244.0.0/16", cluster_cidr);
     struct backend *b = NEW(struct backend);
     b->cidr = mem_strdup(cluster_cidr);
     b->pods = network;
@@ -805,7 +805,7 @@ int backend_new(const char *cluster_cidr, struct backend **ret, struct err *rete
     b->nft = nft_ctx_new(NFT_CTX_DEFAULT);
     if (b->nft == NULL || nft_ctx_buffer_error(b->nft) != 0 || nft_ctx_buffer_output(b->nft) != 0) {
         backend_free(b);
-        return err_set(reterr, ERR_INTERNAL, "nftables could not be opened: is this process root?");
+        return err_set(reterr, ERR_INTERNAL, "cannot open nftables: netproxy must run as root");
     }
     *ret = b;
     return 0;

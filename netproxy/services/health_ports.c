@@ -75,7 +75,7 @@ static void listen_at(struct port *p)
     if (http_server_new(p->owner->options.uv, &o, &p->server, &why) == 0)
         p->owner->open++;
     else
-        log_error(p->owner->options.env->log, "no answers about a service's health", "service=%s reason=\"%s\"", p->key,
+        log_error(p->owner->options.env->log, "cannot listen on the health check node port of a Service", "service=%s reason=\"%s\"", p->key,
                   why.message);
 }
 

@@ -159,10 +159,10 @@ static struct port *port_new(struct relays *r, const struct rule *rule)
     p->owner = r;
     const struct carry_options o = {.udp = rule->protocol == RULE_UDP, .choose = choose, .arg = p};
     int rv = rule->protocol == RULE_SCTP
-                 ? err_set(&why, ERR_BAD_REQUEST, "the userspace mode carries no SCTP: take nftables or iptables")
+                 ? err_set(&why, ERR_BAD_REQUEST, "the userspace mode does not support SCTP: use nftables or iptables")
                  : uv_carry_new(r->uv, &o, &p->carry, &p->number, &why);
     if (rv != 0)
-        log_error(r->env->log, "a port of a service leads nowhere", "port=%s reason=\"%s\"", rule->comment,
+        log_error(r->env->log, "cannot proxy a Service port", "port=%s reason=\"%s\"", rule->comment,
                   why.message);
     return p;
 }

@@ -23,7 +23,7 @@ static void on_posted(struct kube_call *call, int status, struct slice body, con
     struct warnings *w = call->data;
     (void)body;
     if (status != 0 && status != ERR_EXISTS && w->closed == NULL)
-        log_warn(w->env->log, "an Event was not written", "reason=\"%s\"", why->message);
+        log_warn(w->env->log, "cannot create an Event", "reason=\"%s\"", why->message);
     list_remove(&p->link);
     mem_free(p);
     if (w->closed != NULL && list_empty(&w->postings))

@@ -198,6 +198,6 @@ int image_command_main(int argc, char **argv)
         uv_env_free(uv);
         return code;
     }
-    (void)fprintf(stderr, "nodeagent: use keelson image\n");
+    (void)fprintf(stderr, "nodeagent: this is an internal command; run keelson image instead\n");
     return 2;
 }

@@ -11,7 +11,7 @@ int cri_config_check(const struct pod *p, struct err *reterr)
 {
     return !p->own_users ? 0
                          : err_set(reterr, ERR_INVALID,
-                                   "hostUsers false: only the node agent's own runtime gives pods users of their own");
+                                   "hostUsers false: only the node agent's built-in runtime supports user namespaces");
 }
 
 int cri_config_check_volumes(const struct pod *p, struct err *reterr)
@@ -20,7 +20,7 @@ int cri_config_check_volumes(const struct pod *p, struct err *reterr)
         if (p->volumes[i].kind == POD_VOLUME_IMAGE)
             return err_set(
                 reterr, ERR_INVALID,
-                "MountVolume.SetUp failed for volume \"%s\" : only the node agent's own runtime mounts images",
+                "MountVolume.SetUp failed for volume \"%s\" : only the node agent's built-in runtime supports image volumes",
                 p->volumes[i].name);
     return 0;
 }
@@ -232,7 +232,7 @@ static int put_seccomp(struct json_doc *d, struct json *security, const struct c
     if (c->seccomp_file == NULL)
         return 0;
     if (!pod_path_descends(c->seccomp_file))
-        return err_set(reterr, ERR_INVALID, "seccomp profile \"%s\" is none of the node's", c->seccomp_file);
+        return err_set(reterr, ERR_INVALID, "seccomp profile \"%s\" is outside the node's profile directory", c->seccomp_file);
     json_set_str(d, profile, "localhost_ref", o->seccomp_path);
     return 0;
 }

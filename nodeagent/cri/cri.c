@@ -260,7 +260,7 @@ static void on_sandbox_status(struct call *c, int status)
     (void)snprintf(text, sizeof text, "%d", pid);
     int rv = c->w.request->address[0] != '\0'
                  ? host_write_file(arena_printf(&c->w.arena, "%s/pid", c->folder), slice_str(text), 0640, &c->w.err)
-                 : err_set(&c->w.err, ERR_UNAVAILABLE, "the container runtime gave the pod no address");
+                 : err_set(&c->w.err, ERR_UNAVAILABLE, "the container runtime assigned no IP address to the pod");
     const struct runtime_found found = {.uid = c->w.request->pod->uid};
     (void)cri_watch_new(c->rt, &found, c->id, c->folder, pid);
     if (rv == 0)
@@ -369,7 +369,7 @@ void runtime_cri_stop_waits_check(struct runtime_cri *rt, const char *uid)
 static void on_stop_timeout(struct timer *t)
 {
     struct call *c = container_of(t, struct call, timer);
-    finish(c, err_set(&c->w.err, ERR_TIMEOUT, "containers of pod %s/%s did not end within %d s of SIGKILL",
+    finish(c, err_set(&c->w.err, ERR_TIMEOUT, "containers of pod %s/%s did not exit within %d s of SIGKILL",
                       c->w.request->pod->namespace, c->w.request->pod->name, STOP_TIMEOUT_MS / 1000));
 }
 
@@ -515,7 +515,7 @@ static void on_container_started(struct call *c, int status)
     refusal_unwrap(c);
     struct err why = c->w.err;
     if (runtime_work_attempt_unstarted(&c->w, c->folder) < 0)
-        log_warn(c->rt->env->log, "an attempt to start a container cannot be noted", "id=%s folder=%s", c->id,
+        log_warn(c->rt->env->log, "cannot record a failed container start", "id=%s folder=%s", c->id,
                  c->folder);
     started_tell(c, runtime_name(c));
     c->w.request->unstarted = true;
@@ -551,7 +551,7 @@ static void container_create(struct call *c)
     struct json *request = json_new_object(c->doc);
     struct cri_watch *sandbox = cri_watch_find(c->rt, c->w.request->pod->uid, NULL);
     if (sandbox == NULL) {
-        finish(c, err_set(&c->w.err, ERR_UNAVAILABLE, "the pod's sandbox is gone"));
+        finish(c, err_set(&c->w.err, ERR_UNAVAILABLE, "the pod's sandbox no longer exists"));
         return;
     }
     json_set_str(c->doc, request, "pod_sandbox_id", sandbox->id);
@@ -581,7 +581,7 @@ static int container_config(struct call *c)
     const struct cri_watch *target =
         container->target == NULL ? NULL : cri_watch_find(c->rt, c->w.request->pod->uid, container->target);
     if (rv == 0 && container->target != NULL && target == NULL)
-        rv = err_set(&c->w.err, ERR_UNAVAILABLE, "target container \"%s\" does not run", container->target);
+        rv = err_set(&c->w.err, ERR_UNAVAILABLE, "target container \"%s\" is not running", container->target);
     char *seccomp_path = runtime_seccomp_path(c->rt->place.root, container);
     const struct cri_config_options o = {.pod = c->w.request->pod,
                                          .seccomp_path = seccomp_path,
@@ -710,7 +710,7 @@ static struct cri_watch *watch_of(struct call *c)
     if (w == NULL)
         finish(c, c->w.request->verb == RUNTIME_CONTAINER_SIGNAL
                       ? 0
-                      : err_set(&c->w.err, ERR_UNAVAILABLE, "the container does not run"));
+                      : err_set(&c->w.err, ERR_UNAVAILABLE, "the container is not running"));
     return w;
 }
 

@@ -141,7 +141,7 @@ static void on_removed(struct cri_question *q, int status, const struct err *why
 {
     struct cri_images *i = container_of(q, struct cri_images, question);
     if (status < 0) {
-        log_warn(i->rt->env->log, "an image was not removed", "why=%s", why->message);
+        log_warn(i->rt->env->log, "cannot remove an image", "why=%s", why->message);
         rest(i);
         return;
     }
@@ -157,11 +157,11 @@ static void on_containers(struct cri_question *q, int status, const struct err *
     (void)why; /* the monitor tells of a runtime that is down */
     if (id.size == 0) {
         if (!i->told && status == 0)
-            log_warn(i->rt->env->log, "the images' disk is full, and no image can go", "percent=%u", i->high_percent);
+            log_warn(i->rt->env->log, "the image filesystem is full, and no image can be removed", "percent=%u", i->high_percent);
         i->told = status == 0;
         rest(i);
     } else {
-        log_info(i->rt->env->log, "an image goes to make room", "id=%.*s", SLICE_ARGS(id));
+        log_info(i->rt->env->log, "removing an image to free disk space", "id=%.*s", SLICE_ARGS(id));
         json_set_string(d, json_ensure_object(d, request, "image"), "image", id);
         q->done = on_removed;
         cri_question_ask(i->rt, q, &cri_image_remove, request, i->rt->request_ms);

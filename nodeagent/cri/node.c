@@ -97,10 +97,10 @@ static void network_give(struct cri_monitor *m)
     if (rv == 0 && !has_some)
         rv = host_write_file(file, buf_slice(&m->network), 0644, &err);
     if (rv < 0)
-        log_warn(m->rt->env->log, "the container runtime has no network, and cannot be given one", "why=%s",
+        log_warn(m->rt->env->log, "the container runtime has no CNI configuration, and the agent cannot write one", "why=%s",
                  err.message);
     else if (!has_some)
-        log_info(m->rt->env->log, "the container runtime had no network and got one", "file=%s", file);
+        log_info(m->rt->env->log, "wrote a CNI configuration for the container runtime", "file=%s", file);
     buf_release(&there);
     mem_free(file);
 }
@@ -136,9 +136,9 @@ static void trouble_set(struct cri_monitor *m, const char *text)
     struct runtime_cri *rt = m->rt;
     const bool changed = (*text == '\0') != (m->trouble[0] == '\0') || !m->known;
     if (changed && *text != '\0')
-        log_warn(rt->env->log, "the container runtime does not serve", "why=%s", text);
+        log_warn(rt->env->log, "the container runtime is not ready", "why=%s", text);
     else if (changed)
-        log_info(rt->env->log, "the container runtime serves", "socket=%s", rt->socket);
+        log_info(rt->env->log, "the container runtime is ready", "socket=%s", rt->socket);
     (void)snprintf(m->trouble, sizeof m->trouble, "%s", text);
     m->known = true;
     if (changed)
@@ -166,7 +166,7 @@ static void conditions_read(struct cri_monitor *m, const struct json *status)
     }
     if (*text == '\0' && m->has_systemd)
         (void)snprintf(text, sizeof text,
-                       "container runtime has SystemdCgroup = true in its configuration: it has to be false");
+                       "container runtime has SystemdCgroup = true in its configuration: set it to false");
     trouble_set(m, text);
 }
 
@@ -183,7 +183,7 @@ static void on_leftover_removed(struct cri_question *q, int status, const struct
 {
     struct cri_monitor *m = container_of(q, struct cri_monitor, sweep);
     if (status < 0)
-        log_warn(m->rt->env->log, "a sandbox of a pod that is gone was not removed", "why=%s", why->message);
+        log_warn(m->rt->env->log, "cannot remove the sandbox of a deleted pod", "why=%s", why->message);
     leftover_next(m);
 }
 
@@ -221,7 +221,7 @@ static void on_sandboxes(struct cri_question *q, int status, const struct err *w
 {
     struct cri_monitor *m = container_of(q, struct cri_monitor, sweep);
     if (status < 0)
-        log_warn(m->rt->env->log, "the runtime's sandboxes are not known; again soon", "why=%s", why->message);
+        log_warn(m->rt->env->log, "cannot list the runtime's sandboxes; retrying", "why=%s", why->message);
     m->swept = status == 0;
     m->leftovers = json_copy(m->doc, json_get(q->ask.answer, "items"));
     leftover_next(m);

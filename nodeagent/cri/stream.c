@@ -70,7 +70,7 @@ static void on_finished(struct deferred *d)
 
 static void finish(struct stream *s, int status)
 {
-    s->status = s->canceled ? err_set(&s->err, ERR_CANCELED, "nobody listens any more") : status;
+    s->status = s->canceled ? err_set(&s->err, ERR_CANCELED, "the client has disconnected") : status;
     loop_defer(&s->rt->env->loop, &s->finished);
 }
 
@@ -208,7 +208,7 @@ static void on_end(struct grpc_ask *a, int status, const struct err *why)
     else
         (void)runtime_left_exit(s->folder, &exit);
     const bool was_over = exit.finished_ms > 0 && exit.finished_ms <= s->connected_ms;
-    finish(s, was_over ? err_set(&s->err, ERR_UNAVAILABLE, "the container has ended") : 0);
+    finish(s, was_over ? err_set(&s->err, ERR_UNAVAILABLE, "the container has exited") : 0);
 }
 
 static void end_ask(struct stream *s)
@@ -226,7 +226,7 @@ static void on_close(struct http_tunnel *t)
     int rv = verdict(s);
     s->connected = false;
     if (rv == 0 && !is_over(s))
-        rv = err_set(&s->err, ERR_UNAVAILABLE, "the container runtime ended the connection");
+        rv = err_set(&s->err, ERR_UNAVAILABLE, "the container runtime closed the connection");
     if (rv < 0 || s->id == NULL || s->heard || s->canceled)
         finish(s, rv);
     else
@@ -252,11 +252,11 @@ static void on_answered(struct http_dial *dial, int status, const struct err *wh
     s->dialing = false;
     if (status < 0) {
         s->err = *why;
-        finish(s, err_wrap(&s->err, ERR_UNAVAILABLE, "the container runtime's streams"));
+        finish(s, err_wrap(&s->err, ERR_UNAVAILABLE, "streaming server of the container runtime"));
         return;
     }
     if (dial->http_status != 101) {
-        finish(s, err_set(&s->err, ERR_UNAVAILABLE, "the container runtime's streams: HTTP status %d: %.*s",
+        finish(s, err_set(&s->err, ERR_UNAVAILABLE, "streaming server of the container runtime: HTTP status %d: %.*s",
                           dial->http_status, (int)MIN(dial->body.size, (size_t)300),
                           dial->body.data == NULL ? "" : dial->body.data));
         return;
@@ -282,7 +282,7 @@ static int url_take(struct stream *s, struct slice url)
     if (!slice_has_prefix(url, SLICE("http://")))
         return err_set(
             &s->err, ERR_UNAVAILABLE,
-            "the container runtime serves streams at \"%.*s\": only plain HTTP is understood (enable_tls_streaming)",
+            "the container runtime serves streams at \"%.*s\", but only plain HTTP is supported: turn off enable_tls_streaming",
             SLICE_ARGS(url));
     struct slice rest = slice_from(url, strlen("http://")), address = slice_cut(&rest, '/');
     s->address = mem_slice_dup(address);
@@ -387,7 +387,7 @@ void runtime_cri_stream_start(void *impl, struct runtime_stream *request)
     const struct cri_watch *w = cri_watch_find(
         s->rt, request->pod->uid, request->port > 0 ? NULL : request->pod->containers[request->index].name);
     if (w == NULL)
-        finish(s, err_set(&s->err, ERR_UNAVAILABLE, "the container does not run"));
+        finish(s, err_set(&s->err, ERR_UNAVAILABLE, "the container is not running"));
     else
         ask(s, w);
 }

@@ -52,7 +52,7 @@ static void on_removed(struct cri_question *q, int status, const struct err *why
 {
     struct cri_watch *w = container_of(q, struct cri_watch, status);
     if (status < 0 && status != ERR_NOT_FOUND) /* it goes with its sandbox */
-        log_warn(w->rt->env->log, "a container that ended was not removed", "id=%s why=%s", w->id, why->message);
+        log_warn(w->rt->env->log, "cannot remove an exited container", "id=%s why=%s", w->id, why->message);
     forget(w);
 }
 
@@ -70,7 +70,7 @@ static void ended(struct cri_watch *w, const struct json *status)
         exit = (struct runtime_exit){.code = 137, .unknown = true, .finished_ms = now_ms};
     w->over = true;
     if (runtime_left_exit_write(w->folder, &exit, &err) < 0)
-        log_warn(rt->env->log, "how a container ended cannot be noted", "id=%s why=%s", w->id, err.message);
+        log_warn(rt->env->log, "cannot record the exit status of a container", "id=%s why=%s", w->id, err.message);
     (void)runtime_left_exit(w->folder, &exit); /* with its last words */
     rt->events.ended(rt->events.arg, w->uid, w->container, w->attempt, &exit);
     cri_question_cancel(&w->stop);
@@ -143,7 +143,7 @@ static void on_reopened(struct cri_question *q, int status, const struct err *wh
 {
     struct cri_watch *w = container_of(q, struct cri_watch, status);
     if (status < 0)
-        log_warn(w->rt->env->log, "a container goes on with the log that was put aside", "id=%s why=%s", w->id,
+        log_warn(w->rt->env->log, "cannot reopen a container's log; it keeps writing to the rotated file", "id=%s why=%s", w->id,
                  why->message);
     again(w, w->gone ? SOON_MS : LOG_LOOK_MS);
 }

@@ -122,7 +122,7 @@ static void begin_some(struct timer *t)
     if (h->begun < h->nodes.count)
         loop_timer_start(&h->env->loop, &h->begin, BEGIN_TICK_MS);
     else
-        log_info(h->env->log, "all hollow nodes have begun", "nodes=%zu", h->nodes.count);
+        log_info(h->env->log, "all hollow nodes have started", "nodes=%zu", h->nodes.count);
 }
 
 /* --- process --- */
@@ -138,9 +138,9 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
     struct flags_of_hollow *f = component;
     struct hollow *h = &f->hollow;
     if (f->count < 1 || f->count > HOLLOW_NODES_MAX)
-        return err_set(reterr, ERR_BAD_REQUEST, "--hollow %lld: 1 to %d nodes", (long long)f->count, HOLLOW_NODES_MAX);
+        return err_set(reterr, ERR_BAD_REQUEST, "--hollow %lld must be from 1 to %d", (long long)f->count, HOLLOW_NODES_MAX);
     if (strlen(f->prefix) == 0 || strlen(f->prefix) > HOLLOW_NAME_MAX - 8)
-        return err_set(reterr, ERR_BAD_REQUEST, "--name '%s': 1 to %d characters before the nodes' numbers", f->prefix,
+        return err_set(reterr, ERR_BAD_REQUEST, "--name '%s' must have 1 to %d characters", f->prefix,
                        HOLLOW_NAME_MAX - 8);
     h->env = p->env;
     h->client = p->client;
@@ -191,18 +191,17 @@ int hollow_main(int argc, char **argv)
 {
     struct flags_of_hollow f = {.prefix = "hollow"};
     const struct flag flags[] = {
-        {.name = "hollow", .type = FLAG_INT, .target = &f.count, .help = "number of nodes"},
+        {.name = "hollow", .type = FLAG_INT, .target = &f.count, .help = "number of simulated nodes"},
         {.name = "name",
          .type = FLAG_TEXT,
          .target = &f.prefix,
-         .help = "what their names begin with: NAME-0, NAME-1 …"},
+         .help = "prefix of the node names, which are NAME-0, NAME-1 and so on"},
         {0},
     };
     const struct kube_process_spec spec = {
         .component = "nodeagent",
         .usage =
-            "nodeagent --hollow: nodes without containers, whose pods count as running\n"
-            "usage: nodeagent --hollow N --apiservers URL,URL --ca FILE --cert FILE --key FILE (an administrator's)",
+            "nodeagent --hollow: simulates nodes that report their pods as running without starting containers\nusage: nodeagent --hollow N --apiservers URL,URL --ca FILE --cert FILE --key FILE (an administrator's)",
         .listen_http = "127.0.0.1:10249",
         .calls_max = CALLS_MAX,
         .flags = flags,

@@ -202,7 +202,7 @@ static void done(struct kube_call *call, int status, struct slice body, const st
     (void)body;
     const bool gone = status == ERR_NOT_FOUND || status == ERR_CONFLICT; /* the cache will tell what is there now */
     if (status != 0 && !gone && status != ERR_CANCELED)
-        log_warn(p->env->log, "a pod could not be reported; again soon", "pod=%s why=\"%s\"", c->key, why->message);
+        log_warn(p->env->log, "cannot update a pod; retrying", "pod=%s why=\"%s\"", c->key, why->message);
     if (status == 0)
         *(c->deletes ? &p->removed : &p->started) += 1;
     if (p->closed == NULL)

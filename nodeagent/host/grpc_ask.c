@@ -11,7 +11,7 @@ static void on_done(struct grpc_call *c, int status, const struct err *why)
     int rv = status;
     a->answer = NULL;
     if (status == 0 && (rv = protobuf_read(d, a->method->response, buf_slice(&c->response), &a->answer, &err)) < 0) {
-        (void)err_wrap(&err, rv, "the answer to %s", a->method->path);
+        (void)err_wrap(&err, rv, "response to %s", a->method->path);
         why = &err;
     }
     buf_release(&c->response);

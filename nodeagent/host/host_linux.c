@@ -56,15 +56,15 @@ int host_cover_hybrid_cgroup(struct err *reterr)
 int host_machine_mounts(struct err *reterr)
 {
     int fd = open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC);
-    return fd >= 0 ? fd : err_set_errno(reterr, errno, "open the mounts of the machine");
+    return fd >= 0 ? fd : err_set_errno(reterr, errno, "open the host's mount namespace");
 }
 
 int host_private_mounts(struct err *reterr)
 {
     if (unshare(CLONE_NEWNS) != 0)
-        return err_set_errno(reterr, errno, "cannot enter a mount namespace of our own (root is needed)");
+        return err_set_errno(reterr, errno, "cannot create a mount namespace (the agent must run as root)");
     if (mount("none", "/", NULL, MS_REC | MS_SLAVE, NULL) != 0)
-        return err_set_errno(reterr, errno, "cannot cut mount propagation to the machine");
+        return err_set_errno(reterr, errno, "cannot disable mount propagation to the host");
     return host_cover_hybrid_cgroup(reterr);
 }
 
@@ -78,14 +78,14 @@ int host_mkdirs(const char *path, unsigned mode, struct err *reterr)
             continue;
         *at = '\0';
         if (mkdir(copy, 0755) != 0 && errno != EEXIST)
-            return err_set_errno(reterr, errno, "create folder %s", copy);
+            return err_set_errno(reterr, errno, "create directory %s", copy);
         *at = '/';
     }
     struct stat st;
     if (mkdir(copy, (mode_t)mode) == 0) /* the umask has no say */
         return chmod(copy, (mode_t)mode) == 0 ? 0 : err_set_errno(reterr, errno, "set the mode of %s", copy);
     if (errno != EEXIST || stat(copy, &st) != 0 || !S_ISDIR(st.st_mode))
-        return err_set_errno(reterr, errno == EEXIST ? ENOTDIR : errno, "create folder %s", copy);
+        return err_set_errno(reterr, errno == EEXIST ? ENOTDIR : errno, "create directory %s", copy);
     return 0;
 }
 
@@ -136,7 +136,7 @@ int host_secret_file(struct slice content, char ret_path[64], int *ret_fd, struc
     const int failure = fd < 0 ? errno : write_all(fd, content);
     if (failure != 0) {
         host_secret_file_close(fd);
-        return err_set_errno(reterr, failure, "write a file in memory");
+        return err_set_errno(reterr, failure, "write an in-memory file");
     }
     (void)snprintf(ret_path, 64, "/proc/%d/fd/%d", (int)getpid(), fd);
     *ret_fd = fd;
@@ -259,7 +259,7 @@ static int give_group(const char *path, int64_t gid, unsigned mode, struct err *
     int rv = fd >= 0 && fstat(fd, &st) == 0 && fchown(fd, (uid_t)-1, (gid_t)gid) == 0 &&
                      fchmod(fd, (st.st_mode & 07777) | (mode_t)mode) == 0
                  ? 0
-                 : err_set_errno(reterr, errno, "give %s to group %lld", path, (long long)gid);
+                 : err_set_errno(reterr, errno, "change the group of %s to %lld", path, (long long)gid);
     if (fd >= 0)
         (void)close(fd); /* nothing was written */
     return rv;
@@ -286,7 +286,7 @@ int host_give_group(const char *path, int64_t gid, bool tree, struct err *reterr
 
 int host_give_user(const char *path, int64_t uid, struct err *reterr)
 {
-    return lchown(path, (uid_t)uid, (gid_t)-1) == 0 ? 0 : err_set_errno(reterr, errno, "give %s to user %lld", path, (long long)uid);
+    return lchown(path, (uid_t)uid, (gid_t)-1) == 0 ? 0 : err_set_errno(reterr, errno, "change the owner of %s to %lld", path, (long long)uid);
 }
 
 int host_remove_empty(const char *path, struct err *reterr)
@@ -604,9 +604,9 @@ int host_facts(const char *folder, struct host_facts *ret, struct err *reterr)
     struct rlimit files;
     struct statvfs fs;
     if (uname(&name) != 0 || sysinfo(&info) != 0 || getrlimit(RLIMIT_NOFILE, &files) != 0)
-        return err_set_errno(reterr, errno, "ask the kernel about this machine");
+        return err_set_errno(reterr, errno, "get the host's system information");
     if (statvfs(folder, &fs) != 0)
-        return err_set_errno(reterr, errno, "ask for the size of %s", folder);
+        return err_set_errno(reterr, errno, "get the size of the filesystem of %s", folder);
     long cpus = sysconf(_SC_NPROCESSORS_ONLN);
     facts.cpu_count = cpus > 0 ? (unsigned)cpus : 1;
     facts.memory_bytes = (uint64_t)info.totalram * info.mem_unit;
@@ -639,9 +639,9 @@ int host_usage(const char *folder, struct host_usage *ret, struct err *reterr)
     struct statvfs fs;
     char available[64];
     if (statvfs(folder, &fs) != 0)
-        return err_set_errno(reterr, errno, "ask for the space under %s", folder);
+        return err_set_errno(reterr, errno, "get the free space of the filesystem of %s", folder);
     if (!line_value("/proc/meminfo", "MemAvailable:", available, sizeof available))
-        return err_set(reterr, ERR_IO, "/proc/meminfo does not tell MemAvailable");
+        return err_set(reterr, ERR_IO, "/proc/meminfo has no MemAvailable");
     struct buf pids = {0}, load = {0};
     uint64_t pids_max = host_read_file("/proc/sys/kernel/pid_max", 0, 64, &pids, NULL) == 0 ? strtoull(pids.data, NULL, 10) : 0;
     const char *tasks = host_read_file("/proc/loadavg", 0, 256, &load, NULL) == 0 ? strchr(load.data, '/') : NULL;
@@ -664,7 +664,7 @@ int host_self_program(char *path, size_t size, struct err *reterr)
 {
     ssize_t n = readlink("/proc/self/exe", path, size - 1);
     if (n < 0)
-        return err_set_errno(reterr, errno, "find the own program");
+        return err_set_errno(reterr, errno, "find the agent's executable");
     path[n] = '\0';
     return 0;
 }

@@ -71,7 +71,7 @@ int host_apparmor_load(struct err *reterr)
     if (is_loaded() && is_current())
         return 0;
     if (pipe2(ends, O_CLOEXEC) != 0)
-        return err_set_errno(reterr, errno, "make a pipe");
+        return err_set_errno(reterr, errno, "create a pipe");
     const bool written =
         write(ends[1], profile, sizeof profile - 1) == (ssize_t)(sizeof profile - 1); /* less than a pipe holds */
     (void)close(ends[1]);

@@ -56,7 +56,7 @@ static int regular_open(const char *directory, const char *path, bool confined, 
     struct open_how look = {.flags = O_PATH | O_CLOEXEC, .resolve = how.resolve}; /* opening a device has effects */
     int place SCOPED_FD = base < 0 ? -1 : (int)syscall(SYS_openat2, base, path, &look, sizeof look);
     if (place < 0 && errno == EXDEV)
-        return err_set(reterr, ERR_INVALID, "%.200s points out of the archive", path);
+        return err_set(reterr, ERR_INVALID, "%.200s points outside the archive", path);
     if (place < 0 || fstat(place, ret) != 0)
         return err_set_errno(reterr, errno, "%.200s", path);
     if (!S_ISREG(ret->st_mode))
@@ -140,7 +140,7 @@ int host_program_run(const char *const *argv, struct buf *out, struct err *reter
     if (status == 0)
         return 0;
     struct buf text = {0};
-    struct slice last = SLICE("it failed without a message");
+    struct slice last = SLICE("the program failed without a message");
     captured_read(errors, &text);
     for (struct slice rest = buf_slice(&text); rest.size > 0;) {
         const struct slice line = slice_cut(&rest, '\n');

@@ -100,7 +100,7 @@ static void limit_raise(struct inhibitor *n)
         (void)limit_read(n, &limit_us);
     }
     if (limit_us < n->wanted_us) {
-        (void)snprintf(text, sizeof text, "logind waits %llu s (InhibitDelayMaxSec)",
+        (void)snprintf(text, sizeof text, "logind waits only %llu s (InhibitDelayMaxSec)",
                        (unsigned long long)(limit_us / 1000000));
         tell(text);
     }
@@ -115,7 +115,7 @@ static int lock_take(struct inhibitor *n)
     if (n->lock >= 0)
         return 0;
     int rv = n->calls.sd_bus_call_method(n->bus, LOGIND, "Inhibit", NULL, &reply, "ssss", "shutdown", "keelson",
-                                         "pods end in order", "delay");
+                                         "graceful shutdown of pods", "delay");
     if (rv >= 0)
         rv = n->calls.sd_bus_message_read(reply, "h", &fd);
     if (rv >= 0)

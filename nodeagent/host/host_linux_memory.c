@@ -22,7 +22,7 @@
 static int memory_mount(const char *path, unsigned long flags, const char *options, struct err *reterr)
 {
     if (mount("tmpfs", path, "tmpfs", flags, options) != 0)
-        return err_set_errno(reterr, errno, "mount memory at %s", path);
+        return err_set_errno(reterr, errno, "mount a tmpfs at %s", path);
     return 0;
 }
 
@@ -59,7 +59,7 @@ int host_memory_join(int pid, struct err *reterr)
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     int rv = fd >= 0 && setns(fd, CLONE_NEWNS) == 0
                  ? 0
-                 : err_set_errno(reterr, errno, "enter the mounts of the pod's sandbox");
+                 : err_set_errno(reterr, errno, "enter the mount namespace of the pod's sandbox");
     if (fd >= 0)
         (void)close(fd); /* nothing was written */
     return rv;
@@ -84,7 +84,7 @@ static int volume_mount(const struct json *volume, struct err *reterr)
     const char *path = json_string(json_get(volume, "path")).data;
     int64_t size = json_int_at(volume, "size", -1), gid = json_int_at(volume, "gid", -1);
     if (path == NULL)
-        return err_set(reterr, ERR_CORRUPT, HOST_MEMORY ".json is not the agent's");
+        return err_set(reterr, ERR_CORRUPT, HOST_MEMORY ".json has an invalid format");
     if (is_memory(path))
         return 0;
     int n = gid < 0 ? snprintf(options, sizeof options, "mode=01777")

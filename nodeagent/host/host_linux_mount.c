@@ -19,7 +19,7 @@ static int mounts_try(struct err *reterr)
 {
     if (unshare(CLONE_NEWNS) == 0 && mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0)
         return 0;
-    return err_set_errno(reterr, errno, "make a mount namespace");
+    return err_set_errno(reterr, errno, "create a mount namespace");
 }
 
 static bool is_mounted(const char *path)

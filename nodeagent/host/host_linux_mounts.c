@@ -74,7 +74,7 @@ static int holder_start(const char *file, const char *root, struct err *reterr)
         _exit(127);
     }
     if (pid < 0)
-        return err_set_errno(reterr, errno, "start the holder of this node's mounts");
+        return err_set_errno(reterr, errno, "start the process that holds the node's mount namespace");
     (void)snprintf(text, sizeof text, "%d", (int)pid);
     return host_write_file(file, slice_str(text), 0644, reterr);
 }

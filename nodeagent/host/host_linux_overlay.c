@@ -66,7 +66,7 @@ static int image_mount(const struct json *entry, const char *folder, const char 
     const char *name = json_string(json_get(entry, "name")).data, *path = json_string(json_get(entry, "path")).data,
                *layers = json_string(json_get(entry, "layers")).data;
     if (name == NULL || path == NULL || layers == NULL)
-        return err_set(reterr, ERR_CORRUPT, HOST_IMAGES ".json is not the agent's");
+        return err_set(reterr, ERR_CORRUPT, HOST_IMAGES ".json has an invalid format");
     if (*layers == '\0') /* an image without files */
         return host_mkdirs(path, 0755, reterr);
     char *names = mem_printf("%s/" HOST_IMAGES "/%s", folder, name);

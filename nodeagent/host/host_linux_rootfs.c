@@ -122,7 +122,7 @@ static int user_store(struct rootfs *r, struct json *user, bool is_listed, struc
     struct buf target = {0}, text = {0};
     struct json *config = NULL;
     const char *link = arena_printf(&r->arena, "%s/config.json", r->directory);
-    int rv = host_read_link(link, &target) == 0 ? 0 : err_set(reterr, ERR_CORRUPT, "%s is not a link", link);
+    int rv = host_read_link(link, &target) == 0 ? 0 : err_set(reterr, ERR_CORRUPT, "%s is not a symbolic link", link);
     if (rv == 0)
         rv = host_read_file(target.data, 0, JSON_BYTES_MAX, &text, reterr);
     if (rv == 0)
@@ -218,7 +218,7 @@ static int volumes_fill(struct rootfs *r, struct err *reterr)
     int rv = 0;
     for (struct json_iterator at = json_iterate(json_get(r->wanted, "volumes")); rv == 0 && json_next(&at);) {
         const char *path = json_string_at(at.value, "path").data, *source = json_string_at(at.value, "source").data;
-        rv = path == NULL || source == NULL ? err_set(reterr, ERR_CORRUPT, HOST_ROOTFS ".json is damaged")
+        rv = path == NULL || source == NULL ? err_set(reterr, ERR_CORRUPT, HOST_ROOTFS ".json is corrupt")
                                             : volume_fill(r, path, source, reterr);
     }
     return rv;
@@ -233,7 +233,7 @@ int host_rootfs_prepare(const char *directory, struct err *reterr)
         goto out;
     r.wanted = wanted;
     r.root = open(arena_printf(&r.arena, "%s/rootfs", directory), O_PATH | O_DIRECTORY | O_CLOEXEC);
-    rv = r.root < 0 ? err_set_errno(reterr, errno, "open the container's root") : user_set(&r, reterr);
+    rv = r.root < 0 ? err_set_errno(reterr, errno, "open the container's root filesystem") : user_set(&r, reterr);
     if (rv == 0)
         rv = volumes_fill(&r, reterr);
 out:

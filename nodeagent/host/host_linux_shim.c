@@ -251,7 +251,7 @@ static int namespace_enter(struct shim *s)
         return -1;
     }
     if (unshare(CLONE_NEWNS) != 0 || mount("none", "/", NULL, MS_REC | MS_SLAVE, NULL) != 0) {
-        report(s, "cannot make a mount namespace: %s", strerror(errno));
+        report(s, "cannot create a mount namespace: %s", strerror(errno));
         return -1;
     }
     if (host_cover_hybrid_cgroup(&err) < 0 || (s->users > 0 && layers_map(s, &err) < 0) || (s->memory != NULL && host_memory_open(s->memory, &err) < 0) ||
@@ -261,7 +261,7 @@ static int namespace_enter(struct shim *s)
     }
     int rv = overlay_mount(s);
     if (rv < 0)
-        report(s, "cannot mount the root of %s: %s", s->id, strerror(-rv));
+        report(s, "cannot mount the root filesystem of %s: %s", s->id, strerror(-rv));
     if (rv == 0 && chdir(s->folder) != 0) {
         report(s, "cannot enter %s: %s", s->folder, strerror(errno));
         return -1;
@@ -386,7 +386,7 @@ static int container_start(struct shim *s)
     if (opened == 0)
         opened = attach_server_open(&s->attach);
     if (opened < 0) {
-        report(s, "cannot make pipes and sockets in %s: %s", s->folder, strerror(-opened));
+        report(s, "cannot create pipes and sockets in %s: %s", s->folder, strerror(-opened));
         return -1;
     }
     const int64_t until_ms = monotonic_ms() + s->limit_ms;
@@ -416,7 +416,7 @@ static int container_start(struct shim *s)
     char *started SHIM_SCRATCH = mem_printf("%lld", (long long)(wall_ns() / 1000000));
     if (file_put(s, "started", started) < 0) {
         (void)runtime_run(s, cleanup, NULL, HOST_SHIM_CLEAR_MS);
-        report(s, "cannot write below %s", s->folder);
+        report(s, "cannot write to the directory %s", s->folder);
         return -1;
     }
     report(s, "ok %d", (int)s->pid);
@@ -502,7 +502,7 @@ static int keeper_main(struct shim *s)
         return 1;
     }
     if (file_put(s, "shim.pid", self) < 0) {
-        report(s, "cannot write below %s", s->folder);
+        report(s, "cannot write to the directory %s", s->folder);
         return 1;
     }
     if (namespace_enter(s) < 0)
@@ -554,7 +554,7 @@ static int front_main(int report_fd)
             words = line + strlen(faults[i].prefix);
             code = faults[i].code;
         }
-    (void)fprintf(ok ? stdout : stderr, "%s\n", size > 0 ? words : "the shim ended without a word");
+    (void)fprintf(ok ? stdout : stderr, "%s\n", size > 0 ? words : "the shim exited without a message");
     return ok ? 0 : code;
 }
 
@@ -577,22 +577,22 @@ int host_shim_main(int argc, char **argv)
     s.framers[0].stream = "stdout";
     s.framers[1].stream = "stderr";
     const struct flag flags[] = {
-        {.name = "folder", .type = FLAG_TEXT, .target = &s.folder, .help = "bundle and state of the container"},
-        {.name = "id", .type = FLAG_TEXT, .target = &s.id, .help = "container id for the runtime"},
-        {.name = "runtime", .type = FLAG_TEXT, .target = &s.runtime, .help = "crun or runc"},
-        {.name = "state", .type = FLAG_TEXT, .target = &s.state, .help = "folder of the runtime's own state"},
-        {.name = "layers-folder", .type = FLAG_TEXT, .target = &s.layers_folder, .help = "where layers are unpacked"},
-        {.name = "layers", .type = FLAG_TEXT, .target = &s.layers, .help = "their names, topmost first, with ':'"},
-        {.name = "log", .type = FLAG_TEXT, .target = &s.log_file, .help = "log file"},
+        {.name = "folder", .type = FLAG_TEXT, .target = &s.folder, .help = "directory with the container's bundle and state"},
+        {.name = "id", .type = FLAG_TEXT, .target = &s.id, .help = "container ID to pass to the runtime"},
+        {.name = "runtime", .type = FLAG_TEXT, .target = &s.runtime, .help = "OCI runtime: crun or runc"},
+        {.name = "state", .type = FLAG_TEXT, .target = &s.state, .help = "state directory of the OCI runtime"},
+        {.name = "layers-folder", .type = FLAG_TEXT, .target = &s.layers_folder, .help = "directory of unpacked image layers"},
+        {.name = "layers", .type = FLAG_TEXT, .target = &s.layers, .help = "colon-separated names of the image's layers, topmost first"},
+        {.name = "log", .type = FLAG_TEXT, .target = &s.log_file, .help = "path of the container's log file"},
         {.name = "cgroup", .type = FLAG_TEXT, .target = &s.cgroup, .help = "cgroup of the container"},
-        {.name = "stdin", .type = FLAG_TEXT, .target = &s.stdin_mode, .help = "the container has an input: once, always"},
-        {.name = "memory", .type = FLAG_TEXT, .target = &s.memory, .help = "of a sandbox: the pod's folder in memory"},
-        {.name = "sandbox", .type = FLAG_INT, .target = &s.sandbox, .help = "of a container: process id of the sandbox's shim"},
-        {.name = "machine", .type = FLAG_INT, .target = &s.machine, .help = "the agent's descriptor of the machine's mounts"},
-        {.name = "users", .type = FLAG_INT, .target = &s.users, .help = "of a pod with users of its own: whom its user 0 is"},
-        {.name = "limit-ms", .type = FLAG_INT, .target = &s.limit_ms, .help = "how long the runtime may take to start it"},
-        {.name = "apparmor", .type = FLAG_BOOL, .target = &s.apparmor, .help = "it has the AppArmor profile RuntimeDefault"},
-        {.name = "tty", .type = FLAG_BOOL, .target = &s.tty, .help = "the container has a terminal"},
+        {.name = "stdin", .type = FLAG_TEXT, .target = &s.stdin_mode, .help = "keep the container's standard input open: once or always"},
+        {.name = "memory", .type = FLAG_TEXT, .target = &s.memory, .help = "for a sandbox: mount point of the pod's tmpfs"},
+        {.name = "sandbox", .type = FLAG_INT, .target = &s.sandbox, .help = "for a container: process ID of the sandbox's shim"},
+        {.name = "machine", .type = FLAG_INT, .target = &s.machine, .help = "the agent's file descriptor of the host's mount namespace"},
+        {.name = "users", .type = FLAG_INT, .target = &s.users, .help = "for a pod with a user namespace: host UID of its UID 0"},
+        {.name = "limit-ms", .type = FLAG_INT, .target = &s.limit_ms, .help = "timeout for the runtime to start or delete the container, in milliseconds"},
+        {.name = "apparmor", .type = FLAG_BOOL, .target = &s.apparmor, .help = "apply the AppArmor profile RuntimeDefault"},
+        {.name = "tty", .type = FLAG_BOOL, .target = &s.tty, .help = "allocate a terminal for the container"},
         {0},
     };
     struct flags_result result;
@@ -604,7 +604,7 @@ int host_shim_main(int argc, char **argv)
     flags_release(&result);
     if (s.folder == NULL || s.id == NULL || s.state == NULL || s.layers_folder == NULL || s.layers == NULL || s.log_file == NULL ||
         s.cgroup == NULL) {
-        (void)fprintf(stderr, "shim: started by the node agent only; a flag is missing\n");
+        (void)fprintf(stderr, "shim: a required flag is missing; only the node agent runs this command\n");
         return 2;
     }
     if (s.machine > 0) {
@@ -614,7 +614,7 @@ int host_shim_main(int argc, char **argv)
     }
     int report_pipe[2];
     if (pipe2(report_pipe, O_CLOEXEC) != 0) {
-        (void)fprintf(stderr, "shim: cannot make a pipe: %s\n", strerror(errno));
+        (void)fprintf(stderr, "shim: cannot create a pipe: %s\n", strerror(errno));
         return 1;
     }
     pid_t pid = fork();

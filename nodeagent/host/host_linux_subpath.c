@@ -95,18 +95,18 @@ static int mount_get(const char *root, const char *path, struct err *reterr)
         return err_set_errno(reterr, errno, "open %s", root);
     int place PLACE_FD = reach(volume, path);
     if (place == -EXDEV || place == -ELOOP)
-        return err_set(reterr, ERR_INVALID, "it leads out of its volume through a symbolic link");
+        return err_set(reterr, ERR_INVALID, "a symbolic link in the path points outside the volume");
     if (place < 0)
-        return err_set_errno(reterr, -place, "open it in its volume");
+        return err_set_errno(reterr, -place, "open the path in the volume");
     int tree = open_tree(place, "", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH | AT_RECURSIVE);
-    return tree >= 0 ? tree : err_set_errno(reterr, errno, "look at it");
+    return tree >= 0 ? tree : err_set_errno(reterr, errno, "stat the path");
 }
 
 static int mount_put(int tree, const char *target, struct err *reterr)
 {
     struct stat st;
     if (fstat(tree, &st) != 0)
-        return err_set_errno(reterr, errno, "look at it");
+        return err_set_errno(reterr, errno, "stat the path");
     int rv = target_make(target, S_ISDIR(st.st_mode), reterr);
     if (rv < 0)
         return rv;
@@ -122,13 +122,13 @@ static int machine_mount_get(int machine, const char *root, const char *path, st
     int here PLACE_FD = open(".", O_PATH | O_DIRECTORY | O_CLOEXEC);
     int ours PLACE_FD = open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC);
     if (here < 0 || ours < 0 || setns(machine, CLONE_NEWNS) != 0)
-        return err_set_errno(reterr, errno, "enter the mounts of the machine");
+        return err_set_errno(reterr, errno, "enter the host's mount namespace");
     int tree = mount_get(root, path, reterr);
     if (setns(ours, CLONE_NEWNS) == 0 && fchdir(here) == 0)
         return tree;
     int number = errno;
     fd_close(&tree);
-    return err_set_errno(reterr, number, "leave the mounts of the machine");
+    return err_set_errno(reterr, number, "leave the host's mount namespace");
 }
 
 static int bind_below(const char *root, const char *path, int machine, const char *target, struct err *reterr)
@@ -136,7 +136,7 @@ static int bind_below(const char *root, const char *path, int machine, const cha
     int tree PLACE_FD = machine >= 0 ? machine_mount_get(machine, root, path, reterr) : mount_get(root, path, reterr);
     int rv = tree < 0 ? tree : mount_put(tree, target, reterr);
     if (rv == 0 && machine >= 0 && !host_mount_is_shared(target))
-        return err_set(reterr, ERR_INVALID, "%s is on no shared mount, as mountPropagation Bidirectional needs it",
+        return err_set(reterr, ERR_INVALID, "%s is not on a shared mount, which mountPropagation Bidirectional requires",
                        root);
     return rv;
 }
@@ -165,9 +165,9 @@ int host_subpaths_mount(const char *folder, int machine_mounts, int node_mounts,
         bool shared = json_bool_at(at.value, "shared", false);
         int mounts = root != NULL && is_of_kubelet(root) ? node_mounts : machine_mounts;
         if (volume == NULL || root == NULL || path == NULL)
-            rv = err_set(reterr, ERR_CORRUPT, "%s is not the agent's", file);
+            rv = err_set(reterr, ERR_CORRUPT, "%s has an invalid format", file);
         else if (shared && mounts < 0)
-            rv = err_set(reterr, ERR_INVALID, "volume %s: the agent has no descriptor of the machine's mounts", volume);
+            rv = err_set(reterr, ERR_INVALID, "volume %s: the agent has no file descriptor of the host's mount namespace", volume);
         else if ((rv = bind_below(root, path, shared ? mounts : -1, target, reterr)) < 0)
             (void)err_wrap(reterr, rv, "failed to prepare %s%s%svolume %s", *path == '\0' ? "" : "subPath ", path,
                            *path == '\0' ? "" : " of ", volume);

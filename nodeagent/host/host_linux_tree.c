@@ -188,7 +188,7 @@ int host_own_main(int argc, char **argv)
         rv = own(gid, place, 0);
     if (rv == 0)
         return 0;
-    (void)err_set_errno(&err, rv, "give %s to the group %s", argv[3], argv[1]);
+    (void)err_set_errno(&err, rv, "change the group of %s to %s", argv[3], argv[1]);
     (void)fprintf(stderr, "%s\n", err.message);
     return 1;
 }

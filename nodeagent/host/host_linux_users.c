@@ -43,7 +43,7 @@ int host_users_open(int64_t base, struct err *reterr)
     char map[64], path[64];
     int ready[2], fd = -1, rv = 0;
     if (pipe2(ready, O_CLOEXEC) != 0)
-        return err_set_errno(reterr, errno, "make a pipe");
+        return err_set_errno(reterr, errno, "create a pipe");
     pid_t pid = fork();
     if (pid == 0) {
         char ok = unshare(CLONE_NEWUSER) == 0;
@@ -54,7 +54,7 @@ int host_users_open(int64_t base, struct err *reterr)
     char ok = 0;
     (void)close(ready[1]);
     if (pid < 0 || read(ready[0], &ok, 1) != 1 || !ok)
-        rv = err_set(reterr, ERR_UNAVAILABLE, "this machine's kernel makes no user namespaces");
+        rv = err_set(reterr, ERR_UNAVAILABLE, "the host's kernel cannot create user namespaces");
     (void)close(ready[0]);
     (void)snprintf(map, sizeof map, "0 %lld %d", (long long)base, HOST_USERS); /* both fit */
     (void)snprintf(path, sizeof path, "/proc/%d/ns/user", (int)pid);
@@ -95,8 +95,8 @@ static int tree_get(const char *path, int users, struct err *reterr)
     (void)close(tree);
     return number == EINVAL
                ? err_set(reterr, ERR_INVALID,
-                         "%s is on a file system that cannot map owners, as hostUsers false needs it", path)
-               : err_set_errno(reterr, number, "map the owners of %s", path);
+                         "%s is on a filesystem without ID-mapped mounts, which hostUsers false requires", path)
+               : err_set_errno(reterr, number, "create an ID-mapped mount of %s", path);
 }
 
 static int tree_put(int tree, const char *target, struct err *reterr)
@@ -132,7 +132,7 @@ int host_users_stage(const char *folder, int users, struct err *reterr)
     for (struct json_iterator at = json_iterate(list); rv >= 0 && json_next(&at);) {
         const char *source = json_string(json_get(at.value, "source")).data;
         const bool mapped = json_bool_at(at.value, "mapped", false);
-        rv = source == NULL ? err_set(reterr, ERR_CORRUPT, "%s is not the agent's", file)
+        rv = source == NULL ? err_set(reterr, ERR_CORRUPT, "%s has an invalid format", file)
                             : tree_get(source, mapped ? users : -1, reterr);
         if (rv >= 0)
             trees[count++] = rv;

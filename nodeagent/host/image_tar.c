@@ -63,7 +63,7 @@ static void iconv_prepare(void)
 static int damaged(struct image_tar *t, struct err *reterr)
 {
     const char *why = t->error_string(t->archive);
-    return err_set(reterr, ERR_CORRUPT, "not a tar archive, or a damaged one: %s", why == NULL ? "truncated" : why);
+    return err_set(reterr, ERR_CORRUPT, "not a valid tar archive: %s", why == NULL ? "truncated" : why);
 }
 
 int image_tar_open(int fd, struct image_tar **ret, struct err *reterr)

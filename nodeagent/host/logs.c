@@ -71,7 +71,7 @@ static int query_int(struct slice query, const char *name, int64_t *target, stru
         char *copy = scratch.data == NULL ? "" : scratch.data, *end;
         long long value = strtoll(copy, &end, 10);
         if (text.size == 0 || *end != '\0' || value < 0 || value > INT64_MAX / 1000000 / 2)
-            rv = err_set(reterr, ERR_BAD_REQUEST, "%s must be a whole number that is not negative", name);
+            rv = err_set(reterr, ERR_BAD_REQUEST, "%s must be a non-negative integer", name);
         else
             *target = value;
     }
@@ -91,7 +91,7 @@ int logs_options_parse(struct slice query, int64_t now_us, struct logs_options *
     struct slice text;
     int rv = 0;
     if (http_query_get(query, "sinceTime", &scratch, &text) && time_parse(text, &o.since_us) < 0)
-        rv = err_set(reterr, ERR_BAD_REQUEST, "sinceTime must be a time as of RFC 3339");
+        rv = err_set(reterr, ERR_BAD_REQUEST, "sinceTime must be an RFC 3339 timestamp");
     buf_reset(&scratch);
     if (rv == 0 && http_query_get(query, "stream", &scratch, &text)) {
         static const char *const names[] = {"All", "Stdout", "Stderr"};

@@ -78,10 +78,10 @@ static bool is_file_name(const struct json *v)
 static const char *provider_fault(const struct json *p, const struct json *earlier)
 {
     if (!is_file_name(json_get(p, "name")))
-        return "name must be the name of a file, without '/' or spaces";
+        return "name must be a file name without '/' or spaces";
     for (struct json_iterator i = json_iterate(earlier); json_next(&i);)
         if (json_equal(json_get(i.value, "name"), json_get(p, "name")))
-            return "name is that of an earlier provider";
+            return "name is already used by another provider";
     if (!is_version_of(json_string_at(p, "apiVersion"), SLICE(PLUGIN_GROUP)))
         return "apiVersion must be " PLUGIN_GROUP "v1";
     if (json_size(json_get(p, "matchImages")) == 0 || !all_are(json_get(p, "matchImages"), is_text))
@@ -115,7 +115,7 @@ static int provider_add(struct json_doc *d, const struct json *p, size_t index, 
     if (fault != NULL)
         return err_set(reterr, ERR_BAD_REQUEST, "providers[%zu].%s", index, fault);
     if (json_size(providers) == CREDENTIAL_PLUGINS_MAX)
-        return err_set(reterr, ERR_BAD_REQUEST, "providers: the limit is %d", CREDENTIAL_PLUGINS_MAX);
+        return err_set(reterr, ERR_BAD_REQUEST, "providers: at most %d are supported", CREDENTIAL_PLUGINS_MAX);
     json_append(providers, json_copy(d, p));
     return 0;
 }
@@ -134,7 +134,7 @@ int credential_plugin_config_add(struct json_doc *d, struct slice text, struct j
         return rv;
     if (!slice_is(json_string_at(config, "kind"), "CredentialProviderConfig") ||
         !is_version_of(json_string_at(config, "apiVersion"), SLICE(CONFIG_GROUP)))
-        return err_set(reterr, ERR_BAD_REQUEST, "the file is no CredentialProviderConfig of " CONFIG_GROUP "v1");
+        return err_set(reterr, ERR_BAD_REQUEST, "the file is not a CredentialProviderConfig of " CONFIG_GROUP "v1");
     const char *field = bad_field(config, fields);
     if (field != NULL)
         return err_set(reterr, ERR_BAD_REQUEST, "%s: unknown field, or wrong type", field);
@@ -168,21 +168,21 @@ int credential_plugin_response(const struct json *provider, struct slice text, s
     static const char *const scopes[CREDENTIAL_SCOPES] = {"Image", "Registry", "Global"};
     struct json *response = NULL;
     if (json_parse(d, text, &response, NULL) != 0)
-        return err_set(reterr, ERR_CORRUPT, "its output is not JSON");
+        return err_set(reterr, ERR_CORRUPT, "the plugin's output is not JSON");
     if (!slice_is(json_string_at(response, "kind"), "CredentialProviderResponse") ||
         !json_equal(json_get(response, "apiVersion"), json_get(provider, "apiVersion")))
-        return err_set(reterr, ERR_CORRUPT, "its output is no CredentialProviderResponse of %s",
+        return err_set(reterr, ERR_CORRUPT, "the plugin's output is not a CredentialProviderResponse of %s",
                        json_string_at(provider, "apiVersion").data);
     const struct json *duration = json_get(response, "cacheDuration");
     if (duration == NULL || json_type(duration) == JSON_NULL)
         duration = json_get(provider, "defaultCacheDuration");
     int64_t ns;
     if (!duration_parse_ns(json_string(duration), &ns))
-        return err_set(reterr, ERR_CORRUPT, "its cacheDuration is no duration");
+        return err_set(reterr, ERR_CORRUPT, "cacheDuration in the plugin's output is not a duration");
     *ret = (struct credential_response){.auth = json_get(response, "auth"), .cache_ms = MAX(ns, 0) / 1000000};
     while (ret->scope < CREDENTIAL_SCOPES && !slice_is(json_string_at(response, "cacheKeyType"), scopes[ret->scope]))
         ret->scope++;
     if (ret->scope == CREDENTIAL_SCOPES)
-        return err_set(reterr, ERR_CORRUPT, "its cacheKeyType is not Image, Registry or Global");
+        return err_set(reterr, ERR_CORRUPT, "cacheKeyType in the plugin's output is not Image, Registry or Global");
     return 0;
 }

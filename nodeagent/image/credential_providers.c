@@ -118,7 +118,7 @@ static int response_of(const struct credential_query *q, const struct proc_exit 
 {
     const struct buf *errors = &q->run.errors;
     if (exit->signal != 0)
-        return err_set(reterr, ERR_IO, "it was killed by signal %d; its time limit is %d s", exit->signal,
+        return err_set(reterr, ERR_IO, "the plugin was killed by signal %d; its timeout is %d s", exit->signal,
                        CREDENTIAL_PLUGIN_TIMEOUT_MS / 1000);
     if (exit->code != 0)
         return err_set(reterr, ERR_IO, "exit code %d: %.*s", exit->code,
@@ -291,7 +291,7 @@ static int config_load(struct credential_providers *p, const char *config, struc
     if (rv == 0)
         rv = l.status;
     if (rv == 0 && json_size(p->list) == 0)
-        rv = err_set(reterr, ERR_BAD_REQUEST, "%s names no provider", config);
+        rv = err_set(reterr, ERR_BAD_REQUEST, "%s lists no provider", config);
     for (struct json_iterator i = json_iterate(p->list); rv == 0 && json_next(&i);) {
         char *path = mem_printf("%s/%s", p->directory, name_of(i.value));
         if (host_stat(path, &st) != 0 || st.is_folder || (st.mode & 0111) == 0)

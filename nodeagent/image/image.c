@@ -99,7 +99,7 @@ static int manifest_take(struct job *j, const struct json *manifest, struct err 
     while (json_next(&at)) {
         struct slice digest = json_string(json_get(at.value, "digest"));
         if (!image_digest_valid(digest) || j->layer_count == IMAGE_LAYERS_MAX)
-            return err_set(reterr, ERR_CORRUPT, "image %s: at most %d layers with sha256 digests can be used",
+            return err_set(reterr, ERR_CORRUPT, "image %s: at most %d layers are supported, each with a sha256 digest",
                            j->ref.name, IMAGE_LAYERS_MAX);
         memcpy(j->layers[j->layer_count++].digest, digest.data + 7, IMAGE_DIGEST_HEX);
     }
@@ -642,7 +642,7 @@ int image_store_new(struct env *env, const struct image_store_options *o, struct
         struct json_doc *d = json_doc_new();
         struct json *index;
         if ((rv = image_layout_index(s->preloaded, d, &index, reterr)) < 0)
-            (void)err_wrap(reterr, rv, "--images %s is no OCI layout (run tools/images.sh)", s->preloaded);
+            (void)err_wrap(reterr, rv, "--images %s is not an OCI layout (run tools/images.sh)", s->preloaded);
         json_doc_free(d);
     }
     if (rv < 0) {

@@ -149,9 +149,9 @@ static void round_plan(struct image_collect *c, bool removes_image)
         struct err err;
         (void)image_layout_blob(c->o.layout, image, d, &manifest, NULL); /* unreadable: it goes without its layers */
         if (image_layout_drop(c->o.layout, image, &err) < 0) {
-            log_warn(c->o.env->log, "an image cannot be removed", "why=%s", err.message);
+            log_warn(c->o.env->log, "cannot remove an image", "why=%s", err.message);
         } else {
-            log_info(c->o.env->log, "image removed to make room", "digest=%.*s", SLICE_ARGS(image));
+            log_info(c->o.env->log, "removed an image to free disk space", "digest=%.*s", SLICE_ARGS(image));
             struct map own = {0};
             struct json_iterator at = json_iterate(json_get(manifest, "layers"));
             while (json_next(&at))
@@ -211,7 +211,7 @@ static void on_removed(struct proc_run *run, int status, const struct proc_exit 
     c->removing = false;
     bool failed = status < 0 || exit->code != 0 || exit->signal != 0;
     if (failed && !c->closed)
-        log_warn(c->o.env->log, "not all of an image was removed", "why=%.*s", (int)MIN(run->errors.size, (size_t)200),
+        log_warn(c->o.env->log, "cannot remove some files of an image", "why=%.*s", (int)MIN(run->errors.size, (size_t)200),
                  run->errors.data == NULL ? "" : run->errors.data);
     round_end(c);
     if (c->closed)
@@ -245,7 +245,7 @@ static void round_begin(struct image_collect *c)
         round_plan(c, wants_room);
     if (c->argc == 2) {
         if (wants_room && !c->told)
-            log_warn(c->o.env->log, "room is wanted on the disk, and no image is unused", "used_percent=%u folder=%s",
+            log_warn(c->o.env->log, "disk space is low, and all images are in use", "used_percent=%u folder=%s",
                      percent, c->o.root);
         c->told = wants_room;
         round_end(c);

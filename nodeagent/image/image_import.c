@@ -43,10 +43,10 @@ static int blob_store(struct import *im, struct slice digest)
 {
     const struct host_blob *blob;
     if (!image_digest_valid(digest))
-        return err_set(im->err, ERR_CORRUPT, "it names a blob without a sha256 digest");
+        return err_set(im->err, ERR_CORRUPT, "the archive refers to a blob without a sha256 digest");
     int rv = file_store(im, arena_printf(&im->arena, "blobs/sha256/%s", digest.data + strlen("sha256:")), &blob);
     if (rv == 0 && !slice_is(digest, blob->digest))
-        return err_set(im->err, ERR_CORRUPT, "blob %s is damaged: its digest is %s", digest.data, blob->digest);
+        return err_set(im->err, ERR_CORRUPT, "blob %s is corrupt: its digest is %s", digest.data, blob->digest);
     return rv;
 }
 
@@ -54,7 +54,7 @@ static int json_read(struct import *im, const char *what, struct slice digest, s
 {
     return image_layout_blob(im->o->layout, digest, im->d, ret, NULL) == 0
                ? 0
-               : err_set(im->err, ERR_CORRUPT, "%.200s is not JSON of at most 4 MiB", what);
+               : err_set(im->err, ERR_CORRUPT, "%.200s is not valid JSON, or is larger than 4 MiB", what);
 }
 
 static int blob_read(struct import *im, struct slice digest, struct json **ret)
@@ -93,15 +93,15 @@ static int image_check(struct import *im, const struct json *config, const struc
 {
     const char *os = json_string_at(config, "os").data, *architecture = json_string_at(config, "architecture").data;
     if (os == NULL || architecture == NULL)
-        return err_set(im->err, ERR_FORMAT, "it is not a container image: its configuration names no platform");
+        return err_set(im->err, ERR_FORMAT, "not a container image: its configuration has no platform");
     if (strcmp(os, "linux") != 0 || strcmp(architecture, im->o->architecture) != 0)
-        return err_set(im->err, ERR_FORMAT, "it is for %.30s/%.30s, and this machine is linux/%s", os, architecture,
+        return err_set(im->err, ERR_FORMAT, "the image is for %.30s/%.30s, but this host is linux/%s", os, architecture,
                        im->o->architecture);
     if (json_type(layers) != JSON_ARRAY || json_size(layers) == 0 || json_size(layers) > IMAGE_LAYERS_MAX)
-        return err_set(im->err, ERR_FORMAT, "it has %zu layers; 1 to %d are supported", json_size(layers),
+        return err_set(im->err, ERR_FORMAT, "the image has %zu layers; 1 to %d are supported", json_size(layers),
                        IMAGE_LAYERS_MAX);
     if (json_size(json_at(config, "rootfs.diff_ids")) != json_size(layers))
-        return err_set(im->err, ERR_CORRUPT, "its manifest and its configuration have different numbers of layers");
+        return err_set(im->err, ERR_CORRUPT, "the image's manifest and configuration have different numbers of layers");
     return 0;
 }
 
@@ -131,7 +131,7 @@ static int oci_image_read(struct import *im, const struct json *entry)
     for (int depth = 1; rv == 0 && json_get(manifest, "manifests") != NULL; depth++) {
         descriptor = depth < IMAGE_INDEX_DEPTH_MAX ? image_index_platform(manifest, im->o->architecture) : NULL;
         if (descriptor == NULL)
-            return err_set(im->err, ERR_FORMAT, "its index has no image for linux/%s", im->o->architecture);
+            return err_set(im->err, ERR_FORMAT, "the index has no image for linux/%s", im->o->architecture);
         rv = blob_read(im, image_layout_digest(descriptor), &manifest);
     }
     if (rv == 0)
@@ -150,7 +150,7 @@ static int oci_read(struct import *im, const struct json *index)
         if (json_get(at.value, "platform") == NULL || image_entry_is_for(at.value, im->o->architecture))
             rv = image_failed(im, oci_image_read(im, at.value), image_layout_name(at.value));
     if (rv == 0 && json_size(im->images) == 0)
-        return err_set(im->err, ERR_FORMAT, "it has no image for linux/%s", im->o->architecture);
+        return err_set(im->err, ERR_FORMAT, "the archive has no image for linux/%s", im->o->architecture);
     return rv;
 }
 
@@ -163,7 +163,7 @@ static int docker_layer_read(struct import *im, struct slice path, struct slice 
     if (rv < 0)
         return rv;
     if (blob->compression == NULL && !slice_is(diff_id, blob->digest)) /* it is that of the uncompressed layer */
-        return err_set(im->err, ERR_CORRUPT, "layer %.200s is damaged: its digest is %s", path.data, blob->digest);
+        return err_set(im->err, ERR_CORRUPT, "layer %.200s is corrupt: its digest is %s", path.data, blob->digest);
     const char *type = blob->compression == NULL
                            ? OCI_TYPE "layer.v1.tar"
                            : arena_printf(&im->arena, OCI_TYPE "layer.v1.tar+%s", blob->compression);
@@ -201,7 +201,7 @@ static int docker_image_read(struct import *im, const struct json *entry)
 
 static int docker_read(struct import *im, const struct json *list)
 {
-    int rv = json_size(list) == 0 ? err_set(im->err, ERR_FORMAT, "it has no images") : 0;
+    int rv = json_size(list) == 0 ? err_set(im->err, ERR_FORMAT, "the archive has no images") : 0;
     for (struct json_iterator at = json_iterate(list); rv == 0 && json_next(&at);)
         rv = image_failed(im, docker_image_read(im, at.value),
                           json_string(json_element(json_get(at.value, "RepoTags"), 0)));
@@ -223,9 +223,8 @@ static int input_read(struct import *im)
         return rv < 0 ? rv : oci_read(im, list);
     if (!input_has(im, "manifest.json"))
         return err_set(im->err, ERR_FORMAT,
-                       list != NULL ? "it has no images"
-                                    : "it has neither index.json nor manifest.json; an OCI layout or the output of "
-                                      "`docker save` (not `docker export`) is needed");
+                       list != NULL ? "the archive has no images"
+                                    : "the archive has neither index.json nor manifest.json; use an OCI layout or the output of `docker save` (not `docker export`)");
     rv = file_read(im, "manifest.json", &blob, &list);
     return rv < 0 ? rv : docker_read(im, list);
 }
@@ -251,20 +250,20 @@ static int name_choose(struct import *im, const struct json *image, bool is_alon
     const struct slice own = json_string(json_get(image, "name"));
     const char *given = im->o->name;
     if (given == NULL && is_bare(own))
-        return err_set(im->err, ERR_INVALID, "an image in it has no name%s%.128s: give one with --name",
+        return err_set(im->err, ERR_INVALID, "an image in the archive has no name%s%.128s: set one with --name",
                        own.size == 0 ? "" : ", only the tag ", own.data);
     const char *slash = given == NULL ? NULL : strrchr(given, '/');
     const bool takes_tag =
         given != NULL && strchr(slash == NULL ? given : slash, ':') == NULL && own.size > 0 && is_bare(own);
     if (given != NULL && !takes_tag && !is_alone)
-        return err_set(im->err, ERR_INVALID, "it has several images, and --name gives one name");
+        return err_set(im->err, ERR_INVALID, "--name cannot be used with an archive of several images");
     int rv = image_ref_parse(takes_tag       ? arena_printf(&im->arena, "%s:%s", given, own.data)
                              : given != NULL ? given
                                              : own.data,
                              ret, im->err);
     if (rv == 0 && ret->digest[0] != '\0' && !slice_is(json_string(json_get(image, "source")), ret->digest) &&
         !slice_is(image_layout_digest(image), ret->digest))
-        return err_set(im->err, ERR_INVALID, "%s is not the digest of the image in it", ret->digest);
+        return err_set(im->err, ERR_INVALID, "%s is not the digest of the image in the archive", ret->digest);
     return rv;
 }
 

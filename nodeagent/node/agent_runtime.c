@@ -49,9 +49,9 @@ static void on_version(struct proc_run *run, int status, const struct proc_exit 
         a->report_options.facts.runtime_version = a->runtime_version;
         a->report = report_new(&a->report_options);
     } else if (!a->closing) {
-        const char *why = status < 0 ? run->err.message : exit->signal != 0 ? "it hangs" : "it ended with an error";
+        const char *why = status < 0 ? run->err.message : exit->signal != 0 ? "it hangs" : "it exited with an error";
         if (!a->runtime_was_down)
-            log_error(a->env->log, "the runtime does not run: is it installed? The node does not report before it does",
+            log_error(a->env->log, "cannot run the container runtime; the node does not register or report until it is installed and works",
                       "runtime=%s why=%s", a->runtime_program, why);
         a->runtime_was_down = true;
         loop_timer_start(&a->env->loop, &a->version_timer, VERSION_AGAIN_MS);

@@ -299,7 +299,7 @@ void disk_stats_print_claims(const struct disk_stats *s, struct buf *out)
 {
     static const char *const families[][2] = {
         {"capacity_bytes", "Capacity of the volume"}, {"available_bytes", "Bytes available in the volume"},
-        {"used_bytes", "Bytes used in the volume"},   {"inodes", "Inodes that the volume can have"},
+        {"used_bytes", "Bytes used in the volume"},   {"inodes", "Maximum number of inodes in the volume"},
         {"inodes_free", "Free inodes of the volume"}, {"inodes_used", "Used inodes of the volume"}};
     struct map claims = {0}; /* several pods may use one claim */
     struct map_entry *e;

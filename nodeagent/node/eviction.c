@@ -25,7 +25,7 @@ static int parse_amount(struct slice text, struct eviction_threshold *t, struct 
     if (percent)
         text.size--;
     if (quantity_parse(text, &q, reterr) != 0 || q.nano <= 0 || (percent && quantity_value(q) > 100))
-        return err_set(reterr, ERR_BAD_REQUEST, "%.*s is no amount that can be left of %s", SLICE_ARGS(text),
+        return err_set(reterr, ERR_BAD_REQUEST, "%.*s is not a valid threshold for %s", SLICE_ARGS(text),
                        t->signal);
     t->percent = percent ? (unsigned)quantity_value(q) : 0;
     t->amount = percent ? 0 : (uint64_t)quantity_value(q);
@@ -39,7 +39,7 @@ static int parse_list(const char *text, bool soft, struct eviction *ret, struct 
         struct slice amount = slice_cut(&rest, ','), name = slice_cut(&amount, '<');
         struct eviction_threshold *t = &ret->list[ret->count];
         if (ret->count == EVICTION_THRESHOLDS_MAX)
-            return err_set(reterr, ERR_BAD_REQUEST, "at most %d thresholds are taken", EVICTION_THRESHOLDS_MAX);
+            return err_set(reterr, ERR_BAD_REQUEST, "at most %d thresholds are supported", EVICTION_THRESHOLDS_MAX);
         *t = (struct eviction_threshold){.soft = soft};
         for (size_t i = 0; i < ARRAY_LEN(signals); i++)
             if (slice_is(slice_trim(name), signals[i].name)) {
@@ -48,8 +48,7 @@ static int parse_list(const char *text, bool soft, struct eviction *ret, struct 
             }
         if (t->signal == NULL)
             return err_set(reterr, ERR_BAD_REQUEST,
-                           "%.*s is none of memory.available, nodefs.available, nodefs.inodesFree, "
-                           "imagefs.available, imagefs.inodesFree, pid.available",
+                           "%.*s is not one of memory.available, nodefs.available, nodefs.inodesFree, imagefs.available, imagefs.inodesFree, pid.available",
                            SLICE_ARGS(name));
         if (parse_amount(slice_trim(amount), t, reterr) != 0)
             return ERR_BAD_REQUEST;
@@ -67,14 +66,14 @@ static int parse_grace(const char *text, struct eviction *ret, struct err *reter
         const int64_t s = duration_parse_s(text_of_time, GRACE_S_MAX);
         mem_free(text_of_time);
         if (s < 0)
-            return err_set(reterr, ERR_BAD_REQUEST, "%.*s is no time, like 1m30s", SLICE_ARGS(time));
+            return err_set(reterr, ERR_BAD_REQUEST, "%.*s is not a duration such as 1m30s", SLICE_ARGS(time));
         for (size_t i = 0; i < ret->count; i++)
             if (ret->list[i].soft && slice_is(slice_trim(name), ret->list[i].signal))
                 ret->list[i].grace_ms = (uint64_t)s * 1000 + 1; /* 0 stands for none given */
     }
     for (size_t i = 0; i < ret->count; i++)
         if (ret->list[i].soft && ret->list[i].grace_ms == 0)
-            return err_set(reterr, ERR_BAD_REQUEST, "the soft threshold of %s wants a grace period",
+            return err_set(reterr, ERR_BAD_REQUEST, "the soft threshold of %s requires a grace period",
                            ret->list[i].signal);
     return 0;
 }

@@ -64,7 +64,7 @@ static void evict(struct evictor *e, const char *uid, const char *signal, const 
     struct pod_worker *w = map_get(&e->a->workers, slice_str(uid));
     if (!is_candidate(w))
         return;
-    log_warn(e->a->env->log, "a pod is evicted", "uid=%s why=%s", uid, why);
+    log_warn(e->a->env->log, "evicting a pod", "uid=%s why=%s", uid, why);
     metric_add(evictions(e, signal), 1);
     pod_worker_end(w, "Evicted", why, grace_ms);
 }
@@ -289,8 +289,8 @@ static void on_counted(struct proc_run *run, int status, const struct proc_exit 
     if (good && e->closed == NULL && e->due != NULL)
         evict_by_files(e);
     else if (!good && e->closed == NULL)
-        log_warn(e->a->env->log, "the files of pods were not counted", "why=%s",
-                 status != 0 ? run->err.message : "it takes too long");
+        log_warn(e->a->env->log, "cannot measure the disk usage of pods", "why=%s",
+                 status != 0 ? run->err.message : "timed out");
     buf_release(&run->output);
     buf_release(&run->errors);
     if (e->closed != NULL)

@@ -54,9 +54,9 @@ static int complete(struct json_doc *d, struct json *pod, bool listed, const str
     char seen[TIME_TEXT_MAX];
     if (!slice_is(json_string(json_get(pod, "kind")), "Pod") ||
         !slice_is(json_string(json_get(pod, "apiVersion")), "v1"))
-        return err_set(reterr, ERR_INVALID, "it is no Pod of v1");
+        return err_set(reterr, ERR_INVALID, "the object is not a v1 Pod");
     if (name.size == 0 || json_size(json_get(spec, "containers")) == 0)
-        return err_set(reterr, ERR_INVALID, "a pod wants a name and a container");
+        return err_set(reterr, ERR_INVALID, "a pod must have a name and a container");
     uid_of(pod, s, ret_uid);
     char *whole = mem_printf("%.*s-%s", SLICE_ARGS(name), s->node);
     json_set_str(d, meta, "name", whole);

@@ -13,7 +13,7 @@ struct pod_worker *agent_worker(struct nodeagent *a, const char *uid)
 static struct pod_worker *worker_add(struct nodeagent *a, const char *uid)
 {
     if (a->workers.size >= AGENT_WORKERS_MAX) {
-        log_error(a->env->log, "too many pods on this node; one is not run", "uid=%s max=%d", uid, AGENT_WORKERS_MAX);
+        log_error(a->env->log, "cannot run a pod: too many pods on this node", "uid=%s max=%d", uid, AGENT_WORKERS_MAX);
         return NULL;
     }
     struct pod_worker *w = pod_worker_new(&a->worker_options, uid);
@@ -110,7 +110,7 @@ void agent_pods_known(struct nodeagent *a)
             orphans++;
             pod_worker_gone(e->value);
         }
-    log_info(a->env->log, "pods of this node are known", "pods=%zu orphans=%zu", a->workers.size - orphans, orphans);
+    log_info(a->env->log, "listed the pods of this node", "pods=%zu orphans=%zu", a->workers.size - orphans, orphans);
 }
 
 struct pod_worker *agent_worker_named(struct nodeagent *a, struct slice namespace, struct slice name)

@@ -52,7 +52,7 @@ static int put_taint(struct json_doc *d, struct json *taints, struct slice text,
     struct slice effect = colon < text.size ? slice_from(text, colon + 1) : (struct slice){0}, value = {text.data, colon};
     const struct slice key = slice_cut(&value, '=');
     if (key.size == 0 || (!slice_is(effect, "NoSchedule") && !slice_is(effect, "PreferNoSchedule") && !slice_is(effect, "NoExecute")))
-        return err_set(reterr, ERR_BAD_REQUEST, "%.*s is no taint: key=value:NoSchedule, PreferNoSchedule or NoExecute", SLICE_ARGS(text));
+        return err_set(reterr, ERR_BAD_REQUEST, "%.*s is not a valid taint: use key=value:NoSchedule, PreferNoSchedule or NoExecute", SLICE_ARGS(text));
     json_set_string(d, taint, "key", key);
     if (value.size > 0)
         json_set_string(d, taint, "value", value);
@@ -69,7 +69,7 @@ int report_mark(struct json_doc *d, struct json *node, const char *labels, const
         const bool pair = slice_find(value, '=') < value.size;
         const struct slice key = slice_cut(&value, '=');
         if (!pair || key.size == 0)
-            return err_set(reterr, ERR_BAD_REQUEST, "%.*s is no label: key=value is needed", SLICE_ARGS(key));
+            return err_set(reterr, ERR_BAD_REQUEST, "%.*s is not a valid label: use key=value", SLICE_ARGS(key));
         json_set_slice(d, json_ensure_object(d, node, "metadata.labels"), key, json_new_string(d, value));
     }
     struct json *list = json_new_array(d);
@@ -111,7 +111,7 @@ int report_reserve(const char *text, struct node_amounts *r, struct err *reterr)
         struct slice amount = slice_cut(&rest, ','), name = slice_cut(&amount, '=');
         struct quantity q;
         if (quantity_parse(amount, &q, reterr) != 0 || q.nano < 0)
-            return err_set(reterr, ERR_BAD_REQUEST, "%.*s=%.*s is no amount that can be reserved", SLICE_ARGS(name), SLICE_ARGS(amount));
+            return err_set(reterr, ERR_BAD_REQUEST, "%.*s=%.*s is not a valid quantity to reserve", SLICE_ARGS(name), SLICE_ARGS(amount));
         if (slice_is(name, "cpu"))
             r->cpu_milli += (uint64_t)quantity_milli(q);
         else if (slice_is(name, "memory"))
@@ -119,7 +119,7 @@ int report_reserve(const char *text, struct node_amounts *r, struct err *reterr)
         else if (slice_is(name, "ephemeral-storage"))
             r->disk_bytes += (uint64_t)quantity_value(q);
         else
-            return err_set(reterr, ERR_BAD_REQUEST, "%.*s cannot be reserved: cpu, memory and ephemeral-storage can", SLICE_ARGS(name));
+            return err_set(reterr, ERR_BAD_REQUEST, "%.*s cannot be reserved: only cpu, memory and ephemeral-storage are supported", SLICE_ARGS(name));
     }
     return 0;
 }
@@ -208,7 +208,7 @@ static void put_conditions(struct json_doc *d, struct json *status, const struct
                   pids ? "kubelet has insufficient PID available" : "kubelet has sufficient PID available", now);
     char message[ERR_MESSAGE_MAX + 64] = "kubelet is posting ready status";
     if (f->trouble != NULL)
-        (void)snprintf(message, sizeof message, "pods do not start on this node: %s", f->trouble);
+        (void)snprintf(message, sizeof message, "pods cannot start on this node: %s", f->trouble);
     if (f->ends)
         (void)snprintf(message, sizeof message, "node is shutting down");
     const bool ready = f->trouble == NULL && !f->ends;
@@ -349,7 +349,7 @@ static void on_done(struct kube_call *call, int status, struct slice body, const
     } else if (status == ERR_NOT_FOUND && r->state == REPORT_LEASE) {
         move(r, r->seen ? REPORT_LEASE_CREATE : REPORT_REGISTER);
     } else {
-        log_warn(r->o.env->log, "the API did not take what the node reports; again soon", "name=%s why=%s", r->o.facts.name,
+        log_warn(r->o.env->log, "cannot update the Node or its Lease; retrying", "name=%s why=%s", r->o.facts.name,
                  why->message);
         if (status == ERR_NOT_FOUND && r->state == REPORT_STATUS)
             move(r, REPORT_REGISTER);

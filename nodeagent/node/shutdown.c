@@ -55,7 +55,7 @@ static void group_begin(struct shutdown *s)
         pod_worker_end(e->value, "Terminated", TERMINATED, grace_of(g));
         count++;
     }
-    log_info(s->a->env->log, "pods end before the machine does", "priority=%lld pods=%zu grace_ms=%u",
+    log_info(s->a->env->log, "the host is shutting down: terminating pods", "priority=%lld pods=%zu grace_ms=%u",
              (long long)g->priority, count, g->grace_ms);
     loop_timer_start(&s->a->env->loop, &s->timer, g->grace_ms);
 }
@@ -69,7 +69,7 @@ static void groups_go_on(struct shutdown *s)
     }
     s->state = SHUTDOWN_OVER;
     loop_timer_stop(&s->a->env->loop, &s->timer);
-    log_info(s->a->env->log, "the machine may end now", "%s", "");
+    log_info(s->a->env->log, "pods are terminated: the host's shutdown may continue", "%s", "");
     if (s->runs)
         proc_session_write(&s->a->env->proc, &s->session, SLICE(HOST_INHIBIT_GO));
 }
@@ -110,7 +110,7 @@ static void cancel(struct shutdown *s)
         return;
     s->state = SHUTDOWN_WATCHING;
     loop_timer_stop(&s->a->env->loop, &s->timer);
-    log_info(s->a->env->log, "the machine goes on after all", "%s", "");
+    log_info(s->a->env->log, "the host's shutdown was canceled", "%s", "");
     if (s->a->report != NULL)
         report_changed(s->a->report);
 }
@@ -131,9 +131,9 @@ static void on_output(struct proc_session *session, bool is_error, struct slice 
         const struct slice line = slice_of(to->data, (size_t)(end - to->data));
         const bool starts = slice_is(line, HOST_INHIBIT_SHUTDOWN), ends = slice_is(line, HOST_INHIBIT_CANCELED);
         if (slice_is(line, HOST_INHIBIT_READY))
-            log_info(s->a->env->log, "the machine's end waits for pods", "most_ms=%s", s->period);
+            log_info(s->a->env->log, "graceful node shutdown is enabled", "most_ms=%s", s->period);
         else if (!starts && !ends)
-            log_warn(s->a->env->log, "the machine's end will not wait long enough for pods", "why=%.*s",
+            log_warn(s->a->env->log, "logind will not delay a shutdown for the whole grace period", "why=%.*s",
                      SLICE_ARGS(line));
         buf_consume(to, line.size + 1);
         s->told = false;
@@ -171,7 +171,7 @@ static void on_helper_ended(struct proc_session *session, int status, const stru
         return;
     }
     if (!s->told)
-        log_warn(s->a->env->log, "no logind tells when this machine ends: pods will not end in order then", "why=%.*s",
+        log_warn(s->a->env->log, "graceful node shutdown is disabled: logind is not available", "why=%.*s",
                  SLICE_ARGS(why));
     s->told = true;
     buf_reset(&s->errors);
@@ -191,7 +191,7 @@ static void on_timer(struct timer *timer)
 {
     struct shutdown *s = container_of(timer, struct shutdown, timer);
     if (s->state == SHUTDOWN_ENDING) {
-        log_warn(s->a->env->log, "pods did not end in time; the next ones end now", "priority=%lld",
+        log_warn(s->a->env->log, "pods did not terminate within their grace period; continuing with the next priority", "priority=%lld",
                  (long long)s->plan.groups[s->group].priority);
         groups_go_on(s);
     } else if (!s->runs) {

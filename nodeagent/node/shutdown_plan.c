@@ -29,7 +29,7 @@ static int parse_group(struct slice text, struct shutdown_group *ret, struct err
     mem_free(copy);
     return rv == 0 ? 0
                    : err_set(reterr, ERR_BAD_REQUEST,
-                             BY_PRIORITY " %.*s: PRIORITY=DURATION is needed, as in 100000=10s", SLICE_ARGS(text));
+                             BY_PRIORITY " %.*s: use PRIORITY=DURATION, such as 100000=10s", SLICE_ARGS(text));
 }
 
 static int parse_groups(const char *text, struct shutdown_plan *ret, struct err *reterr)
@@ -51,9 +51,9 @@ int shutdown_plan_parse(unsigned grace_ms, unsigned critical_ms, const char *by_
     *ret = (struct shutdown_plan){0};
     if (critical_ms > grace_ms)
         return err_set(reterr, ERR_BAD_REQUEST,
-                       "--shutdown-grace-period-critical-pods is a part of --shutdown-grace-period, and longer");
+                       "--shutdown-grace-period-critical-pods must not be longer than --shutdown-grace-period");
     if (*by_priority != '\0' && grace_ms > 0)
-        return err_set(reterr, ERR_BAD_REQUEST, BY_PRIORITY " takes the place of --shutdown-grace-period");
+        return err_set(reterr, ERR_BAD_REQUEST, BY_PRIORITY " cannot be combined with --shutdown-grace-period");
     if (*by_priority != '\0')
         return parse_groups(by_priority, ret, reterr);
     if (grace_ms > 0)

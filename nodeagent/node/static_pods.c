@@ -62,7 +62,7 @@ static void run(struct static_pods *s, const struct static_pod *p, struct slice 
     struct pod *pod;
     struct err err;
     if (pod_parse(json, &pod, &err) < 0) {
-        log_error(s->a->env->log, "a pod of a manifest cannot be run", "pod=%s why=%s", p->key, err.message);
+        log_error(s->a->env->log, "cannot run a static pod", "pod=%s why=%s", p->key, err.message);
         return;
     }
     pod->is_static = true;
@@ -100,7 +100,7 @@ static void begin(struct static_pods *s, struct static_pod *p, char *uid, struct
     p->uid = uid;
     p->json = json;
     p->ending = false;
-    log_info(s->a->env->log, "a pod of a manifest", "pod=%s uid=%s from=%s", p->key, p->uid,
+    log_info(s->a->env->log, "running a static pod", "pod=%s uid=%s from=%s", p->key, p->uid,
              p->source == URL ? s->places[URL] : p->file);
     run(s, p, buf_slice(&p->json));
     static_pods_seen(s, p->key);
@@ -112,7 +112,7 @@ static void on_pod(void *arg, const char *key, const char *uid, struct slice jso
     struct static_pod *p = map_get(&s->pods, slice_str(key));
     struct buf text = {0};
     if (p != NULL && (p->source != s->source || strcmp(p->file, s->file) != 0)) {
-        log_warn(s->a->env->log, "two manifests have one pod; the first is run", "pod=%s first=%s other=%s", key,
+        log_warn(s->a->env->log, "two manifests define the same static pod; using the first", "pod=%s first=%s other=%s", key,
                  p->file, s->file);
         return;
     }
@@ -215,11 +215,11 @@ static void read_file(void *arg, const char *name)
     if (*name != '.' && host_stat(path, &st) == 0 && !st.is_folder) {
         int rv = st.size_bytes <= MANIFEST_BYTES_MAX
                      ? host_read_file(path, 0, MANIFEST_BYTES_MAX, &text, &err)
-                     : err_set(&err, ERR_TOO_LARGE, "it has more than %d bytes", MANIFEST_BYTES_MAX);
+                     : err_set(&err, ERR_TOO_LARGE, "the manifest is larger than %d bytes", MANIFEST_BYTES_MAX);
         if (rv == 0)
             rv = take(s, buf_slice(&text), path, &err);
         if (rv != 0) {
-            log_warn(s->a->env->log, "a manifest is not taken", "file=%s why=%s", path, err.message);
+            log_warn(s->a->env->log, "ignoring an invalid static pod manifest", "file=%s why=%s", path, err.message);
             keep_those_of(s, name);
         }
     }
@@ -235,7 +235,7 @@ static void read_folder(struct static_pods *s, enum source source)
     if (rv == 0 || rv == ERR_NOT_FOUND) /* then there is none */
         listing_end(s);
     else
-        log_warn(s->a->env->log, "the manifests cannot be read", "why=%s", err.message);
+        log_warn(s->a->env->log, "cannot read the static pod directory", "why=%s", err.message);
     loop_timer_start(&s->a->env->loop, &s->timers[source], s->every_ms[source]);
 }
 
@@ -246,7 +246,7 @@ static void on_fetched(struct http_call *call, int status, const struct err *why
     int rv = status != 0 ? status : 0;
     s->url_open = false;
     if (rv == 0 && call->http_status != 200)
-        rv = err_set(&err, ERR_UNAVAILABLE, "the answer is %d", call->http_status);
+        rv = err_set(&err, ERR_UNAVAILABLE, "HTTP status %d", call->http_status);
     if (rv == 0) {
         listing_begin(s, URL);
         s->file = "";
@@ -255,7 +255,7 @@ static void on_fetched(struct http_call *call, int status, const struct err *why
             listing_end(s);
     }
     if (rv != 0 && !s->closing)
-        log_warn(s->a->env->log, "no manifest from the URL", "url=%s why=%s", s->places[URL],
+        log_warn(s->a->env->log, "cannot get static pods from the manifest URL", "url=%s why=%s", s->places[URL],
                  status != 0 ? why->message : err.message);
     buf_release(&call->response);
     buf_release(&call->content_type);
@@ -314,7 +314,7 @@ int static_pods_post(struct static_pods *s, struct slice manifest, struct err *r
     char *key = NULL;
     int rv = manifest_read(manifest, &source, note_key, &key, reterr);
     if (rv == 0 && key == NULL)
-        rv = err_set(reterr, ERR_INVALID, "there is no pod in it");
+        rv = err_set(reterr, ERR_INVALID, "the manifest contains no pod");
     if (rv == 0)
         rv = host_mkdirs(s->places[SENT], 0700, reterr);
     if (rv == 0) {
@@ -334,7 +334,7 @@ int static_pods_take_back(struct static_pods *s, struct slice key, struct err *r
     char *path = file_of(s, key);
     int rv = host_stat(path, &st);
     if (rv != 0)
-        rv = err_set(reterr, ERR_NOT_FOUND, "no pod %.*s was sent to this node", SLICE_ARGS(key));
+        rv = err_set(reterr, ERR_NOT_FOUND, "pod %.*s was not added to this node with POST /pods", SLICE_ARGS(key));
     if (rv == 0)
         rv = host_remove_empty(path, reterr);
     mem_free(path);
@@ -377,7 +377,7 @@ static void on_called(struct kube_call *call, int status, struct slice body, con
         return;
     /* The cache shows soon what has changed. */
     if (status != 0 && status != ERR_NOT_FOUND && status != ERR_EXISTS)
-        log_warn(s->a->env->log, "the API does not show a pod of a manifest yet", "pod=%s why=%s", m->key,
+        log_warn(s->a->env->log, "cannot write a mirror pod; retrying", "pod=%s why=%s", m->key,
                  why->message);
     loop_timer_start(&s->a->env->loop, &m->again, MIRROR_AGAIN_MS);
 }
@@ -439,7 +439,7 @@ static void sync(struct mirror *m)
     else if (shown == NULL)
         make(m);
     else if (of.data == NULL)
-        log_warn(s->a->env->log, "the API has a pod of its own with the name of a manifest's", "pod=%s", m->key);
+        log_warn(s->a->env->log, "a pod that is not a mirror pod has the name of a static pod", "pod=%s", m->key);
     else if (p == NULL ? static_pods_known(s) : !slice_is(of, p->uid) || shown->deleting)
         unmake(m, shown);
     else if (p != NULL)

@@ -221,12 +221,12 @@ static const struct metric_row {
     enum subject of;
     enum value value;
 } rows[] = {
-    {"container_cpu_usage_seconds_total", "counter", "Processor time that the container has used", OF_CONTAINER, CPU},
+    {"container_cpu_usage_seconds_total", "counter", "CPU time that the container has used", OF_CONTAINER, CPU},
     {"container_memory_working_set_bytes", "gauge", "Working set of the container", OF_CONTAINER, MEMORY},
-    {"container_start_time_seconds", "gauge", "When the container started, since 1970", OF_CONTAINER, STARTED},
-    {"node_cpu_usage_seconds_total", "counter", "Processor time that the node has used", OF_NODE, CPU},
+    {"container_start_time_seconds", "gauge", "Start time of the container since the Unix epoch", OF_CONTAINER, STARTED},
+    {"node_cpu_usage_seconds_total", "counter", "CPU time that the node has used", OF_NODE, CPU},
     {"node_memory_working_set_bytes", "gauge", "Working set of the node", OF_NODE, MEMORY},
-    {"pod_cpu_usage_seconds_total", "counter", "Processor time that the pod has used", OF_POD, CPU},
+    {"pod_cpu_usage_seconds_total", "counter", "CPU time that the pod has used", OF_POD, CPU},
     {"pod_memory_working_set_bytes", "gauge", "Working set of the pod", OF_POD, MEMORY},
 };
 

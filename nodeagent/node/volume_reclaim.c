@@ -85,7 +85,7 @@ static void rest(struct volume_reclaim *r)
 static void failed(struct volume_reclaim *r, const char *why)
 {
     struct events_subject s = {"PersistentVolume", "", r->name, r->uid, NULL};
-    log_warn(r->env->log, "the folder of a volume was not removed; again later", "folder=%s why=%s", r->folder, why);
+    log_warn(r->env->log, "cannot remove the directory of a volume; retrying later", "folder=%s why=%s", r->folder, why);
     events_post(r->events, &s, true, "VolumeFailedDelete", "%s was not removed: %s", r->folder, why);
     (void)map_put(&r->failed, slice_str(r->name), r);
     if (!timer_armed(&r->timer))
@@ -152,7 +152,7 @@ static void on_removed(struct proc_run *run, int status, const struct proc_exit 
     if (!removed && !r->closing) {
         struct slice rest = buf_slice(&run->errors), line = slice_cut(&rest, '\n');
         char *why = status < 0       ? mem_strdup(run->err.message)
-                    : line.size == 0 ? mem_strdup("it takes long")
+                    : line.size == 0 ? mem_strdup("timed out")
                                      : mem_slice_dup(line);
         failed(r, why);
         mem_free(why);
@@ -185,11 +185,11 @@ static void remove_begin(struct volume_reclaim *r, const struct object *volume, 
     r->version = mem_strdup(volume->resource_version);
     r->folder = mem_strdup(folder);
     if (!is_below(folder, r->folder_of_all, r->name)) {
-        failed(r, "volumes of this node are elsewhere (--volumes-folder)");
+        failed(r, "the path is outside this node's --volumes-folder");
         forget(r);
         return;
     }
-    log_info(r->env->log, "removing the folder of a deleted volume", "folder=%s", folder);
+    log_info(r->env->log, "removing the directory of a deleted volume", "folder=%s", folder);
     r->state = RECLAIM_REMOVING;
     r->argv[0] = r->self;
     r->argv[1] = "reclaim";

@@ -88,7 +88,7 @@ static int shim_answer(struct call *c, int status, const struct proc_exit *exit)
         const int pid = runtime_oci_shim_beginning(c->folder);
         if (pid > 0)
             proc_kill(&c->rt->env->proc, pid, SIGKILL);
-        return err_set(&c->w.err, ERR_TIMEOUT, "the container's mounts and its start take too long");
+        return err_set(&c->w.err, ERR_TIMEOUT, "timed out mounting and starting the container");
     }
     struct slice words = runtime_words(&c->w.run.errors);
     if (exit->code != 0 || c->w.run.output.size < 4)
@@ -123,7 +123,7 @@ static void shim_start(struct call *c, const char *log_file, const char *cgroup,
                           "--layers-folder", image_store_layers(c->rt->images), "--layers", c->image.layers.data,
                           "--log", log_file, "--cgroup", cgroup, container == NULL ? "--memory" : "--sandbox",
                           container == NULL ? memory : arena_printf(&c->w.arena, "%d", runtime_oci_sandbox_shim(&c->rt->place, c->w.request->pod->uid))};
-    _Static_assert(sizeof argv + 7 * sizeof argv[0] <= sizeof c->w.argv, "room for the shim's arguments");
+    _Static_assert(sizeof argv + 7 * sizeof argv[0] <= sizeof c->w.argv, "w.argv must hold the shim's arguments");
     memcpy(c->w.argv, argv, sizeof argv);
     size_t n = ARRAY_LEN(argv);
     if (container != NULL && container->has_stdin)
@@ -162,7 +162,7 @@ static int config_write(struct call *c, struct slice text, struct err *reterr)
 static int seccomp_read(const char *root, const struct pod_container *container, struct buf *out, struct err *reterr)
 {
     if (!pod_path_descends(container->seccomp_file))
-        return err_set(reterr, ERR_INVALID, "seccomp profile \"%s\" is none of the node's", container->seccomp_file);
+        return err_set(reterr, ERR_INVALID, "seccomp profile \"%s\" is outside the node's profile directory", container->seccomp_file);
     char *path = runtime_seccomp_path(root, container);
     int rv = host_read_file(path, 0, SECCOMP_BYTES_MAX, out, reterr);
     if (rv != 0)
@@ -405,7 +405,7 @@ void runtime_oci_stop_waits_check(struct runtime_oci *rt, const char *uid)
 static void on_stop_timeout(struct timer *t)
 {
     struct call *c = container_of(t, struct call, timer);
-    finish(c, err_set(&c->w.err, ERR_TIMEOUT, "containers of pod %s/%s did not end within %d s of SIGKILL",
+    finish(c, err_set(&c->w.err, ERR_TIMEOUT, "containers of pod %s/%s did not exit within %d s of SIGKILL",
                       c->w.request->pod->namespace, c->w.request->pod->name, STOP_TIMEOUT_MS / 1000));
 }
 
@@ -479,7 +479,7 @@ static void on_container_started(struct proc_run *run, int status, const struct 
         return;
     }
     if (c->w.request->unstarted && runtime_work_attempt_unstarted(&c->w, c->folder) < 0)
-        log_warn(c->rt->env->log, "an attempt to start a container cannot be noted", "id=%s folder=%s", c->id, c->folder);
+        log_warn(c->rt->env->log, "cannot record a failed container start", "id=%s folder=%s", c->id, c->folder);
     if (rv < 0) {
         started_tell(c);
         finish(c, rv);
@@ -498,7 +498,7 @@ static int target_find(struct call *c, const char *name, int *ret_pid, struct er
         *ret_pid = runtime_oci_pid(w->folder, "pid");
         return 0;
     }
-    return err_set(reterr, ERR_UNAVAILABLE, "target container \"%s\" does not run", name);
+    return err_set(reterr, ERR_UNAVAILABLE, "target container \"%s\" is not running", name);
 }
 
 static int container_prepare(struct call *c, struct oci_spec_options *o, char **ret_log)
@@ -518,7 +518,7 @@ static int container_prepare(struct call *c, struct oci_spec_options *o, char **
     o->container = container;
     o->sandbox_pid = runtime_oci_pid(runtime_work_pod_folder(&c->w, "/sandbox"), "pid");
     if (rv == 0 && o->sandbox_pid == 0)
-        rv = err_set(&c->w.err, ERR_UNAVAILABLE, "the pod's sandbox is gone");
+        rv = err_set(&c->w.err, ERR_UNAVAILABLE, "the pod's sandbox no longer exists");
     c->users = p->own_users ? host_users_of(o->sandbox_pid) : 0;
     struct binds b = {.folder = c->folder, .image = c->image.config, .own_users = c->users > 0};
     if (rv == 0 && container->target != NULL)
@@ -601,7 +601,7 @@ static void on_signalled(struct proc_run *run, int status, const struct proc_exi
 {
     struct call *c = run->data;
     if (status == 0 && exit->signal != 0)
-        finish(c, err_set(&c->w.err, ERR_TIMEOUT, "%s takes too long", c->rt->program));
+        finish(c, err_set(&c->w.err, ERR_TIMEOUT, "%s timed out", c->rt->program));
     else /* a container that ended meanwhile makes the runtime complain: its end is reported by its shim */
         finish_errno(c, status, status == 0 ? NULL : &run->err);
 }
@@ -631,7 +631,7 @@ static void on_resized(struct proc_run *run, int status, const struct proc_exit 
     if (status < 0)
         c->w.err = run->err;
     else if (exit->code != 0 || exit->signal != 0)
-        rv = err_set(&c->w.err, ERR_UNAVAILABLE, "%.*s", (int)MIN(words.size, (size_t)400), words.data == NULL ? "it takes too long" : words.data);
+        rv = err_set(&c->w.err, ERR_UNAVAILABLE, "%.*s", (int)MIN(words.size, (size_t)400), words.data == NULL ? "timed out" : words.data);
     finish(c, rv);
 }
 

@@ -143,7 +143,7 @@ static void on_shim_ended(struct proc_watch *watch, const struct proc_exit *exit
         return;
     }
     /* The shim itself was killed: the container may still run, but nobody reads its output or would see its end. */
-    log_warn(w->rt->env->log, "shim ended without a status", "id=%s", w->id);
+    log_warn(w->rt->env->log, "shim exited without recording an exit status", "id=%s", w->id);
     size_t n = runtime_oci_argv(w->rt, w->uid, w->id, w->argv, &w->arena);
     w->argv[n++] = "delete";
     w->argv[n++] = "--force";

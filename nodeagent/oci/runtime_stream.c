@@ -264,9 +264,9 @@ static void on_attach_close(struct net_conn *c, const struct err *why)
     else if (s->open && (s->heard || why->code == ERR_EOF))
         finish(s, 0); /* the container ended */
     else if (s->open) /* it ended before its shim had seen us: what it said stands in its log, where kubectl looks then */
-        finish(s, err_set(&s->err, ERR_UNAVAILABLE, "the container has ended"));
+        finish(s, err_set(&s->err, ERR_UNAVAILABLE, "the container has exited"));
     else
-        finish(s, err_set(&s->err, ERR_UNAVAILABLE, "its shim cannot be reached: %s", why->message));
+        finish(s, err_set(&s->err, ERR_UNAVAILABLE, "cannot connect to the container's shim: %s", why->message));
 }
 
 static void attach_send(struct stream *s, enum attach_type type, struct slice bytes)

@@ -64,7 +64,7 @@ int pod_data_new(const struct pod *p, struct pod_data **ret, struct err *reterr)
         fits &= add_volume(d, &p->volumes[i]) && (p->volumes[i].kind != POD_VOLUME_CLAIM || add(d, POD_REF_NODE, p->node_name, 0));
     if (!fits) {
         pod_data_free(d);
-        return err_set(reterr, ERR_TOO_LARGE, "the pod refers to more than %d ConfigMaps, Secrets, tokens and claims", POD_REFS_MAX);
+        return err_set(reterr, ERR_TOO_LARGE, "the pod refers to more than %d ConfigMaps, Secrets, tokens and PVCs", POD_REFS_MAX);
     }
     *ret = d;
     return 0;
@@ -355,7 +355,7 @@ static void fetch_next(struct pod_fetch *f)
             return;
         }
         if (f->late && r->tree == NULL) {
-            r->status = err_set(&r->why, ERR_TIMEOUT, "the API did not answer within %d s", POD_FETCH_MAX_MS / 1000);
+            r->status = err_set(&r->why, ERR_TIMEOUT, "the API server did not respond within %d s", POD_FETCH_MAX_MS / 1000);
             keep_old(f, r);
             follow(f, r);
         }

@@ -121,7 +121,7 @@ static void parse_env_source(struct pod *p, const struct pod_container *c, struc
         e->from = POD_ENV_RESOURCE;
         e->resource = resource_field(p, json_get(from, "resourceFieldRef"));
     } else {
-        mark(p, &p->unsupported, "environment variable %s of container %s comes from a source this node cannot read yet",
+        mark(p, &p->unsupported, "environment variable %s of container %s has an unsupported source",
              e->name, c->name);
     }
 }
@@ -200,13 +200,13 @@ static void parse_mounts(struct pod *p, struct pod_container *c, const struct js
                          : slice_is(propagation, "Bidirectional") ? POD_MOUNTS_SHARED
                                                                   : POD_MOUNTS_PRIVATE;
         if (m->propagation == POD_MOUNTS_SHARED && !c->privileged)
-            mark(p, &p->unsupported, "mountPropagation Bidirectional of volume mount %s is for privileged containers, which %s is not",
+            mark(p, &p->unsupported, "mountPropagation Bidirectional of volume mount %s requires a privileged container, but %s is not privileged",
                  m->volume, c->name);
         m->expand = json_string(json_get(at.value, "subPathExpr")).size > 0;
         if (m->expand)
             m->sub_path = text_of(p, json_get(at.value, "subPathExpr"));
         if (m->sub_path != NULL && !pod_path_descends(m->sub_path))
-            mark(p, &p->unsupported, "subPath of volume mount %s in container %s must be relative and without '..'",
+            mark(p, &p->unsupported, "subPath of volume mount %s in container %s must be a relative path without '..'",
                  m->volume, c->name);
     }
 }
@@ -310,7 +310,7 @@ static void probe_expand(struct pod *p, struct pod_container *c, const char **co
         *word = pod_expand(&p->arena, *word, literal_value, &literals);
         *grown_bytes += MAX(strlen(*word), before) - before;
         if (*grown_bytes > PROBE_GROWTH_MAX)
-            mark(p, &p->unsupported, "variables add more than %s to the probes of container %s", "256 KiB", c->name);
+            mark(p, &p->unsupported, "variable expansion adds more than %s to the probes of container %s", "256 KiB", c->name);
     }
     map_release(&literals.values);
 }
@@ -336,7 +336,7 @@ static void parse_probes(struct pod *p, struct pod_container *c, const struct js
         probe_expand(p, c, c->probes[i].handler.command, &grown_bytes);
         if (c->probes[i].handler.kind == POD_HANDLER_NONE || c->probes[i].handler.kind == POD_HANDLER_SLEEP) {
             c->probes[i].handler.kind = POD_HANDLER_NONE;
-            mark(p, &p->unserved, "%s of container %s is of a kind that is not carried out", keys[i], c->name);
+            mark(p, &p->unserved, "%s of container %s has an unsupported handler type", keys[i], c->name);
         }
     }
     c->post_start = handler_of(p, json_at(container, "lifecycle.postStart"), container);
@@ -352,7 +352,7 @@ static void parse_host_ports(struct pod *p, const struct json *container)
         if (host == 0 || p->host_network) /* in the node's network every port is the node's */
             continue;
         if (host < 1 || host > 65535 || own < 1 || own > 65535 || p->port_count == POD_HOST_PORTS_MAX)
-            mark(p, &p->unsupported, "a hostPort%s%s is out of range, or there are too many", "", "");
+            mark(p, &p->unsupported, "a hostPort%s%s is out of range, or the pod has too many", "", "");
         else
             p->ports[p->port_count++] = (struct pod_host_port){(int)host, (int)own, strcmp(protocol, "UDP") == 0 ? "udp" : "tcp",
                                                                text_or(p, json_get(at.value, "hostIP"), "")};
@@ -557,7 +557,7 @@ static void parse_volume(struct pod *p, const struct json *volume)
     struct pod_volume *v = &p->volumes[p->volume_count++];
     v->name = text_or(p, json_get(volume, "name"), "");
     if (strchr(v->name, '/') != NULL || v->name[0] == '.')
-        mark(p, &p->unsupported, "volume name %s%s cannot be used", v->name, "");
+        mark(p, &p->unsupported, "volume name %s%s is invalid", v->name, "");
     if (parse_empty_dir(v, json_get(volume, "emptyDir")) || parse_files(p, v, volume) || parse_claim(p, v, volume) ||
         parse_image(p, v, json_get(volume, "image")))
         return;
@@ -576,7 +576,7 @@ static void parse_volume(struct pod *p, const struct json *volume)
 static void check_count(struct pod *p, const char **target, size_t count, int most, const char *what)
 {
     if (count > (size_t)most && *target == NULL)
-        *target = arena_printf(&p->arena, "pod %s/%s has %zu %s, and the limit is %d: create it again with fewer", p->namespace,
+        *target = arena_printf(&p->arena, "pod %s/%s has %zu %s, but the limit is %d: re-create it with fewer", p->namespace,
                                p->name, count, what, most);
 }
 
@@ -697,7 +697,7 @@ static int parse_ephemeral(struct pod *p, const struct json *containers, struct 
     const char *of_pod = p->unsupported;
     while (json_next(&at)) {
         if (p->container_count == POD_CONTAINERS_MAX) {
-            mark(p, &p->unserved, "a pod has at most 64 containers on this node: further ephemeral ones are left out%s%s", "", "");
+            mark(p, &p->unserved, "a pod can have at most 64 containers on this node: further ephemeral containers are ignored%s%s", "", "");
             break;
         }
         struct pod_container *c = &p->containers[p->container_count];
@@ -709,7 +709,7 @@ static int parse_ephemeral(struct pod *p, const struct json *containers, struct 
         c->target = text_or(p, json_get(at.value, "targetContainerName"), NULL);
         c->unsupported = p->unsupported;
         if (!is_path_safe(c->name))
-            return err_set(reterr, ERR_INVALID, "container name %s cannot be used", c->name);
+            return err_set(reterr, ERR_INVALID, "container name %s is invalid", c->name);
     }
     p->unsupported = of_pod;
     return 0;
@@ -731,7 +731,7 @@ static int parse_containers(struct pod *p, struct err *reterr)
     const struct json *ephemeral = json_get(spec, "ephemeralContainers");
     size_t count = json_size(inits) + json_size(containers);
     if (json_size(containers) == 0 || count > POD_CONTAINERS_MAX)
-        return err_set(reterr, ERR_INVALID, "spec.containers: 1 to %d containers are needed, %zu are there",
+        return err_set(reterr, ERR_INVALID, "spec.containers must have 1 to %d containers, but has %zu",
                        POD_CONTAINERS_MAX, count);
     p->containers = arena_alloc(&p->arena, (count + json_size(ephemeral)) * sizeof *p->containers);
     p->ports = arena_alloc(&p->arena, (ports_of(inits) + ports_of(containers) + ports_of(ephemeral)) * sizeof *p->ports);
@@ -743,7 +743,7 @@ static int parse_containers(struct pod *p, struct err *reterr)
         if (rv < 0)
             return rv;
         if (!is_path_safe(p->containers[i].name))
-            return err_set(reterr, ERR_INVALID, "container name %s cannot be used", p->containers[i].name);
+            return err_set(reterr, ERR_INVALID, "container name %s is invalid", p->containers[i].name);
     }
     return parse_ephemeral(p, ephemeral, reterr);
 }
@@ -760,7 +760,7 @@ int pod_parse(struct slice object_json, struct pod **ret, struct err *reterr)
     parse_meta(p);
     rv = ERR_INVALID;
     if (!is_path_safe(p->name) || !is_path_safe(p->uid) || !is_path_safe(p->namespace)) {
-        rv = err_set(reterr, ERR_INVALID, "a pod without usable namespace, name and uid");
+        rv = err_set(reterr, ERR_INVALID, "the pod's namespace, name or UID is missing or invalid");
         goto err;
     }
     rv = parse_containers(p, reterr);

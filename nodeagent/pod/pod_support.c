@@ -69,7 +69,7 @@ static void check(struct pod *p, const struct setting *settings, size_t count, c
         struct slice value = json_string(v);
         *target = arena_printf(&p->arena, "%s%s%s of %s%s%.200s is not supported%s", s->path, value.size > 0 ? " " : "",
                                value.size > 0 ? arena_strdup(&p->arena, value) : "", what, *name == '\0' ? "" : " ", name,
-                               s->told ? ": it runs without" : "");
+                               s->told ? ": the pod runs without it" : "");
     }
 }
 

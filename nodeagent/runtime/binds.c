@@ -32,7 +32,7 @@ static int sub_path_expand(struct binds *b, const char *text, const char **ret, 
     if (rv == 0 && (**ret == '\0' || !pod_path_descends(*ret) || strstr(*ret, "$(") != NULL))
         rv =
             err_set(reterr, ERR_INVALID,
-                    "subPathExpr %s gives '%.200s': it must be relative, without '..', of known variables", text, *ret);
+                    "subPathExpr %s expands to '%.200s': it must be a relative path without '..' or undefined variables", text, *ret);
     return rv;
 }
 
@@ -87,7 +87,7 @@ static int bind_volume(struct binds *b, const struct volumes *volumes, const str
     if (rv == 0 && m->propagation == POD_MOUNTS_SHARED && real.kind != POD_VOLUME_HOST_PATH &&
         real.kind != POD_VOLUME_LOCAL)
         rv = err_set(reterr, ERR_INVALID,
-                     "mountPropagation Bidirectional of volume %s: only a hostPath or local volume is the machine's",
+                     "mountPropagation Bidirectional of volume %s is supported only for hostPath and local volumes",
                      m->volume);
     if (rv == 0 && (m->sub_path != NULL || m->propagation == POD_MOUNTS_SHARED))
         rv = sub_path_list(b, m, &source, reterr);
@@ -118,7 +118,7 @@ static int add_device(struct binds *b, const struct volumes *volumes, const stru
     if (rv == 0 && host_stat(source, &disk) < 0)
         rv = err_set(reterr, ERR_UNAVAILABLE, "%s is gone", source);
     if (rv == 0 && !disk.is_block) /* a driver may say so and do otherwise */
-        rv = err_set(reterr, ERR_UNAVAILABLE, "%s is no disk", source);
+        rv = err_set(reterr, ERR_UNAVAILABLE, "%s is not a block device", source);
     if (rv == 0)
         b->devices[b->device_count++] = (struct oci_device){d->path,  disk.major,     disk.minor, disk.mode, disk.uid,
                                                             disk.gid, real.read_only, source,     false};

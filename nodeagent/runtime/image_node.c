@@ -47,7 +47,7 @@ int image_node_open(struct image_node *n, bool changes, struct err *reterr)
     int rv = host_list_read(n->root, DESCRIPTION, STATE_BYTES_MAX, n->doc, &description, reterr);
     if (rv == 0 && description == NULL)
         return err_set(reterr, ERR_NOT_FOUND,
-                       "its agent has not run with this release yet: see keelson start and keelson upgrade");
+                       "the node agent has not run with this release yet: see keelson start and keelson upgrade");
     n->endpoint = json_string_at(description, "endpoint").data;
     n->preloaded = json_string_at(description, "preloaded").data;
     if (rv < 0 || !changes)
@@ -336,7 +336,7 @@ int image_node_may_remove(struct image_node *n, const struct image_ref *ref, str
     return is_preloaded
                ? err_set(reterr, ERR_FORBIDDEN, "%s is preloaded from %s and cannot be removed", ref->canonical,
                          n->preloaded)
-               : err_set(reterr, ERR_NOT_FOUND, "there is no image %s: see keelson image list", ref->canonical);
+               : err_set(reterr, ERR_NOT_FOUND, "image %s not found: see keelson image list", ref->canonical);
 }
 
 static int ctr_remove_one(struct image_node *n, const char *name, struct err *reterr)

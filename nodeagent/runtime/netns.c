@@ -96,7 +96,7 @@ static int chosen_network(struct netns_call *c)
     struct buf name = {0}, text = {0};
     struct json *conf = NULL, *plugins = json_new_array(c->doc);
     netns_conf_find(c->o->conf_dir, &name);
-    int rv = name.size > 0 ? 0 : err_set(&c->err, ERR_UNAVAILABLE, "no network is configured in %s yet", c->o->conf_dir);
+    int rv = name.size > 0 ? 0 : err_set(&c->err, ERR_UNAVAILABLE, "no CNI network is configured in %s yet", c->o->conf_dir);
     char *file = mem_printf("%s/%s", c->o->conf_dir, name.size > 0 ? name.data : "");
     if (rv == 0)
         rv = host_read_file(file, 0, RECORD_BYTES_MAX, &text, &c->err);
@@ -107,7 +107,7 @@ static int chosen_network(struct netns_call *c)
         json_set(c->doc, conf, "plugins", plugins);
     }
     if (rv == 0 && (json_size(json_get(conf, "plugins")) == 0 || json_string_at(conf, "name").size == 0))
-        rv = err_set(&c->err, ERR_UNAVAILABLE, "%s: a name and plugins are needed", file);
+        rv = err_set(&c->err, ERR_UNAVAILABLE, "%s: the CNI configuration must have a name and plugins", file);
     c->network = conf;
     mem_free(file);
     buf_release(&name);
@@ -190,7 +190,7 @@ static int bandwidth_read(struct netns_call *c, const struct json *annotations)
             continue;
         const int64_t rate = quantity_parse(json_string(text), &q, NULL) == 0 ? quantity_value(q) : 0;
         if (rate < RATE_MIN || rate > RATE_MAX)
-            return err_set(&c->err, ERR_BAD_REQUEST, "annotation %s: a rate from 1k to 1P bits per second is needed, such as 10M",
+            return err_set(&c->err, ERR_BAD_REQUEST, "annotation %s must be a rate from 1k to 1P bits per second, such as 10M",
                            rows[i].annotation);
         if (c->bandwidth == NULL)
             c->bandwidth = json_new_object(c->doc);
@@ -261,7 +261,7 @@ static int answer_read(struct netns_call *c, const struct proc_exit *exit)
     struct json *answer = NULL;
     int rv = c->run.output.size == 0 ? 0 : json_parse(c->doc, buf_slice(&c->run.output), &answer, NULL);
     if (exit->signal != 0)
-        return err_set(&c->err, ERR_TIMEOUT, "network plugin gave no answer within %d s", NETNS_TIMEOUT_MS / 1000);
+        return err_set(&c->err, ERR_TIMEOUT, "network plugin did not respond within %d s", NETNS_TIMEOUT_MS / 1000);
     if (exit->code != 0) {
         struct slice message = json_string(json_get(answer, "msg"));
         return err_set(&c->err, ERR_UNAVAILABLE, "network plugin: %.*s", (int)MIN(message.size, (size_t)300),
@@ -312,7 +312,7 @@ static void run_plugin(struct netns_call *c, const struct json *plugin)
     const struct slice type = json_string_at(plugin, "type");
     c->program = type.size == 0 || slice_find(type, '/') < type.size ? NULL : program_of(c, type);
     if (c->program == NULL) {
-        finish(c, err_set(&c->err, ERR_UNAVAILABLE, "network plugin \"%.*s\" is not in %s", SLICE_ARGS(type), c->o->plugins));
+        finish(c, err_set(&c->err, ERR_UNAVAILABLE, "network plugin \"%.*s\" not found in %s", SLICE_ARGS(type), c->o->plugins));
         return;
     }
     (void)snprintf(namespace, sizeof namespace, "/proc/%d/ns/net", c->pid);
@@ -358,7 +358,7 @@ static void go_on(struct netns_call *c)
     if (plugin != NULL)
         run_plugin(c, plugin);
     else if (c->adding && !read_addresses(json_get(c->result, "ips"), c->address))
-        finish(c, err_set(&c->err, ERR_UNAVAILABLE, "network plugin gave no address"));
+        finish(c, err_set(&c->err, ERR_UNAVAILABLE, "network plugin returned no IP address"));
     else
         finish(c, 0);
 }

@@ -169,7 +169,7 @@ static void on_called(struct netns_call *c, int status, const struct err *why)
     struct netns_repair *r = c->data;
     if (status != 0) {
         r->failed = true;
-        log_error(r->env->log, "host ports were not restored", "reason=\"%s\" retry_ms=%d", why->message, RETRY_MS);
+        log_error(r->env->log, "cannot restore the rules of host ports", "reason=\"%s\" retry_ms=%d", why->message, RETRY_MS);
     }
     call_next(r);
 }
@@ -229,7 +229,7 @@ static void on_listed(struct proc_run *run, int status, const struct proc_exit *
     enum loss worst = LOSS_NONE;
     r->failed = status != 0 || exit->code != 0 || exit->signal != 0;
     if (r->failed && r->stopped == NULL)
-        log_error(r->env->log, "the rules of host ports cannot be listed", "reason=\"%.200s\" retry_ms=%d",
+        log_error(r->env->log, "cannot list the rules of host ports", "reason=\"%.200s\" retry_ms=%d",
                   status != 0             ? run->err.message
                   : run->errors.size == 0 ? ""
                                           : run->errors.data,

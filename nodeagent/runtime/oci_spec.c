@@ -177,7 +177,7 @@ int oci_labels_check(const struct pod_container *c, bool selinux, struct err *re
     return !selinux || !c->selinux
                ? 0
                : err_set(reterr, ERR_INVALID,
-                         "seLinuxOptions of container %s: this node has SELinux on, and labels are not supported",
+                         "seLinuxOptions of container %s: SELinux is enabled on this node, but labels are not supported",
                          c->name);
 }
 

@@ -22,10 +22,10 @@ void runtime_counts_init(struct runtime_counts *c)
         v->total = metrics_counter(c->metrics, name, "Operations of the container runtime.");
         (void)snprintf(name, sizeof name, "kubelet_runtime_operations_errors_total{operation_type=\"%s\"}",
                        operations[i]);
-        v->errors = metrics_counter(c->metrics, name, "Those of them that failed.");
+        v->errors = metrics_counter(c->metrics, name, "Failed operations of the container runtime.");
         (void)snprintf(name, sizeof name, "kubelet_runtime_operations_duration_seconds{operation_type=\"%s\"}",
                        operations[i]);
-        v->seconds = metrics_histogram(c->metrics, name, "How long they took.");
+        v->seconds = metrics_histogram(c->metrics, name, "Duration of operations of the container runtime.");
     }
 }
 

@@ -254,7 +254,7 @@ static void on_pod(void *arg, const char *uid)
         find_one(s, &f, sandbox, uid);
         (void)host_list(containers, on_container, s, NULL); /* none started yet */
     } else {
-        log_warn(s->o->env->log, "left-over folder is no pod's", "folder=%s", folder);
+        log_warn(s->o->env->log, "ignoring a leftover directory that belongs to no pod", "folder=%s", folder);
     }
     mem_free(folder);
     mem_free(sandbox);

@@ -40,7 +40,7 @@ int runtime_place_init(struct runtime_place *p, struct env *env, const struct ru
     credentials_build(NULL, NULL, buf_slice(&file), &keyring);
     const char *warning = credentials_warning(buf_slice(&keyring));
     if (warning != NULL)
-        log_warn(env->log, "credentials of the node have no effect", "why=%s", warning);
+        log_warn(env->log, "some of the node's registry credentials are ignored", "why=%s", warning);
     buf_release(&file);
     buf_release(&keyring);
     p->resolv_conf = mem_strdup(o->resolv_conf);
@@ -217,10 +217,10 @@ static void on_helped(struct proc_run *run, int status, const struct proc_exit *
     if (status < 0)
         w->err = run->err;
     else if (w->canceled)
-        rv = err_set(&w->err, ERR_CANCELED, "nobody wants it any more");
+        rv = err_set(&w->err, ERR_CANCELED, "the operation was canceled");
     else if (exit->code != 0 || exit->signal != 0)
         rv = err_set(&w->err, exit->code == HOST_HELPER_INVALID ? ERR_INVALID : ERR_IO, "%.*s",
-                     (int)MIN(words.size, (size_t)400), words.data == NULL ? "it takes too long" : words.data);
+                     (int)MIN(words.size, (size_t)400), words.data == NULL ? "timed out" : words.data);
     for (char *at = w->err.message; rv < 0 && *at != '\0'; at++)
         *at = *at == '\n' ? ' ' : *at;
     buf_release(&run->output);

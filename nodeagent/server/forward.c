@@ -398,7 +398,7 @@ void forward_serve(struct nodeagent *a, struct http_exchange *x, struct slice re
     else if (offer_read(&x->request, &offer, &why) != 0)
         answer(x, 400, why.message);
     else if (!fair_allows(&a->forward_shares, namespace, FAIR_HALF, 1))
-        answer(x, 429, "too many clients of port-forward on this node; try again later");
+        answer(x, 429, "too many port-forward clients on this node; try again later");
     else
         forward_begin(a, x, &offer, w);
 }

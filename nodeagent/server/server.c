@@ -292,11 +292,11 @@ void nodeagent_handle(void *agent, struct http_exchange *x)
     const bool connects = is_request(x, "POST", "/exec/") || is_request(x, "POST", "/attach/") || is_request(x, "POST", "/portForward/");
     const bool sends = slice_is(x->request.method, "POST") && slice_is(path, "/pods");
     if (!slice_is(x->request.method, "GET") && !connects && !sends && !is_request(x, "DELETE", "/pods/"))
-        answer(x, 405, "only GET is served here\n");
+        answer(x, 405, "only GET is allowed\n");
     else if (slice_is(path, "/healthz") || slice_is(path, "/livez"))
         answer(x, 200, "ok");
     else if (slice_is(path, "/readyz"))
-        answer(x, nodeagent_ready(a) ? 200 : 503, nodeagent_ready(a) ? "ok" : "pods of this node are not known yet");
+        answer(x, nodeagent_ready(a) ? 200 : 503, nodeagent_ready(a) ? "ok" : "the pods of this node have not been listed yet");
     else if (a->closing)
         answer(x, 503, "the node agent is shutting down\n");
     else

@@ -243,7 +243,7 @@ static void review(struct check *c, const struct review_kind *kind, struct json 
     if (cached != NULL) {
         decide(c, cached);
     } else if (s->waiting_count == SERVER_AUTH_REVIEWS_MAX) {
-        respond(check_end(c), 429, "too many requests wait for their authorization; try again later\n");
+        respond(check_end(c), 429, "too many requests are waiting for authorization; try again later\n");
     } else {
         s->waiting_count++;
         list_push_back(&s->waiting, &c->link);

@@ -56,7 +56,7 @@ static int wanted_parse(struct slice query, struct wanted *w, struct err *reterr
         else if (!slice_is(key, "command"))
             continue;
         else if (w->command_size == STREAM_COMMANDS_MAX)
-            rv = err_set(reterr, ERR_BAD_REQUEST, "a command has at most %d words", STREAM_COMMANDS_MAX);
+            rv = err_set(reterr, ERR_BAD_REQUEST, "a command can have at most %d arguments", STREAM_COMMANDS_MAX);
         else
             w->command[w->command_size++] = arena_strdup(&w->arena, buf_slice(&text));
     }
@@ -271,7 +271,7 @@ void session_start(struct session *s)
     struct pod_worker *w = map_get(&a->workers, slice_str(s->uid));
     const struct pod *p = w == NULL ? NULL : pod_worker_pod(w);
     int index = container_index(p, slice_str(s->container));
-    struct err gone = {.code = ERR_UNAVAILABLE, .message = "the container has ended"};
+    struct err gone = {.code = ERR_UNAVAILABLE, .message = "the container has exited"};
     ASSERT(s->state == SESSION_BEGUN);
     s->state = SESSION_SPEAKING;
     loop_timer_stop(&a->env->loop, &s->timer);

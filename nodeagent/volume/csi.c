@@ -204,7 +204,7 @@ static void go_on(struct csi_task *t)
     }
     t->v.driver = csi_drivers_find(t->csi->drivers, slice_str(t->volume.driver));
     if (t->v.driver == NULL) {
-        (void)err_set(&err, ERR_UNAVAILABLE, "it is not registered on this node: its pod does not run, or is starting");
+        (void)err_set(&err, ERR_UNAVAILABLE, "the driver is not registered on this node: its pod is not running, or is still starting");
         csi_step_failed(t, &err);
         return;
     }
@@ -262,7 +262,7 @@ void csi_cancel(struct csi_call *c)
     if (t == NULL || t->over || t->canceled)
         return;
     t->canceled = true;
-    (void)err_set(&t->why, ERR_CANCELED, "nobody waits for it any more");
+    (void)err_set(&t->why, ERR_CANCELED, "the operation was canceled");
     switch (t->waits_for) {
     case CSI_FOR_API: kube_cancel(t->csi->client, &t->kube); break;
     case CSI_FOR_DRIVER: grpc_ask_cancel(&t->ask); break;
@@ -317,7 +317,7 @@ static void on_drivers_changed(void *arg) { csi_node_changed(((struct csi *)arg)
 
 static void on_odd_record(void *arg, const char *path)
 {
-    log_warn(((struct csi *)arg)->env->log, "a record of a mounted volume cannot be read; the volume is left as it is",
+    log_warn(((struct csi *)arg)->env->log, "cannot read the record of a mounted volume; the volume stays mounted",
              "file=%s", path);
 }
 

@@ -157,13 +157,13 @@ static void info_take(struct plugin *p, const struct json *info)
     struct slice name = json_string_at(info, "name"), endpoint = json_string_at(info, "endpoint");
     const struct csi_driver *other = csi_drivers_find(p->all, name);
     if (!slice_is(json_string_at(info, "type"), "CSIPlugin"))
-        refuse(p, "only plugins of type CSIPlugin are served");
+        refuse(p, "only plugins of type CSIPlugin are supported");
     else if (!name_is_good(name))
-        refuse(p, "its name is not one of a driver");
+        refuse(p, "the plugin's name is not a valid CSI driver name");
     else if (!has_our_version(json_get(info, "supported_versions")))
-        refuse(p, "it does not speak version 1 of CSI");
+        refuse(p, "the driver does not support CSI version 1");
     else if (other != NULL)
-        refuse(p, "another driver has its name");
+        refuse(p, "another driver is registered with the same name");
     else {
         p->driver.name = mem_slice_dup(name);
         p->driver.socket = endpoint.size > 0 ? mem_slice_dup(endpoint) : mem_printf("%s/%s", p->all->folder, p->file);
@@ -175,7 +175,7 @@ static void node_take(struct plugin *p, const struct json *info)
 {
     const struct json *segments = json_at(info, "accessible_topology.segments");
     if (json_string_at(info, "node_id").size == 0) {
-        refuse(p, "it has no id for this node");
+        refuse(p, "the driver returned no node ID");
         return;
     }
     p->doc = json_doc_new();
@@ -203,7 +203,7 @@ static void rest(struct plugin *p)
     driver_forget(p);
     p->rest_ms = MIN(MAX(p->rest_ms * 2, (uint64_t)CSI_LOOK_MS), (uint64_t)REST_MAX_MS);
     p->again_at_ms = clock_monotonic_ms(&d->env->clock) + p->rest_ms;
-    log_warn(d->env->log, "a storage driver is not registered; again later", "socket=%s why=%s", p->file,
+    log_warn(d->env->log, "cannot register a CSI driver; retrying later", "socket=%s why=%s", p->file,
              p->why.message);
     move(p, RESTING);
     d->changed(d->arg); /* it may have been known before */
@@ -214,7 +214,7 @@ static void told(struct plugin *p, int status, const struct err *why)
     if (status == 0 && p->usable) {
         struct csi_drivers *d = p->all;
         p->rest_ms = 0;
-        log_info(d->env->log, "a storage driver is registered", "name=%s socket=%s node_id=%s", p->driver.name,
+        log_info(d->env->log, "registered a CSI driver", "name=%s socket=%s node_id=%s", p->driver.name,
                  p->driver.socket, p->driver.node_id);
         move(p, KNOWN);
         d->changed(d->arg);

@@ -117,7 +117,7 @@ int csi_check_mode(const struct csi_volume *v, struct err *reterr)
     bool serves = json_size(modes) == 0 && !v->ephemeral; /* also without a CSIDriver */
     while (json_next(&at))
         serves |= slice_is(json_string(at.value), mode);
-    return serves ? 0 : err_set(reterr, ERR_INVALID, "its CSIDriver does not name the volume mode %s", mode);
+    return serves ? 0 : err_set(reterr, ERR_INVALID, "the CSIDriver does not list the volume lifecycle mode %s", mode);
 }
 
 bool csi_wants_group(const struct csi_volume *v)

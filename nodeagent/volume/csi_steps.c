@@ -301,7 +301,7 @@ static void on_given(struct proc_run *run, int status, const struct proc_exit *e
     int rv = status;
     struct slice rest = buf_slice(&run->errors), words = slice_cut(&rest, '\n');
     if (status == 0 && (exit->code != 0 || exit->signal != 0))
-        rv = err_set(&err, ERR_IO, "give it to the pod's group: %.*s", (int)MIN(words.size, (size_t)400),
+        rv = err_set(&err, ERR_IO, "change the volume's group to the pod's fsGroup: %.*s", (int)MIN(words.size, (size_t)400),
                      words.data == NULL ? "" : words.data);
     buf_release(&run->output);
     buf_release(&run->errors);
@@ -320,7 +320,7 @@ static void give_to_group(struct csi_task *t)
                           slice_is(policy, "OnRootMismatch") ? "once" : "always",
                           t->v.target,
                           NULL};
-    _Static_assert(sizeof argv == sizeof t->argv, "room for the arguments");
+    _Static_assert(sizeof argv == sizeof t->argv, "t->argv must hold the arguments");
     memcpy(t->argv, argv, sizeof argv);
     t->waits_for = CSI_FOR_GROUP;
     t->run = (struct proc_run){

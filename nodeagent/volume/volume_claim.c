@@ -63,11 +63,11 @@ static int source_take(const struct json *volume, struct arena *arena, struct po
     struct slice provisioner = json_string(json_get(json_at(volume, "metadata.annotations"), VOLUME_PROVISIONED_BY));
     const char *name = json_string_at(volume, "metadata.name").data;
     if (!pod_volume_source(json_get(volume, "spec"), arena, ret))
-        return err_set(reterr, ERR_INVALID, "PV %s is of a type that is not supported yet", name);
+        return err_set(reterr, ERR_INVALID, "PV %s has an unsupported volume type", name);
     ret->is_block = slice_is(json_string_at(volume, "spec.volumeMode"), "Block");
     if (ret->is_block && ret->kind != POD_VOLUME_LOCAL && ret->kind != POD_VOLUME_CSI)
         return err_set(reterr, ERR_INVALID,
-                       "PV %s has volumeMode Block, which only volumes of the types local and csi can have", name);
+                       "PV %s has volumeMode Block, which is supported only for local and csi volumes", name);
     if (ret->is_block)
         ret->path_type = "BlockDevice";
     if (ret->kind == POD_VOLUME_CSI)

@@ -26,10 +26,10 @@ static bool is_below(const char *path)
 static int put(struct volume_files *v, const char *path, struct slice content, unsigned mode, struct err *reterr)
 {
     if (!is_below(path))
-        return err_set(reterr, ERR_INVALID, "file path %s must be relative and without '..'", path);
+        return err_set(reterr, ERR_INVALID, "file path %s must be a relative path without '..'", path);
     struct volume_file *file = map_get(&v->by_path, slice_str(path));
     if (file == NULL && v->count == VOLUME_FILES_MAX)
-        return err_set(reterr, ERR_TOO_LARGE, "more than %d files", VOLUME_FILES_MAX);
+        return err_set(reterr, ERR_TOO_LARGE, "the volume has more than %d files", VOLUME_FILES_MAX);
     if (file == NULL)
         (void)map_put(&v->by_path, slice_str(path), file = &v->files[v->count++]); /* it was not there */
     *file = (struct volume_file){path, content, mode | (v->gid < 0 ? 0 : 0440), 0};
@@ -130,7 +130,7 @@ static int put_token(struct volume_files *v, const struct pod *p, const struct p
         return err_wrap(reterr, rv, "failed to fetch token");
     struct slice token = json_string_at(pod_data_find(data, POD_REF_TOKEN, audience)->tree, "status.token");
     if (token.size == 0)
-        return err_set(reterr, ERR_INVALID, "failed to fetch token: the answer holds none");
+        return err_set(reterr, ERR_INVALID, "failed to fetch token: the response contains no token");
     const int64_t uid = common_user(p);
     rv = put(v, s->path, arena_slice(&v->arena, token), uid >= 0 || v->gid >= 0 ? 0600 : volume->default_mode, reterr);
     if (rv == 0)

@@ -53,7 +53,7 @@ static int provisioned_prepare(const struct volumes *v, const struct pod_volume 
     bool was_made = host_stat(mark, &st) == 0;
     int there = host_stat(volume->path, &st);
     if (there == ERR_NOT_FOUND && was_made)
-        return err_set(reterr, ERR_UNAVAILABLE, "%s is gone: is its disk mounted?", volume->path);
+        return err_set(reterr, ERR_UNAVAILABLE, "%s is missing: is its disk mounted?", volume->path);
     int rv = there == ERR_NOT_FOUND ? host_mkdirs(volume->path, volume->default_mode, reterr) : 0;
     if (rv == 0 && !was_made)
         rv = host_mkdirs(folder, 0700, reterr);
@@ -136,7 +136,7 @@ static size_t nfs_slow(const struct volumes *v, const struct pod_volume *volume,
                                        *volume->options == '\0' ? "" : ",", volume->options);
     const char *mount[] = {
         "mount", arena_printf(v->arena, "%d", v->sandbox), "nfs", volume->path, options, own_folder(v, volume)};
-    _Static_assert(ARRAY_LEN(mount) == VOLUMES_ARGV_MAX, "room for the longest one");
+    _Static_assert(ARRAY_LEN(mount) == VOLUMES_ARGV_MAX, "VOLUMES_ARGV_MAX must fit the longest command");
     memcpy(argv, mount, sizeof mount);
     return ARRAY_LEN(mount);
 }

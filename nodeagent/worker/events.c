@@ -52,7 +52,7 @@ static void on_posted(struct kube_call *call, int status, struct slice body, con
     struct posting *p = LIST_FIRST(&e->queue, struct posting, link);
     e->calling = false;
     if (status < 0 && status != ERR_CANCELED)
-        log_debug(e->env->log, "event was not taken", "path=%s why=%s", p->path, why->message);
+        log_debug(e->env->log, "cannot create an Event", "path=%s why=%s", p->path, why->message);
     posting_free(p);
     if (status != ERR_CANCELED)
         send_next(e);
@@ -93,7 +93,7 @@ static void forget_all(struct events *e)
 static struct posting *posting_new(struct events *e, bool repeat)
 {
     if (e->queued >= EVENTS_QUEUED_MAX) {
-        log_warn(e->env->log, "too many events at once; one is lost", "queued=%zu", e->queued);
+        log_warn(e->env->log, "the Event queue is full; dropping an Event", "queued=%zu", e->queued);
         return NULL;
     }
     struct posting *p = NEW(struct posting);

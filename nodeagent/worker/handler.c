@@ -155,7 +155,7 @@ static void http_start(struct handler *h, const struct handler_options *o)
     const char *url = arena_printf(&h->arena, "%s://%s%s%s", what->https ? "https" : "http", addresses_port(&h->arena, host, what->port),
                                    what->path[0] == '/' ? "" : "/", url_escaped(h, slice_str(what->path)));
     if (what->port == 0 || !is_plain(slice_str(url)) || !headers_fill(h, what->headers, o->is_hook)) {
-        (void)snprintf(h->message, sizeof h->message, "httpGet names no usable port, path or headers");
+        (void)snprintf(h->message, sizeof h->message, "httpGet has an invalid port, path or header");
         finish(h, false);
         return;
     }
@@ -192,7 +192,7 @@ static void tcp_start(struct handler *h, const struct handler_options *o)
     static const struct net_conn_callbacks callbacks = {.on_open = on_open, .on_read = on_read, .on_close = on_close};
     struct net_connect_options to = {.timeout_ms = o->timeout_ms};
     if (o->what->port == 0) {
-        (void)snprintf(h->message, sizeof h->message, "tcpSocket names no port of the container");
+        (void)snprintf(h->message, sizeof h->message, "tcpSocket names a port that the container does not have");
         finish(h, false);
         return;
     }
@@ -217,7 +217,7 @@ static void on_health(struct grpc_call *c, int status, const struct err *why)
         (void)snprintf(h->message, sizeof h->message, "%s", why->message);
     else if (!serves)
         (void)snprintf(h->message, sizeof h->message, "service unhealthy (responded with \"%s\")",
-                       said < ARRAY_LEN(names) ? names[said] : "something unheard of");
+                       said < ARRAY_LEN(names) ? names[said] : "an unknown status");
     buf_release(&c->response);
     finish(h, serves);
 }
@@ -226,7 +226,7 @@ static void grpc_start(struct handler *h, const struct handler_options *o)
 {
     struct buf message = {0};
     if (o->what->port == 0) {
-        (void)snprintf(h->message, sizeof h->message, "grpc names no port of the container");
+        (void)snprintf(h->message, sizeof h->message, "grpc names a port that the container does not have");
         finish(h, false);
         return;
     }

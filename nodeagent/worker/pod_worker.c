@@ -184,7 +184,7 @@ static void on_written(struct kube_call *call, int status, struct slice body, co
         buf_release(&w->sending); /* it has room for more, and pods are many */
         status_write(w);
     } else if (status != ERR_NOT_FOUND && status != ERR_CANCELED && status != ERR_CONFLICT) {
-        log_warn(w->o->env->log, "status of a pod was not taken; again soon", "pod=%s/%s why=%s", w->pod->namespace,
+        log_warn(w->o->env->log, "cannot update the status of a pod; retrying", "pod=%s/%s why=%s", w->pod->namespace,
                  w->pod->name, why->message);
         loop_timer_start(&w->o->env->loop, &w->write_timer, API_RETRY_MS);
     }
@@ -368,7 +368,7 @@ static void sandbox_started(struct pod_worker *w, int status, const struct err *
 static void sandbox_stopped(struct pod_worker *w, int status, const struct err *why)
 {
     if (status < 0) {
-        log_warn(w->o->env->log, "pod sandbox does not end; again later", "uid=%s why=%s", w->uid, why->message);
+        log_warn(w->o->env->log, "cannot stop a pod sandbox; retrying later", "uid=%s why=%s", w->uid, why->message);
         pod_backoff_failed(&w->observed.sandbox_backoff, now_ms(w), false);
         return;
     }
@@ -460,7 +460,7 @@ static void signalled(struct pod_worker *w, int status, const struct err *why)
 {
     struct pod_observed_container *c = &w->observed.containers[w->action.index];
     if (status < 0)
-        log_warn(w->o->env->log, "signal was not delivered", "uid=%s why=%s", w->uid, why->message);
+        log_warn(w->o->env->log, "cannot send a signal to a container", "uid=%s why=%s", w->uid, why->message);
     if (status == ERR_TIMEOUT) /* it is sent again: nothing else would end the container */
         return;
     c->kill_sent = w->action.signal == SIGKILL;
@@ -476,7 +476,7 @@ static void limits_changed(struct pod_worker *w, int status, const struct err *w
 {
     const bool opening = w->action.kind == POD_OPEN_LIMITS;
     if (status < 0) {
-        log_warn(w->o->env->log, "limits of a pod were not changed", "uid=%s why=%s", w->uid, why->message);
+        log_warn(w->o->env->log, "cannot change the limits of a pod", "uid=%s why=%s", w->uid, why->message);
         w->observed.resize_retry_at_ms = now_ms(w) + RESIZE_RETRY_MS;
     }
     if (status == 0 || opening) /* if they stand in the way, the containers' will be refused */
@@ -556,7 +556,7 @@ static void on_called(struct runtime_call *call, int status, const struct err *w
     case POD_SET_LIMITS: limits_changed(w, status, why); break;
     default:
         if (status < 0)
-            log_warn(w->o->env->log, "what a pod left could not be removed", "uid=%s why=%s", w->uid, why->message);
+            log_warn(w->o->env->log, "cannot clean up after a pod", "uid=%s why=%s", w->uid, why->message);
         w->observed.removed = true;
     }
     step(w);
@@ -573,7 +573,7 @@ static void on_confirmed(struct kube_call *call, int status, struct slice body, 
         w->gone = true;
         wake(w);
     } else if (status != ERR_CANCELED) {
-        log_warn(w->o->env->log, "deletion of a pod was not taken; again soon", "uid=%s why=%s", w->uid, why->message);
+        log_warn(w->o->env->log, "cannot delete a pod; retrying", "uid=%s why=%s", w->uid, why->message);
         loop_timer_start(&w->o->env->loop, &w->timer, API_RETRY_MS);
     }
     check_closed(w);
@@ -672,7 +672,7 @@ static void on_drivers_unmounted(struct csi_call *call, int status, const struct
     w->observed.volumes_held = csi_holds(w->o->csi, w->uid);
     if (status < 0 && status != ERR_CANCELED) {
         w->observed.release_retry_at_ms = now_ms(w) + VOLUMES_RETRY_MS;
-        log_warn(w->o->env->log, "a volume was not taken back; again later", "uid=%s why=%s", w->uid, why->message);
+        log_warn(w->o->env->log, "cannot unmount a volume; retrying later", "uid=%s why=%s", w->uid, why->message);
         volumes_failed_tell(w, "FailedUnMount", why);
     }
     move(w, WORKER_IDLE);
@@ -1099,7 +1099,7 @@ void pod_worker_update(struct pod_worker *w, struct pod *p)
     const struct pod *known = w->next != NULL ? w->next : w->pod;
     bool fits = known == NULL || (known->own_count == p->own_count && known->container_count <= p->container_count);
     if (!fits) { /* the API forbids it */
-        log_error(w->o->env->log, "containers of a pod changed; the change is not followed", "uid=%s", w->uid);
+        log_error(w->o->env->log, "the containers of a pod changed; ignoring the change", "uid=%s", w->uid);
         pod_free(p);
         return;
     }
@@ -1127,7 +1127,7 @@ static struct pod *stub_of(struct pod_worker *w)
                             "\"terminationGracePeriodSeconds\":0,\"containers\":[{\"name\":\"unknown\"}]}}",
                             w->found_namespace, w->found_name, w->uid);
     if (pod_parse(slice_str(text), &p, &err) < 0)
-        log_error(w->o->env->log, "left-over pod cannot be taken down", "uid=%s why=%s", w->uid, err.message);
+        log_error(w->o->env->log, "cannot remove an orphaned pod", "uid=%s why=%s", w->uid, err.message);
     else
         p->qos = w->found_qos;
     mem_free(text);

@@ -59,7 +59,7 @@ if [ -e /var/lib/keelson/cluster.json ]; then
     mkdir -p /var/log/journal /etc/systemd/system/keelson-nodeagent.service.d
     printf '[Service]\nEnvironment=KEELSON_SHUTDOWN_GRACE_PERIOD=30s\n' >/etc/systemd/system/keelson-nodeagent.service.d/own.conf
     systemctl daemon-reload && journalctl --flush && systemctl restart keelson-nodeagent
-    for ((i = 0; i < 60; i++)); do systemd-inhibit --list --no-legend | grep "pods end in order" && break; sleep 1; done
+    for ((i = 0; i < 60; i++)); do systemd-inhibit --list --no-legend | grep "graceful shutdown of pods" && break; sleep 1; done
     systemctl poweroff
     exit
 fi
@@ -157,11 +157,11 @@ expect "units come back" "units after the second boot: 6 active"
 expect "its node" "host-1 +Ready"
 expect "its container" "its container was started again: 1"
 echo "the machine boots again, and its pod is back"
-expect "the lock" "shutdown +pods end in order +delay"
+expect "the lock" "shutdown +graceful shutdown of pods +delay"
 { mkdir "$work/disk.d" && mount -o loop,ro,noload "$work/disk" "$work/disk.d"; } || fail "the disk is not to be read"
 journalctl -q --no-pager -o cat -D "$work/disk.d/var/log/journal" >"$work/log" 2>&1
 umount "$work/disk.d"
-expect "pods that end first" "pods end before the machine does\" priority=0 pods=1"
-expect "the power-off waits for them" "the machine may end now"
-refuse "it ran out of time" "pods did not end in time"
+expect "pods that end first" "terminating pods\" priority=0 pods=1"
+expect "the power-off waits for them" "shutdown may continue"
+refuse "it ran out of time" "pods did not terminate within"
 echo "the power-off waits until its pod has ended"

@@ -43,7 +43,7 @@ refused() { # reason; the archive on standard input
     [ ! -e out ]
 }
 head -c 9000 ustar | refused truncated
-seq 1000 | refused "not a tar archive"
+seq 1000 | refused "not a valid tar archive"
 gzip -k ustar
 head -c 9000 ustar.gz | refused truncated
 ln -s loop in/loop

@@ -65,7 +65,7 @@ check_ingress_without_landlock() {
     on systemctl stop keelson-ingress && on kill -9 "$(on pgrep -n -x haproxy)" || fail "stop HAProxy"
     on systemd-run -q --service-type=oneshot -p 'SystemCallFilter=~landlock_create_ruleset' -p SystemCallErrorNumber=ENOSYS keelson run --prepare ingress &&
         on systemctl restart keelson-ingress || fail "start the ingress as on a kernel without Landlock"
-    until_output 30 "root does not use the stored configuration" 'as another user' on journalctl -q --no-pager "_PID=$(pid_of ingress)"
+    until_output 30 "root does not use the stored configuration" 'for another HAProxy user' on journalctl -q --no-pager "_PID=$(pid_of ingress)"
     until_output 30 "HAProxy has another user" '^haproxy$' haproxy_users
     expect "HAProxy's root" /ingress/empty "$(on readlink "/proc/$(on pgrep -n -x haproxy)/root")"
     until_output 30 "HAProxy responds" '^404$' ingress_responds

@@ -93,7 +93,7 @@ until_true 60 "it responds" responds 503 bad.example/
 step "HAProxy restarts from its last good files while it cannot start with the new ones"
 touch "$work/frozen"
 ingress newer / | kubectl create -f - >/dev/null || fail "create"
-until_output 60 "the load fails" 'HAProxy goes on as before.*frozen' cat "$work/ingress.log"
+until_output 60 "the load fails" 'cannot update HAProxy.*frozen' cat "$work/ingress.log"
 pid=$(haproxy_pid) && kill -9 "$pid" || fail "HAProxy does not run"
 restarted() { local now && now=$(haproxy_pid) && [ "$now" != "$pid" ] && responds 503 first.example/; }
 until_true 60 "it serves again" restarted
@@ -109,7 +109,7 @@ reboot() { # URL of the API. Only the stored configuration is synced, so the oth
     start_controller "$1"
 }
 reboot "$api"
-until_output 60 "the load fails" 'HAProxy goes on as before.*frozen' cat "$work/ingress.log"
+until_output 60 "the load fails" 'cannot update HAProxy.*frozen' cat "$work/ingress.log"
 until_true 60 "it serves again" restarted
 responds 404 newer.example/ || fail "the new Ingress is served"
 expect "the mode of the stored keys" '^600$' "$(stat -c %a "$state/last-good.pem")"

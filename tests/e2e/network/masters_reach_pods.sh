@@ -112,7 +112,7 @@ for mode in "$@"; do
         expect "the pod reaches the API at $address" '^ok$' "$(kubectl exec server -- curl -sSk -m 5 "https://$address:6443/readyz" 2>&1)"
     done
     refuse "doctor" "netproxy|pod-network" "$(host 3 doctor)"
-    refuse_output "the routes are stable" "do not stay|ERROR" cat "$work"/[123]/logs/*netproxy*
+    refuse_output "the routes are stable" "keep changing back|ERROR" cat "$work"/[123]/logs/*netproxy*
 
     if [ "$mode" = auto ]; then
         step "keelson upgrade starts netproxy on a master of an older release, which has none"

@@ -15,7 +15,7 @@ kubectl create -f - >/dev/null <<'JSON' || fail "create"
 {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web", "labels": {"app": "web"}}, "spec": {"terminationGracePeriodSeconds": 0,
  "containers": [{"name": "web", "image": "keelson/demo:1", "ports": [{"containerPort": 8080, "hostPort": 8085}]}]}}
 JSON
-waits() { kubectl get events | grep "FailedCreatePodSandBox.*pod/web.*no network is configured in $KEELSON_CNI_CONF_DIR yet"; }
+waits() { kubectl get events | grep "FailedCreatePodSandBox.*pod/web.*no CNI network is configured in $KEELSON_CNI_CONF_DIR yet"; }
 until_true 10 "it waits" waits
 
 step "a DaemonSet brings the configuration"

@@ -203,7 +203,7 @@ until_true 5 "its port is closed" closed
 
 sctp_too() { # userspace carries none, and says so
     if [ "$mode" = userspace ]; then
-        grep 'userspace mode carries no SCTP' "$CLUSTER_DIR/logs/node-1.netproxy.log"
+        grep 'userspace mode does not support SCTP' "$CLUSTER_DIR/logs/node-1.netproxy.log"
     else
         on_node python3 tests/support/sctp.py send 10.96.200.7 7000 && grep '^from 192.0.2.1' "$work/sctp"
     fi

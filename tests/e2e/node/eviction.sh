@@ -71,6 +71,6 @@ helpers+=("$!")
 until_true 40 "the greediest goes first" evicted greedy 'The node was low on resource: memory. Threshold quantity: '
 node_is() { [ "$(kubectl get node node-1 -o 'jsonpath={.status.conditions[?(@.type=="MemoryPressure")].status}')" = "$1" ]; }
 until_true 10 "the node says so" node_is True
-[ "$(grep -c "a pod is evicted" "$work/agent.log")" = 1 ] || fail "several at a time: $(cat "$work/agent.log")"
+[ "$(grep -c "evicting a pod" "$work/agent.log")" = 1 ] || fail "several at a time: $(cat "$work/agent.log")"
 until_true 30 "the next" evicted frugal memory
 [ "$(kubectl get pod vital -n kube-system -o 'jsonpath={.status.phase}')" = Running ] || fail "what the system needs was evicted"

@@ -72,7 +72,7 @@ on_containerd || runs pinned node-2 "team/new:3@$(jq -r '.manifests[0].digest' n
 
 step "an OCI layout whose images have only tags"
 for version in 1 2; do skopeo copy --quiet "oci:$demo:keelson/demo:$version" "oci:tags:v$version" || fail "a layout"; done
-refused "has no name, only the tag v1: give one with --name" import tags
+refused "has no name, only the tag v1: set one with --name" import tags
 refused "several images" import tags --name one:1
 imports "docker.io/library/tags:v1 docker.io/library/tags:v2" tags --name tags
 runs tags node-1 tags:v1 1
@@ -84,21 +84,21 @@ refused "neither index.json nor manifest.json" import "$HOME"
 tar -cf export.tar single.json
 refused "not .docker export." import export.tar
 seq 10000 >text
-refused "not a tar archive" import text
+refused "not a valid tar archive" import text
 head -c 1000000 1.tar.gz >cut.tar.gz
-refused "damaged" import cut.tar.gz
+refused "not a valid tar archive|corrupt" import cut.tar.gz
 refused "invalid reference format" import 1.tar --name UPPER
 refused "is not the digest" import 1.tar --name "shop@sha256:$(printf '0%.0s' {1..64})"
 index riscv64
-refused "docker.io/team/new:3: its index has no image for linux/" import new
+refused "docker.io/team/new:3: the index has no image for linux/" import new
 layer=$(jq -r '.[0].Layers[0]' old/manifest.json)
 echo more >>"old/$layer"
-refused "layer $layer is damaged" import old
+refused "layer $layer is corrupt" import old
 ln -sf "$work/text" "old/$layer"
 tar -C old -cf link.tar .
-refused "points out of the archive" import link.tar
+refused "points outside the archive" import link.tar
 echo more >>"$(find tags/blobs -size +1M -print -quit)"
-refused "blob sha256:.* is damaged" import tags --name tags
+refused "blob sha256:.* is corrupt" import tags --name tags
 echo '{"manifests": [1, {"digest": "sha256:../../x"}]}' >tags/index.json
 refused "without a sha256 digest" import tags
 refused "no node node-9" list --node node-9
@@ -110,7 +110,7 @@ refuse "temporary files" . "$(find "$CLUSTER_DIR/data" -name scratch)"
 step "remove"
 refused "node-2: example.com/team/shop:v2 is in use by pod default/second" remove example.com/team/shop:v2
 expect "no node has removed it" "^2$" "$(image list | grep -c team/shop:v2)"
-refused "there is no image docker.io/library/nothing:latest" remove nothing
+refused "image docker.io/library/nothing:latest not found" remove nothing
 if on_containerd; then refused "in use by container" remove keelson/pause:1; else refused "is preloaded" remove keelson/pause:1; fi
 expect "another name of an image in use" "^node-2: removed docker.io/library/shop:2$" "$(image remove shop:2)"
 kubectl delete pods --all >/dev/null || fail "delete"

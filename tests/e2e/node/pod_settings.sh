@@ -253,7 +253,7 @@ mkdir "$work/ending" # the shutdown lasts until the test has looked at it
     kubectl create -f - >/dev/null || fail "create"
 until_true 20 "one runs" ready_is ordinary True
 until_true 20 "the other runs" ready_is critical True
-expect "the lock" "pods end in order" "$(logind ListInhibitors)"
+expect "the lock" "graceful shutdown of pods" "$(logind ListInhibitors)"
 logind PowerOff boolean:false >/dev/null || fail "PowerOff"
 node_told() { kubectl get node node-1 -o 'jsonpath={.status.conditions[?(@.type=="Ready")].status} {.status.conditions[?(@.type=="Ready")].message}' | grep -x "$1"; }
 until_true 5 "the node tells" node_told "False node is shutting down"

@@ -31,7 +31,7 @@ until_true 20 "it runs, and the API shows it" runs first
 until_true 5 "kubectl logs reads it" says first hello
 [ "$(kubectl get pod first-node-1 -o 'jsonpath={.metadata.ownerReferences[0].kind} {.spec.nodeName} {.metadata.annotations.kubernetes\.io/config\.source}')" = "Node node-1 file" ] ||
     fail "the mirror: $(kubectl get pod first-node-1 -o yaml)"
-expect "the broken one is told" "a manifest is not taken.*broken.yaml" "$(cat "$CLUSTER_DIR"/logs/node-1.nodeagent.log)"
+expect "the broken one is told" "ignoring an invalid static pod manifest.*broken.yaml" "$(cat "$CLUSTER_DIR"/logs/node-1.nodeagent.log)"
 
 step "deleting the mirror ends nothing"
 read -r _ uid runs <<<"$(shown first)"
@@ -56,7 +56,7 @@ address=$(jq -r '.members[] | select(.name == "node-1") | .address' "$CLUSTER_DI
 agent() { curl -sS --cacert "$CLUSTER_DIR/pki/ca.crt" --cert "$CLUSTER_DIR/pki/admin.crt" --key "$CLUSTER_DIR/pki/admin.key" "$@"; }
 out=$(manifest sent "from afar" | agent --data-binary @- "https://$address:10250/pods") && [ "$out" = ok ] || fail "POST: $out"
 until_true 15 "it runs" runs sent
-expect "no manifest" "it is no Pod of v1" "$(agent --data-binary '{"kind": "Service"}' "https://$address:10250/pods")"
+expect "no manifest" "the object is not a v1 Pod" "$(agent --data-binary '{"kind": "Service"}' "https://$address:10250/pods")"
 expect "without a certificate" Unauthorized "$(curl -sS --cacert "$CLUSTER_DIR/pki/ca.crt" --data-binary x "https://$address:10250/pods")"
 out=$(agent -X DELETE "https://$address:10250/pods/default/sent") && [ "$out" = ok ] || fail "DELETE: $out"
 until_true 15 "it is gone" gone sent

@@ -100,7 +100,7 @@ until_true 10 "it answers no more" eval '! from_outside'
 
 step "a node's proxy that does not get ready"
 host 4 stop balance >/dev/null && host 4 stop node >/dev/null && host 4 start node >/dev/null || fail "a node without a way to the masters"
-named() { grep "netproxy of delta is not ready.*the apiservers have not told it all Services" <<<"$(host 4 doctor 2>&1)"; }
+named() { grep "netproxy of delta is not ready.*Services and EndpointSlices have not been listed" <<<"$(host 4 doctor 2>&1)"; }
 until_true 20 "doctor names it" named
 host 4 start balance >/dev/null || fail "start"
 recovered() { ! grep netproxy <<<"$(host 4 doctor 2>&1)"; }

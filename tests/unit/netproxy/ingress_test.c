@@ -55,7 +55,7 @@ static const struct json *slice_next(void *arg, struct slice key, size_t *at)
 static int certificate(void *arg, struct slice key, struct err *reterr)
 {
     (void)arg;
-    return slice_has_suffix(key, SLICE("/broken")) ? err_set(reterr, ERR_TLS, "it has no tls.key") : 0;
+    return slice_has_suffix(key, SLICE("/broken")) ? err_set(reterr, ERR_TLS, "the Secret has no tls.key") : 0;
 }
 
 static size_t of_kind(const struct objects *o, const char *kind, const struct json **ret)
@@ -450,7 +450,7 @@ static void broken_certificates_are_told(void **state)
     assert_non_null(strstr(why.message, "no key that fits the certificate"));
     assert_int_equal(certificates_pem(&c, SLICE("ns/mixed")).size, 0);
     assert_int_equal(certificates_check(&c, SLICE("ns/empty"), &why), ERR_TLS);
-    assert_string_equal(why.message, "it has no tls.crt");
+    assert_string_equal(why.message, "the Secret has no tls.crt");
     certificates_put(&c, SLICE("ns/good"), NULL);
     assert_int_equal(certificates_check(&c, SLICE("ns/good"), &why), ERR_NOT_FOUND);
     certificates_release(&c);

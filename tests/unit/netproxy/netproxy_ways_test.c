@@ -256,7 +256,7 @@ static void modes(void **state)
     assert_ok(ways_mode_parse("", &mode, &why));
     assert_int_equal(mode, WAYS_NONE);
     assert_int_equal(ways_mode_parse("bgp", &mode, &why), ERR_BAD_REQUEST);
-    assert_non_null(strstr(why.message, "auto, routes, vxlan and wireguard"));
+    assert_non_null(strstr(why.message, "auto, routes, vxlan or wireguard"));
 }
 
 int main(void)

@@ -21,13 +21,13 @@ static void configurations_are_validated(void **state)
     (void)state;
     static const char *const rows[][2] = {
         {"\xef\xbb\xbf# comment\r\n" HEAD "providers: [" NAMED("args: [a], env: [{name: A}]") "]\r\n", ""},
-        {"kind: KubeletConfiguration", "no CredentialProviderConfig"},
+        {"kind: KubeletConfiguration", "not a CredentialProviderConfig"},
         {HEAD "provider: []", "provider: unknown field"},
         {HEAD "providers: [" NAMED("argv: []") "]", "providers[0].argv: unknown field"},
         {HEAD "providers: [" NAMED("args: [1]") "]", "providers[0].args must"},
         {HEAD "providers: [" NAMED("env: [{value: v}]") "]", "providers[0].env must"},
         {HEAD "providers: [" NAMED("tokenAttributes: {}") "]", "tokenAttributes is not supported"},
-        {HEAD "providers: [" NAMED("") ", " NAMED("") "]", "providers[1].name is that of an earlier"},
+        {HEAD "providers: [" NAMED("") ", " NAMED("") "]", "providers[1].name is already used"},
         {HEAD "providers: [" PROVIDER("name: ../p, defaultCacheDuration: 0s") "]", "providers[0].name must"},
         {HEAD "providers: [" PROVIDER("name: p") "]", "providers[0].defaultCacheDuration must"},
         {HEAD "providers: [" PROVIDER("name: p, defaultCacheDuration: -1s") "]", "defaultCacheDuration must"},

@@ -214,10 +214,10 @@ static void refusals(void **state)
         struct says says;
         const char *told;
     } cases[] = {
-        {{"DevicePlugin", "d.e", "1.0.0", "here", "", ""}, "only plugins of type CSIPlugin are served"},
-        {{"CSIPlugin", "../e", "1.0.0", "here", "", ""}, "its name is not one of a driver"},
-        {{"CSIPlugin", "d.e", "2.0.0", "here", "", ""}, "it does not speak version 1 of CSI"},
-        {{"CSIPlugin", "d.e", "1.0.0", "", "", ""}, "it has no id for this node"},
+        {{"DevicePlugin", "d.e", "1.0.0", "here", "", ""}, "only plugins of type CSIPlugin are supported"},
+        {{"CSIPlugin", "../e", "1.0.0", "here", "", ""}, "the plugin's name is not a valid CSI driver name"},
+        {{"CSIPlugin", "d.e", "2.0.0", "here", "", ""}, "the driver does not support CSI version 1"},
+        {{"CSIPlugin", "d.e", "1.0.0", "", "", ""}, "the driver returned no node ID"},
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         if (i > 0) {

@@ -9,12 +9,12 @@ static void thresholds(void **state)
         const char *hard, *soft, *grace, *why;
     } rows[] = {
         {"memory.free<1Gi", "", "",
-         "memory.free is none of memory.available, nodefs.available, nodefs.inodesFree, "
+         "memory.free is not one of memory.available, nodefs.available, nodefs.inodesFree, "
          "imagefs.available, imagefs.inodesFree, pid.available"},
-        {"memory.available", "", "", " is no amount that can be left of memory.available"},
-        {"memory.available<101%", "", "", "101 is no amount that can be left of memory.available"},
-        {"", "memory.available<1Gi", "", "the soft threshold of memory.available wants a grace period"},
-        {"", "memory.available<1Gi", "memory.available=soon", "soon is no time, like 1m30s"},
+        {"memory.available", "", "", " is not a valid threshold for memory.available"},
+        {"memory.available<101%", "", "", "101 is not a valid threshold for memory.available"},
+        {"", "memory.available<1Gi", "", "the soft threshold of memory.available requires a grace period"},
+        {"", "memory.available<1Gi", "memory.available=soon", "soon is not a duration such as 1m30s"},
     };
     struct eviction e;
     struct err err;

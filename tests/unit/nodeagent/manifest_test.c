@@ -83,13 +83,13 @@ static void lists_and_refusals(void **state)
     static const struct {
         const char *text, *why;
     } rows[] = {
-        {"", "it is no Pod of v1"},
-        {"[]", "it is no Pod of v1"},
-        {"{kind: Deployment}", "it is no Pod of v1"},
-        {"{apiVersion: v1, kind: Pod, metadata: {name: x}}", "a pod wants a name and a container"},
+        {"", "the object is not a v1 Pod"},
+        {"[]", "the object is not a v1 Pod"},
+        {"{kind: Deployment}", "the object is not a v1 Pod"},
+        {"{apiVersion: v1, kind: Pod, metadata: {name: x}}", "a pod must have a name and a container"},
         {"{apiVersion: v1, kind: Pod, metadata: {}, spec: {containers: [{name: a}]}}",
-         "a pod wants a name and a container"},
-        {"{items: [" POD("") ", {kind: Service}]}", "it is no Pod of v1"},
+         "a pod must have a name and a container"},
+        {"{items: [" POD("") ", {kind: Service}]}", "the object is not a v1 Pod"},
     };
     (void)state;
     struct told t =

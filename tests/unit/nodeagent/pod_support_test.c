@@ -43,7 +43,7 @@ static void refusals_name_the_setting(void **state)
         {WITH("\"ports\":[{\"containerPort\":1,\"hostPort\":2,\"protocol\":\"SCTP\"}]"), "hostPort of protocol SCTP is not supported"},
         {WITH("\"volumeMounts\":[{\"name\":\"v\",\"mountPath\":\"/v\",\"mountPropagation\":\"Bidirectional\"}]")
          ",\"volumes\":[{\"name\":\"v\",\"emptyDir\":{}}]",
-         "mountPropagation Bidirectional of volume mount v is for privileged containers, which a is not"},
+         "mountPropagation Bidirectional of volume mount v requires a privileged container, but a is not privileged"},
         {ONE ",\"volumes\":[{\"name\":\"v\",\"emptyDir\":{\"medium\":\"HugePages\"}}]",
          "emptyDir.medium HugePages of volume v is not supported"},
     };

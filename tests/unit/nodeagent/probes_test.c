@@ -56,7 +56,7 @@ static void variables_in_commands_are_limited(void **state)
         struct pod *p = parse("", container.data);
         assert_int_equal(strlen(p->containers[0].probes[POD_PROBE_LIVENESS].handler.command[1]), 10000);
         assert_string_equal(p->unsupported == NULL ? "" : p->unsupported,
-                            i == 0 ? "" : "variables add more than 256 KiB to the probes of container a");
+                            i == 0 ? "" : "variable expansion adds more than 256 KiB to the probes of container a");
         assert_true(p->arena.total < (size_t)1024 * 1024);
         pod_free(p);
         buf_release(&container);

@@ -50,7 +50,7 @@ static void trouble_is_a_condition(void **state)
     assert_slice_equal(json_string(json_get(ready, "status")), "False");
     assert_slice_equal(json_string(json_get(ready, "reason")), "KubeletNotReady");
     assert_slice_equal(json_string(json_get(ready, "message")),
-                       "pods do not start on this node: cgroup.procs: No space left on device");
+                       "pods cannot start on this node: cgroup.procs: No space left on device");
     json_doc_free(d);
 }
 
@@ -97,7 +97,7 @@ static void what_is_reserved_is_not_allocatable(void **state)
     assert_true(slice_is(json_string_at(status, "allocatable.ephemeral-storage"), "94371840Ki"));
     json_doc_free(d);
     assert_int_equal(report_reserve("gpu=1", &f.reserved, &err), ERR_BAD_REQUEST);
-    assert_string_equal(err.message, "gpu cannot be reserved: cpu, memory and ephemeral-storage can");
+    assert_string_equal(err.message, "gpu cannot be reserved: only cpu, memory and ephemeral-storage are supported");
     assert_int_equal(report_reserve("cpu", &f.reserved, &err), ERR_BAD_REQUEST);
 }
 
@@ -118,7 +118,7 @@ static void a_new_node_has_labels_and_taints(void **state)
     assert_string_equal(text.data, "[{\"key\":\"role\",\"value\":\"db\",\"effect\":\"NoSchedule\"},{\"key\":\"slow\","
                                    "\"effect\":\"PreferNoSchedule\"}]");
     assert_int_equal(report_mark(d, node, "disk", NULL, &err), ERR_BAD_REQUEST);
-    assert_string_equal(err.message, "disk is no label: key=value is needed");
+    assert_string_equal(err.message, "disk is not a valid label: use key=value");
     assert_int_equal(report_mark(d, node, NULL, "slow:Never", &err), ERR_BAD_REQUEST);
     assert_int_equal(report_mark(d, node, NULL, ":NoSchedule", &err), ERR_BAD_REQUEST);
     buf_release(&text);

@@ -321,7 +321,7 @@ static void subpaths_stay_in_their_volume(void **state)
     assert_ok(host_stat(path, &st));
     for (size_t i = 5; i < f->pod->container_count - 1; i++) {
         assert_int_equal(start_status(f, i), ERR_INVALID);
-        assert_non_null(strstr(f->err.message, "it leads out of its volume"));
+        assert_non_null(strstr(f->err.message, "points outside the volume"));
     }
     (void)start_status(f, f->pod->container_count - 1); /* where it is to be mounted leads out, too: the runtime may refuse it */
     assert_int_equal(rmdir(outside), 0); /* nothing was made there */
@@ -701,7 +701,7 @@ static void claims_outlive_their_pods(void **state)
     struct runtime_call before = {.verb = RUNTIME_VOLUMES_WRITE};
     assert_ok(host_rename(folder, away, NULL)); /* as when its disk is not mounted: no new pod begins with an empty folder */
     assert_true(call_it(f, &before) < 0);
-    assert_non_null(strstr(f->err.message, "volumes/pvc-1 is gone: is its disk mounted?"));
+    assert_non_null(strstr(f->err.message, "volumes/pvc-1 is missing: is its disk mounted?"));
     assert_ok(host_rename(away, folder, NULL));
     assert_ok(call_it(f, &before));
     mem_free(folder);

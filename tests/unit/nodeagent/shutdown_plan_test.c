@@ -10,8 +10,8 @@ static void says_what_is_wrong(void **state)
         unsigned grace_ms, critical_ms;
         const char *by_priority, *why;
     } rows[] = {
-        {1000, 2000, "", "--shutdown-grace-period-critical-pods is a part of"},
-        {1000, 0, "0=1s", "takes the place of --shutdown-grace-period"},
+        {1000, 2000, "", "--shutdown-grace-period-critical-pods must not be longer"},
+        {1000, 0, "0=1s", "cannot be combined with --shutdown-grace-period"},
         {0, 0, "x=1s", "x=1s: PRIORITY=DURATION"},
         {0, 0, "5", "5: PRIORITY=DURATION"},
         {0, 0, "0=1s,=2s", "=2s: PRIORITY=DURATION"},

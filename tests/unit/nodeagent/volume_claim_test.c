@@ -104,11 +104,11 @@ static void refusals(void **state)
         "PV v cannot be reached from node n");
     expect_refusal(CLAIM, POD_REF_VOLUME,
                    "{\"metadata\":{\"name\":\"v\"},\"spec\":{\"claimRef\":{\"uid\":\"c\"},\"iscsi\":{}}}",
-                   "PV v is of a type that is not supported yet");
+                   "PV v has an unsupported volume type");
     expect_refusal(CLAIM, POD_REF_VOLUME,
                    "{\"metadata\":{\"name\":\"v\"},\"spec\":{\"claimRef\":{\"uid\":\"c\"},\"volumeMode\":\"Block\","
                    "\"hostPath\":{\"path\":\"/x\"}}}",
-                   "which only volumes of the types local and csi can have");
+                   "which is supported only for local and csi volumes");
     expect_refusal(POD("\"ephemeral\":{\"volumeClaimTemplate\":{}}"), POD_REF_SERVICES, "{}",
                    "PVC ns/p-d was not created for pod ns/p (pod is not owner)");
 }
