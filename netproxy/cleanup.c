@@ -1,3 +1,4 @@
+/* The shell script of `netproxy --cleanup`, which removes netproxy's rules, routes and addresses. main.c runs it. */
 #include "common/base.h"
 
 #include "netproxy/services/iptables.h"
@@ -21,7 +22,7 @@ static const char plugins_remove_script[] =
     "done\n"
     "for d in $(ip -o link show type ifb | grep -oE ' bwp[0-9a-f]+'); do ip link del $d; done\n";
 
-/* Loopback addresses are closed to neighbours before the table goes that guards them. */
+/* route_localnet is turned off before the table that protects loopback addresses is deleted. */
 void netproxy_cleanup_script(const char *dns_address, const char *dns_address6, struct buf *out)
 {
     buf_printf(out,

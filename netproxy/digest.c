@@ -1,3 +1,4 @@
+/* Reduces watched objects to the fields that netproxy reads; see digest.h. */
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
@@ -8,7 +9,7 @@
     "metadata.name", "metadata.namespace", "metadata.uid", "metadata.resourceVersion", "metadata.labels"
 #define METADATA_COUNT 5
 
-/* Of all annotations the one that says which node answers for a load balancer's address. */
+/* Keeps only the annotation that names the node that announces a load balancer's address. */
 static void put_annotation(struct buf *out, struct slice annotations)
 {
     struct slice name, value;
@@ -50,7 +51,7 @@ void digest_service(struct slice json, struct buf *out)
     static const char *const paths[] = {METADATA_PATHS, "spec", "status", "metadata.annotations"};
     struct slice v[ARRAY_LEN(paths)];
     if (json_pick(json, paths, ARRAY_LEN(paths), v, NULL) != 0) {
-        buf_append_slice(out, json); /* whoever reads it finds out */
+        buf_append_slice(out, json); /* the informer reports the parse error */
         return;
     }
     buf_append_char(out, '{');
@@ -65,7 +66,7 @@ static void put_endpoint(struct buf *out, struct slice endpoint)
     static const char *const paths[] = {"addresses", "conditions", "hostname", "nodeName", "hints"};
     struct slice v[ARRAY_LEN(paths)];
     if (json_pick(endpoint, paths, ARRAY_LEN(paths), v, NULL) != 0)
-        return; /* no object, no endpoint */
+        return; /* an endpoint must be an object */
     digest_separate(out);
     buf_append_char(out, '{');
     digest_put(out, "\"addresses\"", v[0]);

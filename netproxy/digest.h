@@ -1,5 +1,5 @@
-/* What the caches keep of a Service and of an EndpointSlice: what the model and the zone read, a third of the text. Of
- * a Node nothing but its labels. */
+/* Digests for netproxy.c's informers. Of a Service or EndpointSlice they keep what the model and the DNS zone read,
+ * about a third of the text. Of a Node they keep only the labels. */
 #ifndef NETPROXY_DIGEST_H
 #define NETPROXY_DIGEST_H
 

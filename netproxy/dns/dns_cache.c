@@ -1,3 +1,4 @@
+/* The cache of upstream DNS responses; see dns_cache.h. */
 #include "common/base.h"
 
 #include "common/mem.h"
@@ -9,7 +10,7 @@ struct kept {
     struct buf key;
     struct buf answer;
     uint64_t came_ms, until_ms;
-    bool nothing; /* it has no records */
+    bool nothing; /* a negative response */
 };
 
 void dns_cache_init(struct dns_cache *c)
@@ -20,7 +21,7 @@ void dns_cache_init(struct dns_cache *c)
 
 static void forget(struct dns_cache *c, struct kept *k)
 {
-    (void)map_remove(&c->answers, buf_slice(&k->key)); /* it is `k` */
+    (void)map_remove(&c->answers, buf_slice(&k->key)); /* returns `k` */
     list_remove(&k->link);
     buf_release(&k->key);
     buf_release(&k->answer);
@@ -34,7 +35,7 @@ void dns_cache_release(struct dns_cache *c)
     map_release(&c->answers);
 }
 
-/* All but the question's number. */
+/* The key is the whole query except its ID. */
 static void write_key(bool tcp, struct slice question, struct buf *out)
 {
     buf_append_char(out, tcp ? 't' : 'u');

@@ -1,5 +1,5 @@
-/* What servers outside have answered, that there is nothing included: kept as long as it says itself, and at most half
- * a minute. A question is the same when its bytes are, but for its number. Pure. */
+/* Caches the responses of upstream DNS servers, including negative ones, for their TTL and at most 30 seconds. Two
+ * queries match if all bytes except the ID are equal. Pure. dns.c calls it. */
 #ifndef NETPROXY_DNS_DNS_CACHE_H
 #define NETPROXY_DNS_DNS_CACHE_H
 
@@ -13,16 +13,16 @@
 #define DNS_CACHE_S_MAX 30
 
 struct dns_cache {
-    struct map answers; /* transport and question → struct kept * */
-    struct list oldest; /* of struct kept, by their coming */
+    struct map answers; /* transport and query → struct kept * */
+    struct list oldest; /* of struct kept, oldest first */
     uint64_t hits, hits_of_nothing;
 };
 
 void dns_cache_init(struct dns_cache *c);
 void dns_cache_release(struct dns_cache *c);
-/* `tcp`: such an answer may be larger. */
+/* `tcp` is part of the key, because a TCP response may be larger. */
 void dns_cache_put(struct dns_cache *c, bool tcp, struct slice question, struct slice answer, uint64_t now_ms);
-/* False: it is not known, or no more. The answer has the number of the question, and times as they are now. */
+/* False: not cached, or expired. The response gets the query's ID and the remaining TTLs. */
 bool dns_cache_get(struct dns_cache *c, bool tcp, struct slice question, uint64_t now_ms, struct buf *out);
 
 #endif

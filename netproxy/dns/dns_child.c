@@ -14,7 +14,7 @@
 
 #define ARGUMENTS_MIN 6
 #define SIZE_BYTES 4
-#define OUTPUT_BYTES_MAX 65536 /* no more metrics are sent while the parent has not read so much */
+#define OUTPUT_BYTES_MAX 65536 /* metrics are skipped while the parent has this much unread */
 
 struct child {
     struct env *env;
@@ -66,7 +66,7 @@ static void set_forwarding(struct child *c, const struct json *data)
 {
     struct dns_forwarding forwarding;
     if (dns_config_parse(unless_null(data), c->zone.domain, c->own, &forwarding, NULL) != 0)
-        return; /* the parent has checked it with the same function */
+        return; /* the parent has validated it with the same function */
     dns_set_forwarding(c->dns, &forwarding);
     dns_forwarding_release(&forwarding);
 }
@@ -128,10 +128,10 @@ int dns_child_main(int argc, char **argv)
         _exit(2);
     uv_fd_write_only(c.output);
     dns_zone_init(&c.zone, o.domain);
-    (void)ip_read(slice_str(argv[5]), &c.zone.server_address); /* the parent has checked it */
+    (void)ip_read(slice_str(argv[5]), &c.zone.server_address); /* the parent has validated it */
     /* Port 53 needs a capability. No query is read before the loop runs. */
     if (dns_new(c.env, &o, &c.dns, &why) != 0 || uv_confine("netproxy-dns", &why) != 0) {
-        /* Not through the loop, which never runs. The pipe is empty, so it takes the line. */
+        /* Written directly, because the loop never runs. The pipe is empty, so the write does not block. */
         (void)dprintf(STDOUT_FILENO, "%s %s\n", why.code == ERR_ADDRESS_IN_USE ? "in-use" : "failed", why.message);
         _exit(1);
     }

@@ -1,3 +1,4 @@
+/* Parses and watches the DNS forwarding configuration; see dns_config.h. */
 #include "common/base.h"
 
 #include "common/kube/client/informer.h"
@@ -24,7 +25,7 @@ struct dns_config {
     struct warnings warnings;
     unsigned open;
     struct deferred end;
-    void (*closed)(void *arg); /* NULL: it is not closing */
+    void (*closed)(void *arg); /* NULL: not closing */
     void *closed_arg;
 };
 
@@ -111,7 +112,7 @@ static void part_over(void *arg)
         loop_defer(&c->env->loop, &c->end);
 }
 
-/* A message quotes the user's text, perhaps cut in the middle of a character. */
+/* A message quotes the user's text, which may be truncated in the middle of a character. */
 static void keep_printable(char *text)
 {
     for (; *text != '\0'; text++)

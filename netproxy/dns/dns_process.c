@@ -1,3 +1,4 @@
+/* Starts and feeds the DNS process; see dns_process.h. */
 #include "common/base.h"
 
 #include "netproxy/dns/dns_process.h"
@@ -7,7 +8,7 @@
 #include <signal.h>
 
 #define SILENCE_MS 30000                        /* a child that hangs is replaced */
-#define PENDING_BYTES_MAX (256 * 1024 * 1024ul) /* that it has not read */
+#define PENDING_BYTES_MAX (256 * 1024 * 1024ul) /* of input that the child has not read */
 #define LINE_BYTES_MAX 16384                    /* the child is not trusted */
 #define ARGUMENTS_MAX (6 + DNS_UPSTREAMS_MAX)
 
@@ -22,8 +23,8 @@ struct dns_process {
     struct arena texts;
     struct buf line, metrics;
     struct timer silence;
-    struct err why;            /* code 0: no reason to exit is known */
-    void (*closed)(void *arg); /* NULL: it is not closing */
+    struct err why;            /* why the child exits; code 0: not known */
+    void (*closed)(void *arg); /* NULL: not closing */
     void *closed_arg;
 };
 
@@ -158,7 +159,7 @@ static void on_done(struct proc_session *s, int status, const struct proc_exit *
 
 struct dns_process *dns_process_new(struct env *env, const struct dns_process_options *o)
 {
-    /* The file of this program may have been replaced by another release's. */
+    /* /proc/self/exe, because an upgrade may have replaced the executable on disk. */
     const char *const words[] = {"/proc/self/exe", DNS_CHILD_FLAG, o->server.listen,
                                  o->server.domain, o->own,         o->address};
     struct dns_process *p = NEW(struct dns_process);

@@ -18,26 +18,26 @@
 #include "netproxy/services/watched.h"
 
 #define DNS_CHILD_FLAG "--dns-child" /* followed by LISTEN DOMAIN OWN ADDRESS [UPSTREAM…] */
-#define DNS_CHILD_METRICS_MS 1000    /* metrics are also the child's sign of life */
+#define DNS_CHILD_METRICS_MS 1000    /* metrics are also the child's heartbeat */
 
 struct dns_process;
 
 struct dns_process_options {
     struct dns_options server;
-    const char *own, *address;    /* that clients use: with the port, and without */
+    const char *own, *address;    /* the address that clients use: with the port, and without */
     void (*listening)(void *arg); /* the owner now sends every Service and the forwarding, then dns_process_complete */
     /* The process is freed before this call. ERR_ADDRESS_IN_USE: another program has the port. */
     void (*exited)(void *arg, const struct err *why);
     void *arg;
 };
 
-/* Texts are copied. The program must call dns_child_main when its first argument is DNS_CHILD_FLAG. */
+/* Strings are copied. The program must call dns_child_main when its first argument is DNS_CHILD_FLAG. */
 struct dns_process *dns_process_new(struct env *env, const struct dns_process_options *o);
 /* These three do nothing until the child listens. */
 void dns_process_put(struct dns_process *p, struct slice key, const struct watched_service *s);
 void dns_process_forward(struct dns_process *p, struct slice data); /* valid for dns_config_parse; empty: none */
 void dns_process_complete(struct dns_process *p);
-bool dns_process_serves(const struct dns_process *p); /* the child knows all Services */
+bool dns_process_serves(const struct dns_process *p); /* the child has read all Services */
 void dns_process_metrics(const struct dns_process *p, struct buf *out);
 void dns_process_close(struct dns_process *p, void (*closed)(void *arg), void *arg); /* `exited` is not called */
 

@@ -1,3 +1,4 @@
+/* Builds HAProxy's backends from Services; see backends.h. */
 #include "common/base.h"
 
 #include "common/duration.h"
@@ -69,7 +70,7 @@ struct found {
 static void add_server(struct arena *arena, struct found *f, struct slice address, int64_t port)
 {
     struct ip ip;
-    if (!ip_read(address, &ip) || port > UINT16_MAX) /* HAProxy would try to resolve it, and not start */
+    if (!ip_read(address, &ip) || port > UINT16_MAX) /* HAProxy would try to resolve it, and fail to start */
         return;
     if (f->count == f->capacity) {
         const char **more = arena_alloc(arena, (f->capacity * 2 + 4) * sizeof *more);
@@ -83,7 +84,7 @@ static void add_server(struct arena *arena, struct found *f, struct slice addres
     f->servers[f->count++] = arena_strdup(arena, slice_str(server));
 }
 
-/* A slice names ports as the Service does: those of containers may differ from pod to pod. */
+/* An EndpointSlice uses the Service's port names, because container ports may differ from pod to pod. */
 static int64_t port_of_slice(const struct json *slice, struct slice name)
 {
     struct json_iterator i = json_iterate(json_get(slice, "ports"));
@@ -113,7 +114,7 @@ static struct found find_family(struct arena *arena, const struct view *view, st
     return f;
 }
 
-/* A pod with addresses of both families is one server, not two. */
+/* A dual-stack pod is one server, not two. */
 static void find_servers(struct arena *arena, const struct view *view, struct slice key, struct slice port_name,
                          struct backend *b)
 {

@@ -1,3 +1,4 @@
+/* Validates and stores TLS Secrets; see certificates.h. */
 #include "common/base.h"
 
 #include "common/encoding/base64.h"
@@ -9,7 +10,7 @@
 struct certificate {
     unsigned references;
     struct buf pem;
-    struct err why; /* code 0: it is good */
+    struct err why; /* code 0: it is valid */
 };
 
 static void free_certificate(struct certificate *c)

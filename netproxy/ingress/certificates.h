@@ -1,5 +1,5 @@
-/* Secrets of type kubernetes.io/tls as HAProxy reads them: certificate, chain and key in one text. Each is judged once,
- * when it comes: one that HAProxy would refuse must not keep it from starting. */
+/* Secrets of type kubernetes.io/tls in HAProxy's format: certificate, chain and key in one PEM text. Each is
+ * validated once when it arrives, so that an invalid one cannot keep HAProxy from starting. ingress.c owns them. */
 #ifndef NETPROXY_INGRESS_CERTIFICATES_H
 #define NETPROXY_INGRESS_CERTIFICATES_H
 
@@ -8,15 +8,15 @@
 #include "common/encoding/json.h"
 #include "common/map.h"
 
-/* Zero-initialised is empty. */
+/* A zeroed struct is empty. */
 struct certificates {
     struct map by_secret; /* "namespace/name" → struct certificate * */
 };
 
-void certificates_put(struct certificates *c, struct slice key, const struct json *secret); /* NULL: it is gone */
-/* 0, or why it cannot serve: ERR_NOT_FOUND, ERR_TLS. */
+void certificates_put(struct certificates *c, struct slice key, const struct json *secret); /* NULL: it was deleted */
+/* Returns 0, or why the Secret is unusable: ERR_NOT_FOUND, ERR_TLS. */
 int certificates_check(const struct certificates *c, struct slice key, struct err *reterr);
-struct slice certificates_pem(const struct certificates *c, struct slice key);  /* of one that is good; borrowed */
+struct slice certificates_pem(const struct certificates *c, struct slice key);  /* of a valid one; borrowed */
 void certificates_copy(const struct certificates *c, struct certificates *ret); /* into an empty one */
 void certificates_release(struct certificates *c);
 

@@ -1,3 +1,4 @@
+/* Prints HAProxy's configuration; see config.h. */
 #include "common/base.h"
 
 #include "common/ip.h"
@@ -14,7 +15,7 @@ const char *const config_map_names[CONFIG_MAPS] = {[CONFIG_EXACT] = "exact.map",
                                                    [CONFIG_SECURE] = "secure.map",
                                                    [CONFIG_CERTIFICATES] = "certificates.list"};
 
-/* Requests that are under way when another process takes over, such as WebSockets, end after an hour at the latest. */
+/* After a reload, requests in flight, such as WebSockets, are closed after an hour at the latest. */
 static void put_global(const struct config_options *o, struct buf *out)
 {
     buf_printf(out,
@@ -26,16 +27,16 @@ static void put_global(const struct config_options *o, struct buf *out)
                o->folder, o->folder);
     if (o->user != NULL)
         buf_printf(out, "    user %s\n", o->user);
-    /* HAProxy opens the socket of a log after it has changed its root. */
+    /* HAProxy opens a log socket after it has changed its root directory. */
     if (o->user != NULL && o->chroot != NULL && strchr(o->access_log, '/') == NULL)
         buf_printf(out, "    chroot %s\n", o->chroot);
     if (o->access_log[0] != '\0')
         buf_printf(out, "    log %s local0\n", o->access_log);
 }
 
-/* A pod that is gone may still be known as ready for a moment: another one is tried. Requests that change something are
- * sent again only if the first pod cannot have had them. When another process takes over, kept connections get one more
- * answer, which says that they end. */
+/* A deleted pod may still be listed as ready for a moment, so another pod is tried. Non-idempotent requests are
+ * retried only if the first pod cannot have received them. After a reload, each idle connection gets one more
+ * response, which closes it. */
 static void put_defaults(const struct config_options *o, struct buf *out)
 {
     buf_append_str(out, "defaults\n"
@@ -76,8 +77,8 @@ static void put_headers(const struct config_options *o, struct buf *out)
                         "unless { req.hdr(x-forwarded-port) -m found }\n");
 }
 
-/* Rules of the very host come first, then those of "*.example.com", then those without a host; of each the exact paths
- * and then the longest prefix. What no rule matches goes to a default backend, in the same order. */
+/* Rules for the exact host come first, then those for "*.example.com", then those without a host. Within each, exact
+ * paths come before the longest prefix. Other requests go to a default backend, chosen in the same order. */
 static void put_lookups(const struct config_options *o, struct buf *out)
 {
     static const struct {
@@ -114,7 +115,7 @@ static void put_redirect(const struct config_options *o, struct buf *out)
                o->folder, map, o->folder, map, port);
 }
 
-/* The first match that holds has the request; among its backends chance decides, by their weights. */
+/* The first match wins. One of its backends is chosen at random, by weight. */
 static void put_matches(const struct gateways *g, struct buf *out)
 {
     for (size_t i = 0; i < g->match_count; i++) {
@@ -170,7 +171,7 @@ static void put_backend(const struct backend *b, const struct slots *slots, stru
 {
     static const char *const protocols[] = {
         [BACKEND_HTTP] = "",
-        [BACKEND_HTTPS] = " ssl verify none sni var(txn.host)", /* pods have certificates of nobody's authority */
+        [BACKEND_HTTPS] = " ssl verify none sni var(txn.host)", /* pods' certificates are not signed by a known CA */
         [BACKEND_HTTP2] = " proto h2"};
     buf_printf(out, "backend %s\n", b->name);
     buf_append_str(out, b->sticky ? "    balance source\n    hash-type consistent\n" : "    balance roundrobin\n");
@@ -207,7 +208,7 @@ void config_main(const struct model *m, const struct gateways *g, const struct c
 
 static void put_certificates(const struct model *m, struct buf *out)
 {
-    buf_append_str(out, CONFIG_DEFAULT_CERTIFICATE "\n"); /* the first one is for who asks for none of the others */
+    buf_append_str(out, CONFIG_DEFAULT_CERTIFICATE "\n"); /* the first one serves clients that match no other */
     for (size_t i = 0; i < m->certificate_count; i++) {
         config_certificate_name(slice_str(m->certificates[i].secret), out);
         for (size_t j = 0; j < m->certificates[i].host_count; j++) {

@@ -1,4 +1,4 @@
-/* The model as HAProxy's files: pure. */
+/* Prints the model as HAProxy's files. Pure. ingress.c calls this. */
 #ifndef NETPROXY_INGRESS_CONFIG_H
 #define NETPROXY_INGRESS_CONFIG_H
 
@@ -9,15 +9,15 @@
 #include "netproxy/ingress/slots.h"
 
 struct config_options {
-    const char *folder;  /* absolute, where the files will be */
-    const char *address; /* to listen at: "0.0.0.0" */
+    const char *folder;  /* absolute directory of the files */
+    const char *address; /* to listen on: "0.0.0.0" */
     unsigned http_port, https_port;
-    const char *user;           /* whom HAProxy becomes; NULL: it stays who it is */
-    const char *chroot;         /* its root directory as that user; NULL: the machine's */
-    const char *proxies;        /* "10.0.0.0/8 192.0.2.1": whose X-Forwarded- headers are believed; "" for none */
-    const char *proxy_protocol; /* the same: who begins with the PROXY protocol */
-    const char *access_log;     /* "/dev/log" or "10.0.0.5:514", gets a line for each request; "" for none */
-    const char *metrics;        /* address of HAProxy's own metrics; "" for none */
+    const char *user;           /* the user that HAProxy switches to, or NULL */
+    const char *chroot;         /* its root directory as that user; NULL: no chroot */
+    const char *proxies;        /* "10.0.0.0/8 192.0.2.1": their X-Forwarded- headers are trusted; "": none */
+    const char *proxy_protocol; /* same format: clients that use the PROXY protocol */
+    const char *access_log;     /* "/dev/log" or "10.0.0.5:514"; "": none */
+    const char *metrics;        /* address of HAProxy's metrics; "": none */
 };
 
 #define CONFIG_MAIN "haproxy.cfg"

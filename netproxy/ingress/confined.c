@@ -1,3 +1,4 @@
+/* Confines HAProxy with Landlock; see confined.h. */
 #include "common/base.h"
 #include "netproxy/ingress/confined.h"
 
@@ -31,6 +32,6 @@ int confined_main(int argc, char **argv)
         (void)execvp(argv[4], argv + 4);
         (void)err_set_errno(&err, errno, "run %s", argv[4]);
     }
-    (void)fprintf(stderr, "[ALERT] %s\n", err.message); /* the engine reports HAProxy's lines of this form */
+    (void)fprintf(stderr, "[ALERT] %s\n", err.message); /* the engine reports lines in this format of HAProxy */
     return 1;
 }

@@ -1,12 +1,13 @@
-/*            load                                                                        starting again
- *   idle ───────────▶ writing ──▶ looking for the one that runs ──▶ starting ──▶ looking for the new one ──▶ idle
- *     ◀──── telling ◀────┘ tell
+/* Starts and controls HAProxy; see engine.h.
  *
- * A check writes the files and runs `haproxy -c`. If no process runs after any task, the last good files are loaded. A
- * resume only looks for the process that runs, and then follows the same rule.
+ *   IDLE ──(load)──▶ WRITING ──▶ LOOKING for the old process ──▶ STARTING ──▶ FINDING the new one ──▶ IDLE
+ *     └──(update)──▶ UPDATING ──▶ IDLE
  *
- * HAProxy's parent process ends with 0 once its child has all sockets and the configuration is good, and otherwise says
- * what is wrong. Who runs is asked for by the socket: a number in a file may be another process's by now. */
+ * A check writes the files and runs `haproxy -c`. If no process runs after any task, the last good files are loaded.
+ * A resume only looks for the running process, and then follows the same rule.
+ *
+ * HAProxy's parent process exits with 0 once its child has all sockets and a valid configuration. Otherwise it
+ * prints the error. The process ID is queried through the socket, because the ID in a file may have been reused. */
 #include "common/base.h"
 
 #include "common/mem.h"
@@ -29,7 +30,7 @@ enum engine_state { ENGINE_IDLE, ENGINE_WRITING, ENGINE_LOOKING, ENGINE_STARTING
 struct file_job {
     struct engine *engine;
     struct disk_job job;
-    char *name, *next; /* next: what it is called until it is whole */
+    char *name, *next; /* next: its temporary name while it is written */
 };
 
 struct engine {
@@ -37,13 +38,13 @@ struct engine {
     struct engine_options o;
     char *program, *hidden, *directory, *main_path, *socket_path, *socket_address;
     enum engine_state state;
-    struct map files; /* name → struct buf *: what the directory holds, or is about to */
+    struct map files; /* name → struct buf *: the directory's current or pending contents */
     struct last_good *good;
     enum { TASK_LOAD, TASK_CHECK, TASK_TELL, TASK_RESUME } task;
-    bool restores;     /* the task has ended, and no process runs */
-    struct err result; /* of the task that a restore follows */
-    unsigned jobs;     /* of the disk, under way */
-    struct err failed; /* code 0: nothing has */
+    bool restores;     /* the task has finished, and no process runs */
+    struct err result; /* of the task before the restore */
+    unsigned jobs;     /* disk jobs in flight */
+    struct err failed; /* code 0: no failure */
     struct proc_run run;
     const char *argv[14];
     char pid_text[16];
@@ -52,13 +53,13 @@ struct engine {
     struct net_conn conn; /* one conversation */
     bool talking;
     struct timer patience, again;
-    int before; /* the process that gives its sockets away, or 0 */
+    int before; /* the process that hands over its sockets, or 0 */
     unsigned tries;
     struct buf answer, lines, told_main;
-    size_t line; /* where the one that is being told begins */
+    size_t line; /* offset of the command line being sent */
     bool (*accepted)(struct slice answer);
     struct deferred finish, end;
-    void (*closed)(void *arg); /* NULL: it is not closing */
+    void (*closed)(void *arg); /* NULL: not closing */
     void *closed_arg;
 };
 
@@ -91,7 +92,7 @@ static void end_if_closed(struct engine *e)
 
 static void write_files(struct engine *e, struct map *files);
 
-/* No process runs, and the newest files may be refused again. */
+/* Loads the last good files, because no process runs and the newest files may be rejected again. */
 static void restore(struct engine *e)
 {
     struct map files = {.entries = NULL};
@@ -191,7 +192,7 @@ static void look(struct engine *e, enum engine_state state)
     talk(e);
 }
 
-/* Who answers; 0: nobody. `*ret_rest`: what it says to the line itself. */
+/* Returns the process ID in a response, or 0. `*ret_rest` is the response to the command itself. */
 static int pid_of(struct slice answer, struct slice *ret_rest)
 {
     int pid = 0;
@@ -211,7 +212,7 @@ static int pid_of(struct slice answer, struct slice *ret_rest)
 static void exited(struct proc_watch *w, const struct proc_exit *exit)
 {
     struct engine *e = w->data;
-    (void)exit; /* of somebody else's child nobody tells */
+    (void)exit; /* unknown, because HAProxy is not our child */
     e->watching = false;
     if (e->state == ENGINE_IDLE)
         e->o.died(e->o.arg);
@@ -224,7 +225,7 @@ static void unwatch(struct engine *e)
     e->watching = false;
 }
 
-/* Notices about its version come first. */
+/* Skips the notices about HAProxy's version. */
 static struct slice first_alert(struct slice text)
 {
     while (text.size > 0) {
@@ -249,7 +250,7 @@ static void started(struct proc_run *run, int status, const struct proc_exit *ex
     if (e->closed != NULL || checks(e))
         over(e);
     else
-        look(e, ENGINE_FINDING); /* also after a failure: the one before is watched again */
+        look(e, ENGINE_FINDING); /* also after a failure, to watch the previous process again */
 }
 
 static void start(struct engine *e, int before)
@@ -276,7 +277,7 @@ static void start(struct engine *e, int before)
     }
     e->argv[n] = NULL;
     if (!checks(e))
-        unwatch(e); /* its end is wanted now */
+        unwatch(e); /* its exit is expected now */
     e->state = ENGINE_STARTING;
     e->run = (struct proc_run){
         .argv = e->argv, .stdout_fd = -1, .stderr_fd = -1, .timeout_ms = START_WAIT_MS, .done = started, .data = e};
@@ -338,7 +339,7 @@ static void job_over(struct engine *e)
 {
     if (--e->jobs > 0)
         return;
-    if (e->failed.code != 0) /* the directory's content is unknown: the next load writes all */
+    if (e->failed.code != 0) /* the directory's contents are unknown: the next load writes all */
         files_release(&e->files);
     if (e->closed != NULL || e->failed.code != 0)
         over(e);
@@ -381,7 +382,7 @@ struct strangers {
     const struct map *wanted;
 };
 
-/* Keys of certificates that nobody uses any more must not lie about. */
+/* Removes unknown files, so that the keys of unused certificates do not stay on disk. */
 static void remove_stranger(void *arg, const char *name)
 {
     const struct strangers *s = arg;
@@ -397,7 +398,7 @@ static void write_files(struct engine *e, struct map *files)
     struct strangers strangers = {e, files};
     struct err why;
     e->state = ENGINE_WRITING;
-    e->jobs++; /* until all are on their way */
+    e->jobs++; /* held until all jobs are submitted */
     if (disk_list(&e->env->disk, remove_stranger, &strangers, &why) != 0)
         e->failed = why;
     for (size_t at = 0; (f = map_next(files, &at)) != NULL;) {

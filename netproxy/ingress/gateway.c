@@ -1,3 +1,4 @@
+/* Converts Gateways and HTTPRoutes to matches and statuses; see gateway.h. */
 #include "common/base.h"
 
 #include "netproxy/ingress/gateway.h"
@@ -5,17 +6,17 @@
 #include <stdlib.h>
 
 #define GROUP "gateway.networking.k8s.io"
-#define BACKEND_REFS_MAX 16 /* of a rule; this and the weight are limits of the Gateway API, which a CRD may lack */
+#define BACKEND_REFS_MAX 16 /* per rule; this and the weight are limits of the Gateway API, which a CRD may lack */
 #define WEIGHT_MAX 1000000
 #define LISTENERS_MAX 64 /* these three are limits of the Gateway API too; the lists are compared with each other */
 #define PARENTS_MAX 32
 #define HOSTNAMES_MAX 16
-#define ROUTE_MATCHES_MAX 8192 /* of a route: its matches times its hosts times its listeners */
+#define ROUTE_MATCHES_MAX 8192 /* per route: matches × hostnames × listeners */
 
-/* A listener of a Gateway that is ours. */
+/* A listener of a Gateway of this controller. */
 struct listener {
     const struct json *gateway, *spec;
-    struct json *status; /* its entry in the Gateway's */
+    struct json *status; /* its entry in the Gateway's status */
     bool good, secure;
     int64_t attached;
 };
@@ -77,7 +78,7 @@ static struct slice namespace_of(const struct json *reference, const struct json
     return own.size > 0 ? own : json_string_at(object, "metadata.namespace");
 }
 
-/* Certificates for the listener's host; without one, for those that each certificate names. */
+/* Adds certificates for the listener's hostname. Without one, each certificate serves the names that it contains. */
 static const char *take_certificates(struct work *w, const struct listener *l, const char **ret_reason)
 {
     struct model *m = w->model;
@@ -110,7 +111,7 @@ static const char *take_certificates(struct work *w, const struct listener *l, c
     return NULL;
 }
 
-/* Why a listener cannot be; NULL: it can. */
+/* Returns why a listener is invalid, or NULL. */
 static const char *judge_listener(const struct work *w, struct listener *l, const char **ret_reason)
 {
     const struct slice protocol = json_string_at(l->spec, "protocol"), mode = json_string_at(l->spec, "tls.mode");
@@ -219,7 +220,7 @@ static void add_gateway(struct work *w, const struct json *gateway)
 
 /* --- HTTPRoutes --- */
 
-/* What both mean, of which either may be "*.example.com" or none; false: nothing. */
+/* The intersection of two hostnames, each of which may be a wildcard or empty. False: they are disjoint. */
 static bool intersect(struct slice a, struct slice b, struct slice *ret)
 {
     const bool a_wild = slice_has_prefix(a, SLICE("*.")), b_wild = slice_has_prefix(b, SLICE("*."));
@@ -240,9 +241,9 @@ struct attached {
     const struct json *route;
     struct rule *rules;
     size_t rule_count;
-    const char *invalid;    /* why it cannot be at all; NULL: it can */
-    const char *note;       /* what else its author should know; NULL: nothing */
-    const char *unresolved; /* a reference that leads nowhere */
+    const char *invalid;    /* why the route is rejected, or NULL */
+    const char *note;       /* a warning for its author, or NULL */
+    const char *unresolved; /* a reference that cannot be resolved */
     const char *unresolved_reason;
 };
 
@@ -274,7 +275,8 @@ static const char *choice_of(struct work *w, struct attached *a, const struct js
     return BACKEND_INVALID;
 }
 
-/* Every match of the rule can be; `*ret_first` is of the first, which is the only one where a prefix is replaced. */
+/* Validates all matches of a rule. `*ret_first` describes the first, which must be the only one if a filter replaces
+ * the prefix. */
 static int judge_matches(const struct json *matches, struct route_match *ret_first, struct err *reterr)
 {
     struct json_iterator i = json_iterate(matches);
@@ -310,7 +312,7 @@ static int read_choices(struct work *w, struct attached *a, const struct json *r
     return rv;
 }
 
-/* A rule with filters has backends of its own, in whose sections they stand. */
+/* A rule with filters gets separate backends, whose sections hold the filters. */
 static int read_rule(struct work *w, struct attached *a, const struct json *rule, struct rule *ret, struct err *reterr)
 {
     struct arena *arena = &w->model->arena;
@@ -405,7 +407,7 @@ static void read_rules(struct work *w, struct attached *a)
     }
 }
 
-/* `match` NULL: all requests for the host. It can be: judge_matches has said so. */
+/* `match` NULL: all requests for the host. judge_matches has validated it. */
 static void add_match(struct work *w, const struct listener *l, struct slice host, const struct rule *rule,
                       const struct json *match)
 {
@@ -454,7 +456,7 @@ static bool allows(const struct listener *l, const struct json *route)
             slice_equal(json_string_at(l->gateway, "metadata.namespace"), json_string_at(route, "metadata.namespace")));
 }
 
-/* False: the listener has no host of the route. */
+/* False: no hostname of the route matches the listener. */
 static bool attach(struct work *w, const struct attached *a, struct listener *l)
 {
     const struct json *hosts = json_at(a->route, "spec.hostnames");
@@ -473,7 +475,7 @@ static bool attach(struct work *w, const struct attached *a, struct listener *l)
     return any;
 }
 
-/* One of the route's parents, a Gateway of ours. */
+/* Handles a parent of the route that is a Gateway of this controller. */
 static void add_parent(struct work *w, const struct attached *a, const struct json *parent, struct json *parents)
 {
     const char *reason = "NoMatchingParent", *message = "the Gateway has no such listener";
@@ -516,7 +518,7 @@ static bool is_ours(const struct work *w, const struct json *parent, const struc
     return false;
 }
 
-/* What other controllers say of it stays. */
+/* The status entries of other controllers are kept. */
 static void add_route(struct work *w, const struct json *route)
 {
     struct attached a = {.route = route};
@@ -545,7 +547,7 @@ static void add_route(struct work *w, const struct json *route)
 
 static int more(size_t a, size_t b) { return (a < b) - (a > b); }
 
-/* As HTTPRouteRule says it: the most particular host, path, method, headers, parameters; then the oldest route. */
+/* The order of HTTPRouteRule: the most specific host, path, method, headers and parameters, then the oldest route. */
 static int by_precedence(const void *x, const void *y)
 {
     const struct gateway_match *a = x, *b = y;

@@ -1,3 +1,4 @@
+/* The informers of the Gateway API; see gateway_caches.h. */
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
@@ -7,14 +8,14 @@
 #include "netproxy/ingress/gateway_caches.h"
 
 #define GROUP "/apis/gateway.networking.k8s.io/v1/"
-#define PATIENCE_MS 5000 /* Ingresses wait so long for lists that do not come */
+#define PATIENCE_MS 5000 /* how long Ingresses wait for these lists */
 
 struct gateway_caches {
     struct env *env;
     struct kube_client *client;
     struct informer *definition, *caches[GATEWAY_KINDS];
     unsigned unsynced, open;
-    bool known, impatient; /* known: whether there is a definition */
+    bool known, impatient; /* known: the CRD has been listed */
     struct timer patience;
     void (*changed)(void *arg);
     void *arg;
@@ -56,14 +57,14 @@ static void waited(struct timer *t)
     g->changed(g->arg);
 }
 
-/* The schema is most of a definition. */
+/* Drops the schema, which is most of a CRD. */
 static void keep_conditions(struct slice json, struct buf *out)
 {
     static const char *const paths[] = {"metadata.name", "metadata.uid", "metadata.resourceVersion",
                                         "status.conditions"};
     struct slice v[ARRAY_LEN(paths)];
     if (json_pick(json, paths, ARRAY_LEN(paths), v, NULL) != 0) {
-        buf_append_slice(out, json); /* whoever reads it finds out */
+        buf_append_slice(out, json); /* the informer reports the parse error */
         return;
     }
     digest_begin(out, v[0], v[1], v[2]);
@@ -73,7 +74,7 @@ static void keep_conditions(struct slice json, struct buf *out)
     buf_append_str(out, "}}");
 }
 
-/* It is served from then on. */
+/* An established CRD is served. */
 static bool is_established(const struct object *definition)
 {
     struct json_doc *d = json_doc_new();
@@ -86,7 +87,7 @@ static bool is_established(const struct object *definition)
     return is;
 }
 
-/* The three come together. */
+/* The three CRDs are installed together, so only one is watched. */
 static void definition_changed(void *arg, struct object *old, struct object *new)
 {
     static const char *const paths[GATEWAY_KINDS] = {GROUP "gatewayclasses", GROUP "gateways", GROUP "httproutes"};

@@ -1,4 +1,5 @@
-/* GatewayClasses, Gateways and HTTPRoutes, where the cluster has definitions of them; they may come at any time. */
+/* Watches GatewayClasses, Gateways and HTTPRoutes if the cluster has their CRDs, which may be installed at any time.
+ * ingress.c owns this. */
 #ifndef NETPROXY_INGRESS_GATEWAY_CACHES_H
 #define NETPROXY_INGRESS_GATEWAY_CACHES_H
 
@@ -12,8 +13,8 @@ enum gateway_kind { GATEWAY_CLASSES, GATEWAY_GATEWAYS, GATEWAY_ROUTES, GATEWAY_K
 
 struct gateway_caches *gateway_caches_new(struct env *env, struct kube_client *client, void (*changed)(void *arg),
                                           void *arg);
-/* Nobody waits for them any more: there are no definitions, the lists are complete, or they do not come. `changed`
- * follows when that becomes so. */
+/* True if there is nothing to wait for: the CRDs are missing, the lists are complete, or they have timed out.
+ * `changed` is called when this becomes true. */
 bool gateway_caches_settled(const struct gateway_caches *g);
 bool gateway_caches_there(const struct gateway_caches *g); /* all lists are complete */
 const struct map *gateway_caches_of(const struct gateway_caches *g,

@@ -1,3 +1,4 @@
+/* Compares the statuses of Gateways and routes; see gateway_status_differs in gateway.h. */
 #include "common/base.h"
 
 #include "netproxy/ingress/gateway.h"
@@ -35,7 +36,7 @@ bool gateway_status_differs(struct json_doc *d, struct json *status, const struc
     struct json_iterator i = json_iterate(status);
     if (json_get(status, "parents") == NULL)
         set_times(d, status, old, now);
-    /* A route's entries of other controllers are copied as they are, however many there are. */
+    /* A route's entries of other controllers are copied unchanged, without a limit on their number. */
     for (struct json_iterator parent = json_iterate(json_get(status, "parents")); json_next(&parent);)
         if (slice_is(json_string_at(parent.value, "controllerName"), INGRESS_CONTROLLER))
             set_times(d, parent.value, same_element(json_get(old, "parents"), parent.value), now);

@@ -1,10 +1,11 @@
-/* The driver: caches → model → files or commands → engine; a pass at most every INGRESS_SETTLE_MS, one after the other.
+/* The driver of the ingress controller: informers → model → files or commands → engine. Passes run one at a time,
+ * at most every INGRESS_SETTLE_MS.
  *
- *   changed ──▶ settle ──▶ pass ──▶ engine: load, when hosts, paths or certificates changed, or pods outgrew their room
- *                                           tell, when pods came or went
+ *   changed ──▶ settle ──▶ pass ──▶ engine: load, if hosts, paths or certificates changed, or slots ran out
+ *                                           update, if only pods were added or removed
  *
- * A pass looks at all Ingresses, and of Services and their slices at those that they name; changes of others lead to
- * none. When HAProxy refuses a load, passes check parts of a snapshot (quarantine.h) until it can be loaded. */
+ * A pass reads all Ingresses, and the Services and EndpointSlices that they refer to. Changes of other objects start
+ * no pass. If HAProxy rejects a load, passes check parts of a snapshot (quarantine.h) until it can be loaded. */
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
@@ -45,32 +46,32 @@ struct sliced {
 struct ingress {
     struct env *env;
     struct kube_client *client;
-    struct config_options config; /* its texts are owned */
+    struct config_options config; /* it owns the strings */
     char *node_name, *default_secret;
     struct informer *caches[WATCHED_COUNT];
-    unsigned unsynced, open; /* open: informers, engine, teller */
+    unsigned unsynced, open; /* open: informers, engine, status writer */
     struct timer settle;
     struct timer resume;  /* HAProxy must serve even while no pass can run, because the API is unreachable */
     struct mem_pool pool; /* of documents */
     struct certificates certificates;
-    struct buf own_certificate; /* for who asks for a host that has none */
-    struct map asked;           /* Services and Secrets that the last pass asked for */
-    struct buf addresses;       /* JSON: where Ingresses are reached */
+    struct buf own_certificate; /* for hosts without a certificate */
+    struct map asked;           /* Services and Secrets that the last pass looked up */
+    struct buf addresses;       /* JSON: the addresses for the status of Ingresses */
     bool addresses_given;
-    size_t rank;      /* how many nodes come before this one */
-    struct buf frame; /* the main file without servers, as it was loaded; empty: the next pass loads */
+    size_t rank;      /* the number of nodes before this one */
+    struct buf frame; /* the loaded main file without servers; empty: the next pass loads */
     struct slots slots;
     struct engine *engine;
     struct quarantine quarantine;
     struct teller *teller;
     struct gateway_caches *gateway_caches;
     bool again;   /* something changed while the engine was busy */
-    bool applied; /* HAProxy runs with what complete lists said */
+    bool applied; /* HAProxy runs with a configuration from complete lists */
     unsigned retry_ms;
     struct err last; /* why it does not */
     size_t routes, backends, problems;
     uint64_t loads, tells, failures, loaded_ms;
-    void (*closed)(void *arg); /* NULL: it is not closing */
+    void (*closed)(void *arg); /* NULL: not closing */
     void *closed_arg;
 };
 
@@ -107,7 +108,7 @@ static const struct json *view_slice_next(void *arg, struct slice key, size_t *a
     return s == NULL || *at == s->count ? NULL : object_tree(s->slices[(*at)++], p->doc);
 }
 
-/* A Secret may have the name of a Service: then there is a pass too many now and then. */
+/* A Secret may have the same key as a Service, which only causes an extra pass. */
 static int view_certificate(void *arg, struct slice key, struct err *reterr)
 {
     const struct pass *p = arg;
@@ -115,7 +116,7 @@ static int view_certificate(void *arg, struct slice key, struct err *reterr)
     return certificates_check(p->input.certificates, key, reterr);
 }
 
-/* "namespace/name"; empty: it belongs to none. */
+/* Returns "namespace/name" of the slice's Service; empty: it has none. */
 static struct slice service_of(const struct object *slice, struct buf *out)
 {
     const struct slice name = slice == NULL ? (struct slice){NULL, 0} : object_label(slice, SERVICE_LABEL);
@@ -138,7 +139,7 @@ static void index_slices(struct pass *p)
             s = NEW(struct sliced);
             map_put(&p->slices, key, s);
         }
-        if ((s->count & (s->count - 1)) == 0) /* full: its room is a power of two */
+        if ((s->count & (s->count - 1)) == 0) /* full: the capacity is a power of two */
             s->slices = mem_realloc(s->slices, MAX(s->count * 2, (size_t)1) * sizeof(struct object *));
         s->slices[s->count++] = e->value;
     }
@@ -159,7 +160,7 @@ static const struct json *addresses_of(const struct ingress *n, struct json_doc 
 {
     struct json *ret = NULL;
     const int rv = json_parse(d, buf_slice(&n->addresses), &ret, NULL);
-    ASSERT(rv == 0); /* we have written it */
+    ASSERT(rv == 0); /* we printed it ourselves */
     return ret;
 }
 
@@ -272,7 +273,7 @@ static void put_certificate(const struct pass *p, struct map *files, const char 
     put_file(files, name, text);
 }
 
-/* All but the main one. */
+/* Builds all files except the main one. */
 static void make_files(const struct pass *p, struct map *ret)
 {
     const struct ingress *n = p->owner;
@@ -332,7 +333,7 @@ static void check(struct ingress *n, const struct pass *p)
     slots_release(&slots);
 }
 
-/* Processes that have given their sockets away live on for a while: when much changes, there are to be few of them. */
+/* Reloads are rate-limited, because each leaves an old process running for a while. */
 static void apply(struct ingress *n, const struct pass *p)
 {
     const struct model *m = &p->model;
@@ -351,7 +352,7 @@ static void apply(struct ingress *n, const struct pass *p)
             engine_tell(n->engine, buf_slice(&commands), buf_slice(&frame), slots_accepted);
         }
     } else if (n->loads > 0 && since_ms < INGRESS_LOAD_REST_MS) {
-        buf_reset(&n->frame); /* what the slots say now nobody has been told */
+        buf_reset(&n->frame); /* HAProxy has not received the new slots */
         settle_in(n, (unsigned)(INGRESS_LOAD_REST_MS - since_ms));
     } else {
         load(n, m, g, &files);
@@ -455,7 +456,7 @@ static void engine_died(void *arg)
 
 /* --- caches --- */
 
-/* Of an Ingress only the status, and to what we want. */
+/* True if only an Ingress's status has changed, to the value that this controller wants. */
 static bool is_our_doing(const struct ingress *n, const struct object *old, const struct object *new)
 {
     static const char *const paths[] = {"spec", "metadata.annotations", "metadata.deletionTimestamp",
@@ -510,7 +511,7 @@ static void secret_put(struct ingress *n, struct slice key, const struct json *s
 static void secret_changed(void *arg, struct object *old, struct object *new)
 {
     struct json_doc *d = json_doc_new();
-    (void)old; /* the cache keeps none */
+    (void)old; /* the cache keeps no Secrets */
     secret_put(arg, slice_str(new->key), object_tree(new, d));
     json_doc_free(d);
 }
@@ -534,7 +535,7 @@ static void learn_addresses(struct ingress *n)
     buf_release(&addresses);
 }
 
-/* Nodes report themselves all the time, and seldom something else than before. */
+/* Ignores the frequent status updates of Nodes that change nothing relevant. */
 static void node_changed(void *arg, struct object *old, struct object *new)
 {
     struct ingress *n = arg;
@@ -596,7 +597,7 @@ static int own_certificate(struct ingress *n, struct err *reterr)
     return rv;
 }
 
-/* "203.0.113.7,lb.example.com" as status.loadBalancer.ingress. */
+/* Converts "203.0.113.7,lb.example.com" to status.loadBalancer.ingress. */
 static void give_addresses(struct ingress *n, struct slice text)
 {
     n->addresses_given = text.size > 0;

@@ -1,4 +1,5 @@
-/* The component, one on each node that takes requests from outside: Ingresses into the configuration of an HAProxy. */
+/* The ingress controller, which configures an HAProxy from Ingresses and Gateways. One runs on each node that
+ * accepts external requests. main.c creates it. */
 #ifndef NETPROXY_INGRESS_INGRESS_H
 #define NETPROXY_INGRESS_INGRESS_H
 
@@ -9,11 +10,11 @@
 
 struct ingress;
 
-#define INGRESS_SETTLE_MS 50     /* changes that come together are one */
-#define INGRESS_LOAD_REST_MS 500 /* between two starts of HAProxy */
+#define INGRESS_SETTLE_MS 50     /* changes within this time are batched */
+#define INGRESS_LOAD_REST_MS 500 /* minimum between two starts of HAProxy */
 #define INGRESS_RETRY_MIN_MS 1000
 #define INGRESS_RETRY_MAX_MS 30000
-#define INGRESS_FOLDER_MAX 80 /* bytes of its name: the socket in it has a name of 108 at most */
+#define INGRESS_FOLDER_MAX 80 /* bytes of its path, because a socket's path has at most 108 */
 
 struct ingress_options {
     struct kube_client *client; /* outlives it */
@@ -22,17 +23,17 @@ struct ingress_options {
     const char *program; /* HAProxy's */
     const char *hidden;  /* a file that HAProxy must not read (confined.h); NULL: it is not confined */
     struct config_options config;
-    const char *node_selector; /* labels of the nodes that have one; "": all */
-    const char *addresses;     /* "203.0.113.7,lb.example.com": where Ingresses are reached; "": at those nodes */
-    const char *certificate;   /* "namespace/name" of the Secret for hosts that have none; "": one of its own */
+    const char *node_selector; /* selects the nodes that run it; "": all */
+    const char *addresses;     /* "203.0.113.7,lb.example.com", for the status; "": those nodes' addresses */
+    const char *certificate;   /* "namespace/name" of the default TLS Secret; "": self-signed */
 };
 
-/* Texts are copied. ERR_BAD_REQUEST names what is wrong; ERR_IO where the folder cannot be written to. */
+/* Strings are copied. ERR_BAD_REQUEST names the invalid option. ERR_IO: the directory is not writable. */
 int ingress_new(struct env *env, const struct ingress_options *o, struct ingress **ret, struct err *reterr);
-bool ingress_ready(const struct ingress *n); /* HAProxy runs with what complete lists say */
+bool ingress_ready(const struct ingress *n); /* HAProxy runs with a configuration from complete lists */
 void ingress_waits(const struct ingress *n, struct buf *out);
 void ingress_metrics(const struct ingress *n, struct buf *out);
-/* HAProxy goes on, until the next one takes over. */
+/* HAProxy keeps running until the next controller adopts it. */
 void ingress_close(struct ingress *n, void (*closed)(void *arg), void *arg);
 
 #endif

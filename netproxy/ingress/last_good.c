@@ -1,4 +1,6 @@
-/*   idle ──change──▶ create ──▶ write ──▶ rename ──▶ rest ──▶ idle
+/* Stores the last good configuration; see last_good.h.
+ *
+ *   idle ──change──▶ create ──▶ write ──▶ rename ──▶ rest ──▶ idle
  *
  * A step that fails skips the rename, so a full disk leaves the previous file in place. */
 #include "common/base.h"
@@ -20,7 +22,7 @@ struct last_good {
     struct buf bytes; /* what is being stored; empty: no job is in flight */
     struct disk_job job;
     struct timer rest;
-    void (*closed)(void *arg); /* NULL: it is not closing */
+    void (*closed)(void *arg); /* NULL: not closing */
     void *closed_arg;
 };
 
@@ -96,7 +98,7 @@ static int load(struct last_good *g, struct err *reterr)
 
 static void job_done(struct disk_job *job, int status, const struct err *why);
 
-/* On the disk's thread, because the checksum of many certificates takes milliseconds. */
+/* Runs on the disk's thread, because the checksum of many certificates takes milliseconds. */
 static int seal(struct disk_job *job)
 {
     frame_end(&container_of(job, struct last_good, job)->bytes, 0);

@@ -1,5 +1,5 @@
 /* The files of the last HAProxy that started, in memory and in one file of the state directory. That file is replaced
- * atomically and synced, so it is whole after a power cut. It holds TLS keys and has mode 0600.
+ * atomically and synced, so it is complete after a power cut. It holds TLS keys and has mode 0600.
  *
  *   one frame (common/encoding/wire/frame.h): FRAME_FORMAT_1, user, NUL, then for each file: name, NUL, text, NUL */
 #ifndef NETPROXY_INGRESS_LAST_GOOD_H
@@ -15,8 +15,8 @@
 
 struct last_good;
 
-/* Reads the stored files; a damaged store is logged and counts as empty. `disk` syncs what it writes.
- * `user` is the one that HAProxy must become, or NULL. Files for another user are ignored: root would start an HAProxy
+/* Reads the stored files. A corrupt store is logged and counts as empty. `disk` syncs what it writes. `user` is the
+ * user that HAProxy must switch to, or NULL. Files for another user are ignored, because root would start an HAProxy
  * that stays root. */
 struct last_good *last_good_new(struct env *env, struct disk disk, const char *user);
 bool last_good_exists(const struct last_good *g);

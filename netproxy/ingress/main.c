@@ -1,4 +1,4 @@
-/* ingress: flags, the real env, run. */
+/* The ingress program: parses the flags, creates the real env and runs the controller. */
 #include "common/base.h"
 
 #include "common/kube/client/process.h"
@@ -29,7 +29,7 @@ static void close_ingress(void *component, void (*closed)(void *arg), void *arg)
     ingress_close(((struct process *)component)->ingress, closed, arg);
 }
 
-/* HAProxy has blanks between the networks of a list. What else would end there in its configuration is refused. */
+/* Converts commas to HAProxy's spaces, and rejects characters that could end the list in its configuration. */
 static int take_list(const char *flag, const char *text, char **ret, struct err *reterr)
 {
     if (strspn(text, "0123456789abcdefABCDEF:./,") != strlen(text))

@@ -1,3 +1,4 @@
+/* Converts Ingresses to routes; see model.h. */
 #include "common/base.h"
 
 #include "common/err.h"
@@ -8,7 +9,7 @@
 struct work {
     const struct model_input *in;
     struct model *out;
-    struct map taken;   /* "sort host path" → "namespace/name" of the Ingress that has it */
+    struct map taken;   /* "sort host path" → "namespace/name" of the Ingress that owns it */
     struct map secrets; /* host of a certificate → "namespace/name" of its Secret */
     struct map secure;
 };
@@ -64,7 +65,7 @@ static struct slice class_of(const struct json *ingress)
                : json_string(json_get(json_at(ingress, "metadata.annotations"), "kubernetes.io/ingress.class"));
 }
 
-/* One that names no class may be older than the one that is the default by now. */
+/* An Ingress without a class may predate the current default class. */
 static bool is_ours(const struct work *w, const struct json *ingress)
 {
     const struct slice name = class_of(ingress);
@@ -134,7 +135,7 @@ static const char *backend_of(struct work *w, const struct json *ingress, const 
     return name;
 }
 
-/* Requests have none of these characters as they are, and HAProxy's maps end a key with a blank. */
+/* Requests never contain these characters unencoded, and a space ends a key in HAProxy's maps. */
 static bool path_is_possible(struct slice path)
 {
     for (size_t i = 0; i < path.size; i++)
@@ -219,7 +220,7 @@ static void add_host(struct work *w, const struct json *ingress, struct certific
     }
 }
 
-/* Hosts of a TLS entry; one that names none is for those of the rules. */
+/* Adds a TLS entry's hosts. An entry without hosts applies to the hosts of the rules. */
 static void add_certificate(struct work *w, const struct json *ingress, const struct json *tls)
 {
     struct model *m = w->out;
@@ -255,7 +256,8 @@ static void add_certificate(struct work *w, const struct json *ingress, const st
 
 /* --- all --- */
 
-/* Such as nginx.ingress.kubernetes.io/rewrite-target: who comes from another controller should not have to guess. */
+/* Warns of annotations such as nginx.ingress.kubernetes.io/rewrite-target, so that users of other controllers see
+ * that they are ignored. */
 static void tell_annotations(struct work *w, const struct json *ingress)
 {
     static const char others[] = "ingress.kubernetes.io/", redirect[] = "keelson.io/ssl-redirect";

@@ -1,7 +1,6 @@
-/* Ingresses and what they name → where requests go: pure. Rules are those of networking.k8s.io/v1.
- *
- * Of two Ingresses that want the same the older one gets it. What is wrong with one of them is told as a problem of it
- * and leaves the others as they are. */
+/* Converts the Ingresses of networking.k8s.io/v1 and the objects that they refer to into routes. If two Ingresses
+ * conflict, the older one wins. An error in one Ingress is reported as its problem and does not affect the others.
+ * Pure. ingress.c calls this. */
 #ifndef NETPROXY_INGRESS_MODEL_H
 #define NETPROXY_INGRESS_MODEL_H
 
@@ -10,25 +9,25 @@
 #include "common/mem.h"
 #include "netproxy/ingress/backends.h"
 
-#define INGRESS_CONTROLLER "keelson.io/ingress" /* of IngressClasses that are ours */
+#define INGRESS_CONTROLLER "keelson.io/ingress" /* spec.controller of our IngressClasses */
 
-/* HAProxy reads a map in pieces of 16 KiB and takes the rest of a longer line for another entry. */
+/* HAProxy reads a map in pieces of 16 KiB, and would parse the rest of a longer line as another entry. */
 #define INGRESS_PATH_BYTES_MAX 8192
 
 enum route_sort {
-    ROUTE_EXACT,   /* the path is just that */
-    ROUTE_PREFIX,  /* it begins with these elements; "/" ends it */
-    ROUTE_DEFAULT, /* no rule matches; without a path */
+    ROUTE_EXACT,   /* the path is equal */
+    ROUTE_PREFIX,  /* the path begins with these elements; stored with a final "/" */
+    ROUTE_DEFAULT, /* no rule matches; it has no path */
 };
 
 struct route {
     enum route_sort sort;
-    const char *host; /* "": any; ".example.com": one label before it; else the very name */
+    const char *host; /* "": any; ".example.com": one label before it; otherwise exact */
     const char *path;
     const char *backend; /* its name */
 };
 
-/* A certificate for clients that ask for one of these hosts, "*.example.com" among them. */
+/* A certificate and the hosts that it serves, which may include wildcards. */
 struct certificate_use {
     const char *secret; /* "namespace/name" */
     const char **hosts;
@@ -44,16 +43,16 @@ struct model_input {
     const struct json *const *ingresses, *const *classes; /* all of the cluster, in any order */
     size_t ingress_count, class_count;
     struct view view;
-    const struct map *excluded; /* uid → reason of the objects to omit; may be NULL */
+    const struct map *excluded; /* UID → reason, for the objects to omit; may be NULL */
 };
 
 struct model {
     struct arena arena;
     struct backends backends;
-    struct route *routes; /* no two of the same sort, host and path */
+    struct route *routes; /* unique by sort, host and path */
     struct certificate_use *certificates;
-    const char **secure;        /* hosts, as in routes, whose requests by HTTP are sent to HTTPS */
-    const struct json **served; /* the Ingresses that are ours */
+    const char **secure;        /* hosts, as in routes, that redirect HTTP to HTTPS */
+    const struct json **served; /* the Ingresses of this controller */
     struct problem *problems;
     size_t route_count, certificate_count, secure_count, served_count, problem_count;
 };
@@ -67,7 +66,7 @@ const char *model_excludes(struct model *m, const struct map *excluded, const st
 /* True for a DNS name, which may begin with "*.". HAProxy's files contain such names unquoted. */
 bool model_is_host(struct slice s);
 
-/* An array with room for one more element behind `count`. */
+/* Returns the array with capacity for one more element after `count`. */
 void *model_grown(void *array, size_t count, size_t size);
 /* For qsort of objects (const struct json *): the oldest first, then by namespace and name. */
 int model_by_age(const void *a, const void *b);

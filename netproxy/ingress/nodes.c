@@ -1,3 +1,4 @@
+/* The addresses and rank of ingress nodes; see nodes.h. */
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
@@ -14,7 +15,7 @@ void nodes_digest(struct slice json, struct buf *out)
                                         "status.conditions", "status.addresses"};
     struct slice v[ARRAY_LEN(paths)];
     if (json_pick(json, paths, ARRAY_LEN(paths), v, NULL) != 0) {
-        buf_append_slice(out, json); /* whoever reads it finds out */
+        buf_append_slice(out, json); /* the informer reports the parse error */
         return;
     }
     digest_begin(out, v[0], v[1], v[2]);
@@ -33,7 +34,7 @@ bool nodes_same(const struct object *old, const struct object *new)
            json_pick(bytes_slice(new->json), paths, 1, &b, NULL) == 0 && slice_equal(a, b);
 }
 
-/* The address for those outside, where a node has one. */
+/* Prefers the node's external address. */
 static struct slice address_of(const struct json *node)
 {
     struct slice inner = {NULL, 0};

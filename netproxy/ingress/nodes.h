@@ -1,4 +1,5 @@
-/* The nodes that take requests from outside: where Ingresses are reached, and who of them tells the API. Pure. */
+/* The nodes that run the ingress controller: their addresses for the status of Ingresses, and the order in which
+ * they write it. Pure. ingress.c calls this. */
 #ifndef NETPROXY_INGRESS_NODES_H
 #define NETPROXY_INGRESS_NODES_H
 
@@ -6,12 +7,12 @@
 #include "common/buf.h"
 #include "common/map.h"
 
-void nodes_digest(struct slice json, struct buf *out); /* what of a Node is kept */
+void nodes_digest(struct slice json, struct buf *out); /* keeps the fields that are needed */
 struct object;
-bool nodes_same(const struct object *old, const struct object *new); /* for what follows */
-/* `nodes`: name → struct object *. Appends status.loadBalancer.ingress of the Ready ones, by name; if there are none of
- * all, as an address that does not answer now is better than one that is forgotten. `*ret_rank`: how many of them come
- * before `name`. */
+bool nodes_same(const struct object *old, const struct object *new); /* equal for nodes_addresses */
+/* `nodes` is name → struct object *. Appends status.loadBalancer.ingress with the Ready nodes, sorted by name. If
+ * none is Ready it uses all, because an unreachable address is better than a missing one. `*ret_rank` is the number
+ * of these nodes before `name`. */
 void nodes_addresses(const struct map *nodes, const char *name, struct buf *out, size_t *ret_rank);
 
 #endif

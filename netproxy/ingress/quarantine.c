@@ -1,3 +1,4 @@
+/* Bisects the objects that HAProxy rejects; see quarantine.h. */
 #include "common/base.h"
 
 #include "common/kube/object.h"

@@ -32,7 +32,7 @@ struct quarantine_input {
 
 enum quarantine_state { QUARANTINE_IDLE, QUARANTINE_CHECKING, QUARANTINE_FOUND };
 
-/* Zero-initialised is idle and excludes nothing. */
+/* A zeroed struct is idle and excludes nothing. */
 struct quarantine {
     enum quarantine_state state;
     struct map refused; /* uid → struct refusal * */

@@ -1,3 +1,4 @@
+/* Builds the statuses and Events of a pass; see reports.h. */
 #include "common/base.h"
 
 #include "common/env/clock.h"
@@ -69,7 +70,8 @@ static void tell_gateway_class(const struct findings *f)
                               "\"}}")});
 }
 
-/* Without a class of ours nobody could use us. It is the usual one where there is no other. */
+/* Creates our IngressClass if there is none, because no Ingress could use this controller. It is the default if no
+ * other class exists. */
 static void tell_class(const struct findings *f)
 {
     if (any_is_ours(f->classes))
@@ -90,7 +92,7 @@ static void tell_status(const struct findings *f, struct json_doc *d, const stru
     const struct slice namespace = json_string_at(s->object, "metadata.namespace");
     time_format(clock_wall_ms(&f->env->clock) * 1000, 0, now);
     buf_printf(&id, "%.*s ", SLICE_ARGS(json_string_at(s->object, "metadata.uid")));
-    json_print(s->status, &id); /* yet without times */
+    json_print(s->status, &id); /* still without timestamps */
     if (gateway_status_differs(d, s->status, json_get(s->object, "status"), now)) {
         const struct slice name = json_string_at(s->object, "metadata.name");
         char *path = namespace.size > 0 ? kube_path(GATEWAYS "namespaces/%.*s/%s/%.*s/status", SLICE_ARGS(namespace),
@@ -110,7 +112,7 @@ void reports_tell(const struct findings *f, struct json_doc *d)
 {
     struct json *addresses = NULL;
     const int rv = json_parse(d, slice_str(f->addresses), &addresses, NULL);
-    ASSERT(rv == 0); /* we have written it */
+    ASSERT(rv == 0); /* we printed it ourselves */
     teller_begin(f->teller, f->rank);
     tell_class(f);
     tell_gateway_class(f);

@@ -1,5 +1,5 @@
-/* What a pass has found → what the API is told: addresses of Ingresses, events about what is wrong with them,
- * conditions of Gateways and HTTPRoutes, and classes where there is none of ours. */
+/* Converts the results of a pass into writes for the status writer: the addresses of Ingresses, Events about their
+ * problems, the conditions of Gateways and HTTPRoutes, and missing classes. ingress.c calls this. */
 #ifndef NETPROXY_INGRESS_REPORTS_H
 #define NETPROXY_INGRESS_REPORTS_H
 
@@ -16,11 +16,11 @@ struct findings {
     struct env *env;
     struct teller *teller;
     const char *node_name;
-    size_t rank;           /* of this node, see teller.h */
-    const char *addresses; /* JSON: where Ingresses are reached */
+    size_t rank;           /* of this node; see teller.h */
+    const char *addresses; /* JSON: the addresses for the status of Ingresses */
     const struct model *model;
     const struct gateways *gateways;
-    const struct map *classes, *gateway_classes; /* name → struct object *; gateway_classes NULL: no definitions */
+    const struct map *classes, *gateway_classes; /* name → struct object *; gateway_classes NULL: no CRDs */
 };
 
 void reports_tell(const struct findings *f, struct json_doc *d);

@@ -1,3 +1,4 @@
+/* Prints the matches and filters of HTTPRoutes; see route_text.h. */
 #include "common/base.h"
 
 #include "netproxy/ingress/route_text.h"
@@ -24,7 +25,7 @@ bool route_quote(struct slice text, bool in_format, struct buf *out)
     return true;
 }
 
-/* Names stand in brackets, where nothing can be quoted. */
+/* Names appear in parentheses, where HAProxy allows no quoting. */
 static bool is_name(struct slice s)
 {
     for (size_t i = 0; i < s.size; i++)
@@ -92,7 +93,7 @@ static int match_path(const struct json *path, struct tests *t, struct route_mat
     return rv;
 }
 
-/* Headers, or parameters of the query. Of several with one name the first counts. */
+/* Matches headers or query parameters. Of several with one name, the first counts. */
 static int match_pairs(const struct json *pairs, const char *what, struct tests *t, size_t *ret_count,
                        struct err *reterr)
 {
@@ -159,7 +160,7 @@ static int modify_headers(const struct json *modifier, const char *side, struct 
                 buf_append_char(out, ' ');
             if (!is_name(name))
                 rv = cannot(reterr, "the header's name", name);
-            else if (!removes && (json_string_at(i.value, "value").size == 0 || /* HAProxy ends itself over it */
+            else if (!removes && (json_string_at(i.value, "value").size == 0 || /* HAProxy would crash */
                                   !route_quote(json_string_at(i.value, "value"), true, out)))
                 rv = cannot(reterr, "the header's value", json_string_at(i.value, "value"));
             buf_append_char(out, '\n');
@@ -168,7 +169,7 @@ static int modify_headers(const struct json *modifier, const char *side, struct 
     return rv;
 }
 
-/* The path becomes another one, in `txn.new`: what is behind the matched prefix follows the new one. */
+/* Sets `txn.new` to the new path: the new prefix, followed by the rest after the matched prefix. */
 static int modify_path(const struct json *path, size_t prefix_bytes, struct buf *out, struct err *reterr)
 {
     const struct slice type = json_string_at(path, "type");
@@ -181,7 +182,7 @@ static int modify_path(const struct json *path, size_t prefix_bytes, struct buf 
     while (!whole && value.size > 0 && value.data[value.size - 1] == '/')
         value.size--;
     if (whole && value.size == 0)
-        value = SLICE("/"); /* HAProxy ends itself over an empty format */
+        value = SLICE("/"); /* HAProxy crashes on an empty format */
     buf_append_str(out, "    http-request set-var-fmt(txn.new) ");
     if (!route_quote(value, true, out))
         return cannot(reterr, "path", value);
@@ -206,7 +207,7 @@ static int rewrite(const struct json *f, size_t prefix_bytes, struct buf *out, s
     return rv;
 }
 
-/* The port is the scheme's usual one, or, when the scheme stays, that of the request. */
+/* The default port is that of the new scheme, or the request's if the scheme is unchanged. */
 static int redirect(const struct json *f, size_t prefix_bytes, struct buf *out, struct err *reterr)
 {
     const struct slice scheme = json_string_at(f, "scheme"), host = json_string_at(f, "hostname");

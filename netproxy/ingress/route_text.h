@@ -1,6 +1,6 @@
-/* Rules of an HTTPRoute as words of HAProxy's configuration: pure. What stands in them is their users' and is quoted;
- * what HAProxy cannot do, or could not read, is refused with the field's path: nothing of a rule is left out in
- * silence. */
+/* Prints the rules of an HTTPRoute in HAProxy's syntax. Their text comes from users and is quoted. Anything that
+ * HAProxy cannot do or parse is rejected with the field's path, so no part of a rule is silently ignored. Pure.
+ * gateway.c calls this. */
 #ifndef NETPROXY_INGRESS_ROUTE_TEXT_H
 #define NETPROXY_INGRESS_ROUTE_TEXT_H
 
@@ -10,26 +10,25 @@
 #include "common/encoding/json.h"
 
 struct route_match {
-    size_t path_bytes;  /* of the prefix, without a '/' at its end */
-    bool exact, method; /* the path is exact; a method is asked for */
+    size_t path_bytes;  /* of the prefix, without a trailing '/' */
+    bool exact, method; /* the path is exact; the method is matched */
     size_t headers, parameters;
 };
 
-/* Appends for one element of rules[].matches the definitions of tests that all must hold, each named `name` and a
- * number:
- * `*ret_tests` of them. NULL matches everything. ERR_INVALID. */
+/* Appends the ACLs for one element of rules[].matches, all of which must hold. Each is named `name` plus a number,
+ * and `*ret_tests` is their count. NULL matches everything. ERR_INVALID. */
 int route_match(const struct json *match, const char *name, struct buf *out, size_t *ret_tests, struct route_match *ret,
                 struct err *reterr);
 
-/* Appends rules[].filters as lines of a backend's section. `prefix_bytes`: of the path that the rule matches by.
- * `*ret_answers`: one of them answers by itself, and needs no pod. ERR_INVALID. */
+/* Appends rules[].filters as lines of a backend section. `prefix_bytes` is the length of the matched path prefix.
+ * `*ret_answers` is set if a filter responds itself, so that no pod is needed. ERR_INVALID. */
 int route_filters(const struct json *filters, size_t prefix_bytes, struct buf *out, bool *ret_answers,
                   struct err *reterr);
 
-/* ERR_INVALID names a member of `object` that is not among `known`, words with blanks between them. */
+/* ERR_INVALID names a member of `object` that is not in `known`, a space-separated list. */
 int route_check_members(const struct json *object, const char *known, const char *path, struct err *reterr);
 
-/* One word that stands for these bytes; `in_format`: where '%' begins a variable. False: no word can. */
+/* Appends the bytes as one quoted word. `in_format`: '%' would begin a variable there. False: they cannot be quoted. */
 bool route_quote(struct slice text, bool in_format, struct buf *out);
 
 #endif

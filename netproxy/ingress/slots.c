@@ -1,3 +1,4 @@
+/* Assigns pods to HAProxy's server slots; see slots.h. */
 #include "common/base.h"
 
 #include "netproxy/ingress/slots.h"
@@ -6,7 +7,7 @@
 
 struct slots_row {
     size_t count;
-    char *addresses[]; /* "10.244.1.2:8080"; NULL: nobody's */
+    char *addresses[]; /* "10.244.1.2:8080"; NULL: free */
 };
 
 static void free_row(struct slots_row *r)
@@ -25,7 +26,7 @@ void slots_release(struct slots *s)
     *s = (struct slots){.rows = {.entries = NULL}};
 }
 
-/* An update of a Deployment has a quarter more pods for a while. */
+/* A rolling update temporarily adds a quarter more pods. */
 static size_t room_for(size_t servers) { return (servers + MAX(servers / 4, (size_t)SPARE_MIN) + 3) / 4 * 4; }
 
 void slots_lay(struct slots *s, const struct backends *b)
@@ -49,7 +50,7 @@ static struct map set_of(const char *const *addresses, size_t count)
     struct map set = {0};
     for (size_t i = 0; i < count; i++)
         if (addresses[i] != NULL)
-            (void)map_put(&set, slice_str(addresses[i]), (void *)(uintptr_t)addresses[i]); /* each is there once */
+            (void)map_put(&set, slice_str(addresses[i]), (void *)(uintptr_t)addresses[i]); /* the addresses are unique */
     return set;
 }
 
@@ -63,7 +64,7 @@ static void command(struct buf *out, size_t *line, const char *text)
     buf_printf(out, "%s%s", out->size == *line ? "" : ";", text);
 }
 
-/* Those that come are told first: at no time is there nobody while there is somebody. */
+/* Adds new servers before it removes old ones, so that the backend is never empty while it has pods. */
 static bool change_row(struct slots_row *r, const struct backend *b, struct buf *out, size_t *line)
 {
     size_t next = 0;

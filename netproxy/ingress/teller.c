@@ -1,3 +1,4 @@
+/* Delays, deduplicates and sends writes to the API; see teller.h. */
 #include "common/base.h"
 
 #include "common/map.h"
@@ -5,8 +6,8 @@
 #include "netproxy/ingress/teller.h"
 
 #define TICK_MS 500
-#define EVENT_REST_MS 3000 /* an Ingress often comes before its Service and Secret */
-#define RANK_REST_MS 5000  /* for each node that could have written it before */
+#define EVENT_REST_MS 3000 /* an Ingress is often created before its Service and Secret */
+#define RANK_REST_MS 5000  /* for each node that comes before this one */
 #define RETRY_MS 10000
 #define OPEN_MAX 8
 
@@ -15,7 +16,7 @@ struct entry {
     char *path;
     struct buf body;
     bool patch, is_event, open, told;
-    bool wanted; /* by the latest round */
+    bool wanted; /* in the latest round */
     uint64_t due_ms;
     struct kube_call call;
 };
@@ -28,7 +29,7 @@ struct teller {
     size_t rank;
     unsigned open;
     struct deferred end;
-    void (*closed)(void *arg); /* NULL: it is not closing */
+    void (*closed)(void *arg); /* NULL: not closing */
     void *closed_arg;
 };
 
@@ -58,7 +59,7 @@ static void written(struct kube_call *call, int status, struct slice body, const
     struct teller *t = e->teller;
     (void)body;
     e->open = false;
-    /* What is there already, or about what is gone, need not be said. */
+    /* The write is not needed if the object exists already, or if its subject was deleted. */
     e->told = status == 0 || status == ERR_EXISTS || status == ERR_NOT_FOUND;
     e->due_ms = clock_monotonic_ms(&t->env->clock) + RETRY_MS;
     if (!e->told && t->closed == NULL)
@@ -66,7 +67,7 @@ static void written(struct kube_call *call, int status, struct slice body, const
                  RETRY_MS);
     t->open--;
     if (t->closed == NULL)
-        loop_timer_start(&t->env->loop, &t->tick, 0); /* there may be more than go at once */
+        loop_timer_start(&t->env->loop, &t->tick, 0); /* more may be waiting than can be in flight */
     else if (t->open == 0)
         loop_defer(&t->env->loop, &t->end);
 }
@@ -119,7 +120,7 @@ void teller_add(struct teller *t, const struct note *n)
     struct entry *e = map_get(&t->entries, slice_str(n->id));
     if (e != NULL) {
         e->wanted = true;
-        if (e->told && !e->is_event && e->due_ms <= clock_monotonic_ms(&t->env->clock)) /* somebody has undone it */
+        if (e->told && !e->is_event && e->due_ms <= clock_monotonic_ms(&t->env->clock)) /* another client has undone it */
             e->told = false;
         return;
     }

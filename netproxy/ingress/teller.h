@@ -1,5 +1,5 @@
-/* What the API should be told, such as states of Ingresses and events about them. Every node comes to the same results,
- * so one of them writes: the first by name that is Ready. Another one does when it has not in time. */
+/* Writes statuses and Events for reports.c. Every node computes the same results, so only the first Ready node by
+ * name writes immediately. The others write after a delay, if the write is still missing. */
 #ifndef NETPROXY_INGRESS_TELLER_H
 #define NETPROXY_INGRESS_TELLER_H
 
@@ -9,15 +9,16 @@
 struct teller;
 
 struct note {
-    const char *id;   /* what it says: the same text is written once */
+    const char *id;   /* identifies the content; the same ID is written once */
     const char *path; /* where it is written */
     struct slice body;
-    bool patch;    /* else it is created */
-    bool is_event; /* told after a moment, in which what was missing may come; only by the first node */
+    bool patch;    /* otherwise the object is created */
+    bool is_event; /* delayed, because a missing object may appear; only the first node writes it */
 };
 
 struct teller *teller_new(struct env *env, struct kube_client *client);
-/* All that is to be told now: notes between the two. What is not among them any more is forgotten. */
+/* A round: teller_begin, teller_add for each wanted write, teller_end. Pending writes that are not added again are
+ * dropped. */
 void teller_begin(struct teller *t, size_t rank); /* 0: this node is the first */
 void teller_add(struct teller *t, const struct note *n);
 void teller_end(struct teller *t);

@@ -1,3 +1,4 @@
+/* The index of pods and NetworkPolicies; see book.h. */
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
@@ -13,17 +14,17 @@
 #define SET_NAME_BYTES 24
 #define CHAIN_NAME_BYTES 128
 
-/* Pods that match, or what pods call their ports. */
+/* A set of selected pods, or of the addresses and numbers of a named port. */
 struct named_set {
-    struct list link;    /* of its namespace's sets, or of the book's */
-    struct space *space; /* pods of this one alone; NULL: `namespaces` says */
+    struct list link;    /* in its namespace's sets, or in the index's */
+    struct space *space; /* only this namespace; NULL: `namespaces` selects */
     struct selector namespaces, pods;
     uint8_t protocol;
     char *port; /* NULL: it holds pods */
-    char *key;  /* of set_names; what nft(8) shows as comment */
+    char *key;  /* in set_names; nft(8) shows it as the comment */
     char name[SET_NAME_BYTES];
     unsigned uses; /* by policies */
-    bool has_sort; /* while a sort joins sets: it is a member already */
+    bool has_sort; /* temporary, while a class joins sets: it is already a member */
 };
 
 struct member {
@@ -31,9 +32,9 @@ struct member {
     uint16_t port;
 };
 
-/* Pods that all selectors take for one another. */
+/* A pod class: pods that no selector can distinguish. */
 struct sort {
-    struct list link; /* of its namespace */
+    struct list link; /* in its namespace's list */
     struct space *space;
     struct object *like; /* any of them */
     char *key;
@@ -51,12 +52,12 @@ struct pod {
     struct sort *sort;
     struct ip address;
     bool local; /* on this node */
-    bool known; /* it is the one that has its address */
+    bool known; /* it owns its address */
 };
 
 struct space {
     char *name;
-    struct object *object; /* NULL: no such namespace has been told */
+    struct object *object; /* NULL: the Namespace has not been seen */
     struct list sorts, entries, sets;
 };
 
@@ -67,14 +68,14 @@ struct chain {
     size_t count;
 };
 
-/* A policy in force. */
+/* An active policy. */
 struct entry {
     struct list link; /* of its namespace */
     struct space *space;
-    char *spec; /* as it was written */
+    char *spec; /* the original text */
     struct selector pods;
-    const char *asks[POLICY_WAYS]; /* the chain; NULL: the policy is not about that way */
-    struct chain **chains;         /* each behind those that it asks */
+    const char *asks[POLICY_WAYS]; /* its chain; NULL: the policy does not cover that direction */
+    struct chain **chains;         /* each after those that it jumps to */
     size_t chain_count;
     struct named_set **sets;
     size_t set_count;
@@ -89,7 +90,7 @@ static void ask(struct policy_book *b, const struct pod *p, enum policy_way way,
                   after == NULL ? NULL : after->asks[way]);
 }
 
-/* Nobody is kept out before all who may let him in are asked. */
+/* A pod is isolated only after the chains of all its policies are in place. */
 static void tell_pod(struct policy_book *b, const struct pod *p, bool there)
 {
     const struct sort *s = p->sort;
@@ -127,7 +128,7 @@ static void leave_space(struct policy_book *b, struct space *s)
 {
     if (s->object != NULL || !list_empty(&s->sorts) || !list_empty(&s->entries) || !list_empty(&s->sets))
         return;
-    (void)map_remove(&b->spaces, slice_str(s->name)); /* it is `s` */
+    (void)map_remove(&b->spaces, slice_str(s->name)); /* returns `s` */
     mem_free(s->name);
     mem_free(s);
 }
@@ -159,7 +160,7 @@ static void leave_sets(struct policy_book *b, struct sort *s, bool namespace_cha
     size_t kept = 0;
     for (size_t i = 0; i < s->member_count; i++) {
         const struct member m = s->members[i];
-        const bool told = m.set->uses > 0; /* the set is still there */
+        const bool told = m.set->uses > 0; /* the set still exists */
         if (told && (!namespace_changed || m.set->port != NULL || has_pods_of(m.set, s->space))) {
             s->members[kept++] = m;
             continue;
@@ -252,7 +253,7 @@ static void ask_newer(struct policy_book *b, struct sort *s, enum policy_way way
     }
 }
 
-/* `before` gives way to `after`; either may be NULL. */
+/* Replaces the policy `before` with `after` for a class. Either may be NULL. */
 static void change_asked(struct policy_book *b, struct sort *s, const struct entry *before, struct entry *after)
 {
     const bool selected = after != NULL && object_matches(s->like, &after->pods);
@@ -321,7 +322,7 @@ static void free_sort(struct sort *s)
 
 static struct slice address_key(const struct ip *address) { return slice_of(address, sizeof *address); }
 
-/* False: it has none of this family, or no more. */
+/* False: the pod has no address of this family, or has terminated. */
 static bool address_of(const struct policy_book *b, const struct object *pod, struct ip *ret)
 {
     return !pod->ended && ((ip_read(pod->ip, ret) && ip_family(ret) == b->family) ||
@@ -337,7 +338,7 @@ static void set_known(struct policy_book *b, struct pod *p, bool known)
         tell_pod(b, p, true);
 }
 
-/* The last one that says an address has it: the one before may be dead on a node that does not say so. */
+/* The last pod that reports an address owns it, because the previous one may be dead on an unreachable node. */
 static void take_address(struct policy_book *b, struct pod *p)
 {
     struct pod *other = map_put(&b->addresses, address_key(&p->address), p);
@@ -356,7 +357,7 @@ static void give_address(struct policy_book *b, struct pod *p)
         return;
     }
     set_known(b, p, false);
-    (void)map_remove(&b->addresses, address_key(&p->address)); /* it is `p` */
+    (void)map_remove(&b->addresses, address_key(&p->address)); /* returns `p` */
     for (size_t at = 0; b->displaced > 0 && (e = map_next(&b->pods, &at)) != NULL;) {
         struct pod *other = e->value;
         if (other != p && ip_order(&other->address, &p->address) == 0) {
@@ -391,7 +392,7 @@ void policy_book_no_pod(struct policy_book *b, struct slice key)
     b->table->whole(b->arg);
 }
 
-/* Most changes of pods are none here. */
+/* Most updates of pods change nothing in the index. */
 void policy_book_pod(struct policy_book *b, const struct object *pod)
 {
     const struct slice key = slice_str(pod->key);
@@ -409,12 +410,12 @@ void policy_book_pod(struct policy_book *b, const struct object *pod)
     *p = (struct pod){.sort = s, .address = address, .local = local};
     list_push_back(&s->pods, &p->link);
     if (old != NULL) {
-        (void)map_remove(&b->pods, key); /* it is `old` */
+        (void)map_remove(&b->pods, key); /* returns `old` */
         free_pod(b, old);
     }
     map_put(&b->pods, key, p);
     take_address(b, p);
-    b->table->whole(b->arg); /* not before: its connections last */
+    b->table->whole(b->arg); /* not earlier, so that its connections survive */
 }
 
 /* --- namespaces' labels --- */
@@ -437,7 +438,7 @@ static void join_sets(struct policy_book *b, struct sort *s)
     mark_sets(s, false);
 }
 
-/* Who is let in under its old labels and its new ones is not kept out in between. */
+/* A peer that both the old and the new labels allow is never blocked in between. */
 static void change_space(struct policy_book *b, struct space *space, struct object *object)
 {
     struct object *old = space->object;
@@ -466,7 +467,7 @@ void policy_book_no_namespace(struct policy_book *b, struct slice name)
 
 /* --- sets --- */
 
-/* All sorts that a set may have. */
+/* Adds all matching classes to a set. */
 static void fill_set(struct policy_book *b, struct named_set *set)
 {
     struct map_entry *e;
@@ -479,7 +480,7 @@ static void fill_set(struct policy_book *b, struct named_set *set)
     }
 }
 
-/* The set that `like` describes, whose selectors it takes. */
+/* Finds or creates the set that `like` describes. Takes its selectors. */
 static struct named_set *use_set(struct policy_book *b, struct entry *e, struct named_set *like, struct buf *key)
 {
     struct named_set *set = map_get(&b->set_names, buf_slice(key));
@@ -524,12 +525,12 @@ static void release_sets(struct policy_book *b, struct entry *e)
         leave_sets(b, sort->value, false);
     for (size_t i = 0; i < unused; i++) {
         b->table->no_set(b->arg, e->sets[i]->name);
-        (void)map_remove(&b->set_names, slice_str(e->sets[i]->key)); /* it is that set */
+        (void)map_remove(&b->set_names, slice_str(e->sets[i]->key)); /* returns that set */
         free_set(e->sets[i]);
     }
 }
 
-/* What stands there is shown to people, and equal for equal peers. */
+/* The set's key is readable, and equal for equal peers. */
 static struct named_set *peers(struct policy_book *b, struct entry *e, struct policy_peer *peer)
 {
     struct named_set like = {
@@ -614,8 +615,8 @@ static void write_ports(struct policy_book *b, struct entry *e, struct policy_ru
     }
 }
 
-/* Each peer with each port. Where there are several of both, the ports are a chain of their own: a hundred of each
- * would be ten thousand rules. */
+/* Writes each peer with each port. With several of both, the ports get their own chain, because a hundred of each
+ * would need ten thousand rules. */
 static void write_rule(struct policy_book *b, struct entry *e, enum policy_way way, struct policy_rule *r,
                        struct chain *out)
 {
@@ -657,7 +658,7 @@ static void write_chains(struct policy_book *b, struct entry *e, struct policy *
     b->table->whole(b->arg);
 }
 
-/* Chains go before those that they ask, and before the sets. */
+/* Deletes each chain before the chains that it jumps to, and the sets last. */
 static void free_entry(struct policy_book *b, struct entry *e, bool told)
 {
     if (e == NULL)
@@ -794,7 +795,7 @@ static void put_metadata(struct buf *out, const struct slice v[METADATA_COUNT], 
     buf_append_char(out, '}');
 }
 
-/* Ports with a name, of all containers, in place of the containers. */
+/* Replaces the containers with the list of their named ports. */
 static void put_ports(struct buf *out, struct slice containers, bool sidecars)
 {
     static const char *const paths[] = {"ports", "restartPolicy"}, *const port_paths[] = {"name"};
@@ -811,7 +812,7 @@ static void put_ports(struct buf *out, struct slice containers, bool sidecars)
     }
 }
 
-/* A pod in its node's network has no address of its own: nobody can tell it from the node. */
+/* A hostNetwork pod has no address of its own, so it cannot be distinguished from its node. */
 void policy_digest_pod(struct slice json, struct buf *out)
 {
     static const char *const paths[] = {METADATA,           "metadata.labels", "spec.nodeName",
@@ -819,7 +820,7 @@ void policy_digest_pod(struct slice json, struct buf *out)
                                         "status.phase",     "status.podIP",    "status.podIPs"};
     struct slice v[ARRAY_LEN(paths)];
     if (json_pick(json, paths, ARRAY_LEN(paths), v, NULL) != 0) {
-        buf_append_slice(out, json); /* whoever reads it finds out */
+        buf_append_slice(out, json); /* the informer reports the parse error */
         return;
     }
     const struct slice *rest = &v[METADATA_COUNT];
@@ -835,7 +836,7 @@ void policy_digest_pod(struct slice json, struct buf *out)
     digest_put(out, "\"phase\"", rest[5]);
     if (!slice_is(rest[2], "true")) {
         digest_put(out, "\"podIP\"", rest[6]);
-        if (memchr(rest[7].data == NULL ? "" : rest[7].data, ',', rest[7].size) != NULL) /* there are two */
+        if (memchr(rest[7].data == NULL ? "" : rest[7].data, ',', rest[7].size) != NULL) /* dual-stack */
             digest_put(out, "\"podIPs\"", rest[7]);
     }
     buf_append_str(out, "}}");

@@ -1,7 +1,8 @@
-/*   idle ──▶ learning ──▶ guarding ──▶ idle
- *   (no policies; pods and namespaces are being listed; changes go to the kernel, a share of each turn)
+/* Feeds the policy index from informers, and sends its changes to the kernel in time slices; see guard.h.
  *
- * A table that the kernel refuses is begun again, from all that the book has. */
+ *   idle (no policies) ──▶ listing pods and namespaces ──▶ enforcing ──▶ idle
+ *
+ * If the kernel rejects a change, a new table is built from the whole index. */
 #include "common/base.h"
 
 #include "common/env/clock.h"
@@ -14,24 +15,24 @@
 #include "netproxy/policy/nft.h"
 #include "netproxy/services/warnings.h"
 
-#define SETTLE_MS 20     /* pods come in groups */
+#define SETTLE_MS 20     /* batches bursts of pods */
 #define RETRY_MIN_MS 100 /* a firewall that is being reloaded flushes more than once */
 #define RETRY_MAX_MS 5000
-#define WAITING_BYTES_MAX (1024 * 1024) /* no more policies are looked at before the kernel has those */
+#define WAITING_BYTES_MAX (1024 * 1024) /* no more policies are processed until the kernel has this much */
 
-/* One IP family's. */
+/* The state of one IP family. */
 struct side {
     struct policy_book book;
     struct policy_nft nft;
-    bool begun;   /* the kernel's table is, or is becoming, what the book says */
-    bool cleared; /* nothing is left of an earlier proxy */
+    bool begun;   /* the kernel's table follows the index */
+    bool cleared; /* the tables of an earlier netproxy are deleted */
 };
 
 struct guard {
     struct env *env;
     struct kube_client *client;
     struct informer *policies, *namespaces, *pods; /* the latter two: NULL while there are no policies */
-    struct map changed, round;                     /* keys of policies; those being looked at, from `at` on */
+    struct map changed, round;                     /* keys of policies; `round` is being processed, from `at` on */
     size_t at;
     struct side sides[IP_FAMILIES];
     size_t count;
@@ -40,7 +41,7 @@ struct guard {
     uint64_t sent_ms, failures, unread;
     unsigned open, retry_ms;
     struct deferred end;
-    void (*closed)(void *arg); /* NULL: it is not closing */
+    void (*closed)(void *arg); /* NULL: not closing */
     void *closed_arg;
 };
 
@@ -73,7 +74,7 @@ static bool any_waits(const struct guard *g)
     return false;
 }
 
-/* The first change after a quiet time goes at once: a new pod may be asking somebody already. */
+/* The first change after a quiet period is sent immediately, because a new pod may already be connecting. */
 static void told(struct guard *g)
 {
     const uint64_t since_ms = clock_monotonic_ms(&g->env->clock) - g->sent_ms;
@@ -153,7 +154,7 @@ static void policy_changed(void *arg, struct object *old, struct object *new)
     wake(g, 0);
 }
 
-/* What changes meanwhile is of the next round: a map must not grow under who walks it. */
+/* Changes during a round wait for the next, because a map must not grow while it is iterated. */
 static bool next_policy(struct guard *g, struct slice *ret)
 {
     struct map_entry *e = map_next(&g->round, &g->at);

@@ -1,5 +1,5 @@
-/* Network policies in force on this node. Pods and namespaces are watched, in all of the cluster, while there are
- * policies: any pod may be the other side of a connection. */
+/* Enforces NetworkPolicies on this node; netproxy.c owns it. While any policy exists, it watches all pods and
+ * namespaces of the cluster, because any pod may be a peer. */
 #ifndef NETPROXY_POLICY_GUARD_H
 #define NETPROXY_POLICY_GUARD_H
 
@@ -10,13 +10,13 @@
 
 struct guard;
 
-/* `backends`: one of each family that pods have; they outlive it. The name is copied. */
+/* `backends` has one for each IP family of pods; they must outlive the guard. The name is copied. */
 struct guard *guard_new(struct env *env, struct kube_client *client, struct backend *const *backends, size_t count,
                         const char *node_name);
-/* Writes its tables again if another program has damaged them; true then. */
+/* Rewrites the tables if another program has changed them, and then returns true. */
 bool guard_repair(struct guard *g);
 void guard_metrics(const struct guard *g, struct buf *out);
-/* The rules stay, as those of services do. */
+/* The rules stay in the kernel, like those of Services. */
 void guard_close(struct guard *g, void (*closed)(void *arg), void *arg);
 
 #endif

@@ -1,12 +1,12 @@
-/* A connection is judged by its two sides, whichever way a packet of it goes, so a change of the policies ends it at
- * its next packet, and answers need no rule. `ct original ip saddr` is who asked and `ct reply ip saddr` who answers,
- * behind all translation.
+/* Writes NetworkPolicies as nftables rules; see nft.h. Rules match a connection's two ends, whichever direction a
+ * packet has. So replies need no rule, and a policy change applies at the connection's next packet. After all NAT,
+ * `ct original ip saddr` is the client and `ct reply ip saddr` is the server.
  *
- *   forward ─▶ ingress-guard: the server is isolated ─▶ ingress ─▶ itself? accept
- *                                                             └─▶ ingress-asked ─▶ its policies, by place ─▶ accept
- *                                                             └─▶ refuse
+ *   forward ─▶ ingress-guard: the server is isolated ─▶ ingress ─▶ from the pod itself? accept
+ *                                                             └─▶ ingress-asked ─▶ the pod's policies ─▶ accept
+ *                                                             └─▶ reject
  *
- * and the same for egress, by the client. What the node itself sends and gets does not pass there. */
+ * Egress works the same way for the client. The node's own traffic does not pass the forward hook. */
 #include "common/base.h"
 
 #include "common/buf.h"
@@ -15,8 +15,8 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 
-#define PIECE_BYTES 65536 /* about 2 000 elements: some milliseconds */
-#define PLACES 8          /* to begin with: so many policies about one pod */
+#define PIECE_BYTES 65536 /* about 2 000 elements, which take a few milliseconds */
+#define PLACES 8          /* initial number of policies per pod */
 
 static const char *const way_names[POLICY_WAYS] = {"ingress", "egress"};
 static const enum nft_side guarded[POLICY_WAYS] = {NFT_SERVER, NFT_CLIENT},
@@ -24,8 +24,8 @@ static const enum nft_side guarded[POLICY_WAYS] = {NFT_SERVER, NFT_CLIENT},
 
 /* --- the table --- */
 
-/* Of a connection that is forbidden from now on one more packet of the server passes: the client's answer to it is
- * refused, and so is the server's next one, and both know. Else who only listens would wait for ever. */
+/* When a connection becomes forbidden, one more packet of the server passes. The client's reply and the server's
+ * next packet are then reset, so both ends notice. Otherwise a client that only reads would wait forever. */
 static void write_table(const char *name, struct buf *out)
 {
     static const char *const told[POLICY_WAYS] = {"0x8000", "0x10000"};
@@ -51,8 +51,8 @@ static void write_table(const char *name, struct buf *out)
     buf_append_str(out, "}\n");
 }
 
-/* What the kernel has no connection for is out of order, or untracked on purpose: it tells nothing of its sides. So are
- * the messages by which IPv6 neighbours find each other, on the pods' bridge too. */
+/* Invalid and untracked packets have no connection whose ends could be checked, so they are dropped. IPv6 neighbor
+ * discovery is untracked too, also on the pods' bridge, and is accepted first. */
 static void write_hooks(const char *name, enum ip_family family, struct buf *out)
 {
     static const struct {
@@ -235,7 +235,7 @@ static void end_rule(struct nft_batch *b, const struct policy_match *m)
         nft_then_jump(b, m->chain);
     else
         nft_then_accept(b);
-    nft_batch_whole(b); /* nobody asks the chain yet */
+    nft_batch_whole(b); /* nothing jumps to the chain yet */
 }
 
 static void chain(void *arg, enum policy_way way, const char *name, const struct policy_match *rules, size_t count)

@@ -1,7 +1,5 @@
-/* The kernel's side of the network policies: a table of their own, beside the one of the services.
- *
- * A new proxy finds what the one before has left. It guards on until the new table is complete and takes its place, so
- * there are two names. */
+/* The nftables side of NetworkPolicies, in a table separate from that of Services. The table of an earlier netproxy
+ * stays active until the new one is complete and replaces it, so there are two table names. guard.c calls this. */
 #ifndef NETPROXY_POLICY_NFT_H
 #define NETPROXY_POLICY_NFT_H
 
@@ -13,24 +11,24 @@
 struct policy_nft {
     struct backend *backend;
     struct nft_batch batch;
-    const char *name, *other; /* of the tables; NULL: none was begun */
+    const char *name, *other; /* table names; NULL: no table was started */
     unsigned places[POLICY_WAYS];
-    bool guards;    /* packets pass by */
-    uint64_t table; /* its handle, while it guards */
+    bool guards;    /* the table's hooks are installed */
+    uint64_t table; /* its handle, while `guards` is set */
 };
 
-/* Takes changes for the table that was begun; `arg` is the struct policy_nft. */
+/* Receives changes for the started table. `arg` is the struct policy_nft. */
 extern const struct policy_table policy_nft_table;
 
 int policy_nft_begin(struct policy_nft *n, struct err *reterr);
-/* Sends a piece of what waits. `all_told`: all that there is has been told; when it has been sent for the first time,
- * the table guards. ERR_IO: it has to be begun again, and told everything. */
+/* Sends one piece of the pending changes. `all_told`: the index has delivered everything; once that is sent for the
+ * first time, the table becomes active. ERR_IO: the caller must start a new table and replay everything. */
 int policy_nft_send(struct policy_nft *n, bool all_told, struct err *reterr);
 bool policy_nft_waits(const struct policy_nft *n);
-/* Has another program removed, emptied or replaced the table that guards? After policy_nft_clear: has one come back, as
- * it does from a saved ruleset? */
+/* Whether another program has removed, emptied or replaced the active table. After policy_nft_clear: whether a table
+ * has reappeared, for example from a saved ruleset. */
 bool policy_nft_is_damaged(const struct policy_nft *n);
-/* There are no policies: neither is there a table. */
+/* Deletes the tables, when there are no policies. */
 int policy_nft_clear(struct policy_nft *n, struct err *reterr);
 void policy_nft_release(struct policy_nft *n); /* the table stays */
 

@@ -1,3 +1,4 @@
+/* Parses NetworkPolicies; see policy.h. */
 #include "common/base.h"
 
 #include "common/encoding/json.h"
@@ -27,7 +28,7 @@ static bool read_network(const struct json *v, enum ip_family family, struct ip_
     return ip_network_read(json_string(v), ret) && ip_family(&ret->first) == family;
 }
 
-/* What is left of a network between its exceptions, which may lie within each other. */
+/* Adds the ranges of a CIDR that remain without its exceptions, which may be nested. */
 static void read_block(const struct json *block, enum ip_family family, struct policy_rule *ret)
 {
     struct json_iterator i = json_iterate(json_get(block, "except"));
@@ -37,7 +38,7 @@ static void read_block(const struct json *block, enum ip_family family, struct p
         count += read_network(i.value, family, &except[count]);
     if (read_network(json_get(block, "cidr"), family, &all)) {
         struct ip from = all.first;
-        bool more = true; /* addresses behind `from`, itself included */
+        bool more = true; /* addresses remain from `from` on */
         qsort(except, count, sizeof *except, address_order);
         for (size_t k = 0; k < count && more && ip_order(&except[k].first, &all.last) <= 0; k++) {
             if (ip_order(&except[k].first, &from) > 0) {
@@ -151,7 +152,7 @@ int policy_read(const struct json *object, enum ip_family family, struct policy 
     int rv = selector_from_json(json_get(spec, "podSelector"), &p.pods, reterr);
     for (size_t way = 0; way < POLICY_WAYS; way++) {
         const struct json *rules = json_get(spec, ways[way].rules);
-        /* Without types: ingress always, egress where rules for it stand. */
+        /* Without policyTypes, ingress always applies, and egress if it has rules. */
         p.ways[way].applies =
             json_size(types) > 0 ? names(types, ways[way].type) : way == POLICY_INGRESS || json_size(rules) > 0;
         if (!p.ways[way].applies)

@@ -1,4 +1,4 @@
-/* A NetworkPolicy as decisions need it: its selectors read once, networks and ports as numbers. Pure. */
+/* A parsed NetworkPolicy: compiled selectors, and CIDRs and ports as numbers. Pure. book.c calls this. */
 #ifndef NETPROXY_POLICY_POLICY_H
 #define NETPROXY_POLICY_POLICY_H
 
@@ -7,23 +7,23 @@
 #include "common/kube/selector.h"
 #include "netproxy/services/model.h"
 
-enum { POLICY_TCP = 6, POLICY_UDP = 17, POLICY_SCTP = 132 }; /* as in packets */
+enum { POLICY_TCP = 6, POLICY_UDP = 17, POLICY_SCTP = 132 }; /* IP protocol numbers */
 enum policy_way { POLICY_INGRESS, POLICY_EGRESS, POLICY_WAYS };
 
-/* Pods of all namespaces that match, or of the policy's own. */
+/* Selected pods, in selected namespaces or in the policy's own. */
 struct policy_peer {
     bool own_namespace;
     struct selector namespaces, pods;
 };
 
-/* One port of the server, a range, or what pods call by a name. */
+/* A server port: a number, a range, or a name. */
 struct policy_port {
     uint8_t protocol;
     uint16_t first, last; /* 0 to 65535: all */
     char *name;           /* NULL: none */
 };
 
-/* What may pass. No ports: all of them. */
+/* Allowed traffic. Without ports, all ports are allowed. */
 struct policy_rule {
     bool everybody;
     struct policy_peer *peers;
@@ -43,9 +43,9 @@ struct policy {
 
 struct json;
 
-/* As connections of one family see it: networks of the other are left out. ERR_INVALID for what an apiserver would not
- * have taken. `*ret` is set even then and fails closed: it has no rules, and selects every pod if its own selector is
- * the unreadable part. */
+/* Parses a policy for one IP family, and ignores CIDRs of the other. ERR_INVALID for a policy that an API server
+ * would have rejected. `*ret` is set even then and fails closed: it has no rules, and selects every pod if its own
+ * selector is the invalid part. */
 int policy_read(const struct json *object, enum ip_family family, struct policy *ret, struct err *reterr);
 void policy_release(struct policy *p);
 uint8_t policy_protocol(struct slice text); /* "" is TCP */

@@ -1,6 +1,9 @@
-/*   listing ──▶ idle ──▶ changing ──▶ listing
- *   (what the machine has, whoever made it; then all that differs in one command. It is looked at again now and then: a
- *   link that was down has lost its routes) */
+/* Lists and changes the host's routes; see routes.h.
+ *
+ *   listing ──▶ idle ──▶ changing ──▶ listing
+ *
+ * The listing shows what the host has, whichever program created it. The change then corrects all differences. The
+ * listing is repeated periodically, because a link that goes down loses its routes. */
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
@@ -16,13 +19,13 @@
 #include <stdio.h>
 
 #define COMMAND_WAIT_MS 30000
-#define SETTLE_MS 100 /* nodes come in groups */
+#define SETTLE_MS 100 /* batches bursts of Nodes */
 #define EARLY_MS 500
 #define RETRY_MS 5000
 #define LOOK_MS 5000
-#define CHANGES_MAX 5 /* without news of nodes: somebody else changes them back, or we misread what is there */
+#define CHANGES_MAX 5 /* without a Node update; then another program reverts them, or we misread them */
 
-/* Of nodes that do not do as most. All have to do the same. */
+/* Set on nodes whose mode is not auto. All nodes must use the same mode. */
 #define MODE_ANNOTATION HOST_POD_NETWORK_ANNOTATION
 
 /* Masters without pods have no Node. Each publishes "auto", "vxlan" or "wireguard KEY" here, under its address. */
@@ -36,27 +39,27 @@ struct routes {
     char *node_name, *all_pods; /* node_name: "" on a master without pods */
     struct informer *nodes;
     struct informer *masters;
-    bool masters_overdue; /* an older apiserver forbids that watch */
+    bool masters_overdue; /* an older API server forbids that watch */
     bool removed;         /* this master's entry was deleted, which `keelson master remove` does */
-    bool settled;         /* nothing differed, at least once */
+    bool settled;         /* the routes have matched at least once */
     struct err last;      /* of the last command that failed */
     struct ways_self self;
     struct ways has;
     struct kube_client *client;
     struct kube_call publish;
     bool publishes;
-    bool agreed; /* nothing differed, when the machine's sum was this */
+    bool agreed; /* the routes matched when the listing's hash was agreed_sum */
     uint64_t agreed_sum;
-    uint64_t odd_since_ms; /* there is a node that does otherwise; 0: none */
+    uint64_t odd_since_ms; /* since when a node has another mode; 0: none has */
     bool warned;
     enum routes_state state;
     struct proc_run command;
     struct buf input;
     struct timer settle, look;
-    unsigned changes; /* since the last news */
-    unsigned open;    /* informer and command */
+    unsigned changes; /* since the last Node update */
+    unsigned open;    /* informers, command and API call */
     struct deferred end;
-    void (*closed)(void *arg); /* NULL: it is not closing */
+    void (*closed)(void *arg); /* NULL: not closing */
     void *closed_arg;
 };
 
@@ -69,7 +72,7 @@ static void digest_node(struct slice json, struct buf *out)
                                         "spec.podCIDRs"};
     struct slice v[ARRAY_LEN(paths)];
     if (json_pick(json, paths, ARRAY_LEN(paths), v, NULL) != 0) {
-        buf_append_slice(out, json); /* whoever reads it finds out */
+        buf_append_slice(out, json); /* the informer reports the parse error */
         return;
     }
     digest_begin(out, v[0], v[1], v[2]);
@@ -94,7 +97,7 @@ static struct slice internal_address(const struct json *node)
     return (struct slice){0};
 }
 
-/* What the ways to its first network of pods are found by; false: not yet. */
+/* True once a node has an address and a first pod CIDR, of the same family. */
 static bool has_way(struct slice address, struct slice pods)
 {
     struct ip_range network;
@@ -107,12 +110,12 @@ static struct slice annotation(const struct json *node, const char *name)
     return json_string(json_get(json_at(node, "metadata.annotations"), name));
 }
 
-static const char *own_mode(const struct routes *r) /* as it is published; "": it need not be */
+static const char *own_mode(const struct routes *r) /* as published; "": the default */
 {
     return r->self.mode == WAYS_AUTO ? "" : ways_mode_name(r->self.mode);
 }
 
-/* False: its Node has no address, or none for pods, yet. True when it is another one than before, too. */
+/* Updates r->self from this node's Node. False: it has no address or pod CIDR yet. */
 static bool know_self(struct routes *r)
 {
     if (r->self.master)
@@ -135,7 +138,7 @@ static bool know_self(struct routes *r)
     return known;
 }
 
-/* A node that is new has not published it yet. */
+/* Warns only after a delay, because a new node has not published its mode yet. */
 static void compare_modes(struct routes *r, const char *odd, struct slice mode)
 {
     const uint64_t now_ms = clock_monotonic_ms(&r->env->clock);
@@ -157,7 +160,8 @@ static const struct json *masters_data(const struct routes *r, struct json_doc *
     return o == NULL ? NULL : json_get(object_tree(o, d), "data");
 }
 
-/* `nodes`: their addresses. The entry of a former master must not compete with the node that has its address now. */
+/* `nodes` has the Nodes' addresses. The entry of a former master must not compete with the node that has its address
+ * now. */
 static void collect_masters(struct routes *r, const struct map *nodes, struct ways *ret)
 {
     struct json_doc *d = json_doc_new();
@@ -243,7 +247,7 @@ static void commanded(struct proc_run *run, int status, const struct proc_exit *
     }
     buf_release(&run->output);
     buf_release(&run->errors);
-    /* After a change the machine is asked what it has: some of it may have failed, or somebody else's hand. */
+    /* A change is followed by a listing, because parts may have failed, or another program may have interfered. */
     r->state = good && r->state == ROUTES_LISTING ? ROUTES_IDLE : ROUTES_NEW;
     if (r->state != ROUTES_IDLE || !r->agreed || r->has.sum != r->agreed_sum)
         settle_in(r, good ? 0 : RETRY_MS);
@@ -305,7 +309,7 @@ static void published(struct kube_call *call, int status, struct slice body, con
     const bool early = r->self.master && (status == ERR_EXISTS || status == ERR_NOT_FOUND);
     if (early)
         settle_in(r, EARLY_MS);
-    if (status != 0 && !early && r->closed == NULL) /* it is looked at again soon */
+    if (status != 0 && !early && r->closed == NULL) /* it is retried soon */
         log_error(r->env->log, "cannot publish this host's pod network mode and WireGuard key", "reason=\"%s\"", why->message);
     r->agreed = r->agreed && status == 0;
     r->publishes = false;
@@ -318,7 +322,7 @@ static void put_annotation(const char *name, const char *value, struct buf *out)
     buf_printf(out, "\"%s\":%s%s%s", name, quote, value[0] == '\0' ? "null" : value, quote);
 }
 
-/* A key lives as long as its device, so that a boot brings another one. */
+/* Publishes the mode and the WireGuard key. A key lives as long as its device, so it changes at each boot. */
 static void publish(struct routes *r)
 {
     const struct object *o = informer_get(r->nodes, slice_str(r->node_name));
@@ -370,7 +374,7 @@ static void publish_master(struct routes *r)
     json_doc_free(d);
 }
 
-/* Without the masters' entries a restart would remove their routes for a moment, and their WireGuard sessions. */
+/* Without the masters' entries, a restart would briefly remove their routes and WireGuard sessions. */
 static bool is_synced(const struct routes *r)
 {
     return informer_synced(r->nodes) && (informer_synced(r->masters) || r->masters_overdue);
@@ -380,7 +384,7 @@ static void settle(struct timer *t)
 {
     struct routes *r = container_of(t, struct routes, settle);
     if (r->state == ROUTES_LISTING || r->state == ROUTES_CHANGING || !is_synced(r) || !know_self(r))
-        return; /* what is awaited comes here again */
+        return; /* the awaited event calls this again */
     buf_reset(&r->input);
     if (r->state == ROUTES_IDLE) {
         (r->self.master ? publish_master : publish)(r);
@@ -410,7 +414,7 @@ static void look(struct timer *t)
     loop_timer_start(&r->env->loop, &r->look, LOOK_MS);
 }
 
-/* Nodes report themselves all the time; where their pods are stays the same. */
+/* Ignores the frequent status updates of Nodes that do not affect routes. */
 static bool leads_elsewhere(const struct object *old, const struct object *new)
 {
     static const char *const paths[] = {"spec", "status", "metadata.annotations"};
@@ -458,7 +462,7 @@ static void synced(void *arg) { settle_in(arg, 0); }
 
 static void informer_closed(void *arg) { part_over(arg); }
 
-/* The IPv4 network, where there is one. */
+/* Prefers the IPv4 CIDR. */
 static char *first_network(const char *cluster_cidr)
 {
     struct slice rest = slice_str(cluster_cidr), first = slice_trim(slice_cut(&rest, ','));

@@ -1,5 +1,6 @@
-/* Keeps the ways to the pods of other nodes as the Nodes and this machine's links have it (ways.h). Routes carry a
- * protocol number of their own, so that what an earlier proxy has left is known, and nobody else's is touched. */
+/* Keeps this host's routes to the pods of other nodes in line with the Nodes and the host's links (ways.h). The
+ * routes have their own protocol number, so those of an earlier netproxy are recognized and others are not touched.
+ * netproxy.c owns this. */
 #ifndef NETPROXY_ROUTES_ROUTES_H
 #define NETPROXY_ROUTES_ROUTES_H
 
@@ -14,18 +15,18 @@ struct routes_options {
     struct env *env;
     struct kube_client *client;
     enum ways_mode mode;
-    const char *cluster_cidr;   /* "10.244.0.0/16", or one network per family with ',' */
-    const char *node_name;      /* of a node; else NULL */
-    const char *master_address; /* of a master without pods, which has no Node; else NULL */
+    const char *cluster_cidr;   /* "10.244.0.0/16", or two comma-separated CIDRs */
+    const char *node_name;      /* on a node; otherwise NULL */
+    const char *master_address; /* on a master without pods, which has no Node; otherwise NULL */
 };
 
-/* Texts are copied. */
+/* Strings are copied. */
 struct routes *routes_new(const struct routes_options *o);
 /* False until the kernel's routes have matched the Nodes once; appends the reason to `why`, which may be NULL. */
 bool routes_ready(const struct routes *r, struct buf *why);
 size_t routes_held(const struct routes *r);
-size_t routes_tunnels(const struct routes *r); /* how many of them */
-/* The routes stay, as the rules do. */
+size_t routes_tunnels(const struct routes *r); /* the routes that use a tunnel */
+/* The routes stay in the kernel. */
 void routes_close(struct routes *r, void (*closed)(void *arg), void *arg);
 
 #endif

@@ -1,5 +1,8 @@
-/*   listing ──▶ idle ◀──▶ changing
- *   (what an earlier proxy has left, by the label; then one command at a time; a failed one is tried again) */
+/* Adds and announces load balancer addresses; see announcer.h.
+ *
+ *   listing ──▶ idle ◀──▶ changing
+ *
+ * The listing finds the addresses of an earlier netproxy by their label. Commands run one at a time, with retries. */
 #include "common/base.h"
 
 #include "common/map.h"
@@ -10,14 +13,14 @@
 #define LABEL "lo:balanced"
 #define NODE_ANNOTATION "keelson.io/load-balancer-node"
 #define COMMAND_WAIT_MS 10000
-#define TELL_MS 1000 /* between two announcements: neighbours pass over what comes sooner */
-#define TELL_TIMES 3 /* of each new address: one may be lost */
+#define TELL_MS 1000 /* between two announcements; neighbors ignore earlier ones */
+#define TELL_TIMES 3 /* for each new address, because one may be lost */
 #define WORDS_MAX 10
 
 enum announcer_state { ANNOUNCER_NEW, ANNOUNCER_LISTING, ANNOUNCER_IDLE, ANNOUNCER_CHANGING };
 
 struct held {
-    unsigned left; /* announcements to come */
+    unsigned left; /* remaining announcements */
 };
 
 struct announcer {
@@ -25,16 +28,16 @@ struct announcer {
     char *node_name;
     int (*announce)(const char *address, struct err *reterr);
     struct map services; /* "namespace/name" → its address, a char * */
-    struct map wanted;   /* address → how many services have it, as a number: one may get what another leaves */
-    struct map held;     /* address → struct held *: what the machine has */
+    struct map wanted;   /* address → number of Services with it; two can overlap in a handover */
+    struct map held;     /* address → struct held *: those on the host */
     enum announcer_state state;
     struct proc_run command;
     const char *words[WORDS_MAX];
-    char *address, *with_bits; /* of the command under way */
-    bool adds;                 /* or takes away */
+    char *address, *with_bits; /* of the running command */
+    bool adds;                 /* otherwise it deletes */
     struct timer again, tell;
     struct deferred end;
-    void (*closed)(void *arg); /* NULL: it is not closing */
+    void (*closed)(void *arg); /* NULL: not closing */
     void *closed_arg;
 };
 
@@ -53,7 +56,7 @@ static void count(struct announcer *a, struct slice address, int by)
 {
     uintptr_t n = (uintptr_t)map_get(&a->wanted, address) + (uintptr_t)by;
     if (n == 0)
-        (void)map_remove(&a->wanted, address); /* a number owns nothing */
+        (void)map_remove(&a->wanted, address); /* the value is a number, not a pointer */
     else
         (void)map_put(&a->wanted, address, (void *)n);
 }
@@ -180,7 +183,7 @@ static void commanded(struct proc_run *run, int status, const struct proc_exit *
     } else if (good) {
         next(a);
     } else {
-        release_values(&a->held); /* somebody else may have changed them: look again */
+        release_values(&a->held); /* another program may have changed them: list again */
         loop_timer_start(&a->env->loop, &a->again, TELL_MS);
     }
 }

@@ -1,6 +1,6 @@
-/* The addresses of load balancers that this node answers for: the controllers elect a node for each, and name it on the
- * Service. The address is made one of this machine, which then answers who asks for it on the network, and the
- * neighbours are told. */
+/* Announces this node's load balancer addresses; netproxy.c owns it. The controllers elect a node for each address
+ * and name it on the Service. That node adds the address to its host, which then responds to ARP, and notifies its
+ * neighbors. */
 #ifndef NETPROXY_SERVICES_ANNOUNCER_H
 #define NETPROXY_SERVICES_ANNOUNCER_H
 
@@ -11,18 +11,19 @@
 
 struct announcer;
 
-/* `announce` tells the neighbours (common/uv/uv_arp.h); the name is copied. */
+/* `announce` notifies the neighbors (common/uv/uv_arp.h). The name is copied. */
 struct announcer *announcer_new(struct env *env, const char *node_name,
                                 int (*announce)(const char *address, struct err *reterr));
-/* What the Service `key` is now; NULL: it is gone. Nothing is done before announcer_sync. */
+/* Updates the Service `key`; NULL: it was deleted. Nothing is applied before announcer_sync. */
 void announcer_put(struct announcer *a, struct slice key, const struct json *service);
-/* Every Service is known: the machine's addresses follow from now on, those included that an earlier proxy has left. */
+/* Call it once all Services are known. From then on the host's addresses are reconciled, including those of an
+ * earlier netproxy. */
 void announcer_sync(struct announcer *a);
 size_t announcer_held(const struct announcer *a);
-/* The addresses stay, as the rules do. */
+/* The addresses stay on the host. */
 void announcer_close(struct announcer *a, void (*closed)(void *arg), void *arg);
 
-/* Pure: the address of `service` that the node answers for; data NULL: none. */
+/* Pure. The address of `service` that the node announces; data NULL: none. */
 struct slice announced_address(const struct json *service, struct slice node_name);
 
 #endif

@@ -1,3 +1,4 @@
+/* The active rules of all Services; see book.h. */
 #include "common/base.h"
 
 #include "common/mem.h"
@@ -26,7 +27,7 @@ static void set_first(struct book *b, const struct rule *like, struct rule *firs
 {
     struct claim_key k;
     if (first != NULL)
-        (void)map_put(&b->claims, claim_key(like, &k), first); /* the one replaced is linked to it */
+        (void)map_put(&b->claims, claim_key(like, &k), first); /* the replaced rule is in its list */
     else
         (void)map_remove(&b->claims, claim_key(like, &k));
 }
@@ -58,8 +59,8 @@ static void unclaim(struct book *b, struct rule *r)
 
 /* --- places of endpoints --- */
 
-/* Where an endpoint of `before` still serves, it has the place that it had; the others take what is free. The backend's
- * elements are by place: a removed endpoint costs the last one's move, not one of each behind it. */
+/* Endpoints that remain keep their slots, and new ones take the free slots. The backend's elements are keyed by
+ * slot, so removing an endpoint moves only the last one. */
 static void keep_places(struct arena *arena, const struct rule *before, struct rule *r)
 {
     size_t n = r->endpoint_count, free_at = 0;
@@ -67,7 +68,7 @@ static void keep_places(struct arena *arena, const struct rule *before, struct r
         return;
     struct rule_endpoint *placed = arena_alloc(arena, n * sizeof *placed);
     bool *taken = mem_zalloc(n * sizeof *taken); /* by place */
-    bool *moved = mem_zalloc(n * sizeof *moved); /* by number in `r` */
+    bool *moved = mem_zalloc(n * sizeof *moved); /* by index in `r` */
     for (size_t i = 0; i < MIN(n, before->endpoint_count); i++) {
         const struct rule_endpoint *same =
             bsearch(&before->endpoints[i], r->endpoints, n, sizeof *r->endpoints, model_endpoint_order);
@@ -85,7 +86,7 @@ static void keep_places(struct arena *arena, const struct rule *before, struct r
     }
     mem_free(taken);
     mem_free(moved);
-    r->endpoints = placed; /* the old list may be shared with the service's other rules */
+    r->endpoints = placed; /* the old list may be shared with the Service's other rules */
 }
 
 /* --- the book --- */
@@ -125,7 +126,7 @@ void book_put(struct book *b, struct slice key, struct rules *r, book_changed_fn
     struct rules *old = map_get(&b->services, key);
     size_t old_count = old == NULL ? 0 : old->count;
     struct rule **before =
-        mem_alloc((old_count + r->count + 1) * sizeof *before); /* in force, of each triple touched */
+        mem_alloc((old_count + r->count + 1) * sizeof *before); /* the active rule of each affected protocol, address and port */
     for (size_t i = 0; i < old_count; i++)
         before[i] = in_force(b, &old->rules[i]);
     for (size_t i = 0; i < r->count; i++) {
@@ -149,7 +150,7 @@ void book_put(struct book *b, struct slice key, struct rules *r, book_changed_fn
     if (r->count > 0) {
         map_put(&b->services, key, mem_dup(r, sizeof *r));
     } else {
-        (void)map_remove(&b->services, key); /* it is `old` */
+        (void)map_remove(&b->services, key); /* returns `old` */
         rules_release(r);
     }
     *r = (struct rules){0};

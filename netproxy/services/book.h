@@ -1,5 +1,5 @@
-/* The rules of all services as they are in force, kept service by service: putting one in tells which rules changed and
- * costs what that service is large, whatever else there is. Pure. */
+/* The active rules of all Services, stored per Service. An update reports which rules have changed, and its cost
+ * depends only on the size of that Service. Pure. netproxy.c updates it, and the backends read it. */
 #ifndef NETPROXY_SERVICES_BOOK_H
 #define NETPROXY_SERVICES_BOOK_H
 
@@ -7,21 +7,21 @@
 #include "common/map.h"
 #include "netproxy/services/model.h"
 
-/* Zero-initialised is empty. */
+/* A zeroed struct is empty. */
 struct book {
     struct map services; /* "namespace/name" → struct rules * */
-    struct map claims; /* protocol, address and port → the first of struct rule *; the others follow by `next_claim` */
+    struct map claims; /* protocol, address and port → list of struct rule *, linked by `next_claim` */
 };
 
-/* `before` and `after` are of one protocol, address and port; either may be NULL. Borrowed for the call. */
+/* `before` and `after` have the same protocol, address and port. Either may be NULL. They are borrowed for the call. */
 typedef void book_changed_fn(void *arg, const struct rule *before, const struct rule *after);
 
-/* Takes the content of `r`, the service's rules now; none: it is gone. Two services may claim one external address and
- * port: the first by name has it, and another gets it when that one leaves. Endpoints that stay keep their place among
- * those of the rule. */
+/* Replaces a Service's rules with the contents of `r`, which it takes; no rules: the Service is removed. If two
+ * Services use one external address and port, the first by name gets it, and the next takes over when that one
+ * leaves. Remaining endpoints keep their slots. */
 void book_put(struct book *b, struct slice key, struct rules *r, book_changed_fn *changed, void *arg);
 
-/* Every rule that is in force, as if it were new. */
+/* Reports every active rule as new. */
 void book_each(const struct book *b, book_changed_fn *changed, void *arg);
 void book_release(struct book *b);
 

@@ -1,5 +1,8 @@
-/*   idle ──▶ listing ──▶ writing ──▶ idle        one variant of iptables at a time
+/* Maintains our chains in the host's firewall; see firewall.h.
+ *
+ *   idle ──▶ listing ──▶ writing ──▶ idle        one variant of iptables at a time
  *               └───────────────────▲
+ *
  * The checksum of a variant is taken before it is listed. So any later change, our own included, causes one more
  * listing. */
 #include "common/base.h"
@@ -20,20 +23,20 @@ struct firewall {
     struct netfilter *kernel;
     struct firewall_needs needs[IP_FAMILIES];
     struct {
-        uint64_t sum;      /* when it was last listed */
-        bool written;      /* by this process, whose options may differ from those of the last one */
+        uint64_t sum;      /* checksum at the last listing */
+        bool written;      /* by this process, whose options may differ from the previous one's */
         unsigned retry_ms; /* 0: the last command succeeded */
         uint64_t retry_at_ms;
     } known[IPTABLES_VARIANTS];
     enum firewall_state state;
-    bool removes; /* it was made by firewall_remove */
+    bool removes; /* created by firewall_remove */
     size_t current;
     struct proc_run command;
     const char *words[5];
     struct buf input;
     struct timer retry;
     struct deferred end;
-    void (*closed)(void *arg); /* NULL: it is not closing */
+    void (*closed)(void *arg); /* NULL: not closing */
     void *closed_arg;
 };
 

@@ -1,7 +1,7 @@
-/* Lets pod traffic through a host firewall that iptables holds, as Docker's and ufw's are. An accept in another table
- * cannot overrule their drop, so the chains KEELSON-FORWARD and KEELSON-INPUT go into the firewall's own table. They
- * come after the administrator's rules and before the default. NetworkPolicies still apply: they drop in their own
- * table. Driven by netproxy.c. */
+/* Lets pod traffic through an iptables host firewall, such as Docker's or ufw's. An accept in another table cannot
+ * override their drop, so the chains KEELSON-FORWARD and KEELSON-INPUT go into the firewall's own table. They come
+ * after the administrator's rules and before the default. NetworkPolicies still apply, because they drop in their
+ * own table. netproxy.c calls this. */
 #ifndef NETPROXY_SERVICES_FIREWALL_H
 #define NETPROXY_SERVICES_FIREWALL_H
 
@@ -22,11 +22,11 @@ struct firewall_needs {
  * Appends nothing if it is complete. `rewrite`: write our chains even if they have the right number of rules. */
 void firewall_changes(const struct firewall_needs *needs, struct slice listing, bool rewrite, struct buf *out);
 
-/* `kernel` and the texts of `needs` are borrowed until it is closed. */
+/* `kernel` and the strings of `needs` are borrowed until it is closed. */
 struct firewall *firewall_new(struct env *env, struct netfilter *kernel,
                               const struct firewall_needs needs[IP_FAMILIES]);
-/* To be called when the kernel's rules have changed. Runs no program while the host has no such firewall, or while the
- * firewall's chains are as they were. */
+/* Call it when the kernel's rules have changed. It runs no program if the host has no such firewall, or if the
+ * firewall's chains are unchanged. */
 void firewall_check(struct firewall *f);
 /* The rules stay. */
 void firewall_close(struct firewall *f, void (*closed)(void *arg), void *arg);

@@ -1,3 +1,4 @@
+/* The health check node ports of Services; see health_ports.h. */
 #include "common/base.h"
 
 #include "common/uv/http_server.h"
@@ -8,28 +9,28 @@
 
 #include <stdio.h>
 
-#define CONNECTIONS_MAX 64 /* of one port */
+#define CONNECTIONS_MAX 64 /* per port */
 
 struct port {
     struct health_ports *owner;
     char *key; /* "namespace/name" */
     uint16_t number;
     size_t endpoints;
-    struct http_server *server; /* NULL: the port could not be had */
+    struct http_server *server; /* NULL: listening failed */
 };
 
 struct health_ports {
     struct health_ports_options options;
     struct map ports; /* key → struct port * */
-    unsigned open;    /* servers, also those that are closing */
+    unsigned open;    /* servers, including those that are closing */
     struct deferred end;
-    void (*closed)(void *arg); /* NULL: it is not closing */
+    void (*closed)(void *arg); /* NULL: not closing */
     void *closed_arg;
 };
 
 size_t health_ports_count(const struct json *const *slices, size_t slice_count, const char *node_name)
 {
-    struct map seen[IP_FAMILIES] = {{0}}; /* a pod may have an address of each */
+    struct map seen[IP_FAMILIES] = {{0}}; /* a pod may have an address in each family */
     for (size_t i = 0; i < slice_count; i++) {
         struct map *its = &seen[slice_is(json_string_at(slices[i], "addressType"), "IPv6") ? IP_V6 : IP_V4];
         struct json_iterator at = json_iterate(json_get(slices[i], "endpoints"));
@@ -95,7 +96,7 @@ static void free_port(struct port *p)
     mem_free(p);
 }
 
-/* Somebody else may have waited for the port. */
+/* Another Service may be waiting for the port. */
 static void server_closed(void *arg)
 {
     struct port *gone = arg;

@@ -1,6 +1,9 @@
-/*   idle ──▶ preparing ──▶ writing ──▶ idle
+/* Runs iptables and ipvsadm; see iptables.h.
+ *
+ *   idle ──▶ preparing ──▶ writing ──▶ idle
  *     └──────────────────────▲
- *   (preparing: only while nothing is loaded: the ways in, and what an earlier proxy has left) */
+ *
+ * Preparing happens only while no rules are loaded. It creates the jumps and lists an earlier netproxy's rules. */
 #include "common/base.h"
 
 #include "common/mem.h"
@@ -18,23 +21,23 @@ enum iptables_state { IPTABLES_IDLE, IPTABLES_PREPARING, IPTABLES_WRITING, IPTAB
 struct iptables {
     struct iptables_options options;
     struct iptables_rules rules;
-    struct ipvs_rules servers; /* of the ipvs mode, instead of those */
+    struct ipvs_rules servers; /* replaces `rules` in the ipvs mode */
     char *cidr, *node_ip, *scheduler;
     enum iptables_state state;
     bool loaded;
-    const struct book *book; /* of the transaction under way */
+    const struct book *book; /* of the running transaction */
     struct proc_run command;
     struct buf input;
     struct proc_run check;
-    bool checks, is_lost; /* is_lost: found while a commit was in progress */
+    bool checks, is_lost; /* is_lost: detected during a commit */
     uint64_t checked_sum;
     struct netfilter *kernel;
     struct deferred end;
-    void (*closed)(void *arg); /* NULL: it is not closing */
+    void (*closed)(void *arg); /* NULL: not closing */
     void *closed_arg;
 };
 
-/* Prints the chains of single services that are there. */
+/* Creates the jumps, and prints the existing per-Service chains. */
 static const char prepare_script[] =
     "jump() {\n"
     "    table=$1 from=$2\n"
@@ -57,7 +60,7 @@ static const char prepare_script[] =
     "done\n"
     "iptables-save -t nat | sed -nE 's/^:(KUBE-(SVC|SVL|SEP|EXT|FW)-[A-Z2-7]+) .*/\\1/p' | tr '\\n' ' '\n";
 
-/* Ours come before all other ways to addresses, and node ports after them. */
+/* The portal chains come before all other rules, and the node port chains after them. */
 static const char prepare_userspace_script[] =
     "first='handle ClusterIPs; NOTE: this must be before the NodePort rules'\n"
     "last='handle service NodePorts; NOTE: this must be the last rule in the chain'\n"
@@ -76,11 +79,11 @@ static const char prepare_userspace_script[] =
     "done\n"
     "way -I POSTROUTING -j KUBE-POSTROUTING\n";
 
-/* Prints the servers and addresses that are there, which go on. Addresses of Services are answered for by nobody but
- * the node that announces them. */
+/* Prints the existing virtual servers and addresses, which are kept. The ARP settings ensure that only the
+ * announcing node responds for a Service's address. */
 static const char prepare_ipvs_script[] =
     "command -v ipvsadm >/dev/null || { echo 'ipvsadm is missing (Debian: ipvsadm)' >&2; exit 1; }\n"
-    "modprobe -q ip_vs\n" /* its settings come with it; it may be built in, or systemd lets nobody here load it */
+    "modprobe -q ip_vs\n" /* the sysctls need it; may fail if it is built in, or under systemd */
     "test -e /proc/sys/net/ipv4/vs || { echo 'ip_vs is not loaded: modprobe ip_vs' >&2; exit 1; }\n"
     "ip link show " IPVS_DEVICE " >/dev/null 2>&1 || ip link add " IPVS_DEVICE " type dummy || exit\n"
     "for s in vs.conntrack=1 vs.expire_nodest_conn=1 vs.expire_quiescent_template=1 conf.all.arp_ignore=1 "
@@ -100,7 +103,7 @@ static const char prepare_ipvs_script[] =
     "ipvsadm -S -n\n"
     "ip -o -4 addr show dev " IPVS_DEVICE " | awk '{ sub(\"/.*\", \"\", $4); print \"address \" $4 }'\n";
 
-/* The ways in first; chains are emptied before they go, as they lead to one another. */
+/* Removes the jumps first. Chains are flushed before they are deleted, because they refer to each other. */
 const char iptables_remove_script[] =
     "if ip link del " IPVS_DEVICE " 2>/dev/null; then ipvsadm -C; fi\n"
     "for t in nat filter mangle; do\n"
@@ -193,7 +196,7 @@ static void commanded(struct proc_run *run, int status, const struct proc_exit *
     }
     if (good && was == IPTABLES_PREPARING) {
         if (t->options.scheduler != NULL)
-            ; /* it compares everything each time */
+            ; /* that mode compares everything at each commit */
         else if (t->options.relays != NULL)
             relays_replace(t->options.relays, t->book);
         else
@@ -205,7 +208,7 @@ static void commanded(struct proc_run *run, int status, const struct proc_exit *
     t->options.committed(t->options.arg, good ? 0 : why.code, &why);
     if (t->is_lost)
         report_lost(t);
-    else if (t->kernel != NULL) /* what changed while it was not loaded has not been checked */
+    else if (t->kernel != NULL) /* changes while it was not loaded have not been checked */
         iptables_check(t, t->kernel);
 }
 
@@ -226,7 +229,7 @@ static void checked(struct proc_run *run, int status, const struct proc_exit *ex
         iptables_check(t, t->kernel);
 }
 
-/* The mode's own preparation lists the jumps: it runs with an `iptables` that carries out only its -C commands. */
+/* Reuses the mode's prepare script, with an `iptables` that runs only its -C commands. */
 void iptables_check(struct iptables *t, struct netfilter *kernel)
 {
     static const char only_check[] =
@@ -257,7 +260,7 @@ void iptables_check(struct iptables *t, struct netfilter *kernel)
 
 void iptables_commit(struct iptables *t, const struct book *b)
 {
-    /* What a proxy of another mode has left goes first. */
+    /* First removes what a netproxy in another mode has left. */
     static const char other[] = "chain() { iptables -w 10 -t nat -n -L KUBE-$1 >/dev/null 2>&1; }\n"
                                 "device() { ip link show " IPVS_DEVICE " >/dev/null 2>&1; }\n"
                                 "if eval \"$0\"; then sh -c \"$1\"; fi; eval \"$2\"";

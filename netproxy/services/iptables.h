@@ -1,6 +1,5 @@
-/* The rules of services in the tables of iptables, for machines and people that count on them (`--proxy-mode
- * iptables`, `userspace` or `ipvs`). One transaction a table has the ways to all services, and the chains of those that
- * changed. */
+/* Applies Service rules with iptables, for `--proxy-mode iptables`, `userspace` and `ipvs`. One transaction per
+ * table writes the dispatch rules of all Services, and the chains of those that changed. netproxy.c owns it. */
 #ifndef NETPROXY_SERVICES_IPTABLES_H
 #define NETPROXY_SERVICES_IPTABLES_H
 
@@ -12,29 +11,29 @@
 
 struct iptables;
 
-extern const char iptables_remove_script[]; /* for sh: takes away what any proxy has left */
+extern const char iptables_remove_script[]; /* a shell script that removes the rules of all three modes */
 
 struct iptables_options {
     struct env *env;
     const char *cidr; /* of the pods; copied */
     bool hides_pods;
-    struct relays *relays;           /* of the userspace mode, which then have the connections; NULL: rules alone */
-    const char *scheduler, *node_ip; /* of the ipvs mode (ipvs_rules.h); copied. NULL: rules alone */
+    struct relays *relays;           /* for the userspace mode; otherwise NULL */
+    const char *scheduler, *node_ip; /* for the ipvs mode (ipvs_rules.h); copied; otherwise NULL */
     void (*committed)(void *arg, int status, const struct err *why);
-    void (*lost)(void *arg); /* iptables_check has found rules missing: it is no longer loaded */
+    void (*lost)(void *arg); /* iptables_check found rules missing; the state is now "not loaded" */
     void *arg;
 };
 
 struct iptables *iptables_new(const struct iptables_options *o);
 bool iptables_loaded(const struct iptables *t);
-/* A book_changed_fn; `iptables` is the struct iptables. What changes while it is not loaded need not be told. */
+/* A book_changed_fn; `iptables` is the struct iptables. Changes while it is not loaded need not be reported. */
 void iptables_change(void *iptables, const struct rule *before, const struct rule *after);
-/* `committed` follows; until then the book stays as it is. */
+/* `committed` follows. The table must not change until then. */
 void iptables_commit(struct iptables *t, const struct book *b);
-/* Checks in the background that the built-in chains still jump to ours, if they have changed since the last check. A
- * commit may begin meanwhile. */
+/* If the built-in chains have changed since the last check, checks in the background that they still jump to ours. A
+ * commit may start meanwhile. */
 void iptables_check(struct iptables *t, struct netfilter *kernel);
-/* Takes away what a proxy of this mode has left. `committed` follows. */
+/* Removes the rules of an earlier netproxy in this mode. `committed` follows. */
 void iptables_remove(struct iptables *t);
 /* The rules stay. */
 void iptables_close(struct iptables *t, void (*closed)(void *arg), void *arg);

@@ -1,3 +1,4 @@
+/* Prints Service rules for iptables-restore; see iptables_rules.h. */
 #include "common/base.h"
 
 #include "common/mem.h"
@@ -32,8 +33,8 @@ void iptables_chain_name(const char *kind, const char *port, const char *protoco
 
 struct port {
     const char *name, *protocol;
-    const struct rule *any;     /* whose endpoints everybody inside gets */
-    const struct rule *cluster; /* the one of the cluster address */
+    const struct rule *any;     /* the rule with the endpoints for internal clients */
+    const struct rule *cluster; /* the rule of the cluster IP */
     const struct rule *external, *external_local;
 };
 
@@ -73,9 +74,9 @@ static void collect(const struct book *b, struct map *ret)
 
 struct writing {
     struct iptables_rules *rules;
-    struct buf chains, nat, filter; /* chains: declared, which empties them */
+    struct buf chains, nat, filter; /* chains: declarations, which also flush them */
     struct map written;             /* their names */
-    struct buf names;               /* the same, of the port at hand */
+    struct buf names;               /* the chain names of the current port */
 };
 
 static void declare(struct writing *w, const char *name)
@@ -95,7 +96,8 @@ static void endpoint(struct writing *w, const struct port *p, const struct rule 
     buf_printf(&w->nat, " -m %s -j DNAT --to-destination %s:%u\n", p->protocol, e->address, e->port);
 }
 
-/* By chance, each with the probability that is left to it; a client that is remembered before that. */
+/* Checks session affinity first. Then it picks an endpoint at random, each with its share of the remaining
+ * probability. */
 static void choose(struct writing *w, const struct port *p, const char *chain, const struct rule *r, bool local)
 {
     size_t count = 0, left;
@@ -173,7 +175,7 @@ static void match(struct buf *out, const struct rule *r, const char *what)
     buf_printf(out, " -m %s --dport %u", protocol, r->port);
 }
 
-/* Answers to who is no pod have to come back here. */
+/* Masquerades clients that are not pods, so that the replies return through this node. */
 static void strangers(struct writing *w, const struct port *p, const char *chain, bool local)
 {
     if (p->cluster == NULL || p->cluster->internal_local != local)
@@ -183,7 +185,7 @@ static void strangers(struct writing *w, const struct port *p, const char *chain
     buf_append_str(&w->nat, " -j KUBE-MARK-MASQ\n");
 }
 
-/* The chains that are a port's own. */
+/* Writes the chains of one Service port. */
 static void port_chains(struct writing *w, const struct port *p)
 {
     struct map seen = {0};
@@ -215,7 +217,7 @@ static void port_chains(struct writing *w, const struct port *p)
 
 /* --- the way to them --- */
 
-/* Who may not come in is left as it is, and dropped when it is filtered. */
+/* Clients outside the source ranges are not translated, and the filter table drops them. */
 static void restricted(struct writing *w, const struct rule *r, const char *outside)
 {
     char chain[32];
@@ -259,7 +261,7 @@ static void way(struct writing *w, const struct rule *r)
     }
 }
 
-/* They are empty, like all that is declared. */
+/* Declares the shared chains, which flushes them. */
 static void write_common(struct writing *w, struct buf *chains)
 {
     static const char *const names[] = {"KUBE-SERVICES", "KUBE-NODEPORTS", "KUBE-POSTROUTING", "KUBE-MARK-MASQ"};
@@ -288,8 +290,7 @@ static void write_filter(const struct writing *w, struct buf *out)
                         "-A KUBE-FORWARD -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT\nCOMMIT\n");
 }
 
-/* Chains that had their place and were not written anew: they are emptied before they go, as they may lead to one
- * another. */
+/* Deletes a port's old chains that were not rewritten. They are flushed first, because they may refer to each other. */
 static void remove_unwritten(struct writing *w, struct slice names, struct buf *removals)
 {
     while (names.size > 0) {
@@ -310,7 +311,7 @@ static void keep_names(struct writing *w, struct slice key, struct buf *old)
     if (w->names.size > 0)
         map_put(&w->rules->chains, key, mem_slice_dup(buf_slice(&w->names)));
     else
-        (void)map_remove(&w->rules->chains, key); /* it was `before` */
+        (void)map_remove(&w->rules->chains, key); /* returns `before` */
     buf_reset(&w->names);
 }
 

@@ -1,3 +1,4 @@
+/* Prints Service rules for the ipvs mode; see ipvs_rules.h. */
 #include "common/base.h"
 #include "netproxy/services/ipvs_rules.h"
 
@@ -15,8 +16,8 @@ static const char *address_of(const struct ipvs_rules *r, const struct rule *rul
 
 /* --- virtual servers --- */
 
-/* Its first line says how it chooses. From outside a Local policy leads to this node's endpoints alone; ipvs does not
- * ask who is inside. */
+/* The first line has the scheduler options. With a Local policy, external addresses get only this node's endpoints,
+ * because IPVS cannot distinguish internal clients. */
 static void server_text(const struct ipvs_rules *r, const struct rule *rule, struct buf *out)
 {
     const bool local = rule->external_local || rule->internal_local;
@@ -28,7 +29,7 @@ static void server_text(const struct ipvs_rules *r, const struct rule *rule, str
             buf_printf(out, "\n-r %s:%u -m -w 1", rule->endpoints[i].address, rule->endpoints[i].port);
 }
 
-/* Real servers of `text` that are not among those of `other`. */
+/* Writes `command` for the real servers in `text` that are not in `other`. */
 static void write_differing(const char *command, const char *server, struct slice text, struct slice other,
                             struct buf *out)
 {
@@ -81,7 +82,7 @@ static void write_servers(struct ipvs_rules *r, const struct book *b, struct map
             server_change(server, before, after, out);
         mem_free(before);
         mem_free(map_put(&wanted, slice_str(server),
-                         after)); /* an external address may be the node's: the later one counts */
+                         after)); /* an external address may be the node's own: the later rule wins */
     }
     for (size_t at = 0; (e = map_next(&r->servers, &at)) != NULL;) {
         char *server = mem_slice_dup(map_key(e));
@@ -141,8 +142,7 @@ static void write_filter(const struct ipvs_rules *r, const struct rule *rule, st
     }
 }
 
-/* What the node itself asks for is on its way to an endpoint before `filter` sees it, and comes from the address that
- * it asks. */
+/* The node's own packets are translated before `filter` sees them, and their source is the Service's address. */
 static void write_own_filter(const struct ipvs_rules *r, const struct rule *rule, struct buf *out)
 {
     struct ip node;
@@ -156,14 +156,13 @@ static void write_own_filter(const struct ipvs_rules *r, const struct rule *rule
     buf_append_str(out, " -j DROP\n");
 }
 
-/* A pod that is sent to itself sees its node; a Local policy keeps the client's address; all other strangers are
- * masqueraded. */
+/* Masquerades hairpin traffic and clients that are not pods. A Local policy keeps the client's address. */
 static void write_nat(const struct ipvs_rules *r, const struct book *b, struct buf *out)
 {
     struct map pods = {0};
     struct map_entry *e;
     struct ip_range network = {.first.size = 0};
-    (void)ip_network_read(slice_str(r->cidr), &network); /* checked at the start */
+    (void)ip_network_read(slice_str(r->cidr), &network); /* validated at startup */
     for (size_t at = 0; (e = map_next(&b->claims, &at)) != NULL;) {
         const struct rule *rule = e->value;
         for (size_t i = 0; i < rule->endpoint_count; i++)
@@ -198,8 +197,8 @@ static void write_tables(const struct ipvs_rules *r, const struct book *b, struc
     buf_append_str(out, "COMMIT\n");
 }
 
-/* The first endpoint has to be there before nobody refuses any more: the kernel would remember of who asks in between
- * that the address leads to the node itself. */
+/* Adds the first endpoint before it removes the reject rule. Otherwise conntrack would record connections in between
+ * as local to the node. */
 void ipvs_rules_write(struct ipvs_rules *r, const struct book *b, struct buf *out)
 {
     struct map addresses = {0};

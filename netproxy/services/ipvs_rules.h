@@ -1,6 +1,6 @@
-/* Pure: the rules in force for the ipvs mode, as a script for sh. Each address of a Service is one of the device
- * kube-ipvs0, so that the kernel takes its packets, and each port there is a virtual server. iptables decides who may
- * ask, and whose answers have to come back here. */
+/* Prints the active rules for the ipvs mode as a shell script. Each Service address is added to the device
+ * kube-ipvs0, so that the kernel accepts its packets, and each port is a virtual server. iptables does the filtering
+ * and masquerading. Pure. iptables.c calls this. */
 #ifndef NETPROXY_SERVICES_IPVS_RULES_H
 #define NETPROXY_SERVICES_IPVS_RULES_H
 
@@ -11,19 +11,20 @@
 
 #define IPVS_DEVICE "kube-ipvs0"
 
-/* Zero-initialised but for the texts it knows of nothing in the kernel. */
+/* Set the strings and zero the rest. */
 struct ipvs_rules {
-    const char *cidr, *node_ip; /* of the pods; where node ports answer. Borrowed */
-    const char *scheduler;      /* "rr", as ipvsadm names it. Borrowed */
+    const char *cidr, *node_ip; /* the pod CIDR, and the address of node ports; borrowed */
+    const char *scheduler;      /* as in ipvsadm, such as "rr"; borrowed */
     bool hides_pods;
     struct map servers;   /* "-t 10.96.0.1:443" → its options and real servers, a line each */
     struct map addresses; /* of the device */
 };
 
-/* Only what changed of servers and addresses; the tables whole. The kernel has it all then. */
+/* Appends the changes of servers and addresses, and the complete iptables tables. It assumes that the kernel accepts
+ * them. */
 void ipvs_rules_write(struct ipvs_rules *r, const struct book *b, struct buf *out);
-/* Before the first rules: what an earlier proxy has left, as `ipvsadm -S -n` tells it, and lines "address 10.96.0.1".
- */
+/* Before the first write: records the state of an earlier netproxy, from `ipvsadm -S -n` and lines such as "address
+ * 10.96.0.1". */
 void ipvs_rules_left(struct ipvs_rules *r, struct slice lines);
 void ipvs_rules_release(struct ipvs_rules *r);
 

@@ -1,3 +1,4 @@
+/* Encodes nf_tables changes as netlink messages; see nft_batch.h. */
 #include "common/base.h"
 
 #include "netproxy/services/nft_batch.h"
@@ -14,13 +15,13 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define LIST_BYTES_MAX 32768 /* of one message's elements; an attribute holds twice as much */
+#define LIST_BYTES_MAX 32768 /* of elements per message; an attribute holds twice as much */
 #define ANSWER_BYTES 8192
 #define COMMENT_BYTES_MAX 120
 
-/* How nft(8) numbers the types of keys, which only it reads. */
+/* nft(8)'s numbers for key types. The kernel ignores them. */
 enum { SHOWN_ADDRESS = 7, SHOWN_ADDRESS6 = 8, SHOWN_SERVICE = 13, SHOWN_BITS = 6 };
-/* What it keeps beside a set: the order of bytes in keys that are numbers, and a comment. */
+/* nft(8)'s user data of a set: the byte order of numeric keys, and a comment. */
 enum { NOTE_BYTE_ORDER = 0, NOTE_COMMENT = 7, BYTE_ORDER_BIG = 2 };
 
 /* --- attributes --- */
@@ -85,7 +86,7 @@ static void end_message(struct buf *out, size_t at)
     memcpy(out->data + at + offsetof(struct nlmsghdr, nlmsg_len), &size, sizeof size);
 }
 
-/* Each has the table as its first attribute, by the same number. */
+/* Every message has the table as its first attribute, with the same attribute number. */
 static struct buf *message(struct nft_batch *b, unsigned type, unsigned flags)
 {
     b->message = b->messages.size;
@@ -193,7 +194,7 @@ static void put_verdict(struct buf *out, unsigned type, int code, struct slice c
     end_attribute(out, verdict);
 }
 
-/* Elements of one set that follow each other are one message: the kernel looks its set up once. */
+/* Consecutive elements of one set share a message, so the kernel looks the set up once. */
 static void element(struct nft_batch *b, unsigned type, const char *set, struct slice key, struct slice last,
                     struct nft_value value)
 {
@@ -206,7 +207,7 @@ static void element(struct nft_batch *b, unsigned type, const char *set, struct 
         ASSERT(strlen(set) < sizeof b->set);
         memcpy(b->set, set, strlen(set) + 1);
     } else if (ends > b->ends_sent && ((size_t *)(void *)b->ends.data)[ends - 1] == out->size) {
-        b->ends.size -= sizeof(size_t); /* the message goes on */
+        b->ends.size -= sizeof(size_t); /* the message continues */
     }
     size_t one = open_nest(out, NFTA_LIST_ELEM), data = open_nest(out, NFTA_SET_ELEM_KEY);
     put(out, NFTA_DATA_VALUE, key);
@@ -253,7 +254,7 @@ void nft_delete_chain(struct nft_batch *b, const char *name)
     finish(b);
 }
 
-/* The rule's expressions are the list that grows; a verdict ends it. */
+/* Opens the rule's list of expressions. A verdict closes it. */
 void nft_rule(struct nft_batch *b, const char *chain)
 {
     struct buf *out = message(b, NFT_MSG_NEWRULE, NLM_F_CREATE | NLM_F_APPEND);
@@ -321,7 +322,7 @@ static void look_up(struct buf *out, const char *set, bool verdict)
     end_expression(out, e);
 }
 
-/* The answers come from the server's own address, and the first packet from the client's, before who translates it. */
+/* Loads the real address: the source of replies for the server, and the original source for the client. */
 static void load_address(struct nft_batch *b, enum nft_side side)
 {
     load_connection(&b->messages, b->family == IP_V6 ? NFT_CT_SRC_IP6 : NFT_CT_SRC_IP,
@@ -418,7 +419,7 @@ static void put_fence(struct buf *out, unsigned type)
     end_message(out, at);
 }
 
-/* The kernel has worked on what was sent when the call returns; only errors have answers. */
+/* The kernel has processed the batch when the send returns, and it responds only to errors. */
 static int first_error(int fd)
 {
     char answer[ANSWER_BYTES];
@@ -446,7 +447,7 @@ static int transact(struct slice messages)
     put_fence(&out, NFNL_MSG_BATCH_BEGIN);
     buf_append_slice(&out, messages);
     put_fence(&out, NFNL_MSG_BATCH_END);
-    (void)setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &size, sizeof size); /* else the kernel says that it is too much */
+    (void)setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &size, sizeof size); /* otherwise a large batch is rejected */
     int rv = send(fd, out.data, out.size, 0) < 0 ? errno : first_error(fd);
     buf_release(&out);
     (void)close(fd);

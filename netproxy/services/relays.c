@@ -1,3 +1,4 @@
+/* The userspace proxy; see relays.h. */
 #include "common/base.h"
 
 #include "common/map.h"
@@ -7,7 +8,7 @@
 
 #include <stdio.h>
 
-#define CLIENTS_MAX 65536 /* that are remembered, of one port */
+#define CLIENTS_MAX 65536 /* with session affinity, per port */
 
 static const char *const protocols[] = {[RULE_TCP] = "tcp", [RULE_UDP] = "udp", [RULE_SCTP] = "sctp"};
 
@@ -25,7 +26,7 @@ struct relays {
 struct port {
     struct relays *owner;
     struct uv_carry *carry;
-    uint16_t number; /* where we listen */
+    uint16_t number; /* the port that netproxy listens on */
     struct turns turns;
     struct rule_endpoint *endpoints;
     struct ip_range *clients;
@@ -36,7 +37,7 @@ struct port {
 };
 
 struct known {
-    uint32_t address; /* of the endpoint it went to */
+    uint32_t address; /* of its endpoint */
     uint16_t port;
     uint64_t until_ms;
 };
@@ -61,7 +62,7 @@ const struct rule_endpoint *turns_take(struct turns *t, bool only_local)
 static struct carry_address address_of(const struct rule_endpoint *e)
 {
     struct carry_address a = {.port = e->port};
-    (void)model_address(slice_str(e->address), &a.address); /* the model has looked at it */
+    (void)model_address(slice_str(e->address), &a.address); /* the model has validated it */
     return a;
 }
 
@@ -96,7 +97,7 @@ static void forget_clients(struct port *p, uint64_t now_ms)
     for (size_t at = 0; (e = map_next(&p->known, &at)) != NULL;) {
         struct known *k = e->value;
         if (k->until_ms <= now_ms) {
-            (void)map_remove(&p->known, map_key(e)); /* it is `k` */
+            (void)map_remove(&p->known, map_key(e)); /* returns `k` */
             mem_free(k);
         }
     }
@@ -109,7 +110,7 @@ static void remember(struct port *p, uint32_t client, struct carry_address a, ui
     if (k == NULL && p->known.size >= CLIENTS_MAX)
         forget_clients(p, now_ms);
     if (k == NULL && p->known.size >= CLIENTS_MAX)
-        return; /* he is balanced */
+        return; /* the client gets no affinity */
     if (k == NULL) {
         k = NEW(struct known);
         map_put(&p->known, key, k);
@@ -202,7 +203,7 @@ void relays_change(void *relays, const struct rule *before, const struct rule *a
     key_of(after != NULL ? after : before, key);
     struct port *p = map_get(&r->ports, slice_str(key));
     if (after == NULL) {
-        (void)map_remove(&r->ports, slice_str(key)); /* it is `p` */
+        (void)map_remove(&r->ports, slice_str(key)); /* returns `p` */
         if (p != NULL)
             port_free(p);
         return;
@@ -241,7 +242,7 @@ static void write_way(const struct relays *r, const struct rule *rule, uint16_t 
             buf_printf(out, " -d %s/32", rule->address);
         buf_printf(out, " -p %s -m comment --comment \"%s\" -m %s --dport %u", protocol, rule->comment, protocol,
                    rule->port);
-        if (host) /* answers to UDP come from there, which those from 127.0.0.1 would not */
+        if (host) /* UDP replies come from that address, not from 127.0.0.1 */
             buf_printf(out, " -j DNAT --to-destination %s:%u\n", r->node_ip, to);
         else
             buf_printf(out, " -j REDIRECT --to-ports %u\n", to);
@@ -275,7 +276,7 @@ struct relays *relays_new(const struct relays_options *o)
     *r = (struct relays){.env = o->env, .uv = o->uv, .hides_pods = o->hides_pods};
     r->cidr = mem_strdup(o->cidr);
     r->node_ip = mem_strdup(o->node_ip);
-    (void)ip_network_read(slice_str(o->cidr), &r->pods); /* both were looked at before */
+    (void)ip_network_read(slice_str(o->cidr), &r->pods); /* both were validated before */
     (void)model_address(slice_str(o->node_ip), &r->own);
     return r;
 }

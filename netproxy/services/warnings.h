@@ -1,5 +1,5 @@
-/* Writes Warning Events about stored objects that netproxy cannot serve as they are. An Event is named after the
- * object's version, so all nodes together write one. */
+/* Writes Warning Events about stored objects that netproxy cannot serve. An Event is named after the object's
+ * version, so all nodes together create only one. netproxy.c, guard.c and dns_config.c call this. */
 #ifndef NETPROXY_SERVICES_WARNINGS_H
 #define NETPROXY_SERVICES_WARNINGS_H
 
@@ -18,7 +18,7 @@ struct warnings {
 };
 
 struct warning {
-    const char *api_version, *kind; /* of the object: caches drop them */
+    const char *api_version, *kind; /* of the object, because the informers drop them */
     const char *reason, *message;
 };
 

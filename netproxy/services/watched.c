@@ -1,3 +1,4 @@
+/* Tracks changed Services; see watched.h. */
 #include "common/base.h"
 
 #include "common/buf.h"
@@ -51,7 +52,7 @@ static void put_in(struct watched_service *s, struct object *slice)
     s->slices[s->slice_count++] = slice;
 }
 
-/* False: it belongs to no service. */
+/* False: the slice belongs to no Service. */
 static bool owner_key(const struct object *slice, struct buf *out)
 {
     struct slice name = slice == NULL ? (struct slice){NULL, 0} : object_label(slice, SERVICE_LABEL);
@@ -81,7 +82,7 @@ void watched_slice(struct watched *w, struct object *old, struct object *new)
 bool watched_next(struct watched *w, struct slice *ret_key, struct watched_service *ret)
 {
     struct map_entry *e = map_next(&w->round, &w->at);
-    if (e == NULL) { /* what changes meanwhile is of the next round: a map must not grow under who walks it */
+    if (e == NULL) { /* later changes wait for the next round, because a map must not grow while it is iterated */
         map_release(&w->round);
         w->round = w->changed;
         w->changed = (struct map){0};

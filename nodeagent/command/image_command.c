@@ -69,13 +69,13 @@ static int import(struct command *c)
     if (rv == 0)
         rv = host_self_program(self, sizeof self, &err);
     if (rv == 0)
-        rv = host_remove_tree(scratch, &err); /* of an interrupted import */
+        rv = host_remove_tree(scratch, &err); /* left by an interrupted import */
     if (rv == 0)
         rv = host_mkdirs(scratch, 0700, &err);
     if (rv == 0)
         rv = image_import(&o, d, &entries, &err);
     const int code = rv < 0 ? failed(NULL, &err) : import_into_nodes(c, layout, entries);
-    (void)host_remove_tree(scratch, NULL); /* or the next import does */
+    (void)host_remove_tree(scratch, NULL); /* the next import retries */
     mem_free(scratch);
     mem_free(layout);
     json_doc_free(d);
@@ -134,7 +134,7 @@ static int list(struct command *c)
 
 /* --- remove --- */
 
-/* From no node if one refuses. */
+/* Removes the image from all nodes, or from none if one refuses. */
 static int remove_everywhere(struct command *c)
 {
     struct err err;

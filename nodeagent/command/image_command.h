@@ -1,5 +1,5 @@
-/* `nodeagent image VERB ARGUMENT NAME NODE ROOT [NODE ROOT…]`: the work of `keelson image`, which runs it. VERB is
- * import, list or remove; what a verb does not take is "". main.c calls this. */
+/* `nodeagent image VERB ARGUMENT NAME NODE ROOT [NODE ROOT…]` implements `keelson image`, which runs it. VERB is
+ * import, list or remove. An argument that the verb does not take is "". main.c calls this. */
 #ifndef NODEAGENT_COMMAND_IMAGE_COMMAND_H
 #define NODEAGENT_COMMAND_IMAGE_COMMAND_H
 

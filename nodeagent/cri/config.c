@@ -1,3 +1,4 @@
+/* The CRI configuration of sandboxes and containers; see config.h. */
 #include "common/base.h"
 #include "nodeagent/cri/config.h"
 
@@ -83,7 +84,7 @@ static void put_resolver(struct json_doc *d, struct json *config, struct slice f
 
 static void put_ports(struct json_doc *d, struct json *config, const struct pod *p)
 {
-    static const char *const protocols[] = {"tcp", "udp", "sctp"}; /* by CRI's number */
+    static const char *const protocols[] = {"tcp", "udp", "sctp"}; /* indexed by CRI's enum */
     struct json *list = json_new_array(d);
     for (size_t i = 0; i < p->port_count; i++) {
         struct json *port = json_new_object(d);
@@ -185,7 +186,7 @@ static void put_mounts(struct json_doc *d, struct json *config, const struct cri
     json_set(d, config, "devices", devices);
 }
 
-/* The API takes them with their prefix and without, CRI without. */
+/* The API accepts names with or without the prefix CAP_. CRI wants them without. */
 static struct json *capabilities(struct json_doc *d, const char *const *names)
 {
     struct json *list = json_new_array(d);
@@ -194,7 +195,7 @@ static struct json *capabilities(struct json_doc *d, const char *const *names)
     return list;
 }
 
-/* What the pod does not say is the image's; a group alone is not taken. */
+/* The image supplies what the pod does not set. CRI rejects a group without a user. */
 static int put_user(struct json_doc *d, struct json *security, const struct cri_config_options *o, struct err *reterr)
 {
     const struct pod_container *c = o->container;
@@ -237,7 +238,7 @@ static int put_seccomp(struct json_doc *d, struct json *security, const struct c
     return 0;
 }
 
-/* Without one the container gets what its runtime gives to all. */
+/* Without a profile the container gets the runtime's default. */
 static int put_apparmor(struct json_doc *d, struct json *security, const struct cri_config_options *o,
                         struct err *reterr)
 {
@@ -318,7 +319,7 @@ int cri_config_container(struct json_doc *d, const struct cri_config_options *o,
     put_process(d, config, c, &e);
     put_mounts(d, config, o);
     put_labels(d, config, o);
-    (void)snprintf(log, sizeof log, "%s/%u.log", c->name, o->attempt); /* names are shorter */
+    (void)snprintf(log, sizeof log, "%s/%u.log", c->name, o->attempt); /* container names are short enough */
     json_set_str(d, config, "log_path", log);
     struct json *platform = json_ensure_object(d, config, "linux");
     json_set(d, platform, "resources", cri_config_resources(d, o->pod, c, o->host));

@@ -1,5 +1,5 @@
-/* See runtime_cri.h. A call is a short chain of steps; each step is a question to the runtime or a process of ours, and
- * its completion starts the next. */
+/* The calls of the CRI runtime; see cri.h. A call is a short chain of steps. Each step is a gRPC request or a helper
+ * process, and its completion starts the next. */
 #include "common/base.h"
 #include "nodeagent/cri/cri.h"
 
@@ -16,8 +16,8 @@
 #include "nodeagent/runtime/runtime_left.h"
 
 #define STOP_TIMEOUT_MS 15000
-#define PULL_TIMEOUT_MS (24 * 60 * 60 * 1000) /* the runtime knows whether a pull makes progress */
-#define EXEC_ANSWER_MS 10000                  /* from the end of a command to the runtime's answer */
+#define PULL_TIMEOUT_MS (24 * 60 * 60 * 1000) /* the runtime detects stalled pulls */
+#define EXEC_ANSWER_MS 10000                  /* from a command's exit to the runtime's response */
 
 struct call {
     struct runtime_work w;
@@ -27,9 +27,9 @@ struct call {
     struct timer timer;
     struct grpc_ask ask;
     bool asking;
-    void (*then)(struct call *c, int status); /* with the answer in ask.answer */
+    void (*then)(struct call *c, int status); /* the response is in ask.answer */
     void (*got)(struct call *c, int status);  /* the image */
-    struct json_doc *doc;                     /* of what is kept from step to step */
+    struct json_doc *doc;                     /* holds what is kept between steps */
     struct json *image, *sandboxes, *config, *logins;
     struct credential_query query;
     size_t next, login_index;
@@ -87,7 +87,8 @@ static void ask(struct call *c, const struct grpc_method *method, const struct j
     grpc_ask_start(c->rt->env, &c->ask, runtime_cri_socket(c->rt, method), method, request, timeout_ms);
 }
 
-/* What the runtime calls invalid is a refusal like any other: ERR_INVALID is for what the pod asks for. */
+/* Treats the runtime's "invalid argument" like any other failure. ERR_INVALID is reserved for errors in the pod's
+ * spec. */
 static void answered(struct call *c, int status)
 {
     const bool is_refusal = status == ERR_INVALID || status == ERR_NOT_FOUND;
@@ -183,7 +184,7 @@ static void on_image_status(struct call *c, int status)
     }
 }
 
-/* c->image from then on, and the request's image_id. */
+/* Sets c->image and the request's image_id. */
 static void image_get(struct call *c, bool anew, void (*then)(struct call *c, int status))
 {
     c->got = then;
@@ -235,7 +236,7 @@ static struct json *sandbox_config(struct call *c)
     return config;
 }
 
-/* Last: an agent that finds its address takes it for whole. */
+/* The address is recorded last, because a restarted agent takes it as proof that the sandbox is complete. */
 static void sandbox_end(struct runtime_work *w, int status)
 {
     finish_work(w, status < 0 ? status : runtime_work_pod_write(w, w->request->address));
@@ -287,7 +288,7 @@ static void on_sandbox_runs(struct call *c, int status)
         ask(c, &cri_sandbox_status, cri_by_id(c->doc, c->id), c->rt->request_ms, on_sandbox_status);
 }
 
-/* After a failure the worker asks for SANDBOX_STOP before it tries again. */
+/* After a failure the worker requests SANDBOX_STOP before it retries. */
 static void sandbox_start(struct call *c)
 {
     const struct pod *p = c->w.request->pod;
@@ -307,7 +308,7 @@ static void sandbox_start(struct call *c)
     if (rv == 0)
         rv = runtime_work_pod_write(&c->w, "");
     if (rv == 0)
-        rv = runtime_work_etc_write(&c->w); /* the sandbox's name servers; addresses follow */
+        rv = runtime_work_etc_write(&c->w); /* resolv.conf is needed now, the addresses later */
     if (rv == 0)
         rv = cgroup_pod_make(c->rt->cgroup_root, p, c->rt->place.pod_pids_max, &c->w.err);
     if (rv == 0)
@@ -324,12 +325,12 @@ static void sandbox_start(struct call *c)
 
 static void sandbox_next(struct call *c);
 
-/* What is mounted for the pod goes, and its cgroup. */
+/* Removes the pod's mounts and cgroup. */
 static void sandbox_clear(struct call *c)
 {
     char *cgroup = cgroup_path_of(c->rt->cgroup_root, c->w.request->pod, NULL);
     size_t n = 1;
-    host_cgroup_kill(cgroup); /* of another runtime, if the node had one before */
+    host_cgroup_kill(cgroup); /* processes of a runtime that the node used before */
     c->w.argv[n++] = "remove";
     c->w.argv[n++] = "--unmount";
     c->w.argv[n++] = runtime_work_pod_folder(&c->w, "");
@@ -373,7 +374,7 @@ static void on_stop_timeout(struct timer *t)
                       c->w.request->pod->namespace, c->w.request->pod->name, STOP_TIMEOUT_MS / 1000));
 }
 
-/* How its containers ended is noted before the runtime forgets them. */
+/* The containers' exit statuses are recorded before the runtime deletes them. */
 static void on_sandbox_stopped(struct call *c, int status)
 {
     const char *uid = c->w.request->pod->uid;
@@ -432,7 +433,7 @@ static void pod_remove(struct call *c) { runtime_work_pod_remove(&c->w, finish_w
 
 /* --- RUNTIME_CONTAINER_START --- */
 
-/* A container's status has the runtime's own message, without "rpc error: code = Unknown desc = " before it. */
+/* A container's status shows the runtime's message without the prefix "rpc error: code = Unknown desc = ". */
 static void refusal_unwrap(struct call *c)
 {
     static const char mark[] = " desc = ";
@@ -442,10 +443,10 @@ static void refusal_unwrap(struct call *c)
         memmove(message, at + strlen(mark), strlen(at + strlen(mark)) + 1);
 }
 
-/* A container that the runtime refuses to start is the container's own fault, and was an attempt. */
+/* If the runtime refuses to start a container, that is the container's failure and counts as an attempt. */
 static void on_refused(struct call *c, int status)
 {
-    (void)status; /* it goes with its sandbox at the latest */
+    (void)status; /* it is removed with its sandbox at the latest */
     finish(c, ERR_UNAVAILABLE);
 }
 
@@ -479,7 +480,7 @@ static void on_container_status(struct call *c, int status)
     const struct json *said = json_get(c->ask.answer, "status");
     const int64_t started_ms = json_int_at(said, "started_at", 0) / 1000000;
     char text[32];
-    if (status < 0) { /* it may run: the next try removes it first */
+    if (status < 0) { /* it may be running: the retry removes it first */
         answered(c, status);
         return;
     }
@@ -509,7 +510,7 @@ static void on_container_started(struct call *c, int status)
         return;
     }
     if (status == ERR_TIMEOUT || status == ERR_CANCELED || c->ask.call.code == GRPC_STATUS_NONE) {
-        answered(c, status); /* the runtime is down, and nobody knows */
+        answered(c, status); /* the runtime is down, so the result is unknown */
         return;
     }
     refusal_unwrap(c);
@@ -569,7 +570,7 @@ static void on_staged(struct runtime_work *w, int status)
         container_create(c);
 }
 
-/* c->config, from what the pod wants and its volumes are. */
+/* Builds c->config from the pod's spec and volumes. */
 static int container_config(struct call *c)
 {
     const struct pod_container *container = runtime_work_container(&c->w);
@@ -631,10 +632,10 @@ static void on_container_image(struct call *c, int status)
     runtime_work_help(&c->w, 3, on_staged);
 }
 
-/* What was begun and did not start: the runtime keeps its name. */
+/* Removes a container that was created but never started, because the runtime still reserves its name. */
 static void old_next(struct call *c, int status)
 {
-    (void)status; /* whether the name is free is told when it is taken */
+    (void)status; /* CreateContainer fails if the name is still taken */
     if (c->next < json_size(c->sandboxes))
         ask(c, &cri_container_remove, json_element(c->sandboxes, c->next++), c->rt->request_ms, old_next);
     else
@@ -660,8 +661,8 @@ static void on_begun(struct call *c, int status)
         runtime_work_attempt_begin(&c->w, on_room);
 }
 
-/* The runtime may have started this very attempt when the agent was killed, or after it was given up on: then it is the
- * one, and no other follows. */
+/* The runtime may have started this attempt while the agent was killed, or after the call timed out. Then that
+ * container is adopted, and no other is created. */
 static void on_old(struct call *c, int status)
 {
     const struct cri_watch *sandbox = cri_watch_find(c->rt, c->w.request->pod->uid, NULL);
@@ -703,7 +704,7 @@ static void container_start(struct call *c)
 
 /* --- of a container that runs --- */
 
-/* NULL: the call has its end. */
+/* NULL: the call has been completed with an error. */
 static struct cri_watch *watch_of(struct call *c)
 {
     struct cri_watch *w = cri_watch_find(c->rt, c->w.request->pod->uid, runtime_work_container(&c->w)->name);
@@ -739,15 +740,15 @@ static void pod_limit(struct call *c)
     finish(c, cgroup_pod_limit(c->rt->cgroup_root, c->w.request->pod, c->w.request->unlimited, &c->w.err));
 }
 
-/* How a runtime says that a command took too long differs: the clock decides. Nobody knows how it went where the
- * runtime has said nothing to this question, and to no other one since. */
+/* Runtimes report a command's timeout in different ways, so the elapsed time decides. The result is unknown if the
+ * runtime has responded neither to this request nor to any later one. */
 static void on_exec(struct call *c, int status)
 {
     static const char *const streams[] = {"stdout", "stderr"};
     struct runtime_call *r = c->w.request;
     const uint64_t took_ms = (clock_monotonic_ns(&c->rt->env->clock) - c->began_ns) / 1000000;
     for (size_t i = 0; i < ARRAY_LEN(streams) && status == 0; i++)
-        (void)base64_decode(json_string(json_get(c->ask.answer, streams[i])), &c->output); /* our own reader's */
+        (void)base64_decode(json_string(json_get(c->ask.answer, streams[i])), &c->output); /* our own decoder wrote it */
     r->output = slice_of(c->output.data, MIN(c->output.size, (size_t)RUNTIME_OUTPUT_MAX));
     r->exit_code = (int)json_int_at(c->ask.answer, "exit_code", 0);
     const bool is_silent = status < 0 && !c->w.canceled && c->ask.call.code == GRPC_STATUS_NONE;
@@ -833,7 +834,7 @@ static const struct runtime_ops cri_ops = {
     .recover = runtime_cri_recover,
 };
 
-/* They are among the agent's own mounts, and stay there when it ends. */
+/* The pod's mounts are in the agent's mount namespace, and outlive the agent. */
 static int mounts_of(const struct runtime_place *p, const char *uid)
 {
     char *folder = mem_printf("%s/run/%s/" HOST_MEMORY, p->root, uid);

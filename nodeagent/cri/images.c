@@ -1,8 +1,8 @@
-/* The runtime's images: what the Node tells of them, and room on their disk.
+/* The CRI runtime's images: their list for the Node's status, and garbage collection. cri.c owns this.
  *
- *   every minute, and when one was pulled ──▶ ListImages ──▶ ImageFsInfo ──▶ (the disk is full) ListContainers
- *                                                 ▲                                    │
- *                                                 └─────────── RemoveImage ◀───────────┘  one at a time */
+ *   every minute, and after a pull ──▶ ListImages ──▶ ImageFsInfo ──(the disk is full)──▶ ListContainers
+ *                                          ▲                                                    │
+ *                                          └──────────── RemoveImage, one at a time ◀───────────┘ */
 #include "common/base.h"
 #include "nodeagent/cri/parts.h"
 
@@ -21,8 +21,8 @@ struct cri_images {
     struct timer timer;
     struct cri_question question;
     struct json_doc *doc;
-    struct json *list; /* as ListImages has it, in `doc`; NULL: not known yet */
-    struct map used;   /* id → when it was needed last, monotonic */
+    struct json *list; /* from ListImages, in `doc`; NULL: not known yet */
+    struct map used;   /* ID → monotonic time of last use */
     bool making_room, told;
 };
 
@@ -36,7 +36,7 @@ void cri_images_used(struct cri_images *i, const char *id)
     *at = clock_monotonic_ms(&i->rt->env->clock);
 }
 
-/* One image may have come from several repositories: the container's own is preferred. */
+/* An image may have been pulled from several repositories. The one that the container names is preferred. */
 void cri_image_digest_ref(const struct json *image, const char *name, char ret[IMAGE_DIGEST_REF_SIZE])
 {
     struct image_ref wanted, ref;
@@ -79,7 +79,7 @@ static bool is_used(const struct json *containers, struct slice id)
     return false;
 }
 
-/* Sandboxes are made of it, which no list of containers shows. */
+/* The sandbox image is in use although no container lists it. */
 static bool is_of_sandboxes(const struct cri_images *i, const struct json *image)
 {
     struct json_iterator at = json_iterate(json_get(image, "repo_tags"));
@@ -89,7 +89,7 @@ static bool is_of_sandboxes(const struct cri_images *i, const struct json *image
     return json_bool_at(image, "pinned", false);
 }
 
-/* No registry could bring it back. */
+/* An imported image cannot be pulled again. */
 static bool is_imported(const struct map *imported, const struct json *image)
 {
     static const char *const keys[] = {"repo_tags", "repo_digests"};
@@ -112,7 +112,7 @@ static void imported_read(struct cri_images *i, struct map *ret)
     json_doc_free(d);
 }
 
-/* The image that was needed last the longest ago, and that may go; empty: none. */
+/* The least recently used image that may be removed; empty: none. */
 static struct slice victim(struct cri_images *i, const struct json *containers)
 {
     struct map imported = {0};
@@ -154,7 +154,7 @@ static void on_containers(struct cri_question *q, int status, const struct err *
     struct json_doc *d = json_doc_new();
     struct json *request = json_new_object(d);
     const struct slice id = status < 0 ? (struct slice){0} : victim(i, q->ask.answer);
-    (void)why; /* the monitor tells of a runtime that is down */
+    (void)why; /* the monitor reports a runtime that is down */
     if (id.size == 0) {
         if (!i->told && status == 0)
             log_warn(i->rt->env->log, "the image filesystem is full, and no image can be removed", "percent=%u", i->high_percent);
@@ -184,7 +184,7 @@ static void on_disk(struct cri_question *q, int status, const struct err *why)
     const struct slice folder = json_string_at(disk, "fs_id.mountpoint");
     const unsigned percent = status < 0 || folder.size == 0 ? 0 : percent_used(folder.data);
     (void)why;                                /* as above */
-    if (!cri_monitor_knows(i->rt->monitor)) { /* which image sandboxes need */
+    if (!cri_monitor_knows(i->rt->monitor)) { /* the sandbox image is not known yet */
         loop_timer_start(&i->rt->env->loop, &i->timer, SOON_MS);
         return;
     }

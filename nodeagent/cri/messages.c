@@ -1,5 +1,5 @@
-/* Numbers and names are those of CRI's api.proto, v1, but for ids, which are all called "id" here. What a node does not
- * need is left out, and skipped when it comes. */
+/* The message tables; see messages.h. Numbers and names are those of api.proto of CRI v1, except that every ID field
+ * is called "id". Fields that the agent does not need are omitted, and skipped in responses. */
 #include "common/base.h"
 #include "nodeagent/cri/messages.h"
 
@@ -303,7 +303,7 @@ static const struct protobuf_message container_stop = {"StopContainerRequest", c
 static const struct protobuf_field linux_user_fields[] = {
     {.number = 1, .name = "uid", .type = PROTOBUF_INT},
     {.number = 2, .name = "gid", .type = PROTOBUF_INT},
-    {.number = 3, .name = "supplementalGroups", .type = PROTOBUF_INT, .repeated = true}, /* as a pod's status calls it */
+    {.number = 3, .name = "supplementalGroups", .type = PROTOBUF_INT, .repeated = true}, /* the name in a pod's status */
     {0},
 };
 static const struct protobuf_message linux_user = {"LinuxContainerUser", linux_user_fields};

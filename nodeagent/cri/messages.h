@@ -1,5 +1,5 @@
-/* What the agent says to a container runtime over CRI v1: methods of its two services. Messages are JSON trees with the
- * names of api.proto. */
+/* The methods of CRI v1's runtime and image services that the files of cri/ call. Messages are JSON trees with the
+ * field names of api.proto. */
 #ifndef NODEAGENT_CRI_MESSAGES_H
 #define NODEAGENT_CRI_MESSAGES_H
 

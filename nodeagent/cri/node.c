@@ -1,7 +1,7 @@
-/* What concerns no pod alone: the runtime's state and version, its network, and sandboxes that nobody wants any more.
+/* Monitors the CRI runtime's status, version and network, and removes orphaned sandboxes. cri.c owns this.
  *
  *   Status ──▶ Version ──▶ Status every 5 s
- *                            └──▶ once, beside it: ListPodSandbox ──▶ leftovers: Stop, Remove, one after the other */
+ *                            └──▶ once, in parallel: ListPodSandbox ──▶ Stop and Remove each orphan */
 #include "common/base.h"
 #include "nodeagent/cri/parts.h"
 
@@ -10,21 +10,21 @@
 #include "nodeagent/cri/config.h"
 
 #define LOOK_MS 5000
-#define SILENT_MS 30000 /* a runtime that says nothing for so long is down, as it is for a kubelet */
+#define SILENT_MS 30000 /* a runtime that is silent this long is down, as for a kubelet */
 #define CNI_FOLDER "/etc/cni/net.d"
 #define CNI_FILE "10-keelson.conflist"
 
 struct cri_monitor {
     struct runtime_cri *rt;
-    struct buf network; /* that the agent would give to pods */
+    struct buf network; /* the agent's built-in CNI configuration */
     struct timer timer;
     struct cri_question question, sweep;
-    uint64_t heard_ms; /* when it answered last, monotonic */
-    bool known;        /* the first Status has been answered, or has failed */
-    bool swept;        /* leftovers were looked for */
-    bool has_systemd;  /* make cgroups: the agent makes those of pods as folders, and the two do not go together */
+    uint64_t heard_ms; /* monotonic time of the last response */
+    bool known;        /* the first Status call has finished */
+    bool swept;        /* orphaned sandboxes were listed */
+    bool has_systemd;  /* the systemd cgroup driver, which conflicts with the agent's cgroupfs paths */
     char trouble[ERR_MESSAGE_MAX], version[128], sandbox_image[256], network_folder[256];
-    struct json_doc *doc; /* of the leftovers */
+    struct json_doc *doc; /* holds the orphaned sandboxes */
     struct json *leftovers;
     size_t next;
 };
@@ -85,7 +85,7 @@ int cri_info_pid(const struct json *answer)
 
 /* --- the network --- */
 
-/* Where nobody has told the runtime of a network, it gets the one that the agent would give to pods. */
+/* Writes the agent's built-in CNI configuration for a runtime that has none. */
 static void network_give(struct cri_monitor *m)
 {
     char *file = mem_printf("%s/" CNI_FILE, m->network_folder);
@@ -105,7 +105,7 @@ static void network_give(struct cri_monitor *m)
     mem_free(file);
 }
 
-/* containerd tells its configuration; others may not. */
+/* containerd reports its configuration. Other runtimes may not. */
 static void config_read(struct cri_monitor *m, const struct json *status)
 {
     struct json_doc *d = json_doc_new();
@@ -145,7 +145,7 @@ static void trouble_set(struct cri_monitor *m, const char *text)
         rt->changed(rt->events.arg);
 }
 
-/* The first condition that does not hold, in the kubelet's words. */
+/* Reports the first false condition, in the kubelet's words. */
 static void conditions_read(struct cri_monitor *m, const struct json *status)
 {
     char text[ERR_MESSAGE_MAX] = "";
@@ -199,7 +199,7 @@ static void on_leftover_stopped(struct cri_question *q, int status, const struct
     cri_question_ask(m->rt, q, &cri_sandbox_remove, sandbox, m->rt->request_ms);
 }
 
-/* One whose pod has a folder here is its worker's. */
+/* A sandbox whose pod has a directory on this node is left to the pod's worker. */
 static void leftover_next(struct cri_monitor *m)
 {
     while (m->next < json_size(m->leftovers)) {

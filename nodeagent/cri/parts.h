@@ -1,4 +1,4 @@
-/* Shared by the files of runtime_cri. */
+/* The state and functions that the files of cri/ share. */
 #ifndef NODEAGENT_CRI_PARTS_H
 #define NODEAGENT_CRI_PARTS_H
 
@@ -13,11 +13,11 @@
 struct cri_monitor;
 struct cri_images;
 
-/* A question that no caller waits for: closing ends it. */
+/* A background request: no caller waits for it, and closing the runtime cancels it. */
 struct cri_question {
-    void (*done)(struct cri_question *q, int status, const struct err *why); /* as of grpc_ask; never after close */
+    void (*done)(struct cri_question *q, int status, const struct err *why); /* as in grpc_ask; never after close */
     struct grpc_ask ask;
-    struct runtime_cri *rt; /* while it is open; this and what follows is of runtime_cri_node.c */
+    struct runtime_cri *rt; /* set while in flight; node.c owns the fields from here on */
     struct list link;
 };
 
@@ -28,19 +28,19 @@ struct runtime_cri {
     struct credential_providers *providers;
     struct runtime_events events;
     void (*changed)(void *arg);
-    unsigned request_ms; /* the longest that an answer may take which a runtime has at once */
+    unsigned request_ms; /* timeout of requests that should return immediately */
     struct list watches, calls, streams, questions;
     struct runtime_counts counts;
     struct cri_monitor *monitor;
     struct cri_images *images;
     struct cri_question layers;
-    uint64_t layers_at_ms;     /* when they were asked for, monotonic */
-    void (*closed)(void *arg); /* NULL: it is not closing */
+    uint64_t layers_at_ms;     /* monotonic time of the last request for them */
+    void (*closed)(void *arg); /* NULL: not closing */
     void *closed_arg;
     struct deferred closing;
 };
 
-/* One container that runs, as far as is known, or the sandbox of a pod. */
+/* A container or sandbox that is believed to be running. */
 struct cri_watch {
     struct runtime_cri *rt;
     struct list link;
@@ -48,12 +48,12 @@ struct cri_watch {
     char *id, *folder, *image;
     unsigned attempt;
     struct proc_watch process; /* pid 0: not watched */
-    bool gone;                 /* its process is */
+    bool gone;                 /* its process has exited */
     struct timer timer;
     struct cri_question status, stop;
     int wanted, sent;     /* signals; 0: none */
-    bool over;            /* told; it is being removed */
-    uint64_t layer_bytes; /* of its own files, as the runtime told last */
+    bool over;            /* the exit was reported; it is being removed */
+    uint64_t layer_bytes; /* last reported size of the writable layer */
 };
 
 /* runtime_cri_watch.c */
@@ -62,38 +62,39 @@ struct cri_watch *cri_watch_new(struct runtime_cri *rt, const struct runtime_fou
                                 const char *folder, int pid);
 struct cri_watch *cri_watch_find(const struct runtime_cri *rt, const char *uid, const char *container);
 bool cri_watch_any(const struct runtime_cri *rt, const char *uid);
-void cri_watch_stop(struct cri_watch *w, int signal); /* goes on until the container has ended */
-void cri_watch_look(struct cri_watch *w);             /* now: it should have ended */
+void cri_watch_stop(struct cri_watch *w, int signal); /* retries until the container has exited */
+void cri_watch_look(struct cri_watch *w);             /* queries the status now, because an exit is expected */
 void cri_watch_free(struct cri_watch *w);
-/* Of struct runtime_ops. */
+/* Operations of struct runtime_ops. */
 int runtime_cri_recover(void *impl, void (*found)(void *arg, const struct runtime_found *f), void *arg,
                         struct err *reterr);
 
-/* runtime_cri.c: nothing of this pod is watched any more: whoever stops it may have waited for that. */
+/* In cri.c. Completes the calls that wait for a pod's containers to exit, if none is watched any more. */
 void runtime_cri_stop_waits_check(struct runtime_cri *rt, const char *uid);
 
 /* runtime_cri_node.c */
 void cri_question_ask(struct runtime_cri *rt, struct cri_question *q, const struct grpc_method *method,
                       const struct json *request, unsigned timeout_ms);
 static inline bool cri_question_open(const struct cri_question *q) { return q->rt != NULL; }
-void cri_question_cancel(struct cri_question *q); /* harmless when it is not open */
+void cri_question_cancel(struct cri_question *q); /* harmless if it is not in flight */
 const char *runtime_cri_socket(const struct runtime_cri *rt, const struct grpc_method *method);
 struct cri_monitor *cri_monitor_new(struct runtime_cri *rt, const struct netns_options *network);
 void cri_monitor_free(struct cri_monitor *m);
-bool cri_monitor_knows(const struct cri_monitor *m);                    /* the runtime has told of itself */
-bool cri_monitor_heard(const struct cri_monitor *m, uint64_t since_ms); /* it has answered since then, monotonic */
-const char *cri_monitor_sandbox_image(const struct cri_monitor *m);     /* "": the runtime does not tell */
-/* The process id in the `info` of a status; 0: the runtime does not tell. */
+bool cri_monitor_knows(const struct cri_monitor *m);                    /* the runtime's status is known */
+bool cri_monitor_heard(const struct cri_monitor *m, uint64_t since_ms); /* it has responded since that monotonic time */
+const char *cri_monitor_sandbox_image(const struct cri_monitor *m);     /* "": the runtime does not report it */
+/* The process ID in the `info` of a status; 0: the runtime does not report it. */
 int cri_info_pid(const struct json *answer);
 struct json *cri_by_id(struct json_doc *d, const char *id); /* {"id": id, "verbose": true} */
 
 /* runtime_cri_images.c */
 struct cri_images *cri_images_new(struct runtime_cri *rt, unsigned high_percent, unsigned low_percent);
 void cri_images_free(struct cri_images *i);
-void cri_images_used(struct cri_images *i, const char *id); /* somebody needs this image now */
-/* "REPOSITORY@sha256:…" of an image of ImageStatus that a container calls `name`; "": it was not pulled. */
+void cri_images_used(struct cri_images *i, const char *id); /* marks the image as used now */
+/* Formats "REPOSITORY@sha256:…" for an image from ImageStatus that a container refers to as `name`; "": it was not
+ * pulled. */
 void cri_image_digest_ref(const struct json *image, const char *name, char ret[IMAGE_DIGEST_REF_SIZE]);
-void cri_images_changed(struct cri_images *i); /* there may be others: the list is read again soon */
+void cri_images_changed(struct cri_images *i); /* schedules a new listing */
 
 /* runtime_cri_stream.c */
 void runtime_cri_stream_start(void *impl, struct runtime_stream *s);

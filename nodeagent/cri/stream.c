@@ -1,7 +1,7 @@
-/* Flowing streams of a CRI runtime: it names a server of its own, which serves them once, over SPDY/3.1, as a kubelet
- * does.
+/* Exec, attach and port-forward on a CRI runtime; see the stream operations of runtime.h. The runtime returns a
+ * single-use URL of its streaming server, which speaks SPDY/3.1 like a kubelet.
  *
- *   Exec, Attach or PortForward ──(URL)──▶ connected, streams are open ──(all of them have ended)──▶ over */
+ *   Exec, Attach or PortForward ──(URL)──▶ connected, streams are open ──(all are closed)──▶ finished */
 #include "common/base.h"
 #include "nodeagent/cri/parts.h"
 
@@ -14,7 +14,7 @@
 
 #define END_ASK_MS 20
 #define CAUSE_BYTES_MAX ((size_t)300)
-#define ERROR_BYTES_MAX 65536 /* of how it ended */
+#define ERROR_BYTES_MAX 65536 /* contents of the error stream */
 #define EXEC_PROTOCOL "v4.channel.k8s.io"
 #define FORWARD_PROTOCOL "portforward.k8s.io"
 
@@ -28,24 +28,24 @@ struct stream {
     struct http_dial dial;
     struct http_tunnel tunnel;
     struct spdy *spdy;
-    struct buf waiting; /* what is written before the connection is there: frames */
+    struct buf waiting; /* frames written before the connection was up */
     struct buf said;    /* of the error stream */
     char *address, *target;
     struct http_header headers[4];
-    bool is_open[CHANNEL_COUNT];   /* streams that are served */
-    bool is_ended[CHANNEL_COUNT];  /* by the runtime */
+    bool is_open[CHANNEL_COUNT];   /* the streams in use */
+    bool is_ended[CHANNEL_COUNT];  /* closed by the runtime */
     bool is_closed[CHANNEL_COUNT]; /* by us */
     bool asking, dialing, connected, paused, canceled;
-    char *id, *folder; /* of a container that is attached to */
+    char *id, *folder; /* of the container, for attach */
     int64_t connected_ms;
-    bool heard; /* something of it */
+    bool heard; /* some output has arrived */
     struct timer timer;
     struct deferred finished;
     int status;
     struct err err;
 };
 
-static uint32_t number_of(enum channel c) { return (uint32_t)c * 2 + 1; } /* a client's are odd */
+static uint32_t number_of(enum channel c) { return (uint32_t)c * 2 + 1; } /* clients use odd stream IDs */
 
 /* --- the end --- */
 
@@ -74,7 +74,7 @@ static void finish(struct stream *s, int status)
     loop_defer(&s->rt->env->loop, &s->finished);
 }
 
-/* Go's errors tell the cause last: "while this: while that: refused". What is too long loses its beginning. */
+/* Go's errors end with the cause: "while this: while that: refused". So a long text loses its beginning. */
 static struct slice cause_of(struct slice text)
 {
     while (text.size > CAUSE_BYTES_MAX) {
@@ -86,7 +86,7 @@ static struct slice cause_of(struct slice text)
     return text;
 }
 
-/* The error stream has a Status of the API for a command, words for a port, and nothing where all went well. */
+/* The error stream holds a Status object for a command, plain text for a port, and nothing after success. */
 static int verdict(struct stream *s)
 {
     struct json_doc *d = json_doc_new();
@@ -147,21 +147,21 @@ static void on_event(struct stream *s, const struct spdy_event *e)
     struct buf out = {0};
     const size_t channel = (e->stream - 1) / 2;
     const bool is_ours = e->stream % 2 == 1 && channel < CHANNEL_COUNT;
-    if (e->kind == SPDY_PING && e->number % 2 == 0) { /* the others answer ours */
+    if (e->kind == SPDY_PING && e->number % 2 == 0) { /* odd IDs are replies to our pings */
         spdy_put_ping(e->number, &out);
         send(s, &out);
     }
     if (!is_ours || (e->kind != SPDY_DATA && e->kind != SPDY_RESET && e->kind != SPDY_REPLY))
         return;
     if (channel == CHANNEL_ERROR && s->said.size + e->bytes.size <= ERROR_BYTES_MAX) {
-        buf_append_slice(&s->said, e->bytes); /* which only data has */
+        buf_append_slice(&s->said, e->bytes); /* only data frames have bytes */
     } else if (e->bytes.size > 0 && !s->canceled) {
         s->heard = true;
         s->request->on_output(s->request, channel == CHANNEL_ERRORS, e->bytes);
     }
     s->is_ended[channel] |= e->last || e->kind == SPDY_RESET;
     if (s->request->port > 0 &&
-        s->is_ended[CHANNEL_OUTPUT]) /* the runtime waits for our end before it says how it went */
+        s->is_ended[CHANNEL_OUTPUT]) /* the runtime sends the result after we have closed our side */
         put(s, CHANNEL_OUTPUT, (struct slice){0}, true);
 }
 
@@ -187,7 +187,8 @@ static void on_drain(struct http_tunnel *t)
 static void end_ask(struct stream *s);
 static void on_end_timer(struct timer *t) { end_ask(container_of(t, struct stream, timer)); }
 
-/* A runtime attaches to what has just ended as if it ran. Clients then want an error: they go on with its log. */
+/* A runtime attaches to a container that has just exited as if it were running. Clients need an error then, so that
+ * they fall back to the log. */
 static void on_end(struct grpc_ask *a, int status, const struct err *why)
 {
     struct stream *s = a->data;
@@ -195,11 +196,11 @@ static void on_end(struct grpc_ask *a, int status, const struct err *why)
     char path[32];
     struct runtime_exit exit = {0};
     const int pid = cri_info_pid(a->answer);
-    (void)why; /* it has been removed, and its exit is noted; or the runtime is down, and nobody knows */
+    (void)why; /* it was removed and its exit is recorded, or the runtime is down */
     (void)snprintf(path, sizeof path, "/proc/%d", pid);
     s->asking = false;
     if (status == 0 && json_int_at(a->answer, "status.state", 0) == CRI_RUNNING && pid > 0 && !s->canceled &&
-        host_stat(path, &st) == ERR_NOT_FOUND) { /* the runtime has not heard yet */
+        host_stat(path, &st) == ERR_NOT_FOUND) { /* the runtime has not noticed the exit yet */
         loop_timer_start(&s->rt->env->loop, &s->timer, END_ASK_MS);
         return;
     }
@@ -327,7 +328,7 @@ static void streams_open(struct stream *s, bool input, bool terminal)
     struct buf out = {0};
     open_stream(s, CHANNEL_ERROR, "error", &out);
     if (s->request->port > 0) {
-        /* Its one stream has both directions. */
+        /* Port forwarding uses one stream for both directions. */
         open_stream(s, CHANNEL_OUTPUT, "data", &out);
         send(s, &out);
         return;
@@ -417,7 +418,7 @@ void runtime_cri_stream_resize(struct runtime_stream *request, unsigned width, u
     put(request->impl, CHANNEL_SIZE, slice_str(text), false);
 }
 
-/* The connection ends; what that means to the command is the runtime's to say. */
+/* Closes the connection. The runtime decides what happens to the command. */
 void runtime_cri_stream_cancel(struct runtime_stream *request)
 {
     struct stream *s = request->impl;
@@ -430,5 +431,5 @@ void runtime_cri_stream_cancel(struct runtime_stream *request)
         http_dial_cancel(&s->dial);
     else if (s->connected)
         http_tunnel_close(&s->tunnel, false);
-    /* else it is about to be over */
+    /* otherwise it is already finishing */
 }

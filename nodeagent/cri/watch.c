@@ -1,9 +1,9 @@
-/* One container, or sandbox, from its start to its end:
+/* Watches one container or sandbox of the CRI runtime from its start to its removal; see parts.h.
  *
- *   its process has ended ──▶ the runtime is asked for its status ──▶ (running still) asked again soon
- *                                                                └──▶ (ended) noted and told ──▶ removed ──▶ forgotten
+ *   its process exits ──▶ status request ──(still running)──▶ repeated soon
+ *                               └──(exited)──▶ recorded and reported ──▶ removed from the runtime ──▶ freed
  *
- * Signals go their own way beside that, again and again until the container has ended. */
+ * Signals are sent independently, and retried until the container has exited. */
 #include "common/base.h"
 #include "nodeagent/cri/parts.h"
 
@@ -16,7 +16,7 @@
 #define SOON_MS 20
 #define LOG_LOOK_MS 10000
 #define LAYERS_KEEP_MS 5000
-#define STOP_MAX_S 86400 /* from TERM to the runtime's own KILL: the pod's worker sends it long before */
+#define STOP_MAX_S 86400 /* until the runtime's own KILL; the pod's worker sends one much earlier */
 
 static void watch_free(struct cri_watch *w)
 {
@@ -51,12 +51,12 @@ static void again(struct cri_watch *w, unsigned delay_ms) { loop_timer_start(&w-
 static void on_removed(struct cri_question *q, int status, const struct err *why)
 {
     struct cri_watch *w = container_of(q, struct cri_watch, status);
-    if (status < 0 && status != ERR_NOT_FOUND) /* it goes with its sandbox */
+    if (status < 0 && status != ERR_NOT_FOUND) /* it is removed with its sandbox */
         log_warn(w->rt->env->log, "cannot remove an exited container", "id=%s why=%s", w->id, why->message);
     forget(w);
 }
 
-/* `status` NULL: the runtime does not know it any more. */
+/* `status` NULL: the runtime no longer knows the container. */
 static void ended(struct cri_watch *w, const struct json *status)
 {
     struct runtime_cri *rt = w->rt;
@@ -71,7 +71,7 @@ static void ended(struct cri_watch *w, const struct json *status)
     w->over = true;
     if (runtime_left_exit_write(w->folder, &exit, &err) < 0)
         log_warn(rt->env->log, "cannot record the exit status of a container", "id=%s why=%s", w->id, err.message);
-    (void)runtime_left_exit(w->folder, &exit); /* with its last words */
+    (void)runtime_left_exit(w->folder, &exit); /* adds the termination message */
     rt->events.ended(rt->events.arg, w->uid, w->container, w->attempt, &exit);
     cri_question_cancel(&w->stop);
     if (w->container == NULL || status == NULL) { /* a sandbox is removed when the pod is stopped */
@@ -88,7 +88,7 @@ static void ended(struct cri_watch *w, const struct json *status)
 
 static void on_exited(struct proc_watch *process, const struct proc_exit *exit)
 {
-    (void)exit; /* the runtime knows better */
+    (void)exit; /* the runtime has the exit status */
     struct cri_watch *w = process->data;
     process->pid = 0;
     w->gone = true;
@@ -108,7 +108,7 @@ static void on_status(struct cri_question *q, int status, const struct err *why)
     struct cri_watch *w = container_of(q, struct cri_watch, status);
     const struct json *said = json_get(q->ask.answer, "status");
     const int64_t state = json_int_at(said, "state", 0);
-    (void)why; /* the monitor tells of a runtime that is down */
+    (void)why; /* the monitor reports a runtime that is down */
     if (status == ERR_NOT_FOUND) {
         ended(w, NULL);
         return;
@@ -127,7 +127,7 @@ static void on_status(struct cri_question *q, int status, const struct err *why)
 
 void cri_watch_look(struct cri_watch *w)
 {
-    if (w->over || cri_question_open(&w->status)) /* it goes on from there */
+    if (w->over || cri_question_open(&w->status)) /* that request's callback continues */
         return;
     struct json_doc *d = json_doc_new();
     loop_timer_stop(&w->rt->env->loop, &w->timer);
@@ -148,7 +148,7 @@ static void on_reopened(struct cri_question *q, int status, const struct err *wh
     again(w, w->gone ? SOON_MS : LOG_LOOK_MS);
 }
 
-/* As long as the agent's own shims have them. True: the runtime is being told. */
+/* Rotates the log at the same size as the built-in runtime. True: a request to reopen it is in flight. */
 static bool log_rotate(struct cri_watch *w)
 {
     struct host_stat st;
@@ -160,7 +160,7 @@ static bool log_rotate(struct cri_watch *w)
     for (int i = LOGS_FILES_MAX - 1; i >= 1 && is_long; i--) {
         char *from = i == 1 ? mem_strdup(path.data) : mem_printf("%s.%d", path.data, i - 1);
         char *to = mem_printf("%s.%d", path.data, i);
-        (void)host_rename(from, to, NULL); /* absent at first */
+        (void)host_rename(from, to, NULL); /* missing before the first rotation */
         mem_free(from);
         mem_free(to);
     }
@@ -206,7 +206,7 @@ static void on_stopped(struct cri_question *q, int status, const struct err *why
     if (status == 0 || status == ERR_NOT_FOUND)
         cri_watch_look(w);
     else
-        again(w, CRI_RETRY_MS); /* which sends it anew */
+        again(w, CRI_RETRY_MS); /* resends the signal */
 }
 
 static void stop_send(struct cri_watch *w)
@@ -227,7 +227,7 @@ void cri_watch_stop(struct cri_watch *w, int signal)
     if (w->over)
         return;
     if (cri_question_open(&w->stop))
-        cri_question_cancel(&w->stop); /* it waits for the end of a TERM; then the next one is sent */
+        cri_question_cancel(&w->stop); /* it waits for TERM to take effect; the next signal follows */
     else
         stop_send(w);
 }
@@ -279,7 +279,7 @@ static void on_layers(struct cri_question *q, int status, const struct err *why)
 {
     struct runtime_cri *rt = container_of(q, struct runtime_cri, layers);
     struct json_iterator i = json_iterate(json_get(q->ask.answer, "stats"));
-    (void)status; /* the monitor tells of a runtime that is down; what was known stays */
+    (void)status; /* the monitor reports a runtime that is down; the old values stay */
     (void)why;
     while (json_next(&i)) {
         const struct slice id = json_string_at(i.value, "attributes.id");
@@ -315,7 +315,7 @@ uint64_t runtime_cri_layers(struct runtime_cri *rt, const char *uid, const char 
 
 /* --- recovery --- */
 
-/* Whether it still runs is asked at once; until the runtime answers, it does. */
+/* Queries the container's status immediately. It counts as running until the runtime responds. */
 static bool adopt(void *arg, const struct runtime_found *f, const char *id, const char *folder)
 {
     struct runtime_cri *rt = arg;

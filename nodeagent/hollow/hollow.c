@@ -1,5 +1,5 @@
-/* The nodes themselves. They begin one after the other over the time between two renewals of a Lease, so that the
- * renewals, too, come evenly. */
+/* The simulated nodes; see hollow.h. They start one after the other within one Lease interval, so that their
+ * renewals are spread evenly. */
 #include "common/base.h"
 
 #include "nodeagent/hollow/hollow.h"
@@ -15,11 +15,11 @@
 
 #define NODE_NETWORK 0xc6120000u /* 198.18.0.0/15 */
 #define POD_NETWORK 0x64400000u  /* 100.64.0.0/10 */
-/* Thousands of nodes have something to say at once. On a connection each, the handshakes alone would take longer than
- * any of them waits. */
+/* Limits connections. With one for each of thousands of nodes, the TLS handshakes alone would exceed the request
+ * timeouts. */
 #define CALLS_MAX 32
 #define BEGIN_TICK_MS 20
-#define BEGIN_MS_EACH 4 /* so that an apiserver has time for others beside the registrations */
+#define BEGIN_MS_EACH 4 /* so that registrations do not starve other API clients */
 #define CPUS 32
 #define MEMORY_BYTES ((uint64_t)256 << 30)
 #define DISK_BYTES ((uint64_t)1 << 40)

@@ -1,9 +1,8 @@
-/* Nodes without containers, any number of them in one process: for tests at size, and for people who try their own
- * controllers at size. Each registers, renews its Lease, reports the pods bound to it as Running and confirms their
- * deletion, as itself: the process has an administrator's certificate and impersonates the node, so that the rights of
- * real nodes apply. Pods are watched once for all nodes, as the administrator.
- *
- * Nodes have addresses of 198.18.0.0/15 and pods of 100.64.0.0/10. Neither leads anywhere. */
+/* Simulates any number of nodes without containers in one process, for scale tests of keelson or of users'
+ * controllers. Each node registers, renews its Lease, reports its pods as Running and confirms their deletion. The
+ * process has an administrator's certificate and impersonates each node, so that a real node's permissions apply.
+ * One watch, as the administrator, gets the pods of all nodes. Nodes have addresses in 198.18.0.0/15 and pods in
+ * 100.64.0.0/10; neither is reachable. main.c calls this. */
 #ifndef NODEAGENT_HOLLOW_HOLLOW_H
 #define NODEAGENT_HOLLOW_HOLLOW_H
 

@@ -1,4 +1,4 @@
-/* What hollow.c (nodes) and hollow_pods.c share. */
+/* The state that hollow.c (nodes) and pods.c share. */
 #ifndef NODEAGENT_HOLLOW_PARTS_H
 #define NODEAGENT_HOLLOW_PARTS_H
 
@@ -16,9 +16,9 @@ struct report;
 struct hollow_node {
     char name[HOLLOW_NAME_MAX], user[HOLLOW_NAME_MAX + sizeof "system:node:"];
     char address[16], pod_cidr[20];
-    uint32_t first;                        /* address of that range, as a number */
-    uint64_t taken[HOLLOW_ADDRESSES / 64]; /* addresses of its pods, a bit each */
-    struct report *report;                 /* NULL: it has not begun yet */
+    uint32_t first;                        /* first address of its pod range */
+    uint64_t taken[HOLLOW_ADDRESSES / 64]; /* bitmap of allocated pod addresses */
+    struct report *report;                 /* NULL: not started yet */
 };
 
 struct hollow_nodes {
@@ -27,16 +27,16 @@ struct hollow_nodes {
     size_t count;
 };
 
-/* The node of that name; NULL when it is none of these. */
+/* NULL: no hollow node has that name. */
 struct hollow_node *hollow_find(const struct hollow_nodes *n, struct slice name);
 
-/* The status that a hollow node reports of a pod, as the body of a patch. `kept`: what hollow_digest left of it. */
+/* Appends the status patch that a hollow node sends for a pod. `kept` is the output of hollow_digest. */
 void hollow_running(struct slice kept, const char *address, const char *node_address, int64_t now_us, struct buf *out);
-/* Of a pod what is needed to run it; see struct informer_options. */
+/* Keeps only the fields that are needed to run the pod; see struct informer_options. */
 void hollow_digest(struct slice pod, struct buf *out);
-/* A free address among the node's, which is its pod's from now on; false when all are taken. */
+/* Allocates a pod address of the node. False: all are taken. */
 bool hollow_address_take(struct hollow_node *n, char ret[16]);
-/* Marks an address that a pod has, or had. Those of other ranges are nobody's here. */
+/* Marks a pod's address as taken or free. Ignores addresses outside the node's range. */
 void hollow_address_mark(struct hollow_node *n, struct slice address, bool taken);
 
 struct hollow_pods;

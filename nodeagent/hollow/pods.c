@@ -1,5 +1,5 @@
-/* The pods of all hollow nodes: one cache, one queue. Level-triggered: a pod that does not run yet is told to, one that
- * is not to run for ever to have ended well, and one that is being deleted is let go. */
+/* The pods of all hollow nodes, with one cache and one queue; see parts.h. Level-triggered: a new pod is reported as
+ * Running, a pod that runs to completion as Succeeded, and the deletion of a terminating pod is confirmed. */
 #include "common/base.h"
 
 #include "common/env/clock.h"
@@ -15,7 +15,7 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 
-#define CALLS_MAX 64 /* under way at a time */
+#define CALLS_MAX 64 /* in flight */
 
 struct hollow_pods {
     struct env *env;
@@ -56,7 +56,7 @@ void hollow_digest(struct slice pod, struct buf *out)
     };
     struct slice v[PATHS];
     if (json_pick(pod, paths, PATHS, v, NULL) != 0) {
-        buf_append_slice(out, pod); /* whoever checks it says what is wrong */
+        buf_append_slice(out, pod); /* the informer reports the parse error */
         return;
     }
     buf_append_char(out, '{');
@@ -69,7 +69,7 @@ void hollow_digest(struct slice pod, struct buf *out)
     buf_append_char(out, '}');
     digest_open(out, "\"spec\"", '{');
     digest_put(out, "\"nodeName\"", v[NODE]);
-    if (!slice_is(v[PHASE], "\"Running\"")) { /* what is told of it once */
+    if (!slice_is(v[PHASE], "\"Running\"")) { /* only the first status needs these */
         digest_put(out, "\"restartPolicy\"", v[POLICY]);
         digest_put(out, "\"containers\"", v[CONTAINERS]);
     }
@@ -160,7 +160,7 @@ void hollow_running(struct slice kept, const char *address, const char *node_add
     struct json *pod = NULL, *patch = json_new_object(d);
     struct json *status = json_ensure_object(d, patch, "status"), *list = json_new_array(d), *told = json_new_array(d);
     int code = json_parse(d, kept, &pod, NULL);
-    ASSERT(code == 0); /* a cache has read it */
+    ASSERT(code == 0); /* the informer has parsed it */
     time_format(now_us, 0, now);
     json_set_string(d, json_ensure_object(d, patch, "metadata"), "uid", json_string_at(pod, "metadata.uid"));
     struct slice policy = json_string_at(pod, "spec.restartPolicy");
@@ -200,7 +200,7 @@ static void done(struct kube_call *call, int status, struct slice body, const st
     struct pod_call *c = call->data;
     struct hollow_pods *p = c->pods;
     (void)body;
-    const bool gone = status == ERR_NOT_FOUND || status == ERR_CONFLICT; /* the cache will tell what is there now */
+    const bool gone = status == ERR_NOT_FOUND || status == ERR_CONFLICT; /* the watch delivers the current state */
     if (status != 0 && !gone && status != ERR_CANCELED)
         log_warn(p->env->log, "cannot update a pod; retrying", "pod=%s why=\"%s\"", c->key, why->message);
     if (status == 0)
@@ -231,7 +231,7 @@ static void run(struct pod_call *c, const struct object *o, struct hollow_node *
         (void)snprintf(address, sizeof address, "%.*s", SLICE_ARGS(o->ip));
     else if (!hollow_address_take(n, address))
         (void)snprintf(address, sizeof address, "%s",
-                       n->address); /* more pods than a node may have: as if on its network */
+                       n->address); /* the range is exhausted: use the node's address */
     hollow_running(bytes_slice(o->json), address, n->address, clock_wall_ms(&c->pods->env->clock) * 1000, &patch);
     kube_patch(c->pods->client, &c->call, status, KUBE_PATCH_STRATEGIC, buf_slice(&patch));
     buf_release(&patch);

@@ -1,5 +1,5 @@
-/* The addresses of a pod or of the node as one text: "10.244.1.2", or one of each family,
- * "10.244.1.2,fd00:10:244:1::2". The first is meant where there is room for one only. */
+/* The addresses of a pod or node as one string: "10.244.1.2", or "10.244.1.2,fd00:10:244:1::2" for dual-stack. Where
+ * only one address fits, the first is used. */
 #ifndef NODEAGENT_HOST_ADDRESSES_H
 #define NODEAGENT_HOST_ADDRESSES_H
 
@@ -15,7 +15,7 @@ static inline struct slice addresses_first(const char *addresses)
     return slice_cut(&rest, ',');
 }
 
-/* "HOST:PORT", of an IPv6 address "[HOST]:PORT"; `host` may be several addresses. */
+/* "HOST:PORT", or "[HOST]:PORT" for IPv6. `host` may be a list of addresses. */
 static inline const char *addresses_port(struct arena *arena, const char *host, int port)
 {
     const struct slice one = addresses_first(host);

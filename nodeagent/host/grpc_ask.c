@@ -1,3 +1,4 @@
+/* A unary gRPC call with JSON messages; see grpc_ask.h. */
 #include "common/base.h"
 #include "nodeagent/host/grpc_ask.h"
 
@@ -17,7 +18,7 @@ static void on_done(struct grpc_call *c, int status, const struct err *why)
     buf_release(&c->response);
     buf_release(&a->message);
     mem_free(a->address);
-    a->done(a, rv, why); /* which may ask anew */
+    a->done(a, rv, why); /* may start another call */
     json_doc_free(d);
 }
 

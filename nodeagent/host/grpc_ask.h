@@ -1,4 +1,5 @@
-/* Asks a service of this machine over gRPC, on a unix socket: messages are JSON trees, by the tables of a method. */
+/* A unary gRPC call on a unix socket, for the CRI runtime and CSI drivers. Messages are JSON trees, which the
+ * method's tables convert. */
 #ifndef NODEAGENT_HOST_GRPC_ASK_H
 #define NODEAGENT_HOST_GRPC_ASK_H
 
@@ -14,11 +15,11 @@ struct grpc_method {
 };
 
 struct grpc_ask {
-    void (*done)(struct grpc_ask *a, int status, const struct err *why); /* as of grpc_call */
+    void (*done)(struct grpc_ask *a, int status, const struct err *why); /* as in grpc_call */
     void *data;                                                          /* of the caller */
-    struct json *answer;                                                 /* while `done` runs */
+    struct json *answer;                                                 /* valid while `done` runs */
 
-    struct grpc_call call; /* this and what follows is of grpc_ask.c */
+    struct grpc_call call; /* private from here on */
     const struct grpc_method *method;
     char *address;
     struct buf message;

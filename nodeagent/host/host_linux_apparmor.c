@@ -1,6 +1,6 @@
-/* The profile `keelson-default`, which containers with the AppArmor profile RuntimeDefault get: what a container has no
- * business with in /proc and /sys, and no mounts. It is loaded into the kernel when the first of them starts, and again
- * when its text has changed: the kernel keeps the profile of an earlier release until the next boot. */
+/* The AppArmor profile `keelson-default` for containers with RuntimeDefault. It denies mounts and sensitive paths in
+ * /proc and /sys. The shim loads it for the first such container, and again when its text has changed, because the
+ * kernel keeps an earlier release's profile until the next boot. */
 #include "common/base.h"
 #include "nodeagent/host/host.h"
 
@@ -14,7 +14,7 @@
 
 #define LOADED "/sys/kernel/security/apparmor/profiles"
 #define LOADED_TEXT                                                                                                    \
-    "/run/keelson-default.apparmor" /* what was loaded last; like the profile, it is gone after a boot */
+    "/run/keelson-default.apparmor" /* the text loaded last; like the profile, it is gone after a boot */
 #define LOADED_BYTES_MAX (1 << 20)
 #define PARSER_MISSING 127
 
@@ -73,7 +73,7 @@ int host_apparmor_load(struct err *reterr)
     if (pipe2(ends, O_CLOEXEC) != 0)
         return err_set_errno(reterr, errno, "create a pipe");
     const bool written =
-        write(ends[1], profile, sizeof profile - 1) == (ssize_t)(sizeof profile - 1); /* less than a pipe holds */
+        write(ends[1], profile, sizeof profile - 1) == (ssize_t)(sizeof profile - 1); /* fits the pipe's buffer */
     (void)close(ends[1]);
     const pid_t pid = fork();
     if (pid == 0)
@@ -82,7 +82,7 @@ int host_apparmor_load(struct err *reterr)
     while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
         ;
     if (written && pid > 0 && WIFEXITED(status) && WEXITSTATUS(status) == 0) {
-        (void)host_write_file(LOADED_TEXT, slice_str(profile), 0644, NULL); /* else it is loaded again */
+        (void)host_write_file(LOADED_TEXT, slice_str(profile), 0644, NULL); /* on failure it is only loaded again */
         return 0;
     }
     return err_set(reterr, ERR_INVALID, "the AppArmor profile RuntimeDefault cannot be loaded%s",

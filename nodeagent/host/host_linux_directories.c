@@ -1,11 +1,10 @@
-/* The directories that pods, CSI drivers and log shippers know from a kubelet. Their contents are stored in the node's
+/* The kubelet's directories that pods, CSI drivers and log shippers expect. Their contents are stored in the node's
  * directory and bind-mounted. host_linux_mounts.c calls this when an agent starts.
  *
- *   a node that has the machine to itself, in the machine's mounts:
+ *   a node that is alone on its host, in the host's mount namespace:
  *       /var/lib/kubelet/{plugins,plugins_registry,pods} and /var/log/{pods,containers}
- *   a node that shares the machine, in its own mounts:
- *       /var/lib/kubelet and /var/log as a whole; the machine's /var/lib/kubelet is read-only at ROOT/machine-kubelet
- */
+ *   a node that shares its host, in its own mount namespace:
+ *       all of /var/lib/kubelet and /var/log; the host's /var/lib/kubelet is read-only at ROOT/machine-kubelet */
 #include "common/base.h"
 #include "nodeagent/host/host.h"
 
@@ -62,8 +61,8 @@ static int own_make(const char *root, const struct directory *parts, size_t coun
     return rv;
 }
 
-/* A peer group of its own: a volume that is mounted below it must not appear in the node's directory, which
- * `keelson down` removes. */
+/* Gives the mount its own peer group. A volume that is mounted below it must not appear in the node's directory,
+ * which `keelson down` removes. */
 static int bind_shared(const char *from, const char *to, struct err *reterr)
 {
     if (mount(from, to, NULL, MS_BIND, NULL) != 0 || mount("none", to, NULL, MS_PRIVATE, NULL) != 0 ||
@@ -132,7 +131,7 @@ static int machine_kubelet_keep(const char *root, struct err *reterr)
 
 int host_directories_kubelet(const char *root, bool has_machine, struct err *reterr)
 {
-    if (is_bound(root, &whole_kubelet)) /* by an earlier agent; drivers have their volumes in it */
+    if (is_bound(root, &whole_kubelet)) /* by an earlier agent; CSI volumes are mounted in it */
         return 0;
     int rv = host_mkdirs(HOST_KUBELET, 0755, reterr);
     if (rv == 0)
@@ -165,7 +164,7 @@ static bool unbind_each(const char *root, const struct directory *parts, size_t 
     bool any = false;
     for (size_t i = 0; i < count; i++)
         if (is_bound(root, &parts[i]) && host_unmount_below(parts[i].there, NULL) == 0) {
-            (void)rmdir(parts[i].there); /* it stays if it has files of others */
+            (void)rmdir(parts[i].there); /* it stays if it holds other files */
             any = true;
         }
     return any;
@@ -178,7 +177,7 @@ int host_leave_main(int argc, char **argv)
     const char *root = argv[1];
     char *marker = mem_printf("%s/" SELF_BOUND, root), *kept = mem_printf("%s/" MACHINE_KUBELET, root);
     (void)unbind_each(root, log_parts, ARRAY_LEN(log_parts));
-    (void)host_unmount_below(kept, NULL); /* mostly it has ended with the node's own mounts */
+    (void)host_unmount_below(kept, NULL); /* usually gone with the node's mount namespace */
     if (is_bound(root, &whole_kubelet)) {
         (void)host_unmount_below(HOST_KUBELET, NULL); /* removing the node's directory reports what is left */
     } else if (unbind_each(root, kubelet_parts, ARRAY_LEN(kubelet_parts))) {

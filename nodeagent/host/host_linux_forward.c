@@ -1,5 +1,5 @@
-/* `nodeagent forward PID PORT`: a connection to 127.0.0.1:PORT, or ::1, in the network of that process, with standard
- * input and output as its other end. Exits 1 with the reason on standard error where nobody listens. */
+/* `nodeagent forward PID PORT` connects its standard input and output to 127.0.0.1:PORT, or ::1, in the network
+ * namespace of that process. If the connection fails, it prints the reason to standard error and exits with 1. */
 #include "common/base.h"
 #include "nodeagent/host/host.h"
 
@@ -27,7 +27,7 @@ static int network_enter(long pid)
     return rv;
 }
 
-/* -1 and errno. */
+/* Returns a socket, or -1 with errno. */
 static int dial(uint16_t port)
 {
     const struct sockaddr_in v4 = {
@@ -49,9 +49,9 @@ static int dial(uint16_t port)
     return -1;
 }
 
-/* One direction. It does not wait for the other, in which nobody may read until this one is served. */
+/* One direction. It never blocks on the other, whose reader may be waiting for this one. */
 struct lane {
-    int from, to; /* from -1: at its end */
+    int from, to; /* `from` is -1 after EOF */
     size_t start, end;
     char block[BLOCK_BYTES];
 };
@@ -62,7 +62,7 @@ static struct pollfd lane_poll(const struct lane *l)
                              : (struct pollfd){.fd = l->from, .events = POLLIN};
 }
 
-/* What can be done at once; false: its end was reached, or nobody takes what it brings. */
+/* Copies what it can without blocking. False: EOF, or the destination is closed. */
 static bool lane_move(struct lane *l)
 {
     bool reads = l->start == l->end;
@@ -78,13 +78,13 @@ static bool lane_move(struct lane *l)
     return true;
 }
 
-/* Until the pod has sent everything; the client may end its side before. */
+/* Copies until the pod has closed its side. The client may close its side earlier. */
 static void carry(int fd)
 {
-    static struct lane lanes[2]; /* one connection a process */
+    static struct lane lanes[2]; /* one connection per process */
     const int fds[] = {STDIN_FILENO, STDOUT_FILENO, fd};
     for (size_t i = 0; i < ARRAY_LEN(fds); i++)
-        (void)fcntl(fds[i], F_SETFL, fcntl(fds[i], F_GETFL) | O_NONBLOCK); /* ours alone, both ends of pipes differ */
+        (void)fcntl(fds[i], F_SETFL, fcntl(fds[i], F_GETFL) | O_NONBLOCK); /* not shared: each end of a pipe has its own flags */
     lanes[0].from = STDIN_FILENO;
     lanes[0].to = lanes[1].from = fd;
     lanes[1].to = STDOUT_FILENO;
@@ -93,7 +93,7 @@ static void carry(int fd)
         if (poll(ends, 2, -1) < 0 && errno != EINTR)
             return;
         if (ends[0].revents != 0 && !lane_move(&lanes[0])) {
-            (void)shutdown(fd, SHUT_WR); /* it may have gone */
+            (void)shutdown(fd, SHUT_WR); /* the peer may have closed */
             lanes[0].from = -1;
             lanes[0].start = lanes[0].end = 0;
         }

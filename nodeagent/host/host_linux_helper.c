@@ -1,5 +1,5 @@
-/* Work of the agent that may take long, as processes of their own: whoever walks the files of users does not hold up
- * the loop. See host.h for what they are called with. Errors go to standard error as one line. */
+/* Dispatches the helper processes, which do slow work such as walking users' files outside the agent's event loop.
+ * host.h documents their arguments. Each prints an error as one line to standard error. */
 #include "common/base.h"
 #include "nodeagent/host/host.h"
 
@@ -37,7 +37,7 @@ static int remove_main(int argc, char **argv)
 
 /* --- stage --- */
 
-/* What a shim does among its own mounts, for containers whose runtime looks for it among ours. */
+/* Prepares the mounts that a shim would, but in the agent's mount namespace, where a CRI runtime looks for them. */
 static int stage_main(int argc, char **argv)
 {
     struct err err;
@@ -55,7 +55,7 @@ static int stage_main(int argc, char **argv)
 
 /* --- what ends with the agent --- */
 
-/* What it had half done, the next agent begins anew, and the two must not meet. */
+/* A restarted agent repeats unfinished work, so the old helper must not keep running. */
 static void end_with_parent(void) { (void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0); }
 
 static int with_agent_main(int argc, char **argv)

@@ -1,5 +1,5 @@
-/* The files and programs that `nodeagent image` needs (image_command.c, image_import.c). These calls wait, so the
- * agent's loop never makes them. */
+/* File and process helpers for `nodeagent image` (image_command.c, image_import.c). They block, so the agent's event
+ * loop never calls them. */
 #include "common/base.h"
 #include "nodeagent/host/host.h"
 
@@ -22,11 +22,11 @@
 static void fd_close(int *fd)
 {
     if (*fd >= 0)
-        (void)close(*fd); /* what matters was synced */
+        (void)close(*fd); /* written files were synced before */
 }
 #define SCOPED_FD __attribute__((cleanup(fd_close)))
 
-/* `to` -1: nowhere. False and errno on failure. */
+/* `to` -1: only hashes. Returns false with errno on failure. */
 static bool copy(int from, int to, struct sha256 *sum)
 {
     char piece[PIECE_BYTES];
@@ -75,7 +75,7 @@ static bool link_to(int fd, const char *to)
 static int blob_publish(int from, bool may_link, const char *fresh, struct host_blob *blob, struct err *reterr)
 {
     uint8_t sum[SHA256_SIZE];
-    (void)unlink(fresh); /* of an interrupted import */
+    (void)unlink(fresh); /* left by an interrupted import */
     const bool is_linked = may_link && link_to(from, fresh);
     int to SCOPED_FD = is_linked ? -1 : open(fresh, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
     struct sha256 *hash = sha256_new();
@@ -105,7 +105,7 @@ int host_blob_store(const char *directory, const char *path, bool is_own, const 
     char *final = mem_printf("%s/%s", blobs, blob.digest + strlen("sha256:"));
     if (rv == 0)
         rv = host_rename(fresh, final, reterr);
-    (void)unlink(fresh); /* rename leaves it where both names are of one file */
+    (void)unlink(fresh); /* rename keeps it if both names are links to one file */
     if (rv == 0)
         *ret = blob;
     mem_free(blobs);

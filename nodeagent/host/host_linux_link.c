@@ -1,3 +1,4 @@
+/* The MTU of pods' interfaces; see host_pod_mtu in host.h. */
 #include "common/base.h"
 #include "common/ip.h"
 #include "nodeagent/host/addresses.h"
@@ -33,8 +34,8 @@ static bool has_address(const struct ifaddrs *i, const struct ip *address)
     return memcmp(bytes, address->bytes, address->size) == 0;
 }
 
-/* A bridge drops what is too large for the pod that it goes to, and tells nobody: so all pods of a node are alike, and
- * new ones follow those that run. */
+/* A bridge silently drops packets that exceed the receiving pod's MTU. So all pods of a node have the same MTU, and
+ * new pods take that of the running ones. */
 unsigned host_pod_mtu(const char *node_ip, unsigned tunnel_bytes)
 {
     struct ifaddrs *all = NULL;
@@ -46,5 +47,5 @@ unsigned host_pod_mtu(const char *node_ip, unsigned tunnel_bytes)
         if (has_address(i, &wanted))
             mtu = mtu_of(i->ifa_name);
     freeifaddrs(all);
-    return mtu > tunnel_bytes && mtu <= UINT16_MAX /* no bridge takes that of lo */ ? mtu - tunnel_bytes : 0;
+    return mtu > tunnel_bytes && mtu <= UINT16_MAX /* lo's MTU is too large for a bridge */ ? mtu - tunnel_bytes : 0;
 }

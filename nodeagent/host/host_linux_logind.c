@@ -1,11 +1,11 @@
-/* `nodeagent inhibit MS`: has the machine's end wait for up to MS, by a delay lock of logind, and tells when it comes.
+/* `nodeagent inhibit MS` holds a delay lock of logind, which postpones the host's shutdown by up to MS, and reports
+ * when a shutdown begins. shutdown.c runs it.
  *
  *   logind ──PrepareForShutdown──▶ this process ──"shutdown"──▶ agent
- *      ◀──── the lock is closed ────       ◀────── "go" ──────┘
+ *          ◀──the lock is closed──              ◀─────"go"─────
  *
- * It ends with its standard input, and the lock with it: no machine waits for an agent that is gone.
- *
- * The library is loaded here alone. Each container has a process of this program, and would pay for it. */
+ * It exits when its standard input closes, which releases the lock. So a dead agent delays no shutdown.
+ * Only this helper loads libsystemd, because every shim runs the same executable and would pay for it. */
 #include "common/base.h"
 #include "nodeagent/host/host.h"
 
@@ -30,7 +30,7 @@
 #define RELOAD_MS 5000
 #define RELOAD_LOOK_MS 50
 
-/* Those functions that are called, by their names. */
+/* The functions of libsystemd that this file loads. */
 #define BUS_CALLS(X)                                                                                                   \
     X(sd_bus_open_system)                                                                                              \
     X(sd_bus_call_method)                                                                                              \
@@ -67,7 +67,7 @@ static int library_load(struct inhibitor *n)
 static void tell(const char *line)
 {
     (void)printf("%s\n", line);
-    (void)fflush(stdout); /* an agent that is gone closes standard input, too */
+    (void)fflush(stdout); /* if the agent is gone, standard input closes too */
 }
 
 /* --- how long it waits --- */
@@ -77,7 +77,7 @@ static int limit_read(struct inhibitor *n, uint64_t *ret_us)
     return n->calls.sd_bus_get_property_trivial(n->bus, LOGIND, "InhibitDelayMaxUSec", NULL, 't', ret_us);
 }
 
-/* logind waits 5 s unless it is told otherwise, and reads that anew when it is asked to. */
+/* logind delays a shutdown for 5 s by default. This raises the limit and makes logind reload its configuration. */
 static void limit_raise(struct inhibitor *n)
 {
     char text[128];
@@ -96,7 +96,7 @@ static void limit_raise(struct inhibitor *n)
         rv = n->calls.sd_bus_call_method(n->bus, SYSTEMD, "KillUnit", NULL, NULL, "ssi", "systemd-logind.service",
                                          "main", SIGHUP);
     for (int waited = 0; rv >= 0 && limit_us < n->wanted_us && waited < RELOAD_MS; waited += RELOAD_LOOK_MS) {
-        (void)nanosleep(&pause, NULL); /* nothing tells when it has read it */
+        (void)nanosleep(&pause, NULL); /* logind does not signal the end of a reload */
         (void)limit_read(n, &limit_us);
     }
     if (limit_us < n->wanted_us) {
@@ -119,7 +119,7 @@ static int lock_take(struct inhibitor *n)
     if (rv >= 0)
         rv = n->calls.sd_bus_message_read(reply, "h", &fd);
     if (rv >= 0)
-        n->lock = fcntl(fd, F_DUPFD_CLOEXEC, 3); /* the message takes its own along */
+        n->lock = fcntl(fd, F_DUPFD_CLOEXEC, 3); /* the message closes its own descriptor */
     n->calls.sd_bus_message_unref(reply);
     return rv < 0 ? rv : n->lock < 0 ? -errno : 0;
 }
@@ -139,7 +139,7 @@ static int on_prepare(sd_bus_message *m, void *data, sd_bus_error *error)
     if (n->calls.sd_bus_message_read(m, "b", &begins) < 0)
         return 0;
     if (!begins && lock_take(n) < 0)
-        return -EIO; /* ends the process, and the agent starts another one */
+        return -EIO; /* the process exits, and the agent starts another */
     tell(begins ? HOST_INHIBIT_SHUTDOWN : HOST_INHIBIT_CANCELED);
     return 0;
 }
@@ -160,13 +160,13 @@ static int begin(struct inhibitor *n)
     if (rv < 0)
         return rv;
     tell(HOST_INHIBIT_READY);
-    /* It may have begun before this agent did. */
+    /* The shutdown may have begun before this agent started. */
     if (n->calls.sd_bus_get_property_trivial(n->bus, LOGIND, "PreparingForShutdown", NULL, 'b', &ends) >= 0 && ends)
         tell(HOST_INHIBIT_SHUTDOWN);
     return 0;
 }
 
-/* 0: the agent is gone; else what became of the bus. */
+/* Returns 0 when the agent is gone, or the error of the bus. */
 static int serve(struct inhibitor *n)
 {
     struct pollfd fds[] = {{.fd = STDIN_FILENO, .events = POLLIN},
@@ -184,7 +184,7 @@ static int serve(struct inhibitor *n)
             continue;
         if (read(STDIN_FILENO, line, sizeof line) <= 0)
             return 0;
-        lock_release(n); /* it says but one thing */
+        lock_release(n); /* the agent sends only one message */
     }
 }
 

@@ -1,5 +1,5 @@
-/* What a pod keeps in memory. It is mounted in the mount namespace of the sandbox's shim alone: no agent has to live
- * for it, no other pod holds on to it, and it ends with the pod's processes, however they end. */
+/* A pod's tmpfs; see HOST_MEMORY in host.h. It is mounted only in the mount namespace of the sandbox's shim. So it
+ * outlives the agent, no other pod keeps it alive, and it disappears with the pod's processes. */
 #include "common/base.h"
 #include "nodeagent/host/host.h"
 

@@ -1,6 +1,5 @@
-/* `nodeagent mount` (host.h): a file system from elsewhere, for one pod. It is mounted among the mounts of the pod's
- * sandbox, as is what the pod has in memory: it ends with the pod, however that ends, and no other pod holds on to it.
- */
+/* `nodeagent mount` (host.h) mounts a network filesystem for one pod. Like the pod's tmpfs, it is in the mount
+ * namespace of the sandbox's shim, so it disappears with the pod and no other pod keeps it alive. */
 #include "common/base.h"
 #include "nodeagent/host/host.h"
 
@@ -14,7 +13,7 @@
 
 #include "common/mem.h"
 
-/* Mounts of our own, which end with this process: to find out whether it can be mounted at all. */
+/* Enters a throwaway mount namespace, to test whether the mount works. */
 static int mounts_try(struct err *reterr)
 {
     if (unshare(CLONE_NEWNS) == 0 && mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0)
@@ -31,7 +30,7 @@ static bool is_mounted(const char *path)
     return is;
 }
 
-/* mount PID TYPE SOURCE OPTIONS TARGET: the program mount.TYPE knows what the type needs. */
+/* mount PID TYPE SOURCE OPTIONS TARGET: runs mount.TYPE, which handles the details of the type. */
 int host_mount_main(int argc, char **argv)
 {
     struct err err;
@@ -52,5 +51,5 @@ int host_mount_main(int argc, char **argv)
     const char *command[] = {program, argv[3], target, "-o", argv[4], NULL};
     (void)execvp(program, (char *const *)command);
     (void)fprintf(stderr, "cannot run %s: is it installed? (%s)\n", program, strerror(errno));
-    return 1; /* and with it goes `program` */
+    return 1; /* the exit frees `program` */
 }

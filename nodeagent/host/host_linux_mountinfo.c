@@ -1,5 +1,5 @@
 /* What /proc/self/mountinfo says about the mount that a path is on (see host.h). Unlike statvfs(3), this sends no
- * request to the file system, so a network volume whose server is down does not block the agent.
+ * request to the filesystem, so a network volume whose server is down does not block the agent.
  *
  *   36 35 98:0 / /mnt rw,nosuid shared:1 - ext4 /dev/sda rw */
 #include "common/base.h"
@@ -12,7 +12,7 @@
 #define MOUNTS_BYTES_MAX ((size_t)16 * 1024 * 1024)
 #define FIELDS_BEFORE_OPTIONS 5
 
-/* The mount's line from its options on; empty if there is none. `table` is read if it is empty. */
+/* Returns the mount's line, starting at its options; empty if there is none. Fills `table` if it is empty. */
 static struct slice mount_find(const char *path, struct buf *table)
 {
     struct statx st;

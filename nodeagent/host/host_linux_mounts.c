@@ -1,8 +1,8 @@
-/* The mounts of this node. They are a namespace of their own, so that no mount of a pod is left on the machine when
- * the node ends, and outlive the agent by a process that does nothing else: what storage drivers have mounted is there
- * for the next one.
+/* The node's mount namespace, which the agent joins at startup; see host.h. It is separate from the host's, so
+ * that no pod's mount remains after the node is removed. An idle holder process keeps it alive, so that CSI mounts
+ * survive a restart of the agent.
  *
- *   agent ─ joins ─▶ holder's namespace ◀─ shares /var/lib/kubelet ─ drivers' containers
+ *   agent ─ joins ─▶ holder's namespace ◀─ shares /var/lib/kubelet ─ CSI drivers' containers
  *                            └─ slaves: the shims of pods */
 #include "common/base.h"
 #include "nodeagent/host/host.h"
@@ -21,9 +21,9 @@
 #include "common/mem.h"
 
 #define MOUNTS_BYTES_MAX (16 * 1024 * 1024)
-#define HOLDER "mounts-of" /* first argument of the holder: nobody else has it */
+#define HOLDER "mounts-of" /* the holder's first argument, which identifies it */
 
-/* What systemd becomes to end the machine: it asks whoever is left to end, and waits 90 s for those who do not. */
+/* Detects systemd-shutdown, which sends TERM to the remaining processes and waits 90 s for them. */
 static bool machine_ends(void)
 {
     struct buf name = {0};
@@ -40,7 +40,7 @@ int host_mounts_main(int argc, char **argv)
     (void)argc;
     (void)argv;
     (void)sigfillset(&all);
-    (void)sigprocmask(SIG_BLOCK, &all, NULL); /* it ends by KILL, or with the machine */
+    (void)sigprocmask(SIG_BLOCK, &all, NULL); /* it exits only on KILL or at shutdown */
     while (sigwaitinfo(&all, NULL) != SIGTERM || !machine_ends())
         ;
     return 0;
@@ -79,7 +79,7 @@ static int holder_start(const char *file, const char *root, struct err *reterr)
     return host_write_file(file, slice_str(text), 0644, reterr);
 }
 
-/* "/a\\040b" → "/a b": what mountinfo has in place of blanks. */
+/* "/a\\040b" → "/a b": mountinfo escapes spaces in octal. */
 static void unescape(char *path)
 {
     char *to = path;
@@ -92,7 +92,7 @@ static void unescape(char *path)
     *to = '\0';
 }
 
-/* What was mounted last goes first. */
+/* Unmounts in reverse order. */
 int host_unmount_below(const char *path, struct err *reterr)
 {
     struct buf text = {0};
@@ -107,7 +107,7 @@ int host_unmount_below(const char *path, struct err *reterr)
         char *target = mem_slice_dup(slice_cut(&line, ' '));
         unescape(target);
         if (strncmp(target, path, size) == 0 && (target[size] == '/' || target[size] == '\0') &&
-            umount2(target, MNT_DETACH) != 0 && errno != EINVAL && errno != ENOENT) /* it went with another one */
+            umount2(target, MNT_DETACH) != 0 && errno != EINVAL && errno != ENOENT) /* it was unmounted with its parent */
             rv = err_set_errno(reterr, errno, "unmount %s", target);
         mem_free(target);
         text.size = begin;
@@ -126,8 +126,8 @@ static int join(int pid, struct err *reterr)
     return rv;
 }
 
-/* Unlike the rest of the node's mounts, HOST_KUBELET stays a peer of the machine's: what a driver mounts there is also
- * seen by one that enters the machine's mounts. */
+/* Unlike the node's other mounts, HOST_KUBELET stays a peer of the host's. So a driver that enters the host's mount
+ * namespace also sees what is mounted there. */
 static int private_mounts_on_machine(const char *root, struct err *reterr)
 {
     int rv = host_directories_kubelet(root, true, reterr);
@@ -149,7 +149,7 @@ static int private_mounts_beside_others(const char *root, struct err *reterr)
     return rv < 0 ? rv : host_directories_kubelet(root, false, reterr);
 }
 
-/* Nodes that share a machine need network namespaces of their own. */
+/* Whether the node is alone on its host. Nodes that share a host have their own network namespaces. */
 static bool has_machine(void) { return host_namespace_is_machines("net"); }
 
 int host_mounts_enter(const char *root, struct err *reterr)
@@ -161,7 +161,7 @@ int host_mounts_enter(const char *root, struct err *reterr)
         rv = join(pid, reterr);
     else if (rv == 0)
         rv = has_machine() ? private_mounts_on_machine(root, reterr) : private_mounts_beside_others(root, reterr);
-    if (rv == 0) /* also in the mounts of an older agent, which the machine's may not reach */
+    if (rv == 0) /* also in an older agent's namespace, to which the host's mounts may not propagate */
         rv = host_directories_logs(root, has_machine(), reterr);
     if (rv == 0 && pid == 0)
         rv = holder_start(file, root, reterr);
@@ -171,7 +171,7 @@ int host_mounts_enter(const char *root, struct err *reterr)
 
 int host_mounts_share(const char *root, struct err *reterr)
 {
-    const bool on_machine = has_machine() || host_namespace_is_machines("mnt"); /* whose /var/log is never covered */
+    const bool on_machine = has_machine() || host_namespace_is_machines("mnt"); /* the host's /var/log is never covered */
     const int rv = host_directories_kubelet(root, on_machine, reterr);
     return rv < 0 ? rv : host_directories_logs(root, on_machine, reterr);
 }

@@ -1,4 +1,4 @@
-/* Roots of containers, and images as volumes: unpacked layers, one over the other. */
+/* Mounts unpacked layers with overlayfs, as a container's root or as an image volume. The shim calls this. */
 #include "common/base.h"
 #include "nodeagent/host/host.h"
 
@@ -12,8 +12,8 @@
 
 #define LIST_BYTES_MAX (4 * 1024 * 1024)
 
-/* The options of a mount have to fit into a page, and a layer's name has 64 letters: FOLDER/0, 1, … lead to them. The
- * names for `lowerdir`, or NULL and errno. */
+/* Mount options must fit one page, and a layer's name has 64 characters. So this creates the short links
+ * DIRECTORY/0, 1, …. Returns the value of `lowerdir`, or NULL with errno. */
 static char *lower_names(const char *layers_folder, const char *layers, const char *folder)
 {
     struct buf names = {0};
@@ -44,7 +44,7 @@ int host_overlay_mount(const struct host_overlay *o)
         goto err;
     if (o->upper != NULL)
         options = mem_printf("lowerdir=%s,upperdir=%s,workdir=%s", names, o->upper, o->work);
-    else /* the kernel wants two at least */
+    else /* overlayfs needs at least two layers */
         options = mem_printf("lowerdir=%s:" HOST_OVERLAY_NOTHING, names);
     if (o->upper == NULL && host_mkdirs(HOST_OVERLAY_NOTHING, 0755, NULL) < 0)
         goto err;

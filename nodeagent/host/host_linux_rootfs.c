@@ -36,7 +36,7 @@ struct rootfs {
 static void fd_close(const int *fd)
 {
     if (*fd >= 0)
-        (void)close(*fd); /* it only named a path */
+        (void)close(*fd); /* an O_PATH descriptor */
 }
 #define PATH_FD __attribute__((cleanup(fd_close)))
 
@@ -116,7 +116,7 @@ static void home_default(struct rootfs *r, struct json *config)
         json_append(environment, json_new_str(r->doc, "HOME=/"));
 }
 
-/* config.json is a link into the pod's memory, because it has the environment: the link stays. */
+/* Writes through the link config.json, which points into the pod's tmpfs because the file holds the environment. */
 static int user_store(struct rootfs *r, struct json *user, bool is_listed, struct err *reterr)
 {
     struct buf target = {0}, text = {0};
@@ -202,7 +202,7 @@ static int volume_fill(struct rootfs *r, const char *path, const char *to, struc
     int rv = host_mkdirs(to, 0755, reterr);
     if (rv < 0)
         return rv;
-    if (from == -ENOENT) /* it belongs to the container's root user, which need not be the machine's */
+    if (from == -ENOENT) /* owned by the container's root, which may not be the host's */
         return fstat(r->root, &root) == 0 && chown(to, root.st_uid, root.st_gid) == 0
                    ? 0
                    : err_set_errno(reterr, errno, "set the owner of %s", to);

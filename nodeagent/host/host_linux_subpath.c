@@ -1,6 +1,6 @@
-/* What the subPaths of a container name, as its mounts get it. A volume belongs to containers, which may turn any name
- * in it into a link at any moment: so the kernel resolves the path below the volume's folder in one go, and the
- * descriptor that it gives is what is mounted. */
+/* Prepares a container's subPath mounts. The shim and `nodeagent stage` call this. A container can replace any name
+ * in a volume with a symbolic link at any time. So the kernel resolves the whole path below the volume in one call,
+ * and the resulting descriptor is mounted. */
 #include "common/base.h"
 #include "nodeagent/host/host.h"
 
@@ -18,16 +18,16 @@
 #include "common/mem.h"
 
 #define LIST_BYTES_MAX (1024 * 1024)
-#define RACES_MAX 64 /* names that changed while they were looked up, before it is given up */
+#define RACES_MAX 64 /* retries when a name changes during the lookup */
 
 static void fd_close(const int *fd)
 {
     if (*fd >= 0)
-        (void)close(*fd); /* it only named a place */
+        (void)close(*fd); /* an O_PATH descriptor */
 }
 #define PLACE_FD __attribute__((cleanup(fd_close)))
 
-/* A descriptor that names `path` below `root`, through links that stay there; or -errno. */
+/* Opens `path` below `root`, following only links that stay below it. Returns a descriptor or -errno. */
 static int open_below(int root, const char *path, int flags)
 {
     struct open_how how = {.flags = (unsigned)(flags | O_PATH | O_CLOEXEC),
@@ -42,7 +42,7 @@ static int open_below(int root, const char *path, int flags)
     return -EAGAIN;
 }
 
-/* A new folder `name` in `parent`, whose group it keeps; or -errno. */
+/* Creates the directory `name` in `parent`, with the parent's group. Returns a descriptor or -errno. */
 static int make_folder(int parent, const char *name, mode_t mode)
 {
     struct stat st;
@@ -52,16 +52,16 @@ static int make_folder(int parent, const char *name, mode_t mode)
     int made PLACE_FD = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (made < 0 || fstat(made, &st) != 0)
         return -errno;
-    if (is_ours && fchmod(made, (st.st_mode & 07000) | mode) != 0) /* the umask has no say */
+    if (is_ours && fchmod(made, (st.st_mode & 07000) | mode) != 0) /* overrides the umask */
         return -errno;
     return fcntl(made, F_DUPFD_CLOEXEC, 0);
 }
 
-/* `path` below `root`, its missing folders made. Each is looked up from the root, as the whole is: a link may lead up.
- */
+/* Opens `path` below `root` and creates missing directories. Each prefix is resolved from the root, because a link
+ * may point upward. */
 static int reach(int root, const char *path)
 {
-    struct stat volume; /* as under a kubelet, what is made is no more open than the volume itself */
+    struct stat volume; /* as under a kubelet, new directories get the volume's mode */
     if (fstat(root, &volume) != 0)
         return -errno;
     char *copy = mem_strdup(path);
@@ -87,7 +87,7 @@ static int target_make(const char *target, bool is_folder, struct err *reterr)
     return is_folder ? host_mkdirs(target, 0755, reterr) : host_write_file(target, (struct slice){0}, 0644, reterr);
 }
 
-/* The mounts at `path` below `root`, on their own, for mount_put; or an error. */
+/* Returns a detached copy of the mounts at `path` below `root`, for mount_put, or an error. */
 static int mount_get(const char *root, const char *path, struct err *reterr)
 {
     int volume PLACE_FD = open(root, O_PATH | O_DIRECTORY | O_CLOEXEC);
@@ -115,8 +115,7 @@ static int mount_put(int tree, const char *target, struct err *reterr)
                : err_set_errno(reterr, errno, "mount it");
 }
 
-/* As mount_get, of the mounts that the machine itself has: ours are copies, and what is mounted in those stays in them.
- */
+/* Like mount_get, but in the host's mount namespace. The agent's mounts are slaves, which do not propagate back. */
 static int machine_mount_get(int machine, const char *root, const char *path, struct err *reterr)
 {
     int here PLACE_FD = open(".", O_PATH | O_DIRECTORY | O_CLOEXEC);

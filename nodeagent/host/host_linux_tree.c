@@ -1,6 +1,6 @@
-/* Folders that containers write to. Any name in them may become a link, or a mount, at any moment: they are walked by
- * descriptors, each opened below the one before it, through no link and into no other mount. Run as `nodeagent
- * reclaim`, `own` and `measure` (host.h), because there may be any number of files. */
+/* Walks directories that containers can write to. Any name in them may become a link or a mount point at any time.
+ * So each directory is opened relative to its parent's descriptor, without following links or crossing mounts. The
+ * walks run as `nodeagent reclaim`, `own` and `measure` (host.h), because the number of files is unlimited. */
 #include "common/base.h"
 #include "nodeagent/host/host.h"
 
@@ -16,15 +16,15 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define REMOVE_DEPTH_MAX 64 /* what lies deeper is moved up first */
+#define REMOVE_DEPTH_MAX 64 /* deeper directories are moved up first */
 #define LIFT_NAMES_MAX 1000
 #define NEED_FILES_MAX 10000 /* a container's start waits for this search */
-#define OWN_DEPTH_MAX 400    /* two descriptors each, of the 1024 that a process has */
+#define OWN_DEPTH_MAX 400    /* two descriptors per level, of a process's 1024 */
 
 static void fd_close(const int *fd)
 {
     if (*fd >= 0)
-        (void)close(*fd); /* it was read only */
+        (void)close(*fd); /* it was opened read-only */
 }
 #define TREE_FD __attribute__((cleanup(fd_close)))
 
@@ -35,7 +35,7 @@ static void folder_close(DIR **folder)
 }
 #define TREE_FOLDER __attribute__((cleanup(folder_close)))
 
-/* `name` in `parent`, and nothing that it leads to; -1 and errno: EXDEV, another mount; ELOOP, a link. */
+/* Opens `name` in `parent`. Returns -1 with errno EXDEV for a mount point, and ELOOP for a symbolic link. */
 static int open_in(int parent, const char *name, int flags)
 {
     struct open_how how = {.flags = (unsigned)(flags | O_CLOEXEC), .resolve = RESOLVE_NO_SYMLINKS | RESOLVE_NO_XDEV};
@@ -51,7 +51,7 @@ static DIR *folder_open(int parent, const char *name)
     return folder;
 }
 
-/* The next name; NULL at the end, and with errno after a failure. */
+/* Returns the next name, or NULL at the end. After a failure errno is set. */
 static const char *folder_next(DIR *folder)
 {
     const struct dirent *entry;
@@ -64,7 +64,8 @@ static const char *folder_next(DIR *folder)
 
 /* --- removing --- */
 
-/* What is too deep comes right below `top`, whose next round finds it. Its number makes the name one that is free. */
+/* Moves a directory that is too deep directly below `top`, where the next round finds it. Its inode number makes the
+ * name unique. */
 static int lift(int top, int parent, const char *name)
 {
     char up[64];
@@ -81,7 +82,7 @@ static int lift(int top, int parent, const char *name)
     return EEXIST;
 }
 
-static int empty(int top, int parent, const char *name, unsigned depth); /* 0 or an errno */
+static int empty(int top, int parent, const char *name, unsigned depth); /* returns 0 or an errno */
 
 static int remove_in(int top, int parent, const char *name, unsigned depth)
 {
@@ -110,13 +111,13 @@ static int empty(int top, int parent, const char *name, unsigned depth)
 int host_volume_remove(const char *folder, const char *name, struct err *reterr)
 {
     int root TREE_FD = open(folder, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    if (root < 0) /* a disk that is not there now still has the volume */
+    if (root < 0) /* the volume may be on a disk that is not mounted */
         return err_set_errno(reterr, errno, "open %s", folder);
     int top TREE_FD = open_in(root, name, O_RDONLY | O_DIRECTORY);
     if (top < 0 && errno == ENOENT)
         return 0;
     int rv = top < 0 ? errno : 0;
-    while (rv == 0 && unlinkat(root, name, AT_REMOVEDIR) != 0) /* again while there was something to lift */
+    while (rv == 0 && unlinkat(root, name, AT_REMOVEDIR) != 0) /* repeats until nothing was moved up */
         rv = errno == ENOTEMPTY ? empty(top, top, ".", 0) : errno;
     return rv == 0 || rv == ENOENT ? 0 : err_set_errno(reterr, rv, "remove %s/%s", folder, name);
 }
@@ -134,7 +135,7 @@ int host_reclaim_main(int argc, char **argv)
 
 /* --- giving to a group --- */
 
-/* The kubelet's. What is made in a folder belongs to the group, too. */
+/* The mode that a kubelet sets. Setgid on directories makes new files inherit the group. */
 static mode_t mode_wanted(const struct stat *st)
 {
     return (st->st_mode & 07777) | 0660 | (S_ISDIR(st->st_mode) ? S_ISGID | 0110 : 0);
@@ -151,7 +152,7 @@ static int own_one(gid_t gid, int place, const struct stat *st)
     return chmod(path, mode_wanted(st)) == 0 ? 0 : errno;
 }
 
-/* A folder comes after what is in it: one that is right was done to its end. */
+/* A directory is changed after its contents, so a correct directory proves that its walk was complete. */
 static int own(gid_t gid, int place, unsigned depth)
 {
     struct stat st;
@@ -204,7 +205,7 @@ static bool needs_group(int place, const struct host_group_need *need, unsigned 
     if (st.st_gid == need->gid && st.st_uid != need->uid && only_group)
         return true;
     if (*files_left == 0 || depth == OWN_DEPTH_MAX)
-        return true; /* what was not looked at may need it */
+        return true; /* the files that were not checked may need it */
     --*files_left;
     DIR *folder TREE_FOLDER = S_ISDIR(st.st_mode) ? folder_open(place, ".") : NULL;
     for (const char *next; folder != NULL && (next = folder_next(folder)) != NULL;) {
@@ -243,7 +244,7 @@ static uint64_t measure(int place, unsigned depth, uint64_t *inodes)
             bytes += below < 0 ? 0 : measure(below, depth + 1, inodes);
         }
     }
-    /* A file with several names is found several times. */
+    /* A file with several hard links is visited once for each. */
     return bytes + (S_ISDIR(st.st_mode) || st.st_nlink == 0 ? 0 : (uint64_t)st.st_blocks * 512 / st.st_nlink);
 }
 
@@ -265,8 +266,8 @@ static void print_stats(const char *path, bool tree)
     (void)fflush(stdout);
 }
 
-/* measure PATH…: a line for each with the bytes of disk that its files take. After --tree or --filesystem, a
- * path gets the line of print_stats. */
+/* measure PATH…: prints the disk usage of each path in bytes, one per line. After --tree or --filesystem, it prints
+ * the line of print_stats instead. */
 int host_measure_main(int argc, char **argv)
 {
     for (int i = 1; i < argc; i++) {

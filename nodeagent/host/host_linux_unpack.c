@@ -38,7 +38,7 @@ struct unpack {
     int lowers[LOWERS_MAX]; /* topmost first */
     size_t lower_count;
     bool inherits;
-    char parent_name[PATH_MAX], parent[PATH_MAX]; /* of the last entry: as named, and resolved */
+    char parent_name[PATH_MAX], parent[PATH_MAX]; /* of the previous entry: as named, and resolved */
     const struct directory_time *times;
     struct arena arena;
     const char *path; /* of the entry that is being created */
@@ -109,7 +109,7 @@ static bool split(const char *name, char ret_parent[PATH_MAX], char ret_base[NAM
 
 /* --- parents --- */
 
-/* Overlayfs takes its own attributes as instructions, redirects to other directories among them. */
+/* Overlayfs interprets its own attributes, for example as redirects to other directories. */
 static bool xattr_is_allowed(const char *name)
 {
     return strncmp(name, "trusted.overlay.", 16) != 0 && strncmp(name, "user.overlay.", 13) != 0;
@@ -122,7 +122,7 @@ static void xattrs_copy(int from, const char *to)
     for (const char *name = names; name < names + MAX(size, 0); name += strlen(name) + 1) {
         const ssize_t n = xattr_is_allowed(name) ? fgetxattr(from, name, value, sizeof value) : -1;
         if (n >= 0)
-            (void)lsetxattr(to, name, value, (size_t)n, 0); /* it was possible on this file system before */
+            (void)lsetxattr(to, name, value, (size_t)n, 0); /* this filesystem accepted it before */
     }
 }
 
@@ -239,7 +239,7 @@ static int attributes_set(struct unpack *u, const struct image_tar_entry *e)
     const char *name;
     for (struct slice value; image_tar_xattr(u->tar, &name, &value);)
         if (xattr_is_allowed(name) && lsetxattr(u->path, name, value.data, value.size, 0) != 0 &&
-            (errno == ENOSPC || errno == EIO)) /* others are labels of another system, or of a link */
+            (errno == ENOSPC || errno == EIO)) /* other errors concern foreign labels or links */
             return failed(u, "set an attribute of", u->path);
     if (!S_ISLNK(st.st_mode) && chmod(u->path, (mode_t)(e->mode & 07777)) != 0)
         return failed(u, "set the mode of", u->path);
@@ -345,7 +345,7 @@ static int input_open(struct unpack *u, const char *file)
     return u->input < 0 ? failed(u, "open", file) : image_tar_open(u->input, &u->tar, &u->err);
 }
 
-/* The writer of a pipe would fail at the padding behind the end of the archive. */
+/* Otherwise the writer of a pipe would fail on the padding after the archive. */
 static void input_drain(const struct unpack *u)
 {
     char rest[BUFSIZ];
@@ -368,9 +368,9 @@ static int lowers_open(struct unpack *u, const char *layers_directory, const cha
 int host_unpack_main(int argc, char **argv)
 {
     struct unpack u = {0};
-    if (argc != 3 && argc != 5) /* 3: an older agent still runs, and its program file was replaced */
+    if (argc != 3 && argc != 5) /* 3: called by an older agent whose executable was replaced */
         return 2;
-    (void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0); /* the next agent starts over, and the two must not meet */
+    (void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0); /* the next agent repeats the work, and must be alone */
     (void)umask(0);
     const char *directory = argv[2];
     int rv = host_remove_tree(directory, &u.err);
@@ -386,7 +386,7 @@ int host_unpack_main(int argc, char **argv)
         input_drain(&u);
     if (rv < 0) {
         (void)fprintf(stderr, "%s\n", u.err.message);
-        (void)host_remove_tree(directory, NULL); /* a disk that was too small must not stay full */
+        (void)host_remove_tree(directory, NULL); /* frees the space if the disk was too small */
     } else if (u.inherits) {
         (void)puts(HOST_UNPACK_INHERITS);
     }

@@ -1,12 +1,11 @@
-/* Pods with users of their own (hostUsers: false): their user 0 is one of the machine that owns nothing.
+/* User namespaces for pods with hostUsers: false. The pod's UIDs map to unprivileged host UIDs. The shim calls this.
  *
- *   on disk, in layers and volumes   0 … 65535
- *   as the pod sees them             0 … 65535       mapped by the mounts that it gets
- *   as the machine sees its          BASE … BASE+65535
- *   processes
+ *   files on disk, in layers and volumes     0 … 65535
+ *   files as the pod sees them               0 … 65535, through ID-mapped mounts
+ *   the pod's processes, seen from the host  BASE … BASE+65535
  *
- * The pod may enter no folder of the agent either, so what it gets is mounted in a place of its own, in the shim's
- * mounts alone. */
+ * Such a pod cannot enter the agent's directories. So its mount sources are staged in a separate directory, which
+ * exists only in the shim's mount namespace. */
 #include "common/base.h"
 #include "nodeagent/host/host.h"
 
@@ -33,11 +32,11 @@ static int map_write(int pid, const char *file, const char *map)
     int fd = open(path, O_WRONLY | O_CLOEXEC);
     int rv = fd < 0 || write(fd, map, strlen(map)) < 0 ? -errno : 0;
     if (fd >= 0)
-        (void)close(fd); /* it reports at write */
+        (void)close(fd); /* errors are reported by write */
     return rv;
 }
 
-/* A namespace lives as long as a descriptor of it: the process in it may go at once. */
+/* A descriptor keeps a namespace alive, so the process that created it can exit immediately. */
 int host_users_open(int64_t base, struct err *reterr)
 {
     char map[64], path[64];
@@ -82,7 +81,7 @@ int64_t host_users_of(int pid)
     return base;
 }
 
-/* The mounts at `path` on their own, with the owners that `users` gives them; -1: as they are. */
+/* Returns a detached copy of the mounts at `path`, ID-mapped with the namespace `users`; -1: not mapped. */
 static int tree_get(const char *path, int users, struct err *reterr)
 {
     struct mount_attr attributes = {.attr_set = MOUNT_ATTR_IDMAP, .userns_fd = (unsigned)MAX(users, 0)};
@@ -118,7 +117,7 @@ int host_users_map(const char *from, const char *to, int users, struct err *rete
     return tree < 0 ? tree : tree_put(tree, to, reterr);
 }
 
-/* All are looked at before the place for them hides what may be one of them. */
+/* Opens all sources first, because the staging mount may hide one of them. */
 int host_users_stage(const char *folder, int users, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
@@ -156,4 +155,4 @@ int host_users_stage(const char *folder, int users, struct err *reterr)
     return rv;
 }
 
-void host_users_unstage(void) { (void)umount2(HOST_STAGE, MNT_DETACH); /* else it ends with the shim */ }
+void host_users_unstage(void) { (void)umount2(HOST_STAGE, MNT_DETACH); /* otherwise it goes with the shim */ }

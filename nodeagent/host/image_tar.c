@@ -30,7 +30,7 @@ struct image_tar {
 #undef X
 };
 
-/* It stays loaded: the process does nothing else. */
+/* The library is never unloaded, because the process only unpacks. */
 static int library_load(struct image_tar *t, struct err *reterr)
 {
     const struct {
@@ -91,7 +91,7 @@ int image_tar_open(int fd, struct image_tar **ret, struct err *reterr)
 void image_tar_free(struct image_tar *t)
 {
     if (t != NULL && t->archive != NULL)
-        (void)t->read_free(t->archive); /* it was only read */
+        (void)t->read_free(t->archive); /* it was opened read-only */
     mem_free(t);
 }
 
@@ -116,7 +116,7 @@ int image_tar_next(struct image_tar *t, struct image_tar_entry *ret, struct err 
     if (status == ARCHIVE_EOF)
         return 0;
     if (status != ARCHIVE_OK &&
-        status != ARCHIVE_WARN) /* it warns of names that are not ASCII, and keeps their bytes */
+        status != ARCHIVE_WARN) /* it warns of non-ASCII names, and keeps their bytes */
         return damaged(t, reterr);
     const char *hard_link = t->entry_hardlink(t->entry);
     struct image_tar_entry e = {

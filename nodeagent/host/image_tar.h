@@ -28,14 +28,15 @@ struct image_tar_entry {
 
 struct image_tar;
 
-/* Loads all that reading needs, so the process may chroot afterwards. ERR_UNAVAILABLE: libarchive is not installed. */
+/* Loads everything that reading needs, so the process may chroot afterwards. ERR_UNAVAILABLE: libarchive is not
+ * installed. */
 int image_tar_open(int fd, struct image_tar **ret, struct err *reterr);
 void image_tar_free(struct image_tar *t);
-/* 1 and the entry, 0 at the end of the archive, ERR_CORRUPT. Skips contents that were not read. */
+/* Returns 1 with the entry, 0 at the end of the archive, or ERR_CORRUPT. Skips contents that were not read. */
 int image_tar_next(struct image_tar *t, struct image_tar_entry *ret, struct err *reterr);
-/* The next piece of the current file: 1, 0 at its end, ERR_CORRUPT. Holes are left out. */
+/* Returns 1 with the next piece of the current file, 0 at its end, or ERR_CORRUPT. Skips holes. */
 int image_tar_piece(struct image_tar *t, int64_t *ret_offset, struct slice *ret, struct err *reterr);
 bool image_tar_xattr(struct image_tar *t, const char **ret_name,
-                     struct slice *ret_value); /* the next of the current entry */
+                     struct slice *ret_value); /* the current entry's next attribute */
 
 #endif

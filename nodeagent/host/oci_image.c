@@ -1,3 +1,4 @@
+/* User lookup and signal names for images; see oci_image.h. */
 #include "common/base.h"
 #include "nodeagent/host/oci_image.h"
 
@@ -8,7 +9,7 @@
 #include "common/mem.h"
 
 #define NAME_SHOWN_MAX 100
-#define SIGNAL_REALTIME_FIRST 34 /* as images count: the C library keeps 32 and 33 */
+#define SIGNAL_REALTIME_FIRST 34 /* as in images: the C library reserves 32 and 33 */
 #define SIGNAL_LAST 64
 
 bool oci_id_parse(struct slice text, int64_t *ret)

@@ -58,7 +58,7 @@ static bool is_variable(const struct json *v)
     return bad_field(v, fields) == NULL && is_text(json_get(v, "name"));
 }
 
-/* -1: the value is no duration. */
+/* -1: the value is not a duration. */
 static int64_t duration_ms(const struct json *v)
 {
     int64_t ns;
@@ -74,7 +74,7 @@ static bool is_file_name(const struct json *v)
            !slice_is(name, "..");
 }
 
-/* A literal that says what is wrong with the provider; NULL: nothing is. */
+/* Returns a literal that describes the provider's error, or NULL. */
 static const char *provider_fault(const struct json *p, const struct json *earlier)
 {
     if (!is_file_name(json_get(p, "name")))

@@ -22,7 +22,7 @@ struct credential_providers {
     struct json_doc *doc;
     struct json *list;
     struct map cache;    /* cache_key → struct cached */
-    struct list queries; /* those that run or wait */
+    struct list queries; /* running and waiting queries */
 };
 
 struct cached {
@@ -95,7 +95,7 @@ static bool asks_the_same(const struct credential_query *a, const struct credent
     return a->index == b->index && strcmp(a->ref.repository, b->ref.repository) == 0;
 }
 
-/* The query goes on in the next event-loop iteration, so that the list of queries does not change under a walk. */
+/* Continues the query in the next event-loop iteration, so that the list of queries does not change during a walk. */
 static void resume(struct credential_query *q)
 {
     list_remove(&q->link);
@@ -133,7 +133,7 @@ static void on_exit_of_plugin(struct proc_run *run, int status, const struct pro
     struct credential_response response = {0};
     struct err why = run->err;
     const int rv = status < 0 ? status : response_of(q, exit, d, &response, &why);
-    const bool was_killed = rv < 0 && q->canceled; /* then a query that waits runs the plugin itself */
+    const bool was_killed = rv < 0 && q->canceled; /* then a waiting query runs the plugin itself */
     if (rv < 0 && !was_killed)
         log_error(q->env->log, "an image credential provider failed", "provider=%s image=%s why=%s",
                   name_of(provider_of(q)), q->ref.repository, why.message);

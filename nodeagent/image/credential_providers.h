@@ -1,5 +1,5 @@
-/* Runs the node's image credential provider plugins and caches their responses in memory. Both runtimes start a query
- * before each pull (image_pull.c, runtime_cri.c). */
+/* Runs the node's image credential provider plugins and caches their responses in memory. Both runtimes start a
+ * query before each pull (image_pull.c, cri/cri.c). */
 #ifndef NODEAGENT_IMAGE_CREDENTIAL_PROVIDERS_H
 #define NODEAGENT_IMAGE_CREDENTIAL_PROVIDERS_H
 
@@ -20,7 +20,8 @@ int credential_providers_new(struct env *env, const char *config, const char *di
                              struct credential_providers **ret, struct err *reterr);
 void credential_providers_free(struct credential_providers *p); /* NULL is fine; no query may be open */
 
-/* Embedded by the caller, and zero-initialised but for the first part. A plugin that fails is logged and skipped. */
+/* The caller embeds it, sets the first group of fields and zeroes the rest. A plugin that fails is logged and
+ * skipped. */
 struct credential_query {
     struct env *env;
     struct credential_providers *providers; /* NULL: the node has none */
@@ -30,7 +31,7 @@ struct credential_query {
     struct buf keyring; /* a keyring of credentials.h, which the query extends; the caller fills and releases it */
     const char *failed; /* the name of a plugin that failed, or NULL; valid as long as `providers` */
 
-    size_t index; /* of the provider that is asked */
+    size_t index; /* of the current provider */
     enum { CREDENTIAL_QUERY_IDLE, CREDENTIAL_QUERY_RUNS, CREDENTIAL_QUERY_WAITS } state;
     bool canceled;
     struct list link;
@@ -41,7 +42,8 @@ struct credential_query {
 
 void credential_query_start(struct credential_query *q);
 void credential_query_cancel(struct credential_query *q); /* harmless before the start and after `done` */
-/* Adds to the error of a pull that a plugin failed. Only the log has the plugin's output, since users read events. */
+/* If a plugin failed, adds that to the error of a pull. The plugin's output goes only to the log, because users can
+ * read Events. */
 void credential_query_explain(const struct credential_query *q, struct err *pull_error);
 
 #endif

@@ -1,3 +1,4 @@
+/* The keyring of registry credentials; see credentials.h. */
 #include "common/base.h"
 #include "nodeagent/image/credentials.h"
 

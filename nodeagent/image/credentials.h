@@ -1,5 +1,5 @@
-/* What a pod's images may be pulled with: its imagePullSecrets, the node's own file, then its credential providers.
- * Entries are matched and ordered as a kubelet does it. Pure. */
+/* Registry credentials for a pod's images: its imagePullSecrets, then the node's config.json, then the credential
+ * providers. Entries are matched and ordered as by a kubelet. Pure. Both runtimes call this before a pull. */
 #ifndef NODEAGENT_IMAGE_CREDENTIALS_H
 #define NODEAGENT_IMAGE_CREDENTIALS_H
 
@@ -8,12 +8,12 @@
 #include "nodeagent/image/image_ref.h"
 #include "nodeagent/pod/pod_data.h"
 
-#define CREDENTIALS_TRIED_MAX 16 /* for one image, of the pod, of the node and of its providers each */
+#define CREDENTIALS_TRIED_MAX 16 /* per image and per source (pod, node, providers) */
 
-/* The keyring that the functions below take. Nothing is appended where there are none. What cannot be read is
- * ignored: the pull then reports the failure. `fetched` NULL: only the node's. */
+/* Appends the keyring that the functions below take, or nothing if there are no credentials. Unreadable entries are
+ * ignored, and the pull then reports the failure. `fetched` NULL: only the node's credentials. */
 void credentials_build(const struct pod *p, const struct pod_data *fetched, struct slice node_file, struct buf *out);
-/* The first of them that is not there; NULL: all are. */
+/* Returns the name of the first imagePullSecret that is missing, or NULL. */
 const char *credentials_missing(const struct pod *p, const struct pod_data *fetched);
 
 /* Adds the `auth` of a credential provider's response to a keyring. */
@@ -23,12 +23,12 @@ void credentials_add_provided(struct buf *keyring, const struct json *auth);
 bool credentials_match(struct slice pattern, const char *repository);
 /* The logins to try for an image, in order: an array of CRI AuthConfig in `d`, empty where none matches. */
 struct json *credentials_lookup(struct json_doc *d, struct slice keyring, const struct image_ref *ref);
-/* Docker's config.json with `login` (may be NULL) for this image, and the entries of other registries, which may be
- * its mirrors. Nothing is appended where there are none. */
+/* Appends a Docker config.json with `login` (may be NULL) for this image. It also has the entries of other
+ * registries, which may be mirrors. Appends nothing if there are no entries. */
 void credentials_authfile(struct slice keyring, const struct image_ref *ref, const struct json *login, struct buf *out);
 void credentials_basic(const struct json *login, struct buf *out); /* base64 of USER:PASSWORD */
 
-/* A sentence about the settings of the node's file that have no effect, a literal; NULL: it has none. */
+/* Returns a literal that names the ignored settings of the node's config.json, or NULL. */
 const char *credentials_warning(struct slice keyring);
 /* Appends " (NOTE)" to the error of a pull, whose message is shortened if necessary. */
 void credentials_note(struct err *pull_error, const char *note);

@@ -1,5 +1,6 @@
-/* One victim at a time: it leaves the index and its unpacked layers are renamed, so that nobody finds them any more;
- * then a helper removes the files, and the disk is looked at again. */
+/* Image garbage collection; see image_collect.h. Each round removes one image. It drops the image from the index and
+ * renames its unpacked layers, so that they cannot be used any more. Then a helper deletes the files, and the disk
+ * usage is checked again. */
 #include "common/base.h"
 #include "nodeagent/image/image_collect.h"
 
@@ -10,13 +11,13 @@
 #include "nodeagent/host/host.h"
 #include "nodeagent/image/image_layout.h"
 
-#define REMOVED_MAX 512 /* files and folders of one round; what is more goes in the next */
+#define REMOVED_MAX 512 /* paths per round; the rest waits for the next */
 #define REMOVE_TIMEOUT_MS 600000
 
 struct image_collect {
     struct image_collect_options o;
     struct timer timer;
-    struct map used; /* id → when it was needed last, monotonic */
+    struct map used; /* ID → monotonic time of last use */
     struct proc_run run;
     struct arena arena; /* of one round */
     const char **argv;
@@ -67,7 +68,7 @@ void image_collect_used(struct image_collect *c, const char *id)
 
 /* --- a round --- */
 
-/* The image that was needed last the longest ago, and that may go; empty: none. */
+/* The least recently used image that may be removed; empty: none. */
 static struct slice victim(const struct image_collect *c, const struct json *index, struct json_doc *d)
 {
     struct slice oldest = {0};
@@ -95,19 +96,19 @@ static void remove_path(struct image_collect *c, const char *path)
         c->argv[c->argc++] = path;
 }
 
-/* Nobody finds it from here on. */
+/* Renames the layer, so that no container can start to use it. */
 static void remove_layer(struct image_collect *c, const char *name)
 {
     char *from = arena_printf(&c->arena, "%s/%s", c->o.layers, name),
          *to = arena_printf(&c->arena, "%s" IMAGE_COLLECT_GONE, from);
-    if (!layer_is_used(c, name) && host_rename(from, to, NULL) == 0) /* absent: never unpacked */
+    if (!layer_is_used(c, name) && host_rename(from, to, NULL) == 0) /* missing if it was never unpacked */
         remove_path(c, to);
 }
 
 struct sweep {
     struct image_collect *c;
     const struct map *needed;
-    const struct map *only; /* the layers that are looked at; NULL: all */
+    const struct map *only; /* the layers to check; NULL: all */
 };
 
 static void sweep_blob(void *arg, const char *name)
@@ -134,20 +135,21 @@ static void sweep_gone(void *arg, const char *name)
         remove_path(c, arena_printf(&c->arena, "%s/%s", c->o.layers, name));
 }
 
-/* An image, with what only it needs; without one, layers that no image of the node's own layout needs. */
+/* Plans to remove an image and the files that only it needs. Without an image, it plans to remove the layers that no
+ * pulled image needs. */
 static void round_plan(struct image_collect *c, bool removes_image)
 {
     struct json_doc *d = json_doc_new();
     struct json *index = NULL;
     struct map needed = {0};
-    (void)image_layout_index(c->o.layout, d, &index, NULL); /* none before the first pull */
+    (void)image_layout_index(c->o.layout, d, &index, NULL); /* missing before the first pull */
     struct slice image = removes_image ? victim(c, index, d) : (struct slice){0};
     image_layout_needs(c->o.layout, index, image, d, &needed);
     struct sweep s = {.c = c, .needed = &needed};
     if (image.size > 0) {
         struct json *manifest = NULL;
         struct err err;
-        (void)image_layout_blob(c->o.layout, image, d, &manifest, NULL); /* unreadable: it goes without its layers */
+        (void)image_layout_blob(c->o.layout, image, d, &manifest, NULL); /* if it is unreadable, the layers stay */
         if (image_layout_drop(c->o.layout, image, &err) < 0) {
             log_warn(c->o.env->log, "cannot remove an image", "why=%s", err.message);
         } else {
@@ -240,7 +242,7 @@ static void round_begin(struct image_collect *c)
     c->argc = 0;
     remove_path(c, c->o.self);
     remove_path(c, "remove");
-    (void)host_list(c->o.layers, sweep_gone, c, NULL); /* the store's own: it is there */
+    (void)host_list(c->o.layers, sweep_gone, c, NULL); /* the store has created it */
     if (wants_room || sweep_is_wanted(c))
         round_plan(c, wants_room);
     if (c->argc == 2) {

@@ -12,11 +12,11 @@
 #include "common/encoding/json.h"
 #include "nodeagent/image/image_ref.h"
 
-/* Embedded by the caller; zero-initialised but for the first part, which is borrowed until `done`. */
+/* The caller embeds it, sets the first group of fields and zeroes the rest. They are borrowed until `done`. */
 struct image_head {
     struct env *env;
     const char *url;                                        /* of the manifest */
-    const struct json *login;                               /* as of credentials_lookup; NULL: anonymous */
+    const struct json *login;                               /* from credentials_lookup; NULL: anonymous */
     bool insecure;                                          /* accept any certificate */
     void (*done)(struct image_head *h, const char *digest); /* never inside a call; NULL: not known */
 

@@ -17,7 +17,7 @@ struct import {
     struct json_doc *d;
     struct arena arena;
     const char *input;   /* a directory */
-    bool is_extracted;   /* and ours: files are linked, not copied */
+    bool is_extracted;   /* a temporary copy: files are linked, not copied */
     struct map stored;   /* path in the input → struct host_blob */
     struct json *images; /* descriptors with `name`, "" if they have none, and `source` */
     struct err *err;
@@ -162,7 +162,7 @@ static int docker_layer_read(struct import *im, struct slice path, struct slice 
     const int rv = file_store(im, path.size == 0 ? "" : path.data, &blob);
     if (rv < 0)
         return rv;
-    if (blob->compression == NULL && !slice_is(diff_id, blob->digest)) /* it is that of the uncompressed layer */
+    if (blob->compression == NULL && !slice_is(diff_id, blob->digest)) /* a diff ID is the digest of the uncompressed layer */
         return err_set(im->err, ERR_CORRUPT, "layer %.200s is corrupt: its digest is %s", path.data, blob->digest);
     const char *type = blob->compression == NULL
                            ? OCI_TYPE "layer.v1.tar"
@@ -267,7 +267,7 @@ static int name_choose(struct import *im, const struct json *image, bool is_alon
     return rv;
 }
 
-/* Of two images with one name the last counts. */
+/* If two images have the same name, the last one wins. */
 static int index_make(struct import *im, struct json **ret)
 {
     static const char *const kept[] = {"mediaType", "digest", "size", "source"};

@@ -1,5 +1,5 @@
-/* Reads an archive of `docker save` or an OCI layout into a layout of its own, with only this machine's platform and
- * every blob verified. It waits for the disk, so only `nodeagent image` (image_command.c) calls it. */
+/* Converts an archive of `docker save` or an OCI layout into a new layout with only this host's platform, and
+ * verifies every blob. It blocks, so only `nodeagent image` (image_command.c) calls it. */
 #ifndef NODEAGENT_IMAGE_IMAGE_IMPORT_H
 #define NODEAGENT_IMAGE_IMAGE_IMPORT_H
 
@@ -11,15 +11,15 @@
 
 struct image_import_options {
     const char *source;  /* a directory, a tar file in any compression that layers may have, a pipe, or "-" */
-    const char *name;    /* replaces the names in it; NULL: none */
+    const char *name;    /* replaces the archive's names; NULL: keeps them */
     const char *scratch; /* an empty directory; the caller removes it */
     const char *layout;  /* in `scratch`: the result */
-    const char *self;    /* this program, for its helpers (host.h) */
+    const char *self;    /* the agent's executable, for helpers (host.h) */
     const char *architecture;
 };
 
-/* `*ret` is the `manifests` of the result's index, in `d`: one entry for each name. An entry's member `source` is the
- * digest that the image had in the input, that of an index of platforms if it was one. */
+/* `*ret` is the `manifests` of the result's index, in `d`, with one entry for each name. An entry's member `source`
+ * is the image's digest in the input. For a multi-platform image that is the digest of its index. */
 int image_import(const struct image_import_options *o, struct json_doc *d, struct json **ret, struct err *reterr);
 
 #endif

@@ -1,3 +1,4 @@
+/* Reads and changes OCI layouts; see image_layout.h. */
 #include "common/base.h"
 #include "nodeagent/image/image_layout.h"
 
@@ -127,7 +128,7 @@ struct slice image_layout_digest(const struct json *entry) { return json_string(
 struct slice image_layout_source(const struct json *entry)
 {
     struct slice source = annotation(entry, SOURCE_KEY);
-    if (source.size == 0) { /* older agents noted it only in the names of images that were pulled by digest */
+    if (source.size == 0) { /* older agents recorded it only in the names of images that were pulled by digest */
         source = image_layout_name(entry);
         (void)slice_cut(&source, '@');
     }
@@ -160,7 +161,7 @@ const struct json *image_layout_find(const char *layout, const struct image_ref 
 {
     struct json *index = NULL, *newest = NULL;
     if (layout == NULL || image_layout_index(layout, d, &index, NULL) < 0)
-        return NULL; /* no own layout before the first pull */
+        return NULL; /* the layout is missing before the first pull */
     struct json_iterator at = json_iterate(json_get(index, "manifests"));
     while (json_next(&at))
         if (image_layout_matches(at.value, ref))
@@ -179,7 +180,8 @@ static int index_write(const char *layout, const struct json *index, struct err 
     return rv;
 }
 
-/* Removes the entries that `is_gone` names and appends `added`, if not NULL. Creates the index where there is none. */
+/* Removes the entries that match `is_gone`, and appends `added` unless it is NULL. Creates the index if it is
+ * missing. */
 static int index_change(const char *layout, bool (*is_gone)(const struct json *entry, const void *what),
                         const void *what, const struct json *added, struct err *reterr)
 {
@@ -232,7 +234,7 @@ int image_layout_add(const char *layout, const struct image_layout_addition *a, 
     if (rv < 0)
         return rv;
     struct json_doc *d = json_doc_new();
-    struct json *entry = json_copy(d, a->entry), *annotations = json_new_object(d); /* keys with dots in them */
+    struct json *entry = json_copy(d, a->entry), *annotations = json_new_object(d); /* the keys contain dots */
     json_set_str(d, annotations, NAME_KEY, a->name);
     json_set_string(d, annotations, ADDED_KEY, decimal_text(a->now_ms, now));
     if (a->source[0] != '\0')

@@ -1,4 +1,5 @@
-/* OCI image layouts on this node's disk: index.json and blobs/sha256. Everything in them is checked as it is read. */
+/* OCI image layouts on disk: index.json and blobs/sha256. Their contents are validated when they are read. The image
+ * store, garbage collection and `nodeagent image` use this. */
 #ifndef NODEAGENT_IMAGE_IMAGE_LAYOUT_H
 #define NODEAGENT_IMAGE_IMAGE_LAYOUT_H
 
@@ -25,26 +26,26 @@ bool image_digest_valid(struct slice digest);
 int image_layout_manifest(const char *layout, struct slice digest, const char *architecture, struct json_doc *d,
                           struct json **ret, struct err *reterr);
 const struct json *image_index_platform(const struct json *index, const char *architecture); /* its entry; NULL: none */
-bool image_entry_is_for(const struct json *entry, const char *architecture); /* it names that platform */
-/* Adds the digest of every blob that the images of the index need, but for the manifest `without`. */
+bool image_entry_is_for(const struct json *entry, const char *architecture); /* the entry is for that platform */
+/* Adds the digest of every blob that the index's images need, except for those of the manifest `without`. */
 void image_layout_needs(const char *layout, const struct json *index, struct slice without, struct json_doc *d,
                         struct map *ret);
 int64_t image_manifest_size(const struct json *manifest); /* bytes of its layers, as they are stored */
 
-/* Of an entry of the index. */
+/* These take an entry of the index. */
 struct slice image_layout_name(const struct json *entry);
 struct slice image_layout_digest(const struct json *entry); /* of its blob */
 struct slice
 image_layout_source(const struct json *entry);           /* its digest in the registry or archive; empty: not known */
-int64_t image_layout_added_ms(const struct json *entry); /* wall; 0: not known */
+int64_t image_layout_added_ms(const struct json *entry); /* wall time; 0: not known */
 bool image_layout_matches(const struct json *entry, const struct image_ref *ref);
 /* The entry, in `d`; NULL: none, or no layout. */
 const struct json *image_layout_find(const char *layout, const struct image_ref *ref, struct json_doc *d);
 
-/* Changes of the index take a lock, because `nodeagent image` makes some while the agent runs. */
+/* Changes of the index take a lock, because `nodeagent image` can run at the same time as the agent. */
 struct image_layout_addition {
-    const struct json *entry; /* of another index; blobs are not looked at */
-    const char *name;         /* replaces the entries that mean the same */
+    const struct json *entry; /* from another index; blobs are not checked */
+    const char *name;         /* replaces entries with an equivalent name */
     const char *source;       /* "": not known */
     int64_t now_ms;
 };

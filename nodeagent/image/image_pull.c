@@ -97,7 +97,7 @@ static void skopeo_run(struct image_pull *p, const char *const *command, const c
         return;
     }
     p->argv[n++] = p->self;
-    p->argv[n++] = "with-agent"; /* else a later agent would pull beside it */
+    p->argv[n++] = "with-agent"; /* so that it does not outlive the agent and race with the next */
     p->argv[n++] = "skopeo";
     p->argv[n++] = "--insecure-policy";
     for (; *command != NULL; command++)
@@ -169,7 +169,7 @@ static void copy(struct image_pull *p)
 
 /* --- RESOLVE --- */
 
-/* Mirrors and plain HTTP are skopeo's configuration. Its log has the request that came of them. */
+/* Takes the manifest's URL from skopeo's log, because mirrors and plain HTTP are part of skopeo's configuration. */
 static void url_take(struct image_pull *p)
 {
     p->url[0] = '\0';
@@ -185,12 +185,12 @@ static void url_take(struct image_pull *p)
     }
 }
 
-/* The digest of a manifest of schema 1 is not that of its bytes. */
+/* The digest of a schema 1 manifest is not the hash of its bytes. */
 static void digest_take(struct image_pull *p)
 {
     struct json *manifest = NULL;
     char hex[TLS_SHA256_TEXT];
-    (void)json_parse(p->doc, buf_slice(&p->run.output), &manifest, NULL); /* the copy reports what is wrong with it */
+    (void)json_parse(p->doc, buf_slice(&p->run.output), &manifest, NULL); /* the copy reports an invalid manifest */
     tls_sha256_text(buf_slice(&p->run.output), hex);
     if (p->ref->digest[0] != '\0') /* the copy verifies it */
         memcpy(p->digest, p->ref->digest, sizeof p->digest);

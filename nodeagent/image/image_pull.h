@@ -1,6 +1,6 @@
 /* One pull of one image. image.c starts it and adds the result to the node's layout.
  *
- * The credential providers are asked first. Then,
+ * The credential providers run first. Then,
  *   for each login:  HEAD ──other digest, or failure──▶ RESOLVE ──other digest──▶ COPY
  *                     └─ same digest: unchanged           ├─ same digest: unchanged
  *                                                         └─ failure: the next login
@@ -16,14 +16,14 @@
 
 enum image_pull_state { IMAGE_PULL_PROVIDERS, IMAGE_PULL_HEAD, IMAGE_PULL_RESOLVE, IMAGE_PULL_COPY };
 
-/* Embedded by the caller; zero-initialised but for the first part, which is borrowed until `done`. */
+/* The caller embeds it, sets the first group of fields and zeroes the rest. They are borrowed until `done`. */
 struct image_pull {
     struct env *env;
-    const char *self;   /* this program, for its helpers (host.h) */
+    const char *self;   /* the agent's executable, for helpers (host.h) */
     const char *blobs;  /* the directory that all pulls share */
     const char *layout; /* a new directory: gets the index */
     bool insecure;
-    unsigned stall_ms; /* it fails after so long without progress */
+    unsigned stall_ms; /* the pull fails after this long without progress */
     const struct image_ref *ref;
     struct slice credentials;                       /* a keyring of credentials.h */
     struct credential_providers *providers;         /* NULL: none */
@@ -54,7 +54,7 @@ struct image_pull {
 };
 
 void image_pull_start(struct image_pull *p);
-void image_pull_cancel(struct image_pull *p); /* `done` follows, mostly with ERR_CANCELED */
+void image_pull_cancel(struct image_pull *p); /* `done` follows, usually with ERR_CANCELED */
 
 /* The reason in what skopeo wrote to standard error. */
 struct slice image_pull_reason(struct slice errors);

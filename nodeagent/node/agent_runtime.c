@@ -1,3 +1,4 @@
+/* Dispatches to the built-in or the CRI runtime; see agent_runtime.h. */
 #include "common/base.h"
 #include "nodeagent/node/agent_runtime.h"
 
@@ -36,7 +37,7 @@ static int own_open(struct nodeagent *a, const struct nodeagent_options *o, cons
     return 0;
 }
 
-/* "crun version 1.8.1\n…" → "crun://1.8.1". A node is not registered, and does not report, before its runtime runs. */
+/* "crun version 1.8.1\n…" → "crun://1.8.1". The node does not register or report until its runtime works. */
 static void on_version(struct proc_run *run, int status, const struct proc_exit *exit)
 {
     struct nodeagent *a = run->data;
@@ -85,7 +86,7 @@ static void on_version_timer(struct timer *t)
 
 /* --- the machine's --- */
 
-/* A Node is reported also while the runtime is down: it says so. */
+/* The Node's status is also reported while the runtime is down, with that as the reason. */
 static void on_changed(void *arg)
 {
     struct nodeagent *a = arg;
@@ -93,10 +94,10 @@ static void on_changed(void *arg)
     const bool is_down = runtime_cri_trouble(a->cri) != NULL;
     if (a->closing || !is_known)
         return;
-    if (a->runtime_was_down && !is_down) /* what failed meanwhile says nothing of the node, or of its pods */
+    if (a->runtime_was_down && !is_down) /* failures during the outage were not the node's or the pods' fault */
         agent_retry(a);
     a->runtime_was_down = is_down;
-    a->report_options.facts.runtime_version = runtime_cri_version(a->cri); /* which it learns in place */
+    a->report_options.facts.runtime_version = runtime_cri_version(a->cri); /* the runtime updates this string in place */
     if (a->report == NULL)
         a->report = report_new(&a->report_options);
     else
@@ -247,7 +248,7 @@ char *agent_runtime_attempt_directory(const struct nodeagent *a, const struct po
                       pod_worker_attempts(w, container) - 1);
 }
 
-/* A runtime of the machine names it after its own id. */
+/* A CRI runtime names the cgroup after its container ID. */
 char *agent_runtime_cgroup(const struct nodeagent *a, const char *cgroup_root, const struct pod_worker *w,
                            const char *container)
 {

@@ -1,4 +1,5 @@
-/* Which container runtime this agent has: its own over crun or runc, or a service that the machine has already. */
+/* Hides which container runtime the agent has: the built-in one with crun or runc, or a CRI service. nodeagent.c
+ * opens and closes it; node/ and server/ query it. */
 #ifndef NODEAGENT_NODE_AGENT_RUNTIME_H
 #define NODEAGENT_NODE_AGENT_RUNTIME_H
 
@@ -6,26 +7,26 @@
 
 int agent_runtime_open(struct nodeagent *a, const struct nodeagent_options *o, const struct runtime_events *events,
                        struct err *reterr);
-/* After the last call; `closed` is not called within it. What is of the agent's own runtime goes with
- * agent_runtime_free. */
+/* Call it after the last runtime call has finished. `closed` never runs inside the call. agent_runtime_free frees
+ * the built-in runtime. */
 void agent_runtime_close(struct nodeagent *a, void (*closed)(void *arg));
 void agent_runtime_free(struct nodeagent *a);
 
-/* Begins to report the Node once the runtime has told its version. */
+/* Starts reporting the Node's status once the runtime's version is known. */
 void agent_runtime_report(struct nodeagent *a);
 /* Stops reporting, or waits for the version query. `closed` gets the agent, and may run inside the call. */
 void agent_runtime_report_close(struct nodeagent *a, void (*closed)(void *arg));
 
 struct json *agent_runtime_images(void *agent, struct json_doc *d, size_t max);
-void agent_runtime_make_room(struct nodeagent *a);            /* the disk is low: images that nobody uses go */
-const char *agent_runtime_trouble(const struct nodeagent *a); /* why it starts no pod; NULL: it does */
+void agent_runtime_make_room(struct nodeagent *a);            /* removes unused images under disk pressure */
+const char *agent_runtime_trouble(const struct nodeagent *a); /* why pods cannot start, or NULL */
 void agent_runtime_metrics(const struct nodeagent *a, struct buf *out);
-/* What containers have written into files that are not below the agent's folder; `container` NULL: all of the pod's. */
+/* The size of a writable layer outside the agent's directory, in bytes. `container` NULL: the sum for the pod. */
 uint64_t agent_runtime_layers(const struct nodeagent *a, const char *uid, const char *container);
-/* Holds what a container has written besides its log and those layers. As under a kubelet, attempts that have exited do
- * not count. The caller frees it; NULL: the container does not run. */
+/* The directory with everything else that a container has written, except its log. As under a kubelet, exited
+ * attempts do not count. The caller frees the path. NULL: the container is not running. */
 char *agent_runtime_attempt_directory(const struct nodeagent *a, const struct pod_worker *w, const char *container);
-/* Of a running container; the caller's. */
+/* The cgroup of a running container. The caller frees the path. */
 char *agent_runtime_cgroup(const struct nodeagent *a, const char *cgroup_root, const struct pod_worker *w,
                            const char *container);
 

@@ -1,3 +1,4 @@
+/* The parent cgroups of pods; see cgroup_node.h. */
 #include "common/base.h"
 #include "nodeagent/node/cgroup_node.h"
 
@@ -21,7 +22,7 @@ static void group_set(struct cgroup_node *n, const char *name, int64_t cpu_milli
     mem_free(path);
 }
 
-/* Burstable pods together weigh as much as they request, like the Guaranteed pods beside them. */
+/* The Burstable pods together get the weight of their CPU requests, as each Guaranteed pod does. */
 static void on_changed(struct deferred *d)
 {
     struct cgroup_node *n = container_of(d, struct cgroup_node, deferred);

@@ -1,3 +1,4 @@
+/* Periodic measurement of pods' disk usage; see disk_stats.h. */
 #include "common/base.h"
 #include "nodeagent/node/disk_stats.h"
 
@@ -20,8 +21,8 @@ struct pod_disk {
     struct disk_stats *all;
     char *uid;
     char *path;   /* for the helper; NULL: a CSI driver measures it */
-    char *volume; /* of a CSI driver: the name of the PersistentVolume */
-    char *labels; /* of a claim's metrics; NULL: it is no claim */
+    char *volume; /* for a CSI volume: the name of the PersistentVolume */
+    char *labels; /* of a PVC's metrics; NULL: not a PVC */
     enum disk_kind kind;
     bool busy;
     uint64_t seen, due_ms; /* seen: the latest refresh that found its pod running */
@@ -35,7 +36,7 @@ struct disk_stats {
     struct map disks; /* by key_of */
     uint64_t refreshes, refreshed_ms;
     struct timer timer;
-    struct pod_disk **batch; /* that the helper measures; NULL: none runs */
+    struct pod_disk **batch; /* what the helper is measuring; NULL: no helper runs */
     size_t batch_count, asks;
     const char **argv;
     struct proc_run run;
@@ -110,7 +111,7 @@ static void see_claim(struct disk_stats *s, const struct pod_worker *w, const st
 /* A restarted container has a new writable layer. */
 static void see_rootfs(struct disk_stats *s, const struct pod_worker *w, const char *container)
 {
-    (void)disk_see(s, pod_worker_pod(w), DISK_ROOTFS, container); /* it is described below, new or not */
+    (void)disk_see(s, pod_worker_pod(w), DISK_ROOTFS, container); /* it is described below in any case */
     struct pod_disk *d = disk_find(s, pod_worker_uid(w), DISK_ROOTFS, container);
     char *path = agent_runtime_attempt_directory(s->agent, w, container);
     if (d->busy || (d->path != NULL && strcmp(d->path, path) == 0)) {
@@ -202,7 +203,7 @@ static void helper_exited(struct proc_run *run, int status, const struct proc_ex
     struct disk_stats *s = run->data;
     struct slice rest = buf_slice(&run->output);
     bool cut = false;
-    (void)status, (void)exit; /* the output shows how far it came */
+    (void)status, (void)exit; /* the output shows what was measured */
     for (size_t i = 0; i < s->batch_count; i++) {
         struct pod_disk *d = s->batch[i];
         d->busy = false;
@@ -235,7 +236,7 @@ static void start_helper(struct disk_stats *s, struct pod_disk **batch, size_t c
     s->argv[n++] = "measure";
     for (size_t i = 0; i < count; i++) {
         batch[i]->busy = true;
-        s->argv[n++] = batch[i]->labels != NULL ? "--filesystem" : "--tree"; /* a claim's directory has no quota */
+        s->argv[n++] = batch[i]->labels != NULL ? "--filesystem" : "--tree"; /* a PVC's directory has no quota */
         s->argv[n++] = batch[i]->path;
     }
     s->argv[n] = NULL;
@@ -301,7 +302,7 @@ void disk_stats_print_claims(const struct disk_stats *s, struct buf *out)
         {"capacity_bytes", "Capacity of the volume"}, {"available_bytes", "Bytes available in the volume"},
         {"used_bytes", "Bytes used in the volume"},   {"inodes", "Maximum number of inodes in the volume"},
         {"inodes_free", "Free inodes of the volume"}, {"inodes_used", "Used inodes of the volume"}};
-    struct map claims = {0}; /* several pods may use one claim */
+    struct map claims = {0}; /* several pods may use one PVC */
     struct map_entry *e;
     for (size_t i = 0; (e = map_next(&s->disks, &i)) != NULL;) {
         struct pod_disk *d = e->value;

@@ -1,5 +1,5 @@
-/* How much disk the pods use: their claims, emptyDir volumes, writable layers and logs. Each is measured once a minute,
- * by a helper process or its CSI driver, so a slow filesystem never blocks the event loop. stats.c owns it. */
+/* Measures the disk usage of pods: PVCs, emptyDir volumes, writable layers and logs. A helper process or the CSI
+ * driver measures each once a minute, so a slow filesystem never blocks the event loop. stats.c owns it. */
 #ifndef NODEAGENT_NODE_DISK_STATS_H
 #define NODEAGENT_NODE_DISK_STATS_H
 
@@ -10,7 +10,7 @@ struct disk_stats;
 
 enum disk_kind { DISK_ROOTFS, DISK_LOGS, DISK_VOLUME };
 
-struct disk_stats *disk_stats_new(struct nodeagent *a, const char *self);          /* `self`: this program; copied */
+struct disk_stats *disk_stats_new(struct nodeagent *a, const char *self);          /* `self` is the agent's executable; copied */
 void disk_stats_close(struct disk_stats *s, void (*closed)(void *arg), void *arg); /* frees it; `closed` runs later */
 
 /* Starts measuring what is new or older than a minute. */

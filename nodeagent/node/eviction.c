@@ -1,3 +1,4 @@
+/* Eviction thresholds and the order of victims; see eviction.h. */
 #include "common/base.h"
 #include "nodeagent/node/eviction.h"
 
@@ -69,7 +70,7 @@ static int parse_grace(const char *text, struct eviction *ret, struct err *reter
             return err_set(reterr, ERR_BAD_REQUEST, "%.*s is not a duration such as 1m30s", SLICE_ARGS(time));
         for (size_t i = 0; i < ret->count; i++)
             if (ret->list[i].soft && slice_is(slice_trim(name), ret->list[i].signal))
-                ret->list[i].grace_ms = (uint64_t)s * 1000 + 1; /* 0 stands for none given */
+                ret->list[i].grace_ms = (uint64_t)s * 1000 + 1; /* 0 means unset */
     }
     for (size_t i = 0; i < ret->count; i++)
         if (ret->list[i].soft && ret->list[i].grace_ms == 0)

@@ -1,4 +1,5 @@
-/* When a node has too little left of something, and which pod goes first. Signals and rules are a kubelet's. Pure. */
+/* The rules of node-pressure eviction: which threshold is crossed, and which pod is evicted first. Signals and order
+ * are a kubelet's. Pure. evictor.c applies them. */
 #ifndef NODEAGENT_NODE_EVICTION_H
 #define NODEAGENT_NODE_EVICTION_H
 
@@ -18,37 +19,39 @@ struct eviction_reading {
 struct eviction_threshold {
     const char *signal; /* "memory.available" */
     enum eviction_resource resource;
-    unsigned percent; /* of the capacity; 0: `amount` */
+    unsigned percent; /* of the capacity; 0: use `amount` */
     uint64_t amount;
     bool soft;
-    uint64_t grace_ms;   /* a soft one counts when it has been crossed for so long */
-    uint64_t crossed_ms; /* since when; 0: it is not */
+    uint64_t grace_ms;   /* a soft threshold applies after it has been crossed this long */
+    uint64_t crossed_ms; /* when it was crossed; 0: it is not crossed */
 };
 
 struct eviction {
     struct eviction_threshold list[EVICTION_THRESHOLDS_MAX];
     size_t count;
-    uint64_t transition_ms;               /* a condition holds for so long after it was last true */
-    uint64_t seen_ms[EVICTION_RESOURCES]; /* when too little was left last; 0: never */
+    uint64_t transition_ms;               /* a pressure condition outlasts its cause by this long */
+    uint64_t seen_ms[EVICTION_RESOURCES]; /* when a threshold was last crossed; 0: never */
 };
 
-/* "memory.available<100Mi,nodefs.available<10%" both, and for the soft ones "memory.available=1m30s". */
+/* `hard` and `soft` look like "memory.available<100Mi,nodefs.available<10%", and `soft_grace` like
+ * "memory.available=1m30s". */
 int eviction_parse(const char *hard, const char *soft, const char *soft_grace, struct eviction *ret,
                    struct err *reterr);
 
-/* `now_ms` is not 0. The threshold to act on now; NULL: none. */
+/* Returns the threshold to act on now, or NULL. `now_ms` must not be 0. */
 const struct eviction_threshold *
 eviction_look(struct eviction *e, const struct eviction_reading readings[EVICTION_RESOURCES], uint64_t now_ms);
 bool eviction_pressure(const struct eviction *e, enum eviction_resource r, uint64_t now_ms);
-uint64_t eviction_amount(const struct eviction_threshold *t, uint64_t capacity); /* what must be left */
+uint64_t eviction_amount(const struct eviction_threshold *t, uint64_t capacity); /* the minimum that must stay available */
 
 struct eviction_pod {
     int64_t priority;
     uint64_t used, requested;
 };
-/* Who uses more than it asked for goes first, then who matters less, then who uses most beyond what it asked for. */
+/* Pods that use more than they request come first, then those with lower priority, then those that exceed their
+ * request the most. */
 bool eviction_goes_first(const struct eviction_pod *a, const struct eviction_pod *b);
-/* Static pods, and those of the two classes of the system, stay whatever happens. */
+/* Static pods and pods of the two system priority classes are never evicted. */
 bool eviction_spares(const struct pod *p);
 
 #endif

@@ -1,3 +1,4 @@
+/* Measures resources and evicts pods; see evictor.h. */
 #include "common/base.h"
 #include "nodeagent/node/evictor.h"
 
@@ -13,15 +14,15 @@
 #define LOOK_MS 10000
 #define FILES_TIMEOUT_MS 120000
 
-/* Folders whose files are counted together. */
+/* Directories whose disk usage is added up. */
 struct portion {
     char *uid;
     char **folders;
     size_t folder_count;
-    uint64_t limit; /* 0: none, it is only compared with others */
-    char *over;     /* what is said when there is more */
+    uint64_t limit; /* 0: none; the usage only ranks the pod */
+    char *over;     /* the eviction message if the limit is exceeded */
     uint64_t used;
-    const char *signal; /* of its limit, as a kubelet's metrics name it */
+    const char *signal; /* the limit's name in a kubelet's metrics */
 };
 
 struct evictor {
@@ -35,8 +36,8 @@ struct evictor {
     const char **argv;
     struct proc_run run;
     bool running, pressed[EVICTION_RESOURCES];
-    bool images_gone;                     /* the disk is low, and images that nobody uses went first */
-    const struct eviction_threshold *due; /* of the disk, for which files are being counted */
+    bool images_gone;                     /* unused images were already removed for this disk pressure */
+    const struct eviction_threshold *due; /* the disk threshold that the running measurement is for */
     struct eviction_reading readings[EVICTION_RESOURCES];
     void (*closed)(void *arg);
     void *closed_arg;
@@ -85,7 +86,7 @@ static void evict_for(struct evictor *e, const struct eviction_threshold *t, con
     struct buf wanted = {0}, left = {0}, used = {0}, requested = {0};
     print_amount(eviction_amount(t, r->capacity), t->resource, &wanted);
     print_amount(r->available, t->resource, &left);
-    print_amount(who->used, EVICTION_MEMORY, &used); /* bytes, also of files */
+    print_amount(who->used, EVICTION_MEMORY, &used); /* in bytes, also for disk usage */
     print_amount(who->requested, EVICTION_MEMORY, &requested);
     char *why =
         mem_printf("The node was low on resource: %s. Threshold quantity: %s, available: %s. The pod was using %s, "
@@ -208,7 +209,8 @@ static void add_containers(struct evictor *e, const struct pod_worker *w)
     }
 }
 
-/* The pod's limit is that of its containers and sidecars together, or of an init container if that is more. */
+/* The pod's limit is the sum of its containers' and sidecars' limits, or an init container's limit if that is
+ * larger. */
 static void add_whole(struct evictor *e, const struct pod_worker *w, bool in_any_case)
 {
     const struct pod *p = pod_worker_pod(w);
@@ -242,7 +244,7 @@ static void add_pod(struct evictor *e, const struct pod_worker *w, bool whole)
     add_whole(e, w, whole);
 }
 
-/* The disk is low: whose files take most, since hardly any pod asks for some. */
+/* Under disk pressure, evicts the pod with the largest disk usage, because few pods request storage. */
 static void evict_by_files(struct evictor *e)
 {
     struct eviction_pod first = {0};
@@ -250,7 +252,7 @@ static void evict_by_files(struct evictor *e)
     for (size_t i = 0; i < e->count; i++) {
         const struct pod_worker *w = map_get(&e->a->workers, slice_str(e->portions[i].uid));
         const bool whole =
-            i + 1 == e->count || strcmp(e->portions[i].uid, e->portions[i + 1].uid) != 0; /* it is the last */
+            i + 1 == e->count || strcmp(e->portions[i].uid, e->portions[i + 1].uid) != 0; /* the pod's last portion */
         if (!whole || !is_candidate(w))
             continue;
         const struct eviction_pod one = {json_int_at(pod_worker_pod(w)->tree, "spec.priority", 0), e->portions[i].used,
@@ -299,7 +301,7 @@ static void on_counted(struct proc_run *run, int status, const struct proc_exit 
         portions_free(e);
 }
 
-/* `due`: the disk is low. */
+/* `due` is set under disk pressure. */
 static void count_files(struct evictor *e, const struct eviction_threshold *due)
 {
     struct map_entry *entry;
@@ -338,7 +340,7 @@ static void read_all(struct evictor *e)
 {
     struct host_usage u;
     if (host_usage(e->a->root, &u, NULL) != 0)
-        return; /* as it was */
+        return; /* unchanged */
     e->readings[EVICTION_MEMORY] =
         (struct eviction_reading){u.memory_available_bytes, e->a->report_options.facts.host.memory_bytes};
     e->readings[EVICTION_DISK] = (struct eviction_reading){u.disk_free_bytes, u.disk_total_bytes};
@@ -346,7 +348,7 @@ static void read_all(struct evictor *e)
     e->readings[EVICTION_PIDS] = (struct eviction_reading){u.pids_free, u.pids_total};
 }
 
-/* One pod goes at a time: what it gives back is seen at the next look. */
+/* Only one pod is evicted at a time. The next check sees what it has freed. */
 static bool one_is_going(const struct evictor *e)
 {
     struct map_entry *entry;
@@ -400,7 +402,7 @@ struct evictor *evictor_new(const struct evictor_options *o)
     for (size_t i = 0; i < ARRAY_LEN(limit_signals); i++)
         (void)evictions(e, limit_signals[i]);
     timer_init(&e->timer, look);
-    loop_timer_start(&e->a->env->loop, &e->timer, 0); /* the Node's first conditions are of it */
+    loop_timer_start(&e->a->env->loop, &e->timer, 0); /* the Node's first conditions need this check */
     return e;
 }
 

@@ -1,5 +1,5 @@
-/* The node protects itself: it looks every ten seconds at what is left of its memory, disk and process ids, and ends
- * pods, one after the other, until there is enough; and those whose files take more of the disk than they may. */
+/* Node-pressure eviction; nodeagent.c owns it. Every ten seconds it checks the available memory, disk and process
+ * IDs, and evicts pods one at a time until there is enough. It also evicts pods that exceed their storage limits. */
 #ifndef NODEAGENT_NODE_EVICTOR_H
 #define NODEAGENT_NODE_EVICTOR_H
 
@@ -11,8 +11,8 @@ struct evictor;
 struct evictor_options {
     struct nodeagent *agent;
     struct eviction rules;
-    int64_t soft_grace_ms; /* the longest that a pod has to end when a soft threshold ends it; a hard one gives none */
-    const char *self;      /* this program, for its helpers (host.h); copied */
+    int64_t soft_grace_ms; /* maximum grace period for a soft threshold; a hard one gives none */
+    const char *self;      /* the agent's executable, for helpers (host.h); copied */
 };
 
 struct evictor *evictor_new(const struct evictor_options *o);

@@ -1,3 +1,4 @@
+/* Tracks failed sandbox starts; see health.h. */
 #include "common/base.h"
 #include "nodeagent/node/health.h"
 

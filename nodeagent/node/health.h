@@ -1,24 +1,24 @@
-/* Can this node start pods? It cannot when the sandboxes of several pods have failed and none has started since: one
- * pod alone may have itself to blame. Pure; what is known wears out, as a node that is not ready gets no pods to try
- * again with. */
+/* Decides whether this node can start pods. It cannot if the sandboxes of several pods have failed and none has
+ * started since; a single failure may be the pod's fault. Failures expire, because a NotReady node gets no new pods
+ * to try. Pure. nodeagent.c feeds it. */
 #ifndef NODEAGENT_NODE_HEALTH_H
 #define NODEAGENT_NODE_HEALTH_H
 
 #include "common/base.h"
 #include "common/err.h"
 
-#define HEALTH_PODS 3                    /* so many must have failed */
-#define HEALTH_KEEPS_MS (10 * 60 * 1000) /* from the last failure; a failing pod is tried again within 5 minutes */
+#define HEALTH_PODS 3                    /* this many pods must have failed */
+#define HEALTH_KEEPS_MS (10 * 60 * 1000) /* after the last failure; a failing pod is retried within 5 minutes */
 
-struct health {                   /* zeroed: nothing known */
-    uint64_t failed[HEALTH_PODS]; /* hashes of their uids */
+struct health {                   /* zeroed: no failures */
+    uint64_t failed[HEALTH_PODS]; /* hashes of the pods' UIDs */
     size_t failed_count;
     uint64_t failed_at_ms;
-    char why[ERR_MESSAGE_MAX]; /* of the last one */
+    char why[ERR_MESSAGE_MAX]; /* of the last failure */
 };
 
 void health_started(struct health *h);
 void health_failed(struct health *h, const char *uid, const char *why, uint64_t now_ms);
-const char *health_trouble(const struct health *h, uint64_t now_ms); /* why no pod starts here; NULL: they do */
+const char *health_trouble(const struct health *h, uint64_t now_ms); /* why pods cannot start, or NULL */
 
 #endif

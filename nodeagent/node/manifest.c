@@ -1,3 +1,4 @@
+/* Static pod manifests and mirror pods; see manifest.h. */
 #include "common/base.h"
 #include "nodeagent/node/manifest.h"
 
@@ -28,7 +29,7 @@ static void uid_of(const struct json *pod, const struct manifest_source *s, char
     buf_release(&text);
 }
 
-/* No taint of the node ends such a pod, since nobody would bring it back elsewhere. */
+/* A static pod tolerates all NoExecute taints, because no controller would re-create it elsewhere. */
 static void tolerate_all(struct json_doc *d, struct json *spec)
 {
     struct json *list = json_get(spec, "tolerations"), *all = json_new_object(d);
@@ -41,7 +42,7 @@ static void tolerate_all(struct json_doc *d, struct json *spec)
     json_append(list, all);
 }
 
-/* Takes `pod` as it was written. Those of a PodList need not say what they are. */
+/* Completes `pod` as written in the manifest. Items of a PodList may omit kind and apiVersion. */
 static int complete(struct json_doc *d, struct json *pod, bool listed, const struct manifest_source *s, char *ret_uid,
                     struct err *reterr)
 {
@@ -74,7 +75,7 @@ static int complete(struct json_doc *d, struct json *pod, bool listed, const str
     json_set_str(d, notes, SOURCE, s->kind);
     json_set_str(d, notes, SEEN, seen);
     json_set_str(d, spec, "nodeName", s->node);
-    if (json_get(spec, "enableServiceLinks") == NULL) /* it starts whether or not there is an API to ask for them */
+    if (json_get(spec, "enableServiceLinks") == NULL) /* it must start without the API server */
         json_set_bool(d, spec, "enableServiceLinks", false);
     tolerate_all(d, spec);
     (void)json_remove(pod, "status");
@@ -124,7 +125,7 @@ static struct json *parsed(struct json_doc *d, struct slice json)
 {
     struct json *pod = NULL;
     const int rv = json_parse(d, json, &pod, NULL);
-    ASSERT(rv == 0); /* it was printed here */
+    ASSERT(rv == 0); /* we printed it ourselves */
     return pod;
 }
 

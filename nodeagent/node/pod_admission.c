@@ -4,7 +4,7 @@
  *     └─fits─▶ worker ◀── PREEMPTING ◀──others must go────────┴─fits─▶ worker
  *
  * A rejection or preemption cannot be undone, and the watch may lag behind what the scheduler has seen. So both are
- * decided on a Node that was read after the pod came. */
+ * decided on a Node that was read after the pod arrived. */
 #include "common/base.h"
 #include "nodeagent/node/pod_admission.h"
 
@@ -39,12 +39,12 @@ struct candidate {
 struct pod_admission {
     struct nodeagent *a;
     struct informer *nodes;
-    struct map candidates; /* uid → struct candidate; a rejected one stays until the watch shows that it has failed */
+    struct map candidates; /* UID → struct candidate; a rejected one stays until the watch shows it as Failed */
     struct list queue, rejected;
-    struct buf read_node; /* of the last read; empty: there was no Node */
+    struct buf read_node; /* from the last GET; empty: there was no Node */
     struct kube_call call;
     bool calling;
-    char *writing; /* uid of the pod whose status the call writes */
+    char *writing; /* UID of the pod whose status is being written */
     uint64_t retry_at_ms;
     struct timer timer;
     void (*closed)(void *arg);
@@ -91,7 +91,7 @@ struct json *pod_admission_node_object(const struct pod_admission *m, struct jso
     return o != NULL && json_parse(d, bytes_slice(o->json), &node, NULL) == 0 ? node : NULL;
 }
 
-/* Before the Node is registered, or has a status, what the agent is about to report counts. */
+/* Until the Node is registered and has a status, this uses the status that the agent is about to report. */
 static struct json *node_as_read(const struct pod_admission *m, struct json_doc *d)
 {
     const struct report_facts *facts = &m->a->report_options.facts;
@@ -102,7 +102,7 @@ static struct json *node_as_read(const struct pod_admission *m, struct json_doc 
     return node;
 }
 
-/* The scheduler gives a pod's resources away once the API shows it as terminated, whichever client has set that. */
+/* The scheduler reuses a pod's resources once the API shows the pod as terminated, whichever client has set that. */
 static bool is_active(const struct pod_admission *m, const struct pod_worker *w, struct arena *arena)
 {
     if (pod_worker_is_over(w))
@@ -205,7 +205,7 @@ static void node_read(struct pod_admission *m)
     mem_free(path);
 }
 
-/* A status that was not taken goes to the end of the list, so that it stops no other. */
+/* After a failed write the pod moves to the end of the list, so that it blocks no other. */
 static void on_status_written(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
     struct pod_admission *m = call->data;
@@ -284,7 +284,7 @@ static bool victims_remain(const struct pod_admission *m)
     return false;
 }
 
-/* False: it has to wait, and those behind it with it. */
+/* False: this candidate and those behind it must wait. */
 static bool decide(struct pod_admission *m, struct candidate *c)
 {
     struct arena arena = {0};
@@ -306,7 +306,7 @@ static bool decide(struct pod_admission *m, struct candidate *c)
     return goes_on;
 }
 
-/* One pod in each iteration of the loop. */
+/* Decides one pod per event-loop iteration. */
 static void on_timer(struct timer *t)
 {
     struct pod_admission *m = container_of(t, struct pod_admission, timer);
@@ -314,7 +314,7 @@ static void on_timer(struct timer *t)
     const uint64_t now = now_ms(m);
     uint64_t again_at_ms = UINT64_MAX;
     bool wants_node = false;
-    if (m->a->closing || !informer_synced(m->a->pods)) /* those that run already come first */
+    if (m->a->closing || !informer_synced(m->a->pods)) /* running pods must be counted first */
         return;
     if (c != NULL && c->state == PREEMPTING) {
         const bool waits = now < c->preempts_until_ms && victims_remain(m);
@@ -345,7 +345,7 @@ static void enqueue(struct pod_admission *m, const struct object *o, struct pod 
     struct list *next = &m->queue;
     *c = (struct candidate){.state = QUEUED, .pod = p, .created_us = o->created_us};
     for (; !informer_synced(m->a->pods) && next->prev != &m->queue;
-         next = next->prev) /* a list is in the order of names */
+         next = next->prev) /* the API lists pods by name */
         if (container_of(next->prev, struct candidate, link)->created_us <= c->created_us)
             break;
     list_push_back(next, &c->link);
@@ -367,7 +367,7 @@ void pod_admission_update(struct pod_admission *m, const struct object *o, struc
     struct candidate *c = map_get(&m->candidates, slice_str(o->uid));
     const bool has_worker = map_get(&m->a->workers, slice_str(o->uid)) != NULL;
     const bool was_accepted = has_worker || json_at(p->tree, "status.startTime") != NULL;
-    if (o->ended && !o->deleting && !has_worker) { /* workers are limited, and rejected pods may be thousands */
+    if (o->ended && !o->deleting && !has_worker) { /* workers are limited, and there may be thousands of rejected pods */
         pod_admission_gone(m, o->uid);
         pod_free(p);
     } else if (o->deleting || was_accepted) {
@@ -389,7 +389,7 @@ void pod_admission_static(struct pod_admission *m, const struct pod *p)
     if (node != NULL && informer_synced(m->a->pods)) {
         report_put_allocatable(d, json_ensure_object(d, node, "status"), &m->a->report_options.facts);
         const struct pod_admission_verdict v = judge(m, p, node, &arena);
-        (void)preempt(m, p, &v); /* it does not wait for them */
+        (void)preempt(m, p, &v); /* a static pod does not wait for the victims */
     }
     json_doc_free(d);
     arena_clear(&arena);

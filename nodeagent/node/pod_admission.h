@@ -14,10 +14,11 @@ struct nodeagent;
 struct pod_admission *pod_admission_new(struct nodeagent *a);
 void pod_admission_close(struct pod_admission *m, void (*closed)(void *arg), void *arg); /* and frees it */
 
-/* A pod was added or changed; `p` is `o` parsed, and is taken. agent_run follows, in the call or later, or never. */
+/* A pod was added or changed. `p` is the parsed `o`, and is taken. If the pod is admitted, agent_run is called,
+ * inside this call or later. */
 void pod_admission_update(struct pod_admission *m, const struct object *o, struct pod *p);
 void pod_admission_gone(struct pod_admission *m, const char *uid);
-/* A new static pod is never rejected, but others may have to make way for it. */
+/* A new static pod is never rejected, but it may preempt other pods. */
 void pod_admission_static(struct pod_admission *m, const struct pod *p);
 void pod_admission_wake(struct pod_admission *m); /* the list of pods is complete, or a pod has terminated */
 

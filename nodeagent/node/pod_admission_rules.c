@@ -9,7 +9,7 @@
 #include "nodeagent/worker/pod_resize.h"
 #include "nodeagent/pod/pod_support.h"
 
-/* A resource of which the node has too little left. */
+/* A resource that the node lacks. */
 struct shortage {
     struct slice name;
     int64_t requested, used, capacity;
@@ -20,7 +20,7 @@ struct review {
     const struct pod_admission_node *node;
     struct arena *arena;
     bool critical;
-    struct amounts *takes; /* of each of the node's pods */
+    struct amounts *takes; /* for each of the node's pods */
     struct shortage *shortages;
     size_t shortage_count;
     struct pod_admission_verdict verdict;
@@ -186,7 +186,7 @@ static bool check_affinity(struct review *r)
            predicate_failed(r, "NodeAffinity", "node(s) didn't match Pod's node affinity/selector");
 }
 
-/* Over the host ports of containers and sidecars, until `holds` is true for one. */
+/* True if `holds` is true for a host port of a container or sidecar. */
 static bool any_port(const struct pod *p, bool (*holds)(const struct json *port, const void *arg), const void *arg)
 {
     static const char *const lists[] = {"containers", "initContainers"};
@@ -248,8 +248,8 @@ static bool may_preempt(const struct pod *p, const struct pod *other)
             json_int_or(spec_at(p, "priority"), 0) > json_int_or(spec_at(other, "priority"), 0));
 }
 
-/* What is still missing of each shortage once the victims are gone, and the candidates of classes below `rank`. Returns
- * how many resources that are. */
+/* Computes what is still missing of each resource without the victims and the candidates of QoS classes below
+ * `rank`. Returns the number of resources that are still short. */
 static size_t missing_after(const struct review *r, const enum fate *fates, const int *ranks, int rank, double *ret)
 {
     size_t count = 0;
@@ -281,7 +281,7 @@ static bool is_smaller(const struct amounts *a, const struct amounts *b)
     return memory != 0 ? memory < 0 : amount_of(a, SLICE("cpu")) <= amount_of(b, SLICE("cpu"));
 }
 
-/* The candidate of a class that comes closest to freeing what is missing; of equals the smallest. */
+/* The candidate of a QoS class that comes closest to freeing what is missing. The smallest wins a tie. */
 static size_t closest(const struct review *r, const enum fate *fates, const int *ranks, int rank, const double *missing)
 {
     size_t best = SIZE_MAX;
@@ -313,7 +313,8 @@ static bool preemption_failed(struct review *r, const double *missing)
                      list));
 }
 
-/* A Guaranteed pod goes only if all Burstable and BestEffort ones together are not enough, and so on downwards. */
+/* A Guaranteed pod is preempted only if all Burstable and BestEffort pods together are not enough. The same holds
+ * for Burstable and BestEffort. */
 static bool check_preemption(struct review *r)
 {
     enum { RANKS = 3 };
@@ -334,7 +335,7 @@ static bool check_preemption(struct review *r)
     for (int rank = RANKS - 1; rank >= 0; rank--)
         while (missing_after(r, fates, ranks, rank, missing) > 0) {
             const size_t victim = closest(r, fates, ranks, rank, missing);
-            if (victim == SIZE_MAX) /* only by rounding, of amounts beyond 2^53 */
+            if (victim == SIZE_MAX) /* only through rounding of amounts above 2^53 */
                 return preemption_failed(r, missing);
             fates[victim] = VICTIM;
             r->verdict.victims[r->verdict.victim_count++] = r->node->pods[victim];

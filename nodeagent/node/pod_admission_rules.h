@@ -1,5 +1,5 @@
-/* Whether the node takes a pod, and which pods make way for a critical one. The checks, their order, reasons and
- * messages are those of a kubelet. Pure; pod_admission.c calls it. */
+/* Decides whether the node admits a pod, and which pods a critical one preempts. The checks, their order, reasons
+ * and messages are those of a kubelet. Pure; pod_admission.c calls it. */
 #ifndef NODEAGENT_NODE_POD_ADMISSION_RULES_H
 #define NODEAGENT_NODE_POD_ADMISSION_RULES_H
 
@@ -17,7 +17,7 @@ struct pod_admission_node {
 
 struct pod_admission_verdict {
     const char *reason, *message; /* NULL: admitted */
-    const struct pod **victims;   /* that must terminate first */
+    const struct pod **victims;   /* must terminate before the pod starts */
     size_t victim_count;
 };
 

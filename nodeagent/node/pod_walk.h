@@ -1,5 +1,5 @@
-/* Visits the agent's pods in time slices, because reading files for every pod of a full node takes longer than one
- * event-loop iteration may. The agent's statistics call it. */
+/* Visits the agent's pods in time slices, because reading files for every pod of a full node takes too long for one
+ * event-loop iteration. The agent's statistics call it. */
 #ifndef NODEAGENT_NODE_POD_WALK_H
 #define NODEAGENT_NODE_POD_WALK_H
 
@@ -9,12 +9,12 @@
 struct nodeagent;
 struct pod_worker;
 
-/* Embedded by the caller; zero-initialised but for the first part. */
+/* The caller embeds it, sets the first group of fields and zeroes the rest. */
 struct pod_walk {
     struct nodeagent *agent;
-    /* For each worker that existed at the start and still does. It must not stop the walk. */
+    /* Called for each worker that existed at the start and still does. It must not stop the walk. */
     void (*visit)(struct pod_walk *walk, const struct pod_worker *w);
-    /* After the last pod, once in each iteration until it calls pod_walk_stop. It may free the walk then. */
+    /* Called after the last pod, once per iteration until it calls pod_walk_stop. After that it may free the walk. */
     void (*finish)(struct pod_walk *walk);
 
     struct timer timer;
@@ -23,6 +23,6 @@ struct pod_walk {
 };
 
 void pod_walk_start(struct pod_walk *walk); /* no callback runs within this call */
-void pod_walk_stop(struct pod_walk *walk);  /* of a walk that was started; no callback follows */
+void pod_walk_stop(struct pod_walk *walk);  /* only after a start; no callback follows */
 
 #endif

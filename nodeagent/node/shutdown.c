@@ -1,3 +1,4 @@
+/* Graceful node shutdown; see shutdown.h. */
 #include "common/base.h"
 #include "nodeagent/node/shutdown.h"
 
@@ -19,9 +20,9 @@ struct shutdown {
     struct shutdown_plan plan;
     enum shutdown_state state;
     size_t group;       /* of ENDING */
-    struct timer timer; /* of ENDING: its time is up. While there is no helper: start one */
+    struct timer timer; /* in ENDING, the group's deadline; without a helper, its restart */
     struct proc_session session;
-    bool runs, told; /* the helper; that there is no logind */
+    bool runs, told; /* the helper runs; the lack of logind was logged */
     char *self, period[32];
     const char *argv[4];
     struct buf lines, errors;
@@ -40,7 +41,7 @@ static bool group_runs(const struct shutdown *s)
     return false;
 }
 
-/* The last of it is for those that have to be killed. */
+/* The end of the period is reserved for killing the pods that remain. */
 static int64_t grace_of(const struct shutdown_group *g) { return g->grace_ms - MIN(g->grace_ms / 10, KILL_MS); }
 
 static void group_begin(struct shutdown *s)
@@ -64,7 +65,7 @@ static void groups_go_on(struct shutdown *s)
 {
     if (++s->group < s->plan.count) {
         group_begin(s);
-        shutdown_pod_ended(s); /* there may be none in it */
+        shutdown_pod_ended(s); /* the group may be empty */
         return;
     }
     s->state = SHUTDOWN_OVER;
@@ -80,7 +81,7 @@ void shutdown_pod_ended(struct shutdown *s)
         groups_go_on(s);
 }
 
-/* It may run already, when this agent has begun in the middle of it. */
+/* The pod may be running already, if this agent started during the shutdown. */
 void shutdown_pod_came(struct shutdown *s, struct pod_worker *w)
 {
     if (!shutdown_is_near(s) || pod_worker_is_over(w))
@@ -175,7 +176,7 @@ static void on_helper_ended(struct proc_session *session, int status, const stru
                  SLICE_ARGS(why));
     s->told = true;
     buf_reset(&s->errors);
-    if (s->state != SHUTDOWN_ENDING) /* whose timer it is */
+    if (s->state != SHUTDOWN_ENDING) /* in that state the timer is the group's deadline */
         loop_timer_start(&s->a->env->loop, &s->timer, RETRY_MS);
 }
 
@@ -228,7 +229,7 @@ void shutdown_close(struct shutdown *s, void (*closed)(void *arg), void *arg)
     s->closed_arg = arg;
     loop_timer_stop(&s->a->env->loop, &s->timer);
     if (s->runs)
-        proc_session_input_end(&s->a->env->proc, &s->session); /* it ends by that */
+        proc_session_input_end(&s->a->env->proc, &s->session); /* the helper exits at EOF */
     else
         finish_close(s);
 }

@@ -1,3 +1,4 @@
+/* The groups of a graceful node shutdown; see shutdown_plan.h. */
 #include "common/base.h"
 #include "nodeagent/node/shutdown_plan.h"
 
@@ -69,7 +70,8 @@ uint64_t shutdown_plan_ms(const struct shutdown_plan *plan)
     return sum;
 }
 
-/* Whose priority is below all of them is with the lowest. Static pods are often masters, and say nothing of theirs. */
+/* A pod with a priority below all groups joins the lowest. Static pods count as critical, because they often run the
+ * control plane and set no priority. */
 size_t shutdown_group_of(const struct shutdown_plan *plan, const struct pod *p)
 {
     const int64_t priority = json_int_at(p->tree, "spec.priority", p->is_static ? SHUTDOWN_CRITICAL : 0);

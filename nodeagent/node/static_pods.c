@@ -1,7 +1,8 @@
-/* A pod:     runs ──(its manifest is gone, or another)──▶ ends ──(nothing is left)──▶ gone, or the other one runs
+/* Static pods and their mirror pods; see static_pods.h.
  *
- * A mirror, per key: what the API shows is compared with what runs whenever either changes, and one call at a time
- * makes them alike. */
+ *   running ──(its manifest is removed or changed)──▶ terminating ──(cleaned up)──▶ removed, or the new pod runs
+ *
+ * Whenever a static pod or its mirror changes, the two are compared, and one API call at a time reconciles them. */
 #include "common/base.h"
 #include "nodeagent/node/static_pods.h"
 
@@ -15,18 +16,18 @@
 #include "nodeagent/node/manifest.h"
 #include "nodeagent/node/pods.h"
 
-#define MIRROR_AGAIN_MS 2000 /* after a call that failed */
+#define MIRROR_AGAIN_MS 2000 /* after a failed call */
 #define URL_TIMEOUT_MS 10000
 
 enum source { FOLDER, SENT, URL, SOURCES };
 
 struct static_pod {
-    char *key, *uid, *file; /* file: in which it stands; "" for those of the URL */
+    char *key, *uid, *file; /* file: its manifest; "" for pods from the URL */
     struct buf json;
     enum source source;
-    bool listed; /* in what is being read */
+    bool listed; /* seen in the current read */
     bool ending;
-    char *next_uid; /* of the one that takes its place when it has ended; NULL: none */
+    char *next_uid; /* of the pod that replaces it after its termination, or NULL */
     struct buf next;
 };
 
@@ -40,13 +41,13 @@ struct mirror {
 
 struct static_pods {
     struct nodeagent *a;
-    char *places[SOURCES]; /* NULL: there is none */
+    char *places[SOURCES]; /* NULL: the source is not configured */
     unsigned every_ms[SOURCES];
     struct timer timers[SOURCES];
     bool url_known, url_open, closing;
     struct http_call fetch;
     struct map pods;    /* key → struct static_pod */
-    struct map mirrors; /* key → struct mirror, while there is something to do or to show */
+    struct map mirrors; /* key → struct mirror, while a mirror pod exists or is needed */
     const char *file;   /* being read */
     enum source source;
     void (*closed)(void *arg);
@@ -78,7 +79,7 @@ static void end(struct static_pods *s, struct static_pod *p)
     manifest_ended(buf_slice(&p->json), now_us(s), &ended);
     run(s, p, buf_slice(&ended));
     buf_release(&ended);
-    if (map_get(&s->a->workers, slice_str(p->uid)) == NULL) /* it could not be run at all */
+    if (map_get(&s->a->workers, slice_str(p->uid)) == NULL) /* it never got a worker */
         static_pods_ended(s, p->uid);
 }
 
@@ -173,7 +174,7 @@ static void listing_begin(struct static_pods *s, enum source source)
         ((struct static_pod *)e->value)->listed = false;
 }
 
-/* What could not be read says nothing of its pods: they stay as they are. */
+/* The pods of an unreadable manifest stay as they are. */
 static void keep_those_of(struct static_pods *s, const char *file)
 {
     struct map_entry *e;
@@ -232,7 +233,7 @@ static void read_folder(struct static_pods *s, enum source source)
     struct err err;
     listing_begin(s, source);
     const int rv = host_list(s->places[source], read_file, s, &err);
-    if (rv == 0 || rv == ERR_NOT_FOUND) /* then there is none */
+    if (rv == 0 || rv == ERR_NOT_FOUND) /* a missing directory has no pods */
         listing_end(s);
     else
         log_warn(s->a->env->log, "cannot read the static pod directory", "why=%s", err.message);
@@ -304,7 +305,7 @@ static char *file_of(const struct static_pods *s, struct slice key)
 {
     char *path = mem_printf("%s/%.*s.json", s->places[SENT], SLICE_ARGS(key));
     for (char *at = path + strlen(s->places[SENT]) + 1; *at != '\0'; at++)
-        *at = *at == '/' ? '_' : *at; /* which no name has */
+        *at = *at == '/' ? '_' : *at; /* no name contains '_' */
     return path;
 }
 
@@ -318,7 +319,7 @@ int static_pods_post(struct static_pods *s, struct slice manifest, struct err *r
     if (rv == 0)
         rv = host_mkdirs(s->places[SENT], 0700, reterr);
     if (rv == 0) {
-        char *path = file_of(s, slice_of(key, strlen(key) - 1)); /* its name ends with that of no node */
+        char *path = file_of(s, slice_of(key, strlen(key) - 1)); /* strips the '-' before the empty node name */
         rv = host_write_file(path, manifest, 0600, reterr);
         mem_free(path);
     }
@@ -375,7 +376,7 @@ static void on_called(struct kube_call *call, int status, struct slice body, con
     m->calling = false;
     if (s->closing)
         return;
-    /* The cache shows soon what has changed. */
+    /* After a conflict, the watch soon delivers the current state. */
     if (status != 0 && status != ERR_NOT_FOUND && status != ERR_EXISTS)
         log_warn(s->a->env->log, "cannot write a mirror pod; retrying", "pod=%s why=%s", m->key,
                  why->message);
@@ -391,7 +392,7 @@ static void on_node(struct kube_call *call, int status, struct slice body, const
     struct slice uid = {NULL, 0};
     struct buf pod = {0};
     if (status != 0 || s->closing || p == NULL || p->ending || json_pick(body, paths, 1, &uid, NULL) != 0) {
-        on_called(call, status, body, why); /* a node that is not registered yet is no news */
+        on_called(call, status, body, why); /* it is normal that the node is not registered yet */
         return;
     }
     struct slice namespace = slice_str(p->key);

@@ -1,3 +1,4 @@
+/* Samples the cgroups of the node, its pods and their containers; see stats.h. */
 #include "common/base.h"
 #include "nodeagent/node/stats.h"
 
@@ -17,7 +18,7 @@
 struct stats {
     struct nodeagent *agent;
     char *cgroup_root;
-    struct map meters; /* path of a cgroup, and which attempt of its container → struct meter * */
+    struct map meters; /* cgroup path and container attempt → struct meter * */
     uint64_t looks;
     struct disk_stats *disks;
     struct tls *client_tls, *server_tls;
@@ -27,7 +28,7 @@ struct stats {
 
 struct meter {
     struct usage_meter usage;
-    uint64_t look; /* the last one that found it */
+    uint64_t look; /* the last round that found it */
 };
 
 static bool read_cpu(const char *path, struct buf *text, uint64_t *ret_ns)
@@ -50,7 +51,8 @@ static bool read_memory(const char *path, struct buf *text, uint64_t *ret_bytes)
            usage_read_memory(version, slice_of(text->data, charged), slice_from(buf_slice(text), charged), ret_bytes);
 }
 
-/* The root has no figures of its own in every version: a kubelet, too, takes what is not available. */
+/* The root cgroup lacks these figures in some versions. Like a kubelet, this counts all memory that is not
+ * available. */
 static bool read_node(const struct stats *s, struct buf *text, struct usage_reading *ret)
 {
     struct host_usage usage;
@@ -61,7 +63,8 @@ static bool read_node(const struct stats *s, struct buf *text, struct usage_read
     return true;
 }
 
-/* The meter of a cgroup, made at its first look. Restarts of a container are told apart: its cgroup begins anew. */
+/* Returns the meter of a cgroup, and creates it on first use. Each attempt of a container has its own, because a
+ * restart resets the cgroup. */
 static struct usage_meter *meter_of(struct stats *s, const char *path, const struct usage_entry *e, bool look)
 {
     char *key = mem_printf("%s@%lld", path, (long long)e->started_ms);
@@ -85,7 +88,8 @@ static bool read_cgroup(const struct stats *s, const char *path, struct usage_re
     return read;
 }
 
-/* Looks at one cgroup for the rates to come (`ret` NULL), or adds it to the report. False: it cannot be read. */
+/* Adds a cgroup's usage to the report. With `ret` NULL it only takes a sample for later rates. False: the cgroup
+ * cannot be read. */
 static bool measure(struct stats *s, const char *path, struct usage_entry *e, struct usage_report *ret)
 {
     struct usage_meter young = {0}, *m = meter_of(s, path, e, ret == NULL);
@@ -93,7 +97,7 @@ static bool measure(struct stats *s, const char *path, struct usage_entry *e, st
     e->reading.at_ms = clock_monotonic_ms(&s->agent->env->clock);
     if (!read_cgroup(s, path, &e->reading)) {
         if (ret != NULL)
-            ret->failed = true; /* it may have ended just now */
+            ret->failed = true; /* it may have just exited */
         return false;
     }
     uint64_t age_ms = e->started_ms == 0 ? UINT64_MAX : (uint64_t)MAX(e->at_ms - e->started_ms, (int64_t)0);
@@ -129,7 +133,7 @@ void stats_measure_pod(struct stats *s, const struct pod_worker *w, struct usage
                                  .container = name,
                                  .started_ms = pod_worker_started_ms(w, name)};
         char *path = agent_runtime_cgroup(s->agent, s->cgroup_root, w, name);
-        (void)measure(s, path, &e, ret); /* told as scrape_error */
+        (void)measure(s, path, &e, ret); /* reported as scrape_error */
         mem_free(path);
     }
 }

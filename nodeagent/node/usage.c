@@ -1,3 +1,4 @@
+/* Parses and prints resource usage; see usage.h. */
 #include "common/base.h"
 #include "nodeagent/node/usage.h"
 
@@ -131,7 +132,8 @@ void usage_print_network(struct slice text, int64_t at_ms, struct buf *out)
     buf_append_char(out, '}');
 }
 
-/* The entry of the device "MAJOR:MINOR", added if there is space; NULL: there is none, or the word is no device. */
+/* Returns the entry of the device "MAJOR:MINOR", and adds it if necessary. NULL: the array is full, or the word is
+ * not a device. */
 static struct usage_io *device_of(struct slice word, struct usage_io *all, size_t *count, size_t max)
 {
     uint64_t major, minor;
@@ -163,7 +165,7 @@ size_t usage_read_io(int cgroup_version, struct slice text, struct slice operati
                               : slice_is(key, "wios") || slice_is(key, "Write")              ? &io->writes
                                                                                              : NULL;
             if (place != NULL)
-                (void)number_of(cgroup_version == 2 ? value : next_word(&line), place); /* else it stays 0 */
+                (void)number_of(cgroup_version == 2 ? value : next_word(&line), place); /* otherwise it stays 0 */
         }
     }
     return count;
@@ -235,7 +237,7 @@ static enum subject subject_of(const struct usage_entry *e)
     return e->pod == NULL ? OF_NODE : e->container == NULL ? OF_POD : OF_CONTAINER;
 }
 
-/* Names of Kubernetes have nothing in them that would have to be escaped. */
+/* Kubernetes names need no escaping. */
 static void print_sample(const struct metric_row *row, const struct usage_entry *e, struct buf *out)
 {
     buf_append_str(out, row->name);
@@ -267,7 +269,7 @@ void usage_print_metrics(const struct usage_report *r, struct buf *out)
                r->failed);
 }
 
-/* `windowMilliseconds`, over which usageNanoCores is, is ours: a kubelet does not say it. */
+/* `windowMilliseconds`, the interval of usageNanoCores, is an extension: a kubelet does not report it. */
 static void print_usage(const struct usage_entry *e, struct buf *out)
 {
     char time[TIME_TEXT_MAX];

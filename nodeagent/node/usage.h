@@ -1,5 +1,5 @@
-/* What containers, pods and the node use of processor and memory, in the two forms that a kubelet tells it: Prometheus
- * text and the summary, which also has the rate of now. Pure. */
+/* The CPU and memory usage of containers, pods and the node, in a kubelet's two formats: Prometheus text, and the
+ * summary, which also has the current CPU rate. Pure. stats.c and the server call it. */
 #ifndef NODEAGENT_NODE_USAGE_H
 #define NODEAGENT_NODE_USAGE_H
 
@@ -7,16 +7,16 @@
 #include "common/buf.h"
 #include "common/mem.h"
 
-#define USAGE_WINDOW_MS 15000 /* between two looks at a cgroup: a rate is over one to two of them */
+#define USAGE_WINDOW_MS 15000 /* between samples of a cgroup; a rate spans one to two windows */
 
-/* What a cgroup says at one moment. */
+/* One sample of a cgroup. */
 struct usage_reading {
     uint64_t at_ms; /* monotonic */
     uint64_t cpu_ns, memory_bytes;
 };
 
-/* From the text of its files; false when they do not say it. The working set is what is charged without the page cache
- * that could be given back at once. */
+/* These parse a cgroup's files, and return false if the value is missing. The working set is the charged memory
+ * minus the inactive page cache. */
 bool usage_read_cpu(int cgroup_version, struct slice text, uint64_t *ret_ns);
 bool usage_line(struct slice text, const char *name, uint64_t *ret); /* "name 123" on a line of its own */
 bool usage_read_memory(int cgroup_version, struct slice charged, struct slice stat, uint64_t *ret_bytes);
@@ -30,14 +30,14 @@ struct usage_filesystem {
     struct usage_amounts bytes, inodes;
 };
 bool usage_read_filesystem(struct slice line,
-                           struct usage_filesystem *ret); /* of `nodeagent measure --tree`; not `at_ms` */
+                           struct usage_filesystem *ret); /* parses `nodeagent measure --tree`; leaves `at_ms` */
 void usage_print_filesystem(const struct usage_filesystem *u, struct buf *out); /* the members of a summary's FsStats */
 
 struct usage_interface {
     struct slice name;
     uint64_t received[4], sent[4]; /* bytes, packets, errors, dropped */
 };
-bool usage_next_interface(struct slice *rest, struct usage_interface *ret);  /* of the text of /proc/PID/net/dev */
+bool usage_next_interface(struct slice *rest, struct usage_interface *ret);  /* parses /proc/PID/net/dev */
 void usage_print_network(struct slice text, int64_t at_ms, struct buf *out); /* ,"network":{…} from that text */
 
 struct usage_io {
@@ -47,20 +47,20 @@ struct usage_io {
 /* The devices of io.stat; in version 1 of blkio.throttle.io_service_bytes (`text`) and io_serviced (`operations`). */
 size_t usage_read_io(int cgroup_version, struct slice text, struct slice operations, struct usage_io *ret, size_t max);
 
-/* The last two looks at one cgroup. Zero-initialised has seen nothing. */
+/* The last two samples of one cgroup. Zeroed: no samples. */
 struct usage_meter {
     struct usage_reading older, newer;
     bool seen;
 };
-/* A look; the first one of a cgroup that began less than two windows ago (`age_ms`) counts from its beginning. */
+/* Adds a sample. For a cgroup that is younger than two windows (`age_ms`), the first rate counts from its creation. */
 void usage_meter_look(struct usage_meter *m, const struct usage_reading *now, uint64_t age_ms);
-/* Billionths of a processor since the older look; *ret_window_ms: how long that is, 0 when there is no rate yet. */
+/* The CPU usage since the older sample, in nanocores. *ret_window_ms is that interval, or 0 if there is no rate yet. */
 uint64_t usage_meter_rate(const struct usage_meter *m, const struct usage_reading *now, uint64_t *ret_window_ms);
 
 struct usage_entry {
     const char *namespace, *pod, *uid; /* a report has copies; `pod` NULL: the node */
-    const char *container;             /* NULL: the pod with all that is in it */
-    int64_t at_ms, started_ms;         /* wall; started_ms of containers */
+    const char *container;             /* NULL: the whole pod */
+    int64_t at_ms, started_ms;         /* wall time; started_ms only for containers */
     struct usage_reading reading;
     uint64_t nanocores, window_ms;
     char *more; /* further members of its summary, each after a comma; owned by the report; NULL: none */
@@ -71,8 +71,8 @@ struct usage_report {
     const char *node;
     struct usage_entry *entries; /* owned */
     size_t count, capacity;
-    struct arena names; /* a pod may go while the report is being made */
-    bool failed;        /* some cgroup of a running container could not be read */
+    struct arena names; /* a pod may be removed while the report is built */
+    bool failed;        /* the cgroup of a running container could not be read */
 };
 void usage_report_add(struct usage_report *r, const struct usage_entry *e);
 void usage_report_release(struct usage_report *r);

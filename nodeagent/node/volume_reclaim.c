@@ -1,8 +1,9 @@
-/*            a folder is to go          removed               taken, or not
- *   RESTING ────────────────▶ REMOVING ────────▶ TELLING ─────────────────▶ RESTING
- *      ▲                          └── failed ──────────────────────────────────┘
+/* Removes the directories of deleted local-path volumes, one at a time; see volume_reclaim.h.
  *
- * One volume at a time. What failed comes again after a while, and holds up no other. */
+ *   RESTING ──(a volume is deleted)──▶ REMOVING ──(removed)──▶ RELEASING the finalizer ──▶ RESTING
+ *                                         └──(failed)──▶ RESTING
+ *
+ * A failed volume is retried later, and does not block the others. */
 #include "common/base.h"
 #include "nodeagent/node/volume_reclaim.h"
 
@@ -13,7 +14,7 @@
 #include "nodeagent/volume/volume_claim.h"
 #include "nodeagent/volume/volumes.h"
 
-#define REMOVE_TIMEOUT_MS 600000 /* the next try goes on where this one ended */
+#define REMOVE_TIMEOUT_MS 600000 /* the next attempt continues the removal */
 
 enum reclaim_state { RECLAIM_RESTING, RECLAIM_REMOVING, RECLAIM_TELLING };
 
@@ -22,10 +23,10 @@ struct volume_reclaim {
     struct kube_client *client;
     struct events *events;
     char *self, *made, *folder_of_all;
-    struct informer *volumes; /* those whose folder is on this node; NULL: closed */
+    struct informer *volumes; /* those with a directory on this node; NULL: closed */
     enum reclaim_state state;
-    struct map failed;                   /* names of volumes, until the timer */
-    char *name, *uid, *version, *folder; /* of the volume at hand */
+    struct map failed;                   /* names of volumes that wait for the retry timer */
+    char *name, *uid, *version, *folder; /* of the current volume */
     struct proc_run run;
     const char *argv[5];
     struct kube_call call;
@@ -38,7 +39,8 @@ struct volume_reclaim {
 
 /* --- pure --- */
 
-/* Its path ends with its name, and its name with the uid of its claim: no other path was made for it. */
+/* A provisioned path ends with the volume's name, and that name ends with the PVC's UID. No other path may be
+ * removed. */
 static bool is_made_for_claim(const char *path, const char *name, const char *uid)
 {
     size_t path_size = strlen(path), name_size = strlen(name);
@@ -108,7 +110,7 @@ static void on_volumes_closed(void *arg)
     void (*closed)(void *arg) = r->closed;
     void *closed_arg = r->closed_arg;
     r->volumes = NULL;
-    if (r->state != RECLAIM_REMOVING) /* else on_removed does */
+    if (r->state != RECLAIM_REMOVING) /* otherwise on_removed does it */
         reclaim_free(r);
     closed(closed_arg);
 }
@@ -124,7 +126,7 @@ static void on_told(struct kube_call *call, int status, struct slice body, const
         informer_close(r->volumes, on_volumes_closed, r);
 }
 
-/* Under its version: whatever else has come to hold the volume is not taken away. */
+/* Removes the finalizer, on condition of the resourceVersion, so that a finalizer that was added meanwhile is kept. */
 static void tell(struct volume_reclaim *r)
 {
     char *path = kube_path("/api/v1/persistentvolumes/%s", r->name);
@@ -137,7 +139,7 @@ static void tell(struct volume_reclaim *r)
     mem_free(body);
 }
 
-/* See VOLUMES_MADE. One that is left behind does no harm: no other volume gets the name. */
+/* See VOLUMES_MADE. A leftover marker is harmless, because no other volume gets the name. */
 static void unmark(const struct volume_reclaim *r)
 {
     char *mark = mem_printf("%s/%s", r->made, r->name);
@@ -177,7 +179,7 @@ static bool is_below(const char *path, const char *root, const char *name)
     return strncmp(path, root, size) == 0 && path[size] == '/' && strcmp(path + size + 1, name) == 0;
 }
 
-/* A folder may have any number of files: a process of its own removes it. */
+/* A helper process removes the directory, which may hold any number of files. */
 static void remove_begin(struct volume_reclaim *r, const struct object *volume, const char *folder)
 {
     r->name = mem_slice_dup(volume->name);

@@ -1,4 +1,4 @@
-/* What the agent's own runtime adds to a container where containerd would: the request for the shim's lookups in the
+/* What the built-in runtime adds to a container where containerd would: the request for the shim's lookups in the
  * image (HOST_ROOTFS in host.h), and the node's devices. runtime_oci.c calls it before it starts a container's shim. */
 #include "common/base.h"
 

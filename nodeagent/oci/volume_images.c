@@ -1,3 +1,4 @@
+/* Gets the images of a pod's image volumes; see volume_images.h. */
 #include "common/base.h"
 #include "nodeagent/oci/volume_images.h"
 
@@ -18,7 +19,7 @@ bool volume_images_wanted(const struct pod *p)
     return wanted_from(p, &index) != NULL;
 }
 
-/* The list grows at its end, so that it is whole at any time. */
+/* The list is valid JSON after each addition. */
 static void list_add(struct volume_images *v, const struct pod_volume *volume)
 {
     struct json_doc *d = json_doc_new();

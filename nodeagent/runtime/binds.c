@@ -1,3 +1,4 @@
+/* The bind mounts of a container; see binds.h. */
 #include "common/base.h"
 #include "nodeagent/runtime/binds.h"
 
@@ -14,7 +15,7 @@ static const struct pod_volume *volume_named(const struct pod *p, const char *na
     return NULL;
 }
 
-/* subPathExpr: with the variables of the container. */
+/* Expands subPathExpr with the container's environment. */
 static int sub_path_expand(struct binds *b, const char *text, const char **ret, struct err *reterr)
 {
     struct environment *e = &b->environment;
@@ -24,7 +25,7 @@ static int sub_path_expand(struct binds *b, const char *text, const char **ret, 
                                     .data = b->fetched,
                                     .hostname = b->pod->hostname,
                                     .facts = b->facts};
-    int rv = e->count > 0 ? 0 : environment_build(e, &o, reterr); /* once for all mounts; it has at least PATH */
+    int rv = e->count > 0 ? 0 : environment_build(e, &o, reterr); /* built once for all mounts; it always has PATH */
     if (rv == 0) {
         *ret = arena_strdup(b->arena, slice_str(environment_expand(e, text)));
         rv = environment_check(e, reterr);
@@ -36,7 +37,7 @@ static int sub_path_expand(struct binds *b, const char *text, const char **ret, 
     return rv;
 }
 
-/* The part that the shim will have mounted there: of the volume, or of the machine's own mounts. */
+/* Lists a source for the shim to mount: a subPath of the volume, or a path in the host's mount namespace. */
 static int sub_path_list(struct binds *b, const struct pod_mount *m, const char **source, struct err *reterr)
 {
     bool is_shared = m->propagation == POD_MOUNTS_SHARED;
@@ -54,7 +55,7 @@ static int sub_path_list(struct binds *b, const struct pod_mount *m, const char 
     return 0;
 }
 
-/* The volume `name`, which the container wants as a disk or as files. */
+/* Resolves the volume `name`, which the container uses as a block device or as a filesystem. */
 static int volume_get(const struct volumes *volumes, const char *name, bool as_block, struct pod_volume *ret,
                       struct err *reterr)
 {
@@ -75,7 +76,7 @@ static int bind_volume(struct binds *b, const struct volumes *volumes, const str
     int rv = volume_get(volumes, m->volume, false, &real, reterr);
     if (rv == 0)
         rv = volumes_source(volumes, &real, &source, reterr);
-    /* crun would mount it without the options that the administrator gave the file system. */
+    /* crun would mount it without the options that the administrator gave the filesystem. */
     const bool is_of_node =
         rv == 0 && (real.kind == POD_VOLUME_HOST_PATH || real.kind == POD_VOLUME_LOCAL || real.kind == POD_VOLUME_CSI);
     const unsigned restrictions = is_of_node ? host_restrictions(source, &b->mounts) : 0;
@@ -117,7 +118,7 @@ static int add_device(struct binds *b, const struct volumes *volumes, const stru
         rv = volumes_source(volumes, &real, &source, reterr);
     if (rv == 0 && host_stat(source, &disk) < 0)
         rv = err_set(reterr, ERR_UNAVAILABLE, "%s is gone", source);
-    if (rv == 0 && !disk.is_block) /* a driver may say so and do otherwise */
+    if (rv == 0 && !disk.is_block) /* a CSI driver may have provided something else */
         rv = err_set(reterr, ERR_UNAVAILABLE, "%s is not a block device", source);
     if (rv == 0)
         b->devices[b->device_count++] = (struct oci_device){d->path,  disk.major,     disk.minor, disk.mode, disk.uid,
@@ -242,7 +243,7 @@ static int stage(struct binds *b, struct err *reterr)
 
 int binds_build(struct binds *b, struct err *reterr)
 {
-    enum { OWN = 5 }; /* below /etc, /dev/shm, and the file for last words */
+    enum { OWN = 5 }; /* files in /etc, /dev/shm, and the termination log */
     const struct json *image_volumes = json_at(b->image, "config.Volumes");
     const size_t count = b->container->mount_count + json_size(image_volumes);
     if (count > BINDS_MAX)

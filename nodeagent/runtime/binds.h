@@ -1,6 +1,6 @@
-/* What a container gets mounted: its volumes, the pod's files under /etc, and the file for its last words. The sources
- * are made where they are missing. Volumes in memory and parts of volumes (subPath) are only listed here, in files of
- * the attempt's folder (host.h): its shim makes them. */
+/* Builds a container's bind mounts: its volumes, the pod's files in /etc, and the termination log. Missing sources
+ * are created. Memory-backed volumes and subPaths are only listed, in files of the attempt's directory (host.h), and
+ * the shim mounts them. Both runtimes call this through runtime_work.c. */
 #ifndef NODEAGENT_RUNTIME_BINDS_H
 #define NODEAGENT_RUNTIME_BINDS_H
 
@@ -15,34 +15,34 @@
 struct binds {
     const struct pod *pod;
     const struct pod_container *container;
-    const char *root; /* the agent's folder */
+    const char *root; /* the agent's directory */
     const char *pod_folder;
     const char *folder;       /* of this attempt */
-    const struct json *image; /* its configuration; NULL: another runtime makes its VOLUMEs */
+    const struct json *image; /* its configuration; NULL: a CRI runtime creates its VOLUMEs */
     const struct pod_data *fetched;
     struct environment_facts facts;
-    bool own_users;      /* all of it is mounted by the shim first, see HOST_STAGE */
+    bool own_users;      /* user namespace: the shim mounts all sources first (HOST_STAGE) */
     bool can_recurse;    /* the runtime can make mounts recursively read-only */
-    const char *shm;     /* of /dev/shm; NULL: each container has its own, in a pod of an older agent */
+    const char *shm;     /* source of /dev/shm; NULL for an older agent's pod: one per container */
     struct arena *arena; /* of the results */
 
-    struct oci_bind *binds; /* each after those that it is nested in */
+    struct oci_bind *binds; /* parents come before nested mounts */
     size_t count;
     struct oci_device *devices;
     size_t device_count;
     struct oci_bind *image_volumes; /* the image's VOLUMEs that no volume covers; the shim creates their sources */
     size_t image_volume_count;
-    /* Sources of the volumes whose files containers own: not those made from API objects or images. */
+    /* Sources of the volumes whose files belong to containers, which excludes those made from API objects or images. */
     const char **written;
     size_t written_count;
 
-    struct json_doc *doc; /* private from here: of the lists */
+    struct json_doc *doc; /* private from here on; holds the lists */
     struct json *subpaths, *memory;
     struct buf mounts;              /* for host_restrictions */
     struct environment environment; /* for subPathExpr */
 };
 
-/* ERR_INVALID: the pod asks for what cannot be mounted; others name the path. */
+/* ERR_INVALID: a mount of the pod's spec is impossible. Other errors name the path. */
 int binds_build(struct binds *b, struct err *reterr);
 
 #endif

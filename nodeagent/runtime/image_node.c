@@ -10,7 +10,7 @@
 
 #define DESCRIPTION "image-store" /* .json, in the node's directory */
 #define STATE_BYTES_MAX ((size_t)4 * 1024 * 1024)
-#define CTR_WORDS 5 /* in front of its command */
+#define CTR_WORDS 5 /* arguments of ctr before its command */
 
 int image_node_describe(const char *root, const char *endpoint, const char *preloaded, struct err *reterr)
 {
@@ -32,7 +32,7 @@ static const char *path_of(struct image_node *n, const char *name)
     return arena_printf(&n->arena, "%s/%s", n->root, name);
 }
 
-/* NULL where it is missing or damaged. */
+/* NULL if the file is missing or corrupt. */
 static const struct json *state_read(struct image_node *n, const char *directory, const char *name)
 {
     struct json *value = NULL;
@@ -69,7 +69,7 @@ void image_node_release(struct image_node *n)
 
 static const char *text_of(struct image_node *n, struct slice text) { return arena_strdup(&n->arena, text); }
 
-/* "": it is no name. */
+/* "": not a valid image name. */
 static const char *canonical(struct image_node *n, struct slice name)
 {
     struct image_ref ref;
@@ -102,7 +102,7 @@ static void layout_read(struct image_node *n, const char *layout, enum image_ori
     for (struct json_iterator at = json_iterate(json_get(index, "manifests")); json_next(&at);) {
         struct json *manifest = NULL;
         (void)image_layout_manifest(layout, image_layout_digest(at.value), n->architecture, n->doc, &manifest,
-                                    NULL); /* no id then */
+                                    NULL); /* on failure the ID is unknown */
         row_add(n, (struct image_row){
                        .name = canonical(n, image_layout_name(at.value)),
                        .id = text_of(n, json_string_at(manifest, "config.digest")),
@@ -125,7 +125,7 @@ static void blob_sweep(void *arg, const char *name)
                                 NULL); /* next time */
 }
 
-/* Unpacked layers and pulled blobs are the agent's to remove: only it knows which are in use. */
+/* Only the agent removes unpacked layers and pulled blobs, because only it knows which are in use. */
 static int unneeded_remove(struct image_node *n, bool notifies_agent, struct err *reterr)
 {
     struct sweep s = {.n = n};
@@ -156,7 +156,7 @@ static int blobs_link(struct image_node *n, const char *layout, struct err *rete
 
 /* --- containerd --- */
 
-/* The first CTR_WORDS of `words` are free. */
+/* The first CTR_WORDS entries of `words` are filled here. */
 static int ctr_run(struct image_node *n, const char **words, struct buf *out, struct err *reterr)
 {
     const char *front[CTR_WORDS] = {"ctr", "--address", n->endpoint, "--namespace", "k8s.io"};
@@ -202,7 +202,7 @@ static int ctr_read(struct image_node *n, struct err *reterr)
     return rv;
 }
 
-/* Sandboxes, and containers that are not the agent's. */
+/* Checks for sandboxes, and for containers that the agent did not create. */
 static int ctr_check_unused(struct image_node *n, const struct image_ref *ref, struct err *reterr)
 {
     struct buf text = {0};
@@ -253,7 +253,7 @@ static void on_container(void *arg, const char *name)
 {
     struct search s = *(struct search *)arg;
     s.directory = arena_printf(&s.n->arena, "%s/%s", s.directory, name);
-    (void)host_list(s.directory, on_attempt, &s, NULL); /* it has just gone */
+    (void)host_list(s.directory, on_attempt, &s, NULL); /* it has just been removed */
 }
 
 static void on_pod(void *arg, const char *uid)
@@ -269,7 +269,7 @@ static void on_pod(void *arg, const char *uid)
     const struct json *volumes = state_read(n, arena_printf(&n->arena, "%s/sandbox", directory), HOST_IMAGES);
     for (struct json_iterator at = json_iterate(volumes); json_next(&at);) {
         use_add(&s, at.value);
-        n->uses->name = ""; /* that of the volume */
+        n->uses->name = ""; /* that was the volume's name */
     }
 }
 

@@ -1,5 +1,5 @@
-/* A node's images as `nodeagent image` (image_command.c) sees them from beside the running agent: those in the agent's
- * layouts, or those of containerd, through ctr. The calls wait. */
+/* Access to a node's images for `nodeagent image` (image_command.c), while the agent runs. The images are in the
+ * agent's layouts, or in containerd, which is called through ctr. All calls block. */
 #ifndef NODEAGENT_RUNTIME_IMAGE_NODE_H
 #define NODEAGENT_RUNTIME_IMAGE_NODE_H
 
@@ -11,7 +11,7 @@
 /* In the node's directory: an index with the names that were imported into containerd. */
 #define IMAGE_PINNED "pinned"
 
-/* The agent calls this when it starts. `endpoint` NULL: it has its own runtime. `preloaded` may be NULL. */
+/* The agent calls this when it starts. `endpoint` NULL: it uses the built-in runtime. `preloaded` may be NULL. */
 int image_node_describe(const char *root, const char *endpoint, const char *preloaded, struct err *reterr);
 
 enum image_origin { IMAGE_PULLED, IMAGE_WAS_IMPORTED, IMAGE_PRELOADED };
@@ -33,7 +33,7 @@ struct image_use {
     struct image_use *next;
 };
 
-/* Zero-initialised but for the first three members. */
+/* The caller sets the first three fields and zeroes the rest. */
 struct image_node {
     const char *name, *root, *architecture;
 
@@ -45,7 +45,7 @@ struct image_node {
     struct image_use *uses;
 };
 
-/* `changes`: waits for other commands that change the node's images, and keeps them out until the release. */
+/* With `changes`, it takes a lock that excludes other commands that change the node's images, until the release. */
 int image_node_open(struct image_node *n, bool changes, struct err *reterr);
 void image_node_release(struct image_node *n);
 int image_node_read(struct image_node *n, struct err *reterr); /* fills `rows` and `uses` */

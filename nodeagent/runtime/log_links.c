@@ -26,7 +26,7 @@ static char *log_path(const struct log_link *l)
     return path;
 }
 
-/* Shippers parse the name and expect 64 hexadecimal digits, which the ids of the agent's own runtime are not. */
+/* Log shippers parse the name and expect an ID of 64 hexadecimal digits, which the built-in runtime's IDs are not. */
 static char *link_path(const struct log_link *l, const char *id)
 {
     char hex[TLS_SHA256_TEXT];

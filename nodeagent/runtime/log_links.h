@@ -13,7 +13,7 @@
 struct log_link {
     const char *root; /* the node's directory */
     const char *namespace, *pod, *uid;
-    const char *container; /* NULL for log_links_remove: all of the pod */
+    const char *container; /* for log_links_remove, NULL means all of the pod */
     unsigned attempt;
 };
 
@@ -22,6 +22,6 @@ char *log_pod_directory(const char *namespace, const char *pod, const char *uid)
 /* Also creates the log if it is missing: some shippers never return to a link that pointed nowhere. */
 int log_links_add(const struct log_link *l, const char *container_id, struct err *reterr);
 void log_links_remove(const struct log_link *l);
-void log_links_sweep(const char *root); /* removes those whose log is gone */
+void log_links_sweep(const char *root); /* removes links whose log is gone */
 
 #endif

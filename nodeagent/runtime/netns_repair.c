@@ -1,7 +1,10 @@
-/*   idle ──▶ listing ──▶ suspecting ──▶ listing ──▶ calling (once per pod) ──▶ idle
+/* Detects and restores missing host port rules; see netns_repair.h.
+ *
+ *   idle ──▶ listing ──▶ suspecting ──▶ listing ──▶ calling (once per pod) ──▶ idle
  *               └──▶ idle: nothing is missing
+ *
  * Rules are also missing while a pod is being added or removed, so they must be missing in two equal listings. A pod
- * that is removed during its repair would keep its rules for good, so repaired pods are watched for a while. */
+ * that is removed during its repair would keep its rules forever, so repaired pods are watched for a while. */
 #include "common/base.h"
 #include "nodeagent/runtime/netns_repair.h"
 
@@ -15,7 +18,7 @@
 #define CACHE_BYTES_MAX (1024 * 1024)
 #define LIST_WAIT_MS 30000
 #define FLUSHED_WAIT_MS 100  /* between the listings, when the jumps from the built-in chains are gone */
-#define MISSING_WAIT_MS 1000 /* when only a pod's rules are */
+#define MISSING_WAIT_MS 1000 /* when only a pod's rules are missing */
 #define RETRY_MS 5000
 #define WATCH_MS (2 * NETNS_TIMEOUT_MS)
 
@@ -38,25 +41,25 @@ struct netns_repair {
     struct netfilter *kernel;
     uint64_t sum;     /* of the built-in chains before the last listing */
     uint64_t suspect; /* hash of the listing in which something was missing; 0: none */
-    bool failed;      /* the last listing or call */
+    bool failed;      /* the last listing or call failed */
     enum repair_state state;
     struct timer timer;
     struct proc_run list;
     const char *words[5 + IP_FAMILIES];
     struct json_doc *listed_doc, *doc;
-    struct json *listed;   /* the pods with host ports when the listing began, as netns_host_ports gives them */
-    struct json *repaired; /* of `doc`: the first `called` of them have been called for; one that has left has "gone" */
+    struct json *listed;   /* the pods with host ports at the start of the listing, from netns_host_ports */
+    struct json *repaired; /* in `doc`; the first `called` are done; a removed pod has the member "gone" */
     size_t called;
     uint64_t watch_until_ms;
     struct netns_call call;
-    void (*stopped)(void *arg); /* NULL: it is not stopping */
+    void (*stopped)(void *arg); /* NULL: not stopping */
     void *stopped_arg;
 };
 
 /* --- which pods have host ports --- */
 
-/* The cache outlives a reboot, and other runtimes write to it. A pod is alive here while the host's ends of its links
- * exist. /proc/sys/net shows this network namespace, which /sys need not. */
+/* The cache outlives a reboot, and other runtimes write to it. So a pod counts as alive only while the host's ends
+ * of its veth pairs exist. /proc/sys/net shows this network namespace, while /sys may show another. */
 static bool is_alive(const struct json *result)
 {
     struct host_stat st;
@@ -109,7 +112,7 @@ static bool has_family(const struct json *pod, enum ip_family family)
     return false;
 }
 
-/* Other plugins map ports in ways of their own. */
+/* Other plugins map ports differently. */
 static bool uses_portmap(const struct json *pod)
 {
     for (struct json_iterator i = json_iterate(json_at(pod, "network.plugins")); json_next(&i);)
@@ -198,7 +201,7 @@ static void call_next(struct netns_repair *r)
     wait_for(r, REPAIR_IDLE, r->failed ? RETRY_MS : NETFILTER_POLL_MS);
 }
 
-/* The entry of an earlier repair of the same pod is of no use any more. */
+/* Replaces the entry of an earlier repair of the same pod. */
 static void queue(struct netns_repair *r, struct slice listing)
 {
     struct json_doc *d = json_doc_new();
@@ -317,7 +320,7 @@ struct netns_repair *netns_repair_new(struct env *env, const struct netns_option
     return r;
 }
 
-/* A plugin is not killed: it would leave half of a pod's rules. */
+/* A running plugin is not killed, because it would leave a pod's rules incomplete. */
 void netns_repair_stop(struct netns_repair *r, void (*stopped)(void *arg), void *arg)
 {
     r->stopped = stopped;

@@ -12,7 +12,7 @@ struct netns_repair;
 
 /* `o` is copied. `cri`: a CRI runtime calls the plugins, not the agent. */
 struct netns_repair *netns_repair_new(struct env *env, const struct netns_options *o, bool cri);
-/* `stopped` is called once no program of it runs, which may be within this call. */
+/* `stopped` runs once no child process is left, possibly inside this call. */
 void netns_repair_stop(struct netns_repair *r, void (*stopped)(void *arg), void *arg);
 /* After netns_repair_stop, or before the loop has run. */
 void netns_repair_free(struct netns_repair *r);

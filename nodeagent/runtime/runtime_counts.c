@@ -1,3 +1,4 @@
+/* Metrics of runtime operations; see runtime_counts.h. */
 #include "common/base.h"
 #include "nodeagent/runtime/runtime_counts.h"
 
@@ -14,7 +15,7 @@ void runtime_counts_init(struct runtime_counts *c)
     char name[128];
     c->metrics = metrics_new();
     for (size_t i = 0; i < ARRAY_LEN(operations); i++) {
-        if (operations[i] == NULL) /* volumes are no runtime's to a kubelet */
+        if (operations[i] == NULL) /* a kubelet does not count volume operations here */
             continue;
         struct runtime_count *v = &c->verbs[i];
         (void)snprintf(name, sizeof name, "kubelet_runtime_operations_total{operation_type=\"%s\"}",

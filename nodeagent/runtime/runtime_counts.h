@@ -1,4 +1,4 @@
-/* What a runtime was asked for, in the words of a kubelet's metrics. */
+/* Counts and times the runtime's operations, under a kubelet's metric names. Both runtimes use it. */
 #ifndef NODEAGENT_RUNTIME_RUNTIME_COUNTS_H
 #define NODEAGENT_RUNTIME_RUNTIME_COUNTS_H
 
@@ -16,7 +16,7 @@ struct runtime_counts {
 void runtime_counts_init(struct runtime_counts *c);
 void runtime_counts_release(struct runtime_counts *c);
 void runtime_counts_add(struct runtime_counts *c, enum runtime_verb verb, int status, uint64_t ns);
-/* Appends them, and how many sandboxes and containers run. */
+/* Appends the metrics, and the numbers of running sandboxes and containers. */
 void runtime_counts_print(const struct runtime_counts *c, size_t pods, size_t containers, struct buf *out);
 
 #endif

@@ -1,3 +1,4 @@
+/* Reads the state of containers from disk; see runtime_left.h. */
 #include "common/base.h"
 #include "nodeagent/runtime/runtime_left.h"
 
@@ -37,7 +38,7 @@ void runtime_left_user(const char *folder, char ret[RUNTIME_USER_MAX])
 
 /* --- how it ended --- */
 
-/* How long the UTF-8 character at `at` is; 0 when it is none. */
+/* The length of the UTF-8 character at `at`; 0 if it is invalid. */
 static size_t character_bytes(const char *at, const char *end)
 {
     unsigned char c = (unsigned char)*at;
@@ -52,7 +53,7 @@ static size_t character_bytes(const char *at, const char *end)
     return overlong || outside ? 0 : size;
 }
 
-/* What a container left may be any bytes, and may have been cut; the API takes text. */
+/* A termination message may hold any bytes and may be truncated, but the API takes only valid UTF-8. */
 static void message_set(struct slice text, char message[RUNTIME_MESSAGE_MAX + 1])
 {
     size_t n = MIN(text.size, (size_t)RUNTIME_MESSAGE_MAX);
@@ -67,7 +68,7 @@ static void message_set(struct slice text, char message[RUNTIME_MESSAGE_MAX + 1]
     }
 }
 
-/* terminationMessagePolicy FallbackToLogsOnError: the last lines, as the kubelet bounds them. */
+/* For terminationMessagePolicy FallbackToLogsOnError: the last lines of the log, with the kubelet's limits. */
 static void log_end_read(const char *log_file, struct buf *out)
 {
     struct host_stat st;
@@ -75,7 +76,7 @@ static void log_end_read(const char *log_file, struct buf *out)
     struct logs_options options = {.tail_lines = MESSAGE_LOG_LINES, .limit_bytes = -1};
     uint64_t from =
         host_stat(log_file, &st) == 0 && st.size_bytes > MESSAGE_LOG_READ ? st.size_bytes - MESSAGE_LOG_READ : 0;
-    (void)host_read_file(log_file, from, MESSAGE_LOG_READ, &text, NULL); /* it wrote nothing */
+    (void)host_read_file(log_file, from, MESSAGE_LOG_READ, &text, NULL); /* the log may be missing */
     struct slice rest = slice_from(buf_slice(&text), logs_tail_offset(buf_slice(&text), MESSAGE_LOG_LINES));
     logs_render(&rest, &options, out);
     if (out->size > MESSAGE_LOG_BYTES)
@@ -90,7 +91,7 @@ static void message_read(const char *folder, bool failed, char message[RUNTIME_M
     struct json *meta = NULL;
     char *path = mem_printf("%s/" RUNTIME_MESSAGE_FILE, folder), *meta_path = mem_printf("%s/meta.json", folder);
     struct host_stat st = {0};
-    if (host_stat(path, &st) == 0) /* the sandbox has none; of a long one the end counts */
+    if (host_stat(path, &st) == 0) /* a sandbox has none; of a long message the end is kept */
         (void)host_read_file(path, st.size_bytes - MIN(st.size_bytes, (uint64_t)RUNTIME_MESSAGE_MAX),
                              RUNTIME_MESSAGE_MAX, &text, NULL);
     if (text.size == 0 && failed && host_read_file(meta_path, 0, RUNTIME_STATE_BYTES_MAX, &meta_text, NULL) == 0 &&
@@ -210,7 +211,7 @@ static void find_attempt(struct search *s, const char *container, unsigned attem
         find_one(s, &f, folder, id.data == NULL ? "" : id.data);
         const struct log_link link = {s->o->root, f.namespace, f.name, f.uid, container, attempt};
         if (f.namespace != NULL && f.name != NULL && id.size > 0)
-            (void)log_links_add(&link, id.data, NULL); /* older agents made none; it fails where the logs are gone */
+            (void)log_links_add(&link, id.data, NULL); /* older agents created none; fails if the logs are gone */
         mem_free(container_id);
     }
     buf_release(&text);
@@ -222,7 +223,7 @@ static void on_container(void *arg, const char *name)
     struct search *s = arg;
     char *folder = mem_printf("%s/%s", s->containers_folder, name);
     s->attempt_count = 0;
-    (void)host_list(folder, on_attempt, s, NULL); /* vanished: no attempts */
+    (void)host_list(folder, on_attempt, s, NULL); /* it may have been removed */
     qsort(s->attempts, s->attempt_count, sizeof s->attempts[0], order_attempts);
     for (size_t i = 0; i < s->attempt_count; i++) {
         char *at = mem_printf("%s/%u", folder, s->attempts[i]);

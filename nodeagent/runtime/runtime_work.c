@@ -1,3 +1,4 @@
+/* The work that both runtimes share; see runtime_work.h. */
 #include "common/base.h"
 #include "nodeagent/runtime/runtime_work.h"
 
@@ -22,7 +23,7 @@
 static void node_credentials_read(const struct runtime_place *p, struct buf *out)
 {
     char *path = host_kubelet_file(p->root, "config.json");
-    (void)host_read_file(path, 0, CREDENTIALS_FILE_BYTES_MAX, out, NULL); /* mostly there is none */
+    (void)host_read_file(path, 0, CREDENTIALS_FILE_BYTES_MAX, out, NULL); /* usually missing */
     mem_free(path);
 }
 
@@ -175,7 +176,7 @@ static int node_resolver_read(const char *configured, struct buf *out, struct er
     return host_read_file(RESOLVED_UPSTREAMS, 0, RUNTIME_STATE_BYTES_MAX, out, reterr);
 }
 
-/* A node without such files of its own adds nothing to them. */
+/* If the node lacks these files, nothing is inherited from it. */
 int runtime_work_etc_write(struct runtime_work *w)
 {
     struct buf hosts = {0}, resolver = {0}, node_hosts = {0}, node_resolver = {0};
@@ -233,7 +234,7 @@ void runtime_work_help(struct runtime_work *w, size_t n, void (*then)(struct run
     w->helped = then;
     w->argv[0] = w->place->self;
     w->argv[n] = NULL;
-    buf_release(&w->run.output); /* of the process before */
+    buf_release(&w->run.output); /* of the previous process */
     buf_release(&w->run.errors);
     w->run = (struct proc_run){.argv = w->argv,
                                .stdout_fd = -1,
@@ -255,7 +256,7 @@ void runtime_work_remove(struct runtime_work *w, const char *const *paths, const
     }
     for (; *paths != NULL; paths++) {
         ASSERT(n + 3 < ARRAY_LEN(w->argv));
-        w->argv[n++] = "--unmount"; /* a runtime that had the pod before may have left mounts */
+        w->argv[n++] = "--unmount"; /* the pod's previous runtime may have left mounts */
         w->argv[n++] = *paths;
         w->argv[n++] = *paths;
     }
@@ -355,7 +356,7 @@ void runtime_work_attempt_begin(struct runtime_work *w, void (*then)(struct runt
     struct host_stat st;
     size_t n = 0;
     if (host_stat(folder, &st) == 0) {
-        const struct log_link link = log_link_of(w, name, attempt); /* the container gets another id */
+        const struct log_link link = log_link_of(w, name, attempt); /* the container gets a new ID */
         log_links_remove(&link);
         paths[n++] = folder;
     }
@@ -422,7 +423,7 @@ int runtime_work_stop_signal(const char *folder)
 {
     struct json_doc *d = json_doc_new();
     struct json *meta = NULL;
-    (void)host_list_read(folder, "meta", RUNTIME_STATE_BYTES_MAX, d, &meta, NULL); /* unreadable: the default */
+    (void)host_list_read(folder, "meta", RUNTIME_STATE_BYTES_MAX, d, &meta, NULL); /* if it is unreadable, the default applies */
     const int signal = (int)json_int_at(meta, "stopSignal", SIGTERM);
     json_doc_free(d);
     return signal;

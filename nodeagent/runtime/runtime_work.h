@@ -1,8 +1,8 @@
-/* What a runtime does for a pod besides its containers, whoever runs those: the pod's folder, its files under /etc, its
- * volumes, and what containers left of their attempts.
+/* The work that the built-in and the CRI runtime share: a pod's directory, its files in /etc, its volumes, and the
+ * records of its containers' attempts.
  *
- *   ROOT/run/UID/pod.json                    what the sandbox is: namespace, name, uid, qos, address
- *   ROOT/run/UID/containers/NAME/ATTEMPT/    what is kept of an attempt: meta.json, started, exit, its last words
+ *   ROOT/run/UID/pod.json                    the sandbox: namespace, name, UID, QoS class, address
+ *   ROOT/run/UID/containers/NAME/ATTEMPT/    an attempt: meta.json, started, exit, the termination message
  *   ROOT/run/UID/volumes/NAME/               emptyDir volumes
  *   ROOT/logs/pods/NS_POD_UID/NAME/ATTEMPT.log */
 #ifndef NODEAGENT_RUNTIME_RUNTIME_WORK_H
@@ -17,18 +17,18 @@
 #include "nodeagent/runtime/runtime.h"
 #include "nodeagent/volume/volumes.h"
 
-#define RUNTIME_STATE_BYTES_MAX 65536          /* of a file in which we keep what we know */
-#define RUNTIME_MESSAGE_FILE "termination-log" /* in an attempt's folder: its last words */
+#define RUNTIME_STATE_BYTES_MAX 65536          /* maximum size of a state file */
+#define RUNTIME_MESSAGE_FILE "termination-log" /* in an attempt's directory: the termination message */
 
-/* The node as a runtime knows it. Texts are its own. */
+/* The node's settings that a runtime needs. It owns the strings. */
 struct runtime_place {
     struct env *env;
     char *root, *self, *node_ip, *cluster_dns, *cluster_domain, *resolv_conf;
     int64_t pod_pids_max;
     struct host_facts facts;
     struct runtime_features features;
-    struct node_amounts reserved; /* of the node, not for pods */
-    /* A process that has the mounts of the pod: its memory, and what is mounted for it alone. 0: there are none yet. */
+    struct node_amounts reserved; /* not available to pods */
+    /* Returns a process in the mount namespace that has the pod's tmpfs and private mounts; 0: there is none yet. */
     int (*mounts_of)(const struct runtime_place *p, const char *uid);
 };
 
@@ -41,16 +41,16 @@ int runtime_place_init(struct runtime_place *p, struct env *env, const struct ru
                        struct err *reterr);
 void runtime_place_release(struct runtime_place *p);
 
-/* Embedded in a runtime's own call. */
+/* Embedded in a runtime's call. */
 struct runtime_work {
     const struct runtime_place *place;
     struct runtime_call *request;
     struct arena arena;
     struct proc_run run; /* one process at a time */
     const char *argv[36];
-    struct err err;                                     /* of what failed last */
+    struct err err;                                     /* of the last failure */
     bool canceled;                                      /* by the caller */
-    void (*helped)(struct runtime_work *w, int status); /* what follows is of runtime_work.c */
+    void (*helped)(struct runtime_work *w, int status); /* private from here on */
     void (*finished)(struct runtime_work *w, int status);
     size_t next_volume;
 };
@@ -59,58 +59,59 @@ void runtime_work_release(struct runtime_work *w);
 const struct pod_container *runtime_work_container(const struct runtime_work *w);
 char *runtime_work_pod_folder(struct runtime_work *w, const char *below); /* "/etc" */
 char *runtime_work_attempt_folder(struct runtime_work *w, unsigned attempt);
-/* ROOT/logs/pods/NS_POD_UID/NAME, terminated, of the caller. */
+/* Returns ROOT/logs/pods/NS_POD_UID/NAME. The caller frees it. */
 char *runtime_log_folder(const char *root, const char *namespace, const char *name, const char *uid,
                          const char *container);
-char *runtime_seccomp_path(const char *root, const struct pod_container *c); /* NULL: it names no file; the caller's */
-struct slice runtime_words(const struct buf *text);                          /* without what is blank at its end */
+char *runtime_seccomp_path(const char *root, const struct pod_container *c); /* the caller frees it; NULL: no profile file */
+struct slice runtime_words(const struct buf *text);                          /* without trailing whitespace */
 int runtime_json_write(const char *path, struct json *object, struct err *reterr);
 
-/* The folder that a pod has in memory (host_linux_memory.c), as this process reaches it while the pod has mounts. What
- * may hold secrets is there and nowhere on disk. */
+/* The path through which this process reaches a pod's tmpfs (host_linux_memory.c), while the pod has mounts.
+ * Everything that may hold secrets is stored there, never on disk. */
 char *runtime_memory_of(const struct runtime_place *p, const char *uid, struct arena *arena);
 
 struct environment_facts runtime_work_facts(const struct runtime_work *w);
-struct slice runtime_work_credentials(struct runtime_work *w); /* what the pod's images may be pulled with */
+struct slice runtime_work_credentials(struct runtime_work *w); /* the keyring for the pod's pulls */
 void runtime_work_pull_failed(struct runtime_work *w); /* adds to w->err which credentials of the node were ignored */
 
-/* The host name that the pod's containers see: in the node's network, the node's. */
+/* The hostname that the pod's containers see. With hostNetwork it is the node's. */
 const char *runtime_work_hostname(struct runtime_work *w);
 
 /* Errors are in w->err. */
 int runtime_work_hostname_check(struct runtime_work *w);
 int runtime_work_pod_write(struct runtime_work *w, const char *address); /* pod.json */
 int runtime_work_etc_write(
-    struct runtime_work *w); /* what every container sees under /etc; the request has the address */
+    struct runtime_work *w); /* the pod's files in /etc; the request has the pod's address */
 
-/* `w->argv` has `n` words, the first of which is a helper of host.h. */
+/* Runs a helper of host.h. `w->argv` has `n` arguments, of which the first names the helper. */
 void runtime_work_help(struct runtime_work *w, size_t n, void (*then)(struct runtime_work *w, int status));
-/* What containers left may be many files: a process of its own removes it. `paths` ends with NULL. */
+/* Removes paths in a helper process, because they may hold many files. `paths` ends with NULL. */
 void runtime_work_remove(struct runtime_work *w, const char *const *paths, const char *cgroup,
                          void (*then)(struct runtime_work *w, int status));
 void runtime_work_pod_remove(struct runtime_work *w,
-                             void (*then)(struct runtime_work *w, int status)); /* its folder, its logs */
+                             void (*then)(struct runtime_work *w, int status)); /* its directory and its logs */
 
-/* Before the pod has mounts it is only found out whether its volumes can be had. */
+/* Before the pod has mounts, this only checks that its volumes are available. */
 int runtime_work_volumes_put(struct runtime_work *w);
-/* Then what may take long. */
+/* Then runs the volumes' slow work in helper processes. */
 void runtime_work_volumes_finish(struct runtime_work *w, void (*then)(struct runtime_work *w, int status));
 
-/* Makes room for the request's attempt: what it left where it failed before goes, and of the one before the last
- * everything. */
+/* Prepares the request's attempt. It removes the remains of a failed start of this attempt, and everything of the
+ * attempt before the previous one. */
 void runtime_work_attempt_begin(struct runtime_work *w, void (*then)(struct runtime_work *w, int status));
-/* What the container gets mounted; `b` has `folder`, `image` and `own_users`, and gets the rest. */
+/* Builds the container's mounts. The caller sets `folder`, `image` and `own_users` of `b`. */
 int runtime_work_binds(struct runtime_work *w, struct binds *b);
-/* The attempt as later agents find it. `log_file` is noted where the end of the log may be its last words. */
+/* The record of an attempt for later agents. `log_file` is set if the end of the log may become the termination
+ * message. */
 struct runtime_attempt {
     const char *folder, *id, *image_id, *log_file;
-    const char *runtime; /* whose id it is; NULL: the runtime program's */
+    const char *runtime; /* prefix of the ID; NULL: the OCI runtime's name */
     int stop_signal;     /* of its image; 0: SIGTERM, or the runtime knows it */
 };
 int runtime_work_attempt_note(struct runtime_work *w, const struct runtime_attempt *a);
 /* The signal that asks the attempt in `folder` to stop. */
 int runtime_work_stop_signal(const char *folder);
-/* One that could not be started is kept like one that has ended: w->err says why. */
+/* Records an attempt that failed to start like one that exited, with w->err as the reason. */
 int runtime_work_attempt_unstarted(struct runtime_work *w, const char *folder);
 
 #endif

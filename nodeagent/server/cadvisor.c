@@ -1,3 +1,4 @@
+/* /metrics/cadvisor; see cadvisor.h. */
 #include "common/base.h"
 #include "nodeagent/server/cadvisor.h"
 
@@ -48,11 +49,11 @@ enum figure {
 };
 
 #define DEVICES_MAX 16   /* of one container */
-#define PERIOD_US 100000 /* what the runtime's configuration has (oci_spec.c) */
+#define PERIOD_US 100000 /* as in the runtime's configuration (oci_spec.c) */
 
 static const struct {
     const char *name, *help; /* the name after "container_" */
-    unsigned divisor;        /* of a figure that is reported in seconds; else 0 */
+    unsigned divisor;        /* converts a value to seconds; 0: no conversion */
 } families[FIGURES] = {
     [CPU_NS] = {"cpu_usage_seconds_total", "Cumulative cpu time consumed", 1000000000},
     [CPU_PERIODS] = {"cpu_cfs_periods_total", "Number of elapsed enforcement period intervals", 0},
@@ -94,7 +95,7 @@ struct row {
 struct rows {
     struct row *list;
     size_t count, capacity;
-    struct map devices; /* paths in /dev, by their files in /sys */
+    struct map devices; /* file in /sys → path in /dev */
 };
 
 static void set(struct row *r, enum figure f, uint64_t value)
@@ -184,7 +185,7 @@ static struct row *add(struct rows *all, const struct pod *p, const char *path, 
     return add_row(all, labels.data);
 }
 
-/* "/dev/sda", or the numbers where the kernel has no name. */
+/* "/dev/sda", or the device numbers if the kernel has no name. */
 static const char *device_name(struct rows *all, const struct usage_io *io)
 {
     char file[64];
@@ -212,9 +213,9 @@ static void add_devices(struct rows *all, const char *labels, const char *path, 
     struct buf operations = {0};
     if (!read_file("blkio", path, version == 2 ? "io.stat" : "blkio.throttle.io_service_bytes_recursive", text))
         return;
-    if (version != 2 && strchr(text->data, ':') != NULL) /* else it names no device */
+    if (version != 2 && strchr(text->data, ':') != NULL) /* otherwise it names no device */
         (void)read_file("blkio", path, "blkio.throttle.io_serviced_recursive",
-                        &operations); /* else the cgroup is gone */
+                        &operations); /* fails if the cgroup is gone */
     const size_t count = usage_read_io(version, buf_slice(text), buf_slice(&operations), io, DEVICES_MAX);
     for (size_t i = 0; i < count; i++) {
         struct row *r = add_row(all, mem_printf("%s,device=\"%s\"", labels, device_name(all, &io[i])));

@@ -1,5 +1,5 @@
-/* What containers and pods use, as Prometheus text with the names that cAdvisor gave it: dashboards and alerts ask for
- * these. */
+/* Serves the usage of containers and pods as Prometheus text under cAdvisor's metric names, which dashboards and
+ * alerts use. server.c calls it. */
 #ifndef NODEAGENT_SERVER_CADVISOR_H
 #define NODEAGENT_SERVER_CADVISOR_H
 

@@ -1,3 +1,4 @@
+/* WebSocket channels of a client; see channel_link.h. */
 #include "common/base.h"
 #include "nodeagent/server/channel_link.h"
 

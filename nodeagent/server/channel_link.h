@@ -20,15 +20,15 @@ struct channel_link {
     const struct channel_link_callbacks *callbacks;
     void *data; /* of the caller */
     struct http_tunnel tunnel;
-    bool base64, close_sent, over; /* private, like what follows */
+    bool base64, close_sent, over; /* private from here on */
     struct websocket_decoder decoder;
 };
 
-/* As http_upgrade, for a request that passed websocket_check. The first two members are set. `protocol` is one that the
- * client offered, or empty if it offered none. */
+/* Like http_upgrade, for a request that passed websocket_check. The caller has set the first two fields. `protocol`
+ * is one that the client offered, or empty if it offered none. */
 int channel_link_upgrade(struct channel_link *l, struct http_exchange *x, struct slice protocol);
 void channel_link_write(struct channel_link *l, unsigned channel, struct slice bytes);
 void channel_link_leave(struct channel_link *l, unsigned code, const char *text); /* sends the close frame, once */
-void channel_link_close(struct channel_link *l); /* what was written goes first; `closed` follows */
+void channel_link_close(struct channel_link *l); /* flushes pending data first; `closed` follows */
 
 #endif

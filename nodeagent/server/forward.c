@@ -1,5 +1,7 @@
-/*  a pair:   (both streams are there) connected ──(the pod sent its last, or refused)──▶ over, and forgotten
- *                                         └────────(the client left)────────▶ canceled ──┘ */
+/* Port forwarding; see forward.h. Each pair of streams has these states:
+ *
+ *   (both streams are open) ──▶ connected ──(the pod closed or refused the connection)──▶ finished, freed
+ *                                   └──(the client disconnected)──▶ canceled ────────────────▲ */
 #include "common/base.h"
 #include "nodeagent/server/forward.h"
 
@@ -12,7 +14,7 @@
 #include "nodeagent/server/spdy_link.h"
 #include "nodeagent/node/pods.h"
 
-#define PAIRS_MAX 256        /* of one client at a time: each is a process of ours */
+#define PAIRS_MAX 256        /* per client at a time, because each is a process */
 #define CHANNEL_PORTS_MAX 32 /* of one WebSocket: a channel number must fit one character */
 #define WINDOW_BYTES (256 * 1024)
 #define PROTOCOL "portforward.k8s.io"
@@ -20,7 +22,7 @@
 
 struct forward {
     struct nodeagent *agent;
-    struct list link; /* of the agent */
+    struct list link; /* in the agent's list */
     struct fair_claim share;
     struct spdy_link spdy;
     struct channel_link channels; /* instead of `spdy` if `by_channels`; stream N is channel N - 1 */
@@ -34,7 +36,7 @@ struct forward {
 struct pair {
     struct forward *of;
     struct list link;
-    uint32_t request;     /* the client's number for it */
+    uint32_t request;     /* the client's request ID */
     uint32_t data, error; /* streams; 0: not open yet */
     unsigned port;
     bool running, input_ended, reset;
@@ -73,7 +75,7 @@ static void client_write(struct forward *f, uint32_t stream, struct slice bytes,
 {
     if (!f->by_channels)
         spdy_link_write(&f->spdy, stream, bytes, last);
-    else if (bytes.size > 0) /* a channel has no end of its own */
+    else if (bytes.size > 0) /* a channel cannot signal EOF */
         channel_link_write(&f->channels, stream - 1, bytes);
 }
 
@@ -126,7 +128,7 @@ static void on_pair_done(struct runtime_stream *stream, int status, const struct
         client_write(f, p->data, (struct slice){0}, true);
     }
     pair_free(p);
-    if (f->connected && !is_slow(f)) /* it may have been what held the client back */
+    if (f->connected && !is_slow(f)) /* this pair may have paused the client */
         http_tunnel_pause(tunnel_of(f), false);
     if (f->connected && f->by_channels && f->pair_count == 0)
         client_close(f);
@@ -191,7 +193,7 @@ static struct pair *pair_make(struct forward *f, uint32_t request, uint32_t port
     return p;
 }
 
-/* Clients that number no request open the two one after the other: the error stream's number is theirs. */
+/* A client without request IDs opens the two streams consecutively, so the error stream's ID identifies the pair. */
 static bool on_opened(struct spdy_link *l, const struct spdy_event *e)
 {
     struct forward *f = l->data;
@@ -218,7 +220,7 @@ static void client_data(struct forward *f, uint32_t stream, struct slice bytes, 
 {
     struct pair *p = pair_of(f, stream);
     if (p == NULL || stream != p->data || !p->running || p->input_ended)
-        return; /* the end of an error stream, on which a client says nothing */
+        return; /* clients close the error stream without sending data */
     runtime_stream_write(&f->agent->runtime, &p->stream, bytes);
     if (p->stream.input_bytes_pending > WINDOW_BYTES)
         http_tunnel_pause(tunnel_of(f), true);
@@ -271,7 +273,7 @@ static void on_data(struct spdy_link *l, uint32_t stream, struct slice bytes, bo
     client_data(l->data, stream, bytes, last);
 }
 static void on_drained(struct spdy_link *l) { client_drained(l->data); }
-static void on_left(struct spdy_link *l) { (void)l; } /* it closes next */
+static void on_left(struct spdy_link *l) { (void)l; } /* `closed` follows */
 static void on_closed(struct spdy_link *l) { client_closed(l->data); }
 
 static void on_channel(struct channel_link *l, unsigned channel, struct slice bytes)
@@ -297,7 +299,7 @@ struct offer {
     size_t port_count;
 };
 
-/* Every `port` of the query, each a list with commas. */
+/* Reads every `port` parameter of the query. Each is a comma-separated list. */
 static int ports_read(struct slice query, struct offer *o, struct err *reterr)
 {
     struct buf scratch = {0};
@@ -373,7 +375,7 @@ static void forward_begin(struct nodeagent *a, struct http_exchange *x, const st
     list_push_back(&a->forwards, &f->link);
     a->forward_count++;
     (void)fair_take(&a->forward_shares, slice_str(pod_worker_pod(w)->namespace), FAIR_HALF,
-                    &f->share); /* it was allowed */
+                    &f->share); /* the limit was checked before */
     int rv = f->by_channels ? channel_link_upgrade(&f->channels, x, o->protocol)
                             : spdy_link_upgrade(&f->spdy, x, o->protocol);
     f->connected = rv == 0;

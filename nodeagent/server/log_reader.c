@@ -1,3 +1,4 @@
+/* Follows a container's log across rotations; see log_reader.h. */
 #include "common/base.h"
 #include "nodeagent/server/log_reader.h"
 
@@ -5,7 +6,7 @@
 #include "nodeagent/host/host.h"
 #include "nodeagent/host/logs.h"
 
-#define TAIL_BYTES_MAX (4 * 1024 * 1024) /* how far back the last lines are looked for */
+#define TAIL_BYTES_MAX (4 * 1024 * 1024) /* limit of the backward search for the last lines */
 
 static char *name_of(const struct log_reader *r, int age)
 {
@@ -20,7 +21,7 @@ static bool is_there(const struct log_reader *r, int age, struct host_stat *ret)
     return there;
 }
 
-/* Which file is ours by now: 0 the newest; -1: none, it was rotated out or not made yet. */
+/* The rotation number of the current file: 0 is the newest; -1: it was deleted, or does not exist yet. */
 static int age_of(const struct log_reader *r)
 {
     struct host_stat st;
@@ -48,13 +49,14 @@ void log_reader_open(struct log_reader *r, const char *path, int64_t tail_lines)
 
 void log_reader_close(struct log_reader *r) { mem_free(r->path); }
 
-/* What is there from our place on; nothing where the files changed their names meanwhile: then it was another's. */
+/* Reads from the current offset. Discards the data if a rotation happened meanwhile, because it came from another
+ * file. */
 static size_t read_at(struct log_reader *r, int age, size_t bytes_max, struct buf *out, bool *ret_moved)
 {
     struct host_stat st;
     size_t before = out->size;
     char *name = name_of(r, age);
-    (void)host_read_file(name, r->offset, bytes_max, out, NULL); /* gone: as below */
+    (void)host_read_file(name, r->offset, bytes_max, out, NULL); /* a missing file is handled below */
     mem_free(name);
     *ret_moved = !is_there(r, age, &st) || st.inode != r->inode;
     if (*ret_moved)
@@ -63,7 +65,7 @@ static size_t read_at(struct log_reader *r, int age, size_t bytes_max, struct bu
     return out->size - before;
 }
 
-/* The next newer file; the oldest there is where ours has gone. */
+/* Moves to the next newer file, or to the oldest one if the current file was deleted. */
 static bool next_file(struct log_reader *r, int age)
 {
     struct host_stat st;
@@ -79,7 +81,7 @@ static bool next_file(struct log_reader *r, int age)
 size_t log_reader_read(struct log_reader *r, size_t bytes_max, struct buf *out, bool *ret_next)
 {
     *ret_next = false;
-    for (int tries = 0; tries < 2 * LOGS_FILES_MAX; tries++) { /* each either reads, or is a rotation later */
+    for (int tries = 0; tries < 2 * LOGS_FILES_MAX; tries++) { /* each round reads data or follows one rotation */
         int age = age_of(r);
         bool moved = false;
         size_t got = age < 0 ? 0 : read_at(r, age, bytes_max, out, &moved);

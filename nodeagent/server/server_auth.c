@@ -1,6 +1,8 @@
-/*  request ──(token)──▶ TokenReview ──▶ SubjectAccessReview (one for each subresource, until one is allowed) ──▶ served
- *     ├──(other client certificate)──────▲
- *     └──(certificate of an apiserver or an administrator)──▶ served, also while no apiserver is reachable */
+/* Authenticates and authorizes requests; see server_auth.h.
+ *
+ *   bearer token ──▶ TokenReview ──▶ SubjectAccessReview for each subresource, until one is allowed ──▶ served
+ *   other client certificate ──────────▲
+ *   certificate of an API server or an administrator ──▶ served, even while no API server is reachable */
 #include "common/base.h"
 #include "nodeagent/server/server_auth.h"
 
@@ -32,7 +34,8 @@ struct verdict {
 
 struct server_auth {
     struct server_auth_options options;
-    /* By the hash of the review, so that no token is kept. They are apart so that wrong tokens evict no grant. */
+    /* Keyed by the hash of the review, so that no token is stored. They are separate, so that invalid tokens cannot
+     * evict a grant. */
     struct map granted, refused;
     struct list waiting;
     size_t waiting_count;
@@ -40,12 +43,12 @@ struct server_auth {
 
 struct check {
     struct server_auth *auth; /* NULL: it was freed */
-    struct http_exchange *x;  /* NULL: the client has left */
+    struct http_exchange *x;  /* NULL: the client has disconnected */
     struct list link;
     struct json_doc *doc;
     const struct json *user; /* a UserInfo; NULL: not authenticated yet */
     const char *verb, *subresources[3];
-    size_t tried; /* subresources that were refused */
+    size_t tried; /* number of denied subresources */
     const struct review_kind *kind;
     char key[TLS_SHA256_TEXT];
     struct kube_call call;
@@ -68,7 +71,8 @@ static bool is_below(struct slice path, const char *root)
 
 static void attributes_read(struct check *c, const struct http_request *r)
 {
-    /* A WebSocket opens with GET. A kubelet therefore lets "get" of nodes/proxy, which monitoring has, run commands. */
+    /* A WebSocket opens with GET. So on a kubelet, "get" on nodes/proxy, which monitoring tools have, allows running
+     * commands. */
     const bool connects =
         is_below(r->path, "/exec") || is_below(r->path, "/attach") || is_below(r->path, "/portForward");
     c->verb = connects || slice_is(r->method, "POST") ? "create" : "get";
@@ -209,13 +213,13 @@ static void reviewed(struct kube_call *call, int status, struct slice body, cons
     struct check *c = call->data;
     struct json *response = NULL;
     if (c->auth == NULL) {
-        (void)check_end(c); /* it was responded to */
+        (void)check_end(c); /* the response was sent */
         return;
     }
     list_remove(&c->link);
     c->auth->waiting_count--;
     if (status == 0)
-        (void)json_parse(c->doc, body, &response, NULL); /* else there is no verdict */
+        (void)json_parse(c->doc, body, &response, NULL); /* on failure there is no verdict */
     const struct json *verdict = json_get(response, "status");
     if (verdict != NULL)
         cache_put(c->auth, c, verdict);
@@ -223,7 +227,7 @@ static void reviewed(struct kube_call *call, int status, struct slice body, cons
         log_warn(c->auth->options.env->log, "cannot review a request", "path=%s why=\"%s\"", c->kind->path,
                  status != 0 ? why->message : "the response has no status");
     if (c->x == NULL)
-        (void)check_end(c); /* the client has left */
+        (void)check_end(c); /* the client has disconnected */
     else if (verdict == NULL)
         respond(check_end(c), 500, "Authorization error: the apiserver did not review the request\n");
     else
@@ -269,7 +273,7 @@ static void check_begin(struct server_auth *s, struct http_exchange *x)
     if (c->user == NULL && token.size == 0) {
         respond(check_end(c), 401, "Unauthorized");
     } else if (is_below(x->request.path, "/pods") && !slice_is(x->request.method, "GET")) {
-        /* No kubelet takes static pods here, so no role was written with that in mind. */
+        /* A kubelet accepts no static pods on this port, so no existing role is meant to allow it. */
         respond(check_end(c), 403, "Forbidden: static pods need an administrator's client certificate\n");
     } else if (c->user != NULL) {
         review(c, &access_review, access_spec(c));

@@ -23,9 +23,10 @@ struct server_auth_options {
 };
 
 struct server_auth *server_auth_new(const struct server_auth_options *o);
-/* Calls `allowed`, at once or later, or responds with 401, 403, 429 or 500. */
+/* Calls `allowed`, immediately or later, or responds with 401, 403, 429 or 500. */
 void server_auth_check(struct server_auth *s, struct http_exchange *x);
-/* struct http_server_options' `identify`. Only a privileged caller's request has a body that the agent reads. */
+/* The `identify` callback of struct http_server_options. The agent reads a request's body only for privileged
+ * clients. */
 void server_auth_identify(void *unused, const struct http_request *head, struct http_caller *ret);
 void server_auth_free(struct server_auth *s); /* waiting requests get 503; NULL is fine */
 

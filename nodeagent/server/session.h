@@ -1,10 +1,11 @@
-/* One exec or attach: between the process (streams.c) and its client stands a front, which speaks the client's
- * protocol.
+/* One exec or attach. streams.c runs the process, and a frontend (session_spdy.c, session_websocket.c) speaks the
+ * client's protocol.
  *
- *   begun ──(the client has opened what it asked for)──▶ speaking ──(the process ended)──▶ leaving (status and farewell
- * are sent, │                                                     │                              the client's is
- * awaited) ──┐ └──────(the client left)──────────────────────────────┴────▶ orphaned (the process is being ended)
- * ──────────────┴▶ freed */
+ *   BEGUN ──(all streams are open)──▶ SPEAKING ──(the process exited)──▶ LEAVING ──(the client closed)──▶ freed
+ *     │                                  │                                                                  ▲
+ *     └────(the client disconnected)─────┴──▶ ORPHANED ──(the process is stopped)───────────────────────────┘
+ *
+ * In LEAVING, the status has been sent and the client has been asked to close. */
 #ifndef NODEAGENT_SERVER_SESSION_H
 #define NODEAGENT_SERVER_SESSION_H
 
@@ -12,7 +13,7 @@
 #include "nodeagent/server/channel_link.h"
 #include "nodeagent/server/spdy_link.h"
 
-#define SESSION_WINDOW_BYTES (256 * 1024) /* on its way in either direction before the sender is held back */
+#define SESSION_WINDOW_BYTES (256 * 1024) /* buffered in each direction before the sender is paused */
 
 enum session_channel { CHANNEL_STDIN, CHANNEL_STDOUT, CHANNEL_STDERR, CHANNEL_ERROR, CHANNEL_RESIZE, CHANNEL_COUNT };
 enum session_state { SESSION_BEGUN, SESSION_SPEAKING, SESSION_LEAVING, SESSION_ORPHANED };
@@ -20,13 +21,13 @@ enum session_state { SESSION_BEGUN, SESSION_SPEAKING, SESSION_LEAVING, SESSION_O
 struct session;
 
 struct session_front {
-    /* Answers the exchange and begins to serve `protocol`, one that the front has picked. As http_upgrade. */
+    /* Like http_upgrade. Responds and starts to serve `protocol`, which the frontend has picked. */
     int (*upgrade)(struct session *s, struct http_exchange *x, struct slice protocol);
     void (*send)(struct session *s, enum session_channel channel, struct slice bytes);
-    void (*leave)(struct session *s, bool failed, const char *text); /* a farewell, after which the client closes */
-    void (*close)(struct session *s);                                /* now, but what was sent goes first */
-    void (*pause)(struct session *s, bool paused);                   /* what the client sends */
-    size_t (*pending)(const struct session *s);                      /* bytes on their way to the client */
+    void (*leave)(struct session *s, bool failed, const char *text); /* asks the client to close */
+    void (*close)(struct session *s);                                /* flushes pending data first */
+    void (*pause)(struct session *s, bool paused);                   /* stops reading from the client */
+    size_t (*pending)(const struct session *s);                      /* bytes not yet sent to the client */
 };
 extern const struct session_front session_websocket, session_spdy;
 
@@ -40,9 +41,9 @@ struct session {
     const char **command;  /* in `arena`, NULL-terminated */
     struct arena arena;
     struct runtime_stream stream;
-    bool running, connected;             /* the stream, the client: each has its end still to come */
-    bool attach, terminal, plain_status; /* plain_status: as words, and nothing where all went well */
-    bool wants_input, wants_output, wants_errors, input_ended, held; /* held: the client is, for the process's sake */
+    bool running, connected;             /* the process and the connection; both must finish */
+    bool attach, terminal, plain_status; /* plain_status: errors as plain text, nothing on success */
+    bool wants_input, wants_output, wants_errors, input_ended, held; /* held: the client is paused until the process reads */
     struct timer timer;
 
     struct { /* of session_websocket */
@@ -53,21 +54,21 @@ struct session {
         struct spdy_link link;
         uint32_t streams[CHANNEL_COUNT]; /* 0: not open */
         bool resizes;                    /* the protocol has a stream for it */
-        struct buf resize;               /* the line begun */
+        struct buf resize;               /* an incomplete line */
     } spdy;
 };
 
-/* The protocol that is served of those that a request offers; empty: none. */
+/* Picks a supported protocol among those that the request offers; empty: none. */
 struct slice session_websocket_pick(const struct http_request *r);
 struct slice session_spdy_pick(const struct http_request *r);
 
-/* What fronts tell of their client. */
-void session_start(struct session *s); /* everything is open: the process may begin */
+/* The frontends call these. */
+void session_start(struct session *s); /* all streams are open: starts the process */
 void session_input(struct session *s, struct slice bytes);
 void session_input_end(struct session *s);
 void session_resize(struct session *s, struct slice text); /* {"Width": n, "Height": n} */
 void session_drained(struct session *s);                   /* `pending` fell to 0 */
-void session_abandon(struct session *s); /* it left, or says nothing that can be understood: the process goes too */
-void session_disconnected(struct session *s); /* the last of the front's words; the session may be gone afterwards */
+void session_abandon(struct session *s); /* the client left or sent invalid data: stops the process */
+void session_disconnected(struct session *s); /* a frontend's last call; it may free the session */
 
 #endif

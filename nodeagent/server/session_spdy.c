@@ -1,10 +1,10 @@
-/* exec and attach over SPDY, as kubectl had it up to 1.30 and client-go's usual executor has it: the client opens a
- * stream for each of its ends, and the process begins when all are there. */
+/* The SPDY frontend of exec and attach (session.h), for kubectl up to 1.30 and client-go's default executor. The
+ * client opens one stream for each channel, and the process starts when all are open. */
 #include "common/base.h"
 #include "nodeagent/server/session.h"
 
-#define STATUS_VERSION 4 /* from it on the status is an object; before, words */
-#define RESIZE_VERSION 3 /* from it on terminals have a stream for their size */
+#define STATUS_VERSION 4 /* the first version with a Status object instead of plain text */
+#define RESIZE_VERSION 3 /* the first version with a stream for the terminal size */
 #define RESIZE_BYTES_MAX 4096
 
 static const char *const protocols[] = {"v4.channel.k8s.io", "v3.channel.k8s.io", "v2.channel.k8s.io"};
@@ -34,7 +34,7 @@ static void spdy_leave(struct session *s, bool failed, const char *text)
     for (size_t i = 0; i < ARRAY_LEN(ours); i++)
         if (s->spdy.streams[ours[i]] != 0)
             spdy_link_write(&s->spdy.link, s->spdy.streams[ours[i]], (struct slice){0}, true);
-    spdy_link_pause(&s->spdy.link, false); /* the client's end */
+    spdy_link_pause(&s->spdy.link, false); /* to notice that the client closes */
 }
 
 static void spdy_close(struct session *s) { spdy_link_close(&s->spdy.link); }
@@ -70,11 +70,11 @@ static bool on_opened(struct spdy_link *l, const struct spdy_event *e)
     return true;
 }
 
-/* One object on a line, which may come in parts. */
+/* Each size is a JSON object on one line, which may arrive in pieces. */
 static void resize(struct session *s, struct slice bytes)
 {
     if (s->spdy.resize.size + bytes.size > RESIZE_BYTES_MAX)
-        buf_reset(&s->spdy.resize); /* nobody's size is so long */
+        buf_reset(&s->spdy.resize); /* too long for a valid size */
     buf_append(&s->spdy.resize, bytes.data, MIN(bytes.size, (size_t)RESIZE_BYTES_MAX));
     struct slice rest = buf_slice(&s->spdy.resize);
     while (slice_find(rest, '\n') < rest.size)

@@ -1,8 +1,8 @@
-/* exec and attach over WebSocket channels. */
+/* The WebSocket frontend of exec and attach (session.h). */
 #include "common/base.h"
 #include "nodeagent/server/session.h"
 
-#define CHANNEL_CLOSE 255 /* of v5: the channel that follows ends */
+#define CHANNEL_CLOSE 255 /* in v5: closes the channel whose number follows */
 
 static const struct protocol {
     const char *name;
@@ -68,7 +68,7 @@ static int web_upgrade(struct session *s, struct http_exchange *x, struct slice 
     if (rv < 0)
         return rv;
     session_start(s);
-    /* As the kubelet tells older clients that they are connected. */
+    /* Like a kubelet, confirm the connection to older clients. */
     if (!s->web.version5)
         web_send(s,
                  s->wants_output   ? CHANNEL_STDOUT

@@ -1,8 +1,9 @@
+/* SPDY streams of a client; see spdy_link.h. */
 #include "common/base.h"
 #include "nodeagent/server/spdy_link.h"
 
 #define MESSAGE_BYTES_MAX (1024 * 1024) /* of a WebSocket */
-#define DATA_BYTES_MAX (32 * 1024)      /* of a frame: streams take turns */
+#define DATA_BYTES_MAX (32 * 1024)      /* per frame, so that streams interleave */
 
 static void send(struct spdy_link *l, struct buf *frames)
 {
@@ -79,12 +80,12 @@ static void on_event(struct spdy_link *l, const struct spdy_event *e)
     case SPDY_DATA: l->callbacks->data(l, e->stream, e->bytes, e->last); break;
     case SPDY_RESET: l->callbacks->reset(l, e->stream); break;
     case SPDY_PING:
-        if (e->number % 2 == 1) { /* a client's are odd; the others answer ours */
+        if (e->number % 2 == 1) { /* clients use odd IDs; even ones are replies */
             spdy_put_ping(e->number, &out);
             send(l, &out);
         }
         break;
-    default: break; /* a farewell: it closes next; a reply to nothing */
+    default: break; /* GOAWAY is followed by a close; replies are ignored */
     }
 }
 

@@ -80,7 +80,7 @@ static void print_pod(const struct nodeagent *a, const struct pod *p, int64_t at
     print_filesystem("ephemeral-storage", ephemeral, out);
 }
 
-/* Of the report's entries from `first` on, which belong to `p`. NULL: they are the node's. */
+/* Adds details to the report's entries from `first` on, which belong to `p`, or to the node if `p` is NULL. */
 static void details_add(struct request *r, const struct pod *p, size_t first)
 {
     const struct nodeagent *a = r->walk.agent;

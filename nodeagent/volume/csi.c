@@ -1,9 +1,8 @@
-/* A call is a task, which goes through the pod's volumes one after the other, and for each through a table of steps.
- * Every step is one question: to the API, to the driver, or to a process of ours. Two tasks never have the same volume
- * at hand:
+/* Runs the calls of csi.h as tasks. A task visits the pod's volumes in order, and runs a table of steps for each.
+ * Every step is one request to the API, the driver or a helper process. Only one task at a time works on a volume.
  *
- *   next volume ──▶ waiting, while another task has it ──▶ step ──▶ step … ──▶ next volume … ──▶ over
- *                                                           └── failed, or canceled ───────────▶ over */
+ *   next volume ──▶ wait while another task has it ──▶ step ──▶ step … ──▶ next volume … ──▶ finished
+ *                                                       └── failed or canceled ────────────▶ finished */
 #include "common/base.h"
 #include "nodeagent/volume/csi_parts.h"
 
@@ -70,7 +69,7 @@ static void task_finish(struct csi_task *t)
     call->done(call, status, status == 0 ? NULL : &why);
 }
 
-/* The step at hand was answered. */
+/* The current step has finished. */
 void csi_step_over(struct csi_task *t)
 {
     t->waits_for = CSI_FOR_NOTHING;
@@ -80,7 +79,7 @@ void csi_step_over(struct csi_task *t)
 
 /* --- one volume after the other --- */
 
-/* What the driver took back is forgotten. */
+/* Deletes the record of a volume that the driver has unpublished. */
 static int record_drop(struct csi_task *t, struct err *reterr)
 {
     struct csi_records *records = &t->csi->records;
@@ -95,8 +94,7 @@ static int record_drop(struct csi_task *t, struct err *reterr)
     return rv;
 }
 
-/* Of the pod's volumes from *index on the next one that a driver has. One that cannot be looked up is told by
- * volumes_prepare. */
+/* Finds the pod's next CSI volume from *index on. volumes_prepare reports volumes that cannot be resolved. */
 static bool volume_find(const struct pod *p, const struct pod_data *fetched, struct arena *arena, size_t *index,
                         struct pod_volume *ret)
 {
@@ -193,7 +191,7 @@ static void volume_over(struct csi_task *t)
     volume_begin(t);
 }
 
-/* A driver may come and go between two steps. */
+/* A driver may register or disappear between two steps. */
 static void go_on(struct csi_task *t)
 {
     struct err err;
@@ -215,7 +213,7 @@ static void go_on(struct csi_task *t)
     t->v.attachment = t->objects[CSI_OBJECT_ATTACHMENT];
     if (t->v.object != NULL && !csi_needs_attachment(t))
         t->volume.attachment = "";
-    bool is_known = t->record == NULL && t->step > 0; /* the first step of mounting asks for the CSIDriver */
+    bool is_known = t->record == NULL && t->step > 0; /* the first step of mounting gets the CSIDriver */
     if (is_known && csi_check_mode(&t->v, &err) < 0) {
         csi_step_failed(t, &err);
         return;

@@ -1,10 +1,9 @@
-/* One plugin is one socket in the folder:
+/* Registers CSI drivers; see csi_drivers.h. Each socket in the directory is a plugin with these states:
  *
- *   ASK_INFO ──▶ ASK_NODE ──▶ ASK_ABILITIES ──▶ TELL ──▶ KNOWN ──┐ the socket is another one, or gone
- *      ▲ └───────────┴── refused ──┴──▶ TELL ──▶ RESTING         │
- *      └─────────── after a while ────────────────┘ ◀────────────┘
+ *   GET_INFO ──▶ GET_NODE ──▶ GET_CAPABILITIES ──▶ NOTIFY ──▶ KNOWN ──(the socket is replaced)──▶ GET_INFO
+ *      └────────────┴──────────(rejected)────────▶ NOTIFY ──▶ RESTING ──(after a delay)─────────▶ GET_INFO
  *
- * A driver whose socket file was left behind by a crash is asked again and again, ever more seldom. */
+ * A socket that does not respond, such as one left by a crash, skips NOTIFY and is retried with a back-off. */
 #include "common/base.h"
 #include "nodeagent/volume/csi_drivers.h"
 
@@ -34,11 +33,11 @@ struct plugin {
     uint64_t inode;
     enum plugin_state state;
     struct csi_driver driver;
-    struct json_doc *doc; /* of the driver's topology */
-    bool usable;          /* the driver is complete */
-    bool seen, gone;      /* by the look at hand; gone: freed when its question is over */
+    struct json_doc *doc; /* holds the driver's topology */
+    bool usable;          /* the driver's description is complete */
+    bool seen, gone;      /* in the current scan; a gone plugin is freed after its call */
     struct grpc_ask ask;
-    struct err why; /* why it is not taken */
+    struct err why; /* why it was rejected */
     uint64_t rest_ms, again_at_ms;
 };
 
@@ -206,7 +205,7 @@ static void rest(struct plugin *p)
     log_warn(d->env->log, "cannot register a CSI driver; retrying later", "socket=%s why=%s", p->file,
              p->why.message);
     move(p, RESTING);
-    d->changed(d->arg); /* it may have been known before */
+    d->changed(d->arg); /* it may have been registered before */
 }
 
 static void told(struct plugin *p, int status, const struct err *why)
@@ -238,7 +237,7 @@ static void on_answer(struct grpc_ask *a, int status, const struct err *why)
         told(p, status, why);
         return;
     }
-    if (status < 0 && p->state == ASK_INFO) { /* nobody is there to be told */
+    if (status < 0 && p->state == ASK_INFO) { /* no plugin is listening, so there is none to notify */
         p->why = *why;
         rest(p);
         return;
@@ -282,7 +281,7 @@ static void begin(struct plugin *p)
 {
     driver_forget(p);
     p->why = (struct err){0};
-    if (p->state != ASK_INFO) /* else it is new */
+    if (p->state != ASK_INFO) /* otherwise it is new */
         move(p, ASK_INFO);
     ask(p);
 }
@@ -340,7 +339,7 @@ static void look(struct timer *t)
     bool asking = false;
     LIST_FOR_EACH(link, &d->plugins)
     container_of(link, struct plugin, link)->seen = false;
-    (void)host_list(d->folder, see, d, NULL); /* missing: nobody has been here */
+    (void)host_list(d->folder, see, d, NULL); /* missing until a driver has registered */
     LIST_FOR_EACH(link, &d->plugins)
     {
         struct plugin *p = container_of(link, struct plugin, link);

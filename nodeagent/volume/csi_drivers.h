@@ -1,5 +1,5 @@
-/* The storage drivers of this node. A driver makes itself known as to the kubelet: by a socket in the folder
- * plugins_registry, which answers who it is and where it listens. It is forgotten when the socket goes. */
+/* The CSI drivers of this node; csi.c owns the list. A driver registers as with a kubelet: it creates a socket in
+ * plugins_registry, on which it reports its name and endpoint. It is unregistered when the socket disappears. */
 #ifndef NODEAGENT_VOLUME_CSI_DRIVERS_H
 #define NODEAGENT_VOLUME_CSI_DRIVERS_H
 
@@ -8,12 +8,12 @@
 #include "common/encoding/json.h"
 
 #define CSI_DRIVERS_MAX 64
-#define CSI_LOOK_MS 1000 /* how often the folder is looked at */
+#define CSI_LOOK_MS 1000 /* between scans of the directory */
 
 struct csi_driver {
     char *name, *socket, *node_id;
-    int64_t volumes_max;         /* on this node; 0: any number */
-    const struct json *topology; /* labels of the node, by the driver's keys; NULL: none */
+    int64_t volumes_max;         /* on this node; 0: unlimited */
+    const struct json *topology; /* node labels with the driver's topology keys, or NULL */
     uint32_t abilities;          /* a bit for each csi_ability */
 };
 
@@ -27,15 +27,15 @@ struct csi_drivers;
 struct csi_drivers_options {
     struct env *env;
     const char *folder;         /* plugins_registry; copied; may be missing */
-    void (*changed)(void *arg); /* also once when all that were there at the beginning have been asked */
+    void (*changed)(void *arg); /* also once after the drivers found at startup have been queried */
     void *arg;
 };
 
 struct csi_drivers *csi_drivers_new(const struct csi_drivers_options *o);
 const struct csi_driver *csi_drivers_find(const struct csi_drivers *d,
-                                          struct slice name); /* until the next turn of the loop */
+                                          struct slice name); /* valid until the next event-loop iteration */
 const struct csi_driver *csi_drivers_next(const struct csi_drivers *d,
-                                          size_t *index); /* the same; begin at 0; NULL: no more */
+                                          size_t *index); /* likewise; start with 0; NULL at the end */
 void csi_drivers_close(struct csi_drivers *d, void (*closed)(void *arg), void *arg); /* and frees it */
 
 #endif

@@ -1,5 +1,5 @@
-/* Numbers and names are those of csi.proto and of pluginregistration/v1/api.proto. What a node does not need of an
- * answer is left out, and skipped when it comes. */
+/* The message tables; see csi_messages.h. Numbers and names are those of csi.proto and
+ * pluginregistration/v1/api.proto. Fields that the agent does not need are omitted, and skipped in responses. */
 #include "common/base.h"
 #include "nodeagent/volume/csi_messages.h"
 

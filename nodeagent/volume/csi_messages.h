@@ -1,5 +1,5 @@
-/* What the agent says to storage drivers: the messages of CSI 1.x that a node needs, and those by which a driver
- * becomes known (the kubelet's plugin registration, v1). Messages are JSON trees with the names of csi.proto. */
+/* The gRPC methods that csi_steps.c and csi_drivers.c call: the node service of CSI 1.x, and the kubelet's plugin
+ * registration v1. Messages are JSON trees with the field names of csi.proto. */
 #ifndef NODEAGENT_VOLUME_CSI_MESSAGES_H
 #define NODEAGENT_VOLUME_CSI_MESSAGES_H
 

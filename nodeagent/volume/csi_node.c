@@ -1,9 +1,12 @@
-/*             changed, or after a while
- *   RESTING ─────────────────────────▶ FIND (the Node, for its uid) ──▶ PATCH ──▶ LABEL (the Node) ──▶ RESTING
- *      ▲                                                       not there │ ▲
- *      └── what fails begins anew ──                                     ▼ │
- *                                                                   CREATE or CLEAR (a driver that stays may not
- * change) */
+/* Writes the CSINode and the Node's metadata; see csi_node.h. It starts after a change, and periodically.
+ *
+ *   RESTING ──▶ FIND the Node's UID ──▶ PATCH the CSINode ─────────────────────▶ LABEL the Node ──▶ RESTING
+ *                                        │   ▲    └──(not found)──▶ CREATE ──────────▲
+ *                              (invalid) ▼   │
+ *                                        CLEAR
+ *
+ * CLEAR empties the list of drivers, because an existing entry is immutable. Any other failure leads to RESTING,
+ * and the next attempt starts over. */
 #include "common/base.h"
 #include "nodeagent/volume/csi_node.h"
 
@@ -31,7 +34,7 @@ struct csi_node {
     const struct csi_drivers *drivers;
     char *name, *uid;
     enum node_state state;
-    bool changed, cleared; /* changed: since what is written now was read */
+    bool changed, cleared; /* changed: since the current write was built */
     struct kube_call call;
     struct timer timer;
     void (*closed)(void *arg);
@@ -45,7 +48,7 @@ static int by_text(const void *a, const void *b)
     return slice_compare(*(const struct slice *)a, *(const struct slice *)b);
 }
 
-/* In order: an equal list is the same list. */
+/* Sorted, so that equal sets give equal lists. */
 static struct json *keys_of(struct json_doc *doc, const struct json *topology)
 {
     struct json *list = json_new_array(doc);
@@ -77,7 +80,7 @@ struct json *csi_node_drivers(struct json_doc *doc, const struct csi_drivers *d)
     return list;
 }
 
-/* Labels of drivers that are gone stay: volumes may still be chosen by them. */
+/* The labels of removed drivers stay, because the node affinity of volumes may still use them. */
 struct json *csi_node_metadata(struct json_doc *doc, const struct csi_drivers *d)
 {
     struct json *meta = json_new_object(doc), *ids = json_new_object(doc);
@@ -145,7 +148,7 @@ static void uid_take(struct csi_node *n, struct slice body)
 {
     struct json_doc *d = json_doc_new();
     struct json *node = NULL;
-    (void)json_parse(d, body, &node, NULL); /* what cannot be read has no uid, and is refused */
+    (void)json_parse(d, body, &node, NULL); /* without a UID the next request is rejected */
     struct slice uid = json_string_at(node, "metadata.uid");
     mem_free(n->uid);
     n->uid = mem_slice_dup(uid.data == NULL ? SLICE("") : uid);
@@ -174,7 +177,7 @@ static void on_done(struct kube_call *call, int status, struct slice body, const
         n->cleared = true;
         move(n, CLEAR);
     } else {
-        if (status != ERR_NOT_FOUND) /* a node that is not registered yet */
+        if (status != ERR_NOT_FOUND) /* NotFound: the node is not registered yet */
             log_warn(n->env->log, "cannot publish this node's CSI drivers; retrying", "why=%s",
                      why->message);
         rest(n, CSI_NODE_RETRY_MS);

@@ -1,5 +1,4 @@
-/* Shared by csi.c, which takes a pod's volumes one after the other, and csi_steps.c, which knows what is done for one.
- */
+/* Shared by csi.c, which iterates over a pod's volumes, and csi_steps.c, which has the steps for one volume. */
 #ifndef NODEAGENT_VOLUME_CSI_PARTS_H
 #define NODEAGENT_VOLUME_CSI_PARTS_H
 
@@ -40,17 +39,17 @@ struct csi_task {
     struct deferred deferred;
     const struct csi_step *steps; /* one of the tables below */
     size_t step;
-    size_t next_volume; /* of the pod, but when unmounting */
+    size_t next_volume; /* index in the pod's volumes; unused when unmounting */
     bool has_volume, canceled, over;
-    struct csi_record volume;  /* at hand; texts in `arena`, or of the record that goes */
+    struct csi_record volume;  /* the current one; strings are in `arena`, or in the record being removed */
     struct csi_record *record; /* which goes */
     struct csi_volume v;
-    const struct json *claim; /* NULL: it has none */
+    const struct json *claim; /* its PVC, or NULL */
     struct json *objects[CSI_OBJECT_COUNT];
     enum csi_object asked;
-    size_t tokens; /* asked for until now */
+    size_t tokens; /* requested so far */
     unsigned looks;
-    struct arena arena; /* like `doc`, of the volume at hand */
+    struct arena arena; /* like `doc`, for the current volume */
     struct json_doc *doc;
     enum csi_waits_for waits_for;
     struct kube_call kube;
@@ -64,11 +63,11 @@ struct csi_task {
 
 struct csi_step {
     bool (*wanted)(const struct csi_task *t);
-    void (*begin)(struct csi_task *t); /* ends in one of the two calls below; NULL: the last row */
+    void (*begin)(struct csi_task *t); /* must lead to one of the two calls below; NULL in the last row */
 };
 
 extern const struct csi_step csi_mount_steps[], csi_refresh_steps[], csi_unmount_steps[];
-void csi_look_again(struct timer *timer); /* of a task that waits for an attachment */
+void csi_look_again(struct timer *timer); /* the timer of a task that waits for an attachment */
 bool csi_needs_attachment(const struct csi_task *t);
 
 /* Of csi.c. */

@@ -1,3 +1,4 @@
+/* The records of mounted CSI volumes; see csi_records.h. */
 #include "common/base.h"
 #include "nodeagent/volume/csi_records.h"
 
@@ -113,7 +114,7 @@ int csi_records_add(struct csi_records *r, const struct csi_record *texts, struc
     return rv;
 }
 
-/* The file goes last: until then, whatever ends us, a later agent knows of the volume. */
+/* The record's file is removed last, so that after a crash the next agent still knows the volume. */
 int csi_records_remove(struct csi_records *r, struct csi_record *record, struct err *reterr)
 {
     struct arena arena = {0};
@@ -126,7 +127,7 @@ int csi_records_remove(struct csi_records *r, struct csi_record *record, struct 
     if (rv == 0) {
         char *pod = arena_printf(&arena, "%s/pods/%s", r->folder, record->uid);
         record_free(record);
-        /* Not empty: it has other volumes. */
+        /* This fails if the pod has other volumes. */
         (void)host_remove_empty(arena_printf(&arena, "%s/volumes/kubernetes.io~csi", pod), NULL);
         (void)host_remove_empty(arena_printf(&arena, "%s/volumes", pod), NULL);
         (void)host_remove_empty(pod, NULL);

@@ -1,9 +1,8 @@
-/* Which volumes of storage drivers are mounted for which pods. Each has a file beside its mount, as the kubelet writes
- * it, so that a later agent can take it back, too. What is mounted lies where the kubelet has it:
+/* Records which CSI volumes are mounted for which pods; csi.c owns the records. Each has a file next to its mount,
+ * in the kubelet's format, so that a later agent can unmount it. The paths are also the kubelet's:
  *
- *   FOLDER/pods/UID/volumes/kubernetes.io~csi/VOLUME/mount, vol_data.json                 of a pod
- *   FOLDER/plugins/kubernetes.io/csi/DRIVER/HASH/globalmount                              of the node, for all its pods
- */
+ *   DIRECTORY/pods/UID/volumes/kubernetes.io~csi/VOLUME/mount, vol_data.json     published for a pod
+ *   DIRECTORY/plugins/kubernetes.io/csi/DRIVER/HASH/globalmount                  staged for the node */
 #ifndef NODEAGENT_VOLUME_CSI_RECORDS_H
 #define NODEAGENT_VOLUME_CSI_RECORDS_H
 
@@ -15,11 +14,11 @@
 
 struct csi_record {
     struct list link;
-    char *uid, *volume; /* of the pod; the PersistentVolume's name, or that of the pod's own volume */
+    char *uid, *volume; /* the pod's UID; the name of the PersistentVolume or inline volume */
     char *driver, *handle;
     char *attachment; /* name of the VolumeAttachment; "": it needs none */
-    bool ephemeral;   /* the pod's own */
-    bool staged;      /* as far as this agent knows: one that comes after it stages again, which does no harm */
+    bool ephemeral;   /* an inline volume */
+    bool staged;      /* not stored: a later agent stages again, which is harmless */
 };
 
 struct csi_records {
@@ -27,21 +26,21 @@ struct csi_records {
     struct list all;
 };
 
-/* Reads what there is. A file that makes no sense is left alone, and told to `odd`. */
+/* Reads the existing records. An invalid file is left alone and reported to `odd`. */
 void csi_records_init(struct csi_records *r, const char *folder, void (*odd)(void *arg, const char *path), void *arg);
 void csi_records_release(struct csi_records *r);
 
-/* Copies the texts; one of that pod and volume is there already: only `staged` is taken over. */
+/* Copies the strings. If a record of that pod and volume exists, only `staged` is updated. */
 int csi_records_add(struct csi_records *r, const struct csi_record *texts, struct err *reterr);
-/* After the volume was unmounted: its folder goes, which must be empty. */
+/* Call it after the volume was unmounted. Removes its directory, which must be empty. */
 int csi_records_remove(struct csi_records *r, struct csi_record *record, struct err *reterr);
 
-/* After it was unstaged: the node's folder for it goes. */
+/* Call it after the volume was unstaged. Removes its staging directory. */
 int csi_records_unstaged(const struct csi_records *r, const char *driver, const char *handle, struct err *reterr);
 
 struct csi_record *csi_records_of(const struct csi_records *r,
-                                  const char *uid); /* the pod's first; NULL: it has none */
-/* How many pods have the volume; ret_staged, may be NULL: whether it is staged for them. */
+                                  const char *uid); /* the pod's first record, or NULL */
+/* Returns the number of pods that use the volume. *ret_staged (may be NULL) is set to whether it is staged. */
 size_t csi_records_users(const struct csi_records *r, const char *driver, const char *handle, bool *ret_staged);
 
 char *csi_records_target(struct arena *arena, const char *folder, const char *uid, const char *volume);

@@ -1,3 +1,4 @@
+/* Builds the requests to CSI drivers; see csi_requests.h. */
 #include "common/base.h"
 #include "nodeagent/volume/csi_requests.h"
 
@@ -12,7 +13,8 @@ static struct slice first_mode(const struct csi_volume *v)
     return json_string(json_element(json_get(v->spec, "accessModes"), 0));
 }
 
-/* The first mode of the volume counts. Who knows of single writers tells one pod from one node. */
+/* Uses the volume's first access mode. Only a driver with SINGLE_NODE_MULTI_WRITER distinguishes one pod from one
+ * node. */
 static enum csi_access access_of(const struct csi_volume *v)
 {
     struct slice mode = first_mode(v);
@@ -53,7 +55,7 @@ static struct json *capability_of(struct json_doc *d, const struct csi_volume *v
     return capability;
 }
 
-/* What both requests say. */
+/* The fields that the stage and publish requests share. */
 static struct json *request_of(struct json_doc *d, const struct csi_volume *v)
 {
     struct json *r = json_new_object(d);

@@ -1,3 +1,4 @@
+/* The steps that mount, refresh and unmount one CSI volume; see csi_parts.h. */
 #include "common/base.h"
 #include "nodeagent/volume/csi_parts.h"
 
@@ -10,8 +11,8 @@
 #define DRIVER_TIMEOUT_MS 120000 /* the kubelet's */
 #define GROUP_TIMEOUT_MS 600000
 #define ATTACH_LOOK_MS 250
-#define ATTACH_LOOKS_MAX 20 /* then it is told, and the pod's worker tries again */
-#define TOKEN_SECONDS 3600  /* where the driver does not say */
+#define ATTACH_LOOKS_MAX 20 /* then the mount fails, and the pod's worker retries */
+#define TOKEN_SECONDS 3600  /* if the CSIDriver sets no lifetime */
 #define STORAGE "/apis/storage.k8s.io/v1"
 
 /* --- asking the API --- */
@@ -61,7 +62,7 @@ static void ask_for_stage_secret(struct csi_task *t) { ask_for_secret(t, CSI_OBJ
 static void ask_for_publish_secret(struct csi_task *t) { ask_for_secret(t, CSI_OBJECT_PUBLISH_SECRET); }
 static void ask_for_expand_secret(struct csi_task *t) { ask_for_secret(t, CSI_OBJECT_EXPAND_SECRET); }
 
-/* Drivers get a Secret's values as texts. */
+/* Drivers get a Secret's values decoded, as strings. */
 static const struct json *secrets_of(struct csi_task *t, enum csi_object which)
 {
     struct json *all = json_new_object(t->doc);
@@ -87,7 +88,7 @@ void csi_look_again(struct timer *timer)
     ask_for_attachment(t);
 }
 
-/* The controllers and the driver's attacher need a moment. */
+/* Polls, because the controllers and the driver's attacher take some time. */
 static void attachment_wait(struct csi_task *t)
 {
     struct err err;
@@ -142,7 +143,7 @@ static void ask_for_token(struct csi_task *t)
                   json_int_at(wish, "expirationSeconds", TOKEN_SECONDS));
 }
 
-/* One after the other; the driver gets them by their audiences. */
+/* Tokens are requested one at a time. The driver gets them keyed by audience. */
 static void on_token(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
     struct csi_task *t = call->data;
@@ -187,7 +188,7 @@ static void driver_ask(struct csi_task *t, const struct grpc_method *method, con
     grpc_ask_start(t->csi->env, &t->ask, t->v.driver->socket, method, request, DRIVER_TIMEOUT_MS);
 }
 
-/* From here on something may be mounted, whatever the driver answers. */
+/* Writes the record first, because from here on the volume may be mounted, whatever the driver responds. */
 static bool is_noted(struct csi_task *t)
 {
     struct err err;
@@ -240,7 +241,7 @@ static bool size_at(const struct json *v, const char *path, struct quantity *ret
     return quantity_parse(json_string_at(v, path), ret, NULL) == 0;
 }
 
-/* Somebody has made the volume larger, and its claim does not say so yet: the driver has to see to what is on it. */
+/* The volume is larger than its PVC's status says, so the driver must expand the filesystem. */
 static bool has_grown(const struct csi_task *t)
 {
     struct quantity volume, claim;
@@ -251,7 +252,7 @@ static bool has_grown(const struct csi_task *t)
 static void expand(struct csi_task *t)
 {
     struct quantity size;
-    (void)size_at(t->v.spec, "capacity.storage", &size); /* has_grown has read it */
+    (void)size_at(t->v.spec, "capacity.storage", &size); /* has_grown has validated it */
     t->v.secrets = secrets_of(t, CSI_OBJECT_EXPAND_SECRET);
     driver_ask(t, &csi_expand, csi_expand_request(t->doc, &t->v, quantity_value(size)));
 }
@@ -340,7 +341,7 @@ bool csi_needs_attachment(const struct csi_task *t)
     return !t->v.ephemeral && json_bool_at(t->objects[CSI_OBJECT_DRIVER], "spec.attachRequired", true);
 }
 static bool stages(const struct csi_task *t) { return t->v.staging != NULL; }
-/* Once for all pods of the node. */
+/* A volume is staged once for all pods of the node. */
 static bool is_first_user(const struct csi_task *t)
 {
     bool staged;

@@ -1,11 +1,12 @@
+/* Resolves a pod's PVCs; see volume_claim.h. */
 #include "common/base.h"
 #include "nodeagent/volume/volume_claim.h"
 
 #include "common/kube/node_selector.h"
 
-#define LOCAL_PATH_MODE 0777 /* whoever a container runs as, it can write there */
+#define LOCAL_PATH_MODE 0777 /* writable for any user that a container runs as */
 
-/* The claim of a generic ephemeral volume is the pod's own; one that merely has the name is somebody else's. */
+/* The PVC of a generic ephemeral volume must be owned by the pod. A matching name is not enough. */
 static bool is_owned(const struct json *claim, const struct pod *p)
 {
     struct json_iterator at = json_iterate(json_at(claim, "metadata.ownerReferences"));
@@ -28,7 +29,7 @@ static int claim_check(const struct pod *p, const struct pod_volume *v, const st
     return 0;
 }
 
-/* Both have to name each other: a volume that was given to somebody else meanwhile is not ours. */
+/* The PVC and the volume must refer to each other, because the volume may have been bound to another PVC meanwhile. */
 static int volume_check(const struct pod *p, const struct pod_data *data, const struct json *claim,
                         const struct json *volume, struct err *reterr)
 {

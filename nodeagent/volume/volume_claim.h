@@ -1,4 +1,5 @@
-/* What is behind a pod's claim: the claim, its volume, and the source of that, as if the pod had it itself. Pure. */
+/* Resolves a pod's PVC to the source of its PersistentVolume, as if the pod named that source directly. Pure.
+ * volumes.c, csi.c and the pod workers call this. */
 #ifndef NODEAGENT_VOLUME_VOLUME_CLAIM_H
 #define NODEAGENT_VOLUME_VOLUME_CLAIM_H
 
@@ -9,16 +10,16 @@
 #define VOLUME_PROVISIONED_BY "pv.kubernetes.io/provisioned-by" /* annotation of a PersistentVolume */
 #define LOCAL_PATH_PROVISIONER "keelson.io/local-path"          /* and its finalizer */
 
-/* *ret is `v` with the kind and the source of its claim's volume; texts are of `data` and `arena`. ERR_UNAVAILABLE and
- * others: not yet, or not here, with the kubelet's words. */
+/* *ret is `v` with the type and source of its PersistentVolume. Its strings are in `data` and `arena`.
+ * ERR_UNAVAILABLE and others: the volume is not usable yet, or not on this node; the messages are the kubelet's. */
 int volume_claim_resolve(const struct pod *p, const struct pod_volume *v, const struct pod_data *data,
                          struct arena *arena, struct pod_volume *ret, struct err *reterr);
 
-/* ERR_UNAVAILABLE: the claim is being deleted. It stays until its pods are gone, but no other pod may begin with it. */
+/* ERR_UNAVAILABLE: the PVC is being deleted. It stays until its pods are gone, but no new pod may use it. */
 int volume_claim_is_open(const struct pod *p, const struct pod_volume *v, const struct pod_data *data,
                          struct err *reterr);
 
-/* The volume behind `claim` is for one pod at a time (access mode ReadWriteOncePod, and no other). */
+/* True if the only access mode of the PVC's volume is ReadWriteOncePod. */
 bool volume_claim_is_exclusive(const struct pod_data *data, const char *claim);
 
 #endif

@@ -1,3 +1,4 @@
+/* The table of volume types; see volumes.h. */
 #include "common/base.h"
 #include "nodeagent/volume/volumes.h"
 
@@ -7,7 +8,7 @@
 #include "nodeagent/volume/volume_claim.h"
 #include "nodeagent/volume/volume_files.h"
 
-/* Of the pod itself. */
+/* The directory of a volume that belongs to the pod. */
 static const char *own_folder(const struct volumes *v, const struct pod_volume *volume)
 {
     return arena_printf(v->arena, "%s/volumes/%s", v->pod_folder, volume->name);
@@ -15,12 +16,12 @@ static const char *own_folder(const struct volumes *v, const struct pod_volume *
 
 /* --- emptyDir --- */
 
-/* The shim mounts it. */
+/* Lists a memory-backed volume, which the shim mounts. */
 static void memory_list(const struct volumes *v, const struct pod_volume *volume, const char *path)
 {
     struct json *entry = json_new_object(v->doc);
     json_set_str(v->doc, entry, "path", path);
-    /* Its pages count as the pod's memory, so it is no larger than that. */
+    /* Its pages count as the pod's memory, so the pod's limit caps its size. */
     const int64_t limits[] = {volume->size_limit_bytes, pod_cgroup_limits(v->pod).memory_limit_bytes,
                               v->facts.memory_bytes};
     for (size_t i = 0; i < ARRAY_LEN(limits); i++)
@@ -73,7 +74,7 @@ static const char *type_text(const char *type)
     return type;
 }
 
-/* The API's hostPath types: what must be there, and what is made when it is not. */
+/* Checks the hostPath type, and creates the path if the type allows that. */
 static int host_path_prepare(const struct volumes *v, const struct pod_volume *volume, struct err *reterr)
 {
     struct host_stat st = {0};
@@ -86,7 +87,7 @@ static int host_path_prepare(const struct volumes *v, const struct pod_volume *v
     if (strcmp(type, "FileOrCreate") == 0 && there == ERR_NOT_FOUND)
         return host_write_file(path, (struct slice){0}, 0644, reterr);
     if (*type == '\0' && there == ERR_NOT_FOUND)
-        return host_mkdirs(path, volume->default_mode, reterr); /* as runtimes make missing bind sources */
+        return host_mkdirs(path, volume->default_mode, reterr); /* as runtimes create missing bind sources */
     bool fits = strncmp(type, "Directory", 9) == 0 ? st.is_folder
                 : strncmp(type, "File", 4) == 0    ? !st.is_folder && !st.is_socket && !st.is_block && !st.is_char
                 : strcmp(type, "Socket") == 0      ? st.is_socket
@@ -107,7 +108,7 @@ static int host_path_source(const struct volumes *v, const struct pod_volume *vo
     return host_path_prepare(v, volume, reterr);
 }
 
-/* Kubernetes gives local volumes to the pod's group, and leaves hostPath alone. */
+/* Kubernetes applies fsGroup to local volumes, but not to hostPath. */
 static size_t local_slow(const struct volumes *v, const struct pod_volume *volume, const char **argv)
 {
     struct slice policy = json_string_at(v->pod->tree, "spec.securityContext.fsGroupChangePolicy");
@@ -121,15 +122,14 @@ static size_t local_slow(const struct volumes *v, const struct pod_volume *volum
 
 /* --- nfs --- */
 
-/* mount.nfs would take such a server for an option. */
+/* mount.nfs would parse a server name that begins with '-' as an option. */
 static int nfs_prepare(const struct volumes *v, const struct pod_volume *volume, struct err *reterr)
 {
     (void)v;
     return volume->path[0] != '-' ? 0 : err_set(reterr, ERR_INVALID, "the NFS server must not begin with '-'");
 }
 
-/* Without a sandbox only to see whether it can be done. mount.nfs need not try for minutes: the pod's worker tries
- * again. */
+/* Without a sandbox this is only a trial mount. mount.nfs need not retry, because the pod's worker does. */
 static size_t nfs_slow(const struct volumes *v, const struct pod_volume *volume, const char **argv)
 {
     const char *options = arena_printf(v->arena, "%s,retry=0%s%s", volume->read_only ? "ro" : "rw",
@@ -150,7 +150,7 @@ static int nfs_source(const struct volumes *v, const struct pod_volume *volume, 
 
 /* --- csi --- */
 
-/* Mounted before the pod gets its sandbox, whose mounts begin as copies of the agent's. */
+/* The volume is mounted before the sandbox starts, which copies the agent's mounts. */
 static int csi_source(const struct volumes *v, const struct pod_volume *volume, const char **ret, struct err *reterr)
 {
     (void)reterr;
@@ -170,7 +170,7 @@ static int image_source(const struct volumes *v, const struct pod_volume *volume
 
 /* --- files made from API objects --- */
 
-/* They are in the sandbox's memory: before there is one, what they are made of is checked only. */
+/* The files are in the sandbox's tmpfs. Before that exists, only their sources are checked. */
 static int files_put(const struct volumes *v, const struct pod_volume *volume, const char *folder, struct err *reterr)
 {
     struct volume_files files = {0};
@@ -186,7 +186,7 @@ static int files_prepare(const struct volumes *v, const struct pod_volume *volum
     return files_put(v, volume, NULL, reterr);
 }
 
-/* Pods of an older agent have them on disk, like emptyDir volumes. */
+/* Pods that an older agent started have these files on disk, like emptyDir volumes. */
 static bool files_on_disk(const struct volumes *v, const struct pod_volume *volume)
 {
     struct host_stat st;
@@ -215,7 +215,7 @@ static const struct volume_type {
     int (*mount)(const struct volumes *v, const struct pod_volume *volume,
                  struct err *reterr); /* NULL: nothing to do */
     size_t (*slow)(const struct volumes *v, const struct pod_volume *volume,
-                   const char **argv); /* how many; NULL: nothing to do */
+                   const char **argv); /* returns argc; NULL: nothing to do */
     int (*source)(const struct volumes *v, const struct pod_volume *volume, const char **ret, struct err *reterr);
 } types[] = {
     [POD_VOLUME_EMPTY_DIR] = {NULL, NULL, NULL, empty_source},
@@ -225,7 +225,7 @@ static const struct volume_type {
     [POD_VOLUME_CSI] = {NULL, NULL, NULL, csi_source}, /* csi.c does the rest */
     [POD_VOLUME_FILES] = {files_prepare, files_mount, NULL, files_source},
     [POD_VOLUME_IMAGE] = {NULL, NULL, NULL, image_source}, /* volume_images.c does the rest */
-    [POD_VOLUME_CLAIM] = {NULL, NULL, NULL, NULL},         /* never resolved to */
+    [POD_VOLUME_CLAIM] = {NULL, NULL, NULL, NULL},         /* a PVC is always resolved first */
 };
 
 int volumes_resolve(const struct volumes *v, const struct pod_volume *volume, struct pod_volume *ret,
@@ -278,7 +278,7 @@ size_t volumes_slow(const struct volumes *v, size_t *index, const char **argv)
 {
     while (*index < v->pod->volume_count) {
         struct pod_volume real;
-        if (volumes_resolve(v, &v->pod->volumes[(*index)++], &real, NULL) < 0) /* told by volumes_prepare */
+        if (volumes_resolve(v, &v->pod->volumes[(*index)++], &real, NULL) < 0) /* volumes_prepare reports it */
             continue;
         size_t count = types[real.kind].slow == NULL ? 0 : types[real.kind].slow(v, &real, argv);
         if (count > 0)

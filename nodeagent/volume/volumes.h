@@ -1,12 +1,12 @@
-/* The volumes of a pod on this node. A type is one row of volumes.c:
+/* The volumes of a pod; the runtimes call this through runtime_work.c and binds.c. Each type is a row in volumes.c:
  *
- *   prepare  before the pod gets its sandbox: can the volume be had? What is missing is told, and waited for
- *   mount    once the sandbox is there, and again when what the volume shows may be out of date
- *   slow     after either of them, what may take long: the arguments of a process of this program (host.h)
- *   source   for each container: where its mount begins
+ *   prepare  before the sandbox starts: checks that the volume is available; the pod reports errors and waits
+ *   mount    once the sandbox runs, and again when the volume's contents may be out of date
+ *   slow     after either of these: the arguments of a helper process (host.h) for slow work
+ *   source   for each container: the source of its bind mount
  *
- * A claim is looked through first: what stands behind it is of one of these types. Nothing is undone volume by volume:
- * the pod's own ones go with its folder, mounts with its sandbox, and what belongs to the node stays. */
+ * A PVC is first resolved to one of these types. There is no teardown per volume: the pod's own volumes are removed
+ * with its directory, mounts disappear with its sandbox, and the node's directories stay. */
 #ifndef NODEAGENT_VOLUME_VOLUMES_H
 #define NODEAGENT_VOLUME_VOLUMES_H
 
@@ -19,36 +19,36 @@ struct volumes {
     const struct pod *pod;
     const struct pod_data *fetched;
     struct environment_facts facts;
-    const char *root; /* the agent's folder */
+    const char *root; /* the agent's directory */
     const char *pod_folder;
-    const char *memory;  /* of `mount`: the pod's folder in memory, as this process reaches it */
-    const char *stamp;   /* of `mount`: names what is written now */
-    int sandbox;         /* of `slow`: process id of its shim; 0: there is none yet */
+    const char *memory;  /* for `mount`: the path of the pod's tmpfs in this process */
+    const char *stamp;   /* for `mount`: names this version of the files */
+    int sandbox;         /* for `slow`: process ID of the sandbox's shim; 0: none yet */
     struct arena *arena; /* of the results */
     struct json_doc *doc;
-    struct json *in_memory; /* of `source`: what the container's shim mounts first, see HOST_MEMORY in host.h */
+    struct json *in_memory; /* for `source`: what the container's shim mounts first (HOST_MEMORY in host.h) */
 };
 
-/* *ret is `volume`, or what stands behind its claim. */
+/* *ret is `volume`, or for a PVC the source of its PersistentVolume. */
 int volumes_resolve(const struct volumes *v, const struct pod_volume *volume, struct pod_volume *ret,
                     struct err *reterr);
 
-/* All of the pod's volumes. Errors name the volume, in the kubelet's words. */
+/* These handle all of the pod's volumes. Errors name the volume, in the kubelet's words. */
 int volumes_prepare(const struct volumes *v, struct err *reterr);
 int volumes_mount(const struct volumes *v, struct err *reterr);
 
-/* The next slow work of the pod's volumes from *index on, which is left behind the volume that it is for. After `argv`,
- * which has VOLUMES_ARGV_MAX places, comes no NULL; 0: there is no more. */
+/* Finds the next slow work from the volume *index on, and advances *index past that volume. Fills `argv`, which has
+ * VOLUMES_ARGV_MAX entries, without a final NULL. Returns the number of arguments; 0: no more work. */
 #define VOLUMES_ARGV_MAX 6
 size_t volumes_slow(const struct volumes *v, size_t *index, const char **argv);
 int volumes_failed(const struct pod_volume *volume, int code,
-                   struct err *reterr); /* puts the volume's name before the cause */
+                   struct err *reterr); /* prefixes the error with the volume's name */
 
-/* ROOT/VOLUMES_MADE/NAME is there once the folder NAME was made for a claim: when that is missing later, its disk is,
- * and a new one would pass for an empty volume. */
+/* ROOT/VOLUMES_MADE/NAME marks that the directory NAME was created for a PVC. If the directory is missing later, its
+ * disk is not mounted, and a new directory would look like an empty volume. */
 #define VOLUMES_MADE "volumes-made"
 
-/* `real` as volumes_resolve gave it. */
+/* `real` is the result of volumes_resolve. */
 int volumes_source(const struct volumes *v, const struct pod_volume *real, const char **ret, struct err *reterr);
 
 #endif

@@ -1,3 +1,4 @@
+/* Decides in-place resizes; see pod_resize.h. */
 #include "common/base.h"
 #include "nodeagent/worker/pod_resize.h"
 
@@ -57,7 +58,7 @@ static struct pod_room room_of(const struct pod_resources *r)
                              MAX(r->memory_request_bytes < 0 ? r->memory_limit_bytes : r->memory_request_bytes, 0)};
 }
 
-/* Init containers run one by one before the others; sidecars go on beside them. */
+/* Init containers run one at a time before the others. Sidecars keep running with them. */
 static struct pod_room sum_of(const struct pod *p, bool wanted)
 {
     struct pod_room all = {0}, most = {0};
@@ -90,7 +91,7 @@ enum pod_resize pod_resize_judge(const struct pod *p, const struct pod_room *cap
     why[0] = '\0';
     for (size_t i = 0; i < ARRAY_LEN(resources); i++) {
         const long long asked = resources[i].next, all = resources[i].capacity, used = resources[i].others;
-        if (resources[i].next <= resources[i].now) /* who gives back is never refused */
+        if (resources[i].next <= resources[i].now) /* a reduction is never refused */
             continue;
         if (asked > all) {
             (void)snprintf(why, ERR_MESSAGE_MAX,

@@ -1,5 +1,5 @@
-/* Other resources for a pod that is there already: `wanted` of a container is what the API asks for, `has` is what the
- * node has granted it. They differ from the change of the object until the node has room. Pure. */
+/* In-place resize of pods. A container's `wanted` is what its spec requests, and `has` is what the node has granted.
+ * They differ from an update of the pod until the node has enough capacity. Pure. The pod workers call this. */
 #ifndef NODEAGENT_WORKER_POD_RESIZE_H
 #define NODEAGENT_WORKER_POD_RESIZE_H
 
@@ -8,31 +8,31 @@
 #include "nodeagent/pod/pod_spec.h"
 
 enum pod_resize {
-    POD_RESIZE_GRANTED,    /* or nobody asks */
-    POD_RESIZE_DEFERRED,   /* until others have left */
-    POD_RESIZE_INFEASIBLE, /* not on this node */
+    POD_RESIZE_GRANTED,    /* or no resize is requested */
+    POD_RESIZE_DEFERRED,   /* until other pods free resources */
+    POD_RESIZE_INFEASIBLE, /* it exceeds the node's capacity */
 };
 
-/* What pods request of the node. */
+/* The resource requests of pods. */
 struct pod_room {
     int64_t cpu_milli, memory_bytes;
 };
 
 bool pod_resources_equal(const struct pod_resources *a, const struct pod_resources *b);
 
-/* `p` takes the place of `old`: its containers go on with what those of `old` have. */
+/* `p` replaces `old`: its containers keep the resources that those of `old` were granted. */
 void pod_resize_keep(struct pod *p, const struct pod *old);
-/* The same from what an earlier agent has told the API of them. */
+/* Restores the granted resources from the status that an earlier agent has written. */
 void pod_resize_recall(struct pod *p);
-/* Does the API know what container `index` has? Agents that resize nothing do not tell. */
+/* Whether the pod's status has the granted resources of container `index`. Agents without resize do not report them. */
 bool pod_resize_is_told(const struct pod *p, size_t index);
 
 bool pod_resize_is_asked(const struct pod *p);
 void pod_resize_grant(struct pod *p);
-/* `others`: what all other pods of the node have. `why` of ERR_MESSAGE_MAX bytes is for people, "" when it is granted.
- */
+/* `others` is the sum over the node's other pods. `why` has ERR_MESSAGE_MAX bytes and gets the reason, or "" if the
+ * resize is granted. */
 enum pod_resize pod_resize_judge(const struct pod *p, const struct pod_room *capacity, const struct pod_room *others,
                                  char *why);
-struct pod_room pod_room_of(const struct pod *p); /* of what it has */
+struct pod_room pod_room_of(const struct pod *p); /* the sum of what was granted */
 
 #endif
