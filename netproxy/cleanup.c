@@ -3,7 +3,7 @@
 
 #include "netproxy/services/iptables.h"
 #include "netproxy/netproxy.h"
-#include "netproxy/routes/ways.h"
+#include "netproxy/routes/route_table.h"
 
 /* Pods that were killed leave the rules of CNI's portmap and the devices of its bandwidth plugin. Other users of
  * portmap, such as podman, keep their rules and the shared chains. */
@@ -27,11 +27,11 @@ void netproxy_cleanup_script(const char *dns_address, const char *dns_address6, 
 {
     buf_printf(out,
                "exec 2>/dev/null\n"
-               "ip link del " WAYS_VXLAN_DEVICE "\n"
-               "ip link del " WAYS_WIREGUARD_DEVICE "\n"
-               "while ip rule del table " WAYS_TABLE "; do :; done\n"
-               "ip route flush proto " WAYS_PROTOCOL "\n"
-               "ip -6 route flush proto " WAYS_PROTOCOL "\n"
+               "ip link del " ROUTE_VXLAN_DEVICE "\n"
+               "ip link del " ROUTE_WIREGUARD_DEVICE "\n"
+               "while ip rule del table " ROUTE_POD_TABLE "; do :; done\n"
+               "ip route flush proto " ROUTE_PROTOCOL "\n"
+               "ip -6 route flush proto " ROUTE_PROTOCOL "\n"
                "ip addr flush dev lo label lo:balanced\n"
                "ip addr del %s/32 dev lo\n"
                "ip addr del %s/128 dev lo\n"

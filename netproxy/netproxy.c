@@ -18,7 +18,7 @@
 #include "netproxy/services/announcer.h"
 #include "common/uv/uv_arp.h"
 #include "netproxy/services/backend.h"
-#include "netproxy/services/book.h"
+#include "netproxy/services/rule_table.h"
 #include "netproxy/digest.h"
 #include "netproxy/dns/dns.h"
 #include "netproxy/dns/dns_config.h"
@@ -48,7 +48,7 @@ enum step { STEP_CLOSED, STEP_CLOSED6, STEP_LOCALNET, STEP_MODULE, STEP_BRIDGE, 
 /* The rules of one IP family. */
 struct stack {
     enum ip_family family;
-    struct book book;
+    struct rule_table book;
     struct backend *backend;
 };
 
@@ -92,7 +92,7 @@ struct netproxy {
     struct warnings warnings;
     struct health_ports *health_ports;
     struct uv_env *uv;
-    enum ways_mode ways;
+    enum route_mode route_mode;
     bool masquerades;
     bool routes_only; /* a master without pods */
     char *cluster_cidr;
@@ -154,7 +154,7 @@ static void put_rules(struct netproxy *n, struct stack *s, struct slice key, con
         .family = s->family,
     };
     model_rules(&in, &rules);
-    book_put(&s->book, key, &rules,
+    rule_table_put(&s->book, key, &rules,
              !is_loaded(n, s)    ? nothing_changed
              : in_iptables(n, s) ? iptables_changed
                                  : backend_change,
@@ -247,7 +247,7 @@ static int commit_nftables(struct stack *s, struct err *reterr)
 {
     if (!backend_loaded(s->backend)) {
         backend_begin(s->backend);
-        book_each(&s->book, backend_change, s->backend);
+        rule_table_each(&s->book, backend_change, s->backend);
     }
     return backend_commit(s->backend, reterr);
 }
@@ -266,7 +266,7 @@ static void commit(struct netproxy *n, bool more)
         return;
     }
     if (!iptables_loaded(n->iptables))
-        book_each(&first->book, backend_note_flows, first->backend);
+        rule_table_each(&first->book, backend_note_flows, first->backend);
     n->committing = true;
     iptables_commit(n->iptables, &first->book);
 }
@@ -423,7 +423,7 @@ static void repair_services(struct netproxy *n)
         all_gone = all_gone && damaged && !backend_is_there(b);
     }
     for (size_t i = 0; all_gone && i < n->stack_count; i++)
-        book_release(&n->stacks[i].book);
+        rule_table_release(&n->stacks[i].book);
     if (all_gone)
         watched_all(&n->watched);
     if (any)
@@ -501,9 +501,9 @@ static void watch_api(struct netproxy *n)
     if (n->opens_firewall)
         open_firewall(n);
     loop_timer_start(&n->env->loop, &n->inspect, 0);
-    if (n->ways != WAYS_NONE) {
+    if (n->route_mode != ROUTE_MODE_NONE) {
         n->routes = routes_new(&(struct routes_options){
-            .env = n->env, .client = n->client, .mode = n->ways, .cluster_cidr = n->cluster_cidr, .node_name = n->node_name});
+            .env = n->env, .client = n->client, .mode = n->route_mode, .cluster_cidr = n->cluster_cidr, .node_name = n->node_name});
         n->open++;
     }
     n->services = informer_new(n->client, &(struct informer_options){.path = "/api/v1/services",
@@ -638,8 +638,8 @@ static void next_step(struct netproxy *n)
     /* Node ports on 127.0.0.1; answers between pods of one bridge must pass the rules that changed their addresses. */
     static const char *const commands[STEP_COUNT][COMMAND_WORDS_MAX] = {
         /* Pods may run before the apiservers answer: what they send to others is not to leave as it is. */
-        [STEP_CLOSED] = {"ip", "route", "replace", "unreachable", NULL, "proto", WAYS_PROTOCOL},
-        [STEP_CLOSED6] = {"ip", "route", "replace", "unreachable", NULL, "proto", WAYS_PROTOCOL}, /* for good */
+        [STEP_CLOSED] = {"ip", "route", "replace", "unreachable", NULL, "proto", ROUTE_PROTOCOL},
+        [STEP_CLOSED6] = {"ip", "route", "replace", "unreachable", NULL, "proto", ROUTE_PROTOCOL}, /* for good */
         [STEP_LOCALNET] = {"sysctl", "-qw", "net.ipv4.conf.all.route_localnet=1"},
         [STEP_MODULE] = {"modprobe", "-q", "br_netfilter"}, /* no kernel loads it by itself */
         [STEP_BRIDGE] = {"sysctl", "-qw", "net.bridge.bridge-nf-call-iptables=1"},
@@ -647,9 +647,9 @@ static void next_step(struct netproxy *n)
         [STEP_ADDRESS] = {"ip", "addr", "replace", NULL, "dev", "lo"},
     };
     struct err why;
-    if (n->step == STEP_CLOSED && n->ways != WAYS_WIREGUARD)
+    if (n->step == STEP_CLOSED && n->route_mode != ROUTE_MODE_WIREGUARD)
         n->step++;
-    if (n->step == STEP_CLOSED6 && (n->ways != WAYS_WIREGUARD || n->cidr6 == NULL))
+    if (n->step == STEP_CLOSED6 && (n->route_mode != ROUTE_MODE_WIREGUARD || n->cidr6 == NULL))
         n->step++;
     if (n->step == STEP_LOCALNET && n->cidr == NULL) /* nothing of 127.0.0.1 is asked for by others */
         n->step++;
@@ -697,7 +697,7 @@ static void free_all(struct netproxy *n)
     relays_free(n->relays);
     for (size_t i = 0; i < n->stack_count; i++) {
         backend_free(n->stacks[i].backend);
-        book_release(&n->stacks[i].book);
+        rule_table_release(&n->stacks[i].book);
     }
     watched_release(&n->watched);
     mem_pool_release(&n->pool);
@@ -792,15 +792,15 @@ static int routes_only_new(struct env *env, const struct netproxy_options *o, st
     struct ip address;
     struct ip_range network;
     char text[IP_TEXT_MAX];
-    enum ways_mode ways;
-    int rv = ways_mode_parse(o->pod_network, &ways, reterr);
+    enum route_mode route_mode;
+    int rv = route_mode_parse(o->pod_network, &route_mode, reterr);
     if (rv != 0)
         return rv;
     if (!ip_read(slice_str(o->master_ip), &address))
         return err_set(reterr, ERR_BAD_REQUEST, "--master-ip '%s' is not an IP address", o->master_ip);
-    if (ways == WAYS_NONE)
+    if (route_mode == ROUTE_MODE_NONE)
         return err_set(reterr, ERR_BAD_REQUEST, "--master-ip requires --pod-network");
-    if (ip_family(&address) == IP_V6 && ways != WAYS_ROUTES)
+    if (ip_family(&address) == IP_V6 && route_mode != ROUTE_MODE_ROUTES)
         return err_set(reterr, ERR_BAD_REQUEST, "--pod-network %s requires an IPv4 --master-ip: use routes", o->pod_network);
     struct slice rest = slice_str(o->cluster_cidr);
     do {
@@ -815,7 +815,7 @@ static int routes_only_new(struct env *env, const struct netproxy_options *o, st
     timer_init(&n->again, prepare_again);
     timer_init(&n->inspect, inspect);
     n->routes = routes_new(&(struct routes_options){
-        .env = env, .client = o->client, .mode = ways, .cluster_cidr = o->cluster_cidr, .master_address = text});
+        .env = env, .client = o->client, .mode = route_mode, .cluster_cidr = o->cluster_cidr, .master_address = text});
     *ret = n;
     return 0;
 }
@@ -835,8 +835,8 @@ int netproxy_new(struct env *env, const struct netproxy_options *o, struct netpr
     size_t stack_count = 0;
     char upstreams[DNS_UPSTREAMS_MAX][64];
     size_t upstream_count;
-    enum ways_mode ways;
-    int rv = ways_mode_parse(o->pod_network, &ways, reterr);
+    enum route_mode route_mode;
+    int rv = route_mode_parse(o->pod_network, &route_mode, reterr);
     if (rv == 0)
         rv = dns_upstreams_parse(o->dns_upstreams, upstreams, &upstream_count, reterr);
     if (rv == 0)
@@ -873,9 +873,9 @@ int netproxy_new(struct env *env, const struct netproxy_options *o, struct netpr
     memcpy(n->upstreams, upstreams, sizeof upstreams);
     if (upstream_count == 0)
         n->upstream_count = dns_upstreams_read(o->resolv_conf, n->upstreams);
-    n->ways = ways;
+    n->route_mode = route_mode;
     n->cluster_cidr = mem_strdup(o->cluster_cidr);
-    n->masquerades = o->masquerade || ways != WAYS_NONE;
+    n->masquerades = o->masquerade || route_mode != ROUTE_MODE_NONE;
     for (size_t i = 0; i < stack_count && n->masquerades; i++) /* as only nodes know them */
         backend_hide_pods(stacks[i].backend);
     n->retry_ms = NETPROXY_RETRY_MIN_MS;

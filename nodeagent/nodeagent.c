@@ -34,18 +34,18 @@ static enum pod_resize resize_judge(void *arg, const struct pod *p, char *why)
 {
     struct nodeagent *a = arg;
     struct map_entry *e;
-    struct pod_room others = {0};
+    struct pod_requests others = {0};
     const struct node_amounts all = node_allocatable(&a->report_options.facts.host, &a->report_options.facts.reserved);
-    const struct pod_room capacity = {(int64_t)all.cpu_milli, (int64_t)all.memory_bytes};
+    const struct pod_requests capacity = {(int64_t)all.cpu_milli, (int64_t)all.memory_bytes};
     for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;) {
         const struct pod *other = pod_worker_pod(e->value);
         if (other == NULL || strcmp(other->uid, p->uid) == 0 || pod_worker_is_over(e->value))
             continue;
-        const struct pod_room one = pod_room_of(other);
+        const struct pod_requests one = pod_requests_of(other);
         others.cpu_milli += one.cpu_milli;
         others.memory_bytes = saturate_add(others.memory_bytes, one.memory_bytes);
     }
-    return pod_resize_judge(p, &capacity, &others, why);
+    return pod_resize_decide(p, &capacity, &others, why);
 }
 
 static void on_sandbox_tried(void *arg, const char *uid, const struct err *why)
@@ -65,8 +65,8 @@ static bool pressure_of(void *arg, enum eviction_resource r)
 static const char *trouble_of(void *arg)
 {
     struct nodeagent *a = arg;
-    const char *trouble = agent_runtime_trouble(a);
-    return trouble != NULL ? trouble : health_trouble(&a->health, clock_monotonic_ms(&a->env->clock));
+    const char *trouble = agent_runtime_problem(a);
+    return trouble != NULL ? trouble : health_problem(&a->health, clock_monotonic_ms(&a->env->clock));
 }
 
 static void on_pod_ended(void *arg)
@@ -165,7 +165,7 @@ static void client_open(struct nodeagent *a, const struct nodeagent_options *o)
     struct csi_options csi = {.env = a->env,
                               .client = a->client,
                               .node = a->name,
-                              .folder = HOST_KUBELET,
+                              .directory = HOST_KUBELET,
                               .self = o->self,
                               .changed = on_volumes_changed,
                               .arg = a};
@@ -199,9 +199,9 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
     a->pods = informer_new(a->client, &pods);
     mem_free(selector);
     struct static_pods_options static_pods = {.agent = a,
-                                              .folder = o->manifests,
+                                              .directory = o->manifests,
                                               .url = o->manifest_url,
-                                              .folder_every_ms = o->manifests_every_ms,
+                                              .directory_every_ms = o->manifests_every_ms,
                                               .url_every_ms = o->manifest_url_every_ms};
     a->static_pods = static_pods_new(&static_pods);
     a->cgroups = cgroup_node_new(a, o->cgroup_root);
@@ -215,7 +215,7 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
                                              .events = a->events,
                                              .node = a->name,
                                              .root = a->root,
-                                             .folder = a->volumes_folder,
+                                             .directory = a->volumes_folder,
                                              .self = o->self};
     a->reclaim = volume_reclaim_new(&reclaim);
     agent_runtime_report(a);

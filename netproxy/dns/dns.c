@@ -678,7 +678,7 @@ void dns_metrics(const struct dns *d, struct buf *out)
                "# TYPE keelson_dns_failed_total counter\nkeelson_dns_failed_total %llu\n"
                "# TYPE keelson_dns_upstream_silent_total counter\nkeelson_dns_upstream_silent_total %llu\n",
                (unsigned long long)d->questions, (unsigned long long)d->answered, (unsigned long long)d->forwarded,
-               (unsigned long long)d->cache.hits, (unsigned long long)d->cache.hits_of_nothing, d->cache.answers.size,
+               (unsigned long long)d->cache.hits, (unsigned long long)d->cache.hits_of_nothing, d->cache.responses.size,
                (unsigned long long)d->missing, (unsigned long long)d->failed, (unsigned long long)d->unanswered);
 }
 

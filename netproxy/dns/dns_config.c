@@ -105,7 +105,7 @@ int dns_config_parse(const struct json *data, const char *domain, const char *ow
 
 /* --- watching --- */
 
-static void part_over(void *arg)
+static void part_closed(void *arg)
 {
     struct dns_config *c = arg;
     if (--c->open == 0)
@@ -190,6 +190,6 @@ void dns_config_close(struct dns_config *c, void (*closed)(void *arg), void *arg
 {
     c->closed = closed;
     c->closed_arg = arg;
-    warnings_close(&c->warnings, part_over, c);
-    informer_close(c->informer, part_over, c);
+    warnings_close(&c->warnings, part_closed, c);
+    informer_close(c->informer, part_closed, c);
 }

@@ -24,7 +24,7 @@ static void put_global(const struct config_options *o, struct buf *out)
                "    hard-stop-after 1h\n"
                "    ssl-default-bind-options ssl-min-ver TLSv1.2\n"
                "    crt-base %s\n",
-               o->folder, o->folder);
+               o->directory, o->directory);
     if (o->user != NULL)
         buf_printf(out, "    user %s\n", o->user);
     /* HAProxy opens a log socket after it has changed its root directory. */
@@ -97,7 +97,7 @@ static void put_lookups(const struct config_options *o, struct buf *out)
     };
     for (size_t i = 0; i < ARRAY_LEN(lookups); i++)
         buf_printf(out, "    http-request set-var(txn.backend) %s,%s(%s/%s) unless found\n", lookups[i].key,
-                   lookups[i].map == CONFIG_PREFIXES ? "map_beg" : "map_str", o->folder,
+                   lookups[i].map == CONFIG_PREFIXES ? "map_beg" : "map_str", o->directory,
                    config_map_names[lookups[i].map]);
 }
 
@@ -112,7 +112,7 @@ static void put_redirect(const struct config_options *o, struct buf *out)
                "    acl secure var(txn.domain),map_str(%s/%s) -m found\n"
                "    http-request redirect prefix https://%%[var(txn.host)]%s code 308 if secure !found "
                "{ req.hdr(x-forwarded-proto) http } !{ path_beg /.well-known/acme-challenge/ }\n",
-               o->folder, map, o->folder, map, port);
+               o->directory, map, o->directory, map, port);
 }
 
 /* The first match wins. One of its backends is chosen at random, by weight. */
@@ -149,7 +149,7 @@ static void put_frontend(const struct gateways *g, const struct config_options *
                "frontend requests\n"
                "    bind %s\n"
                "    bind %s ssl crt-list %s/%s alpn h2,http/1.1\n",
-               http, https, o->folder, config_map_names[CONFIG_CERTIFICATES]);
+               http, https, o->directory, config_map_names[CONFIG_CERTIFICATES]);
     if (o->proxy_protocol[0] != '\0')
         buf_printf(out, "    tcp-request connection expect-proxy layer4 if { src %s }\n", o->proxy_protocol);
     buf_append_str(out, "    http-request set-var(txn.host) req.hdr(host),field(1,:),lower\n"

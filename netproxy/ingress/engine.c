@@ -19,13 +19,13 @@
 #include <stdlib.h>
 
 #define START_WAIT_MS 60000 /* many certificates take seconds */
-#define ANSWER_WAIT_MS 5000
-#define ANSWER_TRIES 200
-#define ANSWER_TRY_MS 10
-#define ANSWER_BYTES_MAX (256 * 1024)
+#define RESPONSE_WAIT_MS 5000
+#define RESPONSE_TRIES 200
+#define RESPONSE_TRY_MS 10
+#define RESPONSE_BYTES_MAX (256 * 1024)
 #define PATH_BYTES 256
 
-enum engine_state { ENGINE_IDLE, ENGINE_WRITING, ENGINE_LOOKING, ENGINE_STARTING, ENGINE_FINDING, ENGINE_TELLING };
+enum engine_state { ENGINE_IDLE, ENGINE_WRITING, ENGINE_LOOKING, ENGINE_STARTING, ENGINE_FINDING, ENGINE_UPDATING };
 
 struct file_job {
     struct engine *engine;
@@ -40,7 +40,7 @@ struct engine {
     enum engine_state state;
     struct map files; /* name → struct buf *: the directory's current or pending contents */
     struct last_good *good;
-    enum { TASK_LOAD, TASK_CHECK, TASK_TELL, TASK_RESUME } task;
+    enum { TASK_LOAD, TASK_CHECK, TASK_UPDATE, TASK_RESUME } task;
     bool restores;     /* the task has finished, and no process runs */
     struct err result; /* of the task before the restore */
     unsigned jobs;     /* disk jobs in flight */
@@ -55,9 +55,9 @@ struct engine {
     struct timer patience, again;
     int before; /* the process that hands over its sockets, or 0 */
     unsigned tries;
-    struct buf answer, lines, told_main;
+    struct buf response, lines, updated_main;
     size_t line; /* offset of the command line being sent */
-    bool (*accepted)(struct slice answer);
+    bool (*accepted)(struct slice response);
     struct deferred finish, end;
     void (*closed)(void *arg); /* NULL: not closing */
     void *closed_arg;
@@ -70,8 +70,8 @@ static void end(struct deferred *d)
     loop_timer_stop(&e->env->loop, &e->patience);
     files_release(&e->files);
     last_good_close(e->good, e->closed, e->closed_arg);
-    buf_release(&e->told_main);
-    buf_release(&e->answer);
+    buf_release(&e->updated_main);
+    buf_release(&e->response);
     buf_release(&e->lines);
     mem_free(e->program);
     mem_free(e->hidden);
@@ -110,8 +110,8 @@ static void finish(struct deferred *d)
         return;
     if (!e->restores && e->task == TASK_LOAD && why.code == 0)
         last_good_set(e->good, &e->files);
-    if (!e->restores && e->task == TASK_TELL && why.code == 0)
-        last_good_set_file(e->good, e->o.main_file, buf_slice(&e->told_main));
+    if (!e->restores && e->task == TASK_UPDATE && why.code == 0)
+        last_good_set_file(e->good, e->o.main_file, buf_slice(&e->updated_main));
     if (!e->restores && !e->watching && last_good_exists(e->good)) {
         e->result = why;
         restore(e);
@@ -152,8 +152,8 @@ static void talk_open(struct net_conn *c)
 static void talk_read(struct net_conn *c, struct slice bytes)
 {
     struct engine *e = c->data;
-    if (e->answer.size + bytes.size <= ANSWER_BYTES_MAX)
-        buf_append_slice(&e->answer, bytes);
+    if (e->response.size + bytes.size <= RESPONSE_BYTES_MAX)
+        buf_append_slice(&e->response, bytes);
 }
 
 static void talk_closed(struct net_conn *c, const struct err *why)
@@ -177,10 +177,10 @@ static void talk(struct engine *e)
 {
     static const struct net_conn_callbacks callbacks = {
         .on_open = talk_open, .on_read = talk_read, .on_close = talk_closed};
-    buf_reset(&e->answer);
+    buf_reset(&e->response);
     e->talking = true;
     e->conn = (struct net_conn){.callbacks = &callbacks, .data = e};
-    loop_timer_start(&e->env->loop, &e->patience, ANSWER_WAIT_MS);
+    loop_timer_start(&e->env->loop, &e->patience, RESPONSE_WAIT_MS);
     net_connect(&e->env->net, &e->conn, &(struct net_connect_options){.address = e->socket_address});
 }
 
@@ -193,17 +193,17 @@ static void look(struct engine *e, enum engine_state state)
 }
 
 /* Returns the process ID in a response, or 0. `*ret_rest` is the response to the command itself. */
-static int pid_of(struct slice answer, struct slice *ret_rest)
+static int pid_of(struct slice response, struct slice *ret_rest)
 {
     int pid = 0;
-    while (answer.size > 0) {
-        const struct slice line = slice_cut(&answer, '\n');
+    while (response.size > 0) {
+        const struct slice line = slice_cut(&response, '\n');
         if (slice_has_prefix(line, SLICE("Pid: ")))
             pid = (int)strtol(line.data + 5, NULL, 10);
         if (line.size == 0)
             break;
     }
-    *ret_rest = answer;
+    *ret_rest = response;
     return pid;
 }
 
@@ -296,17 +296,17 @@ static void found(struct engine *e, int pid)
     over(e);
 }
 
-static void ask_again(struct timer *t) { talk(container_of(t, struct engine, again)); }
+static void retry(struct timer *t) { talk(container_of(t, struct engine, again)); }
 
 static void heard(struct engine *e, bool whole)
 {
-    struct slice answer, rest;
-    const int pid = pid_of(buf_slice(&e->answer), &answer);
+    struct slice response, rest;
+    const int pid = pid_of(buf_slice(&e->response), &response);
     const bool wrong = e->state == ENGINE_FINDING   ? e->failed.code == 0 && (pid == 0 || pid == e->before)
-                       : e->state == ENGINE_TELLING ? pid != 0 && pid != e->watch.pid
+                       : e->state == ENGINE_UPDATING ? pid != 0 && pid != e->watch.pid
                                                     : false;
-    if (wrong && e->tries++ < ANSWER_TRIES) {
-        loop_timer_start(&e->env->loop, &e->again, ANSWER_TRY_MS);
+    if (wrong && e->tries++ < RESPONSE_TRIES) {
+        loop_timer_start(&e->env->loop, &e->again, RESPONSE_TRY_MS);
         return;
     }
     if (e->state == ENGINE_LOOKING && e->task == TASK_RESUME && !e->restores) {
@@ -321,9 +321,9 @@ static void heard(struct engine *e, bool whole)
         found(e, wrong ? 0 : pid);
         return;
     }
-    if (!whole || wrong || !e->accepted(answer))
-        (void)err_set(&e->failed, ERR_IO, "HAProxy rejected an endpoint update: %.*s", (int)MIN(answer.size, (size_t)300),
-                      answer.size == 0 ? "" : answer.data);
+    if (!whole || wrong || !e->accepted(response))
+        (void)err_set(&e->failed, ERR_IO, "HAProxy rejected an endpoint update: %.*s", (int)MIN(response.size, (size_t)300),
+                      response.size == 0 ? "" : response.data);
     rest = slice_from(buf_slice(&e->lines), e->line);
     (void)slice_cut(&rest, '\n');
     e->line = e->lines.size - rest.size;
@@ -335,7 +335,7 @@ static void heard(struct engine *e, bool whole)
 
 /* --- files --- */
 
-static void job_over(struct engine *e)
+static void job_done(struct engine *e)
 {
     if (--e->jobs > 0)
         return;
@@ -358,7 +358,7 @@ static void file_done(struct disk_job *job, int status, const struct err *why)
     mem_free(f->name);
     mem_free(f->next);
     mem_free(f);
-    job_over(e);
+    job_done(e);
 }
 
 static void submit(struct engine *e, enum disk_job_kind kind, struct slice name, struct slice bytes)
@@ -413,7 +413,7 @@ static void write_files(struct engine *e, struct map *files)
     files_release(&e->files);
     e->files = *files;
     *files = (struct map){.entries = NULL};
-    job_over(e);
+    job_done(e);
 }
 
 void engine_resume(struct engine *e)
@@ -444,15 +444,15 @@ bool engine_has(const struct engine *e, const char *name, struct slice text)
     return has != NULL && slice_equal(buf_slice(has), text);
 }
 
-void engine_tell(struct engine *e, struct slice lines, struct slice main_text, bool (*accepted)(struct slice answer))
+void engine_update(struct engine *e, struct slice lines, struct slice main_text, bool (*accepted)(struct slice response))
 {
     ASSERT(!engine_busy(e));
-    e->task = TASK_TELL;
-    e->state = ENGINE_TELLING;
+    e->task = TASK_UPDATE;
+    e->state = ENGINE_UPDATING;
     e->tries = 0;
     e->accepted = accepted;
-    buf_reset(&e->told_main);
-    buf_append_slice(&e->told_main, main_text);
+    buf_reset(&e->updated_main);
+    buf_append_slice(&e->updated_main, main_text);
     buf_reset(&e->lines);
     buf_append_slice(&e->lines, lines);
     e->line = 0;
@@ -471,12 +471,12 @@ struct engine *engine_new(const struct engine_options *o)
     e->good = last_good_new(o->env, o->durable, o->user);
     e->program = mem_strdup(o->program);
     e->hidden = mem_strdup(o->hidden);
-    e->directory = mem_strdup(o->folder);
-    e->main_path = mem_printf("%s/%s", o->folder, o->main_file);
-    e->socket_path = mem_printf("%s/%s", o->folder, o->socket);
+    e->directory = mem_strdup(o->directory);
+    e->main_path = mem_printf("%s/%s", o->directory, o->main_file);
+    e->socket_path = mem_printf("%s/%s", o->directory, o->socket);
     e->socket_address = mem_printf("unix:%s", e->socket_path);
     timer_init(&e->patience, impatient);
-    timer_init(&e->again, ask_again);
+    timer_init(&e->again, retry);
     deferred_init(&e->finish, finish);
     deferred_init(&e->end, end);
     return e;

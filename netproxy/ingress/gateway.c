@@ -112,7 +112,7 @@ static const char *take_certificates(struct work *w, const struct listener *l, c
 }
 
 /* Returns why a listener is invalid, or NULL. */
-static const char *judge_listener(const struct work *w, struct listener *l, const char **ret_reason)
+static const char *validate_listener(const struct work *w, struct listener *l, const char **ret_reason)
 {
     const struct slice protocol = json_string_at(l->spec, "protocol"), mode = json_string_at(l->spec, "tls.mode");
     const struct slice from = json_string_at(l->spec, "allowedRoutes.namespaces.from");
@@ -149,7 +149,7 @@ static bool add_listener(struct work *w, const struct json *gateway, const struc
 {
     struct listener l = {.gateway = gateway, .spec = spec, .status = json_new_object(w->d)};
     const char *reason, *certificate_reason = "ResolvedRefs";
-    const char *why = judge_listener(w, &l, &reason);
+    const char *why = validate_listener(w, &l, &reason);
     const char *certificate = why == NULL && l.secure ? take_certificates(w, &l, &certificate_reason) : NULL;
     struct json *kinds = json_new_array(w->d);
     if (takes_routes(spec)) {
@@ -277,7 +277,7 @@ static const char *choice_of(struct work *w, struct attached *a, const struct js
 
 /* Validates all matches of a rule. `*ret_first` describes the first, which must be the only one if a filter replaces
  * the prefix. */
-static int judge_matches(const struct json *matches, struct route_match *ret_first, struct err *reterr)
+static int validate_matches(const struct json *matches, struct route_match *ret_first, struct err *reterr)
 {
     struct json_iterator i = json_iterate(matches);
     struct buf ignored = {0};
@@ -319,18 +319,18 @@ static int read_rule(struct work *w, struct attached *a, const struct json *rule
     const struct json *references = json_get(rule, "backendRefs");
     struct route_match first;
     struct buf lines = {0};
-    bool answers = false;
+    bool responds = false;
     int rv = route_check_members(rule, "name matches filters backendRefs", "rules", reterr);
     ret->matches = json_get(rule, "matches");
     ret->choices = arena_alloc(arena, (json_size(references) + 1) * sizeof *ret->choices);
     if (rv == 0)
-        rv = judge_matches(ret->matches, &first, reterr);
+        rv = validate_matches(ret->matches, &first, reterr);
     if (rv == 0)
-        rv = route_filters(json_get(rule, "filters"), first.path_bytes, &lines, &answers, reterr);
-    if (rv == 0 && !answers)
+        rv = route_filters(json_get(rule, "filters"), first.path_bytes, &lines, &responds, reterr);
+    if (rv == 0 && !responds)
         rv = read_choices(w, a, references, ret, reterr);
     if (rv == 0 && ret->choice_count == 0)
-        ret->choices[ret->choice_count++] = (struct gateway_choice){answers ? NULL : BACKEND_INVALID, 1};
+        ret->choices[ret->choice_count++] = (struct gateway_choice){responds ? NULL : BACKEND_INVALID, 1};
     for (size_t k = 0; rv == 0 && lines.size > 0 && k < ret->choice_count; k++) {
         struct gateway_choice *c = &ret->choices[k];
         if (c->backend != NULL && strcmp(c->backend, BACKEND_INVALID) == 0)
@@ -407,7 +407,7 @@ static void read_rules(struct work *w, struct attached *a)
     }
 }
 
-/* `match` NULL: all requests for the host. judge_matches has validated it. */
+/* `match` NULL: all requests for the host. validate_matches has validated it. */
 static void add_match(struct work *w, const struct listener *l, struct slice host, const struct rule *rule,
                       const struct json *match)
 {

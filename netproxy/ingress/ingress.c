@@ -20,7 +20,7 @@
 #include "netproxy/ingress/nodes.h"
 #include "netproxy/ingress/quarantine.h"
 #include "netproxy/ingress/reports.h"
-#include "netproxy/ingress/teller.h"
+#include "netproxy/ingress/status_writer.h"
 
 #include <stdio.h>
 
@@ -55,7 +55,7 @@ struct ingress {
     struct mem_pool pool; /* of documents */
     struct certificates certificates;
     struct buf own_certificate; /* for hosts without a certificate */
-    struct map asked;           /* Services and Secrets that the last pass looked up */
+    struct map referenced;           /* Services and Secrets that the last pass looked up */
     struct buf addresses;       /* JSON: the addresses for the status of Ingresses */
     bool addresses_given;
     size_t rank;      /* the number of nodes before this one */
@@ -63,14 +63,14 @@ struct ingress {
     struct slots slots;
     struct engine *engine;
     struct quarantine quarantine;
-    struct teller *teller;
+    struct status_writer *writer;
     struct gateway_caches *gateway_caches;
     bool again;   /* something changed while the engine was busy */
     bool applied; /* HAProxy runs with a configuration from complete lists */
     unsigned retry_ms;
     struct err last; /* why it does not */
     size_t routes, backends, problems;
-    uint64_t loads, tells, failures, loaded_ms;
+    uint64_t loads, reports, failures, loaded_ms;
     void (*closed)(void *arg); /* NULL: not closing */
     void *closed_arg;
 };
@@ -97,7 +97,7 @@ static const struct json *view_service(void *arg, struct slice key)
 {
     const struct pass *p = arg;
     const struct object *o = map_get(p->input.objects[QUARANTINE_SERVICES], key);
-    map_put(&p->owner->asked, key, p->owner);
+    map_put(&p->owner->referenced, key, p->owner);
     return o == NULL ? NULL : object_tree(o, p->doc);
 }
 
@@ -112,7 +112,7 @@ static const struct json *view_slice_next(void *arg, struct slice key, size_t *a
 static int view_certificate(void *arg, struct slice key, struct err *reterr)
 {
     const struct pass *p = arg;
-    map_put(&p->owner->asked, key, p->owner);
+    map_put(&p->owner->referenced, key, p->owner);
     return certificates_check(p->input.certificates, key, reterr);
 }
 
@@ -210,7 +210,7 @@ static void pass_begin(struct ingress *n, struct pass *p)
     const struct quarantine_input live = live_input(n);
     *p = (struct pass){.owner = n, .doc = json_doc_new_in(&n->pool), .input = quarantine_input(&n->quarantine, &live)};
     quarantine_exclude(&n->quarantine, &p->input, clock_monotonic_ms(&n->env->clock), &p->excluded);
-    map_release(&n->asked);
+    map_release(&n->referenced);
     index_slices(p);
     in.ingresses = trees_of(p->input.objects[QUARANTINE_INGRESSES], p->doc, &in.ingress_count);
     in.classes = trees_of(p->input.objects[QUARANTINE_INGRESS_CLASSES], p->doc, &in.class_count);
@@ -237,11 +237,11 @@ static void pass_end(struct pass *p)
     json_doc_free(p->doc);
 }
 
-static void tell(struct ingress *n, const struct pass *p)
+static void report(struct ingress *n, const struct pass *p)
 {
     const struct findings f = {
         .env = n->env,
-        .teller = n->teller,
+        .writer = n->writer,
         .node_name = n->node_name,
         .rank = n->rank,
         .addresses = n->addresses.data,
@@ -251,7 +251,7 @@ static void tell(struct ingress *n, const struct pass *p)
         .gateway_classes =
             gateway_caches_there(n->gateway_caches) ? gateway_caches_of(n->gateway_caches, GATEWAY_CLASSES) : NULL,
     };
-    reports_tell(&f, p->doc);
+    reports_write(&f, p->doc);
 }
 
 /* --- what HAProxy is told --- */
@@ -346,10 +346,10 @@ static void apply(struct ingress *n, const struct pass *p)
     if (slice_equal(buf_slice(&frame), buf_slice(&n->frame)) && runs_with(n, &files) &&
         slots_change(&n->slots, &m->backends, &commands)) {
         if (commands.size > 0) {
-            n->tells++;
+            n->reports++;
             buf_reset(&frame);
             config_main(m, g, &n->config, &n->slots, &frame);
-            engine_tell(n->engine, buf_slice(&commands), buf_slice(&frame), slots_accepted);
+            engine_update(n->engine, buf_slice(&commands), buf_slice(&frame), slots_accepted);
         }
     } else if (n->loads > 0 && since_ms < INGRESS_LOAD_REST_MS) {
         buf_reset(&n->frame); /* HAProxy has not received the new slots */
@@ -374,7 +374,7 @@ static void settle(struct timer *t)
     }
     pass_begin(n, &p);
     if (n->quarantine.state == QUARANTINE_IDLE)
-        tell(n, &p);
+        report(n, &p);
     if (n->quarantine.state == QUARANTINE_CHECKING)
         check(n, &p);
     else
@@ -431,7 +431,7 @@ static void engine_resumed(void *arg, const struct err *why)
 {
     struct ingress *n = arg;
     if (why == NULL) {
-        log_info(n->env->log, "HAProxy serves the last good configuration", "directory=%s", n->config.folder);
+        log_info(n->env->log, "HAProxy serves the last good configuration", "directory=%s", n->config.directory);
     } else {
         n->failures++;
         log_error(n->env->log, "HAProxy failed to start with the last good configuration", "reason=\"%s\" retry_ms=%d",
@@ -488,7 +488,7 @@ static void gateways_changed(void *arg) { settle_in(arg, INGRESS_SETTLE_MS); }
 static void service_changed(void *arg, struct object *old, struct object *new)
 {
     struct ingress *n = arg;
-    if (map_get(&n->asked, slice_str(new != NULL ? new->key : old->key)) != NULL)
+    if (map_get(&n->referenced, slice_str(new != NULL ? new->key : old->key)) != NULL)
         settle_in(n, INGRESS_SETTLE_MS);
 }
 
@@ -496,7 +496,7 @@ static void slice_changed(void *arg, struct object *old, struct object *new)
 {
     struct ingress *n = arg;
     struct buf text = {0};
-    if (map_get(&n->asked, service_of(old, &text)) != NULL || map_get(&n->asked, service_of(new, &text)) != NULL)
+    if (map_get(&n->referenced, service_of(old, &text)) != NULL || map_get(&n->referenced, service_of(new, &text)) != NULL)
         settle_in(n, INGRESS_SETTLE_MS);
     buf_release(&text);
 }
@@ -504,7 +504,7 @@ static void slice_changed(void *arg, struct object *old, struct object *new)
 static void secret_put(struct ingress *n, struct slice key, const struct json *secret)
 {
     certificates_put(&n->certificates, key, secret);
-    if (map_get(&n->asked, key) != NULL || slice_is(key, n->default_secret) || n->quarantine.refused.size > 0)
+    if (map_get(&n->referenced, key) != NULL || slice_is(key, n->default_secret) || n->quarantine.refused.size > 0)
         settle_in(n, INGRESS_SETTLE_MS);
 }
 
@@ -586,7 +586,7 @@ static void watch_api(struct ingress *n, const char *node_selector)
 
 static int own_certificate(struct ingress *n, struct err *reterr)
 {
-    char *certificate = mem_printf("%s/own.crt", n->config.folder), *key = mem_printf("%s/own.key", n->config.folder);
+    char *certificate = mem_printf("%s/own.crt", n->config.directory), *key = mem_printf("%s/own.key", n->config.directory);
     int rv = pki_make_ca("keelson ingress", clock_wall_ms(&n->env->clock) / 1000, 3650, certificate, key, reterr);
     if (rv == 0)
         rv = tls_read_pem(certificate, &n->own_certificate, reterr);
@@ -616,7 +616,7 @@ static void give_addresses(struct ingress *n, struct slice text)
 
 static void own_texts(struct config_options *c)
 {
-    const char **const texts[] = {&c->folder,         &c->address,    &c->user,    &c->proxies,
+    const char **const texts[] = {&c->directory,         &c->address,    &c->user,    &c->proxies,
                                   &c->proxy_protocol, &c->access_log, &c->metrics, &c->chroot};
     for (size_t i = 0; i < ARRAY_LEN(texts); i++)
         *texts[i] = mem_strdup(*texts[i]);
@@ -625,14 +625,14 @@ static void own_texts(struct config_options *c)
 static void free_all(struct ingress *n)
 {
     const struct config_options *c = &n->config;
-    const char *const texts[] = {c->folder,         c->address,    c->user,    c->proxies,
+    const char *const texts[] = {c->directory,         c->address,    c->user,    c->proxies,
                                  c->proxy_protocol, c->access_log, c->metrics, c->chroot};
     for (size_t i = 0; i < ARRAY_LEN(texts); i++)
         mem_free((void *)(uintptr_t)texts[i]);
     certificates_release(&n->certificates);
     quarantine_release(&n->quarantine);
     slots_release(&n->slots);
-    map_release(&n->asked);
+    map_release(&n->referenced);
     mem_pool_release(&n->pool);
     buf_release(&n->own_certificate);
     buf_release(&n->addresses);
@@ -665,7 +665,7 @@ int ingress_new(struct env *env, const struct ingress_options *o, struct ingress
                                                     .program = o->program,
                                                     .hidden = o->hidden,
                                                     .user = n->config.user,
-                                                    .folder = n->config.folder,
+                                                    .directory = n->config.directory,
                                                     .main_file = CONFIG_MAIN,
                                                     .socket = CONFIG_SOCKET,
                                                     .done = engine_done,
@@ -673,7 +673,7 @@ int ingress_new(struct env *env, const struct ingress_options *o, struct ingress
                                                     .died = engine_died,
                                                     .arg = n});
     engine_resume(n->engine);
-    n->teller = teller_new(env, o->client);
+    n->writer = status_writer_new(env, o->client);
     n->open = 2;
     watch_api(n, o->node_selector);
     *ret = n;
@@ -702,7 +702,7 @@ void ingress_metrics(const struct ingress *n, struct buf *out)
                "# TYPE keelson_ingress_pod_changes_total counter\nkeelson_ingress_pod_changes_total %llu\n"
                "# TYPE keelson_ingress_failures_total counter\nkeelson_ingress_failures_total %llu\n",
                n->routes, n->backends, n->problems, n->quarantine.refused.size, (unsigned long long)n->loads,
-               (unsigned long long)n->tells, (unsigned long long)n->failures);
+               (unsigned long long)n->reports, (unsigned long long)n->failures);
 }
 
 static void part_closed(void *arg)
@@ -723,7 +723,7 @@ void ingress_close(struct ingress *n, void (*closed)(void *arg), void *arg)
     loop_timer_stop(&n->env->loop, &n->settle);
     loop_timer_stop(&n->env->loop, &n->resume);
     engine_close(n->engine, part_closed, n);
-    teller_close(n->teller, part_closed, n);
+    status_writer_close(n->writer, part_closed, n);
     gateway_caches_close(n->gateway_caches, part_closed, n);
     for (size_t i = 0; i < WATCHED_COUNT; i++)
         informer_close(n->caches[i], part_closed, n);

@@ -14,7 +14,7 @@ struct ingress;
 #define INGRESS_LOAD_REST_MS 500 /* minimum between two starts of HAProxy */
 #define INGRESS_RETRY_MIN_MS 1000
 #define INGRESS_RETRY_MAX_MS 30000
-#define INGRESS_FOLDER_MAX 80 /* bytes of its path, because a socket's path has at most 108 */
+#define INGRESS_DIRECTORY_MAX 80 /* bytes of its path, because a socket's path has at most 108 */
 
 struct ingress_options {
     struct kube_client *client; /* outlives it */

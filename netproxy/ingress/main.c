@@ -56,9 +56,9 @@ static int check(const struct process *me, struct err *reterr)
                  {"address", me->address}, {"access-log", me->access_log}, {"haproxy-metrics", me->metrics_address}};
     if (me->node_name == NULL || me->state == NULL)
         return err_set(reterr, ERR_BAD_REQUEST, "--node-name and --state are required");
-    if (me->state[0] != '/' || strlen(me->state) > INGRESS_FOLDER_MAX)
+    if (me->state[0] != '/' || strlen(me->state) > INGRESS_DIRECTORY_MAX)
         return err_set(reterr, ERR_BAD_REQUEST, "--state '%s' must be an absolute path of at most %d bytes", me->state,
-                       INGRESS_FOLDER_MAX);
+                       INGRESS_DIRECTORY_MAX);
     if (me->http_port < 1 || me->http_port > UINT16_MAX || me->https_port < 1 || me->https_port > UINT16_MAX ||
         me->http_port == me->https_port)
         return err_set(reterr, ERR_BAD_REQUEST, "--http-port and --https-port must be different ports from 1 to 65535");
@@ -105,7 +105,7 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
             .node_name = me->node_name,
             .program = me->program,
             .hidden = me->confine ? p->key : NULL,
-            .config = {.folder = me->state,
+            .config = {.directory = me->state,
                        .address = me->address,
                        .http_port = (unsigned)me->http_port,
                        .https_port = (unsigned)me->https_port,

@@ -19,7 +19,7 @@ void *model_grown(void *array, size_t count, size_t size)
     return (count & (count - 1)) == 0 ? mem_realloc(array, MAX(count * 2, (size_t)1) * size) : array;
 }
 
-static void tell(struct work *w, const struct json *object, const char *reason, const char *message)
+static void add_problem(struct work *w, const struct json *object, const char *reason, const char *message)
 {
     struct model *m = w->out;
     m->problems = model_grown(m->problems, m->problem_count, sizeof *m->problems);
@@ -32,7 +32,7 @@ const char *model_excludes(struct model *m, const struct map *excluded, const st
     if (reason == NULL)
         return NULL;
     const char *message = arena_printf(&m->arena, "not served: %s", reason);
-    tell(&(struct work){.out = m}, object, "Refused", message);
+    add_problem(&(struct work){.out = m}, object, "Refused", message);
     return message;
 }
 
@@ -50,7 +50,7 @@ static bool host_is_usable(struct work *w, const struct json *ingress, struct sl
 {
     if (host.size == 0 || model_is_host(host))
         return true;
-    tell(w, ingress, "InvalidHost",
+    add_problem(w, ingress, "InvalidHost",
          arena_printf(&w->out->arena, "\"%.*s\" is not a host name", (int)MIN(host.size, (size_t)100), host.data));
     return false;
 }
@@ -109,7 +109,7 @@ static void add_route(struct work *w, const struct json *ingress, struct route r
     const char *me = name_of(w, ingress), *key = arena_printf(&m->arena, "%d %s %s", (int)r.sort, r.host, r.path);
     const char *owner = map_get(&w->taken, slice_str(key));
     if (owner != NULL) {
-        tell(w, ingress, "Taken",
+        add_problem(w, ingress, "Taken",
              r.sort == ROUTE_DEFAULT
                  ? arena_printf(&m->arena, "the default backend of %s is already set by Ingress %s",
                                 r.host[0] == '\0' ? "all other hosts" : r.host, owner)
@@ -131,7 +131,7 @@ static const char *backend_of(struct work *w, const struct json *ingress, const 
         name = backends_find(&w->out->backends, &w->in->view, json_string_at(ingress, "metadata.namespace"),
                              json_string_at(service, "name"), json_get(service, "port"), &why);
     if (why != NULL)
-        tell(w, ingress, strcmp(name, BACKEND_UNAVAILABLE) == 0 ? "NoBackend" : "NotSupported", why);
+        add_problem(w, ingress, strcmp(name, BACKEND_UNAVAILABLE) == 0 ? "NoBackend" : "NotSupported", why);
     return name;
 }
 
@@ -149,13 +149,13 @@ static void add_path(struct work *w, const struct json *ingress, const char *hos
     const bool exact = slice_is(json_string_at(rule, "pathType"), "Exact");
     struct slice path = json_string_at(rule, "path");
     if (path.size > INGRESS_PATH_BYTES_MAX || (path.size > 0 ? path.data[0] != '/' : exact)) {
-        tell(w, ingress, "ImpossiblePath",
+        add_problem(w, ingress, "ImpossiblePath",
              arena_printf(&w->out->arena, "the path \"%.*s\" must begin with / and have at most %d bytes",
                           (int)MIN(path.size, (size_t)100), path.size == 0 ? "" : path.data, INGRESS_PATH_BYTES_MAX));
         return;
     }
     if (!path_is_possible(path)) {
-        tell(w, ingress, "ImpossiblePath",
+        add_problem(w, ingress, "ImpossiblePath",
              arena_printf(&w->out->arena,
                           "the path \"%.*s\" matches no request: percent-encode spaces and non-ASCII characters, as in %%20",
                           SLICE_ARGS(path)));
@@ -215,7 +215,7 @@ static void add_host(struct work *w, const struct json *ingress, struct certific
         map_put(&w->secrets, host, (void *)use->secret);
         use->hosts[use->host_count++] = arena_strdup(&w->out->arena, host);
     } else if (strcmp(owner, use->secret) != 0) {
-        tell(w, ingress, "Taken",
+        add_problem(w, ingress, "Taken",
              arena_printf(&w->out->arena, "the certificate of %.*s is already set by Secret %s", SLICE_ARGS(host), owner));
     }
 }
@@ -235,7 +235,7 @@ static void add_certificate(struct work *w, const struct json *ingress, const st
                                                          SLICE_ARGS(secret))};
     if (usable && w->in->view.certificate(w->in->view.arg, slice_str(use.secret), &why) != 0) {
         usable = false;
-        tell(w, ingress, "NoCertificate", arena_printf(&m->arena, "Secret %s: %s", use.secret, why.message));
+        add_problem(w, ingress, "NoCertificate", arena_printf(&m->arena, "Secret %s: %s", use.secret, why.message));
     }
     struct json_iterator i = json_iterate(from_rules ? json_at(ingress, "spec.rules") : hosts);
     use.hosts = arena_alloc(&m->arena, (json_size(i.container) + 1) * sizeof *use.hosts);
@@ -258,17 +258,17 @@ static void add_certificate(struct work *w, const struct json *ingress, const st
 
 /* Warns of annotations such as nginx.ingress.kubernetes.io/rewrite-target, so that users of other controllers see
  * that they are ignored. */
-static void tell_annotations(struct work *w, const struct json *ingress)
+static void warn_of_annotations(struct work *w, const struct json *ingress)
 {
     static const char others[] = "ingress.kubernetes.io/", redirect[] = "keelson.io/ssl-redirect";
     struct json_iterator i = json_iterate(json_at(ingress, "metadata.annotations"));
     while (json_next(&i)) {
         const struct slice value = json_string(i.value);
         if (memmem(i.key.data, i.key.size, others, strlen(others)) != NULL)
-            tell(w, ingress, "NotSupported",
+            add_problem(w, ingress, "NotSupported",
                  arena_printf(&w->out->arena, "the annotation %.*s has no effect", SLICE_ARGS(i.key)));
         else if (slice_is(i.key, redirect) && !slice_is(value, "false") && !slice_is(value, "true"))
-            tell(w, ingress, "NotSupported",
+            add_problem(w, ingress, "NotSupported",
                  arena_printf(&w->out->arena, "%s: '%.*s' is ignored: use true or false", redirect,
                               SLICE_ARGS(value)));
     }
@@ -279,7 +279,7 @@ static void add_ingress(struct work *w, const struct json *ingress)
     struct json_iterator tls = json_iterate(json_at(ingress, "spec.tls"));
     if (model_excludes(w->out, w->in->excluded, ingress) != NULL)
         return;
-    tell_annotations(w, ingress);
+    warn_of_annotations(w, ingress);
     add_rules(w, ingress);
     while (json_next(&tls))
         add_certificate(w, ingress, tls.value);
@@ -293,7 +293,7 @@ void model_make(const struct model_input *in, struct model *ret)
     for (size_t i = 0; i < in->class_count; i++)
         if (slice_is(json_string_at(in->classes[i], "spec.controller"), INGRESS_CONTROLLER) &&
             json_at(in->classes[i], "spec.parameters") != NULL)
-            tell(&w, in->classes[i], "NotSupported", "spec.parameters has no effect: this controller takes no parameters");
+            add_problem(&w, in->classes[i], "NotSupported", "spec.parameters has no effect: this controller takes no parameters");
     for (size_t i = 0; i < in->ingress_count; i++)
         if (is_ours(&w, in->ingresses[i]) && json_at(in->ingresses[i], "metadata.deletionTimestamp") == NULL) {
             ret->served = model_grown(ret->served, ret->served_count, sizeof *ret->served);

@@ -65,14 +65,14 @@ void nodes_addresses(const struct map *nodes, const char *name, struct buf *out,
     qsort(list, count, sizeof(struct object *), by_name);
     *ret_rank = 0;
     buf_append_char(out, '[');
-    for (size_t i = 0, told = 0; i < count; i++) {
+    for (size_t i = 0, printed = 0; i < count; i++) {
         if (ready > 0 && list[i]->ready != OBJECT_READY)
             continue;
         struct json_doc *d = json_doc_new();
         const struct slice address = address_of(object_tree(list[i], d));
         *ret_rank += strcmp(list[i]->key, name) < 0;
         if (address.size > 0)
-            buf_printf(out, "%s{\"ip\":\"%.*s\"}", told++ > 0 ? "," : "", SLICE_ARGS(address));
+            buf_printf(out, "%s{\"ip\":\"%.*s\"}", printed++ > 0 ? "," : "", SLICE_ARGS(address));
         json_doc_free(d);
     }
     buf_append_char(out, ']');

@@ -10,7 +10,7 @@
 
 #define GATEWAYS "/apis/gateway.networking.k8s.io/v1/"
 
-static void tell_event(const struct findings *f, struct json_doc *d, const struct problem *p)
+static void write_event(const struct findings *f, struct json_doc *d, const struct problem *p)
 {
     const struct event_facts facts = {.component = "ingress",
                                       .host = f->node_name,
@@ -24,13 +24,13 @@ static void tell_event(const struct findings *f, struct json_doc *d, const struc
     json_print(event, &body);
     char *path = kube_path("/api/v1/namespaces/%.*s/events", SLICE_ARGS(json_string_at(event, "metadata.namespace")));
     char *id = mem_printf("event %.*s %s", SLICE_ARGS(json_string_at(p->object, "metadata.uid")), p->message);
-    teller_add(f->teller, &(struct note){.id = id, .path = path, .body = buf_slice(&body), .is_event = true});
+    status_writer_add(f->writer, &(struct note){.id = id, .path = path, .body = buf_slice(&body), .is_event = true});
     mem_free(id);
     mem_free(path);
     buf_release(&body);
 }
 
-static void tell_addresses(const struct findings *f, const struct json *ingress, const struct json *wanted)
+static void write_addresses(const struct findings *f, const struct json *ingress, const struct json *wanted)
 {
     const struct json *has = json_at(ingress, "status.loadBalancer.ingress");
     if (json_size(has) == json_size(wanted) && (json_size(has) == 0 || json_equal(has, wanted)))
@@ -40,7 +40,7 @@ static void tell_addresses(const struct findings *f, const struct json *ingress,
                            SLICE_ARGS(json_string_at(ingress, "metadata.name")));
     char *body = mem_printf("{\"status\":{\"loadBalancer\":{\"ingress\":%s}}}", f->addresses);
     char *id = mem_printf("%.*s %s", SLICE_ARGS(json_string_at(ingress, "metadata.uid")), body);
-    teller_add(f->teller, &(struct note){.id = id, .path = path, .body = slice_str(body), .patch = true});
+    status_writer_add(f->writer, &(struct note){.id = id, .path = path, .body = slice_str(body), .patch = true});
     mem_free(id);
     mem_free(body);
     mem_free(path);
@@ -57,11 +57,11 @@ static bool any_is_ours(const struct map *classes)
     return false;
 }
 
-static void tell_gateway_class(const struct findings *f)
+static void write_gateway_class(const struct findings *f)
 {
     if (f->gateway_classes != NULL && !any_is_ours(f->gateway_classes))
-        teller_add(
-            f->teller,
+        status_writer_add(
+            f->writer,
             &(struct note){
                 .id = "gateway class",
                 .path = GATEWAYS "gatewayclasses",
@@ -72,7 +72,7 @@ static void tell_gateway_class(const struct findings *f)
 
 /* Creates our IngressClass if there is none, because no Ingress could use this controller. It is the default if no
  * other class exists. */
-static void tell_class(const struct findings *f)
+static void write_class(const struct findings *f)
 {
     if (any_is_ours(f->classes))
         return;
@@ -81,11 +81,11 @@ static void tell_class(const struct findings *f)
                             f->classes->size > 0 ? ""
                                                  : ",\"annotations\":{\"ingressclass.kubernetes.io/is-default-class\":"
                                                    "\"true\"}");
-    teller_add(f->teller, &(struct note){.id = "class", .path = INGRESS_CLASSES, .body = slice_str(body)});
+    status_writer_add(f->writer, &(struct note){.id = "class", .path = INGRESS_CLASSES, .body = slice_str(body)});
     mem_free(body);
 }
 
-static void tell_status(const struct findings *f, struct json_doc *d, const struct gateway_status *s)
+static void write_status(const struct findings *f, struct json_doc *d, const struct gateway_status *s)
 {
     char now[TIME_TEXT_MAX];
     struct buf id = {0}, body = {0};
@@ -101,26 +101,26 @@ static void tell_status(const struct findings *f, struct json_doc *d, const stru
         buf_append_str(&body, "{\"status\":");
         json_print(s->status, &body);
         buf_append_char(&body, '}');
-        teller_add(f->teller, &(struct note){.id = id.data, .path = path, .body = buf_slice(&body), .patch = true});
+        status_writer_add(f->writer, &(struct note){.id = id.data, .path = path, .body = buf_slice(&body), .patch = true});
         mem_free(path);
     }
     buf_release(&id);
     buf_release(&body);
 }
 
-void reports_tell(const struct findings *f, struct json_doc *d)
+void reports_write(const struct findings *f, struct json_doc *d)
 {
     struct json *addresses = NULL;
     const int rv = json_parse(d, slice_str(f->addresses), &addresses, NULL);
     ASSERT(rv == 0); /* we printed it ourselves */
-    teller_begin(f->teller, f->rank);
-    tell_class(f);
-    tell_gateway_class(f);
+    status_writer_begin(f->writer, f->rank);
+    write_class(f);
+    write_gateway_class(f);
     for (size_t i = 0; i < f->gateways->status_count; i++)
-        tell_status(f, d, &f->gateways->statuses[i]);
+        write_status(f, d, &f->gateways->statuses[i]);
     for (size_t i = 0; i < f->model->served_count; i++)
-        tell_addresses(f, f->model->served[i], addresses);
+        write_addresses(f, f->model->served[i], addresses);
     for (size_t i = 0; i < f->model->problem_count; i++)
-        tell_event(f, d, &f->model->problems[i]);
-    teller_end(f->teller);
+        write_event(f, d, &f->model->problems[i]);
+    status_writer_end(f->writer);
 }

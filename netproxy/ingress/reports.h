@@ -8,21 +8,21 @@
 #include "common/map.h"
 #include "netproxy/ingress/gateway.h"
 #include "netproxy/ingress/model.h"
-#include "netproxy/ingress/teller.h"
+#include "netproxy/ingress/status_writer.h"
 
 #define INGRESS_CLASSES "/apis/networking.k8s.io/v1/ingressclasses"
 
 struct findings {
     struct env *env;
-    struct teller *teller;
+    struct status_writer *writer;
     const char *node_name;
-    size_t rank;           /* of this node; see teller.h */
+    size_t rank;           /* of this node; see status_writer.h */
     const char *addresses; /* JSON: the addresses for the status of Ingresses */
     const struct model *model;
     const struct gateways *gateways;
     const struct map *classes, *gateway_classes; /* name → struct object *; gateway_classes NULL: no CRDs */
 };
 
-void reports_tell(const struct findings *f, struct json_doc *d);
+void reports_write(const struct findings *f, struct json_doc *d);
 
 #endif

@@ -244,12 +244,12 @@ static int redirect(const struct json *f, size_t prefix_bytes, struct buf *out, 
     return rv;
 }
 
-int route_filters(const struct json *filters, size_t prefix_bytes, struct buf *out, bool *ret_answers,
+int route_filters(const struct json *filters, size_t prefix_bytes, struct buf *out, bool *ret_responds,
                   struct err *reterr)
 {
     struct json_iterator i = json_iterate(filters);
     int rv = 0;
-    *ret_answers = false;
+    *ret_responds = false;
     while (rv == 0 && json_next(&i)) {
         const struct slice type = json_string_at(i.value, "type");
         if (slice_is(type, "RequestHeaderModifier")) {
@@ -260,7 +260,7 @@ int route_filters(const struct json *filters, size_t prefix_bytes, struct buf *o
             rv = rewrite(json_get(i.value, "urlRewrite"), prefix_bytes, out, reterr);
         } else if (slice_is(type, "RequestRedirect")) {
             rv = redirect(json_get(i.value, "requestRedirect"), prefix_bytes, out, reterr);
-            *ret_answers = true;
+            *ret_responds = true;
         } else {
             rv = cannot(reterr, "filters.type", type);
         }

@@ -21,8 +21,8 @@ int route_match(const struct json *match, const char *name, struct buf *out, siz
                 struct err *reterr);
 
 /* Appends rules[].filters as lines of a backend section. `prefix_bytes` is the length of the matched path prefix.
- * `*ret_answers` is set if a filter responds itself, so that no pod is needed. ERR_INVALID. */
-int route_filters(const struct json *filters, size_t prefix_bytes, struct buf *out, bool *ret_answers,
+ * `*ret_responds` is set if a filter responds itself, so that no pod is needed. ERR_INVALID. */
+int route_filters(const struct json *filters, size_t prefix_bytes, struct buf *out, bool *ret_responds,
                   struct err *reterr);
 
 /* ERR_INVALID names a member of `object` that is not in `known`, a space-separated list. */

@@ -27,7 +27,7 @@ void slots_release(struct slots *s)
 }
 
 /* A rolling update temporarily adds a quarter more pods. */
-static size_t room_for(size_t servers) { return (servers + MAX(servers / 4, (size_t)SPARE_MIN) + 3) / 4 * 4; }
+static size_t capacity_for(size_t servers) { return (servers + MAX(servers / 4, (size_t)SPARE_MIN) + 3) / 4 * 4; }
 
 void slots_lay(struct slots *s, const struct backends *b)
 {
@@ -35,7 +35,7 @@ void slots_lay(struct slots *s, const struct backends *b)
     slots_release(s);
     for (size_t at = 0; (e = map_next(&b->by_name, &at)) != NULL;) {
         const struct backend *one = e->value;
-        const size_t count = room_for(one->server_count);
+        const size_t count = capacity_for(one->server_count);
         struct slots_row *r = mem_zalloc(sizeof *r + count * sizeof r->addresses[0]);
         r->count = count;
         for (size_t i = 0; i < one->server_count; i++)
@@ -127,10 +127,10 @@ void slots_print(const struct slots *s, struct slice backend, struct buf *out)
                    r->addresses[i]);
 }
 
-bool slots_accepted(struct slice answer)
+bool slots_accepted(struct slice response)
 {
-    while (answer.size > 0) {
-        const struct slice line = slice_cut(&answer, '\n');
+    while (response.size > 0) {
+        const struct slice line = slice_cut(&response, '\n');
         if (line.size > 0 && memmem(line.data, line.size, "changed from", 12) == NULL &&
             memmem(line.data, line.size, "no need to change", 17) == NULL)
             return false;

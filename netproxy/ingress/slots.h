@@ -18,7 +18,7 @@ void slots_lay(struct slots *s, const struct backends *b); /* assigns all slots 
 bool slots_change(struct slots *s, const struct backends *b, struct buf *commands);
 void slots_print(const struct slots *s, struct slice backend, struct buf *out); /* its lines in the configuration */
 /* Whether HAProxy's response confirms all commands of a line. */
-bool slots_accepted(struct slice answer);
+bool slots_accepted(struct slice response);
 void slots_release(struct slots *s);
 
 #define SLOTS_LINE_MAX 8192 /* HAProxy reads 16 KiB */

@@ -11,7 +11,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "netproxy/policy/guard.h"
-#include "netproxy/policy/book.h"
+#include "netproxy/policy/index.h"
 #include "netproxy/policy/nft.h"
 #include "netproxy/services/warnings.h"
 
@@ -22,7 +22,7 @@
 
 /* The state of one IP family. */
 struct side {
-    struct policy_book book;
+    struct policy_index index;
     struct policy_nft nft;
     bool begun;   /* the kernel's table follows the index */
     bool cleared; /* the tables of an earlier netproxy are deleted */
@@ -51,7 +51,7 @@ static void end(struct deferred *d)
     void (*closed)(void *arg) = g->closed;
     void *arg = g->closed_arg;
     for (size_t i = 0; i < g->count; i++) {
-        policy_book_release(&g->sides[i].book);
+        policy_index_release(&g->sides[i].index);
         policy_nft_release(&g->sides[i].nft);
     }
     map_release(&g->changed);
@@ -75,7 +75,7 @@ static bool any_waits(const struct guard *g)
 }
 
 /* The first change after a quiet period is sent immediately, because a new pod may already be connecting. */
-static void told(struct guard *g)
+static void schedule_send(struct guard *g)
 {
     const uint64_t since_ms = clock_monotonic_ms(&g->env->clock) - g->sent_ms;
     if (any_waits(g))
@@ -95,16 +95,16 @@ static void pod_changed(void *arg, struct object *old, struct object *new)
     struct guard *g = arg;
     (void)old;
     for (size_t i = 0; new != NULL &&i < g->count; i++)
-        policy_book_pod(&g->sides[i].book, new);
-    told(g);
+        policy_index_pod(&g->sides[i].index, new);
+    schedule_send(g);
 }
 
 static void pod_gone(void *arg, struct slice key)
 {
     struct guard *g = arg;
     for (size_t i = 0; i < g->count; i++)
-        policy_book_no_pod(&g->sides[i].book, key);
-    told(g);
+        policy_index_no_pod(&g->sides[i].index, key);
+    schedule_send(g);
 }
 
 static void namespace_changed(void *arg, struct object *old, struct object *new)
@@ -112,16 +112,16 @@ static void namespace_changed(void *arg, struct object *old, struct object *new)
     struct guard *g = arg;
     (void)old;
     for (size_t i = 0; new != NULL &&i < g->count; i++)
-        policy_book_namespace(&g->sides[i].book, new);
-    told(g);
+        policy_index_namespace(&g->sides[i].index, new);
+    schedule_send(g);
 }
 
 static void namespace_gone(void *arg, struct slice key)
 {
     struct guard *g = arg;
     for (size_t i = 0; i < g->count; i++)
-        policy_book_no_namespace(&g->sides[i].book, key);
-    told(g);
+        policy_index_no_namespace(&g->sides[i].index, key);
+    schedule_send(g);
 }
 
 static void synced(void *arg) { wake(arg, 0); }
@@ -177,9 +177,9 @@ static void read_policy(struct guard *g, struct slice key)
     int rv = 0;
     for (size_t i = 0; i < g->count; i++)
         if (policy == NULL)
-            policy_book_no_policy(&g->sides[i].book, key);
+            policy_index_no_policy(&g->sides[i].index, key);
         else
-            rv = policy_book_policy(&g->sides[i].book, policy, &why);
+            rv = policy_index_policy(&g->sides[i].index, policy, &why);
     if (rv != 0) {
         g->unread++;
         log_error(g->env->log, "cannot parse a NetworkPolicy; it allows no traffic", "policy=%.*s reason=\"%s\"",
@@ -227,7 +227,7 @@ static bool begin(struct guard *g, struct side *s)
     }
     s->begun = true;
     s->cleared = false;
-    policy_book_all(&s->book);
+    policy_index_all(&s->index);
     return true;
 }
 
@@ -270,7 +270,7 @@ static void settle(struct timer *t)
     struct guard *g = container_of(t, struct guard, settle);
     if (!informer_synced(g->policies))
         return;
-    if (informer_objects(g->policies)->size == 0 && g->sides[0].book.policies.size == 0) {
+    if (informer_objects(g->policies)->size == 0 && g->sides[0].index.policies.size == 0) {
         for (size_t i = 0; i < g->count; i++)
             if (!g->sides[i].cleared)
                 clear(g, &g->sides[i]);
@@ -308,7 +308,7 @@ struct guard *guard_new(struct env *env, struct kube_client *client, struct back
         struct side *s = &g->sides[g->count];
         s->nft.backend = backends[g->count];
         s->nft.batch.family = backend_family(backends[g->count]);
-        policy_book_init(&s->book, s->nft.batch.family, node_name, &policy_nft_table, &s->nft);
+        policy_index_init(&s->index, s->nft.batch.family, node_name, &policy_nft_table, &s->nft);
     }
     warnings_init(&g->warnings, env, client);
     timer_init(&g->settle, settle);
@@ -329,7 +329,7 @@ void guard_metrics(const struct guard *g, struct buf *out)
                "# TYPE keelson_netproxy_policy_pods gauge\nkeelson_netproxy_policy_pods %zu\n"
                "# TYPE keelson_netproxy_policy_sets gauge\nkeelson_netproxy_policy_sets %zu\n"
                "# TYPE keelson_netproxy_policy_failures_total counter\nkeelson_netproxy_policy_failures_total %llu\n",
-               g->sides[0].book.policies.size, g->sides[0].book.addresses.size, g->sides[0].book.set_names.size,
+               g->sides[0].index.policies.size, g->sides[0].index.addresses.size, g->sides[0].index.set_names.size,
                (unsigned long long)(g->failures + g->unread));
 }
 

@@ -18,9 +18,9 @@
 #define PIECE_BYTES 65536 /* about 2 000 elements, which take a few milliseconds */
 #define PLACES 8          /* initial number of policies per pod */
 
-static const char *const way_names[POLICY_WAYS] = {"ingress", "egress"};
-static const enum nft_side guarded[POLICY_WAYS] = {NFT_SERVER, NFT_CLIENT},
-                           peers[POLICY_WAYS] = {NFT_CLIENT, NFT_SERVER};
+static const char *const direction_names[POLICY_DIRECTIONS] = {"ingress", "egress"};
+static const enum nft_side guarded[POLICY_DIRECTIONS] = {NFT_SERVER, NFT_CLIENT},
+                           peers[POLICY_DIRECTIONS] = {NFT_CLIENT, NFT_SERVER};
 
 /* --- the table --- */
 
@@ -28,11 +28,11 @@ static const enum nft_side guarded[POLICY_WAYS] = {NFT_SERVER, NFT_CLIENT},
  * next packet are then reset, so both ends notice. Otherwise a client that only reads would wait forever. */
 static void write_table(const char *name, struct buf *out)
 {
-    static const char *const told[POLICY_WAYS] = {"0x8000", "0x10000"};
+    static const char *const marks[POLICY_DIRECTIONS] = {"0x8000", "0x10000"};
     buf_printf(out, "add table $ip %s\ndelete table $ip %s\ntable $ip %s {\n", name, name, name);
     buf_append_str(out, "  comment \"network policies of the pods of this node\"\n");
-    for (size_t way = 0; way < POLICY_WAYS; way++) {
-        const char *w = way_names[way], *t = told[way];
+    for (size_t direction = 0; direction < POLICY_DIRECTIONS; direction++) {
+        const char *w = direction_names[direction], *t = marks[direction];
         buf_printf(out,
                    "  set %s-isolated { type $addr; }\n"
                    "  set %s-itself { type $addr . $addr; }\n"
@@ -57,29 +57,29 @@ static void write_hooks(const char *name, enum ip_family family, struct buf *out
 {
     static const struct {
         const char *connection, *packet;
-    } sides[POLICY_WAYS] = {{"ct reply $ip saddr", "$ip daddr"}, {"ct original $ip saddr", "$ip saddr"}};
-    for (size_t way = 0; way < POLICY_WAYS; way++) {
-        const char *w = way_names[way];
+    } sides[POLICY_DIRECTIONS] = {{"ct reply $ip saddr", "$ip daddr"}, {"ct original $ip saddr", "$ip saddr"}};
+    for (size_t direction = 0; direction < POLICY_DIRECTIONS; direction++) {
+        const char *w = direction_names[direction];
         buf_printf(out,
                    "add chain $ip %s %s-guard { type filter hook forward priority %zu; }\n"
                    "add rule $ip %s %s-guard %s @%s-isolated jump %s\n",
-                   name, w, way, name, w, sides[way].connection, w, w);
+                   name, w, direction, name, w, sides[direction].connection, w, w);
         if (family == IP_V6)
             buf_printf(out, "add rule $ip %s %s-guard icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept\n",
                        name, w);
         buf_printf(out, "add rule $ip %s %s-guard ct state invalid,untracked %s @%s-isolated counter drop\n", name, w,
-                   sides[way].packet, w);
+                   sides[direction].packet, w);
     }
 }
 
-static void add_place(struct policy_nft *n, enum policy_way way)
+static void add_place(struct policy_nft *n, enum policy_direction direction)
 {
     char map[NFT_NAME_BYTES], chain[NFT_NAME_BYTES];
-    (void)snprintf(map, sizeof map, "%s-policies-%u", way_names[way], ++n->places[way]);
-    (void)snprintf(chain, sizeof chain, "%s-asked", way_names[way]);
+    (void)snprintf(map, sizeof map, "%s-policies-%u", direction_names[direction], ++n->places[direction]);
+    (void)snprintf(chain, sizeof chain, "%s-asked", direction_names[direction]);
     nft_add_set(&n->batch, map, NFT_KEY_ADDRESS, true, NULL);
     nft_rule(&n->batch, chain);
-    nft_then_look_up(&n->batch, guarded[way], map);
+    nft_then_look_up(&n->batch, guarded[direction], map);
 }
 
 int policy_nft_begin(struct policy_nft *n, struct err *reterr)
@@ -97,10 +97,10 @@ int policy_nft_begin(struct policy_nft *n, struct err *reterr)
     if (rv != 0)
         return rv;
     n->batch.table = n->name;
-    for (enum policy_way way = 0; way < POLICY_WAYS; way++) {
-        n->places[way] = 0;
-        while (n->places[way] < PLACES)
-            add_place(n, way);
+    for (enum policy_direction direction = 0; direction < POLICY_DIRECTIONS; direction++) {
+        n->places[direction] = 0;
+        while (n->places[direction] < PLACES)
+            add_place(n, direction);
     }
     nft_batch_whole(&n->batch);
     return 0;
@@ -139,10 +139,10 @@ bool policy_nft_waits(const struct policy_nft *n)
     return n->name != NULL && (!n->guards || nft_batch_waiting(&n->batch) > 0);
 }
 
-int policy_nft_send(struct policy_nft *n, bool all_told, struct err *reterr)
+int policy_nft_send(struct policy_nft *n, bool is_complete, struct err *reterr)
 {
     int rv = nft_batch_send(&n->batch, PIECE_BYTES, reterr);
-    return rv == 0 && all_told && !n->guards && nft_batch_waiting(&n->batch) == 0 ? take_over(n, reterr) : rv;
+    return rv == 0 && is_complete && !n->guards && nft_batch_waiting(&n->batch) == 0 ? take_over(n, reterr) : rv;
 }
 
 int policy_nft_clear(struct policy_nft *n, struct err *reterr)
@@ -191,26 +191,26 @@ static void element(void *arg, const char *name, const struct ip *address, uint1
     buf_release(&key);
 }
 
-static void isolate(void *arg, enum policy_way way, const struct ip *address, bool isolated)
+static void isolate(void *arg, enum policy_direction direction, const struct ip *address, bool isolated)
 {
     char name[NFT_NAME_BYTES], twice[2 * sizeof address->bytes];
     memcpy(twice, address->bytes, address->size);
     memcpy(twice + address->size, address->bytes, address->size);
-    (void)snprintf(name, sizeof name, "%s-itself", way_names[way]);
+    (void)snprintf(name, sizeof name, "%s-itself", direction_names[direction]);
     put_element(arg, name, slice_of(twice, 2 * (size_t)address->size), isolated);
-    (void)snprintf(name, sizeof name, "%s-isolated", way_names[way]);
+    (void)snprintf(name, sizeof name, "%s-isolated", direction_names[direction]);
     put_element(arg, name, address_key(address), isolated);
 }
 
-static void ask(void *arg, enum policy_way way, unsigned place, const struct ip *address, const char *before,
+static void ask(void *arg, enum policy_direction direction, unsigned place, const struct ip *address, const char *before,
                 const char *after)
 {
     struct policy_nft *n = arg;
     const struct slice key = address_key(address);
     char map[NFT_NAME_BYTES];
-    while (place >= n->places[way])
-        add_place(n, way);
-    (void)snprintf(map, sizeof map, "%s-policies-%u", way_names[way], place + 1);
+    while (place >= n->places[direction])
+        add_place(n, direction);
+    (void)snprintf(map, sizeof map, "%s-policies-%u", direction_names[direction], place + 1);
     if (before != NULL)
         nft_delete_element(&n->batch, map, key, one_value);
     if (after != NULL)
@@ -218,13 +218,13 @@ static void ask(void *arg, enum policy_way way, unsigned place, const struct ip 
                         (struct nft_value){NFT_VALUE_JUMP, slice_of(after, strlen(after) + 1)});
 }
 
-static void begin_rule(struct nft_batch *b, enum policy_way way, const char *name, const struct policy_match *m)
+static void begin_rule(struct nft_batch *b, enum policy_direction direction, const char *name, const struct policy_match *m)
 {
     nft_rule(b, name);
     if (m->peers != NULL)
-        nft_if_address_in(b, peers[way], m->peers);
+        nft_if_address_in(b, peers[direction], m->peers);
     else if (m->addresses.first.size > 0)
-        nft_if_address(b, peers[way], &m->addresses);
+        nft_if_address(b, peers[direction], &m->addresses);
     if (m->protocol != 0)
         nft_if_protocol(b, m->protocol);
 }
@@ -238,16 +238,16 @@ static void end_rule(struct nft_batch *b, const struct policy_match *m)
     nft_batch_whole(b); /* nothing jumps to the chain yet */
 }
 
-static void chain(void *arg, enum policy_way way, const char *name, const struct policy_match *rules, size_t count)
+static void chain(void *arg, enum policy_direction direction, const char *name, const struct policy_match *rules, size_t count)
 {
     struct nft_batch *b = &((struct policy_nft *)arg)->batch;
     nft_add_chain(b, name);
     for (const struct policy_match *m = rules; m < rules + count; m++) {
-        begin_rule(b, way, name, m);
+        begin_rule(b, direction, name, m);
         if (m->ports != NULL) {
             nft_if_server_in(b, m->ports, false);
             end_rule(b, m);
-            begin_rule(b, way, name, m);
+            begin_rule(b, direction, name, m);
             nft_if_server_in(b, m->ports, true);
         } else if (m->first_port > 0 || m->last_port < UINT16_MAX) {
             nft_if_port(b, m->first_port, m->last_port);

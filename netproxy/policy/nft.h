@@ -6,13 +6,13 @@
 #include "common/base.h"
 #include "netproxy/services/backend.h"
 #include "netproxy/services/nft_batch.h"
-#include "netproxy/policy/book.h"
+#include "netproxy/policy/index.h"
 
 struct policy_nft {
     struct backend *backend;
     struct nft_batch batch;
     const char *name, *other; /* table names; NULL: no table was started */
-    unsigned places[POLICY_WAYS];
+    unsigned places[POLICY_DIRECTIONS];
     bool guards;    /* the table's hooks are installed */
     uint64_t table; /* its handle, while `guards` is set */
 };
@@ -21,9 +21,9 @@ struct policy_nft {
 extern const struct policy_table policy_nft_table;
 
 int policy_nft_begin(struct policy_nft *n, struct err *reterr);
-/* Sends one piece of the pending changes. `all_told`: the index has delivered everything; once that is sent for the
+/* Sends one piece of the pending changes. `is_complete`: the index has delivered everything; once that is sent for the
  * first time, the table becomes active. ERR_IO: the caller must start a new table and replay everything. */
-int policy_nft_send(struct policy_nft *n, bool all_told, struct err *reterr);
+int policy_nft_send(struct policy_nft *n, bool is_complete, struct err *reterr);
 bool policy_nft_waits(const struct policy_nft *n);
 /* Whether another program has removed, emptied or replaced the active table. After policy_nft_clear: whether a table
  * has reappeared, for example from a saved ruleset. */

@@ -94,12 +94,12 @@ static void read_port(const struct json *v, struct policy_rule *ret)
     ret->ports[ret->port_count++] = p;
 }
 
-static int read_rule(const struct json *rule, const char *who, enum ip_family family, struct policy_rule *ret,
+static int read_rule(const struct json *rule, const char *peers_field, enum ip_family family, struct policy_rule *ret,
                      struct err *reterr)
 {
-    struct json_iterator peers = json_iterate(json_get(rule, who)), ports = json_iterate(json_get(rule, "ports"));
+    struct json_iterator peers = json_iterate(json_get(rule, peers_field)), ports = json_iterate(json_get(rule, "ports"));
     int rv = 0;
-    *ret = (struct policy_rule){.everybody = json_size(json_get(rule, who)) == 0};
+    *ret = (struct policy_rule){.everybody = json_size(json_get(rule, peers_field)) == 0};
     while (rv == 0 && json_next(&peers))
         rv = read_peer(peers.value, family, ret, reterr);
     while (json_next(&ports))
@@ -109,11 +109,11 @@ static int read_rule(const struct json *rule, const char *who, enum ip_family fa
 
 /* --- policies --- */
 
-static bool names(const struct json *types, const char *way)
+static bool names(const struct json *types, const char *direction)
 {
     struct json_iterator i = json_iterate(types);
     while (json_next(&i))
-        if (slice_is(json_string(i.value), way))
+        if (slice_is(json_string(i.value), direction))
             return true;
     return false;
 }
@@ -133,34 +133,34 @@ static void release_rule(struct policy_rule *r)
 
 static void release_rules(struct policy *p)
 {
-    for (size_t way = 0; way < POLICY_WAYS; way++) {
-        for (size_t i = 0; i < p->ways[way].count; i++)
-            release_rule(&p->ways[way].rules[i]);
-        mem_free(p->ways[way].rules);
-        p->ways[way].rules = NULL;
-        p->ways[way].count = 0;
+    for (size_t direction = 0; direction < POLICY_DIRECTIONS; direction++) {
+        for (size_t i = 0; i < p->directions[direction].count; i++)
+            release_rule(&p->directions[direction].rules[i]);
+        mem_free(p->directions[direction].rules);
+        p->directions[direction].rules = NULL;
+        p->directions[direction].count = 0;
     }
 }
 
 int policy_read(const struct json *object, enum ip_family family, struct policy *ret, struct err *reterr)
 {
     static const struct {
-        const char *type, *rules, *who;
-    } ways[POLICY_WAYS] = {{"Ingress", "ingress", "from"}, {"Egress", "egress", "to"}};
+        const char *type, *rules, *peers_field;
+    } directions[POLICY_DIRECTIONS] = {{"Ingress", "ingress", "from"}, {"Egress", "egress", "to"}};
     const struct json *spec = json_get(object, "spec"), *types = json_get(spec, "policyTypes");
     struct policy p = {0};
     int rv = selector_from_json(json_get(spec, "podSelector"), &p.pods, reterr);
-    for (size_t way = 0; way < POLICY_WAYS; way++) {
-        const struct json *rules = json_get(spec, ways[way].rules);
+    for (size_t direction = 0; direction < POLICY_DIRECTIONS; direction++) {
+        const struct json *rules = json_get(spec, directions[direction].rules);
         /* Without policyTypes, ingress always applies, and egress if it has rules. */
-        p.ways[way].applies =
-            json_size(types) > 0 ? names(types, ways[way].type) : way == POLICY_INGRESS || json_size(rules) > 0;
-        if (!p.ways[way].applies)
+        p.directions[direction].applies =
+            json_size(types) > 0 ? names(types, directions[direction].type) : direction == POLICY_INGRESS || json_size(rules) > 0;
+        if (!p.directions[direction].applies)
             continue;
-        p.ways[way].rules = mem_zalloc((json_size(rules) + 1) * sizeof *p.ways[way].rules);
+        p.directions[direction].rules = mem_zalloc((json_size(rules) + 1) * sizeof *p.directions[direction].rules);
         struct json_iterator i = json_iterate(rules);
         while (rv == 0 && json_next(&i))
-            rv = read_rule(i.value, ways[way].who, family, &p.ways[way].rules[p.ways[way].count++], reterr);
+            rv = read_rule(i.value, directions[direction].peers_field, family, &p.directions[direction].rules[p.directions[direction].count++], reterr);
     }
     if (rv != 0)
         release_rules(&p);

@@ -1,4 +1,4 @@
-/* A parsed NetworkPolicy: compiled selectors, and CIDRs and ports as numbers. Pure. book.c calls this. */
+/* A parsed NetworkPolicy: compiled selectors, and CIDRs and ports as numbers. Pure. index.c calls this. */
 #ifndef NETPROXY_POLICY_POLICY_H
 #define NETPROXY_POLICY_POLICY_H
 
@@ -8,7 +8,7 @@
 #include "netproxy/services/model.h"
 
 enum { POLICY_TCP = 6, POLICY_UDP = 17, POLICY_SCTP = 132 }; /* IP protocol numbers */
-enum policy_way { POLICY_INGRESS, POLICY_EGRESS, POLICY_WAYS };
+enum policy_direction { POLICY_INGRESS, POLICY_EGRESS, POLICY_DIRECTIONS };
 
 /* Selected pods, in selected namespaces or in the policy's own. */
 struct policy_peer {
@@ -38,7 +38,7 @@ struct policy {
         bool applies;
         struct policy_rule *rules;
         size_t count;
-    } ways[POLICY_WAYS];
+    } directions[POLICY_DIRECTIONS];
 };
 
 struct json;

@@ -22,7 +22,7 @@
 #define SETTLE_MS 100 /* batches bursts of Nodes */
 #define EARLY_MS 500
 #define RETRY_MS 5000
-#define LOOK_MS 5000
+#define RELIST_MS 5000
 #define CHANGES_MAX 5 /* without a Node update; then another program reverts them, or we misread them */
 
 /* Set on nodes whose mode is not auto. All nodes must use the same mode. */
@@ -43,8 +43,8 @@ struct routes {
     bool removed;         /* this master's entry was deleted, which `keelson master remove` does */
     bool settled;         /* the routes have matched at least once */
     struct err last;      /* of the last command that failed */
-    struct ways_self self;
-    struct ways has;
+    struct route_self self;
+    struct route_table has;
     struct kube_client *client;
     struct kube_call publish;
     bool publishes;
@@ -55,7 +55,7 @@ struct routes {
     enum routes_state state;
     struct proc_run command;
     struct buf input;
-    struct timer settle, look;
+    struct timer settle, relist;
     unsigned changes; /* since the last Node update */
     unsigned open;    /* informers, command and API call */
     struct deferred end;
@@ -98,7 +98,7 @@ static struct slice internal_address(const struct json *node)
 }
 
 /* True once a node has an address and a first pod CIDR, of the same family. */
-static bool has_way(struct slice address, struct slice pods)
+static bool is_routable(struct slice address, struct slice pods)
 {
     struct ip_range network;
     struct ip its;
@@ -112,7 +112,7 @@ static struct slice annotation(const struct json *node, const char *name)
 
 static const char *own_mode(const struct routes *r) /* as published; "": the default */
 {
-    return r->self.mode == WAYS_AUTO ? "" : ways_mode_name(r->self.mode);
+    return r->self.mode == ROUTE_MODE_AUTO ? "" : route_mode_name(r->self.mode);
 }
 
 /* Updates r->self from this node's Node. False: it has no address or pod CIDR yet. */
@@ -124,9 +124,9 @@ static bool know_self(struct routes *r)
     struct json_doc *d = json_doc_new();
     const struct json *node = o == NULL ? NULL : object_tree(o, d);
     struct slice pods = json_string_at(node, "spec.podCIDR"), address = internal_address(node);
-    const bool known = has_way(address, pods) && pods.size < sizeof r->self.pods;
+    const bool known = is_routable(address, pods) && pods.size < sizeof r->self.pods;
     if (known) {
-        struct ways_self now = {.mode = r->self.mode, .all_pods = r->all_pods, .dual_stack = r->self.dual_stack};
+        struct route_self now = {.mode = r->self.mode, .all_pods = r->all_pods, .dual_stack = r->self.dual_stack};
         (void)snprintf(now.address, sizeof now.address, "%.*s", SLICE_ARGS(address));
         (void)snprintf(now.pods, sizeof now.pods, "%.*s", SLICE_ARGS(pods));
         const bool same = strcmp(now.address, r->self.address) == 0 && strcmp(now.pods, r->self.pods) == 0;
@@ -147,9 +147,9 @@ static void compare_modes(struct routes *r, const char *odd, struct slice mode)
         r->warned = false;
     } else if (r->odd_since_ms == 0) {
         r->odd_since_ms = now_ms;
-    } else if (!r->warned && now_ms - r->odd_since_ms >= LOOK_MS) {
+    } else if (!r->warned && now_ms - r->odd_since_ms >= RELIST_MS) {
         log_warn(r->env->log, "cannot reach the pods of a node that has a different --pod-network",
-                 "node=%s its=%.*s own=%s", odd, SLICE_ARGS(mode), ways_mode_name(r->self.mode));
+                 "node=%s its=%.*s own=%s", odd, SLICE_ARGS(mode), route_mode_name(r->self.mode));
         r->warned = true;
     }
 }
@@ -162,19 +162,19 @@ static const struct json *masters_data(const struct routes *r, struct json_doc *
 
 /* `nodes` has the Nodes' addresses. The entry of a former master must not compete with the node that has its address
  * now. */
-static void collect_masters(struct routes *r, const struct map *nodes, struct ways *ret)
+static void collect_masters(struct routes *r, const struct map *nodes, struct route_table *ret)
 {
     struct json_doc *d = json_doc_new();
     for (struct json_iterator i = json_iterate(masters_data(r, d)); json_next(&i);) {
         struct slice key = json_string(i.value);
         (void)slice_cut(&key, ' '); /* the mode */
         if (model_ipv4(i.key) && map_get(nodes, i.key) == NULL)
-            ways_want_master(&r->self, &r->has, i.key, key, ret);
+            route_table_want_master(&r->self, &r->has, i.key, key, ret);
     }
     json_doc_free(d);
 }
 
-static void collect(struct routes *r, struct ways *ret)
+static void collect(struct routes *r, struct route_table *ret)
 {
     struct map addresses = {.entries = NULL};
     char odd[256] = "", its[16] = "";
@@ -186,12 +186,12 @@ static void collect(struct routes *r, struct ways *ret)
         if (address.size > 0)
             map_put(&addresses, address, r);
         if (!slice_is(json_string_at(node, "metadata.name"), r->node_name) && !slice_is(address, r->self.address) &&
-            has_way(address, pods)) {
+            is_routable(address, pods)) {
             const struct slice key = annotation(node, WIREGUARD_ANNOTATION);
             const struct slice second = json_string(json_element(json_at(node, "spec.podCIDRs"), 1));
-            ways_want(&r->self, &r->has, &(struct ways_node){pods, address, key}, ret);
+            route_table_want(&r->self, &r->has, &(struct route_node){pods, address, key}, ret);
             if (second.size > 0)
-                ways_want(&r->self, &r->has, &(struct ways_node){second, address, key}, ret);
+                route_table_want(&r->self, &r->has, &(struct route_node){second, address, key}, ret);
             const struct slice mode = annotation(node, MODE_ANNOTATION);
             if (odd[0] == '\0' && !slice_is(mode, own_mode(r))) {
                 (void)snprintf(odd, sizeof odd, "%.*s", SLICE_ARGS(json_string_at(node, "metadata.name")));
@@ -211,7 +211,7 @@ static void end(struct deferred *d)
     struct routes *r = container_of(d, struct routes, end);
     void (*closed)(void *arg) = r->closed;
     void *arg = r->closed_arg;
-    ways_release(&r->has);
+    route_table_release(&r->has);
     buf_release(&r->input);
     mem_free(r->node_name);
     mem_free(r->all_pods);
@@ -219,7 +219,7 @@ static void end(struct deferred *d)
     closed(arg);
 }
 
-static void part_over(struct routes *r)
+static void part_closed(struct routes *r)
 {
     if (--r->open == 0 && r->closed != NULL)
         loop_defer(&r->env->loop, &r->end);
@@ -236,7 +236,7 @@ static void commanded(struct proc_run *run, int status, const struct proc_exit *
     struct routes *r = run->data;
     const bool good = status == 0 && exit->code == 0 && exit->signal == 0;
     if (good && r->state == ROUTES_LISTING)
-        ways_read(&r->self, buf_slice(&run->output), &r->has);
+        route_table_read(&r->self, buf_slice(&run->output), &r->has);
     if (!good && r->closed == NULL) {
         (void)err_set(&r->last, ERR_IO, "%.200s",
                       status != 0             ? run->err.message
@@ -251,7 +251,7 @@ static void commanded(struct proc_run *run, int status, const struct proc_exit *
     r->state = good && r->state == ROUTES_LISTING ? ROUTES_IDLE : ROUTES_NEW;
     if (r->state != ROUTES_IDLE || !r->agreed || r->has.sum != r->agreed_sum)
         settle_in(r, good ? 0 : RETRY_MS);
-    part_over(r);
+    part_closed(r);
 }
 
 static void command(struct routes *r, enum routes_state state)
@@ -259,7 +259,7 @@ static void command(struct routes *r, enum routes_state state)
     static const char *const batch[] = {"ip", "-force", "-batch", "-", NULL}, *const script[] = {"sh", "-s", NULL};
     r->state = state;
     r->open++;
-    r->command = (struct proc_run){.argv = r->self.mode == WAYS_WIREGUARD ? script : batch,
+    r->command = (struct proc_run){.argv = r->self.mode == ROUTE_MODE_WIREGUARD ? script : batch,
                                    .input = buf_slice(&r->input),
                                    .stdout_fd = -1,
                                    .stderr_fd = -1,
@@ -271,7 +271,7 @@ static void command(struct routes *r, enum routes_state state)
 
 static void change(struct routes *r)
 {
-    struct ways wanted;
+    struct route_table wanted;
     struct buf lines = {0};
     if (r->has.link[0] == '\0') {
         log_error(r->env->log, "no network interface has this node's address", "address=%s retry_ms=%d", r->self.address,
@@ -280,10 +280,10 @@ static void change(struct routes *r)
         settle_in(r, RETRY_MS);
         return;
     }
-    ways_begin(&r->self, &r->has, &wanted);
+    route_table_begin(&r->self, &r->has, &wanted);
     collect(r, &wanted);
-    ways_difference(&r->self, &r->has, &wanted, &lines);
-    if (r->self.mode == WAYS_WIREGUARD)
+    route_table_difference(&r->self, &r->has, &wanted, &lines);
+    if (r->self.mode == ROUTE_MODE_WIREGUARD)
         wireguard_change(&r->self, &r->has, &wanted, buf_slice(&lines), &r->input);
     else
         buf_append_slice(&r->input, buf_slice(&lines));
@@ -292,13 +292,13 @@ static void change(struct routes *r)
     r->agreed_sum = r->has.sum;
     r->settled = r->settled || r->input.size == 0;
     if (r->input.size > 0 && ++r->changes > CHANGES_MAX) {
-        log_error(r->env->log, "the routes to the pods of other nodes keep changing back", "retry_ms=%d", LOOK_MS);
+        log_error(r->env->log, "the routes to the pods of other nodes keep changing back", "retry_ms=%d", RELIST_MS);
     } else if (r->input.size > 0) {
         log_info(r->env->log, "changing the routes to the pods of other nodes", "routes=%zu tunnels=%u none=%u",
                  wanted.nodes.size - wanted.tunnels, wanted.tunnels, wanted.none);
         command(r, ROUTES_CHANGING);
     }
-    ways_release(&wanted);
+    route_table_release(&wanted);
 }
 
 static void published(struct kube_call *call, int status, struct slice body, const struct err *why)
@@ -313,7 +313,7 @@ static void published(struct kube_call *call, int status, struct slice body, con
         log_error(r->env->log, "cannot publish this host's pod network mode and WireGuard key", "reason=\"%s\"", why->message);
     r->agreed = r->agreed && status == 0;
     r->publishes = false;
-    part_over(r);
+    part_closed(r);
 }
 
 static void put_annotation(const char *name, const char *value, struct buf *out)
@@ -328,7 +328,7 @@ static void publish(struct routes *r)
     const struct object *o = informer_get(r->nodes, slice_str(r->node_name));
     struct json_doc *d = json_doc_new();
     const struct json *node = object_tree(o, d);
-    const char *mode = own_mode(r), *key = r->self.mode == WAYS_WIREGUARD ? r->has.key : "";
+    const char *mode = own_mode(r), *key = r->self.mode == ROUTE_MODE_WIREGUARD ? r->has.key : "";
     if (!r->publishes && (!slice_is(annotation(node, MODE_ANNOTATION), mode) ||
                           !slice_is(annotation(node, WIREGUARD_ANNOTATION), key))) {
         struct buf body = {0};
@@ -351,11 +351,11 @@ static void publish(struct routes *r)
 /* Two masters may create the ConfigMap at once. The loser sees it arrive, and patches it. */
 static void publish_master(struct routes *r)
 {
-    char entry[16 + WAYS_KEY_SIZE] = ""; /* plain routes need no return route, so no entry */
-    if (r->self.mode == WAYS_WIREGUARD)
+    char entry[16 + WIREGUARD_KEY_SIZE] = ""; /* plain routes need no return route, so no entry */
+    if (r->self.mode == ROUTE_MODE_WIREGUARD)
         (void)snprintf(entry, sizeof entry, "wireguard %s", r->has.key);
-    else if (r->self.mode != WAYS_ROUTES)
-        (void)snprintf(entry, sizeof entry, "%s", ways_mode_name(r->self.mode));
+    else if (r->self.mode != ROUTE_MODE_ROUTES)
+        (void)snprintf(entry, sizeof entry, "%s", route_mode_name(r->self.mode));
     struct json_doc *d = json_doc_new();
     if (!r->publishes && !r->removed && !slice_is(json_string(json_get(masters_data(r, d), r->self.address)), entry)) {
         struct buf body = {0};
@@ -392,9 +392,9 @@ static void settle(struct timer *t)
         return;
     }
     struct buf lines = {0};
-    ways_release(&r->has);
-    ways_ask(&r->self, &lines);
-    if (r->self.mode == WAYS_WIREGUARD)
+    route_table_release(&r->has);
+    route_table_query(&r->self, &lines);
+    if (r->self.mode == ROUTE_MODE_WIREGUARD)
         wireguard_ask(buf_slice(&lines), &r->input);
     else
         buf_append_slice(&r->input, buf_slice(&lines));
@@ -402,20 +402,20 @@ static void settle(struct timer *t)
     command(r, ROUTES_LISTING);
 }
 
-static void look(struct timer *t)
+static void relist(struct timer *t)
 {
-    struct routes *r = container_of(t, struct routes, look);
+    struct routes *r = container_of(t, struct routes, relist);
     r->changes = 0;
     r->masters_overdue = informer_synced(r->nodes);
     if (r->state == ROUTES_IDLE)
         r->state = ROUTES_NEW;
     if (r->state == ROUTES_NEW)
         settle_in(r, 0);
-    loop_timer_start(&r->env->loop, &r->look, LOOK_MS);
+    loop_timer_start(&r->env->loop, &r->relist, RELIST_MS);
 }
 
 /* Ignores the frequent status updates of Nodes that do not affect routes. */
-static bool leads_elsewhere(const struct object *old, const struct object *new)
+static bool affects_routes(const struct object *old, const struct object *new)
 {
     static const char *const paths[] = {"spec", "status", "metadata.annotations"};
     struct slice a[ARRAY_LEN(paths)], b[ARRAY_LEN(paths)];
@@ -427,7 +427,7 @@ static bool leads_elsewhere(const struct object *old, const struct object *new)
 static void changed(void *arg, struct object *old, struct object *new)
 {
     struct routes *r = arg;
-    if (old != NULL && new != NULL && !leads_elsewhere(old, new))
+    if (old != NULL && new != NULL && !affects_routes(old, new))
         return;
     r->changes = 0;
     r->agreed = false;
@@ -448,7 +448,7 @@ static void masters_changed(void *arg, struct object *old, struct object *new)
     struct routes *r = arg;
     if (new == NULL || old == NULL || strcmp(old->uid, new->uid) != 0) {
         r->removed = false;
-    } else if (r->self.master && r->self.mode != WAYS_ROUTES && has_own_entry(r, old) && !has_own_entry(r, new)) {
+    } else if (r->self.master && r->self.mode != ROUTE_MODE_ROUTES && has_own_entry(r, old) && !has_own_entry(r, new)) {
         r->removed = true;
         log_warn(r->env->log, "this master's entry was removed; netproxy writes it again only after a restart",
                  "configmap=kube-system/%s", MASTERS_NAME);
@@ -460,13 +460,13 @@ static void synced(void *arg) { settle_in(arg, 0); }
 
 /* --- life --- */
 
-static void informer_closed(void *arg) { part_over(arg); }
+static void informer_closed(void *arg) { part_closed(arg); }
 
 /* Prefers the IPv4 CIDR. */
 static char *first_network(const char *cluster_cidr)
 {
     struct slice rest = slice_str(cluster_cidr), first = slice_trim(slice_cut(&rest, ','));
-    return mem_slice_dup(ways_is_six(first) && rest.size > 0 ? slice_trim(rest) : first);
+    return mem_slice_dup(route_is_ipv6(first) && rest.size > 0 ? slice_trim(rest) : first);
 }
 
 struct routes *routes_new(const struct routes_options *o)
@@ -476,7 +476,7 @@ struct routes *routes_new(const struct routes_options *o)
     r->env = o->env;
     r->node_name = mem_strdup(o->node_name == NULL ? "" : o->node_name);
     r->all_pods = first_network(o->cluster_cidr);
-    r->self = (struct ways_self){.mode = o->mode,
+    r->self = (struct route_self){.mode = o->mode,
                                  .all_pods = r->all_pods,
                                  .master = o->master_address != NULL,
                                  .dual_stack = strchr(o->cluster_cidr, ',') != NULL};
@@ -484,12 +484,12 @@ struct routes *routes_new(const struct routes_options *o)
         (void)snprintf(r->self.address, sizeof r->self.address, "%s", o->master_address);
     if (r->self.master && model_ipv4(slice_str(o->master_address))) {
         char tunnel_address[IP_TEXT_MAX];
-        ways_master_address(slice_str(o->master_address), IP_V4, tunnel_address);
+        route_master_address(slice_str(o->master_address), IP_V4, tunnel_address);
         (void)snprintf(r->self.pods, sizeof r->self.pods, "%.15s/32", tunnel_address);
     }
     r->client = o->client;
     timer_init(&r->settle, settle);
-    timer_init(&r->look, look);
+    timer_init(&r->relist, relist);
     deferred_init(&r->end, end);
     r->open = 2;
     r->masters = informer_new(o->client, &(struct informer_options){.path = CONFIG_MAPS,
@@ -500,7 +500,7 @@ struct routes *routes_new(const struct routes_options *o)
     r->nodes = informer_new(
         o->client, &(struct informer_options){
                        .path = "/api/v1/nodes", .digest = digest_node, .changed = changed, .synced = synced, .arg = r});
-    loop_timer_start(&r->env->loop, &r->look, LOOK_MS);
+    loop_timer_start(&r->env->loop, &r->relist, RELIST_MS);
     return r;
 }
 
@@ -522,7 +522,7 @@ void routes_close(struct routes *r, void (*closed)(void *arg), void *arg)
     r->closed = closed;
     r->closed_arg = arg;
     loop_timer_stop(&r->env->loop, &r->settle);
-    loop_timer_stop(&r->env->loop, &r->look);
+    loop_timer_stop(&r->env->loop, &r->relist);
     if (r->publishes)
         kube_cancel(r->client, &r->publish);
     if (r->state == ROUTES_LISTING || r->state == ROUTES_CHANGING)

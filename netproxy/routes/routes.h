@@ -1,4 +1,4 @@
-/* Keeps this host's routes to the pods of other nodes in line with the Nodes and the host's links (ways.h). The
+/* Keeps this host's routes to the pods of other nodes in line with the Nodes and the host's links (route_table.h). The
  * routes have their own protocol number, so those of an earlier netproxy are recognized and others are not touched.
  * netproxy.c owns this. */
 #ifndef NETPROXY_ROUTES_ROUTES_H
@@ -7,14 +7,14 @@
 #include "common/base.h"
 #include "common/env/env.h"
 #include "common/kube/client/client.h"
-#include "netproxy/routes/ways.h"
+#include "netproxy/routes/route_table.h"
 
 struct routes;
 
 struct routes_options {
     struct env *env;
     struct kube_client *client;
-    enum ways_mode mode;
+    enum route_mode mode;
     const char *cluster_cidr;   /* "10.244.0.0/16", or two comma-separated CIDRs */
     const char *node_name;      /* on a node; otherwise NULL */
     const char *master_address; /* on a master without pods, which has no Node; otherwise NULL */

@@ -13,8 +13,8 @@
 #define LABEL "lo:balanced"
 #define NODE_ANNOTATION "keelson.io/load-balancer-node"
 #define COMMAND_WAIT_MS 10000
-#define TELL_MS 1000 /* between two announcements; neighbors ignore earlier ones */
-#define TELL_TIMES 3 /* for each new address, because one may be lost */
+#define ANNOUNCE_MS 1000 /* between two announcements; neighbors ignore earlier ones */
+#define ANNOUNCE_TIMES 3 /* for each new address, because one may be lost */
 #define WORDS_MAX 10
 
 enum announcer_state { ANNOUNCER_NEW, ANNOUNCER_LISTING, ANNOUNCER_IDLE, ANNOUNCER_CHANGING };
@@ -35,7 +35,7 @@ struct announcer {
     const char *words[WORDS_MAX];
     char *address, *with_bits; /* of the running command */
     bool adds;                 /* otherwise it deletes */
-    struct timer again, tell;
+    struct timer again, announce_next;
     struct deferred end;
     void (*closed)(void *arg); /* NULL: not closing */
     void *closed_arg;
@@ -80,21 +80,21 @@ void announcer_put(struct announcer *a, struct slice key, const struct json *ser
 
 /* --- what the machine has --- */
 
-static void hold(struct announcer *a, struct slice address, unsigned tell)
+static void hold(struct announcer *a, struct slice address, unsigned announce_next)
 {
     struct held *h = map_get(&a->held, address);
     if (h == NULL) {
         h = NEW(struct held);
         (void)map_put(&a->held, address, h); /* there was none */
     }
-    h->left = tell;
-    if (tell > 0 && !timer_armed(&a->tell))
-        loop_timer_start(&a->env->loop, &a->tell, 0);
+    h->left = announce_next;
+    if (announce_next > 0 && !timer_armed(&a->announce_next))
+        loop_timer_start(&a->env->loop, &a->announce_next, 0);
 }
 
-static void tell(struct timer *t)
+static void announce_next(struct timer *t)
 {
-    struct announcer *a = container_of(t, struct announcer, tell);
+    struct announcer *a = container_of(t, struct announcer, announce_next);
     struct map_entry *e;
     struct err why;
     bool more = false;
@@ -107,7 +107,7 @@ static void tell(struct timer *t)
         more = --h->left > 0 || more;
     }
     if (more)
-        loop_timer_start(&a->env->loop, &a->tell, TELL_MS);
+        loop_timer_start(&a->env->loop, &a->announce_next, ANNOUNCE_MS);
 }
 
 /* "1: lo    inet 10.9.0.1/32 scope global lo:balanced…", a line for each. */
@@ -153,7 +153,7 @@ static void changed(struct announcer *a)
 {
     log_info(a->env->log, a->adds ? "acquired a load balancer address" : "released a load balancer address", "address=%s", a->address);
     if (a->adds)
-        hold(a, slice_str(a->address), TELL_TIMES);
+        hold(a, slice_str(a->address), ANNOUNCE_TIMES);
     else
         mem_free(map_remove(&a->held, slice_str(a->address)));
 }
@@ -184,7 +184,7 @@ static void commanded(struct proc_run *run, int status, const struct proc_exit *
         next(a);
     } else {
         release_values(&a->held); /* another program may have changed them: list again */
-        loop_timer_start(&a->env->loop, &a->again, TELL_MS);
+        loop_timer_start(&a->env->loop, &a->again, ANNOUNCE_MS);
     }
 }
 
@@ -249,7 +249,7 @@ struct announcer *announcer_new(struct env *env, const char *node_name,
     a->node_name = mem_strdup(node_name);
     a->announce = announce;
     timer_init(&a->again, try_again);
-    timer_init(&a->tell, tell);
+    timer_init(&a->announce_next, announce_next);
     deferred_init(&a->end, end);
     return a;
 }
@@ -261,7 +261,7 @@ void announcer_close(struct announcer *a, void (*closed)(void *arg), void *arg)
     a->closed = closed;
     a->closed_arg = arg;
     loop_timer_stop(&a->env->loop, &a->again);
-    loop_timer_stop(&a->env->loop, &a->tell);
+    loop_timer_stop(&a->env->loop, &a->announce_next);
     if (a->state == ANNOUNCER_LISTING || a->state == ANNOUNCER_CHANGING)
         proc_run_kill(&a->env->proc, &a->command);
     else

@@ -27,7 +27,7 @@ bool backend_loaded(const struct backend *b);
 /* Has an earlier proxy left rules? They serve until all of them are replaced at once. */
 bool backend_is_there(struct backend *b);
 void backend_begin(struct backend *b);
-/* A book_changed_fn; `backend` is the struct backend. */
+/* A rule_table_changed_fn; `backend` is the struct backend. */
 void backend_change(void *backend, const struct rule *before, const struct rule *after);
 size_t backend_pending(const struct backend *b); /* elements that the next commit adds or removes */
 int backend_commit(struct backend *b, struct err *reterr);
@@ -46,7 +46,7 @@ int backend_run(struct backend *b, const char *commands, struct err *reterr);
 bool backend_has(struct backend *b, const char *what); /* "chain $ip TABLE CHAIN" */
 
 /* For another who carries out the rules: what they change for UDP connections (backend_forget). The first is a
- * book_changed_fn; the second is to be called when the kernel has taken them. */
+ * rule_table_changed_fn; the second is to be called when the kernel has taken them. */
 void backend_note_flows(void *backend, const struct rule *before, const struct rule *after);
 void backend_flows_noted(struct backend *b);
 

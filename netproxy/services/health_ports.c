@@ -45,7 +45,7 @@ size_t health_ports_count(const struct json *const *slices, size_t slice_count, 
     return count;
 }
 
-static void answer(void *core, struct http_exchange *x)
+static void respond(void *core, struct http_exchange *x)
 {
     const struct port *p = core;
     const bool healthy = p->owner->options.healthy(p->owner->options.arg);
@@ -72,7 +72,7 @@ static void listen_at(struct port *p)
     struct err why;
     (void)snprintf(address, sizeof address, p->owner->options.ipv6 ? "[::]:%u" : "0.0.0.0:%u", p->number);
     const struct http_server_options o = {
-        .address = address, .connections_max = CONNECTIONS_MAX, .on_request = answer, .core = p};
+        .address = address, .connections_max = CONNECTIONS_MAX, .on_request = respond, .core = p};
     if (http_server_new(p->owner->options.uv, &o, &p->server, &why) == 0)
         p->owner->open++;
     else

@@ -25,7 +25,7 @@ struct iptables {
     char *cidr, *node_ip, *scheduler;
     enum iptables_state state;
     bool loaded;
-    const struct book *book; /* of the running transaction */
+    const struct rule_table *table; /* of the running transaction */
     struct proc_run command;
     struct buf input;
     struct proc_run check;
@@ -157,14 +157,14 @@ static void write_rules(struct iptables *t)
                                                                                                "sh", "-es", NULL};
     buf_reset(&t->input);
     if (t->options.scheduler != NULL) {
-        ipvs_rules_write(&t->servers, t->book, &t->input);
+        ipvs_rules_write(&t->servers, t->table, &t->input);
         command(t, IPTABLES_WRITING, script);
         return;
     }
     if (t->options.relays != NULL)
-        relays_write(t->options.relays, t->book, &t->input);
+        relays_write(t->options.relays, t->table, &t->input);
     else
-        iptables_rules_write(&t->rules, t->book, &t->input);
+        iptables_rules_write(&t->rules, t->table, &t->input);
     command(t, IPTABLES_WRITING, argv);
 }
 
@@ -184,9 +184,9 @@ static void commanded(struct proc_run *run, int status, const struct proc_exit *
         (void)err_set(&why, ERR_IO, "iptables refused the rules: %.*s", (int)MIN(run->errors.size, (size_t)WHY_BYTES),
                       run->errors.size == 0 ? "no reason given" : run->errors.data);
     if (good && was == IPTABLES_PREPARING && t->options.scheduler != NULL)
-        ipvs_rules_left(&t->servers, buf_slice(&run->output));
+        ipvs_rules_adopt(&t->servers, buf_slice(&run->output));
     else if (good && was == IPTABLES_PREPARING)
-        iptables_rules_left(&t->rules, buf_slice(&run->output));
+        iptables_rules_adopt(&t->rules, buf_slice(&run->output));
     buf_release(&run->output);
     buf_release(&run->errors);
     t->state = IPTABLES_IDLE;
@@ -198,9 +198,9 @@ static void commanded(struct proc_run *run, int status, const struct proc_exit *
         if (t->options.scheduler != NULL)
             ; /* that mode compares everything at each commit */
         else if (t->options.relays != NULL)
-            relays_replace(t->options.relays, t->book);
+            relays_replace(t->options.relays, t->table);
         else
-            book_each(t->book, iptables_rules_change, &t->rules);
+            rule_table_each(t->table, iptables_rules_change, &t->rules);
         write_rules(t);
         return;
     }
@@ -258,7 +258,7 @@ void iptables_check(struct iptables *t, struct netfilter *kernel)
     proc_run(&t->options.env->proc, &t->check);
 }
 
-void iptables_commit(struct iptables *t, const struct book *b)
+void iptables_commit(struct iptables *t, const struct rule_table *b)
 {
     /* First removes what a netproxy in another mode has left. */
     static const char other[] = "chain() { iptables -w 10 -t nat -n -L KUBE-$1 >/dev/null 2>&1; }\n"
@@ -271,7 +271,7 @@ void iptables_commit(struct iptables *t, const struct book *b)
     static const char *const by_relays[] = {
         "sh", "-c", other, "chain SERVICES || device", iptables_remove_script, prepare_userspace_script, NULL};
     ASSERT(t->state == IPTABLES_IDLE);
-    t->book = b;
+    t->table = b;
     buf_reset(&t->input);
     if (t->loaded)
         write_rules(t);

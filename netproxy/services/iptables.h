@@ -7,7 +7,7 @@
 #include "common/env/env.h"
 #include "common/err.h"
 #include "common/uv/uv_netfilter.h"
-#include "netproxy/services/book.h"
+#include "netproxy/services/rule_table.h"
 
 struct iptables;
 
@@ -26,10 +26,10 @@ struct iptables_options {
 
 struct iptables *iptables_new(const struct iptables_options *o);
 bool iptables_loaded(const struct iptables *t);
-/* A book_changed_fn; `iptables` is the struct iptables. Changes while it is not loaded need not be reported. */
+/* A rule_table_changed_fn; `iptables` is the struct iptables. Changes while it is not loaded need not be reported. */
 void iptables_change(void *iptables, const struct rule *before, const struct rule *after);
 /* `committed` follows. The table must not change until then. */
-void iptables_commit(struct iptables *t, const struct book *b);
+void iptables_commit(struct iptables *t, const struct rule_table *b);
 /* If the built-in chains have changed since the last check, checks in the background that they still jump to ours. A
  * commit may start meanwhile. */
 void iptables_check(struct iptables *t, struct netfilter *kernel);

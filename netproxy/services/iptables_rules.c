@@ -43,7 +43,7 @@ static void key_of(const struct rule *r, char ret[512])
     (void)snprintf(ret, 512, "%s %s", r->comment, protocols[r->protocol]);
 }
 
-static void collect(const struct book *b, struct map *ret)
+static void collect(const struct rule_table *b, struct map *ret)
 {
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&b->claims, &at)) != NULL;) {
@@ -315,7 +315,7 @@ static void keep_names(struct writing *w, struct slice key, struct buf *old)
     buf_reset(&w->names);
 }
 
-void iptables_rules_write(struct iptables_rules *r, const struct book *b, struct buf *out)
+void iptables_rules_write(struct iptables_rules *r, const struct rule_table *b, struct buf *out)
 {
     struct writing w = {.rules = r};
     struct buf old = {0}, removals = {0};
@@ -361,7 +361,7 @@ void iptables_rules_change(void *rules, const struct rule *before, const struct 
         }
 }
 
-void iptables_rules_left(struct iptables_rules *r, struct slice names)
+void iptables_rules_adopt(struct iptables_rules *r, struct slice names)
 {
     iptables_rules_release(r);
     map_put(&r->chains, SLICE(""), mem_slice_dup(names));

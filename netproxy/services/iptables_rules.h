@@ -11,7 +11,7 @@
 #include "common/base.h"
 #include "common/buf.h"
 #include "common/map.h"
-#include "netproxy/services/book.h"
+#include "netproxy/services/rule_table.h"
 
 /* Set `cidr` and zero the rest. */
 struct iptables_rules {
@@ -23,12 +23,12 @@ struct iptables_rules {
 };
 
 void iptables_rules_release(struct iptables_rules *r);
-/* A book_changed_fn; `rules` is the struct iptables_rules. */
+/* A rule_table_changed_fn; `rules` is the struct iptables_rules. */
 void iptables_rules_change(void *rules, const struct rule *before, const struct rule *after);
 /* Before the first write: records the chains of an earlier netproxy. Each name is followed by a space. */
-void iptables_rules_left(struct iptables_rules *r, struct slice names);
+void iptables_rules_adopt(struct iptables_rules *r, struct slice names);
 /* Appends all shared chains, and the per-Service chains that changed. It assumes that the kernel accepts them. */
-void iptables_rules_write(struct iptables_rules *r, const struct book *b, struct buf *out);
+void iptables_rules_write(struct iptables_rules *r, const struct rule_table *b, struct buf *out);
 
 /* "KUBE-SVC-NPX46M4PTMTKRN6Y" for "default/kubernetes:https" and "tcp"; `endpoint` "" or "10.0.0.1:6443". */
 void iptables_chain_name(const char *kind, const char *port, const char *protocol, const char *endpoint, char ret[32]);

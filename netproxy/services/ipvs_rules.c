@@ -62,7 +62,7 @@ static void server_change(const char *server, const char *before, const char *af
     write_differing("-d", server, old, new, out);
 }
 
-static void write_servers(struct ipvs_rules *r, const struct book *b, struct map *addresses, struct buf *out)
+static void write_servers(struct ipvs_rules *r, const struct rule_table *b, struct map *addresses, struct buf *out)
 {
     struct map wanted = {0};
     struct map_entry *e;
@@ -157,7 +157,7 @@ static void write_own_filter(const struct ipvs_rules *r, const struct rule *rule
 }
 
 /* Masquerades hairpin traffic and clients that are not pods. A Local policy keeps the client's address. */
-static void write_nat(const struct ipvs_rules *r, const struct book *b, struct buf *out)
+static void write_nat(const struct ipvs_rules *r, const struct rule_table *b, struct buf *out)
 {
     struct map pods = {0};
     struct map_entry *e;
@@ -182,7 +182,7 @@ static void write_nat(const struct ipvs_rules *r, const struct book *b, struct b
     map_release(&pods);
 }
 
-static void write_tables(const struct ipvs_rules *r, const struct book *b, struct buf *out)
+static void write_tables(const struct ipvs_rules *r, const struct rule_table *b, struct buf *out)
 {
     struct map_entry *e;
     buf_append_str(out, "*filter\n:KUBE-SERVICES - [0:0]\n:KUBE-PROXY-FIREWALL - [0:0]\n:KUBE-FORWARD - [0:0]\n");
@@ -199,7 +199,7 @@ static void write_tables(const struct ipvs_rules *r, const struct book *b, struc
 
 /* Adds the first endpoint before it removes the reject rule. Otherwise conntrack would record connections in between
  * as local to the node. */
-void ipvs_rules_write(struct ipvs_rules *r, const struct book *b, struct buf *out)
+void ipvs_rules_write(struct ipvs_rules *r, const struct rule_table *b, struct buf *out)
 {
     struct map addresses = {0};
     buf_append_str(out, "ipvsadm -R <<'SERVERS'\n");
@@ -212,7 +212,7 @@ void ipvs_rules_write(struct ipvs_rules *r, const struct book *b, struct buf *ou
 }
 
 /* "-A -t 10.96.0.1:443 -s rr", "-a -t 10.96.0.1:443 -r 10.244.1.2:6443 -m -w 1" */
-void ipvs_rules_left(struct ipvs_rules *r, struct slice lines)
+void ipvs_rules_adopt(struct ipvs_rules *r, struct slice lines)
 {
     struct map texts = {0}; /* server → struct buf * */
     struct map_entry *e;

@@ -7,7 +7,7 @@
 #include "common/base.h"
 #include "common/buf.h"
 #include "common/map.h"
-#include "netproxy/services/book.h"
+#include "netproxy/services/rule_table.h"
 
 #define IPVS_DEVICE "kube-ipvs0"
 
@@ -22,10 +22,10 @@ struct ipvs_rules {
 
 /* Appends the changes of servers and addresses, and the complete iptables tables. It assumes that the kernel accepts
  * them. */
-void ipvs_rules_write(struct ipvs_rules *r, const struct book *b, struct buf *out);
+void ipvs_rules_write(struct ipvs_rules *r, const struct rule_table *b, struct buf *out);
 /* Before the first write: records the state of an earlier netproxy, from `ipvsadm -S -n` and lines such as "address
  * 10.96.0.1". */
-void ipvs_rules_left(struct ipvs_rules *r, struct slice lines);
+void ipvs_rules_adopt(struct ipvs_rules *r, struct slice lines);
 void ipvs_rules_release(struct ipvs_rules *r);
 
 #endif

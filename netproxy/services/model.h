@@ -49,7 +49,7 @@ struct rule {
     struct ip_range *clients;
     size_t client_count;
     const char *comment;             /* "namespace/service:port" */
-    struct rule *next_claim;         /* the book's (book.h) */
+    struct rule *next_claim;         /* the book's (rule_table.h) */
 };
 
 struct rules {

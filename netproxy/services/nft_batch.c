@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 #define LIST_BYTES_MAX 32768 /* of elements per message; an attribute holds twice as much */
-#define ANSWER_BYTES 8192
+#define RESPONSE_BYTES 8192
 #define COMMENT_BYTES_MAX 120
 
 /* nft(8)'s numbers for key types. The kernel ignores them. */
@@ -283,11 +283,11 @@ static void end_expression(struct buf *out, struct expression e)
 static void load_connection(struct buf *out, unsigned what, int direction)
 {
     struct expression e = begin_expression(out, "ct");
-    uint8_t way = (uint8_t)direction;
+    uint8_t byte = (uint8_t)direction;
     put_number(out, NFTA_CT_DREG, NFT_REG_1);
     put_number(out, NFTA_CT_KEY, what);
     if (direction >= 0)
-        put(out, NFTA_CT_DIRECTION, slice_of(&way, sizeof way));
+        put(out, NFTA_CT_DIRECTION, slice_of(&byte, sizeof byte));
     end_expression(out, e);
 }
 
@@ -369,14 +369,14 @@ void nft_if_port(struct nft_batch *b, uint16_t first, uint16_t last)
     compare_range(&b->messages, slice_of(&from, sizeof from), slice_of(&to, sizeof to));
 }
 
-void nft_if_server_in(struct nft_batch *b, const char *set, bool answers)
+void nft_if_server_in(struct nft_batch *b, const char *set, bool replies)
 {
-    uint8_t way = answers ? IP_CT_DIR_REPLY : IP_CT_DIR_ORIGINAL;
+    uint8_t direction = replies ? IP_CT_DIR_REPLY : IP_CT_DIR_ORIGINAL;
     load_connection(&b->messages, NFT_CT_DIRECTION, -1);
-    compare(&b->messages, NFT_CMP_EQ, slice_of(&way, sizeof way));
+    compare(&b->messages, NFT_CMP_EQ, slice_of(&direction, sizeof direction));
     const unsigned bytes = ip_family_bits(b->family) / 8, source = b->family == IP_V6 ? 8 : 12;
-    load_packet(&b->messages, NFT_PAYLOAD_NETWORK_HEADER, answers ? source : source + bytes, bytes, NFT_REG_1);
-    load_packet(&b->messages, NFT_PAYLOAD_TRANSPORT_HEADER, answers ? 0 : 2, 2, NFT_REG32_00 + bytes / 4);
+    load_packet(&b->messages, NFT_PAYLOAD_NETWORK_HEADER, replies ? source : source + bytes, bytes, NFT_REG_1);
+    load_packet(&b->messages, NFT_PAYLOAD_TRANSPORT_HEADER, replies ? 0 : 2, 2, NFT_REG32_00 + bytes / 4);
     look_up(&b->messages, set, false);
 }
 
@@ -422,15 +422,15 @@ static void put_fence(struct buf *out, unsigned type)
 /* The kernel has processed the batch when the send returns, and it responds only to errors. */
 static int first_error(int fd)
 {
-    char answer[ANSWER_BYTES];
+    char response[RESPONSE_BYTES];
     ssize_t n;
-    while ((n = recv(fd, answer, sizeof answer, MSG_DONTWAIT)) > 0) {
+    while ((n = recv(fd, response, sizeof response, MSG_DONTWAIT)) > 0) {
         struct nlmsghdr head;
         int code;
         if ((size_t)n < NLMSG_HDRLEN + sizeof code)
             return EBADMSG;
-        memcpy(&head, answer, sizeof head);
-        memcpy(&code, answer + NLMSG_HDRLEN, sizeof code);
+        memcpy(&head, response, sizeof head);
+        memcpy(&code, response + NLMSG_HDRLEN, sizeof code);
         if (head.nlmsg_type == NLMSG_ERROR && code != 0)
             return -code;
     }
@@ -439,7 +439,7 @@ static int first_error(int fd)
 
 static int transact(struct slice messages)
 {
-    const int size = (int)MIN(messages.size + ANSWER_BYTES, (size_t)INT32_MAX / 2);
+    const int size = (int)MIN(messages.size + RESPONSE_BYTES, (size_t)INT32_MAX / 2);
     struct buf out = {0};
     int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_NETFILTER);
     if (fd < 0)

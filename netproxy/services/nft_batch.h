@@ -66,7 +66,7 @@ void nft_if_protocol(struct nft_batch *b, uint8_t protocol);
 void nft_if_port(struct nft_batch *b, uint16_t first, uint16_t last); /* the server's */
 /* Matches if the server's address and port are in a set. Requests and replies have them in different fields, so each
  * direction needs a rule. */
-void nft_if_server_in(struct nft_batch *b, const char *set, bool answers);
+void nft_if_server_in(struct nft_batch *b, const char *set, bool replies);
 void nft_then_accept(struct nft_batch *b);
 void nft_then_jump(struct nft_batch *b, const char *chain);
 void nft_then_look_up(struct nft_batch *b, enum nft_side side, const char *map); /* looks up the verdict by address */

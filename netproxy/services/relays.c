@@ -216,12 +216,12 @@ void relays_change(void *relays, const struct rule *before, const struct rule *a
     port_set(p, after);
 }
 
-void relays_replace(struct relays *r, const struct book *b)
+void relays_replace(struct relays *r, const struct rule_table *b)
 {
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&r->ports, &at)) != NULL;)
         ((struct port *)e->value)->wanted = false;
-    book_each(b, relays_change, r);
+    rule_table_each(b, relays_change, r);
     for (size_t at = 0; (e = map_next(&r->ports, &at)) != NULL;) {
         struct port *p = e->value;
         if (!p->wanted) {
@@ -233,7 +233,7 @@ void relays_replace(struct relays *r, const struct book *b)
 
 /* --- the way here --- */
 
-static void write_way(const struct relays *r, const struct rule *rule, uint16_t to, struct buf *out)
+static void write_redirect(const struct relays *r, const struct rule *rule, uint16_t to, struct buf *out)
 {
     const char *protocol = protocols[rule->protocol], *kind = rule->address[0] == '\0' ? "NODEPORT" : "PORTALS";
     for (unsigned host = 0; host < 2; host++) {
@@ -249,7 +249,7 @@ static void write_way(const struct relays *r, const struct rule *rule, uint16_t 
     }
 }
 
-void relays_write(const struct relays *r, const struct book *b, struct buf *out)
+void relays_write(const struct relays *r, const struct rule_table *b, struct buf *out)
 {
     struct map_entry *e;
     buf_append_str(out, "*nat\n"
@@ -261,7 +261,7 @@ void relays_write(const struct relays *r, const struct book *b, struct buf *out)
         key_of(e->value, key);
         const struct port *p = map_get(&r->ports, slice_str(key));
         if (p != NULL && p->number != 0)
-            write_way(r, e->value, p->number, out);
+            write_redirect(r, e->value, p->number, out);
     }
     if (r->hides_pods)
         buf_printf(out, "-A KUBE-POSTROUTING -s %s ! -d %s -j MASQUERADE --random-fully\n", r->cidr, r->cidr);

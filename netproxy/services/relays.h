@@ -8,7 +8,7 @@
 
 #include "common/base.h"
 #include "common/env/env.h"
-#include "netproxy/services/book.h"
+#include "netproxy/services/rule_table.h"
 
 struct relays;
 struct uv_env;
@@ -21,12 +21,12 @@ struct relays_options {
 };
 
 struct relays *relays_new(const struct relays_options *o);
-/* A book_changed_fn; `relays` is the struct relays. */
+/* A rule_table_changed_fn; `relays` is the struct relays. */
 void relays_change(void *relays, const struct rule *before, const struct rule *after);
 /* Replaces all rules, and closes the ports that are not among them. */
-void relays_replace(struct relays *r, const struct book *b);
+void relays_replace(struct relays *r, const struct rule_table *b);
 /* For iptables-restore. */
-void relays_write(const struct relays *r, const struct book *b, struct buf *out);
+void relays_write(const struct relays *r, const struct rule_table *b, struct buf *out);
 void relays_free(struct relays *r); /* closes all connections */
 
 /* Round-robin state. Pure. */

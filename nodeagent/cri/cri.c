@@ -13,11 +13,11 @@
 #include "nodeagent/image/image_ref.h"
 #include "nodeagent/cri/config.h"
 #include "nodeagent/cri/parts.h"
-#include "nodeagent/runtime/runtime_left.h"
+#include "nodeagent/runtime/recovery.h"
 
 #define STOP_TIMEOUT_MS 15000
 #define PULL_TIMEOUT_MS (24 * 60 * 60 * 1000) /* the runtime detects stalled pulls */
-#define EXEC_ANSWER_MS 10000                  /* from a command's exit to the runtime's response */
+#define EXEC_RESPONSE_MS 10000                  /* from a command's exit to the runtime's response */
 
 struct call {
     struct runtime_work w;
@@ -25,15 +25,15 @@ struct call {
     struct list link;
     struct deferred deferred;
     struct timer timer;
-    struct grpc_ask ask;
-    bool asking;
-    void (*then)(struct call *c, int status); /* the response is in ask.answer */
+    struct grpc_query query;
+    bool querying;
+    void (*then)(struct call *c, int status); /* the response is in query.response */
     void (*got)(struct call *c, int status);  /* the image */
     struct json_doc *doc;                     /* holds what is kept between steps */
     struct json *image, *sandboxes, *config, *logins;
-    struct credential_query query;
+    struct credential_query credentials;
     size_t next, login_index;
-    char *folder, *id, *log_folder;
+    char *directory, *id, *log_directory;
     struct buf output;
     int status;
     uint64_t began_ns;
@@ -69,27 +69,27 @@ static void finish_work(struct runtime_work *w, int status) { finish(container_o
 
 /* --- questions --- */
 
-static void on_answer(struct grpc_ask *a, int status, const struct err *why)
+static void on_response(struct grpc_query *a, int status, const struct err *why)
 {
     struct call *c = a->data;
-    c->asking = false;
+    c->querying = false;
     if (why != NULL)
         c->w.err = *why;
     c->then(c, status);
 }
 
-static void ask(struct call *c, const struct grpc_method *method, const struct json *request, unsigned timeout_ms,
+static void query(struct call *c, const struct grpc_method *method, const struct json *request, unsigned timeout_ms,
                 void (*then)(struct call *c, int status))
 {
     c->then = then;
-    c->asking = true;
-    c->ask = (struct grpc_ask){.done = on_answer, .data = c};
-    grpc_ask_start(c->rt->env, &c->ask, runtime_cri_socket(c->rt, method), method, request, timeout_ms);
+    c->querying = true;
+    c->query = (struct grpc_query){.done = on_response, .data = c};
+    grpc_query_start(c->rt->env, &c->query, runtime_cri_socket(c->rt, method), method, request, timeout_ms);
 }
 
 /* Treats the runtime's "invalid argument" like any other failure. ERR_INVALID is reserved for errors in the pod's
  * spec. */
-static void answered(struct call *c, int status)
+static void responded(struct call *c, int status)
 {
     const bool is_refusal = status == ERR_INVALID || status == ERR_NOT_FOUND;
     finish(c, is_refusal ? ERR_UNAVAILABLE : status);
@@ -97,7 +97,7 @@ static void answered(struct call *c, int status)
 
 static char *text_of(struct call *c, const char *key)
 {
-    return arena_strdup(&c->w.arena, json_string(json_get(c->ask.answer, key)));
+    return arena_strdup(&c->w.arena, json_string(json_get(c->query.response, key)));
 }
 
 /* --- images --- */
@@ -125,14 +125,14 @@ static void on_pulled(struct call *c, int status)
     }
     if (status < 0) {
         (void)err_wrap(&c->w.err, ERR_UNAVAILABLE, "failed to pull image \"%s\"", image);
-        credential_query_explain(&c->query, &c->w.err);
+        credential_query_explain(&c->credentials, &c->w.err);
         runtime_work_pull_failed(&c->w);
         c->got(c, status == ERR_CANCELED ? status : ERR_UNAVAILABLE);
         return;
     }
     c->w.request->pulled = true;
     cri_images_changed(c->rt->images);
-    ask(c, &cri_image_status, image_request(c), c->rt->request_ms, on_image_status);
+    query(c, &cri_image_status, image_request(c), c->rt->request_ms, on_image_status);
 }
 
 static void login_try(struct call *c)
@@ -140,12 +140,12 @@ static void login_try(struct call *c)
     struct json *request = image_request(c);
     if (c->login_index < json_size(c->logins))
         json_set(c->doc, request, "auth", json_copy(c->doc, json_element(c->logins, c->login_index)));
-    ask(c, &cri_image_pull, request, PULL_TIMEOUT_MS, on_pulled);
+    query(c, &cri_image_pull, request, PULL_TIMEOUT_MS, on_pulled);
 }
 
 static void on_provided(struct credential_query *q)
 {
-    struct call *c = container_of(q, struct call, query);
+    struct call *c = container_of(q, struct call, credentials);
     c->logins = credentials_lookup(c->doc, buf_slice(&q->keyring), &q->ref);
     buf_release(&q->keyring);
     if (c->w.canceled)
@@ -156,17 +156,17 @@ static void on_provided(struct credential_query *q)
 
 static void image_pull(struct call *c)
 {
-    c->query.env = c->rt->env;
-    c->query.providers = c->rt->providers;
-    c->query.done = on_provided;
-    buf_append_slice(&c->query.keyring, runtime_work_credentials(&c->w));
-    credential_query_start(&c->query);
+    c->credentials.env = c->rt->env;
+    c->credentials.providers = c->rt->providers;
+    c->credentials.done = on_provided;
+    buf_append_slice(&c->credentials.keyring, runtime_work_credentials(&c->w));
+    credential_query_start(&c->credentials);
 }
 
 static void on_image_status(struct call *c, int status)
 {
     const struct pod_container *container = runtime_work_container(&c->w);
-    const struct json *image = json_get(c->ask.answer, "image");
+    const struct json *image = json_get(c->query.response, "image");
     const struct slice id = json_string(json_get(image, "id"));
     if (status < 0) {
         c->got(c, ERR_UNAVAILABLE);
@@ -185,15 +185,15 @@ static void on_image_status(struct call *c, int status)
 }
 
 /* Sets c->image and the request's image_id. */
-static void image_get(struct call *c, bool anew, void (*then)(struct call *c, int status))
+static void image_get(struct call *c, bool from_scratch, void (*then)(struct call *c, int status))
 {
     c->got = then;
-    if (image_ref_parse(runtime_work_container(&c->w)->image, &c->query.ref, &c->w.err) < 0)
+    if (image_ref_parse(runtime_work_container(&c->w)->image, &c->credentials.ref, &c->w.err) < 0)
         finish(c, ERR_INVALID);
-    else if (anew)
+    else if (from_scratch)
         image_pull(c);
     else
-        ask(c, &cri_image_status, image_request(c), c->rt->request_ms, on_image_status);
+        query(c, &cri_image_status, image_request(c), c->rt->request_ms, on_image_status);
 }
 
 static void call_image(struct call *c) { image_get(c, runtime_work_container(&c->w)->pull == POD_PULL_ALWAYS, finish); }
@@ -219,8 +219,8 @@ static struct json *sandbox_config(struct call *c)
     struct buf resolver = {0};
     const struct pod *p = c->w.request->pod;
     char *cgroup = cgroup_path_of(c->rt->cgroup_root, p, NULL);
-    char *logs = runtime_log_folder(c->rt->place.root, p->namespace, p->name, p->uid, "");
-    (void)host_read_file(runtime_work_pod_folder(&c->w, "/etc/resolv.conf"), 0, RUNTIME_STATE_BYTES_MAX, &resolver,
+    char *logs = runtime_log_directory(c->rt->place.root, p->namespace, p->name, p->uid, "");
+    (void)host_read_file(runtime_work_pod_directory(&c->w, "/etc/resolv.conf"), 0, RUNTIME_STATE_BYTES_MAX, &resolver,
                          NULL);
     const struct cri_config_options o = {.pod = p,
                                          .node = c->rt->node,
@@ -244,13 +244,13 @@ static void sandbox_end(struct runtime_work *w, int status)
 
 static void on_sandbox_status(struct call *c, int status)
 {
-    const struct json *said = json_get(c->ask.answer, "status");
+    const struct json *said = json_get(c->query.response, "status");
     const struct slice address = json_string_at(said, "network.ip"),
                        second = json_string_at(json_element(json_at(said, "network.additional_ips"), 0), "ip");
-    const int pid = cri_info_pid(c->ask.answer);
+    const int pid = cri_info_pid(c->query.response);
     char text[32];
     if (status < 0) {
-        answered(c, status);
+        responded(c, status);
         return;
     }
     if (c->w.request->pod->host_network)
@@ -260,10 +260,10 @@ static void on_sandbox_status(struct call *c, int status)
                        second.size > 0 ? "," : "", (int)second.size, second.size > 0 ? second.data : "");
     (void)snprintf(text, sizeof text, "%d", pid);
     int rv = c->w.request->address[0] != '\0'
-                 ? host_write_file(arena_printf(&c->w.arena, "%s/pid", c->folder), slice_str(text), 0640, &c->w.err)
+                 ? host_write_file(arena_printf(&c->w.arena, "%s/pid", c->directory), slice_str(text), 0640, &c->w.err)
                  : err_set(&c->w.err, ERR_UNAVAILABLE, "the container runtime assigned no IP address to the pod");
     const struct runtime_found found = {.uid = c->w.request->pod->uid};
-    (void)cri_watch_new(c->rt, &found, c->id, c->folder, pid);
+    (void)cri_watch_new(c->rt, &found, c->id, c->directory, pid);
     if (rv == 0)
         rv = runtime_work_etc_write(&c->w);
     if (rv == 0)
@@ -277,31 +277,31 @@ static void on_sandbox_status(struct call *c, int status)
 static void on_sandbox_runs(struct call *c, int status)
 {
     if (status < 0) {
-        answered(c, status);
+        responded(c, status);
         return;
     }
     c->id = text_of(c, "id");
-    int rv = host_write_file(arena_printf(&c->w.arena, "%s/id", c->folder), slice_str(c->id), 0640, &c->w.err);
+    int rv = host_write_file(arena_printf(&c->w.arena, "%s/id", c->directory), slice_str(c->id), 0640, &c->w.err);
     if (rv < 0)
         finish(c, rv);
     else
-        ask(c, &cri_sandbox_status, cri_by_id(c->doc, c->id), c->rt->request_ms, on_sandbox_status);
+        query(c, &cri_sandbox_status, cri_by_id(c->doc, c->id), c->rt->request_ms, on_sandbox_status);
 }
 
 /* After a failure the worker requests SANDBOX_STOP before it retries. */
 static void sandbox_start(struct call *c)
 {
     const struct pod *p = c->w.request->pod;
-    char *logs = runtime_log_folder(c->rt->place.root, p->namespace, p->name, p->uid, "");
+    char *logs = runtime_log_directory(c->rt->place.root, p->namespace, p->name, p->uid, "");
     struct json *request = json_new_object(c->doc);
-    c->folder = runtime_work_pod_folder(&c->w, "/sandbox");
+    c->directory = runtime_work_pod_directory(&c->w, "/sandbox");
     int rv = cri_config_check(p, &c->w.err);
     if (rv == 0)
         rv = runtime_work_hostname_check(&c->w);
     if (rv == 0)
-        rv = host_remove_tree(c->folder, &c->w.err);
+        rv = host_remove_tree(c->directory, &c->w.err);
     if (rv == 0)
-        rv = host_mkdirs(c->folder, 0700, &c->w.err);
+        rv = host_mkdirs(c->directory, 0700, &c->w.err);
     if (rv == 0)
         rv = host_mkdirs(logs, 0755, &c->w.err);
     mem_free(logs);
@@ -312,13 +312,13 @@ static void sandbox_start(struct call *c)
     if (rv == 0)
         rv = cgroup_pod_make(c->rt->cgroup_root, p, c->rt->place.pod_pids_max, &c->w.err);
     if (rv == 0)
-        rv = host_memory_open(runtime_work_pod_folder(&c->w, "/" HOST_MEMORY), &c->w.err);
+        rv = host_memory_open(runtime_work_pod_directory(&c->w, "/" HOST_MEMORY), &c->w.err);
     if (rv < 0) {
         finish(c, rv);
         return;
     }
     json_set(c->doc, request, "config", sandbox_config(c));
-    ask(c, &cri_sandbox_run, request, 2 * c->rt->request_ms, on_sandbox_runs);
+    query(c, &cri_sandbox_run, request, 2 * c->rt->request_ms, on_sandbox_runs);
 }
 
 /* --- RUNTIME_SANDBOX_STOP --- */
@@ -333,7 +333,7 @@ static void sandbox_clear(struct call *c)
     host_cgroup_kill(cgroup); /* processes of a runtime that the node used before */
     c->w.argv[n++] = "remove";
     c->w.argv[n++] = "--unmount";
-    c->w.argv[n++] = runtime_work_pod_folder(&c->w, "");
+    c->w.argv[n++] = runtime_work_pod_directory(&c->w, "");
     c->w.argv[n++] = "--cgroup";
     c->w.argv[n++] = arena_strdup(&c->w.arena, slice_str(cgroup));
     mem_free(cgroup);
@@ -343,7 +343,7 @@ static void sandbox_clear(struct call *c)
 static void on_sandbox_removed(struct call *c, int status)
 {
     if (status < 0 && status != ERR_NOT_FOUND)
-        answered(c, status);
+        responded(c, status);
     else
         sandbox_next(c);
 }
@@ -351,7 +351,7 @@ static void on_sandbox_removed(struct call *c, int status)
 static void sandbox_remove(struct call *c)
 {
     loop_timer_stop(&c->rt->env->loop, &c->timer);
-    ask(c, &cri_sandbox_remove, json_element(c->sandboxes, c->next++), c->rt->request_ms, on_sandbox_removed);
+    query(c, &cri_sandbox_remove, json_element(c->sandboxes, c->next++), c->rt->request_ms, on_sandbox_removed);
 }
 
 void runtime_cri_stop_waits_check(struct runtime_cri *rt, const char *uid)
@@ -379,7 +379,7 @@ static void on_sandbox_stopped(struct call *c, int status)
 {
     const char *uid = c->w.request->pod->uid;
     if (status < 0 && status != ERR_NOT_FOUND) {
-        answered(c, status);
+        responded(c, status);
         return;
     }
     if (!cri_watch_any(c->rt, uid)) {
@@ -391,14 +391,14 @@ static void on_sandbox_stopped(struct call *c, int status)
     {
         struct cri_watch *w = container_of(at, struct cri_watch, link);
         if (strcmp(w->uid, uid) == 0)
-            cri_watch_look(w);
+            cri_watch_poll(w);
     }
 }
 
 static void sandbox_next(struct call *c)
 {
     if (c->next < json_size(c->sandboxes))
-        ask(c, &cri_sandbox_stop, json_element(c->sandboxes, c->next), c->rt->request_ms, on_sandbox_stopped);
+        query(c, &cri_sandbox_stop, json_element(c->sandboxes, c->next), c->rt->request_ms, on_sandbox_stopped);
     else
         sandbox_clear(c);
 }
@@ -406,10 +406,10 @@ static void sandbox_next(struct call *c)
 static void on_sandboxes(struct call *c, int status)
 {
     if (status < 0) {
-        answered(c, status);
+        responded(c, status);
         return;
     }
-    c->sandboxes = json_copy(c->doc, json_get(c->ask.answer, "items"));
+    c->sandboxes = json_copy(c->doc, json_get(c->query.response, "items"));
     sandbox_next(c);
 }
 
@@ -426,7 +426,7 @@ static struct json *by_labels(struct call *c, const char *container)
 
 static void sandbox_stop(struct call *c)
 {
-    ask(c, &cri_sandbox_list, by_labels(c, NULL), c->rt->request_ms, on_sandboxes);
+    query(c, &cri_sandbox_list, by_labels(c, NULL), c->rt->request_ms, on_sandboxes);
 }
 
 static void pod_remove(struct call *c) { runtime_work_pod_remove(&c->w, finish_work); }
@@ -450,11 +450,11 @@ static void on_refused(struct call *c, int status)
     finish(c, ERR_UNAVAILABLE);
 }
 
-static void started_tell(struct call *c, const char *runtime)
+static void started_report(struct call *c, const char *runtime)
 {
     struct runtime_call *r = c->w.request;
-    r->started_ms = runtime_left_number(c->folder, "started");
-    runtime_left_user(c->folder, r->user);
+    r->started_ms = recovery_number(c->directory, "started");
+    recovery_user(c->directory, r->user);
     (void)snprintf(r->container_id, sizeof r->container_id, "%s://%s", runtime, c->id);
 }
 
@@ -472,79 +472,79 @@ static int user_note(struct call *c, const struct json *said)
         return 0;
     json_set_int(c->doc, user, "uid", json_int_at(user, "uid", 0));
     json_set_int(c->doc, user, "gid", json_int_at(user, "gid", 0));
-    return runtime_json_write(arena_printf(&c->w.arena, "%s/" HOST_USER, c->folder), user, &c->w.err);
+    return runtime_json_write(arena_printf(&c->w.arena, "%s/" HOST_USER, c->directory), user, &c->w.err);
 }
 
 static void on_container_status(struct call *c, int status)
 {
-    const struct json *said = json_get(c->ask.answer, "status");
+    const struct json *said = json_get(c->query.response, "status");
     const int64_t started_ms = json_int_at(said, "started_at", 0) / 1000000;
     char text[32];
     if (status < 0) { /* it may be running: the retry removes it first */
-        answered(c, status);
+        responded(c, status);
         return;
     }
     (void)snprintf(text, sizeof text, "%lld",
                    (long long)(started_ms > 0 ? started_ms : clock_wall_ms(&c->rt->env->clock)));
     int rv = user_note(c, said);
     if (rv == 0)
-        rv = host_write_file(arena_printf(&c->w.arena, "%s/started", c->folder), slice_str(text), 0640, &c->w.err);
+        rv = host_write_file(arena_printf(&c->w.arena, "%s/started", c->directory), slice_str(text), 0640, &c->w.err);
     if (rv < 0) {
         finish(c, rv);
         return;
     }
-    started_tell(c, runtime_name(c));
+    started_report(c, runtime_name(c));
     const struct runtime_found found = {.uid = c->w.request->pod->uid,
                                         .container = runtime_work_container(&c->w)->name,
                                         .image_id = c->w.request->image_id,
                                         .attempt = c->w.request->attempt};
     const bool runs = json_int_at(said, "state", 0) == CRI_RUNNING;
-    (void)cri_watch_new(c->rt, &found, c->id, c->folder, runs ? cri_info_pid(c->ask.answer) : 0);
+    (void)cri_watch_new(c->rt, &found, c->id, c->directory, runs ? cri_info_pid(c->query.response) : 0);
     finish(c, 0);
 }
 
 static void on_container_started(struct call *c, int status)
 {
     if (status == 0) {
-        ask(c, &cri_container_status, cri_by_id(c->doc, c->id), c->rt->request_ms, on_container_status);
+        query(c, &cri_container_status, cri_by_id(c->doc, c->id), c->rt->request_ms, on_container_status);
         return;
     }
-    if (status == ERR_TIMEOUT || status == ERR_CANCELED || c->ask.call.code == GRPC_STATUS_NONE) {
-        answered(c, status); /* the runtime is down, so the result is unknown */
+    if (status == ERR_TIMEOUT || status == ERR_CANCELED || c->query.call.code == GRPC_STATUS_NONE) {
+        responded(c, status); /* the runtime is down, so the result is unknown */
         return;
     }
     refusal_unwrap(c);
     struct err why = c->w.err;
-    if (runtime_work_attempt_unstarted(&c->w, c->folder) < 0)
+    if (runtime_work_attempt_unstarted(&c->w, c->directory) < 0)
         log_warn(c->rt->env->log, "cannot record a failed container start", "id=%s folder=%s", c->id,
-                 c->folder);
-    started_tell(c, runtime_name(c));
+                 c->directory);
+    started_report(c, runtime_name(c));
     c->w.request->unstarted = true;
     c->w.err = why;
-    ask(c, &cri_container_remove, cri_by_id(c->doc, c->id), c->rt->request_ms, on_refused);
+    query(c, &cri_container_remove, cri_by_id(c->doc, c->id), c->rt->request_ms, on_refused);
 }
 
 static void on_container_created(struct call *c, int status)
 {
     if (status < 0) {
         refusal_unwrap(c);
-        answered(c, status);
+        responded(c, status);
         return;
     }
     c->id = text_of(c, "id");
-    const char *log_file = arena_printf(&c->w.arena, "%s/%u.log", c->log_folder, c->w.request->attempt);
-    const struct runtime_attempt attempt = {.folder = c->folder,
+    const char *log_file = arena_printf(&c->w.arena, "%s/%u.log", c->log_directory, c->w.request->attempt);
+    const struct runtime_attempt attempt = {.directory = c->directory,
                                             .id = c->id,
                                             .image_id = c->w.request->image_id,
                                             .log_file = log_file,
                                             .runtime = runtime_name(c)};
     int rv = runtime_work_attempt_note(&c->w, &attempt);
     if (rv == 0)
-        rv = host_symlink(log_file, arena_printf(&c->w.arena, "%s/log", c->folder), &c->w.err);
+        rv = host_symlink(log_file, arena_printf(&c->w.arena, "%s/log", c->directory), &c->w.err);
     if (rv < 0)
         finish(c, rv);
     else
-        ask(c, &cri_container_start, cri_by_id(c->doc, c->id), c->rt->request_ms, on_container_started);
+        query(c, &cri_container_start, cri_by_id(c->doc, c->id), c->rt->request_ms, on_container_started);
 }
 
 static void container_create(struct call *c)
@@ -558,7 +558,7 @@ static void container_create(struct call *c)
     json_set_str(c->doc, request, "pod_sandbox_id", sandbox->id);
     json_set(c->doc, request, "config", c->config);
     json_set(c->doc, request, "sandbox_config", sandbox_config(c));
-    ask(c, &cri_container_create, request, c->rt->request_ms, on_container_created);
+    query(c, &cri_container_create, request, c->rt->request_ms, on_container_created);
 }
 
 static void on_staged(struct runtime_work *w, int status)
@@ -574,7 +574,7 @@ static void on_staged(struct runtime_work *w, int status)
 static int container_config(struct call *c)
 {
     const struct pod_container *container = runtime_work_container(&c->w);
-    struct binds b = {.folder = c->folder};
+    struct binds b = {.directory = c->directory};
     int rv = runtime_work_binds(&c->w, &b);
     if (rv == 0 && c->w.request->pod->strict_groups && !c->rt->place.features.strict_groups)
         rv = err_set(&c->w.err, ERR_INVALID,
@@ -612,9 +612,9 @@ static void on_container_image(struct call *c, int status)
     bool has_lists = false;
     int rv = status;
     if (rv == 0)
-        rv = host_mkdirs(c->folder, 0700, &c->w.err);
+        rv = host_mkdirs(c->directory, 0700, &c->w.err);
     if (rv == 0)
-        rv = host_mkdirs(c->log_folder, 0755, &c->w.err);
+        rv = host_mkdirs(c->log_directory, 0755, &c->w.err);
     if (rv == 0)
         rv = container_config(c);
     if (rv < 0) {
@@ -622,13 +622,13 @@ static void on_container_image(struct call *c, int status)
         return;
     }
     for (size_t i = 0; i < ARRAY_LEN(lists); i++)
-        has_lists |= host_stat(arena_printf(&c->w.arena, "%s/%s.json", c->folder, lists[i]), &st) == 0;
+        has_lists |= host_stat(arena_printf(&c->w.arena, "%s/%s.json", c->directory, lists[i]), &st) == 0;
     if (!has_lists) {
         container_create(c);
         return;
     }
     c->w.argv[1] = "stage";
-    c->w.argv[2] = c->folder;
+    c->w.argv[2] = c->directory;
     runtime_work_help(&c->w, 3, on_staged);
 }
 
@@ -637,7 +637,7 @@ static void old_next(struct call *c, int status)
 {
     (void)status; /* CreateContainer fails if the name is still taken */
     if (c->next < json_size(c->sandboxes))
-        ask(c, &cri_container_remove, json_element(c->sandboxes, c->next++), c->rt->request_ms, old_next);
+        query(c, &cri_container_remove, json_element(c->sandboxes, c->next++), c->rt->request_ms, old_next);
     else
         image_get(c, false, on_container_image);
 }
@@ -653,10 +653,10 @@ static void on_room(struct runtime_work *w, int status)
 
 static void on_begun(struct call *c, int status)
 {
-    if (status == 0 && json_int_at(c->ask.answer, "status.started_at", 0) > 0)
+    if (status == 0 && json_int_at(c->query.response, "status.started_at", 0) > 0)
         on_container_status(c, status);
     else if (status < 0 && status != ERR_NOT_FOUND)
-        answered(c, status);
+        responded(c, status);
     else
         runtime_work_attempt_begin(&c->w, on_room);
 }
@@ -667,10 +667,10 @@ static void on_old(struct call *c, int status)
 {
     const struct cri_watch *sandbox = cri_watch_find(c->rt, c->w.request->pod->uid, NULL);
     if (status < 0) {
-        answered(c, status);
+        responded(c, status);
         return;
     }
-    c->sandboxes = json_copy(c->doc, json_get(c->ask.answer, "containers"));
+    c->sandboxes = json_copy(c->doc, json_get(c->query.response, "containers"));
     struct json_iterator at = json_iterate(c->sandboxes);
     while (json_next(&at) && sandbox != NULL) {
         const int64_t state = json_int_at(at.value, "state", 0);
@@ -681,7 +681,7 @@ static void on_old(struct call *c, int status)
         c->id = arena_strdup(&c->w.arena, json_string(json_get(at.value, "id")));
         (void)snprintf(c->w.request->image_id, sizeof c->w.request->image_id, "%.*s",
                        SLICE_ARGS(json_string(json_get(at.value, "image_ref"))));
-        ask(c, &cri_container_status, cri_by_id(c->doc, c->id), c->rt->request_ms, on_begun);
+        query(c, &cri_container_status, cri_by_id(c->doc, c->id), c->rt->request_ms, on_begun);
         return;
     }
     runtime_work_attempt_begin(&c->w, on_room);
@@ -692,12 +692,12 @@ static void container_start(struct call *c)
     const struct pod *p = c->w.request->pod;
     struct host_stat st;
     char *logs =
-        runtime_log_folder(c->rt->place.root, p->namespace, p->name, p->uid, runtime_work_container(&c->w)->name);
-    c->log_folder = arena_strdup(&c->w.arena, slice_str(logs));
-    c->folder = runtime_work_attempt_folder(&c->w, c->w.request->attempt);
+        runtime_log_directory(c->rt->place.root, p->namespace, p->name, p->uid, runtime_work_container(&c->w)->name);
+    c->log_directory = arena_strdup(&c->w.arena, slice_str(logs));
+    c->directory = runtime_work_attempt_directory(&c->w, c->w.request->attempt);
     mem_free(logs);
-    if (host_stat(c->folder, &st) == 0)
-        ask(c, &cri_container_list, by_labels(c, runtime_work_container(&c->w)->name), c->rt->request_ms, on_old);
+    if (host_stat(c->directory, &st) == 0)
+        query(c, &cri_container_list, by_labels(c, runtime_work_container(&c->w)->name), c->rt->request_ms, on_old);
     else
         runtime_work_attempt_begin(&c->w, on_room);
 }
@@ -732,7 +732,7 @@ static void container_resize(struct call *c)
     struct json *request = cri_by_id(c->doc, w->id);
     json_set(c->doc, request, "linux",
              cri_config_resources(c->doc, c->w.request->pod, runtime_work_container(&c->w), &c->rt->place.facts));
-    ask(c, &cri_container_update, request, c->rt->request_ms, answered);
+    query(c, &cri_container_update, request, c->rt->request_ms, responded);
 }
 
 static void pod_limit(struct call *c)
@@ -748,17 +748,17 @@ static void on_exec(struct call *c, int status)
     struct runtime_call *r = c->w.request;
     const uint64_t took_ms = (clock_monotonic_ns(&c->rt->env->clock) - c->began_ns) / 1000000;
     for (size_t i = 0; i < ARRAY_LEN(streams) && status == 0; i++)
-        (void)base64_decode(json_string(json_get(c->ask.answer, streams[i])), &c->output); /* our own decoder wrote it */
+        (void)base64_decode(json_string(json_get(c->query.response, streams[i])), &c->output); /* our own decoder wrote it */
     r->output = slice_of(c->output.data, MIN(c->output.size, (size_t)RUNTIME_OUTPUT_MAX));
-    r->exit_code = (int)json_int_at(c->ask.answer, "exit_code", 0);
-    const bool is_silent = status < 0 && !c->w.canceled && c->ask.call.code == GRPC_STATUS_NONE;
+    r->exit_code = (int)json_int_at(c->query.response, "exit_code", 0);
+    const bool is_silent = status < 0 && !c->w.canceled && c->query.call.code == GRPC_STATUS_NONE;
     if (is_silent && !cri_monitor_heard(c->rt->monitor, c->began_ns / 1000000 + r->timeout_ms)) {
         finish(c, ERR_CONNECT);
         return;
     }
     if (status < 0 && (status == ERR_TIMEOUT || status == ERR_CANCELED || took_ms >= r->timeout_ms))
         status = err_set(&c->w.err, ERR_TIMEOUT, "command timed out");
-    answered(c, status);
+    responded(c, status);
 }
 
 static void container_exec(struct call *c)
@@ -773,7 +773,7 @@ static void container_exec(struct call *c)
         json_append(words, json_new_str(c->doc, *at));
     json_set(c->doc, request, "cmd", words);
     json_set_int(c->doc, request, "timeout", (c->w.request->timeout_ms + 999) / 1000);
-    ask(c, &cri_exec_sync, request, c->w.request->timeout_ms + EXEC_ANSWER_MS, on_exec);
+    query(c, &cri_exec_sync, request, c->w.request->timeout_ms + EXEC_RESPONSE_MS, on_exec);
 }
 
 /* --- life --- */
@@ -784,11 +784,11 @@ static void cri_cancel(void *impl, struct runtime_call *request)
     struct call *c = request->impl;
     if (c == NULL)
         return;
-    if (c->asking)
-        grpc_ask_cancel(&c->ask);
+    if (c->querying)
+        grpc_query_cancel(&c->query);
     else if (request->verb == RUNTIME_VOLUMES_WRITE && c->w.helped != NULL && !c->w.canceled)
         proc_run_kill(&c->rt->env->proc, &c->w.run);
-    credential_query_cancel(&c->query);
+    credential_query_cancel(&c->credentials);
     c->w.canceled = true;
 }
 
@@ -837,9 +837,9 @@ static const struct runtime_ops cri_ops = {
 /* The pod's mounts are in the agent's mount namespace, and outlive the agent. */
 static int mounts_of(const struct runtime_place *p, const char *uid)
 {
-    char *folder = mem_printf("%s/run/%s/" HOST_MEMORY, p->root, uid);
-    const int pid = host_memory_here(folder);
-    mem_free(folder);
+    char *directory = mem_printf("%s/run/%s/" HOST_MEMORY, p->root, uid);
+    const int pid = host_memory_here(directory);
+    mem_free(directory);
     return pid;
 }
 
@@ -874,7 +874,7 @@ void runtime_cri_close(struct runtime_cri *rt, void (*closed)(void *arg), void *
     rt->closed = closed;
     rt->closed_arg = arg;
     LIST_FOR_EACH(at, &rt->questions)
-    cri_question_cancel(container_of(at, struct cri_question, link));
+    cri_query_cancel(container_of(at, struct cri_query, link));
     if (list_empty(&rt->questions))
         loop_defer(&rt->env->loop, &rt->closing);
 }

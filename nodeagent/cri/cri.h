@@ -42,10 +42,10 @@ int runtime_cri_new(struct env *env, const struct runtime_cri_options *o, struct
 void runtime_cri_close(struct runtime_cri *r, void (*closed)(void *arg), void *arg);
 
 /* The reason why pods cannot start, or NULL. */
-const char *runtime_cri_trouble(const struct runtime_cri *r);
+const char *runtime_cri_problem(const struct runtime_cri *r);
 const char *runtime_cri_version(const struct runtime_cri *r); /* "containerd://1.6.20"; "": not known yet */
 struct json *runtime_cri_images(const struct runtime_cri *r, struct json_doc *d, size_t max); /* as image_store_list */
-void runtime_cri_make_room(struct runtime_cri *r); /* schedules image garbage collection */
+void runtime_cri_collect_images(struct runtime_cri *r); /* schedules image garbage collection */
 /* The size of a container's writable layer in bytes, measured a few seconds ago. `container` NULL: the sum for the
  * pod. */
 uint64_t runtime_cri_layers(struct runtime_cri *r, const char *uid, const char *container);

@@ -19,11 +19,11 @@ struct cri_images {
     struct runtime_cri *rt;
     unsigned high_percent, low_percent;
     struct timer timer;
-    struct cri_question question;
+    struct cri_query question;
     struct json_doc *doc;
     struct json *list; /* from ListImages, in `doc`; NULL: not known yet */
     struct map used;   /* ID → monotonic time of last use */
-    bool making_room, told;
+    bool collecting, told;
 };
 
 void cri_images_used(struct cri_images *i, const char *id)
@@ -55,17 +55,17 @@ void cri_image_digest_ref(const struct json *image, const char *name, char ret[I
 
 static void rest(struct cri_images *i)
 {
-    i->making_room = false;
+    i->collecting = false;
     loop_timer_start(&i->rt->env->loop, &i->timer, IMAGE_COLLECT_MS);
 }
 
 void cri_images_changed(struct cri_images *i)
 {
-    if (!cri_question_open(&i->question))
+    if (!cri_query_open(&i->question))
         loop_timer_start(&i->rt->env->loop, &i->timer, SOON_MS);
 }
 
-void runtime_cri_make_room(struct runtime_cri *rt) { cri_images_changed(rt->images); }
+void runtime_cri_collect_images(struct runtime_cri *rt) { cri_images_changed(rt->images); }
 
 /* --- room --- */
 
@@ -137,7 +137,7 @@ static struct slice victim(struct cri_images *i, const struct json *containers)
 
 static void look(struct timer *t);
 
-static void on_removed(struct cri_question *q, int status, const struct err *why)
+static void on_removed(struct cri_query *q, int status, const struct err *why)
 {
     struct cri_images *i = container_of(q, struct cri_images, question);
     if (status < 0) {
@@ -148,12 +148,12 @@ static void on_removed(struct cri_question *q, int status, const struct err *why
     look(&i->timer);
 }
 
-static void on_containers(struct cri_question *q, int status, const struct err *why)
+static void on_containers(struct cri_query *q, int status, const struct err *why)
 {
     struct cri_images *i = container_of(q, struct cri_images, question);
     struct json_doc *d = json_doc_new();
     struct json *request = json_new_object(d);
-    const struct slice id = status < 0 ? (struct slice){0} : victim(i, q->ask.answer);
+    const struct slice id = status < 0 ? (struct slice){0} : victim(i, q->query.response);
     (void)why; /* the monitor reports a runtime that is down */
     if (id.size == 0) {
         if (!i->told && status == 0)
@@ -164,45 +164,45 @@ static void on_containers(struct cri_question *q, int status, const struct err *
         log_info(i->rt->env->log, "removing an image to free disk space", "id=%.*s", SLICE_ARGS(id));
         json_set_string(d, json_ensure_object(d, request, "image"), "image", id);
         q->done = on_removed;
-        cri_question_ask(i->rt, q, &cri_image_remove, request, i->rt->request_ms);
+        cri_query_start(i->rt, q, &cri_image_remove, request, i->rt->request_ms);
     }
     json_doc_free(d);
 }
 
-static unsigned percent_used(const char *folder)
+static unsigned percent_used(const char *directory)
 {
     struct host_usage u;
-    if (host_usage(folder, &u, NULL) < 0 || u.disk_total_bytes == 0)
+    if (host_usage(directory, &u, NULL) < 0 || u.disk_total_bytes == 0)
         return 0;
     return (unsigned)((u.disk_total_bytes - u.disk_free_bytes) * 100 / u.disk_total_bytes);
 }
 
-static void on_disk(struct cri_question *q, int status, const struct err *why)
+static void on_disk(struct cri_query *q, int status, const struct err *why)
 {
     struct cri_images *i = container_of(q, struct cri_images, question);
-    const struct json *disk = json_element(json_get(q->ask.answer, "image_filesystems"), 0);
-    const struct slice folder = json_string_at(disk, "fs_id.mountpoint");
-    const unsigned percent = status < 0 || folder.size == 0 ? 0 : percent_used(folder.data);
+    const struct json *disk = json_element(json_get(q->query.response, "image_filesystems"), 0);
+    const struct slice directory = json_string_at(disk, "fs_id.mountpoint");
+    const unsigned percent = status < 0 || directory.size == 0 ? 0 : percent_used(directory.data);
     (void)why;                                /* as above */
     if (!cri_monitor_knows(i->rt->monitor)) { /* the sandbox image is not known yet */
         loop_timer_start(&i->rt->env->loop, &i->timer, SOON_MS);
         return;
     }
-    if (percent < (i->making_room ? i->low_percent + 1 : i->high_percent)) {
+    if (percent < (i->collecting ? i->low_percent + 1 : i->high_percent)) {
         i->told = false;
         rest(i);
         return;
     }
     struct json_doc *d = json_doc_new();
-    i->making_room = true;
+    i->collecting = true;
     q->done = on_containers;
-    cri_question_ask(i->rt, q, &cri_container_list, json_new_object(d), i->rt->request_ms);
+    cri_query_start(i->rt, q, &cri_container_list, json_new_object(d), i->rt->request_ms);
     json_doc_free(d);
 }
 
 /* --- the list --- */
 
-static void on_list(struct cri_question *q, int status, const struct err *why)
+static void on_list(struct cri_query *q, int status, const struct err *why)
 {
     struct cri_images *i = container_of(q, struct cri_images, question);
     (void)why; /* as above */
@@ -211,7 +211,7 @@ static void on_list(struct cri_question *q, int status, const struct err *why)
         return;
     }
     struct json_doc *d = json_doc_new();
-    struct json *list = json_copy(d, json_get(q->ask.answer, "images"));
+    struct json *list = json_copy(d, json_get(q->query.response, "images"));
     const bool same = i->list != NULL && json_equal(i->list, list);
     json_doc_free(i->doc);
     i->doc = d;
@@ -219,7 +219,7 @@ static void on_list(struct cri_question *q, int status, const struct err *why)
     if (!same)
         i->rt->changed(i->rt->events.arg);
     q->done = on_disk;
-    cri_question_ask(i->rt, q, &cri_image_disk, json_new_object(d), i->rt->request_ms);
+    cri_query_start(i->rt, q, &cri_image_disk, json_new_object(d), i->rt->request_ms);
 }
 
 static void look(struct timer *t)
@@ -227,7 +227,7 @@ static void look(struct timer *t)
     struct cri_images *i = container_of(t, struct cri_images, timer);
     struct json_doc *d = json_doc_new();
     i->question.done = on_list;
-    cri_question_ask(i->rt, &i->question, &cri_image_list, json_new_object(d), i->rt->request_ms);
+    cri_query_start(i->rt, &i->question, &cri_image_list, json_new_object(d), i->rt->request_ms);
     json_doc_free(d);
 }
 

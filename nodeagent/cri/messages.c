@@ -165,12 +165,12 @@ static const struct protobuf_field sandbox_status_fields[] = {
     {0},
 };
 static const struct protobuf_message sandbox_status = {"PodSandboxStatus", sandbox_status_fields};
-static const struct protobuf_field sandbox_status_answer_fields[] = {
+static const struct protobuf_field sandbox_status_response_fields[] = {
     {.number = 1, .name = "status", .type = PROTOBUF_MESSAGE, .message = &sandbox_status},
     {.number = 2, .name = "info", .type = PROTOBUF_MAP},
     {0},
 };
-static const struct protobuf_message sandbox_status_answer = {"PodSandboxStatusResponse", sandbox_status_answer_fields};
+static const struct protobuf_message sandbox_status_response = {"PodSandboxStatusResponse", sandbox_status_response_fields};
 static const struct protobuf_field sandbox_filter_fields[] = {
     {.number = 3, .name = "label_selector", .type = PROTOBUF_MAP},
     {0},
@@ -324,12 +324,12 @@ static const struct protobuf_field container_status_fields[] = {
     {0},
 };
 static const struct protobuf_message container_status = {"ContainerStatus", container_status_fields};
-static const struct protobuf_field container_status_answer_fields[] = {
+static const struct protobuf_field container_status_response_fields[] = {
     {.number = 1, .name = "status", .type = PROTOBUF_MESSAGE, .message = &container_status},
     {.number = 2, .name = "info", .type = PROTOBUF_MAP},
     {0},
 };
-static const struct protobuf_message container_status_answer = {"ContainerStatusResponse", container_status_answer_fields};
+static const struct protobuf_message container_status_response = {"ContainerStatusResponse", container_status_response_fields};
 static const struct protobuf_field container_filter_fields[] = {
     {.number = 4, .name = "label_selector", .type = PROTOBUF_MAP},
     {0},
@@ -508,13 +508,13 @@ RUNTIME(cri_status, "Status", verbose, status);
 RUNTIME(cri_sandbox_run, "RunPodSandbox", sandbox_run, one_id);
 RUNTIME(cri_sandbox_stop, "StopPodSandbox", one_id, nothing);
 RUNTIME(cri_sandbox_remove, "RemovePodSandbox", one_id, nothing);
-RUNTIME(cri_sandbox_status, "PodSandboxStatus", status_request, sandbox_status_answer);
+RUNTIME(cri_sandbox_status, "PodSandboxStatus", status_request, sandbox_status_response);
 RUNTIME(cri_sandbox_list, "ListPodSandbox", sandbox_list, sandboxes);
 RUNTIME(cri_container_create, "CreateContainer", container_create, one_id);
 RUNTIME(cri_container_start, "StartContainer", one_id, nothing);
 RUNTIME(cri_container_stop, "StopContainer", container_stop, nothing);
 RUNTIME(cri_container_remove, "RemoveContainer", one_id, nothing);
-RUNTIME(cri_container_status, "ContainerStatus", status_request, container_status_answer);
+RUNTIME(cri_container_status, "ContainerStatus", status_request, container_status_response);
 RUNTIME(cri_container_list, "ListContainers", container_list, containers);
 RUNTIME(cri_container_update, "UpdateContainerResources", container_update, nothing);
 RUNTIME(cri_container_reopen_log, "ReopenContainerLog", one_id, nothing);

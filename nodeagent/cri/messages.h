@@ -3,7 +3,7 @@
 #ifndef NODEAGENT_CRI_MESSAGES_H
 #define NODEAGENT_CRI_MESSAGES_H
 
-#include "nodeagent/host/grpc_ask.h"
+#include "nodeagent/host/grpc_query.h"
 
 enum cri_namespace { CRI_NAMESPACE_POD, CRI_NAMESPACE_CONTAINER, CRI_NAMESPACE_NODE, CRI_NAMESPACE_TARGET };
 enum cri_profile { CRI_PROFILE_DEFAULT, CRI_PROFILE_NONE, CRI_PROFILE_LOCAL };

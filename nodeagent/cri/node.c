@@ -9,21 +9,21 @@
 
 #include "nodeagent/cri/config.h"
 
-#define LOOK_MS 5000
+#define POLL_MS 5000
 #define SILENT_MS 30000 /* a runtime that is silent this long is down, as for a kubelet */
-#define CNI_FOLDER "/etc/cni/net.d"
+#define CNI_DIRECTORY "/etc/cni/net.d"
 #define CNI_FILE "10-keelson.conflist"
 
 struct cri_monitor {
     struct runtime_cri *rt;
     struct buf network; /* the agent's built-in CNI configuration */
     struct timer timer;
-    struct cri_question question, sweep;
+    struct cri_query question, sweep;
     uint64_t heard_ms; /* monotonic time of the last response */
     bool known;        /* the first Status call has finished */
     bool swept;        /* orphaned sandboxes were listed */
     bool has_systemd;  /* the systemd cgroup driver, which conflicts with the agent's cgroupfs paths */
-    char trouble[ERR_MESSAGE_MAX], version[128], sandbox_image[256], network_folder[256];
+    char problem[ERR_MESSAGE_MAX], version[128], sandbox_image[256], network_directory[256];
     struct json_doc *doc; /* holds the orphaned sandboxes */
     struct json *leftovers;
     size_t next;
@@ -36,9 +36,9 @@ const char *runtime_cri_socket(const struct runtime_cri *rt, const struct grpc_m
     return strstr(method->path, ".ImageService/") != NULL ? rt->image_socket : rt->socket;
 }
 
-static void on_answer(struct grpc_ask *a, int status, const struct err *why)
+static void on_response(struct grpc_query *a, int status, const struct err *why)
 {
-    struct cri_question *q = a->data;
+    struct cri_query *q = a->data;
     struct runtime_cri *rt = q->rt;
     list_remove(&q->link);
     q->rt = NULL;
@@ -48,20 +48,20 @@ static void on_answer(struct grpc_ask *a, int status, const struct err *why)
         loop_defer(&rt->env->loop, &rt->closing);
 }
 
-void cri_question_ask(struct runtime_cri *rt, struct cri_question *q, const struct grpc_method *method,
+void cri_query_start(struct runtime_cri *rt, struct cri_query *q, const struct grpc_method *method,
                       const struct json *request, unsigned timeout_ms)
 {
-    ASSERT(!cri_question_open(q));
+    ASSERT(!cri_query_open(q));
     q->rt = rt;
     list_push_back(&rt->questions, &q->link);
-    q->ask = (struct grpc_ask){.done = on_answer, .data = q};
-    grpc_ask_start(rt->env, &q->ask, runtime_cri_socket(rt, method), method, request, timeout_ms);
+    q->query = (struct grpc_query){.done = on_response, .data = q};
+    grpc_query_start(rt->env, &q->query, runtime_cri_socket(rt, method), method, request, timeout_ms);
 }
 
-void cri_question_cancel(struct cri_question *q)
+void cri_query_cancel(struct cri_query *q)
 {
-    if (cri_question_open(q))
-        grpc_ask_cancel(&q->ask);
+    if (cri_query_open(q))
+        grpc_query_cancel(&q->query);
 }
 
 struct json *cri_by_id(struct json_doc *d, const char *id)
@@ -73,11 +73,11 @@ struct json *cri_by_id(struct json_doc *d, const char *id)
 }
 
 /* {"info": {"info": "{\"pid\": 123, …}"}} */
-int cri_info_pid(const struct json *answer)
+int cri_info_pid(const struct json *response)
 {
     struct json_doc *d = json_doc_new();
     struct json *info = NULL;
-    const struct slice text = json_string_at(answer, "info.info");
+    const struct slice text = json_string_at(response, "info.info");
     const int64_t pid = text.size > 0 && json_parse(d, text, &info, NULL) == 0 ? json_int_at(info, "pid", 0) : 0;
     json_doc_free(d);
     return pid > 1 && pid < INT32_MAX ? (int)pid : 0;
@@ -88,12 +88,12 @@ int cri_info_pid(const struct json *answer)
 /* Writes the agent's built-in CNI configuration for a runtime that has none. */
 static void network_give(struct cri_monitor *m)
 {
-    char *file = mem_printf("%s/" CNI_FILE, m->network_folder);
+    char *file = mem_printf("%s/" CNI_FILE, m->network_directory);
     struct buf there = {0};
     struct err err;
-    netns_conf_find(m->network_folder, &there);
+    netns_conf_find(m->network_directory, &there);
     const bool has_some = there.size > 0;
-    int rv = has_some ? 0 : host_mkdirs(m->network_folder, 0755, &err);
+    int rv = has_some ? 0 : host_mkdirs(m->network_directory, 0755, &err);
     if (rv == 0 && !has_some)
         rv = host_write_file(file, buf_slice(&m->network), 0644, &err);
     if (rv < 0)
@@ -113,33 +113,33 @@ static void config_read(struct cri_monitor *m, const struct json *status)
     const struct slice text = json_string_at(status, "info.config");
     if (text.size > 0 && json_parse(d, text, &config, NULL) < 0)
         config = NULL;
-    const struct slice folder = json_string_at(config, "cni.confDir");
+    const struct slice directory = json_string_at(config, "cni.confDir");
     const struct json *runtime =
         json_get_slice(json_at(config, "containerd.runtimes"), json_string_at(config, "containerd.defaultRuntimeName"));
     m->has_systemd = json_bool_at(runtime, "options.SystemdCgroup", false);
     (void)snprintf(m->sandbox_image, sizeof m->sandbox_image, "%.*s",
                    SLICE_ARGS(json_string(json_get(config, "sandboxImage"))));
-    (void)snprintf(m->network_folder, sizeof m->network_folder, "%.*s", SLICE_ARGS(folder));
-    if (folder.size == 0)
-        (void)snprintf(m->network_folder, sizeof m->network_folder, CNI_FOLDER);
+    (void)snprintf(m->network_directory, sizeof m->network_directory, "%.*s", SLICE_ARGS(directory));
+    if (directory.size == 0)
+        (void)snprintf(m->network_directory, sizeof m->network_directory, CNI_DIRECTORY);
     json_doc_free(d);
 }
 
-bool cri_monitor_knows(const struct cri_monitor *m) { return m->network_folder[0] != '\0'; }
+bool cri_monitor_knows(const struct cri_monitor *m) { return m->network_directory[0] != '\0'; }
 bool cri_monitor_heard(const struct cri_monitor *m, uint64_t since_ms) { return m->heard_ms >= since_ms; }
 const char *cri_monitor_sandbox_image(const struct cri_monitor *m) { return m->sandbox_image; }
 
 /* --- its state --- */
 
-static void trouble_set(struct cri_monitor *m, const char *text)
+static void problem_set(struct cri_monitor *m, const char *text)
 {
     struct runtime_cri *rt = m->rt;
-    const bool changed = (*text == '\0') != (m->trouble[0] == '\0') || !m->known;
+    const bool changed = (*text == '\0') != (m->problem[0] == '\0') || !m->known;
     if (changed && *text != '\0')
         log_warn(rt->env->log, "the container runtime is not ready", "why=%s", text);
     else if (changed)
         log_info(rt->env->log, "the container runtime is ready", "socket=%s", rt->socket);
-    (void)snprintf(m->trouble, sizeof m->trouble, "%s", text);
+    (void)snprintf(m->problem, sizeof m->problem, "%s", text);
     m->known = true;
     if (changed)
         rt->changed(rt->events.arg);
@@ -167,19 +167,19 @@ static void conditions_read(struct cri_monitor *m, const struct json *status)
     if (*text == '\0' && m->has_systemd)
         (void)snprintf(text, sizeof text,
                        "container runtime has SystemdCgroup = true in its configuration: set it to false");
-    trouble_set(m, text);
+    problem_set(m, text);
 }
 
 static void rest(struct cri_monitor *m)
 {
-    loop_timer_start(&m->rt->env->loop, &m->timer, m->trouble[0] == '\0' ? LOOK_MS : CRI_RETRY_MS);
+    loop_timer_start(&m->rt->env->loop, &m->timer, m->problem[0] == '\0' ? POLL_MS : CRI_RETRY_MS);
 }
 
 /* --- leftovers --- */
 
 static void leftover_next(struct cri_monitor *m);
 
-static void on_leftover_removed(struct cri_question *q, int status, const struct err *why)
+static void on_leftover_removed(struct cri_query *q, int status, const struct err *why)
 {
     struct cri_monitor *m = container_of(q, struct cri_monitor, sweep);
     if (status < 0)
@@ -187,7 +187,7 @@ static void on_leftover_removed(struct cri_question *q, int status, const struct
     leftover_next(m);
 }
 
-static void on_leftover_stopped(struct cri_question *q, int status, const struct err *why)
+static void on_leftover_stopped(struct cri_query *q, int status, const struct err *why)
 {
     struct cri_monitor *m = container_of(q, struct cri_monitor, sweep);
     const struct json *sandbox = json_element(m->leftovers, m->next - 1);
@@ -196,7 +196,7 @@ static void on_leftover_stopped(struct cri_question *q, int status, const struct
         return;
     }
     q->done = on_leftover_removed;
-    cri_question_ask(m->rt, q, &cri_sandbox_remove, sandbox, m->rt->request_ms);
+    cri_query_start(m->rt, q, &cri_sandbox_remove, sandbox, m->rt->request_ms);
 }
 
 /* A sandbox whose pod has a directory on this node is left to the pod's worker. */
@@ -205,88 +205,88 @@ static void leftover_next(struct cri_monitor *m)
     while (m->next < json_size(m->leftovers)) {
         struct host_stat st;
         const struct json *sandbox = json_element(m->leftovers, m->next++);
-        char *folder =
+        char *directory =
             mem_printf("%s/run/%.*s", m->rt->place.root, SLICE_ARGS(json_string_at(sandbox, "metadata.uid")));
-        const bool is_left = host_stat(folder, &st) == ERR_NOT_FOUND;
-        mem_free(folder);
+        const bool is_left = host_stat(directory, &st) == ERR_NOT_FOUND;
+        mem_free(directory);
         if (!is_left)
             continue;
         m->sweep.done = on_leftover_stopped;
-        cri_question_ask(m->rt, &m->sweep, &cri_sandbox_stop, sandbox, m->rt->request_ms);
+        cri_query_start(m->rt, &m->sweep, &cri_sandbox_stop, sandbox, m->rt->request_ms);
         return;
     }
 }
 
-static void on_sandboxes(struct cri_question *q, int status, const struct err *why)
+static void on_sandboxes(struct cri_query *q, int status, const struct err *why)
 {
     struct cri_monitor *m = container_of(q, struct cri_monitor, sweep);
     if (status < 0)
         log_warn(m->rt->env->log, "cannot list the runtime's sandboxes; retrying", "why=%s", why->message);
     m->swept = status == 0;
-    m->leftovers = json_copy(m->doc, json_get(q->ask.answer, "items"));
+    m->leftovers = json_copy(m->doc, json_get(q->query.response, "items"));
     leftover_next(m);
 }
 
 /* --- the way --- */
 
-static void on_version(struct cri_question *q, int status, const struct err *why)
+static void on_version(struct cri_query *q, int status, const struct err *why)
 {
     struct cri_monitor *m = container_of(q, struct cri_monitor, question);
     if (status < 0)
-        trouble_set(m, why->message);
+        problem_set(m, why->message);
     else
         (void)snprintf(m->version, sizeof m->version, "%.*s://%.*s",
-                       SLICE_ARGS(json_string(json_get(q->ask.answer, "runtime_name"))),
-                       SLICE_ARGS(json_string(json_get(q->ask.answer, "runtime_version"))));
+                       SLICE_ARGS(json_string(json_get(q->query.response, "runtime_name"))),
+                       SLICE_ARGS(json_string(json_get(q->query.response, "runtime_version"))));
     loop_timer_start(&m->rt->env->loop, &m->timer, status < 0 ? CRI_RETRY_MS : 0);
 }
 
-static void sandboxes_ask(struct cri_monitor *m)
+static void sandboxes_list(struct cri_monitor *m)
 {
     struct json_doc *d = json_doc_new();
     struct json *request = json_new_object(d), *labels = json_new_object(d);
     json_set_str(d, labels, CRI_NODE, m->rt->node);
     json_set(d, json_ensure_object(d, request, "filter"), "label_selector", labels);
     m->sweep.done = on_sandboxes;
-    cri_question_ask(m->rt, &m->sweep, &cri_sandbox_list, request, m->rt->request_ms);
+    cri_query_start(m->rt, &m->sweep, &cri_sandbox_list, request, m->rt->request_ms);
     json_doc_free(d);
 }
 
 static unsigned silent_ms(const struct cri_monitor *m) { return MIN(m->rt->request_ms, (unsigned)SILENT_MS); }
 
 /* Pods run on the default handler, which has no name. */
-static struct runtime_features features_read(const struct json *answer)
+static struct runtime_features features_read(const struct json *response)
 {
-    struct runtime_features f = {.strict_groups = json_bool_at(answer, "features.supplemental_groups_policy", false)};
-    for (struct json_iterator at = json_iterate(json_get(answer, "runtime_handlers")); json_next(&at);)
+    struct runtime_features f = {.strict_groups = json_bool_at(response, "features.supplemental_groups_policy", false)};
+    for (struct json_iterator at = json_iterate(json_get(response, "runtime_handlers")); json_next(&at);)
         if (json_string_at(at.value, "name").size == 0)
             f.recursive_read_only = json_bool_at(at.value, "features.recursive_read_only_mounts", false);
     return f;
 }
 
-static void on_status(struct cri_question *q, int status, const struct err *why)
+static void on_status(struct cri_query *q, int status, const struct err *why)
 {
     struct cri_monitor *m = container_of(q, struct cri_monitor, question);
     if (status == 0) {
         m->heard_ms = clock_monotonic_ms(&m->rt->env->clock);
-        m->rt->place.features = features_read(q->ask.answer);
+        m->rt->place.features = features_read(q->query.response);
     }
     if (status < 0) {
         char text[ERR_MESSAGE_MAX + 32];
         (void)snprintf(text, sizeof text, "container runtime is down: %s", why->message);
-        trouble_set(m, text);
+        problem_set(m, text);
     } else if (m->version[0] != '\0') {
-        conditions_read(m, q->ask.answer);
+        conditions_read(m, q->query.response);
     }
     if (status == 0 && m->version[0] == '\0') {
         struct json_doc *d = json_doc_new();
         q->done = on_version;
-        cri_question_ask(m->rt, q, &cri_version, json_new_object(d), silent_ms(m));
+        cri_query_start(m->rt, q, &cri_version, json_new_object(d), silent_ms(m));
         json_doc_free(d);
         return;
     }
-    if (status == 0 && !m->swept && !cri_question_open(&m->sweep))
-        sandboxes_ask(m);
+    if (status == 0 && !m->swept && !cri_query_open(&m->sweep))
+        sandboxes_list(m);
     rest(m);
 }
 
@@ -295,7 +295,7 @@ static void look(struct timer *t)
     struct cri_monitor *m = container_of(t, struct cri_monitor, timer);
     struct json_doc *d = json_doc_new();
     m->question.done = on_status;
-    cri_question_ask(m->rt, &m->question, &cri_status, cri_by_id(d, ""), silent_ms(m));
+    cri_query_start(m->rt, &m->question, &cri_status, cri_by_id(d, ""), silent_ms(m));
     json_doc_free(d);
 }
 
@@ -320,9 +320,9 @@ void cri_monitor_free(struct cri_monitor *m)
     mem_free(m);
 }
 
-const char *runtime_cri_trouble(const struct runtime_cri *rt)
+const char *runtime_cri_problem(const struct runtime_cri *rt)
 {
-    return rt->monitor->trouble[0] == '\0' ? NULL : rt->monitor->trouble;
+    return rt->monitor->problem[0] == '\0' ? NULL : rt->monitor->problem;
 }
 
 const char *runtime_cri_version(const struct runtime_cri *rt) { return rt->monitor->version; }

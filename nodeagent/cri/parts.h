@@ -14,9 +14,9 @@ struct cri_monitor;
 struct cri_images;
 
 /* A background request: no caller waits for it, and closing the runtime cancels it. */
-struct cri_question {
-    void (*done)(struct cri_question *q, int status, const struct err *why); /* as in grpc_ask; never after close */
-    struct grpc_ask ask;
+struct cri_query {
+    void (*done)(struct cri_query *q, int status, const struct err *why); /* as in grpc_query; never after close */
+    struct grpc_query query;
     struct runtime_cri *rt; /* set while in flight; node.c owns the fields from here on */
     struct list link;
 };
@@ -33,7 +33,7 @@ struct runtime_cri {
     struct runtime_counts counts;
     struct cri_monitor *monitor;
     struct cri_images *images;
-    struct cri_question layers;
+    struct cri_query layers;
     uint64_t layers_at_ms;     /* monotonic time of the last request for them */
     void (*closed)(void *arg); /* NULL: not closing */
     void *closed_arg;
@@ -45,12 +45,12 @@ struct cri_watch {
     struct runtime_cri *rt;
     struct list link;
     char *uid, *container; /* container NULL: the sandbox */
-    char *id, *folder, *image;
+    char *id, *directory, *image;
     unsigned attempt;
     struct proc_watch process; /* pid 0: not watched */
     bool gone;                 /* its process has exited */
     struct timer timer;
-    struct cri_question status, stop;
+    struct cri_query status, stop;
     int wanted, sent;     /* signals; 0: none */
     bool over;            /* the exit was reported; it is being removed */
     uint64_t layer_bytes; /* last reported size of the writable layer */
@@ -59,11 +59,11 @@ struct cri_watch {
 /* runtime_cri_watch.c */
 /* `pid` 0: not known. Texts are copied. */
 struct cri_watch *cri_watch_new(struct runtime_cri *rt, const struct runtime_found *f, const char *id,
-                                const char *folder, int pid);
+                                const char *directory, int pid);
 struct cri_watch *cri_watch_find(const struct runtime_cri *rt, const char *uid, const char *container);
 bool cri_watch_any(const struct runtime_cri *rt, const char *uid);
 void cri_watch_stop(struct cri_watch *w, int signal); /* retries until the container has exited */
-void cri_watch_look(struct cri_watch *w);             /* queries the status now, because an exit is expected */
+void cri_watch_poll(struct cri_watch *w);             /* queries the status now, because an exit is expected */
 void cri_watch_free(struct cri_watch *w);
 /* Operations of struct runtime_ops. */
 int runtime_cri_recover(void *impl, void (*found)(void *arg, const struct runtime_found *f), void *arg,
@@ -73,10 +73,10 @@ int runtime_cri_recover(void *impl, void (*found)(void *arg, const struct runtim
 void runtime_cri_stop_waits_check(struct runtime_cri *rt, const char *uid);
 
 /* runtime_cri_node.c */
-void cri_question_ask(struct runtime_cri *rt, struct cri_question *q, const struct grpc_method *method,
+void cri_query_start(struct runtime_cri *rt, struct cri_query *q, const struct grpc_method *method,
                       const struct json *request, unsigned timeout_ms);
-static inline bool cri_question_open(const struct cri_question *q) { return q->rt != NULL; }
-void cri_question_cancel(struct cri_question *q); /* harmless if it is not in flight */
+static inline bool cri_query_open(const struct cri_query *q) { return q->rt != NULL; }
+void cri_query_cancel(struct cri_query *q); /* harmless if it is not in flight */
 const char *runtime_cri_socket(const struct runtime_cri *rt, const struct grpc_method *method);
 struct cri_monitor *cri_monitor_new(struct runtime_cri *rt, const struct netns_options *network);
 void cri_monitor_free(struct cri_monitor *m);
@@ -84,7 +84,7 @@ bool cri_monitor_knows(const struct cri_monitor *m);                    /* the r
 bool cri_monitor_heard(const struct cri_monitor *m, uint64_t since_ms); /* it has responded since that monotonic time */
 const char *cri_monitor_sandbox_image(const struct cri_monitor *m);     /* "": the runtime does not report it */
 /* The process ID in the `info` of a status; 0: the runtime does not report it. */
-int cri_info_pid(const struct json *answer);
+int cri_info_pid(const struct json *response);
 struct json *cri_by_id(struct json_doc *d, const char *id); /* {"id": id, "verbose": true} */
 
 /* runtime_cri_images.c */

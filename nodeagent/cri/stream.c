@@ -10,9 +10,9 @@
 
 #include "common/http/http_dial.h"
 #include "common/http/spdy.h"
-#include "nodeagent/runtime/runtime_left.h"
+#include "nodeagent/runtime/recovery.h"
 
-#define END_ASK_MS 20
+#define END_POLL_MS 20
 #define CAUSE_BYTES_MAX ((size_t)300)
 #define ERROR_BYTES_MAX 65536 /* contents of the error stream */
 #define EXEC_PROTOCOL "v4.channel.k8s.io"
@@ -24,7 +24,7 @@ struct stream {
     struct runtime_cri *rt;
     struct runtime_stream *request;
     struct list link;
-    struct grpc_ask ask;
+    struct grpc_query query;
     struct http_dial dial;
     struct http_tunnel tunnel;
     struct spdy *spdy;
@@ -35,8 +35,8 @@ struct stream {
     bool is_open[CHANNEL_COUNT];   /* the streams in use */
     bool is_ended[CHANNEL_COUNT];  /* closed by the runtime */
     bool is_closed[CHANNEL_COUNT]; /* by us */
-    bool asking, dialing, connected, paused, canceled;
-    char *id, *folder; /* of the container, for attach */
+    bool querying, dialing, connected, paused, canceled;
+    char *id, *directory; /* of the container, for attach */
     int64_t connected_ms;
     bool heard; /* some output has arrived */
     struct timer timer;
@@ -62,7 +62,7 @@ static void on_finished(struct deferred *d)
     mem_free(s->address);
     mem_free(s->target);
     mem_free(s->id);
-    mem_free(s->folder);
+    mem_free(s->directory);
     mem_free(s);
     request->impl = NULL;
     request->done(request, status, status == 0 ? NULL : &err);
@@ -184,40 +184,40 @@ static void on_drain(struct http_tunnel *t)
     s->request->on_drained(s->request);
 }
 
-static void end_ask(struct stream *s);
-static void on_end_timer(struct timer *t) { end_ask(container_of(t, struct stream, timer)); }
+static void end_query(struct stream *s);
+static void on_end_timer(struct timer *t) { end_query(container_of(t, struct stream, timer)); }
 
 /* A runtime attaches to a container that has just exited as if it were running. Clients need an error then, so that
  * they fall back to the log. */
-static void on_end(struct grpc_ask *a, int status, const struct err *why)
+static void on_end(struct grpc_query *a, int status, const struct err *why)
 {
     struct stream *s = a->data;
     struct host_stat st;
     char path[32];
     struct runtime_exit exit = {0};
-    const int pid = cri_info_pid(a->answer);
+    const int pid = cri_info_pid(a->response);
     (void)why; /* it was removed and its exit is recorded, or the runtime is down */
     (void)snprintf(path, sizeof path, "/proc/%d", pid);
-    s->asking = false;
-    if (status == 0 && json_int_at(a->answer, "status.state", 0) == CRI_RUNNING && pid > 0 && !s->canceled &&
+    s->querying = false;
+    if (status == 0 && json_int_at(a->response, "status.state", 0) == CRI_RUNNING && pid > 0 && !s->canceled &&
         host_stat(path, &st) == ERR_NOT_FOUND) { /* the runtime has not noticed the exit yet */
-        loop_timer_start(&s->rt->env->loop, &s->timer, END_ASK_MS);
+        loop_timer_start(&s->rt->env->loop, &s->timer, END_POLL_MS);
         return;
     }
     if (status == 0)
-        exit.finished_ms = json_int_at(a->answer, "status.finished_at", 0) / 1000000;
+        exit.finished_ms = json_int_at(a->response, "status.finished_at", 0) / 1000000;
     else
-        (void)runtime_left_exit(s->folder, &exit);
+        (void)recovery_exit(s->directory, &exit);
     const bool was_over = exit.finished_ms > 0 && exit.finished_ms <= s->connected_ms;
     finish(s, was_over ? err_set(&s->err, ERR_UNAVAILABLE, "the container has exited") : 0);
 }
 
-static void end_ask(struct stream *s)
+static void end_query(struct stream *s)
 {
     struct json_doc *d = json_doc_new();
-    s->asking = true;
-    s->ask = (struct grpc_ask){.done = on_end, .data = s};
-    grpc_ask_start(s->rt->env, &s->ask, s->rt->socket, &cri_container_status, cri_by_id(d, s->id), s->rt->request_ms);
+    s->querying = true;
+    s->query = (struct grpc_query){.done = on_end, .data = s};
+    grpc_query_start(s->rt->env, &s->query, s->rt->socket, &cri_container_status, cri_by_id(d, s->id), s->rt->request_ms);
     json_doc_free(d);
 }
 
@@ -231,7 +231,7 @@ static void on_close(struct http_tunnel *t)
     if (rv < 0 || s->id == NULL || s->heard || s->canceled)
         finish(s, rv);
     else
-        end_ask(s);
+        end_query(s);
 }
 
 /* --- the connection --- */
@@ -246,7 +246,7 @@ static void open_stream(struct stream *s, enum channel c, const char *type, stru
     spdy_put_open(s->spdy, number_of(c), false, headers, s->request->port > 0 ? ARRAY_LEN(headers) : 1, out);
 }
 
-static void on_answered(struct http_dial *dial, int status, const struct err *why)
+static void on_responded(struct http_dial *dial, int status, const struct err *why)
 {
     static const struct http_tunnel_callbacks callbacks = {on_read, on_drain, on_close};
     struct stream *s = dial->data;
@@ -291,12 +291,12 @@ static int url_take(struct stream *s, struct slice url)
     return 0;
 }
 
-static void on_url(struct grpc_ask *a, int status, const struct err *why)
+static void on_url(struct grpc_query *a, int status, const struct err *why)
 {
     struct stream *s = a->data;
-    s->asking = false;
+    s->querying = false;
     if (status == 0)
-        status = url_take(s, json_string(json_get(a->answer, "url")));
+        status = url_take(s, json_string(json_get(a->response, "url")));
     else
         s->err = *why;
     if (status < 0 || s->canceled) {
@@ -315,7 +315,7 @@ static void on_url(struct grpc_ask *a, int status, const struct err *why)
                                  .target = slice_str(s->target),
                                  .headers = s->headers,
                                  .header_count = ARRAY_LEN(s->headers),
-                                 .answered = on_answered,
+                                 .answered = on_responded,
                                  .data = s,
                                  .tunnel = &s->tunnel};
     http_dial_start(&s->dial);
@@ -343,7 +343,7 @@ static void streams_open(struct stream *s, bool input, bool terminal)
     send(s, &out);
 }
 
-static void ask(struct stream *s, const struct cri_watch *w)
+static void query(struct stream *s, const struct cri_watch *w)
 {
     const struct runtime_stream *r = s->request;
     struct json_doc *d = json_doc_new();
@@ -363,10 +363,10 @@ static void ask(struct stream *s, const struct cri_watch *w)
     json_set_bool(d, request, "stderr", !terminal);
     streams_open(s, input, terminal);
     s->id = attach ? mem_strdup(w->id) : NULL;
-    s->folder = attach ? mem_strdup(w->folder) : NULL;
-    s->asking = true;
-    s->ask = (struct grpc_ask){.done = on_url, .data = s};
-    grpc_ask_start(s->rt->env, &s->ask, s->rt->socket,
+    s->directory = attach ? mem_strdup(w->directory) : NULL;
+    s->querying = true;
+    s->query = (struct grpc_query){.done = on_url, .data = s};
+    grpc_query_start(s->rt->env, &s->query, s->rt->socket,
                    r->port > 0 ? &cri_port_forward
                    : attach    ? &cri_attach
                                : &cri_exec,
@@ -390,7 +390,7 @@ void runtime_cri_stream_start(void *impl, struct runtime_stream *request)
     if (w == NULL)
         finish(s, err_set(&s->err, ERR_UNAVAILABLE, "the container is not running"));
     else
-        ask(s, w);
+        query(s, w);
 }
 
 void runtime_cri_stream_write(struct runtime_stream *request, struct slice bytes)
@@ -425,8 +425,8 @@ void runtime_cri_stream_cancel(struct runtime_stream *request)
     if (s->canceled)
         return;
     s->canceled = true;
-    if (s->asking)
-        grpc_ask_cancel(&s->ask);
+    if (s->querying)
+        grpc_query_cancel(&s->query);
     else if (s->dialing)
         http_dial_cancel(&s->dial);
     else if (s->connected)

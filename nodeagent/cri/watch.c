@@ -11,10 +11,10 @@
 #include <stdio.h>
 
 #include "nodeagent/host/logs.h"
-#include "nodeagent/runtime/runtime_left.h"
+#include "nodeagent/runtime/recovery.h"
 
 #define SOON_MS 20
-#define LOG_LOOK_MS 10000
+#define LOG_CHECK_MS 10000
 #define LAYERS_KEEP_MS 5000
 #define STOP_MAX_S 86400 /* until the runtime's own KILL; the pod's worker sends one much earlier */
 
@@ -28,7 +28,7 @@ static void watch_free(struct cri_watch *w)
     list_remove(&w->link);
     mem_free(w->container);
     mem_free(w->id);
-    mem_free(w->folder);
+    mem_free(w->directory);
     mem_free(w->image);
     mem_free(w);
     if (rt->closed == NULL)
@@ -40,7 +40,7 @@ void cri_watch_free(struct cri_watch *w) { watch_free(w); }
 
 static void forget(struct cri_watch *w)
 {
-    if (w->over && !cri_question_open(&w->status) && !cri_question_open(&w->stop))
+    if (w->over && !cri_query_open(&w->status) && !cri_query_open(&w->stop))
         watch_free(w);
 }
 
@@ -48,7 +48,7 @@ static void again(struct cri_watch *w, unsigned delay_ms) { loop_timer_start(&w-
 
 /* --- the end --- */
 
-static void on_removed(struct cri_question *q, int status, const struct err *why)
+static void on_removed(struct cri_query *q, int status, const struct err *why)
 {
     struct cri_watch *w = container_of(q, struct cri_watch, status);
     if (status < 0 && status != ERR_NOT_FOUND) /* it is removed with its sandbox */
@@ -69,18 +69,18 @@ static void ended(struct cri_watch *w, const struct json *status)
     if (status == NULL && w->container != NULL)
         exit = (struct runtime_exit){.code = 137, .unknown = true, .finished_ms = now_ms};
     w->over = true;
-    if (runtime_left_exit_write(w->folder, &exit, &err) < 0)
+    if (recovery_exit_write(w->directory, &exit, &err) < 0)
         log_warn(rt->env->log, "cannot record the exit status of a container", "id=%s why=%s", w->id, err.message);
-    (void)runtime_left_exit(w->folder, &exit); /* adds the termination message */
+    (void)recovery_exit(w->directory, &exit); /* adds the termination message */
     rt->events.ended(rt->events.arg, w->uid, w->container, w->attempt, &exit);
-    cri_question_cancel(&w->stop);
+    cri_query_cancel(&w->stop);
     if (w->container == NULL || status == NULL) { /* a sandbox is removed when the pod is stopped */
         forget(w);
         return;
     }
     struct json_doc *d = json_doc_new();
     w->status.done = on_removed;
-    cri_question_ask(rt, &w->status, &cri_container_remove, cri_by_id(d, w->id), rt->request_ms);
+    cri_query_start(rt, &w->status, &cri_container_remove, cri_by_id(d, w->id), rt->request_ms);
     json_doc_free(d);
 }
 
@@ -92,7 +92,7 @@ static void on_exited(struct proc_watch *process, const struct proc_exit *exit)
     struct cri_watch *w = process->data;
     process->pid = 0;
     w->gone = true;
-    cri_watch_look(w);
+    cri_watch_poll(w);
 }
 
 static void process_watch(struct cri_watch *w, int pid)
@@ -103,10 +103,10 @@ static void process_watch(struct cri_watch *w, int pid)
     proc_watch(&w->rt->env->proc, &w->process);
 }
 
-static void on_status(struct cri_question *q, int status, const struct err *why)
+static void on_status(struct cri_query *q, int status, const struct err *why)
 {
     struct cri_watch *w = container_of(q, struct cri_watch, status);
-    const struct json *said = json_get(q->ask.answer, "status");
+    const struct json *said = json_get(q->query.response, "status");
     const int64_t state = json_int_at(said, "state", 0);
     (void)why; /* the monitor reports a runtime that is down */
     if (status == ERR_NOT_FOUND) {
@@ -121,31 +121,31 @@ static void on_status(struct cri_question *q, int status, const struct err *why)
         ended(w, said);
         return;
     }
-    process_watch(w, cri_info_pid(q->ask.answer));
-    again(w, w->gone ? SOON_MS : w->process.pid > 0 ? LOG_LOOK_MS : CRI_RETRY_MS);
+    process_watch(w, cri_info_pid(q->query.response));
+    again(w, w->gone ? SOON_MS : w->process.pid > 0 ? LOG_CHECK_MS : CRI_RETRY_MS);
 }
 
-void cri_watch_look(struct cri_watch *w)
+void cri_watch_poll(struct cri_watch *w)
 {
-    if (w->over || cri_question_open(&w->status)) /* that request's callback continues */
+    if (w->over || cri_query_open(&w->status)) /* that request's callback continues */
         return;
     struct json_doc *d = json_doc_new();
     loop_timer_stop(&w->rt->env->loop, &w->timer);
     w->status.done = on_status;
-    cri_question_ask(w->rt, &w->status, w->container == NULL ? &cri_sandbox_status : &cri_container_status,
+    cri_query_start(w->rt, &w->status, w->container == NULL ? &cri_sandbox_status : &cri_container_status,
                      cri_by_id(d, w->id), w->rt->request_ms);
     json_doc_free(d);
 }
 
 /* --- its log --- */
 
-static void on_reopened(struct cri_question *q, int status, const struct err *why)
+static void on_reopened(struct cri_query *q, int status, const struct err *why)
 {
     struct cri_watch *w = container_of(q, struct cri_watch, status);
     if (status < 0)
         log_warn(w->rt->env->log, "cannot reopen a container's log; it keeps writing to the rotated file", "id=%s why=%s", w->id,
                  why->message);
-    again(w, w->gone ? SOON_MS : LOG_LOOK_MS);
+    again(w, w->gone ? SOON_MS : LOG_CHECK_MS);
 }
 
 /* Rotates the log at the same size as the built-in runtime. True: a request to reopen it is in flight. */
@@ -154,7 +154,7 @@ static bool log_rotate(struct cri_watch *w)
     struct host_stat st;
     struct buf path = {0};
     struct json_doc *d = json_doc_new();
-    char *link = mem_printf("%s/log", w->folder);
+    char *link = mem_printf("%s/log", w->directory);
     const bool is_long = w->container != NULL && host_read_link(link, &path) == 0 && host_stat(path.data, &st) == 0 &&
                          st.size_bytes > LOGS_FILE_MAX;
     for (int i = LOGS_FILES_MAX - 1; i >= 1 && is_long; i--) {
@@ -166,7 +166,7 @@ static bool log_rotate(struct cri_watch *w)
     }
     if (is_long) {
         w->status.done = on_reopened;
-        cri_question_ask(w->rt, &w->status, &cri_container_reopen_log, cri_by_id(d, w->id), w->rt->request_ms);
+        cri_query_start(w->rt, &w->status, &cri_container_reopen_log, cri_by_id(d, w->id), w->rt->request_ms);
     }
     buf_release(&path);
     mem_free(link);
@@ -179,19 +179,19 @@ static void stop_send(struct cri_watch *w);
 static void on_timer(struct timer *t)
 {
     struct cri_watch *w = container_of(t, struct cri_watch, timer);
-    if (w->over || cri_question_open(&w->status))
+    if (w->over || cri_query_open(&w->status))
         return;
-    if (w->wanted != 0 && !cri_question_open(&w->stop))
+    if (w->wanted != 0 && !cri_query_open(&w->stop))
         stop_send(w);
     if (w->process.pid == 0)
-        cri_watch_look(w);
+        cri_watch_poll(w);
     else if (!log_rotate(w))
-        again(w, LOG_LOOK_MS);
+        again(w, LOG_CHECK_MS);
 }
 
 /* --- signals --- */
 
-static void on_stopped(struct cri_question *q, int status, const struct err *why)
+static void on_stopped(struct cri_query *q, int status, const struct err *why)
 {
     struct cri_watch *w = container_of(q, struct cri_watch, stop);
     (void)why;
@@ -204,7 +204,7 @@ static void on_stopped(struct cri_question *q, int status, const struct err *why
         return;
     }
     if (status == 0 || status == ERR_NOT_FOUND)
-        cri_watch_look(w);
+        cri_watch_poll(w);
     else
         again(w, CRI_RETRY_MS); /* resends the signal */
 }
@@ -216,7 +216,7 @@ static void stop_send(struct cri_watch *w)
     w->sent = w->wanted;
     w->stop.done = on_stopped;
     json_set_int(d, request, "timeout", w->sent == SIGKILL ? 0 : STOP_MAX_S);
-    cri_question_ask(w->rt, &w->stop, &cri_container_stop, request,
+    cri_query_start(w->rt, &w->stop, &cri_container_stop, request,
                      w->sent == SIGKILL ? w->rt->request_ms : STOP_MAX_S * 1000);
     json_doc_free(d);
 }
@@ -226,8 +226,8 @@ void cri_watch_stop(struct cri_watch *w, int signal)
     w->wanted = signal;
     if (w->over)
         return;
-    if (cri_question_open(&w->stop))
-        cri_question_cancel(&w->stop); /* it waits for TERM to take effect; the next signal follows */
+    if (cri_query_open(&w->stop))
+        cri_query_cancel(&w->stop); /* it waits for TERM to take effect; the next signal follows */
     else
         stop_send(w);
 }
@@ -235,20 +235,20 @@ void cri_watch_stop(struct cri_watch *w, int signal)
 /* --- life --- */
 
 struct cri_watch *cri_watch_new(struct runtime_cri *rt, const struct runtime_found *f, const char *id,
-                                const char *folder, int pid)
+                                const char *directory, int pid)
 {
     struct cri_watch *w = NEW(struct cri_watch);
     w->rt = rt;
     w->uid = mem_strdup(f->uid);
     w->container = mem_strdup(f->container);
     w->id = mem_strdup(id);
-    w->folder = mem_strdup(folder);
+    w->directory = mem_strdup(directory);
     w->image = mem_strdup(f->image_id == NULL ? "" : f->image_id);
     w->attempt = f->attempt;
     timer_init(&w->timer, on_timer);
     list_push_back(&rt->watches, &w->link);
     process_watch(w, pid);
-    again(w, pid > 0 ? LOG_LOOK_MS : 0);
+    again(w, pid > 0 ? LOG_CHECK_MS : 0);
     return w;
 }
 
@@ -275,10 +275,10 @@ bool cri_watch_any(const struct runtime_cri *rt, const char *uid)
 
 /* --- what containers write --- */
 
-static void on_layers(struct cri_question *q, int status, const struct err *why)
+static void on_layers(struct cri_query *q, int status, const struct err *why)
 {
     struct runtime_cri *rt = container_of(q, struct runtime_cri, layers);
-    struct json_iterator i = json_iterate(json_get(q->ask.answer, "stats"));
+    struct json_iterator i = json_iterate(json_get(q->query.response, "stats"));
     (void)status; /* the monitor reports a runtime that is down; the old values stay */
     (void)why;
     while (json_next(&i)) {
@@ -296,11 +296,11 @@ uint64_t runtime_cri_layers(struct runtime_cri *rt, const char *uid, const char 
 {
     uint64_t bytes = 0;
     const uint64_t now_ms = clock_monotonic_ms(&rt->env->clock);
-    if (!cri_question_open(&rt->layers) && (rt->layers_at_ms == 0 || now_ms - rt->layers_at_ms >= LAYERS_KEEP_MS)) {
+    if (!cri_query_open(&rt->layers) && (rt->layers_at_ms == 0 || now_ms - rt->layers_at_ms >= LAYERS_KEEP_MS)) {
         struct json_doc *d = json_doc_new();
         rt->layers_at_ms = now_ms;
         rt->layers.done = on_layers;
-        cri_question_ask(rt, &rt->layers, &cri_container_stats, json_new_object(d), rt->request_ms);
+        cri_query_start(rt, &rt->layers, &cri_container_stats, json_new_object(d), rt->request_ms);
         json_doc_free(d);
     }
     LIST_FOR_EACH(at, &rt->watches)
@@ -316,18 +316,18 @@ uint64_t runtime_cri_layers(struct runtime_cri *rt, const char *uid, const char 
 /* --- recovery --- */
 
 /* Queries the container's status immediately. It counts as running until the runtime responds. */
-static bool adopt(void *arg, const struct runtime_found *f, const char *id, const char *folder)
+static bool adopt(void *arg, const struct runtime_found *f, const char *id, const char *directory)
 {
     struct runtime_cri *rt = arg;
     struct runtime_exit exit;
     struct buf own = {0};
-    char *file = mem_printf("%s/id", folder);
+    char *file = mem_printf("%s/id", directory);
     if (f->container == NULL && host_read_file(file, 0, RUNTIME_STATE_BYTES_MAX, &own, NULL) < 0)
         buf_reset(&own);
     const char *name = f->container != NULL ? id : own.size == 0 ? "" : own.data;
-    const bool runs = *name != '\0' && (f->container == NULL || f->started_ms > 0) && !runtime_left_exit(folder, &exit);
+    const bool runs = *name != '\0' && (f->container == NULL || f->started_ms > 0) && !recovery_exit(directory, &exit);
     if (runs)
-        (void)cri_watch_new(rt, f, name, folder, 0);
+        (void)cri_watch_new(rt, f, name, directory, 0);
     mem_free(file);
     buf_release(&own);
     return runs;
@@ -337,12 +337,12 @@ int runtime_cri_recover(void *impl, void (*found)(void *arg, const struct runtim
                         struct err *reterr)
 {
     struct runtime_cri *rt = impl;
-    const struct runtime_left_options o = {.env = rt->env,
+    const struct recovery_options o = {.env = rt->env,
                                            .root = rt->place.root,
                                            .program = "containerd",
                                            .adopt = adopt,
                                            .adopt_arg = rt,
                                            .found = found,
                                            .found_arg = arg};
-    return runtime_left_find(&o, reterr);
+    return recovery_find(&o, reterr);
 }

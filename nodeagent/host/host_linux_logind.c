@@ -25,8 +25,8 @@
 #define LIBRARY "libsystemd.so.0"
 #define LOGIND "org.freedesktop.login1", "/org/freedesktop/login1", "org.freedesktop.login1.Manager"
 #define SYSTEMD "org.freedesktop.systemd1", "/org/freedesktop/systemd1", "org.freedesktop.systemd1.Manager"
-#define CONFIG_FOLDER "/etc/systemd/logind.conf.d"
-#define CONFIG_FILE CONFIG_FOLDER "/99-keelson.conf"
+#define CONFIG_DIRECTORY "/etc/systemd/logind.conf.d"
+#define CONFIG_FILE CONFIG_DIRECTORY "/99-keelson.conf"
 #define RELOAD_MS 5000
 #define RELOAD_LOOK_MS 50
 
@@ -64,7 +64,7 @@ static int library_load(struct inhibitor *n)
     return 0;
 }
 
-static void tell(const char *line)
+static void notify_agent(const char *line)
 {
     (void)printf("%s\n", line);
     (void)fflush(stdout); /* if the agent is gone, standard input closes too */
@@ -89,7 +89,7 @@ static void limit_raise(struct inhibitor *n)
     (void)snprintf(text, sizeof text,
                    "# Written by keelson's nodeagent, for pods to end.\n[Login]\nInhibitDelayMaxSec=%llu\n",
                    (unsigned long long)((n->wanted_us + 999999) / 1000000)); /* fits */
-    int rv = host_mkdirs(CONFIG_FOLDER, 0755, &err);
+    int rv = host_mkdirs(CONFIG_DIRECTORY, 0755, &err);
     if (rv == 0)
         rv = host_write_file(CONFIG_FILE, slice_str(text), 0644, &err);
     if (rv == 0)
@@ -102,7 +102,7 @@ static void limit_raise(struct inhibitor *n)
     if (limit_us < n->wanted_us) {
         (void)snprintf(text, sizeof text, "logind waits only %llu s (InhibitDelayMaxSec)",
                        (unsigned long long)(limit_us / 1000000));
-        tell(text);
+        notify_agent(text);
     }
 }
 
@@ -140,7 +140,7 @@ static int on_prepare(sd_bus_message *m, void *data, sd_bus_error *error)
         return 0;
     if (!begins && lock_take(n) < 0)
         return -EIO; /* the process exits, and the agent starts another */
-    tell(begins ? HOST_INHIBIT_SHUTDOWN : HOST_INHIBIT_CANCELED);
+    notify_agent(begins ? HOST_INHIBIT_SHUTDOWN : HOST_INHIBIT_CANCELED);
     return 0;
 }
 
@@ -159,10 +159,10 @@ static int begin(struct inhibitor *n)
         rv = lock_take(n);
     if (rv < 0)
         return rv;
-    tell(HOST_INHIBIT_READY);
+    notify_agent(HOST_INHIBIT_READY);
     /* The shutdown may have begun before this agent started. */
     if (n->calls.sd_bus_get_property_trivial(n->bus, LOGIND, "PreparingForShutdown", NULL, 'b', &ends) >= 0 && ends)
-        tell(HOST_INHIBIT_SHUTDOWN);
+        notify_agent(HOST_INHIBIT_SHUTDOWN);
     return 0;
 }
 

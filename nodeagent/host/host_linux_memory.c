@@ -38,12 +38,12 @@ static int unswappable_mount(const char *path, unsigned long flags, const char *
     return rv == 0 ? 0 : memory_mount(path, flags, options, reterr);
 }
 
-int host_memory_open(const char *folder, struct err *reterr)
+int host_memory_open(const char *directory, struct err *reterr)
 {
-    char *shm = mem_printf("%s/" HOST_MEMORY_SHM, folder);
-    int rv = host_mkdirs(folder, 0700, reterr);
+    char *shm = mem_printf("%s/" HOST_MEMORY_SHM, directory);
+    int rv = host_mkdirs(directory, 0700, reterr);
     if (rv == 0)
-        rv = unswappable_mount(folder, MS_NOSUID | MS_NODEV, "mode=0700", reterr);
+        rv = unswappable_mount(directory, MS_NOSUID | MS_NODEV, "mode=0700", reterr);
     if (rv == 0)
         rv = host_mkdirs(shm, 01777, reterr);
     if (rv == 0)
@@ -76,7 +76,7 @@ static bool is_memory(const char *path)
     return is;
 }
 
-int host_memory_here(const char *folder) { return is_memory(folder) ? (int)getpid() : 0; }
+int host_memory_here(const char *directory) { return is_memory(directory) ? (int)getpid() : 0; }
 
 static int volume_mount(const struct json *volume, struct err *reterr)
 {
@@ -94,11 +94,11 @@ static int volume_mount(const struct json *volume, struct err *reterr)
     return unswappable_mount(path, 0, options, reterr);
 }
 
-int host_memory_volumes_mount(const char *folder, struct err *reterr)
+int host_memory_volumes_mount(const char *directory, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *list = NULL;
-    int rv = host_list_read(folder, HOST_MEMORY, LIST_BYTES_MAX, d, &list, reterr);
+    int rv = host_list_read(directory, HOST_MEMORY, LIST_BYTES_MAX, d, &list, reterr);
     struct json_iterator at = json_iterate(list);
     while (rv == 0 && json_next(&at))
         rv = volume_mount(at.value, reterr);

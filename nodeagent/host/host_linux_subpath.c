@@ -43,7 +43,7 @@ static int open_below(int root, const char *path, int flags)
 }
 
 /* Creates the directory `name` in `parent`, with the parent's group. Returns a descriptor or -errno. */
-static int make_folder(int parent, const char *name, mode_t mode)
+static int make_directory(int parent, const char *name, mode_t mode)
 {
     struct stat st;
     bool is_ours = mkdirat(parent, name, mode) == 0;
@@ -72,7 +72,7 @@ static int reach(int root, const char *path)
         *end = '\0';
         int next = open_below(root, copy, 0);
         if (next == -ENOENT && *part != '\0')
-            next = make_folder(at, part, volume.st_mode & 07777);
+            next = make_directory(at, part, volume.st_mode & 07777);
         (void)close(at);
         at = next;
         *end = after;
@@ -82,9 +82,9 @@ static int reach(int root, const char *path)
     return at;
 }
 
-static int target_make(const char *target, bool is_folder, struct err *reterr)
+static int target_make(const char *target, bool is_directory, struct err *reterr)
 {
-    return is_folder ? host_mkdirs(target, 0755, reterr) : host_write_file(target, (struct slice){0}, 0644, reterr);
+    return is_directory ? host_mkdirs(target, 0755, reterr) : host_write_file(target, (struct slice){0}, 0644, reterr);
 }
 
 /* Returns a detached copy of the mounts at `path` below `root`, for mount_put, or an error. */
@@ -146,13 +146,13 @@ static bool is_of_kubelet(const char *path)
     return strncmp(path, HOST_KUBELET, size) == 0 && (path[size] == '/' || path[size] == '\0');
 }
 
-int host_subpaths_mount(const char *folder, int machine_mounts, int node_mounts, struct err *reterr)
+int host_subpaths_mount(const char *directory, int machine_mounts, int node_mounts, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *list = NULL;
-    char *file = mem_printf("%s/" HOST_SUBPATHS ".json", folder);
-    char *targets = mem_printf("%s/" HOST_SUBPATHS, folder);
-    int rv = host_list_read(folder, HOST_SUBPATHS, LIST_BYTES_MAX, d, &list, reterr);
+    char *file = mem_printf("%s/" HOST_SUBPATHS ".json", directory);
+    char *targets = mem_printf("%s/" HOST_SUBPATHS, directory);
+    int rv = host_list_read(directory, HOST_SUBPATHS, LIST_BYTES_MAX, d, &list, reterr);
     if (rv == 0 && list != NULL)
         rv = host_mkdirs(targets, 0700, reterr);
     struct json_iterator at = json_iterate(list);
@@ -160,7 +160,7 @@ int host_subpaths_mount(const char *folder, int machine_mounts, int node_mounts,
         const char *volume = json_string(json_get(at.value, "volume")).data,
                    *root = json_string(json_get(at.value, "root")).data;
         const char *path = json_string(json_get(at.value, "path")).data;
-        char *target = mem_printf("%s/" HOST_SUBPATHS "/%zu", folder, i);
+        char *target = mem_printf("%s/" HOST_SUBPATHS "/%zu", directory, i);
         bool shared = json_bool_at(at.value, "shared", false);
         int mounts = root != NULL && is_of_kubelet(root) ? node_mounts : machine_mounts;
         if (volume == NULL || root == NULL || path == NULL)

@@ -28,12 +28,12 @@ static void fd_close(const int *fd)
 }
 #define TREE_FD __attribute__((cleanup(fd_close)))
 
-static void folder_close(DIR **folder)
+static void directory_close(DIR **directory)
 {
-    if (*folder != NULL)
-        (void)closedir(*folder);
+    if (*directory != NULL)
+        (void)closedir(*directory);
 }
-#define TREE_FOLDER __attribute__((cleanup(folder_close)))
+#define TREE_DIRECTORY __attribute__((cleanup(directory_close)))
 
 /* Opens `name` in `parent`. Returns -1 with errno EXDEV for a mount point, and ELOOP for a symbolic link. */
 static int open_in(int parent, const char *name, int flags)
@@ -42,22 +42,22 @@ static int open_in(int parent, const char *name, int flags)
     return (int)syscall(SYS_openat2, parent, name, &how, sizeof how);
 }
 
-static DIR *folder_open(int parent, const char *name)
+static DIR *directory_open(int parent, const char *name)
 {
     int fd = open_in(parent, name, O_RDONLY | O_DIRECTORY);
-    DIR *folder = fd < 0 ? NULL : fdopendir(fd);
-    if (folder == NULL && fd >= 0)
+    DIR *directory = fd < 0 ? NULL : fdopendir(fd);
+    if (directory == NULL && fd >= 0)
         (void)close(fd);
-    return folder;
+    return directory;
 }
 
 /* Returns the next name, or NULL at the end. After a failure errno is set. */
-static const char *folder_next(DIR *folder)
+static const char *directory_next(DIR *directory)
 {
     const struct dirent *entry;
     do {
         errno = 0;
-        entry = readdir(folder);
+        entry = readdir(directory);
     } while (entry != NULL && (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0));
     return entry == NULL ? NULL : entry->d_name;
 }
@@ -101,25 +101,25 @@ static int remove_in(int top, int parent, const char *name, unsigned depth)
 
 static int empty(int top, int parent, const char *name, unsigned depth)
 {
-    DIR *folder TREE_FOLDER = folder_open(parent, name);
-    int rv = folder == NULL ? errno : 0;
-    for (const char *next; rv == 0 && (next = folder_next(folder)) != NULL;)
-        rv = remove_in(top, dirfd(folder), next, depth + 1);
+    DIR *directory TREE_DIRECTORY = directory_open(parent, name);
+    int rv = directory == NULL ? errno : 0;
+    for (const char *next; rv == 0 && (next = directory_next(directory)) != NULL;)
+        rv = remove_in(top, dirfd(directory), next, depth + 1);
     return rv != 0 ? rv : errno;
 }
 
-int host_volume_remove(const char *folder, const char *name, struct err *reterr)
+int host_volume_remove(const char *directory, const char *name, struct err *reterr)
 {
-    int root TREE_FD = open(folder, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int root TREE_FD = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (root < 0) /* the volume may be on a disk that is not mounted */
-        return err_set_errno(reterr, errno, "open %s", folder);
+        return err_set_errno(reterr, errno, "open %s", directory);
     int top TREE_FD = open_in(root, name, O_RDONLY | O_DIRECTORY);
     if (top < 0 && errno == ENOENT)
         return 0;
     int rv = top < 0 ? errno : 0;
     while (rv == 0 && unlinkat(root, name, AT_REMOVEDIR) != 0) /* repeats until nothing was moved up */
         rv = errno == ENOTEMPTY ? empty(top, top, ".", 0) : errno;
-    return rv == 0 || rv == ENOENT ? 0 : err_set_errno(reterr, rv, "remove %s/%s", folder, name);
+    return rv == 0 || rv == ENOENT ? 0 : err_set_errno(reterr, rv, "remove %s/%s", directory, name);
 }
 
 int host_reclaim_main(int argc, char **argv)
@@ -159,11 +159,11 @@ static int own(gid_t gid, int place, unsigned depth)
     if (fstat(place, &st) != 0)
         return errno;
     if (S_ISDIR(st.st_mode)) {
-        DIR *folder TREE_FOLDER = depth == OWN_DEPTH_MAX ? NULL : folder_open(place, ".");
-        if (folder == NULL)
+        DIR *directory TREE_DIRECTORY = depth == OWN_DEPTH_MAX ? NULL : directory_open(place, ".");
+        if (directory == NULL)
             return depth == OWN_DEPTH_MAX ? ENAMETOOLONG : errno;
-        for (const char *next; (next = folder_next(folder)) != NULL;) {
-            int below TREE_FD = open_in(dirfd(folder), next, O_PATH | O_NOFOLLOW);
+        for (const char *next; (next = directory_next(directory)) != NULL;) {
+            int below TREE_FD = open_in(dirfd(directory), next, O_PATH | O_NOFOLLOW);
             int rv = below >= 0 ? own(gid, below, depth + 1) : errno == ENOENT || errno == EXDEV ? 0 : errno;
             if (rv != 0)
                 return rv;
@@ -207,9 +207,9 @@ static bool needs_group(int place, const struct host_group_need *need, unsigned 
     if (*files_left == 0 || depth == OWN_DEPTH_MAX)
         return true; /* the files that were not checked may need it */
     --*files_left;
-    DIR *folder TREE_FOLDER = S_ISDIR(st.st_mode) ? folder_open(place, ".") : NULL;
-    for (const char *next; folder != NULL && (next = folder_next(folder)) != NULL;) {
-        int below TREE_FD = open_in(dirfd(folder), next, O_PATH | O_NOFOLLOW);
+    DIR *directory TREE_DIRECTORY = S_ISDIR(st.st_mode) ? directory_open(place, ".") : NULL;
+    for (const char *next; directory != NULL && (next = directory_next(directory)) != NULL;) {
+        int below TREE_FD = open_in(dirfd(directory), next, O_PATH | O_NOFOLLOW);
         if (below >= 0 && needs_group(below, need, depth + 1, files_left))
             return true;
     }
@@ -238,9 +238,9 @@ static uint64_t measure(int place, unsigned depth, uint64_t *inodes)
         return 0; /* gone meanwhile */
     ++*inodes;
     if (S_ISDIR(st.st_mode) && depth < OWN_DEPTH_MAX) {
-        DIR *folder TREE_FOLDER = folder_open(place, ".");
-        for (const char *next; folder != NULL && (next = folder_next(folder)) != NULL;) {
-            int below TREE_FD = open_in(dirfd(folder), next, O_PATH | O_NOFOLLOW);
+        DIR *directory TREE_DIRECTORY = directory_open(place, ".");
+        for (const char *next; directory != NULL && (next = directory_next(directory)) != NULL;) {
+            int below TREE_FD = open_in(dirfd(directory), next, O_PATH | O_NOFOLLOW);
             bytes += below < 0 ? 0 : measure(below, depth + 1, inodes);
         }
     }

@@ -118,13 +118,13 @@ int host_users_map(const char *from, const char *to, int users, struct err *rete
 }
 
 /* Opens all sources first, because the staging mount may hide one of them. */
-int host_users_stage(const char *folder, int users, struct err *reterr)
+int host_users_stage(const char *directory, int users, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *list = NULL;
     size_t count = 0;
-    char *file = mem_printf("%s/" HOST_STAGED ".json", folder), *root = mem_printf("%s/rootfs", folder);
-    int rv = host_list_read(folder, HOST_STAGED, LIST_BYTES_MAX, d, &list, reterr);
+    char *file = mem_printf("%s/" HOST_STAGED ".json", directory), *root = mem_printf("%s/rootfs", directory);
+    int rv = host_list_read(directory, HOST_STAGED, LIST_BYTES_MAX, d, &list, reterr);
     int *trees = mem_alloc((json_size(list) + 1) * sizeof *trees);
     if (rv == 0 && (rv = tree_get(root, -1, reterr)) >= 0)
         trees[count++] = rv;

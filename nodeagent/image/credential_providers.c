@@ -90,7 +90,7 @@ static const struct json *provider_of(const struct credential_query *q)
 
 static const char *name_of(const struct json *provider) { return json_string_at(provider, "name").data; }
 
-static bool asks_the_same(const struct credential_query *a, const struct credential_query *b)
+static bool is_same_query(const struct credential_query *a, const struct credential_query *b)
 {
     return a->index == b->index && strcmp(a->ref.repository, b->ref.repository) == 0;
 }
@@ -142,7 +142,7 @@ static void on_exit_of_plugin(struct proc_run *run, int status, const struct pro
     LIST_FOR_EACH(at, &q->providers->queries)
     {
         struct credential_query *other = container_of(at, struct credential_query, link);
-        if (other == q || !asks_the_same(other, q))
+        if (other == q || !is_same_query(other, q))
             continue;
         if (!was_killed)
             response_take(other, rv == 0 ? &response : NULL);
@@ -198,12 +198,12 @@ static void plugin_run(struct credential_query *q, const struct json *provider)
     proc_run(&q->env->proc, &q->run);
 }
 
-static void plugin_ask(struct credential_query *q, const struct json *provider)
+static void plugin_query(struct credential_query *q, const struct json *provider)
 {
     q->state = CREDENTIAL_QUERY_RUNS;
     LIST_FOR_EACH(at, &q->providers->queries)
     {
-        if (asks_the_same(container_of(at, struct credential_query, link), q))
+        if (is_same_query(container_of(at, struct credential_query, link), q))
             q->state = CREDENTIAL_QUERY_WAITS;
     }
     list_push_back(&q->providers->queries, &q->link);
@@ -219,7 +219,7 @@ static void on_resumed(struct deferred *d)
             continue;
         const struct cached *c = cache_get(q);
         if (c == NULL) {
-            plugin_ask(q, provider);
+            plugin_query(q, provider);
             return;
         }
         credentials_add_provided(&q->keyring, c->auth);

@@ -22,7 +22,7 @@ struct image_collect {
     struct arena arena; /* of one round */
     const char **argv;
     size_t argc;
-    bool running, removing, closed, told;
+    bool running, removing, closed, warned;
     bool low;           /* the disk was full when this run began */
     bool forced;        /* the next round frees space in any case */
     bool blobs_unswept; /* a pull was in progress at the last sweep */
@@ -236,20 +236,20 @@ static bool sweep_is_wanted(struct image_collect *c)
 static void round_begin(struct image_collect *c)
 {
     unsigned percent = percent_used(c);
-    const bool wants_room = c->forced || (c->low && percent > c->o.low_percent);
+    const bool needs_space = c->forced || (c->low && percent > c->o.low_percent);
     c->forced = false;
     c->argv = arena_alloc(&c->arena, (REMOVED_MAX + 1) * sizeof *c->argv);
     c->argc = 0;
     remove_path(c, c->o.self);
     remove_path(c, "remove");
     (void)host_list(c->o.layers, sweep_gone, c, NULL); /* the store has created it */
-    if (wants_room || sweep_is_wanted(c))
-        round_plan(c, wants_room);
+    if (needs_space || sweep_is_wanted(c))
+        round_plan(c, needs_space);
     if (c->argc == 2) {
-        if (wants_room && !c->told)
+        if (needs_space && !c->warned)
             log_warn(c->o.env->log, "disk space is low, and all images are in use", "used_percent=%u folder=%s",
                      percent, c->o.root);
-        c->told = wants_room;
+        c->warned = needs_space;
         round_end(c);
         over(c);
         return;

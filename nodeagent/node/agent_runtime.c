@@ -64,7 +64,7 @@ static void on_version(struct proc_run *run, int status, const struct proc_exit 
         a->report_closed(a);
 }
 
-static void version_ask(struct nodeagent *a)
+static void version_query(struct nodeagent *a)
 {
     a->version_argv[0] = a->runtime_program;
     a->version_argv[1] = "--version";
@@ -81,7 +81,7 @@ static void on_version_timer(struct timer *t)
 {
     struct nodeagent *a = container_of(t, struct nodeagent, version_timer);
     if (!a->closing)
-        version_ask(a);
+        version_query(a);
 }
 
 /* --- the machine's --- */
@@ -90,8 +90,8 @@ static void on_version_timer(struct timer *t)
 static void on_changed(void *arg)
 {
     struct nodeagent *a = arg;
-    const bool is_known = *runtime_cri_version(a->cri) != '\0' || runtime_cri_trouble(a->cri) != NULL;
-    const bool is_down = runtime_cri_trouble(a->cri) != NULL;
+    const bool is_known = *runtime_cri_version(a->cri) != '\0' || runtime_cri_problem(a->cri) != NULL;
+    const bool is_down = runtime_cri_problem(a->cri) != NULL;
     if (a->closing || !is_known)
         return;
     if (a->runtime_was_down && !is_down) /* failures during the outage were not the node's or the pods' fault */
@@ -194,7 +194,7 @@ void agent_runtime_report(struct nodeagent *a)
 {
     timer_init(&a->version_timer, on_version_timer);
     if (a->cri == NULL)
-        version_ask(a);
+        version_query(a);
     /* else on_changed */
 }
 
@@ -214,17 +214,17 @@ struct json *agent_runtime_images(void *agent, struct json_doc *d, size_t max)
     return a->cri != NULL ? runtime_cri_images(a->cri, d, max) : image_store_list(a->images, d, max);
 }
 
-void agent_runtime_make_room(struct nodeagent *a)
+void agent_runtime_collect_images(struct nodeagent *a)
 {
     if (a->cri != NULL)
-        runtime_cri_make_room(a->cri);
+        runtime_cri_collect_images(a->cri);
     else
         image_store_make_room(a->images);
 }
 
-const char *agent_runtime_trouble(const struct nodeagent *a)
+const char *agent_runtime_problem(const struct nodeagent *a)
 {
-    return a->cri == NULL ? NULL : runtime_cri_trouble(a->cri);
+    return a->cri == NULL ? NULL : runtime_cri_problem(a->cri);
 }
 
 void agent_runtime_metrics(const struct nodeagent *a, struct buf *out)

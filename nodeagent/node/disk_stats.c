@@ -27,7 +27,7 @@ struct pod_disk {
     bool busy;
     uint64_t seen, due_ms; /* seen: the latest refresh that found its pod running */
     struct usage_filesystem usage;
-    struct grpc_ask *ask;
+    struct grpc_query *query;
 };
 
 struct disk_stats {
@@ -37,7 +37,7 @@ struct disk_stats {
     uint64_t refreshes, refreshed_ms;
     struct timer timer;
     struct pod_disk **batch; /* what the helper is measuring; NULL: no helper runs */
-    size_t batch_count, asks;
+    size_t batch_count, queries;
     const char **argv;
     struct proc_run run;
     struct deferred finish;
@@ -66,7 +66,7 @@ static void disk_free(struct pod_disk *d)
     mem_free(d->path);
     mem_free(d->volume);
     mem_free(d->labels);
-    mem_free(d->ask);
+    mem_free(d->query);
     mem_free(d);
 }
 
@@ -137,7 +137,7 @@ static void see_pod(struct disk_stats *s, const struct pod_worker *w)
         runs = true;
         see_rootfs(s, w, name);
         if ((d = disk_see(s, p, DISK_LOGS, name)) != NULL)
-            d->path = runtime_log_folder(root, p->namespace, p->name, p->uid, name);
+            d->path = runtime_log_directory(root, p->namespace, p->name, p->uid, name);
     }
     for (size_t i = 0; runs && i < p->volume_count; i++) {
         const struct pod_volume *v = &p->volumes[i];
@@ -158,7 +158,7 @@ static void measured(struct pod_disk *d, bool known)
 
 static void check_closed(struct disk_stats *s)
 {
-    if (s->closed != NULL && s->batch == NULL && s->asks == 0)
+    if (s->closed != NULL && s->batch == NULL && s->queries == 0)
         loop_defer(&s->agent->env->loop, &s->finish);
 }
 
@@ -167,11 +167,11 @@ static uint64_t amount(const struct json *usage, const char *name)
     return (uint64_t)MAX(json_int_at(usage, name, 0), (int64_t)0);
 }
 
-static void driver_responded(struct grpc_ask *ask, int status, const struct err *why)
+static void driver_responded(struct grpc_query *query, int status, const struct err *why)
 {
-    struct pod_disk *d = ask->data;
+    struct pod_disk *d = query->data;
     struct usage_filesystem *u = &d->usage;
-    struct json_iterator i = json_iterate(status == 0 ? json_get(ask->answer, "usage") : NULL);
+    struct json_iterator i = json_iterate(status == 0 ? json_get(query->response, "usage") : NULL);
     *u = (struct usage_filesystem){0};
     while (json_next(&i)) {
         const int64_t unit = json_int_at(i.value, "unit", 0);
@@ -184,17 +184,17 @@ static void driver_responded(struct grpc_ask *ask, int status, const struct err 
                  why->message);
     measured(d, u->bytes.total > 0);
     d->busy = false;
-    d->all->asks--;
+    d->all->queries--;
     check_closed(d->all);
 }
 
-static void ask_driver(struct pod_disk *d)
+static void query_driver(struct pod_disk *d)
 {
-    if (d->ask == NULL)
-        d->ask = NEW(struct grpc_ask);
-    *d->ask = (struct grpc_ask){.done = driver_responded, .data = d};
-    d->busy = csi_ask_stats(d->all->agent->csi, d->ask, d->uid, d->volume);
-    d->all->asks += d->busy;
+    if (d->query == NULL)
+        d->query = NEW(struct grpc_query);
+    *d->query = (struct grpc_query){.done = driver_responded, .data = d};
+    d->busy = csi_query_stats(d->all->agent->csi, d->query, d->uid, d->volume);
+    d->all->queries += d->busy;
 }
 
 /* If the helper was killed, the disk that blocked it is left alone for ten minutes. Those after it stay due. */
@@ -267,7 +267,7 @@ void disk_stats_refresh(struct disk_stats *s)
         else if (d->busy || now_ms(s) < d->due_ms)
             continue;
         else if (d->path == NULL)
-            ask_driver(d);
+            query_driver(d);
         else if (count < BATCH_MAX)
             batch[count++] = d;
     }
@@ -361,7 +361,7 @@ void disk_stats_close(struct disk_stats *s, void (*closed)(void *arg), void *arg
     for (size_t i = 0; (e = map_next(&s->disks, &i)) != NULL;) {
         const struct pod_disk *d = e->value;
         if (d->busy && d->path == NULL)
-            grpc_ask_cancel(d->ask);
+            grpc_query_cancel(d->query);
     }
     check_closed(s);
 }

@@ -94,7 +94,7 @@ uint64_t eviction_amount(const struct eviction_threshold *t, uint64_t capacity)
 }
 
 const struct eviction_threshold *
-eviction_look(struct eviction *e, const struct eviction_reading readings[EVICTION_RESOURCES], uint64_t now_ms)
+eviction_check(struct eviction *e, const struct eviction_reading readings[EVICTION_RESOURCES], uint64_t now_ms)
 {
     const struct eviction_threshold *due = NULL;
     for (size_t i = 0; i < e->count; i++) {

@@ -11,14 +11,14 @@
 #include "nodeagent/node/agent_runtime.h"
 #include "nodeagent/runtime/runtime_work.h"
 
-#define LOOK_MS 10000
+#define CHECK_MS 10000
 #define FILES_TIMEOUT_MS 120000
 
 /* Directories whose disk usage is added up. */
 struct portion {
     char *uid;
-    char **folders;
-    size_t folder_count;
+    char **directories;
+    size_t directory_count;
     uint64_t limit; /* 0: none; the usage only ranks the pod */
     char *over;     /* the eviction message if the limit is exceeded */
     uint64_t used;
@@ -80,14 +80,14 @@ static void print_amount(uint64_t amount, enum eviction_resource r, struct buf *
 }
 
 static void evict_for(struct evictor *e, const struct eviction_threshold *t, const char *uid,
-                      const struct eviction_pod *who)
+                      const struct eviction_pod *victim)
 {
     const struct eviction_reading *r = &e->readings[t->resource];
     struct buf wanted = {0}, left = {0}, used = {0}, requested = {0};
     print_amount(eviction_amount(t, r->capacity), t->resource, &wanted);
     print_amount(r->available, t->resource, &left);
-    print_amount(who->used, EVICTION_MEMORY, &used); /* in bytes, also for disk usage */
-    print_amount(who->requested, EVICTION_MEMORY, &requested);
+    print_amount(victim->used, EVICTION_MEMORY, &used); /* in bytes, also for disk usage */
+    print_amount(victim->requested, EVICTION_MEMORY, &requested);
     char *why =
         mem_printf("The node was low on resource: %s. Threshold quantity: %s, available: %s. The pod was using %s, "
                    "request is %s. ",
@@ -141,9 +141,9 @@ static void portions_free(struct evictor *e)
 {
     for (size_t i = 0; i < e->count; i++) {
         mem_free(e->portions[i].uid);
-        for (size_t k = 0; k < e->portions[i].folder_count; k++)
-            mem_free(e->portions[i].folders[k]);
-        mem_free((void *)e->portions[i].folders);
+        for (size_t k = 0; k < e->portions[i].directory_count; k++)
+            mem_free(e->portions[i].directories[k]);
+        mem_free((void *)e->portions[i].directories);
         mem_free(e->portions[i].over);
     }
     mem_free(e->portions);
@@ -167,8 +167,8 @@ static void add_directory(struct portion *to, char *path)
 {
     if (path == NULL)
         return;
-    to->folders = (char **)mem_realloc((void *)to->folders, (to->folder_count + 1) * sizeof *to->folders);
-    to->folders[to->folder_count++] = path;
+    to->directories = (char **)mem_realloc((void *)to->directories, (to->directory_count + 1) * sizeof *to->directories);
+    to->directories[to->directory_count++] = path;
 }
 
 static uint64_t limit_of(const struct json *v)
@@ -204,7 +204,7 @@ static void add_containers(struct evictor *e, const struct pod_worker *w)
                                   mem_printf("Container %s exceeded its local ephemeral storage limit \"%.*s\". ", name,
                                              SLICE_ARGS(json_string(size))));
         add_directory(one, agent_runtime_attempt_directory(e->a, w, name));
-        add_directory(one, runtime_log_folder(e->a->root, p->namespace, p->name, p->uid, name));
+        add_directory(one, runtime_log_directory(e->a->root, p->namespace, p->name, p->uid, name));
         one->used = agent_runtime_layers(e->a, p->uid, name);
     }
 }
@@ -230,7 +230,7 @@ static void add_whole(struct evictor *e, const struct pod_worker *w, bool in_any
                        : mem_printf("Pod ephemeral local storage usage exceeds the total limit of containers %s. ",
                                     text.data));
     add_directory(all, mem_printf("%s/run/%s/volumes", e->a->root, p->uid));
-    add_directory(all, runtime_log_folder(e->a->root, p->namespace, p->name, p->uid, ""));
+    add_directory(all, runtime_log_directory(e->a->root, p->namespace, p->name, p->uid, ""));
     for (size_t i = 0; i < p->container_count; i++)
         add_directory(all, agent_runtime_attempt_directory(e->a, w, p->containers[i].name));
     all->used = agent_runtime_layers(e->a, p->uid, NULL);
@@ -282,7 +282,7 @@ static void on_counted(struct proc_run *run, int status, const struct proc_exit 
     struct slice rest = buf_slice(&run->output);
     const bool good = status == 0 && exit->code == 0 && exit->signal == 0;
     for (size_t i = 0; good && i < e->count; i++)
-        for (size_t k = 0; k < e->portions[i].folder_count; k++)
+        for (size_t k = 0; k < e->portions[i].directory_count; k++)
             e->portions[i].used += strtoull(slice_cut(&rest, '\n').data, NULL, 10);
     e->running = false;
     for (size_t i = 0; good && e->closed == NULL && i < e->count; i++)
@@ -314,15 +314,15 @@ static void count_files(struct evictor *e, const struct eviction_threshold *due)
             add_pod(e, entry->value, due != NULL);
     if (e->count == 0)
         return;
-    size_t folder_count = 0;
+    size_t directory_count = 0;
     for (size_t i = 0; i < e->count; i++)
-        folder_count += e->portions[i].folder_count;
-    e->argv = mem_alloc((folder_count + 3) * sizeof *e->argv);
+        directory_count += e->portions[i].directory_count;
+    e->argv = mem_alloc((directory_count + 3) * sizeof *e->argv);
     e->argv[n++] = e->self;
     e->argv[n++] = "measure";
     for (size_t i = 0; i < e->count; i++)
-        for (size_t k = 0; k < e->portions[i].folder_count; k++)
-            e->argv[n++] = e->portions[i].folders[k];
+        for (size_t k = 0; k < e->portions[i].directory_count; k++)
+            e->argv[n++] = e->portions[i].directories[k];
     e->argv[n] = NULL;
     e->running = true;
     e->run = (struct proc_run){.argv = e->argv,
@@ -363,7 +363,7 @@ static void look(struct timer *timer)
     struct evictor *e = container_of(timer, struct evictor, timer);
     const uint64_t now_ms = clock_monotonic_ms(&e->a->env->clock);
     read_all(e);
-    const struct eviction_threshold *due = eviction_look(&e->rules, e->readings, now_ms);
+    const struct eviction_threshold *due = eviction_check(&e->rules, e->readings, now_ms);
     bool changed = false;
     for (size_t i = 0; i < EVICTION_RESOURCES; i++) {
         const bool pressed = eviction_pressure(&e->rules, (enum eviction_resource)i, now_ms);
@@ -374,7 +374,7 @@ static void look(struct timer *timer)
         report_changed(e->a->report);
     const bool files = due != NULL && (due->resource == EVICTION_DISK || due->resource == EVICTION_INODES);
     if (files && !e->images_gone) {
-        agent_runtime_make_room(e->a);
+        agent_runtime_collect_images(e->a);
         count_files(e, NULL);
     } else if (due != NULL && !one_is_going(e)) {
         if (files)
@@ -385,7 +385,7 @@ static void look(struct timer *timer)
         count_files(e, NULL);
     }
     e->images_gone = files;
-    loop_timer_start(&e->a->env->loop, &e->timer, LOOK_MS);
+    loop_timer_start(&e->a->env->loop, &e->timer, CHECK_MS);
 }
 
 bool evictor_pressure(const struct evictor *e, enum eviction_resource r) { return e != NULL && e->pressed[r]; }

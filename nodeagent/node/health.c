@@ -22,7 +22,7 @@ void health_failed(struct health *h, const char *uid, const char *why, uint64_t 
     (void)snprintf(h->why, sizeof h->why, "%s", why);
 }
 
-const char *health_trouble(const struct health *h, uint64_t now_ms)
+const char *health_problem(const struct health *h, uint64_t now_ms)
 {
     return h->failed_count == HEALTH_PODS && now_ms - h->failed_at_ms <= HEALTH_KEEPS_MS ? h->why : NULL;
 }

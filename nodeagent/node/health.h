@@ -19,6 +19,6 @@ struct health {                   /* zeroed: no failures */
 
 void health_started(struct health *h);
 void health_failed(struct health *h, const char *uid, const char *why, uint64_t now_ms);
-const char *health_trouble(const struct health *h, uint64_t now_ms); /* why pods cannot start, or NULL */
+const char *health_problem(const struct health *h, uint64_t now_ms); /* why pods cannot start, or NULL */
 
 #endif

@@ -82,7 +82,7 @@ static int complete(struct json_doc *d, struct json *pod, bool listed, const str
     return 0;
 }
 
-static void tell(const struct json *pod, const char *uid, manifest_pod_fn *each, void *arg)
+static void deliver(const struct json *pod, const char *uid, manifest_pod_fn *each, void *arg)
 {
     struct buf json = {0};
     const struct json *meta = json_get(pod, "metadata");
@@ -114,7 +114,7 @@ int manifest_read(struct slice text, const struct manifest_source *s, manifest_p
         rv = complete(d, i.value, several, s, uids[i.position - 1], reterr);
     i = json_iterate(pods);
     while (rv == 0 && json_next(&i))
-        tell(i.value, uids[i.position - 1], each, arg);
+        deliver(i.value, uids[i.position - 1], each, arg);
     mem_free(uids);
     buf_release(&json);
     json_doc_free(d);

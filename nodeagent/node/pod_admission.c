@@ -112,7 +112,7 @@ static bool is_active(const struct pod_admission *m, const struct pod_worker *w,
     return p->is_static || o == NULL || !o->ended;
 }
 
-static struct pod_admission_verdict judge(struct pod_admission *m, const struct pod *p, const struct json *object,
+static struct pod_admission_verdict evaluate(struct pod_admission *m, const struct pod *p, const struct json *object,
                                           struct arena *arena)
 {
     const struct nodeagent *a = m->a;
@@ -129,7 +129,7 @@ static struct pod_admission_verdict judge(struct pod_admission *m, const struct 
     for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;)
         if (is_active(m, e->value, arena))
             pods[node.pod_count++] = pod_worker_pod(e->value);
-    return pod_admission_judge(p, &node, arena);
+    return pod_admission_decide(p, &node, arena);
 }
 
 static void on_node(void *arg, struct object *old, struct object *new)
@@ -291,7 +291,7 @@ static bool decide(struct pod_admission *m, struct candidate *c)
     struct json_doc *d = json_doc_new();
     const struct json *node = c->state == CHECKED ? node_as_read(m, d) : pod_admission_node_object(m, d);
     const struct pod_admission_verdict v =
-        node == NULL ? (struct pod_admission_verdict){0} : judge(m, c->pod, node, &arena);
+        node == NULL ? (struct pod_admission_verdict){0} : evaluate(m, c->pod, node, &arena);
     const bool fits = node != NULL && v.reason == NULL && v.victim_count == 0, goes_on = fits || c->state == CHECKED;
     if (fits) {
         admit(m, c);
@@ -388,7 +388,7 @@ void pod_admission_static(struct pod_admission *m, const struct pod *p)
     struct json *node = pod_admission_node_object(m, d);
     if (node != NULL && informer_synced(m->a->pods)) {
         report_put_allocatable(d, json_ensure_object(d, node, "status"), &m->a->report_options.facts);
-        const struct pod_admission_verdict v = judge(m, p, node, &arena);
+        const struct pod_admission_verdict v = evaluate(m, p, node, &arena);
         (void)preempt(m, p, &v); /* a static pod does not wait for the victims */
     }
     json_doc_free(d);

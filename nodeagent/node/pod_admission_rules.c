@@ -117,8 +117,8 @@ static struct amounts requests_of(struct review *r, const struct pod *p)
 static struct amounts takes_of(struct review *r, const struct pod *p)
 {
     struct amounts a = requests_of(r, p);
-    if (pod_resize_is_asked(p)) {
-        const struct pod_room has = pod_room_of(p);
+    if (pod_resize_is_requested(p)) {
+        const struct pod_requests has = pod_requests_of(p);
         amounts_set(&a, SLICE("cpu"), (struct quantity){.nano = (__int128)has.cpu_milli * 1000000});
         amounts_set(&a, SLICE("memory"), (struct quantity){.nano = (__int128)has.memory_bytes * 1000000000});
     }
@@ -343,7 +343,7 @@ static bool check_preemption(struct review *r)
     return true;
 }
 
-struct pod_admission_verdict pod_admission_judge(const struct pod *p, const struct pod_admission_node *node,
+struct pod_admission_verdict pod_admission_decide(const struct pod *p, const struct pod_admission_node *node,
                                                  struct arena *arena)
 {
     static bool (*const checks[])(struct review *r) = {

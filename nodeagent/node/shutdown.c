@@ -22,7 +22,7 @@ struct shutdown {
     size_t group;       /* of ENDING */
     struct timer timer; /* in ENDING, the group's deadline; without a helper, its restart */
     struct proc_session session;
-    bool runs, told; /* the helper runs; the lack of logind was logged */
+    bool runs, warned; /* the helper runs; the lack of logind was logged */
     char *self, period[32];
     const char *argv[4];
     struct buf lines, errors;
@@ -137,7 +137,7 @@ static void on_output(struct proc_session *session, bool is_error, struct slice 
             log_warn(s->a->env->log, "logind will not delay a shutdown for the whole grace period", "why=%.*s",
                      SLICE_ARGS(line));
         buf_consume(to, line.size + 1);
-        s->told = false;
+        s->warned = false;
         if (starts)
             begin(s);
         else if (ends)
@@ -171,10 +171,10 @@ static void on_helper_ended(struct proc_session *session, int status, const stru
         finish_close(s);
         return;
     }
-    if (!s->told)
+    if (!s->warned)
         log_warn(s->a->env->log, "graceful node shutdown is disabled: logind is not available", "why=%.*s",
                  SLICE_ARGS(why));
-    s->told = true;
+    s->warned = true;
     buf_reset(&s->errors);
     if (s->state != SHUTDOWN_ENDING) /* in that state the timer is the group's deadline */
         loop_timer_start(&s->a->env->loop, &s->timer, RETRY_MS);

@@ -19,7 +19,7 @@
 #define MIRROR_AGAIN_MS 2000 /* after a failed call */
 #define URL_TIMEOUT_MS 10000
 
-enum source { FOLDER, SENT, URL, SOURCES };
+enum source { DIRECTORY, SENT, URL, SOURCES };
 
 struct static_pod {
     char *key, *uid, *file; /* file: its manifest; "" for pods from the URL */
@@ -228,7 +228,7 @@ static void read_file(void *arg, const char *name)
     mem_free(path);
 }
 
-static void read_folder(struct static_pods *s, enum source source)
+static void read_directory(struct static_pods *s, enum source source)
 {
     struct err err;
     listing_begin(s, source);
@@ -286,9 +286,9 @@ static void fetch(struct timer *t)
 
 static void read_manifests(struct timer *t)
 {
-    read_folder(container_of(t, struct static_pods, timers[FOLDER]), FOLDER);
+    read_directory(container_of(t, struct static_pods, timers[DIRECTORY]), DIRECTORY);
 }
-static void read_sent(struct timer *t) { read_folder(container_of(t, struct static_pods, timers[SENT]), SENT); }
+static void read_sent(struct timer *t) { read_directory(container_of(t, struct static_pods, timers[SENT]), SENT); }
 
 /* --- what a client sends --- */
 
@@ -325,7 +325,7 @@ int static_pods_post(struct static_pods *s, struct slice manifest, struct err *r
     }
     mem_free(key);
     if (rv == 0)
-        read_folder(s, SENT);
+        read_directory(s, SENT);
     return rv;
 }
 
@@ -340,7 +340,7 @@ int static_pods_take_back(struct static_pods *s, struct slice key, struct err *r
         rv = host_remove_empty(path, reterr);
     mem_free(path);
     if (rv == 0)
-        read_folder(s, SENT);
+        read_directory(s, SENT);
     return rv;
 }
 
@@ -483,10 +483,10 @@ struct static_pods *static_pods_new(const struct static_pods_options *o)
     static void (*const fires[SOURCES])(struct timer *t) = {read_manifests, read_sent, fetch};
     struct static_pods *s = NEW(struct static_pods);
     s->a = o->agent;
-    s->places[FOLDER] = o->folder == NULL ? mem_printf("%s/manifests", s->a->root) : mem_strdup(o->folder);
+    s->places[DIRECTORY] = o->directory == NULL ? mem_printf("%s/manifests", s->a->root) : mem_strdup(o->directory);
     s->places[SENT] = mem_printf("%s/sent", s->a->root);
     s->places[URL] = o->url == NULL ? NULL : mem_strdup(o->url);
-    s->every_ms[FOLDER] = s->every_ms[SENT] = o->folder_every_ms;
+    s->every_ms[DIRECTORY] = s->every_ms[SENT] = o->directory_every_ms;
     s->every_ms[URL] = o->url_every_ms;
     for (size_t i = 0; i < SOURCES; i++) {
         timer_init(&s->timers[i], fires[i]);

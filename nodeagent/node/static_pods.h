@@ -13,9 +13,9 @@ struct static_pods;
 
 struct static_pods_options {
     struct nodeagent *agent;
-    const char *folder;                     /* copied, like `url`; NULL: `manifests` below the agent's root */
+    const char *directory;                     /* copied, like `url`; NULL: `manifests` below the agent's root */
     const char *url;                        /* NULL: none */
-    unsigned folder_every_ms, url_every_ms; /* intervals between reads */
+    unsigned directory_every_ms, url_every_ms; /* intervals between reads */
 };
 
 /* Reads the directories immediately, so that their pods run before the API server is reachable. */

@@ -102,7 +102,7 @@ static bool measure(struct stats *s, const char *path, struct usage_entry *e, st
     }
     uint64_t age_ms = e->started_ms == 0 ? UINT64_MAX : (uint64_t)MAX(e->at_ms - e->started_ms, (int64_t)0);
     if (ret == NULL || m == NULL)
-        usage_meter_look(m == NULL ? &young : m, &e->reading, age_ms);
+        usage_meter_sample(m == NULL ? &young : m, &e->reading, age_ms);
     if (ret != NULL) {
         e->nanocores = usage_meter_rate(m == NULL ? &young : m, &e->reading, &e->window_ms);
         usage_report_add(ret, e);

@@ -173,7 +173,7 @@ size_t usage_read_io(int cgroup_version, struct slice text, struct slice operati
 
 /* --- rates --- */
 
-void usage_meter_look(struct usage_meter *m, const struct usage_reading *now, uint64_t age_ms)
+void usage_meter_sample(struct usage_meter *m, const struct usage_reading *now, uint64_t age_ms)
 {
     m->older = m->seen ? m->newer : *now;
     if (!m->seen && age_ms < 2 * (uint64_t)USAGE_WINDOW_MS)

@@ -53,7 +53,7 @@ struct usage_meter {
     bool seen;
 };
 /* Adds a sample. For a cgroup that is younger than two windows (`age_ms`), the first rate counts from its creation. */
-void usage_meter_look(struct usage_meter *m, const struct usage_reading *now, uint64_t age_ms);
+void usage_meter_sample(struct usage_meter *m, const struct usage_reading *now, uint64_t age_ms);
 /* The CPU usage since the older sample, in nanocores. *ret_window_ms is that interval, or 0 if there is no rate yet. */
 uint64_t usage_meter_rate(const struct usage_meter *m, const struct usage_reading *now, uint64_t *ret_window_ms);
 

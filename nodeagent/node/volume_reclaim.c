@@ -16,17 +16,17 @@
 
 #define REMOVE_TIMEOUT_MS 600000 /* the next attempt continues the removal */
 
-enum reclaim_state { RECLAIM_RESTING, RECLAIM_REMOVING, RECLAIM_TELLING };
+enum reclaim_state { RECLAIM_RESTING, RECLAIM_REMOVING, RECLAIM_RELEASING };
 
 struct volume_reclaim {
     struct env *env;
     struct kube_client *client;
     struct events *events;
-    char *self, *made, *folder_of_all;
+    char *self, *made, *directory_of_all;
     struct informer *volumes; /* those with a directory on this node; NULL: closed */
     enum reclaim_state state;
     struct map failed;                   /* names of volumes that wait for the retry timer */
-    char *name, *uid, *version, *folder; /* of the current volume */
+    char *name, *uid, *version, *directory; /* of the current volume */
     struct proc_run run;
     const char *argv[5];
     struct kube_call call;
@@ -49,7 +49,7 @@ static bool is_made_for_claim(const char *path, const char *name, const char *ui
            strcmp(path + path_size - name_size, name) == 0 && pod_path_descends(path + 1);
 }
 
-const char *volume_reclaim_folder(const struct json *volume)
+const char *volume_reclaim_directory(const struct json *volume)
 {
     const struct json *meta = json_get(volume, "metadata"), *spec = json_get(volume, "spec");
     const struct json *holders = json_get(meta, "finalizers");
@@ -72,8 +72,8 @@ static void forget(struct volume_reclaim *r)
     mem_free(r->name);
     mem_free(r->uid);
     mem_free(r->version);
-    mem_free(r->folder);
-    r->name = r->uid = r->version = r->folder = NULL;
+    mem_free(r->directory);
+    r->name = r->uid = r->version = r->directory = NULL;
 }
 
 static void rest(struct volume_reclaim *r)
@@ -87,8 +87,8 @@ static void rest(struct volume_reclaim *r)
 static void failed(struct volume_reclaim *r, const char *why)
 {
     struct events_subject s = {"PersistentVolume", "", r->name, r->uid, NULL};
-    log_warn(r->env->log, "cannot remove the directory of a volume; retrying later", "folder=%s why=%s", r->folder, why);
-    events_post(r->events, &s, true, "VolumeFailedDelete", "%s was not removed: %s", r->folder, why);
+    log_warn(r->env->log, "cannot remove the directory of a volume; retrying later", "folder=%s why=%s", r->directory, why);
+    events_post(r->events, &s, true, "VolumeFailedDelete", "%s was not removed: %s", r->directory, why);
     (void)map_put(&r->failed, slice_str(r->name), r);
     if (!timer_armed(&r->timer))
         loop_timer_start(&r->env->loop, &r->timer, VOLUME_RECLAIM_RETRY_MS);
@@ -100,7 +100,7 @@ static void reclaim_free(struct volume_reclaim *r)
     map_release(&r->failed);
     mem_free(r->self);
     mem_free(r->made);
-    mem_free(r->folder_of_all);
+    mem_free(r->directory_of_all);
     mem_free(r);
 }
 
@@ -115,7 +115,7 @@ static void on_volumes_closed(void *arg)
     closed(closed_arg);
 }
 
-static void on_told(struct kube_call *call, int status, struct slice body, const struct err *why)
+static void on_released(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
     struct volume_reclaim *r = call->data;
     (void)body;
@@ -127,13 +127,13 @@ static void on_told(struct kube_call *call, int status, struct slice body, const
 }
 
 /* Removes the finalizer, on condition of the resourceVersion, so that a finalizer that was added meanwhile is kept. */
-static void tell(struct volume_reclaim *r)
+static void release_finalizer(struct volume_reclaim *r)
 {
     char *path = kube_path("/api/v1/persistentvolumes/%s", r->name);
     char *body = mem_printf("{\"metadata\":{\"uid\":\"%s\",\"resourceVersion\":\"%s\",\"finalizers\":null}}", r->uid,
                             r->version);
-    r->state = RECLAIM_TELLING;
-    r->call = (struct kube_call){.done = on_told, .data = r};
+    r->state = RECLAIM_RELEASING;
+    r->call = (struct kube_call){.done = on_released, .data = r};
     kube_patch(r->client, &r->call, path, KUBE_PATCH_MERGE, slice_str(body));
     mem_free(path);
     mem_free(body);
@@ -167,7 +167,7 @@ static void on_removed(struct proc_run *run, int status, const struct proc_exit 
         r->state = RECLAIM_RESTING;
     } else if (removed) {
         unmark(r);
-        tell(r);
+        release_finalizer(r);
     } else {
         rest(r);
     }
@@ -180,22 +180,22 @@ static bool is_below(const char *path, const char *root, const char *name)
 }
 
 /* A helper process removes the directory, which may hold any number of files. */
-static void remove_begin(struct volume_reclaim *r, const struct object *volume, const char *folder)
+static void remove_begin(struct volume_reclaim *r, const struct object *volume, const char *directory)
 {
     r->name = mem_slice_dup(volume->name);
     r->uid = mem_strdup(volume->uid);
     r->version = mem_strdup(volume->resource_version);
-    r->folder = mem_strdup(folder);
-    if (!is_below(folder, r->folder_of_all, r->name)) {
+    r->directory = mem_strdup(directory);
+    if (!is_below(directory, r->directory_of_all, r->name)) {
         failed(r, "the path is outside this node's --volumes-folder");
         forget(r);
         return;
     }
-    log_info(r->env->log, "removing the directory of a deleted volume", "folder=%s", folder);
+    log_info(r->env->log, "removing the directory of a deleted volume", "folder=%s", directory);
     r->state = RECLAIM_REMOVING;
     r->argv[0] = r->self;
     r->argv[1] = "reclaim";
-    r->argv[2] = r->folder_of_all;
+    r->argv[2] = r->directory_of_all;
     r->argv[3] = r->name;
     r->run = (struct proc_run){.argv = r->argv,
                                .stdout_fd = -1,
@@ -217,9 +217,9 @@ static void look(struct deferred *d)
         if (!volume->deleting || map_get(&r->failed, volume->name) != NULL)
             continue;
         struct json_doc *doc = json_doc_new();
-        const char *folder = volume_reclaim_folder(object_tree(volume, doc));
-        if (folder != NULL)
-            remove_begin(r, volume, folder);
+        const char *directory = volume_reclaim_directory(object_tree(volume, doc));
+        if (directory != NULL)
+            remove_begin(r, volume, directory);
         json_doc_free(doc);
     }
 }
@@ -250,7 +250,7 @@ struct volume_reclaim *volume_reclaim_new(const struct volume_reclaim_options *o
     r->events = o->events;
     r->self = mem_strdup(o->self);
     r->made = mem_printf("%s/" VOLUMES_MADE, o->root);
-    r->folder_of_all = mem_strdup(o->folder);
+    r->directory_of_all = mem_strdup(o->directory);
     timer_init(&r->timer, on_timer);
     deferred_init(&r->deferred, look);
     char *selector = mem_printf("spec.nodeName=%s", o->node);
@@ -268,7 +268,7 @@ void volume_reclaim_close(struct volume_reclaim *r, void (*closed)(void *arg), v
     r->closed_arg = arg;
     loop_timer_stop(&r->env->loop, &r->timer);
     loop_undefer(&r->env->loop, &r->deferred);
-    if (r->state == RECLAIM_TELLING)
+    if (r->state == RECLAIM_RELEASING)
         kube_cancel(r->client, &r->call);
     else
         informer_close(r->volumes, on_volumes_closed, r);

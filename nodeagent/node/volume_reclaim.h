@@ -14,7 +14,7 @@
 
 /* Pure. Returns the directory to remove for this PersistentVolume, or NULL if there is none or it is too early. Its
  * last component is the volume's name. */
-const char *volume_reclaim_folder(const struct json *volume);
+const char *volume_reclaim_directory(const struct json *volume);
 
 struct volume_reclaim;
 
@@ -24,7 +24,7 @@ struct volume_reclaim_options {
     struct events *events;
     const char *node;   /* its name */
     const char *root;   /* the agent's directory */
-    const char *folder; /* of this node's volumes; nothing outside it is removed */
+    const char *directory; /* of this node's volumes; nothing outside it is removed */
     const char *self;   /* the agent's executable, for helpers (host.h) */
 }; /* texts are copied */
 

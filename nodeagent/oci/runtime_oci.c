@@ -13,7 +13,7 @@
 #include "nodeagent/host/host.h"
 #include "nodeagent/host/oci_image.h"
 #include "nodeagent/runtime/oci_spec.h"
-#include "nodeagent/runtime/runtime_left.h"
+#include "nodeagent/runtime/recovery.h"
 #include "nodeagent/oci/runtime_oci_parts.h"
 #include "nodeagent/oci/volume_images.h"
 
@@ -117,7 +117,7 @@ static void shim_start(struct call *c, const char *log_file, const char *cgroup,
                        void (*done)(struct proc_run *run, int status, const struct proc_exit *exit))
 {
     const struct pod_container *container = c->w.request->verb == RUNTIME_CONTAINER_START ? runtime_work_container(&c->w) : NULL;
-    const char *memory = runtime_work_pod_folder(&c->w, "/" HOST_MEMORY);
+    const char *memory = runtime_work_pod_directory(&c->w, "/" HOST_MEMORY);
     const char *state = container == NULL ? c->rt->state : arena_printf(&c->w.arena, "%s/runtime", memory);
     const char *argv[] = {c->rt->place.self, "shim", "--folder", c->folder, "--id", c->id, "--runtime", c->rt->program, "--state", state,
                           "--layers-folder", image_store_layers(c->rt->images), "--layers", c->image.layers.data,
@@ -154,7 +154,7 @@ static int config_write(struct call *c, struct slice text, struct err *reterr)
     if (rv == 0)
         rv = host_write_file(arena_printf(&c->w.arena, "%s/config/%s.json", memory, container), text, 0600, reterr);
     if (rv == 0)
-        rv = host_symlink(arena_printf(&c->w.arena, "%s/config/%s.json", runtime_work_pod_folder(&c->w, "/" HOST_MEMORY), container), file, reterr);
+        rv = host_symlink(arena_printf(&c->w.arena, "%s/config/%s.json", runtime_work_pod_directory(&c->w, "/" HOST_MEMORY), container), file, reterr);
     return rv;
 }
 
@@ -208,7 +208,7 @@ static void volume_images_start(struct call *c, void (*done)(struct volume_image
 {
     c->images = (struct volume_images){.store = c->rt->images,
                                        .pod = c->w.request->pod,
-                                       .pod_folder = runtime_work_pod_folder(&c->w, ""),
+                                       .pod_directory = runtime_work_pod_directory(&c->w, ""),
                                        .credentials = runtime_work_credentials(&c->w),
                                        .renews = c->w.request->verb == RUNTIME_VOLUMES_WRITE,
                                        .done = done,
@@ -336,7 +336,7 @@ static void on_sandbox_images(struct volume_images *v, int status, const struct 
 
 static void sandbox_start(struct call *c)
 {
-    c->folder = runtime_work_pod_folder(&c->w, "/sandbox");
+    c->folder = runtime_work_pod_directory(&c->w, "/sandbox");
     c->id = arena_strdup(&c->w.arena, slice_str(c->w.request->pod->uid));
     c->users = c->w.request->pod->own_users ? users_pick(c) : 0;
     int rv = runtime_work_hostname_check(&c->w);
@@ -346,7 +346,7 @@ static void sandbox_start(struct call *c)
         rv = host_mkdirs(c->folder, 0700, &c->w.err);
     for (size_t i = 0; i < c->w.request->pod->volume_count && rv == 0; i++) /* older agents left them on disk */
         if (c->w.request->pod->volumes[i].kind == POD_VOLUME_FILES)
-            rv = host_remove_tree(arena_printf(&c->w.arena, "%s/%s", runtime_work_pod_folder(&c->w, "/volumes"), c->w.request->pod->volumes[i].name), &c->w.err);
+            rv = host_remove_tree(arena_printf(&c->w.arena, "%s/%s", runtime_work_pod_directory(&c->w, "/volumes"), c->w.request->pod->volumes[i].name), &c->w.err);
     if (rv == 0)
         rv = runtime_work_pod_write(&c->w, "");
     if (rv == 0)
@@ -441,8 +441,8 @@ static void on_image(struct image_request *r, int status, const struct err *why)
 static void started_tell(struct call *c)
 {
     struct runtime_call *r = c->w.request;
-    r->started_ms = runtime_left_number(c->folder, "started");
-    runtime_left_user(c->folder, r->user);
+    r->started_ms = recovery_number(c->folder, "started");
+    recovery_user(c->folder, r->user);
     (void)snprintf(r->container_id, sizeof r->container_id, "%s://%s", c->rt->program, c->id);
     (void)snprintf(r->image_id, sizeof r->image_id, "%s", c->image.id);
 }
@@ -507,7 +507,7 @@ static int container_prepare(struct call *c, struct oci_spec_options *o, char **
     const struct pod_container *container = runtime_work_container(&c->w);
     unsigned attempt = c->w.request->attempt;
     int rv = host_mkdirs(c->folder, 0700, &c->w.err);
-    char *logs = runtime_log_folder(c->rt->place.root, p->namespace, p->name, p->uid, container->name);
+    char *logs = runtime_log_directory(c->rt->place.root, p->namespace, p->name, p->uid, container->name);
     if (rv == 0)
         rv = host_mkdirs(logs, 0755, &c->w.err);
     *ret_log = arena_printf(&c->w.arena, "%s/%u.log", logs, attempt);
@@ -516,11 +516,11 @@ static int container_prepare(struct call *c, struct oci_spec_options *o, char **
     o->cgroup = arena_printf(&c->w.arena, "/%s", cgroup);
     mem_free(cgroup);
     o->container = container;
-    o->sandbox_pid = runtime_oci_pid(runtime_work_pod_folder(&c->w, "/sandbox"), "pid");
+    o->sandbox_pid = runtime_oci_pid(runtime_work_pod_directory(&c->w, "/sandbox"), "pid");
     if (rv == 0 && o->sandbox_pid == 0)
         rv = err_set(&c->w.err, ERR_UNAVAILABLE, "the pod's sandbox no longer exists");
     c->users = p->own_users ? host_users_of(o->sandbox_pid) : 0;
-    struct binds b = {.folder = c->folder, .image = c->image.config, .own_users = c->users > 0};
+    struct binds b = {.directory = c->folder, .image = c->image.config, .own_users = c->users > 0};
     if (rv == 0 && container->target != NULL)
         rv = target_find(c, container->target, &o->target_pid, &c->w.err);
     if (rv == 0)
@@ -550,7 +550,7 @@ static void on_container_image(struct image_request *r, int status, const struct
     if (rv == 0)
         rv = spec_write(c, &o, &c->w.err);
     if (rv == 0)
-        rv = runtime_work_attempt_note(&c->w, &(struct runtime_attempt){.folder = c->folder, .id = c->id, .image_id = c->image.id, .log_file = log_file,
+        rv = runtime_work_attempt_note(&c->w, &(struct runtime_attempt){.directory = c->folder, .id = c->id, .image_id = c->image.id, .log_file = log_file,
                                                                         .stop_signal = oci_signal_parse(stop_signal_of(c))});
     if (rv < 0)
         finish(c, rv);
@@ -581,7 +581,7 @@ static void on_begun_look(struct timer *t)
     struct call *c = container_of(t, struct call, timer);
     if (runtime_oci_shim_beginning(c->folder) > 0)
         loop_timer_start(&c->rt->env->loop, t, BEGUN_LOOK_MS);
-    else if (runtime_left_number(c->folder, "started") > 0)
+    else if (recovery_number(c->folder, "started") > 0)
         image_get(c, runtime_work_container(&c->w)->image, POD_PULL_NEVER, on_begun_image);
     else
         runtime_work_attempt_begin(&c->w, on_room);
@@ -589,7 +589,7 @@ static void on_begun_look(struct timer *t)
 
 static void container_start(struct call *c)
 {
-    c->folder = runtime_work_attempt_folder(&c->w, c->w.request->attempt);
+    c->folder = runtime_work_attempt_directory(&c->w, c->w.request->attempt);
     c->id = arena_printf(&c->w.arena, "%s.%s.%u", c->w.request->pod->uid, runtime_work_container(&c->w)->name, c->w.request->attempt);
     timer_init(&c->timer, on_begun_look);
     on_begun_look(&c->timer);
@@ -613,7 +613,7 @@ static void container_signal(struct call *c)
     c->w.argv[n++] = "kill";
     c->w.argv[n++] = c->id;
     const int signal = c->w.request->signal != SIGTERM ? c->w.request->signal
-                                                       : runtime_work_stop_signal(runtime_work_attempt_folder(&c->w, c->w.request->attempt));
+                                                       : runtime_work_stop_signal(runtime_work_attempt_directory(&c->w, c->w.request->attempt));
     c->w.argv[n++] = arena_printf(&c->w.arena, "%d", signal);
     c->w.argv[n] = NULL;
     c->w.run = (struct proc_run){.argv = c->w.argv, .stdout_fd = -1, .stderr_fd = -1, .timeout_ms = c->rt->request_ms,
@@ -638,7 +638,7 @@ static void on_resized(struct proc_run *run, int status, const struct proc_exit 
 static void container_resize(struct call *c)
 {
     struct buf text = {0};
-    const char *file = arena_printf(&c->w.arena, "%s/resources.json", runtime_work_attempt_folder(&c->w, c->w.request->attempt));
+    const char *file = arena_printf(&c->w.arena, "%s/resources.json", runtime_work_attempt_directory(&c->w, c->w.request->attempt));
     oci_limits_build(runtime_work_container(&c->w), &c->rt->place.facts, &text);
     int rv = host_write_file(file, buf_slice(&text), 0600, &c->w.err);
     buf_release(&text);

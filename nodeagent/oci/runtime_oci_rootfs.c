@@ -3,7 +3,7 @@
 #include "common/base.h"
 
 #include "common/mem.h"
-#include "nodeagent/runtime/runtime_left.h"
+#include "nodeagent/runtime/recovery.h"
 #include "nodeagent/oci/runtime_oci_parts.h"
 
 #define UPGRADED_FILE "user-lookup-since" /* in the agent's directory: runtime_oci.upgraded_ms */
@@ -17,7 +17,7 @@ int runtime_oci_upgrade_note(struct runtime_oci *rt, struct err *reterr)
         const int64_t now_ms = host_stat(rt->state, &st) == 0 ? clock_wall_ms(&rt->env->clock) : 0;
         rv = host_write_file(path, decimal_text(now_ms, room), 0640, reterr);
     }
-    rt->upgraded_ms = runtime_left_number(rt->place.root, UPGRADED_FILE);
+    rt->upgraded_ms = recovery_number(rt->place.root, UPGRADED_FILE);
     mem_free(path);
     return rv;
 }
@@ -46,7 +46,7 @@ int runtime_oci_rootfs_write(const struct runtime_oci *rt, const struct binds *b
     json_set(d, wanted, "volumes", volumes);
     if (rt->upgraded_ms > 0)
         json_set(d, wanted, "former", former_group(d, rt, b));
-    int rv = runtime_json_write(arena_printf(b->arena, "%s/" HOST_ROOTFS ".json", b->folder), wanted, reterr);
+    int rv = runtime_json_write(arena_printf(b->arena, "%s/" HOST_ROOTFS ".json", b->directory), wanted, reterr);
     json_doc_free(d);
     return rv;
 }

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "common/mem.h"
-#include "nodeagent/runtime/runtime_left.h"
+#include "nodeagent/runtime/recovery.h"
 #include "nodeagent/oci/runtime_oci_parts.h"
 
 #define VOLUMES_BYTES_MAX (4 * 1024 * 1024)
@@ -66,7 +66,7 @@ int runtime_oci_sandbox_shim(const struct runtime_place *place, const char *uid)
 int runtime_oci_shim_beginning(const char *folder)
 {
     const int pid = runtime_oci_pid(folder, "shim.pid");
-    return runtime_left_number(folder, "started") == 0 && host_process_is(pid, folder) ? pid : 0;
+    return recovery_number(folder, "started") == 0 && host_process_is(pid, folder) ? pid : 0;
 }
 
 struct below {
@@ -138,7 +138,7 @@ static void on_shim_ended(struct proc_watch *watch, const struct proc_exit *exit
     (void)exit;
     struct shim_watch *w = watch->data;
     struct runtime_exit ended;
-    if (runtime_left_exit(w->folder, &ended)) {
+    if (recovery_exit(w->folder, &ended)) {
         shim_report(w, &ended);
         return;
     }
@@ -187,7 +187,7 @@ void runtime_oci_shim_watch(struct runtime_oci *rt, int pid, const char *uid, co
 
 int runtime_oci_pid(const char *folder, const char *name)
 {
-    const int64_t pid = runtime_left_number(folder, name);
+    const int64_t pid = recovery_number(folder, name);
     return pid > 1 && pid < INT32_MAX ? (int)pid : 0;
 }
 
@@ -219,12 +219,12 @@ static bool adopt(void *arg, const struct runtime_found *f, const char *id, cons
 int runtime_oci_recover(void *impl, void (*found)(void *arg, const struct runtime_found *f), void *arg, struct err *reterr)
 {
     struct runtime_oci *rt = impl;
-    const struct runtime_left_options o = {.env = rt->env,
+    const struct recovery_options o = {.env = rt->env,
                                            .root = rt->place.root,
                                            .program = rt->program,
                                            .adopt = adopt,
                                            .adopt_arg = rt,
                                            .found = found,
                                            .found_arg = arg};
-    return runtime_left_find(&o, reterr);
+    return recovery_find(&o, reterr);
 }

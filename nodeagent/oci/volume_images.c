@@ -24,7 +24,7 @@ static void list_add(struct volume_images *v, const struct pod_volume *volume)
 {
     struct json_doc *d = json_doc_new();
     struct json *entry = json_new_object(d);
-    char *path = mem_printf("%s/volumes/%s", v->pod_folder, volume->name);
+    char *path = mem_printf("%s/volumes/%s", v->pod_directory, volume->name);
     json_set_str(d, entry, "name", volume->name);
     json_set_str(d, entry, "path", path);
     json_set_str(d, entry, "image", v->request.id);

@@ -11,7 +11,7 @@
 struct volume_images {
     struct image_store *store;
     const struct pod *pod;
-    const char *pod_folder;
+    const char *pod_directory;
     struct slice credentials; /* as in struct image_request */
     bool renews;              /* apply the pull policies; otherwise a local image is enough */
     /* Never inside the call. The error names the volume. */

@@ -50,7 +50,7 @@ static int sub_path_list(struct binds *b, const struct pod_mount *m, const char 
     json_set_str(b->doc, part, "root", *source);
     json_set_str(b->doc, part, "path", path);
     json_set_bool(b->doc, part, "shared", is_shared);
-    *source = arena_printf(b->arena, "%s/" HOST_SUBPATHS "/%zu", b->folder, json_size(b->subpaths));
+    *source = arena_printf(b->arena, "%s/" HOST_SUBPATHS "/%zu", b->directory, json_size(b->subpaths));
     json_append(b->subpaths, part);
     return 0;
 }
@@ -145,7 +145,7 @@ static void bind_etc(struct binds *b)
         const bool has_place = etc == NULL || !etc->read_only ||
                                host_stat(arena_printf(b->arena, "%s/%s", etc->source, names[i]), &st) == 0;
         if (has_place && bind_at(b, target) == NULL)
-            b->binds[b->count++] = (struct oci_bind){.source = arena_printf(b->arena, "%s%s", b->pod_folder, target),
+            b->binds[b->count++] = (struct oci_bind){.source = arena_printf(b->arena, "%s%s", b->pod_directory, target),
                                                      .target = target,
                                                      .read_only = i > 0 && b->container->read_only_root};
     }
@@ -157,7 +157,7 @@ static void bind_image_volumes(struct binds *b, const struct json *volumes)
         const char *target = pod_path_clean(b->arena, at.key);
         if (bind_at(b, target) != NULL || strcmp(target, "/") == 0)
             continue;
-        const char *source = arena_printf(b->arena, "%s/image-volumes/%zu", b->folder, b->image_volume_count);
+        const char *source = arena_printf(b->arena, "%s/image-volumes/%zu", b->directory, b->image_volume_count);
         b->binds[b->count] = (struct oci_bind){.source = source, .target = target, .has_pod_owners = true};
         b->image_volumes[b->image_volume_count++] = b->binds[b->count++];
     }
@@ -194,7 +194,7 @@ static int list_write(const struct binds *b, const char *name, const struct json
     if (json_size(list) == 0)
         return 0;
     json_print(list, &text);
-    int rv = host_write_file(arena_printf(b->arena, "%s/%s.json", b->folder, name), buf_slice(&text), 0640, reterr);
+    int rv = host_write_file(arena_printf(b->arena, "%s/%s.json", b->directory, name), buf_slice(&text), 0640, reterr);
     buf_release(&text);
     return rv;
 }
@@ -209,7 +209,7 @@ static int volumes_bind(struct binds *b, struct err *reterr)
                               .fetched = b->fetched,
                               .facts = b->facts,
                               .root = b->root,
-                              .pod_folder = b->pod_folder,
+                              .pod_directory = b->pod_directory,
                               .arena = b->arena,
                               .doc = b->doc,
                               .in_memory = b->memory};
@@ -265,7 +265,7 @@ int binds_build(struct binds *b, struct err *reterr)
     if (b->shm != NULL && bind_at(b, "/dev/shm") == NULL)
         b->binds[b->count++] =
             (struct oci_bind){.source = b->shm, .target = "/dev/shm", .restrictions = shm_restrictions};
-    char *message = arena_printf(b->arena, "%s/" RUNTIME_MESSAGE_FILE, b->folder);
+    char *message = arena_printf(b->arena, "%s/" RUNTIME_MESSAGE_FILE, b->directory);
     b->binds[b->count++] =
         (struct oci_bind){.source = message, .target = pod_path_clean(b->arena, slice_str(b->container->message_path))};
     binds_sort(b);

@@ -3,7 +3,7 @@
  *   /var/log/containers/POD_NAMESPACE_CONTAINER-ID.log → /var/log/pods/NAMESPACE_POD_UID/CONTAINER/ATTEMPT.log
  *
  * They are stored in ROOT/logs/containers; host_linux_mounts.c makes ROOT/logs appear there. runtime_work.c and
- * runtime_left.c call this. */
+ * recovery.c call this. */
 #ifndef NODEAGENT_RUNTIME_LOG_LINKS_H
 #define NODEAGENT_RUNTIME_LOG_LINKS_H
 

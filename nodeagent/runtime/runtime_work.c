@@ -10,7 +10,7 @@
 #include "nodeagent/runtime/log_links.h"
 #include "nodeagent/host/logs.h"
 #include "nodeagent/runtime/pod_etc.h"
-#include "nodeagent/runtime/runtime_left.h"
+#include "nodeagent/runtime/recovery.h"
 
 #define HELPER_TIMEOUT_MS 600000
 #define ATTEMPTS_KEPT 2
@@ -74,18 +74,18 @@ const struct pod_container *runtime_work_container(const struct runtime_work *w)
     return &w->request->pod->containers[w->request->index];
 }
 
-char *runtime_work_pod_folder(struct runtime_work *w, const char *below)
+char *runtime_work_pod_directory(struct runtime_work *w, const char *below)
 {
     return arena_printf(&w->arena, "%s/run/%s%s", w->place->root, w->request->pod->uid, below);
 }
 
-char *runtime_work_attempt_folder(struct runtime_work *w, unsigned attempt)
+char *runtime_work_attempt_directory(struct runtime_work *w, unsigned attempt)
 {
     return arena_printf(&w->arena, "%s/run/%s/containers/%s/%u", w->place->root, w->request->pod->uid,
                         runtime_work_container(w)->name, attempt);
 }
 
-char *runtime_log_folder(const char *root, const char *namespace, const char *name, const char *uid,
+char *runtime_log_directory(const char *root, const char *namespace, const char *name, const char *uid,
                          const char *container)
 {
     char *pod = log_pod_directory(namespace, name, uid);
@@ -141,7 +141,7 @@ int runtime_work_pod_write(struct runtime_work *w, const char *address)
     json_set_str(d, object, "uid", p->uid);
     json_set_int(d, object, "qos", (int64_t)p->qos);
     json_set_str(d, object, "address", address);
-    int rv = runtime_json_write(runtime_work_pod_folder(w, "/pod.json"), object, &w->err);
+    int rv = runtime_json_write(runtime_work_pod_directory(w, "/pod.json"), object, &w->err);
     json_doc_free(d);
     return rv;
 }
@@ -198,9 +198,9 @@ int runtime_work_etc_write(struct runtime_work *w)
                  {"/etc/hostname", slice_str(hostname)},
                  {"/etc/resolv.conf", buf_slice(&resolver)}};
     if (rv == 0)
-        rv = host_mkdirs(runtime_work_pod_folder(w, "/etc"), 0755, &w->err);
+        rv = host_mkdirs(runtime_work_pod_directory(w, "/etc"), 0755, &w->err);
     for (size_t i = 0; i < ARRAY_LEN(files) && rv == 0; i++)
-        rv = host_write_file(runtime_work_pod_folder(w, files[i].path), files[i].content, 0644, &w->err);
+        rv = host_write_file(runtime_work_pod_directory(w, files[i].path), files[i].content, 0644, &w->err);
     buf_release(&hosts);
     buf_release(&resolver);
     buf_release(&node_hosts);
@@ -266,8 +266,8 @@ void runtime_work_remove(struct runtime_work *w, const char *const *paths, const
 void runtime_work_pod_remove(struct runtime_work *w, void (*then)(struct runtime_work *w, int status))
 {
     const struct pod *p = w->request->pod;
-    char *logs = runtime_log_folder(w->place->root, p->namespace, p->name, p->uid, "");
-    const char *paths[] = {runtime_work_pod_folder(w, ""), arena_strdup(&w->arena, slice_str(logs)), NULL};
+    char *logs = runtime_log_directory(w->place->root, p->namespace, p->name, p->uid, "");
+    const char *paths[] = {runtime_work_pod_directory(w, ""), arena_strdup(&w->arena, slice_str(logs)), NULL};
     const struct log_link links = log_link_of(w, NULL, 0);
     mem_free(logs);
     log_links_remove(&links);
@@ -306,7 +306,7 @@ static struct volumes volumes_of(struct runtime_work *w)
                             .fetched = w->request->fetched,
                             .facts = runtime_work_facts(w),
                             .root = w->place->root,
-                            .pod_folder = runtime_work_pod_folder(w, ""),
+                            .pod_directory = runtime_work_pod_directory(w, ""),
                             .sandbox = w->place->mounts_of(w->place, w->request->pod->uid),
                             .arena = &w->arena};
 }
@@ -351,21 +351,21 @@ void runtime_work_attempt_begin(struct runtime_work *w, void (*then)(struct runt
 {
     const struct pod *p = w->request->pod;
     const char *name = runtime_work_container(w)->name, *paths[LOGS_FILES_MAX + 3];
-    const char *folder = runtime_work_attempt_folder(w, w->request->attempt);
+    const char *directory = runtime_work_attempt_directory(w, w->request->attempt);
     unsigned attempt = w->request->attempt;
     struct host_stat st;
     size_t n = 0;
-    if (host_stat(folder, &st) == 0) {
+    if (host_stat(directory, &st) == 0) {
         const struct log_link link = log_link_of(w, name, attempt); /* the container gets a new ID */
         log_links_remove(&link);
-        paths[n++] = folder;
+        paths[n++] = directory;
     }
     if (attempt >= ATTEMPTS_KEPT) {
-        char *logs = runtime_log_folder(w->place->root, p->namespace, p->name, p->uid, name);
+        char *logs = runtime_log_directory(w->place->root, p->namespace, p->name, p->uid, name);
         char *log = arena_printf(&w->arena, "%s/%u.log", logs, attempt - ATTEMPTS_KEPT);
         const struct log_link link = log_link_of(w, name, attempt - ATTEMPTS_KEPT);
         log_links_remove(&link);
-        paths[n++] = runtime_work_attempt_folder(w, attempt - ATTEMPTS_KEPT);
+        paths[n++] = runtime_work_attempt_directory(w, attempt - ATTEMPTS_KEPT);
         paths[n++] = log;
         for (int i = 1; i < LOGS_FILES_MAX; i++)
             paths[n++] = arena_printf(&w->arena, "%s.%d", log, i);
@@ -385,7 +385,7 @@ int runtime_work_binds(struct runtime_work *w, struct binds *b)
     b->pod = p;
     b->container = runtime_work_container(w);
     b->root = w->place->root;
-    b->pod_folder = runtime_work_pod_folder(w, "");
+    b->pod_directory = runtime_work_pod_directory(w, "");
     b->arena = &w->arena;
     b->fetched = w->request->fetched;
     b->facts = runtime_work_facts(w);
@@ -394,7 +394,7 @@ int runtime_work_binds(struct runtime_work *w, struct binds *b)
         b->shm = "/dev/shm";
     else if (host_stat(arena_printf(&w->arena, "%s/" HOST_MEMORY_SHM, runtime_memory_of(w->place, p->uid, &w->arena)),
                        &st) == 0)
-        b->shm = runtime_work_pod_folder(w, "/" HOST_MEMORY "/" HOST_MEMORY_SHM);
+        b->shm = runtime_work_pod_directory(w, "/" HOST_MEMORY "/" HOST_MEMORY_SHM);
     return binds_build(b, &w->err);
 }
 
@@ -413,33 +413,33 @@ int runtime_work_attempt_note(struct runtime_work *w, const struct runtime_attem
         json_set_int(d, object, "stopSignal", a->stop_signal);
     if (runtime_work_container(w)->message_from_log)
         json_set_str(d, object, "messageLog", a->log_file);
-    int rv = runtime_json_write(arena_printf(&w->arena, "%s/meta.json", a->folder), object, &w->err);
+    int rv = runtime_json_write(arena_printf(&w->arena, "%s/meta.json", a->directory), object, &w->err);
     json_doc_free(d);
     const struct log_link link = log_link_of(w, runtime_work_container(w)->name, w->request->attempt);
     return rv < 0 ? rv : log_links_add(&link, a->id, &w->err);
 }
 
-int runtime_work_stop_signal(const char *folder)
+int runtime_work_stop_signal(const char *directory)
 {
     struct json_doc *d = json_doc_new();
     struct json *meta = NULL;
-    (void)host_list_read(folder, "meta", RUNTIME_STATE_BYTES_MAX, d, &meta, NULL); /* if it is unreadable, the default applies */
+    (void)host_list_read(directory, "meta", RUNTIME_STATE_BYTES_MAX, d, &meta, NULL); /* if it is unreadable, the default applies */
     const int signal = (int)json_int_at(meta, "stopSignal", SIGTERM);
     json_doc_free(d);
     return signal;
 }
 
-int runtime_work_attempt_unstarted(struct runtime_work *w, const char *folder)
+int runtime_work_attempt_unstarted(struct runtime_work *w, const char *directory)
 {
     char text[32];
     const int64_t now_ms = clock_wall_ms(&w->place->env->clock);
     const struct runtime_exit exit = {.code = RUNTIME_UNSTARTED_CODE, .unstarted = true, .finished_ms = now_ms};
-    const char *message = arena_printf(&w->arena, "%s/" RUNTIME_MESSAGE_FILE, folder);
+    const char *message = arena_printf(&w->arena, "%s/" RUNTIME_MESSAGE_FILE, directory);
     int rv = host_write_file(message, slice_str(w->err.message), 0640, NULL);
     if (rv == 0)
-        rv = runtime_left_exit_write(folder, &exit, NULL);
+        rv = recovery_exit_write(directory, &exit, NULL);
     (void)snprintf(text, sizeof text, "%lld", (long long)now_ms);
-    return rv == 0 ? host_write_file(arena_printf(&w->arena, "%s/started", folder), slice_str(text), 0640, NULL) : rv;
+    return rv == 0 ? host_write_file(arena_printf(&w->arena, "%s/started", directory), slice_str(text), 0640, NULL) : rv;
 }
 
 void runtime_work_pull_failed(struct runtime_work *w)

@@ -57,10 +57,10 @@ struct runtime_work {
 void runtime_work_release(struct runtime_work *w);
 
 const struct pod_container *runtime_work_container(const struct runtime_work *w);
-char *runtime_work_pod_folder(struct runtime_work *w, const char *below); /* "/etc" */
-char *runtime_work_attempt_folder(struct runtime_work *w, unsigned attempt);
+char *runtime_work_pod_directory(struct runtime_work *w, const char *below); /* "/etc" */
+char *runtime_work_attempt_directory(struct runtime_work *w, unsigned attempt);
 /* Returns ROOT/logs/pods/NS_POD_UID/NAME. The caller frees it. */
-char *runtime_log_folder(const char *root, const char *namespace, const char *name, const char *uid,
+char *runtime_log_directory(const char *root, const char *namespace, const char *name, const char *uid,
                          const char *container);
 char *runtime_seccomp_path(const char *root, const struct pod_container *c); /* the caller frees it; NULL: no profile file */
 struct slice runtime_words(const struct buf *text);                          /* without trailing whitespace */
@@ -99,19 +99,19 @@ void runtime_work_volumes_finish(struct runtime_work *w, void (*then)(struct run
 /* Prepares the request's attempt. It removes the remains of a failed start of this attempt, and everything of the
  * attempt before the previous one. */
 void runtime_work_attempt_begin(struct runtime_work *w, void (*then)(struct runtime_work *w, int status));
-/* Builds the container's mounts. The caller sets `folder`, `image` and `own_users` of `b`. */
+/* Builds the container's mounts. The caller sets `directory`, `image` and `own_users` of `b`. */
 int runtime_work_binds(struct runtime_work *w, struct binds *b);
 /* The record of an attempt for later agents. `log_file` is set if the end of the log may become the termination
  * message. */
 struct runtime_attempt {
-    const char *folder, *id, *image_id, *log_file;
+    const char *directory, *id, *image_id, *log_file;
     const char *runtime; /* prefix of the ID; NULL: the OCI runtime's name */
     int stop_signal;     /* of its image; 0: SIGTERM, or the runtime knows it */
 };
 int runtime_work_attempt_note(struct runtime_work *w, const struct runtime_attempt *a);
-/* The signal that asks the attempt in `folder` to stop. */
-int runtime_work_stop_signal(const char *folder);
+/* The signal that asks the attempt in `directory` to stop. */
+int runtime_work_stop_signal(const char *directory);
 /* Records an attempt that failed to start like one that exited, with w->err as the reason. */
-int runtime_work_attempt_unstarted(struct runtime_work *w, const char *folder);
+int runtime_work_attempt_unstarted(struct runtime_work *w, const char *directory);
 
 #endif

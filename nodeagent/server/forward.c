@@ -286,7 +286,7 @@ static void on_channels_closed(struct channel_link *l) { client_closed(l->data);
 
 /* --- the start --- */
 
-static void answer(struct http_exchange *x, int status, const char *text)
+static void respond(struct http_exchange *x, int status, const char *text)
 {
     struct http_header type = {SLICE("Content-Type"), SLICE("text/plain; charset=utf-8")};
     http_respond(x, status, &type, 1, slice_str(text), NULL);
@@ -384,7 +384,7 @@ static void forward_begin(struct nodeagent *a, struct http_exchange *x, const st
         return;
     }
     forward_check(f);
-    answer(x, err_http(rv),
+    respond(x, err_http(rv),
            rv == ERR_BUSY ? "too many connections of this kind on this node; try again later"
                           : "the connection cannot be upgraded");
 }
@@ -396,11 +396,11 @@ void forward_serve(struct nodeagent *a, struct http_exchange *x, struct slice re
     struct offer offer = {.port_count = 0};
     struct err why;
     if (w == NULL || pod_worker_pod(w) == NULL)
-        answer(x, 404, "pod does not exist");
+        respond(x, 404, "pod does not exist");
     else if (offer_read(&x->request, &offer, &why) != 0)
-        answer(x, 400, why.message);
+        respond(x, 400, why.message);
     else if (!fair_allows(&a->forward_shares, namespace, FAIR_HALF, 1))
-        answer(x, 429, "too many port-forward clients on this node; try again later");
+        respond(x, 429, "too many port-forward clients on this node; try again later");
     else
         forward_begin(a, x, &offer, w);
 }

@@ -115,7 +115,7 @@ static void stream_begin(struct nodeagent *a, struct http_exchange *x, const str
 {
     struct log_stream *s = NEW(struct log_stream);
     struct http_header type = {SLICE("Content-Type"), SLICE("text/plain")};
-    char *folder = runtime_log_folder(a->root, p->namespace, p->name, p->uid, container);
+    char *folder = runtime_log_directory(a->root, p->namespace, p->name, p->uid, container);
     s->agent = a;
     s->exchange = x;
     s->options = *options;

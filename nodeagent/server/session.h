@@ -20,7 +20,7 @@ enum session_state { SESSION_BEGUN, SESSION_SPEAKING, SESSION_LEAVING, SESSION_O
 
 struct session;
 
-struct session_front {
+struct session_frontend {
     /* Like http_upgrade. Responds and starts to serve `protocol`, which the frontend has picked. */
     int (*upgrade)(struct session *s, struct http_exchange *x, struct slice protocol);
     void (*send)(struct session *s, enum session_channel channel, struct slice bytes);
@@ -29,13 +29,13 @@ struct session_front {
     void (*pause)(struct session *s, bool paused);                   /* stops reading from the client */
     size_t (*pending)(const struct session *s);                      /* bytes not yet sent to the client */
 };
-extern const struct session_front session_websocket, session_spdy;
+extern const struct session_frontend session_websocket, session_spdy;
 
 struct session {
     struct nodeagent *agent;
     struct list link;
     struct fair_claim share;
-    const struct session_front *front;
+    const struct session_frontend *front;
     enum session_state state;
     char *uid, *container; /* of the process */
     const char **command;  /* in `arena`, NULL-terminated */

@@ -78,4 +78,4 @@ static int web_upgrade(struct session *s, struct http_exchange *x, struct slice 
     return 0;
 }
 
-const struct session_front session_websocket = {web_upgrade, web_send, web_leave, web_close, web_pause, web_pending};
+const struct session_frontend session_websocket = {web_upgrade, web_send, web_leave, web_close, web_pause, web_pending};

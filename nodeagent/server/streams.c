@@ -71,7 +71,7 @@ static int wanted_parse(struct slice query, struct wanted *w, struct err *reterr
 }
 
 /* The front that speaks what the client offers, and which protocol that is. */
-static int protocol_check(const struct http_request *r, const struct session_front **ret, struct slice *ret_protocol, struct err *reterr)
+static int protocol_check(const struct http_request *r, const struct session_frontend **ret, struct slice *ret_protocol, struct err *reterr)
 {
     struct slice wanted = http_upgrade_wanted(r);
     bool spdy = wanted.size >= 4 && strncasecmp(wanted.data, "SPDY", 4) == 0;
@@ -298,7 +298,7 @@ void session_start(struct session *s)
 
 /* Takes the arena of `wanted`. */
 static void session_begin(struct nodeagent *a, struct http_exchange *x, struct pod_worker *w, int index, struct wanted *wanted,
-                          const struct session_front *front, struct slice protocol)
+                          const struct session_frontend *front, struct slice protocol)
 {
     struct session *s = NEW(struct session);
     s->agent = a;
@@ -360,7 +360,7 @@ static int session_check_target(struct nodeagent *a, struct slice rest, const st
 void streams_serve(struct nodeagent *a, struct http_exchange *x, struct slice rest, bool attach)
 {
     struct wanted wanted = {.attach = attach};
-    const struct session_front *front;
+    const struct session_frontend *front;
     struct slice protocol;
     struct err why;
     struct pod_worker *w;

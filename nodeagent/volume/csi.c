@@ -70,7 +70,7 @@ static void task_finish(struct csi_task *t)
 }
 
 /* The current step has finished. */
-void csi_step_over(struct csi_task *t)
+void csi_step_done(struct csi_task *t)
 {
     t->waits_for = CSI_FOR_NOTHING;
     t->step++;
@@ -170,16 +170,16 @@ static void volume_begin(struct csi_task *t)
     t->has_volume = true;
     t->doc = json_doc_new();
     t->step = t->tokens = 0;
-    t->looks = 0;
+    t->polls = 0;
     memset(t->objects, 0, sizeof t->objects);
     t->v.pod = t->call->pod;
     t->v.handle = t->volume.handle;
     t->v.ephemeral = t->volume.ephemeral;
-    t->v.target = csi_records_target(&t->arena, t->csi->records.folder, t->volume.uid, t->volume.volume);
+    t->v.target = csi_records_target(&t->arena, t->csi->records.directory, t->volume.uid, t->volume.volume);
     go_on(t);
 }
 
-static void volume_over(struct csi_task *t)
+static void volume_done(struct csi_task *t)
 {
     struct err err;
     if (t->record != NULL && record_drop(t, &err) < 0) {
@@ -208,7 +208,7 @@ static void go_on(struct csi_task *t)
     }
     bool can_stage = csi_driver_can(t->v.driver, CSI_STAGES) && !t->volume.ephemeral;
     t->v.staging =
-        can_stage ? csi_records_staging(&t->arena, t->csi->records.folder, t->volume.driver, t->volume.handle) : NULL;
+        can_stage ? csi_records_staging(&t->arena, t->csi->records.directory, t->volume.driver, t->volume.handle) : NULL;
     t->v.object = t->objects[CSI_OBJECT_DRIVER];
     t->v.attachment = t->objects[CSI_OBJECT_ATTACHMENT];
     if (t->v.object != NULL && !csi_needs_attachment(t))
@@ -223,7 +223,7 @@ static void go_on(struct csi_task *t)
     if (t->steps[t->step].begin != NULL)
         t->steps[t->step].begin(t);
     else
-        volume_over(t);
+        volume_done(t);
 }
 
 /* --- calls --- */
@@ -245,7 +245,7 @@ static void task_new(struct csi *s, struct csi_call *c, const struct csi_step *s
     t->steps = steps;
     c->impl = t;
     deferred_init(&t->deferred, on_turn);
-    timer_init(&t->timer, csi_look_again);
+    timer_init(&t->timer, csi_poll_again);
     list_push_back(&s->tasks, &t->link);
     task_wake(t);
 }
@@ -263,7 +263,7 @@ void csi_cancel(struct csi_call *c)
     (void)err_set(&t->why, ERR_CANCELED, "the operation was canceled");
     switch (t->waits_for) {
     case CSI_FOR_API: kube_cancel(t->csi->client, &t->kube); break;
-    case CSI_FOR_DRIVER: grpc_ask_cancel(&t->ask); break;
+    case CSI_FOR_DRIVER: grpc_query_cancel(&t->query); break;
     case CSI_FOR_GROUP: proc_run_kill(&t->csi->env->proc, &t->run); break;
     default: loop_timer_stop(&t->csi->env->loop, &t->timer); end(t, ERR_CANCELED);
     }
@@ -311,7 +311,7 @@ struct json *csi_in_use(const struct csi *s, struct json_doc *d)
 
 /* --- life --- */
 
-static void on_drivers_changed(void *arg) { csi_node_changed(((struct csi *)arg)->tells); }
+static void on_drivers_changed(void *arg) { csi_node_changed(((struct csi *)arg)->publisher); }
 
 static void on_odd_record(void *arg, const char *path)
 {
@@ -322,8 +322,8 @@ static void on_odd_record(void *arg, const char *path)
 struct csi *csi_new(const struct csi_options *o)
 {
     struct csi *s = NEW(struct csi);
-    char *registry = mem_printf("%s/plugins_registry", o->folder);
-    struct csi_drivers_options drivers = {.env = o->env, .folder = registry, .changed = on_drivers_changed, .arg = s};
+    char *registry = mem_printf("%s/plugins_registry", o->directory);
+    struct csi_drivers_options drivers = {.env = o->env, .directory = registry, .changed = on_drivers_changed, .arg = s};
     s->env = o->env;
     s->client = o->client;
     s->node = mem_strdup(o->node);
@@ -331,9 +331,9 @@ struct csi *csi_new(const struct csi_options *o)
     s->changed = o->changed;
     s->arg = o->arg;
     list_init(&s->tasks);
-    csi_records_init(&s->records, o->folder, on_odd_record, s);
+    csi_records_init(&s->records, o->directory, on_odd_record, s);
     s->drivers = csi_drivers_new(&drivers);
-    s->tells = csi_node_new(s->env, s->client, s->node, s->drivers);
+    s->publisher = csi_node_new(s->env, s->client, s->node, s->drivers);
     mem_free(registry);
     return s;
 }
@@ -350,7 +350,7 @@ static void on_drivers_closed(void *arg)
     closed(closed_arg);
 }
 
-static void on_tells_closed(void *arg)
+static void on_publisher_closed(void *arg)
 {
     struct csi *s = arg;
     csi_drivers_close(s->drivers, on_drivers_closed, s);
@@ -361,10 +361,10 @@ void csi_close(struct csi *s, void (*closed)(void *arg), void *arg)
     ASSERT(list_empty(&s->tasks));
     s->closed = closed;
     s->closed_arg = arg;
-    csi_node_close(s->tells, on_tells_closed, s);
+    csi_node_close(s->publisher, on_publisher_closed, s);
 }
 
-bool csi_ask_stats(struct csi *s, struct grpc_ask *ask, const char *uid, const char *volume)
+bool csi_query_stats(struct csi *s, struct grpc_query *query, const char *uid, const char *volume)
 {
     LIST_FOR_EACH(node, &s->records.all)
     {
@@ -378,8 +378,8 @@ bool csi_ask_stats(struct csi *s, struct grpc_ask *ask, const char *uid, const c
         struct json_doc *d = json_doc_new();
         struct json *request = json_new_object(d);
         json_set_str(d, request, "volume_id", r->handle);
-        json_set_str(d, request, "volume_path", csi_records_target(&arena, s->records.folder, uid, volume));
-        grpc_ask_start(s->env, ask, driver->socket, &csi_volume_stats, request, STATS_TIMEOUT_MS);
+        json_set_str(d, request, "volume_path", csi_records_target(&arena, s->records.directory, uid, volume));
+        grpc_query_start(s->env, query, driver->socket, &csi_volume_stats, request, STATS_TIMEOUT_MS);
         json_doc_free(d);
         arena_clear(&arena);
         return true;

@@ -16,7 +16,7 @@ struct csi_options {
     struct env *env;
     struct kube_client *client;
     const char *node;           /* its name; all strings are copied */
-    const char *folder;         /* HOST_KUBELET */
+    const char *directory;         /* HOST_KUBELET */
     const char *self;           /* the agent's executable, for helpers (host.h) */
     void (*changed)(void *arg); /* csi_in_use has changed; may be NULL */
     void *arg;
@@ -50,8 +50,8 @@ const char *csi_next_holder(const struct csi *s, size_t *index);
 
 /* Starts NodeGetVolumeStats for a pod's mounted PersistentVolume. False: it is not mounted, or its driver has no such
  * call. */
-struct grpc_ask;
-bool csi_ask_stats(struct csi *s, struct grpc_ask *ask, const char *uid, const char *volume);
+struct grpc_query;
+bool csi_query_stats(struct csi *s, struct grpc_query *query, const char *uid, const char *volume);
 
 /* Node.status.volumesInUse: the volumes that must not be detached. */
 struct json *csi_in_use(const struct csi *s, struct json_doc *d);

@@ -11,19 +11,19 @@
 #include "nodeagent/volume/csi_messages.h"
 #include "nodeagent/host/host.h"
 
-#define ASK_TIMEOUT_MS 10000
+#define CALL_TIMEOUT_MS 10000
 #define REST_MAX_MS 60000
 #define DRIVER_NAME_MAX 63
 
-enum plugin_state { ASK_INFO, ASK_NODE, ASK_ABILITIES, TELL, KNOWN, RESTING, PLUGIN_STATE_COUNT };
+enum plugin_state { GET_INFO, GET_NODE, GET_CAPABILITIES, NOTIFY, KNOWN, RESTING, PLUGIN_STATE_COUNT };
 
 static const bool moves[PLUGIN_STATE_COUNT][PLUGIN_STATE_COUNT] = {
-    [ASK_INFO] = {[ASK_NODE] = true, [TELL] = true, [RESTING] = true},
-    [ASK_NODE] = {[ASK_ABILITIES] = true, [TELL] = true},
-    [ASK_ABILITIES] = {[TELL] = true},
-    [TELL] = {[KNOWN] = true, [RESTING] = true},
-    [KNOWN] = {[ASK_INFO] = true},
-    [RESTING] = {[ASK_INFO] = true},
+    [GET_INFO] = {[GET_NODE] = true, [NOTIFY] = true, [RESTING] = true},
+    [GET_NODE] = {[GET_CAPABILITIES] = true, [NOTIFY] = true},
+    [GET_CAPABILITIES] = {[NOTIFY] = true},
+    [NOTIFY] = {[KNOWN] = true, [RESTING] = true},
+    [KNOWN] = {[GET_INFO] = true},
+    [RESTING] = {[GET_INFO] = true},
 };
 
 struct plugin {
@@ -36,25 +36,25 @@ struct plugin {
     struct json_doc *doc; /* holds the driver's topology */
     bool usable;          /* the driver's description is complete */
     bool seen, gone;      /* in the current scan; a gone plugin is freed after its call */
-    struct grpc_ask ask;
+    struct grpc_query query;
     struct err why; /* why it was rejected */
     uint64_t rest_ms, again_at_ms;
 };
 
 struct csi_drivers {
     struct env *env;
-    char *folder;
+    char *directory;
     void (*changed)(void *arg);
     void *arg;
     struct list plugins;
     size_t count;
     struct timer timer;
-    bool told_first, closing;
+    bool notified_first, closing;
     void (*closed)(void *arg);
     void *closed_arg;
 };
 
-static bool is_asking(const struct plugin *p) { return p->state <= TELL; }
+static bool is_querying(const struct plugin *p) { return p->state <= NOTIFY; }
 
 static void move(struct plugin *p, enum plugin_state to)
 {
@@ -117,19 +117,19 @@ static void check_closed(struct csi_drivers *d)
         return;
     void (*closed)(void *arg) = d->closed;
     void *arg = d->closed_arg;
-    mem_free(d->folder);
+    mem_free(d->directory);
     mem_free(d);
     closed(arg);
 }
 
 /* --- questions --- */
 
-static void ask(struct plugin *p);
+static void query(struct plugin *p);
 
 static void refuse(struct plugin *p, const char *why)
 {
     (void)err_set(&p->why, ERR_INVALID, "%s", why);
-    move(p, TELL);
+    move(p, NOTIFY);
 }
 
 static bool name_is_good(struct slice name)
@@ -165,8 +165,8 @@ static void info_take(struct plugin *p, const struct json *info)
         refuse(p, "another driver is registered with the same name");
     else {
         p->driver.name = mem_slice_dup(name);
-        p->driver.socket = endpoint.size > 0 ? mem_slice_dup(endpoint) : mem_printf("%s/%s", p->all->folder, p->file);
-        move(p, ASK_NODE);
+        p->driver.socket = endpoint.size > 0 ? mem_slice_dup(endpoint) : mem_printf("%s/%s", p->all->directory, p->file);
+        move(p, GET_NODE);
     }
 }
 
@@ -181,26 +181,26 @@ static void node_take(struct plugin *p, const struct json *info)
     p->driver.node_id = mem_slice_dup(json_string_at(info, "node_id"));
     p->driver.volumes_max = MAX(json_int_at(info, "max_volumes_per_node", 0), (int64_t)0);
     p->driver.topology = json_copy(p->doc, segments);
-    move(p, ASK_ABILITIES);
+    move(p, GET_CAPABILITIES);
 }
 
-static void abilities_take(struct plugin *p, const struct json *answer)
+static void abilities_take(struct plugin *p, const struct json *response)
 {
-    struct json_iterator at = json_iterate(json_get(answer, "capabilities"));
+    struct json_iterator at = json_iterate(json_get(response, "capabilities"));
     while (json_next(&at)) {
         int64_t ability = json_int_at(at.value, "rpc.type", 0);
         if (ability > 0 && ability <= CSI_ABILITY_MAX)
             p->driver.abilities |= (uint32_t)1 << ability;
     }
     p->usable = true;
-    move(p, TELL);
+    move(p, NOTIFY);
 }
 
 static void rest(struct plugin *p)
 {
     struct csi_drivers *d = p->all;
     driver_forget(p);
-    p->rest_ms = MIN(MAX(p->rest_ms * 2, (uint64_t)CSI_LOOK_MS), (uint64_t)REST_MAX_MS);
+    p->rest_ms = MIN(MAX(p->rest_ms * 2, (uint64_t)CSI_SCAN_MS), (uint64_t)REST_MAX_MS);
     p->again_at_ms = clock_monotonic_ms(&d->env->clock) + p->rest_ms;
     log_warn(d->env->log, "cannot register a CSI driver; retrying later", "socket=%s why=%s", p->file,
              p->why.message);
@@ -208,7 +208,7 @@ static void rest(struct plugin *p)
     d->changed(d->arg); /* it may have been registered before */
 }
 
-static void told(struct plugin *p, int status, const struct err *why)
+static void notified(struct plugin *p, int status, const struct err *why)
 {
     if (status == 0 && p->usable) {
         struct csi_drivers *d = p->all;
@@ -224,7 +224,7 @@ static void told(struct plugin *p, int status, const struct err *why)
     rest(p);
 }
 
-static void on_answer(struct grpc_ask *a, int status, const struct err *why)
+static void on_response(struct grpc_query *a, int status, const struct err *why)
 {
     struct plugin *p = a->data;
     struct csi_drivers *d = p->all;
@@ -233,46 +233,46 @@ static void on_answer(struct grpc_ask *a, int status, const struct err *why)
         check_closed(d);
         return;
     }
-    if (p->state == TELL) {
-        told(p, status, why);
+    if (p->state == NOTIFY) {
+        notified(p, status, why);
         return;
     }
-    if (status < 0 && p->state == ASK_INFO) { /* no plugin is listening, so there is none to notify */
+    if (status < 0 && p->state == GET_INFO) { /* no plugin is listening, so there is none to notify */
         p->why = *why;
         rest(p);
         return;
     }
     if (status < 0)
         refuse(p, why->message);
-    else if (p->state == ASK_INFO)
-        info_take(p, a->answer);
-    else if (p->state == ASK_NODE)
-        node_take(p, a->answer);
+    else if (p->state == GET_INFO)
+        info_take(p, a->response);
+    else if (p->state == GET_NODE)
+        node_take(p, a->response);
     else
-        abilities_take(p, a->answer);
-    ask(p);
+        abilities_take(p, a->response);
+    query(p);
 }
 
-static void ask(struct plugin *p)
+static void query(struct plugin *p)
 {
     static const struct grpc_method *const methods[] = {
-        [ASK_INFO] = &csi_registration_info,
-        [ASK_NODE] = &csi_node_info,
-        [ASK_ABILITIES] = &csi_node_capabilities,
-        [TELL] = &csi_registration_status,
+        [GET_INFO] = &csi_registration_info,
+        [GET_NODE] = &csi_node_info,
+        [GET_CAPABILITIES] = &csi_node_capabilities,
+        [NOTIFY] = &csi_registration_status,
     };
     struct json_doc *d = json_doc_new();
     struct json *request = json_new_object(d);
-    bool of_driver = p->state == ASK_NODE || p->state == ASK_ABILITIES;
-    char *registration = mem_printf("%s/%s", p->all->folder, p->file);
-    ASSERT(is_asking(p));
-    if (p->state == TELL) {
+    bool of_driver = p->state == GET_NODE || p->state == GET_CAPABILITIES;
+    char *registration = mem_printf("%s/%s", p->all->directory, p->file);
+    ASSERT(is_querying(p));
+    if (p->state == NOTIFY) {
         json_set_bool(d, request, "plugin_registered", p->usable);
         json_set_str(d, request, "error", p->why.message);
     }
-    p->ask = (struct grpc_ask){.done = on_answer, .data = p};
-    grpc_ask_start(p->all->env, &p->ask, of_driver ? p->driver.socket : registration, methods[p->state], request,
-                   ASK_TIMEOUT_MS);
+    p->query = (struct grpc_query){.done = on_response, .data = p};
+    grpc_query_start(p->all->env, &p->query, of_driver ? p->driver.socket : registration, methods[p->state], request,
+                   CALL_TIMEOUT_MS);
     mem_free(registration);
     json_doc_free(d);
 }
@@ -281,9 +281,9 @@ static void begin(struct plugin *p)
 {
     driver_forget(p);
     p->why = (struct err){0};
-    if (p->state != ASK_INFO) /* otherwise it is new */
-        move(p, ASK_INFO);
-    ask(p);
+    if (p->state != GET_INFO) /* otherwise it is new */
+        move(p, GET_INFO);
+    query(p);
 }
 
 /* --- the folder --- */
@@ -300,7 +300,7 @@ static void see(void *arg, const char *file)
 {
     struct csi_drivers *d = arg;
     struct host_stat st;
-    char *path = mem_printf("%s/%s", d->folder, file);
+    char *path = mem_printf("%s/%s", d->directory, file);
     bool is_one = file[0] != '.' && host_stat(path, &st) == 0 && st.is_socket;
     struct plugin *p = is_one ? plugin_named(d, file) : NULL;
     mem_free(path);
@@ -317,7 +317,7 @@ static void see(void *arg, const char *file)
     }
     p->seen = true;
     bool is_new = p->inode != st.inode, is_due = clock_monotonic_ms(&d->env->clock) >= p->again_at_ms;
-    if (!is_asking(p) && (is_new || (p->state == RESTING && is_due))) {
+    if (!is_querying(p) && (is_new || (p->state == RESTING && is_due))) {
         p->inode = st.inode;
         begin(p);
     }
@@ -325,31 +325,31 @@ static void see(void *arg, const char *file)
 
 static void plugin_drop(struct plugin *p)
 {
-    if (is_asking(p)) {
+    if (is_querying(p)) {
         p->gone = true;
-        grpc_ask_cancel(&p->ask);
+        grpc_query_cancel(&p->query);
     } else {
         plugin_free(p);
     }
 }
 
-static void look(struct timer *t)
+static void scan(struct timer *t)
 {
     struct csi_drivers *d = container_of(t, struct csi_drivers, timer);
     bool asking = false;
     LIST_FOR_EACH(link, &d->plugins)
     container_of(link, struct plugin, link)->seen = false;
-    (void)host_list(d->folder, see, d, NULL); /* missing until a driver has registered */
+    (void)host_list(d->directory, see, d, NULL); /* missing until a driver has registered */
     LIST_FOR_EACH(link, &d->plugins)
     {
         struct plugin *p = container_of(link, struct plugin, link);
-        asking |= is_asking(p);
+        asking |= is_querying(p);
         if (!p->seen && !p->gone)
             plugin_drop(p);
     }
-    loop_timer_start(&d->env->loop, &d->timer, CSI_LOOK_MS);
-    if (!asking && !d->told_first) {
-        d->told_first = true;
+    loop_timer_start(&d->env->loop, &d->timer, CSI_SCAN_MS);
+    if (!asking && !d->notified_first) {
+        d->notified_first = true;
         d->changed(d->arg);
     }
 }
@@ -358,11 +358,11 @@ struct csi_drivers *csi_drivers_new(const struct csi_drivers_options *o)
 {
     struct csi_drivers *d = NEW(struct csi_drivers);
     d->env = o->env;
-    d->folder = mem_strdup(o->folder);
+    d->directory = mem_strdup(o->directory);
     d->changed = o->changed;
     d->arg = o->arg;
     list_init(&d->plugins);
-    timer_init(&d->timer, look);
+    timer_init(&d->timer, scan);
     loop_timer_start(&d->env->loop, &d->timer, 0);
     return d;
 }

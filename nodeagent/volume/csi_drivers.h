@@ -8,7 +8,7 @@
 #include "common/encoding/json.h"
 
 #define CSI_DRIVERS_MAX 64
-#define CSI_LOOK_MS 1000 /* between scans of the directory */
+#define CSI_SCAN_MS 1000 /* between scans of the directory */
 
 struct csi_driver {
     char *name, *socket, *node_id;
@@ -26,7 +26,7 @@ struct csi_drivers;
 
 struct csi_drivers_options {
     struct env *env;
-    const char *folder;         /* plugins_registry; copied; may be missing */
+    const char *directory;         /* plugins_registry; copied; may be missing */
     void (*changed)(void *arg); /* also once after the drivers found at startup have been queried */
     void *arg;
 };

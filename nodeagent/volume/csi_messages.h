@@ -4,7 +4,7 @@
 #define NODEAGENT_VOLUME_CSI_MESSAGES_H
 
 #include "common/base.h"
-#include "nodeagent/host/grpc_ask.h"
+#include "nodeagent/host/grpc_query.h"
 
 /* NodeServiceCapability.RPC.Type: what a driver can do on a node. */
 enum csi_ability {

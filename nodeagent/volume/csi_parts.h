@@ -15,7 +15,7 @@ struct csi {
     void (*changed)(void *arg);
     void *arg;
     struct csi_drivers *drivers;
-    struct csi_node *tells;
+    struct csi_node *publisher;
     struct csi_records records;
     struct list tasks;
     void (*closed)(void *arg);
@@ -48,12 +48,12 @@ struct csi_task {
     struct json *objects[CSI_OBJECT_COUNT];
     enum csi_object asked;
     size_t tokens; /* requested so far */
-    unsigned looks;
+    unsigned polls;
     struct arena arena; /* like `doc`, for the current volume */
     struct json_doc *doc;
     enum csi_waits_for waits_for;
     struct kube_call kube;
-    struct grpc_ask ask;
+    struct grpc_query query;
     struct proc_run run;
     const char *argv[6];
     struct timer timer;
@@ -67,11 +67,11 @@ struct csi_step {
 };
 
 extern const struct csi_step csi_mount_steps[], csi_refresh_steps[], csi_unmount_steps[];
-void csi_look_again(struct timer *timer); /* the timer of a task that waits for an attachment */
+void csi_poll_again(struct timer *timer); /* the timer of a task that waits for an attachment */
 bool csi_needs_attachment(const struct csi_task *t);
 
 /* Of csi.c. */
-void csi_step_over(struct csi_task *t);
+void csi_step_done(struct csi_task *t);
 void csi_step_failed(struct csi_task *t, const struct err *why);
 
 #endif

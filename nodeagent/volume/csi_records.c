@@ -10,21 +10,21 @@
 
 /* --- where things are --- */
 
-static char *folder_of(struct arena *arena, const char *folder, const char *uid, const char *volume)
+static char *directory_of(struct arena *arena, const char *directory, const char *uid, const char *volume)
 {
-    return arena_printf(arena, "%s/pods/%s/volumes/kubernetes.io~csi/%s", folder, uid, volume);
+    return arena_printf(arena, "%s/pods/%s/volumes/kubernetes.io~csi/%s", directory, uid, volume);
 }
 
-char *csi_records_target(struct arena *arena, const char *folder, const char *uid, const char *volume)
+char *csi_records_target(struct arena *arena, const char *directory, const char *uid, const char *volume)
 {
-    return arena_printf(arena, "%s/mount", folder_of(arena, folder, uid, volume));
+    return arena_printf(arena, "%s/mount", directory_of(arena, directory, uid, volume));
 }
 
-char *csi_records_staging(struct arena *arena, const char *folder, const char *driver, const char *handle)
+char *csi_records_staging(struct arena *arena, const char *directory, const char *driver, const char *handle)
 {
     char hash[TLS_SHA256_TEXT];
     tls_sha256_text(slice_str(handle), hash);
-    return arena_printf(arena, "%s/plugins/kubernetes.io/csi/%s/%s/globalmount", folder, driver, hash);
+    return arena_printf(arena, "%s/plugins/kubernetes.io/csi/%s/%s/globalmount", directory, driver, hash);
 }
 
 /* --- in memory --- */
@@ -96,16 +96,16 @@ int csi_records_add(struct csi_records *r, const struct csi_record *texts, struc
         json_doc_free(d);
         return 0;
     }
-    const char *folder = folder_of(&arena, r->folder, texts->uid, texts->volume);
+    const char *directory = directory_of(&arena, r->directory, texts->uid, texts->volume);
     json_set_str(d, o, "specVolID", texts->volume);
     json_set_str(d, o, "volumeHandle", texts->handle);
     json_set_str(d, o, "driverName", texts->driver);
     json_set_str(d, o, "attachmentID", texts->attachment);
     json_set_str(d, o, "volumeLifecycleMode", texts->ephemeral ? "Ephemeral" : "Persistent");
     json_print(o, &text);
-    int rv = host_mkdirs(folder, 0750, reterr);
+    int rv = host_mkdirs(directory, 0750, reterr);
     if (rv == 0)
-        rv = host_write_file(arena_printf(&arena, "%s/" RECORD_FILE, folder), buf_slice(&text), 0600, reterr);
+        rv = host_write_file(arena_printf(&arena, "%s/" RECORD_FILE, directory), buf_slice(&text), 0600, reterr);
     if (rv == 0)
         keep(r, texts);
     buf_release(&text);
@@ -118,14 +118,14 @@ int csi_records_add(struct csi_records *r, const struct csi_record *texts, struc
 int csi_records_remove(struct csi_records *r, struct csi_record *record, struct err *reterr)
 {
     struct arena arena = {0};
-    const char *folder = folder_of(&arena, r->folder, record->uid, record->volume);
-    int rv = host_remove_empty(arena_printf(&arena, "%s/mount", folder), reterr);
+    const char *directory = directory_of(&arena, r->directory, record->uid, record->volume);
+    int rv = host_remove_empty(arena_printf(&arena, "%s/mount", directory), reterr);
     if (rv == 0)
-        rv = host_remove_empty(arena_printf(&arena, "%s/" RECORD_FILE, folder), reterr);
+        rv = host_remove_empty(arena_printf(&arena, "%s/" RECORD_FILE, directory), reterr);
     if (rv == 0)
-        rv = host_remove_empty(folder, reterr);
+        rv = host_remove_empty(directory, reterr);
     if (rv == 0) {
-        char *pod = arena_printf(&arena, "%s/pods/%s", r->folder, record->uid);
+        char *pod = arena_printf(&arena, "%s/pods/%s", r->directory, record->uid);
         record_free(record);
         /* This fails if the pod has other volumes. */
         (void)host_remove_empty(arena_printf(&arena, "%s/volumes/kubernetes.io~csi", pod), NULL);
@@ -139,11 +139,11 @@ int csi_records_remove(struct csi_records *r, struct csi_record *record, struct 
 int csi_records_unstaged(const struct csi_records *r, const char *driver, const char *handle, struct err *reterr)
 {
     struct arena arena = {0};
-    char *folder = csi_records_staging(&arena, r->folder, driver, handle);
-    int rv = host_remove_empty(folder, reterr);
-    *strrchr(folder, '/') = '\0';
+    char *directory = csi_records_staging(&arena, r->directory, driver, handle);
+    int rv = host_remove_empty(directory, reterr);
+    *strrchr(directory, '/') = '\0';
     if (rv == 0)
-        rv = host_remove_empty(folder, reterr);
+        rv = host_remove_empty(directory, reterr);
     arena_clear(&arena);
     return rv;
 }
@@ -184,7 +184,7 @@ static void read_volume(void *arg, const char *name)
     struct reading *r = arg;
     struct json_doc *d = json_doc_new();
     const char *path =
-        arena_printf(&r->arena, "%s/" RECORD_FILE, folder_of(&r->arena, r->records->folder, r->uid, name));
+        arena_printf(&r->arena, "%s/" RECORD_FILE, directory_of(&r->arena, r->records->directory, r->uid, name));
     if (!record_read(r, d, path, name))
         r->odd(r->arg, path);
     json_doc_free(d);
@@ -195,16 +195,16 @@ static void read_pod(void *arg, const char *name)
     struct reading *r = arg;
     r->uid = name;
     /* Most pods have none. */
-    (void)host_list(arena_printf(&r->arena, "%s/pods/%s/volumes/kubernetes.io~csi", r->records->folder, name),
+    (void)host_list(arena_printf(&r->arena, "%s/pods/%s/volumes/kubernetes.io~csi", r->records->directory, name),
                     read_volume, r, NULL);
 }
 
-void csi_records_init(struct csi_records *r, const char *folder, void (*odd)(void *arg, const char *path), void *arg)
+void csi_records_init(struct csi_records *r, const char *directory, void (*odd)(void *arg, const char *path), void *arg)
 {
     struct reading reading = {.records = r, .odd = odd, .arg = arg};
-    r->folder = mem_strdup(folder);
+    r->directory = mem_strdup(directory);
     list_init(&r->all);
-    (void)host_list(arena_printf(&reading.arena, "%s/pods", folder), read_pod, &reading,
+    (void)host_list(arena_printf(&reading.arena, "%s/pods", directory), read_pod, &reading,
                     NULL); /* missing: nothing is mounted */
     arena_clear(&reading.arena);
 }
@@ -213,5 +213,5 @@ void csi_records_release(struct csi_records *r)
 {
     LIST_FOR_EACH(at, &r->all)
     record_free(container_of(at, struct csi_record, link));
-    mem_free(r->folder);
+    mem_free(r->directory);
 }

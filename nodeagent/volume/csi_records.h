@@ -22,12 +22,12 @@ struct csi_record {
 };
 
 struct csi_records {
-    char *folder;
+    char *directory;
     struct list all;
 };
 
 /* Reads the existing records. An invalid file is left alone and reported to `odd`. */
-void csi_records_init(struct csi_records *r, const char *folder, void (*odd)(void *arg, const char *path), void *arg);
+void csi_records_init(struct csi_records *r, const char *directory, void (*odd)(void *arg, const char *path), void *arg);
 void csi_records_release(struct csi_records *r);
 
 /* Copies the strings. If a record of that pod and volume exists, only `staged` is updated. */
@@ -43,7 +43,7 @@ struct csi_record *csi_records_of(const struct csi_records *r,
 /* Returns the number of pods that use the volume. *ret_staged (may be NULL) is set to whether it is staged. */
 size_t csi_records_users(const struct csi_records *r, const char *driver, const char *handle, bool *ret_staged);
 
-char *csi_records_target(struct arena *arena, const char *folder, const char *uid, const char *volume);
-char *csi_records_staging(struct arena *arena, const char *folder, const char *driver, const char *handle);
+char *csi_records_target(struct arena *arena, const char *directory, const char *uid, const char *volume);
+char *csi_records_staging(struct arena *arena, const char *directory, const char *driver, const char *handle);
 
 #endif

@@ -10,8 +10,8 @@
 
 #define DRIVER_TIMEOUT_MS 120000 /* the kubelet's */
 #define GROUP_TIMEOUT_MS 600000
-#define ATTACH_LOOK_MS 250
-#define ATTACH_LOOKS_MAX 20 /* then the mount fails, and the pod's worker retries */
+#define ATTACH_POLL_MS 250
+#define ATTACH_POLLS_MAX 20 /* then the mount fails, and the pod's worker retries */
 #define TOKEN_SECONDS 3600  /* if the CSIDriver sets no lifetime */
 #define STORAGE "/apis/storage.k8s.io/v1"
 
@@ -27,12 +27,12 @@ static void object_ask(struct csi_task *t, enum csi_object which, const char *pa
     kube_get(t->csi->client, &t->kube, path);
 }
 
-static void ask_for_driver(struct csi_task *t)
+static void fetch_driver(struct csi_task *t)
 {
     object_ask(t, CSI_OBJECT_DRIVER, arena_printf(&t->arena, STORAGE "/csidrivers/%s", t->volume.driver));
 }
 
-static void ask_for_attachment(struct csi_task *t)
+static void fetch_attachment(struct csi_task *t)
 {
     object_ask(t, CSI_OBJECT_ATTACHMENT,
                arena_printf(&t->arena, STORAGE "/volumeattachments/%s", t->volume.attachment));
@@ -47,7 +47,7 @@ static const struct json *secret_ref(const struct csi_task *t, enum csi_object w
     return json_at(t->v.spec, paths[which]);
 }
 
-static void ask_for_secret(struct csi_task *t, enum csi_object which)
+static void fetch_secret(struct csi_task *t, enum csi_object which)
 {
     const struct json *ref = secret_ref(t, which);
     const struct slice namespace =
@@ -58,9 +58,9 @@ static void ask_for_secret(struct csi_task *t, enum csi_object which)
     mem_free(path);
 }
 
-static void ask_for_stage_secret(struct csi_task *t) { ask_for_secret(t, CSI_OBJECT_STAGE_SECRET); }
-static void ask_for_publish_secret(struct csi_task *t) { ask_for_secret(t, CSI_OBJECT_PUBLISH_SECRET); }
-static void ask_for_expand_secret(struct csi_task *t) { ask_for_secret(t, CSI_OBJECT_EXPAND_SECRET); }
+static void fetch_stage_secret(struct csi_task *t) { fetch_secret(t, CSI_OBJECT_STAGE_SECRET); }
+static void fetch_publish_secret(struct csi_task *t) { fetch_secret(t, CSI_OBJECT_PUBLISH_SECRET); }
+static void fetch_expand_secret(struct csi_task *t) { fetch_secret(t, CSI_OBJECT_EXPAND_SECRET); }
 
 /* Drivers get a Secret's values decoded, as strings. */
 static const struct json *secrets_of(struct csi_task *t, enum csi_object which)
@@ -82,10 +82,10 @@ static bool is_attached(const struct csi_task *t)
            json_at(t->objects[CSI_OBJECT_ATTACHMENT], "metadata.deletionTimestamp") == NULL;
 }
 
-void csi_look_again(struct timer *timer)
+void csi_poll_again(struct timer *timer)
 {
     struct csi_task *t = container_of(timer, struct csi_task, timer);
-    ask_for_attachment(t);
+    fetch_attachment(t);
 }
 
 /* Polls, because the controllers and the driver's attacher take some time. */
@@ -95,10 +95,10 @@ static void attachment_wait(struct csi_task *t)
     struct slice said = json_string_at(t->objects[CSI_OBJECT_ATTACHMENT], "status.attachError.message");
     if (said.size > 0)
         (void)err_set(&err, ERR_UNAVAILABLE, "the volume cannot be attached: %.*s", SLICE_ARGS(said));
-    else if (t->looks < ATTACH_LOOKS_MAX) {
-        t->looks++;
+    else if (t->polls < ATTACH_POLLS_MAX) {
+        t->polls++;
         t->waits_for = CSI_FOR_TIMER;
-        loop_timer_start(&t->csi->env->loop, &t->timer, ATTACH_LOOK_MS);
+        loop_timer_start(&t->csi->env->loop, &t->timer, ATTACH_POLL_MS);
         return;
     } else
         (void)err_set(&err, ERR_UNAVAILABLE, "the volume is not attached to this node yet");
@@ -121,7 +121,7 @@ static void on_object(struct kube_call *call, int status, struct slice body, con
     else if (which == CSI_OBJECT_ATTACHMENT && !is_attached(t))
         attachment_wait(t);
     else
-        csi_step_over(t);
+        csi_step_done(t);
 }
 
 /* --- tokens of the pod's account --- */
@@ -133,7 +133,7 @@ static const struct json *token_wish(const struct csi_task *t)
 
 static void on_token(struct kube_call *call, int status, struct slice body, const struct err *why);
 
-static void ask_for_token(struct csi_task *t)
+static void fetch_token(struct csi_task *t)
 {
     const struct json *wish = token_wish(t);
     struct slice audience = json_string_at(wish, "audience");
@@ -147,9 +147,9 @@ static void ask_for_token(struct csi_task *t)
 static void on_token(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
     struct csi_task *t = call->data;
-    struct json *answer = NULL, *token;
+    struct json *response = NULL, *token;
     struct err err;
-    int rv = status == 0 ? json_parse(t->doc, body, &answer, &err) : status;
+    int rv = status == 0 ? json_parse(t->doc, body, &response, &err) : status;
     if (status < 0)
         err = *why;
     if (t->canceled || rv < 0) {
@@ -158,34 +158,34 @@ static void on_token(struct kube_call *call, int status, struct slice body, cons
     }
     struct slice audience = json_string_at(token_wish(t), "audience");
     token = json_new_object(t->doc);
-    json_set_string(t->doc, token, "token", json_string_at(answer, "status.token"));
-    json_set_string(t->doc, token, "expirationTimestamp", json_string_at(answer, "status.expirationTimestamp"));
+    json_set_string(t->doc, token, "token", json_string_at(response, "status.token"));
+    json_set_string(t->doc, token, "expirationTimestamp", json_string_at(response, "status.expirationTimestamp"));
     if (t->tokens == 0)
         t->v.tokens = json_new_object(t->doc);
     json_set_slice(t->doc, t->v.tokens, audience.data == NULL ? SLICE("") : audience, token);
     t->tokens++;
     if (token_wish(t) != NULL)
-        ask_for_token(t);
+        fetch_token(t);
     else
-        csi_step_over(t);
+        csi_step_done(t);
 }
 
 /* --- asking the driver --- */
 
-static void on_asked(struct grpc_ask *a, int status, const struct err *why)
+static void on_asked(struct grpc_query *a, int status, const struct err *why)
 {
     struct csi_task *t = a->data;
     if (status < 0)
         csi_step_failed(t, why);
     else
-        csi_step_over(t);
+        csi_step_done(t);
 }
 
 static void driver_ask(struct csi_task *t, const struct grpc_method *method, const struct json *request)
 {
     t->waits_for = CSI_FOR_DRIVER;
-    t->ask = (struct grpc_ask){.done = on_asked, .data = t};
-    grpc_ask_start(t->csi->env, &t->ask, t->v.driver->socket, method, request, DRIVER_TIMEOUT_MS);
+    t->query = (struct grpc_query){.done = on_asked, .data = t};
+    grpc_query_start(t->csi->env, &t->query, t->v.driver->socket, method, request, DRIVER_TIMEOUT_MS);
 }
 
 /* Writes the record first, because from here on the volume may be mounted, whatever the driver responds. */
@@ -257,17 +257,17 @@ static void expand(struct csi_task *t)
     driver_ask(t, &csi_expand, csi_expand_request(t->doc, &t->v, quantity_value(size)));
 }
 
-static void on_size_told(struct kube_call *call, int status, struct slice body, const struct err *why)
+static void on_size_reported(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
     struct csi_task *t = call->data;
     (void)body;
     if (status < 0)
         csi_step_failed(t, why);
     else
-        csi_step_over(t);
+        csi_step_done(t);
 }
 
-static void tell_size(struct csi_task *t)
+static void report_size(struct csi_task *t)
 {
     struct json_doc *d = t->doc;
     struct json *body = json_new_object(d), *status = json_ensure_object(d, body, "status"),
@@ -285,7 +285,7 @@ static void tell_size(struct csi_task *t)
     json_set(d, json_ensure_object(d, status, "allocatedResourceStatuses"), "storage", json_new_null(d));
     json_print(body, &text);
     t->waits_for = CSI_FOR_API;
-    t->kube = (struct kube_call){.done = on_size_told, .data = t};
+    t->kube = (struct kube_call){.done = on_size_reported, .data = t};
     char *path = kube_path("/api/v1/namespaces/%s/persistentvolumeclaims/%.*s/status", t->call->pod->namespace,
                            SLICE_ARGS(json_string_at(t->claim, "metadata.name")));
     kube_patch(t->csi->client, &t->kube, path, KUBE_PATCH_MERGE, buf_slice(&text));
@@ -309,7 +309,7 @@ static void on_given(struct proc_run *run, int status, const struct proc_exit *e
     if (rv < 0 || t->canceled)
         csi_step_failed(t, rv < 0 ? &err : &t->why);
     else
-        csi_step_over(t);
+        csi_step_done(t);
 }
 
 static void give_to_group(struct csi_task *t)
@@ -375,28 +375,28 @@ static bool is_repeated_with_secret(const struct csi_task *t) { return is_repeat
 static bool is_repeated_with_tokens(const struct csi_task *t) { return is_repeated(t) && has_tokens(t); }
 
 const struct csi_step csi_mount_steps[] = {
-    {always, ask_for_driver},
-    {csi_needs_attachment, ask_for_attachment},
-    {has_stage_secret, ask_for_stage_secret},
-    {has_publish_secret, ask_for_publish_secret},
-    {has_tokens, ask_for_token},
+    {always, fetch_driver},
+    {csi_needs_attachment, fetch_attachment},
+    {has_stage_secret, fetch_stage_secret},
+    {has_publish_secret, fetch_publish_secret},
+    {has_tokens, fetch_token},
     {is_first_user, stage},
     {always, publish},
     {has_group, give_to_group},
-    {has_expand_secret, ask_for_expand_secret},
+    {has_expand_secret, fetch_expand_secret},
     {has_grown, expand},
-    {has_grown, tell_size},
+    {has_grown, report_size},
     {NULL, NULL},
 };
 const struct csi_step csi_refresh_steps[] = {
-    {always, ask_for_driver},
-    {is_repeated_attached, ask_for_attachment},
-    {is_repeated_with_secret, ask_for_publish_secret},
-    {is_repeated_with_tokens, ask_for_token},
+    {always, fetch_driver},
+    {is_repeated_attached, fetch_attachment},
+    {is_repeated_with_secret, fetch_publish_secret},
+    {is_repeated_with_tokens, fetch_token},
     {is_repeated, publish},
-    {has_expand_secret, ask_for_expand_secret},
+    {has_expand_secret, fetch_expand_secret},
     {has_grown, expand},
-    {has_grown, tell_size},
+    {has_grown, report_size},
     {NULL, NULL},
 };
 const struct csi_step csi_unmount_steps[] = {{always, unpublish}, {is_last_user, unstage}, {NULL, NULL}};

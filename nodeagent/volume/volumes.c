@@ -9,9 +9,9 @@
 #include "nodeagent/volume/volume_files.h"
 
 /* The directory of a volume that belongs to the pod. */
-static const char *own_folder(const struct volumes *v, const struct pod_volume *volume)
+static const char *own_directory(const struct volumes *v, const struct pod_volume *volume)
 {
-    return arena_printf(v->arena, "%s/volumes/%s", v->pod_folder, volume->name);
+    return arena_printf(v->arena, "%s/volumes/%s", v->pod_directory, volume->name);
 }
 
 /* --- emptyDir --- */
@@ -34,7 +34,7 @@ static void memory_list(const struct volumes *v, const struct pod_volume *volume
 
 static int empty_source(const struct volumes *v, const struct pod_volume *volume, const char **ret, struct err *reterr)
 {
-    *ret = own_folder(v, volume);
+    *ret = own_directory(v, volume);
     int rv = host_mkdirs(*ret, 0777, reterr);
     if (rv == 0 && volume->in_memory)
         memory_list(v, volume, *ret);
@@ -49,15 +49,15 @@ static int empty_source(const struct volumes *v, const struct pod_volume *volume
 static int provisioned_prepare(const struct volumes *v, const struct pod_volume *volume, struct err *reterr)
 {
     struct host_stat st;
-    const char *folder = arena_printf(v->arena, "%s/" VOLUMES_MADE, v->root), *slash = strrchr(volume->path, '/');
-    const char *mark = arena_printf(v->arena, "%s/%s", folder, slash == NULL ? volume->path : slash + 1);
+    const char *directory = arena_printf(v->arena, "%s/" VOLUMES_MADE, v->root), *slash = strrchr(volume->path, '/');
+    const char *mark = arena_printf(v->arena, "%s/%s", directory, slash == NULL ? volume->path : slash + 1);
     bool was_made = host_stat(mark, &st) == 0;
     int there = host_stat(volume->path, &st);
     if (there == ERR_NOT_FOUND && was_made)
         return err_set(reterr, ERR_UNAVAILABLE, "%s is missing: is its disk mounted?", volume->path);
     int rv = there == ERR_NOT_FOUND ? host_mkdirs(volume->path, volume->default_mode, reterr) : 0;
     if (rv == 0 && !was_made)
-        rv = host_mkdirs(folder, 0700, reterr);
+        rv = host_mkdirs(directory, 0700, reterr);
     return rv == 0 && !was_made ? host_write_file(mark, (struct slice){0}, 0600, reterr) : rv;
 }
 
@@ -135,7 +135,7 @@ static size_t nfs_slow(const struct volumes *v, const struct pod_volume *volume,
     const char *options = arena_printf(v->arena, "%s,retry=0%s%s", volume->read_only ? "ro" : "rw",
                                        *volume->options == '\0' ? "" : ",", volume->options);
     const char *mount[] = {
-        "mount", arena_printf(v->arena, "%d", v->sandbox), "nfs", volume->path, options, own_folder(v, volume)};
+        "mount", arena_printf(v->arena, "%d", v->sandbox), "nfs", volume->path, options, own_directory(v, volume)};
     _Static_assert(ARRAY_LEN(mount) == VOLUMES_ARGV_MAX, "VOLUMES_ARGV_MAX must fit the longest command");
     memcpy(argv, mount, sizeof mount);
     return ARRAY_LEN(mount);
@@ -144,7 +144,7 @@ static size_t nfs_slow(const struct volumes *v, const struct pod_volume *volume,
 static int nfs_source(const struct volumes *v, const struct pod_volume *volume, const char **ret, struct err *reterr)
 {
     (void)reterr;
-    *ret = own_folder(v, volume);
+    *ret = own_directory(v, volume);
     return 0;
 }
 
@@ -164,19 +164,19 @@ static int csi_source(const struct volumes *v, const struct pod_volume *volume, 
 static int image_source(const struct volumes *v, const struct pod_volume *volume, const char **ret, struct err *reterr)
 {
     (void)reterr;
-    *ret = own_folder(v, volume);
+    *ret = own_directory(v, volume);
     return 0;
 }
 
 /* --- files made from API objects --- */
 
 /* The files are in the sandbox's tmpfs. Before that exists, only their sources are checked. */
-static int files_put(const struct volumes *v, const struct pod_volume *volume, const char *folder, struct err *reterr)
+static int files_put(const struct volumes *v, const struct pod_volume *volume, const char *directory, struct err *reterr)
 {
     struct volume_files files = {0};
     int rv = volume_files_build(&files, v->pod, volume, v->fetched, &v->facts, reterr);
-    if (rv == 0 && folder != NULL)
-        rv = volume_files_write(&files, folder, v->stamp, reterr);
+    if (rv == 0 && directory != NULL)
+        rv = volume_files_write(&files, directory, v->stamp, reterr);
     volume_files_release(&files);
     return rv;
 }
@@ -190,19 +190,19 @@ static int files_prepare(const struct volumes *v, const struct pod_volume *volum
 static bool files_on_disk(const struct volumes *v, const struct pod_volume *volume)
 {
     struct host_stat st;
-    return host_stat(arena_printf(v->arena, "%s/volumes/%s/..data", v->pod_folder, volume->name), &st) == 0;
+    return host_stat(arena_printf(v->arena, "%s/volumes/%s/..data", v->pod_directory, volume->name), &st) == 0;
 }
 
 static int files_mount(const struct volumes *v, const struct pod_volume *volume, struct err *reterr)
 {
-    const char *folder = files_on_disk(v, volume) ? v->pod_folder : v->memory;
-    return files_put(v, volume, arena_printf(v->arena, "%s/volumes/%s", folder, volume->name), reterr);
+    const char *directory = files_on_disk(v, volume) ? v->pod_directory : v->memory;
+    return files_put(v, volume, arena_printf(v->arena, "%s/volumes/%s", directory, volume->name), reterr);
 }
 
 static int files_source(const struct volumes *v, const struct pod_volume *volume, const char **ret, struct err *reterr)
 {
     (void)reterr;
-    *ret = arena_printf(v->arena, "%s%s/volumes/%s", v->pod_folder, files_on_disk(v, volume) ? "" : "/" HOST_MEMORY,
+    *ret = arena_printf(v->arena, "%s%s/volumes/%s", v->pod_directory, files_on_disk(v, volume) ? "" : "/" HOST_MEMORY,
                         volume->name);
     return 0;
 }

@@ -20,7 +20,7 @@ struct volumes {
     const struct pod_data *fetched;
     struct environment_facts facts;
     const char *root; /* the agent's directory */
-    const char *pod_folder;
+    const char *pod_directory;
     const char *memory;  /* for `mount`: the path of the pod's tmpfs in this process */
     const char *stamp;   /* for `mount`: names this version of the files */
     int sandbox;         /* for `slow`: process ID of the sandbox's shim; 0: none yet */

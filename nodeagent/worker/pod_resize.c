@@ -19,7 +19,7 @@ void pod_resize_keep(struct pod *p, const struct pod *old)
     }
 }
 
-static const struct json *told_of(const struct pod *p, size_t index)
+static const struct json *status_of(const struct pod *p, size_t index)
 {
     const char *list = index < p->init_count ? "status.initContainerStatuses" : "status.containerStatuses";
     struct json_iterator at = json_iterate(json_at(p->tree, list));
@@ -29,16 +29,16 @@ static const struct json *told_of(const struct pod *p, size_t index)
     return NULL;
 }
 
-bool pod_resize_is_told(const struct pod *p, size_t index) { return told_of(p, index) != NULL; }
+bool pod_resize_is_reported(const struct pod *p, size_t index) { return status_of(p, index) != NULL; }
 
 void pod_resize_recall(struct pod *p)
 {
     for (size_t i = 0; i < p->own_count; i++)
-        if (pod_resize_is_told(p, i))
-            p->containers[i].has = pod_resources_read(told_of(p, i));
+        if (pod_resize_is_reported(p, i))
+            p->containers[i].has = pod_resources_read(status_of(p, i));
 }
 
-bool pod_resize_is_asked(const struct pod *p)
+bool pod_resize_is_requested(const struct pod *p)
 {
     for (size_t i = 0; i < p->own_count; i++)
         if (!pod_resources_equal(&p->containers[i].wanted, &p->containers[i].has))
@@ -52,19 +52,19 @@ void pod_resize_grant(struct pod *p)
         p->containers[i].has = p->containers[i].wanted;
 }
 
-static struct pod_room room_of(const struct pod_resources *r)
+static struct pod_requests requests_of(const struct pod_resources *r)
 {
-    return (struct pod_room){MAX(r->cpu_request_milli < 0 ? r->cpu_limit_milli : r->cpu_request_milli, 0),
+    return (struct pod_requests){MAX(r->cpu_request_milli < 0 ? r->cpu_limit_milli : r->cpu_request_milli, 0),
                              MAX(r->memory_request_bytes < 0 ? r->memory_limit_bytes : r->memory_request_bytes, 0)};
 }
 
 /* Init containers run one at a time before the others. Sidecars keep running with them. */
-static struct pod_room sum_of(const struct pod *p, bool wanted)
+static struct pod_requests sum_of(const struct pod *p, bool wanted)
 {
-    struct pod_room all = {0}, most = {0};
+    struct pod_requests all = {0}, most = {0};
     for (size_t i = 0; i < p->own_count; i++) {
         const struct pod_container *c = &p->containers[i];
-        const struct pod_room one = room_of(wanted ? &c->wanted : &c->has);
+        const struct pod_requests one = requests_of(wanted ? &c->wanted : &c->has);
         const bool passes = c->init && !c->sidecar;
         most.cpu_milli = MAX(most.cpu_milli, all.cpu_milli + one.cpu_milli);
         most.memory_bytes = MAX(most.memory_bytes, all.memory_bytes + one.memory_bytes);
@@ -74,12 +74,12 @@ static struct pod_room sum_of(const struct pod *p, bool wanted)
     return most;
 }
 
-struct pod_room pod_room_of(const struct pod *p) { return sum_of(p, false); }
+struct pod_requests pod_requests_of(const struct pod *p) { return sum_of(p, false); }
 
-enum pod_resize pod_resize_judge(const struct pod *p, const struct pod_room *capacity, const struct pod_room *others,
+enum pod_resize pod_resize_decide(const struct pod *p, const struct pod_requests *capacity, const struct pod_requests *others,
                                  char *why)
 {
-    const struct pod_room now = sum_of(p, false), next = sum_of(p, true);
+    const struct pod_requests now = sum_of(p, false), next = sum_of(p, true);
     const struct {
         const char *name;
         int64_t now, next, capacity, others;
@@ -90,19 +90,19 @@ enum pod_resize pod_resize_judge(const struct pod *p, const struct pod_room *cap
     enum pod_resize verdict = POD_RESIZE_GRANTED;
     why[0] = '\0';
     for (size_t i = 0; i < ARRAY_LEN(resources); i++) {
-        const long long asked = resources[i].next, all = resources[i].capacity, used = resources[i].others;
+        const long long requested = resources[i].next, all = resources[i].capacity, used = resources[i].others;
         if (resources[i].next <= resources[i].now) /* a reduction is never refused */
             continue;
-        if (asked > all) {
+        if (requested > all) {
             (void)snprintf(why, ERR_MESSAGE_MAX,
                            "Node didn't have enough capacity: %s, requested: %lld, capacity: %lld", resources[i].name,
-                           asked, all); /* fits */
+                           requested, all); /* fits */
             return POD_RESIZE_INFEASIBLE;
         }
-        if (asked > all - used && verdict == POD_RESIZE_GRANTED) {
+        if (requested > all - used && verdict == POD_RESIZE_GRANTED) {
             (void)snprintf(why, ERR_MESSAGE_MAX,
                            "Node didn't have enough resource: %s, requested: %lld, used: %lld, capacity: %lld",
-                           resources[i].name, asked, used, all); /* fits */
+                           resources[i].name, requested, used, all); /* fits */
             verdict = POD_RESIZE_DEFERRED;
         }
     }

@@ -14,7 +14,7 @@ enum pod_resize {
 };
 
 /* The resource requests of pods. */
-struct pod_room {
+struct pod_requests {
     int64_t cpu_milli, memory_bytes;
 };
 
@@ -25,14 +25,14 @@ void pod_resize_keep(struct pod *p, const struct pod *old);
 /* Restores the granted resources from the status that an earlier agent has written. */
 void pod_resize_recall(struct pod *p);
 /* Whether the pod's status has the granted resources of container `index`. Agents without resize do not report them. */
-bool pod_resize_is_told(const struct pod *p, size_t index);
+bool pod_resize_is_reported(const struct pod *p, size_t index);
 
-bool pod_resize_is_asked(const struct pod *p);
+bool pod_resize_is_requested(const struct pod *p);
 void pod_resize_grant(struct pod *p);
 /* `others` is the sum over the node's other pods. `why` has ERR_MESSAGE_MAX bytes and gets the reason, or "" if the
  * resize is granted. */
-enum pod_resize pod_resize_judge(const struct pod *p, const struct pod_room *capacity, const struct pod_room *others,
+enum pod_resize pod_resize_decide(const struct pod *p, const struct pod_requests *capacity, const struct pod_requests *others,
                                  char *why);
-struct pod_room pod_room_of(const struct pod *p); /* the sum of what was granted */
+struct pod_requests pod_requests_of(const struct pod *p); /* the sum of what was granted */
 
 #endif

@@ -873,7 +873,7 @@ static uint64_t follow_resize(struct pod_worker *w)
 {
     struct pod_observed *o = &w->observed;
     char why[ERR_MESSAGE_MAX];
-    const bool asked = pod_resize_is_asked(w->pod);
+    const bool asked = pod_resize_is_requested(w->pod);
     const enum pod_resize before = o->resize;
     if (!asked && before == POD_RESIZE_GRANTED)
         return POD_NEVER;
@@ -1030,7 +1030,7 @@ static void adopt_size(struct pod_worker *w, struct pod_observed_container *c)
 {
     const size_t index = (size_t)(c - w->observed.containers);
     c->sized = w->pod->containers[index].has;
-    c->size_unknown = index < w->pod->own_count && !w->pod->is_static && c->sized.tree != NULL && !pod_resize_is_told(w->pod, index);
+    c->size_unknown = index < w->pod->own_count && !w->pod->is_static && c->sized.tree != NULL && !pod_resize_is_reported(w->pod, index);
     if (c->size_unknown)
         w->observed.limits = POD_LIMITS_STALE;
     c->sized.tree = NULL;

@@ -24,7 +24,7 @@ struct pod_worker_options {
     const char *host_ip;
     void (*forgotten)(void *arg, struct pod_worker *w); /* nothing is left: free it, in this call or later */
     bool (*claim_used)(void *arg, const struct pod *p, const char *claim); /* by another pod that runs here */
-    enum pod_resize (*resize_judge)(void *arg, const struct pod *p, char *why); /* as pod_resize_judge */
+    enum pod_resize (*resize_judge)(void *arg, const struct pod *p, char *why); /* as pod_resize_decide */
     void (*sandbox_tried)(void *arg, const char *uid, const struct err *why); /* why it did not start; NULL: it did */
     void (*ended)(void *arg); /* of a pod that the node does not keep: pod_worker_is_ending may be false now */
     void *arg;

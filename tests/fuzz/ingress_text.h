@@ -58,7 +58,7 @@ static void objects_put(struct map *m, const struct json *object)
 static void ingress_text_make(const struct json *list, const char *directory, struct ingress_text *ret)
 {
     static const char *const kinds[] = {"Ingress", "Gateway", "HTTPRoute"};
-    const struct config_options options = {.folder = directory,
+    const struct config_options options = {.directory = directory,
                                            .address = "127.0.0.1",
                                            .http_port = 80,
                                            .https_port = 443,

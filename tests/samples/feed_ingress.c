@@ -59,7 +59,7 @@ static void make_gateways(const struct json *cluster, const struct view *view, s
 
 void sample_feed_ingress(const struct json *cluster)
 {
-    static const struct config_options options = {.folder = "/x",
+    static const struct config_options options = {.directory = "/x",
                                                   .address = "127.0.0.1",
                                                   .http_port = 80,
                                                   .https_port = 443,

@@ -5,12 +5,12 @@
 #include "tests/samples/samples.h"
 
 #include "netproxy/services/backend.h"
-#include "netproxy/services/book.h"
+#include "netproxy/services/rule_table.h"
 #include "netproxy/digest.h"
 #include "netproxy/dns/dns_zone.h"
 #include "netproxy/services/iptables_rules.h"
 #include "netproxy/services/ipvs_rules.h"
-#include "netproxy/policy/book.h"
+#include "netproxy/policy/index.h"
 #include "netproxy/policy/nft.h"
 
 static struct object *digested(const struct json *tree, void (*digest)(struct slice json, struct buf *out))
@@ -30,7 +30,7 @@ static struct object *digested(const struct json *tree, void (*digest)(struct sl
 #define POD_NETWORK "10.244.0.0/16"
 
 struct proxy {
-    struct book book;
+    struct rule_table book;
     struct dns_zone zone;
     struct backend *nftables;
     struct iptables_rules iptables;
@@ -64,7 +64,7 @@ static void restart_ipvs(struct proxy *p)
     struct slice servers = buf_slice(&p->ipvs_script);
     (void)slice_cut(&servers, '\n');
     servers.size = (size_t)(strstr(servers.data, "SERVERS\n") - servers.data);
-    ipvs_rules_left(&p->ipvs, servers);
+    ipvs_rules_adopt(&p->ipvs, servers);
 }
 
 static void remove_every_other(struct json *list)
@@ -104,7 +104,7 @@ static void feed_service(struct proxy *p, const struct json *tree, const struct 
     for (size_t i = 0; round == ROUND_HALF && i < count; i++)
         remove_every_other(json_get(slices[i], "endpoints"));
     model_rules(&(struct model_input){&service, !gone, slices, count, "n1", NULL, "z1", IP_V4}, &rules);
-    book_put(&p->book, slice_str(o->key), &rules, rule_changed, p);
+    rule_table_put(&p->book, slice_str(o->key), &rules, rule_changed, p);
     dns_zone_put(&p->zone, slice_str(o->key), gone ? NULL : service, slices, count);
     mem_free(slices);
     object_unref(o);
@@ -130,19 +130,19 @@ static void feed_services(const struct json *cluster)
     iptables_rules_release(&p.iptables);
     backend_free(p.nftables);
     dns_zone_release(&p.zone);
-    book_release(&p.book);
+    rule_table_release(&p.book);
 }
 
 /* --- policies --- */
 
-static void put_policy(struct policy_book *b, const struct object *o)
+static void put_policy(struct policy_index *b, const struct object *o)
 {
-    ASSERT(policy_book_policy(b, o, NULL) == 0); /* netproxy can read whatever the API server accepts */
+    ASSERT(policy_index_policy(b, o, NULL) == 0); /* netproxy can read whatever the API server accepts */
 }
 
-static void remove_policy(struct policy_book *b, const struct object *o)
+static void remove_policy(struct policy_index *b, const struct object *o)
 {
-    policy_book_no_policy(b, slice_str(o->key));
+    policy_index_no_policy(b, slice_str(o->key));
 }
 
 static void feed_policies(const struct json *cluster)
@@ -150,23 +150,23 @@ static void feed_policies(const struct json *cluster)
     static const struct {
         const char *plural;
         void (*digest)(struct slice json, struct buf *out);
-        void (*apply)(struct policy_book *b, const struct object *o);
+        void (*apply)(struct policy_index *b, const struct object *o);
     } steps[] = {
-        {"pods", policy_digest_pod, policy_book_pod},
+        {"pods", policy_digest_pod, policy_index_pod},
         {"networkpolicies", policy_digest_policy, put_policy},
-        {"namespaces", policy_digest_namespace, policy_book_namespace},
+        {"namespaces", policy_digest_namespace, policy_index_namespace},
         {"networkpolicies", policy_digest_policy, remove_policy},
     };
-    struct policy_book book;
+    struct policy_index book;
     struct policy_nft table = {.batch = {.family = IP_V4, .table = "policies"}};
-    policy_book_init(&book, IP_V4, "n1", &policy_nft_table, &table);
+    policy_index_init(&book, IP_V4, "n1", &policy_nft_table, &table);
     for (size_t k = 0; k < ARRAY_LEN(steps); k++)
         for (struct json_iterator i = json_iterate(json_get(cluster, steps[k].plural)); json_next(&i);) {
             struct object *o = digested(i.value, steps[k].digest);
             steps[k].apply(&book, o);
             object_unref(o);
         }
-    policy_book_release(&book);
+    policy_index_release(&book);
     policy_nft_release(&table);
 }
 

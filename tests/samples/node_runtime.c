@@ -213,8 +213,8 @@ struct json *agent_runtime_images(UNUSED void *agent, struct json_doc *d, UNUSED
 {
     return json_new_array(d);
 }
-void agent_runtime_make_room(UNUSED struct nodeagent *a) {}
-const char *agent_runtime_trouble(UNUSED const struct nodeagent *a) { return NULL; }
+void agent_runtime_collect_images(UNUSED struct nodeagent *a) {}
+const char *agent_runtime_problem(UNUSED const struct nodeagent *a) { return NULL; }
 void agent_runtime_metrics(UNUSED const struct nodeagent *a, UNUSED struct buf *out) {}
 
 uint64_t agent_runtime_layers(UNUSED const struct nodeagent *a, UNUSED const char *uid, UNUSED const char *container)

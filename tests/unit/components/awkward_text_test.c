@@ -16,7 +16,7 @@
 
 /* The ingress controller has a struct of the same name. */
 #define model_input proxy_input
-#include "netproxy/services/book.h"
+#include "netproxy/services/rule_table.h"
 #include "netproxy/services/iptables_rules.h"
 #include "netproxy/policy/nft.h"
 
@@ -303,8 +303,8 @@ static void haproxy_accepts_every_configuration(void **state)
 struct proxy {
     struct backend *backend;
     struct iptables_rules iptables;
-    struct book book;
-    struct policy_book policies;
+    struct rule_table book;
+    struct policy_index policies;
 };
 
 static void rule_changed(void *arg, const struct rule *before, const struct rule *after)
@@ -330,7 +330,7 @@ static void take_service(void *arg, struct slice json)
         &(struct model_input){
             .services = &service, .service_count = 1, .slices = &slice, .slice_count = 1, .node_name = "n1"},
         &rules);
-    book_put(&p->book, name, &rules, rule_changed, p);
+    rule_table_put(&p->book, name, &rules, rule_changed, p);
     mem_free(text);
     json_doc_free(d);
 }
@@ -339,7 +339,7 @@ static void take_policy(void *arg, struct slice json)
 {
     struct object *o;
     assert_ok(object_new(json, &o, NULL));
-    assert_ok(policy_book_policy(&((struct proxy *)arg)->policies, o, NULL));
+    assert_ok(policy_index_policy(&((struct proxy *)arg)->policies, o, NULL));
     object_unref(o);
 }
 
@@ -380,13 +380,13 @@ static void the_kernel_accepts_every_rule(void **state)
     check_iptables(&p);
 
     table.backend = p.backend;
-    policy_book_init(&p.policies, IP_V4, "n1", &policy_nft_table, &table);
+    policy_index_init(&p.policies, IP_V4, "n1", &policy_nft_table, &table);
     assert_ok(policy_nft_begin(&table, NULL));
     assert_ok(
         object_new(SLICE("{\"metadata\":{\"namespace\":\"default\",\"name\":\"a\"},\"spec\":{\"nodeName\":\"n1\"},"
                          "\"status\":{\"podIP\":\"10.244.1.2\"}}"),
                    &pod, NULL));
-    policy_book_pod(&p.policies, pod);
+    policy_index_pod(&p.policies, pod);
     assert_true(each_accepted(*state, "/apis/networking.k8s.io/v1/namespaces/default/networkpolicies", policy,
                               take_policy, &p) >= 8);
     while (policy_nft_waits(&table))
@@ -397,10 +397,10 @@ static void the_kernel_accepts_every_rule(void **state)
         "rules=$(nft list table ip kube-policies-1) && nft flush ruleset && printf '%s\\n' \"$rules\" | nft -c -f -",
         SLICE(""));
     object_unref(pod);
-    policy_book_release(&p.policies);
+    policy_index_release(&p.policies);
     policy_nft_release(&table);
     iptables_rules_release(&p.iptables);
-    book_release(&p.book);
+    rule_table_release(&p.book);
     backend_free(p.backend);
 }
 

@@ -83,7 +83,7 @@ static void read_objects(const char *path, struct objects *o)
     buf_release(&text);
 }
 
-static const struct config_options options = {.folder = "/state",
+static const struct config_options options = {.directory = "/state",
                                               .address = "0.0.0.0",
                                               .http_port = 80,
                                               .https_port = 443,

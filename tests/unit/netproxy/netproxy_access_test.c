@@ -4,7 +4,7 @@
 
 #include "apiserver/apiserver.h"
 #include "common/kube/host_names.h"
-#include "netproxy/policy/book.h"
+#include "netproxy/policy/index.h"
 #include "tests/support/api/direct_store.h"
 
 #define RBAC "/apis/rbac.authorization.k8s.io/v1/"

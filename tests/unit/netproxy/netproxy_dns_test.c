@@ -508,17 +508,17 @@ static void kept_answers(void **state)
                      DNS_TTL_S - 2); /* behind a reference to the name, type and class */
     assert_int_equal(c.hits_of_nothing, 1);
     assert_false(dns_cache_get(&c, false, query, 1000 + DNS_TTL_S * 1000, &got));
-    assert_int_equal(c.answers.size, 0);
+    assert_int_equal(c.responses.size, 0);
     assert_ok(dns_wire_answer(query, DNS_SERVER_FAILED, NULL, 0, &soa, 512, &nothing));
     dns_cache_put(&c, false, query, buf_slice(&nothing), 1000);
-    assert_int_equal(c.answers.size, 0);
-    for (unsigned i = 0; i <= DNS_CACHE_ANSWERS_MAX; i++) { /* the oldest one goes */
+    assert_int_equal(c.responses.size, 0);
+    for (unsigned i = 0; i <= DNS_CACHE_RESPONSES_MAX; i++) { /* the oldest one goes */
         char other[sizeof QUERY];
         memcpy(other, QUERY, sizeof other);
         memcpy(other + 13, &i, 2);
         dns_cache_put(&c, false, slice_of(other, sizeof QUERY - 1), buf_slice(&one), 1000);
     }
-    assert_int_equal(c.answers.size, DNS_CACHE_ANSWERS_MAX);
+    assert_int_equal(c.responses.size, DNS_CACHE_RESPONSES_MAX);
     dns_cache_release(&c);
     buf_release(&nothing);
     buf_release(&one);

@@ -3,7 +3,7 @@
 #include "tests/test.h"
 
 #include "netproxy/services/backend.h"
-#include "netproxy/services/book.h"
+#include "netproxy/services/rule_table.h"
 #include "netproxy/dns/dns_zone.h"
 #include "netproxy/policy/nft.h"
 
@@ -25,7 +25,7 @@
 
 struct world {
     struct backend *backend;
-    struct book book;
+    struct rule_table book;
     struct dns_zone zone;
 };
 
@@ -66,7 +66,7 @@ static void put(struct world *w, unsigned number, unsigned first, unsigned endpo
     const struct json *services = service, *slices = slice;
     struct model_input in = {&services, 1, &slices, 1, "n1", NULL, NULL, IP_V4};
     model_rules(&in, &rules);
-    book_put(&w->book, slice_str(key), &rules, backend_change, w->backend);
+    rule_table_put(&w->book, slice_str(key), &rules, backend_change, w->backend);
     dns_zone_put(&w->zone, slice_str(key), services, &slices, 1);
     json_doc_free(d);
 }
@@ -120,7 +120,7 @@ static void one_endpoint_of_many(void **state)
     }
     assert_int_equal(backend_figures(w.backend).failures, 0);
     backend_free(w.backend);
-    book_release(&w.book);
+    rule_table_release(&w.book);
     dns_zone_release(&w.zone);
 }
 
@@ -206,7 +206,7 @@ static struct object *object_from(struct buf *text)
     return o;
 }
 
-static void put_pod(struct policy_book *b, unsigned i, unsigned address)
+static void put_pod(struct policy_index *b, unsigned i, unsigned address)
 {
     struct buf text = {0};
     buf_printf(
@@ -217,12 +217,12 @@ static void put_pod(struct policy_book *b, unsigned i, unsigned address)
         i, i % NAMESPACES, address, i / NAMESPACES % 10, i / NAMESPACES % 10, i / PODS_HERE, 128 + address / 62500,
         address / 250 % 250, address % 250 + 1);
     struct object *o = object_from(&text);
-    policy_book_pod(b, o);
+    policy_index_pod(b, o);
     object_unref(o);
 }
 
 /* Of each namespace's ten: its own pods, those of one app, and what comes from wherever something is called so. */
-static void put_policy(struct policy_book *b, unsigned i, unsigned port)
+static void put_policy(struct policy_index *b, unsigned i, unsigned port)
 {
     static const char *const peers[] = {
         "{\"podSelector\":{}}", "{\"podSelector\":{\"matchLabels\":{\"app\":\"a1\"}}}",
@@ -235,7 +235,7 @@ static void put_policy(struct policy_book *b, unsigned i, unsigned port)
         "\"endPort\":9000},{\"port\":443}]}]}}",
         i, i % NAMESPACES, i / NAMESPACES, peers[i % 3], port);
     struct object *o = object_from(&text);
-    assert_ok(policy_book_policy(b, o, NULL));
+    assert_ok(policy_index_policy(b, o, NULL));
     object_unref(o);
 }
 
@@ -261,7 +261,7 @@ static void policies_over_many_pods(void **state)
     (void)state;
     struct world w = {0};
     struct policy_nft n = {0};
-    struct policy_book b;
+    struct policy_index b;
     if (unshare(CLONE_NEWNET) != 0) {
         print_message("a network of its own: errno %d\n", errno);
         skip();
@@ -269,7 +269,7 @@ static void policies_over_many_pods(void **state)
     assert_ok(backend_new("10.128.0.0/10", &w.backend, NULL));
     dns_zone_init(&w.zone, "cluster.local");
     n.backend = w.backend;
-    policy_book_init(&b, IP_V4, "n0", &policy_nft_table, &n);
+    policy_index_init(&b, IP_V4, "n0", &policy_nft_table, &n);
     const size_t resident = mem_resident();
     double begun_ms = now_ms();
     for (unsigned i = 0; i < PODS; i++)
@@ -306,10 +306,10 @@ static void policies_over_many_pods(void **state)
         commit(&w, "one endpoint beside them", begun_ms);
     }
     assert_int_equal(backend_figures(w.backend).failures, 0);
-    policy_book_release(&b);
+    policy_index_release(&b);
     policy_nft_release(&n);
     backend_free(w.backend);
-    book_release(&w.book);
+    rule_table_release(&w.book);
     dns_zone_release(&w.zone);
 }
 

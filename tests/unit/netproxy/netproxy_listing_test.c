@@ -5,7 +5,7 @@
 
 #include "common/uv/uv_env.h"
 #include "netproxy/services/backend.h"
-#include "netproxy/services/book.h"
+#include "netproxy/services/rule_table.h"
 #include "netproxy/services/iptables.h"
 #include "netproxy/services/iptables_rules.h"
 #include "netproxy/services/ipvs_rules.h"
@@ -42,7 +42,7 @@ static const struct json *parsed(struct json_doc *d, const char *text)
     return v;
 }
 
-static void put_all(struct book *b, book_changed_fn *changed, void *arg)
+static void put_all(struct rule_table *b, rule_table_changed_fn *changed, void *arg)
 {
     for (size_t i = 0; i < ARRAY_LEN(things); i++) {
         struct json_doc *d = json_doc_new();
@@ -53,7 +53,7 @@ static void put_all(struct book *b, book_changed_fn *changed, void *arg)
         const struct json *service = parsed(d, things[i].service), *slices = parsed(d, slice);
         struct rules rules;
         model_rules(&(struct model_input){&service, 1, &slices, 1, "n1", NULL, NULL, IP_V4}, &rules);
-        book_put(b, slice_str(things[i].name), &rules, changed, arg);
+        rule_table_put(b, slice_str(things[i].name), &rules, changed, arg);
         mem_free(slice);
         json_doc_free(d);
     }
@@ -112,7 +112,7 @@ static void nftables(void **state)
 {
     (void)state;
     struct backend *b;
-    struct book book = {0};
+    struct rule_table book = {0};
     own_network();
     assert_ok(backend_new("10.244.0.0/16", &b, NULL));
     backend_begin(b);
@@ -125,17 +125,17 @@ static void nftables(void **state)
             " sed -nE 's/^\t+ *(elements = \\{ )?([0-9][^}]*[0-9a-z])(,| \\})$/\\2/p' | LC_ALL=C sort",
             "tests/data/services.nft");
     backend_free(b);
-    book_release(&book);
+    rule_table_release(&book);
 }
 
 static void iptables(void **state)
 {
     (void)state;
     struct iptables_rules rules = {.cidr = "10.244.0.0/16"};
-    struct book book = {0};
+    struct rule_table book = {0};
     struct buf text = {0};
     own_network();
-    iptables_rules_left(&rules, SLICE("KUBE-SVC-OLD KUBE-SEP-OLD "));
+    iptables_rules_adopt(&rules, SLICE("KUBE-SVC-OLD KUBE-SEP-OLD "));
     put_all(&book, iptables_rules_change, &rules);
     for (unsigned again = 0; again < 2; again++) { /* the second time with nothing new but the ways to the services */
         buf_reset(&text);
@@ -146,13 +146,13 @@ static void iptables(void **state)
         assert_int_equal(pclose(to), 0);
         compare("iptables -t nat -S && iptables -S", "tests/data/services.iptables");
     }
-    book_put(&book, SLICE("web"), &(struct rules){0}, iptables_rules_change, &rules); /* its chains go with it */
+    rule_table_put(&book, SLICE("web"), &(struct rules){0}, iptables_rules_change, &rules); /* its chains go with it */
     buf_reset(&text);
     iptables_rules_write(&rules, &book, &text);
     assert_non_null(strstr(text.data, "\n-X KUBE-SVC-"));
     assert_null(strstr(text.data, "ns/web"));
     iptables_rules_release(&rules);
-    book_release(&book);
+    rule_table_release(&book);
     buf_release(&text);
 }
 
@@ -174,7 +174,7 @@ static void is_closed(void *arg) { uv_env_stop(arg); }
 static void userspace(void **state)
 {
     (void)state;
-    struct book book = {0};
+    struct rule_table book = {0};
     own_network();
     struct uv_env *uv = uv_env_new("listing", LOG_ERROR);
     uv_env_add_proc(uv);
@@ -193,18 +193,18 @@ static void userspace(void **state)
     uv_env_run(uv, NULL, NULL);
     relays_free(relays);
     uv_env_free(uv);
-    book_release(&book);
+    rule_table_release(&book);
 }
 
 /* What the kernel is told, also where it has no ipvs. */
 static void ipvs_text(void **state)
 {
     struct ipvs_rules rules = {.cidr = "10.244.0.0/16", .node_ip = "10.0.0.11", .scheduler = "rr"};
-    struct book book = {0};
+    struct rule_table book = {0};
     struct buf text = {0};
     (void)state;
     put_all(&book, nothing, NULL);
-    ipvs_rules_left(&rules, SLICE("-A -t 10.96.0.5:80 -s rr\n-a -t 10.96.0.5:80 -r 10.244.9.9:8080 -m -w 1\n"
+    ipvs_rules_adopt(&rules, SLICE("-A -t 10.96.0.5:80 -s rr\n-a -t 10.96.0.5:80 -r 10.244.9.9:8080 -m -w 1\n"
                                   "-a -t 10.96.0.5:80 -r 10.244.1.2:8080 -m -w 1\n-A -u 10.96.9.9:53 -s rr\naddress "
                                   "10.96.0.5\naddress 10.96.9.9\n"));
     ipvs_rules_write(&rules, &book, &text);
@@ -213,7 +213,7 @@ static void ipvs_text(void **state)
     assert_non_null(strstr(text.data, "<<'SERVERS'\nSERVERS\n"));
     assert_non_null(strstr(text.data, "<<'ADDRESSES'\nADDRESSES\n"));
     ipvs_rules_release(&rules);
-    book_release(&book);
+    rule_table_release(&book);
     buf_release(&text);
 }
 
@@ -223,7 +223,7 @@ static bool succeeds(const char *command)
     return from != NULL && pclose(from) == 0;
 }
 
-static void ipvs_commit(struct uv_env *uv, const struct book *book)
+static void ipvs_commit(struct uv_env *uv, const struct rule_table *book)
 {
     struct iptables *t = iptables_new(&(struct iptables_options){.env = uv_env_env(uv),
                                                                  .cidr = "10.244.0.0/16",
@@ -243,7 +243,7 @@ static void ipvs_commit(struct uv_env *uv, const struct book *book)
  * the first has left. */
 static void ipvs(void **state)
 {
-    struct book book = {0};
+    struct rule_table book = {0};
     (void)state;
     if (!succeeds("modprobe -q ip_vs && command -v ipvsadm >/dev/null"))
         skip();
@@ -262,7 +262,7 @@ static void ipvs(void **state)
     compare("ipvsadm -S -n | LC_ALL=C sort && ip -o -4 addr show dev kube-ipvs0 | awk '{print $4}' | LC_ALL=C sort",
             "tests/data/services.ipvs-kernel");
     uv_env_free(uv);
-    book_release(&book);
+    rule_table_release(&book);
 }
 
 static void whose_turn(void **state)

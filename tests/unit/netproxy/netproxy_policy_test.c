@@ -4,7 +4,7 @@
 
 #include "common/encoding/json.h"
 #include "common/kube/selector.h"
-#include "netproxy/policy/book.h"
+#include "netproxy/policy/index.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,7 +19,7 @@ struct table {
 };
 
 struct chain {
-    enum policy_way way;
+    enum policy_direction way;
     size_t count;
     struct policy_match rules[];
 };
@@ -83,7 +83,7 @@ static void element(void *arg, const char *name, const struct ip *at, uint16_t p
     put(t, mem_printf("in %s %u %u", name, address, port), "", there);
 }
 
-static void chain(void *arg, enum policy_way way, const char *name, const struct policy_match *rules, size_t count)
+static void chain(void *arg, enum policy_direction way, const char *name, const struct policy_match *rules, size_t count)
 {
     struct table *t = arg;
     struct chain *c = mem_alloc(sizeof *c + count * sizeof *rules);
@@ -105,7 +105,7 @@ static void no_chain(void *arg, const char *name)
     t->chain_changes++;
 }
 
-static void ask(void *arg, enum policy_way way, unsigned place, const struct ip *at, const char *before,
+static void ask(void *arg, enum policy_direction way, unsigned place, const struct ip *at, const char *before,
                 const char *after)
 {
     struct table *t = arg;
@@ -121,7 +121,7 @@ static void ask(void *arg, enum policy_way way, unsigned place, const struct ip 
     t->element_changes++;
 }
 
-static void isolate(void *arg, enum policy_way way, const struct ip *address, bool isolated)
+static void isolate(void *arg, enum policy_direction way, const struct ip *address, bool isolated)
 {
     put(arg, mem_printf("isolated %d %u", (int)way, ip_to_v4(address)), "", isolated);
 }
@@ -179,7 +179,7 @@ static bool chain_accepts(const struct table *t, const char *name, const struct 
 
 static bool table_passes(const struct table *t, const struct connection *c)
 {
-    for (int way = 0; way < POLICY_WAYS; way++) {
+    for (int way = 0; way < POLICY_DIRECTIONS; way++) {
         const uint32_t pod = way == POLICY_INGRESS ? c->server : c->client;
         bool accepted = c->client == c->server || !has(t, mem_printf("isolated %d %u", way, pod));
         for (unsigned place = 0; !accepted && place < 32; place++) {
@@ -202,7 +202,7 @@ static bool table_passes(const struct table *t, const struct connection *c)
 
 struct world {
     struct table table;
-    struct policy_book book;
+    struct policy_index book;
     struct json_doc *docs[SPACES + PODS + POLICIES];
     const struct json *objects[SPACES + PODS + POLICIES]; /* NULL: not there */
     uint32_t random;
@@ -313,7 +313,7 @@ static bool words_pass(struct world *w, const struct connection *c)
 {
     static const char *const types[] = {"Ingress", "Egress"}, *const rules[] = {"ingress", "egress"},
                              *const who[] = {"from", "to"};
-    for (int way = 0; way < POLICY_WAYS && c->client != c->server; way++) {
+    for (int way = 0; way < POLICY_DIRECTIONS && c->client != c->server; way++) {
         const struct json *pod = pod_with(w, way == POLICY_INGRESS ? c->server : c->client);
         const uint32_t other = way == POLICY_INGRESS ? c->client : c->server;
         bool isolated = false, allowed = false;
@@ -414,11 +414,11 @@ static void tell(struct world *w, unsigned i, struct slice text)
         policy_digest_policy(text, &kept);
     assert_ok(object_new(buf_slice(&kept), &o, NULL));
     if (i < SPACES)
-        policy_book_namespace(&w->book, o);
+        policy_index_namespace(&w->book, o);
     else if (i < SPACES + PODS)
-        policy_book_pod(&w->book, o);
+        policy_index_pod(&w->book, o);
     else
-        assert_ok(policy_book_policy(&w->book, o, NULL));
+        assert_ok(policy_index_policy(&w->book, o, NULL));
     object_unref(o);
     buf_release(&kept);
 }
@@ -428,11 +428,11 @@ static void forget(struct world *w, unsigned i)
     char key[32];
     snprintf(key, sizeof key, i < SPACES ? "s%u" : i < SPACES + PODS ? "s%2$u/p%1$u" : "s%2$u/q%1$u", i, i % SPACES);
     if (i < SPACES)
-        policy_book_no_namespace(&w->book, slice_str(key));
+        policy_index_no_namespace(&w->book, slice_str(key));
     else if (i < SPACES + PODS)
-        policy_book_no_pod(&w->book, slice_str(key));
+        policy_index_no_pod(&w->book, slice_str(key));
     else
-        policy_book_no_policy(&w->book, slice_str(key));
+        policy_index_no_policy(&w->book, slice_str(key));
 }
 
 static void change(struct world *w, unsigned i)
@@ -472,7 +472,7 @@ static void compare(struct world *w, uint32_t seed, unsigned step)
 
 static void end(struct world *w)
 {
-    policy_book_release(&w->book);
+    policy_index_release(&w->book);
     table_release(&w->table);
     for (size_t i = 0; i < ARRAY_LEN(w->docs); i++)
         json_doc_free(w->docs[i]);
@@ -483,7 +483,7 @@ static void as_the_words_say(void **state)
     (void)state;
     for (uint32_t seed = 1; seed <= 25; seed++) {
         struct world w = {.random = seed};
-        policy_book_init(&w.book, IP_V4, "n1", &fake, &w.table);
+        policy_index_init(&w.book, IP_V4, "n1", &fake, &w.table);
         for (unsigned step = 0; step < 150; step++) {
             change(&w, below(&w, ARRAY_LEN(w.objects)));
             compare(&w, seed, step);
@@ -492,7 +492,7 @@ static void as_the_words_say(void **state)
         struct table first = w.table;
         struct map_entry *e;
         w.table = (struct table){0};
-        policy_book_all(&w.book);
+        policy_index_all(&w.book);
         assert_int_equal(w.table.things.size, first.things.size);
         for (size_t at = 0; (e = map_next(&first.things, &at)) != NULL;)
             want(&w.table, true, e->key);
@@ -502,14 +502,14 @@ static void as_the_words_say(void **state)
         for (unsigned i = ARRAY_LEN(w.objects); i-- > 0;)
             forget(&w, i);
         assert_int_equal(w.table.things.size + w.table.chains.size, 0);
-        assert_int_equal(w.book.spaces.size + w.book.sorts.size + w.book.set_names.size, 0);
+        assert_int_equal(w.book.spaces.size + w.book.classes.size + w.book.set_names.size, 0);
         end(&w);
     }
 }
 
 /* --- single things --- */
 
-static void tell_pod(struct policy_book *b, const char *name, const char *labels, const char *address)
+static void tell_pod(struct policy_index *b, const char *name, const char *labels, const char *address)
 {
     struct object *o;
     char *text =
@@ -517,12 +517,12 @@ static void tell_pod(struct policy_book *b, const char *name, const char *labels
                    "\"labels\":{%s}},\"spec\":{\"nodeName\":\"n1\"},\"status\":{\"podIP\":\"%s\"}}",
                    name, labels, address);
     assert_ok(object_new(slice_str(text), &o, NULL));
-    policy_book_pod(b, o);
+    policy_index_pod(b, o);
     object_unref(o);
     mem_free(text);
 }
 
-static int try_policy(struct policy_book *b, const char *name, const char *spec)
+static int try_policy(struct policy_index *b, const char *name, const char *spec)
 {
     struct object *o;
     char *text =
@@ -530,13 +530,13 @@ static int try_policy(struct policy_book *b, const char *name, const char *spec)
                    "\"spec\":%s}",
                    name, spec);
     assert_ok(object_new(slice_str(text), &o, NULL));
-    const int status = policy_book_policy(b, o, NULL);
+    const int status = policy_index_policy(b, o, NULL);
     object_unref(o);
     mem_free(text);
     return status;
 }
 
-static void tell_policy(struct policy_book *b, const char *name, const char *spec)
+static void tell_policy(struct policy_index *b, const char *name, const char *spec)
 {
     assert_ok(try_policy(b, name, spec));
 }
@@ -548,8 +548,8 @@ static void pods_are_elements(void **state)
 {
     (void)state;
     struct table t = {0};
-    struct policy_book b;
-    policy_book_init(&b, IP_V4, "n1", &fake, &t);
+    struct policy_index b;
+    policy_index_init(&b, IP_V4, "n1", &fake, &t);
     tell_policy(&b, "q",
                 "{\"podSelector\":{},\"ingress\":[{\"from\":[{\"podSelector\":{\"matchLabels\":{\"a\":\"1\"}}}]}]}");
     const size_t chains = t.chain_changes;
@@ -562,10 +562,10 @@ static void pods_are_elements(void **state)
     tell_pod(&b, "p", "\"a\":\"1\"", "10.0.0.1");
     tell_pod(&b, "p", "\"a\":\"1\",\"b\":\"1\"", "10.0.0.1");
     t.stays = NULL;
-    policy_book_no_pod(&b, SLICE("s/p"));
+    policy_index_no_pod(&b, SLICE("s/p"));
     assert_false(has(&t, mem_strdup(ISOLATED)));
     assert_int_equal(t.chain_changes, chains);
-    policy_book_release(&b);
+    policy_index_release(&b);
     table_release(&t);
 }
 
@@ -574,20 +574,20 @@ static void one_address_twice(void **state)
 {
     (void)state;
     struct table t = {0};
-    struct policy_book b;
-    policy_book_init(&b, IP_V4, "n1", &fake, &t);
+    struct policy_index b;
+    policy_index_init(&b, IP_V4, "n1", &fake, &t);
     tell_policy(&b, "q", "{\"podSelector\":{\"matchLabels\":{\"a\":\"1\"}}}");
     tell_pod(&b, "p", "\"a\":\"1\"", "10.0.0.1");
     tell_pod(&b, "other", "", "10.0.0.1");
     assert_false(has(&t, mem_strdup(ISOLATED)));
-    policy_book_no_pod(&b, SLICE("s/other"));
+    policy_index_no_pod(&b, SLICE("s/other"));
     assert_true(has(&t, mem_strdup(ISOLATED)));
     tell_pod(&b, "other", "", "10.0.0.1");
-    policy_book_no_pod(&b, SLICE("s/p"));
-    policy_book_no_pod(&b, SLICE("s/other"));
+    policy_index_no_pod(&b, SLICE("s/p"));
+    policy_index_no_pod(&b, SLICE("s/other"));
     assert_false(has(&t, mem_strdup(ISOLATED)));
     assert_int_equal(b.addresses.size + b.displaced, 0);
-    policy_book_release(&b);
+    policy_index_release(&b);
     table_release(&t);
 }
 
@@ -599,7 +599,7 @@ static bool may_connect(const struct table *t, uint32_t client)
 static void long_selectors_hold(void **state)
 {
     struct table t = {0};
-    struct policy_book b;
+    struct policy_index b;
     struct buf spec = {0};
     (void)state;
     buf_append_str(&spec, "{\"podSelector\":{},\"ingress\":[{\"from\":[{\"podSelector\":{\"matchExpressions\":[");
@@ -609,7 +609,7 @@ static void long_selectors_hold(void **state)
     for (int i = 1; i < 2000; i++)
         buf_printf(&spec, ",\"%d\"", i);
     buf_append_str(&spec, "]}]}}]}]}");
-    policy_book_init(&b, IP_V4, "n1", &fake, &t);
+    policy_index_init(&b, IP_V4, "n1", &fake, &t);
     tell_policy(&b, "q", spec.data);
     tell_pod(&b, "server", "", "10.0.0.1");
     tell_pod(&b, "listed", "\"a\":\"1500\"", "10.0.0.2");
@@ -619,7 +619,7 @@ static void long_selectors_hold(void **state)
     assert_false(may_connect(&t, 3));
     assert_false(may_connect(&t, 4));
     buf_release(&spec);
-    policy_book_release(&b);
+    policy_index_release(&b);
     table_release(&t);
 }
 
@@ -633,14 +633,14 @@ static void unreadable_policies_isolate(void **state)
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(specs); i++) {
         struct table t = {0};
-        struct policy_book b;
-        policy_book_init(&b, IP_V4, "n1", &fake, &t);
+        struct policy_index b;
+        policy_index_init(&b, IP_V4, "n1", &fake, &t);
         tell_pod(&b, "server", "", "10.0.0.1");
         tell_pod(&b, "client", "", "10.0.0.2");
         assert_true(may_connect(&t, 2));
         assert_int_equal(try_policy(&b, "q", specs[i]), ERR_INVALID);
         assert_false(may_connect(&t, 2));
-        policy_book_release(&b);
+        policy_index_release(&b);
         table_release(&t);
     }
 }
@@ -672,8 +672,8 @@ static void defaults(void **state)
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct policy p;
         read_one(rows[i].spec, IP_V4, &p);
-        assert_int_equal(p.ways[POLICY_INGRESS].applies, rows[i].ingress);
-        assert_int_equal(p.ways[POLICY_EGRESS].applies, rows[i].egress);
+        assert_int_equal(p.directions[POLICY_INGRESS].applies, rows[i].ingress);
+        assert_int_equal(p.directions[POLICY_EGRESS].applies, rows[i].egress);
         policy_release(&p);
     }
 }
@@ -702,7 +702,7 @@ static void exceptions(void **state)
         for (char *c = spec; *c != '\0'; c++)
             *c = *c == '\'' ? '"' : *c;
         read_one(spec, rows[i].family, &p);
-        const struct policy_rule *r = p.ways[POLICY_INGRESS].rules;
+        const struct policy_rule *r = p.directions[POLICY_INGRESS].rules;
         assert_false(r->everybody);
         buf_append(&seen, "", 0);
         for (size_t k = 0; k < r->address_count; k++) {

@@ -132,7 +132,7 @@ static int setup(void **state)
     f->says = (struct says){.type = "CSIPlugin", .name = "d.e", .version = "1.0.0", .node_id = "here"};
     timer_init(&f->limit, on_limit);
     timer_init(&f->look, on_look);
-    struct csi_drivers_options o = {.env = uv_env_env(f->uv), .folder = f->folder, .changed = on_changed, .arg = f};
+    struct csi_drivers_options o = {.env = uv_env_env(f->uv), .directory = f->folder, .changed = on_changed, .arg = f};
     f->drivers = csi_drivers_new(&o);
     *state = f;
     return 0;

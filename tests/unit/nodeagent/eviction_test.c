@@ -37,23 +37,23 @@ static void when(void **state)
     (void)state;
     assert_ok(eviction_parse("memory.available<100", "memory.available<500", "memory.available=10s", &e, &err));
     e.transition_ms = 60000;
-    assert_null(eviction_look(&e, r, 1000)); /* inodes are not known, which is no pressure */
+    assert_null(eviction_check(&e, r, 1000)); /* inodes are not known, which is no pressure */
     r[EVICTION_MEMORY].available = 400;
-    assert_null(eviction_look(&e, r, 2000));
+    assert_null(eviction_check(&e, r, 2000));
     assert_false(eviction_pressure(&e, EVICTION_MEMORY, 2000));
-    const struct eviction_threshold *t = eviction_look(&e, r, 13000);
+    const struct eviction_threshold *t = eviction_check(&e, r, 13000);
     assert_non_null(t);
     assert_true(t->soft);
     r[EVICTION_MEMORY].available = 50;
-    t = eviction_look(&e, r, 14000);
+    t = eviction_check(&e, r, 14000);
     assert_false(t->soft);
     r[EVICTION_MEMORY].available = 900;
-    assert_null(eviction_look(&e, r, 15000));
+    assert_null(eviction_check(&e, r, 15000));
     assert_true(eviction_pressure(&e, EVICTION_MEMORY, 74000));
     assert_false(eviction_pressure(&e, EVICTION_MEMORY, 74001));
     assert_false(eviction_pressure(&e, EVICTION_DISK, 15000));
     r[EVICTION_MEMORY].available = 400; /* the wait begins anew */
-    assert_null(eviction_look(&e, r, 80000));
+    assert_null(eviction_check(&e, r, 80000));
 }
 
 static void who(void **state)

@@ -92,7 +92,7 @@ static void verdicts(void **state)
                                                 .pods = (const struct pod *const *)running,
                                                 .pod_count = ARRAY_LEN(running)};
         struct pod *p = pod_of(&arena, "new", rows[i].spec);
-        const struct pod_admission_verdict v = pod_admission_judge(p, &node, &arena);
+        const struct pod_admission_verdict v = pod_admission_decide(p, &node, &arena);
         const char *text = v.reason == NULL ? "" : v.reason;
         for (size_t k = 0; k < v.victim_count; k++)
             text = arena_printf(&arena, "%s%s%s", text, k == 0 ? "" : " ", v.victims[k]->name);

@@ -21,17 +21,17 @@ static void several_pods_must_fail(void **state)
     for (int i = 0; i < 10; i++)
         health_failed(&h, "one", "its own fault", 1000);
     health_failed(&h, "two", "no room", 2000);
-    assert_null(health_trouble(&h, 2000));
+    assert_null(health_problem(&h, 2000));
     health_failed(&h, "three", "no room", 3000);
-    assert_string_equal(health_trouble(&h, 3000), "no room");
-    assert_null(health_trouble(&h, 3001 + HEALTH_KEEPS_MS));
+    assert_string_equal(health_problem(&h, 3000), "no room");
+    assert_null(health_problem(&h, 3001 + HEALTH_KEEPS_MS));
     health_failed(&h, "one", "no room", 4000 + HEALTH_KEEPS_MS); /* what is so old does not count any more */
-    assert_null(health_trouble(&h, 4000 + HEALTH_KEEPS_MS));
+    assert_null(health_problem(&h, 4000 + HEALTH_KEEPS_MS));
     health_failed(&h, "two", "no room", 4000 + HEALTH_KEEPS_MS);
     health_failed(&h, "three", "no room", 4000 + HEALTH_KEEPS_MS);
-    assert_non_null(health_trouble(&h, 4000 + HEALTH_KEEPS_MS));
+    assert_non_null(health_problem(&h, 4000 + HEALTH_KEEPS_MS));
     health_started(&h);
-    assert_null(health_trouble(&h, 4000 + HEALTH_KEEPS_MS));
+    assert_null(health_problem(&h, 4000 + HEALTH_KEEPS_MS));
 }
 
 static void trouble_is_a_condition(void **state)

@@ -101,7 +101,7 @@ static struct pod *pod_of(const char *cpu, const char *memory, const char *more)
 static void the_node_judges_by_what_is_left(void **state)
 {
     (void)state;
-    const struct pod_room capacity = {2000, 100 << 20}, others = {1500, 80 << 20};
+    const struct pod_requests capacity = {2000, 100 << 20}, others = {1500, 80 << 20};
     char why[ERR_MESSAGE_MAX];
     static const struct {
         const char *cpu, *memory;
@@ -118,18 +118,18 @@ static void the_node_judges_by_what_is_left(void **state)
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct pod *p = pod_of(rows[i].cpu, rows[i].memory, "");
         pod_resize_keep(p, old);
-        assert_true(pod_resize_is_asked(p));
+        assert_true(pod_resize_is_requested(p));
         assert_int_equal(p->containers[0].has.cpu_request_milli, 100);
-        assert_int_equal(pod_resize_judge(p, &capacity, &others, why), rows[i].verdict);
+        assert_int_equal(pod_resize_decide(p, &capacity, &others, why), rows[i].verdict);
         assert_string_equal(why, rows[i].why);
         pod_resize_grant(p);
-        assert_false(pod_resize_is_asked(p));
+        assert_false(pod_resize_is_requested(p));
         pod_free(p);
     }
     /* On a node that is too full already, too, who wants less gets it. */
     struct pod *less = pod_of("50m", "10Mi", "");
     pod_resize_keep(less, old);
-    assert_int_equal(pod_resize_judge(less, &capacity, &(struct pod_room){9000, 0}, why), POD_RESIZE_GRANTED);
+    assert_int_equal(pod_resize_decide(less, &capacity, &(struct pod_requests){9000, 0}, why), POD_RESIZE_GRANTED);
     pod_free(less);
     pod_free(old);
 }
@@ -142,11 +142,11 @@ static void a_later_agent_goes_on_where_this_one_ended(void **state)
                            "\"100m\"},\"limits\":{\"memory\":\"10Mi\"}}}]}");
     struct pod *untold = pod_of("200m", "10Mi", ",\"status\":{\"containerStatuses\":[{\"name\":\"a\"}]}");
     pod_resize_recall(p);
-    assert_true(pod_resize_is_told(p, 0));
+    assert_true(pod_resize_is_reported(p, 0));
     assert_int_equal(p->containers[0].has.cpu_request_milli, 100);
     assert_int_equal(p->containers[0].wanted.cpu_request_milli, 200);
     pod_resize_recall(untold);
-    assert_false(pod_resize_is_told(untold, 0));
+    assert_false(pod_resize_is_reported(untold, 0));
     assert_int_equal(untold->containers[0].has.cpu_request_milli, 200);
     pod_free(p);
     pod_free(untold);

@@ -240,7 +240,7 @@ static void pod_lives_and_ends(void **state)
     assert_string_equal(f->ended_container, "web");
     assert_int_equal(f->exit.code, 0);
     assert_false(f->exit.unknown);
-    char *logs = runtime_log_folder(f->root, "default", "web-0", f->pod->uid, "web"), path[512];
+    char *logs = runtime_log_directory(f->root, "default", "web-0", f->pod->uid, "web"), path[512];
     (void)snprintf(path, sizeof path, "%s/0.log", logs);
     assert_ok(host_read_file(path, 0, 65536, &out, NULL));
     assert_non_null(strstr(out.data, " stdout F keelson demo 1 listens on 8080\n"));

@@ -44,12 +44,12 @@ static void rates_are_over_one_to_two_windows(void **state)
     assert_int_equal(window, 0);
     for (size_t i = 0; i < ARRAY_LEN(looks); i++) {
         struct usage_reading now = {.at_ms = looks[i].at_ms, .cpu_ns = looks[i].cpu_ms * 1000000};
-        usage_meter_look(&m, &now, looks[i].age_ms);
+        usage_meter_sample(&m, &now, looks[i].age_ms);
         assert_int_equal(rate(&m, looks[i].at_ms + 1000, looks[i].later_cpu_ms, &window), looks[i].millicores);
         assert_int_equal(window, looks[i].window_ms);
     }
     /* What ran long before anybody looked says nothing of now. */
-    usage_meter_look(&old, &(struct usage_reading){.at_ms = 100000, .cpu_ns = 50000000000}, 1000000);
+    usage_meter_sample(&old, &(struct usage_reading){.at_ms = 100000, .cpu_ns = 50000000000}, 1000000);
     assert_int_equal(rate(&old, 100000, 50000, &window), 0);
     assert_int_equal(window, 0);
     assert_int_equal(rate(&old, 102000, 51000, &window), 500);

@@ -121,7 +121,7 @@ static void claims_that_go(void **state)
     struct pod_data *d =
         claim_answers(p, "", "\"accessModes\":[\"ReadWriteOncePod\"],\"hostPath\":{\"path\":\"/tmp\"}");
     struct arena arena = {0};
-    struct volumes v = {.pod = p, .fetched = d, .pod_folder = "/p", .arena = &arena};
+    struct volumes v = {.pod = p, .fetched = d, .pod_directory = "/p", .arena = &arena};
     struct pod_volume real;
     struct err err;
     assert_ok(volumes_prepare(&v, &err));
@@ -152,7 +152,7 @@ static void expect_slow(const char *context, const char *spec, int sandbox, cons
     struct arena arena = {0};
     struct buf said = {0};
     struct volumes v = {
-        .pod = p, .fetched = claim_answers(p, "", spec), .pod_folder = "/p", .sandbox = sandbox, .arena = &arena};
+        .pod = p, .fetched = claim_answers(p, "", spec), .pod_directory = "/p", .sandbox = sandbox, .arena = &arena};
     const char *argv[VOLUMES_ARGV_MAX];
     size_t index = 0, count = volumes_slow(&v, &index, argv);
     for (size_t i = 0; i < count; i++)
@@ -225,7 +225,7 @@ static void folders_to_remove(void **state)
         struct json_doc *d = json_doc_new();
         struct json *volume;
         assert_ok(json_parse(d, slice_str(cases[i].volume), &volume, NULL));
-        const char *folder = volume_reclaim_folder(volume);
+        const char *folder = volume_reclaim_directory(volume);
         if ((folder != NULL) != cases[i].goes)
             fail_msg("%s", cases[i].volume);
         json_doc_free(d);

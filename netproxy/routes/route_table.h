@@ -17,8 +17,8 @@
  * A master without pods has no pod network to take a tunnel address from. Its tunnel address is derived from its host
  * address instead (250.0.0.11 and fd00:4b::a00:b for 10.0.0.11), and nodes route that one address like a pod network.
  * So only replies to the master's own connections use the tunnel, and requests to the API do not depend on it. */
-#ifndef NETPROXY_ROUTES_WAYS_H
-#define NETPROXY_ROUTES_WAYS_H
+#ifndef NETPROXY_ROUTES_ROUTE_TABLE_H
+#define NETPROXY_ROUTES_ROUTE_TABLE_H
 
 #include "common/base.h"
 #include "common/buf.h"
@@ -26,33 +26,33 @@
 #include "common/ip.h"
 #include "common/map.h"
 
-#define WAYS_PROTOCOL "77" /* of routes; the kernel only keeps the number */
-#define WAYS_VXLAN_DEVICE "keelson-vxlan"
-#define WAYS_WIREGUARD_DEVICE "keelson-wg"
-#define WAYS_GROUP "77" /* of our devices */
-#define WAYS_TABLE "77" /* of routes for pods alone */
-#define WAYS_KEY_SIZE 44
+#define ROUTE_PROTOCOL "77" /* of routes; the kernel only keeps the number */
+#define ROUTE_VXLAN_DEVICE "keelson-vxlan"
+#define ROUTE_WIREGUARD_DEVICE "keelson-wg"
+#define ROUTE_GROUP "77" /* of our devices */
+#define ROUTE_POD_TABLE "77" /* of routes for pods alone */
+#define WIREGUARD_KEY_SIZE 44
 
-enum ways_mode { WAYS_NONE, WAYS_AUTO, WAYS_ROUTES, WAYS_VXLAN, WAYS_WIREGUARD };
-enum ways_tunnel { TUNNEL_VXLAN, TUNNEL_WIREGUARD, TUNNELS };
+enum route_mode { ROUTE_MODE_NONE, ROUTE_MODE_AUTO, ROUTE_MODE_ROUTES, ROUTE_MODE_VXLAN, ROUTE_MODE_WIREGUARD };
+enum route_tunnel { TUNNEL_VXLAN, TUNNEL_WIREGUARD, TUNNELS };
 
-/* "": WAYS_NONE, somebody else cares for them. */
-int ways_mode_parse(const char *text, enum ways_mode *ret, struct err *reterr);
-const char *ways_mode_name(enum ways_mode mode);
+/* "": ROUTE_MODE_NONE, somebody else cares for them. */
+int route_mode_parse(const char *text, enum route_mode *ret, struct err *reterr);
+const char *route_mode_name(enum route_mode mode);
 
-struct ways_self {
-    enum ways_mode mode;
+struct route_self {
+    enum route_mode mode;
     char address[IP_TEXT_MAX], pods[IP_NETWORK_TEXT_MAX]; /* of this Node: "10.0.0.11", "10.244.1.0/24" */
     const char *all_pods;                                 /* "10.244.0.0/16" */
     bool master; /* without pods; `pods` is its tunnel address, "250.0.0.11/32" */
     bool dual_stack;
 };
 
-struct ways {
+struct route_table {
     struct map nodes;            /* podCIDR → "10.0.0.12", "10.9.0.13 vxlan" or "10.9.0.13 wireguard KEY"; owned */
     struct map peers;            /* of WireGuard, by key; the values say nothing */
     char devices[TUNNELS][64];   /* "HARDWARE-ADDRESS MTU ADDRESS"; "": there is none */
-    char key[WAYS_KEY_SIZE + 1]; /* this node's own public one; "": none */
+    char key[WIREGUARD_KEY_SIZE + 1]; /* this node's own public one; "": none */
     char
         link[IP_NETWORK_TEXT_MAX]; /* "10.0.0.11/24", as the device has it that has this node's address; "": none has */
     unsigned mtu;                  /* of that device */
@@ -61,34 +61,34 @@ struct ways {
     unsigned none;                 /* left to the network's routers, or without a key yet */
 };
 
-/* What the machine has, from what `ip -batch` answers to ways_ask, and `wg`. */
-void ways_ask(const struct ways_self *self, struct buf *out);
-void ways_read(const struct ways_self *self, struct slice text, struct ways *ret);
+/* What the machine has, from what `ip -batch` answers to route_table_query, and `wg`. */
+void route_table_query(const struct route_self *self, struct buf *out);
+void route_table_read(const struct route_self *self, struct slice text, struct route_table *ret);
 
-bool ways_is_key(struct slice text); /* WireGuard's, as text */
-static inline bool ways_is_six(struct slice network) { return slice_find(network, ':') < network.size; } /* IPv6 */
+bool route_is_wireguard_key(struct slice text); /* WireGuard's, as text */
+static inline bool route_is_ipv6(struct slice network) { return slice_find(network, ':') < network.size; } /* IPv6 */
 
-/* Before the first ways_want. */
-void ways_begin(const struct ways_self *self, const struct ways *has, struct ways *wanted);
+/* Before the first route_table_want. */
+void route_table_begin(const struct route_self *self, const struct route_table *has, struct route_table *wanted);
 
-/* One more node that is wanted, or its pods of IPv6, of which WireGuard needs the key; `has`: what ways_read told of
+/* One more node that is wanted, or its pods of IPv6, of which WireGuard needs the key; `has`: what route_table_read told of
  * this machine. */
-struct ways_node {
+struct route_node {
     struct slice pods, address, key;
 };
-void ways_want(const struct ways_self *self, const struct ways *has, const struct ways_node *node, struct ways *wanted);
+void route_table_want(const struct route_self *self, const struct route_table *has, const struct route_node *node, struct route_table *wanted);
 
 /* The return route to a master without pods. `address` is its IPv4 host address. */
-void ways_want_master(const struct ways_self *self, const struct ways *has, struct slice address, struct slice key,
-                      struct ways *wanted);
+void route_table_want_master(const struct route_self *self, const struct route_table *has, struct slice address, struct slice key,
+                      struct route_table *wanted);
 /* The tunnel address of such a master, without a prefix length. */
-void ways_master_address(struct slice address, enum ip_family family, char ret[IP_TEXT_MAX]);
+void route_master_address(struct slice address, enum ip_family family, char ret[IP_TEXT_MAX]);
 /* The line for `ip` that gives a dual-stack master its IPv6 tunnel address, after `prefix`. Nothing on other hosts. */
-void ways_add_master_address6(const struct ways_self *self, const char *prefix, const char *device, struct buf *out);
+void route_add_master_address6(const struct route_self *self, const char *prefix, const char *device, struct buf *out);
 
 /* Lines for `ip -batch` that make `has` into `wanted`; WireGuard's device is not made by them. */
-void ways_difference(const struct ways_self *self, const struct ways *has, const struct ways *wanted, struct buf *out);
+void route_table_difference(const struct route_self *self, const struct route_table *has, const struct route_table *wanted, struct buf *out);
 
-void ways_release(struct ways *w);
+void route_table_release(struct route_table *w);
 
 #endif

@@ -1,4 +1,4 @@
-/* The index of pods and NetworkPolicies; see book.h. */
+/* The index of pods and NetworkPolicies; see index.h. */
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
@@ -6,7 +6,7 @@
 #include "common/kube/selector.h"
 #include "common/mem.h"
 #include "netproxy/services/model.h"
-#include "netproxy/policy/book.h"
+#include "netproxy/policy/index.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,7 +24,7 @@ struct named_set {
     char *key;  /* in set_names; nft(8) shows it as the comment */
     char name[SET_NAME_BYTES];
     unsigned uses; /* by policies */
-    bool has_sort; /* temporary, while a class joins sets: it is already a member */
+    bool has_class; /* temporary, while a class joins sets: it is already a member */
 };
 
 struct member {
@@ -33,7 +33,7 @@ struct member {
 };
 
 /* A pod class: pods that no selector can distinguish. */
-struct sort {
+struct pod_class {
     struct list link; /* in its namespace's list */
     struct space *space;
     struct object *like; /* any of them */
@@ -44,12 +44,12 @@ struct sort {
     struct {
         struct entry **places; /* NULL: free */
         size_t count, taken;
-    } asked[POLICY_WAYS];
+    } asked[POLICY_DIRECTIONS];
 };
 
 struct pod {
     struct list link;
-    struct sort *sort;
+    struct pod_class *pod_class;
     struct ip address;
     bool local; /* on this node */
     bool known; /* it owns its address */
@@ -58,11 +58,11 @@ struct pod {
 struct space {
     char *name;
     struct object *object; /* NULL: the Namespace has not been seen */
-    struct list sorts, entries, sets;
+    struct list classes, entries, sets;
 };
 
 struct chain {
-    enum policy_way way;
+    enum policy_direction direction;
     char name[CHAIN_NAME_BYTES];
     struct policy_match *rules;
     size_t count;
@@ -74,7 +74,7 @@ struct entry {
     struct space *space;
     char *spec; /* the original text */
     struct selector pods;
-    const char *asks[POLICY_WAYS]; /* its chain; NULL: the policy does not cover that direction */
+    const char *asks[POLICY_DIRECTIONS]; /* its chain; NULL: the policy does not cover that direction */
     struct chain **chains;         /* each after those that it jumps to */
     size_t chain_count;
     struct named_set **sets;
@@ -83,40 +83,40 @@ struct entry {
 
 /* --- telling --- */
 
-static void ask(struct policy_book *b, const struct pod *p, enum policy_way way, size_t place,
+static void ask(struct policy_index *b, const struct pod *p, enum policy_direction direction, size_t place,
                 const struct entry *before, const struct entry *after)
 {
-    b->table->ask(b->arg, way, (unsigned)place, &p->address, before == NULL ? NULL : before->asks[way],
-                  after == NULL ? NULL : after->asks[way]);
+    b->table->ask(b->arg, direction, (unsigned)place, &p->address, before == NULL ? NULL : before->asks[direction],
+                  after == NULL ? NULL : after->asks[direction]);
 }
 
 /* A pod is isolated only after the chains of all its policies are in place. */
-static void tell_pod(struct policy_book *b, const struct pod *p, bool there)
+static void emit_pod(struct policy_index *b, const struct pod *p, bool there)
 {
-    const struct sort *s = p->sort;
-    for (enum policy_way way = POLICY_INGRESS; p->local && !there && way < POLICY_WAYS; way++)
-        if (s->asked[way].taken > 0)
-            b->table->isolate(b->arg, way, &p->address, false);
+    const struct pod_class *s = p->pod_class;
+    for (enum policy_direction direction = POLICY_INGRESS; p->local && !there && direction < POLICY_DIRECTIONS; direction++)
+        if (s->asked[direction].taken > 0)
+            b->table->isolate(b->arg, direction, &p->address, false);
     for (size_t i = 0; i < s->member_count; i++)
         b->table->element(b->arg, s->members[i].set->name, &p->address, s->members[i].port, there);
-    for (enum policy_way way = POLICY_INGRESS; p->local && way < POLICY_WAYS; way++) {
-        for (size_t i = 0; i < s->asked[way].count; i++)
-            if (s->asked[way].places[i] != NULL)
-                ask(b, p, way, i, there ? NULL : s->asked[way].places[i], there ? s->asked[way].places[i] : NULL);
-        if (there && s->asked[way].taken > 0)
-            b->table->isolate(b->arg, way, &p->address, true);
+    for (enum policy_direction direction = POLICY_INGRESS; p->local && direction < POLICY_DIRECTIONS; direction++) {
+        for (size_t i = 0; i < s->asked[direction].count; i++)
+            if (s->asked[direction].places[i] != NULL)
+                ask(b, p, direction, i, there ? NULL : s->asked[direction].places[i], there ? s->asked[direction].places[i] : NULL);
+        if (there && s->asked[direction].taken > 0)
+            b->table->isolate(b->arg, direction, &p->address, true);
     }
 }
 
 /* --- namespaces --- */
 
-static struct space *space_of(struct policy_book *b, struct slice name)
+static struct space *space_of(struct policy_index *b, struct slice name)
 {
     struct space *s = map_get(&b->spaces, name);
     if (s == NULL) {
         s = NEW(struct space);
         s->name = mem_slice_dup(name);
-        list_init(&s->sorts);
+        list_init(&s->classes);
         list_init(&s->entries);
         list_init(&s->sets);
         map_put(&b->spaces, name, s);
@@ -124,9 +124,9 @@ static struct space *space_of(struct policy_book *b, struct slice name)
     return s;
 }
 
-static void leave_space(struct policy_book *b, struct space *s)
+static void leave_space(struct policy_index *b, struct space *s)
 {
-    if (s->object != NULL || !list_empty(&s->sorts) || !list_empty(&s->entries) || !list_empty(&s->sets))
+    if (s->object != NULL || !list_empty(&s->classes) || !list_empty(&s->entries) || !list_empty(&s->sets))
         return;
     (void)map_remove(&b->spaces, slice_str(s->name)); /* returns `s` */
     mem_free(s->name);
@@ -141,7 +141,7 @@ static bool has_pods_of(const struct named_set *set, const struct space *space)
                               : space->object != NULL && object_matches(space->object, &set->namespaces);
 }
 
-static void join(struct policy_book *b, struct sort *s, struct named_set *set, uint16_t port)
+static void join(struct policy_index *b, struct pod_class *s, struct named_set *set, uint16_t port)
 {
     s->members = mem_realloc(s->members, (s->member_count + 1) * sizeof *s->members);
     s->members[s->member_count++] = (struct member){set, port};
@@ -155,20 +155,20 @@ static void join(struct policy_book *b, struct sort *s, struct named_set *set, u
 }
 
 /* Leaves the sets that no policy uses any more, and those that no longer select the sort's namespace. */
-static void leave_sets(struct policy_book *b, struct sort *s, bool namespace_changed)
+static void leave_sets(struct policy_index *b, struct pod_class *s, bool namespace_changed)
 {
     size_t kept = 0;
     for (size_t i = 0; i < s->member_count; i++) {
         const struct member m = s->members[i];
-        const bool told = m.set->uses > 0; /* the set still exists */
-        if (told && (!namespace_changed || m.set->port != NULL || has_pods_of(m.set, s->space))) {
+        const bool emits = m.set->uses > 0; /* the set still exists */
+        if (emits && (!namespace_changed || m.set->port != NULL || has_pods_of(m.set, s->space))) {
             s->members[kept++] = m;
             continue;
         }
         LIST_FOR_EACH(at, &s->pods)
         {
             const struct pod *p = container_of(at, struct pod, link);
-            if (told && p->known)
+            if (emits && p->known)
                 b->table->element(b->arg, m.set->name, &p->address, m.port, false);
             b->table->whole(b->arg);
         }
@@ -176,7 +176,7 @@ static void leave_sets(struct policy_book *b, struct sort *s, bool namespace_cha
     s->member_count = kept;
 }
 
-static void join_ports(struct policy_book *b, struct sort *s, struct named_set *set)
+static void join_ports(struct policy_index *b, struct pod_class *s, struct named_set *set)
 {
     static const char *const paths[] = {"name", "containerPort", "protocol"};
     struct slice one, v[ARRAY_LEN(paths)];
@@ -190,7 +190,7 @@ static void join_ports(struct policy_book *b, struct sort *s, struct named_set *
     }
 }
 
-static void join_if_fits(struct policy_book *b, struct sort *s, struct named_set *set)
+static void join_if_fits(struct policy_index *b, struct pod_class *s, struct named_set *set)
 {
     if (set->port != NULL)
         join_ports(b, s, set);
@@ -200,75 +200,75 @@ static void join_if_fits(struct policy_book *b, struct sort *s, struct named_set
 
 /* --- whom policies are about --- */
 
-static void begin_asking(struct policy_book *b, struct sort *s, enum policy_way way, struct entry *e)
+static void begin_asking(struct policy_index *b, struct pod_class *s, enum policy_direction direction, struct entry *e)
 {
     size_t place = 0;
-    while (place < s->asked[way].count && s->asked[way].places[place] != NULL)
+    while (place < s->asked[direction].count && s->asked[direction].places[place] != NULL)
         place++;
-    if (place == s->asked[way].count) {
-        s->asked[way].places = mem_realloc(s->asked[way].places, ++s->asked[way].count * sizeof(struct entry *));
+    if (place == s->asked[direction].count) {
+        s->asked[direction].places = mem_realloc(s->asked[direction].places, ++s->asked[direction].count * sizeof(struct entry *));
     }
-    s->asked[way].places[place] = e;
-    s->asked[way].taken++;
+    s->asked[direction].places[place] = e;
+    s->asked[direction].taken++;
     LIST_FOR_EACH(at, &s->pods)
     {
         const struct pod *p = container_of(at, struct pod, link);
         if (!p->known || !p->local)
             continue;
-        ask(b, p, way, place, NULL, e);
-        if (s->asked[way].taken == 1)
-            b->table->isolate(b->arg, way, &p->address, true);
+        ask(b, p, direction, place, NULL, e);
+        if (s->asked[direction].taken == 1)
+            b->table->isolate(b->arg, direction, &p->address, true);
         b->table->whole(b->arg);
     }
 }
 
-static void end_asking(struct policy_book *b, struct sort *s, enum policy_way way, size_t place)
+static void end_asking(struct policy_index *b, struct pod_class *s, enum policy_direction direction, size_t place)
 {
-    const struct entry *e = s->asked[way].places[place];
-    s->asked[way].places[place] = NULL;
-    s->asked[way].taken--;
+    const struct entry *e = s->asked[direction].places[place];
+    s->asked[direction].places[place] = NULL;
+    s->asked[direction].taken--;
     LIST_FOR_EACH(at, &s->pods)
     {
         const struct pod *p = container_of(at, struct pod, link);
         if (!p->known || !p->local)
             continue;
-        if (s->asked[way].taken == 0)
-            b->table->isolate(b->arg, way, &p->address, false);
-        ask(b, p, way, place, e, NULL);
+        if (s->asked[direction].taken == 0)
+            b->table->isolate(b->arg, direction, &p->address, false);
+        ask(b, p, direction, place, e, NULL);
         b->table->whole(b->arg);
     }
 }
 
-static void ask_newer(struct policy_book *b, struct sort *s, enum policy_way way, size_t place, struct entry *e)
+static void ask_newer(struct policy_index *b, struct pod_class *s, enum policy_direction direction, size_t place, struct entry *e)
 {
-    const struct entry *before = s->asked[way].places[place];
-    s->asked[way].places[place] = e;
+    const struct entry *before = s->asked[direction].places[place];
+    s->asked[direction].places[place] = e;
     LIST_FOR_EACH(at, &s->pods)
     {
         const struct pod *p = container_of(at, struct pod, link);
         if (!p->known || !p->local)
             continue;
-        ask(b, p, way, place, before, e);
+        ask(b, p, direction, place, before, e);
         b->table->whole(b->arg);
     }
 }
 
 /* Replaces the policy `before` with `after` for a class. Either may be NULL. */
-static void change_asked(struct policy_book *b, struct sort *s, const struct entry *before, struct entry *after)
+static void change_asked(struct policy_index *b, struct pod_class *s, const struct entry *before, struct entry *after)
 {
     const bool selected = after != NULL && object_matches(s->like, &after->pods);
-    for (enum policy_way way = POLICY_INGRESS; way < POLICY_WAYS; way++) {
-        const bool is = selected && after->asks[way] != NULL;
+    for (enum policy_direction direction = POLICY_INGRESS; direction < POLICY_DIRECTIONS; direction++) {
+        const bool is = selected && after->asks[direction] != NULL;
         size_t place = 0;
-        while (before != NULL && place < s->asked[way].count && s->asked[way].places[place] != before)
+        while (before != NULL && place < s->asked[direction].count && s->asked[direction].places[place] != before)
             place++;
-        const bool was = before != NULL && place < s->asked[way].count;
+        const bool was = before != NULL && place < s->asked[direction].count;
         if (was && is)
-            ask_newer(b, s, way, place, after);
+            ask_newer(b, s, direction, place, after);
         else if (was)
-            end_asking(b, s, way, place);
+            end_asking(b, s, direction, place);
         else if (is)
-            begin_asking(b, s, way, after);
+            begin_asking(b, s, direction, after);
     }
 }
 
@@ -283,19 +283,19 @@ static void write_sort_key(const struct object *pod, struct buf *out)
     buf_append_slice(out, pod->containers);
 }
 
-static struct sort *sort_of(struct policy_book *b, const struct object *pod)
+static struct pod_class *sort_of(struct policy_index *b, const struct object *pod)
 {
     struct buf key = {0};
     write_sort_key(pod, &key);
-    struct sort *s = map_get(&b->sorts, buf_slice(&key));
+    struct pod_class *s = map_get(&b->classes, buf_slice(&key));
     if (s == NULL) {
-        s = NEW(struct sort);
+        s = NEW(struct pod_class);
         s->space = space_of(b, pod->namespace);
         s->like = object_ref((struct object *)(uintptr_t)pod);
         s->key = mem_slice_dup(buf_slice(&key));
         list_init(&s->pods);
-        list_push_back(&s->space->sorts, &s->link);
-        map_put(&b->sorts, buf_slice(&key), s);
+        list_push_back(&s->space->classes, &s->link);
+        map_put(&b->classes, buf_slice(&key), s);
         LIST_FOR_EACH(at, &b->sets)
         join_if_fits(b, s, container_of(at, struct named_set, link));
         LIST_FOR_EACH(at, &s->space->sets)
@@ -307,10 +307,10 @@ static struct sort *sort_of(struct policy_book *b, const struct object *pod)
     return s;
 }
 
-static void free_sort(struct sort *s)
+static void free_sort(struct pod_class *s)
 {
-    for (enum policy_way way = POLICY_INGRESS; way < POLICY_WAYS; way++)
-        mem_free(s->asked[way].places);
+    for (enum policy_direction direction = POLICY_INGRESS; direction < POLICY_DIRECTIONS; direction++)
+        mem_free(s->asked[direction].places);
     list_remove(&s->link);
     object_unref(s->like);
     mem_free(s->members);
@@ -323,23 +323,23 @@ static void free_sort(struct sort *s)
 static struct slice address_key(const struct ip *address) { return slice_of(address, sizeof *address); }
 
 /* False: the pod has no address of this family, or has terminated. */
-static bool address_of(const struct policy_book *b, const struct object *pod, struct ip *ret)
+static bool address_of(const struct policy_index *b, const struct object *pod, struct ip *ret)
 {
     return !pod->ended && ((ip_read(pod->ip, ret) && ip_family(ret) == b->family) ||
                            (ip_read(pod->second_ip, ret) && ip_family(ret) == b->family));
 }
 
-static void set_known(struct policy_book *b, struct pod *p, bool known)
+static void set_known(struct policy_index *b, struct pod *p, bool known)
 {
     if (!known)
-        tell_pod(b, p, false);
+        emit_pod(b, p, false);
     p->known = known;
     if (known)
-        tell_pod(b, p, true);
+        emit_pod(b, p, true);
 }
 
 /* The last pod that reports an address owns it, because the previous one may be dead on an unreachable node. */
-static void take_address(struct policy_book *b, struct pod *p)
+static void take_address(struct policy_index *b, struct pod *p)
 {
     struct pod *other = map_put(&b->addresses, address_key(&p->address), p);
     if (other != NULL) {
@@ -349,7 +349,7 @@ static void take_address(struct policy_book *b, struct pod *p)
     set_known(b, p, true);
 }
 
-static void give_address(struct policy_book *b, struct pod *p)
+static void give_address(struct policy_index *b, struct pod *p)
 {
     struct map_entry *e;
     if (!p->known) {
@@ -369,21 +369,21 @@ static void give_address(struct policy_book *b, struct pod *p)
     }
 }
 
-static void free_pod(struct policy_book *b, struct pod *p)
+static void free_pod(struct policy_index *b, struct pod *p)
 {
-    struct sort *s = p->sort;
+    struct pod_class *s = p->pod_class;
     give_address(b, p);
     list_remove(&p->link);
     mem_free(p);
     if (!list_empty(&s->pods))
         return;
     struct space *space = s->space;
-    (void)map_remove(&b->sorts, slice_str(s->key)); /* it is `s` */
+    (void)map_remove(&b->classes, slice_str(s->key)); /* it is `s` */
     free_sort(s);
     leave_space(b, space);
 }
 
-void policy_book_no_pod(struct policy_book *b, struct slice key)
+void policy_index_no_pod(struct policy_index *b, struct slice key)
 {
     struct pod *p = map_remove(&b->pods, key);
     if (p == NULL)
@@ -393,21 +393,21 @@ void policy_book_no_pod(struct policy_book *b, struct slice key)
 }
 
 /* Most updates of pods change nothing in the index. */
-void policy_book_pod(struct policy_book *b, const struct object *pod)
+void policy_index_pod(struct policy_index *b, const struct object *pod)
 {
     const struct slice key = slice_str(pod->key);
     struct ip address;
     const bool local = slice_is(pod->node, b->node_name);
     struct pod *old = map_get(&b->pods, key);
     if (!address_of(b, pod, &address)) {
-        policy_book_no_pod(b, key);
+        policy_index_no_pod(b, key);
         return;
     }
-    struct sort *s = sort_of(b, pod);
-    if (old != NULL && old->sort == s && ip_order(&old->address, &address) == 0 && old->local == local)
+    struct pod_class *s = sort_of(b, pod);
+    if (old != NULL && old->pod_class == s && ip_order(&old->address, &address) == 0 && old->local == local)
         return;
     struct pod *p = NEW(struct pod);
-    *p = (struct pod){.sort = s, .address = address, .local = local};
+    *p = (struct pod){.pod_class = s, .address = address, .local = local};
     list_push_back(&s->pods, &p->link);
     if (old != NULL) {
         (void)map_remove(&b->pods, key); /* returns `old` */
@@ -420,45 +420,45 @@ void policy_book_pod(struct policy_book *b, const struct object *pod)
 
 /* --- namespaces' labels --- */
 
-static void mark_sets(struct sort *s, bool mark)
+static void mark_sets(struct pod_class *s, bool mark)
 {
     for (size_t i = 0; i < s->member_count; i++)
-        s->members[i].set->has_sort = mark;
+        s->members[i].set->has_class = mark;
 }
 
-static void join_sets(struct policy_book *b, struct sort *s)
+static void join_sets(struct policy_index *b, struct pod_class *s)
 {
     mark_sets(s, true);
     LIST_FOR_EACH(at, &b->sets)
     {
         struct named_set *set = container_of(at, struct named_set, link);
-        if (set->port == NULL && !set->has_sort)
+        if (set->port == NULL && !set->has_class)
             join_if_fits(b, s, set);
     }
     mark_sets(s, false);
 }
 
 /* A peer that both the old and the new labels allow is never blocked in between. */
-static void change_space(struct policy_book *b, struct space *space, struct object *object)
+static void change_space(struct policy_index *b, struct space *space, struct object *object)
 {
     struct object *old = space->object;
     space->object = object;
     if (old == NULL || object == NULL || old->labels_hash != object->labels_hash) {
-        LIST_FOR_EACH(at, &space->sorts)
-        join_sets(b, container_of(at, struct sort, link));
-        LIST_FOR_EACH(at, &space->sorts)
-        leave_sets(b, container_of(at, struct sort, link), true);
+        LIST_FOR_EACH(at, &space->classes)
+        join_sets(b, container_of(at, struct pod_class, link));
+        LIST_FOR_EACH(at, &space->classes)
+        leave_sets(b, container_of(at, struct pod_class, link), true);
     }
     object_unref(old);
     leave_space(b, space);
 }
 
-void policy_book_namespace(struct policy_book *b, const struct object *space)
+void policy_index_namespace(struct policy_index *b, const struct object *space)
 {
     change_space(b, space_of(b, slice_str(space->key)), object_ref((struct object *)(uintptr_t)space));
 }
 
-void policy_book_no_namespace(struct policy_book *b, struct slice name)
+void policy_index_no_namespace(struct policy_index *b, struct slice name)
 {
     struct space *s = map_get(&b->spaces, name);
     if (s != NULL)
@@ -468,20 +468,20 @@ void policy_book_no_namespace(struct policy_book *b, struct slice name)
 /* --- sets --- */
 
 /* Adds all matching classes to a set. */
-static void fill_set(struct policy_book *b, struct named_set *set)
+static void fill_set(struct policy_index *b, struct named_set *set)
 {
     struct map_entry *e;
     for (size_t i = 0; (e = map_next(&b->spaces, &i)) != NULL;) {
         const struct space *space = e->value;
         if (set->port == NULL && !has_pods_of(set, space))
             continue;
-        LIST_FOR_EACH(at, &space->sorts)
-        join_if_fits(b, container_of(at, struct sort, link), set);
+        LIST_FOR_EACH(at, &space->classes)
+        join_if_fits(b, container_of(at, struct pod_class, link), set);
     }
 }
 
 /* Finds or creates the set that `like` describes. Takes its selectors. */
-static struct named_set *use_set(struct policy_book *b, struct entry *e, struct named_set *like, struct buf *key)
+static struct named_set *use_set(struct policy_index *b, struct entry *e, struct named_set *like, struct buf *key)
 {
     struct named_set *set = map_get(&b->set_names, buf_slice(key));
     if (set == NULL) {
@@ -514,15 +514,15 @@ static void free_set(struct named_set *set)
     mem_free(set);
 }
 
-static void release_sets(struct policy_book *b, struct entry *e)
+static void release_sets(struct policy_index *b, struct entry *e)
 {
-    struct map_entry *sort;
+    struct map_entry *pod_class;
     size_t unused = 0;
     for (size_t i = 0; i < e->set_count; i++)
         if (--e->sets[i]->uses == 0)
             e->sets[unused++] = e->sets[i];
-    for (size_t at = 0; unused > 0 && (sort = map_next(&b->sorts, &at)) != NULL;)
-        leave_sets(b, sort->value, false);
+    for (size_t at = 0; unused > 0 && (pod_class = map_next(&b->classes, &at)) != NULL;)
+        leave_sets(b, pod_class->value, false);
     for (size_t i = 0; i < unused; i++) {
         b->table->no_set(b->arg, e->sets[i]->name);
         (void)map_remove(&b->set_names, slice_str(e->sets[i]->key)); /* returns that set */
@@ -531,7 +531,7 @@ static void release_sets(struct policy_book *b, struct entry *e)
 }
 
 /* The set's key is readable, and equal for equal peers. */
-static struct named_set *peers(struct policy_book *b, struct entry *e, struct policy_peer *peer)
+static struct named_set *peers(struct policy_index *b, struct entry *e, struct policy_peer *peer)
 {
     struct named_set like = {
         .space = peer->own_namespace ? e->space : NULL, .namespaces = peer->namespaces, .pods = peer->pods};
@@ -550,7 +550,7 @@ static struct named_set *peers(struct policy_book *b, struct entry *e, struct po
     return use_set(b, e, &like, &key);
 }
 
-static struct named_set *named_ports(struct policy_book *b, struct entry *e, struct policy_port *port)
+static struct named_set *named_ports(struct policy_index *b, struct entry *e, struct policy_port *port)
 {
     struct named_set like = {.protocol = port->protocol, .port = port->name};
     struct buf key = {0};
@@ -571,22 +571,22 @@ static void add_match(struct chain *c, struct policy_match m)
     c->rules[c->count++] = m;
 }
 
-static void tell_chain(struct policy_book *b, const struct chain *c)
+static void emit_chain(struct policy_index *b, const struct chain *c)
 {
-    b->table->chain(b->arg, c->way, c->name, c->rules, c->count);
+    b->table->chain(b->arg, c->direction, c->name, c->rules, c->count);
 }
 
-static void end_chain(struct policy_book *b, struct entry *e, enum policy_way way, struct chain *c)
+static void end_chain(struct policy_index *b, struct entry *e, enum policy_direction direction, struct chain *c)
 {
     e->chains = mem_realloc(e->chains, (e->chain_count + 1) * sizeof(struct chain *));
     e->chains[e->chain_count++] = c;
-    c->way = way;
-    tell_chain(b, c);
+    c->direction = direction;
+    emit_chain(b, c);
 }
 
 static const struct policy_match anything = {.last_port = UINT16_MAX};
 
-static void write_peers(struct policy_book *b, struct entry *e, struct policy_rule *r, struct chain *out)
+static void write_peers(struct policy_index *b, struct entry *e, struct policy_rule *r, struct chain *out)
 {
     struct policy_match m = anything;
     if (r->everybody)
@@ -601,7 +601,7 @@ static void write_peers(struct policy_book *b, struct entry *e, struct policy_ru
     }
 }
 
-static void write_ports(struct policy_book *b, struct entry *e, struct policy_rule *r, struct chain *out)
+static void write_ports(struct policy_index *b, struct entry *e, struct policy_rule *r, struct chain *out)
 {
     if (r->port_count == 0)
         add_match(out, anything);
@@ -617,7 +617,7 @@ static void write_ports(struct policy_book *b, struct entry *e, struct policy_ru
 
 /* Writes each peer with each port. With several of both, the ports get their own chain, because a hundred of each
  * would need ten thousand rules. */
-static void write_rule(struct policy_book *b, struct entry *e, enum policy_way way, struct policy_rule *r,
+static void write_rule(struct policy_index *b, struct entry *e, enum policy_direction direction, struct policy_rule *r,
                        struct chain *out)
 {
     struct chain who = {0}, *ports = NEW(struct chain);
@@ -635,42 +635,42 @@ static void write_rule(struct policy_book *b, struct entry *e, enum policy_way w
     mem_free(who.rules);
     if (apart) {
         (void)snprintf(ports->name, sizeof ports->name, "ports-%u", ++b->made);
-        end_chain(b, e, way, ports);
+        end_chain(b, e, direction, ports);
     } else {
         mem_free(ports->rules);
         mem_free(ports);
     }
 }
 
-static void write_chains(struct policy_book *b, struct entry *e, struct policy *p, struct slice key)
+static void write_chains(struct policy_index *b, struct entry *e, struct policy *p, struct slice key)
 {
-    for (enum policy_way way = POLICY_INGRESS; way < POLICY_WAYS; way++) {
-        if (!p->ways[way].applies)
+    for (enum policy_direction direction = POLICY_INGRESS; direction < POLICY_DIRECTIONS; direction++) {
+        if (!p->directions[direction].applies)
             continue;
         struct chain *c = NEW(struct chain);
-        (void)snprintf(c->name, sizeof c->name, "%s-%u-%.*s", way == POLICY_INGRESS ? "ingress" : "egress", ++b->made,
+        (void)snprintf(c->name, sizeof c->name, "%s-%u-%.*s", direction == POLICY_INGRESS ? "ingress" : "egress", ++b->made,
                        (int)MIN(key.size, (size_t)(CHAIN_NAME_BYTES - 24)), key.data);
-        for (size_t i = 0; i < p->ways[way].count; i++)
-            write_rule(b, e, way, &p->ways[way].rules[i], c);
-        end_chain(b, e, way, c);
-        e->asks[way] = c->name;
+        for (size_t i = 0; i < p->directions[direction].count; i++)
+            write_rule(b, e, direction, &p->directions[direction].rules[i], c);
+        end_chain(b, e, direction, c);
+        e->asks[direction] = c->name;
     }
     b->table->whole(b->arg);
 }
 
 /* Deletes each chain before the chains that it jumps to, and the sets last. */
-static void free_entry(struct policy_book *b, struct entry *e, bool told)
+static void free_entry(struct policy_index *b, struct entry *e, bool emits)
 {
     if (e == NULL)
         return;
     while (e->chain_count > 0) {
         struct chain *c = e->chains[--e->chain_count];
-        if (told)
+        if (emits)
             b->table->no_chain(b->arg, c->name);
         mem_free(c->rules);
         mem_free(c);
     }
-    if (told)
+    if (emits)
         release_sets(b, e);
     struct space *space = e->space;
     list_remove(&e->link);
@@ -679,20 +679,20 @@ static void free_entry(struct policy_book *b, struct entry *e, bool told)
     mem_free(e->sets);
     mem_free(e->spec);
     mem_free(e);
-    if (told) {
+    if (emits) {
         b->table->whole(b->arg);
         leave_space(b, space);
     }
 }
 
-static void replace(struct policy_book *b, struct space *space, struct entry *before, struct entry *after)
+static void replace(struct policy_index *b, struct space *space, struct entry *before, struct entry *after)
 {
-    LIST_FOR_EACH(at, &space->sorts)
-    change_asked(b, container_of(at, struct sort, link), before, after);
+    LIST_FOR_EACH(at, &space->classes)
+    change_asked(b, container_of(at, struct pod_class, link), before, after);
     free_entry(b, before, true);
 }
 
-int policy_book_policy(struct policy_book *b, const struct object *policy, struct err *reterr)
+int policy_index_policy(struct policy_index *b, const struct object *policy, struct err *reterr)
 {
     static const char *const paths[] = {"spec"};
     const struct slice key = slice_str(policy->key);
@@ -718,7 +718,7 @@ int policy_book_policy(struct policy_book *b, const struct object *policy, struc
     return rv;
 }
 
-void policy_book_no_policy(struct policy_book *b, struct slice key)
+void policy_index_no_policy(struct policy_index *b, struct slice key)
 {
     struct entry *e = map_remove(&b->policies, key);
     if (e != NULL)
@@ -727,7 +727,7 @@ void policy_book_no_policy(struct policy_book *b, struct slice key)
 
 /* --- the whole book --- */
 
-void policy_book_all(struct policy_book *b)
+void policy_index_all(struct policy_index *b)
 {
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&b->set_names, &at)) != NULL;) {
@@ -737,28 +737,28 @@ void policy_book_all(struct policy_book *b)
     for (size_t at = 0; (e = map_next(&b->policies, &at)) != NULL;) {
         const struct entry *policy = e->value;
         for (size_t i = 0; i < policy->chain_count; i++)
-            tell_chain(b, policy->chains[i]);
+            emit_chain(b, policy->chains[i]);
         b->table->whole(b->arg);
     }
     for (size_t at = 0; (e = map_next(&b->addresses, &at)) != NULL;) {
-        tell_pod(b, e->value, true);
+        emit_pod(b, e->value, true);
         b->table->whole(b->arg);
     }
 }
 
-void policy_book_init(struct policy_book *b, enum ip_family family, const char *node_name,
+void policy_index_init(struct policy_index *b, enum ip_family family, const char *node_name,
                       const struct policy_table *table, void *arg)
 {
-    *b = (struct policy_book){.table = table, .arg = arg, .family = family, .node_name = mem_strdup(node_name)};
+    *b = (struct policy_index){.table = table, .arg = arg, .family = family, .node_name = mem_strdup(node_name)};
     list_init(&b->sets);
 }
 
-void policy_book_release(struct policy_book *b)
+void policy_index_release(struct policy_index *b)
 {
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&b->pods, &at)) != NULL;)
         mem_free(e->value);
-    for (size_t at = 0; (e = map_next(&b->sorts, &at)) != NULL;)
+    for (size_t at = 0; (e = map_next(&b->classes, &at)) != NULL;)
         free_sort(e->value);
     for (size_t at = 0; (e = map_next(&b->policies, &at)) != NULL;)
         free_entry(b, e->value, false);
@@ -772,7 +772,7 @@ void policy_book_release(struct policy_book *b)
     }
     map_release(&b->pods);
     map_release(&b->addresses);
-    map_release(&b->sorts);
+    map_release(&b->classes);
     map_release(&b->policies);
     map_release(&b->set_names);
     map_release(&b->spaces);

@@ -1,6 +1,6 @@
-/* Reads the state of containers from disk; see runtime_left.h. */
+/* Reads the state of containers from disk; see recovery.h. */
 #include "common/base.h"
-#include "nodeagent/runtime/runtime_left.h"
+#include "nodeagent/runtime/recovery.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,20 +16,20 @@
 #define MESSAGE_LOG_BYTES 2048
 #define MESSAGE_LOG_READ (64 * 1024)
 
-int64_t runtime_left_number(const char *folder, const char *name)
+int64_t recovery_number(const char *directory, const char *name)
 {
     struct buf text = {0};
-    char *path = mem_printf("%s/%s", folder, name);
+    char *path = mem_printf("%s/%s", directory, name);
     int64_t value = host_read_file(path, 0, 32, &text, NULL) == 0 && text.size > 0 ? strtoll(text.data, NULL, 10) : 0;
     buf_release(&text);
     mem_free(path);
     return value;
 }
 
-void runtime_left_user(const char *folder, char ret[RUNTIME_USER_MAX])
+void recovery_user(const char *directory, char ret[RUNTIME_USER_MAX])
 {
     struct buf text = {0};
-    char *path = mem_printf("%s/" HOST_USER, folder);
+    char *path = mem_printf("%s/" HOST_USER, directory);
     (void)host_read_file(path, 0, RUNTIME_USER_MAX, &text, NULL); /* older agents and containerd 1 leave none */
     (void)snprintf(ret, RUNTIME_USER_MAX, "%s", text.size > 0 && text.size < RUNTIME_USER_MAX ? text.data : "");
     buf_release(&text);
@@ -84,12 +84,12 @@ static void log_end_read(const char *log_file, struct buf *out)
     buf_release(&text);
 }
 
-static void message_read(const char *folder, bool failed, char message[RUNTIME_MESSAGE_MAX + 1])
+static void message_read(const char *directory, bool failed, char message[RUNTIME_MESSAGE_MAX + 1])
 {
     struct buf text = {0}, meta_text = {0};
     struct json_doc *d = json_doc_new();
     struct json *meta = NULL;
-    char *path = mem_printf("%s/" RUNTIME_MESSAGE_FILE, folder), *meta_path = mem_printf("%s/meta.json", folder);
+    char *path = mem_printf("%s/" RUNTIME_MESSAGE_FILE, directory), *meta_path = mem_printf("%s/meta.json", directory);
     struct host_stat st = {0};
     if (host_stat(path, &st) == 0) /* a sandbox has none; of a long message the end is kept */
         (void)host_read_file(path, st.size_bytes - MIN(st.size_bytes, (uint64_t)RUNTIME_MESSAGE_MAX),
@@ -105,12 +105,12 @@ static void message_read(const char *folder, bool failed, char message[RUNTIME_M
     mem_free(meta_path);
 }
 
-bool runtime_left_exit(const char *folder, struct runtime_exit *ret)
+bool recovery_exit(const char *directory, struct runtime_exit *ret)
 {
     struct buf text = {0};
     struct json_doc *d = json_doc_new();
     struct json *object = NULL;
-    char *path = mem_printf("%s/exit", folder);
+    char *path = mem_printf("%s/exit", directory);
     bool there = host_read_file(path, 0, RUNTIME_STATE_BYTES_MAX, &text, NULL) == 0 &&
                  json_parse(d, buf_slice(&text), &object, NULL) == 0;
     if (there)
@@ -123,17 +123,17 @@ bool runtime_left_exit(const char *folder, struct runtime_exit *ret)
             .finished_ms = json_int_at(object, "finishedMs", 0),
         };
     if (there)
-        message_read(folder, ret->code != 0, ret->message);
+        message_read(directory, ret->code != 0, ret->message);
     mem_free(path);
     json_doc_free(d);
     buf_release(&text);
     return there;
 }
 
-int runtime_left_exit_write(const char *folder, const struct runtime_exit *exit, struct err *reterr)
+int recovery_exit_write(const char *directory, const struct runtime_exit *exit, struct err *reterr)
 {
     char text[192];
-    char *path = mem_printf("%s/exit", folder);
+    char *path = mem_printf("%s/exit", directory);
     (void)snprintf(
         text, sizeof text,
         "{\"exitCode\":%d,\"signal\":%d,\"unstarted\":%s,\"unknown\":%s,\"oomKills\":%d,\"finishedMs\":%lld}",
@@ -147,19 +147,19 @@ int runtime_left_exit_write(const char *folder, const struct runtime_exit *exit,
 /* --- which pods there were --- */
 
 struct search {
-    const struct runtime_left_options *o;
+    const struct recovery_options *o;
     struct runtime_found pod;
-    const char *containers_folder;
+    const char *containers_directory;
     unsigned attempts[64];
     size_t attempt_count;
 };
 
-static void find_one(struct search *s, struct runtime_found *f, const char *folder, const char *id)
+static void find_one(struct search *s, struct runtime_found *f, const char *directory, const char *id)
 {
-    f->started_ms = runtime_left_number(folder, "started");
-    runtime_left_user(folder, f->user);
-    f->running = s->o->adopt(s->o->adopt_arg, f, id, folder);
-    if (!f->running && !runtime_left_exit(folder, &f->exit))
+    f->started_ms = recovery_number(directory, "started");
+    recovery_user(directory, f->user);
+    f->running = s->o->adopt(s->o->adopt_arg, f, id, directory);
+    if (!f->running && !recovery_exit(directory, &f->exit))
         f->exit = (struct runtime_exit){.code = 137, .unknown = true, .finished_ms = clock_wall_ms(&s->o->env->clock)};
     if (f->running || f->started_ms > 0 || f->container == NULL)
         s->o->found(s->o->found_arg, f);
@@ -180,10 +180,10 @@ static int order_attempts(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-static struct json *object_read(struct json_doc *d, const char *folder, const char *name, struct buf *text)
+static struct json *object_read(struct json_doc *d, const char *directory, const char *name, struct buf *text)
 {
     struct json *object = NULL;
-    char *path = mem_printf("%s/%s", folder, name);
+    char *path = mem_printf("%s/%s", directory, name);
     if (host_read_file(path, 0, RUNTIME_STATE_BYTES_MAX, text, NULL) < 0 ||
         json_parse(d, buf_slice(text), &object, NULL) < 0)
         object = NULL;
@@ -191,11 +191,11 @@ static struct json *object_read(struct json_doc *d, const char *folder, const ch
     return object;
 }
 
-static void find_attempt(struct search *s, const char *container, unsigned attempt, const char *folder)
+static void find_attempt(struct search *s, const char *container, unsigned attempt, const char *directory)
 {
     struct buf text = {0};
     struct json_doc *d = json_doc_new();
-    struct json *meta = object_read(d, folder, "meta.json", &text);
+    struct json *meta = object_read(d, directory, "meta.json", &text);
     struct slice id = json_string_at(meta, "id"), image = json_string_at(meta, "image"),
                  runtime = json_string_at(meta, "runtime");
     if (meta != NULL) {
@@ -208,7 +208,7 @@ static void find_attempt(struct search *s, const char *container, unsigned attem
         f.image_ref = json_string_at(meta, "imageRef").data;
         f.image = json_string_at(meta, "name").data;
         f.attempt = attempt;
-        find_one(s, &f, folder, id.data == NULL ? "" : id.data);
+        find_one(s, &f, directory, id.data == NULL ? "" : id.data);
         const struct log_link link = {s->o->root, f.namespace, f.name, f.uid, container, attempt};
         if (f.namespace != NULL && f.name != NULL && id.size > 0)
             (void)log_links_add(&link, id.data, NULL); /* older agents created none; fails if the logs are gone */
@@ -221,16 +221,16 @@ static void find_attempt(struct search *s, const char *container, unsigned attem
 static void on_container(void *arg, const char *name)
 {
     struct search *s = arg;
-    char *folder = mem_printf("%s/%s", s->containers_folder, name);
+    char *directory = mem_printf("%s/%s", s->containers_directory, name);
     s->attempt_count = 0;
-    (void)host_list(folder, on_attempt, s, NULL); /* it may have been removed */
+    (void)host_list(directory, on_attempt, s, NULL); /* it may have been removed */
     qsort(s->attempts, s->attempt_count, sizeof s->attempts[0], order_attempts);
     for (size_t i = 0; i < s->attempt_count; i++) {
-        char *at = mem_printf("%s/%u", folder, s->attempts[i]);
+        char *at = mem_printf("%s/%u", directory, s->attempts[i]);
         find_attempt(s, name, s->attempts[i], at);
         mem_free(at);
     }
-    mem_free(folder);
+    mem_free(directory);
 }
 
 static void on_pod(void *arg, const char *uid)
@@ -238,9 +238,9 @@ static void on_pod(void *arg, const char *uid)
     struct search *s = arg;
     struct buf text = {0};
     struct json_doc *d = json_doc_new();
-    char *folder = mem_printf("%s/run/%s", s->o->root, uid);
-    char *sandbox = mem_printf("%s/sandbox", folder), *containers = mem_printf("%s/containers", folder);
-    struct json *pod = object_read(d, folder, "pod.json", &text);
+    char *directory = mem_printf("%s/run/%s", s->o->root, uid);
+    char *sandbox = mem_printf("%s/sandbox", directory), *containers = mem_printf("%s/containers", directory);
+    struct json *pod = object_read(d, directory, "pod.json", &text);
     if (pod != NULL && slice_is(json_string_at(pod, "uid"), uid)) {
         int64_t qos = json_int_at(pod, "qos", POD_QOS_BEST_EFFORT);
         s->pod = (struct runtime_found){
@@ -250,28 +250,28 @@ static void on_pod(void *arg, const char *uid)
             .qos = qos >= 0 && qos <= POD_QOS_BEST_EFFORT ? (enum pod_qos)qos : POD_QOS_BEST_EFFORT,
             .address = json_string_at(pod, "address").data,
         };
-        s->containers_folder = containers;
+        s->containers_directory = containers;
         struct runtime_found f = s->pod;
         find_one(s, &f, sandbox, uid);
         (void)host_list(containers, on_container, s, NULL); /* none started yet */
     } else {
-        log_warn(s->o->env->log, "ignoring a leftover directory that belongs to no pod", "folder=%s", folder);
+        log_warn(s->o->env->log, "ignoring a leftover directory that belongs to no pod", "folder=%s", directory);
     }
-    mem_free(folder);
+    mem_free(directory);
     mem_free(sandbox);
     mem_free(containers);
     buf_release(&text);
     json_doc_free(d);
 }
 
-int runtime_left_find(const struct runtime_left_options *o, struct err *reterr)
+int recovery_find(const struct recovery_options *o, struct err *reterr)
 {
     struct search s = {.o = o};
-    char *folder = mem_printf("%s/run", o->root);
+    char *directory = mem_printf("%s/run", o->root);
     log_links_sweep(o->root);
-    int rv = host_mkdirs(folder, 0700, reterr);
+    int rv = host_mkdirs(directory, 0700, reterr);
     if (rv == 0)
-        rv = host_list(folder, on_pod, &s, reterr);
-    mem_free(folder);
+        rv = host_list(directory, on_pod, &s, reterr);
+    mem_free(directory);
     return rv;
 }

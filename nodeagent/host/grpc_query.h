@@ -1,7 +1,7 @@
 /* A unary gRPC call on a unix socket, for the CRI runtime and CSI drivers. Messages are JSON trees, which the
  * method's tables convert. */
-#ifndef NODEAGENT_HOST_GRPC_ASK_H
-#define NODEAGENT_HOST_GRPC_ASK_H
+#ifndef NODEAGENT_HOST_GRPC_QUERY_H
+#define NODEAGENT_HOST_GRPC_QUERY_H
 
 #include "common/base.h"
 #include "common/env/env.h"
@@ -14,10 +14,10 @@ struct grpc_method {
     const struct protobuf_message *request, *response;
 };
 
-struct grpc_ask {
-    void (*done)(struct grpc_ask *a, int status, const struct err *why); /* as in grpc_call */
+struct grpc_query {
+    void (*done)(struct grpc_query *a, int status, const struct err *why); /* as in grpc_call */
     void *data;                                                          /* of the caller */
-    struct json *answer;                                                 /* valid while `done` runs */
+    struct json *response;                                                 /* valid while `done` runs */
 
     struct grpc_call call; /* private from here on */
     const struct grpc_method *method;
@@ -26,8 +26,8 @@ struct grpc_ask {
 };
 
 /* `socket` is a path. `request` is needed during the call only. */
-void grpc_ask_start(struct env *env, struct grpc_ask *a, const char *socket, const struct grpc_method *method,
+void grpc_query_start(struct env *env, struct grpc_query *a, const char *socket, const struct grpc_method *method,
                     const struct json *request, unsigned timeout_ms);
-void grpc_ask_cancel(struct grpc_ask *a); /* `done` follows */
+void grpc_query_cancel(struct grpc_query *a); /* `done` follows */
 
 #endif

@@ -1,17 +1,17 @@
-/* A unary gRPC call with JSON messages; see grpc_ask.h. */
+/* A unary gRPC call with JSON messages; see grpc_query.h. */
 #include "common/base.h"
-#include "nodeagent/host/grpc_ask.h"
+#include "nodeagent/host/grpc_query.h"
 
 #include "common/mem.h"
 
 static void on_done(struct grpc_call *c, int status, const struct err *why)
 {
-    struct grpc_ask *a = c->data;
+    struct grpc_query *a = c->data;
     struct json_doc *d = json_doc_new();
     struct err err;
     int rv = status;
-    a->answer = NULL;
-    if (status == 0 && (rv = protobuf_read(d, a->method->response, buf_slice(&c->response), &a->answer, &err)) < 0) {
+    a->response = NULL;
+    if (status == 0 && (rv = protobuf_read(d, a->method->response, buf_slice(&c->response), &a->response, &err)) < 0) {
         (void)err_wrap(&err, rv, "response to %s", a->method->path);
         why = &err;
     }
@@ -22,7 +22,7 @@ static void on_done(struct grpc_call *c, int status, const struct err *why)
     json_doc_free(d);
 }
 
-void grpc_ask_start(struct env *env, struct grpc_ask *a, const char *socket, const struct grpc_method *method,
+void grpc_query_start(struct env *env, struct grpc_query *a, const char *socket, const struct grpc_method *method,
                     const struct json *request, unsigned timeout_ms)
 {
     a->method = method;
@@ -38,4 +38,4 @@ void grpc_ask_start(struct env *env, struct grpc_ask *a, const char *socket, con
     grpc_call_start(env, &a->call);
 }
 
-void grpc_ask_cancel(struct grpc_ask *a) { grpc_call_cancel(&a->call); }
+void grpc_query_cancel(struct grpc_query *a) { grpc_call_cancel(&a->call); }

@@ -3,8 +3,8 @@
  * one namespace with the same labels and named ports form a class, and selectors are evaluated once per class. So
  * adding or removing a pod changes only a few set elements. Policies with the same peers share a set. Pure. guard.c
  * calls this. */
-#ifndef NETPROXY_POLICY_BOOK_H
-#define NETPROXY_POLICY_BOOK_H
+#ifndef NETPROXY_POLICY_INDEX_H
+#define NETPROXY_POLICY_INDEX_H
 
 #include "common/base.h"
 #include "common/kube/object.h"
@@ -28,22 +28,22 @@ struct policy_table {
     void (*set)(void *arg, const char *set, bool with_ports, const char *comment); /* creates an empty set */
     void (*no_set)(void *arg, const char *set);
     void (*element)(void *arg, const char *set, const struct ip *address, uint16_t port, bool there);
-    void (*chain)(void *arg, enum policy_way way, const char *chain, const struct policy_match *rules, size_t count);
+    void (*chain)(void *arg, enum policy_direction direction, const char *chain, const struct policy_match *rules, size_t count);
     void (*no_chain)(void *arg, const char *chain);
     /* Changes the chain at position `place` among those that apply to a pod. `before` or `after` is NULL. */
-    void (*ask)(void *arg, enum policy_way way, unsigned place, const struct ip *address, const char *before,
+    void (*ask)(void *arg, enum policy_direction direction, unsigned place, const struct ip *address, const char *before,
                 const char *after);
-    void (*isolate)(void *arg, enum policy_way way, const struct ip *address, bool isolated);
+    void (*isolate)(void *arg, enum policy_direction direction, const struct ip *address, bool isolated);
     void (*whole)(void *arg);
 };
 
-struct policy_book {
+struct policy_index {
     const struct policy_table *table;
     void *arg;
     enum ip_family family;
     char *node_name;
     struct map spaces;    /* namespace → struct space * */
-    struct map sorts;     /* labels and named ports → struct sort * */
+    struct map classes;     /* labels and named ports → struct pod_class * */
     struct map pods;      /* "namespace/name" → struct pod * */
     struct map addresses; /* struct ip → the struct pod * that owns it */
     struct map policies;  /* "namespace/name" → struct entry * */
@@ -53,21 +53,21 @@ struct policy_book {
     size_t displaced;     /* pods that report an address that another pod owns */
 };
 
-void policy_book_init(struct policy_book *b, enum ip_family family, const char *node_name,
+void policy_index_init(struct policy_index *b, enum ip_family family, const char *node_name,
                       const struct policy_table *table, void *arg);
-void policy_book_release(struct policy_book *b); /* tells nobody */
+void policy_index_release(struct policy_index *b); /* tells nobody */
 
 /* These take objects from informers that use the policy_digest_… functions. */
-void policy_book_pod(struct policy_book *b, const struct object *pod);
-void policy_book_no_pod(struct policy_book *b, struct slice key);
-void policy_book_namespace(struct policy_book *b, const struct object *space);
-void policy_book_no_namespace(struct policy_book *b, struct slice name);
+void policy_index_pod(struct policy_index *b, const struct object *pod);
+void policy_index_no_pod(struct policy_index *b, struct slice key);
+void policy_index_namespace(struct policy_index *b, const struct object *space);
+void policy_index_no_namespace(struct policy_index *b, struct slice name);
 /* ERR_INVALID: the policy cannot be parsed, so it isolates its pods and allows nothing. */
-int policy_book_policy(struct policy_book *b, const struct object *policy, struct err *reterr);
-void policy_book_no_policy(struct policy_book *b, struct slice key);
+int policy_index_policy(struct policy_index *b, const struct object *policy, struct err *reterr);
+void policy_index_no_policy(struct policy_index *b, struct slice key);
 
 /* Replays everything into an empty table. */
-void policy_book_all(struct policy_book *b);
+void policy_index_all(struct policy_index *b);
 
 void policy_digest_pod(struct slice json, struct buf *out);
 void policy_digest_namespace(struct slice json, struct buf *out);

@@ -1,9 +1,9 @@
-/* Delays, deduplicates and sends writes to the API; see teller.h. */
+/* Delays, deduplicates and sends writes to the API; see status_writer.h. */
 #include "common/base.h"
 
 #include "common/map.h"
 #include "common/mem.h"
-#include "netproxy/ingress/teller.h"
+#include "netproxy/ingress/status_writer.h"
 
 #define TICK_MS 500
 #define EVENT_REST_MS 3000 /* an Ingress is often created before its Service and Secret */
@@ -12,16 +12,16 @@
 #define OPEN_MAX 8
 
 struct entry {
-    struct teller *teller;
+    struct status_writer *writer;
     char *path;
     struct buf body;
-    bool patch, is_event, open, told;
+    bool patch, is_event, open, written;
     bool wanted; /* in the latest round */
     uint64_t due_ms;
     struct kube_call call;
 };
 
-struct teller {
+struct status_writer {
     struct env *env;
     struct kube_client *client;
     struct map entries; /* id → struct entry * */
@@ -42,7 +42,7 @@ static void free_entry(struct entry *e)
 
 static void end(struct deferred *d)
 {
-    struct teller *t = container_of(d, struct teller, end);
+    struct status_writer *t = container_of(d, struct status_writer, end);
     struct map_entry *e;
     void (*closed)(void *arg) = t->closed;
     void *arg = t->closed_arg;
@@ -56,13 +56,13 @@ static void end(struct deferred *d)
 static void written(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
     struct entry *e = call->data;
-    struct teller *t = e->teller;
+    struct status_writer *t = e->writer;
     (void)body;
     e->open = false;
     /* The write is not needed if the object exists already, or if its subject was deleted. */
-    e->told = status == 0 || status == ERR_EXISTS || status == ERR_NOT_FOUND;
+    e->written = status == 0 || status == ERR_EXISTS || status == ERR_NOT_FOUND;
     e->due_ms = clock_monotonic_ms(&t->env->clock) + RETRY_MS;
-    if (!e->told && t->closed == NULL)
+    if (!e->written && t->closed == NULL)
         log_warn(t->env->log, "cannot write a status or an Event", "path=%s reason=\"%s\" retry_ms=%d", e->path, why->message,
                  RETRY_MS);
     t->open--;
@@ -72,7 +72,7 @@ static void written(struct kube_call *call, int status, struct slice body, const
         loop_defer(&t->env->loop, &t->end);
 }
 
-static void write_entry(struct teller *t, struct entry *e)
+static void write_entry(struct status_writer *t, struct entry *e)
 {
     e->open = true;
     t->open++;
@@ -85,7 +85,7 @@ static void write_entry(struct teller *t, struct entry *e)
 
 static void tick(struct timer *timer)
 {
-    struct teller *t = container_of(timer, struct teller, tick);
+    struct status_writer *t = container_of(timer, struct status_writer, tick);
     const uint64_t now_ms = clock_monotonic_ms(&t->env->clock);
     struct map_entry *m;
     bool more = false;
@@ -95,19 +95,19 @@ static void tick(struct timer *timer)
             free_entry(map_remove(&t->entries, map_key(m)));
             continue;
         }
-        if (!e->told && !e->open && e->due_ms <= now_ms) {
+        if (!e->written && !e->open && e->due_ms <= now_ms) {
             if (e->is_event && t->rank > 0)
-                e->told = true;
+                e->written = true;
             else if (t->open < OPEN_MAX)
                 write_entry(t, e);
         }
-        more |= !e->told || !e->wanted;
+        more |= !e->written || !e->wanted;
     }
     if (more)
         loop_timer_start(&t->env->loop, &t->tick, TICK_MS);
 }
 
-void teller_begin(struct teller *t, size_t rank)
+void status_writer_begin(struct status_writer *t, size_t rank)
 {
     struct map_entry *e;
     t->rank = rank;
@@ -115,17 +115,17 @@ void teller_begin(struct teller *t, size_t rank)
         ((struct entry *)e->value)->wanted = false;
 }
 
-void teller_add(struct teller *t, const struct note *n)
+void status_writer_add(struct status_writer *t, const struct note *n)
 {
     struct entry *e = map_get(&t->entries, slice_str(n->id));
     if (e != NULL) {
         e->wanted = true;
-        if (e->told && !e->is_event && e->due_ms <= clock_monotonic_ms(&t->env->clock)) /* another client has undone it */
-            e->told = false;
+        if (e->written && !e->is_event && e->due_ms <= clock_monotonic_ms(&t->env->clock)) /* another client has undone it */
+            e->written = false;
         return;
     }
     e = NEW(struct entry);
-    *e = (struct entry){.teller = t,
+    *e = (struct entry){.writer = t,
                         .path = mem_strdup(n->path),
                         .patch = n->patch,
                         .is_event = n->is_event,
@@ -136,15 +136,15 @@ void teller_add(struct teller *t, const struct note *n)
     map_put(&t->entries, slice_str(n->id), e);
 }
 
-void teller_end(struct teller *t)
+void status_writer_end(struct status_writer *t)
 {
     if (t->closed == NULL && !timer_armed(&t->tick))
         loop_timer_start(&t->env->loop, &t->tick, 0);
 }
 
-struct teller *teller_new(struct env *env, struct kube_client *client)
+struct status_writer *status_writer_new(struct env *env, struct kube_client *client)
 {
-    struct teller *t = NEW(struct teller);
+    struct status_writer *t = NEW(struct status_writer);
     t->env = env;
     t->client = client;
     timer_init(&t->tick, tick);
@@ -152,7 +152,7 @@ struct teller *teller_new(struct env *env, struct kube_client *client)
     return t;
 }
 
-void teller_close(struct teller *t, void (*closed)(void *arg), void *arg)
+void status_writer_close(struct status_writer *t, void (*closed)(void *arg), void *arg)
 {
     struct map_entry *e;
     t->closed = closed;

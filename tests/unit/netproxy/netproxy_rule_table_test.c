@@ -1,15 +1,15 @@
 #include "tests/test.h"
 
-#include "netproxy/services/book.h"
+#include "netproxy/services/rule_table.h"
 #include "netproxy/services/conntrack.h"
 #include "netproxy/digest.h"
 #include "netproxy/services/watched.h"
 
 #include <stdio.h>
 
-/* What book_put told, one rule after the other: "address:port before>after", services by name. */
+/* What rule_table_put told, one rule after the other: "address:port before>after", services by name. */
 struct told {
-    struct book book;
+    struct rule_table book;
     struct buf text;
 };
 
@@ -53,7 +53,7 @@ static const char *put(struct told *t, const char *name, const char *cluster_ip,
         model_rules(&(struct model_input){&services, 1, &slices, 1, "n1", NULL, NULL, IP_V4}, &rules);
     buf_reset(&t->text);
     buf_append_str(&t->text, "");
-    book_put(&t->book, slice_str(key), &rules, changed, t);
+    rule_table_put(&t->book, slice_str(key), &rules, changed, t);
     buf_append_char(&t->text, '\0');
     buf_release(&text);
     json_doc_free(d);
@@ -63,7 +63,7 @@ static const char *put(struct told *t, const char *name, const char *cluster_ip,
 
 static void end(struct told *t)
 {
-    book_release(&t->book);
+    rule_table_release(&t->book);
     buf_release(&t->text);
 }
 

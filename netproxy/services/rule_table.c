@@ -1,8 +1,8 @@
-/* The active rules of all Services; see book.h. */
+/* The active rules of all Services; see rule_table.h. */
 #include "common/base.h"
 
 #include "common/mem.h"
-#include "netproxy/services/book.h"
+#include "netproxy/services/rule_table.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,13 +17,13 @@ static struct slice claim_key(const struct rule *r, struct claim_key *k)
     return slice_of(k->text, (size_t)n);
 }
 
-static struct rule *in_force(const struct book *b, const struct rule *r)
+static struct rule *in_force(const struct rule_table *b, const struct rule *r)
 {
     struct claim_key k;
     return map_get(&b->claims, claim_key(r, &k));
 }
 
-static void set_first(struct book *b, const struct rule *like, struct rule *first)
+static void set_first(struct rule_table *b, const struct rule *like, struct rule *first)
 {
     struct claim_key k;
     if (first != NULL)
@@ -32,7 +32,7 @@ static void set_first(struct book *b, const struct rule *like, struct rule *firs
         (void)map_remove(&b->claims, claim_key(like, &k));
 }
 
-static void claim(struct book *b, struct rule *r)
+static void claim(struct rule_table *b, struct rule *r)
 {
     struct rule *first = in_force(b, r), *before = NULL;
     for (struct rule *at = first; at != NULL && strcmp(at->comment, r->comment) < 0; at = at->next_claim)
@@ -44,7 +44,7 @@ static void claim(struct book *b, struct rule *r)
         before->next_claim = r;
 }
 
-static void unclaim(struct book *b, struct rule *r)
+static void unclaim(struct rule_table *b, struct rule *r)
 {
     struct rule *at = in_force(b, r);
     if (at == r) {
@@ -115,13 +115,13 @@ static bool same(const struct rule *a, const struct rule *b)
            a->affinity_seconds == b->affinity_seconds && same_endpoints(a, b);
 }
 
-static void tell(const struct rule *before, const struct rule *after, book_changed_fn *changed, void *arg)
+static void report_changes(const struct rule *before, const struct rule *after, rule_table_changed_fn *changed, void *arg)
 {
     if (before != after && (before == NULL || after == NULL || !same(before, after)))
         changed(arg, before, after);
 }
 
-void book_put(struct book *b, struct slice key, struct rules *r, book_changed_fn *changed, void *arg)
+void rule_table_put(struct rule_table *b, struct slice key, struct rules *r, rule_table_changed_fn *changed, void *arg)
 {
     struct rules *old = map_get(&b->services, key);
     size_t old_count = old == NULL ? 0 : old->count;
@@ -139,12 +139,12 @@ void book_put(struct book *b, struct slice key, struct rules *r, book_changed_fn
     for (size_t i = 0; i < r->count; i++)
         claim(b, &r->rules[i]);
     for (size_t i = 0; i < r->count; i++)
-        tell(before[old_count + i], in_force(b, &r->rules[i]), changed, arg);
+        report_changes(before[old_count + i], in_force(b, &r->rules[i]), changed, arg);
     for (size_t i = 0; i < old_count; i++) {
-        bool told =
+        bool reported =
             r->count > 0 && bsearch(&old->rules[i], r->rules, r->count, sizeof *r->rules, model_triple_order) != NULL;
-        if (!told)
-            tell(before[i], in_force(b, &old->rules[i]), changed, arg);
+        if (!reported)
+            report_changes(before[i], in_force(b, &old->rules[i]), changed, arg);
     }
     mem_free(before);
     if (r->count > 0) {
@@ -158,14 +158,14 @@ void book_put(struct book *b, struct slice key, struct rules *r, book_changed_fn
     mem_free(old);
 }
 
-void book_each(const struct book *b, book_changed_fn *changed, void *arg)
+void rule_table_each(const struct rule_table *b, rule_table_changed_fn *changed, void *arg)
 {
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&b->claims, &at)) != NULL;)
         changed(arg, NULL, e->value);
 }
 
-void book_release(struct book *b)
+void rule_table_release(struct rule_table *b)
 {
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&b->services, &at)) != NULL;) {

@@ -2,7 +2,7 @@
 
 #include "common/mem.h"
 #include "netproxy/services/model.h"
-#include "netproxy/routes/ways.h"
+#include "netproxy/routes/route_table.h"
 
 #include <stdio.h>
 
@@ -13,24 +13,24 @@ static const struct {
     const char *name, *device;
     unsigned bytes; /* that it adds to a packet */
 } tunnels[TUNNELS] = {
-    [TUNNEL_VXLAN] = {"vxlan", WAYS_VXLAN_DEVICE, 50},
-    [TUNNEL_WIREGUARD] = {"wireguard", WAYS_WIREGUARD_DEVICE, 60},
+    [TUNNEL_VXLAN] = {"vxlan", ROUTE_VXLAN_DEVICE, 50},
+    [TUNNEL_WIREGUARD] = {"wireguard", ROUTE_WIREGUARD_DEVICE, 60},
 };
 
-const char *ways_mode_name(enum ways_mode mode)
+const char *route_mode_name(enum route_mode mode)
 {
-    static const char *const names[] = {[WAYS_NONE] = "",
-                                        [WAYS_AUTO] = "auto",
-                                        [WAYS_ROUTES] = "routes",
-                                        [WAYS_VXLAN] = "vxlan",
-                                        [WAYS_WIREGUARD] = "wireguard"};
+    static const char *const names[] = {[ROUTE_MODE_NONE] = "",
+                                        [ROUTE_MODE_AUTO] = "auto",
+                                        [ROUTE_MODE_ROUTES] = "routes",
+                                        [ROUTE_MODE_VXLAN] = "vxlan",
+                                        [ROUTE_MODE_WIREGUARD] = "wireguard"};
     return names[mode];
 }
 
-int ways_mode_parse(const char *text, enum ways_mode *ret, struct err *reterr)
+int route_mode_parse(const char *text, enum route_mode *ret, struct err *reterr)
 {
-    for (enum ways_mode mode = WAYS_NONE; mode <= WAYS_WIREGUARD; mode++)
-        if (strcmp(text, ways_mode_name(mode)) == 0) {
+    for (enum route_mode mode = ROUTE_MODE_NONE; mode <= ROUTE_MODE_WIREGUARD; mode++)
+        if (strcmp(text, route_mode_name(mode)) == 0) {
             *ret = mode;
             return 0;
         }
@@ -38,10 +38,10 @@ int ways_mode_parse(const char *text, enum ways_mode *ret, struct err *reterr)
 }
 
 /* TUNNELS: it is a route. */
-static enum ways_tunnel tunnel_of(const char *way)
+static enum route_tunnel tunnel_of(const char *way)
 {
     struct slice rest = slice_str(way);
-    enum ways_tunnel t = 0;
+    enum route_tunnel t = 0;
     (void)slice_cut(&rest, ' ');
     const struct slice name = slice_cut(&rest, ' ');
     while (t < TUNNELS && !slice_is(name, tunnels[t].name))
@@ -55,7 +55,7 @@ static struct slice address_of(const char *way)
     return slice_cut(&rest, ' ');
 }
 
-static void put(struct ways *w, struct slice pods, struct slice address, enum ways_tunnel t, struct slice key)
+static void put(struct route_table *w, struct slice pods, struct slice address, enum route_tunnel t, struct slice key)
 {
     char *way = t == TUNNELS    ? mem_slice_dup(address)
                 : key.size == 0 ? mem_printf("%.*s %s", SLICE_ARGS(address), tunnels[t].name)
@@ -72,7 +72,7 @@ static void hop_of(struct slice pods, struct slice to, char ret[IP_TEXT_MAX])
 {
     struct ip node, hop = {16, {0xfe, 0x80, [11] = 0x4b}};
     (void)snprintf(ret, IP_TEXT_MAX, "%.*s", SLICE_ARGS(to));
-    if (!ways_is_six(pods) || !ip_read(to, &node))
+    if (!route_is_ipv6(pods) || !ip_read(to, &node))
         return;
     memcpy(hop.bytes + 12, node.bytes, 4);
     ip_print(&hop, ret);
@@ -90,7 +90,7 @@ static struct slice node_of(struct slice hop, char text[IP_TEXT_MAX])
 }
 
 /* 240.0.0.0/4 is reserved, so no LAN, pod or Service has such an address. Linux routes it like any other. */
-void ways_master_address(struct slice address, enum ip_family family, char ret[IP_TEXT_MAX])
+void route_master_address(struct slice address, enum ip_family family, char ret[IP_TEXT_MAX])
 {
     struct ip four = {.size = 4}, six = {16, {0xfd, 0, 0, 0x4b}};
     (void)ip_read(address, &four); /* the caller has checked it */
@@ -102,20 +102,20 @@ void ways_master_address(struct slice address, enum ip_family family, char ret[I
 /* `ip` prints a route to one address without a prefix length. */
 static bool leads_to_master(struct slice destination) { return slice_find(destination, '/') == destination.size; }
 
-void ways_add_master_address6(const struct ways_self *self, const char *prefix, const char *device, struct buf *out)
+void route_add_master_address6(const struct route_self *self, const char *prefix, const char *device, struct buf *out)
 {
     char address[IP_TEXT_MAX];
     if (!self->master || !self->dual_stack)
         return;
-    ways_master_address(slice_str(self->address), IP_V6, address);
+    route_master_address(slice_str(self->address), IP_V6, address);
     buf_printf(out, "%saddr add %s/128 dev %s nodad\n", prefix, address, device);
 }
 
 /* --- what the machine has --- */
 
-void ways_ask(const struct ways_self *self, struct buf *out)
+void route_table_query(const struct route_self *self, struct buf *out)
 {
-    buf_printf(out, "addr show to %s\naddr show group " WAYS_GROUP "\nroute show table all proto " WAYS_PROTOCOL "\n",
+    buf_printf(out, "addr show to %s\naddr show group " ROUTE_GROUP "\nroute show table all proto " ROUTE_PROTOCOL "\n",
                self->address);
 }
 
@@ -141,12 +141,12 @@ static struct slice word_after(struct slice line, const char *key)
  *       link/ether 02:4b:0a:00:00:0b …
  *       inet 10.0.0.11/24 … */
 struct device {
-    enum ways_tunnel tunnel; /* TUNNELS: none of ours */
+    enum route_tunnel tunnel; /* TUNNELS: none of ours */
     unsigned mtu;
     struct slice hardware;
 };
 
-static void read_address(const struct ways_self *self, const struct device *d, struct slice address, struct ways *ret)
+static void read_address(const struct route_self *self, const struct device *d, struct slice address, struct route_table *ret)
 {
     struct slice prefix = address, number = slice_cut(&prefix, '/');
     if (d->tunnel != TUNNELS) {
@@ -158,15 +158,15 @@ static void read_address(const struct ways_self *self, const struct device *d, s
     }
 }
 
-static enum ways_tunnel tunnel_by(struct slice device)
+static enum route_tunnel tunnel_by(struct slice device)
 {
-    enum ways_tunnel t = 0;
+    enum route_tunnel t = 0;
     while (t < TUNNELS && !slice_is(device, tunnels[t].device))
         t++;
     return t;
 }
 
-static struct device read_device(struct slice rest, struct ways *ret)
+static struct device read_device(struct slice rest, struct route_table *ret)
 {
     struct slice mtu = word_after(rest, "mtu"), name = next_word(&rest);
     name.size -= name.size > 0; /* its colon */
@@ -178,10 +178,10 @@ static struct device read_device(struct slice rest, struct ways *ret)
     return d;
 }
 
-bool ways_is_key(struct slice text)
+bool route_is_wireguard_key(struct slice text)
 {
     static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    bool is = text.size == WAYS_KEY_SIZE && text.data[text.size - 1] == '=';
+    bool is = text.size == WIREGUARD_KEY_SIZE && text.data[text.size - 1] == '=';
     for (size_t i = 0; is && i < text.size - 1; i++)
         is = text.data[i] != '\0' && strchr(letters, text.data[i]) != NULL;
     return is;
@@ -189,7 +189,7 @@ bool ways_is_key(struct slice text)
 
 /* "KEY" is this node's, "KEY<tab>10.244.3.0/24 fd00:10:244:3::/64 10.9.0.13/32" another one's, in any order. A way
  * needs both, its route and its peer. */
-static void read_key(struct slice line, struct ways *ret)
+static void read_key(struct slice line, struct route_table *ret)
 {
     struct slice rest = line, key = slice_cut(&rest, '\t'), all = rest, address = {0}, one;
     if (slice_trim(rest).size == 0) {
@@ -211,10 +211,10 @@ static void read_key(struct slice line, struct ways *ret)
     }
 }
 
-void ways_read(const struct ways_self *self, struct slice text, struct ways *ret)
+void route_table_read(const struct route_self *self, struct slice text, struct route_table *ret)
 {
     struct device d = {.tunnel = TUNNELS};
-    *ret = (struct ways){.mtu = 0};
+    *ret = (struct route_table){.mtu = 0};
     while (text.size > 0) {
         struct slice line = slice_cut(&text, '\n'), rest = line, first = next_word(&rest),
                      via = word_after(rest, "via");
@@ -229,7 +229,7 @@ void ways_read(const struct ways_self *self, struct slice text, struct ways *ret
         } else if (via.size > 0) {
             char node[IP_TEXT_MAX];
             put(ret, first, node_of(via, node), tunnel_by(word_after(rest, "dev")), (struct slice){0});
-        } else if (line.size >= WAYS_KEY_SIZE && ways_is_key(slice_of(line.data, WAYS_KEY_SIZE))) {
+        } else if (line.size >= WIREGUARD_KEY_SIZE && route_is_wireguard_key(slice_of(line.data, WIREGUARD_KEY_SIZE))) {
             read_key(line, ret);
         }
     }
@@ -240,7 +240,7 @@ void ways_read(const struct ways_self *self, struct slice text, struct ways *ret
 
 /* --- what is wanted --- */
 
-static bool shares_link(const struct ways *has, struct slice address)
+static bool shares_link(const struct route_table *has, struct slice address)
 {
     struct ip_range near;
     struct ip its;
@@ -254,7 +254,7 @@ static void hardware_address(struct slice address, char ret[18])
     (void)snprintf(ret, 18, "02:4b:%02x:%02x:%02x:%02x", a >> 24, a >> 16 & 255, a >> 8 & 255, a & 255);
 }
 
-static void want_device(const struct ways_self *self, const struct ways *has, enum ways_tunnel t, struct ways *wanted)
+static void want_device(const struct route_self *self, const struct route_table *has, enum route_tunnel t, struct route_table *wanted)
 {
     char hardware[18] = ""; /* WireGuard needs none */
     struct slice rest = slice_str(self->pods), own = slice_cut(&rest, '/');
@@ -264,79 +264,79 @@ static void want_device(const struct ways_self *self, const struct ways *has, en
                    has->mtu - tunnels[t].bytes, SLICE_ARGS(own));
 }
 
-void ways_begin(const struct ways_self *self, const struct ways *has, struct ways *wanted)
+void route_table_begin(const struct route_self *self, const struct route_table *has, struct route_table *wanted)
 {
-    *wanted = (struct ways){.mtu = 0};
-    if (self->mode == WAYS_WIREGUARD) /* also while it is alone: others need its key */
+    *wanted = (struct route_table){.mtu = 0};
+    if (self->mode == ROUTE_MODE_WIREGUARD) /* also while it is alone: others need its key */
         want_device(self, has, TUNNEL_WIREGUARD, wanted);
 }
 
-void ways_want(const struct ways_self *self, const struct ways *has, const struct ways_node *node, struct ways *wanted)
+void route_table_want(const struct route_self *self, const struct route_table *has, const struct route_node *node, struct route_table *wanted)
 {
-    const bool near = ways_is_six(node->pods) == ways_is_six(node->address) && shares_link(has, node->address),
-               encrypts = self->mode == WAYS_WIREGUARD;
-    if (encrypts ? !ways_is_key(node->key) : !near && self->mode == WAYS_ROUTES) {
+    const bool near = route_is_ipv6(node->pods) == route_is_ipv6(node->address) && shares_link(has, node->address),
+               encrypts = self->mode == ROUTE_MODE_WIREGUARD;
+    if (encrypts ? !route_is_wireguard_key(node->key) : !near && self->mode == ROUTE_MODE_ROUTES) {
         wanted->none++;
         return;
     }
-    const enum ways_tunnel t = encrypts ? TUNNEL_WIREGUARD : near && self->mode != WAYS_VXLAN ? TUNNELS : TUNNEL_VXLAN;
+    const enum route_tunnel t = encrypts ? TUNNEL_WIREGUARD : near && self->mode != ROUTE_MODE_VXLAN ? TUNNELS : TUNNEL_VXLAN;
     put(wanted, node->pods, node->address, t, encrypts ? node->key : (struct slice){0});
     if (t == TUNNEL_VXLAN)
         want_device(self, has, t, wanted);
 }
 
-void ways_want_master(const struct ways_self *self, const struct ways *has, struct slice address, struct slice key,
-                      struct ways *wanted)
+void route_table_want_master(const struct route_self *self, const struct route_table *has, struct slice address, struct slice key,
+                      struct route_table *wanted)
 {
     char tunnel_address[IP_TEXT_MAX];
-    if (self->mode == WAYS_ROUTES)
+    if (self->mode == ROUTE_MODE_ROUTES)
         return;
-    if (self->mode != WAYS_AUTO || !shares_link(has, address)) { /* a neighbour uses its host address */
-        ways_master_address(address, IP_V4, tunnel_address);
-        ways_want(self, has, &(struct ways_node){slice_str(tunnel_address), address, key}, wanted);
+    if (self->mode != ROUTE_MODE_AUTO || !shares_link(has, address)) { /* a neighbour uses its host address */
+        route_master_address(address, IP_V4, tunnel_address);
+        route_table_want(self, has, &(struct route_node){slice_str(tunnel_address), address, key}, wanted);
     }
     if (self->dual_stack) {
-        ways_master_address(address, IP_V6, tunnel_address);
-        ways_want(self, has, &(struct ways_node){slice_str(tunnel_address), address, key}, wanted);
+        route_master_address(address, IP_V6, tunnel_address);
+        route_table_want(self, has, &(struct route_node){slice_str(tunnel_address), address, key}, wanted);
     }
 }
 
 /* --- from one to the other --- */
 
-static void make_device(const struct ways_self *self, const char *text, struct buf *out)
+static void make_device(const struct route_self *self, const char *text, struct buf *out)
 {
     struct slice rest = slice_str(text), hardware = slice_cut(&rest, ' '), mtu = slice_cut(&rest, ' ');
     buf_printf(out,
-               "link add " WAYS_VXLAN_DEVICE " address %.*s mtu %.*s group " WAYS_GROUP
+               "link add " ROUTE_VXLAN_DEVICE " address %.*s mtu %.*s group " ROUTE_GROUP
                " type vxlan external dstport " PORT "\n"
-               "link set " WAYS_VXLAN_DEVICE " addrgenmode none\n"
-               "addr add %.*s dev " WAYS_VXLAN_DEVICE "\n"
-               "link set " WAYS_VXLAN_DEVICE " up\n",
+               "link set " ROUTE_VXLAN_DEVICE " addrgenmode none\n"
+               "addr add %.*s dev " ROUTE_VXLAN_DEVICE "\n"
+               "link set " ROUTE_VXLAN_DEVICE " up\n",
                SLICE_ARGS(hardware), SLICE_ARGS(mtu), SLICE_ARGS(rest));
-    ways_add_master_address6(self, "", WAYS_VXLAN_DEVICE, out);
+    route_add_master_address6(self, "", ROUTE_VXLAN_DEVICE, out);
 }
 
-static void make_way(const struct ways_self *self, struct slice pods, const char *way, struct buf *out)
+static void make_way(const struct route_self *self, struct slice pods, const char *way, struct buf *out)
 {
     const struct slice to = address_of(way);
-    const enum ways_tunnel t = tunnel_of(way);
+    const enum route_tunnel t = tunnel_of(way);
     char hardware[18], hop[IP_TEXT_MAX];
     hop_of(pods, to, hop);
     if (t == TUNNELS) {
-        buf_printf(out, "route replace %.*s via %.*s proto " WAYS_PROTOCOL "\n", SLICE_ARGS(pods), SLICE_ARGS(to));
+        buf_printf(out, "route replace %.*s via %.*s proto " ROUTE_PROTOCOL "\n", SLICE_ARGS(pods), SLICE_ARGS(to));
     } else if (t == TUNNEL_WIREGUARD) {
-        if (!ways_is_six(pods) && !leads_to_master(pods)) /* the node itself, once */
+        if (!route_is_ipv6(pods) && !leads_to_master(pods)) /* the node itself, once */
             buf_printf(
-                out, "route replace %.*s dev " WAYS_WIREGUARD_DEVICE " table " WAYS_TABLE " proto " WAYS_PROTOCOL "\n",
+                out, "route replace %.*s dev " ROUTE_WIREGUARD_DEVICE " table " ROUTE_POD_TABLE " proto " ROUTE_PROTOCOL "\n",
                 SLICE_ARGS(to));
-        buf_printf(out, "route replace %.*s via %s dev " WAYS_WIREGUARD_DEVICE " onlink proto " WAYS_PROTOCOL "\n",
+        buf_printf(out, "route replace %.*s via %s dev " ROUTE_WIREGUARD_DEVICE " onlink proto " ROUTE_PROTOCOL "\n",
                    SLICE_ARGS(pods), hop);
     } else {
         hardware_address(to, hardware);
         buf_printf(out,
-                   "neigh replace %s lladdr %s dev " WAYS_VXLAN_DEVICE " nud permanent\n"
-                   "route replace %.*s encap ip id " NETWORK_ID " src %s dst %.*s via %s dev " WAYS_VXLAN_DEVICE
-                   " onlink proto " WAYS_PROTOCOL "\n",
+                   "neigh replace %s lladdr %s dev " ROUTE_VXLAN_DEVICE " nud permanent\n"
+                   "route replace %.*s encap ip id " NETWORK_ID " src %s dst %.*s via %s dev " ROUTE_VXLAN_DEVICE
+                   " onlink proto " ROUTE_PROTOCOL "\n",
                    hop, hardware, SLICE_ARGS(pods), self->address, SLICE_ARGS(to), hop);
     }
 }
@@ -348,32 +348,32 @@ static void end_way(struct slice pods, const char *way, struct buf *out)
     char hop[IP_TEXT_MAX];
     hop_of(pods, to, hop);
     if (tunnel_of(way) == TUNNEL_VXLAN)
-        buf_printf(out, "neigh del %s dev " WAYS_VXLAN_DEVICE "\n", hop);
-    else if (tunnel_of(way) == TUNNEL_WIREGUARD && !ways_is_six(pods) && !leads_to_master(pods))
-        buf_printf(out, "route del %.*s table " WAYS_TABLE " proto " WAYS_PROTOCOL "\n", SLICE_ARGS(to));
+        buf_printf(out, "neigh del %s dev " ROUTE_VXLAN_DEVICE "\n", hop);
+    else if (tunnel_of(way) == TUNNEL_WIREGUARD && !route_is_ipv6(pods) && !leads_to_master(pods))
+        buf_printf(out, "route del %.*s table " ROUTE_POD_TABLE " proto " ROUTE_PROTOCOL "\n", SLICE_ARGS(to));
 }
 
-void ways_difference(const struct ways_self *self, const struct ways *has, const struct ways *wanted, struct buf *out)
+void route_table_difference(const struct route_self *self, const struct route_table *has, const struct route_table *wanted, struct buf *out)
 {
     bool other[TUNNELS + 1] = {false}; /* the device: what leads there goes with the old one */
     struct map_entry *e;
-    for (enum ways_tunnel t = 0; t < TUNNELS; t++)
+    for (enum route_tunnel t = 0; t < TUNNELS; t++)
         other[t] = strcmp(has->devices[t], wanted->devices[t]) != 0;
     for (size_t at = 0; (e = map_next(&has->nodes, &at)) != NULL;) {
         const char *now = map_get(&wanted->nodes, map_key(e));
         if (now == NULL && !other[tunnel_of(e->value)])
-            buf_printf(out, "route del %.*s proto " WAYS_PROTOCOL "\n", SLICE_ARGS(map_key(e)));
+            buf_printf(out, "route del %.*s proto " ROUTE_PROTOCOL "\n", SLICE_ARGS(map_key(e)));
         if (!other[tunnel_of(e->value)] && (now == NULL || !slice_equal(address_of(now), address_of(e->value)) ||
                                             tunnel_of(now) != tunnel_of(e->value)))
             end_way(map_key(e), e->value, out);
     }
     if (other[TUNNEL_WIREGUARD] && wanted->devices[TUNNEL_WIREGUARD][0] == '\0')
         buf_printf(out,
-                   "link del " WAYS_WIREGUARD_DEVICE "\nrule del from %s lookup " WAYS_TABLE "\n"
-                   "route del unreachable %s proto " WAYS_PROTOCOL "\n",
+                   "link del " ROUTE_WIREGUARD_DEVICE "\nrule del from %s lookup " ROUTE_POD_TABLE "\n"
+                   "route del unreachable %s proto " ROUTE_PROTOCOL "\n",
                    self->pods, self->all_pods);
     if (other[TUNNEL_VXLAN] && has->devices[TUNNEL_VXLAN][0] != '\0')
-        buf_append_str(out, "link del " WAYS_VXLAN_DEVICE "\n");
+        buf_append_str(out, "link del " ROUTE_VXLAN_DEVICE "\n");
     if (other[TUNNEL_VXLAN] && wanted->devices[TUNNEL_VXLAN][0] != '\0')
         make_device(self, wanted->devices[TUNNEL_VXLAN], out);
     for (size_t at = 0; (e = map_next(&wanted->nodes, &at)) != NULL;) {
@@ -383,12 +383,12 @@ void ways_difference(const struct ways_self *self, const struct ways *has, const
     }
 }
 
-void ways_release(struct ways *w)
+void route_table_release(struct route_table *w)
 {
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&w->nodes, &at)) != NULL;)
         mem_free(e->value);
     map_release(&w->nodes);
     map_release(&w->peers);
-    *w = (struct ways){.mtu = 0};
+    *w = (struct route_table){.mtu = 0};
 }

@@ -49,23 +49,23 @@ struct expected {
     const char *mode, *machine, *nodes, *changes; /* nodes: "10.244.2.0/24 10.0.0.12[ KEY],…" */
 };
 
-static void check_on(struct ways_self self, const struct expected *c)
+static void check_on(struct route_self self, const struct expected *c)
 {
-    struct ways has, wanted;
+    struct route_table has, wanted;
     struct buf out = {0};
-    assert_ok(ways_mode_parse(c->mode, &self.mode, NULL));
-    ways_read(&self, slice_str(c->machine), &has);
-    ways_begin(&self, &has, &wanted);
+    assert_ok(route_mode_parse(c->mode, &self.mode, NULL));
+    route_table_read(&self, slice_str(c->machine), &has);
+    route_table_begin(&self, &has, &wanted);
     for (struct slice rest = slice_str(c->nodes); rest.size > 0;) {
         struct slice key = slice_cut(&rest, ','), pods = slice_cut(&key, ' '), address = slice_cut(&key, ' ');
         if (slice_is(pods, "master"))
-            ways_want_master(&self, &has, address, key, &wanted);
+            route_table_want_master(&self, &has, address, key, &wanted);
         else
-            ways_want(&self, &has, &(struct ways_node){pods, address, key}, &wanted);
+            route_table_want(&self, &has, &(struct route_node){pods, address, key}, &wanted);
     }
     buf_append(&out, "", 0);
-    ways_difference(&self, &has, &wanted, &out);
-    if (self.mode == WAYS_WIREGUARD) {
+    route_table_difference(&self, &has, &wanted, &out);
+    if (self.mode == ROUTE_MODE_WIREGUARD) {
         struct buf lines = out;
         out = (struct buf){0};
         buf_append(&out, "", 0);
@@ -74,13 +74,13 @@ static void check_on(struct ways_self self, const struct expected *c)
     }
     assert_string_equal(out.data, c->changes);
     buf_release(&out);
-    ways_release(&has);
-    ways_release(&wanted);
+    route_table_release(&has);
+    route_table_release(&wanted);
 }
 
 static void check(const struct expected *c)
 {
-    check_on((struct ways_self){.address = "10.0.0.11", .pods = "10.244.1.0/24", .all_pods = "10.244.0.0/16"}, c);
+    check_on((struct route_self){.address = "10.0.0.11", .pods = "10.244.1.0/24", .all_pods = "10.244.0.0/16"}, c);
 }
 
 /* Hosts without it are next hops of each other, on one link. */
@@ -93,7 +93,7 @@ static void without_ipv4(void **state)
                                "       valid_lft forever preferred_lft forever\n",
                       to_2[] = "fd00:10:244:2::/64 via fd00::12 dev eth0 proto 77 metric 1024 pref medium\n";
     static const char both[] = "fd00:10:244:2::/64 fd00::12,fd00:10:244:3::/64 fd00:9::13";
-    const struct ways_self self = {.address = "fd00::11", .pods = "fd00:10:244:1::/64", .all_pods = "fd00:10:244::/48"};
+    const struct route_self self = {.address = "fd00::11", .pods = "fd00:10:244:1::/64", .all_pods = "fd00:10:244::/48"};
     char machine[1024];
     check_on(self,
              &(struct expected){"routes", link, both, "route replace fd00:10:244:2::/64 via fd00::12 proto 77\n"});
@@ -251,11 +251,11 @@ static void masters_without_pods(void **state)
 static void modes(void **state)
 {
     (void)state;
-    enum ways_mode mode;
+    enum route_mode mode;
     struct err why;
-    assert_ok(ways_mode_parse("", &mode, &why));
-    assert_int_equal(mode, WAYS_NONE);
-    assert_int_equal(ways_mode_parse("bgp", &mode, &why), ERR_BAD_REQUEST);
+    assert_ok(route_mode_parse("", &mode, &why));
+    assert_int_equal(mode, ROUTE_MODE_NONE);
+    assert_int_equal(route_mode_parse("bgp", &mode, &why), ERR_BAD_REQUEST);
     assert_non_null(strstr(why.message, "auto, routes, vxlan or wireguard"));
 }
 
