@@ -1,3 +1,4 @@
+/* The actual and the desired routes, and their difference; see route_table.h. */
 #include "common/base.h"
 
 #include "common/mem.h"
@@ -7,14 +8,14 @@
 #include <stdio.h>
 
 #define NETWORK_ID "77"
-#define PORT "8472" /* Linux' own; 4789 may be Docker's */
+#define PORT "8472" /* Linux's default; Docker may use 4789 */
 
 static const struct {
-    const char *name, *device;
-    unsigned bytes; /* that it adds to a packet */
-} tunnels[TUNNELS] = {
-    [TUNNEL_VXLAN] = {"vxlan", ROUTE_VXLAN_DEVICE, 50},
-    [TUNNEL_WIREGUARD] = {"wireguard", ROUTE_WIREGUARD_DEVICE, 60},
+    const char *device;
+    unsigned bytes; /* of its headers */
+} tunnels[TUNNEL_COUNT] = {
+    [TUNNEL_VXLAN] = {ROUTE_VXLAN_DEVICE, 50},
+    [TUNNEL_WIREGUARD] = {ROUTE_WIREGUARD_DEVICE, 60},
 };
 
 const char *route_mode_name(enum route_mode mode)
@@ -37,37 +38,30 @@ int route_mode_parse(const char *text, enum route_mode *ret, struct err *reterr)
     return err_set(reterr, ERR_BAD_REQUEST, "--pod-network '%s' must be auto, routes, vxlan or wireguard", text);
 }
 
-/* TUNNELS: it is a route. */
-static enum route_tunnel tunnel_of(const char *way)
+bool route_equal(const struct pod_route *a, const struct pod_route *b)
 {
-    struct slice rest = slice_str(way);
-    enum route_tunnel t = 0;
-    (void)slice_cut(&rest, ' ');
-    const struct slice name = slice_cut(&rest, ' ');
-    while (t < TUNNELS && !slice_is(name, tunnels[t].name))
-        t++;
-    return t;
+    return a != NULL && a->tunnel == b->tunnel && strcmp(a->node, b->node) == 0 && strcmp(a->key, b->key) == 0;
 }
 
-static struct slice address_of(const char *way)
+bool tunnel_device_equal(const struct tunnel_device *a, const struct tunnel_device *b)
 {
-    struct slice rest = slice_str(way);
-    return slice_cut(&rest, ' ');
+    return a->exists == b->exists && a->mtu == b->mtu && strcmp(a->mac, b->mac) == 0 &&
+           strcmp(a->address, b->address) == 0;
 }
 
-static void put(struct route_table *w, struct slice pods, struct slice address, enum route_tunnel t, struct slice key)
+static struct pod_route *put(struct route_table *w, struct slice pods, struct slice node, enum route_tunnel t)
 {
-    char *way = t == TUNNELS    ? mem_slice_dup(address)
-                : key.size == 0 ? mem_printf("%.*s %s", SLICE_ARGS(address), tunnels[t].name)
-                                : mem_printf("%.*s %s %.*s", SLICE_ARGS(address), tunnels[t].name, SLICE_ARGS(key));
-    char *old = map_put(&w->nodes, pods, way);
-    w->tunnels += t != TUNNELS;
-    w->tunnels -= old != NULL && tunnel_of(old) != TUNNELS;
+    struct pod_route *route = NEW(struct pod_route), *old = map_put(&w->routes, pods, route);
+    (void)snprintf(route->node, sizeof route->node, "%.*s", SLICE_ARGS(node));
+    route->tunnel = t;
+    w->tunnels += t != TUNNEL_NONE;
+    w->tunnels -= old != NULL && old->tunnel != TUNNEL_NONE;
     mem_free(old);
+    return route;
 }
 
-/* The next hop through the tunnel to pods of the node `to`. Of IPv6 it follows from that address, too, so that nodes
- * need no other: fe80::4b:a09:d of 10.9.0.13. */
+/* The next hop in the tunnel for pods of the node `to`. For IPv6 it is derived from that address, so that nodes need
+ * no IPv6 address: fe80::4b:a09:d for 10.9.0.13. */
 static void hop_of(struct slice pods, struct slice to, char ret[IP_TEXT_MAX])
 {
     struct ip node, hop = {16, {0xfe, 0x80, [11] = 0x4b}};
@@ -78,7 +72,7 @@ static void hop_of(struct slice pods, struct slice to, char ret[IP_TEXT_MAX])
     ip_print(&hop, ret);
 }
 
-/* And back. */
+/* The inverse of hop_of. */
 static struct slice node_of(struct slice hop, char text[IP_TEXT_MAX])
 {
     struct ip address;
@@ -93,30 +87,32 @@ static struct slice node_of(struct slice hop, char text[IP_TEXT_MAX])
 void route_master_address(struct slice address, enum ip_family family, char ret[IP_TEXT_MAX])
 {
     struct ip four = {.size = 4}, six = {16, {0xfd, 0, 0, 0x4b}};
-    (void)ip_read(address, &four); /* the caller has checked it */
+    (void)ip_read(address, &four); /* the caller has validated it */
     memcpy(six.bytes + 12, four.bytes, 4);
     four.bytes[0] |= 0xf0;
     ip_print(family == IP_V4 ? &four : &six, ret);
 }
 
 /* `ip` prints a route to one address without a prefix length. */
-static bool leads_to_master(struct slice destination) { return slice_find(destination, '/') == destination.size; }
+static bool is_master(struct slice destination) { return slice_find(destination, '/') == destination.size; }
 
-void route_add_master_address6(const struct route_self *self, const char *prefix, const char *device, struct buf *out)
+void route_add_master_address6(const struct route_self *self, const char *device, struct buf *out)
 {
     char address[IP_TEXT_MAX];
     if (!self->master || !self->dual_stack)
         return;
     route_master_address(slice_str(self->address), IP_V6, address);
-    buf_printf(out, "%saddr add %s/128 dev %s nodad\n", prefix, address, device);
+    buf_printf(out, "addr add %s/128 dev %s nodad\n", address, device);
 }
 
-/* --- what the machine has --- */
+/* --- the host's state --- */
 
-void route_table_query(const struct route_self *self, struct buf *out)
+void route_table_query(const struct route_self *self, struct commands *out)
 {
-    buf_printf(out, "addr show to %s\naddr show group " ROUTE_GROUP "\nroute show table all proto " ROUTE_PROTOCOL "\n",
-               self->address);
+    const char *lines = arena_printf(
+        &out->arena, "addr show to %s\naddr show group " ROUTE_GROUP "\nroute show table all proto " ROUTE_PROTOCOL "\n",
+        self->address);
+    commands_add(out, (struct command){{"ip", "-force", "-batch", "-"}, .input = slice_str(lines), .captures = true});
 }
 
 static struct slice next_word(struct slice *line)
@@ -136,12 +132,12 @@ static struct slice word_after(struct slice line, const char *key)
     return (struct slice){0};
 }
 
-/* Of a device there are several lines; those of its addresses are indented:
+/* `ip` prints several lines for a device. Those of its addresses are indented:
  *   2: eth0@if7: <BROADCAST,…> mtu 1500 …
  *       link/ether 02:4b:0a:00:00:0b …
  *       inet 10.0.0.11/24 … */
 struct device {
-    enum route_tunnel tunnel; /* TUNNELS: none of ours */
+    enum route_tunnel tunnel; /* TUNNEL_NONE: not one of our devices */
     unsigned mtu;
     struct slice hardware;
 };
@@ -149,9 +145,10 @@ struct device {
 static void read_address(const struct route_self *self, const struct device *d, struct slice address, struct route_table *ret)
 {
     struct slice prefix = address, number = slice_cut(&prefix, '/');
-    if (d->tunnel != TUNNELS) {
-        (void)snprintf(ret->devices[d->tunnel], sizeof ret->devices[0], "%.*s %u %.*s", SLICE_ARGS(d->hardware), d->mtu,
-                       SLICE_ARGS(address));
+    if (d->tunnel != TUNNEL_NONE) {
+        struct tunnel_device *device = &ret->devices[d->tunnel];
+        (void)snprintf(device->mac, sizeof device->mac, "%.*s", SLICE_ARGS(d->hardware));
+        (void)snprintf(device->address, sizeof device->address, "%.*s", SLICE_ARGS(address));
     } else if (slice_is(number, self->address)) {
         (void)snprintf(ret->link, sizeof ret->link, "%.*s", SLICE_ARGS(address));
         ret->mtu = d->mtu;
@@ -160,10 +157,10 @@ static void read_address(const struct route_self *self, const struct device *d, 
 
 static enum route_tunnel tunnel_by(struct slice device)
 {
-    enum route_tunnel t = 0;
-    while (t < TUNNELS && !slice_is(device, tunnels[t].device))
-        t++;
-    return t;
+    for (enum route_tunnel t = TUNNEL_VXLAN; t < TUNNEL_COUNT; t++)
+        if (slice_is(device, tunnels[t].device))
+            return t;
+    return TUNNEL_NONE;
 }
 
 static struct device read_device(struct slice rest, struct route_table *ret)
@@ -173,12 +170,12 @@ static struct device read_device(struct slice rest, struct route_table *ret)
     struct device d = {.tunnel = tunnel_by(name)};
     for (size_t i = 0; i < mtu.size && i < 6; i++)
         d.mtu = d.mtu * 10 + (unsigned)(mtu.data[i] - '0');
-    if (d.tunnel != TUNNELS) /* one that is not finished is another one */
-        (void)snprintf(ret->devices[d.tunnel], sizeof ret->devices[0], "without an address");
+    if (d.tunnel != TUNNEL_NONE)
+        ret->devices[d.tunnel] = (struct tunnel_device){.exists = true, .mtu = d.mtu};
     return d;
 }
 
-bool route_is_wireguard_key(struct slice text)
+static bool is_wireguard_key(struct slice text)
 {
     static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     bool is = text.size == WIREGUARD_KEY_SIZE && text.data[text.size - 1] == '=';
@@ -187,8 +184,8 @@ bool route_is_wireguard_key(struct slice text)
     return is;
 }
 
-/* "KEY" is this node's, "KEY<tab>10.244.3.0/24 fd00:10:244:3::/64 10.9.0.13/32" another one's, in any order. A way
- * needs both, its route and its peer. */
+/* "KEY" is this node's key. "KEY<tab>10.244.3.0/24 fd00:10:244:3::/64 10.9.0.13/32" is a peer, with its addresses in
+ * any order. A route gets its key only if the peer's addresses match it. */
 static void read_key(struct slice line, struct route_table *ret)
 {
     struct slice rest = line, key = slice_cut(&rest, '\t'), all = rest, address = {0}, one;
@@ -199,46 +196,45 @@ static void read_key(struct slice line, struct route_table *ret)
     map_put(&ret->peers, key, ret);
     while ((one = next_word(&rest)).size > 0) {
         const struct slice number = slice_cut(&one, '/');
-        if (slice_is(one, "32") && map_get(&ret->nodes, number) == NULL) /* not a master's tunnel address */
+        if (slice_is(one, "32") && map_get(&ret->routes, number) == NULL) /* not a master's tunnel address */
             address = number;
     }
     while ((one = next_word(&all)).size > 0) {
         if (slice_has_suffix(one, SLICE("/32")) || slice_has_suffix(one, SLICE("/128")))
             one.size = slice_find(one, '/');
-        const char *way = map_get(&ret->nodes, one);
-        if (way != NULL && tunnel_of(way) == TUNNEL_WIREGUARD && slice_equal(address_of(way), address))
-            put(ret, one, address, TUNNEL_WIREGUARD, key);
+        struct pod_route *route = map_get(&ret->routes, one);
+        if (route != NULL && route->tunnel == TUNNEL_WIREGUARD && slice_is(address, route->node))
+            (void)snprintf(route->key, sizeof route->key, "%.*s", SLICE_ARGS(key));
     }
 }
 
 void route_table_read(const struct route_self *self, struct slice text, struct route_table *ret)
 {
-    struct device d = {.tunnel = TUNNELS};
+    struct device d = {.tunnel = TUNNEL_NONE};
     *ret = (struct route_table){.mtu = 0};
     while (text.size > 0) {
         struct slice line = slice_cut(&text, '\n'), rest = line, first = next_word(&rest),
                      via = word_after(rest, "via");
-        if (!slice_is(first, "valid_lft")) /* a lease runs down all the time */
+        if (!slice_is(first, "valid_lft")) /* a DHCP lease changes all the time */
             ret->sum = ret->sum * 31 + hash_bytes(line);
         if (slice_has_suffix(first, SLICE(":"))) {
             d = read_device(rest, ret);
         } else if (slice_is(first, "link/ether")) {
             d.hardware = next_word(&rest);
-        } else if (slice_is(first, "inet") || (slice_is(first, "inet6") && d.tunnel == TUNNELS)) {
+        } else if (slice_is(first, "inet") || (slice_is(first, "inet6") && d.tunnel == TUNNEL_NONE)) {
             read_address(self, &d, next_word(&rest), ret);
         } else if (via.size > 0) {
             char node[IP_TEXT_MAX];
-            put(ret, first, node_of(via, node), tunnel_by(word_after(rest, "dev")), (struct slice){0});
-        } else if (line.size >= WIREGUARD_KEY_SIZE && route_is_wireguard_key(slice_of(line.data, WIREGUARD_KEY_SIZE))) {
+            put(ret, first, node_of(via, node), tunnel_by(word_after(rest, "dev")));
+        } else if (line.size >= WIREGUARD_KEY_SIZE && is_wireguard_key(slice_of(line.data, WIREGUARD_KEY_SIZE))) {
             read_key(line, ret);
         }
     }
-    char *device = ret->devices[TUNNEL_WIREGUARD];
-    if (device[0] != '\0' && ret->key[0] == '\0')
-        (void)snprintf(device, sizeof ret->devices[0], "without a key");
+    if (ret->key[0] == '\0') /* a device without a key must be created again */
+        ret->devices[TUNNEL_WIREGUARD].address[0] = '\0';
 }
 
-/* --- what is wanted --- */
+/* --- the desired state --- */
 
 static bool shares_link(const struct route_table *has, struct slice address)
 {
@@ -247,27 +243,27 @@ static bool shares_link(const struct route_table *has, struct slice address)
     return ip_network_read(slice_str(has->link), &near) && ip_read(address, &its) && ip_range_has(&near, &its);
 }
 
-static void hardware_address(struct slice address, char ret[18])
+static void mac_of(struct slice address, char ret[ROUTE_MAC_TEXT_MAX])
 {
     uint32_t a = 0;
-    (void)model_address(address, &a); /* it is one */
-    (void)snprintf(ret, 18, "02:4b:%02x:%02x:%02x:%02x", a >> 24, a >> 16 & 255, a >> 8 & 255, a & 255);
+    (void)model_address(address, &a); /* the caller has validated it */
+    (void)snprintf(ret, ROUTE_MAC_TEXT_MAX, "02:4b:%02x:%02x:%02x:%02x", a >> 24, a >> 16 & 255, a >> 8 & 255, a & 255);
 }
 
 static void want_device(const struct route_self *self, const struct route_table *has, enum route_tunnel t, struct route_table *wanted)
 {
-    char hardware[18] = ""; /* WireGuard needs none */
+    struct tunnel_device *device = &wanted->devices[t];
     struct slice rest = slice_str(self->pods), own = slice_cut(&rest, '/');
+    *device = (struct tunnel_device){.exists = true, .mtu = has->mtu - tunnels[t].bytes};
     if (t == TUNNEL_VXLAN)
-        hardware_address(slice_str(self->address), hardware);
-    (void)snprintf(wanted->devices[t], sizeof wanted->devices[t], "%s %u %.*s/32", hardware,
-                   has->mtu - tunnels[t].bytes, SLICE_ARGS(own));
+        mac_of(slice_str(self->address), device->mac);
+    (void)snprintf(device->address, sizeof device->address, "%.*s/32", SLICE_ARGS(own));
 }
 
 void route_table_begin(const struct route_self *self, const struct route_table *has, struct route_table *wanted)
 {
     *wanted = (struct route_table){.mtu = 0};
-    if (self->mode == ROUTE_MODE_WIREGUARD) /* also while it is alone: others need its key */
+    if (self->mode == ROUTE_MODE_WIREGUARD) /* even without peers, because they need its key */
         want_device(self, has, TUNNEL_WIREGUARD, wanted);
 }
 
@@ -275,14 +271,19 @@ void route_table_want(const struct route_self *self, const struct route_table *h
 {
     const bool near = route_is_ipv6(node->pods) == route_is_ipv6(node->address) && shares_link(has, node->address),
                encrypts = self->mode == ROUTE_MODE_WIREGUARD;
-    if (encrypts ? !route_is_wireguard_key(node->key) : !near && self->mode == ROUTE_MODE_ROUTES) {
+    if (encrypts ? !is_wireguard_key(node->key) : !near && self->mode == ROUTE_MODE_ROUTES) {
         wanted->none++;
         return;
     }
-    const enum route_tunnel t = encrypts ? TUNNEL_WIREGUARD : near && self->mode != ROUTE_MODE_VXLAN ? TUNNELS : TUNNEL_VXLAN;
-    put(wanted, node->pods, node->address, t, encrypts ? node->key : (struct slice){0});
-    if (t == TUNNEL_VXLAN)
-        want_device(self, has, t, wanted);
+    if (encrypts) {
+        struct pod_route *route = put(wanted, node->pods, node->address, TUNNEL_WIREGUARD);
+        memcpy(route->key, node->key.data, WIREGUARD_KEY_SIZE);
+    } else if (near && self->mode != ROUTE_MODE_VXLAN) {
+        put(wanted, node->pods, node->address, TUNNEL_NONE);
+    } else {
+        put(wanted, node->pods, node->address, TUNNEL_VXLAN);
+        want_device(self, has, TUNNEL_VXLAN, wanted);
+    }
 }
 
 void route_table_want_master(const struct route_self *self, const struct route_table *has, struct slice address, struct slice key,
@@ -291,7 +292,7 @@ void route_table_want_master(const struct route_self *self, const struct route_t
     char tunnel_address[IP_TEXT_MAX];
     if (self->mode == ROUTE_MODE_ROUTES)
         return;
-    if (self->mode != ROUTE_MODE_AUTO || !shares_link(has, address)) { /* a neighbour uses its host address */
+    if (self->mode != ROUTE_MODE_AUTO || !shares_link(has, address)) { /* a neighbor uses its host address */
         route_master_address(address, IP_V4, tunnel_address);
         route_table_want(self, has, &(struct route_node){slice_str(tunnel_address), address, key}, wanted);
     }
@@ -301,94 +302,101 @@ void route_table_want_master(const struct route_self *self, const struct route_t
     }
 }
 
-/* --- from one to the other --- */
+/* --- the difference --- */
 
-static void make_device(const struct route_self *self, const char *text, struct buf *out)
+static void create_vxlan(const struct route_self *self, const struct tunnel_device *device, struct buf *out)
 {
-    struct slice rest = slice_str(text), hardware = slice_cut(&rest, ' '), mtu = slice_cut(&rest, ' ');
     buf_printf(out,
-               "link add " ROUTE_VXLAN_DEVICE " address %.*s mtu %.*s group " ROUTE_GROUP
+               "link add " ROUTE_VXLAN_DEVICE " address %s mtu %u group " ROUTE_GROUP
                " type vxlan external dstport " PORT "\n"
                "link set " ROUTE_VXLAN_DEVICE " addrgenmode none\n"
-               "addr add %.*s dev " ROUTE_VXLAN_DEVICE "\n"
+               "addr add %s dev " ROUTE_VXLAN_DEVICE "\n"
                "link set " ROUTE_VXLAN_DEVICE " up\n",
-               SLICE_ARGS(hardware), SLICE_ARGS(mtu), SLICE_ARGS(rest));
-    route_add_master_address6(self, "", ROUTE_VXLAN_DEVICE, out);
+               device->mac, device->mtu, device->address);
+    route_add_master_address6(self, ROUTE_VXLAN_DEVICE, out);
 }
 
-static void make_way(const struct route_self *self, struct slice pods, const char *way, struct buf *out)
+/* Whether pods also reach the node's own address through WireGuard. The node's IPv4 route carries that entry. */
+static bool has_node_route(struct slice pods, const struct pod_route *route)
 {
-    const struct slice to = address_of(way);
-    const enum route_tunnel t = tunnel_of(way);
-    char hardware[18], hop[IP_TEXT_MAX];
-    hop_of(pods, to, hop);
-    if (t == TUNNELS) {
-        buf_printf(out, "route replace %.*s via %.*s proto " ROUTE_PROTOCOL "\n", SLICE_ARGS(pods), SLICE_ARGS(to));
-    } else if (t == TUNNEL_WIREGUARD) {
-        if (!route_is_ipv6(pods) && !leads_to_master(pods)) /* the node itself, once */
-            buf_printf(
-                out, "route replace %.*s dev " ROUTE_WIREGUARD_DEVICE " table " ROUTE_POD_TABLE " proto " ROUTE_PROTOCOL "\n",
-                SLICE_ARGS(to));
+    return route->tunnel == TUNNEL_WIREGUARD && !route_is_ipv6(pods) && !is_master(pods);
+}
+
+static void add_route(const struct route_self *self, struct slice pods, const struct pod_route *route, struct buf *out)
+{
+    char mac[ROUTE_MAC_TEXT_MAX], hop[IP_TEXT_MAX];
+    hop_of(pods, slice_str(route->node), hop);
+    if (has_node_route(pods, route))
+        buf_printf(out, "route replace %s dev " ROUTE_WIREGUARD_DEVICE " table " ROUTE_POD_TABLE " proto " ROUTE_PROTOCOL "\n",
+                   route->node);
+    if (route->tunnel == TUNNEL_NONE) {
+        buf_printf(out, "route replace %.*s via %s proto " ROUTE_PROTOCOL "\n", SLICE_ARGS(pods), route->node);
+    } else if (route->tunnel == TUNNEL_WIREGUARD) {
         buf_printf(out, "route replace %.*s via %s dev " ROUTE_WIREGUARD_DEVICE " onlink proto " ROUTE_PROTOCOL "\n",
                    SLICE_ARGS(pods), hop);
     } else {
-        hardware_address(to, hardware);
+        mac_of(slice_str(route->node), mac);
         buf_printf(out,
                    "neigh replace %s lladdr %s dev " ROUTE_VXLAN_DEVICE " nud permanent\n"
-                   "route replace %.*s encap ip id " NETWORK_ID " src %s dst %.*s via %s dev " ROUTE_VXLAN_DEVICE
+                   "route replace %.*s encap ip id " NETWORK_ID " src %s dst %s via %s dev " ROUTE_VXLAN_DEVICE
                    " onlink proto " ROUTE_PROTOCOL "\n",
-                   hop, hardware, SLICE_ARGS(pods), self->address, SLICE_ARGS(to), hop);
+                   hop, mac, SLICE_ARGS(pods), self->address, route->node, hop);
     }
 }
 
-/* What belongs to a way beside its route. */
-static void end_way(struct slice pods, const char *way, struct buf *out)
+/* Deletes what `route` has and `wanted` (may be NULL) does not replace. */
+static void delete_route(struct slice pods, const struct pod_route *route, const struct pod_route *wanted, struct buf *out)
 {
-    const struct slice to = address_of(way);
     char hop[IP_TEXT_MAX];
-    hop_of(pods, to, hop);
-    if (tunnel_of(way) == TUNNEL_VXLAN)
+    if (wanted == NULL)
+        buf_printf(out, "route del %.*s proto " ROUTE_PROTOCOL "\n", SLICE_ARGS(pods));
+    else if (wanted->tunnel == route->tunnel && strcmp(wanted->node, route->node) == 0)
+        return;
+    hop_of(pods, slice_str(route->node), hop);
+    if (route->tunnel == TUNNEL_VXLAN)
         buf_printf(out, "neigh del %s dev " ROUTE_VXLAN_DEVICE "\n", hop);
-    else if (tunnel_of(way) == TUNNEL_WIREGUARD && !route_is_ipv6(pods) && !leads_to_master(pods))
-        buf_printf(out, "route del %.*s table " ROUTE_POD_TABLE " proto " ROUTE_PROTOCOL "\n", SLICE_ARGS(to));
+    if (has_node_route(pods, route))
+        buf_printf(out, "route del %s table " ROUTE_POD_TABLE " proto " ROUTE_PROTOCOL "\n", route->node);
 }
 
-void route_table_difference(const struct route_self *self, const struct route_table *has, const struct route_table *wanted, struct buf *out)
+void route_table_difference(const struct route_self *self, const struct route_table *has,
+                            const struct route_table *wanted, struct commands *out)
 {
-    bool other[TUNNELS + 1] = {false}; /* the device: what leads there goes with the old one */
+    bool replaced[TUNNEL_COUNT]; /* the kernel deletes the routes of a device together with it */
+    struct buf lines = {0};
     struct map_entry *e;
-    for (enum route_tunnel t = 0; t < TUNNELS; t++)
-        other[t] = strcmp(has->devices[t], wanted->devices[t]) != 0;
-    for (size_t at = 0; (e = map_next(&has->nodes, &at)) != NULL;) {
-        const char *now = map_get(&wanted->nodes, map_key(e));
-        if (now == NULL && !other[tunnel_of(e->value)])
-            buf_printf(out, "route del %.*s proto " ROUTE_PROTOCOL "\n", SLICE_ARGS(map_key(e)));
-        if (!other[tunnel_of(e->value)] && (now == NULL || !slice_equal(address_of(now), address_of(e->value)) ||
-                                            tunnel_of(now) != tunnel_of(e->value)))
-            end_way(map_key(e), e->value, out);
+    for (enum route_tunnel t = 0; t < TUNNEL_COUNT; t++)
+        replaced[t] = !tunnel_device_equal(&has->devices[t], &wanted->devices[t]);
+    for (size_t at = 0; (e = map_next(&has->routes, &at)) != NULL;) {
+        const struct pod_route *route = e->value;
+        if (!replaced[route->tunnel])
+            delete_route(map_key(e), route, map_get(&wanted->routes, map_key(e)), &lines);
     }
-    if (other[TUNNEL_WIREGUARD] && wanted->devices[TUNNEL_WIREGUARD][0] == '\0')
-        buf_printf(out,
+    if (replaced[TUNNEL_WIREGUARD] && !wanted->devices[TUNNEL_WIREGUARD].exists)
+        buf_printf(&lines,
                    "link del " ROUTE_WIREGUARD_DEVICE "\nrule del from %s lookup " ROUTE_POD_TABLE "\n"
                    "route del unreachable %s proto " ROUTE_PROTOCOL "\n",
                    self->pods, self->all_pods);
-    if (other[TUNNEL_VXLAN] && has->devices[TUNNEL_VXLAN][0] != '\0')
-        buf_append_str(out, "link del " ROUTE_VXLAN_DEVICE "\n");
-    if (other[TUNNEL_VXLAN] && wanted->devices[TUNNEL_VXLAN][0] != '\0')
-        make_device(self, wanted->devices[TUNNEL_VXLAN], out);
-    for (size_t at = 0; (e = map_next(&wanted->nodes, &at)) != NULL;) {
-        const char *before = map_get(&has->nodes, map_key(e));
-        if (before == NULL || strcmp(before, e->value) != 0 || other[tunnel_of(e->value)])
-            make_way(self, map_key(e), e->value, out);
+    if (replaced[TUNNEL_VXLAN] && has->devices[TUNNEL_VXLAN].exists)
+        buf_append_str(&lines, "link del " ROUTE_VXLAN_DEVICE "\n");
+    if (replaced[TUNNEL_VXLAN] && wanted->devices[TUNNEL_VXLAN].exists)
+        create_vxlan(self, &wanted->devices[TUNNEL_VXLAN], &lines);
+    for (size_t at = 0; (e = map_next(&wanted->routes, &at)) != NULL;) {
+        const struct pod_route *route = e->value;
+        if (replaced[route->tunnel] || !route_equal(map_get(&has->routes, map_key(e)), route))
+            add_route(self, map_key(e), route, &lines);
     }
+    if (lines.size > 0)
+        commands_add(out, (struct command){{"ip", "-force", "-batch", "-"}, .input = buf_slice(&lines)});
+    buf_release(&lines);
 }
 
 void route_table_release(struct route_table *w)
 {
     struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&w->nodes, &at)) != NULL;)
+    for (size_t at = 0; (e = map_next(&w->routes, &at)) != NULL;)
         mem_free(e->value);
-    map_release(&w->nodes);
+    map_release(&w->routes);
     map_release(&w->peers);
     *w = (struct route_table){.mtu = 0};
 }

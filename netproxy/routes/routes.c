@@ -54,7 +54,7 @@ struct routes {
     bool warned;
     enum routes_state state;
     struct proc_run command;
-    struct buf input;
+    struct commands commands; /* of the listing or change in progress */
     struct timer settle, relist;
     unsigned changes; /* since the last Node update */
     unsigned open;    /* informers, command and API call */
@@ -63,7 +63,7 @@ struct routes {
     void *closed_arg;
 };
 
-/* --- what nodes say --- */
+/* --- Nodes --- */
 
 static void digest_node(struct slice json, struct buf *out)
 {
@@ -212,7 +212,7 @@ static void end(struct deferred *d)
     void (*closed)(void *arg) = r->closed;
     void *arg = r->closed_arg;
     route_table_release(&r->has);
-    buf_release(&r->input);
+    commands_release(&r->commands);
     mem_free(r->node_name);
     mem_free(r->all_pods);
     mem_free(r);
@@ -231,48 +231,67 @@ static void settle_in(struct routes *r, unsigned ms)
         loop_timer_start(&r->env->loop, &r->settle, ms);
 }
 
-static void commanded(struct proc_run *run, int status, const struct proc_exit *exit)
+static void command_start(struct routes *r);
+
+static void commands_finish(struct routes *r, bool good)
 {
-    struct routes *r = run->data;
-    const bool good = status == 0 && exit->code == 0 && exit->signal == 0;
-    if (good && r->state == ROUTES_LISTING)
-        route_table_read(&r->self, buf_slice(&run->output), &r->has);
-    if (!good && r->closed == NULL) {
-        (void)err_set(&r->last, ERR_IO, "%.200s",
-                      status != 0             ? run->err.message
-                      : run->errors.size == 0 ? ""
-                                              : run->errors.data);
-        log_error(r->env->log, "cannot list or change the routes to the pods of other nodes", "reason=\"%s\" retry_ms=%d", r->last.message,
-                  RETRY_MS);
-    }
-    buf_release(&run->output);
-    buf_release(&run->errors);
+    const bool listed = good && r->state == ROUTES_LISTING;
+    if (listed)
+        route_table_read(&r->self, buf_slice(&r->commands.output), &r->has);
+    commands_release(&r->commands);
     /* A change is followed by a listing, because parts may have failed, or another program may have interfered. */
-    r->state = good && r->state == ROUTES_LISTING ? ROUTES_IDLE : ROUTES_NEW;
-    if (r->state != ROUTES_IDLE || !r->agreed || r->has.sum != r->agreed_sum)
+    r->state = listed ? ROUTES_IDLE : ROUTES_NEW;
+    if (!listed || !r->agreed || r->has.sum != r->agreed_sum)
         settle_in(r, good ? 0 : RETRY_MS);
     part_closed(r);
 }
 
-static void command(struct routes *r, enum routes_state state)
+static void on_command(struct proc_run *run, int status, const struct proc_exit *exit)
 {
-    static const char *const batch[] = {"ip", "-force", "-batch", "-", NULL}, *const script[] = {"sh", "-s", NULL};
-    r->state = state;
-    r->open++;
-    r->command = (struct proc_run){.argv = r->self.mode == ROUTE_MODE_WIREGUARD ? script : batch,
-                                   .input = buf_slice(&r->input),
+    struct routes *r = run->data;
+    const char *why = commands_current(&r->commands)->failure;
+    const bool succeeded = status == 0 && exit->code == 0 && exit->signal == 0;
+    const bool good = r->closed == NULL && commands_advance(&r->commands, succeeded, buf_slice(&run->output));
+    if (!good && r->closed == NULL) {
+        if (why == NULL)
+            why = status != 0 ? run->err.message : run->errors.data;
+        (void)err_set(&r->last, ERR_IO, "%.200s", why == NULL ? "" : why);
+        log_error(r->env->log, "cannot list or change the routes to the pods of other nodes",
+                  "reason=\"%s\" retry_ms=%d", r->last.message, RETRY_MS);
+    }
+    if (run->output.size > 0) /* it may be a private key */
+        explicit_bzero(run->output.data, run->output.size);
+    buf_release(&run->output);
+    buf_release(&run->errors);
+    if (good && commands_current(&r->commands) != NULL)
+        command_start(r);
+    else
+        commands_finish(r, good);
+}
+
+static void command_start(struct routes *r)
+{
+    const struct command *c = commands_current(&r->commands);
+    r->command = (struct proc_run){.argv = c->argv,
+                                   .input = c->input,
                                    .stdout_fd = -1,
                                    .stderr_fd = -1,
                                    .timeout_ms = COMMAND_WAIT_MS,
-                                   .done = commanded,
+                                   .done = on_command,
                                    .data = r};
     proc_run(&r->env->proc, &r->command);
+}
+
+static void commands_start(struct routes *r, enum routes_state state)
+{
+    r->state = state;
+    r->open++;
+    command_start(r);
 }
 
 static void change(struct routes *r)
 {
     struct route_table wanted;
-    struct buf lines = {0};
     if (r->has.link[0] == '\0') {
         log_error(r->env->log, "no network interface has this node's address", "address=%s retry_ms=%d", r->self.address,
                   RETRY_MS);
@@ -282,21 +301,18 @@ static void change(struct routes *r)
     }
     route_table_begin(&r->self, &r->has, &wanted);
     collect(r, &wanted);
-    route_table_difference(&r->self, &r->has, &wanted, &lines);
     if (r->self.mode == ROUTE_MODE_WIREGUARD)
-        wireguard_change(&r->self, &r->has, &wanted, buf_slice(&lines), &r->input);
-    else
-        buf_append_slice(&r->input, buf_slice(&lines));
-    buf_release(&lines);
-    r->agreed = r->input.size == 0 && (r->odd_since_ms == 0 || r->warned);
+        wireguard_difference(&r->self, &r->has, &wanted, &r->commands);
+    route_table_difference(&r->self, &r->has, &wanted, &r->commands);
+    r->agreed = r->commands.count == 0 && (r->odd_since_ms == 0 || r->warned);
     r->agreed_sum = r->has.sum;
-    r->settled = r->settled || r->input.size == 0;
-    if (r->input.size > 0 && ++r->changes > CHANGES_MAX) {
+    r->settled = r->settled || r->commands.count == 0;
+    if (r->commands.count > 0 && ++r->changes > CHANGES_MAX) {
         log_error(r->env->log, "the routes to the pods of other nodes keep changing back", "retry_ms=%d", RELIST_MS);
-    } else if (r->input.size > 0) {
+    } else if (r->commands.count > 0) {
         log_info(r->env->log, "changing the routes to the pods of other nodes", "routes=%zu tunnels=%u none=%u",
-                 wanted.nodes.size - wanted.tunnels, wanted.tunnels, wanted.none);
-        command(r, ROUTES_CHANGING);
+                 wanted.routes.size - wanted.tunnels, wanted.tunnels, wanted.none);
+        commands_start(r, ROUTES_CHANGING);
     }
     route_table_release(&wanted);
 }
@@ -385,21 +401,17 @@ static void settle(struct timer *t)
     struct routes *r = container_of(t, struct routes, settle);
     if (r->state == ROUTES_LISTING || r->state == ROUTES_CHANGING || !is_synced(r) || !know_self(r))
         return; /* the awaited event calls this again */
-    buf_reset(&r->input);
+    commands_release(&r->commands);
     if (r->state == ROUTES_IDLE) {
         (r->self.master ? publish_master : publish)(r);
         change(r);
         return;
     }
-    struct buf lines = {0};
     route_table_release(&r->has);
-    route_table_query(&r->self, &lines);
+    route_table_query(&r->self, &r->commands);
     if (r->self.mode == ROUTE_MODE_WIREGUARD)
-        wireguard_ask(buf_slice(&lines), &r->input);
-    else
-        buf_append_slice(&r->input, buf_slice(&lines));
-    buf_release(&lines);
-    command(r, ROUTES_LISTING);
+        wireguard_query(&r->commands);
+    commands_start(r, ROUTES_LISTING);
 }
 
 static void relist(struct timer *t)
@@ -514,7 +526,7 @@ bool routes_ready(const struct routes *r, struct buf *why)
     return r->settled;
 }
 
-size_t routes_held(const struct routes *r) { return r->has.nodes.size; }
+size_t routes_held(const struct routes *r) { return r->has.routes.size; }
 size_t routes_tunnels(const struct routes *r) { return r->has.tunnels; }
 
 void routes_close(struct routes *r, void (*closed)(void *arg), void *arg)

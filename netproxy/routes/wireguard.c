@@ -1,111 +1,98 @@
+/* The WireGuard device and its peers; see wireguard.h. */
 #include "common/base.h"
 
 #include "common/map.h"
 #include "netproxy/routes/wireguard.h"
 
-#include <stdio.h>
-
 #define DEVICE ROUTE_WIREGUARD_DEVICE
 #define PORT "51820"
 
-void wireguard_ask(struct slice lines, struct buf *out)
+/* Both fail while there is no device. */
+void wireguard_query(struct commands *out)
 {
-    buf_printf(out,
-               "ip -batch - <<'END' || exit\n%.*sEND\n"
-               "wg show " DEVICE " public-key 2>/dev/null\n"
-               "wg show " DEVICE " allowed-ips 2>/dev/null\n"
-               "exit 0\n",
-               SLICE_ARGS(lines));
+    commands_add(out, (struct command){{"wg", "show", DEVICE, "public-key"}, COMMAND_OPTIONAL, .captures = true});
+    commands_add(out, (struct command){{"wg", "show", DEVICE, "allowed-ips"}, COMMAND_OPTIONAL, .captures = true});
 }
 
-/* What pods send to nodes whose key is not known is refused, not sent as it is. */
-static void make_device(const struct route_self *self, const char *text, struct buf *out)
+/* The unreachable route rejects traffic to nodes whose key is not known, so that it is not sent unencrypted. */
+static void create_device(const struct route_self *self, const struct tunnel_device *device, struct commands *out)
 {
-    struct slice rest = slice_str(text), hardware = slice_cut(&rest, ' '), mtu = slice_cut(&rest, ' ');
-    (void)hardware; /* it has none */
-    buf_printf(out,
-               "ip link del " DEVICE " 2>/dev/null || :\n"
-               "ip link add " DEVICE " type wireguard 2>/dev/null || wireguard-go " DEVICE " >/dev/null 2>&1 ||\n"
-               "    { echo 'WireGuard is neither in this kernel nor installed as wireguard-go' >&2; exit 1; }\n"
-               "wg genkey | wg set " DEVICE " private-key /dev/stdin listen-port " PORT "\n"
-               "ip link set " DEVICE " mtu %.*s group " ROUTE_GROUP "\n"
-               "ip link set " DEVICE " addrgenmode none\n"
-               "ip addr add %.*s dev " DEVICE "\n"
-               "ip link set " DEVICE " up\n"
-               "while ip rule del table " ROUTE_POD_TABLE " 2>/dev/null; do :; done\n"
-               "ip rule add from %s lookup " ROUTE_POD_TABLE "\n"
-               "ip route replace unreachable %s proto " ROUTE_PROTOCOL "\n",
-               SLICE_ARGS(mtu), SLICE_ARGS(rest), self->pods, self->all_pods);
-    route_add_master_address6(self, "ip ", DEVICE, out);
+    static const struct command create[] = {
+        {{"ip", "link", "del", DEVICE}, .kind = COMMAND_OPTIONAL},
+        {{"ip", "link", "add", DEVICE, "type", "wireguard"}, .kind = COMMAND_OR_NEXT},
+        /* With LOG_LEVEL, the daemon would keep writing to our pipes after they are closed. */
+        {{"env", "-u", "LOG_LEVEL", "wireguard-go", DEVICE},
+         .failure = "the kernel has no WireGuard, and wireguard-go is not installed or failed"},
+        {{"wg", "genkey"}, .captures = true},
+        {{"wg", "set", DEVICE, "private-key", "/dev/stdin", "listen-port", PORT}, .reads_output = true},
+        {{"ip", "rule", "del", "table", ROUTE_POD_TABLE}, .kind = COMMAND_REPEATED},
+    };
+    struct buf lines = {0};
+    for (size_t i = 0; i < ARRAY_LEN(create); i++)
+        commands_add(out, create[i]);
+    buf_printf(&lines,
+               "link set " DEVICE " mtu %u group " ROUTE_GROUP "\n"
+               "link set " DEVICE " addrgenmode none\n"
+               "addr add %s dev " DEVICE "\n"
+               "link set " DEVICE " up\n"
+               "rule add from %s lookup " ROUTE_POD_TABLE "\n"
+               "route replace unreachable %s proto " ROUTE_PROTOCOL "\n",
+               device->mtu, device->address, self->pods, self->all_pods);
+    route_add_master_address6(self, DEVICE, &lines);
+    commands_add(out, (struct command){{"ip", "-batch", "-"}, .input = buf_slice(&lines)});
+    buf_release(&lines);
 }
 
-struct peer {
-    struct slice address, key;
-};
+static struct slice key_of(const struct map_entry *route) { return slice_str(((struct pod_route *)route->value)->key); }
 
-static struct peer peer_of(const char *way)
-{
-    struct slice rest = slice_str(way), address = slice_cut(&rest, ' ');
-    (void)slice_cut(&rest, ' '); /* "wireguard" */
-    return (struct peer){address, rest};
-}
-
-static void remove_peers(const struct route_table *has, const struct route_table *wanted, struct buf *out)
+static void remove_peers(const struct route_table *has, const struct route_table *wanted, struct commands *out)
 {
     struct map keys = {.entries = NULL};
     struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&wanted->nodes, &at)) != NULL;)
-        map_put(&keys, peer_of(e->value).key, e);
+    for (size_t at = 0; (e = map_next(&wanted->routes, &at)) != NULL;)
+        map_put(&keys, key_of(e), e);
     for (size_t at = 0; (e = map_next(&has->peers, &at)) != NULL;)
         if (map_get(&keys, map_key(e)) == NULL)
-            buf_printf(out, "wg set " DEVICE " peer %s remove\n", e->key);
+            commands_add(out, (struct command){.argv = {"wg", "set", DEVICE, "peer",
+                                                        arena_strdup(&out->arena, map_key(e)), "remove"}});
     map_release(&keys);
 }
 
-static bool differs(const struct route_table *has, struct slice pods, const char *way)
+static bool is_missing(const struct route_table *has, const struct map_entry *route)
 {
-    const char *now = map_get(&has->nodes, pods);
-    return now == NULL || strcmp(now, way) != 0;
+    return route != NULL && !route_equal(map_get(&has->routes, map_key(route)), route->value);
 }
 
-/* A peer has all its addresses in one place: what is added takes the place of what was there. */
-static void put_peers(const struct route_table *has, const struct route_table *wanted, bool from_scratch, struct buf *out)
+/* A peer's section must list the addresses of both families, because it replaces the previous list. */
+static void put_peers(const struct route_table *has, const struct route_table *wanted, bool all, struct commands *out)
 {
-    struct map sixes = {.entries = NULL}; /* key → the entry of its pods of IPv6 */
+    struct map ipv6 = {.entries = NULL}; /* key → the entry of the peer's IPv6 route */
     struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&wanted->nodes, &at)) != NULL;)
+    struct buf config = {0};
+    for (size_t at = 0; (e = map_next(&wanted->routes, &at)) != NULL;)
         if (route_is_ipv6(map_key(e)))
-            map_put(&sixes, peer_of(e->value).key, e);
-    for (size_t at = 0; (e = map_next(&wanted->nodes, &at)) != NULL;) {
-        const struct peer p = peer_of(e->value);
-        const struct map_entry *six = map_get(&sixes, p.key);
-        if (route_is_ipv6(map_key(e)) ||
-            !(from_scratch || differs(has, map_key(e), e->value) || (six != NULL && differs(has, map_key(six), six->value))))
+            map_put(&ipv6, key_of(e), e);
+    for (size_t at = 0; (e = map_next(&wanted->routes, &at)) != NULL;) {
+        const struct pod_route *route = e->value;
+        const struct map_entry *six = map_get(&ipv6, key_of(e));
+        if (route_is_ipv6(map_key(e)) || !(all || is_missing(has, e) || is_missing(has, six)))
             continue;
-        buf_printf(out, "[Peer]\nPublicKey = %.*s\nEndpoint = %.*s:" PORT "\nAllowedIPs = %s, %s%s%.*s/32\n",
-                   SLICE_ARGS(p.key), SLICE_ARGS(p.address), e->key, six == NULL ? "" : six->key,
-                   six == NULL ? "" : ", ", SLICE_ARGS(p.address));
+        buf_printf(&config, "[Peer]\nPublicKey = %s\nEndpoint = %s:" PORT "\nAllowedIPs = %s, %s%s%s/32\n", route->key,
+                   route->node, e->key, six == NULL ? "" : six->key, six == NULL ? "" : ", ", route->node);
     }
-    map_release(&sixes);
+    if (config.size > 0)
+        commands_add(out, (struct command){{"wg", "addconf", DEVICE, "/dev/stdin"}, .input = buf_slice(&config)});
+    buf_release(&config);
+    map_release(&ipv6);
 }
 
-void wireguard_change(const struct route_self *self, const struct route_table *has, const struct route_table *wanted,
-                      struct slice lines, struct buf *out)
+void wireguard_difference(const struct route_self *self, const struct route_table *has,
+                          const struct route_table *wanted, struct commands *out)
 {
-    const char *device = wanted->devices[TUNNEL_WIREGUARD];
-    const bool from_scratch = strcmp(has->devices[TUNNEL_WIREGUARD], device) != 0;
-    struct buf script = {0}, peers = {0};
-    if (from_scratch)
-        make_device(self, device, &script);
+    const bool is_new = !tunnel_device_equal(&has->devices[TUNNEL_WIREGUARD], &wanted->devices[TUNNEL_WIREGUARD]);
+    if (is_new)
+        create_device(self, &wanted->devices[TUNNEL_WIREGUARD], out);
     else
-        remove_peers(has, wanted, &script);
-    put_peers(has, wanted, from_scratch, &peers);
-    if (peers.size > 0)
-        buf_printf(&script, "wg addconf " DEVICE " /dev/stdin <<'END'\n%.*sEND\n", SLICE_ARGS(buf_slice(&peers)));
-    if (lines.size > 0)
-        buf_printf(&script, "ip -force -batch - <<'END'\n%.*sEND\n", SLICE_ARGS(lines));
-    if (script.size > 0)
-        buf_printf(out, "set -e\n%.*s", SLICE_ARGS(buf_slice(&script)));
-    buf_release(&peers);
-    buf_release(&script);
+        remove_peers(has, wanted, out);
+    put_peers(has, wanted, is_new, out);
 }

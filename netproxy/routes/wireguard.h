@@ -1,5 +1,5 @@
-/* Pure: WireGuard's device and the keys of other nodes, as scripts for sh around the lines of route_table.h. A node makes its
- * key with the device, where it stays: no file has it. The public one is in an annotation of its Node. */
+/* The commands that manage the WireGuard device and its peers. A node creates its private key with the device, and no
+ * file ever holds it. The public key is an annotation of its Node. Pure. routes.c calls this. */
 #ifndef NETPROXY_ROUTES_WIREGUARD_H
 #define NETPROXY_ROUTES_WIREGUARD_H
 
@@ -9,11 +9,12 @@
 
 #define WIREGUARD_ANNOTATION HOST_WIREGUARD_ANNOTATION
 
-/* `lines`: of route_table_query. Prints what route_table_read reads. */
-void wireguard_ask(struct slice lines, struct buf *out);
+/* Adds the commands that print the keys for route_table_read. They must follow those of route_table_query. */
+void wireguard_query(struct commands *out);
 
-/* `lines`: of route_table_difference. Nothing when nothing differs. */
-void wireguard_change(const struct route_self *self, const struct route_table *has, const struct route_table *wanted,
-                      struct slice lines, struct buf *out);
+/* Adds the commands that correct the device and its peers, if they differ. They must precede those of
+ * route_table_difference. */
+void wireguard_difference(const struct route_self *self, const struct route_table *has,
+                          const struct route_table *wanted, struct commands *out);
 
 #endif

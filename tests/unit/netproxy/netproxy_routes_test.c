@@ -49,9 +49,18 @@ struct expected {
     const char *mode, *machine, *nodes, *changes; /* nodes: "10.244.2.0/24 10.0.0.12[ KEY],…" */
 };
 
+/* Its arguments on one line, then its input. For the usual `ip -force -batch -`, only the input. */
+static void print_command(const struct command *c, struct buf *out)
+{
+    for (size_t i = 0; c->argv[i] != NULL && strcmp(c->argv[1], "-force") != 0; i++)
+        buf_printf(out, "%s%c", c->argv[i], c->argv[i + 1] == NULL ? '\n' : ' ');
+    buf_append_slice(out, c->input);
+}
+
 static void check_on(struct route_self self, const struct expected *c)
 {
     struct route_table has, wanted;
+    struct commands commands = {0};
     struct buf out = {0};
     assert_ok(route_mode_parse(c->mode, &self.mode, NULL));
     route_table_read(&self, slice_str(c->machine), &has);
@@ -64,14 +73,12 @@ static void check_on(struct route_self self, const struct expected *c)
             route_table_want(&self, &has, &(struct route_node){pods, address, key}, &wanted);
     }
     buf_append(&out, "", 0);
-    route_table_difference(&self, &has, &wanted, &out);
-    if (self.mode == ROUTE_MODE_WIREGUARD) {
-        struct buf lines = out;
-        out = (struct buf){0};
-        buf_append(&out, "", 0);
-        wireguard_change(&self, &has, &wanted, buf_slice(&lines), &out);
-        buf_release(&lines);
-    }
+    if (self.mode == ROUTE_MODE_WIREGUARD)
+        wireguard_difference(&self, &has, &wanted, &commands);
+    route_table_difference(&self, &has, &wanted, &commands);
+    for (size_t i = 0; i < commands.count; i++)
+        print_command(&commands.list[i], &out);
+    commands_release(&commands);
     assert_string_equal(out.data, c->changes);
     buf_release(&out);
     route_table_release(&has);
@@ -184,12 +191,12 @@ static void another_device(void **state)
 #define WG_TO_2 "10.244.2.0/24 via 10.0.0.12 dev keelson-wg onlink \n"
 #define PEER_2 KEY_2 "\t10.0.0.12/32 10.244.2.0/24\n"
 #define ADD_2                                                                                                          \
-    "wg addconf keelson-wg /dev/stdin <<'END'\n[Peer]\nPublicKey = " KEY_2                                             \
-    "\nEndpoint = 10.0.0.12:51820\nAllowedIPs = 10.244.2.0/24, 10.0.0.12/32\nEND\n"
+    "wg addconf keelson-wg /dev/stdin\n[Peer]\nPublicKey = " KEY_2                                             \
+    "\nEndpoint = 10.0.0.12:51820\nAllowedIPs = 10.244.2.0/24, 10.0.0.12/32\n"
 #define SIX_2 "fd00:10:244:2::/64"
 #define ROUTE_2                                                                                                        \
-    "ip -force -batch - <<'END'\nroute replace 10.0.0.12 dev keelson-wg table 77 proto 77\n"                           \
-    "route replace 10.244.2.0/24 via 10.0.0.12 dev keelson-wg onlink proto 77\nEND\n"
+    "route replace 10.0.0.12 dev keelson-wg table 77 proto 77\n"                           \
+    "route replace 10.244.2.0/24 via 10.0.0.12 dev keelson-wg onlink proto 77\n"
 
 static void encrypted(void **state)
 {
@@ -198,24 +205,24 @@ static void encrypted(void **state)
         {"wireguard", LINK WG WG_TO_2 KEY_1 "\n" PEER_2, "10.244.2.0/24 10.0.0.12 " KEY_2, ""},
         /* No way to who has no key, or none that is one. */
         {"wireguard", LINK WG KEY_1 "\n", "10.244.2.0/24 10.0.0.12,10.244.3.0/24 10.0.0.13 $(reboot)", ""},
-        {"wireguard", LINK WG KEY_1 "\n", "10.244.2.0/24 10.0.0.12 " KEY_2, "set -e\n" ADD_2 ROUTE_2},
+        {"wireguard", LINK WG KEY_1 "\n", "10.244.2.0/24 10.0.0.12 " KEY_2, ADD_2 ROUTE_2},
         /* Both families of a node are one peer. */
         {"wireguard", LINK WG WG_TO_2 KEY_1 "\n" PEER_2, "10.244.2.0/24 10.0.0.12 " KEY_2 "," SIX_2 " 10.0.0.12 " KEY_2,
-         "set -e\nwg addconf keelson-wg /dev/stdin <<'END'\n[Peer]\nPublicKey = " KEY_2
-         "\nEndpoint = 10.0.0.12:51820\nAllowedIPs = 10.244.2.0/24, " SIX_2 ", 10.0.0.12/32\nEND\n"
-         "ip -force -batch - <<'END'\nroute replace " SIX_2
-         " via fe80::4b:a00:c dev keelson-wg onlink proto 77\nEND\n"},
+         "wg addconf keelson-wg /dev/stdin\n[Peer]\nPublicKey = " KEY_2
+         "\nEndpoint = 10.0.0.12:51820\nAllowedIPs = 10.244.2.0/24, " SIX_2 ", 10.0.0.12/32\n"
+         "route replace " SIX_2
+         " via fe80::4b:a00:c dev keelson-wg onlink proto 77\n"},
         {"wireguard",
          LINK WG WG_TO_2 SIX_2 " via fe80::4b:a00:c dev keelson-wg metric 1024 onlink pref medium\n" KEY_1 "\n" KEY_2
                                "\t10.244.2.0/24 " SIX_2 " 10.0.0.12/32\n",
          "10.244.2.0/24 10.0.0.12 " KEY_2 "," SIX_2 " 10.0.0.12 " KEY_2, ""},
         /* It was booted, and has another key. */
         {"wireguard", LINK WG WG_TO_2 KEY_1 "\n" KEY_3 "\t10.244.2.0/24 10.0.0.12/32\n",
-         "10.244.2.0/24 10.0.0.12 " KEY_2, "set -e\nwg set keelson-wg peer " KEY_3 " remove\n" ADD_2 ROUTE_2},
+         "10.244.2.0/24 10.0.0.12 " KEY_2, "wg set keelson-wg peer " KEY_3 " remove\n" ADD_2 ROUTE_2},
         {"wireguard", LINK WG WG_TO_2 KEY_1 "\n" PEER_2, "",
-         "set -e\nwg set keelson-wg peer " KEY_2
-         " remove\nip -force -batch - <<'END'\nroute del 10.244.2.0/24 proto 77\n"
-         "route del 10.0.0.12 table 77 proto 77\nEND\n"},
+         "wg set keelson-wg peer " KEY_2
+         " remove\nroute del 10.244.2.0/24 proto 77\n"
+         "route del 10.0.0.12 table 77 proto 77\n"},
         /* And back to what needs no keys. */
         {"auto", LINK WG WG_TO_2, "10.244.2.0/24 10.0.0.12",
          "link del keelson-wg\nrule del from 10.244.1.0/24 lookup 77\nroute del unreachable 10.244.0.0/16 proto "
@@ -237,15 +244,68 @@ static void masters_without_pods(void **state)
          "proto 77\n"},
         /* No route in table 77: pods' requests to the API stay outside the tunnel. */
         {"wireguard", LINK WG KEY_1 "\n", "master 10.0.0.12 " KEY_2,
-         "set -e\nwg addconf keelson-wg /dev/stdin <<'END'\n[Peer]\nPublicKey = " KEY_2
-         "\nEndpoint = 10.0.0.12:51820\nAllowedIPs = 250.0.0.12, 10.0.0.12/32\nEND\n"
-         "ip -force -batch - <<'END'\nroute replace 250.0.0.12 via 10.0.0.12 dev keelson-wg onlink proto 77\nEND\n"},
+         "wg addconf keelson-wg /dev/stdin\n[Peer]\nPublicKey = " KEY_2
+         "\nEndpoint = 10.0.0.12:51820\nAllowedIPs = 250.0.0.12, 10.0.0.12/32\n"
+         "route replace 250.0.0.12 via 10.0.0.12 dev keelson-wg onlink proto 77\n"},
         {"wireguard",
          LINK WG "250.0.0.12 via 10.0.0.12 dev keelson-wg onlink \n" KEY_1 "\n" KEY_2 "\t10.0.0.12/32 250.0.0.12/32\n",
          "master 10.0.0.12 " KEY_2, ""},
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++)
         check(&cases[i]);
+}
+
+#define CREATE_WG                                                                                                      \
+    "ip link del keelson-wg\nip link add keelson-wg type wireguard\n"                                                  \
+    "wg genkey\nwg set keelson-wg private-key /dev/stdin listen-port 51820\n"
+
+/* Runs the commands that create the device. The program `failing` fails, and two old rules exist. */
+static bool create_wireguard(const char *failing, struct buf *ran)
+{
+    const struct route_self self = {ROUTE_MODE_WIREGUARD, "10.0.0.11", "10.244.1.0/24", .all_pods = "10.244.0.0/16"};
+    struct route_table has, wanted;
+    struct commands commands = {0};
+    const struct command *c;
+    unsigned rules = 2;
+    bool good = true;
+    route_table_read(&self, SLICE(LINK WG), &has); /* the device has no key */
+    route_table_begin(&self, &has, &wanted);
+    wireguard_difference(&self, &has, &wanted, &commands);
+    buf_reset(ran);
+    while (good && (c = commands_current(&commands)) != NULL) {
+        const size_t begin = ran->size;
+        print_command(c, ran);
+        const bool succeeds = c->kind == COMMAND_REPEATED ? rules-- > 0 : strstr(ran->data + begin, failing) == NULL;
+        good = commands_advance(&commands, succeeds, SLICE("output\n"));
+    }
+    assert_int_equal(commands.output.size, 0);
+    commands_release(&commands);
+    route_table_release(&has);
+    route_table_release(&wanted);
+    return good;
+}
+
+static void wireguard_device(void **state)
+{
+    (void)state;
+    struct buf ran = {0};
+    assert_true(create_wireguard("link del", &ran));
+    assert_string_equal(ran.data, CREATE_WG "output\n"
+                                            "ip rule del table 77\nip rule del table 77\nip rule del table 77\n"
+                                            "ip -batch -\n"
+                                            "link set keelson-wg mtu 1440 group 77\n"
+                                            "link set keelson-wg addrgenmode none\n"
+                                            "addr add 10.244.1.0/32 dev keelson-wg\n"
+                                            "link set keelson-wg up\n"
+                                            "rule add from 10.244.1.0/24 lookup 77\n"
+                                            "route replace unreachable 10.244.0.0/16 proto 77\n");
+    assert_true(create_wireguard("type wireguard", &ran));
+    assert_non_null(strstr(ran.data, "wireguard-go keelson-wg\nwg genkey\n"));
+    assert_false(create_wireguard("wireguard", &ran));
+    assert_null(strstr(ran.data, "genkey"));
+    assert_false(create_wireguard("private-key", &ran));
+    assert_string_equal(ran.data, CREATE_WG "output\n");
+    buf_release(&ran);
 }
 
 static void modes(void **state)
@@ -266,6 +326,7 @@ int main(void)
         cmocka_unit_test(only_what_differs),
         cmocka_unit_test(another_device),
         cmocka_unit_test(encrypted),
+        cmocka_unit_test(wireguard_device),
         cmocka_unit_test(modes),
         cmocka_unit_test(without_ipv4),
         cmocka_unit_test(masters_without_pods),
