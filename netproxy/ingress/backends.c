@@ -53,8 +53,8 @@ static void read_annotations(struct arena *arena, const struct json *service, st
     b->proxy_protocol = slice_is(protocol, "v1") ? 1 : slice_is(protocol, "v2") ? 2 : 0;
     b->timeout_s = seconds < 0 ? 0 : (unsigned)seconds;
     if (protocol.size > 0 && b->proxy_protocol == 0)
-        b->wrong = arena_printf(arena, "keelson.io/proxy-protocol: '%.*s' is ignored: use v1 or v2",
-                                SLICE_ARGS(protocol));
+        b->wrong =
+            arena_printf(arena, "keelson.io/proxy-protocol: '%.*s' is ignored: use v1 or v2", SLICE_ARGS(protocol));
     if (timeout.size > 0 && seconds <= 0)
         b->wrong = arena_printf(arena, "keelson.io/response-timeout: '%.*s' is ignored: use a duration from 1s to 24h",
                                 SLICE_ARGS(timeout));

@@ -9,8 +9,8 @@
 #include "netproxy/ingress/slots.h"
 
 struct config_options {
-    const char *directory;  /* absolute directory of the files */
-    const char *address; /* to listen on: "0.0.0.0" */
+    const char *directory; /* absolute directory of the files */
+    const char *address;   /* to listen on: "0.0.0.0" */
     unsigned http_port, https_port;
     const char *user;           /* the user that HAProxy switches to, or NULL */
     const char *chroot;         /* its root directory as that user; NULL: no chroot */

@@ -302,9 +302,9 @@ static void heard(struct engine *e, bool whole)
 {
     struct slice response, rest;
     const int pid = pid_of(buf_slice(&e->response), &response);
-    const bool wrong = e->state == ENGINE_FINDING   ? e->failed.code == 0 && (pid == 0 || pid == e->before)
+    const bool wrong = e->state == ENGINE_FINDING    ? e->failed.code == 0 && (pid == 0 || pid == e->before)
                        : e->state == ENGINE_UPDATING ? pid != 0 && pid != e->watch.pid
-                                                    : false;
+                                                     : false;
     if (wrong && e->tries++ < RESPONSE_TRIES) {
         loop_timer_start(&e->env->loop, &e->again, RESPONSE_TRY_MS);
         return;
@@ -322,8 +322,8 @@ static void heard(struct engine *e, bool whole)
         return;
     }
     if (!whole || wrong || !e->accepted(response))
-        (void)err_set(&e->failed, ERR_IO, "HAProxy rejected an endpoint update: %.*s", (int)MIN(response.size, (size_t)300),
-                      response.size == 0 ? "" : response.data);
+        (void)err_set(&e->failed, ERR_IO, "HAProxy rejected an endpoint update: %.*s",
+                      (int)MIN(response.size, (size_t)300), response.size == 0 ? "" : response.data);
     rest = slice_from(buf_slice(&e->lines), e->line);
     (void)slice_cut(&rest, '\n');
     e->line = e->lines.size - rest.size;
@@ -444,7 +444,8 @@ bool engine_has(const struct engine *e, const char *name, struct slice text)
     return has != NULL && slice_equal(buf_slice(has), text);
 }
 
-void engine_update(struct engine *e, struct slice lines, struct slice main_text, bool (*accepted)(struct slice response))
+void engine_update(struct engine *e, struct slice lines, struct slice main_text,
+                   bool (*accepted)(struct slice response))
 {
     ASSERT(!engine_busy(e));
     e->task = TASK_UPDATE;

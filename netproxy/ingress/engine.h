@@ -16,7 +16,7 @@ struct engine_options {
     const char *program;   /* "/usr/sbin/haproxy" */
     const char *hidden;    /* a file that HAProxy must not read (confined.h); NULL: it is not confined */
     const char *user;      /* the user in the main file, or NULL */
-    const char *directory;    /* absolute; holds the configuration and the socket */
+    const char *directory; /* absolute; holds the configuration and the socket */
     const char *main_file; /* its name in that directory; borrowed until the close */
     const char *socket;
     /* The task has finished. After a failure the previous HAProxy still runs, or was restarted from its files.
@@ -41,7 +41,8 @@ void engine_check(struct engine *e, struct map *files);
 bool engine_has(const struct engine *e, const char *name, struct slice text);
 /* Sends command lines to the running process. `accepted` checks each response. `main_text` is a main file with the
  * same effect, for a restart. The engine must not be busy. */
-void engine_update(struct engine *e, struct slice lines, struct slice main_text, bool (*accepted)(struct slice response));
+void engine_update(struct engine *e, struct slice lines, struct slice main_text,
+                   bool (*accepted)(struct slice response));
 /* HAProxy keeps running, and the next engine adopts it. */
 void engine_close(struct engine *e, void (*closed)(void *arg), void *arg);
 

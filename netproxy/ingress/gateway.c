@@ -394,8 +394,9 @@ static void read_rules(struct work *w, struct attached *a)
     else if (json_size(json_at(a->route, "spec.hostnames")) > HOSTNAMES_MAX)
         a->invalid = arena_printf(&w->model->arena, "hostnames: at most %d are supported", HOSTNAMES_MAX);
     else if (is_too_large(w, a->route))
-        a->invalid = arena_printf(&w->model->arena, "combinations of matches, hostnames and listeners: at most %d are supported",
-                                  ROUTE_MATCHES_MAX);
+        a->invalid =
+            arena_printf(&w->model->arena, "combinations of matches, hostnames and listeners: at most %d are supported",
+                         ROUTE_MATCHES_MAX);
     while (json_next(&host))
         if (!model_is_host(json_string(host.value)))
             a->invalid = "hostnames: an entry is not a valid host name";

@@ -55,7 +55,7 @@ struct ingress {
     struct mem_pool pool; /* of documents */
     struct certificates certificates;
     struct buf own_certificate; /* for hosts without a certificate */
-    struct map referenced;           /* Services and Secrets that the last pass looked up */
+    struct map referenced;      /* Services and Secrets that the last pass looked up */
     struct buf addresses;       /* JSON: the addresses for the status of Ingresses */
     bool addresses_given;
     size_t rank;      /* the number of nodes before this one */
@@ -420,7 +420,8 @@ static void engine_done(void *arg, int status, const struct err *why)
     n->failures++;
     n->last = *why;
     buf_reset(&n->frame);
-    log_error(n->env->log, "cannot update HAProxy; it keeps its previous configuration", "reason=\"%s\" retry_ms=%u", why->message, n->retry_ms);
+    log_error(n->env->log, "cannot update HAProxy; it keeps its previous configuration", "reason=\"%s\" retry_ms=%u",
+              why->message, n->retry_ms);
     settle_in(n, n->retry_ms);
     n->retry_ms = MIN(n->retry_ms * 2, (unsigned)INGRESS_RETRY_MAX_MS);
 }
@@ -496,7 +497,8 @@ static void slice_changed(void *arg, struct object *old, struct object *new)
 {
     struct ingress *n = arg;
     struct buf text = {0};
-    if (map_get(&n->referenced, service_of(old, &text)) != NULL || map_get(&n->referenced, service_of(new, &text)) != NULL)
+    if (map_get(&n->referenced, service_of(old, &text)) != NULL ||
+        map_get(&n->referenced, service_of(new, &text)) != NULL)
         settle_in(n, INGRESS_SETTLE_MS);
     buf_release(&text);
 }
@@ -586,7 +588,8 @@ static void watch_api(struct ingress *n, const char *node_selector)
 
 static int own_certificate(struct ingress *n, struct err *reterr)
 {
-    char *certificate = mem_printf("%s/own.crt", n->config.directory), *key = mem_printf("%s/own.key", n->config.directory);
+    char *certificate = mem_printf("%s/own.crt", n->config.directory),
+         *key = mem_printf("%s/own.key", n->config.directory);
     int rv = pki_make_ca("keelson ingress", clock_wall_ms(&n->env->clock) / 1000, 3650, certificate, key, reterr);
     if (rv == 0)
         rv = tls_read_pem(certificate, &n->own_certificate, reterr);
@@ -616,7 +619,7 @@ static void give_addresses(struct ingress *n, struct slice text)
 
 static void own_texts(struct config_options *c)
 {
-    const char **const texts[] = {&c->directory,         &c->address,    &c->user,    &c->proxies,
+    const char **const texts[] = {&c->directory,      &c->address,    &c->user,    &c->proxies,
                                   &c->proxy_protocol, &c->access_log, &c->metrics, &c->chroot};
     for (size_t i = 0; i < ARRAY_LEN(texts); i++)
         *texts[i] = mem_strdup(*texts[i]);
@@ -625,7 +628,7 @@ static void own_texts(struct config_options *c)
 static void free_all(struct ingress *n)
 {
     const struct config_options *c = &n->config;
-    const char *const texts[] = {c->directory,         c->address,    c->user,    c->proxies,
+    const char *const texts[] = {c->directory,      c->address,    c->user,    c->proxies,
                                  c->proxy_protocol, c->access_log, c->metrics, c->chroot};
     for (size_t i = 0; i < ARRAY_LEN(texts); i++)
         mem_free((void *)(uintptr_t)texts[i]);

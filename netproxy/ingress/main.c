@@ -33,8 +33,8 @@ static void close_ingress(void *component, void (*closed)(void *arg), void *arg)
 static int take_list(const char *flag, const char *text, char **ret, struct err *reterr)
 {
     if (strspn(text, "0123456789abcdefABCDEF:./,") != strlen(text))
-        return err_set(reterr, ERR_BAD_REQUEST, "--%s '%s' must be comma-separated addresses or CIDRs, such as 10.0.0.0/8",
-                       flag, text);
+        return err_set(reterr, ERR_BAD_REQUEST,
+                       "--%s '%s' must be comma-separated addresses or CIDRs, such as 10.0.0.0/8", flag, text);
     *ret = mem_strdup(text);
     for (char *at = *ret; (at = strchr(at, ',')) != NULL;)
         *at = ' ';
@@ -149,25 +149,28 @@ int main(int argc, char **argv)
         {"http-port", FLAG_INT, &me.http_port, "port on which HAProxy serves HTTP", 0, NULL},
         {"https-port", FLAG_INT, &me.https_port, "port on which HAProxy serves HTTPS", 0, NULL},
         {"default-certificate", FLAG_TEXT, &me.certificate,
-         "NAMESPACE/NAME of the TLS Secret for hosts without their own; if empty, a self-signed certificate is used", 0, NULL},
-        {"status-addresses", FLAG_TEXT, &me.addresses,
-         "comma-separated addresses or host names to publish in the status of Ingresses; if empty, the nodes' addresses", 0, NULL},
-        {"node-selector", FLAG_TEXT, &me.node_selector, "label selector of the nodes that run the ingress controller; if empty, all nodes", 0,
+         "NAMESPACE/NAME of the TLS Secret for hosts without their own; if empty, a self-signed certificate is used", 0,
          NULL},
-        {"proxies", FLAG_TEXT, &me.proxies,
-         "comma-separated CIDRs of proxies whose X-Forwarded- headers are trusted", 0, NULL},
+        {"status-addresses", FLAG_TEXT, &me.addresses,
+         "comma-separated addresses or host names to publish in the status of Ingresses; if empty, the nodes' "
+         "addresses",
+         0, NULL},
+        {"node-selector", FLAG_TEXT, &me.node_selector,
+         "label selector of the nodes that run the ingress controller; if empty, all nodes", 0, NULL},
+        {"proxies", FLAG_TEXT, &me.proxies, "comma-separated CIDRs of proxies whose X-Forwarded- headers are trusted",
+         0, NULL},
         {"proxy-protocol-from", FLAG_TEXT, &me.proxy_protocol,
          "comma-separated CIDRs of clients that must use the PROXY protocol", 0, NULL},
         {"access-log", FLAG_TEXT, &me.access_log, "syslog destination of the access log: /dev/log or ADDRESS:PORT", 0,
          NULL},
-        {"haproxy-metrics", FLAG_TEXT, &me.metrics_address, "ADDRESS:PORT on which HAProxy serves /metrics; if empty, it is disabled", 0,
-         NULL},
+        {"haproxy-metrics", FLAG_TEXT, &me.metrics_address,
+         "ADDRESS:PORT on which HAProxy serves /metrics; if empty, it is disabled", 0, NULL},
         {"haproxy", FLAG_TEXT, &me.program, "name or path of the HAProxy executable", 0, NULL},
-        {"haproxy-user", FLAG_TEXT, &me.user, "user that HAProxy switches to when root starts it; if empty, it does not switch", 0,
-         NULL},
+        {"haproxy-user", FLAG_TEXT, &me.user,
+         "user that HAProxy switches to when root starts it; if empty, it does not switch", 0, NULL},
         {"haproxy-chroot", FLAG_TEXT, &me.chroot,
-         "empty directory that HAProxy chroots to when it switches to --haproxy-user, unless --access-log is a socket", 0,
-         "KEELSON_HAPROXY_CHROOT"},
+         "empty directory that HAProxy chroots to when it switches to --haproxy-user, unless --access-log is a socket",
+         0, "KEELSON_HAPROXY_CHROOT"},
         {"haproxy-confine", FLAG_BOOL, &me.confine,
          "limit HAProxy to system files and --state with Landlock, so that it cannot read --key", 0,
          "KEELSON_HAPROXY_CONFINE"},
@@ -175,7 +178,8 @@ int main(int argc, char **argv)
     };
     const struct kube_process_spec spec = {
         .component = "ingress",
-        .usage = "ingress: configures an HAProxy on this node from Ingresses and Gateways\nusage: ingress --node-name NAME --state DIRECTORY --apiservers URL,URL --ca FILE --cert FILE --key FILE",
+        .usage = "ingress: configures an HAProxy on this node from Ingresses and Gateways\nusage: ingress --node-name "
+                 "NAME --state DIRECTORY --apiservers URL,URL --ca FILE --cert FILE --key FILE",
         .listen_http = "127.0.0.1:10254",
         .flags = flags,
         .start = start,

@@ -50,8 +50,9 @@ static bool host_is_usable(struct work *w, const struct json *ingress, struct sl
 {
     if (host.size == 0 || model_is_host(host))
         return true;
-    add_problem(w, ingress, "InvalidHost",
-         arena_printf(&w->out->arena, "\"%.*s\" is not a host name", (int)MIN(host.size, (size_t)100), host.data));
+    add_problem(
+        w, ingress, "InvalidHost",
+        arena_printf(&w->out->arena, "\"%.*s\" is not a host name", (int)MIN(host.size, (size_t)100), host.data));
     return false;
 }
 
@@ -110,10 +111,10 @@ static void add_route(struct work *w, const struct json *ingress, struct route r
     const char *owner = map_get(&w->taken, slice_str(key));
     if (owner != NULL) {
         add_problem(w, ingress, "Taken",
-             r.sort == ROUTE_DEFAULT
-                 ? arena_printf(&m->arena, "the default backend of %s is already set by Ingress %s",
-                                r.host[0] == '\0' ? "all other hosts" : r.host, owner)
-                 : arena_printf(&m->arena, "%s%s is already routed by Ingress %s", r.host, r.path, owner));
+                    r.sort == ROUTE_DEFAULT
+                        ? arena_printf(&m->arena, "the default backend of %s is already set by Ingress %s",
+                                       r.host[0] == '\0' ? "all other hosts" : r.host, owner)
+                        : arena_printf(&m->arena, "%s%s is already routed by Ingress %s", r.host, r.path, owner));
         return;
     }
     map_put(&w->taken, slice_str(key), (void *)me);
@@ -150,15 +151,18 @@ static void add_path(struct work *w, const struct json *ingress, const char *hos
     struct slice path = json_string_at(rule, "path");
     if (path.size > INGRESS_PATH_BYTES_MAX || (path.size > 0 ? path.data[0] != '/' : exact)) {
         add_problem(w, ingress, "ImpossiblePath",
-             arena_printf(&w->out->arena, "the path \"%.*s\" must begin with / and have at most %d bytes",
-                          (int)MIN(path.size, (size_t)100), path.size == 0 ? "" : path.data, INGRESS_PATH_BYTES_MAX));
+                    arena_printf(&w->out->arena, "the path \"%.*s\" must begin with / and have at most %d bytes",
+                                 (int)MIN(path.size, (size_t)100), path.size == 0 ? "" : path.data,
+                                 INGRESS_PATH_BYTES_MAX));
         return;
     }
     if (!path_is_possible(path)) {
-        add_problem(w, ingress, "ImpossiblePath",
-             arena_printf(&w->out->arena,
-                          "the path \"%.*s\" matches no request: percent-encode spaces and non-ASCII characters, as in %%20",
-                          SLICE_ARGS(path)));
+        add_problem(
+            w, ingress, "ImpossiblePath",
+            arena_printf(
+                &w->out->arena,
+                "the path \"%.*s\" matches no request: percent-encode spaces and non-ASCII characters, as in %%20",
+                SLICE_ARGS(path)));
         return;
     }
     while (!exact && path.size > 0 && path.data[path.size - 1] == '/')
@@ -216,7 +220,8 @@ static void add_host(struct work *w, const struct json *ingress, struct certific
         use->hosts[use->host_count++] = arena_strdup(&w->out->arena, host);
     } else if (strcmp(owner, use->secret) != 0) {
         add_problem(w, ingress, "Taken",
-             arena_printf(&w->out->arena, "the certificate of %.*s is already set by Secret %s", SLICE_ARGS(host), owner));
+                    arena_printf(&w->out->arena, "the certificate of %.*s is already set by Secret %s",
+                                 SLICE_ARGS(host), owner));
     }
 }
 
@@ -266,11 +271,11 @@ static void warn_of_annotations(struct work *w, const struct json *ingress)
         const struct slice value = json_string(i.value);
         if (memmem(i.key.data, i.key.size, others, strlen(others)) != NULL)
             add_problem(w, ingress, "NotSupported",
-                 arena_printf(&w->out->arena, "the annotation %.*s has no effect", SLICE_ARGS(i.key)));
+                        arena_printf(&w->out->arena, "the annotation %.*s has no effect", SLICE_ARGS(i.key)));
         else if (slice_is(i.key, redirect) && !slice_is(value, "false") && !slice_is(value, "true"))
-            add_problem(w, ingress, "NotSupported",
-                 arena_printf(&w->out->arena, "%s: '%.*s' is ignored: use true or false", redirect,
-                              SLICE_ARGS(value)));
+            add_problem(
+                w, ingress, "NotSupported",
+                arena_printf(&w->out->arena, "%s: '%.*s' is ignored: use true or false", redirect, SLICE_ARGS(value)));
     }
 }
 
@@ -293,7 +298,8 @@ void model_make(const struct model_input *in, struct model *ret)
     for (size_t i = 0; i < in->class_count; i++)
         if (slice_is(json_string_at(in->classes[i], "spec.controller"), INGRESS_CONTROLLER) &&
             json_at(in->classes[i], "spec.parameters") != NULL)
-            add_problem(&w, in->classes[i], "NotSupported", "spec.parameters has no effect: this controller takes no parameters");
+            add_problem(&w, in->classes[i], "NotSupported",
+                        "spec.parameters has no effect: this controller takes no parameters");
     for (size_t i = 0; i < in->ingress_count; i++)
         if (is_ours(&w, in->ingresses[i]) && json_at(in->ingresses[i], "metadata.deletionTimestamp") == NULL) {
             ret->served = model_grown(ret->served, ret->served_count, sizeof *ret->served);

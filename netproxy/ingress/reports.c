@@ -101,7 +101,8 @@ static void write_status(const struct findings *f, struct json_doc *d, const str
         buf_append_str(&body, "{\"status\":");
         json_print(s->status, &body);
         buf_append_char(&body, '}');
-        status_writer_add(f->writer, &(struct note){.id = id.data, .path = path, .body = buf_slice(&body), .patch = true});
+        status_writer_add(f->writer,
+                          &(struct note){.id = id.data, .path = path, .body = buf_slice(&body), .patch = true});
         mem_free(path);
     }
     buf_release(&id);

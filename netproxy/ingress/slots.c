@@ -50,7 +50,8 @@ static struct map set_of(const char *const *addresses, size_t count)
     struct map set = {0};
     for (size_t i = 0; i < count; i++)
         if (addresses[i] != NULL)
-            (void)map_put(&set, slice_str(addresses[i]), (void *)(uintptr_t)addresses[i]); /* the addresses are unique */
+            (void)map_put(&set, slice_str(addresses[i]),
+                          (void *)(uintptr_t)addresses[i]); /* the addresses are unique */
     return set;
 }
 

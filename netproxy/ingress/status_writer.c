@@ -63,8 +63,8 @@ static void written(struct kube_call *call, int status, struct slice body, const
     e->written = status == 0 || status == ERR_EXISTS || status == ERR_NOT_FOUND;
     e->due_ms = clock_monotonic_ms(&t->env->clock) + RETRY_MS;
     if (!e->written && t->closed == NULL)
-        log_warn(t->env->log, "cannot write a status or an Event", "path=%s reason=\"%s\" retry_ms=%d", e->path, why->message,
-                 RETRY_MS);
+        log_warn(t->env->log, "cannot write a status or an Event", "path=%s reason=\"%s\" retry_ms=%d", e->path,
+                 why->message, RETRY_MS);
     t->open--;
     if (t->closed == NULL)
         loop_timer_start(&t->env->loop, &t->tick, 0); /* more may be waiting than can be in flight */
@@ -120,7 +120,8 @@ void status_writer_add(struct status_writer *t, const struct note *n)
     struct entry *e = map_get(&t->entries, slice_str(n->id));
     if (e != NULL) {
         e->wanted = true;
-        if (e->written && !e->is_event && e->due_ms <= clock_monotonic_ms(&t->env->clock)) /* another client has undone it */
+        if (e->written && !e->is_event &&
+            e->due_ms <= clock_monotonic_ms(&t->env->clock)) /* another client has undone it */
             e->written = false;
         return;
     }

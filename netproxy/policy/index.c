@@ -23,7 +23,7 @@ struct named_set {
     char *port; /* NULL: it holds pods */
     char *key;  /* in set_names; nft(8) shows it as the comment */
     char name[SET_NAME_BYTES];
-    unsigned uses; /* by policies */
+    unsigned uses;  /* by policies */
     bool has_class; /* temporary, while a class joins sets: it is already a member */
 };
 
@@ -75,7 +75,7 @@ struct entry {
     char *spec; /* the original text */
     struct selector pods;
     const char *asks[POLICY_DIRECTIONS]; /* its chain; NULL: the policy does not cover that direction */
-    struct chain **chains;         /* each after those that it jumps to */
+    struct chain **chains;               /* each after those that it jumps to */
     size_t chain_count;
     struct named_set **sets;
     size_t set_count;
@@ -94,7 +94,8 @@ static void ask(struct policy_index *b, const struct pod *p, enum policy_directi
 static void emit_pod(struct policy_index *b, const struct pod *p, bool there)
 {
     const struct pod_class *s = p->pod_class;
-    for (enum policy_direction direction = POLICY_INGRESS; p->local && !there && direction < POLICY_DIRECTIONS; direction++)
+    for (enum policy_direction direction = POLICY_INGRESS; p->local && !there && direction < POLICY_DIRECTIONS;
+         direction++)
         if (s->asked[direction].taken > 0)
             b->table->isolate(b->arg, direction, &p->address, false);
     for (size_t i = 0; i < s->member_count; i++)
@@ -102,7 +103,8 @@ static void emit_pod(struct policy_index *b, const struct pod *p, bool there)
     for (enum policy_direction direction = POLICY_INGRESS; p->local && direction < POLICY_DIRECTIONS; direction++) {
         for (size_t i = 0; i < s->asked[direction].count; i++)
             if (s->asked[direction].places[i] != NULL)
-                ask(b, p, direction, i, there ? NULL : s->asked[direction].places[i], there ? s->asked[direction].places[i] : NULL);
+                ask(b, p, direction, i, there ? NULL : s->asked[direction].places[i],
+                    there ? s->asked[direction].places[i] : NULL);
         if (there && s->asked[direction].taken > 0)
             b->table->isolate(b->arg, direction, &p->address, true);
     }
@@ -206,7 +208,8 @@ static void begin_asking(struct policy_index *b, struct pod_class *s, enum polic
     while (place < s->asked[direction].count && s->asked[direction].places[place] != NULL)
         place++;
     if (place == s->asked[direction].count) {
-        s->asked[direction].places = mem_realloc(s->asked[direction].places, ++s->asked[direction].count * sizeof(struct entry *));
+        s->asked[direction].places =
+            mem_realloc(s->asked[direction].places, ++s->asked[direction].count * sizeof(struct entry *));
     }
     s->asked[direction].places[place] = e;
     s->asked[direction].taken++;
@@ -239,7 +242,8 @@ static void end_asking(struct policy_index *b, struct pod_class *s, enum policy_
     }
 }
 
-static void ask_newer(struct policy_index *b, struct pod_class *s, enum policy_direction direction, size_t place, struct entry *e)
+static void ask_newer(struct policy_index *b, struct pod_class *s, enum policy_direction direction, size_t place,
+                      struct entry *e)
 {
     const struct entry *before = s->asked[direction].places[place];
     s->asked[direction].places[place] = e;
@@ -648,8 +652,8 @@ static void write_chains(struct policy_index *b, struct entry *e, struct policy 
         if (!p->directions[direction].applies)
             continue;
         struct chain *c = NEW(struct chain);
-        (void)snprintf(c->name, sizeof c->name, "%s-%u-%.*s", direction == POLICY_INGRESS ? "ingress" : "egress", ++b->made,
-                       (int)MIN(key.size, (size_t)(CHAIN_NAME_BYTES - 24)), key.data);
+        (void)snprintf(c->name, sizeof c->name, "%s-%u-%.*s", direction == POLICY_INGRESS ? "ingress" : "egress",
+                       ++b->made, (int)MIN(key.size, (size_t)(CHAIN_NAME_BYTES - 24)), key.data);
         for (size_t i = 0; i < p->directions[direction].count; i++)
             write_rule(b, e, direction, &p->directions[direction].rules[i], c);
         end_chain(b, e, direction, c);
@@ -747,7 +751,7 @@ void policy_index_all(struct policy_index *b)
 }
 
 void policy_index_init(struct policy_index *b, enum ip_family family, const char *node_name,
-                      const struct policy_table *table, void *arg)
+                       const struct policy_table *table, void *arg)
 {
     *b = (struct policy_index){.table = table, .arg = arg, .family = family, .node_name = mem_strdup(node_name)};
     list_init(&b->sets);

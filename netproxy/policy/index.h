@@ -28,11 +28,12 @@ struct policy_table {
     void (*set)(void *arg, const char *set, bool with_ports, const char *comment); /* creates an empty set */
     void (*no_set)(void *arg, const char *set);
     void (*element)(void *arg, const char *set, const struct ip *address, uint16_t port, bool there);
-    void (*chain)(void *arg, enum policy_direction direction, const char *chain, const struct policy_match *rules, size_t count);
+    void (*chain)(void *arg, enum policy_direction direction, const char *chain, const struct policy_match *rules,
+                  size_t count);
     void (*no_chain)(void *arg, const char *chain);
     /* Changes the chain at position `place` among those that apply to a pod. `before` or `after` is NULL. */
-    void (*ask)(void *arg, enum policy_direction direction, unsigned place, const struct ip *address, const char *before,
-                const char *after);
+    void (*ask)(void *arg, enum policy_direction direction, unsigned place, const struct ip *address,
+                const char *before, const char *after);
     void (*isolate)(void *arg, enum policy_direction direction, const struct ip *address, bool isolated);
     void (*whole)(void *arg);
 };
@@ -43,7 +44,7 @@ struct policy_index {
     enum ip_family family;
     char *node_name;
     struct map spaces;    /* namespace → struct space * */
-    struct map classes;     /* labels and named ports → struct pod_class * */
+    struct map classes;   /* labels and named ports → struct pod_class * */
     struct map pods;      /* "namespace/name" → struct pod * */
     struct map addresses; /* struct ip → the struct pod * that owns it */
     struct map policies;  /* "namespace/name" → struct entry * */
@@ -54,7 +55,7 @@ struct policy_index {
 };
 
 void policy_index_init(struct policy_index *b, enum ip_family family, const char *node_name,
-                      const struct policy_table *table, void *arg);
+                       const struct policy_table *table, void *arg);
 void policy_index_release(struct policy_index *b); /* tells nobody */
 
 /* These take objects from informers that use the policy_digest_… functions. */

@@ -202,8 +202,8 @@ static void isolate(void *arg, enum policy_direction direction, const struct ip 
     put_element(arg, name, address_key(address), isolated);
 }
 
-static void ask(void *arg, enum policy_direction direction, unsigned place, const struct ip *address, const char *before,
-                const char *after)
+static void ask(void *arg, enum policy_direction direction, unsigned place, const struct ip *address,
+                const char *before, const char *after)
 {
     struct policy_nft *n = arg;
     const struct slice key = address_key(address);
@@ -218,7 +218,8 @@ static void ask(void *arg, enum policy_direction direction, unsigned place, cons
                         (struct nft_value){NFT_VALUE_JUMP, slice_of(after, strlen(after) + 1)});
 }
 
-static void begin_rule(struct nft_batch *b, enum policy_direction direction, const char *name, const struct policy_match *m)
+static void begin_rule(struct nft_batch *b, enum policy_direction direction, const char *name,
+                       const struct policy_match *m)
 {
     nft_rule(b, name);
     if (m->peers != NULL)
@@ -238,7 +239,8 @@ static void end_rule(struct nft_batch *b, const struct policy_match *m)
     nft_batch_whole(b); /* nothing jumps to the chain yet */
 }
 
-static void chain(void *arg, enum policy_direction direction, const char *name, const struct policy_match *rules, size_t count)
+static void chain(void *arg, enum policy_direction direction, const char *name, const struct policy_match *rules,
+                  size_t count)
 {
     struct nft_batch *b = &((struct policy_nft *)arg)->batch;
     nft_add_chain(b, name);

@@ -97,7 +97,8 @@ static void read_port(const struct json *v, struct policy_rule *ret)
 static int read_rule(const struct json *rule, const char *peers_field, enum ip_family family, struct policy_rule *ret,
                      struct err *reterr)
 {
-    struct json_iterator peers = json_iterate(json_get(rule, peers_field)), ports = json_iterate(json_get(rule, "ports"));
+    struct json_iterator peers = json_iterate(json_get(rule, peers_field)),
+                         ports = json_iterate(json_get(rule, "ports"));
     int rv = 0;
     *ret = (struct policy_rule){.everybody = json_size(json_get(rule, peers_field)) == 0};
     while (rv == 0 && json_next(&peers))
@@ -153,14 +154,15 @@ int policy_read(const struct json *object, enum ip_family family, struct policy 
     for (size_t direction = 0; direction < POLICY_DIRECTIONS; direction++) {
         const struct json *rules = json_get(spec, directions[direction].rules);
         /* Without policyTypes, ingress always applies, and egress if it has rules. */
-        p.directions[direction].applies =
-            json_size(types) > 0 ? names(types, directions[direction].type) : direction == POLICY_INGRESS || json_size(rules) > 0;
+        p.directions[direction].applies = json_size(types) > 0 ? names(types, directions[direction].type)
+                                                               : direction == POLICY_INGRESS || json_size(rules) > 0;
         if (!p.directions[direction].applies)
             continue;
         p.directions[direction].rules = mem_zalloc((json_size(rules) + 1) * sizeof *p.directions[direction].rules);
         struct json_iterator i = json_iterate(rules);
         while (rv == 0 && json_next(&i))
-            rv = read_rule(i.value, directions[direction].peers_field, family, &p.directions[direction].rules[p.directions[direction].count++], reterr);
+            rv = read_rule(i.value, directions[direction].peers_field, family,
+                           &p.directions[direction].rules[p.directions[direction].count++], reterr);
     }
     if (rv != 0)
         release_rules(&p);

@@ -109,9 +109,10 @@ void route_add_master_address6(const struct route_self *self, const char *device
 
 void route_table_query(const struct route_self *self, struct commands *out)
 {
-    const char *lines = arena_printf(
-        &out->arena, "addr show to %s\naddr show group " ROUTE_GROUP "\nroute show table all proto " ROUTE_PROTOCOL "\n",
-        self->address);
+    const char *lines = arena_printf(&out->arena,
+                                     "addr show to %s\naddr show group " ROUTE_GROUP
+                                     "\nroute show table all proto " ROUTE_PROTOCOL "\n",
+                                     self->address);
     commands_add(out, (struct command){{"ip", "-force", "-batch", "-"}, .input = slice_str(lines), .captures = true});
 }
 
@@ -142,7 +143,8 @@ struct device {
     struct slice hardware;
 };
 
-static void read_address(const struct route_self *self, const struct device *d, struct slice address, struct route_table *ret)
+static void read_address(const struct route_self *self, const struct device *d, struct slice address,
+                         struct route_table *ret)
 {
     struct slice prefix = address, number = slice_cut(&prefix, '/');
     if (d->tunnel != TUNNEL_NONE) {
@@ -250,7 +252,8 @@ static void mac_of(struct slice address, char ret[ROUTE_MAC_TEXT_MAX])
     (void)snprintf(ret, ROUTE_MAC_TEXT_MAX, "02:4b:%02x:%02x:%02x:%02x", a >> 24, a >> 16 & 255, a >> 8 & 255, a & 255);
 }
 
-static void want_device(const struct route_self *self, const struct route_table *has, enum route_tunnel t, struct route_table *wanted)
+static void want_device(const struct route_self *self, const struct route_table *has, enum route_tunnel t,
+                        struct route_table *wanted)
 {
     struct tunnel_device *device = &wanted->devices[t];
     struct slice rest = slice_str(self->pods), own = slice_cut(&rest, '/');
@@ -267,7 +270,8 @@ void route_table_begin(const struct route_self *self, const struct route_table *
         want_device(self, has, TUNNEL_WIREGUARD, wanted);
 }
 
-void route_table_want(const struct route_self *self, const struct route_table *has, const struct route_node *node, struct route_table *wanted)
+void route_table_want(const struct route_self *self, const struct route_table *has, const struct route_node *node,
+                      struct route_table *wanted)
 {
     const bool near = route_is_ipv6(node->pods) == route_is_ipv6(node->address) && shares_link(has, node->address),
                encrypts = self->mode == ROUTE_MODE_WIREGUARD;
@@ -286,8 +290,8 @@ void route_table_want(const struct route_self *self, const struct route_table *h
     }
 }
 
-void route_table_want_master(const struct route_self *self, const struct route_table *has, struct slice address, struct slice key,
-                      struct route_table *wanted)
+void route_table_want_master(const struct route_self *self, const struct route_table *has, struct slice address,
+                             struct slice key, struct route_table *wanted)
 {
     char tunnel_address[IP_TEXT_MAX];
     if (self->mode == ROUTE_MODE_ROUTES)
@@ -327,8 +331,9 @@ static void add_route(const struct route_self *self, struct slice pods, const st
     char mac[ROUTE_MAC_TEXT_MAX], hop[IP_TEXT_MAX];
     hop_of(pods, slice_str(route->node), hop);
     if (has_node_route(pods, route))
-        buf_printf(out, "route replace %s dev " ROUTE_WIREGUARD_DEVICE " table " ROUTE_POD_TABLE " proto " ROUTE_PROTOCOL "\n",
-                   route->node);
+        buf_printf(
+            out, "route replace %s dev " ROUTE_WIREGUARD_DEVICE " table " ROUTE_POD_TABLE " proto " ROUTE_PROTOCOL "\n",
+            route->node);
     if (route->tunnel == TUNNEL_NONE) {
         buf_printf(out, "route replace %.*s via %s proto " ROUTE_PROTOCOL "\n", SLICE_ARGS(pods), route->node);
     } else if (route->tunnel == TUNNEL_WIREGUARD) {
@@ -345,7 +350,8 @@ static void add_route(const struct route_self *self, struct slice pods, const st
 }
 
 /* Deletes what `route` has and `wanted` (may be NULL) does not replace. */
-static void delete_route(struct slice pods, const struct pod_route *route, const struct pod_route *wanted, struct buf *out)
+static void delete_route(struct slice pods, const struct pod_route *route, const struct pod_route *wanted,
+                         struct buf *out)
 {
     char hop[IP_TEXT_MAX];
     if (wanted == NULL)

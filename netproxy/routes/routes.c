@@ -293,8 +293,8 @@ static void change(struct routes *r)
 {
     struct route_table wanted;
     if (r->has.link[0] == '\0') {
-        log_error(r->env->log, "no network interface has this node's address", "address=%s retry_ms=%d", r->self.address,
-                  RETRY_MS);
+        log_error(r->env->log, "no network interface has this node's address", "address=%s retry_ms=%d",
+                  r->self.address, RETRY_MS);
         r->state = ROUTES_NEW;
         settle_in(r, RETRY_MS);
         return;
@@ -326,7 +326,8 @@ static void published(struct kube_call *call, int status, struct slice body, con
     if (early)
         settle_in(r, EARLY_MS);
     if (status != 0 && !early && r->closed == NULL) /* it is retried soon */
-        log_error(r->env->log, "cannot publish this host's pod network mode and WireGuard key", "reason=\"%s\"", why->message);
+        log_error(r->env->log, "cannot publish this host's pod network mode and WireGuard key", "reason=\"%s\"",
+                  why->message);
     r->agreed = r->agreed && status == 0;
     r->publishes = false;
     part_closed(r);
@@ -489,9 +490,9 @@ struct routes *routes_new(const struct routes_options *o)
     r->node_name = mem_strdup(o->node_name == NULL ? "" : o->node_name);
     r->all_pods = first_network(o->cluster_cidr);
     r->self = (struct route_self){.mode = o->mode,
-                                 .all_pods = r->all_pods,
-                                 .master = o->master_address != NULL,
-                                 .dual_stack = strchr(o->cluster_cidr, ',') != NULL};
+                                  .all_pods = r->all_pods,
+                                  .master = o->master_address != NULL,
+                                  .dual_stack = strchr(o->cluster_cidr, ',') != NULL};
     if (r->self.master)
         (void)snprintf(r->self.address, sizeof r->self.address, "%s", o->master_address);
     if (r->self.master && model_ipv4(slice_str(o->master_address))) {

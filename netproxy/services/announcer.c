@@ -151,7 +151,8 @@ static void end(struct deferred *d)
 
 static void changed(struct announcer *a)
 {
-    log_info(a->env->log, a->adds ? "acquired a load balancer address" : "released a load balancer address", "address=%s", a->address);
+    log_info(a->env->log, a->adds ? "acquired a load balancer address" : "released a load balancer address",
+             "address=%s", a->address);
     if (a->adds)
         hold(a, slice_str(a->address), ANNOUNCE_TIMES);
     else
@@ -163,7 +164,8 @@ static void commanded(struct proc_run *run, int status, const struct proc_exit *
     struct announcer *a = run->data;
     bool good = status == 0 && exit->code == 0 && exit->signal == 0, listing = a->state == ANNOUNCER_LISTING;
     if (!good && a->closed == NULL)
-        log_error(a->env->log, "cannot update the load balancer addresses", "address=%s reason=\"%.*s\"", listing ? "" : a->address,
+        log_error(a->env->log, "cannot update the load balancer addresses", "address=%s reason=\"%.*s\"",
+                  listing ? "" : a->address,
                   status != 0 ? (int)strlen(run->err.message) : (int)MIN(run->errors.size, (size_t)200),
                   status != 0             ? run->err.message
                   : run->errors.size == 0 ? ""

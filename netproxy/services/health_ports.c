@@ -76,8 +76,8 @@ static void listen_at(struct port *p)
     if (http_server_new(p->owner->options.uv, &o, &p->server, &why) == 0)
         p->owner->open++;
     else
-        log_error(p->owner->options.env->log, "cannot listen on the health check node port of a Service", "service=%s reason=\"%s\"", p->key,
-                  why.message);
+        log_error(p->owner->options.env->log, "cannot listen on the health check node port of a Service",
+                  "service=%s reason=\"%s\"", p->key, why.message);
 }
 
 static void end(struct deferred *d)

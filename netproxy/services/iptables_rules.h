@@ -18,8 +18,7 @@ struct iptables_rules {
     const char *cidr;   /* of the pods; borrowed */
     bool hides_pods;    /* masquerade traffic from pods to other destinations */
     struct map changed; /* the ports to rewrite, by "namespace/service:port protocol" */
-    struct map
-        chains; /* same keys → names of their chains, each followed by a space; key "": unassigned */
+    struct map chains;  /* same keys → names of their chains, each followed by a space; key "": unassigned */
 };
 
 void iptables_rules_release(struct iptables_rules *r);

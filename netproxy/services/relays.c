@@ -163,8 +163,7 @@ static struct port *port_new(struct relays *r, const struct rule *rule)
                  ? err_set(&why, ERR_BAD_REQUEST, "the userspace mode does not support SCTP: use nftables or iptables")
                  : uv_carry_new(r->uv, &o, &p->carry, &p->number, &why);
     if (rv != 0)
-        log_error(r->env->log, "cannot proxy a Service port", "port=%s reason=\"%s\"", rule->comment,
-                  why.message);
+        log_error(r->env->log, "cannot proxy a Service port", "port=%s reason=\"%s\"", rule->comment, why.message);
     return p;
 }
 

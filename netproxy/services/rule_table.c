@@ -115,7 +115,8 @@ static bool same(const struct rule *a, const struct rule *b)
            a->affinity_seconds == b->affinity_seconds && same_endpoints(a, b);
 }
 
-static void report_changes(const struct rule *before, const struct rule *after, rule_table_changed_fn *changed, void *arg)
+static void report_changes(const struct rule *before, const struct rule *after, rule_table_changed_fn *changed,
+                           void *arg)
 {
     if (before != after && (before == NULL || after == NULL || !same(before, after)))
         changed(arg, before, after);
@@ -125,8 +126,8 @@ void rule_table_put(struct rule_table *b, struct slice key, struct rules *r, rul
 {
     struct rules *old = map_get(&b->services, key);
     size_t old_count = old == NULL ? 0 : old->count;
-    struct rule **before =
-        mem_alloc((old_count + r->count + 1) * sizeof *before); /* the active rule of each affected protocol, address and port */
+    struct rule **before = mem_alloc((old_count + r->count + 1) *
+                                     sizeof *before); /* the active rule of each affected protocol, address and port */
     for (size_t i = 0; i < old_count; i++)
         before[i] = in_force(b, &old->rules[i]);
     for (size_t i = 0; i < r->count; i++) {

@@ -10,7 +10,7 @@
 /* A zeroed struct is empty. */
 struct rule_table {
     struct map services; /* "namespace/name" → struct rules * */
-    struct map claims; /* protocol, address and port → list of struct rule *, linked by `next_claim` */
+    struct map claims;   /* protocol, address and port → list of struct rule *, linked by `next_claim` */
 };
 
 /* `before` and `after` have the same protocol, address and port. Either may be NULL. They are borrowed for the call. */

@@ -19,10 +19,10 @@ int cri_config_check_volumes(const struct pod *p, struct err *reterr)
 {
     for (size_t i = 0; i < p->volume_count; i++)
         if (p->volumes[i].kind == POD_VOLUME_IMAGE)
-            return err_set(
-                reterr, ERR_INVALID,
-                "MountVolume.SetUp failed for volume \"%s\" : only the node agent's built-in runtime supports image volumes",
-                p->volumes[i].name);
+            return err_set(reterr, ERR_INVALID,
+                           "MountVolume.SetUp failed for volume \"%s\" : only the node agent's built-in runtime "
+                           "supports image volumes",
+                           p->volumes[i].name);
     return 0;
 }
 
@@ -233,7 +233,8 @@ static int put_seccomp(struct json_doc *d, struct json *security, const struct c
     if (c->seccomp_file == NULL)
         return 0;
     if (!pod_path_descends(c->seccomp_file))
-        return err_set(reterr, ERR_INVALID, "seccomp profile \"%s\" is outside the node's profile directory", c->seccomp_file);
+        return err_set(reterr, ERR_INVALID, "seccomp profile \"%s\" is outside the node's profile directory",
+                       c->seccomp_file);
     json_set_str(d, profile, "localhost_ref", o->seccomp_path);
     return 0;
 }

@@ -17,7 +17,7 @@
 
 #define STOP_TIMEOUT_MS 15000
 #define PULL_TIMEOUT_MS (24 * 60 * 60 * 1000) /* the runtime detects stalled pulls */
-#define EXEC_RESPONSE_MS 10000                  /* from a command's exit to the runtime's response */
+#define EXEC_RESPONSE_MS 10000                /* from a command's exit to the runtime's response */
 
 struct call {
     struct runtime_work w;
@@ -79,7 +79,7 @@ static void on_response(struct grpc_query *a, int status, const struct err *why)
 }
 
 static void query(struct call *c, const struct grpc_method *method, const struct json *request, unsigned timeout_ms,
-                void (*then)(struct call *c, int status))
+                  void (*then)(struct call *c, int status))
 {
     c->then = then;
     c->querying = true;
@@ -516,8 +516,7 @@ static void on_container_started(struct call *c, int status)
     refusal_unwrap(c);
     struct err why = c->w.err;
     if (runtime_work_attempt_unstarted(&c->w, c->directory) < 0)
-        log_warn(c->rt->env->log, "cannot record a failed container start", "id=%s folder=%s", c->id,
-                 c->directory);
+        log_warn(c->rt->env->log, "cannot record a failed container start", "id=%s folder=%s", c->id, c->directory);
     started_report(c, runtime_name(c));
     c->w.request->unstarted = true;
     c->w.err = why;
@@ -748,7 +747,8 @@ static void on_exec(struct call *c, int status)
     struct runtime_call *r = c->w.request;
     const uint64_t took_ms = (clock_monotonic_ns(&c->rt->env->clock) - c->began_ns) / 1000000;
     for (size_t i = 0; i < ARRAY_LEN(streams) && status == 0; i++)
-        (void)base64_decode(json_string(json_get(c->query.response, streams[i])), &c->output); /* our own decoder wrote it */
+        (void)base64_decode(json_string(json_get(c->query.response, streams[i])),
+                            &c->output); /* our own decoder wrote it */
     r->output = slice_of(c->output.data, MIN(c->output.size, (size_t)RUNTIME_OUTPUT_MAX));
     r->exit_code = (int)json_int_at(c->query.response, "exit_code", 0);
     const bool is_silent = status < 0 && !c->w.canceled && c->query.call.code == GRPC_STATUS_NONE;

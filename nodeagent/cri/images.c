@@ -157,7 +157,8 @@ static void on_containers(struct cri_query *q, int status, const struct err *why
     (void)why; /* the monitor reports a runtime that is down */
     if (id.size == 0) {
         if (!i->told && status == 0)
-            log_warn(i->rt->env->log, "the image filesystem is full, and no image can be removed", "percent=%u", i->high_percent);
+            log_warn(i->rt->env->log, "the image filesystem is full, and no image can be removed", "percent=%u",
+                     i->high_percent);
         i->told = status == 0;
         rest(i);
     } else {

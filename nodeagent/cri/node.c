@@ -49,7 +49,7 @@ static void on_response(struct grpc_query *a, int status, const struct err *why)
 }
 
 void cri_query_start(struct runtime_cri *rt, struct cri_query *q, const struct grpc_method *method,
-                      const struct json *request, unsigned timeout_ms)
+                     const struct json *request, unsigned timeout_ms)
 {
     ASSERT(!cri_query_open(q));
     q->rt = rt;
@@ -97,8 +97,8 @@ static void network_give(struct cri_monitor *m)
     if (rv == 0 && !has_some)
         rv = host_write_file(file, buf_slice(&m->network), 0644, &err);
     if (rv < 0)
-        log_warn(m->rt->env->log, "the container runtime has no CNI configuration, and the agent cannot write one", "why=%s",
-                 err.message);
+        log_warn(m->rt->env->log, "the container runtime has no CNI configuration, and the agent cannot write one",
+                 "why=%s", err.message);
     else if (!has_some)
         log_info(m->rt->env->log, "wrote a CNI configuration for the container runtime", "file=%s", file);
     buf_release(&there);

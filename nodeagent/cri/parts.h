@@ -74,7 +74,7 @@ void runtime_cri_stop_waits_check(struct runtime_cri *rt, const char *uid);
 
 /* runtime_cri_node.c */
 void cri_query_start(struct runtime_cri *rt, struct cri_query *q, const struct grpc_method *method,
-                      const struct json *request, unsigned timeout_ms);
+                     const struct json *request, unsigned timeout_ms);
 static inline bool cri_query_open(const struct cri_query *q) { return q->rt != NULL; }
 void cri_query_cancel(struct cri_query *q); /* harmless if it is not in flight */
 const char *runtime_cri_socket(const struct runtime_cri *rt, const struct grpc_method *method);

@@ -217,7 +217,8 @@ static void end_query(struct stream *s)
     struct json_doc *d = json_doc_new();
     s->querying = true;
     s->query = (struct grpc_query){.done = on_end, .data = s};
-    grpc_query_start(s->rt->env, &s->query, s->rt->socket, &cri_container_status, cri_by_id(d, s->id), s->rt->request_ms);
+    grpc_query_start(s->rt->env, &s->query, s->rt->socket, &cri_container_status, cri_by_id(d, s->id),
+                     s->rt->request_ms);
     json_doc_free(d);
 }
 
@@ -281,10 +282,10 @@ static void on_responded(struct http_dial *dial, int status, const struct err *w
 static int url_take(struct stream *s, struct slice url)
 {
     if (!slice_has_prefix(url, SLICE("http://")))
-        return err_set(
-            &s->err, ERR_UNAVAILABLE,
-            "the container runtime serves streams at \"%.*s\", but only plain HTTP is supported: turn off enable_tls_streaming",
-            SLICE_ARGS(url));
+        return err_set(&s->err, ERR_UNAVAILABLE,
+                       "the container runtime serves streams at \"%.*s\", but only plain HTTP is supported: turn off "
+                       "enable_tls_streaming",
+                       SLICE_ARGS(url));
     struct slice rest = slice_from(url, strlen("http://")), address = slice_cut(&rest, '/');
     s->address = mem_slice_dup(address);
     s->target = mem_printf("/%.*s", SLICE_ARGS(rest));
@@ -367,10 +368,10 @@ static void query(struct stream *s, const struct cri_watch *w)
     s->querying = true;
     s->query = (struct grpc_query){.done = on_url, .data = s};
     grpc_query_start(s->rt->env, &s->query, s->rt->socket,
-                   r->port > 0 ? &cri_port_forward
-                   : attach    ? &cri_attach
-                               : &cri_exec,
-                   request, s->rt->request_ms);
+                     r->port > 0 ? &cri_port_forward
+                     : attach    ? &cri_attach
+                                 : &cri_exec,
+                     request, s->rt->request_ms);
     json_doc_free(d);
 }
 

@@ -133,7 +133,7 @@ void cri_watch_poll(struct cri_watch *w)
     loop_timer_stop(&w->rt->env->loop, &w->timer);
     w->status.done = on_status;
     cri_query_start(w->rt, &w->status, w->container == NULL ? &cri_sandbox_status : &cri_container_status,
-                     cri_by_id(d, w->id), w->rt->request_ms);
+                    cri_by_id(d, w->id), w->rt->request_ms);
     json_doc_free(d);
 }
 
@@ -143,8 +143,8 @@ static void on_reopened(struct cri_query *q, int status, const struct err *why)
 {
     struct cri_watch *w = container_of(q, struct cri_watch, status);
     if (status < 0)
-        log_warn(w->rt->env->log, "cannot reopen a container's log; it keeps writing to the rotated file", "id=%s why=%s", w->id,
-                 why->message);
+        log_warn(w->rt->env->log, "cannot reopen a container's log; it keeps writing to the rotated file",
+                 "id=%s why=%s", w->id, why->message);
     again(w, w->gone ? SOON_MS : LOG_CHECK_MS);
 }
 
@@ -217,7 +217,7 @@ static void stop_send(struct cri_watch *w)
     w->stop.done = on_stopped;
     json_set_int(d, request, "timeout", w->sent == SIGKILL ? 0 : STOP_MAX_S);
     cri_query_start(w->rt, &w->stop, &cri_container_stop, request,
-                     w->sent == SIGKILL ? w->rt->request_ms : STOP_MAX_S * 1000);
+                    w->sent == SIGKILL ? w->rt->request_ms : STOP_MAX_S * 1000);
     json_doc_free(d);
 }
 
@@ -338,11 +338,11 @@ int runtime_cri_recover(void *impl, void (*found)(void *arg, const struct runtim
 {
     struct runtime_cri *rt = impl;
     const struct recovery_options o = {.env = rt->env,
-                                           .root = rt->place.root,
-                                           .program = "containerd",
-                                           .adopt = adopt,
-                                           .adopt_arg = rt,
-                                           .found = found,
-                                           .found_arg = arg};
+                                       .root = rt->place.root,
+                                       .program = "containerd",
+                                       .adopt = adopt,
+                                       .adopt_arg = rt,
+                                       .found = found,
+                                       .found_arg = arg};
     return recovery_find(&o, reterr);
 }

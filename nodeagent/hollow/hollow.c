@@ -138,7 +138,8 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
     struct flags_of_hollow *f = component;
     struct hollow *h = &f->hollow;
     if (f->count < 1 || f->count > HOLLOW_NODES_MAX)
-        return err_set(reterr, ERR_BAD_REQUEST, "--hollow %lld must be from 1 to %d", (long long)f->count, HOLLOW_NODES_MAX);
+        return err_set(reterr, ERR_BAD_REQUEST, "--hollow %lld must be from 1 to %d", (long long)f->count,
+                       HOLLOW_NODES_MAX);
     if (strlen(f->prefix) == 0 || strlen(f->prefix) > HOLLOW_NAME_MAX - 8)
         return err_set(reterr, ERR_BAD_REQUEST, "--name '%s' must have 1 to %d characters", f->prefix,
                        HOLLOW_NAME_MAX - 8);
@@ -201,7 +202,8 @@ int hollow_main(int argc, char **argv)
     const struct kube_process_spec spec = {
         .component = "nodeagent",
         .usage =
-            "nodeagent --hollow: simulates nodes that report their pods as running without starting containers\nusage: nodeagent --hollow N --apiservers URL,URL --ca FILE --cert FILE --key FILE (an administrator's)",
+            "nodeagent --hollow: simulates nodes that report their pods as running without starting containers\nusage: "
+            "nodeagent --hollow N --apiservers URL,URL --ca FILE --cert FILE --key FILE (an administrator's)",
         .listen_http = "127.0.0.1:10249",
         .calls_max = CALLS_MAX,
         .flags = flags,

@@ -230,8 +230,7 @@ static void run(struct pod_call *c, const struct object *o, struct hollow_node *
     if (o->ip.size > 0 && o->ip.size < sizeof address)
         (void)snprintf(address, sizeof address, "%.*s", SLICE_ARGS(o->ip));
     else if (!hollow_address_take(n, address))
-        (void)snprintf(address, sizeof address, "%s",
-                       n->address); /* the range is exhausted: use the node's address */
+        (void)snprintf(address, sizeof address, "%s", n->address); /* the range is exhausted: use the node's address */
     hollow_running(bytes_slice(o->json), address, n->address, clock_wall_ms(&c->pods->env->clock) * 1000, &patch);
     kube_patch(c->pods->client, &c->call, status, KUBE_PATCH_STRATEGIC, buf_slice(&patch));
     buf_release(&patch);

@@ -23,7 +23,7 @@ static void on_done(struct grpc_call *c, int status, const struct err *why)
 }
 
 void grpc_query_start(struct env *env, struct grpc_query *a, const char *socket, const struct grpc_method *method,
-                    const struct json *request, unsigned timeout_ms)
+                      const struct json *request, unsigned timeout_ms)
 {
     a->method = method;
     a->message = (struct buf){0};

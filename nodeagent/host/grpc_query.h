@@ -16,7 +16,7 @@ struct grpc_method {
 
 struct grpc_query {
     void (*done)(struct grpc_query *a, int status, const struct err *why); /* as in grpc_call */
-    void *data;                                                          /* of the caller */
+    void *data;                                                            /* of the caller */
     struct json *response;                                                 /* valid while `done` runs */
 
     struct grpc_call call; /* private from here on */
@@ -27,7 +27,7 @@ struct grpc_query {
 
 /* `socket` is a path. `request` is needed during the call only. */
 void grpc_query_start(struct env *env, struct grpc_query *a, const char *socket, const struct grpc_method *method,
-                    const struct json *request, unsigned timeout_ms);
+                      const struct json *request, unsigned timeout_ms);
 void grpc_query_cancel(struct grpc_query *a); /* `done` follows */
 
 #endif

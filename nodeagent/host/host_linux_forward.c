@@ -84,7 +84,8 @@ static void carry(int fd)
     static struct lane lanes[2]; /* one connection per process */
     const int fds[] = {STDIN_FILENO, STDOUT_FILENO, fd};
     for (size_t i = 0; i < ARRAY_LEN(fds); i++)
-        (void)fcntl(fds[i], F_SETFL, fcntl(fds[i], F_GETFL) | O_NONBLOCK); /* not shared: each end of a pipe has its own flags */
+        (void)fcntl(fds[i], F_SETFL,
+                    fcntl(fds[i], F_GETFL) | O_NONBLOCK); /* not shared: each end of a pipe has its own flags */
     lanes[0].from = STDIN_FILENO;
     lanes[0].to = lanes[1].from = fd;
     lanes[1].to = STDOUT_FILENO;

@@ -107,7 +107,8 @@ int host_unmount_below(const char *path, struct err *reterr)
         char *target = mem_slice_dup(slice_cut(&line, ' '));
         unescape(target);
         if (strncmp(target, path, size) == 0 && (target[size] == '/' || target[size] == '\0') &&
-            umount2(target, MNT_DETACH) != 0 && errno != EINVAL && errno != ENOENT) /* it was unmounted with its parent */
+            umount2(target, MNT_DETACH) != 0 && errno != EINVAL &&
+            errno != ENOENT) /* it was unmounted with its parent */
             rv = err_set_errno(reterr, errno, "unmount %s", target);
         mem_free(target);
         text.size = begin;
@@ -171,7 +172,8 @@ int host_mounts_enter(const char *root, struct err *reterr)
 
 int host_mounts_share(const char *root, struct err *reterr)
 {
-    const bool on_machine = has_machine() || host_namespace_is_machines("mnt"); /* the host's /var/log is never covered */
+    const bool on_machine =
+        has_machine() || host_namespace_is_machines("mnt"); /* the host's /var/log is never covered */
     const int rv = host_directories_kubelet(root, on_machine, reterr);
     return rv < 0 ? rv : host_directories_logs(root, on_machine, reterr);
 }

@@ -20,7 +20,8 @@ static char *lower_names(const char *layers_directory, const char *layers, const
     struct slice rest = slice_str(layers);
     for (size_t i = 0; rest.size > 0; i++) {
         struct slice layer = slice_cut(&rest, ':');
-        char *to = mem_printf("%s/%.*s", layers_directory, SLICE_ARGS(layer)), *name = mem_printf("%s/%zu", directory, i);
+        char *to = mem_printf("%s/%.*s", layers_directory, SLICE_ARGS(layer)),
+             *name = mem_printf("%s/%zu", directory, i);
         int rv = symlink(to, name);
         int number = errno;
         mem_free(to);
@@ -61,7 +62,8 @@ err:;
     return -number;
 }
 
-static int image_mount(const struct json *entry, const char *directory, const char *layers_directory, struct err *reterr)
+static int image_mount(const struct json *entry, const char *directory, const char *layers_directory,
+                       struct err *reterr)
 {
     const char *name = json_string(json_get(entry, "name")).data, *path = json_string(json_get(entry, "path")).data,
                *layers = json_string(json_get(entry, "layers")).data;

@@ -135,8 +135,8 @@ static int bind_below(const char *root, const char *path, int machine, const cha
     int tree PLACE_FD = machine >= 0 ? machine_mount_get(machine, root, path, reterr) : mount_get(root, path, reterr);
     int rv = tree < 0 ? tree : mount_put(tree, target, reterr);
     if (rv == 0 && machine >= 0 && !host_mount_is_shared(target))
-        return err_set(reterr, ERR_INVALID, "%s is not on a shared mount, which mountPropagation Bidirectional requires",
-                       root);
+        return err_set(reterr, ERR_INVALID,
+                       "%s is not on a shared mount, which mountPropagation Bidirectional requires", root);
     return rv;
 }
 
@@ -166,7 +166,8 @@ int host_subpaths_mount(const char *directory, int machine_mounts, int node_moun
         if (volume == NULL || root == NULL || path == NULL)
             rv = err_set(reterr, ERR_CORRUPT, "%s has an invalid format", file);
         else if (shared && mounts < 0)
-            rv = err_set(reterr, ERR_INVALID, "volume %s: the agent has no file descriptor of the host's mount namespace", volume);
+            rv = err_set(reterr, ERR_INVALID,
+                         "volume %s: the agent has no file descriptor of the host's mount namespace", volume);
         else if ((rv = bind_below(root, path, shared ? mounts : -1, target, reterr)) < 0)
             (void)err_wrap(reterr, rv, "failed to prepare %s%s%svolume %s", *path == '\0' ? "" : "subPath ", path,
                            *path == '\0' ? "" : " of ", volume);

@@ -115,8 +115,7 @@ int image_tar_next(struct image_tar *t, struct image_tar_entry *ret, struct err 
     const int status = t->read_next_header(t->archive, &t->entry);
     if (status == ARCHIVE_EOF)
         return 0;
-    if (status != ARCHIVE_OK &&
-        status != ARCHIVE_WARN) /* it warns of non-ASCII names, and keeps their bytes */
+    if (status != ARCHIVE_OK && status != ARCHIVE_WARN) /* it warns of non-ASCII names, and keeps their bytes */
         return damaged(t, reterr);
     const char *hard_link = t->entry_hardlink(t->entry);
     struct image_tar_entry e = {

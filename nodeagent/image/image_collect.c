@@ -213,8 +213,8 @@ static void on_removed(struct proc_run *run, int status, const struct proc_exit 
     c->removing = false;
     bool failed = status < 0 || exit->code != 0 || exit->signal != 0;
     if (failed && !c->closed)
-        log_warn(c->o.env->log, "cannot remove some files of an image", "why=%.*s", (int)MIN(run->errors.size, (size_t)200),
-                 run->errors.data == NULL ? "" : run->errors.data);
+        log_warn(c->o.env->log, "cannot remove some files of an image", "why=%.*s",
+                 (int)MIN(run->errors.size, (size_t)200), run->errors.data == NULL ? "" : run->errors.data);
     round_end(c);
     if (c->closed)
         collect_free(c);

@@ -7,9 +7,8 @@
 #include "common/base.h"
 #include "common/env/env.h"
 
-#define IMAGE_COLLECT_MS 60000 /* between checks of the disk usage */
-#define IMAGE_COLLECT_AGE_MS                                                                                           \
-    600000 /* an image requested more recently stays: a container may be about to restart */
+#define IMAGE_COLLECT_MS 60000      /* between checks of the disk usage */
+#define IMAGE_COLLECT_AGE_MS 600000 /* an image requested more recently stays: a container may be about to restart */
 
 /* A marker file in `root`. `nodeagent image` creates it after it has removed or replaced an image, and the next
  * check deletes the unreferenced files. */
@@ -35,8 +34,7 @@ struct image_collect_options {
     unsigned high_percent, low_percent;
 }; /* texts are borrowed */
 
-#define IMAGE_COLLECT_GONE                                                                                             \
-    ".gone" /* suffix of a layer that the next check removes, whatever the disk usage */
+#define IMAGE_COLLECT_GONE ".gone" /* suffix of a layer that the next check removes, whatever the disk usage */
 
 struct image_collect *image_collect_new(const struct image_collect_options *o); /* first check after IMAGE_COLLECT_MS */
 void image_collect_force(struct image_collect *c); /* checks as soon as possible, and removes at least one image */

@@ -162,7 +162,8 @@ static int docker_layer_read(struct import *im, struct slice path, struct slice 
     const int rv = file_store(im, path.size == 0 ? "" : path.data, &blob);
     if (rv < 0)
         return rv;
-    if (blob->compression == NULL && !slice_is(diff_id, blob->digest)) /* a diff ID is the digest of the uncompressed layer */
+    if (blob->compression == NULL &&
+        !slice_is(diff_id, blob->digest)) /* a diff ID is the digest of the uncompressed layer */
         return err_set(im->err, ERR_CORRUPT, "layer %.200s is corrupt: its digest is %s", path.data, blob->digest);
     const char *type = blob->compression == NULL
                            ? OCI_TYPE "layer.v1.tar"
@@ -224,7 +225,8 @@ static int input_read(struct import *im)
     if (!input_has(im, "manifest.json"))
         return err_set(im->err, ERR_FORMAT,
                        list != NULL ? "the archive has no images"
-                                    : "the archive has neither index.json nor manifest.json; use an OCI layout or the output of `docker save` (not `docker export`)");
+                                    : "the archive has neither index.json nor manifest.json; use an OCI layout or the "
+                                      "output of `docker save` (not `docker export`)");
     rv = file_read(im, "manifest.json", &blob, &list);
     return rv < 0 ? rv : docker_read(im, list);
 }

@@ -36,8 +36,7 @@ int image_layout_blob(const char *layout, struct slice digest, struct json_doc *
                       struct err *reterr)
 {
     if (!image_digest_valid(digest))
-        return err_set(reterr, ERR_CORRUPT, "image layout %s has an invalid digest: %.*s", layout,
-                       SLICE_ARGS(digest));
+        return err_set(reterr, ERR_CORRUPT, "image layout %s has an invalid digest: %.*s", layout, SLICE_ARGS(digest));
     char *path = mem_printf("%s/blobs/sha256/%.*s", layout, IMAGE_DIGEST_HEX, digest.data + 7);
     int rv = file_read(path, d, ret, reterr);
     mem_free(path);

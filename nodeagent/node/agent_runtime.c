@@ -52,7 +52,9 @@ static void on_version(struct proc_run *run, int status, const struct proc_exit 
     } else if (!a->closing) {
         const char *why = status < 0 ? run->err.message : exit->signal != 0 ? "it hangs" : "it exited with an error";
         if (!a->runtime_was_down)
-            log_error(a->env->log, "cannot run the container runtime; the node does not register or report until it is installed and works",
+            log_error(a->env->log,
+                      "cannot run the container runtime; the node does not register or report until it is installed "
+                      "and works",
                       "runtime=%s why=%s", a->runtime_program, why);
         a->runtime_was_down = true;
         loop_timer_start(&a->env->loop, &a->version_timer, VERSION_AGAIN_MS);
@@ -97,7 +99,8 @@ static void on_changed(void *arg)
     if (a->runtime_was_down && !is_down) /* failures during the outage were not the node's or the pods' fault */
         agent_retry(a);
     a->runtime_was_down = is_down;
-    a->report_options.facts.runtime_version = runtime_cri_version(a->cri); /* the runtime updates this string in place */
+    a->report_options.facts.runtime_version =
+        runtime_cri_version(a->cri); /* the runtime updates this string in place */
     if (a->report == NULL)
         a->report = report_new(&a->report_options);
     else

@@ -18,7 +18,7 @@ void agent_runtime_report(struct nodeagent *a);
 void agent_runtime_report_close(struct nodeagent *a, void (*closed)(void *arg));
 
 struct json *agent_runtime_images(void *agent, struct json_doc *d, size_t max);
-void agent_runtime_collect_images(struct nodeagent *a);            /* removes unused images under disk pressure */
+void agent_runtime_collect_images(struct nodeagent *a);       /* removes unused images under disk pressure */
 const char *agent_runtime_problem(const struct nodeagent *a); /* why pods cannot start, or NULL */
 void agent_runtime_metrics(const struct nodeagent *a, struct buf *out);
 /* The size of a writable layer outside the agent's directory, in bytes. `container` NULL: the sum for the pod. */

@@ -10,7 +10,7 @@ struct disk_stats;
 
 enum disk_kind { DISK_ROOTFS, DISK_LOGS, DISK_VOLUME };
 
-struct disk_stats *disk_stats_new(struct nodeagent *a, const char *self);          /* `self` is the agent's executable; copied */
+struct disk_stats *disk_stats_new(struct nodeagent *a, const char *self); /* `self` is the agent's executable; copied */
 void disk_stats_close(struct disk_stats *s, void (*closed)(void *arg), void *arg); /* frees it; `closed` runs later */
 
 /* Starts measuring what is new or older than a minute. */

@@ -26,8 +26,7 @@ static int parse_amount(struct slice text, struct eviction_threshold *t, struct 
     if (percent)
         text.size--;
     if (quantity_parse(text, &q, reterr) != 0 || q.nano <= 0 || (percent && quantity_value(q) > 100))
-        return err_set(reterr, ERR_BAD_REQUEST, "%.*s is not a valid threshold for %s", SLICE_ARGS(text),
-                       t->signal);
+        return err_set(reterr, ERR_BAD_REQUEST, "%.*s is not a valid threshold for %s", SLICE_ARGS(text), t->signal);
     t->percent = percent ? (unsigned)quantity_value(q) : 0;
     t->amount = percent ? 0 : (uint64_t)quantity_value(q);
     return 0;
@@ -49,7 +48,8 @@ static int parse_list(const char *text, bool soft, struct eviction *ret, struct 
             }
         if (t->signal == NULL)
             return err_set(reterr, ERR_BAD_REQUEST,
-                           "%.*s is not one of memory.available, nodefs.available, nodefs.inodesFree, imagefs.available, imagefs.inodesFree, pid.available",
+                           "%.*s is not one of memory.available, nodefs.available, nodefs.inodesFree, "
+                           "imagefs.available, imagefs.inodesFree, pid.available",
                            SLICE_ARGS(name));
         if (parse_amount(slice_trim(amount), t, reterr) != 0)
             return ERR_BAD_REQUEST;

@@ -42,7 +42,8 @@ int eviction_parse(const char *hard, const char *soft, const char *soft_grace, s
 const struct eviction_threshold *
 eviction_check(struct eviction *e, const struct eviction_reading readings[EVICTION_RESOURCES], uint64_t now_ms);
 bool eviction_pressure(const struct eviction *e, enum eviction_resource r, uint64_t now_ms);
-uint64_t eviction_amount(const struct eviction_threshold *t, uint64_t capacity); /* the minimum that must stay available */
+uint64_t eviction_amount(const struct eviction_threshold *t,
+                         uint64_t capacity); /* the minimum that must stay available */
 
 struct eviction_pod {
     int64_t priority;

@@ -167,7 +167,8 @@ static void add_directory(struct portion *to, char *path)
 {
     if (path == NULL)
         return;
-    to->directories = (char **)mem_realloc((void *)to->directories, (to->directory_count + 1) * sizeof *to->directories);
+    to->directories =
+        (char **)mem_realloc((void *)to->directories, (to->directory_count + 1) * sizeof *to->directories);
     to->directories[to->directory_count++] = path;
 }
 

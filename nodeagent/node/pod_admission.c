@@ -113,7 +113,7 @@ static bool is_active(const struct pod_admission *m, const struct pod_worker *w,
 }
 
 static struct pod_admission_verdict evaluate(struct pod_admission *m, const struct pod *p, const struct json *object,
-                                          struct arena *arena)
+                                             struct arena *arena)
 {
     const struct nodeagent *a = m->a;
     const struct pod **pods = arena_alloc(arena, (a->workers.size + 1) * sizeof(const struct pod *));
@@ -344,8 +344,7 @@ static void enqueue(struct pod_admission *m, const struct object *o, struct pod 
     struct candidate *c = NEW(struct candidate);
     struct list *next = &m->queue;
     *c = (struct candidate){.state = QUEUED, .pod = p, .created_us = o->created_us};
-    for (; !informer_synced(m->a->pods) && next->prev != &m->queue;
-         next = next->prev) /* the API lists pods by name */
+    for (; !informer_synced(m->a->pods) && next->prev != &m->queue; next = next->prev) /* the API lists pods by name */
         if (container_of(next->prev, struct candidate, link)->created_us <= c->created_us)
             break;
     list_push_back(next, &c->link);
@@ -367,7 +366,8 @@ void pod_admission_update(struct pod_admission *m, const struct object *o, struc
     struct candidate *c = map_get(&m->candidates, slice_str(o->uid));
     const bool has_worker = map_get(&m->a->workers, slice_str(o->uid)) != NULL;
     const bool was_accepted = has_worker || json_at(p->tree, "status.startTime") != NULL;
-    if (o->ended && !o->deleting && !has_worker) { /* workers are limited, and there may be thousands of rejected pods */
+    if (o->ended && !o->deleting &&
+        !has_worker) { /* workers are limited, and there may be thousands of rejected pods */
         pod_admission_gone(m, o->uid);
         pod_free(p);
     } else if (o->deleting || was_accepted) {

@@ -344,7 +344,7 @@ static bool check_preemption(struct review *r)
 }
 
 struct pod_admission_verdict pod_admission_decide(const struct pod *p, const struct pod_admission_node *node,
-                                                 struct arena *arena)
+                                                  struct arena *arena)
 {
     static bool (*const checks[])(struct review *r) = {
         check_pressure, check_sysctls, check_os,         check_resources, check_affinity,

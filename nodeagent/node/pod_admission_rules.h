@@ -23,6 +23,6 @@ struct pod_admission_verdict {
 
 /* The verdict lives in `arena`. */
 struct pod_admission_verdict pod_admission_decide(const struct pod *p, const struct pod_admission_node *node,
-                                                 struct arena *arena);
+                                                  struct arena *arena);
 
 #endif

@@ -5,10 +5,7 @@
 #include "nodeagent/node/agent.h"
 #include "nodeagent/node/pods.h"
 
-struct pod_worker *agent_worker(struct nodeagent *a, const char *uid)
-{
-    return map_get(&a->workers, slice_str(uid));
-}
+struct pod_worker *agent_worker(struct nodeagent *a, const char *uid) { return map_get(&a->workers, slice_str(uid)); }
 
 static struct pod_worker *worker_add(struct nodeagent *a, const char *uid)
 {

@@ -192,8 +192,8 @@ static void on_timer(struct timer *timer)
 {
     struct shutdown *s = container_of(timer, struct shutdown, timer);
     if (s->state == SHUTDOWN_ENDING) {
-        log_warn(s->a->env->log, "pods did not terminate within their grace period; continuing with the next priority", "priority=%lld",
-                 (long long)s->plan.groups[s->group].priority);
+        log_warn(s->a->env->log, "pods did not terminate within their grace period; continuing with the next priority",
+                 "priority=%lld", (long long)s->plan.groups[s->group].priority);
         groups_go_on(s);
     } else if (!s->runs) {
         helper_start(s);

@@ -22,7 +22,8 @@ struct shutdown_options {
 struct shutdown *shutdown_new(const struct shutdown_options *o); /* NULL: the plan is empty */
 bool shutdown_is_near(const struct shutdown *s);                 /* no pods may start any more; false for NULL */
 void shutdown_pod_came(struct shutdown *s, struct pod_worker *w);
-void shutdown_pod_ended(struct shutdown *s);                                   /* or has reported its status; NULL is fine */
-void shutdown_close(struct shutdown *s, void (*closed)(void *arg), void *arg); /* frees it; for NULL, `closed` runs immediately */
+void shutdown_pod_ended(struct shutdown *s); /* or has reported its status; NULL is fine */
+void shutdown_close(struct shutdown *s, void (*closed)(void *arg),
+                    void *arg); /* frees it; for NULL, `closed` runs immediately */
 
 #endif

@@ -29,8 +29,8 @@ static int parse_group(struct slice text, struct shutdown_group *ret, struct err
     }
     mem_free(copy);
     return rv == 0 ? 0
-                   : err_set(reterr, ERR_BAD_REQUEST,
-                             BY_PRIORITY " %.*s: use PRIORITY=DURATION, such as 100000=10s", SLICE_ARGS(text));
+                   : err_set(reterr, ERR_BAD_REQUEST, BY_PRIORITY " %.*s: use PRIORITY=DURATION, such as 100000=10s",
+                             SLICE_ARGS(text));
 }
 
 static int parse_groups(const char *text, struct shutdown_plan *ret, struct err *reterr)

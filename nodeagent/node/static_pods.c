@@ -113,8 +113,8 @@ static void on_pod(void *arg, const char *key, const char *uid, struct slice jso
     struct static_pod *p = map_get(&s->pods, slice_str(key));
     struct buf text = {0};
     if (p != NULL && (p->source != s->source || strcmp(p->file, s->file) != 0)) {
-        log_warn(s->a->env->log, "two manifests define the same static pod; using the first", "pod=%s first=%s other=%s", key,
-                 p->file, s->file);
+        log_warn(s->a->env->log, "two manifests define the same static pod; using the first",
+                 "pod=%s first=%s other=%s", key, p->file, s->file);
         return;
     }
     buf_append_slice(&text, json);
@@ -378,8 +378,7 @@ static void on_called(struct kube_call *call, int status, struct slice body, con
         return;
     /* After a conflict, the watch soon delivers the current state. */
     if (status != 0 && status != ERR_NOT_FOUND && status != ERR_EXISTS)
-        log_warn(s->a->env->log, "cannot write a mirror pod; retrying", "pod=%s why=%s", m->key,
-                 why->message);
+        log_warn(s->a->env->log, "cannot write a mirror pod; retrying", "pod=%s why=%s", m->key, why->message);
     loop_timer_start(&s->a->env->loop, &m->again, MIRROR_AGAIN_MS);
 }
 

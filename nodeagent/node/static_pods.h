@@ -14,7 +14,7 @@ struct static_pods;
 struct static_pods_options {
     struct nodeagent *agent;
     const char *directory;                     /* copied, like `url`; NULL: `manifests` below the agent's root */
-    const char *url;                        /* NULL: none */
+    const char *url;                           /* NULL: none */
     unsigned directory_every_ms, url_every_ms; /* intervals between reads */
 };
 
@@ -24,8 +24,9 @@ struct static_pods *static_pods_new(const struct static_pods_options *o);
 bool static_pods_known(const struct static_pods *s);
 
 bool static_pods_is_mirror(const struct object *pod);
-void static_pods_seen(struct static_pods *s, const char *key);  /* the API's pod with that key was added, changed or deleted */
-void static_pods_seen_all(struct static_pods *s);               /* the API's pods have been listed */
+void static_pods_seen(struct static_pods *s,
+                      const char *key);           /* the API's pod with that key was added, changed or deleted */
+void static_pods_seen_all(struct static_pods *s); /* the API's pods have been listed */
 void static_pods_ended(struct static_pods *s, const char *uid); /* the pod is completely removed */
 
 /* A posted pod is stored on disk, and stays until a client deletes it. ERR_BAD_REQUEST, ERR_INVALID, ERR_NOT_FOUND. */

@@ -225,7 +225,8 @@ static const struct metric_row {
 } rows[] = {
     {"container_cpu_usage_seconds_total", "counter", "CPU time that the container has used", OF_CONTAINER, CPU},
     {"container_memory_working_set_bytes", "gauge", "Working set of the container", OF_CONTAINER, MEMORY},
-    {"container_start_time_seconds", "gauge", "Start time of the container since the Unix epoch", OF_CONTAINER, STARTED},
+    {"container_start_time_seconds", "gauge", "Start time of the container since the Unix epoch", OF_CONTAINER,
+     STARTED},
     {"node_cpu_usage_seconds_total", "counter", "CPU time that the node has used", OF_NODE, CPU},
     {"node_memory_working_set_bytes", "gauge", "Working set of the node", OF_NODE, MEMORY},
     {"pod_cpu_usage_seconds_total", "counter", "CPU time that the pod has used", OF_POD, CPU},

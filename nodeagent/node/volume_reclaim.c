@@ -25,7 +25,7 @@ struct volume_reclaim {
     char *self, *made, *directory_of_all;
     struct informer *volumes; /* those with a directory on this node; NULL: closed */
     enum reclaim_state state;
-    struct map failed;                   /* names of volumes that wait for the retry timer */
+    struct map failed;                      /* names of volumes that wait for the retry timer */
     char *name, *uid, *version, *directory; /* of the current volume */
     struct proc_run run;
     const char *argv[5];
@@ -87,7 +87,8 @@ static void rest(struct volume_reclaim *r)
 static void failed(struct volume_reclaim *r, const char *why)
 {
     struct events_subject s = {"PersistentVolume", "", r->name, r->uid, NULL};
-    log_warn(r->env->log, "cannot remove the directory of a volume; retrying later", "folder=%s why=%s", r->directory, why);
+    log_warn(r->env->log, "cannot remove the directory of a volume; retrying later", "folder=%s why=%s", r->directory,
+             why);
     events_post(r->events, &s, true, "VolumeFailedDelete", "%s was not removed: %s", r->directory, why);
     (void)map_put(&r->failed, slice_str(r->name), r);
     if (!timer_armed(&r->timer))

@@ -22,10 +22,10 @@ struct volume_reclaim_options {
     struct env *env;
     struct kube_client *client;
     struct events *events;
-    const char *node;   /* its name */
-    const char *root;   /* the agent's directory */
+    const char *node;      /* its name */
+    const char *root;      /* the agent's directory */
     const char *directory; /* of this node's volumes; nothing outside it is removed */
-    const char *self;   /* the agent's executable, for helpers (host.h) */
+    const char *self;      /* the agent's executable, for helpers (host.h) */
 }; /* texts are copied */
 
 struct volume_reclaim *volume_reclaim_new(const struct volume_reclaim_options *o);

@@ -25,8 +25,9 @@ static int64_t limit_max(int64_t a, int64_t b) { return a < 0 || b < 0 ? -1 : MA
 
 static struct cgroup_limits limits_add(struct cgroup_limits s, const struct pod_resources *r)
 {
-    return (struct cgroup_limits){s.cpu_request_milli + MAX(r->cpu_request_milli < 0 ? r->cpu_limit_milli : r->cpu_request_milli, 0),
-                                  limit_sum(s.cpu_limit_milli, r->cpu_limit_milli), limit_sum(s.memory_limit_bytes, r->memory_limit_bytes)};
+    return (struct cgroup_limits){
+        s.cpu_request_milli + MAX(r->cpu_request_milli < 0 ? r->cpu_limit_milli : r->cpu_request_milli, 0),
+        limit_sum(s.cpu_limit_milli, r->cpu_limit_milli), limit_sum(s.memory_limit_bytes, r->memory_limit_bytes)};
 }
 
 /* Init containers come first in the list. Each runs together with the sidecars before it, and the peak counts. */
@@ -38,7 +39,8 @@ struct cgroup_limits pod_cgroup_limits(const struct pod *p)
         const struct cgroup_limits now = limits_add(lasting, &c->has);
         if (!c->init || c->sidecar)
             lasting = now;
-        most = (struct cgroup_limits){MAX(most.cpu_request_milli, now.cpu_request_milli), limit_max(most.cpu_limit_milli, now.cpu_limit_milli),
+        most = (struct cgroup_limits){MAX(most.cpu_request_milli, now.cpu_request_milli),
+                                      limit_max(most.cpu_limit_milli, now.cpu_limit_milli),
                                       limit_max(most.memory_limit_bytes, now.memory_limit_bytes)};
     }
     return most;

@@ -31,9 +31,10 @@ static int sub_path_expand(struct binds *b, const char *text, const char **ret, 
         rv = environment_check(e, reterr);
     }
     if (rv == 0 && (**ret == '\0' || !pod_path_descends(*ret) || strstr(*ret, "$(") != NULL))
-        rv =
-            err_set(reterr, ERR_INVALID,
-                    "subPathExpr %s expands to '%.200s': it must be a relative path without '..' or undefined variables", text, *ret);
+        rv = err_set(
+            reterr, ERR_INVALID,
+            "subPathExpr %s expands to '%.200s': it must be a relative path without '..' or undefined variables", text,
+            *ret);
     return rv;
 }
 

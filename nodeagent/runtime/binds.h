@@ -17,7 +17,7 @@ struct binds {
     const struct pod_container *container;
     const char *root; /* the agent's directory */
     const char *pod_directory;
-    const char *directory;       /* of this attempt */
+    const char *directory;    /* of this attempt */
     const struct json *image; /* its configuration; NULL: a CRI runtime creates its VOLUMEs */
     const struct pod_data *fetched;
     struct environment_facts facts;

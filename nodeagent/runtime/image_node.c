@@ -333,10 +333,9 @@ int image_node_may_remove(struct image_node *n, const struct image_ref *ref, str
     }
     if (is_removable)
         return n->endpoint == NULL ? 0 : ctr_check_unused(n, ref, reterr);
-    return is_preloaded
-               ? err_set(reterr, ERR_FORBIDDEN, "%s is preloaded from %s and cannot be removed", ref->canonical,
-                         n->preloaded)
-               : err_set(reterr, ERR_NOT_FOUND, "image %s not found: see keelson image list", ref->canonical);
+    return is_preloaded ? err_set(reterr, ERR_FORBIDDEN, "%s is preloaded from %s and cannot be removed",
+                                  ref->canonical, n->preloaded)
+                        : err_set(reterr, ERR_NOT_FOUND, "image %s not found: see keelson image list", ref->canonical);
 }
 
 static int ctr_remove_one(struct image_node *n, const char *name, struct err *reterr)

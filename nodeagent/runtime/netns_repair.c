@@ -172,7 +172,8 @@ static void on_called(struct netns_call *c, int status, const struct err *why)
     struct netns_repair *r = c->data;
     if (status != 0) {
         r->failed = true;
-        log_error(r->env->log, "cannot restore the rules of host ports", "reason=\"%s\" retry_ms=%d", why->message, RETRY_MS);
+        log_error(r->env->log, "cannot restore the rules of host ports", "reason=\"%s\" retry_ms=%d", why->message,
+                  RETRY_MS);
     }
     call_next(r);
 }

@@ -86,7 +86,7 @@ char *runtime_work_attempt_directory(struct runtime_work *w, unsigned attempt)
 }
 
 char *runtime_log_directory(const char *root, const char *namespace, const char *name, const char *uid,
-                         const char *container)
+                            const char *container)
 {
     char *pod = log_pod_directory(namespace, name, uid);
     char *path = mem_printf("%s/logs/pods/%s%s%s", root, pod, *container == '\0' ? "" : "/", container);
@@ -278,8 +278,7 @@ void runtime_work_pod_remove(struct runtime_work *w, void (*then)(struct runtime
 
 struct environment_facts runtime_work_facts(const struct runtime_work *w)
 {
-    const struct node_amounts allocatable =
-        node_allocatable(&w->place->facts, &w->place->reserved);
+    const struct node_amounts allocatable = node_allocatable(&w->place->facts, &w->place->reserved);
     return (struct environment_facts){.pod_ip = w->request->address,
                                       .host_ip = w->place->node_ip,
                                       .cpu_milli = (int64_t)allocatable.cpu_milli,
@@ -423,7 +422,8 @@ int runtime_work_stop_signal(const char *directory)
 {
     struct json_doc *d = json_doc_new();
     struct json *meta = NULL;
-    (void)host_list_read(directory, "meta", RUNTIME_STATE_BYTES_MAX, d, &meta, NULL); /* if it is unreadable, the default applies */
+    (void)host_list_read(directory, "meta", RUNTIME_STATE_BYTES_MAX, d, &meta,
+                         NULL); /* if it is unreadable, the default applies */
     const int signal = (int)json_int_at(meta, "stopSignal", SIGTERM);
     json_doc_free(d);
     return signal;
@@ -439,7 +439,8 @@ int runtime_work_attempt_unstarted(struct runtime_work *w, const char *directory
     if (rv == 0)
         rv = recovery_exit_write(directory, &exit, NULL);
     (void)snprintf(text, sizeof text, "%lld", (long long)now_ms);
-    return rv == 0 ? host_write_file(arena_printf(&w->arena, "%s/started", directory), slice_str(text), 0640, NULL) : rv;
+    return rv == 0 ? host_write_file(arena_printf(&w->arena, "%s/started", directory), slice_str(text), 0640, NULL)
+                   : rv;
 }
 
 void runtime_work_pull_failed(struct runtime_work *w)

@@ -61,9 +61,10 @@ char *runtime_work_pod_directory(struct runtime_work *w, const char *below); /* 
 char *runtime_work_attempt_directory(struct runtime_work *w, unsigned attempt);
 /* Returns ROOT/logs/pods/NS_POD_UID/NAME. The caller frees it. */
 char *runtime_log_directory(const char *root, const char *namespace, const char *name, const char *uid,
-                         const char *container);
-char *runtime_seccomp_path(const char *root, const struct pod_container *c); /* the caller frees it; NULL: no profile file */
-struct slice runtime_words(const struct buf *text);                          /* without trailing whitespace */
+                            const char *container);
+char *runtime_seccomp_path(const char *root,
+                           const struct pod_container *c); /* the caller frees it; NULL: no profile file */
+struct slice runtime_words(const struct buf *text);        /* without trailing whitespace */
 int runtime_json_write(const char *path, struct json *object, struct err *reterr);
 
 /* The path through which this process reaches a pod's tmpfs (host_linux_memory.c), while the pod has mounts.
@@ -80,8 +81,7 @@ const char *runtime_work_hostname(struct runtime_work *w);
 /* Errors are in w->err. */
 int runtime_work_hostname_check(struct runtime_work *w);
 int runtime_work_pod_write(struct runtime_work *w, const char *address); /* pod.json */
-int runtime_work_etc_write(
-    struct runtime_work *w); /* the pod's files in /etc; the request has the pod's address */
+int runtime_work_etc_write(struct runtime_work *w); /* the pod's files in /etc; the request has the pod's address */
 
 /* Runs a helper of host.h. `w->argv` has `n` arguments, of which the first names the helper. */
 void runtime_work_help(struct runtime_work *w, size_t n, void (*then)(struct runtime_work *w, int status));

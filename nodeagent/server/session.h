@@ -43,7 +43,8 @@ struct session {
     struct runtime_stream stream;
     bool running, connected;             /* the process and the connection; both must finish */
     bool attach, terminal, plain_status; /* plain_status: errors as plain text, nothing on success */
-    bool wants_input, wants_output, wants_errors, input_ended, held; /* held: the client is paused until the process reads */
+    bool wants_input, wants_output, wants_errors, input_ended,
+        held; /* held: the client is paused until the process reads */
     struct timer timer;
 
     struct { /* of session_websocket */
@@ -68,7 +69,7 @@ void session_input(struct session *s, struct slice bytes);
 void session_input_end(struct session *s);
 void session_resize(struct session *s, struct slice text); /* {"Width": n, "Height": n} */
 void session_drained(struct session *s);                   /* `pending` fell to 0 */
-void session_abandon(struct session *s); /* the client left or sent invalid data: stops the process */
-void session_disconnected(struct session *s); /* a frontend's last call; it may free the session */
+void session_abandon(struct session *s);                   /* the client left or sent invalid data: stops the process */
+void session_disconnected(struct session *s);              /* a frontend's last call; it may free the session */
 
 #endif

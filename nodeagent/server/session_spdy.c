@@ -118,4 +118,5 @@ static int spdy_upgrade(struct session *s, struct http_exchange *x, struct slice
     return spdy_link_upgrade(&s->spdy.link, x, protocol);
 }
 
-const struct session_frontend session_spdy = {spdy_upgrade, spdy_send, spdy_leave, spdy_close, spdy_pause, spdy_pending};
+const struct session_frontend session_spdy = {spdy_upgrade, spdy_send,  spdy_leave,
+                                              spdy_close,   spdy_pause, spdy_pending};

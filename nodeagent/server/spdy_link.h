@@ -14,8 +14,8 @@ struct spdy_link_callbacks {
     void (*data)(struct spdy_link *l, uint32_t stream, struct slice bytes, bool last); /* borrowed */
     void (*reset)(struct spdy_link *l, uint32_t stream);
     void (*drained)(struct spdy_link *l); /* `tunnel.pending_bytes` fell to 0 */
-    void (*left)(struct spdy_link *l); /* the client sent GOAWAY or invalid bytes; closed follows */
-    void (*closed)(struct spdy_link *l); /* once; then the memory is the caller's */
+    void (*left)(struct spdy_link *l);    /* the client sent GOAWAY or invalid bytes; closed follows */
+    void (*closed)(struct spdy_link *l);  /* once; then the memory is the caller's */
 };
 
 struct spdy_link {

@@ -202,13 +202,15 @@ static void go_on(struct csi_task *t)
     }
     t->v.driver = csi_drivers_find(t->csi->drivers, slice_str(t->volume.driver));
     if (t->v.driver == NULL) {
-        (void)err_set(&err, ERR_UNAVAILABLE, "the driver is not registered on this node: its pod is not running, or is still starting");
+        (void)err_set(&err, ERR_UNAVAILABLE,
+                      "the driver is not registered on this node: its pod is not running, or is still starting");
         csi_step_failed(t, &err);
         return;
     }
     bool can_stage = csi_driver_can(t->v.driver, CSI_STAGES) && !t->volume.ephemeral;
-    t->v.staging =
-        can_stage ? csi_records_staging(&t->arena, t->csi->records.directory, t->volume.driver, t->volume.handle) : NULL;
+    t->v.staging = can_stage
+                       ? csi_records_staging(&t->arena, t->csi->records.directory, t->volume.driver, t->volume.handle)
+                       : NULL;
     t->v.object = t->objects[CSI_OBJECT_DRIVER];
     t->v.attachment = t->objects[CSI_OBJECT_ATTACHMENT];
     if (t->v.object != NULL && !csi_needs_attachment(t))
@@ -323,7 +325,8 @@ struct csi *csi_new(const struct csi_options *o)
 {
     struct csi *s = NEW(struct csi);
     char *registry = mem_printf("%s/plugins_registry", o->directory);
-    struct csi_drivers_options drivers = {.env = o->env, .directory = registry, .changed = on_drivers_changed, .arg = s};
+    struct csi_drivers_options drivers = {
+        .env = o->env, .directory = registry, .changed = on_drivers_changed, .arg = s};
     s->env = o->env;
     s->client = o->client;
     s->node = mem_strdup(o->node);

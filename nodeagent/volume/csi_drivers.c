@@ -165,7 +165,8 @@ static void info_take(struct plugin *p, const struct json *info)
         refuse(p, "another driver is registered with the same name");
     else {
         p->driver.name = mem_slice_dup(name);
-        p->driver.socket = endpoint.size > 0 ? mem_slice_dup(endpoint) : mem_printf("%s/%s", p->all->directory, p->file);
+        p->driver.socket =
+            endpoint.size > 0 ? mem_slice_dup(endpoint) : mem_printf("%s/%s", p->all->directory, p->file);
         move(p, GET_NODE);
     }
 }
@@ -202,8 +203,7 @@ static void rest(struct plugin *p)
     driver_forget(p);
     p->rest_ms = MIN(MAX(p->rest_ms * 2, (uint64_t)CSI_SCAN_MS), (uint64_t)REST_MAX_MS);
     p->again_at_ms = clock_monotonic_ms(&d->env->clock) + p->rest_ms;
-    log_warn(d->env->log, "cannot register a CSI driver; retrying later", "socket=%s why=%s", p->file,
-             p->why.message);
+    log_warn(d->env->log, "cannot register a CSI driver; retrying later", "socket=%s why=%s", p->file, p->why.message);
     move(p, RESTING);
     d->changed(d->arg); /* it may have been registered before */
 }
@@ -272,7 +272,7 @@ static void query(struct plugin *p)
     }
     p->query = (struct grpc_query){.done = on_response, .data = p};
     grpc_query_start(p->all->env, &p->query, of_driver ? p->driver.socket : registration, methods[p->state], request,
-                   CALL_TIMEOUT_MS);
+                     CALL_TIMEOUT_MS);
     mem_free(registration);
     json_doc_free(d);
 }

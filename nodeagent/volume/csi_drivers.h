@@ -26,7 +26,7 @@ struct csi_drivers;
 
 struct csi_drivers_options {
     struct env *env;
-    const char *directory;         /* plugins_registry; copied; may be missing */
+    const char *directory;      /* plugins_registry; copied; may be missing */
     void (*changed)(void *arg); /* also once after the drivers found at startup have been queried */
     void *arg;
 };

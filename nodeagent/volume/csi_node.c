@@ -178,8 +178,7 @@ static void on_done(struct kube_call *call, int status, struct slice body, const
         move(n, CLEAR);
     } else {
         if (status != ERR_NOT_FOUND) /* NotFound: the node is not registered yet */
-            log_warn(n->env->log, "cannot publish this node's CSI drivers; retrying", "why=%s",
-                     why->message);
+            log_warn(n->env->log, "cannot publish this node's CSI drivers; retrying", "why=%s", why->message);
         rest(n, CSI_NODE_RETRY_MS);
         return;
     }

@@ -27,7 +27,8 @@ struct csi_records {
 };
 
 /* Reads the existing records. An invalid file is left alone and reported to `odd`. */
-void csi_records_init(struct csi_records *r, const char *directory, void (*odd)(void *arg, const char *path), void *arg);
+void csi_records_init(struct csi_records *r, const char *directory, void (*odd)(void *arg, const char *path),
+                      void *arg);
 void csi_records_release(struct csi_records *r);
 
 /* Copies the strings. If a record of that pod and volume exists, only `staged` is updated. */
@@ -38,8 +39,7 @@ int csi_records_remove(struct csi_records *r, struct csi_record *record, struct 
 /* Call it after the volume was unstaged. Removes its staging directory. */
 int csi_records_unstaged(const struct csi_records *r, const char *driver, const char *handle, struct err *reterr);
 
-struct csi_record *csi_records_of(const struct csi_records *r,
-                                  const char *uid); /* the pod's first record, or NULL */
+struct csi_record *csi_records_of(const struct csi_records *r, const char *uid); /* the pod's first record, or NULL */
 /* Returns the number of pods that use the volume. *ret_staged (may be NULL) is set to whether it is staged. */
 size_t csi_records_users(const struct csi_records *r, const char *driver, const char *handle, bool *ret_staged);
 

@@ -302,8 +302,8 @@ static void on_given(struct proc_run *run, int status, const struct proc_exit *e
     int rv = status;
     struct slice rest = buf_slice(&run->errors), words = slice_cut(&rest, '\n');
     if (status == 0 && (exit->code != 0 || exit->signal != 0))
-        rv = err_set(&err, ERR_IO, "change the volume's group to the pod's fsGroup: %.*s", (int)MIN(words.size, (size_t)400),
-                     words.data == NULL ? "" : words.data);
+        rv = err_set(&err, ERR_IO, "change the volume's group to the pod's fsGroup: %.*s",
+                     (int)MIN(words.size, (size_t)400), words.data == NULL ? "" : words.data);
     buf_release(&run->output);
     buf_release(&run->errors);
     if (rv < 0 || t->canceled)

@@ -171,7 +171,8 @@ static int image_source(const struct volumes *v, const struct pod_volume *volume
 /* --- files made from API objects --- */
 
 /* The files are in the sandbox's tmpfs. Before that exists, only their sources are checked. */
-static int files_put(const struct volumes *v, const struct pod_volume *volume, const char *directory, struct err *reterr)
+static int files_put(const struct volumes *v, const struct pod_volume *volume, const char *directory,
+                     struct err *reterr)
 {
     struct volume_files files = {0};
     int rv = volume_files_build(&files, v->pod, volume, v->fetched, &v->facts, reterr);

@@ -55,7 +55,7 @@ void pod_resize_grant(struct pod *p)
 static struct pod_requests requests_of(const struct pod_resources *r)
 {
     return (struct pod_requests){MAX(r->cpu_request_milli < 0 ? r->cpu_limit_milli : r->cpu_request_milli, 0),
-                             MAX(r->memory_request_bytes < 0 ? r->memory_limit_bytes : r->memory_request_bytes, 0)};
+                                 MAX(r->memory_request_bytes < 0 ? r->memory_limit_bytes : r->memory_request_bytes, 0)};
 }
 
 /* Init containers run one at a time before the others. Sidecars keep running with them. */
@@ -76,8 +76,8 @@ static struct pod_requests sum_of(const struct pod *p, bool wanted)
 
 struct pod_requests pod_requests_of(const struct pod *p) { return sum_of(p, false); }
 
-enum pod_resize pod_resize_decide(const struct pod *p, const struct pod_requests *capacity, const struct pod_requests *others,
-                                 char *why)
+enum pod_resize pod_resize_decide(const struct pod *p, const struct pod_requests *capacity,
+                                  const struct pod_requests *others, char *why)
 {
     const struct pod_requests now = sum_of(p, false), next = sum_of(p, true);
     const struct {

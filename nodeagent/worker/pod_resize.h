@@ -31,8 +31,8 @@ bool pod_resize_is_requested(const struct pod *p);
 void pod_resize_grant(struct pod *p);
 /* `others` is the sum over the node's other pods. `why` has ERR_MESSAGE_MAX bytes and gets the reason, or "" if the
  * resize is granted. */
-enum pod_resize pod_resize_decide(const struct pod *p, const struct pod_requests *capacity, const struct pod_requests *others,
-                                 char *why);
+enum pod_resize pod_resize_decide(const struct pod *p, const struct pod_requests *capacity,
+                                  const struct pod_requests *others, char *why);
 struct pod_requests pod_requests_of(const struct pod *p); /* the sum of what was granted */
 
 #endif

@@ -87,7 +87,7 @@ static void admit(const struct pod *p, const struct json *cluster)
     const struct pod_admission_node empty = {.object = json_element(json_get(cluster, "nodes"), 0)};
     (void)pod_admission_decide(p, &empty, &arena);
     (void)pod_admission_decide(p, &(struct pod_admission_node){.object = empty.object, .pods = &p, .pod_count = 1},
-                              &arena);
+                               &arena);
     arena_clear(&arena);
 }
 

@@ -205,8 +205,8 @@ static void ipvs_text(void **state)
     (void)state;
     put_all(&book, nothing, NULL);
     ipvs_rules_adopt(&rules, SLICE("-A -t 10.96.0.5:80 -s rr\n-a -t 10.96.0.5:80 -r 10.244.9.9:8080 -m -w 1\n"
-                                  "-a -t 10.96.0.5:80 -r 10.244.1.2:8080 -m -w 1\n-A -u 10.96.9.9:53 -s rr\naddress "
-                                  "10.96.0.5\naddress 10.96.9.9\n"));
+                                   "-a -t 10.96.0.5:80 -r 10.244.1.2:8080 -m -w 1\n-A -u 10.96.9.9:53 -s rr\naddress "
+                                   "10.96.0.5\naddress 10.96.9.9\n"));
     ipvs_rules_write(&rules, &book, &text);
     compare_text("the script", &text, "tests/data/services.ipvs");
     ipvs_rules_write(&rules, &book, &text); /* nothing changed: the tables alone */

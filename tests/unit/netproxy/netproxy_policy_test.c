@@ -83,7 +83,8 @@ static void element(void *arg, const char *name, const struct ip *at, uint16_t p
     put(t, mem_printf("in %s %u %u", name, address, port), "", there);
 }
 
-static void chain(void *arg, enum policy_direction way, const char *name, const struct policy_match *rules, size_t count)
+static void chain(void *arg, enum policy_direction way, const char *name, const struct policy_match *rules,
+                  size_t count)
 {
     struct table *t = arg;
     struct chain *c = mem_alloc(sizeof *c + count * sizeof *rules);

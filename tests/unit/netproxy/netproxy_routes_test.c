@@ -100,7 +100,8 @@ static void without_ipv4(void **state)
                                "       valid_lft forever preferred_lft forever\n",
                       to_2[] = "fd00:10:244:2::/64 via fd00::12 dev eth0 proto 77 metric 1024 pref medium\n";
     static const char both[] = "fd00:10:244:2::/64 fd00::12,fd00:10:244:3::/64 fd00:9::13";
-    const struct route_self self = {.address = "fd00::11", .pods = "fd00:10:244:1::/64", .all_pods = "fd00:10:244::/48"};
+    const struct route_self self = {
+        .address = "fd00::11", .pods = "fd00:10:244:1::/64", .all_pods = "fd00:10:244::/48"};
     char machine[1024];
     check_on(self,
              &(struct expected){"routes", link, both, "route replace fd00:10:244:2::/64 via fd00::12 proto 77\n"});
@@ -191,11 +192,11 @@ static void another_device(void **state)
 #define WG_TO_2 "10.244.2.0/24 via 10.0.0.12 dev keelson-wg onlink \n"
 #define PEER_2 KEY_2 "\t10.0.0.12/32 10.244.2.0/24\n"
 #define ADD_2                                                                                                          \
-    "wg addconf keelson-wg /dev/stdin\n[Peer]\nPublicKey = " KEY_2                                             \
+    "wg addconf keelson-wg /dev/stdin\n[Peer]\nPublicKey = " KEY_2                                                     \
     "\nEndpoint = 10.0.0.12:51820\nAllowedIPs = 10.244.2.0/24, 10.0.0.12/32\n"
 #define SIX_2 "fd00:10:244:2::/64"
 #define ROUTE_2                                                                                                        \
-    "route replace 10.0.0.12 dev keelson-wg table 77 proto 77\n"                           \
+    "route replace 10.0.0.12 dev keelson-wg table 77 proto 77\n"                                                       \
     "route replace 10.244.2.0/24 via 10.0.0.12 dev keelson-wg onlink proto 77\n"
 
 static void encrypted(void **state)
@@ -210,8 +211,7 @@ static void encrypted(void **state)
         {"wireguard", LINK WG WG_TO_2 KEY_1 "\n" PEER_2, "10.244.2.0/24 10.0.0.12 " KEY_2 "," SIX_2 " 10.0.0.12 " KEY_2,
          "wg addconf keelson-wg /dev/stdin\n[Peer]\nPublicKey = " KEY_2
          "\nEndpoint = 10.0.0.12:51820\nAllowedIPs = 10.244.2.0/24, " SIX_2 ", 10.0.0.12/32\n"
-         "route replace " SIX_2
-         " via fe80::4b:a00:c dev keelson-wg onlink proto 77\n"},
+         "route replace " SIX_2 " via fe80::4b:a00:c dev keelson-wg onlink proto 77\n"},
         {"wireguard",
          LINK WG WG_TO_2 SIX_2 " via fe80::4b:a00:c dev keelson-wg metric 1024 onlink pref medium\n" KEY_1 "\n" KEY_2
                                "\t10.244.2.0/24 " SIX_2 " 10.0.0.12/32\n",
@@ -220,8 +220,7 @@ static void encrypted(void **state)
         {"wireguard", LINK WG WG_TO_2 KEY_1 "\n" KEY_3 "\t10.244.2.0/24 10.0.0.12/32\n",
          "10.244.2.0/24 10.0.0.12 " KEY_2, "wg set keelson-wg peer " KEY_3 " remove\n" ADD_2 ROUTE_2},
         {"wireguard", LINK WG WG_TO_2 KEY_1 "\n" PEER_2, "",
-         "wg set keelson-wg peer " KEY_2
-         " remove\nroute del 10.244.2.0/24 proto 77\n"
+         "wg set keelson-wg peer " KEY_2 " remove\nroute del 10.244.2.0/24 proto 77\n"
          "route del 10.0.0.12 table 77 proto 77\n"},
         /* And back to what needs no keys. */
         {"auto", LINK WG WG_TO_2, "10.244.2.0/24 10.0.0.12",
@@ -322,14 +321,9 @@ static void modes(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(who_gets_what),
-        cmocka_unit_test(only_what_differs),
-        cmocka_unit_test(another_device),
-        cmocka_unit_test(encrypted),
-        cmocka_unit_test(wireguard_device),
-        cmocka_unit_test(modes),
-        cmocka_unit_test(without_ipv4),
-        cmocka_unit_test(masters_without_pods),
+        cmocka_unit_test(who_gets_what), cmocka_unit_test(only_what_differs),    cmocka_unit_test(another_device),
+        cmocka_unit_test(encrypted),     cmocka_unit_test(wireguard_device),     cmocka_unit_test(modes),
+        cmocka_unit_test(without_ipv4),  cmocka_unit_test(masters_without_pods),
     };
     return RUN_TESTS(tests);
 }
