@@ -155,7 +155,7 @@ static void on_done(struct proc_session *s, int status, const struct proc_exit *
         last.o.exited(last.o.arg, &last.why);
 }
 
-/* --- life --- */
+/* --- life cycle --- */
 
 struct dns_process *dns_process_new(struct env *env, const struct dns_process_options *o)
 {

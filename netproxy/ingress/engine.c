@@ -88,7 +88,7 @@ static void end_if_closed(struct engine *e)
         loop_defer(&e->env->loop, &e->end);
 }
 
-/* --- the end of what was asked for --- */
+/* --- completion of a task --- */
 
 static void write_files(struct engine *e, struct map *files);
 
@@ -135,9 +135,9 @@ static void over(struct engine *e)
         end_if_closed(e);
 }
 
-/* --- conversations: one line, one answer, and it hangs up ---
+/* --- the command socket: one line and one response per connection ---
  *
- * For a moment after a start the process before may still take a connection: each line asks who answers, first. */
+ * Just after a start, the previous process may still accept a connection. So each line first queries the PID. */
 
 static void heard(struct engine *e, bool whole);
 
@@ -460,7 +460,7 @@ void engine_update(struct engine *e, struct slice lines, struct slice main_text,
     talk(e);
 }
 
-/* --- life --- */
+/* --- life cycle --- */
 
 bool engine_busy(const struct engine *e) { return e->state != ENGINE_IDLE; }
 

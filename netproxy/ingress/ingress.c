@@ -91,7 +91,7 @@ static void settle_in(struct ingress *n, unsigned ms)
         loop_timer_start(&n->env->loop, &n->settle, ms);
 }
 
-/* --- what the model asks for --- */
+/* --- the model's lookups --- */
 
 static const struct json *view_service(void *arg, struct slice key)
 {
@@ -254,7 +254,7 @@ static void report(struct ingress *n, const struct pass *p)
     reports_write(&f, p->doc);
 }
 
-/* --- what HAProxy is told --- */
+/* --- loading and updating HAProxy --- */
 
 static void put_file(struct map *files, const char *name, struct buf text)
 {

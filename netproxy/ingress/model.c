@@ -56,7 +56,7 @@ static bool host_is_usable(struct work *w, const struct json *ingress, struct sl
     return false;
 }
 
-/* --- which are ours --- */
+/* --- IngressClasses --- */
 
 static struct slice class_of(const struct json *ingress)
 {

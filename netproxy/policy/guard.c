@@ -82,7 +82,7 @@ static void schedule_send(struct guard *g)
         wake(g, since_ms >= SETTLE_MS ? 0 : (unsigned)(SETTLE_MS - since_ms));
 }
 
-/* --- pods and namespaces: whoever is told keeps what it needs --- */
+/* --- pods and namespaces: the index keeps what it needs --- */
 
 static bool passes(const struct object *o)
 {
@@ -296,7 +296,7 @@ bool guard_repair(struct guard *g)
     return any;
 }
 
-/* --- life --- */
+/* --- life cycle --- */
 
 struct guard *guard_new(struct env *env, struct kube_client *client, struct backend *const *backends, size_t count,
                         const char *node_name)

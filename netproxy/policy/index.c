@@ -81,7 +81,7 @@ struct entry {
     size_t set_count;
 };
 
-/* --- telling --- */
+/* --- emitting changes --- */
 
 static void ask(struct policy_index *b, const struct pod *p, enum policy_direction direction, size_t place,
                 const struct entry *before, const struct entry *after)
@@ -135,7 +135,7 @@ static void leave_space(struct policy_index *b, struct space *s)
     mem_free(s);
 }
 
-/* --- who is in which set --- */
+/* --- set membership --- */
 
 static bool has_pods_of(const struct named_set *set, const struct space *space)
 {
@@ -200,7 +200,7 @@ static void join_if_fits(struct policy_index *b, struct pod_class *s, struct nam
         join(b, s, set, 0);
 }
 
-/* --- whom policies are about --- */
+/* --- the pods that policies select --- */
 
 static void begin_asking(struct policy_index *b, struct pod_class *s, enum policy_direction direction, struct entry *e)
 {
@@ -276,7 +276,7 @@ static void change_asked(struct policy_index *b, struct pod_class *s, const stru
     }
 }
 
-/* --- sorts of pods --- */
+/* --- pod classes --- */
 
 static void write_sort_key(const struct object *pod, struct buf *out)
 {
@@ -729,7 +729,7 @@ void policy_index_no_policy(struct policy_index *b, struct slice key)
         replace(b, e->space, e, NULL);
 }
 
-/* --- the whole book --- */
+/* --- the whole index --- */
 
 void policy_index_all(struct policy_index *b)
 {
@@ -783,7 +783,7 @@ void policy_index_release(struct policy_index *b)
     mem_free(b->node_name);
 }
 
-/* --- what caches keep --- */
+/* --- digests --- */
 
 #define METADATA "metadata.name", "metadata.namespace", "metadata.uid", "metadata.resourceVersion"
 #define METADATA_COUNT 4

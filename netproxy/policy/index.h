@@ -56,7 +56,7 @@ struct policy_index {
 
 void policy_index_init(struct policy_index *b, enum ip_family family, const char *node_name,
                        const struct policy_table *table, void *arg);
-void policy_index_release(struct policy_index *b); /* tells nobody */
+void policy_index_release(struct policy_index *b); /* emits no changes */
 
 /* These take objects from informers that use the policy_digest_… functions. */
 void policy_index_pod(struct policy_index *b, const struct object *pod);

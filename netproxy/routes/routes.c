@@ -471,7 +471,7 @@ static void masters_changed(void *arg, struct object *old, struct object *new)
 
 static void synced(void *arg) { settle_in(arg, 0); }
 
-/* --- life --- */
+/* --- life cycle --- */
 
 static void informer_closed(void *arg) { part_closed(arg); }
 

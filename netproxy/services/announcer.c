@@ -78,7 +78,7 @@ void announcer_put(struct announcer *a, struct slice key, const struct json *ser
     mem_free(before);
 }
 
-/* --- what the machine has --- */
+/* --- the host's addresses --- */
 
 static void hold(struct announcer *a, struct slice address, unsigned announce_next)
 {

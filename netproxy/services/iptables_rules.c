@@ -215,7 +215,7 @@ static void port_chains(struct writing *w, const struct port *p)
     map_release(&seen);
 }
 
-/* --- the way to them --- */
+/* --- dispatch rules --- */
 
 /* Clients outside the source ranges are not translated, and the filter table drops them. */
 static void restricted(struct writing *w, const struct rule *r, const char *outside)

@@ -110,7 +110,7 @@ static void write_addresses(struct ipvs_rules *r, struct map *wanted, struct buf
     r->addresses = *wanted;
 }
 
-/* --- who may ask, and whose answers come back here --- */
+/* --- filtering and masquerading --- */
 
 static void match(const struct ipvs_rules *r, const struct rule *rule, struct buf *out)
 {

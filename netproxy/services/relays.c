@@ -47,7 +47,7 @@ static void key_of(const struct rule *r, char ret[80])
     (void)snprintf(ret, 80, "%s %s %u", protocols[r->protocol], r->address, r->port);
 }
 
-/* --- who gets a new connection --- */
+/* --- choosing an endpoint --- */
 
 const struct rule_endpoint *turns_take(struct turns *t, bool only_local)
 {
@@ -230,7 +230,7 @@ void relays_replace(struct relays *r, const struct rule_table *b)
     }
 }
 
-/* --- the way here --- */
+/* --- redirect rules --- */
 
 static void write_redirect(const struct relays *r, const struct rule *rule, uint16_t to, struct buf *out)
 {
@@ -267,7 +267,7 @@ void relays_write(const struct relays *r, const struct rule_table *b, struct buf
     buf_append_str(out, "COMMIT\n");
 }
 
-/* --- life --- */
+/* --- life cycle --- */
 
 struct relays *relays_new(const struct relays_options *o)
 {

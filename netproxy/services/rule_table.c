@@ -57,7 +57,7 @@ static void unclaim(struct rule_table *b, struct rule *r)
     at->next_claim = r->next_claim;
 }
 
-/* --- places of endpoints --- */
+/* --- slots of endpoints --- */
 
 /* Endpoints that remain keep their slots, and new ones take the free slots. The backend's elements are keyed by
  * slot, so removing an endpoint moves only the last one. */
@@ -89,7 +89,7 @@ static void keep_places(struct arena *arena, const struct rule *before, struct r
     r->endpoints = placed; /* the old list may be shared with the Service's other rules */
 }
 
-/* --- the book --- */
+/* --- the table --- */
 
 static bool same_endpoints(const struct rule *a, const struct rule *b)
 {

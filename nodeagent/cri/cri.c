@@ -39,7 +39,7 @@ struct call {
     uint64_t began_ns;
 };
 
-/* --- ends of calls --- */
+/* --- completion --- */
 
 static void on_finish(struct deferred *d)
 {
@@ -67,7 +67,7 @@ static void finish(struct call *c, int status)
 
 static void finish_work(struct runtime_work *w, int status) { finish(container_of(w, struct call, w), status); }
 
-/* --- questions --- */
+/* --- requests --- */
 
 static void on_response(struct grpc_query *a, int status, const struct err *why)
 {
@@ -701,7 +701,7 @@ static void container_start(struct call *c)
         runtime_work_attempt_begin(&c->w, on_room);
 }
 
-/* --- of a container that runs --- */
+/* --- calls for a running container --- */
 
 /* NULL: the call has been completed with an error. */
 static struct cri_watch *watch_of(struct call *c)
@@ -776,7 +776,7 @@ static void container_exec(struct call *c)
     query(c, &cri_exec_sync, request, c->w.request->timeout_ms + EXEC_RESPONSE_MS, on_exec);
 }
 
-/* --- life --- */
+/* --- life cycle --- */
 
 static void cri_cancel(void *impl, struct runtime_call *request)
 {

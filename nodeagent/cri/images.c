@@ -23,7 +23,7 @@ struct cri_images {
     struct json_doc *doc;
     struct json *list; /* from ListImages, in `doc`; NULL: not known yet */
     struct map used;   /* ID → monotonic time of last use */
-    bool collecting, told;
+    bool collecting, warned;
 };
 
 void cri_images_used(struct cri_images *i, const char *id)
@@ -67,7 +67,7 @@ void cri_images_changed(struct cri_images *i)
 
 void runtime_cri_collect_images(struct runtime_cri *rt) { cri_images_changed(rt->images); }
 
-/* --- room --- */
+/* --- garbage collection --- */
 
 static bool is_used(const struct json *containers, struct slice id)
 {
@@ -156,10 +156,10 @@ static void on_containers(struct cri_query *q, int status, const struct err *why
     const struct slice id = status < 0 ? (struct slice){0} : victim(i, q->query.response);
     (void)why; /* the monitor reports a runtime that is down */
     if (id.size == 0) {
-        if (!i->told && status == 0)
+        if (!i->warned && status == 0)
             log_warn(i->rt->env->log, "the image filesystem is full, and no image can be removed", "percent=%u",
                      i->high_percent);
-        i->told = status == 0;
+        i->warned = status == 0;
         rest(i);
     } else {
         log_info(i->rt->env->log, "removing an image to free disk space", "id=%.*s", SLICE_ARGS(id));
@@ -190,7 +190,7 @@ static void on_disk(struct cri_query *q, int status, const struct err *why)
         return;
     }
     if (percent < (i->collecting ? i->low_percent + 1 : i->high_percent)) {
-        i->told = false;
+        i->warned = false;
         rest(i);
         return;
     }

@@ -29,7 +29,7 @@ struct cri_monitor {
     size_t next;
 };
 
-/* --- questions --- */
+/* --- requests --- */
 
 const char *runtime_cri_socket(const struct runtime_cri *rt, const struct grpc_method *method)
 {
@@ -175,7 +175,7 @@ static void rest(struct cri_monitor *m)
     loop_timer_start(&m->rt->env->loop, &m->timer, m->problem[0] == '\0' ? POLL_MS : CRI_RETRY_MS);
 }
 
-/* --- leftovers --- */
+/* --- orphaned sandboxes --- */
 
 static void leftover_next(struct cri_monitor *m);
 
@@ -227,7 +227,7 @@ static void on_sandboxes(struct cri_query *q, int status, const struct err *why)
     leftover_next(m);
 }
 
-/* --- the way --- */
+/* --- polling --- */
 
 static void on_version(struct cri_query *q, int status, const struct err *why)
 {

@@ -56,7 +56,7 @@ struct cri_watch {
     uint64_t layer_bytes; /* last reported size of the writable layer */
 };
 
-/* runtime_cri_watch.c */
+/* watch.c */
 /* `pid` 0: not known. Texts are copied. */
 struct cri_watch *cri_watch_new(struct runtime_cri *rt, const struct runtime_found *f, const char *id,
                                 const char *directory, int pid);
@@ -72,7 +72,7 @@ int runtime_cri_recover(void *impl, void (*found)(void *arg, const struct runtim
 /* In cri.c. Completes the calls that wait for a pod's containers to exit, if none is watched any more. */
 void runtime_cri_stop_waits_check(struct runtime_cri *rt, const char *uid);
 
-/* runtime_cri_node.c */
+/* node.c */
 void cri_query_start(struct runtime_cri *rt, struct cri_query *q, const struct grpc_method *method,
                      const struct json *request, unsigned timeout_ms);
 static inline bool cri_query_open(const struct cri_query *q) { return q->rt != NULL; }
@@ -87,7 +87,7 @@ const char *cri_monitor_sandbox_image(const struct cri_monitor *m);     /* "": t
 int cri_info_pid(const struct json *response);
 struct json *cri_by_id(struct json_doc *d, const char *id); /* {"id": id, "verbose": true} */
 
-/* runtime_cri_images.c */
+/* images.c */
 struct cri_images *cri_images_new(struct runtime_cri *rt, unsigned high_percent, unsigned low_percent);
 void cri_images_free(struct cri_images *i);
 void cri_images_used(struct cri_images *i, const char *id); /* marks the image as used now */
@@ -96,7 +96,7 @@ void cri_images_used(struct cri_images *i, const char *id); /* marks the image a
 void cri_image_digest_ref(const struct json *image, const char *name, char ret[IMAGE_DIGEST_REF_SIZE]);
 void cri_images_changed(struct cri_images *i); /* schedules a new listing */
 
-/* runtime_cri_stream.c */
+/* stream.c */
 void runtime_cri_stream_start(void *impl, struct runtime_stream *s);
 void runtime_cri_stream_write(struct runtime_stream *s, struct slice bytes);
 void runtime_cri_stream_input_end(struct runtime_stream *s);

@@ -232,7 +232,7 @@ void cri_watch_stop(struct cri_watch *w, int signal)
         stop_send(w);
 }
 
-/* --- life --- */
+/* --- life cycle --- */
 
 struct cri_watch *cri_watch_new(struct runtime_cri *rt, const struct runtime_found *f, const char *id,
                                 const char *directory, int pid)

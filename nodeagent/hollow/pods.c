@@ -158,7 +158,8 @@ void hollow_running(struct slice kept, const char *address, const char *node_add
     char now[TIME_TEXT_MAX];
     struct json_doc *d = json_doc_new();
     struct json *pod = NULL, *patch = json_new_object(d);
-    struct json *status = json_ensure_object(d, patch, "status"), *list = json_new_array(d), *told = json_new_array(d);
+    struct json *status = json_ensure_object(d, patch, "status"), *list = json_new_array(d),
+                *reported = json_new_array(d);
     int code = json_parse(d, kept, &pod, NULL);
     ASSERT(code == 0); /* the informer has parsed it */
     time_format(now_us, 0, now);
@@ -167,8 +168,8 @@ void hollow_running(struct slice kept, const char *address, const char *node_add
     const bool ends = policy.size > 0 && !slice_is(policy, "Always");
     json_set_str(d, status, "phase", ends ? "Succeeded" : "Running");
     for (size_t i = 0; i < ARRAY_LEN(conditions); i++)
-        put_condition(d, told, conditions[i], i == 0 || !ends, now);
-    json_set(d, status, "conditions", told);
+        put_condition(d, reported, conditions[i], i == 0 || !ends, now);
+    json_set(d, status, "conditions", reported);
     json_set_str(d, status, "hostIP", node_address);
     json_set(d, status, "hostIPs", addresses(d, node_address));
     json_set_str(d, status, "podIP", address);

@@ -53,7 +53,7 @@ static int stage_main(int argc, char **argv)
     return rv == ERR_INVALID ? HOST_HELPER_INVALID : 1;
 }
 
-/* --- what ends with the agent --- */
+/* --- helpers that exit with the agent --- */
 
 /* A restarted agent repeats unfinished work, so the old helper must not keep running. */
 static void end_with_parent(void) { (void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0); }

@@ -70,7 +70,7 @@ static void notify_agent(const char *line)
     (void)fflush(stdout); /* if the agent is gone, standard input closes too */
 }
 
-/* --- how long it waits --- */
+/* --- logind's delay limit --- */
 
 static int limit_read(struct inhibitor *n, uint64_t *ret_us)
 {

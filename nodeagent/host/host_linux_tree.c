@@ -133,7 +133,7 @@ int host_reclaim_main(int argc, char **argv)
     return 1;
 }
 
-/* --- giving to a group --- */
+/* --- applying fsGroup --- */
 
 /* The mode that a kubelet sets. Setgid on directories makes new files inherit the group. */
 static mode_t mode_wanted(const struct stat *st)

@@ -32,7 +32,7 @@ struct image_collect {
 
 static void round_begin(struct image_collect *c);
 
-/* --- who needs what --- */
+/* --- images and layers in use --- */
 
 static bool image_is_used(const struct image_collect *c, const char *id)
 {

@@ -13,7 +13,7 @@
 #define VERSION_TIMEOUT_MS 10000
 #define VERSION_AGAIN_MS 10000
 
-/* --- the agent's own --- */
+/* --- the built-in runtime --- */
 
 static int own_open(struct nodeagent *a, const struct nodeagent_options *o, const struct runtime_oci_options *oci,
                     struct err *reterr)
@@ -86,7 +86,7 @@ static void on_version_timer(struct timer *t)
         version_query(a);
 }
 
-/* --- the machine's --- */
+/* --- a CRI runtime --- */
 
 /* The Node's status is also reported while the runtime is down, with that as the reason. */
 static void on_changed(void *arg)
@@ -107,7 +107,7 @@ static void on_changed(void *arg)
         report_changed(a->report);
 }
 
-/* --- either --- */
+/* --- both --- */
 
 int agent_runtime_open(struct nodeagent *a, const struct nodeagent_options *o, const struct runtime_events *events,
                        struct err *reterr)

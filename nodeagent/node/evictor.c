@@ -335,7 +335,7 @@ static void count_files(struct evictor *e, const struct eviction_threshold *due)
     proc_run(&e->a->env->proc, &e->run);
 }
 
-/* --- looking --- */
+/* --- the periodic check --- */
 
 static void read_all(struct evictor *e)
 {

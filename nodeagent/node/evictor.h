@@ -16,7 +16,7 @@ struct evictor_options {
 };
 
 struct evictor *evictor_new(const struct evictor_options *o);
-bool evictor_pressure(const struct evictor *e, enum eviction_resource r);    /* NULL: no */
+bool evictor_pressure(const struct evictor *e, enum eviction_resource r);    /* false for NULL */
 void evictor_close(struct evictor *e, void (*closed)(void *arg), void *arg); /* and frees it */
 
 #endif

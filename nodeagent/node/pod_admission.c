@@ -337,7 +337,7 @@ static void on_timer(struct timer *t)
         loop_timer_start(&m->a->env->loop, t, again_at_ms - now);
 }
 
-/* --- what comes in --- */
+/* --- pod updates --- */
 
 static void enqueue(struct pod_admission *m, const struct object *o, struct pod *p)
 {
@@ -395,7 +395,7 @@ void pod_admission_static(struct pod_admission *m, const struct pod *p)
     arena_clear(&arena);
 }
 
-/* --- life --- */
+/* --- life cycle --- */
 
 struct pod_admission *pod_admission_new(struct nodeagent *a)
 {

@@ -200,7 +200,7 @@ static void on_timer(struct timer *timer)
     }
 }
 
-/* --- life --- */
+/* --- life cycle --- */
 
 struct shutdown *shutdown_new(const struct shutdown_options *o)
 {

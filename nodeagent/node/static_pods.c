@@ -473,7 +473,7 @@ void static_pods_seen_all(struct static_pods *s)
             static_pods_seen(s, ((struct object *)e->value)->key);
 }
 
-/* --- life --- */
+/* --- life cycle --- */
 
 bool static_pods_known(const struct static_pods *s) { return s->places[URL] == NULL || s->url_known; }
 

@@ -113,19 +113,19 @@ static bool measure(struct stats *s, const char *path, struct usage_entry *e, st
 void stats_measure_pod(struct stats *s, const struct pod_worker *w, struct usage_report *ret)
 {
     const struct pod *p = pod_worker_pod(w);
-    bool told = false;
+    bool has_pod_entry = false;
     for (size_t i = 0; p != NULL && i < p->container_count; i++) {
         const char *name = p->containers[i].name;
         struct usage_entry e = {.namespace = p->namespace, .pod = p->name, .uid = p->uid};
         if (!pod_worker_runs(w, name))
             continue;
-        if (!told) {
+        if (!has_pod_entry) {
             char *path = cgroup_path_of(s->cgroup_root, p, NULL);
             bool read = measure(s, path, &e, ret);
             mem_free(path);
             if (!read)
                 return;
-            told = true;
+            has_pod_entry = true;
         }
         e = (struct usage_entry){.namespace = p->namespace,
                                  .pod = p->name,
@@ -151,7 +151,7 @@ void stats_report(struct stats *s, struct usage_report *ret)
         stats_measure_pod(s, e->value, ret);
 }
 
-/* --- the periodic look --- */
+/* --- periodic sampling --- */
 
 static void look_at_pod(struct pod_walk *walk, const struct pod_worker *w)
 {
@@ -181,7 +181,7 @@ static void look_begin(struct timer *t)
     pod_walk_start(&s->look);
 }
 
-/* --- networks, claims and certificates --- */
+/* --- networks, PVCs and certificates --- */
 
 bool stats_read_network(const struct nodeagent *a, const struct pod *p, struct buf *text)
 {

@@ -207,7 +207,7 @@ static void remove_begin(struct volume_reclaim *r, const struct object *volume, 
     proc_run(&r->env->proc, &r->run);
 }
 
-/* --- which --- */
+/* --- choosing the next volume --- */
 
 static void look(struct deferred *d)
 {
@@ -241,7 +241,7 @@ static void on_timer(struct timer *t)
     loop_defer(&r->env->loop, &r->deferred);
 }
 
-/* --- life --- */
+/* --- life cycle --- */
 
 struct volume_reclaim *volume_reclaim_new(const struct volume_reclaim_options *o)
 {

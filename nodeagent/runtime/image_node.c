@@ -122,7 +122,7 @@ static void blob_sweep(void *arg, const char *name)
     struct sweep *s = arg;
     if (map_get(&s->needed, slice_str(arena_printf(&s->n->arena, "sha256:%s", name))) == NULL)
         (void)host_remove_empty(arena_printf(&s->n->arena, "%s/" IMAGE_IMPORTED "/blobs/sha256/%s", s->n->root, name),
-                                NULL); /* next time */
+                                NULL); /* the next sweep retries */
 }
 
 /* Only the agent removes unpacked layers and pulled blobs, because only it knows which are in use. */

@@ -305,7 +305,7 @@ static void on_timer(struct timer *t)
     call_next(r);
 }
 
-/* --- life --- */
+/* --- life cycle --- */
 
 struct netns_repair *netns_repair_new(struct env *env, const struct netns_options *o, bool cri)
 {

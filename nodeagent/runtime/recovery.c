@@ -36,7 +36,7 @@ void recovery_user(const char *directory, char ret[RUNTIME_USER_MAX])
     mem_free(path);
 }
 
-/* --- how it ended --- */
+/* --- exit statuses --- */
 
 /* The length of the UTF-8 character at `at`; 0 if it is invalid. */
 static size_t character_bytes(const char *at, const char *end)
@@ -144,7 +144,7 @@ int recovery_exit_write(const char *directory, const struct runtime_exit *exit, 
     return rv;
 }
 
-/* --- which pods there were --- */
+/* --- an earlier agent's pods --- */
 
 struct search {
     const struct recovery_options *o;

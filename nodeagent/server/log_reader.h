@@ -9,7 +9,7 @@
 struct log_reader {
     char *path;      /* N.log */
     uint64_t inode;  /* of the file that is being read; 0: none yet */
-    uint64_t offset; /* in it */
+    uint64_t offset; /* in that file */
 };
 
 /* Starts at the last `tail_lines` complete lines of the newest file; -1: at its beginning. `path` is copied. */

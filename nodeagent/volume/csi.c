@@ -17,7 +17,7 @@
 
 static void go_on(struct csi_task *t);
 
-/* --- ends --- */
+/* --- completion --- */
 
 static void task_wake(struct csi_task *t) { loop_defer(&t->csi->env->loop, &t->deferred); }
 
@@ -311,7 +311,7 @@ struct json *csi_in_use(const struct csi *s, struct json_doc *d)
     return list;
 }
 
-/* --- life --- */
+/* --- life cycle --- */
 
 static void on_drivers_changed(void *arg) { csi_node_changed(((struct csi *)arg)->publisher); }
 

@@ -122,7 +122,7 @@ static void check_closed(struct csi_drivers *d)
     closed(arg);
 }
 
-/* --- questions --- */
+/* --- requests --- */
 
 static void query(struct plugin *p);
 
@@ -286,7 +286,7 @@ static void begin(struct plugin *p)
     query(p);
 }
 
-/* --- the folder --- */
+/* --- scanning the directory --- */
 
 static struct plugin *plugin_named(struct csi_drivers *d, const char *file)
 {

@@ -42,7 +42,7 @@ struct csi_task {
     size_t next_volume; /* index in the pod's volumes; unused when unmounting */
     bool has_volume, canceled, over;
     struct csi_record volume;  /* the current one; strings are in `arena`, or in the record being removed */
-    struct csi_record *record; /* which goes */
+    struct csi_record *record; /* being removed */
     struct csi_volume v;
     const struct json *claim; /* its PVC, or NULL */
     struct json *objects[CSI_OBJECT_COUNT];

@@ -8,7 +8,7 @@
 #define RECORD_BYTES_MAX 65536
 #define RECORD_FILE "vol_data.json"
 
-/* --- where things are --- */
+/* --- paths --- */
 
 static char *directory_of(struct arena *arena, const char *directory, const char *uid, const char *volume)
 {

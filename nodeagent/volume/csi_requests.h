@@ -14,7 +14,7 @@ struct csi_volume {
     const struct csi_driver *driver;
     const char *handle;
     const struct json *spec; /* of the PersistentVolume, or the inline volume */
-    bool ephemeral;          /* the latter */
+    bool ephemeral;          /* an inline volume */
     bool read_only;
     const struct json *object;     /* the CSIDriver */
     const struct json *attachment; /* the VolumeAttachment */

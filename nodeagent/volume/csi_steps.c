@@ -15,7 +15,7 @@
 #define TOKEN_SECONDS 3600  /* if the CSIDriver sets no lifetime */
 #define STORAGE "/apis/storage.k8s.io/v1"
 
-/* --- asking the API --- */
+/* --- API requests --- */
 
 static void on_object(struct kube_call *call, int status, struct slice body, const struct err *why);
 
@@ -124,7 +124,7 @@ static void on_object(struct kube_call *call, int status, struct slice body, con
         csi_step_done(t);
 }
 
-/* --- tokens of the pod's account --- */
+/* --- ServiceAccount tokens --- */
 
 static const struct json *token_wish(const struct csi_task *t)
 {
@@ -170,7 +170,7 @@ static void on_token(struct kube_call *call, int status, struct slice body, cons
         csi_step_done(t);
 }
 
-/* --- asking the driver --- */
+/* --- calls to the driver --- */
 
 static void on_asked(struct grpc_query *a, int status, const struct err *why)
 {

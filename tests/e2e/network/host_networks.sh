@@ -109,7 +109,7 @@ pod wrong bravo '' '' 'kubernetes.io/ingress-bandwidth: fast'
 until_true 20 "it runs" running name=slow 1
 seconds=$(kubectl exec slow -- curl -sf -m 20 -o /dev/null -w '%{time_total}' "$far:8099/much")
 awk "BEGIN{exit !($seconds > 1.5)}" || fail "2 MB at 8 Mbit/s took $seconds s"
-has_event() { kubectl get events | grep "pod/wrong.*ingress-bandwidth: a rate from 1k to 1P"; }
+has_event() { kubectl get events | grep "pod/wrong.*ingress-bandwidth must be a rate from 1k to 1P"; }
 until_true 10 "a wrong rate is reported" has_event
 kubectl delete pod slow wrong >/dev/null || fail "delete"
 no_device() { [ -z "$(on 2 ip -o link show type ifb)" ]; }

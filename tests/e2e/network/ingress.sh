@@ -121,7 +121,7 @@ until_true 5 "one that asks for more is not" told copies "False: filters.type: '
 step "what is wrong is told, and nobody else is hurt by it"
 # A controller waits three seconds before it reports a problem, and the one that was killed starts to count again.
 events() { kubectl get events --field-selector involvedObject.kind=Ingress -o 'jsonpath={range .items[*]}{.involvedObject.name}: {.message}{"\n"}{end}'; }
-until_output 10 "a Secret" '^wrong: Secret default/none: there is none' events
+until_output 10 "a Secret" '^wrong: Secret default/none: not found' events
 until_output 10 "a path that another one has" '^wrong: a.example/x/ is already routed by Ingress default/names' events
 until_output 10 "a Service" '^names: Service default/gone not found' events
 refuse_output "what the ingresses say" "ERROR" cat "$CLUSTER_DIR"/logs/node-?.ingress.log

@@ -12,10 +12,10 @@ static void says_what_is_wrong(void **state)
     } rows[] = {
         {1000, 2000, "", "--shutdown-grace-period-critical-pods must not be longer"},
         {1000, 0, "0=1s", "cannot be combined with --shutdown-grace-period"},
-        {0, 0, "x=1s", "x=1s: PRIORITY=DURATION"},
-        {0, 0, "5", "5: PRIORITY=DURATION"},
-        {0, 0, "0=1s,=2s", "=2s: PRIORITY=DURATION"},
-        {0, 0, "0=soon", "0=soon: PRIORITY=DURATION"},
+        {0, 0, "x=1s", "x=1s: use PRIORITY=DURATION"},
+        {0, 0, "5", "5: use PRIORITY=DURATION"},
+        {0, 0, "0=1s,=2s", "=2s: use PRIORITY=DURATION"},
+        {0, 0, "0=soon", "0=soon: use PRIORITY=DURATION"},
         {0, 0, "1=1,2=1,3=1,4=1,5=1,6=1,7=1,8=1,9=1,10=1,11=1,12=1,13=1,14=1,15=1,16=1,17=1", "at most 16"},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
