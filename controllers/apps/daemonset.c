@@ -3,10 +3,10 @@
 
 #include "common/encoding/json_scan.h"
 #include "controllers/framework/claim.h"
-#include "controllers/controllers.h"
 #include "controllers/apps/daemonset.h"
 #include "controllers/framework/pods.h"
 #include "controllers/apps/revisions.h"
+#include "controllers/framework/shared.h"
 #include "controllers/framework/template.h"
 
 #include <stdlib.h>

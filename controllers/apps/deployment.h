@@ -3,7 +3,7 @@
 #define CONTROLLERS_DEPLOYMENT_H
 
 #include "common/base.h"
-#include "controllers/controllers.h"
+#include "controllers/framework/shared.h"
 
 struct replica_set {
     struct object *object;

@@ -1,6 +1,7 @@
 /* Conditions of a deployment. Progressing carries the deadline: its lastUpdateTime is when something last moved. */
 #include "common/base.h"
 
+#include "common/env/clock.h"
 #include "controllers/apps/deployment.h"
 
 #define NEW_SET_AVAILABLE "NewReplicaSetAvailable"

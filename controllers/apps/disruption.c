@@ -7,8 +7,8 @@
 #include "common/encoding/json_scan.h"
 #include "common/map.h"
 #include "controllers/framework/claim.h"
-#include "controllers/controllers.h"
 #include "controllers/framework/pods.h"
+#include "controllers/framework/shared.h"
 
 #include <stdlib.h>
 

@@ -2,9 +2,9 @@
 #include "common/base.h"
 
 #include "controllers/framework/claim.h"
-#include "controllers/controllers.h"
 #include "controllers/framework/pods.h"
 #include "controllers/apps/replicas.h"
+#include "controllers/framework/shared.h"
 #include "controllers/framework/template.h"
 
 #define REPLICAS_BURST 1000 /* pods made or removed in one plan, so that it has room for what is told of them */

@@ -1,9 +1,9 @@
 /* replicaset: as many pods of a template as asked for, chosen by a label selector. */
 #include "common/base.h"
 
-#include "controllers/controllers.h"
 #include "controllers/framework/pods.h"
 #include "controllers/apps/replicas.h"
+#include "controllers/framework/shared.h"
 
 static const struct replicas_kind kind = {"replicasets.apps", "ReplicaSet", "replicaset-controller"};
 

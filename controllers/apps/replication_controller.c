@@ -1,9 +1,9 @@
 /* replicationcontroller: the older sibling of replicaset; its selector is a map of labels. */
 #include "common/base.h"
 
-#include "controllers/controllers.h"
 #include "controllers/framework/pods.h"
 #include "controllers/apps/replicas.h"
+#include "controllers/framework/shared.h"
 
 static const struct replicas_kind kind = {"replicationcontrollers", "ReplicationController", "replication-controller"};
 

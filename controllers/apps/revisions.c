@@ -2,8 +2,8 @@
 
 #include "common/saturate.h"
 #include "controllers/framework/claim.h"
-#include "controllers/controllers.h"
 #include "controllers/apps/revisions.h"
+#include "controllers/framework/shared.h"
 #include "controllers/framework/template.h"
 
 #include <stdlib.h>

@@ -6,10 +6,10 @@
 #include "common/base.h"
 
 #include "controllers/framework/claim.h"
-#include "controllers/controllers.h"
 #include "controllers/framework/pods.h"
 #include "controllers/apps/revisions.h"
 #include "controllers/apps/statefulset.h"
+#include "controllers/framework/shared.h"
 
 #include <stdlib.h>
 

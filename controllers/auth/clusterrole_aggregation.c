@@ -5,7 +5,7 @@
 
 #include "common/kube/aggregation.h"
 #include "common/mem.h"
-#include "controllers/controllers.h"
+#include "controllers/framework/shared.h"
 
 #include <stdlib.h>
 

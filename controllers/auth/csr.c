@@ -1,8 +1,8 @@
 #include "common/base.h"
 
 #include "common/encoding/base64.h"
-#include "controllers/controllers.h"
 #include "controllers/auth/csr.h"
+#include "controllers/framework/shared.h"
 
 bool csr_is(const struct json *csr, const char *condition)
 {

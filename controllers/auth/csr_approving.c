@@ -5,9 +5,9 @@
 #include "common/base.h"
 
 #include "common/kube/host_names.h"
-#include "controllers/controllers.h"
 #include "controllers/auth/csr.h"
 #include "controllers/auth/csr_names.h"
+#include "controllers/framework/shared.h"
 
 #define ASK_AGAIN_MS 60000 /* rights may come later than the request */
 

@@ -6,8 +6,8 @@
 #include "common/encoding/base64.h"
 #include "common/env/clock.h"
 #include "common/kube/host_names.h"
-#include "controllers/controllers.h"
 #include "controllers/auth/csr.h"
+#include "controllers/framework/shared.h"
 
 #define HOUR_US (3600 * INT64_C(1000000))
 

@@ -2,8 +2,9 @@
  * that signer must not sign it. The certificate is made when the plan is carried out: it takes the authority's key. */
 #include "common/base.h"
 
-#include "controllers/controllers.h"
 #include "controllers/auth/csr.h"
+#include "controllers/framework/shared.h"
+#include "controllers/framework/signer.h"
 
 #define COMPONENT "csr-signing"
 #define DURATION_S_MIN 600

@@ -1,7 +1,7 @@
 /* root-ca: every namespace has the ConfigMap `kube-root-ca.crt`, by which pods know the apiservers. */
 #include "common/base.h"
 
-#include "controllers/controllers.h"
+#include "controllers/framework/shared.h"
 
 #define ROOT_CA "kube-root-ca.crt"
 

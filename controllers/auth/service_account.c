@@ -1,7 +1,7 @@
 /* serviceaccount: every namespace has the account `default`, for pods that name none. */
 #include "common/base.h"
 
-#include "controllers/controllers.h"
+#include "controllers/framework/shared.h"
 
 static void account_keys(const struct view *v, struct object *account, void (*add)(void *arg, struct slice key), void *arg)
 {

@@ -4,8 +4,8 @@
 #include "common/base.h"
 
 #include "common/encoding/base64.h"
-#include "controllers/controllers.h"
 #include "controllers/framework/resource.h"
+#include "controllers/framework/shared.h"
 
 #define ACCOUNT_ANNOTATION "kubernetes.io/service-account.name"
 #define UID_ANNOTATION "kubernetes.io/service-account.uid"

@@ -4,8 +4,8 @@
 
 #include "common/encoding/base64.h"
 #include "common/env/clock.h"
-#include "controllers/controllers.h"
 #include "controllers/framework/resource.h"
+#include "controllers/framework/shared.h"
 
 static const struct controller_watch cleaner_watches[] = {{.resource = BOOTSTRAP_TOKENS}, {0}};
 

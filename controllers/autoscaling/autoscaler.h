@@ -67,7 +67,6 @@ void autoscaler_moved(struct autoscaler_pace *p, int64_t replicas);
 
 /* The scales of custom resources that autoscalers are for: read at intervals, as nobody can watch them. Each is cached
  * as "NAMESPACE/RESOURCE:NAME". */
-#define AUTOSCALER_SCALES "scales.autoscaling"
 size_t autoscaler_scales(const struct view *v, struct arena *arena, const char **ret_paths, size_t most);
 
 #endif

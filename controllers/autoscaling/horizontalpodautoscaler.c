@@ -7,8 +7,8 @@
 
 #include "common/env/clock.h"
 #include "controllers/autoscaling/autoscaler.h"
-#include "controllers/controllers.h"
 #include "controllers/framework/resource.h"
+#include "controllers/framework/shared.h"
 
 #include <inttypes.h>
 

@@ -9,7 +9,7 @@
 #include "common/kube/cron.h"
 #include "common/saturate.h"
 #include "common/zone.h"
-#include "controllers/controllers.h"
+#include "controllers/framework/shared.h"
 
 #include <stdlib.h>
 

@@ -3,8 +3,8 @@
 #define CONTROLLERS_BATCH_JOB_H
 
 #include "common/base.h"
-#include "controllers/controllers.h"
 #include "controllers/batch/index_set.h"
+#include "controllers/framework/shared.h"
 
 #define JOB_FINALIZER "batch.kubernetes.io/job-tracking" /* on each pod until it is counted */
 #define JOB_INDEX "batch.kubernetes.io/job-completion-index"

@@ -2,7 +2,7 @@
 #include "common/base.h"
 
 #include "common/env/clock.h"
-#include "controllers/controllers.h"
+#include "controllers/framework/shared.h"
 
 static const struct controller_watch ttl_watches[] = {{.resource = "jobs.batch"}, {0}};
 

@@ -6,13 +6,22 @@
 #include "common/kube/client/share.h"
 #include "common/kube/client/workqueue.h"
 #include "common/list.h"
-#include "controllers/controllers.h"
+#include "controllers/apps/apps.h"
+#include "controllers/auth/auth.h"
+#include "controllers/autoscaling/autoscaler.h"
+#include "controllers/autoscaling/autoscaling.h"
+#include "controllers/batch/batch.h"
 #include "controllers/engine/executor.h"
 #include "controllers/engine/gather.h"
 #include "controllers/engine/learned.h"
 #include "controllers/engine/poll.h"
 #include "controllers/framework/resource.h"
 #include "controllers/engine/runtime.h"
+#include "controllers/framework/shared.h"
+#include "controllers/lifecycle/lifecycle.h"
+#include "controllers/network/network.h"
+#include "controllers/node/node.h"
+#include "controllers/storage/storage.h"
 
 #define DEFINITIONS "customresourcedefinitions.apiextensions.k8s.io"
 #define API_SERVICES "apiservices.apiregistration.k8s.io"
@@ -234,8 +243,8 @@ static size_t lists_needed(void *arg, struct arena *arena, const char *ret_paths
     struct map namespaces = {0};
     struct map_entry *e;
     size_t n = 0;
-    if (polled->seen->paths != NULL)
-        return polled->seen->paths(&w->runtime->view, arena, ret_paths, POLL_LISTS_MAX);
+    if (polled->seen->one_by_one)
+        return autoscaler_scales(&w->runtime->view, arena, ret_paths, POLL_LISTS_MAX);
     for (size_t at = 0; i != NULL && (e = map_next(informer_objects(i), &at)) != NULL;)
         (void)map_put(&namespaces, ((const struct object *)e->value)->namespace, arg); /* several may be in one */
     if (namespaces.size > POLL_LISTS_MAX)

@@ -2,7 +2,7 @@
 
 #include "common/encoding/json_scan.h"
 #include "controllers/framework/claim.h"
-#include "controllers/controllers.h"
+#include "controllers/framework/shared.h"
 
 struct claiming {
     struct plan *plan;

@@ -2,7 +2,6 @@
 
 #include "common/buf.h"
 #include "common/kube/path.h"
-#include "controllers/autoscaling/autoscaler.h"
 #include "controllers/framework/digest.h"
 #include "controllers/framework/resource.h"
 
@@ -15,7 +14,7 @@ static const struct resource_seen metadata = {.metadata_only = true}, whole = {0
                                   measured = {.every_ms = 15000, .needed_for = "horizontalpodautoscalers.autoscaling"},
                                   scales = {.every_ms = 15000,
                                             .needed_for = "horizontalpodautoscalers.autoscaling",
-                                            .paths = autoscaler_scales};
+                                            .one_by_one = true};
 
 /* By name: it is looked up by halves. */
 static const struct resource resources[] = {

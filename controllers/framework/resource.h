@@ -6,8 +6,6 @@
 #include "common/kube/client/cache.h"
 #include "common/mem.h"
 
-struct view;
-
 /* What controllers see of a resource's objects in their view. */
 struct resource_seen {
     bool metadata_only;                                 /* no more is asked of the apiserver */
@@ -15,8 +13,7 @@ struct resource_seen {
     enum cache_selects selects;                         /* by its spec.selector */
     unsigned every_ms;      /* computed when it is read, and not watched: listed so often; 0: an ordinary one */
     const char *needed_for; /* and only while there is one of this resource */
-    /* Of one that is no list: the paths that are needed now, at most `most`; NULL: lists of namespaces. */
-    size_t (*paths)(const struct view *v, struct arena *arena, const char **ret_paths, size_t most);
+    bool one_by_one;        /* it cannot be listed: the engine reads the objects that autoscalers name */
     const char *fields;                                 /* a field selector: no others are asked for; NULL: all */
 };
 
@@ -29,6 +26,7 @@ struct resource {
     const struct resource_seen *seen; /* NULL: only the deletion of a namespace knows it */
 };
 
+#define AUTOSCALER_SCALES "scales.autoscaling" /* the scale subresources of custom resources */
 #define ACCOUNT_TOKENS "secrets of accounts" /* the Secrets that are for tokens, with more of them than metadata */
 #define BOOTSTRAP_TOKENS "secrets of new nodes" /* those with which these ask for their certificates; their end, too */
 

@@ -2,7 +2,7 @@
 
 #include "common/env/clock.h"
 #include "common/saturate.h"
-#include "controllers/controllers.h"
+#include "controllers/framework/shared.h"
 
 #include <stdlib.h>
 

@@ -2,7 +2,7 @@
 
 #include "common/kube/names.h"
 #include "common/map.h"
-#include "controllers/controllers.h"
+#include "controllers/framework/shared.h"
 #include "controllers/framework/template.h"
 
 struct json *pod_of_template(struct json_doc *d, const struct json *owner, const struct json *template)

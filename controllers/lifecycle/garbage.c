@@ -4,8 +4,8 @@
  * owners are identified by uid, never by name alone. */
 #include "common/base.h"
 
-#include "controllers/controllers.h"
 #include "controllers/framework/resource.h"
+#include "controllers/framework/shared.h"
 
 #define COMPONENT "garbage-collector-controller"
 

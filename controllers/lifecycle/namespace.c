@@ -4,8 +4,8 @@
 #include "common/env/clock.h"
 #include "common/encoding/json_scan.h"
 #include "common/map.h"
-#include "controllers/controllers.h"
 #include "controllers/framework/resource.h"
+#include "controllers/framework/shared.h"
 
 #include <stdlib.h>
 

@@ -3,8 +3,8 @@
 #include "common/base.h"
 
 #include "common/kube/quota.h"
-#include "controllers/controllers.h"
 #include "controllers/framework/resource.h"
+#include "controllers/framework/shared.h"
 
 #include <stdlib.h>
 

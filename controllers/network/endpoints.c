@@ -2,7 +2,7 @@
  */
 #include "common/base.h"
 
-#include "controllers/controllers.h"
+#include "controllers/framework/shared.h"
 #include "controllers/network/service_pods.h"
 
 #define ENDPOINTS_MAX 1000 /* addresses in one object; EndpointSlices have them all */

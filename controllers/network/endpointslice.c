@@ -3,8 +3,8 @@
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
-#include "controllers/controllers.h"
 #include "controllers/framework/pods.h"
+#include "controllers/framework/shared.h"
 #include "controllers/network/service_pods.h"
 #include "controllers/network/zone_hints.h"
 

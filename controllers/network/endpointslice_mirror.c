@@ -3,8 +3,8 @@
 #include "common/base.h"
 
 #include "common/map.h"
-#include "controllers/controllers.h"
 #include "controllers/framework/pods.h"
+#include "controllers/framework/shared.h"
 #include "controllers/network/service_pods.h"
 
 #define SLICES "endpointslices.discovery.k8s.io"

@@ -7,7 +7,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "controllers/framework/address_pool.h"
-#include "controllers/controllers.h"
+#include "controllers/framework/shared.h"
 #include "controllers/network/service_pods.h"
 
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 #include "common/base.h"
 
 #include "controllers/framework/claim.h"
-#include "controllers/controllers.h"
+#include "controllers/framework/shared.h"
 #include "controllers/network/service_pods.h"
 
 #include <stdlib.h>

@@ -5,8 +5,8 @@
 
 #include "common/encoding/json_scan.h"
 #include "common/mem.h"
-#include "controllers/controllers.h"
 #include "controllers/framework/pod_networks.h"
+#include "controllers/framework/shared.h"
 
 #define COMPONENT "cidrAllocator"
 

@@ -5,7 +5,7 @@
 
 #include "common/env/clock.h"
 #include "common/kube/taint.h"
-#include "controllers/controllers.h"
+#include "controllers/framework/shared.h"
 #include "controllers/node/node_zone.h"
 
 #define NODE_GRACE_MS 40000         /* Kubernetes' node-monitor-grace-period */

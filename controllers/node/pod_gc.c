@@ -4,8 +4,8 @@
 
 #include "common/env/clock.h"
 #include "common/encoding/json_scan.h"
-#include "controllers/controllers.h"
 #include "controllers/framework/resource.h"
+#include "controllers/framework/shared.h"
 
 #define NODE_COMES_MS 40000 /* so long a new pod waits for a node that is not there yet, as in Kubernetes */
 

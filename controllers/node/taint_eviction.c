@@ -4,7 +4,7 @@
 
 #include "common/kube/taint.h"
 #include "common/saturate.h"
-#include "controllers/controllers.h"
+#include "controllers/framework/shared.h"
 
 /* What admission gives a pod that says nothing of its node going away; pods from before it count the same. */
 #define DEFAULT_TOLERATION_S 300

@@ -2,7 +2,7 @@
 #include "common/base.h"
 
 #include "common/mem.h"
-#include "controllers/controllers.h"
+#include "controllers/framework/shared.h"
 
 #include <stdlib.h>
 

@@ -10,7 +10,7 @@
 #include "common/env/clock.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/attachment.h"
-#include "controllers/controllers.h"
+#include "controllers/framework/shared.h"
 #include "controllers/storage/volumes.h"
 
 #include <stdlib.h>

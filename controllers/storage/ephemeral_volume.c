@@ -3,7 +3,7 @@
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
-#include "controllers/controllers.h"
+#include "controllers/framework/shared.h"
 #include "controllers/storage/volumes.h"
 
 #define COMPONENT "ephemeral_volume"

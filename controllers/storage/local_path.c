@@ -7,8 +7,8 @@
 #include "common/base.h"
 
 #include "common/kube/selector.h"
-#include "controllers/controllers.h"
 #include "controllers/framework/resource.h"
+#include "controllers/framework/shared.h"
 #include "controllers/storage/volumes.h"
 
 #define COMPONENT LOCAL_PATH_PROVISIONER

@@ -10,8 +10,8 @@
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
-#include "controllers/controllers.h"
 #include "controllers/framework/resource.h"
+#include "controllers/framework/shared.h"
 #include "controllers/storage/volumes.h"
 
 #define COMPONENT "persistentvolume-controller"

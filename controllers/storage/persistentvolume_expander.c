@@ -4,7 +4,7 @@
 #include "common/base.h"
 
 #include "common/kube/quantity.h"
-#include "controllers/controllers.h"
+#include "controllers/framework/shared.h"
 #include "controllers/storage/volumes.h"
 
 #define COMPONENT "volume_expand"

@@ -7,8 +7,8 @@
 #include "common/base.h"
 
 #include "common/env/clock.h"
-#include "controllers/controllers.h"
 #include "controllers/framework/resource.h"
+#include "controllers/framework/shared.h"
 #include "controllers/storage/volumes.h"
 
 #define COMPONENT "persistentvolume-controller"

@@ -4,7 +4,7 @@
  * Keys are those of claims ("namespace/name") and of volumes ("name"). */
 #include "common/base.h"
 
-#include "controllers/controllers.h"
+#include "controllers/framework/shared.h"
 #include "controllers/storage/volumes.h"
 
 #define SETTLE_US 1000000 /* a pod that was placed before the claim's deletion is in our cache by then */

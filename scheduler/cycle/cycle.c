@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "scheduler/cycle/framework.h"
+#include "scheduler/cycle/plugins/plugins.h"
 
 bool plugin_filters(const struct pod_info *pod, size_t place)
 {

@@ -66,4 +66,7 @@ bool consult(struct consultations *c, struct snapshot *s, struct pod_info *pod);
 bool consult_victims(struct consultations *c, struct snapshot *s, struct pod_info *pod, struct advice *advice);
 void consultations_cancel(struct consultations *c); /* `idle` follows when any is open */
 
+struct plugin;
+extern const struct plugin plugin_extender;
+
 #endif

@@ -2,6 +2,7 @@
 
 #include "common/mem.h"
 #include "scheduler/cycle/framework.h"
+#include "scheduler/cycle/plugins/plugins.h"
 #include "scheduler/cycle/preemption.h"
 #include "scheduler/cycle/why.h"
 

@@ -1,4 +1,4 @@
-/* The table of plugins, what a cycle over it comes to, and the points after the cycle. Pure. */
+/* What a cycle over the table of plugins comes to, and the points after the cycle. Pure. */
 #ifndef SCHEDULER_FRAMEWORK_H
 #define SCHEDULER_FRAMEWORK_H
 
@@ -58,12 +58,5 @@ void framework_unreserve(struct snapshot *s, struct pod_info *pod);
 enum pre_bind framework_pre_bind(struct snapshot *s, struct pod_info *pod, const char *node, struct api_writes *writes,
                                  struct err *reterr);
 void framework_post_bind(struct snapshot *s, struct pod_info *pod);
-
-/* The table; ends with NULL. */
-const struct plugin *const *scheduler_plugins(void);
-
-extern const struct plugin plugin_extender, plugin_node_affinity, plugin_node_name, plugin_node_ports, plugin_node_unschedulable,
-    plugin_image_locality, plugin_pod_affinity, plugin_resources_balance, plugin_resources_fit, plugin_spread, plugin_taint_toleration,
-    plugin_volume_binding, plugin_volume_restrictions;
 
 #endif

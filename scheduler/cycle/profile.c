@@ -4,6 +4,7 @@
 #include "common/mem.h"
 #include "common/encoding/yaml.h"
 #include "scheduler/cycle/framework.h"
+#include "scheduler/cycle/plugins/plugins.h"
 
 static size_t place_of(struct slice name)
 {

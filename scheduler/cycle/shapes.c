@@ -2,6 +2,7 @@
 
 #include "common/mem.h"
 #include "scheduler/cycle/framework.h"
+#include "scheduler/cycle/plugins/plugins.h"
 
 void shapes_release(struct shapes *all)
 {

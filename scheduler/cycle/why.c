@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "common/mem.h"
+#include "scheduler/cycle/plugins/plugins.h"
 #include "scheduler/cycle/preemption.h"
 #include "scheduler/cycle/why.h"
 

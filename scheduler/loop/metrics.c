@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "common/mem.h"
+#include "scheduler/cycle/plugins/plugins.h"
 #include "scheduler/loop/metrics.h"
 
 #include <inttypes.h>

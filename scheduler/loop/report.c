@@ -4,8 +4,8 @@
 #include "common/kube/event.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
-#include "scheduler/loop/report.h"
 #include "scheduler/cycle/snapshot.h"
+#include "scheduler/loop/report.h"
 
 #include <inttypes.h>
 

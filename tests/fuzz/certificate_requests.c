@@ -4,8 +4,10 @@
 
 #include "common/encoding/base64.h"
 #include "common/crypto/pki.h"
+#include "controllers/auth/auth.h"
 #include "controllers/controllers.h"
 #include "controllers/auth/csr.h"
+#include "controllers/framework/shared.h"
 #include "tests/support/api/csr_samples.h"
 
 #include <stdlib.h>

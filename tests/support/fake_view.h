@@ -4,7 +4,16 @@
 #define TESTS_SUPPORT_FAKE_VIEW_H
 
 #include "common/base.h"
+#include "controllers/apps/apps.h"
+#include "controllers/auth/auth.h"
+#include "controllers/autoscaling/autoscaling.h"
+#include "controllers/batch/batch.h"
 #include "controllers/controllers.h"
+#include "controllers/framework/shared.h"
+#include "controllers/lifecycle/lifecycle.h"
+#include "controllers/network/network.h"
+#include "controllers/node/node.h"
+#include "controllers/storage/storage.h"
 
 struct fake_view {
     struct view view;

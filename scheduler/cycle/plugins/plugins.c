@@ -1,7 +1,8 @@
 /* The table: one row each, in the order filters run (cheap ones first). */
 #include "common/base.h"
 
-#include "scheduler/cycle/framework.h"
+#include "scheduler/cycle/extender.h"
+#include "scheduler/cycle/plugins/plugins.h"
 
 static const struct plugin *const plugins[] = {
     &plugin_node_unschedulable,

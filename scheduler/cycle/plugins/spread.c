@@ -6,6 +6,7 @@
 #include "common/kube/list_limits.h"
 #include "common/kube/taint.h"
 #include "scheduler/cycle/framework.h"
+#include "scheduler/cycle/plugins/plugins.h"
 
 struct constraint {
     struct slice key;

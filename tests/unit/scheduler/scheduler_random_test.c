@@ -6,6 +6,7 @@
 
 #include "common/mem.h"
 #include "common/env/random.h"
+#include "scheduler/cycle/plugins/plugins.h"
 #include "scheduler/loop/digest.h"
 #include "scheduler/cycle/framework.h"
 #include "tests/support/placement.h"

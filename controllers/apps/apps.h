@@ -1,0 +1,10 @@
+/* The controllers for long-running workloads and their disruption budgets. engine/runtime.c lists and runs them. */
+#ifndef CONTROLLERS_APPS_APPS_H
+#define CONTROLLERS_APPS_APPS_H
+
+#include "controllers/framework/controller.h"
+
+extern const struct controller controller_daemonset, controller_deployment, controller_disruption,
+    controller_replicaset, controller_replication_controller, controller_statefulset;
+
+#endif

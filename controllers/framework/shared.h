@@ -1,0 +1,30 @@
+/* Helpers that the controllers of all directories call: owner references, counts and status writes. */
+#ifndef CONTROLLERS_FRAMEWORK_SHARED_H
+#define CONTROLLERS_FRAMEWORK_SHARED_H
+
+#include "common/base.h"
+#include "controllers/framework/controller.h"
+#include "controllers/framework/plan.h"
+
+/* Adds "namespace/name" of the controller owner of `o` when it is of that kind. */
+void controller_owner_key(struct object *o, const char *kind, controller_add_fn *add, void *arg);
+
+/* A list of one owner reference: `owner` is the controller, and blocks its foreground deletion. */
+struct json *controller_reference(struct json_doc *d, const struct json *owner);
+
+/* Sets a count that is absent when it is 0, as Kubernetes prints it. */
+void set_count(struct json_doc *d, struct json *status, const char *name, int64_t count);
+
+/* A count, or a percentage of `total` rounded up or down, as maxSurge, maxUnavailable and minAvailable are written. */
+int64_t count_or_percent(const struct json *v, int64_t total, bool up);
+
+/* Plans a status write of `object` unless it has that status already. */
+void plan_status(struct plan *p, const char *resource, const struct json *object, struct json *status);
+
+/* The condition of that type in `status`, or NULL. */
+struct json *condition_find(const struct json *status, const char *type);
+/* Sets one condition and returns it; its lastTransitionTime moves only when its status does. */
+struct json *condition_set(struct json_doc *d, struct json *status, const char *type, const char *is,
+                           const char *reason, const char *message, int64_t wall_us);
+
+#endif
