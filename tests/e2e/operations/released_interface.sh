@@ -225,6 +225,13 @@ says . snapshot verify "$work/snapshot"
 says . snapshot restore "$work/snapshot" --data-dir "$work/m1" --cluster-id 000102030405060708090a0b0c0d0e0f --member-id 00000000000000d1 \
     --members 00000000000000d1=127.0.0.1:25201 --clients 00000000000000d1=127.0.0.1:25202 --bump-revision 1000 --mark-compacted=false
 
+step "a C program for the released client library"
+msgpack=$(pkg-config --exists msgpack-c && echo msgpack-c || echo msgpackc)
+"${CC_TEST:-gcc}" -std=gnu17 -Wall -Werror -I. -o "$work/client" tests/released/client.c build/release/libraftstore.a build/release/libcommon.a \
+    -luv -lssl -lcrypto -llz4 -lxxhash "-l$msgpack" -lpthread -lm || fail "tests/released/client.c does not build"
+value=$(timeout 60 "$work/client" "${RSCTL_ENDPOINTS%%,*}" "$RSCTL_CACERT" "$RSCTL_CERT" "$RSCTL_KEY" from-c 'a value' 2>&1) || fail "the client: $value"
+expect "the value that it reads back" '^a value$' "$value"
+
 step "stores with the other flags"
 store() { # number, arguments…: on ports 25200 + 5 * number …
     local at=$((25196 + 5 * $1)) n=$1
