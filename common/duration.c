@@ -1,25 +1,8 @@
+/* The one parser of durations; see duration.h. */
 #include "common/base.h"
 
 #include "common/duration.h"
-
-int64_t duration_parse_s(const char *text, int64_t max)
-{
-    int64_t sum = 0, number = -1;
-    for (; *text != '\0'; text++) {
-        int64_t unit = *text == 'h' ? 3600 : *text == 'm' ? 60 : *text == 's' ? 1 : 0;
-        if (*text >= '0' && *text <= '9') {
-            number = MAX(number, (int64_t)0) * 10 + (*text - '0');
-        } else if (unit > 0 && number >= 0) {
-            sum += number * unit;
-            number = -1;
-        } else {
-            return -1;
-        }
-        if (number > max || sum > max)
-            return -1;
-    }
-    return number >= 0 ? -1 : sum;
-}
+#include "common/mem.h"
 
 #define SECOND INT64_C(1000000000)
 
@@ -29,7 +12,7 @@ static const struct {
 } units[] = {{"ns", 1},       {"us", 1000},  {"\xc2\xb5s", 1000}, {"\xce\xbcs", 1000},
              {"ms", 1000000}, {"s", SECOND}, {"m", 60 * SECOND},  {"h", 3600 * SECOND}};
 
-/* One number and its unit off the front. */
+/* Takes one number and its unit from the front of `text`, and adds them to `sum`. */
 static bool duration_part(struct slice *text, __int128 *sum)
 {
     size_t at = 0, digits = 0, unit_size = 0;
@@ -79,3 +62,17 @@ bool duration_parse_ns(struct slice text, int64_t *ret)
     *ret = !good ? 0 : negative ? -(int64_t)sum : (int64_t)sum;
     return good;
 }
+
+static int64_t parse_setting(const char *text, int64_t unit_ns, int64_t max)
+{
+    const bool has_unit = text[strspn(text, "+-0123456789")] != '\0';
+    char *with_unit = mem_printf("%s%s", text, has_unit ? "" : "s");
+    int64_t ns;
+    const bool valid = duration_parse_ns(slice_str(with_unit), &ns);
+    mem_free(with_unit);
+    const int64_t count = ns / unit_ns + (ns % unit_ns != 0);
+    return valid && ns >= 0 && count <= max ? count : -1;
+}
+
+int64_t duration_parse_ms(const char *text, int64_t max) { return parse_setting(text, SECOND / 1000, max); }
+int64_t duration_parse_s(const char *text, int64_t max) { return *text == '\0' ? 0 : parse_setting(text, SECOND, max); }

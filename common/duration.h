@@ -1,12 +1,15 @@
-/* How long something lasts, as people write it. */
+/* Parses durations, for flags, annotations, configuration files, cron schedules and CEL. Pure. */
 #ifndef COMMON_DURATION_H
 #define COMMON_DURATION_H
 
 #include "common/base.h"
 
-/* "8760h", "1h30m", "600s" in seconds; -1: it is none, or more than `max`. */
-int64_t duration_parse_s(const char *text, int64_t max);
-/* The whole syntax of Go's time.ParseDuration: "1h30m", "-1.5s", "300ms", "0". */
+/* Exactly the syntax of Go's time.ParseDuration: "1h30m", "-1.5s", "300ms", "0". */
 bool duration_parse_ns(struct slice text, int64_t *ret);
+
+/* For settings: the same syntax, or a whole number of seconds without a unit. The result is rounded up, because 0 often
+ * turns a feature off. -1: the text is invalid or negative, or the result is above `max`. */
+int64_t duration_parse_ms(const char *text, int64_t max);
+int64_t duration_parse_s(const char *text, int64_t max); /* also accepts "" as 0 */
 
 #endif

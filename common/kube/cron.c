@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "common/duration.h"
 #include "common/kube/cron.h"
 #include "common/env/clock.h"
 #include "common/encoding/json.h"
@@ -101,28 +102,14 @@ static int field(struct slice text, const struct bounds *b, uint64_t *bits, stru
     return 0;
 }
 
-/* Go's durations, whole seconds of them: "1h30m", "90s". */
+/* A duration in Go's syntax. As in Kubernetes, it is cut to whole seconds and is at least one second. */
 static int every(struct slice text, struct slice whole, struct cron *ret, struct err *reterr)
 {
-    int64_t total = 0, v = 0;
-    bool digits = false, good = text.size > 0;
-    for (size_t i = 0; i < text.size && good; i++) {
-        char c = text.data[i];
-        if (isdigit((unsigned char)c)) {
-            v = v * 10 + (c - '0');
-            digits = true;
-            good = v < 1000000000;
-            continue;
-        }
-        good = digits && (c == 'h' || c == 'm' || c == 's');
-        total += v * (c == 'h' ? 3600 : c == 'm' ? 60 : 1);
-        v = 0;
-        digits = false;
-    }
-    if (!good || digits)
+    int64_t ns;
+    if (!duration_parse_ns(text, &ns))
         return err_set(reterr, ERR_INVALID, "failed to parse duration %.*s: time: invalid duration \"%.*s\"",
                        SLICE_ARGS(whole), SLICE_ARGS(text));
-    ret->every_seconds = total > 0 ? total : 1;
+    ret->every_seconds = MAX(ns / 1000000000, (int64_t)1);
     return 0;
 }
 

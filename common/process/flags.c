@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "common/duration.h"
 #include "common/process/flags.h"
 #include "common/mem.h"
 
@@ -52,21 +53,11 @@ static int set_size(const struct flag *f, const char *text)
 
 static int set_ms(const struct flag *f, const char *text)
 {
-    static const struct {
-        const char *suffix;
-        unsigned ms;
-    } units[] = {{"", 1000}, {"s", 1000}, {"ms", 1}, {"m", 60 * 1000}, {"h", 3600 * 1000}};
-    const char *end;
-    int64_t v;
-    if (parse_number(text, &v, &end) != 0 || v < 0)
+    const int64_t ms = duration_parse_ms(text, UINT32_MAX);
+    if (ms < 0)
         return ERR_BAD_REQUEST;
-    for (size_t i = 0; i < ARRAY_LEN(units); i++) {
-        if (strcmp(end, units[i].suffix) != 0 || v > UINT32_MAX / units[i].ms)
-            continue;
-        *(unsigned *)f->target = (unsigned)v * units[i].ms;
-        return 0;
-    }
-    return ERR_BAD_REQUEST;
+    *(unsigned *)f->target = (unsigned)ms;
+    return 0;
 }
 
 static int set_bool(const struct flag *f, const char *text)

@@ -13,7 +13,7 @@ enum flag_type {
     FLAG_BOOL, /* bool */
     FLAG_INT,  /* int64_t, decimal, may be negative */
     FLAG_SIZE, /* uint64_t, decimal, with an optional suffix k, m or g (powers of 1024) */
-    FLAG_MS,   /* unsigned, milliseconds: 250ms, 5s, 2m, 1h; a bare number is in seconds */
+    FLAG_MS,   /* unsigned, milliseconds: 250ms, 5s, 1h30m; a bare number is in seconds */
 };
 
 /* In a target: nothing is given, and there is no default to tell of. */

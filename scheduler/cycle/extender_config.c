@@ -1,39 +1,17 @@
 #include "common/base.h"
 
+#include "common/duration.h"
 #include "common/mem.h"
 #include "scheduler/cycle/extender.h"
-
-#include <stdlib.h>
 
 #define TIMEOUT_MS 5000
 #define TIMEOUT_MAX_MS 600000
 
-/* "1m30s", "1.5s": a duration as Go writes it. 0: it is none, or no time at all. */
+/* 0: the text is not a duration in Go's syntax, or is less than a millisecond. */
 static uint64_t duration_ms(struct slice text)
 {
-    static const struct {
-        const char *name;
-        double ms;
-    } units[] = {{"ms", 1}, {"h", 3600000}, {"m", 60000}, {"s", 1000}};
-    double sum = 0;
-    while (text.size > 0) {
-        char number[24];
-        size_t digits = 0, unit = 0;
-        while (digits < text.size && (strchr("0123456789.", text.data[digits]) != NULL))
-            digits++;
-        if (digits == 0 || digits >= sizeof number)
-            return 0;
-        memcpy(number, text.data, digits);
-        number[digits] = '\0';
-        text = slice_from(text, digits);
-        while (unit < ARRAY_LEN(units) && !slice_has_prefix(text, slice_str(units[unit].name)))
-            unit++;
-        if (unit == ARRAY_LEN(units))
-            return 0;
-        sum += strtod(number, NULL) * units[unit].ms;
-        text = slice_from(text, strlen(units[unit].name));
-    }
-    return sum < 1 ? 0 : (uint64_t)MIN(sum, (double)TIMEOUT_MAX_MS);
+    int64_t ns;
+    return duration_parse_ns(text, &ns) && ns > 0 ? (uint64_t)MIN(ns / 1000000, (int64_t)TIMEOUT_MAX_MS) : 0;
 }
 
 static int check_members(const struct json *json, struct err *reterr)

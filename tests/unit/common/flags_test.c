@@ -38,8 +38,8 @@ static void values(void **state UNUSED)
     assert_int_equal(r.argument_count, 3);
     assert_string_equal(r.arguments[2], "--x");
     flags_release(&r);
-    assert_ok(parse(&t, &r, NULL, environment, ARGV("--help", "--quick=false")));
-    assert_true(r.help && !t.quick);
+    assert_ok(parse(&t, &r, NULL, environment, ARGV("--help", "--quick=false", "--wait", "1h30m")));
+    assert_true(r.help && !t.quick && t.wait_ms == 5400000);
     assert_string_equal(t.name, "from-environment");
     flags_release(&r);
 }
