@@ -155,6 +155,20 @@ void flags_release(struct flags_result *r)
     *r = (struct flags_result){0};
 }
 
+/* In the largest unit that divides it. */
+static void describe_duration(unsigned ms, struct buf *out)
+{
+    static const struct {
+        const char *name;
+        unsigned ms;
+    } units[] = {{"h", 3600 * 1000}, {"m", 60 * 1000}, {"s", 1000}, {"ms", 1}};
+    size_t i = 0;
+    while (ms % units[i].ms != 0)
+        i++;
+    buf_printf(out, " (default %u%s)", ms / units[i].ms, units[i].name);
+}
+
+/* A default of 0 is left out: it mostly stands for "not set", which the help text explains. */
 static void describe_default(const struct flag *f, struct buf *out)
 {
     switch (f->type) {
@@ -164,13 +178,16 @@ static void describe_default(const struct flag *f, struct buf *out)
         break;
     case FLAG_BOOL: break;
     case FLAG_INT:
-        if (*(int64_t *)f->target != FLAG_INT_NONE)
+        if (*(int64_t *)f->target != FLAG_INT_NONE && *(int64_t *)f->target != 0)
             buf_printf(out, " (default %lld)", (long long)*(int64_t *)f->target);
         break;
-    case FLAG_SIZE: buf_printf(out, " (default %llu)", (unsigned long long)*(uint64_t *)f->target); break;
+    case FLAG_SIZE:
+        if (*(uint64_t *)f->target != 0)
+            buf_printf(out, " (default %llu)", (unsigned long long)*(uint64_t *)f->target);
+        break;
     case FLAG_MS:
-        if (*(unsigned *)f->target != FLAG_MS_NONE)
-            buf_printf(out, " (default %ums)", *(unsigned *)f->target);
+        if (*(unsigned *)f->target != FLAG_MS_NONE && *(unsigned *)f->target != 0)
+            describe_duration(*(unsigned *)f->target, out);
         break;
     }
     if (f->environment != NULL)
@@ -191,5 +208,5 @@ void flags_help(const struct flag *flags, const char *usage, struct buf *out)
         describe_default(f, out);
         buf_append_char(out, '\n');
     }
-    buf_append_str(out, "      --help                    this text\n");
+    buf_append_str(out, "      --help                    print this help\n");
 }

@@ -73,6 +73,17 @@ static void help(void **state UNUSED)
                                      {"name", FLAG_TEXT, &empty, "whose", 0, NULL}, {0}},
                "Usage: x", &out);
     assert_null(strstr(out.data, "default"));
+    static const struct {
+        unsigned ms;
+        const char *line;
+    } durations[] = {{180000, "wait (default 3m)\n"}, {20000, "wait (default 20s)\n"}, {90000, "wait (default 90s)\n"},
+                     {7200000, "wait (default 2h)\n"}, {1500, "wait (default 1500ms)\n"}, {0, "wait\n"}};
+    for (size_t i = 0; i < ARRAY_LEN(durations); i++) {
+        unsigned ms = durations[i].ms;
+        buf_reset(&out);
+        flags_help((const struct flag[]){{"for", FLAG_MS, &ms, "time to wait", 0, NULL}, {0}}, "Usage: x", &out);
+        assert_non_null(strstr(out.data, durations[i].line));
+    }
     buf_release(&out);
 }
 
