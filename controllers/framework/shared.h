@@ -3,6 +3,7 @@
 #define CONTROLLERS_FRAMEWORK_SHARED_H
 
 #include "common/base.h"
+#include "common/kube/condition.h"
 #include "controllers/framework/controller.h"
 #include "controllers/framework/plan.h"
 
@@ -20,11 +21,5 @@ int64_t count_or_percent(const struct json *v, int64_t total, bool up);
 
 /* Plans a status write of `object` unless it has that status already. */
 void plan_status(struct plan *p, const char *resource, const struct json *object, struct json *status);
-
-/* The condition of that type in `status`, or NULL. */
-struct json *condition_find(const struct json *status, const char *type);
-/* Sets one condition and returns it; its lastTransitionTime moves only when its status does. */
-struct json *condition_set(struct json_doc *d, struct json *status, const char *type, const char *is,
-                           const char *reason, const char *message, int64_t wall_us);
 
 #endif

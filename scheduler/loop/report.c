@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "common/kube/condition.h"
 #include "common/kube/decision.h"
 #include "common/kube/event.h"
 #include "common/kube/path.h"
@@ -121,16 +122,9 @@ static struct kube_call *begin(struct reporter *r) { return &begin_report(r)->ca
 static struct json *condition_patch(struct reporter *r, struct json_doc *d, const char *type, const char *status,
                                     const char *reason, const char *message)
 {
-    char now[TIME_TEXT_MAX];
-    time_format(clock_wall_ms(&r->env->clock) * 1000, 0, now);
-    struct json *patch = json_new_object(d), *list = json_new_array(d), *condition = json_new_object(d);
-    json_set(d, json_ensure_object(d, patch, "status"), "conditions", list);
-    json_append(list, condition);
-    json_set_str(d, condition, "type", type);
-    json_set_str(d, condition, "status", status);
-    json_set_str(d, condition, "reason", reason);
-    json_set_str(d, condition, "message", message);
-    json_set_str(d, condition, "lastTransitionTime", now);
+    struct json *patch = json_new_object(d);
+    (void)condition_set(d, json_ensure_object(d, patch, "status"), type, status, reason, message,
+                        clock_wall_ms(&r->env->clock) * 1000);
     return patch;
 }
 
