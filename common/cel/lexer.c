@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "common/cel/lexer.h"
+#include "common/hex.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -19,11 +20,6 @@ static void skip(struct lexer *l, size_t bytes)
 
 static bool is_digit(int c) { return c >= '0' && c <= '9'; }
 static bool is_letter(int c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_'; }
-static int hex_digit(int c)
-{
-    return is_digit(c) ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
-}
-
 static void skip_blanks(struct lexer *l)
 {
     for (int c; (c = look(l, 0)) != -1;) {

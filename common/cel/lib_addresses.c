@@ -3,6 +3,7 @@
 #include "common/base.h"
 
 #include "common/cel/functions.h"
+#include "common/hex.h"
 
 #include <stdio.h>
 
@@ -56,10 +57,10 @@ static bool hex_group(struct slice s, uint8_t bytes[2])
     if (s.size == 0 || s.size > 4)
         return false;
     for (size_t i = 0; i < s.size; i++) {
-        const char *digits = "0123456789abcdef", *d = s.data[i] == '\0' ? NULL : strchr(digits, s.data[i] | 0x20);
-        if (d == NULL || (s.data[i] < '0'))
+        const int digit = hex_digit(s.data[i]);
+        if (digit < 0)
             return false;
-        v = v * 16 + (unsigned)(d - digits);
+        v = v * 16 + (unsigned)digit;
     }
     bytes[0] = (uint8_t)(v >> 8);
     bytes[1] = (uint8_t)v;

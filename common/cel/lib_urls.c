@@ -3,13 +3,9 @@
 
 #include "common/cel/functions.h"
 #include "common/cel/url.h"
+#include "common/hex.h"
 
 #include <stdio.h>
-
-static int hex(char c)
-{
-    return c >= '0' && c <= '9' ? c - '0' : (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10 : -1;
-}
 
 static bool is_alnum(char c) { return (c >= '0' && c <= '9') || ((c | 0x20) >= 'a' && (c | 0x20) <= 'z'); }
 
@@ -17,7 +13,7 @@ static bool is_alnum(char c) { return (c >= '0' && c <= '9') || ((c | 0x20) >= '
 static bool escapes_good(struct slice s)
 {
     for (size_t i = 0; i < s.size; i++)
-        if (s.data[i] == '%' && (i + 2 >= s.size || hex(s.data[i + 1]) < 0 || hex(s.data[i + 2]) < 0))
+        if (s.data[i] == '%' && (i + 2 >= s.size || hex_digit(s.data[i + 1]) < 0 || hex_digit(s.data[i + 2]) < 0))
             return false;
     return true;
 }
@@ -107,7 +103,7 @@ static struct slice decoded(struct cel_run *r, struct slice s, bool plus)
     for (size_t i = 0; i < s.size; i++, n++) {
         out[n] = plus && s.data[i] == '+' ? ' ' : s.data[i];
         if (s.data[i] == '%') {
-            out[n] = (char)(hex(s.data[i + 1]) << 4 | hex(s.data[i + 2]));
+            out[n] = (char)(hex_digit(s.data[i + 1]) << 4 | hex_digit(s.data[i + 2]));
             i += 2;
         }
     }

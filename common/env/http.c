@@ -2,6 +2,7 @@
 
 #include "common/err.h"
 #include "common/env/http.h"
+#include "common/hex.h"
 
 #include <strings.h>
 
@@ -17,14 +18,6 @@ struct slice http_header_get(const struct http_header *headers, size_t count, co
         if (http_header_is(&headers[i], name))
             return headers[i].value;
     return (struct slice){0};
-}
-
-static int hex_digit(char c)
-{
-    return c >= '0' && c <= '9'   ? c - '0'
-           : c >= 'a' && c <= 'f' ? c - 'a' + 10
-           : c >= 'A' && c <= 'F' ? c - 'A' + 10
-                                  : -1;
 }
 
 int http_percent_decode(struct slice s, bool plus_is_space, struct buf *out)

@@ -1,6 +1,7 @@
 /* The protocol is gRPC's "PROTOCOL-HTTP2": a message has five bytes before it, and how the call went stands in the
  * trailers. */
 #include "common/base.h"
+#include "common/hex.h"
 #include "common/http/grpc.h"
 
 #include <stdio.h>
@@ -84,18 +85,14 @@ static void on_data(struct http2_stream *s, struct slice bytes)
         buf_append_slice(&c->body, bytes);
 }
 
-static int hex(char digit)
-{
-    return digit >= '0' && digit <= '9' ? digit - '0' : digit >= 'A' && digit <= 'F' ? digit - 'A' + 10 : -1;
-}
-
 /* In place: "%41" is A; what is no such pair stays. */
 static void percent_decode(struct buf *b)
 {
     size_t to = 0;
     for (size_t i = 0; i < b->size; i++, to++) {
-        bool coded = b->data[i] == '%' && i + 2 < b->size && hex(b->data[i + 1]) >= 0 && hex(b->data[i + 2]) >= 0;
-        int byte = coded ? hex(b->data[i + 1]) << 4 | hex(b->data[i + 2]) : b->data[i];
+        bool coded =
+            b->data[i] == '%' && i + 2 < b->size && hex_digit(b->data[i + 1]) >= 0 && hex_digit(b->data[i + 2]) >= 0;
+        int byte = coded ? hex_digit(b->data[i + 1]) << 4 | hex_digit(b->data[i + 2]) : b->data[i];
         b->data[to] = (char)byte;
         i += coded ? 2 : 0;
     }

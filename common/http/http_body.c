@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "common/hex.h"
 #include "common/http/http_body.h"
 
 /* Digits only, and no more than a length can have. */
@@ -59,14 +60,6 @@ static void take_data(struct http_body *b, struct slice *in, struct slice *ret)
     b->left -= n;
 }
 
-static int hex_of(char c)
-{
-    return c >= '0' && c <= '9'   ? c - '0'
-           : c >= 'a' && c <= 'f' ? c - 'a' + 10
-           : c >= 'A' && c <= 'F' ? c - 'A' + 10
-                                  : -1;
-}
-
 /* The line of a chunk's size has ended. */
 static int size_read(struct http_body *b)
 {
@@ -81,7 +74,7 @@ static int size_read(struct http_body *b)
 /* One byte of what is not content. */
 static int take_framing(struct http_body *b, char c)
 {
-    int digit = hex_of(c);
+    int digit = hex_digit(c);
     if (++b->line > HTTP_BODY_LINE_MAX)
         return ERR_FORMAT;
     switch (b->place) {
