@@ -45,7 +45,7 @@ int text_file_of(struct slice text, char ret_path[TEXT_FILE_PATH_MAX], struct er
 {
     int fd = memfd_create("text", MFD_CLOEXEC);
     if (fd < 0 || write(fd, text.data, text.size) != (ssize_t)text.size) {
-        int code = err_set_errno(reterr, errno, "cannot keep %zu bytes as a file", text.size);
+        int code = err_set_errno(reterr, errno, "cannot create an in-memory file of %zu bytes", text.size);
         if (fd >= 0)
             close(fd);
         return code;

@@ -19,7 +19,7 @@ static void enter(struct slice name)
     ASSERT(zone.size < ZONE_NAME_MAX);
     (void)snprintf(variable, sizeof variable, "TZ=:%.*s", SLICE_ARGS(zone));
     if (!is_there && putenv(variable) != 0)
-        PANIC("no memory for the environment%s", "");
+        PANIC("out of memory for the environment%s", "");
     is_there = true;
     tzset();
 }

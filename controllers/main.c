@@ -35,7 +35,7 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
             .pod_networks = c->allocates ? &pods : NULL,
             .finished_pods = c->finished_pods > 0 ? c->finished_pods : INT64_MAX});
     if (code == 0 && !signs)
-        log_info(p->env->log, "no certificates are signed", "missing=--cluster-signing-cert-file");
+        log_info(p->env->log, "certificate signing is disabled", "missing=--cluster-signing-cert-file");
     buf_release(&ca);
     return code;
 }
@@ -49,7 +49,7 @@ static void trust_anew(void *component, struct kube_process *p)
     if (tls_read_pem(p->ca, &ca, &why) == 0)
         controllers_trust(c->controllers, buf_slice(&ca));
     else
-        log_warn(p->env->log, "pods are told of the old authorities", "why=\"%s\"", why.message);
+        log_warn(p->env->log, "cannot read the new CA bundle: pods keep the old one", "why=\"%s\"", why.message);
     buf_release(&ca);
 }
 
@@ -76,22 +76,21 @@ int main(int argc, char **argv)
     uv_seed_tables();
     struct process c = {.signing_duration = "8760h", .cluster_cidr = POD_NETWORKS, .finished_pods = 12500};
     const struct flag flags[] = {
-        {"cluster-signing-cert-file", FLAG_TEXT, &c.signing_certificate, "PEM file of the authority that signs approved requests for certificates", 0, NULL},
-        {"cluster-signing-key-file", FLAG_TEXT, &c.signing_key, "PEM file of its key", 0, NULL},
-        {"cluster-signing-duration", FLAG_TEXT, &c.signing_duration, "how long such a certificate is valid at most", 0, NULL},
-        {"load-balancer-addresses", FLAG_TEXT, &c.balancer_addresses, "addresses of Services of type LoadBalancer: FIRST-LAST or NETWORK/BITS, several with ','", 0, NULL},
-        {"allocate-node-cidrs", FLAG_BOOL, &c.allocates, "give each Node a part of --cluster-cidr for its pods", 0, NULL},
-        {"cluster-cidr", FLAG_TEXT, &c.cluster_cidr, "network of all pods: NETWORK/BITS; of both families: with ','", 0, NULL},
-        {"node-cidr-mask-size", FLAG_INT, &c.node_parts.bits, "bits of a node's part of it; 0: 24 of IPv4, 64 of IPv6", 0, NULL},
-        {"node-cidr-mask-size-ipv4", FLAG_INT, &c.node_parts.family_bits[IP_V4], "the same of IPv4 alone", 0, NULL},
-        {"node-cidr-mask-size-ipv6", FLAG_INT, &c.node_parts.family_bits[IP_V6], "the same of IPv6 alone", 0, NULL},
-        {"terminated-pod-gc-threshold", FLAG_INT, &c.finished_pods, "so many finished pods stay, the oldest beyond go; 0: all stay", 0, NULL},
+        {"cluster-signing-cert-file", FLAG_TEXT, &c.signing_certificate, "PEM file of the CA that signs approved certificate signing requests", 0, NULL},
+        {"cluster-signing-key-file", FLAG_TEXT, &c.signing_key, "PEM file of the signing CA's private key", 0, NULL},
+        {"cluster-signing-duration", FLAG_TEXT, &c.signing_duration, "maximum validity of a signed certificate", 0, NULL},
+        {"load-balancer-addresses", FLAG_TEXT, &c.balancer_addresses, "address pool for LoadBalancer Services: ranges (FIRST-LAST) or CIDRs, separated by commas", 0, NULL},
+        {"allocate-node-cidrs", FLAG_BOOL, &c.allocates, "allocate a pod CIDR from --cluster-cidr to each Node", 0, NULL},
+        {"cluster-cidr", FLAG_TEXT, &c.cluster_cidr, "CIDR of the pod network; for dual-stack, two separated by a comma", 0, NULL},
+        {"node-cidr-mask-size", FLAG_INT, &c.node_parts.bits, "prefix length of a Node's pod CIDR in a single-stack cluster (default 24 for IPv4, 64 for IPv6)", 0, NULL},
+        {"node-cidr-mask-size-ipv4", FLAG_INT, &c.node_parts.family_bits[IP_V4], "prefix length of a Node's IPv4 pod CIDR (default 24)", 0, NULL},
+        {"node-cidr-mask-size-ipv6", FLAG_INT, &c.node_parts.family_bits[IP_V6], "prefix length of a Node's IPv6 pod CIDR (default 64)", 0, NULL},
+        {"terminated-pod-gc-threshold", FLAG_INT, &c.finished_pods, "number of terminated pods to keep before the oldest are deleted; 0 keeps all", 0, NULL},
         {0},
     };
     const struct kube_process_spec spec = {
         .component = "controllers",
-        .usage = "controllers: what keeps the cluster as its objects say\n"
-                 "usage: controllers --apiservers URL,URL --ca FILE --cert FILE --key FILE",
+        .usage = "controllers: runs the Kubernetes controllers, which reconcile the cluster with its objects\nusage: controllers --apiservers URL,URL --ca FILE --cert FILE --key FILE",
         .listen_http = "127.0.0.1:10257",
         .flags = flags,
         .start = start,

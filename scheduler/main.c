@@ -62,12 +62,12 @@ int main(int argc, char **argv)
     uv_seed_tables();
     struct me me = {.config_file = NULL};
     const struct flag flags[] = {
-        {"config", FLAG_TEXT, &me.config_file, "KubeSchedulerConfiguration: profiles, weights, back-off", 0, NULL},
+        {"config", FLAG_TEXT, &me.config_file, "KubeSchedulerConfiguration file with profiles, plugin weights, extenders and backoff", 0, NULL},
         {0},
     };
     const struct kube_process_spec spec = {
         .component = "scheduler",
-        .usage = "scheduler: gives every pending pod a node\nusage: scheduler --apiservers URL,URL --ca FILE --cert FILE --key FILE",
+        .usage = "scheduler: assigns pending pods to nodes\nusage: scheduler --apiservers URL,URL --ca FILE --cert FILE --key FILE",
         .listen_http = "127.0.0.1:10259",
         .calls_max = CALLS_MAX,
         .flags = flags,

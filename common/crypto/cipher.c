@@ -57,7 +57,7 @@ void cipher_gcm_seal(struct slice key, const uint8_t nonce[CIPHER_GCM_NONCE_SIZE
 {
     uint8_t tag[CIPHER_GCM_TAG_SIZE];
     if (!run(&(struct run){key, about, plain, nonce, tag, true}, out))
-        PANIC("OpenSSL does not encrypt with AES-GCM");
+        PANIC("OpenSSL cannot encrypt with AES-GCM");
     buf_append(out, tag, sizeof tag);
 }
 
@@ -75,7 +75,7 @@ int cipher_gcm_open(struct slice key, const uint8_t nonce[CIPHER_GCM_NONCE_SIZE]
 void cipher_cbc_seal(struct slice key, const uint8_t iv[CIPHER_CBC_BLOCK_SIZE], struct slice plain, struct buf *out)
 {
     if (!run(&(struct run){.key = key, .in = plain, .nonce = iv, .seals = true}, out))
-        PANIC("OpenSSL does not encrypt with AES-CBC");
+        PANIC("OpenSSL cannot encrypt with AES-CBC");
 }
 
 int cipher_cbc_open(struct slice key, const uint8_t iv[CIPHER_CBC_BLOCK_SIZE], struct slice sealed, struct buf *out)

@@ -39,7 +39,7 @@ static int key_inspect(struct jwt_key *k, const char *file, struct err *reterr)
     OPENSSL_free(der);
     return usable && k->id.size > 0
                ? 0
-               : err_set(reterr, ERR_TLS, "%s: a key for tokens is an RSA key or one of P-256", file);
+               : err_set(reterr, ERR_TLS, "%s: a token signing key must be an RSA or P-256 key", file);
 }
 
 int jwt_key_load(const char *file, struct jwt_key **ret, struct err *reterr)
@@ -50,7 +50,7 @@ int jwt_key_load(const char *file, struct jwt_key **ret, struct err *reterr)
     struct jwt_key *k = NEW(struct jwt_key);
     k->key = PEM_read_PrivateKey(f, NULL, NULL, NULL);
     (void)fclose(f); /* only read from */
-    int code = k->key == NULL ? err_set(reterr, ERR_TLS, "%s holds no PEM private key", file)
+    int code = k->key == NULL ? err_set(reterr, ERR_TLS, "%s contains no PEM private key", file)
                               : key_inspect(k, file, reterr);
     if (code != 0) {
         jwt_key_free(k);
@@ -124,11 +124,11 @@ int jwt_key_read(const struct json *jwk, struct jwt_key **ret, struct err *reter
     bool is_rsa = slice_is(type, "RSA"), is_p256 = slice_is(type, "EC") && slice_is(json_string_at(jwk, "crv"), "P-256");
     if ((!is_rsa && !is_p256) || (use.size > 0 && !slice_is(use, "sig")) ||
         (alg.size > 0 && !slice_is(alg, is_rsa ? "RS256" : "ES256")))
-        return err_set(reterr, ERR_BAD_REQUEST, "no key for RS256 or ES256");
+        return err_set(reterr, ERR_BAD_REQUEST, "not an RS256 or ES256 key");
     EVP_PKEY *key = is_rsa ? rsa_read(jwk) : p256_read(jwk);
     ERR_clear_error();
     if (key == NULL)
-        return err_set(reterr, ERR_BAD_REQUEST, "a damaged or weak key");
+        return err_set(reterr, ERR_BAD_REQUEST, "the key is damaged or too weak");
     struct jwt_key *k = NEW(struct jwt_key);
     k->key = key;
     k->is_rsa = is_rsa;
@@ -190,7 +190,7 @@ int jwt_key_public(const struct jwt_key *k, struct buf *out, struct err *reterr)
         rv = rv != 0 ? rv : append_number(k, OSSL_PKEY_PARAM_EC_PUB_Y, "y", ES256_HALF, out);
     }
     buf_append_char(out, '}');
-    return rv == 0 ? 0 : err_set(reterr, rv, "the public key for tokens cannot be shown");
+    return rv == 0 ? 0 : err_set(reterr, rv, "cannot export the public key for tokens");
 }
 
 /* ES256 signatures are r and s as 32 bytes each (RFC 7518 section 3.4), OpenSSL's are DER. */
@@ -283,11 +283,11 @@ int jwt_verify(const struct jwt_key *k, struct slice token, struct buf *ret_clai
     int code = 0;
     if (token.size > JWT_BYTES_MAX || claims.size == 0 || rest.size == 0 || base64_decode(rest, &signature) != 0 ||
         !head_fits(k, head))
-        code = err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: it is no token of this issuer");
+        code = err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: not a token of this issuer");
     else if (!signature_fits(k, slice_of(token.data, head.size + 1 + claims.size), buf_slice(&signature)))
-        code = err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: its signature does not fit");
+        code = err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: the signature is invalid");
     else if (base64_decode(claims, ret_claims) != 0)
-        code = err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: its claims are damaged");
+        code = err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: the claims are malformed");
     buf_release(&signature);
     return code;
 }

@@ -52,11 +52,11 @@ int password_hash(struct slice password, const uint8_t salt[PASSWORD_SALT_BYTES]
     if (password.size > PASSWORD_BYTES_MAX)
         return err_set(reterr, ERR_INVALID, "bcrypt: password length exceeds %d bytes", PASSWORD_BYTES_MAX);
     if (has_zero(password))
-        return err_set(reterr, ERR_INVALID, "a password holds no zero byte");
+        return err_set(reterr, ERR_INVALID, "a password must not contain a NUL byte");
     if (crypt_gensalt_rn("$2b$", PASSWORD_COST, (const char *)salt, PASSWORD_SALT_BYTES, setting, sizeof setting) ==
             NULL ||
         !run(password, setting, ret_hash))
-        return err_set(reterr, ERR_INTERNAL, "the system's crypt() makes no bcrypt hashes");
+        return err_set(reterr, ERR_INTERNAL, "the system's crypt() does not support bcrypt");
     ret_hash[VARIANT_AT] = 'a';
     return 0;
 }

@@ -123,7 +123,7 @@ int pki_make_ca(const char *common_name, int64_t now_s, unsigned days, const cha
         pki_add_extension(c, c, NID_subject_key_identifier, "hash") && X509_sign(c, key, EVP_sha256()) > 0)
         rv = write_pair(c, key, certificate_file, key_file, reterr);
     else
-        rv = pki_tls_error(reterr, "cannot make an authority");
+        rv = pki_tls_error(reterr, "cannot create a CA");
     X509_free(c);
     EVP_PKEY_free(key);
     return rv;
@@ -145,7 +145,7 @@ int pki_read_key(const char *file, EVP_PKEY **ret, struct err *reterr)
         return rv;
     *ret = PEM_read_PrivateKey(f, NULL, NULL, PKI_NO_PASSWORD);
     (void)fclose(f); /* only read from */
-    return *ret != NULL ? 0 : err_set(reterr, ERR_TLS, "%s holds no PEM key", file);
+    return *ret != NULL ? 0 : err_set(reterr, ERR_TLS, "%s contains no PEM key", file);
 }
 
 int pki_load_authority(const char *certificate_file, const char *key_file, X509 **ret_ca, EVP_PKEY **ret_key,
@@ -158,7 +158,7 @@ int pki_load_authority(const char *certificate_file, const char *key_file, X509 
     *ret_ca = PEM_read_X509(f, NULL, NULL, NULL);
     (void)fclose(f); /* only read from */
     if (*ret_ca == NULL)
-        return err_set(reterr, ERR_TLS, "%s holds no PEM certificate", certificate_file);
+        return err_set(reterr, ERR_TLS, "%s contains no PEM certificate", certificate_file);
     rv = pki_read_key(key_file, ret_key, reterr);
     if (rv != 0)
         return rv;
@@ -198,7 +198,7 @@ static int add_alternative_names(X509 *c, const struct pki_request *r, struct er
     for (size_t i = 0; rv == 0 && r->addresses != NULL && r->addresses[i] != NULL; i++) {
         ASN1_OCTET_STRING *address = a2i_IPADDRESS(r->addresses[i]);
         if (address == NULL)
-            rv = err_set(reterr, ERR_BAD_REQUEST, "'%s' is not a numeric address", r->addresses[i]);
+            rv = err_set(reterr, ERR_BAD_REQUEST, "'%s' is not an IP address", r->addresses[i]);
         else if (!add_alternative_name(names, GEN_IPADD, address))
             rv = pki_tls_error(reterr, "cannot add an address");
     }
@@ -231,7 +231,7 @@ static int issue_with(const struct pki_request *r, X509 *ca, EVP_PKEY *ca_key, E
         !pki_add_extension(c, ca, NID_key_usage, "critical,digitalSignature,keyEncipherment") ||
         !pki_add_extension(c, ca, NID_ext_key_usage, extended_usage(r)) ||
         !pki_add_extension(c, ca, NID_authority_key_identifier, "keyid"))
-        rv = pki_tls_error(reterr, "cannot make a certificate");
+        rv = pki_tls_error(reterr, "cannot create a certificate");
     if (rv == 0)
         rv = add_alternative_names(c, r, reterr);
     if (rv == 0 && X509_sign(c, ca_key, EVP_sha256()) <= 0)
@@ -248,7 +248,7 @@ int pki_issue(const struct pki_request *r, struct err *reterr)
     EVP_PKEY *ca_key = NULL, *key = NULL;
     int rv = pki_load_authority(r->ca_certificate_file, r->ca_key_file, &ca, &ca_key, reterr);
     if (rv == 0 && (key = EVP_EC_gen("P-256")) == NULL)
-        rv = pki_tls_error(reterr, "cannot make a key");
+        rv = pki_tls_error(reterr, "cannot generate a key");
     if (rv == 0)
         rv = issue_with(r, ca, ca_key, key, reterr);
     EVP_PKEY_free(key);
@@ -261,7 +261,7 @@ int pki_make_key(const char *key_file, struct err *reterr)
 {
     EVP_PKEY *key = EVP_EC_gen("P-256");
     FILE *f;
-    int rv = key == NULL ? pki_tls_error(reterr, "cannot make a key") : open_for(key_file, 0600, &f, reterr);
+    int rv = key == NULL ? pki_tls_error(reterr, "cannot generate a key") : open_for(key_file, 0600, &f, reterr);
     if (rv == 0)
         rv = close_written(f, PEM_write_PrivateKey(f, key, NULL, NULL, 0, NULL, NULL) == 1, key_file, reterr);
     EVP_PKEY_free(key);
@@ -292,7 +292,7 @@ int pki_cross_sign(const char *certificate_file, const char *key_file, struct sl
 {
     X509 *ca = NULL, *other = read_certificate(pem), *c = NULL;
     EVP_PKEY *ca_key = NULL;
-    int rv = other == NULL ? pki_tls_error(reterr, "no certificate of an authority")
+    int rv = other == NULL ? pki_tls_error(reterr, "cannot read the CA certificate")
                            : pki_load_authority(certificate_file, key_file, &ca, &ca_key, reterr);
     if (rv == 0 && (c = X509_dup(other)) != NULL) { /* its name, key and extensions */
         const int key_id = X509_get_ext_by_NID(c, NID_authority_key_identifier, -1);
@@ -303,7 +303,7 @@ int pki_cross_sign(const char *certificate_file, const char *key_file, struct sl
                     X509_set1_notAfter(c, X509_get0_notAfter(ca)) != 1 ||
                     !pki_add_extension(c, ca, NID_authority_key_identifier, "keyid") ||
                     X509_sign(c, ca_key, EVP_sha256()) <= 0))
-        rv = pki_tls_error(reterr, "cannot sign another authority");
+        rv = pki_tls_error(reterr, "cannot cross-sign a CA");
     if (rv == 0)
         rv = append_certificate(c, ret, reterr);
     X509_free(c);

@@ -41,10 +41,10 @@ static int parse(struct slice pem, X509_REQ **ret, struct err *reterr)
     EVP_PKEY *key = request == NULL ? NULL : X509_REQ_get0_pubkey(request);
     int code = 0;
     if (request == NULL)
-        code = err_set(reterr, ERR_BAD_REQUEST, "no certificate request in PEM, or longer than %d bytes",
-                       PKI_CSR_BYTES_MAX);
+        code = err_set(reterr, ERR_BAD_REQUEST,
+                       "the certificate request is not in PEM format, or is longer than %d bytes", PKI_CSR_BYTES_MAX);
     else if (key == NULL || EVP_PKEY_get_security_bits(key) < SECURITY_BITS_MIN)
-        code = err_set(reterr, ERR_BAD_REQUEST, "the key of the request is unknown or too weak");
+        code = err_set(reterr, ERR_BAD_REQUEST, "the key of the request is of an unknown type or too weak");
     else if (!is_signed_by(request, key))
         code = err_set(reterr, ERR_BAD_REQUEST, "the request is not signed by its key");
     BIO_free(b);
@@ -80,7 +80,7 @@ static int read_subject(const X509_REQ *request, struct arena *arena, struct pki
             break;
     bool whole = ret->common_name != NULL &&
                  (ret->organization_count == 0 || ret->organizations[ret->organization_count - 1] != NULL);
-    return whole ? 0 : err_set(reterr, ERR_BAD_REQUEST, "a name in the subject is no text");
+    return whole ? 0 : err_set(reterr, ERR_BAD_REQUEST, "a name in the subject is not valid text");
 }
 
 /* The alternative names that certificates are given here; others are left out. *ret NULL: none are asked for. */
@@ -91,7 +91,7 @@ static int names_of(const X509_REQ *request, GENERAL_NAMES **ret, struct err *re
     GENERAL_NAMES *names = X509V3_get_d2i(extensions, NID_subject_alt_name, &found, NULL);
     sk_X509_EXTENSION_pop_free(extensions, X509_EXTENSION_free);
     if (names == NULL && found != -1)
-        return err_set(reterr, ERR_BAD_REQUEST, "the alternative names cannot be read, or stand there twice");
+        return err_set(reterr, ERR_BAD_REQUEST, "the subject alternative names are malformed or appear twice");
     for (int i = sk_GENERAL_NAME_num(names); i-- > 0;) {
         int type = sk_GENERAL_NAME_value(names, i)->type;
         if (type != GEN_DNS && type != GEN_IPADD && type != GEN_EMAIL && type != GEN_URI)
@@ -116,7 +116,8 @@ static int count_names(const GENERAL_NAMES *names, struct arena *arena, struct p
         const unsigned char *bytes = ASN1_STRING_get0_data(value);
         size_t size = (size_t)ASN1_STRING_length(value);
         if (type == GEN_IPADD ? size != 4 && size != 16 : size == 0 || memchr(bytes, '\0', size) != NULL)
-            return err_set(reterr, ERR_BAD_REQUEST, "an alternative name is neither an address nor text");
+            return err_set(reterr, ERR_BAD_REQUEST,
+                           "a subject alternative name is neither an IP address nor valid text");
         if (type == GEN_DNS && ret->dns_name == NULL)
             ret->dns_name = arena_strdup(arena, slice_of((const char *)bytes, size));
         if (type == GEN_IPADD && ret->address == NULL)
@@ -241,10 +242,10 @@ static int sign(const struct pki_signing *s, const X509_REQ *request, X509 *ca, 
 {
     int64_t ca_until_s, until_s = now_s + s->duration_s - (s->duration_s < SHORT_S ? 0 : PKI_BACKDATED_S);
     if (!seconds_of(X509_get0_notAfter(ca), &ca_until_s) || ca_until_s <= now_s)
-        return err_set(reterr, ERR_TLS, "the authority %s has expired", s->ca_certificate_file);
+        return err_set(reterr, ERR_TLS, "the CA %s has expired", s->ca_certificate_file);
     X509 *c = pki_begin_certificate(X509_REQ_get0_pubkey((X509_REQ *)(uintptr_t)request), now_s - PKI_BACKDATED_S,
                                     MIN(until_s, ca_until_s));
-    int code = c == NULL ? pki_tls_error(reterr, "cannot make a certificate") : add_usages(c, ca, s->usages, reterr);
+    int code = c == NULL ? pki_tls_error(reterr, "cannot create a certificate") : add_usages(c, ca, s->usages, reterr);
     if (code == 0 && (X509_set_subject_name(c, X509_REQ_get_subject_name(request)) != 1 ||
                       X509_set_issuer_name(c, X509_get_subject_name(ca)) != 1 ||
                       !pki_add_extension(c, ca, NID_basic_constraints, "critical,CA:FALSE") ||
@@ -301,7 +302,8 @@ int pki_certificate_until(struct slice pem, int64_t *ret_s, struct err *reterr)
     X509_free(c);
     BIO_free(b);
     return read ? 0
-                : err_set(reterr, ERR_BAD_REQUEST, "no certificate in PEM, or longer than %d bytes", PKI_CSR_BYTES_MAX);
+                : err_set(reterr, ERR_BAD_REQUEST, "the certificate is not in PEM format, or is longer than %d bytes",
+                          PKI_CSR_BYTES_MAX);
 }
 
 bool pki_certificate_covers(struct slice pem, const char *host)

@@ -60,7 +60,7 @@ int pki_request_make(const struct pki_wanted *w, struct buf *ret_pem, struct err
         long size = BIO_get_mem_data(out, &text);
         buf_append(ret_pem, text, (size_t)size);
     } else {
-        rv = pki_tls_error(reterr, "cannot ask for a certificate");
+        rv = pki_tls_error(reterr, "cannot create a certificate request");
     }
     BIO_free(out);
     X509_REQ_free(r);
@@ -74,7 +74,7 @@ static int read_certificate(struct slice pem, X509 **ret, struct err *reterr)
     *ret = b == NULL ? NULL : PEM_read_bio_X509(b, NULL, NULL, PKI_NO_PASSWORD);
     BIO_free(b);
     ERR_clear_error();
-    return *ret != NULL ? 0 : err_set(reterr, ERR_TLS, "this is no certificate in PEM");
+    return *ret != NULL ? 0 : err_set(reterr, ERR_TLS, "not a PEM certificate");
 }
 
 int pki_key_hash(struct slice certificate_pem, char ret[PKI_HASH_TEXT], struct err *reterr)
@@ -104,7 +104,7 @@ int pki_certificate_since(struct slice certificate_pem, int64_t *ret_s, struct e
     if (ASN1_TIME_to_tm(X509_get0_notBefore(c), &parts) == 1)
         *ret_s = timegm(&parts) + PKI_BACKDATED_S;
     else
-        rv = pki_tls_error(reterr, "cannot read when the certificate begins");
+        rv = pki_tls_error(reterr, "cannot read the start of the certificate's validity");
     X509_free(c);
     return rv;
 }

@@ -128,7 +128,7 @@ static int load_own(SSL_CTX *context, const struct tls_options *o, struct own *o
     if (!take_chain(context, &own->certificate))
         return openssl_error(reterr, "no usable certificate in", o->certificate_file);
     if (!take_key(context, &own->key))
-        return openssl_error(reterr, "no key that fits the certificate in", o->key_file);
+        return openssl_error(reterr, "no private key that matches the certificate in", o->key_file);
     return 0;
 }
 
@@ -138,10 +138,10 @@ static int load_ca(SSL_CTX *context, const char *file, struct err *reterr)
     if (rv != 0)
         return rv;
     if (SSL_CTX_load_verify_locations(context, file, NULL) != 1)
-        return openssl_error(reterr, "no usable certificate authority in", file);
+        return openssl_error(reterr, "no usable CA certificate in", file);
     STACK_OF(X509_NAME) *names = SSL_load_client_CA_file(file);
     if (names == NULL)
-        return openssl_error(reterr, "no usable certificate authority in", file);
+        return openssl_error(reterr, "no usable CA certificate in", file);
     SSL_CTX_set_client_CA_list(context, names);
     return 0;
 }
@@ -159,7 +159,7 @@ static int take_authorities(SSL_CTX *context, struct slice pem, struct err *rete
     }
     BIO_free(in);
     ERR_clear_error(); /* the end of the text is one */
-    return n > 0 ? 0 : err_set(reterr, ERR_TLS, "no certificate of an authority in what should be PEM");
+    return n > 0 ? 0 : err_set(reterr, ERR_TLS, "the PEM data contains no CA certificate");
 }
 
 static void own_release(struct own *own)
@@ -241,7 +241,7 @@ static int load(const struct tls_options *o, SSL_CTX **ret, struct own *ret_own,
     SSL_CTX *context = SSL_CTX_new(TLS_method());
     struct own own = {0};
     if (context == NULL)
-        return openssl_error(reterr, "cannot make a TLS context", NULL);
+        return openssl_error(reterr, "cannot create a TLS context", NULL);
     SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
     SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
     SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
@@ -261,7 +261,7 @@ static int load(const struct tls_options *o, SSL_CTX **ret, struct own *ret_own,
     if (rv == 0 && o->authorities.size > 0)
         rv = take_authorities(context, o->authorities, reterr);
     if (rv == 0 && o->system_authorities && SSL_CTX_set_default_verify_paths(context) != 1)
-        rv = openssl_error(reterr, "cannot find whom this machine trusts", NULL);
+        rv = openssl_error(reterr, "cannot load the system's CA certificates", NULL);
     if (rv == 0) {
         *ret = context;
         *ret_own = own;
@@ -398,7 +398,7 @@ int tls_check_own(struct slice certificate, struct slice key, struct buf *out, s
     buf_append_slice(&own.certificate, certificate);
     buf_append_slice(&own.key, key);
     int rv = !take_chain(context, &own.certificate) ? openssl_error(reterr, "no usable certificate", NULL)
-             : !take_key(context, &own.key)         ? openssl_error(reterr, "no key that fits the certificate", NULL)
+             : !take_key(context, &own.key)         ? openssl_error(reterr, "no private key that matches the certificate", NULL)
              : !print_own(context, out)             ? openssl_error(reterr, "cannot encode the certificate", NULL)
                                                     : 0;
     own_release(&own);

@@ -307,7 +307,7 @@ int json_pick(struct slice text, const char *const *paths, size_t n, struct slic
     }
     if (text.size == 0 || text.data[0] != '{' || pick_level(&p, text, &all, &end) != 0 ||
         skip_blanks(text, end) != text.size)
-        return err_set(reterr, ERR_CORRUPT, "not a JSON object, or one that does not end");
+        return err_set(reterr, ERR_CORRUPT, "not a JSON object, or a truncated one");
     return 0;
 }
 

@@ -128,7 +128,7 @@ static void print_scalar_event(struct walk *w, bool is_key)
 
 static int key_is_no_scalar(struct walk *w)
 {
-    return err_set(w->reterr, ERR_BAD_REQUEST, "yaml: line %zu: a key is no scalar", w->event.start_mark.line + 1);
+    return err_set(w->reterr, ERR_BAD_REQUEST, "yaml: line %zu: a key is not a scalar", w->event.start_mark.line + 1);
 }
 
 static int print_alias(struct walk *w, bool is_key)
@@ -192,7 +192,7 @@ static int print_node(struct walk *w, unsigned depth, bool is_key)
     case YAML_ALIAS_EVENT: return print_alias(w, is_key);
     case YAML_MAPPING_START_EVENT:
     case YAML_SEQUENCE_START_EVENT: return is_key ? key_is_no_scalar(w) : print_collection(w, depth);
-    default: return err_set(w->reterr, ERR_BAD_REQUEST, "yaml: document is damaged");
+    default: return err_set(w->reterr, ERR_BAD_REQUEST, "yaml: document is malformed");
     }
 }
 

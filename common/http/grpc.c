@@ -57,8 +57,8 @@ static void take_messages(struct grpc_call *c, struct slice bytes)
         const size_t size = be32_at(rest.data + 1);
         if (rest.data[0] != 0 || size > c->message_max) {
             end(c,
-                err_set(&err, ERR_TOO_LARGE, "%s answered with a message of %zu bytes, or a compressed one", c->method,
-                        size),
+                err_set(&err, ERR_TOO_LARGE, "%s: the response message is compressed or too large (%zu bytes)",
+                        c->method, size),
                 &err);
             return;
         }
@@ -80,7 +80,8 @@ static void on_data(struct http2_stream *s, struct slice bytes)
     if (c->on_message != NULL && !c->over)
         take_messages(c, bytes);
     else if (c->body.size + bytes.size > GRPC_MESSAGE_MAX + PREFIX_BYTES)
-        end(c, err_set(&err, ERR_TOO_LARGE, "%s answered with more than %d bytes", c->method, GRPC_MESSAGE_MAX), &err);
+        end(c, err_set(&err, ERR_TOO_LARGE, "%s: the response is larger than %d bytes", c->method, GRPC_MESSAGE_MAX),
+            &err);
     else if (!c->over)
         buf_append_slice(&c->body, bytes);
 }
@@ -110,19 +111,20 @@ const char *grpc_name(enum grpc_status code)
 static int answer_take(struct grpc_call *c, struct err *reterr)
 {
     if (c->http_status != 200)
-        return err_set(reterr, ERR_UNAVAILABLE, "%s was answered with HTTP status %d", c->method, c->http_status);
+        return err_set(reterr, ERR_UNAVAILABLE, "%s: the response has HTTP status %d", c->method, c->http_status);
     if (c->code == GRPC_STATUS_NONE || (size_t)c->code >= ARRAY_LEN(codes))
-        return err_set(reterr, ERR_UNAVAILABLE, "%s was answered without a status of gRPC", c->method);
+        return err_set(reterr, ERR_UNAVAILABLE, "%s: the response has no gRPC status", c->method);
     if (c->code != GRPC_OK) {
         percent_decode(&c->message);
         return err_set(reterr, codes[c->code].err, "rpc error: code = %s desc = %s", codes[c->code].name,
                        c->message.size == 0 ? "" : c->message.data);
     }
     if (c->on_message != NULL)
-        return c->body.size == 0 ? 0 : err_set(reterr, ERR_UNAVAILABLE, "%s ended within a message", c->method);
+        return c->body.size == 0
+                   ? 0
+                   : err_set(reterr, ERR_UNAVAILABLE, "%s: the response ended in the middle of a message", c->method);
     if (c->body.size < PREFIX_BYTES || c->body.data[0] != 0 || be32_at(c->body.data + 1) != c->body.size - PREFIX_BYTES)
-        return err_set(reterr, ERR_UNAVAILABLE, "%s was answered with something else than one plain message",
-                       c->method);
+        return err_set(reterr, ERR_UNAVAILABLE, "%s: the response is not exactly one uncompressed message", c->method);
     buf_consume(&c->body, PREFIX_BYTES);
     c->response = c->body;
     c->body = (struct buf){0};
@@ -160,7 +162,7 @@ static void on_timeout(struct timer *t)
 {
     struct grpc_call *c = container_of(t, struct grpc_call, timer);
     struct err err;
-    end(c, err_set(&err, ERR_TIMEOUT, "%s was not answered within %u ms", c->method, c->timeout_ms), &err);
+    end(c, err_set(&err, ERR_TIMEOUT, "%s: no response within %u ms", c->method, c->timeout_ms), &err);
 }
 
 static void frame_request(struct grpc_call *c)

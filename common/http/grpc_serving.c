@@ -87,7 +87,7 @@ static void take_messages(struct grpc_serving *g, struct slice bytes)
     while (!g->over && rest.size >= PREFIX_BYTES) {
         const size_t size = be32_at(rest.data + 1);
         if (rest.data[0] != 0) {
-            refuse(g, GRPC_UNIMPLEMENTED, "grpc: compressed messages are not understood");
+            refuse(g, GRPC_UNIMPLEMENTED, "grpc: compressed messages are not supported");
             return;
         }
         if (size > g->message_max) {
@@ -132,7 +132,7 @@ static void on_said_all(struct http2_exchange *x)
 {
     struct grpc_serving *g = of(x);
     if (!g->over && g->in.size > 0)
-        refuse(g, GRPC_INTERNAL, "grpc: the last message is cut off");
+        refuse(g, GRPC_INTERNAL, "grpc: the last message is truncated");
     else if (!g->over)
         g->ops->said_all(g);
 }
@@ -178,7 +178,8 @@ struct buf *grpc_out(struct grpc_serving *g)
 static void refuse_longer(struct grpc_serving *g)
 {
     char text[80];
-    (void)snprintf(text, sizeof text, "grpc: the answer is longer than %zu bytes", g->carrier->message_max); /* fits */
+    (void)snprintf(text, sizeof text, "grpc: the response is larger than %zu bytes",
+                   g->carrier->message_max); /* fits */
     grpc_finish(g, GRPC_RESOURCE_EXHAUSTED, slice_str(text));
 }
 

@@ -172,7 +172,7 @@ static void body_take(struct http_dial *d, struct slice bytes)
     if (d->closing)
         return;
     if (rv != 0)
-        finish(d, ERR_FORMAT, "the answer's content is not HTTP/1.1");
+        finish(d, ERR_FORMAT, "the response body is not valid HTTP/1.1");
     else if (d->framing.done || d->collected.size == body_max(d))
         finish(d, 0, NULL);
 }
@@ -187,7 +187,7 @@ static void head_check(struct http_dial *d)
     if (size > 0 && d->http_status != 101)
         size = http_body_init(&d->framing, d->method, d->http_status, d->answer, d->answer_count) == 0 ? size : ERR_FORMAT;
     if (size < 0) {
-        finish(d, ERR_FORMAT, "the answer is not HTTP/1.1");
+        finish(d, ERR_FORMAT, "the response is not valid HTTP/1.1");
         return;
     }
     if (size == 0)
@@ -288,7 +288,7 @@ static void on_close(struct net_conn *c, const struct err *why)
 
 static void on_timeout(struct timer *t)
 {
-    finish(container_of(t, struct http_dial, timer), ERR_TIMEOUT, "no answer within the time allowed");
+    finish(container_of(t, struct http_dial, timer), ERR_TIMEOUT, "timed out waiting for the response");
 }
 
 void http_dial_start(struct http_dial *d)

@@ -110,7 +110,7 @@ static int block_unpack(struct spdy *s, struct slice block, struct err *reterr)
     }
     s->headers.size = SPDY_HEADER_BYTES_MAX + 1 - z->avail_out;
     if (code != Z_OK && code != Z_BUF_ERROR)
-        return err_set(reterr, ERR_FORMAT, "a header block cannot be unpacked");
+        return err_set(reterr, ERR_FORMAT, "cannot decompress a header block");
     if (z->avail_out == 0)
         return err_set(reterr, ERR_TOO_LARGE, "more than %d bytes of headers", SPDY_HEADER_BYTES_MAX);
     return 0;
@@ -159,7 +159,7 @@ static int control_read(struct spdy *s, unsigned type, unsigned flags, struct sl
     if (type >= ARRAY_LEN(least) || least[type] == 0)
         return 0;
     if (body.size < least[type])
-        return err_set(reterr, ERR_FORMAT, "a frame of type %u has %zu bytes only", type, body.size);
+        return err_set(reterr, ERR_FORMAT, "a frame of type %u is too short: %zu bytes", type, body.size);
     uint32_t first = be32_at(body.data);
     *e = (struct spdy_event){.kind = kinds[type], .last = (flags & FLAG_LAST) != 0};
     if (type == PING || type == GOAWAY)
@@ -216,7 +216,7 @@ static int frame_read(struct spdy *s, struct spdy_event *ret, struct err *reterr
             return data_read(s, ret);
         }
         if ((first & ~CONTROL_BIT) >> 16 != VERSION)
-            return err_set(reterr, ERR_FORMAT, "a frame of another version than SPDY/3");
+            return err_set(reterr, ERR_FORMAT, "a frame's version is not SPDY/3");
         if (size > SPDY_CONTROL_BYTES_MAX)
             return err_set(reterr, ERR_TOO_LARGE, "a control frame of more than %d bytes", SPDY_CONTROL_BYTES_MAX);
         if (rest.size - HEAD_SIZE < size)

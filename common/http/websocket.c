@@ -64,11 +64,11 @@ static int head_check(struct websocket_decoder *d, const struct head *h, struct 
     else if (h->masked == d->from_server)
         wrong = d->from_server ? "a server's frame is masked" : "a client's frame is not masked";
     else if (!minimal(h) || h->size > INT64_MAX)
-        wrong = "a length is not written in the shortest way";
+        wrong = "a length is not minimally encoded";
     else if (is_control(h->opcode) && (!h->last || h->size > CONTROL_BYTES_MAX))
         wrong = "a control frame is fragmented or too long";
     else if (!is_control(h->opcode) && (h->opcode == WEBSOCKET_CONTINUATION) != d->fragmented)
-        wrong = d->fragmented ? "a message begins inside another" : "a continuation of nothing";
+        wrong = d->fragmented ? "a message begins inside another" : "a continuation frame without a message";
     if (wrong != NULL)
         return fail(d, ERR_FORMAT, WEBSOCKET_PROTOCOL_ERROR, reterr, wrong);
     if (!is_control(h->opcode) && h->size > d->message_bytes_max - d->message.size)
@@ -216,7 +216,7 @@ int websocket_check(const struct http_request *r, struct err *reterr)
     if (wanted.size != strlen("websocket") || strncasecmp(wanted.data, "websocket", wanted.size) != 0)
         return err_set(reterr, ERR_BAD_REQUEST, "the request does not ask for an upgrade to websocket");
     if (!slice_is(r->method, "GET"))
-        return err_set(reterr, ERR_BAD_REQUEST, "a WebSocket handshake is a GET");
+        return err_set(reterr, ERR_BAD_REQUEST, "a WebSocket handshake must use GET");
     if (!slice_is(http_header_get(r->headers, r->header_count, "Sec-WebSocket-Version"), "13"))
         return err_set(reterr, ERR_BAD_REQUEST, "Sec-WebSocket-Version must be 13");
     if (websocket_accept(http_header_get(r->headers, r->header_count, "Sec-WebSocket-Key"), unused) < 0)

@@ -72,11 +72,11 @@ static int set_bool(const struct flag *f, const char *text)
 static const char *wanted(enum flag_type type)
 {
     switch (type) {
-    case FLAG_TEXT: return "a text";
+    case FLAG_TEXT: return "a string";
     case FLAG_BOOL: return "true or false";
-    case FLAG_INT: return "a whole number";
+    case FLAG_INT: return "an integer";
     case FLAG_SIZE: return "a size such as 4096, 64k, 16m or 1g";
-    case FLAG_MS: return "a time such as 250ms, 5s or 2m";
+    case FLAG_MS: return "a duration such as 250ms, 5s or 1h30m";
     }
     return "a value";
 }
@@ -111,7 +111,7 @@ static int take_flag(const struct flag *flags, int argc, char **argv, int *at, s
     const char *value = memchr(rest.data, '=', rest.size);
     const struct flag *f = find_flag(flags, slice_cut(&rest, '='));
     if (f == NULL)
-        return err_set(reterr, ERR_BAD_REQUEST, "unknown flag %s; --help lists the known ones", word);
+        return err_set(reterr, ERR_BAD_REQUEST, "unknown flag %s; see --help", word);
     if (value != NULL)
         value++;
     else if (f->type == FLAG_BOOL)

@@ -11,9 +11,9 @@ static bool look(struct tls_watch *w, struct tls *t)
     struct err why;
     int rv = tls_refresh(t, &why);
     if (rv > 0)
-        log_info(w->env->log, "credentials were exchanged: new connections use them", "file=%s", name);
+        log_info(w->env->log, "reloaded the TLS credentials: new connections use them", "file=%s", name);
     else if (rv < 0)
-        log_warn(w->env->log, "credentials have changed and cannot be used: the old ones stay", "file=%s why=\"%s\"", name, why.message);
+        log_warn(w->env->log, "cannot load the changed TLS credentials: keeping the old ones", "file=%s why=\"%s\"", name, why.message);
     return rv > 0;
 }
 

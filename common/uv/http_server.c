@@ -66,7 +66,7 @@ void http_server_make_room(struct http_server *s)
         return;
     http_server_hit(s, HTTP_LIMIT_CONNECTIONS);
     if (s->full_told_ms == 0 || now_ms - s->full_told_ms >= HTTP_SERVER_FULL_TOLD_MS) {
-        log_warn(s->env->log, "no room for further connections", "connections=%zu open_files_max=%zu port=%d",
+        log_warn(s->env->log, "connection limit reached", "connections=%zu open_files_max=%zu port=%d",
                  s->connection_count, uv_env_files_max(s->uv), s->port);
         s->full_told_ms = now_ms;
     }

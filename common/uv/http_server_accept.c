@@ -88,7 +88,7 @@ int http_server_join(struct http_server *s, const struct net_peer *peer, struct 
     int ends[2];
     ASSERT(s->tls == NULL);
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends) != 0)
-        return err_set_errno(reterr, errno, "cannot make a pair of sockets");
+        return err_set_errno(reterr, errno, "cannot create a socket pair");
     struct connection *ours = http_connection_new(s);
     ours->judged = true;
     ours->who = NEW(struct http_identity);

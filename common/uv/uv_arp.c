@@ -50,7 +50,7 @@ int arp_announce(const char *address, struct err *reterr)
     size_t told = 0;
     int error = 0;
     if (inet_pton(AF_INET, address, &parsed) != 1)
-        return err_set(reterr, ERR_BAD_REQUEST, "'%s' is no IPv4 address", address);
+        return err_set(reterr, ERR_BAD_REQUEST, "'%s' is not an IPv4 address", address);
     int fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0); /* sends only */
     if (fd < 0 || getifaddrs(&all) != 0)
         error = errno;

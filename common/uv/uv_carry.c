@@ -455,7 +455,7 @@ int uv_carry_new(struct uv_env *uv, const struct carry_options *o, struct uv_car
         if (c->fd >= 0)
             (void)close(c->fd);
         mem_free(c);
-        return err_set_errno(reterr, error, "listen at a free port");
+        return err_set_errno(reterr, error, "listen on a free port");
     }
     list_init(&c->pairs);
     timer_init(&c->full, listen_again);

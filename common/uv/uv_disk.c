@@ -240,7 +240,7 @@ static const char *verb(enum disk_job_kind kind)
     case DISK_WRITE: return "cannot write";
     case DISK_RENAME: return "cannot rename";
     case DISK_REMOVE: return "cannot remove";
-    case DISK_TRUNCATE: return "cannot cut";
+    case DISK_TRUNCATE: return "cannot truncate";
     case DISK_WORK: return "cannot work on";
     }
     return "cannot use";
@@ -344,7 +344,7 @@ static int size_of(void *impl, const char *name, uint64_t *ret_size, struct err 
     struct uv_disk *d = impl;
     struct stat st;
     if (fstatat(d->folder_fd, name, &st, 0) != 0)
-        return err_set_errno(reterr, errno, "cannot look at %s/%s", d->folder, name);
+        return err_set_errno(reterr, errno, "cannot stat %s/%s", d->folder, name);
     *ret_size = (uint64_t)st.st_size;
     return 0;
 }
@@ -370,7 +370,7 @@ static int space(void *impl, struct disk_space *ret, struct err *reterr)
     struct uv_disk *d = impl;
     struct statvfs st;
     if (fstatvfs(d->folder_fd, &st) != 0)
-        return err_set_errno(reterr, errno, "cannot ask for the space of %s", d->folder);
+        return err_set_errno(reterr, errno, "cannot read the free space of %s", d->folder);
     *ret = (struct disk_space){(uint64_t)st.f_blocks * st.f_frsize, (uint64_t)st.f_bavail * st.f_frsize};
     return 0;
 }
@@ -408,20 +408,20 @@ static const struct disk_ops ops = {submit, read_file, size_of, list_files, spac
 static int open_folder(struct uv_disk *d, bool own, struct err *reterr)
 {
     if (own && mkdir(d->folder, 0700) != 0 && errno != EEXIST)
-        return err_set_errno(reterr, errno, "cannot make the data folder %s", d->folder);
+        return err_set_errno(reterr, errno, "cannot create the data directory %s", d->folder);
     d->folder_fd = open(d->folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (d->folder_fd < 0)
-        return err_set_errno(reterr, errno, "cannot open the data folder %s", d->folder);
+        return err_set_errno(reterr, errno, "cannot open the data directory %s", d->folder);
     if (!own)
         return 0;
     d->lock_fd = openat(d->folder_fd, LOCK_NAME, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (d->lock_fd < 0)
-        return err_set_errno(reterr, errno, "cannot open the lock of the data folder %s", d->folder);
+        return err_set_errno(reterr, errno, "cannot open the lock file of the data directory %s", d->folder);
     if (flock(d->lock_fd, LOCK_EX | LOCK_NB) == 0)
         return 0;
     if (errno == EWOULDBLOCK)
-        return err_set(reterr, ERR_CONFLICT, "the data folder %s is in use by another process; stop that one first", d->folder);
-    return err_set_errno(reterr, errno, "cannot lock the data folder %s", d->folder);
+        return err_set(reterr, ERR_CONFLICT, "the data directory %s is in use by another process; stop that process first", d->folder);
+    return err_set_errno(reterr, errno, "cannot lock the data directory %s", d->folder);
 }
 
 static void lane_release(struct lane *l)
@@ -478,17 +478,17 @@ static void disk_close(void *seam)
 static int lane_start(struct lane *l, struct err *reterr)
 {
     if (uv_mutex_init(&l->mutex) != 0)
-        return err_set(reterr, ERR_INTERNAL, "no mutex for a disk thread");
+        return err_set(reterr, ERR_INTERNAL, "cannot create a mutex for a disk thread");
     if (uv_cond_init(&l->cond) != 0) {
         uv_mutex_destroy(&l->mutex);
-        return err_set(reterr, ERR_INTERNAL, "no condition for a disk thread");
+        return err_set(reterr, ERR_INTERNAL, "cannot create a condition variable for a disk thread");
     }
     l->started = uv_thread_create(&l->thread, work, l) == 0;
     if (l->started)
         return 0;
     uv_cond_destroy(&l->cond);
     uv_mutex_destroy(&l->mutex);
-    return err_set(reterr, ERR_INTERNAL, "no thread for the disk");
+    return err_set(reterr, ERR_INTERNAL, "cannot start a disk thread");
 }
 
 static int add_disk(struct uv_env *uv, const char *folder, bool own, struct err *reterr)
@@ -505,7 +505,7 @@ static int add_disk(struct uv_env *uv, const char *folder, bool own, struct err 
     }
     int rv = open_folder(d, own, reterr);
     if (rv == 0 && uv_mutex_init(&d->mutex) != 0)
-        rv = err_set(reterr, ERR_INTERNAL, "no mutex for the disk threads");
+        rv = err_set(reterr, ERR_INTERNAL, "cannot create a mutex for the disk threads");
     if (rv != 0) {
         disk_free(d);
         return rv;
@@ -513,7 +513,7 @@ static int add_disk(struct uv_env *uv, const char *folder, bool own, struct err 
     if (uv_async_init(d->loop, &d->async, woken) != 0) {
         uv_mutex_destroy(&d->mutex);
         disk_free(d);
-        return err_set(reterr, ERR_INTERNAL, "no wake-up for the disk threads");
+        return err_set(reterr, ERR_INTERNAL, "cannot create the wake-up handle for the disk threads");
     }
     d->async.data = d;
     uv_unref((uv_handle_t *)&d->async);

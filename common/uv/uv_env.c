@@ -184,7 +184,7 @@ static void turn_report(struct uv_env *uv, uint64_t took_ms, uint64_t cpu_ms)
     const struct rusage now = thread_usage();
     uint64_t deferred_ms = t->deferred_ns / 1000000, timers_ms = t->timers_ns / 1000000;
     uv->turns.long_count++;
-    log_line(&uv->log, took_ms >= LOOP_TURN_ODD_MS ? LOG_WARN : LOG_DEBUG, "the loop was busy for long",
+    log_line(&uv->log, took_ms >= LOOP_TURN_ODD_MS ? LOG_WARN : LOG_DEBUG, "slow event-loop iteration",
              "took_ms=%llu cpu_ms=%llu io_ms=%llu deferred_ms=%llu timers_ms=%llu sleeps=%ld preempted=%ld faults=%ld", (unsigned long long)took_ms,
              (unsigned long long)cpu_ms,
              (unsigned long long)(took_ms - MIN(took_ms, deferred_ms + timers_ms)), (unsigned long long)deferred_ms,

@@ -34,7 +34,7 @@
 #define ADDRESSES_MAX 4                        /* of one name */
 #define ADDRESSES_MS_MAX 30000                 /* so long a name leads where it led */
 #define REASON_MAX 160
-#define ENDED "the connection ended before the answer did"
+#define ENDED "the connection closed before the response was complete"
 
 struct uv_links {
     uv_loop_t *uv;
@@ -316,7 +316,7 @@ static void ride_fail(struct ride *r, int status, const char *reason)
 
 static void too_long(struct timer *t)
 {
-    ride_fail(container_of(t, struct ride, limit), ERR_TIMEOUT, "no answer within the time allowed");
+    ride_fail(container_of(t, struct ride, limit), ERR_TIMEOUT, "timed out waiting for the response");
 }
 
 static void look_for_silence(struct timer *t)
@@ -326,7 +326,7 @@ static void look_for_silence(struct timer *t)
     if (now_ms < until_ms)
         loop_timer_start(&r->all->env->loop, t, until_ms - now_ms);
     else
-        ride_fail(r, ERR_TIMEOUT, "nothing was received for too long");
+        ride_fail(r, ERR_TIMEOUT, "timed out waiting for data");
 }
 
 static void run_over(struct deferred *d)
@@ -625,7 +625,7 @@ static void opening_takes_long(struct timer *t)
         count_out(l);
         loop_timer_start(&l->all->env->loop, t, CONNECT_TIMEOUT_MS - OPENING_MS);
     } else {
-        opening_failed(l, ERR_TIMEOUT, "no connection within the time allowed");
+        opening_failed(l, ERR_TIMEOUT, "timed out while connecting");
     }
 }
 
@@ -800,7 +800,7 @@ static bool take_head(struct link *l, struct slice *bytes)
         return false;
     }
     if (size < 0 || http_body_init(&l->body, c->method, status, headers, count) != 0) {
-        ride_fail(l->ride, ERR_IO, "the answer is no HTTP");
+        ride_fail(l->ride, ERR_IO, "the response is not valid HTTP");
         return false;
     }
     *bytes = slice_from(all, (size_t)size);
@@ -835,7 +835,7 @@ static void give(struct ride *r, const struct http_body *body, struct slice piec
         return;
     }
     if (c->response.size + piece.size > (c->body_bytes_max != 0 ? c->body_bytes_max : HTTP_BODY_MAX)) {
-        ride_fail(r, ERR_TOO_LARGE, "the answer is too large");
+        ride_fail(r, ERR_TOO_LARGE, "the response is too large");
         return;
     }
     if (c->response.size == 0 && body->framing == HTTP_BODY_LENGTH && body->left <= RESPONSE_RESERVE_MAX)
@@ -853,7 +853,7 @@ static void take(struct link *l, struct slice bytes)
         if (!l->answering)
             continue;
         if (http_body_take(&l->body, &bytes, &piece) != 0) {
-            ride_fail(l->ride, ERR_IO, "the answer is no HTTP");
+            ride_fail(l->ride, ERR_IO, "the response is not valid HTTP");
             return;
         }
         if (piece.size > 0)

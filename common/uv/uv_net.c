@@ -99,7 +99,7 @@ int uv_net_address(const char *text, struct sockaddr_storage *ret, struct err *r
         return err_set(reterr, ERR_BAD_REQUEST, "address '%s' has no valid port", text);
     if (uv_ip4_addr(host, (int)port, (struct sockaddr_in *)ret) != 0 &&
         uv_ip6_addr(host, (int)port, (struct sockaddr_in6 *)ret) != 0)
-        return err_set(reterr, ERR_BAD_REQUEST, "address '%s' is not numeric", text);
+        return err_set(reterr, ERR_BAD_REQUEST, "address '%s' is not an IP address and port", text);
     return 0;
 }
 
@@ -377,9 +377,9 @@ static void opening_timed_out(struct timer *t)
     if (u->close_when_flushed && u->patient && kernel_pending(u) > 0 && uv_fileno((uv_handle_t *)&u->tcp, &fd) == 0)
         (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset); /* else it closes as any other does */
     if (u->close_when_flushed)
-        err_set(&why, ERR_TIMEOUT, "closed before the peer took the last bytes");
+        err_set(&why, ERR_TIMEOUT, "closed before the peer received the last bytes");
     else
-        err_set(&why, ERR_TIMEOUT, "no connection within the time allowed");
+        err_set(&why, ERR_TIMEOUT, "timed out while connecting");
     close_now(u, &why);
 }
 
@@ -507,7 +507,7 @@ static void tell_refusal(struct uv_net *n, int status)
     if (n->refusal_told_ms != 0 && now - n->refusal_told_ms < NET_REFUSAL_TOLD_MS)
         return;
     n->refusal_told_ms = now;
-    log_warn(n->log, "a client was refused: too many open files", "error=%s", uv_err_name(status));
+    log_warn(n->log, "refused a client: too many open files", "error=%s", uv_err_name(status));
 }
 
 static void accept_one(uv_stream_t *stream, int status)

@@ -28,7 +28,7 @@ struct notify {
 static void say(const struct notify *n, const char *text)
 {
     if (sendto(n->fd, text, strlen(text), MSG_NOSIGNAL, (const struct sockaddr *)&n->manager, n->manager_size) < 0)
-        log_warn(n->log, "the service manager cannot be told", "text=%s error=%d", text, errno);
+        log_warn(n->log, "cannot notify the service manager", "text=%s error=%d", text, errno);
 }
 
 static void alive(uv_timer_t *timer) { say(timer->data, "WATCHDOG=1"); }
@@ -85,7 +85,7 @@ void uv_notify_start(struct uv_env *uv, bool (*ready)(void *arg), void *arg)
     *n = (struct notify){.log = uv_env_env(uv)->log, .ready = ready, .arg = arg, .watchdog_ms = watchdog_ms()};
     n->fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (n->fd < 0 || !take_address(address, n)) {
-        log_warn(n->log, "the service manager cannot be told", "NOTIFY_SOCKET=%s", address);
+        log_warn(n->log, "cannot notify the service manager", "NOTIFY_SOCKET=%s", address);
         if (n->fd >= 0)
             (void)close(n->fd);
         mem_free(n);

@@ -344,7 +344,7 @@ static void run_start(struct run *r)
     struct proc_run *request = r->request;
     bool inherits = request->stdout_fd > 0 || request->stderr_fd > 0;
     if (request->is_unwanted) {
-        r->status = err_set(&request->err, ERR_CANCELED, "%s was not wanted any more", request->argv[0]);
+        r->status = err_set(&request->err, ERR_CANCELED, "%s was canceled before it started", request->argv[0]);
         run_end(r);
         return;
     }
@@ -357,7 +357,7 @@ static void run_start(struct run *r)
     int rv = ends_open(request, &ends);
     pid_t pid = 0;
     if (rv < 0) {
-        run_failed(r, -rv, "make pipes for");
+        run_failed(r, -rv, "create pipes for");
     } else if ((rv = spawn(request, &ends, &pid)) != 0) {
         run_failed(r, rv, "run");
     } else {
@@ -579,7 +579,7 @@ void uv_proc_close(struct uv_proc *p)
             (void)kill(-r->request->pid, SIGKILL);
             (void)waitpid(r->request->pid, NULL, 0); /* SIGKILL does not wait for anything but the kernel */
         }
-        r->status = err_set(&r->request->err, ERR_CANCELED, "%s was ended with this process", r->request->argv[0]);
+        r->status = err_set(&r->request->err, ERR_CANCELED, "%s was stopped because this process is exiting", r->request->argv[0]);
         run_end(r);
     }
     LIST_FOR_EACH (at, &p->watches) {

@@ -415,6 +415,6 @@ void uv_session_cancel(struct list *link)
         (void)kill(-s->request->pid, SIGKILL);
         (void)waitpid(s->request->pid, NULL, 0); /* SIGKILL does not wait for anything but the kernel */
     }
-    s->status = err_set(&s->request->err, ERR_CANCELED, "%s was ended with this process", s->request->argv[0]);
+    s->status = err_set(&s->request->err, ERR_CANCELED, "%s was stopped because this process is exiting", s->request->argv[0]);
     session_end(s);
 }

@@ -118,5 +118,5 @@ int csr_judge(const struct json *csr, const struct pki_csr *asked, struct err *r
     for (size_t i = 0; i < ARRAY_LEN(signers); i++)
         if (slice_is(signer, signers[i].name))
             return signers[i].judge(csr, asked, reterr);
-    return err_set(reterr, ERR_INVALID, "%.*s signs by itself", SLICE_ARGS(signer));
+    return err_set(reterr, ERR_INVALID, "%.*s is not a built-in signer", SLICE_ARGS(signer));
 }

@@ -148,18 +148,18 @@ static int check_unused(const struct view *v, struct search *s, struct err *rete
     const bool apiserver = is_apiserver(v, s, d), reserved = is_reserved(v, s, d);
     json_doc_free(d);
     if (apiserver)
-        return err_set(reterr, ERR_FORBIDDEN, "an apiserver has the address");
+        return err_set(reterr, ERR_FORBIDDEN, "the address belongs to an API server");
     if (reserved)
         return err_set(reterr, ERR_FORBIDDEN,
                        "the ConfigMap kube-system/" HOST_RESERVED_NAMES " reserves the name or the address");
     view_each(v, "nodes", search_node, s);
     if (s->found != NULL)
-        return err_set(reterr, ERR_FORBIDDEN, "the Node %s has the name or the address", s->found->key);
+        return err_set(reterr, ERR_FORBIDDEN, "the name or address belongs to the Node %s", s->found->key);
     view_each(v, "services", search_service, s);
     /* Nodes read these messages, and may read all Services. */
     return s->found == NULL
                ? 0
-               : err_set(reterr, ERR_FORBIDDEN, "the Service %s has the name or the address", s->found->key);
+               : err_set(reterr, ERR_FORBIDDEN, "the name or address belongs to the Service %s", s->found->key);
 }
 
 /* --- evidence that they are the node's --- */

@@ -61,8 +61,8 @@ static void signing_reconcile(const struct view *v, struct slice key, struct pla
         return;
     if (v->signer == NULL)
         plan_event_once(plan, plan_about(plan, CSRS, o), COMPONENT, "Warning", "NoSigner",
-                        "No certificate follows the approval: the controllers run without --cluster-signing-cert-file "
-                        "and --cluster-signing-key-file.",
+                        "The approved request cannot be signed: the controllers run without "
+                        "--cluster-signing-cert-file and --cluster-signing-key-file.",
                         v->wall_us);
     else if (csr_read(csr, &plan->arena, &pem, &asked, &why) != 0 || csr_judge(csr, &asked, &why) != 0)
         refuse(v, plan, o, csr, why.message);

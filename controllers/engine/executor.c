@@ -96,7 +96,8 @@ static void end(struct execution *x)
 static void waited_too_long(struct timer *t)
 {
     struct execution *x = container_of(t, struct execution, settle);
-    log_warn(x->executor->env->log, "caches did not show what was done", "controller=%s key=%s", x->controller, x->key);
+    log_warn(x->executor->env->log, "timed out waiting for the caches to show a write", "controller=%s key=%s",
+             x->controller, x->key);
     end(x);
 }
 

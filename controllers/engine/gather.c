@@ -126,7 +126,7 @@ static void on_event(struct kube_stream *s, struct slice type, struct slice obje
     g->retry_ms = RETRY_MIN_MS;
     g->alone = false;
     if (json_pick(object, paths, ARRAY_LEN(paths), v, NULL) != 0)
-        log_warn(g->env->log, "the stream of custom resources sent an unusable object", "type=%.*s", SLICE_ARGS(type));
+        log_warn(g->env->log, "the metadata stream sent an invalid object", "type=%.*s", SLICE_ARGS(type));
     else if (slice_is(type, "BOOKMARK"))
         seen(g, version_in(v[1]));
     else if (v[0].size > 2)
@@ -164,7 +164,8 @@ static void on_closed(struct kube_stream *s, int status, const struct err *why)
         return;
     }
     if (!is_away(status) && !g->alone) {
-        log_info(g->env->log, "no stream of custom resources here: each gets a watch", "reason=\"%s\"", why->message);
+        log_info(g->env->log, "the API server has no metadata stream: watching each custom resource separately",
+                 "reason=\"%s\"", why->message);
         g->alone = true;
         loop_timer_start(&g->env->loop, &g->part, 0);
     }

@@ -194,11 +194,9 @@ static void answered(struct kube_call *call, int status, struct slice body, cons
     if (status == 0)
         status = learned_read(&l->rows, body, &l->hooks);
     if (status != 0)
-        log_warn(l->env->log, "cannot learn which resources there are", "why=\"%s\"",
-                 why == NULL ? err_text(status) : why->message);
+        log_warn(l->env->log, "resource discovery failed", "why=\"%s\"", why == NULL ? err_text(status) : why->message);
     if (l->rows.left_out > 0)
-        log_warn(l->env->log,
-                 "more custom resources than controllers watch: the others are no owners and no dependents",
+        log_warn(l->env->log, "too many custom resources to watch: garbage collection ignores the rest",
                  "watched=%d others=%zu", LEARNED_MAX, l->rows.left_out);
     if (status != 0 || l->again)
         loop_timer_start(&l->env->loop, &l->soon, status != 0 ? LOOK_AGAIN_MS : LOOK_SOON_MS);

@@ -81,7 +81,7 @@ static void listed(struct kube_call *call, int status, struct slice body, const 
     if (status == 0)
         fill(&p->coming, l->path, body);
     else if (p->closed == NULL)
-        log_warn(p->env->log, "a list failed", "path=%s why=\"%s\"", l->path, why->message);
+        log_warn(p->env->log, "cannot list a resource", "path=%s why=\"%s\"", l->path, why->message);
     if (p->asking > 0)
         return;
     if (p->closed != NULL) {

@@ -317,7 +317,7 @@ static void start_runner(struct runner *runner)
         started += r->runners[i].started;
     log_debug(r->env->log, "controller starts", "controller=%s", runner->controller->name);
     if (started == ARRAY_LEN(controllers_table))
-        log_info(r->env->log, "caches are filled, all controllers run", "controllers=%zu", started);
+        log_info(r->env->log, "caches are synced, all controllers are running", "controllers=%zu", started);
 }
 
 static void synced(void *arg)

@@ -68,13 +68,14 @@ int address_pool_parse(struct slice text, struct address_pool *ret, struct err *
                            ADDRESS_RANGES_MAX);
         if (!parse_range(one, &p.ranges[p.count]))
             return err_set(reterr, ERR_BAD_REQUEST,
-                           "--load-balancer-addresses: '%.*s' is neither FIRST-LAST, NETWORK/BITS nor an IPv4 address",
+                           "--load-balancer-addresses: '%.*s' is not FIRST-LAST, a CIDR or an IPv4 address",
                            SLICE_ARGS(one));
         addresses += (uint64_t)p.ranges[p.count].last - p.ranges[p.count].first + 1;
         p.count++;
     }
     if (addresses == 0 || addresses > ADDRESSES_MAX)
-        return err_set(reterr, ERR_BAD_REQUEST, "--load-balancer-addresses: 1 to %d addresses", ADDRESSES_MAX);
+        return err_set(reterr, ERR_BAD_REQUEST, "--load-balancer-addresses: the pool must have 1 to %d addresses",
+                       ADDRESSES_MAX);
     *ret = p;
     return 0;
 }

@@ -110,7 +110,7 @@ static void tell_of_hints(struct slicing *s)
     if (s->ready == 0 || (why == NULL ? s->had_hints : s->had_endpoints && !s->had_hints))
         return;
     const char *reason = why == NULL ? "TopologyAwareHintsEnabled" : "TopologyAwareHintsDisabled",
-               *text = why == NULL ? "Each zone gets endpoints by its share of the nodes' processors."
+               *text = why == NULL ? "Each zone gets endpoints in proportion to the CPUs of its nodes."
                                    : arena_printf(&s->plan->arena, "Traffic goes to endpoints of all zones: %s.", why);
     plan_event(s->plan, s->service, "endpoint-slice-controller", why == NULL ? "Normal" : "Warning", reason, text,
                s->view->wall_us);

@@ -199,7 +199,7 @@ static void choose_address(struct balancing *b, struct balanced *s)
     struct slice wanted = json_string_at(s->service, "spec.loadBalancerIP");
     uint32_t address;
     if (!service_families(s->service).has[IP_V4]) {
-        s->why = "the pool has addresses of IPv4, and the Service is of IPv6 alone";
+        s->why = "the address pool is IPv4, and the Service is IPv6-only";
         return;
     }
     if (wanted.size > 0) {
@@ -207,11 +207,11 @@ static void choose_address(struct balancing *b, struct balanced *s)
             s->address = address;
         else
             s->why =
-                arena_printf(&b->plan->arena, "the address %.*s is taken, or none of the pool", SLICE_ARGS(wanted));
+                arena_printf(&b->plan->arena, "the address %.*s is in use or outside the pool", SLICE_ARGS(wanted));
         return;
     }
     if (!take_next(b, &s->address))
-        s->why = "no address of the pool is free";
+        s->why = "the address pool is exhausted";
 }
 
 /* --- the node that answers for an address --- */

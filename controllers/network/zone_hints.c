@@ -98,7 +98,7 @@ static const char *set_wanted(struct zones *z, size_t endpoints)
 {
     int64_t least = 0;
     if (z->unclear)
-        return "a node does not say its zone or how many processors it has";
+        return "a node has no zone label or reports no allocatable CPU";
     if (z->count < 2)
         return "the ready nodes are in one zone";
     if (endpoints < z->count)
@@ -107,7 +107,7 @@ static const char *set_wanted(struct zones *z, size_t endpoints)
         z->list[i].wanted = (int64_t)((__int128)endpoints * WHOLE * z->list[i].processors / z->processors);
         least += least_of(z->list[i].wanted);
     }
-    return least > (int64_t)endpoints ? "some zone's endpoints would have too much to do" : NULL;
+    return least > (int64_t)endpoints ? "the endpoints of a zone would be overloaded" : NULL;
 }
 
 static int64_t lacks(const struct zone *z)
@@ -143,7 +143,7 @@ const char *zone_hints_share(const struct view *v, struct zone_hint *endpoints, 
     for (size_t i = 0; why == NULL && i < count; i++) {
         struct zone *own = zone_named(&z, endpoints[i].zone);
         if (endpoints[i].zone.size == 0)
-            why = "an endpoint is in no zone";
+            why = "an endpoint has no zone";
         else if (own != NULL)
             own->has += WHOLE;
     }

@@ -64,9 +64,9 @@ static const char *impossible(const struct provisioning *p)
     if (!volume_class_waits(p->class))
         return "the class needs volumeBindingMode WaitForFirstConsumer, which gives the volume its node";
     if (json_size(json_get(p->class, "parameters")) > 0)
-        return "the class has parameters, and this provisioner knows none";
+        return "the StorageClass has parameters, and this provisioner supports none";
     if (json_size(json_get(p->class, "mountOptions")) > 0)
-        return "a folder of a node has no mount options, and the class has some";
+        return "the StorageClass has mount options, and this provisioner supports none";
     if (!is_once(json_get(spec, "accessModes")))
         return "only the access modes ReadWriteOnce and ReadWriteOncePod are supported";
     if (slice_is(json_string_at(spec, "volumeMode"), "Block"))
@@ -143,7 +143,7 @@ static void provision_on(const struct provisioning *p, const struct object *node
 {
     struct slice folder = volume_annotation(object_tree(node, p->plan->doc), FOLDER);
     if (!is_folder(folder)) {
-        refuse(p, arena_printf(&p->plan->arena, "node \"%.*s\" tells no folder for volumes in its annotation " FOLDER,
+        refuse(p, arena_printf(&p->plan->arena, "node \"%.*s\" has no volume directory in its annotation " FOLDER,
                                SLICE_ARGS(node->name)));
         p->plan->again_ms = FOLDER_MS;
         return;
@@ -230,7 +230,7 @@ static void volume_end(const struct view *v, const struct object *o, struct plan
     plan_patch_metadata(plan, VOLUMES, o, "finalizers", NULL);
     if (!deletes)
         return;
-    char *text = arena_printf(&plan->arena, "node \"%.*s\" is gone: its folder %.*s was not removed",
+    char *text = arena_printf(&plan->arena, "node \"%.*s\" no longer exists: its directory %.*s was not removed",
                               SLICE_ARGS(hostname), SLICE_ARGS(json_string_at(volume, "spec.hostPath.path")));
     plan_told(plan, &(struct plan_told){volume, COMPONENT, "VolumeFolderLeft", text, false, NULL, NULL});
     if (hostname.size > 0)

@@ -24,7 +24,7 @@ static void answered(struct http_call *http, int status, const struct err *why)
     struct json *answer = NULL;
     struct err own = {0};
     if (status == 0 && http->http_status != 200)
-        status = err_set(&own, ERR_UNAVAILABLE, "%s answers %d", c->url, http->http_status);
+        status = err_set(&own, ERR_UNAVAILABLE, "%s responded with status %d", c->url, http->http_status);
     else if (status == 0)
         status = json_parse(d, buf_slice(&http->response), &answer, &own);
     else

@@ -25,7 +25,7 @@ static int check_members(const struct json *json, struct err *reterr)
         while (known[n] != NULL && !slice_is(i.key, known[n]))
             n++;
         if (known[n] == NULL)
-            return err_set(reterr, ERR_INVALID, "extenders: %.*s is not honoured here", SLICE_ARGS(i.key));
+            return err_set(reterr, ERR_INVALID, "extenders: %.*s is not supported", SLICE_ARGS(i.key));
     }
     return 0;
 }
@@ -45,11 +45,11 @@ int extender_read(const struct json *json, struct extender *ret, struct err *ret
     if (code != 0)
         return code;
     if (url.size == 0 || json_bool_at(json, "enableHTTPS", false))
-        return err_set(reterr, ERR_INVALID, "extenders: a urlPrefix of plain HTTP is needed");
+        return err_set(reterr, ERR_INVALID, "extenders: urlPrefix is required and must use plain HTTP");
     if (timeout_ms == 0)
-        return err_set(reterr, ERR_INVALID, "extenders: httpTimeout %.*s is no duration", SLICE_ARGS(timeout));
+        return err_set(reterr, ERR_INVALID, "extenders: httpTimeout %.*s is not a valid duration", SLICE_ARGS(timeout));
     if (weight <= 0 && json_string_at(json, "prioritizeVerb").size > 0)
-        return err_set(reterr, ERR_INVALID, "extenders: a prioritizeVerb needs a weight above 0");
+        return err_set(reterr, ERR_INVALID, "extenders: prioritizeVerb requires a weight above 0");
     while (url.size > 1 && url.data[url.size - 1] == '/')
         url.size--;
     *ret = (struct extender){.weight = (int32_t)MIN(weight, (int64_t)1000),

@@ -79,8 +79,8 @@ static int change_one(struct profile *p, const struct json *one, const struct po
     if (slice_is(name, "DefaultPreemption"))
         return 0;
     if (scheduler_plugins()[place] == NULL)
-        return err_set(reterr, ERR_INVALID, "profile %s: plugins.%s: there is no plugin \"%.*s\" here", p->name,
-                       point->name, SLICE_ARGS(name));
+        return err_set(reterr, ERR_INVALID, "profile %s: plugins.%s: unknown plugin \"%.*s\"", p->name, point->name,
+                       SLICE_ARGS(name));
     change(p, place, point->of, enabled, weight);
     return 0;
 }
@@ -113,7 +113,7 @@ static int read_plugins(struct profile *p, const struct json *plugins, struct er
     while (code == 0 && json_next(&i)) {
         const struct point *point = find_point(i.key);
         if (point == NULL && json_size(json_get(i.value, "disabled")) + json_size(json_get(i.value, "enabled")) > 0)
-            code = err_set(reterr, ERR_INVALID, "profile %s: plugins.%.*s cannot be changed here", p->name,
+            code = err_set(reterr, ERR_INVALID, "profile %s: changing plugins.%.*s is not supported", p->name,
                            SLICE_ARGS(i.key));
         else if (point != NULL && point != &points[ARRAY_LEN(points) - 1])
             code = read_point(p, i.value, point, reterr);
@@ -125,7 +125,7 @@ static int read_plugins(struct profile *p, const struct json *plugins, struct er
 
 static int unknown_argument(const struct profile *p, struct slice plugin, const char *what, struct err *reterr)
 {
-    return err_set(reterr, ERR_INVALID, "profile %s: pluginConfig: %s of %.*s is not honoured here", p->name, what,
+    return err_set(reterr, ERR_INVALID, "profile %s: pluginConfig: %s of %.*s is not supported", p->name, what,
                    SLICE_ARGS(plugin));
 }
 
@@ -139,7 +139,8 @@ static int read_strategy(struct profile *p, struct slice plugin, const struct js
     while (json_next(&i)) {
         struct slice name = json_string_at(i.value, "name");
         if ((!slice_is(name, "cpu") && !slice_is(name, "memory")) || json_int_at(i.value, "weight", 1) != 1)
-            return unknown_argument(p, plugin, "scoringStrategy.resources but cpu and memory of weight 1", reterr);
+            return unknown_argument(p, plugin, "scoringStrategy.resources other than cpu and memory with weight 1",
+                                    reterr);
     }
     return json_get(args, "ignoredResources") != NULL || json_get(args, "ignoredResourceGroups") != NULL
                ? unknown_argument(p, plugin, "ignoredResources", reterr)
@@ -170,7 +171,7 @@ static int read_profile(struct scheduler_config *c, const struct json *json, str
     char *text = mem_slice_dup(name.size > 0 ? name : SLICE("default-scheduler"));
     int code = 0;
     if (c->count == PROFILES_MAX)
-        code = err_set(reterr, ERR_INVALID, "there can be %d profiles", PROFILES_MAX);
+        code = err_set(reterr, ERR_INVALID, "at most %d profiles are allowed", PROFILES_MAX);
     else if (scheduler_config_find(c, slice_str(text)) != NULL)
         code = err_set(reterr, ERR_INVALID, "two profiles have the schedulerName %s", text);
     if (code == 0) {
@@ -207,7 +208,7 @@ static int check_members(const struct json *tree, struct err *reterr)
         for (size_t n = 0; n < ARRAY_LEN(known); n++)
             is |= slice_is(i.key, known[n]);
         if (!is)
-            return err_set(reterr, ERR_INVALID, "%.*s is not honoured here", SLICE_ARGS(i.key));
+            return err_set(reterr, ERR_INVALID, "%.*s is not supported", SLICE_ARGS(i.key));
     }
     return 0;
 }
@@ -217,7 +218,7 @@ static int read_tree(const struct json *tree, struct scheduler_config *ret, stru
     const struct json *profiles = json_get(tree, "profiles");
     if (!slice_is(json_string_at(tree, "kind"), "KubeSchedulerConfiguration") ||
         !slice_is(json_string_at(tree, "apiVersion"), "kubescheduler.config.k8s.io/v1"))
-        return err_set(reterr, ERR_INVALID, "it is no KubeSchedulerConfiguration of kubescheduler.config.k8s.io/v1");
+        return err_set(reterr, ERR_INVALID, "not a KubeSchedulerConfiguration of kubescheduler.config.k8s.io/v1");
     int code = check_members(tree, reterr);
     if (json_size(profiles) > 0)
         scheduler_config_release(ret);
@@ -227,7 +228,7 @@ static int read_tree(const struct json *tree, struct scheduler_config *ret, stru
     i = json_iterate(json_get(tree, "extenders"));
     while (code == 0 && json_next(&i)) {
         if (ret->extender_count == EXTENDERS_MAX)
-            return err_set(reterr, ERR_INVALID, "there can be %d extenders", EXTENDERS_MAX);
+            return err_set(reterr, ERR_INVALID, "at most %d extenders are allowed", EXTENDERS_MAX);
         code = extender_read(i.value, &ret->extenders[ret->extender_count], reterr);
         ret->extender_count += code == 0;
     }
@@ -235,7 +236,7 @@ static int read_tree(const struct json *tree, struct scheduler_config *ret, stru
     for (size_t n = 0; n < ret->extender_count; n++)
         binders += ret->extenders[n].bind != NULL;
     if (code == 0 && binders > 1)
-        code = err_set(reterr, ERR_INVALID, "extenders: only one of them can have a bindVerb");
+        code = err_set(reterr, ERR_INVALID, "extenders: only one extender can have a bindVerb");
     ret->backoff_min_ms =
         (unsigned)MIN(MAX(json_int_at(tree, "podInitialBackoffSeconds", 1), (int64_t)1), (int64_t)3600) * 1000;
     ret->backoff_max_ms =

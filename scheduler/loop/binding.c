@@ -147,8 +147,8 @@ static void delegated(struct extender_call *call, int status, const struct json 
     if (status == 0) {
         succeed(f);
     } else if (status != ERR_CANCELED && f->binder->ignorable) {
-        log_warn(f->all->env->log, "extender did not bind", "pod=%s extender=%s reason=\"%s\"", f->binding.pod->key,
-                 f->binder->url, why->message);
+        log_warn(f->all->env->log, "extender failed to bind the pod", "pod=%s extender=%s reason=\"%s\"",
+                 f->binding.pod->key, f->binder->url, why->message);
         bind(f);
     } else {
         (void)err_set(&own, status == ERR_CANCELED ? status : ERR_UNAVAILABLE, "extender %s: binding to %s: %s",

@@ -94,7 +94,7 @@ static void reported(struct kube_call *call, int status, struct slice body, cons
         return;
     }
     if (status != 0 && status != ERR_CANCELED && status != ERR_NOT_FOUND)
-        log_warn(r->env->log, "report was not written", "reason=\"%s\"", why->message);
+        log_warn(r->env->log, "cannot write an event or pod status", "reason=\"%s\"", why->message);
     if (report->deletes != NULL && status == 0) {
         delete_victim(report);
         return;

@@ -58,7 +58,7 @@ static int find_meta(const struct bolt_source *s, struct meta *ret, struct err *
     if (has_second < 0)
         return has_second;
     if (has_first == 0 && has_second == 0)
-        return err_set(reterr, ERR_FORMAT, "it is no database of etcd, or both of its first pages are damaged");
+        return err_set(reterr, ERR_FORMAT, "not an etcd database, or both meta pages are damaged");
     *ret = has_second == 1 && (has_first == 0 || second.transaction > first.transaction) ? second : first;
     return 0;
 }
@@ -70,7 +70,8 @@ int bolt_open(struct bolt *b, const struct bolt_source *source, struct err *rete
     if (status != 0)
         return status;
     if (meta.page_count > source->size / meta.page_bytes)
-        return err_set(reterr, ERR_CORRUPT, "it is cut off: it has %llu bytes of %llu pages of %u",
+        return err_set(reterr, ERR_CORRUPT,
+                       "the file is truncated: it has %llu bytes, but should have %llu pages of %u bytes",
                        (unsigned long long)source->size, (unsigned long long)meta.page_count, meta.page_bytes);
     *b = (struct bolt){*source, meta.page_count, meta.root, meta.page_bytes};
     return 0;
@@ -94,7 +95,7 @@ static int enter(struct bolt_cursor *c, uint64_t number, struct err *reterr)
     const struct buf *page = &c->stack[c->depth].page;
     const uint64_t kind = little_at(page->data + 8, 2), count = little_at(page->data + 10, 2);
     if (kind != PAGE_LEAF && kind != PAGE_BRANCH)
-        return damaged(reterr, number, "it is no part of a tree");
+        return damaged(reterr, number, "it is neither a branch nor a leaf");
     if (PAGE_HEAD_BYTES + count * ELEMENT_BYTES > page->size)
         return damaged(reterr, number, "it has more elements than fit into it");
     c->stack[c->depth].at = 0;
@@ -109,7 +110,7 @@ static int read_page(struct bolt_cursor *c, uint64_t number, struct err *reterr)
     const struct bolt *b = c->bolt;
     const struct bolt_source *s = &b->source;
     if (number < 2 || number >= b->page_count || c->pages++ >= b->page_count || c->depth == BOLT_DEPTH_MAX)
-        return damaged(reterr, number, "its number makes no tree");
+        return damaged(reterr, number, "its number is out of range, or the tree has a cycle or is too deep");
     struct buf *page = &c->stack[c->depth].page;
     buf_reset(page);
     buf_reserve(page, b->page_bytes);
@@ -119,9 +120,9 @@ static int read_page(struct bolt_cursor *c, uint64_t number, struct err *reterr)
     const uint64_t more = le32_at(page->data + 12);
     page->size = b->page_bytes;
     if (le64_at(page->data) != number)
-        return damaged(reterr, number, "it says that it is another one");
+        return damaged(reterr, number, "its header has a different page number");
     if (more >= b->page_count - number || more >= BOLT_PAGE_BYTES_MAX / b->page_bytes)
-        return damaged(reterr, number, "it is longer than the file, or than anything that is kept there");
+        return damaged(reterr, number, "it extends past the end of the file or exceeds the size limit");
     if (more > 0) {
         buf_reserve(page, more * b->page_bytes);
         status = s->read(s->arg, (number + 1) * b->page_bytes, page->data + page->size, more * b->page_bytes, reterr);
@@ -137,7 +138,7 @@ static int texts_of(const struct bolt_cursor *c, const char *element, uint64_t p
     const struct buf *page = &c->stack[c->depth - 1].page;
     const uint64_t begin = (uint64_t)(element - page->data) + position;
     if (begin + key_size + value_size > page->size)
-        return damaged(reterr, le64_at(page->data), "a key reaches out of it");
+        return damaged(reterr, le64_at(page->data), "a key extends past its end");
     *ret_key = slice_of(page->data + begin, key_size);
     *ret_value = slice_of(page->data + begin + key_size, value_size);
     return 0;
@@ -186,7 +187,7 @@ int bolt_next(struct bolt_cursor *c, struct slice *ret_key, struct slice *ret_va
     bool bucket;
     int found = next_in_order(c, ret_key, ret_value, &bucket, reterr);
     if (found == 1 && bucket)
-        return err_set(reterr, ERR_FORMAT, "a bucket stands where etcd keeps a value");
+        return err_set(reterr, ERR_FORMAT, "found a nested bucket where etcd stores a value");
     return found;
 }
 

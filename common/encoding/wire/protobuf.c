@@ -64,13 +64,13 @@ static bool number_of(const struct protobuf_field *f, const struct json *v, uint
 static const char *wanted(enum protobuf_type type)
 {
     switch (type) {
-    case PROTOBUF_STRING: return "a text";
-    case PROTOBUF_BYTES: return "a text in base64";
+    case PROTOBUF_STRING: return "a string";
+    case PROTOBUF_BYTES: return "a base64 string";
     case PROTOBUF_BOOL: return "true or false";
-    case PROTOBUF_ENUM: return "another value";
+    case PROTOBUF_ENUM: return "a value of the enum";
     case PROTOBUF_MESSAGE:
     case PROTOBUF_MAP: return "an object";
-    default: return "a whole number";
+    default: return "an integer";
     }
 }
 
@@ -112,7 +112,7 @@ static int put_value(struct buf *out, const struct protobuf_field *f, const stru
     case PROTOBUF_MAP: good = json_type(v) == JSON_OBJECT; put_map(out, f->number, v);
     }
     buf_release(&inner);
-    return good ? rv : err_set(reterr, ERR_BAD_REQUEST, "%s wants %s", f->name, wanted(f->type));
+    return good ? rv : err_set(reterr, ERR_BAD_REQUEST, "%s must be %s", f->name, wanted(f->type));
 }
 
 /* "range_end", or "rangeEnd". */
@@ -143,9 +143,9 @@ static int write_message(const struct protobuf_message *m, const struct json *va
                          struct buf *out, struct err *reterr)
 {
     if (!own && json_type(value) != JSON_OBJECT)
-        return err_set(reterr, ERR_BAD_REQUEST, "%s wants an object", m->name);
+        return err_set(reterr, ERR_BAD_REQUEST, "%s must be an object", m->name);
     if (!own && depth == PROTOBUF_DEPTH_MAX)
-        return err_set(reterr, ERR_BAD_REQUEST, "%s is nested too deep", m->name);
+        return err_set(reterr, ERR_BAD_REQUEST, "%s is nested too deeply", m->name);
     struct json_iterator at = json_iterate(value);
     while (json_next(&at)) {
         const struct protobuf_field *f = find_named(m, at.key);
@@ -155,7 +155,7 @@ static int write_message(const struct protobuf_message *m, const struct json *va
         if (f == NULL || (!own && json_type(at.value) == JSON_NULL))
             continue;
         if (f->repeated && !own && json_type(at.value) != JSON_ARRAY)
-            return err_set(reterr, ERR_BAD_REQUEST, "%s.%s wants a list", m->name, f->name);
+            return err_set(reterr, ERR_BAD_REQUEST, "%s.%s must be a list", m->name, f->name);
         struct json_iterator each = json_iterate(f->repeated ? at.value : NULL);
         while ((rv == 0 || own) && json_next(&each))
             rv = put_value(out, f, each.value, true, own, depth + 1, reterr);
@@ -183,7 +183,7 @@ static int read_message(struct json_doc *d, const struct protobuf_message *m, st
                         struct json **ret, struct err *reterr);
 
 static const struct protobuf_field entry_fields[] = {{.number = 1, .name = "key"}, {.number = 2, .name = "value"}, {0}};
-static const struct protobuf_message entry = {"an entry of a map", entry_fields};
+static const struct protobuf_message entry = {"a map entry", entry_fields};
 
 static int read_entry(struct json_doc *d, struct slice in, unsigned depth, struct json *map, struct err *reterr)
 {
@@ -253,10 +253,10 @@ static int read_field(struct json_doc *d, const struct protobuf_field *f, const 
         int rv = 0;
         while (rv == 0 && proto_next_packed(&r, &one.value))
             rv = read_field(d, f, &one, depth, object, reterr);
-        return r.bad ? err_set(reterr, ERR_BAD_REQUEST, "%s is cut off", f->name) : rv;
+        return r.bad ? err_set(reterr, ERR_BAD_REQUEST, "%s is truncated", f->name) : rv;
     }
     if (t->wire != (is_number ? PROTO_VARINT : PROTO_BYTES))
-        return err_set(reterr, ERR_BAD_REQUEST, "%s is of another type", f->name);
+        return err_set(reterr, ERR_BAD_REQUEST, "%s has the wrong type", f->name);
     if (f->type == PROTOBUF_MAP)
         return read_entry(d, t->bytes, depth, json_ensure_object(d, object, f->name), reterr);
     int rv = read_value(d, f, t, depth, &v, reterr);
@@ -277,7 +277,7 @@ static int read_message(struct json_doc *d, const struct protobuf_message *m, st
     struct json *object = json_new_object(d);
     struct proto_field t;
     if (depth == PROTOBUF_DEPTH_MAX)
-        return err_set(reterr, ERR_BAD_REQUEST, "%s is nested too deep", m->name);
+        return err_set(reterr, ERR_BAD_REQUEST, "%s is nested too deeply", m->name);
     struct proto_reader r = proto_reader(in);
     while (proto_next(&r, &t)) {
         const struct protobuf_field *f = m->fields;

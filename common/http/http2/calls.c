@@ -213,7 +213,7 @@ static void too_long(struct timer *t)
     if (c->heard == s->heard && c->server->current == c)
         c->server->current = NULL; /* nobody seems to be there any more: the next call looks anew */
     withdraw(s);
-    call_end(s, ERR_TIMEOUT, &(struct err){.message = "no answer within the time allowed"});
+    call_end(s, ERR_TIMEOUT, &(struct err){.message = "timed out waiting for the response"});
 }
 
 static void run_over(struct deferred *d)
@@ -246,7 +246,7 @@ static void on_data(struct http2_stream *stream, struct slice bytes)
         return;
     }
     withdraw(s);
-    call_end(s, ERR_TOO_LARGE, &(struct err){.message = "the answer is too large"});
+    call_end(s, ERR_TOO_LARGE, &(struct err){.message = "the response is too large"});
 }
 
 static void send(struct shared_call *s);
@@ -274,7 +274,7 @@ static void on_done(struct http2_stream *stream, int status, const struct err *w
     } else if (status == 0 || !kept) {
         call_end(s, status, why); /* its answer, or why there is no connection */
     } else {
-        call_end(s, ERR_EOF, &(struct err){.message = "the connection ended before the answer did"});
+        call_end(s, ERR_EOF, &(struct err){.message = "the connection closed before the response was complete"});
     }
 }
 

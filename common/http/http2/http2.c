@@ -131,7 +131,7 @@ static void on_read(struct net_conn *c, struct slice bytes)
 static void on_close(struct net_conn *c, const struct err *why)
 {
     struct http2 *h = c->data;
-    const struct err no_http2 = {.code = ERR_UNAVAILABLE, .message = "the server does not speak HTTP/2"};
+    const struct err no_http2 = {.code = ERR_UNAVAILABLE, .message = "the server does not support HTTP/2"};
     h->open = false;
     why = h->refused ? &no_http2 : why;
     while (!list_empty(&h->streams)) { /* a `done` may take back others */

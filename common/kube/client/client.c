@@ -342,7 +342,7 @@ static void deliver_line(struct request *r, struct slice line)
     static const char *const paths[] = {"type", "object"};
     struct slice v[ARRAY_LEN(paths)];
     if (json_pick(line, paths, ARRAY_LEN(paths), v, NULL) != 0 || v[0].size < 2 || v[1].size == 0) {
-        log_warn(r->client->env->log, "watch sent a line that is no event", "path=%s", r->path);
+        log_warn(r->client->env->log, "watch sent a line that is not an event", "path=%s", r->path);
         return;
     }
     r->stream->on_event(r->stream, slice_of(v[0].data + 1, v[0].size - 2), v[1]);

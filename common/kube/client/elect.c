@@ -82,7 +82,7 @@ static void written(struct kube_call *call, int status, struct slice body, const
         set_leading(e, true);
     } else {
         if (status != ERR_CONFLICT && status != ERR_EXISTS)
-            log_warn(e->env->log, "lease was not written", "reason=\"%s\"", why->message);
+            log_warn(e->env->log, "cannot write the lease", "reason=\"%s\"", why->message);
     }
     if (status == ERR_NOT_FOUND) /* a cluster that begins has no namespace for it yet */
         again(e, NEW_CLUSTER_MS);
@@ -174,7 +174,7 @@ static void got(struct kube_call *call, int status, struct slice body, const str
     } else if (status == ERR_NOT_FOUND) {
         create(e);
     } else if (status != 0 || json_parse(d, body, &lease, NULL) != 0) {
-        log_warn(e->env->log, "lease was not read", "reason=\"%s\"", why == NULL ? "no JSON" : why->message);
+        log_warn(e->env->log, "cannot read the lease", "reason=\"%s\"", why == NULL ? "no JSON" : why->message);
         again(e, e->options.retry_ms);
     } else {
         consider(e, d, lease);

@@ -304,7 +304,7 @@ static void listed(struct kube_call *call, int status, struct slice body, const 
         end_if_closing(i);
     } else if ((status == ERR_TOO_LARGE || status == ERR_TIMEOUT) && i->limit > 1) {
         i->limit = MAX(i->limit / 8, 1u);
-        log_info(i->env->log, "a page is too large", "path=%s next_limit=%u", i->path, i->limit);
+        log_info(i->env->log, "list page is too large, retrying with a smaller limit", "path=%s next_limit=%u", i->path, i->limit);
         list_next(i);
     } else if (status != 0 || body.size == 0) {
         list_is_bad(i, status != 0 ? why->message : "nothing came");
@@ -344,7 +344,7 @@ static void take_object(struct informer *i, struct slice text, bool deleted)
     struct object *o;
     struct err why;
     if (read_object(i, text, &o, &why) != 0) {
-        log_warn(i->env->log, "watch sent an unusable object", "path=%s reason=\"%s\"", i->path, why.message);
+        log_warn(i->env->log, "watch sent an invalid object", "path=%s reason=\"%s\"", i->path, why.message);
         return;
     }
     remember_version(i, slice_str(o->resource_version));
@@ -365,7 +365,7 @@ static void event(struct kube_stream *s, struct slice type, struct slice text)
     if (slice_is(type, "ADDED") || slice_is(type, "MODIFIED") || slice_is(type, "DELETED")) {
         take_object(i, text, slice_is(type, "DELETED"));
     } else if (json_pick(text, paths, ARRAY_LEN(paths), v, NULL) != 0) {
-        log_warn(i->env->log, "watch sent an unusable object", "path=%s type=%.*s", i->path, SLICE_ARGS(type));
+        log_warn(i->env->log, "watch sent an invalid object", "path=%s type=%.*s", i->path, SLICE_ARGS(type));
     } else if (slice_is(type, "BOOKMARK")) {
         remember_version(i, json_unquoted(v[0]));
     } else if (slice_is(type, "ERROR")) {

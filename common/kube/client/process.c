@@ -34,7 +34,7 @@ static void write_waits(void *arg, struct buf *out)
     if (r->spec->waits != NULL)
         r->spec->waits(r->component, out);
     else
-        buf_append_str(out, "its log says more");
+        buf_append_str(out, "see the log for details");
 }
 
 static void write_metrics(void *arg, struct buf *out)
@@ -92,9 +92,9 @@ static int connect(struct running *r, struct err *reterr)
     struct kube_process *p = &r->process;
     struct tls_options files = {.certificate_file = p->certificate, .key_file = p->key, .ca_file = p->ca};
     if (p->apiservers == NULL)
-        return err_set(reterr, ERR_BAD_REQUEST, "--apiservers is needed: the URLs of the apiservers, separated by commas");
+        return err_set(reterr, ERR_BAD_REQUEST, "--apiservers is required: the URLs of the API servers, separated by commas");
     if ((p->certificate == NULL) != (p->key == NULL))
-        return err_set(reterr, ERR_BAD_REQUEST, "--cert and --key go together");
+        return err_set(reterr, ERR_BAD_REQUEST, "--cert and --key must be given together");
     struct tls *tls = NULL;
     int rv = p->ca == NULL ? 0 : tls_new(&files, &tls, reterr);
     if (rv != 0)
@@ -103,7 +103,7 @@ static int connect(struct running *r, struct err *reterr)
     const char *urls[KUBE_ENDPOINTS_MAX];
     struct kube_client_options o = {.endpoints = urls, .endpoint_count = split(text, urls), .tls = tls, .user_agent = agent, .calls_max = r->spec->calls_max};
     if (o.endpoint_count == 0)
-        rv = err_set(reterr, ERR_BAD_REQUEST, "--apiservers '%s' names no apiserver", p->apiservers);
+        rv = err_set(reterr, ERR_BAD_REQUEST, "--apiservers '%s' contains no URL", p->apiservers);
     else
         p->client = kube_client_new(p->env, &o);
     if (p->client != NULL) { /* which holds on to them */
@@ -131,7 +131,7 @@ static int start(struct running *r, struct err *reterr)
     struct kube_process *p = &r->process;
     enum log_level level;
     if (log_level_parse(p->log_level, &level) != 0)
-        return err_set(reterr, ERR_BAD_REQUEST, "--log-level is debug, info, warn or error, not '%s'", p->log_level);
+        return err_set(reterr, ERR_BAD_REQUEST, "--log-level must be debug, info, warn or error, not '%s'", p->log_level);
     p->uv = uv_env_new(r->spec->component, level);
     uv_env_add_http(p->uv);
     p->env = uv_env_env(p->uv);
@@ -159,13 +159,13 @@ static int parse(struct running *r, int argc, char **argv)
     p->listen_http = r->spec->listen_http;
     p->log_level = "info";
     const struct flag base[] = {
-        {"apiservers", FLAG_TEXT, &p->apiservers, "URLs of the apiservers, separated by commas", 0, NULL},
-        {"ca", FLAG_TEXT, &p->ca, "PEM file of the authority that apiservers chain to", 0, NULL},
+        {"apiservers", FLAG_TEXT, &p->apiservers, "URLs of the API servers, separated by commas", 0, NULL},
+        {"ca", FLAG_TEXT, &p->ca, "PEM file of the CA that verifies the API servers", 0, NULL},
         {"cert", FLAG_TEXT, &p->certificate, "PEM file of the client certificate", 0, NULL},
-        {"key", FLAG_TEXT, &p->key, "PEM file of its key", 0, NULL},
-        {"identity", FLAG_TEXT, &p->identity, "name in leader election; default: the host's name and a random part", 0, NULL},
-        {"listen-http", FLAG_TEXT, &p->listen_http, "address of /healthz, /readyz and /metrics", 0, NULL},
-        {"log-level", FLAG_TEXT, &p->log_level, "debug, info, warn or error", 0, NULL},
+        {"key", FLAG_TEXT, &p->key, "PEM file of the client certificate's private key", 0, NULL},
+        {"identity", FLAG_TEXT, &p->identity, "name in leader election (default: the host name and a random suffix)", 0, NULL},
+        {"listen-http", FLAG_TEXT, &p->listen_http, "address on which to serve /healthz, /readyz and /metrics", 0, NULL},
+        {"log-level", FLAG_TEXT, &p->log_level, "log level: debug, info, warn or error", 0, NULL},
     };
     struct flag all[KUBE_PROCESS_FLAGS_MAX] = {{0}};
     size_t own = count_flags(r->spec->flags);

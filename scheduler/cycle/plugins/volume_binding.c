@@ -310,7 +310,7 @@ static enum pre_bind give_volume(struct step *t)
     struct promise *p = t->c->promise;
     const struct object *volume = storage_volume(t->storage, slice_str(p->volume));
     if (volume == NULL || volume->deleting)
-        return fail(t, "the volume is gone that was chosen for claim");
+        return fail(t, "the selected volume was deleted for claim");
     const struct json *tree = object_tree(volume, t->doc), *ref = json_at(tree, "spec.claimRef");
     struct slice uid = json_string_at(ref, "uid");
     char *holder = storage_claim_of(volume);
@@ -319,7 +319,7 @@ static enum pre_bind give_volume(struct step *t)
     if (slice_is(uid, t->claim->uid) || p->based_on == version_of(volume))
         return PRE_BIND_WAITS;
     if (others || uid.size > 0 || p->based_on != 0)
-        return fail(t, "another claim got the volume that was chosen for claim");
+        return fail(t, "another claim was bound to the volume selected for claim");
     struct json *patch = patch_of(t, volume), *now = json_ensure_object(t->doc, patch, "spec.claimRef");
     json_set_str(t->doc, now, "apiVersion", "v1");
     json_set_str(t->doc, now, "kind", "PersistentVolumeClaim");
@@ -341,7 +341,7 @@ static enum pre_bind select_node(struct step *t, const struct json *claim)
     if (slice_is(node, p->node) || p->based_on == version_of(t->claim))
         return PRE_BIND_WAITS;
     if (node.size > 0 || p->based_on != 0)
-        return fail(t, "no volume can be made on the selected node for claim");
+        return fail(t, "cannot provision a volume on the selected node for claim");
     struct json *patch = patch_of(t, t->claim);
     json_set_str(t->doc, json_ensure_object(t->doc, patch, "metadata.annotations"), SELECTED_NODE, p->node);
     api_writes_add(t->writes,
@@ -358,15 +358,15 @@ static enum pre_bind check_volume(struct step *t, struct slice name, const struc
     if (volume == NULL)
         return PRE_BIND_WAITS; /* the cache of volumes is behind the one of claims */
     return reaches(node, affinity_of(volume, t->doc)) ? PRE_BIND_DONE
-                                                      : fail(t, "the node does not reach the volume of claim");
+                                                      : fail(t, "the node cannot access the volume of claim");
 }
 
 static enum pre_bind bind_claim(struct step *t, const struct node_info *node)
 {
     if (t->claim == NULL || t->claim->deleting || strcmp(t->claim->uid, t->c->promise->uid) != 0)
-        return fail(t, "somebody deleted claim");
+        return fail(t, "detected the deletion of claim");
     if (node == NULL || !node->known)
-        return fail(t, "the node is gone that was selected for claim");
+        return fail(t, "the selected node was deleted for claim");
     const struct json *claim = object_tree(t->claim, t->doc);
     struct slice name = json_string_at(claim, "spec.volumeName");
     if (name.size > 0)

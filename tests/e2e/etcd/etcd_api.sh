@@ -28,7 +28,7 @@ both "a key twice" $'mod("t") > "0"\n\nput t 2\nput t 3\n\nput t 4\nput t 4\n\n'
 step "the same in JSON"
 asked() { # port, path, body
     curl -sS -m 20 -w ' %{http_code}' "http://127.0.0.1:$1$2" ${3:+-d "$3"} 2>&1 |
-        sed -E 's/"(cluster_id|member_id|raft_term)":"[0-9]+"/"\1":N/g; s/[^ ]* wants [^"]*/BAD/g'
+        sed -E 's/"(cluster_id|member_id|raft_term)":"[0-9]+"/"\1":N/g; s/[^ ]* must be (an?|true) [^"]*/BAD/g'
 }
 count=0
 while read -r path body; do

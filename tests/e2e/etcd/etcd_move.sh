@@ -146,7 +146,7 @@ kill "$etcd" && wait "$etcd"
 expect "without a checksum" 'has no checksum.*--skip-hash-check' "$(restore "$work/etcd/member/snap/db" "$work/stopped")"
 expect "with the flag" "^Restored [0-9]+ keys" "$(restore "$work/etcd/member/snap/db" "$work/stopped" --skip-hash-check)"
 head -c 1000000 "$work/from-etcd.db" >"$work/cut.db"
-expect "a file that is cut off" 'is cut off|is truncated|has no checksum' "$(restore "$work/cut.db" "$work/cut" --skip-hash-check)"
+expect "a file that is cut off" 'is truncated|has no checksum' "$(restore "$work/cut.db" "$work/cut" --skip-hash-check)"
 cp "$work/from-etcd.db" "$work/flipped.db"
 printf '!!!!' | dd of="$work/flipped.db" bs=1 seek=100000 conv=notrunc status=none # no character of the random base64 value
 expect "a damaged one" 'its checksum is wrong' "$(restore "$work/flipped.db" "$work/flipped")"

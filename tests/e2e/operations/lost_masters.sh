@@ -28,7 +28,7 @@ writes 2>/dev/null && fail "a minority takes a write"
 begun=$SECONDS
 said=$(host 3 status) || fail "status: $said"
 expect "status" "the API does not respond, so nodes, backups and idle objects are unknown" "$said"
-expect "status for programs" "no answer|ended" "$(host 3 status -o json | jq -r .apiProblem)"
+expect "status for programs" "no answer|ended|timed out|connection closed" "$(host 3 status -o json | jq -r .apiProblem)"
 expect "doctor" "the API does not respond" "$(host 3 doctor)"
 [ $((SECONDS - begun)) -lt 30 ] || fail "status, twice, and doctor have taken $((SECONDS - begun)) s" # 5 s each; 75 s when each question waits
 host 2 start master >/dev/null && host 2 stop master >/dev/null || fail "start and stop"

@@ -15,7 +15,7 @@ trust() { # authorities
     for a in "$@"; do cat "$dir/$a.crt"; done >"$dir/trusted.new"
     mv "$dir/trusted.new" "$dir/trusted"
 }
-took() { [ "$(grep -c "credentials were exchanged.*$2" "$dir/m$1.log")" -gt "$3" ]; }
+took() { [ "$(grep -c "reloaded the TLS credentials.*$2" "$dir/m$1.log")" -gt "$3" ]; }
 taken() { # file, how many times before: every member uses it
     local i
     for i in 1 2 3; do until_true 10 "member $i takes $1 over" took $i "$1" "$2"; done
@@ -24,7 +24,7 @@ tls=(--ca "$dir/trusted" --cert "$dir/member.crt" --key "$dir/member.key" --segm
 export RSCTL_CACERT=$dir/trusted RSCTL_CERT=$dir/client.crt RSCTL_KEY=$dir/client.key
 plan 3
 written() { [ "$(grep -c OK "$dir/writer")" -gt 50 ]; }
-told() { grep -q "cannot be used: the old ones stay.*member.crt" "$dir/m2.log"; }
+told() { grep -q "keeping the old ones.*member.crt" "$dir/m2.log"; }
 
 authority old
 authority new
@@ -64,5 +64,5 @@ until_true 10 "a damaged file is told of" told
 rs put in spite >/dev/null || fail "a damaged file stops the service"
 touch "$dir/enough"
 wait $writer
-grep -v "no key that fits" "$dir/writer" | grep -v OK >"$dir/failed" && fail "a write failed meanwhile: $(head -n 3 "$dir/failed")" # the writer tells of a pair half exchanged, too
+grep -v "no private key that matches" "$dir/writer" | grep -v OK >"$dir/failed" && fail "a write failed meanwhile: $(head -n 3 "$dir/failed")" # the writer tells of a pair half exchanged, too
 ok "certificates and authority exchanged under $(grep -c OK "$dir/writer") writes, none failed; the old certificates are refused"

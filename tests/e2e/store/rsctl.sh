@@ -28,7 +28,7 @@ refused "a flag of another command" 128 'put: unknown flag --limit; "rsctl help 
 refused "a flag of another command, before it" 128 "unknown flag --keys-only" --keys-only del a
 refused "an unknown flag" 128 "unknown flag --wrong" get a --wrong
 refused "a flag without a value" 128 "needs" get a --limit
-refused "a value that is no number" 128 "must be a whole number" get a --limit many
+refused "a value that is no number" 128 "must be an integer" get a --limit many
 refused "an unknown command" 128 'unknown command "nope"' nope
 refused "help of an unknown command" 128 'unknown command "nope"' help nope
 refused "no command" 128 ""

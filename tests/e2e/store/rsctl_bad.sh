@@ -50,7 +50,7 @@ unhealthy() { # pattern
     unhealthy "self-signed certificate"
 ) || exit 1
 refused 1 "cannot read /nowhere/ca: No such file" get a --cacert /nowhere/ca
-refused 2 "no key that fits the certificate" get a --key "$dir/reader.key"
+refused 2 "no private key that matches the certificate" get a --key "$dir/reader.key"
 refused 128 "must be given together" get a --cert ""
 (
     unset RSCTL_CERT RSCTL_KEY RSCTL_CACERT
@@ -86,7 +86,7 @@ ok "what a role does not allow"
 # --- arguments and revisions ---
 now=$(rs put b 4 -w json | jq .header.revision)
 refused 1 "future revision" get b --rev 99999
-refused 128 "must be a whole number" get b --rev new
+refused 128 "must be an integer" get b --rev new
 refused 128 "is not a revision" compact new
 refused 128 "is not a revision" compact 99999999999999999999
 refused 1 "future revision" compact 99999
@@ -139,7 +139,7 @@ refused 128 "two positive revisions" diff 1 x
 refused 128 "history requires a KEY" history
 refused 128 "version takes no" version now
 refused 128 "shell takes no" shell now
-refused 128 "must be a time such as" get a --command-timeout never
+refused 128 "must be a duration such as" get a --command-timeout never
 printf 'nonsense\n' >"$dir/txn"
 rs txn <"$dir/txn" >/dev/null 2>"$dir/err"
 is "a bad transaction" "3 1" "$? $(wc -l <"$dir/err")"

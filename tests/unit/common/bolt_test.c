@@ -160,7 +160,7 @@ static void damage_is_refused(void **state UNUSED)
     write_all(&c, &out);
     out.size -= c.page_bytes;
     assert_int_equal(open_all(&out, &b, &err), ERR_CORRUPT);
-    assert_non_null(strstr(err.message, "cut off"));
+    assert_non_null(strstr(err.message, "truncated"));
     out.size += c.page_bytes;
     assert_int_equal(open_all(&out, &b, NULL), 0);
     prng_seed(&prng, 1);

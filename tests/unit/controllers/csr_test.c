@@ -91,13 +91,13 @@ static void odd_requests_are_refused(void **state)
     const struct {
         const char *pem, *reason;
     } cases[] = {
-        {"", "no certificate request in PEM, or longer than 65536 bytes"},
+        {"", "the certificate request is not in PEM format, or is longer than 65536 bytes"},
         {"-----BEGIN CERTIFICATE REQUEST-----\nAAAA\n-----END CERTIFICATE REQUEST-----\n",
-         "no certificate request in PEM, or longer than 65536 bytes"},
-        {locked, "no certificate request in PEM, or longer than 65536 bytes"},
-        {large, "no certificate request in PEM, or longer than 65536 bytes"},
+         "the certificate request is not in PEM format, or is longer than 65536 bytes"},
+        {locked, "the certificate request is not in PEM format, or is longer than 65536 bytes"},
+        {large, "the certificate request is not in PEM format, or is longer than 65536 bytes"},
         {forged, "the request is not signed by its key"},
-        {CSR_WEAK, "the key of the request is unknown or too weak"},
+        {CSR_WEAK, "the key of the request is of an unknown type or too weak"},
         {CSR_TWO_NAMES, "the subject has more than one common name"},
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
@@ -298,7 +298,7 @@ static void what_is_signed(void **state)
          "the subject has more than one common name",
          0},
         {{"junk", "kube-apiserver-client", CLIENT_USAGES, APPROVED, NULL},
-         "no certificate request in PEM, or longer than 65536 bytes",
+         "the certificate request is not in PEM format, or is longer than 65536 bytes",
          0},
         {{CSR_CLIENT, "legacy-unknown", "\"code signing\"", APPROVED, NULL}, NULL, 86400},
         {{CSR_NODE, "kube-apiserver-client-kubelet", CLIENT_USAGES, APPROVED, NULL}, NULL, 86400},

@@ -447,7 +447,7 @@ static void broken_certificates_are_told(void **state)
     put_secret(&c, "ns/extra", &pem[0], &pem[1]);
     assert_true(slice_equal(certificates_pem(&c, SLICE("ns/extra")), certificates_pem(&c, SLICE("ns/good"))));
     assert_int_equal(certificates_check(&c, SLICE("ns/mixed"), &why), ERR_TLS);
-    assert_non_null(strstr(why.message, "no key that fits the certificate"));
+    assert_non_null(strstr(why.message, "no private key that matches the certificate"));
     assert_int_equal(certificates_pem(&c, SLICE("ns/mixed")).size, 0);
     assert_int_equal(certificates_check(&c, SLICE("ns/empty"), &why), ERR_TLS);
     assert_string_equal(why.message, "the Secret has no tls.crt");

@@ -23,29 +23,29 @@ static void what_is_not_honoured_is_refused(void **state)
     struct err why;
     assert_string_equal(refused(HEAD, &why), "");
     assert_string_equal(refused(HEAD "leaderElection: {leaderElect: true}\nparallelism: 16\n", &why), "");
-    assert_string_equal(refused("{}", &why), "it is no KubeSchedulerConfiguration of kubescheduler.config.k8s.io/v1");
+    assert_string_equal(refused("{}", &why), "not a KubeSchedulerConfiguration of kubescheduler.config.k8s.io/v1");
     assert_string_equal(refused(HEAD "extenders: [{urlPrefix: 'http://x', tlsConfig: {}}]\n", &why),
-                        "extenders: tlsConfig is not honoured here");
+                        "extenders: tlsConfig is not supported");
     assert_string_equal(refused(HEAD "extenders: [{urlPrefix: 'http://x', httpTimeout: soon}]\n", &why),
-                        "extenders: httpTimeout soon is no duration");
+                        "extenders: httpTimeout soon is not a valid duration");
     assert_string_equal(refused(HEAD "extenders: [{urlPrefix: 'http://x', bindVerb: b}, {urlPrefix: 'http://y', "
                                      "bindVerb: b, httpTimeout: 1m30s}]\n",
                                 &why),
-                        "extenders: only one of them can have a bindVerb");
-    assert_string_equal(refused(HEAD "healthzBindAddress: x\n", &why), "healthzBindAddress is not honoured here");
+                        "extenders: only one extender can have a bindVerb");
+    assert_string_equal(refused(HEAD "healthzBindAddress: x\n", &why), "healthzBindAddress is not supported");
     assert_string_equal(refused(HEAD "podInitialBackoffSeconds: 60\n", &why),
                         "podMaxBackoffSeconds is less than podInitialBackoffSeconds");
     assert_string_equal(refused(HEAD "profiles: [{schedulerName: a}, {schedulerName: a}]\n", &why),
                         "two profiles have the schedulerName a");
     assert_string_equal(refused(HEAD "profiles: [{plugins: {score: {enabled: [{name: Mine}]}}}]\n", &why),
-                        "profile default-scheduler: plugins.score: there is no plugin \"Mine\" here");
+                        "profile default-scheduler: plugins.score: unknown plugin \"Mine\"");
     assert_string_equal(refused(HEAD "profiles: [{plugins: {permit: {enabled: [{name: Mine}]}}}]\n", &why),
-                        "profile default-scheduler: plugins.permit cannot be changed here");
+                        "profile default-scheduler: changing plugins.permit is not supported");
     assert_string_equal(
         refused(HEAD "profiles: [{pluginConfig: [{name: NodeResourcesFit, args: {scoringStrategy: {type: "
                      "RequestedToCapacityRatio}}}]}]\n",
                 &why),
-        "profile default-scheduler: pluginConfig: this scoringStrategy.type of NodeResourcesFit is not honoured here");
+        "profile default-scheduler: pluginConfig: this scoringStrategy.type of NodeResourcesFit is not supported");
 }
 
 static size_t place_of(const char *name)

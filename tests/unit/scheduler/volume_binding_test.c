@@ -316,16 +316,18 @@ static const struct outcome {
     {"{'metadata':{'name':'a','namespace':'ns','uid':'c-a','resourceVersion':'6'" SELECTED("n2") "}}", PRE_BIND_WAITS,
      ""},
     {"{'metadata':{'name':'a','namespace':'ns','uid':'c-a','resourceVersion':'7'}}", PRE_BIND_FAILED,
-     "running PreBind plugin \"VolumeBinding\": binding volumes: no volume can be made on the selected node for claim "
+     "running PreBind plugin \"VolumeBinding\": binding volumes: cannot provision a volume on the selected node for "
+     "claim "
      "\"a\""},
     {"{'metadata':{'name':'a','namespace':'ns','uid':'c-a','resourceVersion':'6'" SELECTED("n1") "}}", PRE_BIND_FAILED,
-     "running PreBind plugin \"VolumeBinding\": binding volumes: no volume can be made on the selected node for claim "
+     "running PreBind plugin \"VolumeBinding\": binding volumes: cannot provision a volume on the selected node for "
+     "claim "
      "\"a\""},
     {"{'metadata':{'name':'a','namespace':'ns','uid':'another','resourceVersion':'8'}}", PRE_BIND_FAILED,
-     "running PreBind plugin \"VolumeBinding\": binding volumes: somebody deleted claim \"a\""},
+     "running PreBind plugin \"VolumeBinding\": binding volumes: detected the deletion of claim \"a\""},
     {CLAIM_WITH("a", "1Gi", "", ",'volumeName':'new'", "Bound"), PRE_BIND_WAITS, ""}, /* no volume seen yet */
     {CLAIM_WITH("a", "1Gi", "", ",'volumeName':'away'", "Bound"), PRE_BIND_FAILED,
-     "running PreBind plugin \"VolumeBinding\": binding volumes: the node does not reach the volume of claim \"a\""},
+     "running PreBind plugin \"VolumeBinding\": binding volumes: the node cannot access the volume of claim \"a\""},
     {CLAIM_WITH("a", "1Gi", "", ",'volumeName':'here'", "Bound"), PRE_BIND_DONE, ""},
 };
 

@@ -325,7 +325,7 @@ static void test_no_answer(void **state)
     f->server.status = NULL;
     ask(f, SLICE("x"), 50);
     assert_int_equal(f->status, ERR_TIMEOUT);
-    assert_string_equal(f->why.message, "/test.Service/Ask was not answered within 50 ms");
+    assert_string_equal(f->why.message, "/test.Service/Ask: no response within 50 ms");
     assert_int_equal(f->call.code, GRPC_STATUS_NONE);
 }
 
@@ -417,19 +417,19 @@ static void test_json_of_strangers(void **state)
         {"{\"longWayy\":1}", "no field"},
         {"{\"blob\":\"%\"}", "base64"},
         {"{\"blob\":1}", "base64"},
-        {"{\"long_way\":\"9223372036854775808\"}", "whole number"},
-        {"{\"long_way\":\" 1\"}", "whole number"},
-        {"{\"long_way\":\"1x\"}", "whole number"},
-        {"{\"long_way\":\"-\"}", "whole number"},
-        {"{\"long_way\":\"\"}", "whole number"},
-        {"{\"long_way\":1.5}", "whole number"},
-        {"{\"longer\":\"-1\"}", "whole number"},
-        {"{\"longer\":-1}", "whole number"},
-        {"{\"colour\":\"BLUE\"}", "another value"},
+        {"{\"long_way\":\"9223372036854775808\"}", "an integer"},
+        {"{\"long_way\":\" 1\"}", "an integer"},
+        {"{\"long_way\":\"1x\"}", "an integer"},
+        {"{\"long_way\":\"-\"}", "an integer"},
+        {"{\"long_way\":\"\"}", "an integer"},
+        {"{\"long_way\":1.5}", "an integer"},
+        {"{\"longer\":\"-1\"}", "an integer"},
+        {"{\"longer\":-1}", "an integer"},
+        {"{\"colour\":\"BLUE\"}", "a value of the enum"},
         {"{\"dry\":1}", "true or false"},
-        {"{\"leaves\":{}}", "Leaf.leaves wants a list"},
-        {"{\"leaves\":[{\"leaves\":[1]}]}", "Leaf: Leaf: Leaf wants an object"},
-        {"[]", "wants an object"},
+        {"{\"leaves\":{}}", "Leaf.leaves must be a list"},
+        {"{\"leaves\":[{\"leaves\":[1]}]}", "Leaf: Leaf: Leaf must be an object"},
+        {"[]", "must be an object"},
     };
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
