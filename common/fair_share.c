@@ -1,3 +1,4 @@
+/* Fair shares of a limited resource; see fair_share.h. */
 #include "common/base.h"
 
 #include "common/fair_share.h"

@@ -1,3 +1,4 @@
+/* IP addresses and ranges; see ip.h. */
 #include "common/base.h"
 
 #include "common/ip.h"

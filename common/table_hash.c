@@ -1,3 +1,4 @@
+/* The seeded hash for tables; see table_hash.h. */
 #include "common/base.h"
 
 #include "common/table_hash.h"

@@ -1,3 +1,4 @@
+/* Reads small files; see text_file.h. */
 #include "common/base.h"
 
 #include "common/text_file.h"

@@ -1,3 +1,4 @@
+/* Time zones through libc; see zone.h. */
 #include "common/base.h"
 
 #include "common/zone.h"
@@ -40,7 +41,7 @@ void zone_local(struct slice name, int64_t seconds, struct tm *ret)
     time_t t = (time_t)seconds;
     enter(name);
     if (localtime_r(&t, ret) == NULL)
-        *ret = (struct tm){.tm_mday = 1}; /* a year that no calendar has */
+        *ret = (struct tm){.tm_mday = 1}; /* the year is out of range */
 }
 
 int64_t zone_seconds(struct slice name, struct tm *local)

@@ -9,10 +9,10 @@
 
 #define ZONE_NAME_MAX 64
 
-/* Is there such a zone here? "Local" is none. */
+/* True if the zone is installed. "Local" is not a zone. */
 bool zone_exists(struct slice name);
-/* The wall clock of a zone that exists at `seconds` since 1970, and back: a time that the clock jumps over is moved
- * past the gap. An empty name is UTC. */
+/* Converts between seconds since 1970 and the local time of an existing zone. A local time in a daylight-saving gap
+ * is moved past the gap. An empty name is UTC. */
 void zone_local(struct slice name, int64_t seconds, struct tm *ret);
 int64_t zone_seconds(struct slice name, struct tm *local);
 

@@ -1,11 +1,11 @@
-/* An expression as a tree. The parser makes it, with macros already told apart; the checker then resolves names, types
- * and overloads in place; after that nothing changes it any more. */
+/* The syntax tree of an expression. The parser builds it and expands macros. The checker then resolves names, types
+ * and overloads in place. After that the tree is immutable. */
 #ifndef COMMON_CEL_AST_H
 #define COMMON_CEL_AST_H
 
 #include "common/cel/value.h"
 
-/* Bounds of an expression, those of Kubernetes. */
+/* Limits of an expression, as in Kubernetes. */
 #define CEL_TEXT_MAX 100000 /* characters */
 #define CEL_HEIGHT_MAX 250  /* of the tree, and of nested brackets */
 
@@ -13,17 +13,17 @@ enum node_kind {
     NODE_VALUE,
     NODE_NAME,
     NODE_SELECT, /* operand */
-    NODE_HAS,    /* operand: is the member there? */
+    NODE_HAS,    /* has(): tests for a member of the operand */
     NODE_INDEX,  /* operand, key */
-    NODE_CALL,   /* arguments; with `member` the first one stands before the dot */
+    NODE_CALL,   /* arguments; with `member` the first is the receiver */
     NODE_LIST,
     NODE_MAP,     /* key, value, key, value, … */
-    NODE_MESSAGE, /* of protobuf, which no API of Kubernetes has: only the parser knows it */
-    NODE_AND,     /* two or more, as are those of NODE_OR */
+    NODE_MESSAGE, /* a protobuf message: parsed, but never valid in Kubernetes */
+    NODE_AND,     /* two or more operands, as for NODE_OR */
     NODE_OR,
     NODE_IF,   /* condition, then, else */
     NODE_LOOP, /* range, filter or NULL, body */
-    NODE_LET,  /* an optional, and what is made of its value: optMap and optFlatMap */
+    NODE_LET,  /* optMap and optFlatMap: an optional and a body */
 };
 
 enum loop_kind { LOOP_ALL, LOOP_EXISTS, LOOP_EXISTS_ONE, LOOP_LIST, LOOP_MAP, LOOP_MAP_ENTRY };
@@ -32,7 +32,7 @@ enum node_place { PLACE_VARIABLE, PLACE_LOCAL };
 
 struct cel_function;
 
-/* One overload that a call may turn out to be. */
+/* One overload to which a call may resolve. */
 struct overload {
     const struct cel_function *function;
     const struct cel_type **parameters;
@@ -55,7 +55,7 @@ struct node {
 
     enum loop_kind loop;
     struct slice variables[2]; /* of a loop or LET; the second may be empty */
-    uint32_t variables_at;     /* the place of the first */
+    uint32_t variables_at;     /* the slot of the first variable */
 
     enum node_place place; /* of a name */
     uint32_t slot;
@@ -66,7 +66,7 @@ struct node {
     struct node *next_regex;
 };
 
-/* What parser and checker complain about, in the order in which they find it. */
+/* An error of the parser or the checker. Errors are kept in the order in which they are found. */
 struct complaint {
     uint32_t position;
     const char *text;
@@ -80,9 +80,9 @@ struct complaints {
     size_t count;
 };
 
-/* Those after the last are dropped. */
+/* Errors beyond the limit are dropped. */
 void complain(struct complaints *c, uint32_t position, const char *format, ...) PRINTF_ARGS(3, 4);
-/* By position, each with its line of `text` and a mark, as cel-go prints them. */
+/* Prints the errors by position, each with its line of `text` and a caret, as cel-go does. */
 void complaints_print(struct complaints *c, struct slice text, struct buf *out);
 
 #endif

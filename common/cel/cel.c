@@ -1,3 +1,4 @@
+/* Compiles and runs programs; see cel.h. */
 #include "common/base.h"
 
 #include "common/cel/cel.h"
@@ -8,16 +9,16 @@
 #include "common/cel/pattern.h"
 #include "common/cel/regex.h"
 
-/* The cost limit does not see all memory that an expression takes; this is more than any within it needs. */
+/* The cost limit does not cover all memory. No expression within the cost limit needs this much. */
 #define RUN_BYTES_MAX ((size_t)128 << 20)
-/* Half a second, or about that. */
+/* About half a second. */
 #define RUN_WORK_MAX ((size_t)256 << 20)
 
 struct cel_program {
-    struct arena arena; /* all of it but the patterns */
+    struct arena arena; /* holds everything except the patterns */
     const struct node *root;
     struct checked checked;
-    const struct cel_type *declared; /* of the first variable, when estimates are asked for */
+    const struct cel_type *declared; /* the first variable's type, if estimates are enabled */
 };
 
 int cel_compile(struct slice text, const struct cel_options *options, struct cel_program **ret, struct buf *errors)

@@ -1,5 +1,5 @@
-/* The Common Expression Language as Kubernetes 1.32 speaks it: a text is compiled once against the variables it may
- * name, and evaluated over values of them, such as JSON, within a budget.
+/* The Common Expression Language of Kubernetes 1.32, for the API server. An expression is compiled once against its
+ * declared variables. It is then evaluated over their values, such as JSON, within a cost limit.
  *
  *   struct cel_variable self = {"self", type};
  *   int code = cel_compile(text, &(struct cel_options){.variables = &self, .variables_count = 1}, &program, &errors);
@@ -24,34 +24,34 @@ struct cel_program; /* immutable: many runs may use it */
 
 struct cel_variable {
     const char *name;            /* may have dots */
-    const struct cel_type *type; /* outlives the program; NULL: dyn */
+    const struct cel_type *type; /* must outlive the program; NULL: dyn */
 };
 
 struct cel_options {
     const struct cel_variable *variables;
     size_t variables_count;
-    const struct cel_function *functions; /* the caller's own, up to a row without a name; NULL: none */
+    const struct cel_function *functions; /* extra functions; ends with a nameless row; may be NULL */
     const char *container;                /* names are looked up in it first ("a.b"); NULL: none, as in Kubernetes */
-    bool mixed_literals;                  /* [1, 'a'] is fine, which Kubernetes refuses */
-    bool unchecked;                       /* types and unknown names show only when it runs */
-    bool estimated;                       /* cel_estimate will be asked; not with `unchecked` */
+    bool mixed_literals;                  /* allows [1, 'a'], which Kubernetes refuses */
+    bool unchecked;                       /* type and name errors appear only at run time */
+    bool estimated;                       /* enables cel_estimate; not with `unchecked` */
 };
 
-/* ERR_INVALID: what is wrong and where, as cel-go prints it, stands in `errors`. */
+/* ERR_INVALID: `errors` has the errors and their positions, as cel-go prints them. */
 int cel_compile(struct slice text, const struct cel_options *options, struct cel_program **ret, struct buf *errors);
 void cel_program_free(struct cel_program *p);                         /* NULL is fine */
 const struct cel_type *cel_program_type(const struct cel_program *p); /* of its results */
 
-/* What an evaluation costs at worst, by the sizes that the type of the first variable declares, as Kubernetes estimates
- * it; UINT64_MAX: more than can be counted. */
+/* The worst-case cost of an evaluation, as Kubernetes estimates it from the sizes that the first variable's type
+ * declares. UINT64_MAX: the estimate overflows. */
 uint64_t cel_estimate(const struct cel_program *p);
 
-/* A run may evaluate many programs over the same values; what it has read of their JSON it reads once. Values live in
- * `arena`, which is the caller's, and need the run until cel_run_end. `cost_max` is for each evaluation. */
+/* A run may evaluate many programs over the same values, and converts their JSON only once. Values live in the
+ * caller's `arena` and are valid until cel_run_end. `cost_max` applies to each evaluation. */
 void cel_run_begin(struct cel_run *r, struct arena *arena, uint64_t cost_max);
 void cel_run_end(struct cel_run *r);
 
-/* `variables` are in the order of the options. An error is a value of kind CEL_ERROR; `r->cost` is what it took. */
+/* `variables` are in the order of the options. An error is a value of kind CEL_ERROR. `r->cost` is set to the cost. */
 struct cel_value cel_eval(struct cel_run *r, const struct cel_program *p, const struct cel_value *variables);
 
 #endif

@@ -1,5 +1,5 @@
-/* One walk up the tree. Each node learns its type; a name learns its place, a call the overloads that its arguments
- * leave possible. Unchecked, every type is dyn, and what would be a complaint becomes an error value in the tree. */
+/* The type checker: one bottom-up walk. It gives each node its type, each name its slot, and each call the overloads
+ * that fit its arguments. In unchecked mode every type is dyn, and an error becomes an error value in the tree. */
 #include "common/base.h"
 
 #include "common/cel/checker.h"
@@ -8,8 +8,8 @@
 #include "common/cel/unify.h"
 
 #define OVERLOADS_MAX 32
-#define PATTERNS_SIZE_MAX 200000 /* steps of all constant patterns; each is some megabytes at most */
-#define PATTERN_SIZE 200         /* what the smallest counts */
+#define PATTERNS_SIZE_MAX 200000 /* instructions of all constant patterns; each takes a few MB at most */
+#define PATTERN_SIZE 200         /* the minimum charge for a pattern */
 
 struct local {
     struct slice name;
@@ -43,7 +43,7 @@ static struct slice type_text(struct checker *c, const struct cel_type *t)
     return kept;
 }
 
-/* An error type fits everywhere, so that one mistake is told once. */
+/* The error type fits everywhere, so that one mistake is reported once. */
 static const struct cel_type *wrong(struct checker *c, struct node *n, const char *format, struct slice what)
 {
     if (!c->options->unchecked) {
@@ -74,8 +74,8 @@ static bool assign(struct checker *c, const struct cel_type *to, const struct ce
 
 /* Names. */
 
-/* "a.b.c" of a chain of selections that begins with a name; empty for anything else, and where a loop's variable hides
- * it. */
+/* Returns "a.b.c" for a chain of selections that starts with a name. Empty for any other node, or if a loop variable
+ * shadows the name. */
 static struct slice dotted(struct checker *c, const struct node *n)
 {
     size_t size = 0;
@@ -100,7 +100,8 @@ static struct slice dotted(struct checker *c, const struct node *n)
     return (struct slice){text, size};
 }
 
-/* The name in the container, then in what encloses it, and at last alone. A dot before it: alone. */
+/* Tries the name in the container, then in each enclosing container, then unqualified. A leading dot allows only the
+ * last. */
 static bool next_candidate(struct checker *c, struct slice name, size_t *step, struct slice *ret)
 {
     struct slice container = slice_str(c->options->container);
@@ -285,7 +286,7 @@ static void match(void *arg, const struct cel_function *f)
     struct overload o;
     bool member;
     bool read = signature_read(m->c, f, &o, &member);
-    ASSERT(read); /* ours are constants, and so are the callers' */
+    ASSERT(read); /* signatures are constants, also the callers' */
     if (member != m->member || o.count != m->count)
         return;
     size_t mark = unify_mark(&m->c->types);
@@ -306,7 +307,7 @@ static void match(void *arg, const struct cel_function *f)
 
 static bool is_text(const struct node *n) { return n->kind == NODE_VALUE && n->value.kind == CEL_STRING; }
 
-/* Compiled here and kept with the call; false when it is no pattern. */
+/* Compiles the pattern and stores it in the call. False if it is invalid. */
 static bool pattern_keep(struct checker *c, struct node *n, struct slice pattern)
 {
     char why[200];
@@ -319,7 +320,7 @@ static bool pattern_keep(struct checker *c, struct node *n, struct slice pattern
     return true;
 }
 
-/* Patterns, durations and timestamps that stand in the text are judged now. */
+/* Validates literal patterns, durations and timestamps at compile time. */
 static const struct cel_type *check_literals(struct checker *c, struct node *n, const struct cel_type *result)
 {
     bool good = true;
@@ -335,7 +336,7 @@ static const struct cel_type *check_literals(struct checker *c, struct node *n, 
     return good || c->options->unchecked ? result : wrong(c, n, "invalid %.*s argument", n->name);
 }
 
-/* "ip.isCanonical(x)" is read as a call of a member, but is a function of that name. */
+/* "ip.isCanonical(x)" is parsed as a member call, but names a global function. */
 static struct slice qualified(struct checker *c, const struct node *n)
 {
     struct slice target = n->member ? dotted(c, n->children[0]) : (struct slice){0}, candidate;
@@ -400,7 +401,7 @@ static const struct cel_type *item_type(struct checker *c, const struct node *n,
     return assign(c, optional, t) ? inside : mismatch(c, n->children[i], optional, t);
 }
 
-/* A literal of constants is one constant, made once. A key that stands twice is an error of those who run it. */
+/* Folds a literal of constants into one constant. A duplicate key remains a run-time error. */
 static void fold(struct checker *c, struct node *n)
 {
     for (size_t i = 0; i < n->count; i++)
@@ -478,7 +479,7 @@ static void locals_leave(struct checker *c, const struct local *outer, uint32_t 
     c->depth -= n;
 }
 
-/* What a loop's variables are: positions and elements of a list, keys and values of a map. */
+/* The types of a loop's variables: index and element for a list, key and value for a map. */
 static bool range_types(struct checker *c, struct node *n, const struct cel_type **key, const struct cel_type **value)
 {
     const struct cel_type *t = unify_resolve(&c->types, check(c, n->children[0]), false);
@@ -581,12 +582,12 @@ static const struct cel_type *type_of(struct checker *c, struct node *n)
 
 static const struct cel_type *check(struct checker *c, struct node *n) { return n->type = type_of(c, n); }
 
-/* What was not known yet when a node was looked at is known in the end. */
+/* Resolves the types that were still unknown when their node was checked. */
 static void settle(struct checker *c, struct node *n)
 {
     n->type = unify_resolve(&c->types, n->type, true);
     for (size_t i = 0; i < n->count; i++)
-        if (n->children[i] != NULL && n->children[i]->type != NULL) /* parts of a name are no nodes of their own */
+        if (n->children[i] != NULL && n->children[i]->type != NULL) /* parts of a qualified name have no type */
             settle(c, n->children[i]);
 }
 

@@ -1,4 +1,4 @@
-/* Names, types and overloads of a parsed expression. */
+/* Resolves names, types and overloads in a parsed expression. cel.c calls it. */
 #ifndef COMMON_CEL_CHECKER_H
 #define COMMON_CEL_CHECKER_H
 
@@ -7,12 +7,12 @@
 
 struct checked {
     const struct cel_type *type;
-    uint32_t locals; /* variables of loops that are alive at a time */
+    uint32_t locals; /* the most loop variables that are live at once */
     struct node
-        *regexes; /* calls with a compiled pattern, by next_regex; the caller frees these also after a complaint */
+        *regexes; /* calls with a compiled pattern, linked by next_regex; the caller frees them, also on error */
 };
 
-/* Resolves in place; what is wrong goes to `complaints`. */
+/* Resolves in place, and adds errors to `complaints`. */
 void cel_check(struct arena *arena, struct node *root, const struct cel_options *options, struct complaints *complaints,
                struct checked *ret);
 

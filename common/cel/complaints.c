@@ -1,3 +1,4 @@
+/* Collects and prints the errors of the parser and the checker; see ast.h. */
 #include "common/base.h"
 
 #include "common/cel/ast.h"
@@ -19,7 +20,7 @@ void complain(struct complaints *c, uint32_t position, const char *format, ...)
     c->list[at] = (struct complaint){position, arena_strdup(c->arena, cel_whole_characters(text))};
 }
 
-#define SHOWN_MAX 1000 /* characters of a line; the mark of what stands behind them would help nobody */
+#define SHOWN_MAX 1000 /* characters of a line; a caret beyond them is useless */
 
 static void complaint_print(const struct complaint *one, struct slice text, struct buf *out)
 {

@@ -1,7 +1,6 @@
-/* One walk up the tree, as cel-go's estimator makes it. Sizes come from literals, from functions that say how large
- * their results are, and else from what the schema says at the value's path. A value without a path is looked up as if
- * it were the first variable, which is an accident of cel-go's that decides which rules Kubernetes takes, and so is
- * kept. */
+/* The cost estimator: one bottom-up walk, as in cel-go. Sizes come from literals, from functions that declare the
+ * size of their results, or else from the schema at the value's path. A value without a path is looked up as if it
+ * were the first variable. That is an accident of cel-go, but it decides which rules Kubernetes accepts. */
 #include "common/base.h"
 
 #include "common/cel/cel.h"
@@ -15,7 +14,7 @@ struct range {
     uint64_t min, max;
 };
 
-/* Where in the schema a value stands. */
+/* The position of a value in the schema. */
 struct place {
     bool known;
     const struct cel_type *at; /* NULL: nowhere */
@@ -23,7 +22,7 @@ struct place {
 
 struct estimate {
     uint64_t cost;
-    bool sized; /* `size` is worked out from the expression itself */
+    bool sized; /* `size` comes from the expression itself */
     struct range size;
     struct place place;
     const struct node *node;
@@ -36,7 +35,7 @@ struct estimator {
 
 static uint64_t plus(uint64_t a, uint64_t b) { return a > MANY - b ? MANY : a + b; }
 static uint64_t times(uint64_t a, uint64_t b) { return b != 0 && a > MANY / b ? MANY : a * b; }
-/* Rounded up, in the arithmetic of cel-go: a tenth is no exact number in it. */
+/* Rounded up, in floating point as in cel-go, where a tenth is inexact. */
 static uint64_t share(uint64_t a, double factor)
 {
     double exact = (double)a * factor;
@@ -94,7 +93,7 @@ static struct range size_at(struct place place)
     return (struct range){0, place.known && place.at != NULL ? place.at->size_max : MANY};
 }
 
-/* As functions of Kubernetes' own see it. */
+/* The size as Kubernetes' own functions see it. */
 static struct range size_of(const struct estimate *v) { return v->sized ? v->size : size_at(v->place); }
 
 static bool is_scalar(const struct cel_type *t)
@@ -103,7 +102,7 @@ static bool is_scalar(const struct cel_type *t)
            t->kind == CEL_DURATION || t->kind == CEL_TIMESTAMP;
 }
 
-/* As those of the language itself do. */
+/* The size as the standard functions see it. */
 static struct range size_or_one(const struct estimate *v)
 {
     bool nowhere = !v->sized && (!v->place.known || v->place.at == NULL);
@@ -127,7 +126,7 @@ enum charge {
     CHARGE_CONTAINS,
     CHARGE_LIST, /* compares elements, or characters */
     CHARGE_TEXT,
-    CHARGE_READ, /* a text that becomes something else */
+    CHARGE_READ, /* parses a string */
     CHARGE_READ_TWICE,
     CHARGE_REPLACE,
     CHARGE_SPLIT,
@@ -213,7 +212,7 @@ static void result(struct call *c, struct range size)
 
 static bool is_text(const struct cel_type *t) { return t->kind == CEL_STRING || t->kind == CEL_BYTES; }
 
-/* The text of either, up to where the shorter one ends. */
+/* Charges for the shorter of the two texts. */
 static void charge_shorter(struct call *c)
 {
     charge(c, tenth(MIN(size_or_one(&c->arguments[0]).max, size_or_one(&c->arguments[1]).max)));
@@ -253,10 +252,10 @@ static void charge_convert(struct call *c, const struct overload *o)
     if (to_text)
         result(c, (struct range){size.min / 4, size.max});
     if (to_bytes)
-        result(c, (struct range){size.min, size.max * 4}); /* wraps, as it does there */
+        result(c, (struct range){size.min, size.max * 4}); /* wraps around, as in cel-go */
 }
 
-/* What the elements of a list are. */
+/* The estimate for the elements of a list. */
 static bool element_of(const struct call *c, const struct estimate *list, struct estimate *ret,
                        const struct cel_type **type)
 {
@@ -279,7 +278,7 @@ static void charge_list(struct call *c)
         charge(c, times(size, plus(1, is_text(type) ? tenth(size_of(&item).max) : 0)));
 }
 
-/* The longest result has the longest replacement as often as it can stand there; the shortest the other way round. */
+/* The longest result has the longest replacement as often as possible. The shortest result is the reverse case. */
 static uint64_t replaced(uint64_t size, uint64_t old, uint64_t new, bool grows)
 {
     if (old == 0)
@@ -325,7 +324,7 @@ static void charge_inside(struct call *c, const struct overload *o)
     charge(c, plus(cost, o->parameters[1]->kind == CEL_STRING ? tenth(size_of(&c->arguments[1]).max) : 0));
 }
 
-/* Half a requirement for each character, each of them a list and an object. */
+/* Assumes one requirement for every two characters. Each costs a list and an object. */
 static void charge_selector(struct call *c)
 {
     uint64_t size = size_of(&c->arguments[1]).max;
@@ -405,8 +404,7 @@ static void look_call(struct estimator *e, const struct node *n, struct estimate
     ret->size = c.size;
 }
 
-/* Loops and conditions: macros are charged as what they stand for, an accumulator that is read and written at each
- * turn. */
+/* Macros are charged as their expansion: an accumulator that each iteration reads and writes. */
 
 static uint64_t turn(const struct node *n, uint64_t filter, uint64_t body)
 {
@@ -450,7 +448,7 @@ static void look_if(struct estimator *e, const struct node *n, struct estimate *
     ret->sized = true;
 }
 
-/* The optional is asked whether it has a value and then for it; a loop that never turns binds the name. */
+/* The expansion calls hasValue() and value(), and binds the name with a loop of no iterations. */
 static void look_let(struct estimator *e, const struct node *n, struct estimate *ret)
 {
     struct estimate optional = look(e, n->children[0]);

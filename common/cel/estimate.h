@@ -1,12 +1,12 @@
-/* What an expression costs at worst, before it has run: Kubernetes refuses a rule whose estimate is beyond its limit,
- * so the numbers are its own. */
+/* Estimates the worst-case cost of an expression, for cel.c. Kubernetes refuses a rule whose estimate is above its
+ * limit, so the numbers must equal Kubernetes'. */
 #ifndef COMMON_CEL_ESTIMATE_H
 #define COMMON_CEL_ESTIMATE_H
 
 #include "common/cel/ast.h"
 
-/* Of a checked tree whose nodes know their types. `root`: of the first variable; `locals`: those of loops that are
- * alive at a time. UINT64_MAX: more than can be counted. */
+/* `n` is a checked tree. `root` is the type of the first variable, and `locals` the most loop variables that are
+ * live at once. UINT64_MAX: the estimate overflows. */
 uint64_t cel_estimate_tree(const struct node *n, const struct cel_type *root, size_t locals);
 
 #endif

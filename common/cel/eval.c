@@ -1,9 +1,7 @@
-/* One function a kind of node. An error is a value and goes up as the result, but for the rules of the language: && and
- * || take the operand that decides whatever the others are, and so do all() and exists() with their elements. A run
- * that is over its budget has ended, and nothing absorbs that.
- *
- * Cost is counted in the units of Kubernetes: a name, a selection, an index and a plain function 1 each, a list made
- * 10, a map 30, and a loop what its expansion into an accumulator would take. */
+/* The evaluator: one function for each kind of node. An error is a value and propagates as the result. The
+ * exceptions are &&, ||, all() and exists(), where one deciding operand absorbs errors of the others. Nothing
+ * absorbs an exceeded budget. Cost is in Kubernetes' units: 1 for a name, a selection, an index or a plain function,
+ * 10 for a new list, and 30 for a new map. A loop costs as much as its expansion with an accumulator. */
 #include "common/base.h"
 
 #include "common/cel/eval.h"
@@ -15,7 +13,7 @@
 #define COST_LIST_MADE 10
 #define COST_MAP_MADE 30
 #define COST_LET 3   /* hasValue(), value() and of() */
-#define NODE_WORK 16 /* a node takes as long as so many bytes */
+#define NODE_WORK 16 /* the work of one node, in bytes (cel_work) */
 
 static struct cel_value eval_name(struct cel_run *r, const struct node *n)
 {
@@ -33,7 +31,7 @@ static struct cel_value no_key(struct cel_run *r, const struct cel_value *key)
     return cel_error("no such key");
 }
 
-/* Position in a list; -1: none, whatever the number's kind. */
+/* A list index from a number of any kind; -1 if it is not one. */
 static int64_t position(const struct cel_value *key)
 {
     if (key->kind == CEL_INT)
@@ -43,7 +41,7 @@ static int64_t position(const struct cel_value *key)
     return key->real >= 0 && key->real < 0x1p53 && trunc(key->real) == key->real ? (int64_t)key->real : -1;
 }
 
-/* True: it is there. False with an error in `*ret`: it could not be. False with null: it is not. */
+/* True: found. False with an error in `*ret`: the lookup is invalid. False with null: not found. */
 static bool look_up(struct cel_run *r, const struct cel_value *container, const struct cel_value *key,
                     struct cel_value *ret)
 {
@@ -63,7 +61,7 @@ static bool look_up(struct cel_run *r, const struct cel_value *container, const 
     return true;
 }
 
-/* container.key and container[key], and what they are of optionals. */
+/* container.key and container[key], and their optional forms. */
 static struct cel_value get(struct cel_run *r, struct cel_value container, const struct cel_value *key, bool optional)
 {
     struct cel_value found;
@@ -87,11 +85,10 @@ static bool is_path(const struct node *n)
     return n->kind == NODE_NAME || n->kind == NODE_SELECT || n->kind == NODE_INDEX;
 }
 
-/* A path costs one for its name and one a step; one that begins with anything else costs one more. */
+/* A path costs 1 for its name and 1 for each step. It costs 1 more if it does not start with a name. */
 static uint64_t step_cost(const struct node *operand) { return is_path(operand) ? 1 : 2; }
 
-/* Where a path is part of another one (a key, a branch of a ternary, what has() looks into), its name is not charged.
- */
+/* The name of a path is free if the path is part of another: a key, a branch of a ternary, or the argument of has(). */
 static void name_is_free(struct cel_run *r, const struct node *n)
 {
     if (is_path(n) && !r->ended && r->cost > 0)
@@ -163,7 +160,7 @@ static struct cel_value eval_call(struct cel_run *r, const struct node *n)
         if (arguments[i].kind == CEL_ERROR)
             return arguments[i];
         if (arguments[i].kind == CEL_STRING || arguments[i].kind == CEL_BYTES)
-            (void)cel_work(r, arguments[i].text.size); /* what follows sees that the run ended */
+            (void)cel_work(r, arguments[i].text.size); /* later code notices an ended run */
     }
     const struct cel_function *f = choose(n, arguments);
     if (f == NULL)
@@ -175,7 +172,8 @@ static struct cel_value eval_call(struct cel_run *r, const struct node *n)
     return r->ended ? cel_ended() : result;
 }
 
-/* An item that is asked for as `?item`; false: it is left out. An error takes the place of the whole. */
+/* Evaluates an item of a literal. False: it is an empty `?item` and is left out. An error replaces the whole
+ * literal. */
 static bool item(struct cel_run *r, const struct node *n, size_t i, struct cel_value *ret)
 {
     *ret = cel_evaluate(r, n->children[i]);
@@ -219,7 +217,7 @@ static struct cel_value eval_map(struct cel_run *r, const struct node *n)
     return cel_charge(r, COST_MAP_MADE) && cel_room(r, 0) ? cel_map_of(r, entries, count) : cel_ended();
 }
 
-/* `decides` is what ends it: false for &&, true for ||. */
+/* `decides` is the value that short-circuits: false for &&, true for ||. */
 static struct cel_value eval_logical(struct cel_run *r, const struct node *n, bool decides)
 {
     struct cel_value result = cel_bool(!decides);
@@ -262,15 +260,15 @@ static struct cel_value eval_let(struct cel_run *r, const struct node *n)
 
 /* Loops. */
 
-/* What a loop goes over, and what it has gathered. */
+/* A loop's range and its results so far. */
 struct gathering {
     const struct cel_value *items;   /* of a list */
     const struct cel_entry *entries; /* of a map */
     size_t count;
-    struct cel_value *list; /* results, as many as there may be */
+    struct cel_value *list; /* results, with capacity for all */
     struct cel_entry *map;
     size_t kept;
-    struct cel_value error; /* the first that nothing absorbed yet; null: none */
+    struct cel_value error; /* the first unabsorbed error; null: none */
 };
 
 static void bind(struct cel_run *r, const struct node *n, const struct gathering *g, size_t i)
@@ -285,7 +283,7 @@ static void bind(struct cel_run *r, const struct node *n, const struct gathering
         variables[1] = g->entries != NULL ? g->entries[i].value : g->items[i];
 }
 
-/* One element of all(), exists() and exists_one(); true: the rest does not matter. */
+/* Takes one element of all(), exists() or exists_one(). True: the result is decided. */
 static bool judge(const struct node *n, struct gathering *g, const struct cel_value *v)
 {
     if (v->kind == CEL_BOOL) {
@@ -297,7 +295,7 @@ static bool judge(const struct node *n, struct gathering *g, const struct cel_va
     return n->loop == LOOP_EXISTS_ONE;
 }
 
-/* One element of a list or map that is made; false for an error, in `g->error`. */
+/* Adds one element to the resulting list or map. False on an error, which is in `g->error`. */
 static bool gather(struct cel_run *r, const struct node *n, struct gathering *g, const struct cel_value *v)
 {
     if (v->kind == CEL_ERROR) {
@@ -316,7 +314,7 @@ static bool gather(struct cel_run *r, const struct node *n, struct gathering *g,
 
 static bool is_test(const struct node *n) { return n->loop <= LOOP_EXISTS_ONE; }
 
-/* What one element costs besides its expressions: that of the accumulator into which Kubernetes' macros expand. */
+/* The cost of one iteration besides its expressions: that of the accumulator in Kubernetes' macro expansion. */
 static uint64_t element_cost(const struct node *n, const struct cel_value *v)
 {
     switch (n->loop) {
@@ -330,7 +328,7 @@ static uint64_t element_cost(const struct node *n, const struct cel_value *v)
     return 1;
 }
 
-/* True: the element counts. False: it does not, or there is an error in `g->error`. */
+/* False: the filter rejects the element, or there is an error in `g->error`. */
 static bool passes_filter(struct cel_run *r, const struct node *n, struct gathering *g)
 {
     if (n->children[1] == NULL)
@@ -341,7 +339,7 @@ static bool passes_filter(struct cel_run *r, const struct node *n, struct gather
     return v.kind == CEL_BOOL && v.boolean;
 }
 
-/* Goes over the range; false when the loop ended before its end. */
+/* Iterates over the range. False if the loop stopped early. */
 static bool loop_over(struct cel_run *r, const struct node *n, struct gathering *g)
 {
     for (size_t i = 0; i < g->count; i++) {
@@ -358,7 +356,7 @@ static bool loop_over(struct cel_run *r, const struct node *n, struct gathering 
         if (is_test(n) ? !judge(n, g, &v) : gather(r, n, g, &v))
             continue;
         if (i + 1 < g->count && n->loop <= LOOP_EXISTS)
-            (void)cel_charge(r, cost - 1); /* it is seen before the next element that the rest does not matter */
+            (void)cel_charge(r, cost - 1); /* cel-go stops only at the next element's condition */
         return false;
     }
     return true;
@@ -411,7 +409,7 @@ struct cel_value cel_evaluate(struct cel_run *r, const struct node *n)
     case NODE_IF: return eval_if(r, n);
     case NODE_LOOP: return eval_loop(r, n);
     case NODE_LET: return eval_let(r, n);
-    case NODE_MESSAGE: /* the checker made an error of it */ break;
+    case NODE_MESSAGE: /* the checker replaced it with an error */ break;
     }
     return cel_no_overload();
 }

@@ -1,4 +1,4 @@
-/* Evaluates a checked expression. */
+/* Evaluates a checked expression. cel.c calls it. */
 #ifndef COMMON_CEL_EVAL_H
 #define COMMON_CEL_EVAL_H
 

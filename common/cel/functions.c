@@ -1,3 +1,4 @@
+/* The list of function libraries; see functions.h. */
 #include "common/base.h"
 
 #include "common/cel/functions.h"

@@ -1,5 +1,5 @@
-/* A function of CEL is one row: its name, what it takes and gives, what it costs and what it does. A library is a table
- * of rows; functions.c lists the libraries. */
+/* A CEL function is one row: name, signature, cost and implementation. A library is a table of rows, and functions.c
+ * lists the libraries. The checker and the evaluator read them. */
 #ifndef COMMON_CEL_FUNCTIONS_H
 #define COMMON_CEL_FUNCTIONS_H
 
@@ -19,17 +19,17 @@ enum cel_cost {
     COST_LIST,        /* the size of the first argument */
     COST_IN_LIST,     /* the size of the second */
     COST_PRODUCT,     /* both sizes multiplied */
-    COST_CHECK,       /* an authorization check: two of them use up a rule's budget */
+    COST_CHECK,       /* an authorization check: two exhaust a rule's budget */
 };
 
 #define CEL_ARGUMENTS_MAX 6
 
 struct cel_function {
     const char *name;
-    /* "(string, int) bool"; a dot before it makes it a member function, whose first argument stands before its name.
+    /* Such as "(string, int) bool". A leading dot marks a member function, whose first argument is the receiver.
      * Capital letters are type parameters. */
     const char *signature;
-    /* No argument is an error, and each is of the kind that the signature says. */
+    /* No argument is an error value, and each has the kind that the signature declares. */
     struct cel_value (*call)(struct cel_run *r, const struct cel_value *arguments);
     enum cel_cost cost;
 };
@@ -39,7 +39,7 @@ extern const struct cel_function cel_operators[], cel_conversions[], cel_times[]
     cel_lists[], cel_sets[], cel_regexes[], cel_urls[], cel_quantities[], cel_addresses[], cel_formats[],
     cel_optionals[], cel_authorization[];
 
-/* Calls `each` for every row of that name, ours and then the caller's; false when there is none. */
+/* Calls `each` for every row with that name, the built-in rows first. False if there is none. */
 bool cel_functions_named(struct slice name, const struct cel_function *more,
                          void (*each)(void *arg, const struct cel_function *f), void *arg);
 

@@ -1,5 +1,5 @@
-/* Values from JSON and back. A list or an object of JSON becomes one view for the whole run, however often an
- * expression names it: what was read of it once, or indexed, is there the next time. */
+/* Converts between JSON and values. A JSON array or object gets one view for the whole run, however often an
+ * expression names it, so it is converted and indexed only once. */
 #include "common/base.h"
 
 #include "common/encoding/base64.h"
@@ -15,7 +15,7 @@ struct view {
     struct cel_value value;
 };
 
-/* An open hash table by address. */
+/* An open-addressing hash table, keyed by address. */
 struct cel_views {
     struct view *slots;
     size_t capacity, used;

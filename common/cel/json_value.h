@@ -1,4 +1,5 @@
-/* How lists and maps look inside: made by the expression, or a view of JSON that is filled when it is looked into. */
+/* The representation of lists and maps, private to common/cel. Each is built by the expression, or is a view of JSON
+ * that is filled on first access. */
 #ifndef COMMON_CEL_JSON_VALUE_H
 #define COMMON_CEL_JSON_VALUE_H
 

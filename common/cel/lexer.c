@@ -1,3 +1,4 @@
+/* Splits an expression into tokens; see lexer.h. */
 #include "common/base.h"
 
 #include "common/cel/lexer.h"
@@ -11,7 +12,7 @@ static int look(const struct lexer *l, size_t ahead)
     return l->at + ahead < l->text.size ? (unsigned char)l->text.data[l->at + ahead] : -1;
 }
 
-/* Moves on by bytes; only those that begin a character count for the position. */
+/* Advances by `bytes`. The position counts characters. */
 static void skip(struct lexer *l, size_t bytes)
 {
     for (; bytes > 0 && l->at < l->text.size; bytes--, l->at++)
@@ -135,7 +136,7 @@ static bool escape(struct lexer *l, bool bytes, struct buf *out)
     return true;
 }
 
-/* From the first quote on. */
+/* Reads a string literal, starting at its first quote. */
 static struct token string(struct lexer *l, size_t begin, uint32_t position, bool raw, bool bytes)
 {
     int quote = look(l, 0);
@@ -157,7 +158,7 @@ static struct token string(struct lexer *l, size_t begin, uint32_t position, boo
         if (c == quote && (!triple || (look(l, 1) == quote && look(l, 2) == quote)))
             break;
         if (c != '\\' || raw) {
-            if (c != '\r' || look(l, 1) != '\n') /* line ends are \n whatever the text came with */
+            if (c != '\r' || look(l, 1) != '\n') /* normalizes line ends to \n */
                 buf_append_char(&out, (char)(c == '\r' ? '\n' : c));
             skip(l, 1);
             continue;

@@ -1,4 +1,4 @@
-/* The words of an expression. */
+/* The tokens of an expression. The parser reads them. */
 #ifndef COMMON_CEL_LEXER_H
 #define COMMON_CEL_LEXER_H
 
@@ -6,10 +6,10 @@
 
 enum token_kind {
     TOKEN_END,
-    TOKEN_BAD, /* a complaint was made */
+    TOKEN_BAD, /* an error was reported */
     TOKEN_NAME,
     TOKEN_QUOTED_NAME, /* `between backquotes`, after a dot only */
-    TOKEN_VALUE,       /* a literal; ints keep their digits, since their sign stands before them */
+    TOKEN_VALUE,       /* a literal; an int keeps its digits, because its sign is a separate token */
     TOKEN_SIGN,        /* operators and brackets: `text` */
 };
 

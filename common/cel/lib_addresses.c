@@ -1,5 +1,5 @@
-/* IP addresses and networks: ip() and cidr() of Kubernetes. An IPv4 address written as IPv6 is refused, as are zones:
- * two texts of one address would else compare as different. */
+/* IP addresses and networks: Kubernetes' ip() and cidr(). IPv4-mapped addresses and zones are refused, because two
+ * spellings of one address would compare as different. */
 #include "common/base.h"
 
 #include "common/cel/functions.h"
@@ -67,7 +67,7 @@ static bool hex_group(struct slice s, uint8_t bytes[2])
     return true;
 }
 
-/* Groups between colons, the last of which may be an IPv4 address; `*ret_size` bytes of them. */
+/* Parses colon-separated groups into `*ret_size` bytes. The last group may be an IPv4 address. */
 static bool parse_groups(struct slice s, uint8_t bytes[16], size_t *ret_size)
 {
     size_t size = 0;
@@ -123,7 +123,7 @@ static enum verdict parse_network(struct slice s, struct network *ret)
     return v != GOOD ? v : decimal(rest, 3, ret->address.size * 8u, &ret->bits) ? GOOD : BAD;
 }
 
-/* The longest run of two or more zero groups is left out, the first of equal ones. */
+/* Compresses the longest run of two or more zero groups; on a tie, the first. */
 static void print_v6(const uint8_t *bytes, struct buf *out)
 {
     size_t gap = 8, gap_size = 1;
@@ -222,7 +222,7 @@ static struct cel_value family(struct cel_run *r UNUSED, const struct cel_value 
     return cel_int(get(&a[0])->size == 4 ? 4 : 6);
 }
 
-/* What an address is for, by its first bytes. */
+/* Address classes, by their first bytes. */
 static bool unspecified(const struct address *a)
 {
     return a->bytes[0] == 0 && memcmp(a->bytes, a->bytes + 1, a->size - 1u) == 0;

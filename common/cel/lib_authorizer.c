@@ -11,7 +11,7 @@
 #define RESOURCE TYPE("ResourceCheck")
 #define DECISION TYPE("Decision")
 
-/* What was said so far; each call makes a new one with one part more. */
+/* The check as built so far. Each call returns a copy with one more part. */
 struct question {
     const struct cel_authorizer *authorizer;
     struct cel_access access;

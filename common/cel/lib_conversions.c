@@ -1,4 +1,4 @@
-/* From one kind to another, as far as the value survives it; size() and type(). */
+/* Type conversions, which fail if the value is out of range. Also size() and type(). */
 #include "common/base.h"
 
 #include "common/cel/functions.h"
@@ -45,7 +45,7 @@ static struct cel_value bool_of_text(struct cel_run *r, const struct cel_value *
     return cel_error_of(r, "type conversion error from '%.*s' to 'bool'", SLICE_ARGS(a[0].text));
 }
 
-/* Digits of a number that strto…() then reads: it would take blanks and other words as well. */
+/* Checks the characters first, because strto…() also accepts spaces and words. */
 static bool plain_digits(struct slice s, const char *more)
 {
     size_t digits = 0;
@@ -110,7 +110,7 @@ static struct cel_value int_of_uint(struct cel_run *r UNUSED, const struct cel_v
     return a[0].natural > INT64_MAX ? cel_error("integer overflow") : cel_int((int64_t)a[0].natural);
 }
 
-/* The ends themselves are out: beside them doubles are no longer whole numbers apart. */
+/* The limits themselves are excluded, because doubles near them are more than 1 apart. */
 static struct cel_value int_of_double(struct cel_run *r UNUSED, const struct cel_value *a)
 {
     return a[0].real > -0x1p63 && a[0].real < 0x1p63 ? cel_int((int64_t)a[0].real) : cel_error("integer overflow");

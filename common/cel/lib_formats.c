@@ -1,4 +1,4 @@
-/* Named formats of Kubernetes: format.dns1123Label().validate(s) gives what is wrong with s, or none. */
+/* Kubernetes' named formats: format.dns1123Label().validate(s) returns the errors of s, or none. */
 #include "common/base.h"
 
 #include "common/encoding/base64.h"
@@ -9,7 +9,7 @@
 
 typedef int check_function(struct slice s, struct err *reterr);
 
-/* What a name may begin with: its last dash counts as if more came behind it. */
+/* Checks a name prefix, which may end with a dash. */
 static int prefix_check(struct slice s, check_function *check, struct err *reterr)
 {
     struct buf whole = {0};

@@ -8,7 +8,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-#define PRECISION_MAX 100 /* digits behind the point; a double has none that differ from zero long before */
+#define PRECISION_MAX 100 /* digits after the point; far more than a double's precision */
 
 /* "NaN", "Infinity", "-Infinity"; NULL for a number. */
 static const char *no_number(const struct cel_value *v)
@@ -163,7 +163,7 @@ static struct cel_value wrong_kind(struct cel_run *r, const struct cel_value *v,
                         cel_type_name(cel_type_of(v)));
 }
 
-/* ".3" before a clause; false when it is too much. */
+/* Reads the precision of a clause, such as ".3". False if it is too large. */
 static bool precision_take(struct slice *rest, int *ret)
 {
     *ret = 6;
@@ -175,7 +175,7 @@ static bool precision_take(struct slice *rest, int *ret)
     return *ret <= PRECISION_MAX;
 }
 
-/* One clause, from behind its percent sign; null when it went well. */
+/* Formats one clause, starting after its percent sign. Returns null on success. */
 static struct cel_value clause(struct cel_run *r, struct slice *rest, struct cel_list *arguments, size_t *next,
                                struct buf *out)
 {
@@ -219,7 +219,7 @@ static struct cel_value format(struct cel_run *r, const struct cel_value *a)
             return wrong;
         }
     }
-    (void)cel_charge(r, out.size / 10); /* what the arguments made of it */
+    (void)cel_charge(r, out.size / 10); /* charges for the output's size */
     return cel_string_take(r, &out);
 }
 

@@ -17,7 +17,7 @@ static struct cel_value is_sorted(struct cel_run *r, const struct cel_value *a)
     return cel_bool(true);
 }
 
-/* The least with `sign` 1, the greatest with -1. */
+/* The minimum if `sign` is 1, the maximum if it is -1. */
 static struct cel_value best(struct cel_run *r, struct cel_list *l, int sign)
 {
     size_t n = cel_list_size(l);
@@ -62,7 +62,7 @@ static struct cel_value sum_from(struct cel_run *r, struct cel_list *l, struct c
     return sum;
 }
 
-/* Of a list whose elements' kind shows only now, the first one says what is added up. */
+/* For a list of dyn, the first element decides the kind of the sum. */
 static struct cel_value sum(struct cel_run *r, const struct cel_value *a)
 {
     enum cel_kind kind = cel_list_size(a[0].list) == 0 ? CEL_INT : cel_list_items(r, a[0].list)[0].kind;

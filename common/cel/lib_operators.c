@@ -1,4 +1,4 @@
-/* Arithmetic, comparison and membership. Overflow is an error, never a wrong number. */
+/* Arithmetic, comparison and membership. Overflow is an error. */
 #include "common/base.h"
 
 #include "common/cel/functions.h"

@@ -1,3 +1,4 @@
+/* Functions of optional values. */
 #include "common/base.h"
 
 #include "common/cel/functions.h"

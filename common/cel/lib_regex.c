@@ -1,13 +1,13 @@
-/* matches() of the language; find() and findAll() of Kubernetes. */
+/* Regular expressions: the standard matches(), and Kubernetes' find() and findAll(). */
 #include "common/base.h"
 
 #include "common/cel/functions.h"
 #include "common/cel/pattern.h"
 #include "common/cel/regex.h"
 
-#define PATTERNS_MAX 16 /* kept at a time: each may take megabytes */
-#define STEP_WORK 64    /* to compile a step of a program takes as long as so many bytes */
-#define STEPS_A_BYTE 8  /* of a program take as long as going through a byte: all of them may be alive at each */
+#define PATTERNS_MAX 16 /* cached at once: each may take megabytes */
+#define STEP_WORK 64    /* the work of compiling one instruction, in bytes */
+#define STEPS_A_BYTE 8  /* instructions that cost one byte of work; all may be active at each byte */
 
 struct cel_pattern {
     struct slice text; /* in the run's arena */
@@ -38,7 +38,7 @@ const struct regex *cel_pattern(struct cel_run *r, struct slice text, struct cel
         *reterr = cel_error_of(r, "error parsing regexp: %s", why);
         return NULL;
     }
-    (void)cel_work(r, regex_size(made) * STEP_WORK); /* what follows sees that the run ended */
+    (void)cel_work(r, regex_size(made) * STEP_WORK); /* later code notices an ended run */
     if (n >= PATTERNS_MAX)
         cel_patterns_release(r);
     p = arena_alloc(r->arena, sizeof *p);
@@ -47,8 +47,8 @@ const struct regex *cel_pattern(struct cel_run *r, struct slice text, struct cel
     return made;
 }
 
-/* The cost knows the pattern's length, but x{1000} is short. And a search for the next match may look at all of the
- * rest before it settles for a short one, again and again. */
+/* Charges the real work. The cost counts only the pattern's length, but x{1000} is short. Also, each search for the
+ * next match may scan the whole rest of the text. */
 static bool may_search(struct cel_run *r, const struct regex *regex, size_t bytes)
 {
     return cel_work(r, bytes * regex_size(regex) / STEPS_A_BYTE);
@@ -83,7 +83,7 @@ static struct cel_value find(struct cel_run *r, const struct cel_value *a)
     return cel_string((struct slice){a[0].text.data + begin, end - begin});
 }
 
-/* Matches one after the other; an empty one does not stand right behind another, and never twice in one place. */
+/* Finds successive matches. An empty match never directly follows another match, and occurs once at a position. */
 static struct cel_value find_some(struct cel_run *r, const struct cel_value *a, int64_t limit)
 {
     struct cel_value wrong, *items = NULL;
@@ -96,7 +96,7 @@ static struct cel_value find_some(struct cel_run *r, const struct cel_value *a, 
         bool counts = end > begin || begin != last_end;
         last_end = end;
         from = end;
-        if (end == begin) /* on by one character */
+        if (end == begin) /* advance by one character */
             do
                 from++;
             while (from < text.size && ((unsigned char)text.data[from] & 0xc0) == 0x80);

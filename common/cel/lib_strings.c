@@ -1,9 +1,9 @@
-/* Functions of strings: those of the language and the strings library, version 2. Positions count characters. */
+/* String functions: the standard ones and version 2 of the strings library. Positions count characters. */
 #include "common/base.h"
 
 #include "common/cel/functions.h"
 
-/* Bytes before the character at `at`; false: it lies behind the end. */
+/* The byte offset of the character at `at`. False if it is past the end. */
 static bool offset_of(struct slice s, int64_t at, size_t *ret)
 {
     size_t i = 0;
@@ -39,7 +39,7 @@ static char *reversed(struct cel_run *r, struct slice s)
     return out;
 }
 
-/* The last one, in linear time: the first in the text read backwards. */
+/* Finds the last occurrence in linear time, by searching the reversed text. */
 static bool find_last(struct cel_run *r, struct slice s, struct slice part, size_t *ret)
 {
     size_t at;
@@ -81,7 +81,7 @@ static struct cel_value char_at(struct cel_run *r, const struct cel_value *a)
     if (!offset_of(a[0].text, a[1].integer, &begin))
         return out_of_range(r, a[1].integer);
     struct slice rest = slice_from(a[0].text, begin);
-    (void)offset_of(rest, 1, &end); /* at the end of the text it stays there */
+    (void)offset_of(rest, 1, &end); /* does not move at the end of the text */
     return cel_string((struct slice){rest.data, end});
 }
 
@@ -107,7 +107,7 @@ static struct cel_value last_index_of(struct cel_run *r, const struct cel_value 
     return position(a[0].text, found, at);
 }
 
-/* Begins at `offset` or before it. */
+/* The match starts at `offset` or before it. */
 static struct cel_value last_index_of_from(struct cel_run *r, const struct cel_value *a)
 {
     size_t begin, at = 0;
@@ -159,12 +159,12 @@ static struct cel_value substring(struct cel_run *r, const struct cel_value *a)
     return cel_string(slice_from(a[0].text, begin));
 }
 
-/* Cuts at the next separator, an empty one behind each character; false when there is none. */
+/* Cuts at the next separator. An empty separator matches after each character. False if there is none. */
 static bool cut(struct slice *rest, struct slice separator, struct slice *ret)
 {
     size_t at;
     if (separator.size == 0) {
-        (void)offset_of(*rest, 1, &at); /* `rest` has one */
+        (void)offset_of(*rest, 1, &at); /* `rest` is not empty */
         if (at == rest->size)
             return false;
     } else if (!find(*rest, separator, &at)) {
@@ -179,7 +179,7 @@ static struct cel_value replace_some(struct cel_run *r, const struct cel_value *
 {
     struct buf out = {0};
     struct slice rest = a[0].text, head, old = a[1].text, new = a[2].text;
-    if (old.size == 0 && limit != 0) { /* stands before every character, and at the end */
+    if (old.size == 0 && limit != 0) { /* matches before every character and at the end */
         cel_append(r, &out, new);
         limit -= limit > 0;
     }
@@ -247,7 +247,7 @@ static struct cel_value join(struct cel_run *r, const struct cel_value *a)
     return join_with(r, with);
 }
 
-/* White space as Unicode has it; its size in bytes, 0 for anything else. */
+/* The size in bytes of Unicode white space at `at`; 0 for any other character. */
 static size_t blank(const char *at, size_t size)
 {
     static const char *const wide[] = {"\xc2\x85", "\u00a0", "\u1680", "\u2000", "\u2001", "\u2002", "\u2003",

@@ -1,4 +1,4 @@
-/* Parts of timestamps, in UTC or in a zone by its name or offset, and of durations. */
+/* Accessors of durations and timestamps, in UTC or in a time zone given by name or offset. */
 #include "common/base.h"
 
 #include "common/cel/functions.h"
@@ -82,7 +82,7 @@ WHOLE(whole_hours, 3600000000000)
 WHOLE(whole_minutes, 60000000000)
 WHOLE(whole_seconds, 1000000000)
 
-/* What is left beyond the last whole second. */
+/* The milliseconds after the last whole second. */
 static struct cel_value rest_milliseconds(struct cel_run *r UNUSED, const struct cel_value *a)
 {
     return cel_int(a[0].integer / 1000000 % 1000);

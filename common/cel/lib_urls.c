@@ -1,4 +1,4 @@
-/* url() and what it is made of, percent signs decoded and encoded as RFC 3986 has it. */
+/* url() and its accessors, with the percent-encoding of RFC 3986. */
 #include "common/base.h"
 
 #include "common/cel/functions.h"
@@ -9,7 +9,7 @@
 
 static bool is_alnum(char c) { return (c >= '0' && c <= '9') || ((c | 0x20) >= 'a' && (c | 0x20) <= 'z'); }
 
-/* Every percent sign has two digits behind it. */
+/* True if every percent sign is followed by two hexadecimal digits. */
 static bool escapes_good(struct slice s)
 {
     for (size_t i = 0; i < s.size; i++)
@@ -18,7 +18,7 @@ static bool escapes_good(struct slice s)
     return true;
 }
 
-/* Letters first, then a colon; `rest` moves behind it. */
+/* Takes the scheme and its colon from the front of `rest`. */
 static struct slice scheme_take(struct slice *rest)
 {
     size_t n = 0;
@@ -39,7 +39,7 @@ static bool port_good(struct slice s) /* with its colon, or nothing */
     return true;
 }
 
-/* Where the port begins, with its colon; the size when there is none. */
+/* The offset of the port's colon, or the size of `host` if it has no port. */
 static size_t port_at(struct slice host)
 {
     size_t at = host.size;
@@ -169,7 +169,7 @@ static struct cel_value port(struct cel_run *r UNUSED, const struct cel_value *a
     return cel_string(slice_from(s, MIN(at + 1, s.size)));
 }
 
-/* A path that is good as it stands is kept; of any other, everything that needs it is encoded anew. */
+/* Keeps a path that is validly encoded. Any other path is encoded again. */
 static struct cel_value escaped_path(struct cel_run *r, const struct cel_value *a)
 {
     struct slice path = get(&a[0])->path;
@@ -190,7 +190,7 @@ static struct cel_value escaped_path(struct cel_run *r, const struct cel_value *
     return cel_string_take(r, &out);
 }
 
-/* The values of one name, in the order in which they stand. */
+/* The values of one parameter, in their order. */
 static struct cel_value query_values(struct cel_run *r, const struct cel_entry *parameters, size_t n, size_t first)
 {
     size_t count = 0, kept = 0;

@@ -1,4 +1,4 @@
-/* Calls that bind names: has, the loops of one and of two variables, optMap and optFlatMap. */
+/* Expands the macros, for the parser: has, the loops with one or two variables, optMap and optFlatMap. */
 #include "common/base.h"
 
 #include "common/cel/parser.h"

@@ -1,5 +1,5 @@
-/* By precedence climbing: one level of recursion for each bracket, argument and ternary, none for chains of operators.
- * Both the recursion and the height of the tree are bounded, so that whoever walks the tree may recurse too. */
+/* The parser, by precedence climbing. Each bracket, argument and ternary is one level of recursion; chains of
+ * operators need none. The recursion and the tree's height are limited, so code that walks the tree may recurse too. */
 #include "common/base.h"
 
 #include "common/cel/parser.h"
@@ -45,7 +45,8 @@ static bool take(struct parser *p, const char *sign)
     return there;
 }
 
-/* Only the first one tells something: what follows is read from the wrong place. `extra`: it alone is too much. */
+/* Reports only the first syntax error, because later tokens are read out of step. `extra`: the token is merely
+ * superfluous. */
 static struct node *unexpected_token(struct parser *p, const char *expected, bool extra)
 {
     if (p->token.kind != TOKEN_BAD && p->complaints->count == 0)
@@ -58,7 +59,7 @@ static struct node *unexpected_token(struct parser *p, const char *expected, boo
 
 static struct node *unexpected(struct parser *p, const char *expected) { return unexpected_token(p, expected, false); }
 
-/* Expressions with commas between them up to `close`; a comma may stand before it. */
+/* Comma-separated expressions up to `close`. A trailing comma is allowed. */
 struct items {
     struct node **list;
     bool *optional;
@@ -108,7 +109,7 @@ static struct node *list(struct parser *p)
     return node_done(p, items_node(p, NODE_LIST, position, &items));
 }
 
-/* {key: value}, or {field: value} behind the name of a message. */
+/* {key: value}, or {field: value} after a message name. */
 static struct node *map(struct parser *p, enum node_kind kind)
 {
     struct items items = {0};
@@ -137,7 +138,7 @@ static struct node *map(struct parser *p, enum node_kind kind)
     return node_done(p, items_node(p, kind, position, &items));
 }
 
-/* From "(" on; `target` stands before the dot, or is NULL. */
+/* Parses from "(" on. `target` is the receiver, or NULL. */
 static struct node *call(struct parser *p, struct node *target, struct slice name, bool absolute)
 {
     struct items items = {0};
@@ -201,7 +202,7 @@ static struct node *name(struct parser *p, bool absolute)
     return n;
 }
 
-/* An int of the digits at hand; the sign was read before, since -2⁶³ has no positive counterpart. */
+/* Parses the current digits as an int. The sign is passed in, because -2⁶³ has no positive counterpart. */
 static struct node *whole_number(struct parser *p, uint32_t position, bool negative)
 {
     char *digits = arena_strdup(p->arena, p->token.text);
@@ -262,7 +263,7 @@ static bool names_a_type(const struct node *n)
     return n->kind == NODE_NAME;
 }
 
-/* What follows an operand: members, calls of it, indexes. */
+/* Parses what follows an operand: selections, member calls and indexes. */
 static struct node *member(struct parser *p, struct node *n)
 {
     while (n != NULL) {
@@ -341,7 +342,7 @@ static const char *operator_at(const struct parser *p, int *ret_level)
 
 static struct node *binary(struct parser *p, int level);
 
-/* a && b && c is one node: however many there are, the tree stays flat. */
+/* a && b && c is one node, so the tree stays flat for any number of operands. */
 static struct node *logical(struct parser *p, struct node *first, int level)
 {
     struct items items = {0};

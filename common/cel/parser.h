@@ -1,4 +1,4 @@
-/* Text to tree: the grammar of CEL and its macros. */
+/* Parses text into a tree: the grammar of CEL and its macros. cel.c calls it. */
 #ifndef COMMON_CEL_PARSER_H
 #define COMMON_CEL_PARSER_H
 
@@ -12,14 +12,14 @@ struct parser {
     unsigned depth;
 };
 
-/* NULL when there is a complaint. */
+/* NULL on a syntax error. */
 struct node *cel_parse(struct arena *arena, struct slice text, struct complaints *complaints);
 
 struct node *node_new(struct parser *p, enum node_kind kind, uint32_t position, size_t count);
-/* Its height follows from its children. */
+/* Computes the node's height from its children. */
 struct node *node_done(struct parser *p, struct node *n);
 
-/* The call itself when it is no macro; NULL when its arguments do not fit the macro. */
+/* Returns the call itself if it is not a macro, and NULL if its arguments do not fit the macro. */
 struct node *macro_expand(struct parser *p, struct node *call);
 
 #endif

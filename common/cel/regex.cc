@@ -1,4 +1,5 @@
-/* The home of RE2. It is made not to throw, and runs out of memory as the rest of the program does: by ending it. */
+/* The only file that includes RE2. It is built without exceptions, so it aborts when out of memory, like the rest of
+ * the program. */
 #include "common/cel/regex.h"
 
 #include <cstring>
@@ -10,8 +11,8 @@ struct regex {
     RE2 compiled;
 };
 
-/* Of one pattern, its program and what matching remembers. More than this no pattern needs that a person wrote; where
- * memory is short matching takes longer, but stays linear. */
+/* For one pattern's program and match cache. No hand-written pattern needs more. With too little memory, matching is
+ * slower but stays linear. */
 static const int64_t memory_max = int64_t{4} << 20;
 
 regex *regex_new(const char *pattern, size_t size, char *why, size_t why_size)

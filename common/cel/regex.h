@@ -1,5 +1,5 @@
-/* Regular expressions in the syntax of RE2, matched in time linear in the text. C++ stands behind it, in regex.cc
- * alone: this header is read by both languages and so includes nothing of ours. */
+/* Regular expressions in RE2's syntax, matched in time linear in the text. regex.cc implements them in C++. Both
+ * languages read this header, so it includes no other header of the project. */
 #ifndef COMMON_CEL_REGEX_H
 #define COMMON_CEL_REGEX_H
 
@@ -12,11 +12,12 @@ extern "C" {
 
 struct regex;
 
-/* NULL when the pattern is none, or too large once compiled; `why` then says so, terminated and cut to its size. */
+/* NULL if the pattern is invalid, or too large when compiled. `why` then has the reason, terminated and truncated to
+ * its size. */
 struct regex *regex_new(const char *pattern, size_t size, char *why, size_t why_size);
 void regex_free(struct regex *regex); /* NULL is fine */
 
-size_t regex_size(const struct regex *regex); /* of its program, in steps: a text takes at most so long for each byte */
+size_t regex_size(const struct regex *regex); /* in instructions: the most steps that one byte of text can take */
 
 /* The first match at or after `from` (at most `size`): its begin and end in `*begin` and `*end`. */
 bool regex_find(const struct regex *regex, const char *text, size_t size, size_t from, size_t *begin, size_t *end);

@@ -1,3 +1,4 @@
+/* Converts values to and from text; see text.h. */
 #include "common/base.h"
 
 #include "common/cel/text.h"
@@ -35,7 +36,7 @@ static void print_timestamp(const struct cel_value *v, struct buf *out)
 {
     struct tm tm;
     time_t seconds = v->integer;
-    (void)gmtime_r(&seconds, &tm); /* within the years that it knows */
+    (void)gmtime_r(&seconds, &tm); /* the year is in range */
     buf_printf(out, "%04d-%02d-%02dT%02d:%02d:%02d", tm.tm_year + 1900, tm.tm_mon + 1, tm.tm_mday, tm.tm_hour,
                tm.tm_min, tm.tm_sec);
     if (v->nanos != 0) {
@@ -104,7 +105,8 @@ static bool date_exists(struct slice text)
     return d >= 1 && d <= days[m - 1] + (m == 2 && leap);
 }
 
-/* time_parse knows offsets and microseconds; it takes small letters, a second 60 and the 31st of any month. */
+/* time_parse handles offsets and microseconds. It also accepts lower case, second 60 and the 31st of any month,
+ * which CEL refuses. */
 struct cel_value cel_timestamp_parse(struct cel_run *r, struct slice text)
 {
     int64_t micros = 0;

@@ -1,3 +1,4 @@
+/* Builds, parses and prints types; see type.h. */
 #include "common/base.h"
 
 #include "common/cel/type.h"

@@ -1,6 +1,5 @@
-/* Types of CEL: what variables are declared with, what the checker finds out, and what type() gives at run time. They
- * are immutable and live in an arena or forever. Two types are the same when they look the same, wherever they stand.
- */
+/* CEL's types, as variables declare them, the checker infers them and type() returns them. They are immutable, and
+ * static or in an arena. Types are compared by structure, not by address. */
 #ifndef COMMON_CEL_TYPE_H
 #define COMMON_CEL_TYPE_H
 
@@ -9,7 +8,7 @@
 #include "common/mem.h"
 
 enum cel_kind {
-    CEL_DYN, /* of types only: whatever the value turns out to be */
+    CEL_DYN, /* types only: any value */
     CEL_ERROR,
     CEL_NULL,
     CEL_BOOL,
@@ -24,14 +23,14 @@ enum cel_kind {
     CEL_TIMESTAMP,
     CEL_TYPE,
     CEL_OPTIONAL,
-    CEL_OPAQUE,  /* of a library or of the caller, told apart by name */
-    CEL_OBJECT,  /* of types only: a map of JSON whose members are declared */
-    CEL_UNKNOWN, /* of types only: the checker has yet to find out; `number` says which */
+    CEL_OPAQUE,  /* of a library or the caller, identified by name */
+    CEL_OBJECT,  /* types only: a JSON object with declared members */
+    CEL_UNKNOWN, /* types only: not inferred yet; `number` identifies it */
 };
 
 struct cel_type;
 
-/* A member of an object: the name in expressions and the key in JSON, which differ where a key is no name. */
+/* A member of an object. Its name in expressions differs from its JSON key if the key is not an identifier. */
 struct cel_field {
     const char *name;
     const char *key; /* NULL: the same */
@@ -43,23 +42,24 @@ struct cel_field {
 struct cel_type {
     enum cel_kind kind;
     const char *name;                                      /* of objects and opaque types */
-    const struct cel_type *parameters[CEL_PARAMETERS_MAX]; /* of a list its elements, of a map keys and values */
+    const struct cel_type *parameters[CEL_PARAMETERS_MAX]; /* a list's element type; a map's key and value types */
     const struct cel_field *fields;
     size_t fields_count;
     unsigned number;
-    uint64_t size_max; /* of values, as cel_size counts, by the schema that declares them; 0 where nothing is counted */
-    uint64_t bytes_min; /* of the shortest of them as JSON */
+    uint64_t size_max;  /* the largest cel_size that the schema allows; 0 if not applicable */
+    uint64_t bytes_min; /* of the shortest value as JSON */
 };
 
-/* The type of a kind without parameters; lists, maps, optionals and types are those of dyn. */
+/* The type of a kind. The parameters of lists, maps, optionals and types are dyn. */
 const struct cel_type *cel_type_plain(enum cel_kind kind);
 const struct cel_type *cel_type_list(struct arena *arena, const struct cel_type *element);
 const struct cel_type *cel_type_map(struct arena *arena, const struct cel_type *key, const struct cel_type *value);
 const struct cel_type *cel_type_optional(struct arena *arena, const struct cel_type *inside);
 
-/* Reads "map(string, list(int))" from the front of `*text`, as cel_type_print writes it. A single capital letter is a
- * type parameter and stands for its entry of `letters`, which `fresh` makes when it is missing; without `fresh` it is
- * dyn. An unknown name is an opaque type. NULL when there is no type, or one nested deeper than anybody needs. */
+/* Reads a type such as "map(string, list(int))" from the front of `*text`, as cel_type_print writes it. A single
+ * capital letter is a type parameter. It resolves to its entry in `letters`, which `fresh` creates if it is missing;
+ * without `fresh` it is dyn. An unknown name is an opaque type. NULL if the text is not a type or is nested too
+ * deeply. */
 struct cel_type_letters {
     const struct cel_type *(*fresh)(void *arg);
     void *arg;

@@ -1,3 +1,4 @@
+/* Type inference; see unify.h. */
 #include "common/base.h"
 
 #include "common/cel/unify.h"
@@ -40,7 +41,7 @@ void unify_undo_to(struct unify *u, size_t mark)
     }
 }
 
-/* Does the unknown type stand within `t`? It would contain itself then. */
+/* The occurs check: true if the unknown type appears in `t`, so that it would contain itself. */
 static bool within(struct unify *u, unsigned number, const struct cel_type *t)
 {
     u->steps++;
@@ -110,7 +111,7 @@ bool unify_assign(struct unify *u, const struct cel_type *to, const struct cel_t
         return takes_null(from->kind == CEL_NULL ? to : from);
     if (to->kind != from->kind || (to->name != NULL && from->name != NULL && strcmp(to->name, from->name) != 0))
         return false;
-    if (to->kind == CEL_TYPE) /* types compare whatever they are of */
+    if (to->kind == CEL_TYPE) /* all type values are comparable */
         return true;
     for (size_t i = 0; i < CEL_PARAMETERS_MAX && to->parameters[i] != NULL && from->parameters[i] != NULL; i++)
         if (!unify_assign(u, to->parameters[i], from->parameters[i]))
@@ -118,7 +119,7 @@ bool unify_assign(struct unify *u, const struct cel_type *to, const struct cel_t
     return true;
 }
 
-#define COPY_STEPS 32 /* what memory for a type counts */
+#define COPY_STEPS 32 /* the charge for allocating a type */
 
 const struct cel_type *unify_resolve(struct unify *u, const struct cel_type *t, bool final)
 {

@@ -1,4 +1,4 @@
-/* URLs as url() and the format "uri" take them: absolute, or a path that begins with '/'. */
+/* Parses URLs for url() and the format "uri": an absolute URL, or a path that begins with '/'. */
 #ifndef COMMON_CEL_URL_H
 #define COMMON_CEL_URL_H
 
@@ -11,7 +11,7 @@ struct url {
     struct slice query;
 };
 
-/* NULL when it is good, else what is wrong. The parts point into `text`. */
+/* Returns NULL, or the reason why the URL is invalid. The parts point into `text`. */
 const char *url_parse(struct slice text, struct url *ret);
 
 #endif

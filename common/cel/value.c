@@ -1,5 +1,5 @@
-/* Equality, order and containers. Equality is that of CEL: numbers by value whatever their kind, values of different
- * kinds are not equal, NaN is equal to nothing. */
+/* Equality, order and containers. Equality follows CEL: numbers of any kind compare by value, other values of
+ * different kinds are unequal, and NaN equals nothing. */
 #include "common/base.h"
 
 #include "common/cel/json_value.h"
@@ -121,8 +121,8 @@ static int order_int(int64_t a, int64_t b) { return (a > b) - (a < b); }
 static int order_uint(uint64_t a, uint64_t b) { return (a > b) - (a < b); }
 static int order_double(double a, double b) { return (a > b) - (a < b); }
 
-/* Within the int's range the double's precision decides, as the language has it: neighbours of large ints are equal
- * then. */
+/* Within the int's range the comparison has a double's precision, as CEL specifies. Neighbouring large ints then
+ * equal the same double. */
 static int order_int_double(int64_t a, double b)
 {
     return b > 0x1p63 ? -1 : b < -0x1p63 ? 1 : order_double((double)a, b);
@@ -198,7 +198,7 @@ static bool maps_equal(struct cel_run *r, struct cel_map *a, struct cel_map *b)
     return true;
 }
 
-/* Containers cost by what is in them: comparing two large trees again and again would else cost next to nothing. */
+/* Containers are charged by their contents. Otherwise comparing two large trees repeatedly would be almost free. */
 static bool containers_equal(struct cel_run *r, const struct cel_value *a, const struct cel_value *b)
 {
     if (!cel_charge(r, MIN(cel_size(a), cel_size(b)) / 10))
@@ -244,10 +244,10 @@ const struct cel_value *cel_list_items(struct cel_run *r, struct cel_list *l)
     return l->items;
 }
 
-#define LINEAR_MAX 8 /* members; of more, an index is made at the first look */
+#define LINEAR_MAX 8 /* members; a larger map is indexed at the first lookup */
 
-/* Equal keys have one hash: whole numbers of any kind as the same 64 bits, which tell apart all that are within either
- * kind's range but for large doubles, and those only meet in a slot. */
+/* Equal keys have the same hash: integers of any kind are hashed as the same 64 bits. Only large doubles can
+ * collide, and the comparison separates them. */
 static uint64_t key_hash(const struct cel_value *key)
 {
     uint64_t number = key->natural;
@@ -268,7 +268,7 @@ static bool keys_equal(const struct cel_value *a, const struct cel_value *b)
     return cel_compare(a, b, &order) && order == 0;
 }
 
-/* The slot where `key` stands or would. */
+/* The slot that has `key`, or the free slot for it. */
 static uint32_t *map_slot(const struct cel_map *m, const struct cel_value *key)
 {
     size_t at = key_hash(key) & (m->slots_count - 1);
@@ -277,7 +277,7 @@ static uint32_t *map_slot(const struct cel_map *m, const struct cel_value *key)
     return &m->slots[at];
 }
 
-/* False when a key stands twice; the first one is found then. */
+/* False if a key is repeated. Lookups then find its first occurrence. */
 static bool map_index(struct cel_run *r, struct cel_map *m)
 {
     bool unique = true;

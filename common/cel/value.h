@@ -1,6 +1,6 @@
-/* Values of CEL while a program runs. They live in the run's arena or point into the caller's JSON, whose lists and
- * objects are looked into only where an expression does. An error is a value too: it goes up until something absorbs
- * it. */
+/* CEL's values at run time. They live in the run's arena or point into the caller's JSON, whose arrays and objects
+ * are converted only when an expression accesses them. An error is a value too, and propagates until an operator
+ * absorbs it. */
 #ifndef COMMON_CEL_VALUE_H
 #define COMMON_CEL_VALUE_H
 
@@ -15,11 +15,11 @@ struct cel_list;
 struct cel_map;
 struct cel_value;
 
-/* What a library says of its own kind of value. */
+/* Describes a library's own kind of value. */
 struct cel_opaque {
     struct cel_type type;
     bool (*equal)(const void *a, const void *b);
-    void (*print)(const void *data, struct buf *out); /* NULL: string() does not take it */
+    void (*print)(const void *data, struct buf *out); /* NULL: string() does not accept it */
 };
 
 struct cel_value {
@@ -54,13 +54,13 @@ struct cel_views;
 struct cel_run {
     struct arena *arena;
     uint64_t cost, cost_max;
-    size_t bytes_max;      /* the arena's total at which the run ends */
+    size_t bytes_max;      /* the run ends when the arena reaches this size */
     size_t work, work_max; /* see cel_work */
-    bool ended;            /* over its budget: nothing absorbs that */
+    bool ended;            /* the budget is exceeded; nothing absorbs this error */
     const struct cel_value *variables;
     struct cel_value *locals;
-    const struct regex *pattern;  /* of the call under way, when it is constant */
-    struct cel_pattern *patterns; /* compiled meanwhile, freed at the end */
+    const struct regex *pattern;  /* of the current call, if it is constant */
+    struct cel_pattern *patterns; /* compiled during the run, freed at its end */
     struct cel_views *views;      /* of JSON containers, each made once */
 };
 
@@ -79,17 +79,17 @@ static inline struct cel_value cel_error(const char *text) { return CEL_VALUE_OF
 struct cel_value cel_error_of(struct cel_run *r, const char *format, ...) PRINTF_ARGS(2, 3);
 struct cel_value cel_no_overload(void);
 
-/* Charges what is about to be done; false when the budget is spent, and then the run has ended. */
+/* Charges in advance. False if the budget is exceeded, which ends the run. */
 bool cel_charge(struct cel_run *r, uint64_t cost);
-/* The same for memory that is about to be taken: the cost limit does not see all of it. */
+/* The same for memory that is about to be allocated, because the cost limit does not cover all of it. */
 bool cel_room(struct cel_run *r, size_t bytes);
-/* Bytes gone through, or as many as take that long. Kubernetes' cost says 1 for what takes a text of megabytes a
- * millisecond, and nothing at all for constants in a loop; this bound is far beyond what an expression within its cost
- * does else. */
+/* The same for work, measured in bytes scanned. Kubernetes charges 1 for some operations that take a millisecond on
+ * megabytes of text, and nothing for constants in a loop. This limit is far above what other expressions do within
+ * their cost. */
 bool cel_work(struct cel_run *r, size_t bytes);
-struct cel_value cel_ended(void); /* what is returned then */
+struct cel_value cel_ended(void); /* the error value of an ended run */
 
-/* Text made piece by piece, within the run's memory. */
+/* Appends text, within the run's memory limit. */
 void cel_append(struct cel_run *r, struct buf *out, struct slice more);
 struct cel_value cel_string_take(struct cel_run *r, struct buf *text); /* moves it into the arena; `text` is released */
 
@@ -97,11 +97,11 @@ struct cel_value cel_list_of(struct cel_run *r, const struct cel_value *items, s
 size_t cel_list_size(const struct cel_list *l);
 const struct cel_value *cel_list_items(struct cel_run *r, struct cel_list *l);
 
-/* Keeps `entries`. An error for a key of another kind than bool, int, uint, string, and for one that stands twice. */
+/* Keeps `entries`. Returns an error for a repeated key, or for a key that is not a bool, int, uint or string. */
 struct cel_value cel_map_of(struct cel_run *r, struct cel_entry *entries, size_t n);
 size_t cel_map_size(const struct cel_map *m);
 const struct cel_entry *cel_map_entries(struct cel_run *r, struct cel_map *m);
-/* False: it has no such key. Numbers find each other by value. */
+/* False if the key is absent. Numbers of different kinds match by value. */
 bool cel_map_find(struct cel_run *r, struct cel_map *m, struct cel_value key, struct cel_value *ret);
 
 struct cel_value cel_optional_of(struct cel_run *r, struct cel_value v);
@@ -112,19 +112,20 @@ bool cel_equal(struct cel_run *r, const struct cel_value *a, const struct cel_va
 /* Numbers of all kinds, strings, bytes, bools, durations and timestamps have an order; false for other pairs, and NaN.
  */
 bool cel_compare(const struct cel_value *a, const struct cel_value *b, int *ret);
-/* As cost is counted: characters, bytes, elements or members; 1 for anything else. */
+/* The size for cost purposes: characters, bytes, elements or members; 1 for any other value. */
 uint64_t cel_size(const struct cel_value *v);
 bool cel_is_zero(const struct cel_value *v); /* as optional.ofNonZeroValue sees it */
 
-/* From JSON as declared: with `type` double "1" is a double, with timestamp a string is one. dyn: whole numbers are
- * ints, others doubles. What does not fit its type is an error value. NULL JSON is null. */
+/* Converts JSON to its declared type: "1" becomes a double if `type` is double, and a string a timestamp if it is
+ * timestamp. For dyn, integers become ints and other numbers doubles. A mismatch gives an error value. NULL JSON is
+ * null. */
 struct cel_value cel_from_json(struct cel_run *r, const struct json *v, const struct cel_type *type);
 /* Timestamps, durations and opaque values become strings, bytes base64. ERR_INVALID for what JSON cannot hold. */
 int cel_to_json(struct cel_run *r, const struct cel_value *v, struct json_doc *d, struct json **ret,
                 struct err *reterr);
 
 size_t cel_text_length(struct slice s); /* in characters */
-/* A message that was cut to its size may end within a character: the text without that. */
+/* Returns the text without a final partial character, which truncation may have left. */
 struct slice cel_whole_characters(const char *text);
 
 #endif

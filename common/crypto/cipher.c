@@ -1,3 +1,4 @@
+/* AES-GCM and AES-CBC through OpenSSL; see cipher.h. */
 #include "common/base.h"
 
 #include "common/crypto/cipher.h"
@@ -5,7 +6,7 @@
 #include <openssl/err.h>
 #include <openssl/evp.h>
 
-/* One run of a cipher: everything that GCM and CBC need, either way. */
+/* The parameters of one encryption or decryption, for GCM or CBC. */
 struct run {
     struct slice key, about, in;
     const uint8_t *nonce;

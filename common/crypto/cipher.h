@@ -1,4 +1,4 @@
-/* Encryption of values with a key that somebody else keeps. OpenSSL's home together with tls.c, pki.c and jwt.c. */
+/* Encrypts values with a key that the caller holds, for encryption at rest. Only common/crypto includes OpenSSL. */
 #ifndef COMMON_CRYPTO_CIPHER_H
 #define COMMON_CRYPTO_CIPHER_H
 
@@ -13,16 +13,15 @@
 /* AES keys have 16, 24 or 32 bytes. */
 static inline bool cipher_key_fits(struct slice key) { return key.size == 16 || key.size == 24 || key.size == 32; }
 
-/* AES-GCM: appends ciphertext and tag. A nonce serves one value only. `about` is not in it, and has to be the same when
- * it is opened. */
+/* AES-GCM: appends the ciphertext and the tag. Never reuse a nonce. `about` is authenticated but not stored, and
+ * decryption needs the same bytes. */
 void cipher_gcm_seal(struct slice key, const uint8_t nonce[CIPHER_GCM_NONCE_SIZE], struct slice about,
                      struct slice plain, struct buf *out);
-/* Appends the plain text. ERR_CORRUPT: another key, another `about`, or other bytes than were made; `out` is as it was.
- */
+/* Appends the plaintext. ERR_CORRUPT if the key, `about` or the ciphertext differs; `out` is then unchanged. */
 int cipher_gcm_open(struct slice key, const uint8_t nonce[CIPHER_GCM_NONCE_SIZE], struct slice about,
                     struct slice sealed, struct buf *out);
 
-/* AES-CBC with the padding of PKCS #7: hides, but does not tell whether somebody has changed the bytes. */
+/* AES-CBC with PKCS #7 padding. It encrypts, but does not detect tampering. */
 void cipher_cbc_seal(struct slice key, const uint8_t iv[CIPHER_CBC_BLOCK_SIZE], struct slice plain, struct buf *out);
 int cipher_cbc_open(struct slice key, const uint8_t iv[CIPHER_CBC_BLOCK_SIZE], struct slice sealed, struct buf *out);
 

@@ -1,5 +1,4 @@
-/* See password.h. Of the variants of bcrypt only "2b" does to every password what Go's does, whose name for it is "2a".
- */
+/* See password.h. Only bcrypt's variant "2b" treats every password as Go's does, although Go calls its variant "2a". */
 #include "common/base.h"
 
 #include "common/crypto/password.h"
@@ -72,7 +71,7 @@ bool password_fits(struct slice password, struct slice hash)
     setting[VARIANT_AT] = 'b';
     if (!run(password, setting, made))
         return false;
-    for (size_t i = 0; i < PASSWORD_HASH_BYTES; i++) /* in the same time wherever they differ */
+    for (size_t i = 0; i < PASSWORD_HASH_BYTES; i++) /* in constant time */
         differ |= (unsigned char)(made[i] ^ setting[i]);
     return differ == 0;
 }

@@ -1,3 +1,4 @@
+/* Parses and signs certificate requests; see pki_csr.h. */
 #include "common/base.h"
 
 #include "common/crypto/pki_csr.h"
@@ -12,7 +13,7 @@
 #include <openssl/x509v3.h>
 
 #define SECURITY_BITS_MIN 80 /* RSA with 1024 bits */
-#define SHORT_S (8 * 3600)   /* what is valid for less does not lose the time by which it is dated back */
+#define SHORT_S (8 * 3600)   /* backdating does not shorten a validity below this */
 
 /* --- reading --- */
 
@@ -25,7 +26,7 @@ static BIO *memory(struct slice pem)
 
 static bool is_signed_by(X509_REQ *request, EVP_PKEY *key)
 {
-#ifdef FUZZING_BUILD_MODE_UNSAFE_FOR_PRODUCTION /* else no mutated request would get any further */
+#ifdef FUZZING_BUILD_MODE_UNSAFE_FOR_PRODUCTION /* otherwise no mutated request would pass */
     (void)request, (void)key;
     return true;
 #else
@@ -33,7 +34,7 @@ static bool is_signed_by(X509_REQ *request, EVP_PKEY *key)
 #endif
 }
 
-/* The request with its key, whose holder made it. */
+/* Parses the request and verifies its signature with its own key. */
 static int parse(struct slice pem, X509_REQ **ret, struct err *reterr)
 {
     BIO *b = memory(pem);
@@ -55,7 +56,7 @@ static int parse(struct slice pem, X509_REQ **ret, struct err *reterr)
     return code;
 }
 
-/* The text of one entry of the subject; NULL: it would be cut to another name. */
+/* The text of one entry of the subject. NULL if a NUL would truncate it to another name. */
 static const char *entry_text(const X509_NAME *subject, int at, struct arena *arena)
 {
     unsigned char *utf8 = NULL;
@@ -83,10 +84,10 @@ static int read_subject(const X509_REQ *request, struct arena *arena, struct pki
     return whole ? 0 : err_set(reterr, ERR_BAD_REQUEST, "a name in the subject is not valid text");
 }
 
-/* The alternative names that certificates are given here; others are left out. *ret NULL: none are asked for. */
+/* The requested alternative names of the supported types. *ret is NULL if none are requested. */
 static int names_of(const X509_REQ *request, GENERAL_NAMES **ret, struct err *reterr)
 {
-    int found = -1; /* stays so when there is no such extension */
+    int found = -1; /* stays -1 if the extension is absent */
     STACK_OF(X509_EXTENSION) *extensions = X509_REQ_get_extensions((X509_REQ *)(uintptr_t)request);
     GENERAL_NAMES *names = X509V3_get_d2i(extensions, NID_subject_alt_name, &found, NULL);
     sk_X509_EXTENSION_pop_free(extensions, X509_EXTENSION_free);
@@ -157,7 +158,7 @@ int pki_csr_read(struct slice pem, struct arena *arena, struct pki_csr *ret, str
 
 /* --- signing --- */
 
-/* Usages by Kubernetes' and OpenSSL's names: of the key, or extended ones. */
+/* Key usages and extended key usages, by their names in Kubernetes and OpenSSL. */
 static const struct {
     const char *name, *value;
     bool extended;
@@ -193,7 +194,7 @@ static int usage_add(const char *name, struct buf *plain, struct buf *extended, 
         struct buf *out = usages[i].extended ? extended : plain;
         if (strcmp(name, usages[i].name) != 0)
             continue;
-        if (out->size == 0 || strstr(out->data, usages[i].value) == NULL) /* two names may say the same */
+        if (out->size == 0 || strstr(out->data, usages[i].value) == NULL) /* two names may mean the same usage */
             buf_printf(out, "%s%s", out->size == 0 ? "" : ",", usages[i].value);
         return 0;
     }
@@ -264,7 +265,7 @@ static void print(X509 *certificate, struct buf *out)
     BIO *b = BIO_new(BIO_s_mem());
     char *text = NULL;
     int written = b == NULL ? 0 : PEM_write_bio_X509(b, certificate);
-    ASSERT(written == 1); /* memory alone could be missing */
+    ASSERT(written == 1); /* fails only when out of memory */
     long size = BIO_get_mem_data(b, &text);
     buf_append(out, text, (size_t)size);
     BIO_free(b);

@@ -1,3 +1,4 @@
+/* Checks that a certificate and a private key match, with the error texts of Go's crypto/tls. */
 #include "common/base.h"
 
 #include "common/buf.h"
@@ -10,11 +11,11 @@
 #include <openssl/evp.h>
 #include <openssl/pem.h>
 
-#define PAIR_BYTES_MAX (1024 * 1024) /* of each; what a Secret may hold */
+#define PAIR_BYTES_MAX (1024 * 1024) /* of each; the size limit of a Secret */
 
-/* The first block whose type ends with `wanted`; the types of those before it are listed. */
+/* Finds the first PEM block whose type ends with `wanted`, and lists the types of the skipped blocks. */
 struct search {
-    unsigned char *bytes; /* OpenSSL's; NULL: there is none */
+    unsigned char *bytes; /* allocated by OpenSSL; NULL: not found */
     long size;
     unsigned skipped;
     struct buf types;

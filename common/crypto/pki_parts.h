@@ -7,15 +7,15 @@
 
 #include <openssl/x509.h>
 
-/* For what reads PEM: without a password OpenSSL would ask for one at the terminal, and wait. What is encrypted fails.
- */
+/* For functions that read PEM. Without a password OpenSSL would prompt at the terminal. With this one, encrypted
+ * input fails. */
 #define PKI_NO_PASSWORD ((void *)(uintptr_t)"")
-#define PKI_BACKDATED_S 300 /* clocks of those who judge a certificate may be so late */
+#define PKI_BACKDATED_S 300 /* tolerates verifiers whose clocks are behind */
 
 /* ERR_TLS: `what`, and the reason that OpenSSL gives. */
 int pki_tls_error(struct err *reterr, const char *what);
 int pki_read_key(const char *file, EVP_PKEY **ret, struct err *reterr);
-/* An authority's certificate and key; what was read before a failure is the caller's to free, too. */
+/* Loads a CA's certificate and key. The caller frees both, also after a failure. */
 int pki_load_authority(const char *certificate_file, const char *key_file, X509 **ret_ca, EVP_PKEY **ret_key,
                        struct err *reterr);
 /* A certificate with version, serial number, validity and public key; subject and extensions are the caller's. */

@@ -1,3 +1,4 @@
+/* Creates certificate requests and hashes CA keys; see pki_request.h. */
 #include "common/base.h"
 
 #include "common/crypto/pki.h"
@@ -32,10 +33,10 @@ static bool add_names(X509_REQ *r, const struct pki_wanted *w)
     char text[512];
     if (w->dns_name == NULL && w->address == NULL)
         return true;
-    (void)snprintf(text, sizeof text, "%s%s%s%s%s",
-                   w->dns_name == NULL ? "" : "DNS:", w->dns_name == NULL ? "" : w->dns_name,
-                   w->dns_name == NULL || w->address == NULL ? "" : ",",
-                   w->address == NULL ? "" : "IP:", w->address == NULL ? "" : w->address); /* what is cut is refused */
+    (void)snprintf(
+        text, sizeof text, "%s%s%s%s%s", w->dns_name == NULL ? "" : "DNS:", w->dns_name == NULL ? "" : w->dns_name,
+        w->dns_name == NULL || w->address == NULL ? "" : ",",
+        w->address == NULL ? "" : "IP:", w->address == NULL ? "" : w->address); /* a truncated name is refused */
     X509_EXTENSION *names = X509V3_EXT_conf_nid(NULL, NULL, NID_subject_alt_name, text);
     STACK_OF(X509_EXTENSION) *all = sk_X509_EXTENSION_new_null();
     bool added = names != NULL && sk_X509_EXTENSION_push(all, names) > 0 && X509_REQ_add_extensions(r, all) == 1;

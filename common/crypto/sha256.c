@@ -1,16 +1,17 @@
+/* Incremental SHA-256 through OpenSSL; see sha256.h. */
 #include "common/base.h"
 #include "common/crypto/sha256.h"
 
 #include <openssl/evp.h>
 
-/* An EVP_MD_CTX under our name. */
+/* struct sha256 is an opaque name for EVP_MD_CTX. */
 static EVP_MD_CTX *of(struct sha256 *s) { return (EVP_MD_CTX *)s; }
 
 struct sha256 *sha256_new(void)
 {
     EVP_MD_CTX *c = EVP_MD_CTX_new();
     int good = c != NULL && EVP_DigestInit_ex(c, EVP_sha256(), NULL);
-    ASSERT(good); /* fails for want of memory only, like all that follows */
+    ASSERT(good); /* fails only when out of memory, like the calls below */
     return (struct sha256 *)c;
 }
 

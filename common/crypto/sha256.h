@@ -1,4 +1,4 @@
-/* SHA-256 of bytes that come one after the other. */
+/* Computes SHA-256 incrementally. */
 #ifndef COMMON_CRYPTO_SHA256_H
 #define COMMON_CRYPTO_SHA256_H
 
@@ -11,6 +11,6 @@ struct sha256;
 struct sha256 *sha256_new(void);
 void sha256_add(struct sha256 *s, struct slice bytes);
 void sha256_end(struct sha256 *s, uint8_t ret[SHA256_SIZE]); /* frees it */
-void sha256_free(struct sha256 *s);                          /* instead; NULL is fine */
+void sha256_free(struct sha256 *s);                          /* discards the hash; accepts NULL */
 
 #endif

@@ -1,5 +1,6 @@
-/* Of each kind of text, told by how it begins, one example is the dictionary for those that follow, until the next
- * example: kinds change as their writers do, and an example is worth its memory when it serves many. */
+/* See compressor.h. Texts are grouped into kinds by their first bytes. One example of each kind is the dictionary
+ * for the following texts. It is replaced periodically, because texts change over time, but must serve many texts to
+ * be worth its memory. */
 #include "common/base.h"
 
 #include "common/encoding/compressor.h"
@@ -10,9 +11,9 @@
 
 #define KINDS 64
 #define KIND_BYTES 20         /* {"kind":"Endpoints", and {"kind":"EndpointSli differ */
-#define EXAMPLE_BYTES 16384   /* of its beginning: LZ4's table remembers no more of it */
-#define TEXTS_PER_EXAMPLE 256 /* with fewer examples are a notable part of all, with more the texts grow */
-#define REFUSED_MAX 8         /* then only every so many is tried: noise costs time and gains nothing */
+#define EXAMPLE_BYTES 16384   /* only this prefix is kept: LZ4's table covers no more */
+#define TEXTS_PER_EXAMPLE 256 /* fewer: examples take much memory; more: texts grow */
+#define REFUSED_MAX 8         /* then only one in this many is tried: noise does not compress */
 #define TRIED_EVERY 16
 
 struct dictionary {
@@ -64,8 +65,8 @@ static void example_take(struct example *e, struct slice text)
     dictionary_unref(e->dictionary);
     e->dictionary = d;
     e->texts = 0;
-    (void)LZ4_initStream(&e->loaded, sizeof e->loaded); /* fails for memory that is too small or not aligned */
-    (void)LZ4_loadDict(&e->loaded, d->text, (int)size); /* tells the size that it took */
+    (void)LZ4_initStream(&e->loaded, sizeof e->loaded); /* fails only for small or unaligned memory */
+    (void)LZ4_loadDict(&e->loaded, d->text, (int)size); /* returns the size that it loaded */
 }
 
 static struct example *example_for(struct compressor *c, struct slice text)

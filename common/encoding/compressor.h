@@ -1,23 +1,23 @@
-/* Texts in memory that resemble each other, compressed one by one and read one by one: LZ4 with an earlier text of the
- * same kind as dictionary. Kubernetes' objects become a tenth so, and half without one; reading one back takes half a
- * microsecond. For memory only: no byte of it is written or sent. */
+/* Compresses similar texts in memory, each on its own: LZ4 with an earlier text of the same kind as the dictionary.
+ * Kubernetes' objects shrink to a tenth, compared with a half without a dictionary. Decompressing one takes half a
+ * microsecond. The output is never stored or sent. */
 #ifndef COMMON_ENCODING_COMPRESSOR_H
 #define COMMON_ENCODING_COMPRESSOR_H
 
 #include "common/base.h"
 
 struct compressor;
-struct dictionary; /* immutable; counted by who keeps what was compressed with it */
+struct dictionary; /* immutable; each compressed text holds a reference */
 
 struct compressor *compressor_new(void);
 void compressor_free(struct compressor *c); /* what was compressed stays readable */
 
-/* The compressed bytes, until the next call, and a reference to what reads them; empty, and no reference, when they
- * would be longer than `max`. */
+/* Returns the compressed bytes, valid until the next call, and a reference to their dictionary. If they would be
+ * longer than `max`, returns an empty slice and no reference. */
 struct slice compressor_run(struct compressor *c, struct slice text, size_t max, struct dictionary **ret);
 
-/* Writes the `size` bytes that `packed` was made of. Where memory has changed since and nothing can be read, it writes
- * zeros, which whoever compares hashes will find. Any thread may read. */
+/* Decompresses `packed` into its original `size` bytes. If memory is corrupt and that fails, it writes zeros, which
+ * a comparison of hashes detects. Any thread may call it. */
 void dictionary_read(const struct dictionary *d, struct slice packed, char *out, size_t size);
 void dictionary_unref(struct dictionary *d); /* NULL is fine */
 

@@ -1,4 +1,4 @@
-/* The HTTP client seam: request to response or stream. Real: connections that are kept (uv_links.h) or shared
+/* The HTTP client seam: request to response or stream. Real: connections that are kept (http_pool.h) or shared
  * (http2/calls.h). Simulated: a direct call of a request core. */
 #ifndef COMMON_HTTP_CLIENT_H
 #define COMMON_HTTP_CLIENT_H

@@ -1,5 +1,5 @@
-/* The protocol is gRPC's "PROTOCOL-HTTP2": a message has five bytes before it, and how the call went stands in the
- * trailers. */
+/* The client's side of gRPC's "PROTOCOL-HTTP2"; see grpc.h. A message has a prefix of five bytes, and the call's
+ * status is in the trailers. */
 #include "common/base.h"
 #include "common/hex.h"
 #include "common/http/grpc.h"
@@ -9,7 +9,7 @@
 
 #define PREFIX_BYTES 5 /* compressed or not, and the message's size */
 #define TIMEOUT_MAX_MS 99999999U
-#define SAID_MAX 400 /* bytes of what the server says is wrong */
+#define SAID_MAX 400 /* bytes of the server's error message */
 
 static const struct {
     const char *name;
@@ -22,7 +22,7 @@ static const struct {
 
 /* --- the answer --- */
 
-/* The first end counts; `done` follows when the connection is closed. */
+/* The first result counts. `done` follows when the connection is closed. */
 static void end(struct grpc_call *c, int status, const struct err *why)
 {
     if (c->over)
@@ -45,7 +45,7 @@ static void on_header(struct http2_stream *s, struct slice name, struct slice va
         buf_append(&c->message, value.data, MIN(value.size, (size_t)SAID_MAX));
 }
 
-/* Messages of a stream are passed on where they lie; only what comes in pieces is gathered. */
+/* Delivers a stream's messages in place. Only a message that arrives in pieces is buffered. */
 static void take_messages(struct grpc_call *c, struct slice bytes)
 {
     const bool gathers = c->body.size > 0;
@@ -86,7 +86,7 @@ static void on_data(struct http2_stream *s, struct slice bytes)
         buf_append_slice(&c->body, bytes);
 }
 
-/* In place: "%41" is A; what is no such pair stays. */
+/* Decodes in place. An invalid escape is left as it is. */
 static void percent_decode(struct buf *b)
 {
     size_t to = 0;
@@ -135,8 +135,8 @@ static void on_done(struct http2_stream *s, int status, const struct err *why)
 {
     struct grpc_call *c = s->data;
     struct err err;
-    status = status == ERR_BUSY ? ERR_UNAVAILABLE : status; /* its code for both */
-    /* A server that refuses may reset what it did not read of the request, after its trailers. */
+    status = status == ERR_BUSY ? ERR_UNAVAILABLE : status; /* gRPC has one code for both */
+    /* A server that refuses a call may reset the unread rest of the request after its trailers. */
     if (status == 0 || (status == ERR_UNAVAILABLE && c->code > GRPC_OK))
         status = answer_take(c, &err);
     else
@@ -148,7 +148,7 @@ static void on_done(struct http2_stream *s, int status, const struct err *why)
 static void on_closed(struct http2 *h, const struct err *why)
 {
     struct grpc_call *c = h->data;
-    (void)why; /* told by on_done */
+    (void)why; /* reported by on_done */
     loop_timer_stop(&c->env->loop, &c->timer);
     buf_release(&c->framed);
     buf_release(&c->body);

@@ -1,5 +1,5 @@
-/* gRPC, calls of a client: one message there, one back or a stream of them, over a connection of its own (HTTP/2, plain
- * or TLS). */
+/* A gRPC client. A call sends one message and receives one message or a stream. Each call has its own HTTP/2
+ * connection, plain or TLS. */
 #ifndef COMMON_HTTP_GRPC_H
 #define COMMON_HTTP_GRPC_H
 
@@ -8,10 +8,10 @@
 #include "common/env/env.h"
 #include "common/http/http2/http2.h"
 
-#define GRPC_MESSAGE_MAX (4 * 1024 * 1024) /* of an answer, as gRPC's own libraries have it */
+#define GRPC_MESSAGE_MAX (4 * 1024 * 1024) /* of a response, as in gRPC's own libraries */
 
 /* clang-format off */
-/*  code                   number  error            as people read it */
+/*  code                   number  error            name */
 #define GRPC_TABLE(X)                                                         \
     X(GRPC_OK,                   0, 0,                "OK")                   \
     X(GRPC_CANCELED,             1, ERR_CANCELED,     "Canceled")             \
@@ -36,7 +36,7 @@ enum grpc_status {
 #define X(code, number, err, name) code = number,
     GRPC_TABLE(X)
 #undef X
-        GRPC_STATUS_NONE = -1, /* the server gave none: it could not be reached, or did not answer in time */
+        GRPC_STATUS_NONE = -1, /* no status: the server was unreachable or timed out */
 };
 
 struct grpc_call {
@@ -44,20 +44,20 @@ struct grpc_call {
     struct tls *tls;      /* NULL: plain */
     const char *method;   /* "/csi.v1.Identity/Probe" */
     struct slice request; /* a message */
-    const char *token;    /* header "token", by which etcd knows who asks; NULL: none */
-    unsigned timeout_ms;  /* of the whole call, which the server hears of; of a stream 0: none, else at least 1 */
-    /* Of a stream: each message, as it comes; borrowed. It may have `message_max` bytes. */
+    const char *token;    /* the header "token", which identifies the user to etcd; NULL: none */
+    unsigned timeout_ms;  /* of the whole call, sent to the server; only a stream may have 0: none */
+    /* For a stream: called with each message, which is borrowed and has at most `message_max` bytes. */
     void (*on_message)(struct grpc_call *c, struct slice message);
     size_t message_max;
-    /* Once, not inside a call of this header. `status` is 0 or why there is no answer; what a server refused reads "rpc
-     * error: code = NotFound desc = …". ERR_TOO_LARGE: its answer has more than GRPC_MESSAGE_MAX bytes. */
+    /* Called once, never inside a function of this header. `status` is 0 or the error. A server's error reads "rpc
+     * error: code = NotFound desc = …". ERR_TOO_LARGE: the response has more than GRPC_MESSAGE_MAX bytes. */
     void (*done)(struct grpc_call *c, int status, const struct err *why);
     void *data; /* of the caller */
 
     enum grpc_status code;
-    struct buf response; /* the message, of a call with one; released by the caller */
+    struct buf response; /* the response of a unary call; the caller releases it */
 
-    struct env *env; /* this and what follows is of grpc.c */
+    struct env *env; /* private from here on */
     struct http2 connection;
     struct http2_stream stream;
     struct timer timer;
@@ -68,8 +68,8 @@ struct grpc_call {
     struct err why;
 };
 
-const char *grpc_name(enum grpc_status code); /* as people read it */
+const char *grpc_name(enum grpc_status code); /* such as "NotFound" */
 void grpc_call_start(struct env *env, struct grpc_call *c);
-void grpc_call_cancel(struct grpc_call *c); /* before done, which follows, mostly with ERR_CANCELED */
+void grpc_call_cancel(struct grpc_call *c); /* before `done`, which follows, usually with ERR_CANCELED */
 
 #endif

@@ -1,4 +1,4 @@
-/* The protocol is gRPC's "PROTOCOL-HTTP2". */
+/* The server's side of gRPC's "PROTOCOL-HTTP2"; see grpc_serving.h. */
 #include "common/base.h"
 #include "common/http/grpc_serving.h"
 #include "common/mem.h"
@@ -77,7 +77,7 @@ static void refuse(struct grpc_serving *g, enum grpc_status status, const char *
     grpc_finish(g, status, slice_str(why));
 }
 
-/* Messages are passed on where they lie; only one that comes in pieces is gathered. */
+/* Delivers messages in place. Only a message that arrives in pieces is buffered. */
 static void take_messages(struct grpc_serving *g, struct slice bytes)
 {
     const bool gathers = g->in.size > 0;
@@ -105,7 +105,7 @@ static void take_messages(struct grpc_serving *g, struct slice bytes)
         buf_append_slice(&g->in, rest);
 }
 
-/* The window counts bytes, so the room of a long message must not stay with the beginning of the next. */
+/* The window counts bytes, so the start of the next message must not keep the capacity of a long one. */
 static void shrink(struct buf *b)
 {
     struct buf small = {0};
@@ -205,7 +205,7 @@ struct buf *grpc_message_begin(struct grpc_serving *g, size_t *ret_mark)
 
 void grpc_message_end(struct grpc_serving *g, size_t mark)
 {
-    if (g->over) /* grpc_out may have dropped what the mark stood in */
+    if (g->over) /* grpc_out may have dropped the marked bytes */
         return;
     struct buf *out = g->carrier != NULL ? &g->out : &g->exchange.out;
     const size_t size = out->size - mark;
@@ -257,7 +257,7 @@ void grpc_cut(struct grpc_serving *g)
         http2_exchange_reset(&g->exchange);
 }
 
-/* A status message is printable ASCII, with "%" before what is not. */
+/* A status message is printable ASCII. Other bytes are percent-encoded. */
 static void percent_encode(struct slice text, struct buf *out)
 {
     for (size_t i = 0; i < text.size; i++) {

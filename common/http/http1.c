@@ -1,3 +1,4 @@
+/* Parses HTTP/1.1 requests with llhttp; see http1.h. */
 #include "common/base.h"
 
 #include "common/http/http1.h"
@@ -7,7 +8,7 @@
 #include <strings.h>
 
 #define HEADERS_STEP 16
-#define HEAD_TIMES_READ 4 /* so many times the limit of a head are read before it is told that it is too large */
+#define HEAD_TIMES_READ 4 /* an oversized head is read up to this multiple of the limit */
 #define BODY_KEPT_BYTES (16 * 1024)
 
 struct reader {
@@ -18,7 +19,7 @@ struct reader {
     struct http_header *headers;
     size_t header_room;
     bool in_body, whole;
-    enum http1_event why; /* of the callback that ended reading */
+    enum http1_event why; /* set by the callback that stopped the parser */
 };
 
 /* --- what the library tells --- */
@@ -71,7 +72,7 @@ static int on_name(llhttp_t *parser, const char *at, size_t size)
 {
     struct reader *r = parser->data;
     struct http1_request *q = &r->h->request;
-    if (r->in_body) /* a trailer: nobody asks for it */
+    if (r->in_body) /* trailers are ignored */
         return 0;
     q->too_many_headers = q->too_many_headers || q->header_count == r->limits.headers;
     if (q->header_count == r->header_room && !q->too_many_headers) {
@@ -108,7 +109,7 @@ static int on_header_end(llhttp_t *parser)
     return 0;
 }
 
-/* The texts do not move any more. */
+/* Called when `texts` can no longer move. */
 static void point_at_texts(struct reader *r)
 {
     struct http1_request *q = &r->h->request;
@@ -124,8 +125,8 @@ static void point_at_texts(struct reader *r)
     }
 }
 
-/* Two ways to tell where the body ends: whoever stands before us may have taken the other one, and what follows for a
- * request of somebody else (RFC 9112, section 6.3). The library refuses most of them itself. */
+/* Refuses ambiguous framing. A proxy in front may have chosen the other length, which allows request smuggling (RFC
+ * 9112, section 6.3). llhttp refuses most such requests itself. */
 static bool read_framing(struct http1_request *q)
 {
     unsigned ways = 0;
@@ -137,8 +138,7 @@ static bool read_framing(struct http1_request *q)
         if (coding &&
             (one->value.size != strlen("chunked") || strncasecmp(one->value.data, "chunked", one->value.size) != 0))
             return false;
-        for (size_t at = 0; length && at < one->value.size;
-             at++) /* digits of a number that fits, as the library has seen */
+        for (size_t at = 0; length && at < one->value.size; at++) /* llhttp has validated the number */
             q->length = q->length * 10 + (uint64_t)(one->value.data[at] - '0');
         q->has_body = coding || q->length > 0;
         ways++;
@@ -152,7 +152,7 @@ static int on_head_end(llhttp_t *parser)
     struct http1_request *q = &r->h->request;
     q->method = llhttp_method_name((llhttp_method_t)llhttp_get_method(parser));
     q->line_bytes += strlen(q->method) + strlen("  HTTP/1.1\r\n");
-    q->is_1_1 = llhttp_get_http_minor(parser) >= 1; /* the library refuses what is not 1 before it */
+    q->is_1_1 = llhttp_get_http_minor(parser) >= 1; /* llhttp refuses other major versions */
     q->keeps_alive = llhttp_should_keep_alive(parser) == 1;
     r->in_body = true;
     point_at_texts(r);
@@ -219,7 +219,7 @@ void http1_forget_body(struct http1 *h)
         buf_release(&h->request.body);
 }
 
-/* "BREW /coffee": everything else about the line is right. */
+/* True for a line such as "BREW /coffee", in which only the method is wrong. */
 static bool looks_like_a_request(struct slice line)
 {
     size_t i = 0;
@@ -245,7 +245,7 @@ enum http1_event http1_read(struct http1 *h, struct slice *bytes)
 {
     struct reader *r = h->impl;
     const struct slice all = bytes->data == NULL ? SLICE("") : *bytes;
-    if (all.size == 0 && !r->in_body) /* what follows a head may follow without a byte */
+    if (all.size == 0 && !r->in_body) /* a request can complete after its head without more bytes */
         return HTTP1_MORE;
     const llhttp_errno_t rv = llhttp_execute(&r->parser, all.data, all.size);
     if (rv == HPE_OK) {
@@ -253,7 +253,7 @@ enum http1_event http1_read(struct http1 *h, struct slice *bytes)
         return HTTP1_MORE;
     }
     if (rv != HPE_PAUSED) {
-        if (!r->in_body) { /* texts of half a head are nowhere */
+        if (!r->in_body) { /* an incomplete head has no valid texts */
             h->request.target = (struct slice){0};
             h->request.header_count = 0;
         }

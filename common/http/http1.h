@@ -1,7 +1,7 @@
-/* Reads requests of HTTP/1.1 (RFC 9112) from a stream of bytes. Pure; the home of llhttp.
+/* Parses HTTP/1.1 requests (RFC 9112) from a stream of bytes, for the HTTP server. Pure.
  *
- *   http1_read ─▶ HTTP1_HEAD: who it is from may be judged ─▶ HTTP1_WHOLE: with its body ─▶ http1_read: the next one
- *        └──────────┴▶ one of the errors: nothing more can be read */
+ *   http1_read ─▶ HTTP1_HEAD: the client can be identified ─▶ HTTP1_WHOLE: with the body ─▶ http1_read: the next one
+ *        └──────────┴▶ an error: nothing more can be read */
 #ifndef COMMON_HTTP_HTTP1_H
 #define COMMON_HTTP_HTTP1_H
 
@@ -16,8 +16,8 @@ enum http1_event {
     /* errors */
     HTTP1_HEAD_TOO_LARGE,
     HTTP1_BODY_TOO_LARGE,
-    HTTP1_BAD_FRAMING, /* two ways to tell where the body ends, or one that cannot be read */
-    HTTP1_BAD_METHOD,  /* it looks like one, and nobody knows it */
+    HTTP1_BAD_FRAMING, /* the body's length is ambiguous or invalid */
+    HTTP1_BAD_METHOD,  /* a well-formed but unknown method */
     HTTP1_MALFORMED,
 };
 
@@ -26,30 +26,30 @@ struct http1_request {
     struct slice target; /* borrowed, like all texts, until the next request begins */
     const struct http_header *headers;
     size_t header_count;
-    size_t line_bytes, header_bytes; /* of the head as it came; beyond the limit not all of it is here */
-    bool too_many_headers;           /* some of them are not here */
+    size_t line_bytes, header_bytes; /* of the head as received; bytes beyond the limit are not kept */
+    bool too_many_headers;           /* some headers were dropped */
     bool is_1_1, keeps_alive;
     bool has_body;
-    uint64_t length; /* of the body, where it is told ahead */
+    uint64_t length; /* of the body, if Content-Length gives it */
     struct buf body;
 };
 
 struct http1 {
     struct http1_request request;
-    bool begun; /* the first byte of `request` is here, and it is not whole yet */
+    bool begun; /* `request` has started and is incomplete */
     void *impl;
 };
 
-/* Of each request as much of its head, as many headers and as long a body. */
+/* The limits for one request. */
 struct http1_limits {
     size_t head_bytes, headers, body_bytes;
 };
 
 void http1_init(struct http1 *h, const struct http1_limits *limits);
 void http1_release(struct http1 *h);
-/* Takes what it reads off `bytes`. After an error it is not called again. */
+/* Consumes what it parses from `bytes`. Do not call it again after an error. */
 enum http1_event http1_read(struct http1 *h, struct slice *bytes);
-void http1_forget_body(struct http1 *h);   /* gives its memory back when it is large: connections wait for long */
+void http1_forget_body(struct http1 *h);   /* frees a large body, because connections stay idle for long */
 const char *http1_status_text(int status); /* "NOT_FOUND"; "" where there is none */
 
 #endif

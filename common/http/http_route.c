@@ -1,3 +1,4 @@
+/* Proxy selection and redirect targets; see http_route.h. */
 #include "common/base.h"
 
 #include "common/http/http_route.h"

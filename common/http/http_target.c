@@ -1,3 +1,4 @@
+/* Parses URLs and checks requests before they are sent; see http_target.h. */
 #include "common/base.h"
 
 #include "common/http/http_target.h"

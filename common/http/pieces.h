@@ -1,15 +1,15 @@
-/* Bytes that wait to be sent, kept where they are: a ring of references. */
+/* A queue of references to bytes that wait to be sent. The HTTP servers use it to avoid copies. */
 #ifndef COMMON_HTTP_PIECES_H
 #define COMMON_HTTP_PIECES_H
 
 #include "common/base.h"
 #include "common/buf.h"
 
-/* A ring, in one piece of memory, none while it is empty. */
+/* A ring in one allocation, which is freed when the ring is empty. */
 struct pieces {
     struct bytes **ring; /* references */
     size_t first, count, capacity;
-    size_t offset; /* already taken of the first */
+    size_t offset; /* bytes already consumed from the first piece */
     size_t bytes;  /* not taken */
 };
 

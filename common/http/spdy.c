@@ -1,4 +1,6 @@
-/*  a control frame:  1, version (15 bits) | type (16) | flags (8), size (24) | size bytes
+/* SPDY/3.1 framing; see spdy.h.
+ *
+ *  a control frame:  1, version (15 bits) | type (16) | flags (8), size (24) | size bytes
  *  a data frame:     0, stream (31 bits)  |             flags (8), size (24) | size bytes */
 #include "common/base.h"
 #include "common/http/spdy.h"
@@ -24,7 +26,7 @@ enum {
     WINDOW_UPDATE = 9
 };
 
-/* Section 2.6.10.1: what header blocks may refer to from the start. N: a text behind its size. */
+/* The compression dictionary for header blocks (section 2.6.10.1). N is a length-prefixed text. */
 #define N(size, text) "\0\0\0" size text
 static const char dictionary[] = N("\7", "options") N("\4", "head") N("\4", "post") N("\3", "put") N("\6", "delete") N(
     "\5", "trace") N("\6", "accept") N("\16", "accept-charset") N("\17", "accept-encoding") N("\17", "accept-language")
@@ -61,9 +63,9 @@ _Static_assert(sizeof dictionary - 1 == 1423, "the dictionary of the protocol");
 
 struct spdy {
     z_stream inflate, deflate;
-    struct buf in, headers;          /* not read yet; the header block handed out last */
-    size_t consumed;                 /* of `in`, by the event handed out last */
-    uint32_t data_stream, data_left; /* the rest of a data frame that is handed out in parts */
+    struct buf in, headers;          /* unparsed input; the last returned header block */
+    size_t consumed;                 /* bytes of `in` that the last event used */
+    uint32_t data_stream, data_left; /* the rest of a data frame that is returned in parts */
     bool data_last;
     struct err failure; /* code 0: none */
 };
@@ -72,7 +74,7 @@ struct spdy *spdy_new(void)
 {
     struct spdy *s = NEW(struct spdy);
     int in = inflateInit(&s->inflate), out = deflateInit(&s->deflate, Z_BEST_SPEED);
-    ASSERT(in == Z_OK); /* only memory can be missing */
+    ASSERT(in == Z_OK); /* fails only when out of memory */
     ASSERT(out == Z_OK);
     out = deflateSetDictionary(&s->deflate, (const Bytef *)dictionary, sizeof dictionary - 1);
     ASSERT(out == Z_OK);
@@ -83,7 +85,7 @@ void spdy_free(struct spdy *s)
 {
     if (s == NULL)
         return;
-    (void)inflateEnd(&s->inflate); /* they say only whether something was left inside */
+    (void)inflateEnd(&s->inflate); /* the result only reports leftover data */
     (void)deflateEnd(&s->deflate);
     buf_release(&s->in);
     buf_release(&s->headers);
@@ -92,7 +94,7 @@ void spdy_free(struct spdy *s)
 
 /* --- reading --- */
 
-/* A block into s->headers. */
+/* Decompresses a block into s->headers. */
 static int block_unpack(struct spdy *s, struct slice block, struct err *reterr)
 {
     z_stream *z = &s->inflate;
@@ -116,7 +118,7 @@ static int block_unpack(struct spdy *s, struct slice block, struct err *reterr)
     return 0;
 }
 
-/* A text behind its size; data NULL: there is none. */
+/* Takes a length-prefixed text. data is NULL if it is truncated. */
 static struct slice text_take(struct slice *rest)
 {
     uint32_t size = rest->size < 4 ? 0 : be32_at(rest->data);
@@ -147,7 +149,7 @@ static int headers_read(struct spdy *s, struct slice block, struct spdy_event *e
     return 0;
 }
 
-/* 1 and an event, 0 for a frame that tells nothing here. */
+/* Returns 1 with an event, or 0 for an ignored frame. */
 static int control_read(struct spdy *s, unsigned type, unsigned flags, struct slice body, struct spdy_event *e,
                         struct err *reterr)
 {
@@ -170,14 +172,14 @@ static int control_read(struct spdy *s, unsigned type, unsigned flags, struct sl
         e->number = be32_at(body.data + 4);
     if (type == SYN_STREAM || type == SYN_REPLY || type == HEADERS) {
         int rv = headers_read(s, slice_from(body, least[type]), e,
-                              reterr); /* also where nobody wants them: they are packed in a row */
+                              reterr); /* even if unused: all blocks share one zlib stream */
         if (rv < 0)
             return rv;
     }
     return type == HEADERS ? 0 : 1;
 }
 
-/* What is there of a data frame. */
+/* Returns the received part of a data frame. */
 static int data_read(struct spdy *s, struct spdy_event *e)
 {
     struct slice rest = slice_from(buf_slice(&s->in), s->consumed);
@@ -291,7 +293,7 @@ void spdy_put_open(struct spdy *s, uint32_t stream, bool last, const struct spdy
     block_pack(s, headers, n, &block);
     put_control(SYN_STREAM, last ? FLAG_LAST : 0, 10 + block.size, out);
     buf_append_be32(out, stream);
-    buf_append_be32(out, 0);    /* belongs to no other */
+    buf_append_be32(out, 0);    /* no associated stream */
     buf_append(out, "\0\0", 2); /* priority, slot */
     buf_append_slice(out, buf_slice(&block));
     buf_release(&block);

@@ -1,6 +1,6 @@
-/* SPDY/3.1 framing (draft-mbelshe-httpbis-spdy-00, section 2) as values, as far as Kubernetes' streams need it: bytes
- * in, events out; no I/O. Both ends are here, the client's for tests. There is no flow control by windows: those
- * clients neither give nor keep any. */
+/* SPDY/3.1 framing (draft-mbelshe-httpbis-spdy-00, section 2), as far as Kubernetes' streams need it. It turns bytes
+ * into events and does no I/O. The client's side exists for tests. There is no flow control, because Kubernetes'
+ * clients neither send nor obey windows. */
 #ifndef COMMON_HTTP_SPDY_H
 #define COMMON_HTTP_SPDY_H
 
@@ -9,7 +9,7 @@
 #include "common/err.h"
 
 #define SPDY_HEADERS_MAX 32               /* of a stream */
-#define SPDY_HEADER_BYTES_MAX (16 * 1024) /* of a header block, unpacked */
+#define SPDY_HEADER_BYTES_MAX (16 * 1024) /* of a header block, decompressed */
 #define SPDY_CONTROL_BYTES_MAX (32 * 1024)
 #define SPDY_STREAM_MAX 0x7fffffffU
 
@@ -17,8 +17,8 @@ enum spdy_kind {
     SPDY_OPEN,  /* `stream` begins, with headers; `last`: nothing will come on it */
     SPDY_REPLY, /* `stream` was accepted */
     SPDY_DATA,  /* `bytes` of `stream`, maybe a part of a frame; `last`: no more will come */
-    SPDY_RESET, /* `stream` ends at once; `number` says why */
-    SPDY_PING,  /* `number` is to be sent back, where the other side chose it */
+    SPDY_RESET, /* `stream` is reset; `number` is the reason */
+    SPDY_PING,  /* echo `number` if the peer chose it */
     SPDY_LEAVE, /* the other side takes no new streams */
 };
 
@@ -28,7 +28,7 @@ struct spdy_header {
     struct slice name, value; /* names are in lower case; several values have a NUL between them */
 };
 
-/* What borrows is valid until the next call. */
+/* Borrowed data is valid until the next call. */
 struct spdy_event {
     enum spdy_kind kind;
     uint32_t stream, number;
@@ -38,13 +38,13 @@ struct spdy_event {
     size_t header_count;
 };
 
-struct spdy; /* one end of a connection: headers are packed over all its frames */
+struct spdy; /* one end of a connection, with its compression state */
 struct spdy *spdy_new(void);
 void spdy_free(struct spdy *s); /* NULL is fine */
 
 /* Takes bytes; then spdy_next until it returns 0. */
 void spdy_feed(struct spdy *s, struct slice bytes);
-/* 1 and an event; 0: more bytes are needed; ERR_FORMAT or ERR_TOO_LARGE: the connection is to be ended. */
+/* Returns 1 with an event, or 0 if more bytes are needed. After ERR_FORMAT or ERR_TOO_LARGE, close the connection. */
 int spdy_next(struct spdy *s, struct spdy_event *ret, struct err *reterr);
 struct slice spdy_header_get(const struct spdy_event *e, const char *name); /* data NULL: absent */
 

@@ -1,3 +1,4 @@
+/* Aggregation of ClusterRoles; see aggregation.h. */
 #include "common/base.h"
 
 #include "common/kube/aggregation.h"
@@ -9,7 +10,7 @@ struct gathering {
     struct json_doc *doc;
     const struct json *const *roles;
     size_t count;
-    bool *taken;      /* by index: roles may pick each other, and one may be picked twice */
+    bool *taken;      /* by index: roles may select each other, or be selected twice */
     struct map known; /* the rules that are in `rules`, as text */
     struct json *rules;
 };

@@ -1,3 +1,4 @@
+/* Resource lists and the totals of a pod; see amounts.h. */
 #include "common/base.h"
 
 #include "common/kube/amounts.h"
@@ -62,7 +63,7 @@ void amounts_set(struct amounts *a, struct slice name, struct quantity q)
         *own = q;
 }
 
-/* Nothing takes the form of what comes to it, as Kubernetes has it: 0 and 1Gi are 1Gi. */
+/* As in Kubernetes, zero takes the format of the other operand: 0 plus 1Gi is 1Gi. */
 static void change(struct amounts *a, struct slice name, struct quantity q, int sign)
 {
     struct quantity *own = amounts_get(a, name);
@@ -105,7 +106,7 @@ struct amounts amounts_from_json(struct arena *memory, const struct json *map)
     while (json_next(&i)) {
         struct quantity q;
         if (quantity_parse(json_string(i.value), &q, NULL) == 0)
-            append(&a, i.key, q); /* names stand once in what is stored */
+            append(&a, i.key, q); /* stored names are unique */
     }
     return a;
 }
@@ -149,7 +150,7 @@ void amounts_print(const struct amounts *a, struct buf *out)
     mem_free(list);
 }
 
-/* Of a pod that is being resized; NULL: it is not. */
+/* The state of a pod that is being resized; NULL for any other pod. */
 struct resizing {
     struct map statuses; /* container name → its status */
     bool infeasible;
@@ -178,8 +179,8 @@ static struct amounts sum_of(struct arena *memory, const struct json *spec, cons
         struct amounts one = of_container(memory, i.value, member, r);
         amounts_add_all(&all, &one);
     }
-    /* One that always restarts runs on beside those after it; the others run one by one. A resource that only
-     * the former name is in `all` already. */
+    /* A sidecar keeps running beside the later containers. Other init containers run one at a time. A resource that
+     * only sidecars name is already in `all`. */
     i = json_iterate(json_get(spec, "initContainers"));
     while (json_next(&i)) {
         struct amounts one = of_container(memory, i.value, member, r);
@@ -197,7 +198,7 @@ static struct amounts sum_of(struct arena *memory, const struct json *spec, cons
     }
     amounts_raise(&all, &before);
     struct amounts more = amounts_from_json(memory, overhead ? json_get(spec, "overhead") : NULL);
-    for (size_t k = 0; k < more.count; k++) /* what has no limit gets none from it */
+    for (size_t k = 0; k < more.count; k++) /* overhead does not create a limit */
         if (strcmp(member, "limits") != 0 || amounts_get(&all, more.list[k].name) != NULL)
             amounts_add(&all, more.list[k].name, more.list[k].is);
     return all;

@@ -1,5 +1,4 @@
-/* Amounts of resources by name ("cpu" → 500m), as requests, limits and quotas have them, and what a pod needs in all.
- */
+/* Amounts of resources by name ("cpu" → 500m), as in requests, limits and quotas, and the totals of a pod. Pure. */
 #ifndef COMMON_KUBE_AMOUNTS_H
 #define COMMON_KUBE_AMOUNTS_H
 
@@ -19,10 +18,10 @@ struct amounts {
     struct arena *memory;
     struct amount *list;
     size_t count, capacity;
-    uint32_t *slots; /* of a long list: 2 * capacity positions in it plus one, by the hash of the name; else NULL */
+    uint32_t *slots; /* hash index of a long list: 2 * capacity slots with position + 1; else NULL */
 };
 
-/* A map of names to quantities; what is no quantity is left out. */
+/* Reads a map of names to quantities. Invalid quantities are left out. */
 struct amounts amounts_from_json(struct arena *memory, const struct json *map);
 struct json *amounts_to_json(const struct amounts *a, struct json_doc *d);
 struct quantity *amounts_get(const struct amounts *a, struct slice name); /* NULL: it has none of that name */
@@ -33,12 +32,12 @@ void amounts_subtract_all(struct amounts *a, const struct amounts *less);
 void amounts_raise(struct amounts *a, const struct amounts *least); /* each to the larger of both */
 void amounts_print(const struct amounts *a, struct buf *out);       /* "cpu=1,memory=1Gi", by name */
 
-/* What all containers of a pod together request (`member` "requests") or may use ("limits"): those that run beside each
- * other added, or what one that runs before them needs, if that is more. Its overhead comes on top if `overhead`. */
+/* A pod's total requests (`member` "requests") or limits ("limits"): the sum over the containers that run together,
+ * or an init container's need if that is larger. If `overhead` is set, the pod's overhead is added. */
 struct amounts pod_amounts(struct arena *memory, const struct json *spec, const char *member, bool overhead);
 
-/* What a pod takes of its node: its requests; while it is being resized, of each container the larger of those and of
- * what it has been given. What a node can never give does not count. */
+/* The resources that a pod occupies on its node: its requests. During a resize, each container counts with the
+ * larger of its requested and its allocated amount. An infeasible resize does not count. */
 struct amounts pod_takes(struct arena *memory, const struct json *pod);
 
 #endif

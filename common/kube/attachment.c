@@ -1,3 +1,4 @@
+/* Names for CSI volumes; see attachment.h. */
 #include "common/base.h"
 #include "common/kube/attachment.h"
 

@@ -1,15 +1,15 @@
-/* Names by which volumes of storage drivers are known to all who attach and mount them: Kubernetes computes them, and
- * so must we. Results are of the arena. Pure. */
+/* Computes the names of CSI volumes exactly as Kubernetes does, for the code that attaches and mounts them. Results
+ * live in the arena. Pure. */
 #ifndef COMMON_KUBE_ATTACHMENT_H
 #define COMMON_KUBE_ATTACHMENT_H
 
 #include "common/base.h"
 #include "common/mem.h"
 
-/* Of the VolumeAttachment that stands for a volume on a node: "csi-…". */
+/* The name of the VolumeAttachment for a volume on a node: "csi-…". */
 char *attachment_name(struct arena *arena, struct slice driver, struct slice handle, struct slice node);
 
-/* Of the volume in the lists of a Node's status. */
+/* The name of the volume in the lists of a Node's status. */
 char *attachment_volume(struct arena *arena, struct slice driver, struct slice handle);
 
 #endif

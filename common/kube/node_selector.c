@@ -1,3 +1,4 @@
+/* Matches nodes against selectors; see node_selector.h. */
 #include "common/base.h"
 
 #include "common/kube/node_selector.h"
@@ -13,7 +14,7 @@ static bool listed(const struct json *values, struct slice value)
     return false;
 }
 
-/* Gt and Lt compare whole numbers; what is none matches nothing. */
+/* Gt and Lt compare integers. Any other text matches nothing. */
 static bool number(struct slice text, int64_t *ret)
 {
     char *end;

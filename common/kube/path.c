@@ -1,3 +1,4 @@
+/* Builds request paths; see path.h. */
 #include "common/base.h"
 
 #include "common/env/http.h"

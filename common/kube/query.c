@@ -1,3 +1,4 @@
+/* Query parameters; see query.h. */
 #include "common/base.h"
 
 #include "common/env/http.h"

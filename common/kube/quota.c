@@ -1,3 +1,4 @@
+/* Quota usage and scopes; see quota.h. */
 #include "common/base.h"
 
 #include "common/env/clock.h"
@@ -10,7 +11,7 @@
 #define CLASS_INFIX ".storageclass.storage.k8s.io/"
 #define NAMES_MAX 6
 
-/* What else than "count/…" is counted of the objects of a resource. */
+/* What quotas count for a resource, besides "count/…". */
 static const struct {
     const char *resource;
     const char *names[NAMES_MAX];
@@ -102,7 +103,7 @@ static void add_compute(struct amounts *a, const struct amounts *requests, const
             amounts_set(a, joined(a, "limits.", limits->list[i].name), limits->list[i].is);
 }
 
-/* A pod that has ended, or should long be gone, uses nothing. */
+/* A pod uses nothing once it has terminated or its deletion is overdue. */
 static bool pod_uses(const struct quota_object *o)
 {
     struct slice phase = json_string_at(o->tree, "status.phase"),
@@ -132,7 +133,7 @@ static void add_service(struct amounts *a, const struct json *spec)
     bool balanced = slice_is(type, "LoadBalancer");
     int64_t ports = 0;
     struct json_iterator i = json_iterate(json_get(spec, "ports"));
-    while (json_next(&i)) /* without allocation those count that somebody asked for */
+    while (json_next(&i)) /* without allocation, only explicit node ports count */
         ports += !balanced || json_bool_at(spec, "allocateLoadBalancerNodePorts", true) ||
                  json_int_at(i.value, "nodePort", 0) != 0;
     amounts_set(a, SLICE("services"), whole(1));
@@ -181,7 +182,7 @@ struct amounts quota_usage(struct arena *memory, const struct quota_object *o)
 
 /* --- scopes --- */
 
-/* No container says anything of processor or memory. */
+/* True if no container has a request or a limit for CPU or memory. */
 static bool is_best_effort(const struct json *spec)
 {
     static const char *const lists[] = {"containers", "initContainers"}, *const members[] = {"requests", "limits"};

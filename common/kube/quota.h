@@ -1,5 +1,5 @@
-/* What resource quotas count of an object, and which quotas count it. Pure; the apiserver charges by it, and the
- * controller counts everything again by the same rules. */
+/* Computes an object's usage of resource quotas, and which quotas apply to it. The API server charges by these
+ * rules, and the controller recounts by them. Pure. */
 #ifndef COMMON_KUBE_QUOTA_H
 #define COMMON_KUBE_QUOTA_H
 
@@ -8,20 +8,20 @@
 
 struct quota_object {
     const char *resource;    /* "pods", "deployments.apps" */
-    const struct json *tree; /* NULL: only that it is there is known, which is enough where objects are counted alone */
+    const struct json *tree; /* NULL: only its existence is known, which suffices for object counts */
     int64_t now_us;
 };
 
-/* Does a quota that bounds `name` ("requests.cpu", "count/jobs.batch") count objects of the resource by it? */
+/* True if objects of the resource count towards the quota entry `name` ("requests.cpu", "count/jobs.batch"). */
 bool quota_counts(const char *resource, struct slice name);
-/* Is it enough to know that the objects are there? */
+/* True if quotas count only the number of these objects. */
 bool quota_counts_objects_alone(const char *resource);
-/* The object's part in all that quotas may bound. */
+/* The object's usage of everything that quotas can limit. */
 struct amounts quota_usage(struct arena *memory, const struct quota_object *o);
-/* Do the quota's scopes take the object in? `spec` is the quota's. */
+/* True if the object matches the scopes in the quota's `spec`. */
 bool quota_takes(const struct json *spec, const struct quota_object *o);
-/* "must specify limits.cpu for: a,b; memory for: a": pods say of each container what a quota with `bounded` (a map of
- * names) counts. False: nothing is missing. */
+/* Every container of a pod must specify the resources in `bounded`, a quota's map of names. Reports "must specify
+ * limits.cpu for: a,b; memory for: a", or returns false if nothing is missing. */
 bool quota_misses(const struct quota_object *o, const struct json *bounded, struct buf *out);
 
 #endif

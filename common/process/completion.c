@@ -3,7 +3,7 @@
 
 #include "common/process/completion.h"
 
-#define FLAGS_MAX 256 /* different ones of a program */
+#define FLAGS_MAX 256 /* distinct flags of a program */
 
 /* PROGRAM stands for the program's name. */
 static const char function_begin[] =
@@ -15,7 +15,7 @@ static const char function_begin[] =
     "    if [[ $word == --*=* ]]; then prev=${word%%=*} before=${word%%=*}= word=${word#*=}; fi\n"
     "    for ((i = 1; i < COMP_CWORD; i++)); do\n"
     "        case ${COMP_WORDS[i]} in\n";
-/* Between them: flags that take a value. */
+/* The flags that take a value go between these two parts. */
 static const char function_count[] =
     ") [[ ${COMP_WORDS[i+1]} == = ]] && i=$((i + 1)); i=$((i + 1)) ;;\n"
     "        -* | =) ;;\n"
@@ -29,7 +29,8 @@ static const char function_end[] = "            esac\n        fi ;;\n    esac\n"
 static const char zsh_begin[] = "#compdef PROGRAM\n"
                                 "whence compdef >/dev/null || { autoload -U compinit && compinit; }\n"
                                 "autoload -U +X bashcompinit && bashcompinit\n";
-/* In a folder of functions it is first read when somebody presses the tabulator, who waits for an answer. */
+/* In a directory of functions, zsh first reads the script when the user presses Tab, so it must also complete at
+ * once. */
 static const char zsh_end[] = "[[ ${funcstack[1]} != _PROGRAM ]] || _bash_complete -o default -F _PROGRAM\n";
 
 static void put_text(struct buf *out, const char *text, const char *program)
@@ -44,7 +45,7 @@ static void put_text(struct buf *out, const char *text, const char *program)
 
 /* --- flags that take a value --- */
 
-/* Two verbs may have a flag of one name, of which only one takes a value: then it counts as one that takes none. */
+/* If two verbs have a flag of the same name and only one takes a value, the flag counts as taking none. */
 static size_t add_flags(const struct flag *flags, const struct flag *all[FLAGS_MAX], size_t count)
 {
     for (const struct flag *f = flags; f->name != NULL; f++) {
@@ -78,8 +79,7 @@ static void put_flag(struct buf *out, const struct flag *f)
         buf_printf(out, " | -%c", f->letter);
 }
 
-/* What may follow a flag; of verbs for which that is something else, in a row of their own. True: something is known.
- */
+/* Prints a flag's values, with a separate row for each verb whose values differ. True if any values are known. */
 static bool put_values(struct buf *out, const struct completion *c, const struct flag *f)
 {
     struct buf usual = {0}, own = {0}, rows = {0};
@@ -129,7 +129,7 @@ static void put_flag_names(struct buf *out, const char *verb, const struct flag 
     buf_append_str(out, "' ;;\n");
 }
 
-/* Those at the beginning and behind a bar. */
+/* The words at the start of the usage and after each '|'. */
 static void put_first_words(struct buf *out, const char *arguments)
 {
     static const char small[] = "abcdefghijklmnopqrstuvwxyz0123456789-";

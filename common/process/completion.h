@@ -1,5 +1,5 @@
-/* A script by which bash or zsh complete a program's command line: verbs, then what a verb is about, after a dash its
- * flags, and after a flag its values; where nothing is known the shell offers files. Pure. */
+/* Generates the bash and zsh completion scripts of `keelson` and `rsctl`. They complete verbs, their arguments,
+ * flags and flag values, and otherwise file names. Pure. */
 #ifndef COMMON_PROCESS_COMPLETION_H
 #define COMMON_PROCESS_COMPLETION_H
 
@@ -9,15 +9,16 @@
 
 struct completion_verb {
     const char *name;
-    const char *arguments;    /* as in its usage: "save FILE | status FILE"; small words are typed as they stand */
-    const struct flag *flags; /* ends with a row without a name; --help goes without saying */
+    const char *arguments;    /* as in its usage: "save FILE | status FILE"; lower-case words are literal */
+    const struct flag *flags; /* ends with a nameless row; --help is implied */
 };
 
 struct completion {
     const char *program;
     const struct completion_verb *verbs; /* ends with a row without a name */
-    const struct flag *flags;            /* those that may stand before a verb */
-    /* Appends what a flag of `verb` ("": before one) may be, with blanks between; nothing: something else. */
+    const struct flag *flags;            /* flags that may precede the verb */
+    /* Appends the possible values of a flag of `verb` ("": before any verb), separated by spaces. Appends nothing if
+     * they are unknown. */
     void (*values)(const char *verb, const char *flag, struct buf *out);
 };
 

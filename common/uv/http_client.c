@@ -5,18 +5,18 @@
 #include "common/http/http_target.h"
 #include "common/mem.h"
 #include "common/uv/uv_env.h"
-#include "common/uv/uv_links.h"
+#include "common/uv/http_pool.h"
 #include "common/uv/uv_share.h"
 
 struct uv_http {
     struct uv_share share;
-    struct uv_links *links;
+    struct http_pool *pool;
     struct http2_calls *shared;
     struct http_redirects redirects;
 };
 
 /* Its server speaks HTTP/1.1 alone. */
-static void start_alone(void *arg, struct http_call *c) { uv_links_start(((struct uv_http *)arg)->links, c); }
+static void start_alone(void *arg, struct http_call *c) { http_pool_start(((struct uv_http *)arg)->pool, c); }
 
 static void start(void *impl, struct http_call *c)
 {
@@ -27,8 +27,8 @@ static void start(void *impl, struct http_call *c)
     }
     /* An invalid request goes to the HTTP/1.1 client, which refuses it. */
     if (!c->shares || !http_request_is_sendable(slice_str(c->url), c->headers, c->header_count) ||
-        !uv_links_is_number(c) || !http2_calls_start(h->shared, c))
-        uv_links_start(h->links, c);
+        !http_pool_host_is_ip(c) || !http2_calls_start(h->shared, c))
+        http_pool_start(h->pool, c);
 }
 
 static void cancel(void *impl, struct http_call *c)
@@ -39,14 +39,14 @@ static void cancel(void *impl, struct http_call *c)
     else if (c->shared)
         http2_calls_cancel(c);
     else
-        uv_links_cancel(c);
+        http_pool_cancel(c);
 }
 
 static void http_close(void *seam)
 {
     struct uv_http *h = seam;
     http2_calls_free(h->shared);
-    uv_links_free(h->links);
+    http_pool_free(h->pool);
     http_redirects_release(&h->redirects);
     mem_free(h);
 }
@@ -57,8 +57,8 @@ void uv_env_add_http(struct uv_env *uv)
     struct uv_http *h = NEW(struct uv_http);
     struct env *env = uv_env_env(uv);
     env->http = (struct http_client){&ops, h};
-    h->links = uv_links_new(uv, &h->share);
-    h->redirects = (struct http_redirects){.env = env, .links = h->links};
+    h->pool = http_pool_new(uv, &h->share);
+    h->redirects = (struct http_redirects){.env = env, .pool = h->pool};
     list_init(&h->redirects.calls);
     h->shared = http2_calls_new(env, start_alone, h);
     uv_env_add(uv, http_close, h);

@@ -1,9 +1,10 @@
+/* Follows redirects; see http_redirect.h. */
 #include "common/base.h"
 
 #include "common/uv/http_redirect.h"
 #include "common/http/http_route.h"
 #include "common/mem.h"
-#include "common/uv/uv_links.h"
+#include "common/uv/http_pool.h"
 
 struct redirected {
     struct http_redirects *all;
@@ -77,7 +78,7 @@ static void hop_done(struct http_call *hop, int status, const struct err *why)
     if (status == 0 && r->location.size > 0 && ((code >= 301 && code <= 303) || code == 307 || code == 308)) {
         const char *reason = redirect(r);
         if (reason == NULL) {
-            uv_links_start(r->all->links, hop);
+            http_pool_start(r->all->pool, hop);
             return;
         }
         status = err_set(&refused, ERR_IO, "%s %s: %s", c->method, c->url, reason);
@@ -112,14 +113,14 @@ void http_redirects_start(struct http_redirects *all, struct http_call *c)
     c->impl = r;
     c->http_status = 0;
     list_push_back(&all->calls, &r->link);
-    uv_links_start(all->links, &r->hop);
+    http_pool_start(all->pool, &r->hop);
 }
 
 void http_redirects_cancel(struct http_call *c)
 {
     struct redirected *r = c->impl;
     if (r != NULL)
-        uv_links_cancel(&r->hop);
+        http_pool_cancel(&r->hop);
 }
 
 void http_redirects_release(struct http_redirects *all)

@@ -9,16 +9,16 @@
 
 #define HTTP_REDIRECTS_MAX 10
 
-struct uv_links;
+struct http_pool;
 
 struct http_redirects {
     struct env *env;
-    struct uv_links *links;
+    struct http_pool *pool;
     struct list calls; /* initialised by the caller */
 };
 
 void http_redirects_start(struct http_redirects *all, struct http_call *c);
 void http_redirects_cancel(struct http_call *c);
-void http_redirects_release(struct http_redirects *all); /* after the links are freed; no callback runs */
+void http_redirects_release(struct http_redirects *all); /* after the connections are freed; no callback runs */
 
 #endif

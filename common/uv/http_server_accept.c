@@ -1,5 +1,5 @@
-/* Connections of an HTTP server, from their acceptance until they know what they speak. A few are accepted in each
- * turn; who is left waits in the kernel's queue. */
+/* Handles an HTTP server's connections from accept until their protocol is known. It accepts a few in each
+ * event-loop iteration, and the rest wait in the kernel's queue. */
 #include "common/base.h"
 
 #include "common/uv/http_server_parts.h"
@@ -10,7 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define ACCEPTS_MAX 8 /* in one turn */
+#define ACCEPTS_MAX 8 /* in one event-loop iteration */
 
 void http_connection_over(struct connection *c)
 {
@@ -33,7 +33,7 @@ static void on_open(struct net_conn *net)
     c->protocol->begin(c);
 }
 
-/* Reached only while it shakes hands. */
+/* Called only during the handshake. */
 static void on_close(struct net_conn *net, const struct err *why)
 {
     struct connection *c = net->data;
@@ -63,14 +63,14 @@ static void somebody_waits(uv_poll_t *poll, int status, int events)
     (void)events;
     for (int i = 0; i < ACCEPTS_MAX; i++) {
         if (s->connection_count >= s->options.connections_max) {
-            (void)uv_poll_stop(poll); /* until one goes */
+            (void)uv_poll_stop(poll); /* until a connection closes */
             return;
         }
         int fd = accept4(s->listen_fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
         if (fd < 0 && (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM))
-            (void)uv_poll_stop(poll); /* the same: it would be told again at once */
+            (void)uv_poll_stop(poll); /* likewise, or the poll would fire again at once */
         if (fd < 0)
-            return; /* nobody, or the client has gone again */
+            return; /* no client, or it has disconnected */
         struct connection *c = http_connection_new(s);
         if (uv_net_adopt(uv_env_net(s->uv), fd, s->tls, &c->net, NULL) != 0) /* which has closed it */
             http_connection_over(c);
@@ -100,5 +100,5 @@ int http_server_join(struct http_server *s, const struct net_peer *peer, struct 
         return rv;
     }
     memcpy(ours->net.peer.address, peer->address, sizeof peer->address);
-    return uv_net_adopt(uv_env_net(s->uv), ends[0], NULL, c, reterr); /* at worst the other end hears of its end */
+    return uv_net_adopt(uv_env_net(s->uv), ends[0], NULL, c, reterr); /* at worst the other end sees EOF */
 }

@@ -1,10 +1,10 @@
-/* HTTP/1.1 on the server's port. A connection has one request under way; what its client
- * sends meanwhile waits, and so does what it asks for before it has taken its answers.
+/* The HTTP/1.1 side of the HTTP server. A connection has one request in flight. Pipelined requests wait, and so do
+ * requests of a client that has not read its earlier responses.
  *
- *   head ─▶ body ─▶ handed to the core ─▶ a whole answer, or a stream ─▶ head …
- *     └───────┴▶ refused ─▶ last            └─▶ a tunnel, to the end      └─▶ last
+ *   head ─▶ body ─▶ handed to the core ─▶ a whole response, or a stream ─▶ head …
+ *     └───────┴▶ refused ─▶ last            └─▶ a tunnel, to the end        └─▶ last
  *
- * Last: all is said, the client takes it and goes. */
+ * In the state "last" all output is written, and the connection closes when the client has read it. */
 #include "common/base.h"
 
 #include "common/http/http1.h"
@@ -14,13 +14,13 @@
 
 #include <stdio.h>
 
-#define EARLY_MAX (64 * 1024)    /* of what a client sends before its time; then nothing more is read */
-#define REQUESTS_MAX 32          /* of one connection, in one turn */
-#define UNSENT_MAX (512 * 1024)  /* handed to the connection and not yet the kernel's; beyond it answers wait */
+#define EARLY_MAX (64 * 1024)    /* of pipelined input; then reading pauses */
+#define REQUESTS_MAX 32          /* of one connection in one event-loop iteration */
+#define UNSENT_MAX (512 * 1024)  /* buffered in the connection; beyond it responses wait */
 #define WRITE_BYTES (256 * 1024) /* of a stream, at once */
 #define PARTS_MAX 64
-#define LINGER_MS 1000           /* of silence, after which a client that was refused in the middle has said all */
-#define NOBODYS HTTP_LIMIT_COUNT /* a deadline that nobody counts */
+#define LINGER_MS 1000           /* of silence, after which a refused client has finished sending */
+#define NOBODYS HTTP_LIMIT_COUNT /* a deadline without a metric */
 
 enum state { READS_HEAD, READS_BODY, HANDED, STREAMS, TUNNELS, LAST };
 
@@ -29,20 +29,20 @@ struct h1 {
     struct connection *connection;
     struct http1 in;
     enum state state;
-    bool keeps;           /* the connection, after this answer */
-    bool bare;            /* the answer to a HEAD, which gets no body */
+    bool keeps;           /* keep the connection after this response */
+    bool bare;            /* the response to a HEAD, which has no body */
     bool chunked, ended;  /* of a stream */
-    bool hears;           /* the client may have more to say, which is not read any more */
-    bool silent;          /* it said nothing of that between two looks */
-    bool left;            /* it has closed its side, or the connection */
-    uint64_t deadline_ms; /* for the client to say or take something; 0: none */
+    bool hears;           /* the client may still be sending; that input is discarded */
+    bool silent;          /* no such input arrived between two checks */
+    bool left;            /* the client has closed its side or the connection */
+    uint64_t deadline_ms; /* for the client to send or receive; 0: none */
     enum http_server_limit why;
-    size_t unsent; /* when it was looked at last */
+    size_t unsent; /* at the last check */
 
     struct buf path;
     struct http_body_charge body;
     size_t discarded;
-    struct pieces pieces; /* of the answer */
+    struct pieces pieces; /* of the response */
 
     struct buf early;
     struct deferred go_on, flush;
@@ -71,7 +71,7 @@ static void go_on_soon(struct h1 *h) { loop_defer(&server_of(h)->env->loop, &h->
 
 /* --- answers --- */
 
-/* "404 Not Found", of the library's NOT_FOUND. */
+/* Turns llhttp's NOT_FOUND into "404 Not Found". */
 static void put_status(struct buf *out, int status)
 {
     const char *name = http1_status_text(status);
@@ -82,7 +82,7 @@ static void put_status(struct buf *out, int status)
     }
 }
 
-/* A value that held a line's end would be followed by somebody else's headers. */
+/* A line break in a value would inject headers. */
 static void put_header(struct buf *out, struct slice name, struct slice value)
 {
     for (size_t i = 0; i < value.size; i++)
@@ -93,7 +93,7 @@ static void put_header(struct buf *out, struct slice name, struct slice value)
     buf_append_slice(out, value);
 }
 
-/* Into the server's buffer. `length`: of the body; NULL: the headers say it, or nobody does. */
+/* Writes into the server's buffer. `length` is the body's; NULL if the headers give it or it is unknown. */
 static struct buf *put_head(struct h1 *h, int status, const struct http_header *headers, size_t n, const char *length)
 {
     struct http_server *s = server_of(h);
@@ -125,11 +125,11 @@ static void send_head(struct h1 *h, int status, const struct http_header *header
     net_write(net_of(h), &h->connection->net, &part, 1);
 }
 
-/* The client has taken all that was written. */
+/* Called when the client has received all output. */
 static void taken(struct h1 *h)
 {
     if (h->state == LAST && !h->hears) {
-        h->connection->net.close_gently = true; /* the kernel may hold much of a long answer */
+        h->connection->net.close_gently = true; /* the kernel may hold much of a long response */
         net_close(net_of(h), &h->connection->net, true);
     } else if (h->state == LAST) {
         expect_within(h, LINGER_MS, NOBODYS);
@@ -140,7 +140,7 @@ static void taken(struct h1 *h)
     }
 }
 
-/* The exchange is ours again. */
+/* The core has returned the exchange. */
 static void answered(struct h1 *h)
 {
     h->state = h->keeps && !(h->left && h->early.size == 0) ? READS_HEAD : LAST;
@@ -157,7 +157,7 @@ static void answered(struct h1 *h)
         go_on_soon(h);
 }
 
-/* As much as the connection may hold, or a turn may last; on_drain goes on with it. */
+/* Writes until the connection's buffer is full or the time slice ends. on_drain continues. */
 static void flush(struct h1 *h)
 {
     struct net_conn *net = &h->connection->net;
@@ -220,7 +220,7 @@ static void exchange_write_all(struct http_exchange *x, struct bytes *const *par
     if (h->pieces.bytes >= WRITE_BYTES)
         flush(h);
     else
-        loop_defer(&server_of(h)->env->loop, &h->flush); /* with what else this turn has to say */
+        loop_defer(&server_of(h)->env->loop, &h->flush); /* with the other output of this event-loop iteration */
 }
 
 static void exchange_write(struct http_exchange *x, struct bytes *chunk) { exchange_write_all(x, &chunk, 1); }
@@ -237,7 +237,7 @@ static void exchange_end(struct http_exchange *x, bool clean)
     }
     pieces_drop(&h->pieces);
     h->state = LAST;
-    net_close(net_of(h), &h->connection->net, true); /* without a last chunk: the client sees that it is not whole */
+    net_close(net_of(h), &h->connection->net, true); /* no last chunk, so the client sees the truncation */
 }
 
 static void exchange_respond(struct http_exchange *x, int status, const struct http_header *headers, size_t n,
@@ -328,7 +328,7 @@ static const struct http_exchange_ops exchange_ops = {exchange_respond, exchange
 
 /* --- requests --- */
 
-/* `hears`: the client has not said all, and would miss an answer after which the connection ends at once. */
+/* `hears`: the client is still sending, and would miss the response if the connection closed at once. */
 static void refuse(struct h1 *h, int status, const char *text, bool hears)
 {
     static const struct http_header headers[] = {{SLICE("Content-Type"), SLICE("application/json")},
@@ -340,7 +340,7 @@ static void refuse(struct h1 *h, int status, const char *text, bool hears)
     exchange_respond(&h->x, status, headers, status == 429 ? 2 : 1, slice_str(text), NULL);
 }
 
-/* "http://host/path", which only proxies are sent, is a path here (RFC 9112, section 3.2.2). */
+/* Reduces the absolute form "http://host/path", which is meant for proxies, to its path (RFC 9112, section 3.2.2). */
 static struct slice without_authority(struct slice target)
 {
     const size_t scheme = slice_has_prefix(target, SLICE("http://"))    ? 7
@@ -379,7 +379,7 @@ static void hand_over_head(struct h1 *h, bool hears)
     hand_over(h, server_of(h)->options.on_head_only, (struct slice){0});
 }
 
-/* `arrived`: bytes behind the head. A body that is complete among them costs no more memory. */
+/* `arrived`: the bytes after the head. A body that is complete among them costs no more memory. */
 static void judge_head(struct h1 *h, size_t arrived)
 {
     struct http_server *s = server_of(h);
@@ -440,7 +440,7 @@ static void refuse_unread(struct h1 *h, enum http1_event error)
     refuse(h, status, why, true);
 }
 
-/* Reads a request as far as it is here, and hands it over when it is whole. Returns what is left. */
+/* Parses the available bytes, and passes a complete request to the core. Returns the unused bytes. */
 static struct slice read_request(struct h1 *h, struct slice bytes)
 {
     while (true) {
@@ -486,7 +486,7 @@ static void take(struct h1 *h, struct slice bytes)
         go_on_soon(h);
 }
 
-/* What came too early is next. */
+/* Continues with pipelined input. */
 static void go_on(struct deferred *d)
 {
     struct h1 *h = container_of(d, struct h1, go_on);
@@ -550,8 +550,8 @@ static void on_drain(struct net_conn *net)
         h->x.drained(&h->x);
 }
 
-/* The client has closed its side, or the connection: which of them, only a write would tell. Whoever waits for an
- * answer gets a moment more, as most are on their way. */
+/* The client has closed its side or the whole connection; only a write would show which. A pending response gets a
+ * moment more, because most are about to be sent. */
 static void on_client_end(struct net_conn *net)
 {
     struct h1 *h = net->data;
@@ -617,7 +617,7 @@ static void h1_look(struct connection *c, uint64_t now_ms)
         return;
     }
     if (h->state == LAST && h->hears &&
-        !h->silent) { /* the loop may have been busy: what it said is read before the next look */
+        !h->silent) { /* the loop may have been busy: input is read before the next check */
         h->silent = true;
         return;
     }

@@ -1,7 +1,7 @@
-/* HTTP/2 on the server's port, for clients that ask for it (ALPN). One connection has any number of requests under way.
+/* The HTTP/2 side of the HTTP server, for clients that select it with ALPN. A connection has many requests in flight.
  *
- *   reading ──▶ handed ──▶ answered (whole, or a stream that has begun) ──▶ over
- *                 └──────────┴── the client gave it up, or the connection ended */
+ *   reading ──▶ handed ──▶ answered (a whole response, or the start of a stream) ──▶ over
+ *                 └──────────┴── the client canceled it, or the connection closed */
 #include "common/base.h"
 
 #include "common/http/http2/serving.h"
@@ -10,19 +10,19 @@
 
 #include <stdio.h>
 
-#define RETIRE_AFTER_MS 1000 /* between the two words to a client that is to go elsewhere */
-/* A client keeps one connection for as long as it may, so after a restart all would stay with the servers that came up
- * first. */
+#define RETIRE_AFTER_MS 1000 /* between the two GOAWAY frames */
+/* A client keeps its connection as long as it can. Without a limit, all clients would stay on the servers that
+ * started first. */
 #define LIFE_MIN_MS (15 * 60 * 1000)
-#define LIFE_MORE_MS (15 * 60 * 1000) /* at most, by chance: not all at once */
-#define HEAD_BYTES 480                /* of its words; a watch keeps them for as long as it lasts */
+#define LIFE_MORE_MS (15 * 60 * 1000) /* the random addition, so that clients do not all move at once */
+#define HEAD_BYTES 480                /* of a head's texts; a watch holds them until it ends */
 #define HEADERS_STEP 8                /* most clients send six or seven, and idle watches hold theirs */
 
 struct h2 {
     struct connection *connection;
     struct http2_serving serving;
     struct list streams;
-    uint64_t retire_ms; /* when the client is told to go elsewhere, once or, after `retires`, again */
+    uint64_t retire_ms; /* when to send the first GOAWAY or, after `retires`, the second */
     bool retires;
 };
 
@@ -40,8 +40,8 @@ struct stream {
     struct http_body_charge charge;
     enum { STREAM_READING, STREAM_HANDED, STREAM_BEGUN, STREAM_OVER } state;
     bool is_head;
-    uint64_t deadline_ms; /* for the rest of the request, or for taking some of the answer; 0: none */
-    size_t unsent;        /* when it was looked at last */
+    uint64_t deadline_ms; /* for the rest of the request, or for reading some of the response; 0: none */
+    size_t unsent;        /* at the last check */
 };
 
 static struct stream *of_exchange(struct http_exchange *x) { return container_of(x, struct stream, x); }
@@ -54,7 +54,7 @@ static struct connection *connection_of(const struct stream *s)
 
 /* --- answers --- */
 
-/* What HTTP/2 says in another way (RFC 9113, section 8.2.2). */
+/* Connection-specific headers, which HTTP/2 forbids (RFC 9113, section 8.2.2). */
 static bool is_of_connections(struct slice name)
 {
     static const char *const names[] = {"connection", "keep-alive", "transfer-encoding", "upgrade", "proxy-connection"};
@@ -158,7 +158,7 @@ static void exchange_end(struct http_exchange *x, bool clean)
     expect_taken(s);
 }
 
-/* A stream cannot become a tunnel: who wants one asks over HTTP/1.1. */
+/* A stream cannot become a tunnel. Clients use HTTP/1.1 for that. */
 static const struct http_exchange_ops exchange_ops = {.respond = exchange_respond,
                                                       .begin = exchange_begin,
                                                       .write = exchange_write,

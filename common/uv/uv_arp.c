@@ -1,3 +1,4 @@
+/* Sends gratuitous ARP; see uv_arp.h. */
 #include "common/base.h"
 
 #include "common/uv/uv_arp.h"
@@ -23,8 +24,7 @@ void arp_frame(const uint8_t hardware[ARP_HARDWARE_BYTES], uint32_t address, uin
     memcpy(to += ARP_HARDWARE_BYTES, head, sizeof head);
     memcpy(to += sizeof head, hardware, ARP_HARDWARE_BYTES);
     memcpy(to += ARP_HARDWARE_BYTES, bytes, sizeof bytes);
-    memcpy(to + sizeof bytes + ARP_HARDWARE_BYTES, bytes,
-           sizeof bytes); /* who is asked for has no hardware address yet */
+    memcpy(to + sizeof bytes + ARP_HARDWARE_BYTES, bytes, sizeof bytes); /* the target hardware address is empty */
 }
 
 static bool has_address(const struct ifaddrs *all, const char *name)

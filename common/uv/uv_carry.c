@@ -1,3 +1,4 @@
+/* A TCP and UDP proxy in user space; see uv_carry.h. */
 #include "common/base.h"
 
 #include "common/list.h"
@@ -15,10 +16,10 @@
 #include <uv.h>
 
 #define PIECE_BYTES 65536 /* the largest datagram, too */
-#define ROUNDS_MAX 16     /* before others get their turn */
+#define ROUNDS_MAX 16     /* before other connections are served */
 #define BACKLOG 512
-#define FULL_MS 100    /* while the process has no descriptor left */
-#define FLOWS_MAX 4096 /* UDP clients at a time; others are not heard */
+#define FULL_MS 100    /* the pause while the process is out of descriptors */
+#define FLOWS_MAX 4096 /* UDP clients at a time; others are ignored */
 #define FLOW_SILENCE_MS 30000
 
 struct uv_carry {
@@ -55,7 +56,7 @@ static int open_towards(bool udp, struct carry_address to)
     return fd;
 }
 
-/* Its client is told at once, not as if all had been said. */
+/* Closes with RST, so that the client does not see a normal end. */
 static void reset(int fd)
 {
     const struct linger now = {.l_onoff = 1};
@@ -70,9 +71,9 @@ struct end {
     struct pair *pair;
     uv_poll_t poll;
     int fd;
-    char *bytes; /* that it said and the other one has not taken yet */
+    char *bytes; /* received from this end, not yet sent to the other */
     size_t begin, size;
-    bool said_all, told_all; /* told_all: the other one knows it */
+    bool said_all, told_all; /* EOF was read; EOF was passed on */
 };
 
 struct pair {
@@ -136,7 +137,7 @@ static bool end_open(struct pair *p, enum side s, int fd)
     return true;
 }
 
-/* From one to the other, as far as it goes now. False: the connection is broken. */
+/* Copies as much as possible now. False if the connection is broken. */
 static bool carry(struct end *from, struct end *to)
 {
     for (unsigned round = 0; round < ROUNDS_MAX; round++) {
@@ -159,7 +160,7 @@ static bool carry(struct end *from, struct end *to)
         }
         if (from->said_all && from->size == 0) {
             if (!from->told_all)
-                (void)shutdown(to->fd, SHUT_WR); /* it may have gone, which its own end tells */
+                (void)shutdown(to->fd, SHUT_WR); /* the peer may be gone, which its own read shows */
             from->told_all = true;
             return true;
         }
@@ -175,13 +176,13 @@ static void await(struct pair *p)
         const struct end *other = &p->ends[1 - s];
         struct end *e = &p->ends[s];
         int events = (e->said_all || e->size > 0 ? 0 : UV_READABLE) | (other->size > 0 ? UV_WRITABLE : 0);
-        if (!p->connected) /* what the client says meanwhile waits in the kernel */
+        if (!p->connected) /* the client's input waits in the kernel */
             events = s == SERVER ? UV_WRITABLE : 0;
         if (e->size == 0 && e->bytes != NULL) { /* most connections are quiet most of the time */
             mem_free(e->bytes);
             e->bytes = NULL;
         }
-        if (events == 0) /* a hang-up would wake us for ever */
+        if (events == 0) /* a hang-up would wake the loop forever */
             (void)uv_poll_stop(&e->poll);
         else
             (void)uv_poll_start(&e->poll, events, on_end);
@@ -230,7 +231,7 @@ static void on_end(uv_poll_t *poll, int status, int events)
     struct end *e = poll->data;
     struct pair *p = e->pair;
     if (p->connected) {
-        (void)events; /* both ways are tried: each has its own end */
+        (void)events; /* both directions are tried: each ends separately */
         if (!carry(&p->ends[CLIENT], &p->ends[SERVER]) || !carry(&p->ends[SERVER], &p->ends[CLIENT]))
             pair_close(p, true);
         else if (p->ends[CLIENT].told_all && p->ends[SERVER].told_all)
@@ -257,7 +258,7 @@ static void accept_some(struct uv_carry *c)
         socklen_t size = sizeof in;
         const int fd = accept4(c->fd, (struct sockaddr *)&in, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd < 0 && errno != EAGAIN && errno != ECONNABORTED && errno != EINTR) {
-            (void)uv_poll_stop(&c->poll); /* he waits, and would wake us for ever */
+            (void)uv_poll_stop(&c->poll); /* the waiting client would wake the loop forever */
             loop_timer_start(&c->env->loop, &c->full, FULL_MS);
         }
         if (fd < 0)
@@ -282,7 +283,7 @@ static void accept_some(struct uv_carry *c)
 struct flow {
     struct uv_carry *owner;
     struct carry_address client, server;
-    struct in_addr asked; /* which of our addresses: others' answers are not his */
+    struct in_addr asked; /* the local address; the client ignores replies from any other */
     uv_poll_t poll;
     int fd;
     struct timer silence;
@@ -312,7 +313,7 @@ static void look_for_silence(struct timer *t)
         loop_timer_start(&f->owner->env->loop, t, f->heard_ms + FLOW_SILENCE_MS - now_ms);
 }
 
-/* One more word beside the bytes: our own address. */
+/* A control message that carries the local address. */
 union word {
     char bytes[CMSG_SPACE(sizeof(struct in_pktinfo))];
     struct cmsghdr head;
@@ -335,7 +336,7 @@ static void answer(const struct flow *f, char *bytes, size_t size)
     (void)sendmsg(f->owner->fd, &m, 0); /* what the kernel refuses is lost, as on any network */
 }
 
-/* < 0: nothing is there, or an earlier answer found nobody. */
+/* Negative if nothing is queued, or an earlier reply was undeliverable. */
 static ssize_t receive(int fd, char *bytes, struct sockaddr_in *ret_from, struct in_addr *ret_asked)
 {
     struct iovec part = {bytes, PIECE_BYTES};
@@ -364,7 +365,8 @@ static void on_answer(uv_poll_t *poll, int status, int events)
     (void)events;
     for (unsigned i = 0; status == 0 && i < ROUNDS_MAX; i++) {
         const ssize_t n = recv(f->fd, bytes, PIECE_BYTES, 0);
-        if (n < 0 && errno != EAGAIN && errno != EINTR) { /* nobody listens there: the next packet chooses anew */
+        if (n < 0 && errno != EAGAIN &&
+            errno != EINTR) { /* the backend is not listening: the next packet chooses again */
             flow_close(f);
             break;
         }

@@ -1,3 +1,4 @@
+/* Drops privileges; see uv_confine.h. */
 #include "common/base.h"
 
 #include "common/uv/uv_confine.h"

@@ -1,3 +1,4 @@
+/* Socket activation; see uv_inherit.h. */
 #include "common/base.h"
 
 #include "common/uv/uv_inherit.h"
@@ -22,7 +23,7 @@ static bool same_address(const struct sockaddr *a, const struct sockaddr *b)
            memcmp(&a6->sin6_addr, &b6->sin6_addr, sizeof a6->sin6_addr) == 0;
 }
 
-/* A connection that has this number by now has the same address, but does not listen. */
+/* A connection that has reused this descriptor has the same address, but does not listen. */
 static bool listens_on(int fd, const struct sockaddr *address)
 {
     struct sockaddr_storage bound = {0};

@@ -1,6 +1,6 @@
-/* Sockets on which whoever started this process listens for it already, as systemd hands them over (sd_listen_fds(3)):
- * LISTEN_FDS descriptors from 3 on, meant for the process LISTEN_PID. Clients may connect before the process serves,
- * and nobody else can take the port. */
+/* Finds the listening sockets that the parent process passed on, as systemd does (sd_listen_fds(3)): LISTEN_FDS
+ * descriptors from 3 on, for the process LISTEN_PID. Clients can connect before the process serves, and no other
+ * process can take the port. */
 #ifndef COMMON_UV_UV_INHERIT_H
 #define COMMON_UV_UV_INHERIT_H
 
@@ -8,7 +8,8 @@
 
 struct sockaddr;
 
-/* The one that listens on `address`, non-blocking, now the caller's. -1: there is none, the caller binds its own. */
+/* Returns the non-blocking socket that listens on `address`, which the caller then owns. -1: there is none, and the
+ * caller binds its own. */
 int uv_inherited_listener(const struct sockaddr *address);
 
 #endif

@@ -1,3 +1,4 @@
+/* Queries netfilter over netlink and socket options; see uv_netfilter.h. */
 #include "common/base.h"
 
 #include "common/buf.h"

@@ -1,3 +1,4 @@
+/* The sd_notify protocol; see uv_notify.h. */
 #include "common/base.h"
 
 #include "common/mem.h"
@@ -12,7 +13,7 @@
 #include <unistd.h>
 #include <uv.h>
 
-#define LOOK_MS 50 /* until it is ready */
+#define LOOK_MS 50 /* between checks of `ready` */
 
 struct notify {
     uv_timer_t timer;
@@ -22,7 +23,7 @@ struct notify {
     int fd;
     bool (*ready)(void *arg);
     void *arg;
-    uint64_t watchdog_ms; /* between two signs of life; 0: nobody waits for them */
+    uint64_t watchdog_ms; /* between two keep-alives; 0: no watchdog */
 };
 
 static void say(const struct notify *n, const char *text)
@@ -53,7 +54,7 @@ static void timer_closed(uv_handle_t *handle)
 
 static void notify_close(void *seam) { uv_close((uv_handle_t *)&((struct notify *)seam)->timer, timer_closed); }
 
-/* A path, or a name without a file behind '@'. */
+/* A path, or an abstract socket name after '@'. */
 static bool take_address(const char *text, struct notify *n)
 {
     const size_t size = strlen(text);
@@ -67,7 +68,7 @@ static bool take_address(const char *text, struct notify *n)
     return true;
 }
 
-/* Three signs in the time that the manager waits for one, if it is this process that it waits for. */
+/* A third of the service manager's timeout, if the watchdog is for this process. */
 static uint64_t watchdog_ms(void)
 {
     const char *us = getenv("WATCHDOG_USEC"), *pid = getenv("WATCHDOG_PID");

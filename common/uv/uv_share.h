@@ -1,7 +1,8 @@
-/* Input's share of a turn of a libuv loop. The kernel may name hundreds of descriptors at once, each with work of a
- * millisecond behind it (a TLS handshake, a page of watch events). Who is refused returns and does nothing: its
- * descriptor is still ready and is named again at the next poll, after deferred calls and timers. Whoever was served
- * waits until all who were refused had their turn, as the kernel always names them in the same order. */
+/* Limits the time that input takes in one iteration of a libuv loop. The kernel may report hundreds of ready
+ * descriptors, each with a millisecond of work (a TLS handshake, a page of watch events). A callback that is refused
+ * returns at once. Its descriptor is reported again at the next poll, after deferred calls and timers. The kernel
+ * always reports descriptors in the same order, so one that was served waits until all refused ones have been
+ * served. */
 #ifndef COMMON_UV_UV_SHARE_H
 #define COMMON_UV_UV_SHARE_H
 
@@ -10,10 +11,10 @@
 #include <time.h>
 #include <uv.h>
 
-/* Of processor time: on a busy machine, a turn by the clock would be over with the first. */
+/* CPU time. On a busy machine, a slice of wall time would end after the first descriptor. */
 #define UV_SHARE_NS (4 * 1000000)
 
-/* Processor time of the calling thread. */
+/* CPU time of the calling thread. */
 static inline uint64_t uv_share_cpu_ns(void)
 {
     struct timespec t = {0};
@@ -22,15 +23,15 @@ static inline uint64_t uv_share_cpu_ns(void)
 }
 
 struct uv_share {
-    uint64_t turn_ms;     /* when the poll of the turn under way returned */
-    uint64_t round;       /* of serving everybody once */
-    bool refused;         /* somebody, in this turn */
-    bool owing;           /* somebody was, in the last one */
-    uint64_t wall_end_ns; /* of this turn's share, by the clock; it begins with the first who asks */
-    uint64_t end_ns;      /* the same in processor time */
+    uint64_t turn_ms;     /* when the current iteration's poll returned */
+    uint64_t round;       /* a round serves each descriptor once */
+    bool refused;         /* a descriptor was refused in this iteration */
+    bool owing;           /* one was refused in the previous iteration */
+    uint64_t wall_end_ns; /* the slice's end in wall time; it starts at the first request */
+    uint64_t end_ns;      /* the same in CPU time */
 };
 
-/* From a callback of a poll. `served_round` is the descriptor's own, 0 at first. */
+/* Call it from a poll callback. `served_round` belongs to the descriptor and starts at 0. */
 static inline bool uv_share_take(struct uv_share *s, const uv_loop_t *loop, uint64_t *served_round)
 {
     const uint64_t turn_ms = uv_now(loop);
@@ -48,7 +49,7 @@ static inline bool uv_share_take(struct uv_share *s, const uv_loop_t *loop, uint
         s->wall_end_ns = wall_ns + UV_SHARE_NS;
         s->end_ns = uv_share_cpu_ns() + UV_SHARE_NS;
     }
-    if (wall_ns >= s->wall_end_ns && uv_share_cpu_ns() >= s->end_ns) { /* only the second takes a call of the kernel */
+    if (wall_ns >= s->wall_end_ns && uv_share_cpu_ns() >= s->end_ns) { /* only the second test needs a system call */
         s->refused = true;
         return false;
     }

@@ -1,17 +1,17 @@
-/* How bbolt lays out a database. All numbers are little-endian; what refers to a page names its number.
+/* The file format of bbolt, private to this directory. All numbers are little-endian. Pages are referred to by number.
+ * Each entry gives the offset, the field and its size in bytes.
  *
- *   page     0  number              8     10  count of elements   2     16  elements, then keys and values
- *            8  kind, PAGE_ below   2     12  pages more, for     4
- *                                             what is longer
- *   meta    16  magic               4     32  page of the buckets 8     56  pages in use      8
+ *   page     0  page number         8     10  element count       2     16  elements, then keys and values
+ *            8  kind (PAGE_ below)  2     12  overflow pages      4
+ *   meta    16  magic               4     32  root of the buckets 8     56  pages in use      8
  *           20  version = 2         4     40  0                   8     64  transaction       8
- *           24  bytes of a page     4     48  page of those that  8     72  FNV-1a of 16-71   8
- *           28  0                   4         are free; all ones: not written
- *   branch   0  key, from here      4      4  bytes of the key    4      8  page below        8
- *   leaf     0  1: a bucket         4      4  key, from here      4      8  bytes of the key  4    12  of the value  4
- *   bucket   0  its first page      8      8  0                   8     16  if that is 0: its only page
+ *           24  page size           4     48  free list's page    8     72  FNV-1a of 16-71   8
+ *           28  0                   4         (all ones: not written)
+ *   branch   0  key offset          4      4  key size            4      8  child page        8
+ *   leaf     0  1: a bucket         4      4  key offset          4      8  key size          4    12  value size  4
+ *   bucket   0  root page           8      8  0                   8     16  if the root is 0: an inline page
  *
- * Of the two metas the one with the later transaction counts, if it is whole. Private to this folder. */
+ * A key offset counts from its element. Of the two metas, the valid one with the later transaction counts. */
 #ifndef COMMON_ENCODING_BOLT_LAYOUT_H
 #define COMMON_ENCODING_BOLT_LAYOUT_H
 
@@ -22,7 +22,7 @@
 #define META_MAGIC 0xed0cdaedu
 #define META_VERSION 2u
 #define PAGE_HEAD_BYTES 16
-#define META_BYTES 64 /* behind the head */
+#define META_BYTES 64 /* after the page header */
 #define ELEMENT_BYTES 16
 #define BUCKET_BYTES 16
 

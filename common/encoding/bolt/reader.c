@@ -1,3 +1,4 @@
+/* Reads bbolt databases; see reader.h. */
 #include "common/base.h"
 #include "common/encoding/bolt/layout.h"
 #include "common/encoding/bolt/reader.h"
@@ -14,7 +15,7 @@ struct meta {
 
 static bool sum_fits(const char *meta)
 {
-#ifdef FUZZING_BUILD_MODE_UNSAFE_FOR_PRODUCTION /* every checksum is right: what lies behind them is to be reached */
+#ifdef FUZZING_BUILD_MODE_UNSAFE_FOR_PRODUCTION /* accepts every checksum, so that the fuzzer reaches the code after it */
     (void)meta;
     return true;
 #else
@@ -22,7 +23,7 @@ static bool sum_fits(const char *meta)
 #endif
 }
 
-/* 1: a whole one; 0: none. */
+/* Returns 1 for a valid meta page, 0 for an invalid one. */
 static int read_meta(const struct bolt_source *s, uint64_t offset, struct meta *ret, struct err *reterr)
 {
     char page[PAGE_HEAD_BYTES + META_BYTES];
@@ -41,7 +42,7 @@ static int read_meta(const struct bolt_source *s, uint64_t offset, struct meta *
            (ret->page_bytes & (ret->page_bytes - 1)) == 0;
 }
 
-/* The second one stands a page behind the first, which may be torn, so that nobody knows how long a page is. */
+/* The second meta is one page after the first. The first may be torn, and then the page size is unknown. */
 static int find_meta(const struct bolt_source *s, struct meta *ret, struct err *reterr)
 {
     struct meta first = {0}, second = {0};
@@ -89,7 +90,7 @@ static const char *element_at(const struct bolt_cursor *c, size_t level, size_t 
     return c->stack[level].page.data + PAGE_HEAD_BYTES + i * ELEMENT_BYTES;
 }
 
-/* The page is in the cursor's memory behind the last level, which it becomes. */
+/* Reads a page and pushes it onto the cursor's stack. */
 static int enter(struct bolt_cursor *c, uint64_t number, struct err *reterr)
 {
     const struct buf *page = &c->stack[c->depth].page;
@@ -131,7 +132,7 @@ static int read_page(struct bolt_cursor *c, uint64_t number, struct err *reterr)
     return status != 0 ? status : enter(c, number, reterr);
 }
 
-/* Key and value, which follow each other, of an element whose position counts from itself on. */
+/* The key and the value of an element. They are adjacent, at an offset that counts from the element. */
 static int texts_of(const struct bolt_cursor *c, const char *element, uint64_t position, uint64_t key_size,
                     uint64_t value_size, struct slice *ret_key, struct slice *ret_value, struct err *reterr)
 {
@@ -144,7 +145,7 @@ static int texts_of(const struct bolt_cursor *c, const char *element, uint64_t p
     return 0;
 }
 
-/* 1: at an element of a leaf, which is passed; 0: that was all. */
+/* Returns 1 and advances past the next element of a leaf, or returns 0 at the end. */
 static int next(struct bolt_cursor *c, struct slice *ret_key, struct slice *ret_value, bool *ret_bucket,
                 struct err *reterr)
 {
@@ -191,7 +192,7 @@ int bolt_next(struct bolt_cursor *c, struct slice *ret_key, struct slice *ret_va
     return found;
 }
 
-/* A small bucket is a page within the value. */
+/* A small bucket is an inline page in the value. */
 static int enter_bucket(struct bolt_cursor *c, struct slice value, struct err *reterr)
 {
     if (value.size < BUCKET_BYTES)

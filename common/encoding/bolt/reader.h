@@ -1,5 +1,5 @@
-/* Reads a database of bbolt (layout.h), bucket by bucket, each in the order of its keys. Whatever its bytes are: an
- * answer or ERR_CORRUPT comes, in memory of one page for each level of a tree. */
+/* Reads a bbolt database (layout.h) bucket by bucket, in key order, to import etcd's snapshots. Any input gives a
+ * result or ERR_CORRUPT. It needs memory for one page at each level of a tree. */
 #ifndef COMMON_ENCODING_BOLT_READER_H
 #define COMMON_ENCODING_BOLT_READER_H
 
@@ -8,10 +8,10 @@
 #include "common/err.h"
 
 #define BOLT_DEPTH_MAX 24
-#define BOLT_PAGE_BYTES_MAX (256u * 1024 * 1024) /* with the pages that continue it */
+#define BOLT_PAGE_BYTES_MAX (256u * 1024 * 1024) /* including overflow pages */
 
 struct bolt_source {
-    /* Exactly `size` bytes. */
+    /* Reads exactly `size` bytes. */
     int (*read)(void *arg, uint64_t offset, void *bytes, size_t size, struct err *reterr);
     void *arg;
     uint64_t size;
@@ -23,10 +23,10 @@ struct bolt {
     uint32_t page_bytes;
 };
 
-/* ERR_FORMAT: it is no database of bbolt; ERR_CORRUPT; or the source's errors. */
+/* Errors: ERR_FORMAT if it is not a bbolt database, ERR_CORRUPT, or those of the source. */
 int bolt_open(struct bolt *b, const struct bolt_source *source, struct err *reterr);
 
-/* Before a key, or at the end. */
+/* Points before a key, or at the end. */
 struct bolt_cursor {
     const struct bolt *bolt;
     struct {
@@ -35,15 +35,15 @@ struct bolt_cursor {
         bool leaf;
     } stack[BOLT_DEPTH_MAX];
     size_t depth;
-    uint64_t pages; /* that it has read: a tree has no more than there are */
+    uint64_t pages; /* pages read; more than the file has means a cycle */
     struct buf last;
     bool begun;
 };
 
-/* 1: it stands before the first key of the bucket; 0: there is none of that name. To be released, whatever comes back.
- */
+/* Returns 1 with the cursor before the bucket's first key, or 0 if the bucket does not exist. Release the cursor in
+ * every case. */
 int bolt_bucket(const struct bolt *b, struct slice name, struct bolt_cursor *c, struct err *reterr);
-/* 1: the next key, borrowed until the next call; 0: that was all. A bucket within the bucket is refused. */
+/* Returns 1 with the next key, borrowed until the next call, or 0 at the end. A nested bucket is refused. */
 int bolt_next(struct bolt_cursor *c, struct slice *ret_key, struct slice *ret_value, struct err *reterr);
 void bolt_cursor_release(struct bolt_cursor *c);
 

@@ -1,12 +1,12 @@
-/* A level's items wait until the next one would not fit into their page. A branch keeps its last one back then, so that
- * no branch has less than two pages below it, as bbolt wants it. */
+/* See writer.h. A level buffers items until the next one would not fit into their page. A branch then holds its last
+ * item back, because bbolt requires two children for every branch. */
 #include "common/base.h"
 #include "common/encoding/bolt/layout.h"
 #include "common/encoding/bolt/writer.h"
 #include "common/mem.h"
 
-#define FREE_PAGE 2  /* says that no page is free */
-#define FIRST_PAGE 3 /* of what was put */
+#define FREE_PAGE 2  /* an empty free list */
+#define FIRST_PAGE 3 /* the first page of data */
 #define LEAF_PAGES_MAX 16
 
 static void item_push(struct bolt_level *l, struct bolt_item item)
@@ -43,14 +43,14 @@ static void fill_page(const struct bolt_writer *w, size_t begin)
     w->out->size += rest;
 }
 
-/* The texts of the first `n` items stand first in l->texts. */
+/* The texts of the first `n` items are at the start of l->texts. */
 static void print_page(const struct bolt_writer *w, const struct bolt_level *l, size_t n, bool leaf, uint64_t page,
                        uint64_t more)
 {
     struct buf *out = w->out;
     size_t begin = out->size, texts = 0;
     put_head(out, page, leaf ? PAGE_LEAF : PAGE_BRANCH, n, more);
-    for (size_t i = 0; i < n; i++) { /* a position counts from its element on */
+    for (size_t i = 0; i < n; i++) { /* an offset counts from its element */
         put_element(out, &l->items[i], leaf, (n - i) * ELEMENT_BYTES + texts);
         texts += l->items[i].key_size + l->items[i].value_size;
     }
@@ -84,8 +84,7 @@ static void write_page(struct bolt_writer *w, struct bolt_tree *t, size_t level,
     l->wrote = true;
 }
 
-/* A leaf of values that are longer than a page takes several of them, and as many pages, so that little is left empty.
- */
+/* A leaf with values larger than a page takes several values and several pages, so that little space is wasted. */
 static bool is_full(const struct bolt_writer *w, const struct bolt_level *l, size_t more, bool leaf)
 {
     const size_t size = PAGE_HEAD_BYTES + l->bytes, rest = (w->page_bytes - size % w->page_bytes) % w->page_bytes;
@@ -107,7 +106,7 @@ static void tree_put(struct bolt_writer *w, struct bolt_tree *t, size_t level, s
         buf_append_slice(&l->texts, value);
 }
 
-/* Writes what waits; returns the tree's first page, and leaves it empty. */
+/* Writes the buffered items, empties the tree and returns its root page. */
 static uint64_t tree_end(struct bolt_writer *w, struct bolt_tree *t)
 {
     size_t level = 0;

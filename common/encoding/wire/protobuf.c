@@ -1,3 +1,4 @@
+/* Converts between protobuf and JSON by tables of fields; see protobuf.h. */
 #include "common/base.h"
 #include "common/encoding/base64.h"
 #include "common/encoding/wire/protobuf.h"
@@ -10,7 +11,7 @@
 
 /* --- writing --- */
 
-/* Also one that is given as a text. */
+/* Also accepts a number in a string. */
 static bool whole_number(const struct json *v, bool is_signed, uint64_t *ret)
 {
     const struct slice text = json_type(v) == JSON_NUMBER ? json_number_text(v) : json_string(v);
@@ -77,7 +78,7 @@ static const char *wanted(enum protobuf_type type)
 static int write_message(const struct protobuf_message *m, const struct json *value, bool own, unsigned depth,
                          struct buf *out, struct err *reterr);
 
-/* `in_list`: there also zero values count. */
+/* `in_list`: zero values are written too. */
 static int put_value(struct buf *out, const struct protobuf_field *f, const struct json *v, bool in_list, bool own,
                      unsigned depth, struct err *reterr)
 {
@@ -138,7 +139,7 @@ static const struct protobuf_field *find_named(const struct protobuf_message *m,
     return f->number == 0 ? NULL : f;
 }
 
-/* Of our own values nothing is wrong, and what no table names is left out. */
+/* The caller's own values are trusted, and their unknown keys are left out. */
 static int write_message(const struct protobuf_message *m, const struct json *value, bool own, unsigned depth,
                          struct buf *out, struct err *reterr)
 {
@@ -213,7 +214,7 @@ static struct json *new_number_text(struct json_doc *d, uint64_t number, bool is
     return json_new_str(d, text);
 }
 
-/* One that the table does not know yet keeps its number. */
+/* A value that is not in the table keeps its number. */
 static struct json *new_enum(struct json_doc *d, const struct protobuf_field *f, uint64_t number)
 {
     uint64_t i = 0;

@@ -1,5 +1,5 @@
-/* Protobuf messages (proto3) as JSON trees, by tables of their fields, in protobuf's own mapping to JSON. What has its
- * zero value is not written, and does not stand in what was read; fields that no table names are skipped. Pure. */
+/* Converts protobuf messages (proto3) to and from JSON trees, by tables of fields and protobuf's own JSON mapping.
+ * Fields with the zero value are omitted in both directions. Unknown fields are skipped. Pure. */
 #ifndef COMMON_ENCODING_WIRE_PROTOBUF_H
 #define COMMON_ENCODING_WIRE_PROTOBUF_H
 
@@ -13,7 +13,7 @@
 enum protobuf_type {
     PROTOBUF_STRING,
     PROTOBUF_INT,    /* also enums: by number */
-    PROTOBUF_INT64,  /* a text in JSON, whose numbers are not exact */
+    PROTOBUF_INT64,  /* a string in JSON, whose numbers are inexact */
     PROTOBUF_UINT64, /* likewise */
     PROTOBUF_ENUM,   /* by name */
     PROTOBUF_BYTES,  /* as base64 */
@@ -36,15 +36,16 @@ struct protobuf_message {
     const struct protobuf_field *fields; /* ends with number 0 */
 };
 
-/* `value` is the caller's own: keys that no field names are left out. */
+/* For a trusted `value`. Keys that name no field are left out. */
 void protobuf_write(const struct protobuf_message *m, const struct json *value, struct buf *out);
 
-/* The same of a stranger's. "range_end" may also be written "rangeEnd", any number as a text, an enum as its number;
- * null counts as absent. ERR_BAD_REQUEST names what is of another type or in no table; `out` then holds a part. */
+/* The same for untrusted input. "range_end" may also be written "rangeEnd", a number as a string, and an enum as its
+ * number. null counts as absent. ERR_BAD_REQUEST names a field that is unknown or has the wrong type; `out` then
+ * holds partial output. */
 int protobuf_parse(const struct protobuf_message *m, const struct json *value, struct buf *out, struct err *reterr);
 
-/* ERR_BAD_REQUEST names the message: it is cut, nested too deep, has a field of another type or a string that is not
- * UTF-8. */
+/* ERR_BAD_REQUEST names the message. It is truncated, is nested too deeply, or has a field of the wrong type or a
+ * string that is not UTF-8. */
 int protobuf_read(struct json_doc *d, const struct protobuf_message *m, struct slice in, struct json **ret,
                   struct err *reterr);
 

@@ -1,3 +1,4 @@
+/* Protobuf's wire format; see protobuf_flat.h. */
 #include "common/base.h"
 #include "common/encoding/wire/protobuf_flat.h"
 
@@ -108,7 +109,7 @@ void proto_put_bytes(struct buf *out, unsigned number, struct slice bytes)
         proto_add_bytes(out, number, bytes);
 }
 
-/* Most messages are short: there is room for a length of one byte, and a longer one moves the content. */
+/* Reserves one byte for the length, because most messages are short. A longer length moves the content. */
 size_t proto_begin(struct buf *out, unsigned number)
 {
     proto_varint(out, (uint64_t)number << 3 | PROTO_BYTES);

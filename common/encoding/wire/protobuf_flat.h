@@ -1,5 +1,5 @@
-/* Protobuf's bytes field by field (proto3), for messages that are read and written by hand. Bounds are checked; texts
- * are borrowed from the input. What has its zero value is not written. */
+/* Reads and writes protobuf's wire format (proto3) field by field, for messages without a table. Reads are
+ * bounds-checked, and texts are borrowed from the input. Zero values are not written. */
 #ifndef COMMON_ENCODING_WIRE_PROTOBUF_FLAT_H
 #define COMMON_ENCODING_WIRE_PROTOBUF_FLAT_H
 
@@ -17,20 +17,20 @@ struct proto_field {
 
 struct proto_reader {
     struct slice in;
-    bool bad; /* it is no protobuf */
+    bool bad; /* the input is malformed */
 };
 
 static inline struct proto_reader proto_reader(struct slice in) { return (struct proto_reader){in, false}; }
 bool proto_next_packed(struct proto_reader *r, uint64_t *ret); /* the same, in the bytes of a packed repeated field */
-bool proto_next(struct proto_reader *r, struct proto_field *ret); /* false: all is read, or bad */
+bool proto_next(struct proto_reader *r, struct proto_field *ret); /* false: at the end, or `bad` is set */
 
 void proto_varint(struct buf *out, uint64_t v);
 void proto_put_uint(struct buf *out, unsigned number, uint64_t v);
 void proto_put_bytes(struct buf *out, unsigned number, struct slice bytes);
-/* Also when it is zero or empty: elements of a list. */
+/* Also writes a zero or empty value, as the elements of a list need. */
 void proto_add_uint(struct buf *out, unsigned number, uint64_t v);
 void proto_add_bytes(struct buf *out, unsigned number, struct slice bytes);
-/* A message within one: what is appended between the two calls. */
+/* A nested message consists of what is appended between the two calls. */
 size_t proto_begin(struct buf *out, unsigned number);
 void proto_end(struct buf *out, size_t mark);
 

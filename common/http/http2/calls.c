@@ -1,3 +1,4 @@
+/* HTTP calls over shared HTTP/2 connections; see calls.h. */
 #include "common/base.h"
 #include "common/http/http2/calls.h"
 
@@ -11,16 +12,16 @@
 
 #define ADDRESS_MAX NET_ADDRESS_MAX
 #define CONNECT_TIMEOUT_MS 3000
-#define IDLE_MS_MAX 110000 /* servers close connections that say nothing for two minutes */
-#define OLD_MS 60000       /* then a server may have been exchanged for one that speaks HTTP/2 */
+#define IDLE_MS_MAX 110000 /* servers close connections that are idle for two minutes */
+#define OLD_MS 60000       /* then HTTP/2 is tried again: the server may have been upgraded */
 
 struct http2_calls {
     struct env *env;
     void (*elsewhere)(void *arg, struct http_call *c);
     void *arg;
     struct list servers, calls, connections;
-    struct buf names; /* scratch: of headers, in small letters */
-    bool freed;       /* and waits for its connections */
+    struct buf names; /* scratch: header names in lower case */
+    bool freed;       /* but its connections are still closing */
 };
 
 struct server {
@@ -29,7 +30,7 @@ struct server {
     struct tls *tls;
     struct connection *current; /* NULL: the next call opens one */
     size_t users;               /* calls and connections */
-    uint64_t old_until_ms;      /* so long it is asked by HTTP/1.1; 0: it speaks HTTP/2 as far as is known */
+    uint64_t old_until_ms;      /* HTTP/1.1 is used until then; 0: HTTP/2 is assumed */
     struct list link;
 };
 
@@ -39,7 +40,7 @@ struct connection {
     size_t calls;
     uint64_t used_ms;
     unsigned tls_changes; /* of its credentials, when it was opened */
-    unsigned heard;       /* counts what has come from the server */
+    unsigned heard;       /* counts receptions from the server */
     bool closing;
     struct list link;
 };
@@ -52,14 +53,14 @@ struct shared_call {
     struct http2_stream stream;
     struct timer limit;
     struct deferred over; /* it was canceled */
-    unsigned heard;       /* of its connection, when it was sent */
-    bool again;           /* it was sent before */
+    unsigned heard;       /* its connection's count when it was sent */
+    bool again;           /* this is a retry */
     struct list link;
 };
 
 /* --- servers and connections --- */
 
-/* "https://HOST:PORT/path"; false: it has no port, or too long a name. */
+/* Splits "https://HOST:PORT/path". False if the port is missing or the host is too long. */
 static bool address_of(const char *url, char ret[ADDRESS_MAX], struct slice *ret_path)
 {
     struct slice rest = slice_str(url);
@@ -98,7 +99,7 @@ static void server_free(struct server *s)
     mem_free(s);
 }
 
-/* One that speaks no HTTP/2 is remembered. */
+/* A server without HTTP/2 is remembered. */
 static void server_leave(struct server *s)
 {
     if (--s->users == 0 && (s->old_until_ms == 0 || s->all->freed))
@@ -127,7 +128,7 @@ static void on_closed(struct http2 *h, const struct err *why)
 {
     struct connection *c = h->data;
     struct http2_calls *all = c->server->all;
-    (void)why; /* every call has heard it */
+    (void)why; /* every call has received it */
     ASSERT(c->calls == 0);
     if (c->server->current == c)
         c->server->current = NULL;
@@ -166,7 +167,7 @@ static struct connection *connection_of(struct server *s, uint64_t now_ms)
 
 /* --- calls --- */
 
-/* It has left its connection. */
+/* The call is already detached from its connection. */
 static void call_free(struct shared_call *s)
 {
     struct server *server = s->server;
@@ -211,7 +212,7 @@ static void too_long(struct timer *t)
     struct shared_call *s = container_of(t, struct shared_call, limit);
     struct connection *c = s->connection;
     if (c->heard == s->heard && c->server->current == c)
-        c->server->current = NULL; /* nobody seems to be there any more: the next call looks anew */
+        c->server->current = NULL; /* the server seems dead: the next call reconnects */
     withdraw(s);
     call_end(s, ERR_TIMEOUT, &(struct err){.message = "timed out waiting for the response"});
 }
@@ -260,7 +261,7 @@ static void on_done(struct http2_stream *stream, int status, const struct err *w
     const bool makes = strcmp(c->method, "POST") == 0 || strcmp(c->method, "PATCH") == 0, refused = from->http2.refused;
     from->used_ms = now_ms;
     if (status != 0 && from->server->current == from)
-        from->server->current = NULL; /* it ends, or its server takes no more */
+        from->server->current = NULL; /* it is closing, or the server takes no more streams */
     const bool kept = from->heard > 0;
     leave_connection(s);
     if (refused) {
@@ -272,7 +273,7 @@ static void on_done(struct http2_stream *stream, int status, const struct err *w
         s->again = true;
         send(s);
     } else if (status == 0 || !kept) {
-        call_end(s, status, why); /* its answer, or why there is no connection */
+        call_end(s, status, why); /* the response, or the connection's error */
     } else {
         call_end(s, ERR_EOF, &(struct err){.message = "the connection closed before the response was complete"});
     }
@@ -297,11 +298,11 @@ static void send(struct shared_call *s)
     char address[ADDRESS_MAX], size[24];
     struct slice path;
     size_t n = 0, bytes = 64;
-    (void)address_of(c->url, address, &path); /* it was one when the call came */
+    (void)address_of(c->url, address, &path); /* validated when the call started */
     for (size_t i = 0; i < c->header_count; i++)
         bytes += c->headers[i].name.size;
     buf_reset(names);
-    buf_reserve(names, bytes); /* nothing moves from here on */
+    buf_reserve(names, bytes); /* the buffer does not move after this */
     n = add_header(names, headers, n, SLICE(":method"), slice_str(c->method));
     n = add_header(names, headers, n, SLICE(":scheme"), SLICE("https"));
     n = add_header(names, headers, n, SLICE(":authority"), slice_str(address));

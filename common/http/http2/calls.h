@@ -1,11 +1,11 @@
-/* HTTP calls that share a connection to their server: HTTP/2 with TLS. How components ask the apiservers for single
- * objects and write them: many calls go out, and their answers come in, with one call of the kernel.
+/* HTTP calls that share one HTTP/2 connection with TLS to their server. Components use them to read and write single
+ * objects, because one system call then carries many requests or responses. uv/http_client.c calls it.
  *
- *   call:        on its server's connection ──▶ over, or elsewhere: the server speaks no HTTP/2
- *   connection:  opening ──▶ open ──▶ left by new calls ──▶ closed
+ *   call:        on its server's connection ──▶ done, or passed to HTTP/1.1 if the server lacks HTTP/2
+ *   connection:  opening ──▶ open ──▶ draining ──▶ closed
  *
- * A call that the server has not begun with is sent again over a new connection; one that may have been carried out
- * only when that makes no difference. */
+ * A call that the server has not started is retried on a new connection. A call that may have been executed is retried
+ * only if it is idempotent. */
 #ifndef COMMON_HTTP_HTTP2_CALLS_H
 #define COMMON_HTTP_HTTP2_CALLS_H
 
@@ -15,11 +15,11 @@
 struct http2_calls;
 
 struct http2_calls *http2_calls_new(struct env *env, void (*elsewhere)(void *arg, struct http_call *c), void *arg);
-/* Calls that are under way are never heard of again. Connections end with the network seam. */
+/* Calls in flight get no callback. The connections close with the env's network. */
 void http2_calls_free(struct http2_calls *all);
 
-/* Starts it, if it wants to share and its server is not known to speak HTTP/1.1 alone. */
+/* Starts the call if it may share a connection and its server is not known to support only HTTP/1.1. */
 bool http2_calls_start(struct http2_calls *all, struct http_call *c);
-void http2_calls_cancel(struct http_call *c); /* `done` follows, later; harmless when it is over */
+void http2_calls_cancel(struct http_call *c); /* `done` follows later; harmless after the end */
 
 #endif

@@ -1,11 +1,11 @@
-/* Clients that cost much and ask for little (RFC 9113, section 10.5): floods of frames, answers that nobody takes,
- * connections at whose other end nobody is. */
+/* Protects an HTTP/2 server from expensive clients (RFC 9113, section 10.5): floods of frames, unread responses and
+ * dead connections. serving.c calls it. */
 #include "common/base.h"
 #include "common/http/http2/serving_parts.h"
 
 #include <nghttp2/nghttp2.h>
 
-/* Who reads an answer says so: WINDOW_UPDATE for the stream and for the connection, and gRPC a PING. */
+/* A client that reads a response sends WINDOW_UPDATE for the stream and the connection, and gRPC adds a PING. */
 #define EARNED_BY_FRAME 4
 #define BYTES_THAT_EARN_ONE 512
 
@@ -16,7 +16,7 @@ void http2_guard_begin(struct http2_serving *s)
     s->heard_ms = s->roomy_ms = now_ms;
 }
 
-/* The clock is asked only when nothing is left. */
+/* Reads the clock only when the allowance is used up. */
 static void spend(struct http2_serving *s, struct http2_allowance *a, uint32_t cost, enum http2_limit which)
 {
     if (a->left < cost) {
@@ -43,27 +43,27 @@ void http2_guard_sent(struct http2_serving *s, size_t bytes)
     s->idle_frames.left = (uint32_t)MIN(left, (size_t)HTTP2_WASTE_BURST);
 }
 
-/* nghttp2 answers most offences by itself, and tells of them only by what it sends. */
+/* nghttp2 handles most violations itself, and reveals them only through the frames that it sends. */
 void http2_guard_told(struct http2_serving *s, uint32_t code, bool ends_connection)
 {
     const bool has_all_streams = s->exchange_count >= HTTP2_STREAMS_MAX;
     switch (code) {
     case NGHTTP2_NO_ERROR:
-    case NGHTTP2_INTERNAL_ERROR: return; /* our own doing */
+    case NGHTTP2_INTERNAL_ERROR: return; /* caused by this server */
     case NGHTTP2_REFUSED_STREAM: break;  /* counted when it was refused */
     case NGHTTP2_ENHANCE_YOUR_CALM:
-        if (ends_connection) /* too many settings in one frame; of streams it is our own word, and counted */
+        if (ends_connection) /* too many settings in a frame; stream errors are ours and already counted */
             http2_hit(s, HTTP2_LIMIT_IDLE_FRAMES);
         break;
     case NGHTTP2_FRAME_SIZE_ERROR: http2_hit(s, HTTP2_LIMIT_FRAME_BYTES); break;
     case NGHTTP2_FLOW_CONTROL_ERROR: http2_hit(s, HTTP2_LIMIT_WINDOW); break;
     default: http2_hit(s, ends_connection && has_all_streams ? HTTP2_LIMIT_STREAMS : HTTP2_LIMIT_PROTOCOL);
     }
-    if (!ends_connection) /* a stream that a client makes us reset costs as much as one that it resets */
+    if (!ends_connection) /* a provoked reset costs as much as the client's own */
         http2_guard_reset(s);
 }
 
-/* They hold up their neighbours, whose answers wait for room. */
+/* Stalled streams block the other streams, whose responses wait for buffer space. */
 static void reset_stalled(struct http2_serving *s)
 {
     LIST_FOR_EACH(at, &s->exchanges)
@@ -86,7 +86,7 @@ static void look_at_silence(struct http2_serving *s, uint64_t now_ms)
         http2_give_up(s, HTTP2_LIMIT_SILENCE, NGHTTP2_NO_ERROR);
     } else if (now_ms > s->heard_ms + s->silent_ms) {
         s->asked = true;
-        s->heard_ms = now_ms; /* it has all of its time to answer, even if it was we who stood still */
+        s->heard_ms = now_ms; /* the client gets the full timeout, even if this process stalled */
         http2_serving_ping(s);
     }
 }

@@ -1,10 +1,11 @@
+/* The client's side of HTTP/2; see http2.h. */
 #include "common/base.h"
 #include "common/http/http2/http2.h"
 
 #include <nghttp2/nghttp2.h>
 
-#define WINDOW_BYTES (1024 * 1024) /* that may be on their way to us, however far the server is */
-#define WIRE_BYTES (64 * 1024)     /* that are collected at a time */
+#define WINDOW_BYTES (1024 * 1024) /* in flight to this client, whatever the latency */
+#define WIRE_BYTES (64 * 1024)     /* collected for one write */
 
 /* --- out --- */
 
@@ -16,7 +17,7 @@ static void pass_on(struct http2 *h)
     buf_reset(&h->wire);
 }
 
-/* Everything that nghttp2 has to say now; flow control holds back the rest of bodies. */
+/* Sends all output of nghttp2. Flow control holds back the rest of the bodies. */
 static void run_flush(struct deferred *d)
 {
     struct http2 *h = container_of(d, struct http2, flush);
@@ -30,10 +31,10 @@ static void run_flush(struct deferred *d)
     if (h->open)
         pass_on(h);
     if (h->open && !nghttp2_session_want_read(h->session) && !nghttp2_session_want_write(h->session))
-        net_close(&h->env->net, &h->conn, true); /* the peer said farewell, and nothing is open any more */
+        net_close(&h->env->net, &h->conn, true); /* the peer sent GOAWAY, and no stream is open */
 }
 
-/* Requests of one turn go out together. */
+/* The requests of one event-loop iteration are sent together. */
 static void flush(struct http2 *h)
 {
     if (h->open)
@@ -121,7 +122,7 @@ static void on_read(struct net_conn *c, struct slice bytes)
         return;
     ssize_t taken = nghttp2_session_mem_recv(h->session, (const uint8_t *)bytes.data, bytes.size);
     if (taken < 0)
-        run_flush(&h->flush); /* what is wrong */
+        run_flush(&h->flush); /* sends the error to the peer */
     else
         flush(h);
     if (taken < 0 && h->open)
@@ -134,7 +135,7 @@ static void on_close(struct net_conn *c, const struct err *why)
     const struct err no_http2 = {.code = ERR_UNAVAILABLE, .message = "the server does not support HTTP/2"};
     h->open = false;
     why = h->refused ? &no_http2 : why;
-    while (!list_empty(&h->streams)) { /* a `done` may take back others */
+    while (!list_empty(&h->streams)) { /* a `done` may cancel other streams */
         struct http2_stream *s = LIST_FIRST(&h->streams, struct http2_stream, link);
         list_remove(&s->link);
         s->done(s, why->code, why);
@@ -154,7 +155,7 @@ static void *session_new(struct http2 *h)
                                                {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, HTTP2_HEADER_BYTES_MAX},
                                                {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, WINDOW_BYTES}};
     int rv = nghttp2_session_callbacks_new(&callbacks);
-    ASSERT(rv == 0); /* fails for want of memory only, like all that follows */
+    ASSERT(rv == 0); /* fails only when out of memory, like the calls below */
     nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_stream_close);
@@ -199,7 +200,7 @@ void http2_request(struct http2 *h, struct http2_stream *s)
     list_push_back(&h->streams, &s->link);
     s->id = nghttp2_submit_request(h->session, NULL, pairs, s->header_count,
                                    s->body.size == 0 && !s->goes_on ? NULL : &body, s);
-    ASSERT(s->id > 0); /* a connection has 2^30 of them */
+    ASSERT(s->id > 0); /* a connection has 2^30 stream IDs */
     flush(h);
 }
 
@@ -211,15 +212,15 @@ bool http2_takes(struct http2 *h)
 void http2_cancel(struct http2 *h, struct http2_stream *s)
 {
     list_remove(&s->link);
-    (void)nghttp2_session_set_stream_user_data(h->session, s->id, NULL); /* it is there, sent or not */
+    (void)nghttp2_session_set_stream_user_data(h->session, s->id, NULL); /* the stream exists, sent or not */
     (void)nghttp2_submit_rst_stream(h->session, NGHTTP2_FLAG_NONE, s->id,
-                                    NGHTTP2_CANCEL); /* fails for want of memory only */
+                                    NGHTTP2_CANCEL); /* fails only when out of memory */
     flush(h);
 }
 
 void http2_say(struct http2 *h, struct http2_stream *s)
 {
-    (void)nghttp2_session_resume_data(h->session, s->id); /* it has not paused: then it goes on anyway */
+    (void)nghttp2_session_resume_data(h->session, s->id); /* fails harmlessly if the stream is not paused */
     flush(h);
 }
 

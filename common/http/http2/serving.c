@@ -1,13 +1,14 @@
+/* The server's side of HTTP/2; see serving.h. */
 #include "common/base.h"
 #include "common/http/http2/serving_parts.h"
 #include "common/mem.h"
 
 #include <nghttp2/nghttp2.h>
 
-#define PARTS 16                       /* pieces that are looked at together */
-#define OUT_KEPT_BYTES (64 * 1024)     /* a stream's buffer that is longer is given back when it is empty */
-#define SMALL_ANSWER_BYTES (16 * 1024) /* it is not to blame for what its neighbours leave unread */
-#define SETTINGS_COST 16               /* in idle frames: a new window is carried to every stream */
+#define PARTS 16                       /* pieces that are handled at once */
+#define OUT_KEPT_BYTES (64 * 1024)     /* a stream's larger buffer is freed when it is empty */
+#define SMALL_ANSWER_BYTES (16 * 1024) /* such a response is not reset for other streams' unread bytes */
+#define SETTINGS_COST 16               /* in idle frames: a new window size updates every stream */
 
 static void flush_soon(struct http2_serving *s) { loop_defer(&s->env->loop, &s->flush); }
 
@@ -27,7 +28,7 @@ void http2_give_up(struct http2_serving *s, enum http2_limit why, uint32_t code)
     flush_soon(s);
 }
 
-/* For the end of a callback: nghttp2 stops when it fails. */
+/* The return value for a callback. A failure stops nghttp2. */
 static int go_on(const struct http2_serving *s) { return s->is_over ? NGHTTP2_ERR_CALLBACK_FAILURE : 0; }
 
 /* --- out --- */
@@ -80,7 +81,7 @@ static void send_pieces(struct http2_exchange *x, size_t size)
     }
 }
 
-/* The frame's content goes from where it lies straight into the connection's buffer. */
+/* Copies the frame's payload directly into the connection's buffer. */
 static int send_data(nghttp2_session *session, nghttp2_frame *frame, const uint8_t *head, size_t size,
                      nghttp2_data_source *source, void *arg)
 {
@@ -88,7 +89,7 @@ static int send_data(nghttp2_session *session, nghttp2_frame *frame, const uint8
     struct http2_exchange *x = source->ptr;
     (void)session;
     (void)frame;     /* never padded */
-    if (x->is_reset) /* while this frame waited for room */
+    if (x->is_reset) /* while this frame waited for buffer space */
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     if (is_full(s))
         return NGHTTP2_ERR_WOULDBLOCK;
@@ -112,7 +113,7 @@ static int send_data(nghttp2_session *session, nghttp2_frame *frame, const uint8
     return 0;
 }
 
-/* The client is not to remember it: nghttp2 would compare each with all that came before. */
+/* Such a header is not indexed, because nghttp2 would compare each value with all earlier ones. */
 static bool is_new_each_time(struct slice name) { return slice_is(name, "audit-id") || slice_is(name, "warning"); }
 
 static nghttp2_nv *to_pairs(const struct http2_header *headers, size_t n, nghttp2_nv *pairs)
@@ -149,14 +150,14 @@ static ssize_t next_data(nghttp2_session *session, int32_t id, uint8_t *out, siz
     return (ssize_t)left;
 }
 
-/* An answer that ended before the client had said all: it need not go on. */
+/* If the response ended before the request did, tells the client to stop sending. */
 static void answer_sent(struct http2_serving *s, const nghttp2_frame_hd *head)
 {
     const struct http2_exchange *x = nghttp2_session_get_stream_user_data(s->session, head->stream_id);
     http2_guard_sent(s, head->length);
     if (x != NULL && (head->flags & NGHTTP2_FLAG_END_STREAM) != 0 && !x->heard_all)
         (void)nghttp2_submit_rst_stream(s->session, NGHTTP2_FLAG_NONE, x->id,
-                                        NGHTTP2_NO_ERROR); /* fails for want of memory */
+                                        NGHTTP2_NO_ERROR); /* fails only when out of memory */
 }
 
 static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, void *arg)
@@ -171,7 +172,7 @@ static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, v
     return go_on(arg);
 }
 
-/* Not by nghttp2: a session that has failed sends nothing more, and a full connection would hold it back. */
+/* Bypasses nghttp2, because a failed session sends nothing more, and a full connection would delay the frame. */
 static void say_goaway(struct http2_serving *s)
 {
     s->owes_goaway = false;
@@ -250,9 +251,9 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     if (x->header_bytes > HTTP2_HEADER_BYTES_MAX) {
         http2_hit(arg, HTTP2_LIMIT_HEADER_BYTES);
         http2_reset(x, NGHTTP2_ENHANCE_YOUR_CALM);
-        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE; /* the rest is passed over */
+        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE; /* the rest is skipped */
     }
-    if (frame->headers.cat == NGHTTP2_HCAT_REQUEST) /* trailers must not change what was judged by the headers */
+    if (frame->headers.cat == NGHTTP2_HCAT_REQUEST) /* trailers must not change the validated headers */
         x->ops->header(x, slice_of(name, name_size), slice_of(value, value_size));
     return 0;
 }
@@ -345,15 +346,16 @@ static void *session_new(struct http2_serving *s)
     nghttp2_session *session;
     nghttp2_option *options;
     int rv = nghttp2_session_callbacks_new(&callbacks);
-    ASSERT(rv == 0); /* fails for want of memory only, like all that follows */
+    ASSERT(rv == 0); /* fails only when out of memory, like the calls below */
     rv = nghttp2_option_new(&options);
     ASSERT(rv == 0);
-    nghttp2_option_set_no_closed_streams(options, 1); /* they are kept for priorities, which nobody asks about */
+    nghttp2_option_set_no_closed_streams(options, 1); /* they are kept only for priorities, which are unused */
     nghttp2_option_set_no_http_messaging(options, s->takes_any_header);
     nghttp2_option_set_no_auto_window_update(options, 1);
     nghttp2_option_set_max_outbound_ack(options, HTTP2_UNREAD_ACKS_MAX);
     nghttp2_option_set_max_continuations(options, HTTP2_CONTINUATIONS_MAX);
-    /* Its own bound, 1000 and then 33 a second, is met by a client that closes its watches. Ours is in guard.c. */
+    /* A client that closes its watches would hit nghttp2's limit of 1000 and then 33 a second. guard.c has our
+     * limit. */
     nghttp2_option_set_stream_reset_rate_limit(options, UINT32_MAX, UINT32_MAX);
     nghttp2_session_callbacks_set_on_invalid_frame_recv_callback(callbacks, on_invalid_frame);
     nghttp2_session_callbacks_set_send_callback(callbacks, send_bytes);
@@ -370,7 +372,7 @@ static void *session_new(struct http2_serving *s)
     nghttp2_session_callbacks_del(callbacks);
     rv = nghttp2_submit_settings(session, NGHTTP2_FLAG_NONE, settings, ARRAY_LEN(settings));
     ASSERT(rv == 0);
-    rv = nghttp2_session_send(session); /* they are the first frame, whatever happens next */
+    rv = nghttp2_session_send(session); /* the settings must be the first frame */
     ASSERT(rv == 0);
     return session;
 }
@@ -396,7 +398,7 @@ void http2_serving_read(struct http2_serving *s, struct slice bytes)
     const ssize_t taken = nghttp2_session_mem_recv(s->session, (const uint8_t *)bytes.data, bytes.size);
     if (taken == NGHTTP2_ERR_TOO_MANY_CONTINUATIONS)
         http2_give_up(s, HTTP2_LIMIT_CONTINUATIONS, NGHTTP2_ENHANCE_YOUR_CALM);
-    else if (taken < 0 && taken != NGHTTP2_ERR_FLOODED) /* no HTTP/2 at all; lesser offences nghttp2 answers itself */
+    else if (taken < 0 && taken != NGHTTP2_ERR_FLOODED) /* not HTTP/2; nghttp2 handles lesser violations itself */
         http2_give_up(s, HTTP2_LIMIT_PROTOCOL, NGHTTP2_PROTOCOL_ERROR);
     else if (taken < 0 || nghttp2_session_get_outbound_queue_size(s->session) > HTTP2_UNREAD_FRAMES_MAX)
         http2_give_up(s, HTTP2_LIMIT_UNREAD_FRAMES, NGHTTP2_ENHANCE_YOUR_CALM);
@@ -410,14 +412,14 @@ void http2_serving_end(struct http2_serving *s)
     s->is_over = true;
     LIST_FOR_EACH(at, &s->exchanges)
     drop(container_of(at, struct http2_exchange, link));
-    loop_undefer(&s->env->loop, &s->flush); /* only now: who hears that one stream is gone may write to another */
+    loop_undefer(&s->env->loop, &s->flush); /* only now: a `gone` callback may write to another stream */
     nghttp2_session_del(s->session);
     buf_release(&s->wire);
 }
 
 void http2_serving_ping(struct http2_serving *s)
 {
-    (void)nghttp2_submit_ping(s->session, NGHTTP2_FLAG_NONE, NULL); /* fails for want of memory only */
+    (void)nghttp2_submit_ping(s->session, NGHTTP2_FLAG_NONE, NULL); /* fails only when out of memory */
     flush_soon(s);
 }
 
@@ -455,14 +457,14 @@ void http2_exchange_answer(struct http2_exchange *x, const struct http2_header *
     if (x->serving->is_over)
         return;
     int rv = nghttp2_submit_response(x->serving->session, x->id, to_pairs(headers, n, pairs), n, end ? NULL : &data);
-    ASSERT(rv == 0); /* the stream is there, and this is its only answer */
+    ASSERT(rv == 0); /* the stream exists and has no response yet */
     flush_soon(x->serving);
 }
 
 struct buf *http2_exchange_out(struct http2_exchange *x)
 {
     ASSERT(x->answered && !x->ended && x->pieces.bytes == 0);
-    if (x->taken > x->out.size / 2) { /* less is moved than was sent */
+    if (x->taken > x->out.size / 2) { /* moves fewer bytes than were sent */
         buf_consume(&x->out, x->taken);
         x->taken = 0;
     }
@@ -486,7 +488,7 @@ void http2_exchange_flush(struct http2_exchange *x)
         http2_reset(x, NGHTTP2_ENHANCE_YOUR_CALM);
     } else if (x->idle && (http2_exchange_unsent(x) > 0 || x->ended)) {
         x->idle = false;
-        (void)nghttp2_session_resume_data(x->serving->session, x->id); /* it waits for that */
+        (void)nghttp2_session_resume_data(x->serving->session, x->id); /* the stream is waiting for data */
     }
     flush_soon(x->serving);
 }

@@ -1,12 +1,13 @@
-/* HTTP/2 over the network seam (RFC 9113), the server's side: a connection that somebody has accepted, and the streams
- * that its client begins.
+/* The server's side of HTTP/2 (RFC 9113) on the env's network: an accepted connection, and the streams that its client
+ * starts. The HTTP server and the store's etcd frontend call it.
  *
- *   begin ─▶ headers ─▶ data … ─▶ all is said          (the client)
- *                └──────▶ answer ─▶ write … ─▶ end     (the server, as soon as it likes)      ─▶ gone
+ *   client:  begin ─▶ headers ─▶ data … ─▶ end of the request ─┬▶ gone
+ *   server:              └─▶ response ─▶ write … ─▶ end ───────┘
  *
- * What is written goes out at the end of the loop's turn, with all other streams' of the connection. Memory is the
- * caller's: a stream's from its `gone` on, the connection's from http2_serving_end on. No callback comes inside a call
- * of this header, but for those of http2_serving_read, _farewell and _end, and for `limit`. */
+ * The server may respond before the request has ended. The output of all streams is sent together at the end of the
+ * event-loop iteration. The caller owns the memory. It may free a stream from `gone` on, and the connection after
+ * http2_serving_end. Callbacks other than `limit` run inside no function of this header, except http2_serving_read,
+ * _farewell and _end. */
 #ifndef COMMON_HTTP_HTTP2_SERVING_H
 #define COMMON_HTTP_HTTP2_SERVING_H
 
@@ -22,30 +23,30 @@ struct http2_serving;
 struct http2_exchange;
 
 struct http2_exchange_ops {
-    void (*header)(struct http2_exchange *x, struct slice name, struct slice value); /* ":method" and its like first */
+    void (*header)(struct http2_exchange *x, struct slice name, struct slice value); /* pseudo-headers first */
     void (*headers_end)(struct http2_exchange *x);
-    void (*data)(struct http2_exchange *x, struct slice bytes); /* who keeps them says so: http2_exchange_gathers */
+    void (*data)(struct http2_exchange *x, struct slice bytes); /* report buffered bytes with http2_exchange_gathers */
     void (*said_all)(struct http2_exchange *x);
-    void (*sent)(struct http2_exchange *x); /* all that was written is the connection's now; may be NULL */
-    void (*gone)(struct http2_exchange *x); /* it has ended, the client gave it up, or the connection is over */
+    void (*sent)(struct http2_exchange *x); /* all output has passed to the connection; may be NULL */
+    void (*gone)(struct http2_exchange *x); /* the stream ended or was canceled, or the connection closed */
 };
 
 struct http2_exchange {
     const struct http2_exchange_ops *ops;
 
-    struct http2_serving *serving; /* this and what follows is of this room */
+    struct http2_serving *serving; /* private from here on */
     struct list link, emptied, waiting;
     int32_t id;
     enum { HTTP2_REQUEST_SHORT, HTTP2_REQUEST_WAITS, HTTP2_REQUEST_LONG } request; /* windows.c */
     uint32_t gathered, lacks, gathered_most, kept;
-    struct buf out; /* of which `taken` bytes are on their way; behind it: */
+    struct buf out; /* `taken` bytes of it are sent; `pieces` follows it */
     struct pieces pieces;
     size_t taken, header_bytes;
-    size_t copied, shared;         /* of `out` and `pieces`, as the connection's sums have them */
-    struct http2_header *trailers; /* texts behind it */
+    size_t copied, shared;         /* of `out` and `pieces`, as counted in the connection's sums */
+    struct http2_header *trailers; /* followed by their texts */
     size_t trailer_count;
     bool answered, ended, idle, heard_all, is_reset;
-    bool moved; /* some of it was sent since guard.c looked */
+    bool moved; /* some output was sent since guard.c last checked */
 };
 
 struct http2_allowance {
@@ -55,12 +56,11 @@ struct http2_allowance {
 
 struct http2_serving {
     struct http2_exchange *(*begin)(struct http2_serving *s); /* memory for a new stream; NULL refuses it */
-    void (*room)(struct http2_serving *s); /* the client has taken enough that more may be written; may be NULL */
-    bool takes_any_header; /* also those that HTTP forbids: clients of etcd send an ":authority" that is none */
-    void (*over)(
-        struct http2_serving *s); /* the connection is to be closed: all was said, or the client broke the protocol */
-    void (*limit)(struct http2_serving *s, enum http2_limit which); /* a bound was met, for counting; may be NULL */
-    unsigned silent_ms; /* then http2_serving_look asks whether the client is there, and waits as long again */
+    void (*room)(struct http2_serving *s);                    /* there is space for more output; may be NULL */
+    bool takes_any_header;                 /* also invalid ones: etcd's clients send an invalid ":authority" */
+    void (*over)(struct http2_serving *s); /* close the connection: it is finished, or the client broke the protocol */
+    void (*limit)(struct http2_serving *s, enum http2_limit which); /* a limit was hit, for metrics; may be NULL */
+    unsigned silent_ms; /* then http2_serving_look sends a PING and waits as long again */
 
     struct env *env; /* this and what follows is of this room */
     struct net_conn *conn;
@@ -69,12 +69,12 @@ struct http2_serving {
     size_t exchange_count;
     struct buf wire;
     struct deferred flush;
-    size_t copied, shared; /* bytes of all streams' answers that wait */
-    int32_t last_id;       /* of the streams that were begun */
-    uint32_t last_code;    /* of the GOAWAY that it owes */
+    size_t copied, shared; /* unsent bytes of all responses */
+    int32_t last_id;       /* the last stream that was started */
+    uint32_t last_code;    /* of the pending GOAWAY */
     bool is_over, owes_goaway, retires;
 
-    struct list waiting; /* windows.c: streams, for a turn */
+    struct list waiting; /* streams that wait for a turn (windows.c) */
     size_t long_count, long_bytes;
     bool agreed;
 
@@ -83,28 +83,29 @@ struct http2_serving {
     bool heard, asked;
 };
 
-/* What stands before `env` is set, the rest is zero. The connection's owner passes on what it hears of it. */
+/* The caller sets the fields before `env` and zeroes the rest. It then forwards the connection's events. */
 void http2_serving_begin(struct http2_serving *s, struct env *env, struct net_conn *conn);
 void http2_serving_read(struct http2_serving *s, struct slice bytes);
 void http2_serving_drained(struct http2_serving *s);
 void http2_serving_end(struct http2_serving *s); /* the connection is closed */
-/* Every second or more often: ends connections that are silent, and streams that hold up others. */
+/* Call it at least once a second. It closes silent connections and resets streams that block others. */
 void http2_serving_look(struct http2_serving *s, uint64_t now_ms);
-/* So much waits for the client that answers which can wait should, until `room`. */
+/* True if so much output is unsent that deferrable responses should wait for `room`. */
 static inline bool http2_serving_is_crowded(const struct http2_serving *s)
 {
     return s->copied > HTTP2_UNREAD_BYTES_MAX / 2;
 }
-/* The client is asked whether it is there; its answer arrives as bytes. */
+/* Sends a PING. The reply arrives as ordinary input. */
 void http2_serving_ping(struct http2_serving *s);
-/* New streams are to go to another connection; those under way go on. To be called twice, a moment apart: what the
- * client sends until it has heard the first is still served. After the second and the last stream: `over`. */
+/* Moves new streams to another connection, and lets open streams finish. Call it twice, a moment apart: streams that
+ * the client starts before it sees the first GOAWAY are still served. `over` follows after the second call and the
+ * last stream. */
 void http2_serving_retire(struct http2_serving *s);
-/* The last words on a connection that is being closed: the client asks elsewhere what it did not ask here. */
+/* Sends GOAWAY on a closing connection, so that the client retries unprocessed requests elsewhere. */
 void http2_serving_farewell(struct http2_serving *s);
 
-/* Within `data`: so many bytes are kept of a request, or of a message, that is not whole yet, and so many it lacks;
- * UINT32_MAX: who knows. The stream's window goes by it. Whoever keeps bytes has a bound for one request. */
+/* Call it inside `data`, with the buffered bytes of an incomplete request or message, and the bytes still missing
+ * (UINT32_MAX: unknown). They determine the stream's window. The caller must limit the size of one request. */
 static inline void http2_exchange_gathers(struct http2_exchange *x, uint32_t bytes, uint32_t lacks)
 {
     x->gathered = bytes;
@@ -112,17 +113,16 @@ static inline void http2_exchange_gathers(struct http2_exchange *x, uint32_t byt
     x->lacks = lacks;
 }
 
-/* ":status" first. `end`: that was all. */
+/* ":status" comes first. `end`: there is no body. */
 void http2_exchange_answer(struct http2_exchange *x, const struct http2_header *headers, size_t n, bool end);
-/* Where to append what is to be sent, after the answer has begun and before its end; then http2_exchange_flush. */
+/* The buffer for the body, between the response's headers and its end. Call http2_exchange_flush after appending. */
 struct buf *http2_exchange_out(struct http2_exchange *x);
-/* The same without a copy, behind all that was appended; nothing can be appended then until that is sent. */
+/* The same without a copy, after all appended bytes. Nothing can be appended until these are sent. */
 void http2_exchange_push(struct http2_exchange *x, struct bytes *bytes);
-/* May drop what is unsent and reset the stream (HTTP2_UNREAD_BYTES_MAX); what is written until `gone` is dropped, too.
- */
+/* May drop unsent output and reset the stream (HTTP2_UNREAD_BYTES_MAX). Further output is then dropped until `gone`. */
 void http2_exchange_flush(struct http2_exchange *x);
 size_t http2_exchange_unsent(const struct http2_exchange *x); /* of this stream */
 void http2_exchange_end(struct http2_exchange *x, const struct http2_header *trailers, size_t n);
-void http2_exchange_reset(struct http2_exchange *x); /* it failed in the middle: the client hears "internal error" */
+void http2_exchange_reset(struct http2_exchange *x); /* aborts the stream with INTERNAL_ERROR */
 
 #endif

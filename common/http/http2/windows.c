@@ -1,10 +1,10 @@
-/* How much of its requests a client may send: flow control (RFC 9113, section 5.2) as the bound on what is gathered.
+/* Limits the buffered bytes of requests through flow control (RFC 9113, section 5.2). serving.c calls it.
  *
- * The connection's window is always given back. Held back, it could be used up by halves of many requests, none of
- * which would ever be whole. A stream's is given back for what its owner does not keep, and beyond that to a few
- * streams at a time, each until its request is whole:
+ * The connection's window is always replenished. Otherwise many partial requests could use it up, and none would
+ * complete. A stream's window is replenished for the bytes that its owner does not buffer. A few streams at a time
+ * get more than that (a "turn"), each until its request is complete:
  *
- *   short ──(half of its window is gathered)──▶ waits ──(a turn is free)──▶ long ──(it is whole)──▶ short */
+ *   short ──(half of its window is buffered)──▶ waiting ──(a turn is free)──▶ long ──(complete)──▶ short */
 #include "common/base.h"
 #include "common/http/http2/serving_parts.h"
 
@@ -18,7 +18,8 @@ static int64_t window_left(const struct http2_exchange *x)
            nghttp2_session_get_stream_effective_recv_data_length(session, x->id);
 }
 
-/* A long one gets no more than it lacks, or it would take the rest along to its next message, which has no turn. */
+/* A long request gets only the bytes that it lacks. Otherwise its next message would inherit the rest without a
+ * turn. */
 static void open_window(struct http2_exchange *x)
 {
     const int64_t left = window_left(x);
@@ -27,7 +28,7 @@ static void open_window(struct http2_exchange *x)
                                : (int64_t)HTTP2_STREAM_WINDOW - x->gathered;
     if (wanted > 0 && left < (wanted + 1) / 2)
         (void)nghttp2_submit_window_update(x->serving->session, NGHTTP2_FLAG_NONE, x->id,
-                                           (int32_t)(wanted - left)); /* fails for want of memory */
+                                           (int32_t)(wanted - left)); /* fails only when out of memory */
 }
 
 static void give_turns(struct http2_serving *s)
@@ -42,7 +43,7 @@ static void give_turns(struct http2_serving *s)
     }
 }
 
-/* What it has brought is taken to be somebody's until the stream ends. */
+/* The received bytes count as held until the stream ends. */
 static void end_turn(struct http2_exchange *x, uint32_t kept)
 {
     struct http2_serving *s = x->serving;
@@ -77,7 +78,7 @@ static void ask_for_turn(struct http2_exchange *x)
 
 void http2_windows_data(struct http2_exchange *x)
 {
-    const bool is_long = x->gathered >= HTTP2_STREAM_WINDOW / 2; /* what one frame leaves of a next message is less */
+    const bool is_long = x->gathered >= HTTP2_STREAM_WINDOW / 2; /* more than one frame can leave of the next message */
     if (!is_long)
         http2_windows_whole(x);
     if (is_long && x->request == HTTP2_REQUEST_SHORT && window_left(x) < x->lacks)
@@ -86,7 +87,7 @@ void http2_windows_data(struct http2_exchange *x)
         open_window(x);
 }
 
-/* Until now each stream had the protocol's own window, which is larger, and so the connection's has stayed small. */
+/* Until now each stream had the protocol's larger default window, so the connection's window was kept small. */
 void http2_windows_agreed(struct http2_serving *s)
 {
     s->agreed = true;

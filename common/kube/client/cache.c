@@ -1,5 +1,5 @@
-/* Each object has a place: its memberships in sets, one for each thing it has in common with others. A set is found by
- * a key of a letter for its sort and the parts, ended by zeros. */
+/* See cache.h. An index is a set of objects with something in common. Each object has a `place`, which lists its
+ * sets. A set's key is a letter for its type, followed by NUL-terminated parts. */
 #include "common/base.h"
 
 #include "common/kube/client/cache.h"
@@ -22,7 +22,7 @@ struct place {
     struct object *object;
     struct selector selector;
     bool selects;
-    size_t term; /* of the selector: the one it is found by; its count when it has none to be found by */
+    size_t term; /* the selector term that indexes it; the number of terms if none does */
     size_t count;
     struct membership in[];
 };
@@ -46,10 +46,10 @@ static const struct slice none = {0};
 #define SORT_NODE 'h'
 #define SORT_CLAIM 'c'
 #define SORT_LABEL 'l'
-#define SORT_SELECTOR 's' /* found by a label that it demands */
-#define SORT_VAGUE 'v'    /* a selector that demands none */
+#define SORT_SELECTOR 's' /* indexed by a label that it requires */
+#define SORT_VAGUE 'v'    /* a selector that requires no label value */
 
-/* The value of a label that a term demands; data NULL: it leaves a choice. */
+/* The one label value that a term requires. data is NULL if the term allows several. */
 static struct slice demanded(const struct selector_term *t)
 {
     bool one = t->operator== SELECTOR_EQUAL ||(t->operator== SELECTOR_IN && t->value_count == 1);
@@ -70,7 +70,7 @@ static bool same_claim(const struct object_claim *a, const struct object_claim *
     return slice_equal(a->namespace, b->namespace) && slice_equal(a->name, b->name);
 }
 
-/* The key of the nth set that the object belongs in; false when there are no more. An empty key: this one is none. */
+/* The key of the object's nth set. False after the last one. An empty key is to be skipped. */
 static bool nth_key(struct cache *c, const struct place *p, size_t n, struct slice *ret)
 {
     const struct object *o = p->object;
@@ -122,7 +122,7 @@ static void join(struct cache *c, struct place *p, size_t n, struct slice key)
     list_push_back(&set->members, &p->in[n].link);
 }
 
-/* Of a map of labels an empty one selects nothing, of a LabelSelector an empty one everything. */
+/* An empty map of labels selects nothing. An empty LabelSelector selects everything. */
 static void read_selector(const struct cache *c, struct place *p)
 {
     struct slice text = p->object->selector;
@@ -139,7 +139,7 @@ static void read_selector(const struct cache *c, struct place *p)
     json_doc_free(d);
 }
 
-/* The label that fewest others are found by, so that one which all have in common is no burden. */
+/* Chooses the label with the fewest indexed selectors, so that a label common to all does not slow lookups. */
 static void choose_term(struct cache *c, struct place *p)
 {
     size_t least = SIZE_MAX, best = p->selector.count;
@@ -258,7 +258,7 @@ void cache_each(const struct cache *c, cache_each_fn *each, void *arg)
         each(arg, e->value);
 }
 
-/* All of a set, or those that the selector matches. */
+/* Visits all members of a set, or those that the selector matches. */
 static void each_member(const struct cache *c, struct slice key, const struct selector *s, cache_each_fn *each,
                         void *arg)
 {
@@ -323,7 +323,7 @@ bool cache_owns_any(const struct cache *c, struct slice uid, bool (*is)(void *ar
     return found;
 }
 
-/* Looks through the smallest set that holds all of them. */
+/* Scans the smallest set that contains all matches. */
 void cache_matching(const struct cache *c, struct slice namespace, const struct selector *s, cache_each_fn *each,
                     void *arg)
 {

@@ -1,3 +1,4 @@
+/* Writes reduced copies of objects; see digest.h. */
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"

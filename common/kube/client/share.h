@@ -1,5 +1,5 @@
-/* A share of a loop's turn, for work that can be put down and taken up again: whoever has much to do does it while its
- * share lasts, and the rest in the next turns. All shares of a turn together leave room in it for what cannot wait. */
+/* A time slice of an event-loop iteration, for work that can be interrupted. A worker runs until its slice ends, and
+ * continues in later iterations. All slices of an iteration together leave time for urgent work. */
 #ifndef COMMON_KUBE_CLIENT_SHARE_H
 #define COMMON_KUBE_CLIENT_SHARE_H
 
@@ -7,7 +7,7 @@
 #include "common/env/env.h"
 
 #define SHARE_NS (3 * 1000000)       /* of one worker */
-#define SHARE_TURN_NS (10 * 1000000) /* after so much of the turn nobody's share is more than one piece of work */
+#define SHARE_TURN_NS (10 * 1000000) /* after this much of an iteration, a slice is one piece of work */
 
 struct share {
     struct env *env;
@@ -23,7 +23,7 @@ static inline struct share share_begin(struct env *env)
     return (struct share){env, end};
 }
 
-/* Where time is not real it never is. */
+/* Always false in simulated time. */
 static inline bool share_is_over(const struct share *s) { return clock_monotonic_ns(&s->env->clock) >= s->end_ns; }
 
 #endif

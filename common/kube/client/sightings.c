@@ -1,8 +1,9 @@
+/* Records of objects that a cache does not keep; see sightings.h. */
 #include "common/base.h"
 
 #include "common/kube/client/sightings.h"
 
-#define LIST_BITS UINT64_C(0xffff) /* lists that are so far apart are no longer both remembered */
+#define LIST_BITS UINT64_C(0xffff) /* two lists this far apart are never both remembered */
 
 static uint64_t mark_of(const struct object *o, uint32_t list)
 {

@@ -1,5 +1,4 @@
-/* What a cache remembers of objects that it does not keep: that it saw them, in which version, and in which list last.
- */
+/* For each object that an informer sees but does not keep, records its version and the last list that contained it. */
 #ifndef COMMON_KUBE_CLIENT_SIGHTINGS_H
 #define COMMON_KUBE_CLIENT_SIGHTINGS_H
 
@@ -14,10 +13,11 @@ struct sightings {
 
 void sightings_release(struct sightings *s);
 void sightings_put(struct sightings *s, const struct object *o, uint32_t list);
-/* True when this very version was seen before; then `list` has shown it, too. */
+/* True if this version was seen before. It is then recorded as part of `list`, too. */
 bool sightings_again(struct sightings *s, const struct object *o, uint32_t list);
 bool sightings_remove(struct sightings *s, struct slice key); /* false: it was not seen */
-/* The next one, from *at = 0 on, that this list has not shown; data NULL: there is none. Removing it is allowed. */
+/* Iterates, from *at = 0, over the keys that this list did not contain. data is NULL at the end. The returned key
+ * may be removed. */
 struct slice sightings_missing(const struct sightings *s, uint32_t list, size_t *at);
 
 #endif

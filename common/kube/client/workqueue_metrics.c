@@ -1,3 +1,4 @@
+/* Metrics of work queues; see workqueue_metrics.h. */
 #include "common/base.h"
 
 #include "common/kube/client/workqueue_metrics.h"

@@ -1,11 +1,11 @@
-/* What queues tell in /metrics, under the names and with the buckets of Kubernetes' own components. */
+/* The metrics of work queues, with the names and buckets of Kubernetes' own components. */
 #ifndef COMMON_KUBE_CLIENT_WORKQUEUE_METRICS_H
 #define COMMON_KUBE_CLIENT_WORKQUEUE_METRICS_H
 
 #include "common/base.h"
 #include "common/buf.h"
 
-#define DURATION_BUCKETS 10 /* 10 ns, ten times as much with each, 10 s */
+#define DURATION_BUCKETS 10 /* from 10 ns to 10 s, in factors of ten */
 
 struct durations {
     uint64_t up_to[DURATION_BUCKETS], count, sum_ns;
@@ -14,8 +14,8 @@ struct durations {
 struct workqueue_stats {
     uint64_t adds, retries;
     struct durations queued, worked;  /* from ready to handed out, and from there to `done` */
-    uint64_t active, active_since_ns; /* keys that are handed out, and the sum of the times when they were */
-    size_t depth;                     /* keys that could be handed out */
+    uint64_t active, active_since_ns; /* keys in progress, and the sum of their start times */
+    size_t depth;                     /* keys that are ready */
 };
 
 struct named_queue {

@@ -1,0 +1,1027 @@
+/* A pool of HTTP/1.1 connections; see http_pool.h. */
+#include "common/base.h"
+
+#include "common/encoding/base64.h"
+#include "common/http/http_body.h"
+#include "common/http/http_dial.h"
+#include "common/http/http_route.h"
+#include "common/http/http_target.h"
+#include "common/ip.h"
+#include "common/map.h"
+#include "common/mem.h"
+#include "common/crypto/tls.h"
+#include "common/uv/http_pool.h"
+
+#include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <uv.h>
+
+#define CONNECTIONS_MAX 4096 /* each watch needs one, and there may be a thousand custom resources */
+/* A handshake costs each side a millisecond, so only a few run at once. One that takes longer than OPENING_MS stops
+ * counting, because its server may be down. */
+#define OPENING_MAX 6
+#define OPENING_MS 250
+#define CONNECT_TIMEOUT_MS 3000
+#define IDLE_MS_MAX 110000 /* servers close connections that are idle for two minutes */
+#define RECEIVE_BYTES (64 * 1024)
+#define SEND_BYTES (16 * 1024)                 /* of a body, at a time: a TLS record */
+#define RESPONSE_RESERVE_MAX (8 * 1024 * 1024) /* a larger Content-Length is not preallocated */
+#define ADDRESSES_MAX 4                        /* of one name */
+#define ADDRESSES_MS_MAX 30000                 /* how long a DNS result is cached */
+#define REASON_MAX 160
+#define CLOSED_EARLY "the connection closed before the response was complete"
+
+struct http_pool {
+    uv_loop_t *uv;
+    struct env *env;
+    struct uv_share *share;
+    struct map servers;                /* see key_of */
+    struct list backlog;               /* servers with waiting requests */
+    struct list idle;                  /* connections, the longest idle first */
+    struct list connections, requests; /* all */
+    size_t connection_count, opening;
+    uint64_t sequence; /* numbers requests and connections */
+    struct deferred open;
+    struct buf head, plain, key; /* scratch */
+    char received[RECEIVE_BYTES];
+};
+
+struct server {
+    struct http_pool *pool;
+    char *key;
+    size_t key_size;
+    char *host;         /* must be in its certificate */
+    char *dialed;       /* the host, its proxy, or the call's `address` */
+    uint16_t port;      /* of `dialed` */
+    struct buf connect; /* the CONNECT request for the proxy; empty: there is no proxy */
+    bool is_named;      /* `dialed` is a DNS name, which is resolved periodically */
+    struct sockaddr_storage addresses[ADDRESSES_MAX];
+    size_t address_count, address; /* address: the one to use; earlier ones were unreachable */
+    uint64_t looked_up_ms;
+    struct lookup *lookup; /* in progress */
+    struct tls *tls;       /* NULL: plain */
+    struct list idle;      /* connections, the most recently used first */
+    struct list waiting;   /* requests */
+    size_t waiting_count, opening;
+    size_t users; /* its connections and other references */
+    struct list backlog;
+};
+
+struct lookup {
+    struct server *server; /* NULL: the result is no longer needed */
+    uv_getaddrinfo_t request;
+};
+
+/* A call in flight. */
+struct request {
+    struct http_pool *pool;
+    struct server *server;
+    struct http_call *call;
+    struct connection *connection; /* NULL: it waits, or is ending */
+    struct list queue, member;     /* queue: in its server's `waiting` */
+    struct timer limit, silence;
+    uint64_t number, received_ms;
+    bool sent;            /* sent once without a response: it may have been executed */
+    struct deferred over; /* ends a canceled or refused request */
+    struct err *refused;  /* why it could not start; NULL: it started */
+};
+
+struct connection {
+    struct http_pool *pool;
+    struct server *server;
+    struct request *request; /* NULL: idle, or not open */
+    struct list member;      /* in the pool's list */
+    struct list idle;        /* in its server's `idle` */
+    struct list age;         /* in the pool's `idle` */
+    uv_poll_t poll;
+    int fd;
+    size_t address; /* an index into its server's addresses */
+    enum connection_state {
+        CONNECTION_CONNECTING,
+        CONNECTION_TUNNELING,
+        CONNECTION_HANDSHAKING,
+        CONNECTION_OPEN,
+        CONNECTION_CLOSED
+    } state;
+    struct tls_session *session; /* NULL: plain */
+    unsigned tls_changes;        /* of its credentials, when it was opened */
+    struct timer opening;
+    bool counted; /* counted in `opening` */
+    uint64_t number, idle_since_ms, served_round;
+    unsigned served; /* requests so far */
+    struct buf wire; /* to be sent */
+    size_t wire_sent, body_sent;
+    struct buf head; /* the received part of a response's head */
+    bool in_body, last;
+    struct http_body body;
+};
+
+/* --- which server --- */
+
+/* Sets the server's address if `host` is numeric. */
+static bool address_take(struct server *s, const char *host, uint16_t port)
+{
+    struct sockaddr_storage *to = &s->addresses[0];
+    s->address_count = uv_ip4_addr(host, port, (struct sockaddr_in *)to) == 0 ||
+                       uv_ip6_addr(host, port, (struct sockaddr_in6 *)to) == 0;
+    return s->address_count > 0;
+}
+
+bool http_pool_host_is_ip(const struct http_call *c)
+{
+    struct http_target t;
+    struct sockaddr_in6 address;
+    return http_target_parse(c->url, &t) && (uv_ip4_addr(t.host, t.port, (struct sockaddr_in *)&address) == 0 ||
+                                             uv_ip6_addr(t.host, t.port, &address) == 0);
+}
+
+/* Calls share connections if they have the same host and the same TLS settings. */
+static struct slice key_of(struct http_pool *pool, const struct http_call *c, const struct http_target *t)
+{
+    buf_reset(&pool->key);
+    buf_append(&pool->key, (const char *)&c->tls, sizeof c->tls);
+    buf_append_char(&pool->key, (char)('0' + t->secure + 2 * c->unverified + 4 * c->external));
+    buf_append_slice(&pool->key, t->authority);
+    if (c->address != NULL)
+        buf_printf(&pool->key, " %s", c->address);
+    if (c->tls == NULL && t->secure)
+        buf_printf(&pool->key, " %.*s", SLICE_ARGS(c->authorities));
+    return buf_slice(&pool->key);
+}
+
+static int credentials_take(struct server *s, const struct http_call *c, struct err *reterr)
+{
+    const struct tls_options options = {.verify = c->unverified ? TLS_VERIFY_NONE : TLS_VERIFY_PEER,
+                                        .authorities = c->authorities,
+                                        .system_authorities = !c->unverified && c->authorities.size == 0};
+    if (c->tls == NULL)
+        return tls_new(&options, &s->tls, reterr);
+    s->tls = tls_ref(c->tls);
+    return 0;
+}
+
+static const char *variable(const char *name, const char *other)
+{
+    const char *value = getenv(name);
+    value = value != NULL && *value != '\0' ? value : getenv(other);
+    return value != NULL ? value : "";
+}
+
+static void print_user(const char *header, struct slice user, struct buf *out);
+
+/* Decides where the connections of a new server go. */
+static int route_take(struct server *s, const struct http_call *c, const struct http_target *t, struct err *reterr)
+{
+    const char *proxy = c->external && c->address == NULL && t->secure ? variable("HTTPS_PROXY", "https_proxy") : "";
+    const bool proxied = *proxy != '\0' && !http_route_is_direct(t, slice_str(variable("NO_PROXY", "no_proxy")));
+    const char *via = proxied ? proxy : c->address;
+    char *url = via == NULL ? NULL : mem_printf("%s%s", strstr(via, "://") == NULL ? "http://" : "", via);
+    struct http_target dialed = *t;
+    if (url != NULL && (!http_target_parse(url, &dialed) || dialed.secure)) {
+        mem_free(url);
+        return err_set(reterr, ERR_BAD_REQUEST, "%s",
+                       proxied ? "HTTPS_PROXY must be an http:// URL" : "invalid address");
+    }
+    if (proxied) {
+        char to[HTTP_HOST_MAX + 8];
+        ip_host_port(slice_str(t->host), t->port, to, sizeof to);
+        buf_printf(&s->connect, "CONNECT %s HTTP/1.1\r\nHost: %s\r\n", to, to);
+        if (dialed.user.size > 0)
+            print_user("Proxy-Authorization", dialed.user, &s->connect);
+        buf_append_str(&s->connect, "\r\n");
+    }
+    s->dialed = mem_strdup(dialed.host);
+    s->port = dialed.port;
+    s->is_named = !address_take(s, s->dialed, s->port);
+    mem_free(url);
+    return 0;
+}
+
+static void server_free(struct server *s)
+{
+    tls_unref(s->tls);
+    buf_release(&s->connect);
+    mem_free(s->key);
+    mem_free(s->host);
+    mem_free(s->dialed);
+    mem_free(s);
+}
+
+static int server_of(struct http_pool *pool, const struct http_call *c, struct server **ret, struct err *reterr)
+{
+    struct http_target t;
+    if (!http_request_is_sendable(slice_str(c->url), c->headers, c->header_count))
+        return err_set(reterr, ERR_BAD_REQUEST, "%s: invalid space or control character in the URL or a header",
+                       c->method);
+    if (!http_target_parse(c->url, &t))
+        return err_set(reterr, ERR_BAD_REQUEST, "%s %s: invalid URL", c->method, c->url);
+    const struct slice key = key_of(pool, c, &t);
+    *ret = map_get(&pool->servers, key);
+    if (*ret != NULL)
+        return 0;
+    struct server *s = NEW(struct server);
+    int rv = t.secure ? credentials_take(s, c, reterr) : 0;
+    if (rv == 0)
+        rv = route_take(s, c, &t, reterr);
+    if (rv != 0) {
+        server_free(s);
+        return err_wrap(reterr, rv, "%s %s", c->method, c->url);
+    }
+    s->pool = pool;
+    s->key = mem_slice_dup(key);
+    s->key_size = key.size;
+    s->host = mem_strdup(t.host);
+    list_init(&s->idle);
+    list_init(&s->waiting);
+    list_init(&s->backlog);
+    map_put(&pool->servers, key, s);
+    *ret = s;
+    return 0;
+}
+
+static void server_leave(struct server *s)
+{
+    if (s->users > 0 || s->waiting_count > 0)
+        return;
+    map_remove(&s->pool->servers, slice_of(s->key, s->key_size));
+    server_free(s);
+}
+
+/* --- requests --- */
+
+static void queue_leave(struct request *r)
+{
+    struct server *s = r->server;
+    if (list_empty(&r->queue))
+        return;
+    list_remove(&r->queue);
+    if (--s->waiting_count == 0)
+        list_remove(&s->backlog);
+}
+
+static void queue_join(struct request *r, bool first)
+{
+    struct server *s = r->server;
+    if (first)
+        list_push_front(&s->waiting, &r->queue);
+    else
+        list_push_back(&s->waiting, &r->queue);
+    if (s->waiting_count++ == 0)
+        list_push_back(&s->pool->backlog, &s->backlog);
+    loop_defer(&s->pool->env->loop, &s->pool->open);
+}
+
+static void request_free(struct request *r)
+{
+    struct loop *loop = &r->pool->env->loop;
+    loop_timer_stop(loop, &r->limit);
+    loop_timer_stop(loop, &r->silence);
+    loop_undefer(loop, &r->over);
+    list_remove(&r->member);
+    r->call->impl = NULL;
+    mem_free(r->refused);
+    mem_free(r);
+}
+
+/* The request is already detached from its connection and its queue. */
+static void request_end(struct request *r, int status, const struct err *why)
+{
+    struct http_call *c = r->call;
+    request_free(r);
+    c->done(c, status, why);
+}
+
+static void connection_close(struct connection *conn);
+
+static void request_leave(struct request *r)
+{
+    struct connection *conn = r->connection;
+    struct server *s = r->server;
+    r->connection = NULL;
+    if (conn != NULL) {
+        conn->request = NULL;
+        connection_close(conn); /* the response may still arrive */
+    } else if (!list_empty(&r->queue)) {
+        queue_leave(r);
+        server_leave(s);
+    }
+}
+
+static void request_fail(struct request *r, int status, const char *reason)
+{
+    struct err why;
+    (void)err_set(&why, status, "%s %s: %s", r->call->method, r->call->url, reason);
+    request_leave(r);
+    request_end(r, status, &why);
+}
+
+static void request_timed_out(struct timer *t)
+{
+    request_fail(container_of(t, struct request, limit), ERR_TIMEOUT, "timed out waiting for the response");
+}
+
+static void check_silence(struct timer *t)
+{
+    struct request *r = container_of(t, struct request, silence);
+    const uint64_t now_ms = clock_monotonic_ms(&r->pool->env->clock), until_ms = r->received_ms + r->call->silence_ms;
+    if (now_ms < until_ms)
+        loop_timer_start(&r->pool->env->loop, t, until_ms - now_ms);
+    else
+        request_fail(r, ERR_TIMEOUT, "timed out waiting for data");
+}
+
+static void end_deferred(struct deferred *d)
+{
+    struct request *r = container_of(d, struct request, over);
+    if (r->refused == NULL) {
+        request_fail(r, ERR_CANCELED, "canceled");
+        return;
+    }
+    const struct err why = *r->refused;
+    request_end(r, why.code, &why);
+}
+
+/* --- connections --- */
+
+static void connection_freed(uv_handle_t *handle)
+{
+    struct connection *conn = handle->data;
+    buf_release(&conn->wire);
+    buf_release(&conn->head); /* only now: the code that closed it may have been reading this */
+    mem_free(conn);
+}
+
+static void stop_counting(struct connection *conn)
+{
+    if (!conn->counted)
+        return;
+    conn->counted = false;
+    conn->server->opening--;
+    if (conn->pool->opening-- == OPENING_MAX && !list_empty(&conn->pool->backlog))
+        loop_defer(&conn->pool->env->loop, &conn->pool->open);
+}
+
+static void connection_close(struct connection *conn)
+{
+    struct server *s = conn->server;
+    if (conn->state == CONNECTION_CLOSED)
+        return;
+    stop_counting(conn);
+    conn->state = CONNECTION_CLOSED;
+    loop_timer_stop(&conn->pool->env->loop, &conn->opening);
+    list_remove(&conn->member);
+    list_remove(&conn->idle);
+    list_remove(&conn->age);
+    tls_session_free(conn->session);
+    conn->session = NULL;
+    uv_close((uv_handle_t *)&conn->poll, connection_freed);
+    (void)close(conn->fd);
+    conn->pool->connection_count--;
+    s->users--;
+    if (!list_empty(&conn->pool->backlog))
+        loop_defer(&conn->pool->env->loop, &conn->pool->open);
+    server_leave(s);
+}
+
+static void connection_ready(uv_poll_t *poll, int status, int events);
+
+static void wait_for(struct connection *conn, int events)
+{
+    (void)uv_poll_start(&conn->poll, events, connection_ready);
+}
+
+/* Appends the next piece of the body to `wire`. */
+static bool next_piece(struct connection *conn)
+{
+    struct err why;
+    if (conn->request == NULL || conn->body_sent == conn->request->call->body.size)
+        return false;
+    struct slice piece = slice_from(conn->request->call->body, conn->body_sent);
+    piece.size = MIN(piece.size, (size_t)SEND_BYTES);
+    conn->body_sent += piece.size;
+    if (conn->session == NULL)
+        buf_append_slice(&conn->wire, piece);
+    else if (tls_session_send(conn->session, piece, &conn->wire, &why) != 0)
+        return false; /* the peer has closed, which the next read reports */
+    return true;
+}
+
+/* Runs no callback. The next read reports a closed connection. */
+static void push(struct connection *conn)
+{
+    while (conn->wire.size > 0 || next_piece(conn)) {
+        const ssize_t n =
+            send(conn->fd, conn->wire.data + conn->wire_sent, conn->wire.size - conn->wire_sent, MSG_NOSIGNAL);
+        if (n < 0 && errno == EAGAIN)
+            wait_for(conn, UV_READABLE | UV_WRITABLE);
+        if (n < 0)
+            return;
+        conn->wire_sent += (size_t)n;
+        if (conn->wire_sent < conn->wire.size)
+            continue;
+        buf_release(&conn->wire); /* thousands may be idle */
+        conn->wire_sent = 0;
+    }
+}
+
+static bool has_header(const struct http_call *c, const char *name)
+{
+    return http_header_get(c->headers, c->header_count, name).data != NULL;
+}
+
+static void print_user(const char *header, struct slice user, struct buf *out)
+{
+    struct buf plain = {0};
+    if (http_percent_decode(user, false, &plain) == 0) { /* malformed credentials are not sent */
+        buf_printf(out, "%s: Basic ", header);
+        base64_append(out, buf_slice(&plain));
+        buf_append_str(out, "\r\n");
+    }
+    buf_release(&plain);
+}
+
+static void print_request(const struct http_call *c, const struct http_target *t, struct buf *out)
+{
+    const bool sends_length = c->body.size > 0 || (strcmp(c->method, "GET") != 0 && strcmp(c->method, "DELETE") != 0 &&
+                                                   strcmp(c->method, "HEAD") != 0);
+    buf_append_str(out, c->method);
+    buf_append_str(out, t->path.size > 0 && t->path.data[0] == '/' ? " " : " /");
+    buf_append_slice(out, t->path);
+    buf_append_str(out, " HTTP/1.1\r\n");
+    if (!has_header(c, "Host")) {
+        buf_append_str(out, "Host: ");
+        buf_append_slice(out, t->authority);
+        buf_append_str(out, "\r\n");
+    }
+    if (t->user.size > 0 && !has_header(c, "Authorization"))
+        print_user("Authorization", t->user, out);
+    for (size_t i = 0; i < c->header_count; i++) {
+        buf_append_slice(out, c->headers[i].name);
+        buf_append_str(out, ": ");
+        buf_append_slice(out, c->headers[i].value);
+        buf_append_str(out, "\r\n");
+    }
+    if (sends_length)
+        buf_printf(out, "Content-Length: %zu\r\n", c->body.size);
+    buf_append_str(out, "\r\n");
+}
+
+/* Runs no callback. */
+static void connection_take(struct connection *conn, struct request *r)
+{
+    const struct http_call *c = r->call;
+    struct buf *head = &conn->pool->head;
+    struct http_target t;
+    struct err why;
+    (void)http_target_parse(c->url, &t); /* validated when the call started */
+    queue_leave(r);
+    list_remove(&conn->idle);
+    list_remove(&conn->age);
+    uv_ref((uv_handle_t *)&conn->poll); /* an open call keeps the loop alive */
+    conn->request = r;
+    r->connection = conn;
+    conn->served++;
+    conn->in_body = conn->last = false;
+    buf_reset(head);
+    print_request(c, &t, head);
+    conn->body_sent = head->size + c->body.size <= SEND_BYTES ? c->body.size : 0; /* most go as one record */
+    buf_append_slice(head, slice_of(c->body.data, conn->body_sent));
+    if (conn->session == NULL)
+        buf_append_slice(&conn->wire, buf_slice(head));
+    else
+        (void)tls_session_send(conn->session, buf_slice(head), &conn->wire, &why); /* the next read reports an error */
+    push(conn);
+}
+
+static bool is_fresh(const struct connection *conn)
+{
+    const struct tls *tls = conn->server->tls;
+    return clock_monotonic_ms(&conn->pool->env->clock) - conn->idle_since_ms < IDLE_MS_MAX &&
+           (tls == NULL || tls_own(tls).changes == conn->tls_changes);
+}
+
+/* Assigns waiting requests to idle connections. Runs no callback. */
+static void serve(struct server *s)
+{
+    while (!list_empty(&s->waiting) && !list_empty(&s->idle)) {
+        struct connection *conn = LIST_FIRST(&s->idle, struct connection, idle);
+        if (is_fresh(conn))
+            connection_take(conn, LIST_FIRST(&s->waiting, struct request, queue));
+        else
+            connection_close(conn); /* a request is waiting, so the server is not freed */
+    }
+}
+
+static void connection_set_idle(struct connection *conn)
+{
+    conn->idle_since_ms = clock_monotonic_ms(&conn->pool->env->clock);
+    buf_release(&conn->head);
+    list_push_front(&conn->server->idle, &conn->idle);
+    list_push_back(&conn->pool->idle, &conn->age);
+    uv_unref((uv_handle_t *)&conn->poll);
+    serve(conn->server);
+}
+
+/* --- opening --- */
+
+/* Fails the requests that were waiting when the failed attempt began. Later requests get their own attempt. */
+static void fail_waiting(struct server *s, uint64_t number, int status, const char *reason)
+{
+    struct request *r;
+    s->users++;
+    while ((r = LIST_FIRST(&s->waiting, struct request, queue)) != NULL && r->number < number)
+        request_fail(r, r->sent ? ERR_EOF : status, reason);
+    s->users--;
+    server_leave(s);
+}
+
+/* Moves on to the next address of a DNS name. False if none is left. */
+static bool has_another(struct server *s, size_t tried)
+{
+    if (!s->is_named)
+        return false;
+    if (tried == s->address && ++s->address >= s->address_count) {
+        s->address = s->address_count = 0; /* forces a new lookup */
+        return false;
+    }
+    loop_defer(&s->pool->env->loop, &s->pool->open);
+    return true;
+}
+
+static void opening_failed(struct connection *conn, int status, const char *reason)
+{
+    if (conn->state != CONNECTION_CONNECTING || !has_another(conn->server, conn->address))
+        fail_waiting(conn->server, conn->number, status, reason);
+    connection_close(conn);
+}
+
+static void connect_reason(int number, char ret[REASON_MAX])
+{
+    const char *text = number == EHOSTUNREACH ? "no route to host" : uv_strerror(-number);
+    (void)snprintf(ret, REASON_MAX, "connect: %s", text); /* fits */
+}
+
+static void opened(struct connection *conn)
+{
+    stop_counting(conn);
+    conn->state = CONNECTION_OPEN;
+    loop_timer_stop(&conn->pool->env->loop, &conn->opening);
+    connection_set_idle(conn);
+}
+
+static void handshake_begin(struct connection *conn)
+{
+    struct err why;
+    conn->state = CONNECTION_HANDSHAKING;
+    conn->tls_changes = tls_own(conn->server->tls).changes;
+    conn->session = tls_session_new(conn->server->tls, TLS_CLIENT, conn->server->host);
+    if (tls_session_start(conn->session, &conn->wire, &why) != 0)
+        opening_failed(conn, ERR_TLS, why.message);
+    else
+        push(conn);
+}
+
+/* Takes the proxy's response to CONNECT. Nothing follows it, because a TLS client speaks first. */
+static void take_tunnel(struct connection *conn, struct slice bytes)
+{
+    struct http_header headers[HTTP_DIAL_HEADERS_MAX];
+    char reason[REASON_MAX];
+    size_t count;
+    int status = 0;
+    buf_append_slice(&conn->head, bytes);
+    const int size = http_head_parse(buf_slice(&conn->head), &status, headers, ARRAY_LEN(headers), &count);
+    if (size > 0 && status == 200) {
+        buf_release(&conn->head);
+        handshake_begin(conn);
+    } else if (size != 0) {
+        (void)snprintf(reason, sizeof reason, "proxyconnect: the proxy responded with status %d", status); /* fits */
+        opening_failed(conn, ERR_CONNECT, size < 0 ? "proxyconnect: the response is not HTTP" : reason);
+    }
+}
+
+static void connected(struct connection *conn)
+{
+    char reason[REASON_MAX];
+    int number = 0;
+    socklen_t size = sizeof number;
+    if (getsockopt(conn->fd, SOL_SOCKET, SO_ERROR, &number, &size) != 0)
+        number = errno;
+    if (number != 0) {
+        connect_reason(number, reason);
+        opening_failed(conn, ERR_CONNECT, reason);
+        return;
+    }
+    wait_for(conn, UV_READABLE);
+    if (conn->server->tls == NULL) {
+        opened(conn);
+    } else if (conn->server->connect.size == 0) {
+        handshake_begin(conn);
+    } else {
+        conn->state = CONNECTION_TUNNELING;
+        buf_append_slice(&conn->wire, buf_slice(&conn->server->connect));
+        push(conn);
+    }
+}
+
+static void opening_timer_fired(struct timer *t)
+{
+    struct connection *conn = container_of(t, struct connection, opening);
+    if (conn->counted) {
+        stop_counting(conn);
+        loop_timer_start(&conn->pool->env->loop, t, CONNECT_TIMEOUT_MS - OPENING_MS);
+    } else {
+        opening_failed(conn, ERR_TIMEOUT, "timed out while connecting");
+    }
+}
+
+/* 0, or an errno. */
+static int connection_open(struct server *s)
+{
+    struct http_pool *pool = s->pool;
+    const struct sockaddr_storage *address = &s->addresses[s->address];
+    const socklen_t size = address->ss_family == AF_INET ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6);
+    const int fd = socket(address->ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return errno;
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)); /* both options are optional */
+    (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &(int){1}, sizeof(int));
+    if (connect(fd, (const struct sockaddr *)address, size) != 0 && errno != EINPROGRESS) {
+        const int number = errno;
+        (void)close(fd);
+        return number;
+    }
+    struct connection *conn = NEW(struct connection);
+    conn->pool = pool;
+    conn->server = s;
+    conn->fd = fd;
+    conn->address = s->address;
+    conn->number = ++pool->sequence;
+    conn->counted = true;
+    conn->poll.data = conn;
+    list_push_back(&pool->connections, &conn->member);
+    list_init(&conn->idle);
+    list_init(&conn->age);
+    timer_init(&conn->opening, opening_timer_fired);
+    pool->connection_count++;
+    pool->opening++;
+    s->users++;
+    s->opening++;
+    if (uv_poll_init_socket(pool->uv, &conn->poll, fd) != 0)
+        PANIC("a new socket cannot be polled");
+    wait_for(conn, UV_WRITABLE);
+    loop_timer_start(&pool->env->loop, &conn->opening, OPENING_MS);
+    return 0;
+}
+
+static void looked_up(uv_getaddrinfo_t *request, int status, struct addrinfo *found)
+{
+    struct lookup *lookup = container_of(request, struct lookup, request);
+    struct server *s = lookup->server;
+    mem_free(lookup);
+    if (s == NULL) {
+        uv_freeaddrinfo(found);
+        return;
+    }
+    s->lookup = NULL;
+    s->looked_up_ms = clock_monotonic_ms(&s->pool->env->clock);
+    s->address = s->address_count = 0;
+    for (const struct addrinfo *a = status == 0 ? found : NULL; a != NULL && s->address_count < ADDRESSES_MAX;
+         a = a->ai_next)
+        memcpy(&s->addresses[s->address_count++], a->ai_addr, a->ai_addrlen);
+    uv_freeaddrinfo(found);
+    if (s->address_count > 0) {
+        loop_defer(&s->pool->env->loop, &s->pool->open);
+    } else {
+        char reason[HTTP_HOST_MAX + REASON_MAX];
+        (void)snprintf(reason, sizeof reason, "lookup %s: %s", s->dialed,
+                       status == UV_EAI_NONAME ? "no such host" : uv_strerror(status)); /* fits */
+        fail_waiting(s, ++s->pool->sequence, ERR_CONNECT, reason);
+    }
+    s->users--;
+    server_leave(s);
+}
+
+/* True if the server's address is known. Otherwise a lookup is in progress. */
+static bool is_found(struct server *s)
+{
+    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+    char port[8];
+    if (!s->is_named ||
+        (s->address_count > 0 && clock_monotonic_ms(&s->pool->env->clock) - s->looked_up_ms < ADDRESSES_MS_MAX))
+        return true;
+    if (s->lookup != NULL)
+        return false;
+    s->lookup = NEW(struct lookup);
+    s->lookup->server = s;
+    s->users++;
+    (void)snprintf(port, sizeof port, "%u", s->port); /* fits */
+    const int rv = uv_getaddrinfo(s->pool->uv, &s->lookup->request, looked_up, s->dialed, port, &hints);
+    if (rv != 0) /* an invalid name */
+        looked_up(&s->lookup->request, rv, NULL);
+    return false;
+}
+
+/* Opens one more connection for each server with waiting requests. The rest follow in the next event-loop iteration. */
+static void open_some(struct deferred *d)
+{
+    struct http_pool *pool = container_of(d, struct http_pool, open);
+    size_t left = 0;
+    LIST_FOR_EACH(node, &pool->backlog)
+    left++;
+    for (; left > 0 && pool->opening < OPENING_MAX && !list_empty(&pool->backlog); left--) {
+        struct server *s = LIST_FIRST(&pool->backlog, struct server, backlog);
+        list_remove(&s->backlog);
+        list_push_back(&pool->backlog, &s->backlog);
+        if (s->opening >= s->waiting_count || !is_found(s))
+            continue;
+        if (pool->connection_count >= CONNECTIONS_MAX && !list_empty(&pool->idle))
+            connection_close(LIST_FIRST(&pool->idle, struct connection, age));
+        if (pool->connection_count >= CONNECTIONS_MAX)
+            return; /* until one is closed */
+        const int number = connection_open(s);
+        if (number != 0 && !has_another(s, s->address)) {
+            char reason[REASON_MAX];
+            connect_reason(number, reason);
+            fail_waiting(s, ++pool->sequence, ERR_CONNECT, reason);
+        }
+        loop_defer(&pool->env->loop, &pool->open);
+    }
+}
+
+/* --- responses --- */
+
+/* The response is complete. */
+static void response_complete(struct connection *conn, bool more)
+{
+    struct request *r = conn->request;
+    const bool sent = conn->wire.size == 0 && conn->body_sent == r->call->body.size;
+    conn->request = NULL;
+    r->connection = NULL;
+    if (sent && !more && !conn->last && conn->body.framing != HTTP_BODY_TO_END)
+        connection_set_idle(conn);
+    else
+        connection_close(conn);
+    request_end(r, 0, NULL);
+}
+
+/* The connection has closed, which completes or fails its response. */
+static void hung_up(struct connection *conn, const char *reason)
+{
+    struct request *r = conn->request;
+    if (conn->state != CONNECTION_OPEN) {
+        opening_failed(conn, ERR_CONNECT, reason);
+    } else if (r == NULL) {
+        connection_close(conn);
+    } else if (conn->in_body && conn->body.framing == HTTP_BODY_TO_END) {
+        response_complete(conn, false);
+    } else if (conn->served > 1 && !conn->in_body && conn->head.size == 0 && strcmp(r->call->method, "POST") != 0 &&
+               strcmp(r->call->method, "PATCH") != 0) {
+        /* The server had closed the reused connection, or was about to. POST and PATCH are not retried, because they
+         * are not idempotent. */
+        r->sent = true;
+        r->connection = NULL;
+        conn->request = NULL;
+        queue_join(r, true);
+        connection_close(conn);
+    } else {
+        request_fail(r, ERR_EOF, reason);
+    }
+}
+
+/* Takes a head from the front of *bytes. False if the head is incomplete or the call has ended. */
+static bool take_head(struct connection *conn, struct slice *bytes)
+{
+    struct http_header headers[HTTP_DIAL_HEADERS_MAX];
+    struct http_call *c = conn->request->call;
+    size_t count;
+    int status;
+    const bool kept = conn->head.size > 0;
+    if (kept)
+        buf_append_slice(&conn->head, *bytes);
+    const struct slice pool = kept ? buf_slice(&conn->head) : *bytes;
+    const int size = http_head_parse(pool, &status, headers, ARRAY_LEN(headers), &count);
+    if (size == 0) {
+        if (!kept)
+            buf_append_slice(&conn->head, *bytes);
+        return false;
+    }
+    if (size < 0 || http_body_init(&conn->body, c->method, status, headers, count) != 0) {
+        request_fail(conn->request, ERR_IO, "the response is not valid HTTP");
+        return false;
+    }
+    *bytes = slice_from(pool, (size_t)size);
+    if (status < 200) { /* an interim response */
+        if (kept) {
+            buf_consume(&conn->head, (size_t)size);
+            *bytes = (struct slice){NULL, 0};
+        }
+        return conn->head.size + bytes->size > 0;
+    }
+    const struct slice tokens = http_header_get(headers, count, "Connection");
+    conn->in_body = true;
+    conn->last = http_token_listed(tokens, "close") ||
+                 http_token_listed(http_header_get(c->headers, c->header_count, "Connection"), "close") ||
+                 (slice_has_prefix(pool, SLICE("HTTP/1.0")) && !http_token_listed(tokens, "keep-alive"));
+    c->http_status = status;
+    buf_reset(&c->content_type);
+    buf_append_slice(&c->content_type, http_header_get(headers, count, "Content-Type"));
+    if (c->location != NULL) {
+        buf_reset(c->location);
+        buf_append_slice(c->location, http_header_get(headers, count, "Location"));
+    }
+    return true;
+}
+
+/* May end the call. */
+static void deliver(struct request *r, const struct http_body *body, struct slice piece)
+{
+    struct http_call *c = r->call;
+    if (c->on_data != NULL) {
+        c->on_data(c, piece);
+        return;
+    }
+    if (c->response.size + piece.size > (c->body_bytes_max != 0 ? c->body_bytes_max : HTTP_BODY_MAX)) {
+        request_fail(r, ERR_TOO_LARGE, "the response is too large");
+        return;
+    }
+    if (c->response.size == 0 && body->framing == HTTP_BODY_LENGTH && body->left <= RESPONSE_RESERVE_MAX)
+        buf_reserve(&c->response, piece.size + (size_t)body->left); /* avoids a copy at each doubling */
+    buf_append_slice(&c->response, piece);
+}
+
+static void take(struct connection *conn, struct slice bytes)
+{
+    if (conn->request != NULL && conn->request->call->silence_ms != 0)
+        conn->request->received_ms = clock_monotonic_ms(&conn->pool->env->clock);
+    while (conn->request != NULL && (conn->in_body || take_head(conn, &bytes))) {
+        struct slice piece = {NULL, 0};
+        if (!conn->in_body)
+            continue;
+        if (http_body_take(&conn->body, &bytes, &piece) != 0) {
+            request_fail(conn->request, ERR_IO, "the response is not valid HTTP");
+            return;
+        }
+        if (piece.size > 0)
+            deliver(conn->request, &conn->body, piece);
+        if (conn->request == NULL)
+            return;
+        if (conn->body.done) {
+            response_complete(conn, bytes.size > 0);
+            return;
+        }
+        if (bytes.size == 0)
+            return;
+    }
+    if (conn->request == NULL && conn->state == CONNECTION_OPEN && bytes.size > 0)
+        connection_close(conn); /* unsolicited bytes */
+}
+
+static void take_tls(struct connection *conn, struct slice bytes)
+{
+    struct buf plain = conn->pool->plain;
+    struct err why;
+    bool open = false;
+    conn->pool->plain = (struct buf){0};
+    const int rv = tls_session_receive(conn->session, bytes, &plain, &conn->wire, &open, &why);
+    if (open && conn->state == CONNECTION_HANDSHAKING)
+        opened(conn);
+    if (plain.size > 0)
+        take(conn, buf_slice(&plain));
+    if (conn->state == CONNECTION_HANDSHAKING && rv != 0)
+        opening_failed(conn, rv, why.message);
+    else if (conn->state != CONNECTION_CLOSED && rv != 0)
+        hung_up(conn, rv == ERR_EOF ? CLOSED_EARLY : why.message);
+    else if (conn->state != CONNECTION_CLOSED)
+        push(conn);
+    buf_reset(&plain);
+    buf_release(&conn->pool->plain);
+    conn->pool->plain = plain;
+}
+
+/* True if bytes arrived, and there may be more. */
+static bool receive(struct connection *conn)
+{
+    const ssize_t n = recv(conn->fd, conn->pool->received, sizeof conn->pool->received, 0);
+    if (n > 0 && conn->state == CONNECTION_TUNNELING)
+        take_tunnel(conn, slice_of(conn->pool->received, (size_t)n));
+    else if (n > 0 && conn->session != NULL)
+        take_tls(conn, slice_of(conn->pool->received, (size_t)n));
+    else if (n > 0)
+        take(conn, slice_of(conn->pool->received, (size_t)n));
+    else if (n == 0 || errno != EAGAIN)
+        hung_up(conn, n == 0 ? CLOSED_EARLY : uv_strerror(-errno));
+    return n > 0;
+}
+
+static void connection_ready(uv_poll_t *poll, int status, int events)
+{
+    struct connection *conn = poll->data;
+    if (status == 0 && !uv_share_take(conn->pool->share, conn->pool->uv, &conn->served_round))
+        return;
+    if (conn->state == CONNECTION_CONNECTING) {
+        connected(conn);
+        return;
+    }
+    if (status != 0) { /* the socket is broken, and libuv will not report it again */
+        while (conn->state != CONNECTION_CLOSED && receive(conn)) {
+        }
+        if (conn->state != CONNECTION_CLOSED)
+            hung_up(conn, CLOSED_EARLY);
+        return;
+    }
+    if (events & UV_WRITABLE) {
+        wait_for(conn, UV_READABLE);
+        push(conn);
+    }
+    if (events & UV_READABLE)
+        receive(conn);
+}
+
+/* --- calls --- */
+
+void http_pool_start(struct http_pool *pool, struct http_call *c)
+{
+    struct err why;
+    struct request *r = NEW(struct request);
+    r->pool = pool;
+    r->call = c;
+    if (server_of(pool, c, &r->server, &why) != 0)
+        r->refused = mem_dup(&why, sizeof why);
+    r->number = ++pool->sequence;
+    list_init(&r->queue);
+    list_push_back(&pool->requests, &r->member);
+    timer_init(&r->limit, request_timed_out);
+    timer_init(&r->silence, check_silence);
+    deferred_init(&r->over, end_deferred);
+    c->impl = r;
+    c->http_status = 0;
+    if (r->refused != NULL) {
+        loop_defer(&pool->env->loop, &r->over);
+        return;
+    }
+    if (c->timeout_ms != 0)
+        loop_timer_start(&pool->env->loop, &r->limit, c->timeout_ms);
+    if (c->silence_ms != 0) {
+        r->received_ms = clock_monotonic_ms(&pool->env->clock);
+        loop_timer_start(&pool->env->loop, &r->silence, c->silence_ms);
+    }
+    queue_join(r, false);
+    serve(r->server);
+}
+
+void http_pool_cancel(struct http_call *c)
+{
+    struct request *r = c->impl;
+    if (r == NULL)
+        return;
+    request_leave(r);
+    loop_timer_stop(&r->pool->env->loop, &r->limit);
+    loop_timer_stop(&r->pool->env->loop, &r->silence);
+    loop_defer(&r->pool->env->loop, &r->over);
+}
+
+struct http_pool *http_pool_new(struct uv_env *uv, struct uv_share *share)
+{
+    struct http_pool *pool = NEW(struct http_pool);
+    pool->uv = uv_env_loop(uv);
+    pool->env = uv_env_env(uv);
+    pool->share = share;
+    list_init(&pool->backlog);
+    list_init(&pool->idle);
+    list_init(&pool->connections);
+    list_init(&pool->requests);
+    deferred_init(&pool->open, open_some);
+    return pool;
+}
+
+void http_pool_free(struct http_pool *pool)
+{
+    LIST_FOR_EACH(node, &pool->requests)
+    {
+        struct request *r = container_of(node, struct request, member);
+        request_leave(r);
+        request_free(r);
+    }
+    LIST_FOR_EACH(node, &pool->connections)
+    connection_close(container_of(node, struct connection, member));
+    struct map_entry *e;
+    for (size_t i = 0; (e = map_next(&pool->servers, &i)) != NULL;) { /* the remaining servers wait for DNS */
+        struct server *s = e->value;
+        (void)uv_cancel((uv_req_t *)&s->lookup->request); /* a running lookup ends by itself */
+        s->lookup->server = NULL;
+        s->users--;
+        server_leave(s);
+    }
+    loop_undefer(&pool->env->loop, &pool->open);
+    map_release(&pool->servers);
+    buf_release(&pool->head);
+    buf_release(&pool->plain);
+    buf_release(&pool->key);
+    mem_free(pool);
+}

@@ -1,0 +1,26 @@
+/* A pool of keep-alive HTTP/1.1 connections, for http_client.c. Components use it for the API servers, thousands of
+ * times a second, and also for webhooks and probes.
+ *
+ *   request:     waiting ──▶ on a connection ──▶ done
+ *   connection:  opening ──▶ idle ◀──▶ busy ──▶ closed
+ *
+ * Requests to one server wait in order for the first idle connection. While requests wait, the pool opens more
+ * connections, a few at a time. */
+#ifndef COMMON_UV_HTTP_POOL_H
+#define COMMON_UV_HTTP_POOL_H
+
+#include "common/base.h"
+#include "common/env/http_client.h"
+#include "common/uv/uv_env.h"
+#include "common/uv/uv_share.h"
+
+struct http_pool;
+
+struct http_pool *http_pool_new(struct uv_env *uv, struct uv_share *share);
+void http_pool_free(struct http_pool *p); /* calls in flight get no callback */
+
+bool http_pool_host_is_ip(const struct http_call *c); /* true if the call's host is an IP address */
+void http_pool_start(struct http_pool *p, struct http_call *c);
+void http_pool_cancel(struct http_call *c); /* `done` follows later; harmless after the end */
+
+#endif
