@@ -1,4 +1,5 @@
-/* daemonset: one pod of a template on every node that fits, replaced node by node when the template changes. */
+/* The daemonset controller runs one pod of a template on every eligible node, and replaces the pods node by node
+ * when the template changes. */
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
@@ -13,9 +14,8 @@
 
 #define HASH_LABEL "controller-revision-hash"
 #define GENERATION_LABEL "pod-template-generation"
-#define BURST 250 /* pods made or removed in one plan */
-#define FAILED_REST_US                                                                                                 \
-    5000000 /* so old a failed pod is before it is replaced, so that one that always fails costs little */
+#define BURST 250              /* pods created or deleted in one plan */
+#define FAILED_REST_US 5000000 /* the age at which a failed pod is replaced, to slow a crash loop */
 
 struct daemon_pod {
     struct object *object;
@@ -27,13 +27,13 @@ struct daemons {
     struct plan *plan;
     const struct json *set;
     struct json *spec;       /* of its pods */
-    struct slice hash;       /* that pods of today's template have */
+    struct slice hash;       /* of the current template */
     struct daemon_pod *pods; /* by node, oldest first */
     size_t count, capacity;
-    int64_t min_ready_s, surge, unavailable; /* how many may be so during an update */
-    bool rolling, moved; /* moved: something was made or removed: an update waits until that shows */
+    int64_t min_ready_s, surge, unavailable; /* the limits during an update */
+    bool rolling, moved;                     /* moved: pods were created or deleted; an update waits for the cache */
     int64_t desired, current, ready, available, updated, misscheduled;
-    int64_t lacking, extra; /* of nodes, while an update looks at them one by one */
+    int64_t lacking, extra; /* running counts while an update visits the nodes */
 };
 
 /* --- keys --- */
@@ -68,7 +68,7 @@ static void node_keys(const struct view *v, struct object *node, controller_add_
     view_each(v, "daemonsets.apps", add_set, &(struct adding){add, arg});
 }
 
-/* Heartbeats do not: what a node is and keeps away, does. */
+/* Heartbeats do not matter. Labels and taints do. */
 static bool node_matters(const struct object *old, const struct object *new)
 {
     static const char *const paths[] = {"spec.taints"};
@@ -98,7 +98,7 @@ static void add_pod(void *arg, struct object *pod)
 {
     struct daemons *s = arg;
     if (pod->deleting && pod->ended)
-        return; /* nothing runs there any more */
+        return; /* the pod has terminated */
     if (s->count == s->capacity) {
         s->capacity = MAX((size_t)16, s->capacity * 2);
         s->pods = mem_realloc(s->pods, s->capacity * sizeof *s->pods);
@@ -115,7 +115,7 @@ static int by_node(const void *x, const void *y)
     return order != 0 ? order : strcmp(a->object->key, b->object->key);
 }
 
-/* The first of those of a node, and how many there are. */
+/* Returns the first pod on a node, and their number. */
 static struct daemon_pod *pods_on(const struct daemons *s, struct slice node, size_t *ret_count)
 {
     size_t low = 0, high = s->count;
@@ -187,7 +187,7 @@ static void delete_surplus(struct daemons *s, const struct object *pod)
 
 /* --- one node --- */
 
-/* Pods that ended go, so that others take their place. */
+/* Deletes terminated pods, so that they are replaced. */
 static void replace_ended(struct daemons *s, const struct object *pod)
 {
     int64_t rest_us = pod->created_us + FAILED_REST_US - s->view->wall_us;
@@ -198,8 +198,8 @@ static void replace_ended(struct daemons *s, const struct object *pod)
         delete (s, pod, "FailedDaemonPod", "Found failed daemon pod, will try to kill it: ");
 }
 
-/* Where one runs too many: the oldest stays; in an update with surge the oldest of each template, until the new one has
- * taken over. */
+/* Deletes surplus pods on a node and keeps the oldest. During a surge update it keeps the oldest of each template,
+ * until the new one has taken over. */
 static void thin_out(struct daemons *s, struct daemon_pod *pods, size_t n)
 {
     const struct object *new = NULL, *old = NULL;
@@ -244,7 +244,7 @@ static void look_at_node(void *arg, struct object *node)
         thin_out(s, pods, n);
 }
 
-/* A pod that waits for a node that is gone. */
+/* Deletes pending pods whose node no longer exists. */
 static void drop_lost(struct daemons *s)
 {
     for (size_t i = 0; i < s->count; i++)
@@ -255,7 +255,7 @@ static void drop_lost(struct daemons *s)
 
 /* --- updates --- */
 
-/* The pod of today's template and the one of an older template on a node; false: there are too many of one. */
+/* Finds a node's pod of the current template and its pod of an older one. False if it has several of either. */
 static bool old_and_new(const struct daemons *s, struct daemon_pod *pods, size_t n, const struct object **ret_old,
                         const struct object **ret_new)
 {
@@ -271,8 +271,8 @@ static bool old_and_new(const struct daemons *s, struct daemon_pod *pods, size_t
     return true;
 }
 
-/* Old pods that serve nobody go at once; of the others as many as may be missing. `serving`: is it the turn of those?
- */
+/* Deletes unavailable old pods at once, and available ones up to maxUnavailable. `serving` selects which of the two
+ * this pass handles. */
 static void update_in_place(struct daemons *s, struct daemon_pod *pods, size_t n, bool serving)
 {
     const struct object *old, *new;
@@ -290,7 +290,7 @@ static void update_in_place(struct daemons *s, struct daemon_pod *pods, size_t n
     }
 }
 
-/* A new pod is made beside the old one, which goes when the new one serves. */
+/* Creates a new pod beside the old one, and deletes the old one when the new one is available. */
 static void update_with_surge(struct daemons *s, struct daemon_pod *pods, size_t n, bool serving)
 {
     const struct object *old, *new;
@@ -338,7 +338,7 @@ static void read_strategy(struct daemons *s, int64_t nodes)
     s->surge = s->rolling ? count_or_percent(json_get(rolling, "maxSurge"), nodes, true) : 0;
     s->unavailable = unavailable == NULL ? 1 : count_or_percent(unavailable, nodes, true);
     if (s->surge == 0 && s->unavailable == 0)
-        s->unavailable = 1; /* a small share of few nodes */
+        s->unavailable = 1; /* a small percentage of few nodes */
 }
 
 static void write_status(struct daemons *s, int64_t collisions)
@@ -363,7 +363,7 @@ static void daemonset_reconcile(const struct view *v, struct slice key, struct p
     struct object *o = view_get(v, "daemonsets.apps", key);
     const struct selector *selector = o == NULL ? NULL : cache_selector(o);
     if (selector == NULL || selector->count == 0 || o->deleting)
-        return; /* without a selector it would have every pod, or none; validation refuses both */
+        return; /* no selector would match all pods or none; validation refuses it */
     struct daemons s = {.view = v, .plan = plan, .set = object_tree(o, plan->doc)};
     struct revisions revisions;
     size_t claims = claim_owned(v, plan, "pods", s.set, selector, add_pod, &s);
@@ -374,7 +374,7 @@ static void daemonset_reconcile(const struct view *v, struct slice key, struct p
         s.min_ready_s = json_int_at(s.set, "spec.minReadySeconds", 0);
         if (s.count > 1)
             qsort(s.pods, s.count, sizeof *s.pods, by_node);
-        read_strategy(&s, 100); /* whether there is a surge: how large it is depends on the nodes */
+        read_strategy(&s, 100); /* only whether there is a surge: its size depends on the nodes */
         view_each(v, "nodes", look_at_node, &s);
         read_strategy(&s, s.desired);
         drop_lost(&s);

@@ -1,3 +1,4 @@
+/* A DaemonSet's pod on one node; see daemonset.h. */
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
@@ -31,7 +32,7 @@ struct json *daemonset_spec(struct json_doc *d, const struct json *template)
 {
     static const struct {
         const char *key, *effect;
-        bool host_network; /* only for pods that need none of the node's pod network */
+        bool host_network; /* only for pods with hostNetwork */
     } always[] = {
         {"node.kubernetes.io/not-ready", "NoExecute", false},
         {"node.kubernetes.io/unreachable", "NoExecute", false},
@@ -58,7 +59,7 @@ struct json *daemonset_spec(struct json_doc *d, const struct json *template)
     return spec;
 }
 
-/* What the template demands of nodes was judged already; its preferences stay. */
+/* Replaces the required node affinity, which was already checked. Preferences stay. */
 void daemonset_pin(struct json_doc *d, struct json *spec, struct slice node)
 {
     struct json *affinity = json_ensure_object(d, spec, "affinity.nodeAffinity"), *required = json_new_object(d);

@@ -1,3 +1,4 @@
+/* ControllerRevisions; see revisions.h. */
 #include "common/base.h"
 
 #include "common/saturate.h"
@@ -8,7 +9,7 @@
 
 #include <stdlib.h>
 
-#define HISTORY_LIMIT 10 /* where the set says nothing */
+#define HISTORY_LIMIT 10 /* the default revisionHistoryLimit */
 
 struct collecting {
     struct plan *plan;
@@ -36,7 +37,7 @@ static int older(const void *x, const void *y)
                                   : strcmp(a->object->key, b->object->key);
 }
 
-/* A strategic merge patch of the set that brings the template back: what `kubectl rollout undo` sends. */
+/* A strategic merge patch that restores the template. `kubectl rollout undo` sends it. */
 static struct json *data_of(struct json_doc *d, const struct json *set)
 {
     struct json *data = json_new_object(d);
@@ -61,7 +62,7 @@ static void create(struct plan *p, const struct json *set, const char *hash_labe
     json_set_str(d, labels, hash_label, hash);
     json_set(d, metadata, "labels", labels);
     struct json *annotations =
-        json_copy(d, json_at(set, "metadata.annotations")); /* kubernetes.io/change-cause above all */
+        json_copy(d, json_at(set, "metadata.annotations")); /* mainly for kubernetes.io/change-cause */
     if (annotations != NULL)
         json_set(d, metadata, "annotations", annotations);
     json_set(d, metadata, "ownerReferences", controller_reference(d, set));
@@ -70,7 +71,7 @@ static void create(struct plan *p, const struct json *set, const char *hash_labe
     plan_create(p, "controllerrevisions.apps", json_string_at(set, "metadata.namespace"), revision);
 }
 
-/* A name that another template has leads to the next one, told by the count of collisions. */
+/* If another template has the name, the collision count is raised, which gives a new name. */
 static void create_next(const struct view *v, struct plan *p, const struct json *set, const char *hash_label,
                         struct json *data, int64_t number, struct revisions *r)
 {

@@ -1,8 +1,7 @@
-/* statefulset: pods with a number each, that keep name and claims when they are replaced. They come from the lowest
- * number up and go from the highest down, one after the other unless podManagementPolicy is Parallel.
- *
- * No two pods have one identity at the same time: the name is the identity, and a pod keeps its name until its node has
- * said that it ended, or somebody has said that the node is gone. */
+/* The statefulset controller runs numbered pods that keep their name and claims when they are replaced. It creates
+ * them in ascending order and deletes them in descending order, one at a time unless podManagementPolicy is
+ * Parallel. No two pods have the same identity at once: the name is the identity, and a pod keeps it until its node
+ * confirms the termination or the node is declared gone. */
 #include "common/base.h"
 
 #include "controllers/framework/claim.h"
@@ -13,7 +12,7 @@
 
 #include <stdlib.h>
 
-#define BURST 250 /* pods made or removed in one plan */
+#define BURST 250 /* pods created or deleted in one plan */
 
 struct member {
     struct object *pod;
@@ -25,10 +24,10 @@ struct stateful {
     struct plan *plan;
     const struct json *set;
     struct revisions revisions;
-    const struct revision *current, *update; /* from where to where an update goes; the same when there is none */
+    const struct revision *current, *update; /* an update's source and target; equal if there is none */
     struct member *members;                  /* by number */
     size_t count, capacity;
-    int64_t start, end; /* numbers that it shall have: from, and up to without */
+    int64_t start, end; /* the wanted ordinals; `end` is exclusive */
     int64_t partition, unavailable, min_ready_s;
     bool ordered;
 };
@@ -103,7 +102,7 @@ static bool has_room(struct stateful *s)
     return !s->plan->cut;
 }
 
-/* Members below the partition stay what they were, also when they are made anew. */
+/* A member below the partition keeps the current revision, also when it is re-created. */
 static void create(struct stateful *s, int64_t ordinal)
 {
     struct json_doc *d = s->plan->doc;
@@ -135,7 +134,7 @@ static void delete(struct stateful *s, const struct object *pod, const char *rea
 
 /* --- steps: each is true when the next one may begin --- */
 
-/* Every number has its pod, and in order each one serves before the next is made. */
+/* Creates the missing pods. With ordered management, each must be available before the next is created. */
 static bool fill(struct stateful *s)
 {
     size_t at = 0;
@@ -149,7 +148,7 @@ static bool fill(struct stateful *s)
         else if (pod->ended)
             delete (s, pod, "RecreatingFailedPod");
         else if (!pod->running && !pod->deleting)
-            (void)statefulset_claims(s->view, s->plan, s->set, ordinal); /* somebody may have removed one */
+            (void)statefulset_claims(s->view, s->plan, s->set, ordinal); /* a claim may have been deleted */
         bool serves = pod != NULL && !pod->ended && is_healthy(s, pod);
         whole = whole && serves;
         if (s->ordered && !serves)
@@ -167,7 +166,8 @@ static bool retain(struct stateful *s)
     return settled;
 }
 
-/* What is too much goes, the highest number first. In order, one that serves waits for unhealthy ones below it. */
+/* Deletes surplus pods, the highest ordinal first. With ordered management, a healthy pod waits for unhealthy ones
+ * below it. */
 static bool shrink(struct stateful *s)
 {
     size_t first_unhealthy = s->count;
@@ -187,7 +187,7 @@ static bool shrink(struct stateful *s)
     return !s->plan->cut;
 }
 
-/* Members of an older template go, the highest number first, as long as no more than allowed are missing. */
+/* Deletes pods of an older template, the highest ordinal first, up to maxUnavailable. */
 static void update(struct stateful *s)
 {
     int64_t missing = 0;
@@ -268,7 +268,7 @@ static void statefulset_reconcile(const struct view *v, struct slice key, struct
     struct object *o = view_get(v, "statefulsets.apps", key);
     const struct selector *selector = o == NULL ? NULL : cache_selector(o);
     if (selector == NULL || selector->count == 0 || o->deleting)
-        return; /* without a selector it would have every pod, or none; validation refuses both */
+        return; /* no selector would match all pods or none; validation refuses it */
     struct stateful s = {.view = v, .plan = plan, .set = object_tree(o, plan->doc)};
     size_t claims = claim_owned_if(v, plan, "pods", s.set, selector, is_member, add_member, &s);
     revisions_sync(v, plan, s.set, selector, "controller.kubernetes.io/hash", &s.revisions);

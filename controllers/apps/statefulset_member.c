@@ -1,3 +1,4 @@
+/* The pods and claims of a StatefulSet; see statefulset.h. */
 #include "common/base.h"
 
 #include "common/map.h"
@@ -31,7 +32,7 @@ static struct object *claim_get(const struct view *v, struct plan *p, const stru
     return view_get(v, "persistentvolumeclaims", slice_str(key));
 }
 
-/* A claim's volume takes the place of one that the template has under its name. */
+/* A claim's volume replaces a volume of the same name in the template. */
 static void mount_claims(struct json_doc *d, const struct json *set, struct json *spec, const char *pod)
 {
     struct json *volumes = json_new_array(d);
@@ -44,7 +45,7 @@ static void mount_claims(struct json_doc *d, const struct json *set, struct json
         json_set_string(d, volume, "name", name);
         json_set_str(d, json_ensure_object(d, volume, "persistentVolumeClaim"), "claimName", claim);
         json_append(volumes, volume);
-        (void)map_put(&names, name, volume); /* once is enough */
+        (void)map_put(&names, name, volume); /* duplicates are harmless */
         mem_free(claim);
     }
     i = json_iterate(json_get(spec, "volumes"));

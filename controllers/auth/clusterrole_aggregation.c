@@ -1,6 +1,6 @@
-/* clusterrole-aggregation: the `rules` of a ClusterRole with an aggregationRule are those of the roles that it picks.
- * Authorization does not wait for it: it works them out by itself, in the same way. All roles are one key, since each
- * may be part of any other. */
+/* The clusterrole-aggregation controller sets the `rules` of a ClusterRole with an aggregationRule to those of the
+ * roles that it selects. Authorization does not wait for it, but computes the same rules itself. All roles share one
+ * key, because any role may be part of any other. */
 #include "common/base.h"
 
 #include "common/kube/aggregation.h"

@@ -1,3 +1,4 @@
+/* The rules of the built-in signers; see csr.h. */
 #include "common/base.h"
 
 #include "common/encoding/base64.h"
@@ -30,13 +31,13 @@ static bool uses(const struct json *csr, const char *usage)
     return false;
 }
 
-/* Exactly these, of which "key encipherment" may be missing: keys that are not RSA's have no use for it. */
+/* Requires exactly these usages. "key encipherment" is optional, because only RSA keys use it. */
 static int judge_usages(const struct json *csr, const char *purpose, struct err *reterr)
 {
     size_t n = 2u + uses(csr, "key encipherment");
     if (uses(csr, purpose) && uses(csr, "digital signature") && json_size(json_at(csr, "spec.usages")) == n)
         return 0;
-    bool client = strcmp(purpose, "client auth") == 0; /* told in the order of the alphabet */
+    bool client = strcmp(purpose, "client auth") == 0; /* the message lists them alphabetically */
     return err_set(reterr, ERR_INVALID, "usages did not match [%sdigital signature key encipherment%s]",
                    client ? "client auth " : "", client ? "" : " server auth");
 }
@@ -72,7 +73,7 @@ static int judge_kubelet_serving(const struct json *csr, const struct pki_csr *a
     return code != 0 ? code : judge_usages(csr, "server auth", reterr);
 }
 
-/* Any subject: who approves has looked at it. */
+/* Allows any subject, because the approver has checked it. */
 static int judge_client(const struct json *csr, const struct pki_csr *asked, struct err *reterr)
 {
     struct json_iterator i = json_iterate(json_at(csr, "spec.usages"));

@@ -1,5 +1,5 @@
-/* What the controllers of CertificateSigningRequests share: conditions, the request inside, and what the signers of
- * Kubernetes' own names sign. */
+/* Shared by the controllers of CertificateSigningRequests: conditions, the embedded request, and the rules of the
+ * built-in signers. */
 #ifndef CONTROLLERS_AUTH_CSR_H
 #define CONTROLLERS_AUTH_CSR_H
 
@@ -18,13 +18,14 @@
 bool csr_is(const struct json *csr, const char *condition); /* "Approved", "Denied", "Failed" */
 bool csr_is_issued(const struct json *csr);
 
-/* Is it one of the signers whose certificates the apiservers and their clients trust? Others sign by themselves. */
+/* True for the built-in signers, whose certificates the API servers and their clients trust. Other signers are
+ * external. */
 bool csr_signer_is_ours(struct slice signer);
 
 /* Appends the PEM to `ret_pem` and reads it. ERR_BAD_REQUEST with the reason. */
 int csr_read(const struct json *csr, struct arena *arena, struct buf *ret_pem, struct pki_csr *ret, struct err *reterr);
 
-/* Does the signer that the object names sign this? ERR_INVALID with the reason, in Kubernetes' words. */
+/* Checks the request against the rules of its signer. ERR_INVALID with Kubernetes' message. */
 int csr_judge(const struct json *csr, const struct pki_csr *asked, struct err *reterr);
 
 #endif

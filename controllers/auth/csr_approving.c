@@ -1,7 +1,7 @@
-/* csr-approving: a node's request for its own kubelet's client certificate needs no person: who may create the
- * subresource `selfnodeclient` (a node that renews its own) or `nodeclient` (who brings up nodes) has it approved. So
- * has a node that may create `selfnodeserver`, which is keelson's own, for the certificate that its kubelet serves
- * with, and one that may create `selfnodecomponent` for the client certificates of its netproxy and its ingress. */
+/* The csr-approving controller approves nodes' requests automatically, if the requester may create a subresource:
+ * `selfnodeclient` to renew its kubelet's client certificate, or `nodeclient` to bootstrap a node. Two more are
+ * keelson's own: `selfnodeserver` for the kubelet's server certificate, and `selfnodecomponent` for the client
+ * certificates of the node's netproxy and ingress. */
 #include "common/base.h"
 
 #include "common/kube/host_names.h"
@@ -9,7 +9,7 @@
 #include "controllers/auth/csr_names.h"
 #include "controllers/framework/shared.h"
 
-#define ASK_AGAIN_MS 60000 /* rights may come later than the request */
+#define ASK_AGAIN_MS 60000 /* permissions may be granted after the request */
 
 /* An empty cache would make every name look unused, so the controller waits for all that csr_names_check reads. */
 static const struct controller_watch approving_watches[] = {
@@ -22,7 +22,7 @@ static const struct controller_watch approving_watches[] = {
     {0},
 };
 
-/* May who made the request create certificatesigningrequests/`subresource`? */
+/* A SubjectAccessReview: may the requester create certificatesigningrequests/`subresource`? */
 static struct json *question(struct json_doc *d, const struct json *csr, const char *subresource)
 {
     static const char *const asked[][2] = {
@@ -59,7 +59,7 @@ static struct slice requesting_node(const struct json *csr)
     return slice_has_prefix(user, prefix) ? slice_from(user, prefix.size) : SLICE("");
 }
 
-/* Is it the client certificate of the netproxy, the ingress or the API load balancer of the node that asks? */
+/* True for the client certificate of the requesting node's netproxy, ingress or API load balancer. */
 static bool is_of_own_component(const struct json *csr, const struct pki_csr *asked)
 {
     const struct slice node = requesting_node(csr), user = slice_str(asked->common_name);

@@ -1,6 +1,6 @@
-/* csr-cleaner: requests for certificates go when nobody needs them any more: an hour after they were issued, denied or
- * failed, a day after they were made and left undecided, and with the end of their certificate. A node's issued
- * server certificate stays until it expires: `keelson` compares it with the names and addresses of new masters. */
+/* The csr-cleaner controller deletes certificate requests: an hour after they were issued, denied or failed, after a
+ * day of pending, or when their certificate expires. A node's issued server certificate stays until it expires,
+ * because `keelson` compares it with the names and addresses of new masters. */
 #include "common/base.h"
 
 #include "common/encoding/base64.h"
@@ -13,7 +13,7 @@
 
 static const struct controller_watch cleaner_watches[] = {{.resource = CSRS}, {0}};
 
-/* Approved ones wait for their certificate, however long its signer takes. */
+/* An approved request waits for its certificate without a time limit. */
 static bool is_over(const struct json *csr, struct slice type)
 {
     return slice_is(type, "Denied") || slice_is(type, "Failed") || (slice_is(type, "Approved") && csr_is_issued(csr));

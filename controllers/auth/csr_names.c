@@ -1,3 +1,4 @@
+/* Checks the names in a node's server certificate; see csr_names.h. */
 #include "common/base.h"
 
 #include "controllers/auth/csr_names.h"

@@ -1,5 +1,5 @@
-/* csr-signing: an approved request to one of Kubernetes' own signers gets its certificate, or the condition Failed when
- * that signer must not sign it. The certificate is made when the plan is carried out: it takes the authority's key. */
+/* The csr-signing controller issues the certificate for an approved request to a built-in signer, or sets the
+ * condition Failed if the signer's rules forbid it. The executor does the signing, because it needs the CA's key. */
 #include "common/base.h"
 
 #include "controllers/auth/csr.h"
@@ -18,7 +18,7 @@ static void refuse(const struct view *v, struct plan *plan, const struct object 
     plan_update(plan, CSRS, o->namespace, o->name, "status", csr);
 }
 
-/* No longer than the signer says, however much is asked for. */
+/* The requested validity, limited by the signer's. */
 static int64_t duration_s(const struct json *csr, const struct signer *signer)
 {
     int64_t asked = json_int_at(csr, "spec.expirationSeconds", signer->duration_s);

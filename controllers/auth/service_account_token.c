@@ -1,6 +1,6 @@
-/* serviceaccount-token: a Secret of type kubernetes.io/service-account-token says whose it is, and has what a client
- * needs; it goes with its account. The token itself is filled in by the apiserver, which has the key, in the write that
- * adds the rest: this controller never needs to see one. */
+/* The serviceaccount-token controller completes Secrets of type kubernetes.io/service-account-token, and deletes
+ * them with their ServiceAccount. The API server has the key and adds the token in the same write, so this
+ * controller never sees a token. */
 #include "common/base.h"
 
 #include "common/encoding/base64.h"
@@ -44,7 +44,8 @@ static const struct controller_watch token_watches[] = {
     {0},
 };
 
-/* Caches are filled one after the other: only the server's word makes a Secret go. */
+/* Caches fill one after the other, so the Secret is deleted only if the server confirms that its ServiceAccount is
+ * gone. */
 static void remove_orphan(struct plan *plan, const struct object *o, struct slice account, struct slice uid)
 {
     const struct resource *r = resource_find("serviceaccounts");
@@ -55,7 +56,7 @@ static void remove_orphan(struct plan *plan, const struct object *o, struct slic
     plan_if_gone(plan, owner, 1);
 }
 
-/* Sets what the Secret lacks of `name`; true when there was something. */
+/* Sets the missing fields of the Secret `name`. True if any was missing. */
 static bool complete(struct json_doc *d, const struct json *secret, struct json *data, const char *name,
                      struct slice value)
 {
@@ -69,8 +70,8 @@ static bool complete(struct json_doc *d, const struct json *secret, struct json 
     return lacks;
 }
 
-/* An apiserver that has not heard of the account yet, or has no key, leaves the token out: it is asked again, ever less
- * often. */
+/* An API server that does not know the ServiceAccount yet, or has no key, omits the token. The write is retried with
+ * backoff. */
 static uint64_t next_look_ms(const struct view *v, const struct object *o)
 {
     return (uint64_t)MAX(MIN((v->wall_us - o->created_us) / 4000, (int64_t)LOOK_MAX_MS), (int64_t)LOOK_MIN_MS);

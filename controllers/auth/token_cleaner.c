@@ -1,5 +1,5 @@
-/* token-cleaner: bootstrap tokens whose time is over go. They do not count any more from that moment on, whether they
- * are there or not. */
+/* The token-cleaner controller deletes expired bootstrap tokens. An expired token is invalid even before it is
+ * deleted. */
 #include "common/base.h"
 
 #include "common/encoding/base64.h"
@@ -9,7 +9,7 @@
 
 static const struct controller_watch cleaner_watches[] = {{.resource = BOOTSTRAP_TOKENS}, {0}};
 
-/* INT64_MAX: without an end, or with one that nobody can read, which a person has to look at. */
+/* INT64_MAX if the expiration is absent, or is malformed and needs an administrator. */
 static int64_t until_us(const struct json *secret)
 {
     struct buf text = {0};
@@ -32,7 +32,7 @@ static void cleaner_reconcile(const struct view *v, struct slice key, struct pla
         return;
     }
     plan_delete(plan, BOOTSTRAP_TOKENS, o->namespace, o->name, o->uid);
-    plan_exact(plan, o); /* it may have been given more time */
+    plan_exact(plan, o); /* it may have been extended */
 }
 
 const struct controller controller_token_cleaner = {

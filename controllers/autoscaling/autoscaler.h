@@ -1,5 +1,5 @@
-/* What the autoscaler decides by: how many pods a metric wants (autoscaler_metric.c), and how fast their number may
- * move (autoscaler_pace.c). Pure. */
+/* The autoscaler's calculations: the replicas that a metric requires (autoscaler_metric.c), and the allowed rate of
+ * change (autoscaler_pace.c). horizontalpodautoscaler.c calls them. Pure. */
 #ifndef CONTROLLERS_AUTOSCALING_AUTOSCALER_H
 #define CONTROLLERS_AUTOSCALING_AUTOSCALER_H
 
@@ -8,7 +8,7 @@
 #include "controllers/framework/plan.h"
 #include "controllers/framework/view.h"
 
-#define AUTOSCALER_PERIOD_S 15 /* between two decisions: resource.c lists metrics so often */
+#define AUTOSCALER_PERIOD_S 15 /* between two decisions; also the polling interval in resource.c */
 
 /* --- metrics --- */
 
@@ -17,15 +17,15 @@ struct autoscaler_target {
     struct plan *plan; /* texts live in its arena */
     struct slice namespace;
     const struct selector *selector;
-    int64_t replicas; /* that it has now */
+    int64_t replicas; /* the current number */
 };
 
 struct autoscaler_wish {
     int64_t replicas;
     const char *name;    /* "cpu resource utilization (percentage of request)" */
     struct json *status; /* of status.currentMetrics */
-    const char *reason;  /* why the metric says nothing: "FailedGetResourceMetric"; NULL: it does */
-    const char *what;    /* "cpu resource metric", when it says nothing */
+    const char *reason;  /* why the metric failed: "FailedGetResourceMetric"; NULL: it did not */
+    const char *what;    /* "cpu resource metric", if it failed */
     const char *message;
 };
 
@@ -34,23 +34,23 @@ void autoscaler_ask(const struct autoscaler_target *t, const struct json *metric
 
 /* --- pace --- */
 
-/* What happened when, written as "3@1700000000 5@1700000060": a new leader finds it in the object's annotations. */
-#define AUTOSCALER_NOTES_MAX 256 /* an hour, the longest window there is, has 240 periods */
+/* A history, written as "3@1700000000 5@1700000060". It is stored in the object's annotations for the next leader. */
+#define AUTOSCALER_NOTES_MAX 256 /* the longest window, one hour, has 240 periods */
 struct autoscaler_notes {
     struct {
         int64_t value, at_s;
     } list[AUTOSCALER_NOTES_MAX];
     size_t count;
 };
-void autoscaler_notes_read(struct slice text, struct autoscaler_notes *ret); /* what is no note ends them */
+void autoscaler_notes_read(struct slice text, struct autoscaler_notes *ret); /* stops at a malformed entry */
 void autoscaler_notes_add(struct autoscaler_notes *n, int64_t value, int64_t at_s);
 void autoscaler_notes_print(const struct autoscaler_notes *n, struct buf *out);
 
 struct autoscaler_pace {
     int64_t replicas, least, most, now_s;
-    const struct json *behavior;     /* of the spec; NULL: the usual one */
-    struct autoscaler_notes wanted;  /* each new number that the metrics wanted: it held until the next */
-    struct autoscaler_notes changed; /* by how many pods the number was changed */
+    const struct json *behavior;     /* spec.behavior; NULL: the default */
+    struct autoscaler_notes wanted;  /* each new recommendation; it held until the next */
+    struct autoscaler_notes changed; /* each change in the number of replicas */
 };
 
 struct autoscaler_step {
@@ -60,13 +60,13 @@ struct autoscaler_step {
     bool limited;
 };
 
-/* How far the number of pods moves now when the metrics want `wanted`, which is noted. */
+/* Records the recommendation `wanted`, and computes the number of replicas to scale to now. */
 void autoscaler_move(struct autoscaler_pace *p, int64_t wanted, struct autoscaler_step *ret);
-/* The number becomes another one. */
+/* Records that the target was scaled. */
 void autoscaler_moved(struct autoscaler_pace *p, int64_t replicas);
 
-/* The scales of custom resources that autoscalers are for: read at intervals, as nobody can watch them. Each is cached
- * as "NAMESPACE/RESOURCE:NAME". */
+/* The paths of the Scales of custom resources that autoscalers target. They cannot be watched, so the engine polls
+ * them. Each is cached as "NAMESPACE/RESOURCE:NAME". */
 size_t autoscaler_scales(const struct view *v, struct arena *arena, const char **ret_paths, size_t most);
 
 #endif

@@ -1,6 +1,6 @@
-/* The number of pods that a resource metric wants, as Kubernetes counts it: the use of those that are ready, against
- * what they request or a value for each. Pods that cannot say what they use are counted against a change: as idle on
- * the way up, as fully used on the way down. */
+/* Computes the replicas that a resource metric requires, as Kubernetes does: the usage of ready pods, relative to
+ * their requests or to a target value. Pods without metrics count against a change: as idle for a scale-up, and as
+ * fully used for a scale-down. */
 #include "common/base.h"
 
 #include "common/env/clock.h"
@@ -10,32 +10,32 @@
 #include "controllers/autoscaling/autoscaler.h"
 
 #define TOLERANCE 0.1
-#define STARTS_US 300000000          /* so long the use of processors by a pod that is not ready yet says nothing */
-#define AMOUNT_MAX 10000000000000000 /* thousandths for a pod, ten terabytes: sums stay far from an overflow */
+#define STARTS_US 300000000          /* the CPU usage of an unready pod is ignored for this long */
+#define AMOUNT_MAX 10000000000000000 /* thousandths per pod (ten terabytes), so that sums cannot overflow */
 #define REPLICAS_MAX INT32_MAX
-#define FIRST_READY_US 30000000 /* one that became unready so soon after its start was never ready */
+#define FIRST_READY_US 30000000 /* a pod that became unready this soon after its start was never ready */
 
 enum standing {
     COUNTS,
     UNREADY,
-    MISSING, /* nobody knows what it uses */
+    MISSING, /* it has no metrics */
 };
 
 struct use {
     enum standing standing;
     int64_t used, requested; /* thousandths */
-    bool in;                 /* what it uses is part of the sum */
+    bool in;                 /* its usage is in the sum */
 };
 
 struct counting {
     const struct autoscaler_target *target;
     struct slice resource, container; /* container empty: the whole pod */
-    bool share;                       /* of requests; else a value for each pod */
+    bool share;                       /* a utilization of requests; else a value per pod */
     int64_t aim;                      /* percent, or thousandths */
     struct use *uses;                 /* in the plan's arena */
     size_t count, capacity, measured;
-    size_t of[MISSING + 1]; /* how many there are of each standing */
-    const char *wrong;      /* why nothing can be counted; NULL */
+    size_t of[MISSING + 1]; /* the number of pods in each state */
+    const char *wrong;      /* why the metric failed; NULL: it did not */
 };
 
 /* --- one pod --- */
@@ -89,7 +89,7 @@ static int64_t used_by(struct counting *c, const struct json *metrics, const str
     return found ? sum : -1;
 }
 
-/* "15.020s", as our apiserver writes it. */
+/* "15.020s", as keelson's API server writes it. */
 static int64_t duration_us(struct slice text)
 {
     struct quantity seconds;
@@ -98,7 +98,7 @@ static int64_t duration_us(struct slice text)
     return saturate_seconds(quantity_milli(seconds) / 1000) * 1000000 + quantity_milli(seconds) % 1000 * 1000;
 }
 
-/* A pod that begins uses more than it will, or nothing yet. */
+/* True for a starting pod, whose usage is not representative. */
 static bool begins(const struct counting *c, const struct object *o, const struct json *pod, const struct json *metrics)
 {
     int64_t now_us = c->target->view->wall_us, started_us, measured_us = 0;
@@ -106,7 +106,7 @@ static bool begins(const struct counting *c, const struct object *o, const struc
         return true;
     if (now_us >= started_us + STARTS_US)
         return o->ready == OBJECT_NOT_READY && o->ready_since_us < started_us + FIRST_READY_US;
-    (void)time_parse(json_string_at(metrics, "timestamp"), &measured_us); /* else it was long ago */
+    (void)time_parse(json_string_at(metrics, "timestamp"), &measured_us); /* else it counts as long ago */
     return o->ready == OBJECT_NOT_READY ||
            measured_us < o->ready_since_us + duration_us(json_string_at(metrics, "window"));
 }
@@ -145,7 +145,7 @@ static void add_pod(void *arg, struct object *o)
 /* --- all of them --- */
 
 struct level {
-    double ratio; /* to what is aimed at */
+    double ratio; /* of usage to target */
     int64_t percent, average;
     size_t pods;
 };
@@ -175,7 +175,7 @@ static int64_t round_up(double x)
     return whole + ((double)whole < x && whole < REPLICAS_MAX);
 }
 
-/* Puts those in that could not be counted, each so that it speaks against the change. */
+/* Adds the pods that could not be measured, each with the usage that counts against the change. */
 static void assume(struct counting *c, double ratio)
 {
     for (size_t i = 0; i < c->count; i++) {
@@ -201,7 +201,7 @@ static int64_t replicas_for(struct counting *c, double ratio)
     if (is_near(all.ratio) || (ratio < 1) != (all.ratio < 1))
         return now;
     int64_t wanted = round_up(all.ratio * (double)all.pods);
-    /* The number of pods counted may differ from that of replicas: the direction stays. */
+    /* The number of counted pods may differ from the replicas. That must not reverse the direction. */
     return all.ratio < 1 ? MIN(wanted, now) : MAX(wanted, now);
 }
 

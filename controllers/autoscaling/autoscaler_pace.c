@@ -1,5 +1,5 @@
-/* Stabilization first, then the policies, as Kubernetes has it: the number follows what was wanted within a window (the
- * lowest on the way up, the highest on the way down), and by no more pods in a period than a policy allows. */
+/* Applies stabilization and then the scaling policies, as Kubernetes does. A scale-up follows the lowest
+ * recommendation in the window, and a scale-down the highest. The policies limit the change in each period. */
 #include "common/base.h"
 
 #include "controllers/autoscaling/autoscaler.h"
@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #define DOWN_WINDOW_S 300
-#define USUAL_UP_FACTOR 2 /* without rules of its own it doubles at most, but may always have four */
+#define USUAL_UP_FACTOR 2 /* by default the number at most doubles, but may always reach four */
 #define USUAL_UP_LEAST 4
 
 /* --- notes --- */
@@ -28,7 +28,7 @@ void autoscaler_notes_read(struct slice text, struct autoscaler_notes *ret)
             return;
         int64_t at_s = strtoll(end + 1, NULL, 10);
         if (value > INT32_MAX || value < -(int64_t)INT32_MAX || at_s < 0)
-            return; /* anybody may write annotations */
+            return; /* users can write annotations */
         autoscaler_notes_add(ret, value, at_s);
     }
 }
@@ -65,7 +65,7 @@ static int64_t window_of(const struct autoscaler_pace *p, bool up)
     return json_int_at(rules_of(p, up), "stabilizationWindowSeconds", up ? 0 : DOWN_WINDOW_S);
 }
 
-/* When a number was wanted for the last time: a period before the next one was, or before now. */
+/* When a recommendation last held: one period before the next one, or before now. */
 static int64_t last_wanted_s(const struct autoscaler_pace *p, size_t i)
 {
     int64_t next = i + 1 < p->wanted.count ? p->wanted.list[i + 1].at_s : p->now_s;
@@ -117,7 +117,7 @@ static int64_t at_period_start(const struct autoscaler_pace *p, int64_t period_s
     return MIN(MAX(replicas, (int64_t)0), (int64_t)INT32_MAX);
 }
 
-/* Percentages are rounded so that the number moves: up on the way up, down on the way down. */
+/* Percentages are rounded in the direction of the change, so that the number moves. */
 static int64_t allowed_by(const struct autoscaler_pace *p, const struct json *policy, bool up)
 {
     int64_t start = at_period_start(p, json_int_at(policy, "periodSeconds", 0)),
@@ -127,7 +127,7 @@ static int64_t allowed_by(const struct autoscaler_pace *p, const struct json *po
     return up ? (start * (100 + value) + 99) / 100 : start * (100 - value) / 100;
 }
 
-/* The furthest that the policies let it go in one direction. */
+/* The furthest number that the policies allow in one direction. */
 static int64_t reach(const struct autoscaler_pace *p, bool up)
 {
     const struct json *rules = rules_of(p, up), *policies = json_get(rules, "policies");
@@ -174,7 +174,7 @@ static void limit(const struct autoscaler_pace *p, int64_t wanted, struct autosc
 void autoscaler_move(struct autoscaler_pace *p, int64_t wanted, struct autoscaler_step *ret)
 {
     if (p->wanted.count == 0)
-        autoscaler_notes_add(&p->wanted, p->replicas, p->now_s); /* what somebody chose before is as good as advice */
+        autoscaler_notes_add(&p->wanted, p->replicas, p->now_s); /* the current number counts as a recommendation */
     int64_t stable = stabilize(p, wanted);
     note_wanted(p, wanted);
     if (stable == wanted) {

@@ -1,8 +1,6 @@
-/* horizontalpodautoscaler: as many pods as their metrics ask for. It decides after each list of metrics, every 15 s.
- *
- * Nothing is remembered here: what the metrics wanted lately, and by how many pods the number was changed, stand in the
- * object's annotations, so that a new leader goes on where its predecessor stopped. They come with the status, in one
- * write. */
+/* The horizontalpodautoscaler controller scales workloads by their metrics. It decides after each list of metrics,
+ * every 15 s. It keeps no state: recent recommendations and changes are in the object's annotations, so that a new
+ * leader continues from them. They are written together with the status. */
 #include "common/base.h"
 
 #include "common/env/clock.h"
@@ -24,7 +22,7 @@ struct autoscaler {
     struct json *status, *annotations; /* the new ones, copies */
     const char *resource;              /* what is scaled */
     struct object *target;
-    const struct json *scale;     /* where its numbers stand: in itself, or in the Scale of a custom resource */
+    const struct json *scale;     /* the object with the replica counts: the target, or a custom resource's Scale */
     struct selector own_selector; /* of such a Scale */
     const struct selector *selector;
     struct autoscaler_pace pace;
@@ -45,7 +43,7 @@ static void add_one(void *arg, struct object *o)
 
 static void all_keys(const struct view *v, struct object *o, controller_add_fn *add, void *arg)
 {
-    (void)o; /* there is none: a list has come */
+    (void)o; /* always NULL: a list has arrived */
     view_each(v, RESOURCE, add_one, &(struct adding){add, arg});
 }
 
@@ -68,7 +66,7 @@ static void set(struct autoscaler *a, const char *type, bool is, const char *rea
     condition_set(a->plan->doc, a->status, type, is ? "True" : "False", reason, message, a->view->wall_us);
 }
 
-/* Said again every 15 s, and told once. */
+/* Repeats every 15 s, but is reported once. */
 static void warn(struct autoscaler *a, const char *reason, const char *message)
 {
     plan_event_once(a->plan, a->tree, COMPONENT, "Warning", reason, message, a->view->wall_us);
@@ -81,7 +79,7 @@ static void note(struct autoscaler *a, const char *annotation, const struct auto
     if (text.size > 0)
         json_set_string(a->plan->doc, a->annotations, annotation, buf_slice(&text));
     else
-        (void)json_remove(a->annotations, annotation); /* absent is as good */
+        (void)json_remove(a->annotations, annotation); /* it may be absent */
     buf_release(&text);
 }
 
@@ -97,12 +95,12 @@ static void write_status(struct autoscaler *a)
     json_set(d, json_ensure_object(d, body, "metadata"), "annotations", a->annotations);
     plan_update(a->plan, RESOURCE, json_string_at(a->tree, "metadata.namespace"),
                 json_string_at(a->tree, "metadata.name"), "status", body);
-    plan_waits(a->plan); /* what it says has been done by then */
+    plan_waits(a->plan); /* the status is written after the actions that it reports */
 }
 
 /* --- whom it scales --- */
 
-/* A custom resource of the kind; NULL: none is known. */
+/* The custom resource of this kind; NULL if unknown. */
 static const struct resource *custom_of(const struct view *v, const struct json *reference)
 {
     const struct resource *r =
@@ -144,7 +142,7 @@ static const char *resource_of(const struct json *reference)
         const struct resource *r = resource_find(w->resource);
         struct slice own = slice_str(r->api_version);
         own = slice_find(own, '/') < own.size ? slice_cut(&own, '/') : SLICE("");
-        if (slice_is(kind, r->kind) && slice_equal(group, own)) /* whichever version of the group */
+        if (slice_is(kind, r->kind) && slice_equal(group, own)) /* in any version of the group */
             return r->name;
     }
     return NULL;
@@ -157,7 +155,7 @@ static struct object *target_of(const struct autoscaler *a, const struct json *t
     return resource == NULL ? NULL : view_get(a->view, resource, slice_str(key));
 }
 
-/* Of a custom resource the Scale tells how many pods there are and which. */
+/* For a custom resource, the Scale has the replica count and the selector. */
 static void read_scale(struct autoscaler *a)
 {
     struct json_doc *d = a->plan->doc;
@@ -238,7 +236,7 @@ static void ask_all(struct autoscaler *a, const struct selector *selector, struc
     }
 }
 
-/* Looks for other autoscalers of the same pods: they would pull at them in turns. */
+/* Finds other autoscalers of the same pods, which would fight over them. */
 struct rivals {
     const struct autoscaler *of;
     const struct selector *mine, *theirs;
@@ -270,7 +268,7 @@ static bool is_alone(struct autoscaler *a, const struct selector *selector)
 {
     struct rivals r = {.of = a, .mine = selector};
     view_in(a->view, RESOURCE, a->target->namespace, look_at_rival, &r);
-    bool alone = slice_find(buf_slice(&r.names), ' ') == r.names.size; /* it is among them itself */
+    bool alone = slice_find(buf_slice(&r.names), ' ') == r.names.size; /* the list includes this autoscaler */
     if (!alone) {
         const char *why = arena_printf(&a->plan->arena, "pods of %s %s are controlled by multiple HPAs: [%.*s]",
                                        a->resource, a->target->key, SLICE_ARGS(buf_slice(&r.names)));
@@ -281,7 +279,7 @@ static bool is_alone(struct autoscaler *a, const struct selector *selector)
     return alone;
 }
 
-/* False: nobody knows. A metric that is missing might want more pods: nothing goes down without it. */
+/* False if the result is unknown. A failed metric might require more pods, so it prevents a scale-down. */
 static bool want(struct autoscaler *a, struct wishes *w)
 {
     const struct selector *selector = a->selector;
@@ -340,7 +338,7 @@ static int64_t follow(struct autoscaler *a, const struct wishes *w)
     return step.replicas;
 }
 
-/* Returns how many pods there shall be; -1: nobody knows. */
+/* Returns the wanted number of replicas, or -1 if it is unknown. */
 static int64_t decide(struct autoscaler *a, struct wishes *w)
 {
     const struct autoscaler_pace *p = &a->pace;

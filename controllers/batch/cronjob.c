@@ -1,8 +1,7 @@
-/* cronjob: a Job at each time that a schedule names.
- *
- * The Job's name is made of its time, so one time never has two Jobs, whoever tries again. Of several times that were
- * missed only the last is made up, and none of one that had several before it had its first Job: earlier releases
- * stored CronJobs and ran none. SINCE remembers from when on times count for those. */
+/* The cronjob controller creates a Job at each scheduled time. The Job's name contains its time, so a retry never
+ * creates a second Job. Of several missed times only the last is run. A CronJob that missed several before its first
+ * Job runs none of them, because earlier releases stored CronJobs without running them. The annotation SINCE records
+ * from when its times count. */
 #include "common/base.h"
 
 #include "common/env/clock.h"
@@ -15,7 +14,7 @@
 
 #define SINCE "keelson.io/scheduled-since"
 #define TIMESTAMP "batch.kubernetes.io/cronjob-scheduled-timestamp"
-#define MISSED_MAX 100 /* more missed times are told of: a clock may be wrong */
+#define MISSED_MAX 100 /* more missed times get a warning: a clock may be wrong */
 #define COMPONENT "cronjob-controller"
 
 struct cron_jobs {
@@ -91,7 +90,7 @@ static bool was_active(const struct cron_jobs *c, const char *uid)
     return false;
 }
 
-/* One that somebody made by hand (`kubectl create job --from`) holds up none of the schedule's. */
+/* A Job from `kubectl create job --from` does not block scheduled ones. */
 static bool is_scheduled(const struct cron_jobs *c, const struct object *o, const struct json *job)
 {
     return json_get(json_at(job, "metadata.annotations"), TIMESTAMP) != NULL || was_active(c, o->uid);
@@ -147,7 +146,7 @@ static int64_t next_until(const struct cron_jobs *c, int64_t after)
     return at <= c->now_s ? at : 0;
 }
 
-/* From when on missed times count; 0: first it has to be written down. */
+/* The time from which missed times count; 0 if it must be recorded first. */
 static int64_t counts_from(struct cron_jobs *c, const struct object *o)
 {
     int64_t last = seconds_at(c->status, "lastScheduleTime"), created = o->created_us / 1000000, since_us = 0;
@@ -168,8 +167,8 @@ static int64_t counts_from(struct cron_jobs *c, const struct object *o)
     return 0;
 }
 
-/* The newest time of the schedule since `from` that has come; 0: none. Looked for from now backwards, for a schedule
- * may have missed years of minutes. */
+/* The latest scheduled time between `from` and now; 0 if none. It searches backwards, because a schedule may have
+ * missed years of minutes. */
 static int64_t due(struct cron_jobs *c, int64_t from)
 {
     const struct json *deadline = json_get(c->spec, "startingDeadlineSeconds");
@@ -199,7 +198,7 @@ static char *job_name(struct cron_jobs *c, int64_t at)
                         (long long)(at / 60));
 }
 
-/* Its making may be all that was seen to the end. */
+/* The Job may have been created although the status write after it was lost. */
 static bool has_job(struct cron_jobs *c, int64_t at)
 {
     const char *key = arena_printf(&c->plan->arena, "%.*s/%s",
@@ -254,7 +253,7 @@ static void schedule(struct cron_jobs *c, const struct object *o)
         return;
     time_format(at * 1000000, 0, time);
     if (!has_job(c, at)) {
-        if (busy && slice_is(policy, "Forbid")) { /* looked at again when that Job ends */
+        if (busy && slice_is(policy, "Forbid")) { /* reconciled again when that Job finishes */
             tell(c, "Normal", "JobAlreadyActive",
                  "Not starting job because prior execution is running and concurrency policy is Forbid");
             return;
@@ -264,7 +263,7 @@ static void schedule(struct cron_jobs *c, const struct object *o)
             replace_active(c);
         start_job(c, time, at);
         if (replaces)
-            plan_waits(c->plan); /* never two beside each other */
+            plan_waits(c->plan); /* the Jobs must not overlap */
     }
     json_set_str(c->plan->doc, c->status, "lastScheduleTime", time);
 }
@@ -312,7 +311,7 @@ static void cronjob_reconcile(const struct view *v, struct slice key, struct pla
     const size_t before = plan->count;
     plan_status(plan, "cronjobs.batch", c.tree, c.status);
     if (plan->count > before)
-        plan_waits(plan); /* a time has had its Job only when that is made */
+        plan_waits(plan); /* record the time only after the Job is created */
     forget_old(&c, "Complete", json_int_at(c.spec, "successfulJobsHistoryLimit", 3));
     forget_old(&c, "Failed", json_int_at(c.spec, "failedJobsHistoryLimit", 1));
     mem_free(c.finished);

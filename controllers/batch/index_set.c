@@ -1,3 +1,4 @@
+/* Sets of completion indexes; see index_set.h. */
 #include "common/base.h"
 
 #include "common/mem.h"

@@ -1,4 +1,4 @@
-/* Sets of completion indexes as Jobs write them: "1,3-5,7". */
+/* Sets of completion indexes in the format of a Job's status, "1,3-5,7". The job controller uses them. */
 #ifndef CONTROLLERS_BATCH_INDEX_SET_H
 #define CONTROLLERS_BATCH_INDEX_SET_H
 
@@ -9,13 +9,13 @@ struct index_range {
     int64_t first, last;
 };
 
-/* Ranges that grow and do not touch. Zero-initialised is empty. */
+/* Ascending ranges that do not touch. A zeroed set is empty. */
 struct index_set {
     struct index_range *ranges;
     size_t count, capacity;
 };
 
-/* What cannot be read ends it: the status is the controller's own. Indexes from `end` on are left out. */
+/* Stops at malformed text, because only this controller writes the status. Indexes from `end` on are left out. */
 void index_set_parse(struct slice text, int64_t end, struct index_set *ret);
 void index_set_print(const struct index_set *s, struct buf *out);
 void index_set_release(struct index_set *s);

@@ -1,4 +1,4 @@
-/* job: pods that run until enough of them have ended well, or too many have not. */
+/* The job controller runs pods until enough have succeeded or too many have failed. */
 #include "common/base.h"
 
 #include "common/env/clock.h"
@@ -20,7 +20,7 @@ static void pod_keys(const struct view *v, struct object *pod, controller_add_fn
     }
     if (!pod->deleting)
         claim_keys(v, "jobs.batch", pod, add, arg);
-    if (pod->finalizers && job.size > 0) { /* its Job may have gone without it */
+    if (pod->finalizers && job.size > 0) { /* its Job may have been deleted */
         char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(pod->namespace), SLICE_ARGS(job));
         add(arg, slice_str(key));
         mem_free(key);
@@ -56,7 +56,7 @@ static void release_orphan(void *arg, struct object *pod)
         job_pods_release(l->job, &p);
 }
 
-/* Their finalizers would keep them for ever. */
+/* Removes the finalizer from pods without a Job, which would otherwise stay forever. */
 static void release_orphans(struct job *j, struct slice key)
 {
     struct selector s = {0};
@@ -110,7 +110,7 @@ static void start_or_suspend(struct job *j)
         json_set_str(j->plan->doc, j->status, "startTime", now);
 }
 
-/* What a Job will end with is written down first; it ends when none of its pods runs or waits to be counted. */
+/* Records the Job's outcome first. The Job finishes when no pod is running or uncounted. */
 static void finish(struct job *j)
 {
     bool good = slice_is(slice_str(j->end_type), "Complete");
@@ -147,7 +147,7 @@ static void read_spec(struct job *j)
     j->backoff_limit = json_int_at(j->spec, "backoffLimit", j->index_limit >= 0 ? INT32_MAX : 6);
     index_set_parse(json_string_at(j->status, "completedIndexes"), MAX(j->completions, (int64_t)0), &j->completed);
     index_set_parse(json_string_at(j->status, "failedIndexes"), MAX(j->completions, (int64_t)0), &j->given_up);
-    for (int good = 0; good < 2; good++) { /* what was announced holds */
+    for (int good = 0; good < 2; good++) { /* a recorded outcome is final */
         const struct json *condition = condition_find(j->status, good == 1 ? "SuccessCriteriaMet" : "FailureTarget");
         if (!slice_is(json_string_at(condition, "status"), "True"))
             continue;
@@ -157,7 +157,7 @@ static void read_spec(struct job *j)
     }
 }
 
-/* As many pods as still have something to do. */
+/* Runs as many pods as there is work left. */
 static void manage(struct job *j)
 {
     int64_t wanted = j->parallelism;
@@ -166,7 +166,7 @@ static void manage(struct job *j)
     else if (j->completions >= 0)
         wanted = MIN(wanted, MAX(j->completions - j->succeeded - index_set_size(&j->given_up), (int64_t)0));
     else if (j->succeeded > 0)
-        wanted = j->active; /* the first success says that there is no more work to begin */
+        wanted = j->active; /* after the first success no new pods start */
     int64_t missing = wanted - j->active - (j->replace_failed_only ? j->terminating : 0);
     if (j->active > wanted)
         job_pods_remove(j, wanted);

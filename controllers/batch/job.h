@@ -1,4 +1,4 @@
-/* What the parts of the job controller share: one reconcile's state, and the steps over it. */
+/* Private to the files of the job controller: the state of one reconcile, and its steps. */
 #ifndef CONTROLLERS_BATCH_JOB_H
 #define CONTROLLERS_BATCH_JOB_H
 
@@ -13,16 +13,16 @@
 
 enum job_pod_state {
     JOB_POD_ACTIVE,
-    JOB_POD_GOING, /* deleted, and it counts when it has ended (podReplacementPolicy: Failed) */
+    JOB_POD_GOING, /* terminating; counted when it has ended (podReplacementPolicy: Failed) */
     JOB_POD_SUCCEEDED,
-    JOB_POD_FAILED, /* otherwise also a deleted one: nobody may ever say how it ended */
+    JOB_POD_FAILED, /* else also a deleted pod, whose result may never be reported */
 };
 
 struct job_pod {
     struct object *object;
     enum job_pod_state state;
     int64_t index;    /* of an Indexed Job; -1: none */
-    int64_t failures; /* of its index before it, where these are counted by index */
+    int64_t failures; /* earlier failures of its index, with backoffLimitPerIndex */
     bool tracked;     /* has the finalizer */
 };
 
@@ -38,26 +38,26 @@ struct job {
     struct job_pod *pods;
     size_t count, capacity;
     bool indexed, suspended, replace_failed_only;
-    int64_t parallelism, completions, backoff_limit, index_limit, failed_indexes_max; /* -1: not said */
+    int64_t parallelism, completions, backoff_limit, index_limit, failed_indexes_max; /* -1: unset */
     int64_t active, ready, terminating;
-    int64_t succeeded, failed;                       /* all that are known of, counted or on the way to be */
-    bool uncounted;                                  /* some are still on the way */
+    int64_t succeeded, failed;                       /* all known ones, counted or not */
+    bool uncounted;                                  /* some are not counted yet */
     struct index_set completed, given_up;            /* indexes */
-    const char *end_type, *end_reason, *end_message; /* the condition that it ends with; NULL: it goes on */
+    const char *end_type, *end_reason, *end_message; /* the final condition; NULL: the Job continues */
 };
 
 /* job_pods.c */
 void job_pods_collect(struct job *j, const struct selector *s, size_t *ret_claims);
-void job_pods_release(struct job *j, const struct job_pod *p); /* takes the finalizer away */
-void job_pods_remove(struct job *j, int64_t wanted); /* active ones beyond that; they do not count as failures */
+void job_pods_release(struct job *j, const struct job_pod *p); /* removes the finalizer */
+void job_pods_remove(struct job *j, int64_t wanted); /* deletes surplus active pods, which do not count as failures */
 void job_pods_create(struct job *j, int64_t n);
-void job_pods_end(struct job *j); /* all active ones, because the Job is over */
+void job_pods_end(struct job *j); /* deletes all active pods of a finished Job */
 
-/* job_count.c: counts each ended pod once, whatever is lost between. */
+/* Counts each terminated pod exactly once, even if writes are lost (job_count.c). */
 void job_count(struct job *j);
 
 /* job_policy.c: pure. */
 enum job_failure job_failure_of(const struct json *spec, const struct json *pod, int64_t *ret_rule, char **ret_why);
-void job_judge(struct job *j); /* sets end_type and what goes with it */
+void job_judge(struct job *j); /* sets end_type, end_reason and end_message */
 
 #endif

@@ -1,9 +1,9 @@
-/* Each pod that ended counts once, whoever crashes when. Between its end and the count it is in one of two places:
+/* Counts each terminated pod of a Job exactly once, whenever the controller crashes. It takes three writes:
  *
- *   ended, with finalizer ──status──▶ named in the status ──patch──▶ without finalizer ──status──▶ counted
+ *   terminated, with finalizer ──status──▶ listed in the status ──patch──▶ without finalizer ──status──▶ counted
  *
- * A pod cannot vanish before it is named, and is counted only when its finalizer is gone, in the write that takes its
- * name out. Of an Indexed Job's successes the set of indexes is the count, so these need no names. */
+ * A pod cannot vanish before it is listed. It is counted only after its finalizer is gone, in the write that removes it
+ * from the list. The successes of an Indexed Job are counted by the set of indexes, so they are not listed. */
 #include "common/base.h"
 
 #include "controllers/batch/job.h"
@@ -27,7 +27,7 @@ static bool is_tracked(const struct job *j, struct slice uid)
     return false;
 }
 
-/* Those named before who lost their finalizer are counted; the others stay named. */
+/* Counts the listed pods that have lost their finalizer. The others stay listed. */
 static struct json *settle(struct job *j, const struct json *before, int64_t *counter)
 {
     struct json *list = json_new_array(j->plan->doc);
@@ -41,7 +41,7 @@ static struct json *settle(struct job *j, const struct json *before, int64_t *co
     return list;
 }
 
-/* Where failures are counted by index, a failed pod stays known until its successor has taken its number over. */
+/* With backoffLimitPerIndex, a failed pod is kept until its successor has taken over its failure count. */
 static bool is_succeeded_by_another(const struct job *j, const struct job_pod *p)
 {
     if (j->index_limit < 0 || index_set_has(&j->given_up, p->index) || index_set_has(&j->completed, p->index))

@@ -1,4 +1,4 @@
-/* The pods of a Job: which there are, and how they are made and removed. */
+/* Finds, creates and deletes the pods of a Job, for job.c. */
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
@@ -10,7 +10,7 @@
 
 #include <stdlib.h>
 
-#define BURST 250 /* pods made or removed in one plan */
+#define BURST 250 /* pods created or deleted in one plan */
 #define BACK_OFF_MS 10000
 #define BACK_OFF_MAX_MS 600000
 
@@ -127,7 +127,7 @@ void job_pods_remove(struct job *j, int64_t wanted)
     for (size_t i = 0; i < n; i++) {
         delete (j, list.pods[i]);
         if (i == 0 && j->plan->count > first)
-            plan_waits(j->plan); /* until nobody would count them */
+            plan_waits(j->plan); /* until they can no longer be counted */
     }
     j->plan->cut = j->plan->cut || n == BURST;
     pod_list_release(&list);
@@ -135,7 +135,7 @@ void job_pods_remove(struct job *j, int64_t wanted)
 
 /* --- making --- */
 
-/* Pods that fail one after the other come ever later. 0, or how long to wait. */
+/* The backoff after consecutive failures: the time to wait, or 0. */
 static uint64_t back_off(const struct job *j, int64_t index)
 {
     int64_t last_success = 0, last_failure = 0, failures = 0;
@@ -215,7 +215,7 @@ static void again_in(struct job *j, uint64_t ms)
     j->plan->again_ms = j->plan->again_ms == 0 ? ms : MIN(j->plan->again_ms, ms);
 }
 
-/* The lowest indexes that are neither done nor given up nor worked on. */
+/* Creates pods for the lowest indexes that are not completed, failed or active. */
 static void create_indexed(struct job *j, int64_t n)
 {
     struct index_set busy = {0};

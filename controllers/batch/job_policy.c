@@ -1,4 +1,4 @@
-/* When a Job is over, and what a failed pod means to it. */
+/* Decides when a Job is finished, and applies its podFailurePolicy, for job.c. */
 #include "common/base.h"
 
 #include "common/env/clock.h"
@@ -27,7 +27,7 @@ static bool exits_match(const struct json *codes, const struct json *statuses, c
         struct slice name = json_string_at(i.value, "name");
         int64_t exit_code = json_int_or(code, 0);
         if (exit_code == 0 || (only.size > 0 && !slice_equal(only, name)) || !holds(codes, exit_code))
-            continue; /* who ended well is no reason */
+            continue; /* a successful container never matches */
         *ret_why = mem_printf("Container %.*s failed with exit code %" PRId64, SLICE_ARGS(name), exit_code);
         return true;
     }
@@ -79,7 +79,7 @@ static void end(struct job *j, const char *type, const char *reason, const char 
     j->end_message = message;
 }
 
-/* successPolicy: the first rule whose indexes, or enough of them, are done. */
+/* successPolicy: finds the first rule whose indexes, or enough of them, have succeeded. */
 static bool is_success_by_rule(struct job *j)
 {
     struct json_iterator i = json_iterate(json_at(j->spec, "successPolicy.rules"));
@@ -106,7 +106,7 @@ static bool is_success_by_rule(struct job *j)
     return false;
 }
 
-/* Containers that are started again in their pods count as failures, too. */
+/* Container restarts also count as failures. */
 static bool restarts_too_often(const struct job *j)
 {
     int64_t restarts = 0;

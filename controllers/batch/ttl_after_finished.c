@@ -1,4 +1,4 @@
-/* ttl-after-finished: a Job goes so long after its end as its ttlSecondsAfterFinished says. */
+/* The ttl-after-finished controller deletes a Job ttlSecondsAfterFinished after it has finished. */
 #include "common/base.h"
 
 #include "common/env/clock.h"

@@ -1,3 +1,4 @@
+/* Executes plans; see executor.h. */
 #include "common/base.h"
 
 #include "common/encoding/base64.h"
@@ -14,31 +15,31 @@
 
 #include <stdlib.h>
 
-#define CALLS_MAX 64           /* requests under way at once; one namespace gets half */
+#define CALLS_MAX 64           /* requests in flight; one namespace gets half */
 #define CONTROLLER_PERCENT 300 /* three quarters: more than a namespace, so that one cannot stall a controller */
-#define CALLS_MORE 6        /* beyond as many as there were before: each new connection is some milliseconds of work */
-#define CALLS_COLD_MS 60000 /* connections that were idle for so long may be closed */
-#define CREATES_MAX 16      /* times that one create is sent: within 12 seconds */
+#define CALLS_MORE 6           /* the growth step: each new connection costs some milliseconds */
+#define CALLS_COLD_MS 60000    /* connections may be closed after this idle time */
+#define CREATES_MAX 16         /* attempts of one create, within 12 seconds */
 #define CREATE_REST_MAX_MS 2000u
 #define GONE_MAX 4096 /* owners known to be gone */
 #define REVIEWS "/apis/authorization.k8s.io/v1/subjectaccessreviews"
-#define SETTLE_MS 10000 /* how long a plan waits for the caches to show what was done */
+#define SETTLE_MS 10000 /* how long a plan waits for the caches to show its writes */
 
 struct executor {
     struct env *env;
     struct kube_client *client;
     struct informer *const *caches;
-    size_t in_flight, warm;                    /* requests; as many as had connections to go by */
+    size_t in_flight, warm;                    /* requests now; the number that had open connections */
     struct fair_pool by_tenant, by_controller; /* both count every request */
     uint64_t ended_ms;                         /* the last one */
-    struct map gone;                           /* owners that the server did not show: no uid ever comes back */
+    struct map gone;                           /* owners that the server confirmed as gone; a uid never returns */
     struct list executions;
-    struct list turns; /* those that could begin another action */
+    struct list turns; /* executions that can start another action */
     struct deferred begin, look;
     bool stopped;
 };
 
-/* What a cache must show: a version at least so new, or that an object is gone or going. */
+/* What a cache must show: at least this version, or that an object is deleted or terminating. */
 struct expectation {
     size_t resource;
     uint64_t version;
@@ -48,9 +49,9 @@ struct expectation {
 struct action_call {
     struct execution *execution;
     size_t action; /* index: the plan may grow meanwhile */
-    size_t looked; /* owners or collections that were looked at */
+    size_t looked; /* owners or collections checked so far */
     unsigned sent;
-    bool unsure; /* one try of a create got no answer */
+    bool unsure; /* an attempt to create got no response */
     struct timer again;
     const char *name; /* of what it creates */
     struct kube_call call;
@@ -68,14 +69,14 @@ static bool is_shown(const struct executor *e, const struct expectation *x)
 {
     struct informer *cache = e->caches[x->resource];
     if (cache == NULL)
-        return true; /* nobody looks at it */
+        return true; /* the resource is not cached */
     if (x->uid == NULL)
         return informer_version(cache) >= x->version;
     const struct object *o = informer_get(cache, slice_str(x->key));
     return o == NULL || o->deleting || strcmp(o->uid, x->uid) != 0;
 }
 
-/* What was shown once stays so: each is looked at until then. */
+/* An expectation stays met, so each is checked only until then. */
 static bool is_settled(struct execution *x)
 {
     while (x->expectations_met < x->expectation_count && is_shown(x->executor, &x->expectations[x->expectations_met]))
@@ -114,7 +115,7 @@ static void look_at_caches(struct deferred *d)
 
 void executor_caches_moved(struct executor *e) { loop_defer(&e->env->loop, &e->look); }
 
-/* Versions of one resource are one expectation: the latest. */
+/* Only the latest version of each resource is kept as an expectation. */
 static void expect(struct execution *x, struct expectation e)
 {
     for (size_t i = x->expectation_count; e.uid == NULL && i > 0; i--) {
@@ -124,7 +125,7 @@ static void expect(struct execution *x, struct expectation e)
             return;
         }
     }
-    if ((x->expectation_count & (x->expectation_count - 1)) == 0) /* full: its room is a power of two */
+    if ((x->expectation_count & (x->expectation_count - 1)) == 0) /* full: its capacity is a power of two */
         x->expectations = mem_realloc(x->expectations, MAX(x->expectation_count * 2, (size_t)1) * sizeof e);
     x->expectations[x->expectation_count++] = e;
 }
@@ -133,7 +134,7 @@ static void expect_effect(struct execution *x, const struct plan_action *a, stru
 {
     static const char *const paths[] = {"metadata.resourceVersion", "metadata.name"};
     bool cached =
-        resource_find(a->resource) != NULL; /* of a learned one nothing is planned that its next event would not mend */
+        resource_find(a->resource) != NULL; /* for a discovered resource, the next event repairs any stale plan */
     struct expectation e = {.resource = cached ? resource_index(a->resource) : 0};
     struct slice v[ARRAY_LEN(paths)], name = {0};
     if (a->kind == PLAN_DELETE) {
@@ -155,7 +156,7 @@ static void expect_effect(struct execution *x, const struct plan_action *a, stru
 
 static void advance(struct execution *x);
 
-/* What was to go is gone, or is another one by now. */
+/* True if the object to delete is already gone or was replaced. */
 static bool is_gone(const struct plan_action *a, int status)
 {
     switch (a->kind) {
@@ -227,8 +228,8 @@ static int sign(const struct action_call *c, struct err *reterr)
 
 static void send(struct action_call *c);
 
-/* As the server would name it; but then an object whose create got no answer could not be found again, and there would
- * soon be one too many. */
+/* Generates the name here, as the server would. Otherwise a create without a response could not be looked up, and
+ * its retry would create a duplicate. */
 static void name_new(struct action_call *c, const struct plan_action *a)
 {
     struct plan *plan = c->execution->plan;
@@ -236,7 +237,7 @@ static void name_new(struct action_call *c, const struct plan_action *a)
     const struct slice base = json_string_at(metadata, "generateName");
     char suffix[NAME_SUFFIX_SIZE + 1];
     if (base.size == 0 && json_string_at(metadata, "name").size == 0)
-        return; /* a question, not an object */
+        return; /* a review, not a stored object */
     name_suffix(&c->execution->executor->env->random, suffix);
     if (c->name == NULL && base.size == 0)
         c->name = arena_strdup(&plan->arena, json_string_at(metadata, "name"));
@@ -257,7 +258,7 @@ static void sent_again(struct timer *t)
     action_end(c, ERR_CANCELED, (struct slice){0}, &why);
 }
 
-/* Its first try made it: what the caches have to show. */
+/* The first attempt created the object. Reads it to learn which version the caches must show. */
 static void read_created(struct action_call *c)
 {
     struct buf path = {0};
@@ -275,7 +276,7 @@ static bool says_nothing(int status)
            status == ERR_UNAVAILABLE || status == ERR_BUSY;
 }
 
-/* True: nobody knows whether it is there, and it is asked for once more, by its name. */
+/* True if the outcome is unknown and the create is retried with the same name. */
 static bool create_again(struct action_call *c, int status)
 {
     struct executor *e = c->execution->executor;
@@ -337,11 +338,12 @@ static void send(struct action_call *c)
 
 static void look_further(struct action_call *c);
 
-/* Ten thousand pods of one ReplicaSet ask for it once. By path and uid: a reference may lie about either. */
+/* Ten thousand pods of one ReplicaSet cause one lookup. The key is the path and the uid, because a reference may be
+ * wrong about either. */
 static bool known_gone(struct executor *e, const struct plan_owner *owner, bool learn)
 {
     if (owner->uid == NULL)
-        return false; /* a name may come back */
+        return false; /* a name may be reused */
     char *key = mem_printf("%s %s", owner->uid, owner->path);
     bool known = map_get(&e->gone, slice_str(key)) != NULL;
     if (learn && !known) {
@@ -374,7 +376,7 @@ static void owner_seen(struct kube_call *call, int status, struct slice body, co
     look_further(c);
 }
 
-/* A namespace is let go only when nothing is shown in it. */
+/* A namespace is finalized only when the server shows no object in it. */
 static void collection_seen(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
     static const char *const paths[] = {"items"};
@@ -388,14 +390,14 @@ static void collection_seen(struct kube_call *call, int status, struct slice bod
         err_set(&bad, status, "%s: no list", action_of(c)->empty[c->looked]);
         action_end(c, status, body, why != NULL ? why : &bad);
     } else if (status == 0 && json_pick_element(items, &at, &one)) {
-        advance(call_end(c)); /* the plan says when to look again */
+        advance(call_end(c)); /* the plan sets the time of the retry */
     } else {
         c->looked++;
         look_further(c);
     }
 }
 
-/* One that is allowed is sent with the body that goes with the question. */
+/* If the review allows it, sends the action's body. */
 static void reviewed(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
     static const char *const paths[] = {"status.allowed"};
@@ -500,7 +502,8 @@ static bool may_call(struct executor *e, const struct execution *x)
            fair_allows(&e->by_controller, slice_str(x->controller), CONTROLLER_PERCENT, 1);
 }
 
-/* One action of each plan in turn, so that a long one holds up nobody. Plans beyond their share keep their place. */
+/* Starts one action of each plan in turn, so that a long plan delays no other. Plans beyond their share keep their
+ * place. */
 static void begin_actions(struct deferred *d)
 {
     struct executor *e = container_of(d, struct executor, begin);
@@ -511,7 +514,7 @@ static void begin_actions(struct deferred *d)
         struct execution *x = container_of(e->turns.next, struct execution, turn);
         list_remove(&x->turn);
         if (next_action(x) == NULL)
-            continue; /* it has failed, or waits, since it got its turn */
+            continue; /* it failed or began to wait after it was queued */
         if (!may_call(e, x)) {
             list_push_back(&passed, &x->turn);
             continue;

@@ -1,5 +1,5 @@
-/* Carries plans out: requests beside each other up to a bound over all plans, whose turns go round, and then waits
- * until the caches show what was done, so that nobody decides on old news. */
+/* Executes plans, for runtime.c. Requests run concurrently up to a global limit, and plans take turns. A plan then
+ * waits until the caches show its writes, so that the next reconcile does not see stale data. */
 #ifndef CONTROLLERS_ENGINE_EXECUTOR_H
 #define CONTROLLERS_ENGINE_EXECUTOR_H
 
@@ -11,14 +11,14 @@
 
 struct executor;
 
-/* One plan under way. Embedded by the caller, who says what it is for and hears of its end. */
+/* One plan in progress. The caller embeds it, and fills in its purpose and callback. */
 struct execution {
     const char *controller; /* for the log, and for its share of the calls */
     const char *key;
-    struct plan *plan; /* the caller's, and changed on the way: events are added */
+    struct plan *plan; /* the caller's; the executor adds events to it */
     void (*done)(struct execution *x, bool failed);
     void *data;
-    /* of the executor */
+    /* private from here on */
     struct executor *executor;
     size_t next, in_flight;
     bool failed, settling;
@@ -31,11 +31,11 @@ struct execution {
 /* `caches` by index of resource_at; borrowed for its life. */
 struct executor *executor_new(struct env *env, struct kube_client *client, struct informer *const *caches);
 void executor_run(struct executor *e, struct execution *x); /* `done` may be called at once */
-void executor_caches_moved(struct executor *e);             /* something that plans may wait for has been seen */
-/* Begins nothing more and cancels what is under way: each `done` follows, soon. */
+void executor_caches_moved(struct executor *e);             /* a cache has changed, so waiting plans are checked */
+/* Starts nothing more and cancels the requests in flight. Each `done` follows soon. */
 void executor_stop(struct executor *e);
 void executor_metrics(const struct executor *e, struct buf *out);
 bool executor_is_idle(const struct executor *e);
-void executor_free(struct executor *e); /* an idle one */
+void executor_free(struct executor *e); /* it must be idle */
 
 #endif

@@ -1,3 +1,4 @@
+/* Polls resources that cannot be watched; see poll.h. */
 #include "common/base.h"
 
 #include "common/encoding/json.h"
@@ -16,18 +17,18 @@ struct poll {
     struct env *env;
     struct kube_client *client;
     struct poll_options options;
-    struct cache cache, coming; /* what is read by now; takes the place of the first when all lists are there */
+    struct cache cache, coming; /* `coming` replaces `cache` when all lists have arrived */
     struct timer timer;
     struct poll_list lists[POLL_LISTS_MAX];
     size_t asking;
     struct arena paths;
     struct deferred end;
-    void (*closed)(void *arg); /* NULL: it goes on */
+    void (*closed)(void *arg); /* NULL: not closing */
     void *closed_arg;
 };
 
-/* A Scale by itself, "/apis/GROUP/VERSION/namespaces/NAMESPACE/RESOURCE/NAME/scale": those of different resources may
- * have one name. */
+/* Stores one Scale from "/apis/GROUP/VERSION/namespaces/NAMESPACE/RESOURCE/NAME/scale". Its key includes the
+ * resource, because Scales of different resources may have the same name. */
 static void fill_scale(struct cache *c, const char *path, struct slice body)
 {
     struct json_doc *d = json_doc_new();
@@ -57,7 +58,7 @@ static void fill(struct cache *c, const char *path, struct slice body)
     struct object *o;
     size_t at = 0;
     if (json_check(body, NULL) != 0 || json_pick(body, paths, 1, &items, NULL) != 0)
-        return; /* no list: as if it had failed */
+        return; /* not a list: counts as a failure */
     if (items.size == 0)
         fill_scale(c, path, body);
     while (json_pick_element(items, &at, &one))

@@ -1,6 +1,6 @@
-/* A resource that is computed when it is read and cannot be watched: listed at intervals into a cache, and only where
- * somebody needs it. What a list that failed would have told is not in the cache: nobody decides on figures that are
- * old. */
+/* Polls a resource that is computed on each read and cannot be watched, such as metrics. It lists into a cache at
+ * intervals, and only where the resource is needed. A failed list leaves no old objects in the cache, so no
+ * controller decides on stale figures. runtime.c calls it. */
 #ifndef CONTROLLERS_ENGINE_POLL_H
 #define CONTROLLERS_ENGINE_POLL_H
 
@@ -9,21 +9,21 @@
 #include "common/kube/client/cache.h"
 #include "common/kube/client/client.h"
 
-#define POLL_LISTS_MAX 64 /* read side by side */
+#define POLL_LISTS_MAX 64 /* read concurrently */
 
 struct poll;
 
 struct poll_options {
     unsigned every_ms;
-    /* Appends the paths of the lists that are needed now, at most POLL_LISTS_MAX: "/api/v1/namespaces/a/pods". None:
-     * this time nothing is asked. They live in the arena. */
+    /* Returns at most POLL_LISTS_MAX paths to list now, such as "/api/v1/namespaces/a/pods". They live in the arena.
+     * Without paths, this round is skipped. */
     size_t (*lists)(void *arg, struct arena *arena, const char *ret_paths[POLL_LISTS_MAX]);
-    void (*read)(void *arg); /* when all of them have been answered, also those that failed */
+    void (*read)(void *arg); /* when all lists have completed or failed */
     void *arg;
 };
 
 struct poll *poll_new(struct env *env, struct kube_client *client, const struct poll_options *o);
-struct cache *poll_cache(struct poll *p); /* to be read only */
+struct cache *poll_cache(struct poll *p); /* read-only */
 void poll_close(struct poll *p, void (*closed)(void *arg), void *arg);
 
 #endif

@@ -12,8 +12,8 @@
 #include "controllers/autoscaling/autoscaling.h"
 #include "controllers/batch/batch.h"
 #include "controllers/engine/executor.h"
-#include "controllers/engine/gather.h"
-#include "controllers/engine/learned.h"
+#include "controllers/engine/metadata_stream.h"
+#include "controllers/engine/discovery.h"
 #include "controllers/engine/poll.h"
 #include "controllers/framework/resource.h"
 #include "controllers/engine/runtime.h"
@@ -32,7 +32,7 @@
 #define COSTLY_NS 250000
 #define REST_UNFELT_MS 100
 #define RESOURCES_MAX 128
-#define EXTRA_BEGIN_MS 10 /* the same, of resources that were learned: there may be a thousand */
+#define EXTRA_BEGIN_MS 10 /* the same, of resources that were discovered: there may be a thousand */
 #define BEGIN_MS 4       /* between the beginnings of two caches: each has a connection of its own to make */
 #define INTERESTS_MAX 64 /* watches of one resource */
 
@@ -96,14 +96,14 @@ struct interest {
 struct watched {
     struct controller_runtime *runtime;
     const struct resource *resource;
-    size_t index; /* of resource_at; not of a learned one */
+    size_t index; /* of resource_at; not of a discovered one */
     struct interest interests[INTERESTS_MAX];
     size_t count;
 };
 
-/* A resource that was learned. */
+/* A resource that was discovered. */
 struct extra {
-    struct learned *learned;
+    struct discovered *discovered;
     struct informer *informer;
     struct watched watched;
 };
@@ -115,9 +115,9 @@ struct controller_runtime {
     struct poll *polls[RESOURCES_MAX];         /* of those that are not watched */
     struct watched watched[RESOURCES_MAX];
     struct runner runners[ARRAY_LEN(controllers_table)];
-    struct learner *learner;
-    struct gather *gather; /* feeds what was learned */
-    size_t filling; /* learned ones whose caches are not filled yet */
+    struct resource_discovery *discovery;
+    struct metadata_stream *metadata_stream; /* feeds what was discovered */
+    size_t filling; /* discovered ones whose caches are not filled yet */
     struct executor *executor;
     struct view view;
     struct timer resync, begin;
@@ -136,12 +136,12 @@ struct job {
     char *key;
 };
 
-/* The table's come first, then the learned ones. */
-static size_t watched_count(const struct controller_runtime *r) { return resource_cache_count() + learner_rows(r->learner)->count; }
+/* The table's come first, then the discovered ones. */
+static size_t watched_count(const struct controller_runtime *r) { return resource_cache_count() + resource_discovery_rows(r->discovery)->count; }
 
 static struct extra *extra_at(const struct controller_runtime *r, size_t index)
 {
-    return learner_rows(r->learner)->list[index - resource_cache_count()]->data;
+    return resource_discovery_rows(r->discovery)->list[index - resource_cache_count()]->data;
 }
 
 static const struct watched *watched_at(const struct controller_runtime *r, size_t index)
@@ -155,12 +155,12 @@ static struct informer *informer_at(const struct controller_runtime *r, size_t i
 }
 
 /* NULL: it has not begun, or the resource went meanwhile. */
-static struct informer *learned_informer(const struct controller_runtime *r, const char *resource)
+static struct informer *discovered_informer(const struct controller_runtime *r, const char *resource)
 {
     const struct resource *found = resources_find(r->view.resources, resource);
     if (found == NULL)
         return NULL;
-    const struct extra *e = container_of((struct resource *)(uintptr_t)found, struct learned, resource)->data;
+    const struct extra *e = container_of((struct resource *)(uintptr_t)found, struct discovered, resource)->data;
     return e->informer;
 }
 
@@ -168,8 +168,8 @@ static struct cache *view_cache(const struct view *v, const char *resource)
 {
     struct controller_runtime *r = v->impl;
     if (resource_find(resource) == NULL) {
-        struct informer *learned = learned_informer(r, resource);
-        return learned == NULL ? NULL : informer_cache(learned);
+        struct informer *discovered = discovered_informer(r, resource);
+        return discovered == NULL ? NULL : informer_cache(discovered);
     }
     size_t index = resource_index(resource);
     struct informer *i = r->informers[index];
@@ -181,7 +181,7 @@ static struct cache *view_cache(const struct view *v, const char *resource)
 static uint64_t view_version(const struct view *v, const char *resource)
 {
     const struct controller_runtime *r = v->impl;
-    const struct informer *i = resource_find(resource) == NULL ? learned_informer(r, resource) : r->informers[resource_index(resource)];
+    const struct informer *i = resource_find(resource) == NULL ? discovered_informer(r, resource) : r->informers[resource_index(resource)];
     return i == NULL ? 0 : informer_version(i);
 }
 
@@ -219,7 +219,7 @@ static void changed(void *arg, struct object *old, struct object *new)
     if (r->closing)
         return;
     if (strcmp(w->resource->name, DEFINITIONS) == 0 || strcmp(w->resource->name, API_SERVICES) == 0)
-        learner_look(r->learner);
+        resource_discovery_refresh(r->discovery);
     bool moved = old != NULL && (new == NULL || strcmp(old->uid, new->uid) != 0 || has_moved(old, new));
     for (size_t n = 0; n < w->count; n++) {
         const struct interest *i = &w->interests[n];
@@ -395,14 +395,14 @@ static void work(void *arg, struct slice key)
 static void find_interests(struct runner *runner, struct watched *w)
 {
     const char *name = w->resource->name;
-    bool learned = w->index >= resource_cache_count(); /* nobody waits for it */
+    bool discovered = w->index >= resource_cache_count(); /* nobody waits for it */
     for (const struct controller_watch *row = runner->controller->watches; row->resource != NULL; row++) {
-        const bool any = strcmp(row->resource, "*") == 0 && (learned || w->index < resource_count()) && resource_is_stored(w->resource);
+        const bool any = strcmp(row->resource, "*") == 0 && (discovered || w->index < resource_count()) && resource_is_stored(w->resource);
         if (strcmp(row->resource, name) != 0 && !any)
             continue;
         ASSERT(w->count < INTERESTS_MAX);
         w->interests[w->count++] = (struct interest){runner, row};
-        runner->missing += !row->spare && !learned;
+        runner->missing += !row->spare && !discovered;
     }
 }
 
@@ -427,7 +427,7 @@ static void start_informer(struct controller_runtime *r, size_t index)
     arena_clear(&arena);
 }
 
-/* --- what is learned meanwhile --- */
+/* --- what is discovered meanwhile --- */
 
 /* Who watches everything may have passed by an owner of this kind, or a dependent. */
 static void extra_synced(void *arg)
@@ -443,11 +443,11 @@ static void extra_synced(void *arg)
 }
 
 /* Its cache begins when its turn has come: a thousand connections at once would leave the leader's lease waiting. */
-static void learned_came(void *arg, struct learned *l)
+static void resource_added(void *arg, struct discovered *l)
 {
     struct controller_runtime *r = arg;
     struct extra *e = l->data = NEW(struct extra);
-    e->learned = l;
+    e->discovered = l;
     e->watched = (struct watched){.runtime = r, .resource = &l->resource, .index = SIZE_MAX};
     for (size_t n = 0; n < ARRAY_LEN(controllers_table); n++)
         find_interests(&r->runners[n], &e->watched);
@@ -477,13 +477,13 @@ static void start_extra(struct controller_runtime *r, struct extra *e)
     };
     r->informers_open++;
     e->informer = informer_new(r->client, &o);
-    gather_add(r->gather, e->watched.resource->name, e->informer);
+    metadata_stream_add(r->metadata_stream, e->watched.resource->name, e->informer);
     arena_clear(&arena);
 }
 
 static void begin_extra(struct controller_runtime *r)
 {
-    const struct learned_rows *rows = learner_rows(r->learner);
+    const struct discovered_rows *rows = resource_discovery_rows(r->discovery);
     bool connects = !informer_synced(r->informers[resource_index(DEFINITIONS)]); /* not known yet: later */
     size_t i = 0;
     for (; i < rows->count && !connects; i++) {
@@ -499,7 +499,7 @@ static void begin_extra(struct controller_runtime *r)
 
 static void extra_free(struct extra *e)
 {
-    learned_free(e->learned);
+    discovered_free(e->discovered);
     mem_free(e);
 }
 
@@ -512,7 +512,7 @@ static void extra_closed(void *arg)
     end_if_closed(r);
 }
 
-static void learned_went(void *arg, struct learned *l)
+static void resource_removed(void *arg, struct discovered *l)
 {
     struct controller_runtime *r = arg;
     struct extra *e = l->data;
@@ -521,11 +521,11 @@ static void learned_went(void *arg, struct learned *l)
         extra_free(e);
         return;
     }
-    gather_remove(r->gather, l->resource.name);
+    metadata_stream_remove(r->metadata_stream, l->resource.name);
     informer_close(e->informer, extra_closed, e);
 }
 
-static void learner_closed(void *arg)
+static void resource_discovery_closed(void *arg)
 {
     struct controller_runtime *r = arg;
     r->informers_open--;
@@ -571,7 +571,7 @@ static void runtime_free(struct deferred *d)
         workqueue_free(r->runners[i].queue);
     }
     executor_free(r->executor);
-    learner_free(r->learner);
+    resource_discovery_free(r->discovery);
     mem_free(r);
     closed(arg);
 }
@@ -601,9 +601,9 @@ struct controller_runtime *controller_runtime_new(struct env *env, const struct 
         for (size_t n = 0; resource_at(i)->seen != NULL && n < ARRAY_LEN(controllers_table); n++)
             find_interests(&r->runners[n], &r->watched[i]);
     }
-    r->learner = learner_new(env, o->client, &(struct learner_hooks){.came = learned_came, .went = learned_went, .arg = r});
-    r->view.resources = &learner_rows(r->learner)->resources; /* also of groups whose server is away */
-    r->gather = gather_new(o->client);
+    r->discovery = resource_discovery_new(env, o->client, &(struct resource_discovery_hooks){.added = resource_added, .removed = resource_removed, .arg = r});
+    r->view.resources = &resource_discovery_rows(r->discovery)->resources; /* also of groups whose server is away */
+    r->metadata_stream = metadata_stream_new(o->client);
     r->informers_open += 2;
     timer_init(&r->begin, begin_next);
     loop_timer_start(&env->loop, &r->begin, 0);
@@ -649,10 +649,10 @@ void controller_runtime_close(struct controller_runtime *r, void (*closed)(void 
         loop_undefer(&r->env->loop, &r->runners[i].look);
     }
     executor_stop(r->executor);
-    for (size_t i = 0; i < learner_rows(r->learner)->count; i++)
-        learned_went(r, learner_rows(r->learner)->list[i]);
-    learner_close(r->learner, learner_closed, r);
-    gather_close(r->gather, learner_closed, r);
+    for (size_t i = 0; i < resource_discovery_rows(r->discovery)->count; i++)
+        resource_removed(r, resource_discovery_rows(r->discovery)->list[i]);
+    resource_discovery_close(r->discovery, resource_discovery_closed, r);
+    metadata_stream_close(r->metadata_stream, resource_discovery_closed, r);
     for (size_t i = 0; i < resource_cache_count(); i++) {
         if (r->informers[i] != NULL)
             informer_close(r->informers[i], informer_closed, r);

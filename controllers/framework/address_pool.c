@@ -1,10 +1,11 @@
+/* The address pool of load balancers; see address_pool.h. */
 #include "common/base.h"
 
 #include "controllers/framework/address_pool.h"
 
 #include <stdio.h>
 
-/* Up to `max`, without signs, blanks or leading zeros. */
+/* A number up to `max`, without a sign, spaces or leading zeros. */
 static bool number(struct slice text, unsigned max, unsigned *ret)
 {
     unsigned value = 0;

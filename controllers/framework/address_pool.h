@@ -1,4 +1,4 @@
-/* The IPv4 addresses that load balancers may have, as a flag names them. */
+/* The IPv4 addresses for LoadBalancer Services, from --load-balancer-addresses. */
 #ifndef CONTROLLERS_FRAMEWORK_ADDRESS_POOL_H
 #define CONTROLLERS_FRAMEWORK_ADDRESS_POOL_H
 
@@ -22,7 +22,7 @@ struct address_pool {
 int address_pool_parse(struct slice text, struct address_pool *ret, struct err *reterr);
 bool address_pool_has(const struct address_pool *p, uint32_t address);
 
-/* Numeric IPv4 in its one usual form. */
+/* A numeric IPv4 address in canonical form. */
 bool address_parse(struct slice text, uint32_t *ret);
 void address_print(uint32_t address, char text[ADDRESS_TEXT_MAX]);
 

@@ -1,3 +1,4 @@
+/* Reduces objects for the caches; see digest.h. */
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
@@ -10,7 +11,7 @@
 #define INDEX_FAILURES "\"batch.kubernetes.io/job-index-failure-count\""
 #define ROOT_CA "\"kube-root-ca.crt\""
 
-/* Those that controllers read. */
+/* Only the annotations that controllers read. */
 static void put_annotations(struct slice annotations, struct buf *out)
 {
     struct slice name, value;
@@ -61,7 +62,7 @@ static void put_ready(struct buf *out, struct slice conditions)
         }
 }
 
-/* Also those that have neither ports nor requests: an autoscaler has to know that one says no requests. */
+/* Keeps containers without ports and requests too, because an autoscaler must see that one has no requests. */
 static void put_containers(struct buf *out, struct slice list)
 {
     static const char *const paths[] = {"name", "ports", "resources.requests", "resources.limits"};
@@ -86,7 +87,7 @@ static void put_containers(struct buf *out, struct slice list)
     buf_append_char(out, ']');
 }
 
-/* Which claims it uses, and the templates of those that are made for it. */
+/* The claims that the pod uses, and the templates of its ephemeral volumes. */
 static void put_volumes(struct buf *out, struct slice volumes)
 {
     static const char *const paths[] = {"persistentVolumeClaim.claimName", "name", "ephemeral"};
@@ -119,7 +120,7 @@ static bool has(struct slice text, const char *name)
     return text.size > 0 && memmem(text.data, text.size, name, strlen(name)) != NULL;
 }
 
-/* What quotas count, and tell pods apart by: `more` are initContainers, overhead, class and deadline. */
+/* What quotas count and their scopes match. `more` has initContainers, overhead, priority class and deadline. */
 static void put_counted(struct buf *out, const struct slice more[4])
 {
     static const char *const paths[] = {"name", "resources", "restartPolicy"};
@@ -152,7 +153,7 @@ static void put_spec(struct buf *out, const struct slice v[18])
     digest_put(out, "\"hostname\"", v[1]);
     digest_put(out, "\"subdomain\"", v[2]);
     digest_put(out, "\"tolerations\"", v[3]);
-    /* Where it waits to be placed, or a quota may count it for that. */
+    /* Kept while the pod is unscheduled, or if a quota's scope may match it. */
     if (v[0].size <= strlen("\"\"") || has(v[4], "\"namespaces\"") || has(v[4], "\"namespaceSelector\""))
         digest_put(out, "\"affinity\"", v[4]);
     put_containers(out, v[5]);
@@ -161,7 +162,7 @@ static void put_spec(struct buf *out, const struct slice v[18])
     buf_append_char(out, '}');
 }
 
-/* Of a failed pod all that podFailurePolicy asks for. */
+/* For a failed pod, keeps all that podFailurePolicy needs. */
 static void put_status(struct buf *out, const struct slice v[7])
 {
     digest_open(out, "\"status\"", '{');
@@ -206,7 +207,7 @@ void digest_pod(struct slice json, struct buf *out)
     };
     struct slice v[ARRAY_LEN(paths)];
     if (json_pick(json, paths, ARRAY_LEN(paths), v, NULL) != 0) {
-        buf_append_slice(out, json); /* whoever reads it finds out */
+        buf_append_slice(out, json); /* the reader reports the error */
         return;
     }
     buf_append_str(out, "{\"kind\":\"Pod\",\"apiVersion\":\"v1\"");

@@ -1,20 +1,20 @@
-/* What caches keep of objects that are many or large: the parts that controllers read. It has the shape of the object,
- * so that it is read as one, but is never written back: changes go by patches. */
+/* Reduces numerous or large objects to the fields that controllers read, for the caches. The result has the object's
+ * shape, but is never written back: changes are patches. */
 #ifndef CONTROLLERS_FRAMEWORK_DIGEST_H
 #define CONTROLLERS_FRAMEWORK_DIGEST_H
 
 #include "common/base.h"
 #include "common/buf.h"
 
-/* Metadata without managers and most annotations, where it runs and how it is, its tolerations and claims, and of
- * containers ports and requests. */
+/* Keeps the metadata without managedFields and most annotations, the node, status, tolerations and claims, and the
+ * containers' ports and requests. */
 void digest_pod(struct slice json, struct buf *out);
-/* The metadata; the data, too, of the ones that this process writes. */
+/* Keeps the metadata, and the data only of the ConfigMaps that this process writes. */
 void digest_config_map(struct slice json, struct buf *out);
 
-/* Of a Secret for an account's token: all but the token, of which it is said whether it is there. */
+/* For a ServiceAccount's token Secret: keeps everything but the token, of which only the presence is recorded. */
 void digest_account_token(struct slice json, struct buf *out);
-/* Of one for a bootstrap token: metadata and when it ends. */
+/* For a bootstrap token's Secret: keeps the metadata and the expiration. */
 void digest_bootstrap_token(struct slice json, struct buf *out);
 
 #endif

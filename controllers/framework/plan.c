@@ -46,7 +46,7 @@ static struct plan_action *add(struct plan *p, enum plan_kind kind, const char *
     const struct resource *r = resources_find(p->resources, resource);
     ASSERT(r != NULL);
     struct plan_action *a = append(p);
-    /* A learned one may go before the plan has ended. */
+    /* A discovered one may go before the plan has ended. */
     *a = (struct plan_action){.kind = kind,
                               .resource = resource_find(resource) == r ? r->name : arena_strdup(&p->arena, slice_str(r->name))};
     a->path = resource_path(&p->arena, r, namespace, name, subresource);

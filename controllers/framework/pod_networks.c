@@ -1,3 +1,4 @@
+/* Parses --cluster-cidr and the mask sizes; see pod_networks.h. */
 #include "common/base.h"
 
 #include "controllers/framework/pod_networks.h"

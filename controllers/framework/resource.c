@@ -144,7 +144,7 @@ size_t resources_count(const struct resources *r) { return ARRAY_LEN(resources) 
 
 const struct resource *resources_at(const struct resources *r, size_t index)
 {
-    return index < ARRAY_LEN(resources) ? &resources[index] : r->learned[index - ARRAY_LEN(resources)];
+    return index < ARRAY_LEN(resources) ? &resources[index] : r->discovered[index - ARRAY_LEN(resources)];
 }
 
 bool resources_is_silent(const struct resources *r, const struct resource *one)
@@ -161,8 +161,8 @@ const struct resource *resources_find(const struct resources *r, const char *nam
 {
     const struct resource *row = resource_find(name);
     for (size_t i = 0; row == NULL && r != NULL && i < r->count; i++)
-        if (strcmp(name, r->learned[i]->name) == 0)
-            return r->learned[i];
+        if (strcmp(name, r->discovered[i]->name) == 0)
+            return r->discovered[i];
     return row;
 }
 
@@ -171,9 +171,9 @@ const struct resource *resources_of_kind(const struct resources *r, struct slice
     const struct resource *row = resource_of_kind(api_version, kind);
     struct slice group = slice_of(api_version.data, slice_find(api_version, '/'));
     for (size_t i = 0; row == NULL && r != NULL && i < r->count; i++) {
-        struct slice own = slice_str(r->learned[i]->api_version);
-        if (slice_is(kind, r->learned[i]->kind) && slice_equal(group, slice_of(own.data, slice_find(own, '/'))))
-            return r->learned[i];
+        struct slice own = slice_str(r->discovered[i]->api_version);
+        if (slice_is(kind, r->discovered[i]->kind) && slice_equal(group, slice_of(own.data, slice_find(own, '/'))))
+            return r->discovered[i];
     }
     return row;
 }

@@ -38,9 +38,9 @@ size_t resource_count(void);
 size_t resource_cache_count(void);
 const struct resource *resource_at(size_t index);
 
-/* The rows, and behind them what the apiserver serves beside them (learned.h). NULL: the rows alone. */
+/* The rows, and behind them what the apiserver serves beside them (discovery.h). NULL: the rows alone. */
 struct resources {
-    const struct resource *const *learned;
+    const struct resource *const *discovered;
     size_t count;
     /* Versions of groups whose servers do not answer, so that nobody knows what they have: "\nexample.com/v1\n…"; NULL: none. */
     const char *silent;
@@ -49,7 +49,7 @@ bool resources_is_silent(const struct resources *r, const struct resource *one);
 size_t resources_count(const struct resources *r);
 const struct resource *resources_at(const struct resources *r, size_t index);
 const struct resource *resources_find(const struct resources *r, const char *name); /* NULL: unknown */
-/* Of a learned one whatever version it is named in. NULL: unknown. */
+/* Of a discovered one whatever version it is named in. NULL: unknown. */
 const struct resource *resources_of_kind(const struct resources *r, struct slice api_version, struct slice kind);
 
 /* Are its objects stored, so that they can be watched and deleted? */

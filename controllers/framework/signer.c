@@ -1,3 +1,4 @@
+/* Checks the flags of the signing CA; see signer.h. */
 #include "common/base.h"
 
 #include "common/duration.h"

@@ -1,4 +1,4 @@
-/* The authority that certificates are signed by, as the flags name it. */
+/* The CA that signs certificate requests, as the flags configure it. */
 #ifndef CONTROLLERS_FRAMEWORK_SIGNER_H
 #define CONTROLLERS_FRAMEWORK_SIGNER_H
 
@@ -7,11 +7,11 @@
 
 struct signer {
     const char *certificate_file, *key_file;
-    int64_t duration_s; /* of a certificate, at most */
+    int64_t duration_s; /* the longest validity of a certificate */
 };
 
-/* Of the flags' texts, borrowed for its life; `duration` as "8760h0m0s". ERR_BAD_REQUEST, or why the files cannot be
- * used. */
+/* Borrows the flags' texts for its lifetime. `duration` is such as "8760h0m0s". Returns ERR_BAD_REQUEST, or the
+ * reason why the files cannot be used. */
 int signer_init(struct signer *s, const char *certificate_file, const char *key_file, const char *duration,
                 struct err *reterr);
 

@@ -1,3 +1,4 @@
+/* Pods and hashes from templates; see template.h. */
 #include "common/base.h"
 
 #include "common/kube/names.h"

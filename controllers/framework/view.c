@@ -1,3 +1,4 @@
+/* Lookups in a view; see view.h. */
 #include "common/base.h"
 
 #include "controllers/framework/view.h"

@@ -1,4 +1,4 @@
-/* What a reconcile sees: the caches of all resources, and the time. */
+/* The input of a reconcile: the caches of all resources, and the time. */
 #ifndef CONTROLLERS_FRAMEWORK_VIEW_H
 #define CONTROLLERS_FRAMEWORK_VIEW_H
 
@@ -11,21 +11,21 @@ struct resources;
 struct signer;
 
 struct view {
-    struct cache *(*cache)(const struct view *v, const char *resource); /* NULL: no controller sees that resource */
-    /* Every change of the resource up to this resourceVersion is seen; NULL: all there are. */
+    struct cache *(*cache)(const struct view *v, const char *resource); /* NULL: the resource is not cached */
+    /* The resourceVersion up to which the cache has every change. NULL: the caches are always current. */
     uint64_t (*version)(const struct view *v, const char *resource);
     int64_t wall_us;
-    struct slice failures; /* of the last plan for this key: why, one a line; empty: it went well, or there was none */
-    struct slice root_ca;  /* PEM of the authority behind the apiservers; empty: not told */
-    const struct signer *signer;             /* NULL: nobody signs certificates */
-    const struct address_pool *pool;         /* of load balancers; NULL: they get no address here */
-    const struct pod_networks *pod_networks; /* of which nodes get their pods' addresses; NULL: they bring their own */
-    int64_t finished_pods;                   /* how many stay; 0: 12 500, as in Kubernetes */
-    const struct resources *resources;       /* NULL: those of the table */
+    struct slice failures;                   /* errors of the last plan for this key, one a line; empty: none */
+    struct slice root_ca;                    /* PEM of the API servers' CA; empty: not given */
+    const struct signer *signer;             /* NULL: signing is disabled */
+    const struct address_pool *pool;         /* for load balancers; NULL: no addresses are assigned */
+    const struct pod_networks *pod_networks; /* for nodes' pod CIDRs; NULL: they are not allocated */
+    int64_t finished_pods;                   /* terminated pods to keep; 0: 12 500, as in Kubernetes */
+    const struct resources *resources;       /* NULL: only the built-in table */
     void *impl;
 };
 
-/* As in cache.h; nothing of what nobody sees. Objects are borrowed for the reconcile. */
+/* As in cache.h. A resource that is not cached appears empty. Objects are borrowed for the reconcile. */
 struct object *view_get(const struct view *v, const char *resource, struct slice key);
 void view_each(const struct view *v, const char *resource, cache_each_fn *each, void *arg);
 void view_owned(const struct view *v, const char *resource, struct slice owner_uid, cache_each_fn *each, void *arg);

@@ -1,5 +1,5 @@
-/* resourcequota: what a namespace uses of its quotas, counted anew whenever something comes, goes or changes what it
- * needs. The apiserver charges what is made (write_quota.c); here is found out what was given back. */
+/* The resourcequota controller recounts a namespace's usage whenever an object is created, deleted or changes its
+ * usage. The API server charges new objects (write_quota.c), and this controller releases what was freed. */
 #include "common/base.h"
 
 #include "common/kube/quota.h"
@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #define QUOTAS "resourcequotas"
-#define SETTLED_US 1000000 /* a quota that stood so long has no charge that a cache has not seen */
+#define SETTLED_US 1000000 /* caches have seen all charges of a quota that is unchanged for this long */
 #define AGAIN_MS 100
 
 static void add_quota(void *adder, struct object *o) { controller_add_key(adder, o); }
@@ -47,7 +47,7 @@ struct counting {
     struct plan *plan;
     const char *resource;
     const struct json *spec;
-    struct amounts *used; /* has an entry for each bound that is counted */
+    struct amounts *used; /* has an entry for each limit that is counted */
 };
 
 static void count(void *arg, struct object *o)
@@ -75,7 +75,7 @@ static bool is_bounded(const struct json *hard, const char *resource)
     return false;
 }
 
-/* The bounds that count objects of the resource get their entries. */
+/* Adds entries for the limits that count this resource. */
 static void enter(const struct json *hard, const char *resource, struct amounts *used)
 {
     struct json_iterator i = json_iterate(hard);
@@ -84,8 +84,8 @@ static void enter(const struct json *hard, const char *resource, struct amounts 
             amounts_set(used, i.key, (struct quantity){0, QUANTITY_DECIMAL});
 }
 
-/* While a cache fills, which those of custom resources do when the controllers run already, what was counted before
- * stays. */
+/* Keeps the previous count while a cache is filling. Caches of custom resources fill after the controllers have
+ * started. */
 static bool keep(const struct view *v, const struct json *quota, const char *resource, struct amounts *used)
 {
     if (v->version == NULL || v->version(v, resource) > 0)
@@ -99,15 +99,15 @@ static bool keep(const struct view *v, const struct json *quota, const char *res
     return true;
 }
 
-/* A charge is written together with its object. So a cache that is as new as the quota has all that was charged; of an
- * older one the quota has to have stood for a while. */
+/* A charge is written together with its object, so a cache that is as new as the quota has all charged objects. With
+ * an older cache, the quota must be unchanged for a while. */
 static bool is_seen(const struct view *v, const struct object *quota, const char *resource)
 {
     return v->version == NULL || v->version(v, resource) >= strtoull(quota->resource_version, NULL, 10) ||
            v->wall_us - quota->seen_us >= SETTLED_US;
 }
 
-/* Bounds that nobody counts, such as objects of a kind that is not served, are not in force. */
+/* Limits that cannot be counted, such as of a kind that is not served, are not enforced. */
 static struct json *in_force(struct json_doc *d, const struct json *hard, const struct amounts *used)
 {
     struct json *bounds = json_new_object(d);

@@ -1,5 +1,5 @@
-/* endpointslice-mirror: Endpoints that people write for a Service without a selector, as the EndpointSlices that
- * proxies and DNS read. The slices belong to the Endpoints and go with them. */
+/* The endpointslice-mirror controller copies the manual Endpoints of a Service without a selector into
+ * EndpointSlices, which proxies and DNS read. The Endpoints own the slices. */
 #include "common/base.h"
 
 #include "common/map.h"
@@ -12,10 +12,10 @@
 #define MANAGER_LABEL "endpointslice.kubernetes.io/managed-by"
 #define MANAGER "endpointslicemirroring-controller.k8s.io"
 #define SKIP_LABEL "endpointslice.kubernetes.io/skip-mirror"
-#define LEADER_ANNOTATION "control-plane.alpha.kubernetes.io/leader" /* Endpoints that are a lock lead nowhere */
+#define LEADER_ANNOTATION "control-plane.alpha.kubernetes.io/leader" /* marks Endpoints that are only a lock */
 #define ENDPOINTS_MAX 1000 /* of one subset; the rest is left out, as in Kubernetes */
 
-/* Services with a selector have slices of their own; they come here only to lose mirrored ones. */
+/* A Service with a selector has its own slices. It is reconciled here only to remove mirrored ones. */
 static void endpoints_keys(const struct view *v, struct object *o, controller_add_fn *add, void *arg)
 {
     const struct object *service = view_get(v, "services", slice_str(o->key));
@@ -47,12 +47,12 @@ static const struct controller_watch mirror_watches[] = {
     {0},
 };
 
-/* One slice that there is, or is to be. */
+/* An existing or planned slice. */
 struct mirrored {
-    struct object *object; /* NULL: to be made */
+    struct object *object; /* NULL: to be created */
     const char *type;
     const struct json *ports;
-    struct json *endpoints; /* NULL: nobody needs it any more */
+    struct json *endpoints; /* NULL: to be deleted */
     struct mirrored *next, *next_unused;
 };
 
@@ -62,7 +62,7 @@ struct mirroring {
     const struct json *tree;
     struct json *labels;
     struct mirrored *slices;
-    struct map unused; /* type and ports → existing slices that nothing was put into yet */
+    struct map unused; /* type and ports → existing slices that are not reused yet */
 };
 
 static struct json *endpoint_of(struct json_doc *d, const struct json *address, bool ready)
@@ -93,7 +93,7 @@ static struct slice ports_key(struct mirroring *m, const char *type, const struc
     return key;
 }
 
-/* The slice of these ports that nothing was put into yet, or a new one. */
+/* An unused existing slice with these ports, or a new one. */
 static struct mirrored *slice_for(struct mirroring *m, const char *type, const struct json *ports)
 {
     const struct slice key = ports_key(m, type, ports);
@@ -193,7 +193,7 @@ static void mirror_reconcile(const struct view *v, struct slice key, struct plan
 {
     struct object *o = view_get(v, "endpoints", key);
     if (o == NULL || o->deleting)
-        return; /* the slices go with it */
+        return; /* garbage collection deletes the slices */
     struct mirroring m = {.plan = plan, .object = o, .tree = object_tree(o, plan->doc)};
     m.labels = json_copy(plan->doc, json_at(m.tree, "metadata.labels"));
     if (m.labels == NULL)

@@ -1,6 +1,6 @@
-/* service-loadbalancer: Services of type LoadBalancer get an address of the pool, and a node that answers for it on its
- * network: the node's proxy takes the address when the annotation names it. All of them are one key, for an address is
- * nobody else's. Without a pool only what an earlier one has left is let go. */
+/* The service-loadbalancer controller gives each LoadBalancer Service an address from the pool, and a node that
+ * announces it. The proxy of the node that the annotation names takes the address. All Services share one key,
+ * because addresses must be unique. Without a pool the controller only cleans up after an earlier one. */
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
@@ -53,7 +53,7 @@ static bool node_matters(const struct object *old, const struct object *new)
     return old->ready != new->ready || old->deleting != new->deleting || old->labels_hash != new->labels_hash;
 }
 
-/* Where endpoints are says who may answer under externalTrafficPolicy Local. */
+/* With externalTrafficPolicy Local, the endpoints determine which nodes are eligible. */
 static void slice_keys(const struct view *v, struct object *slice, controller_add_fn *add, void *arg)
 {
     struct slice name = object_label(slice, SLICE("kubernetes.io/service-name"));
@@ -82,7 +82,7 @@ struct balanced {
     struct object *object;
     const struct json *service;
     uint32_t address; /* 0: none */
-    const char *why;  /* it has none */
+    const char *why;  /* why it has no address */
 };
 
 struct balancing {
@@ -90,7 +90,7 @@ struct balancing {
     struct plan *plan;
     struct objects services, nodes;
     struct map taken; /* addresses, as four bytes */
-    size_t range;     /* and `next`: where the search for a free one goes on */
+    size_t range;     /* with `next`: where the search for a free address continues */
     uint64_t next;
 };
 
@@ -123,7 +123,7 @@ static int by_key(const void *a, const void *b)
     return strcmp((*x)->key, (*y)->key);
 }
 
-/* Who was there first chooses first. */
+/* The oldest Service chooses first. */
 static int by_age(const void *a, const void *b)
 {
     const struct object *const *x = a, *const *y = b;
@@ -160,7 +160,7 @@ static bool take(struct balancing *b, uint32_t address)
            map_put(&b->taken, key, b) == NULL;
 }
 
-/* What it has it keeps, unless it asks for another one. */
+/* A Service keeps its address unless it requests another. */
 static void keep_address(struct balancing *b, struct balanced *s)
 {
     struct slice wanted = json_string_at(s->service, "spec.loadBalancerIP"),
@@ -170,8 +170,8 @@ static void keep_address(struct balancing *b, struct balanced *s)
         s->address = address;
 }
 
-/* What it still shows is not free before that is written: a node may answer for it. One that is deleted and only held
- * by others has let go. */
+/* An address stays reserved while a status shows it, because a node may still announce it. A deleted Service that
+ * only other finalizers hold has released its address. */
 static void keep_from_others(struct balancing *b, const struct balanced *s)
 {
     struct slice has = json_string_at(json_element(json_at(s->service, "status.loadBalancer.ingress"), 0), "ip");
@@ -180,7 +180,7 @@ static void keep_from_others(struct balancing *b, const struct balanced *s)
         (void)take(b, address);
 }
 
-/* The lowest free one. What was passed over is taken, so that nobody looks at it again. */
+/* Takes the lowest free address. All skipped addresses are taken, so they are not checked again. */
 static bool take_next(struct balancing *b, uint32_t *ret)
 {
     const struct address_pool *pool = b->view->pool;
@@ -231,11 +231,12 @@ static void take_slice(void *arg, struct object *slice)
     while (json_next(&i)) {
         struct slice node = json_string_at(i.value, "nodeName");
         if (node.size > 0 && json_bool_at(i.value, "conditions.ready", true))
-            (void)map_put(&s->nodes, node, s); /* one may serve twice */
+            (void)map_put(&s->nodes, node, s); /* a node may have several endpoints */
     }
 }
 
-/* The one that has it, as long as it can; else one that the address picks, so that addresses spread. */
+/* Keeps the current node while it is eligible. Otherwise the address picks one, which spreads the addresses over the
+ * nodes. */
 static struct slice elect(const struct balancing *b, const struct balanced *s)
 {
     bool local = slice_is(json_string_at(s->service, "spec.externalTrafficPolicy"), "Local");
@@ -283,7 +284,7 @@ static bool write_metadata(struct plan *p, const struct balanced *s, bool balanc
     return true;
 }
 
-/* True when the address is another one than it was. */
+/* True if the address changed. */
 static bool write_address(struct plan *p, const struct balanced *s)
 {
     struct json_doc *d = p->doc;
@@ -300,7 +301,7 @@ static bool write_address(struct plan *p, const struct balanced *s)
     json_append(ingress, one);
     json_set(d, balancer, "ingress", s->address == 0 ? json_new_null(d) : ingress);
     plan_patch_status(p, "services", s->object, status);
-    plan_exact(p, s->object); /* it may want none any more */
+    plan_exact(p, s->object); /* its type may have changed */
     plan_always(p);
     return true;
 }
@@ -310,7 +311,8 @@ static void balance(struct balancing *b, struct balanced *s)
     const struct json *about = plan_about(b->plan, "services", s->object);
     if (s->address == 0)
         choose_address(b, s);
-    /* The address follows when the finalizer is seen: a Service that lacks it would keep its address for ever. */
+    /* The address is written after the finalizer is seen. Without the finalizer, the address would never be
+     * released. */
     if (write_metadata(b->plan, s, true, s->address == 0 ? SLICE("") : elect(b, s)))
         return;
     if (write_address(b->plan, s) && s->address != 0)
@@ -321,8 +323,8 @@ static void balance(struct balancing *b, struct balanced *s)
                         arena_printf(&b->plan->arena, "Error syncing load balancer: %s", s->why), b->view->wall_us);
 }
 
-/* A finalizer of that name may be another one's: ours is where our annotation is, or, with a pool, no other class. The
- * annotation goes last, and with it what says that the rest is still to be done. */
+/* Another controller may use a finalizer of the same name. It is ours if our annotation is present, or if there is a
+ * pool and the Service has no other class. The annotation is removed last, because it marks unfinished cleanup. */
 static void let_go(const struct view *v, struct plan *p, struct balanced *s)
 {
     bool mine = node_of(s->service).data != NULL || (v->pool != NULL && is_ours(s->service));

@@ -1,3 +1,4 @@
+/* Topology-aware hints; see zone_hints.h. */
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
@@ -10,14 +11,14 @@
 #include <stdlib.h>
 
 #define ZONE_LABEL SLICE("topology.kubernetes.io/zone")
-#define WHOLE 1000          /* an endpoint, in the thousandths that shares are counted in */
-#define OVERLOAD_PERCENT 20 /* so much more than its share an endpoint may get when a zone has one too few */
+#define WHOLE 1000          /* one endpoint; shares are counted in thousandths */
+#define OVERLOAD_PERCENT 20 /* the load above its share that an endpoint may get */
 
 struct zone {
     struct slice name;
     int64_t processors; /* in thousandths */
     int64_t wanted;     /* endpoints, in thousandths */
-    int64_t has;        /* the same of those that serve it */
+    int64_t has;        /* the endpoints that serve it, in thousandths */
     size_t gives, gets; /* endpoints */
 };
 
@@ -25,7 +26,7 @@ struct zones {
     struct zone *list;
     size_t count;
     int64_t processors;
-    bool unclear; /* a node does not say where it is, or how large */
+    bool unclear; /* a node has no zone or no CPU figure */
 };
 
 bool zone_hints_wanted(const struct json *service)
@@ -56,7 +57,7 @@ static struct zone *zone_named(struct zones *z, struct slice name)
     return NULL;
 }
 
-/* Masters have no pods that would ask. */
+/* Masters are not counted, because they run no client pods. */
 static bool is_counted(const struct object *node)
 {
     return node->ready == OBJECT_READY &&
@@ -91,7 +92,7 @@ static int by_name(const void *a, const void *b)
     return slice_compare(((const struct zone *)a)->name, ((const struct zone *)b)->name);
 }
 
-/* Fewer than that would have each of them do more than it may. */
+/* With fewer endpoints than this, each would be overloaded. */
 static int64_t least_of(int64_t wanted) { return (wanted * 100 / (100 + OVERLOAD_PERCENT) + WHOLE - 1) / WHOLE; }
 
 static const char *set_wanted(struct zones *z, size_t endpoints)
@@ -115,8 +116,8 @@ static int64_t lacks(const struct zone *z)
     return z->wanted - z->has - (int64_t)z->gets * WHOLE + (int64_t)z->gives * WHOLE;
 }
 
-/* One endpoint after the other goes from the zone that has most too many to the one that lacks most, while that makes
- * more than half of one's difference. */
+/* Moves endpoints one at a time from the zone with the largest surplus to the one with the largest deficit, while
+ * the difference is more than half an endpoint. */
 static void balance(struct zones *z)
 {
     for (;;) {
@@ -150,7 +151,7 @@ const char *zone_hints_share(const struct view *v, struct zone_hint *endpoints, 
     if (why == NULL)
         balance(&z);
     size_t getting = 0;
-    for (size_t i = count; why == NULL && i > 0; i--) { /* from the end on: who comes or goes moves few others */
+    for (size_t i = count; why == NULL && i > 0; i--) { /* from the end, so that a change moves few other endpoints */
         struct zone_hint *e = &endpoints[i - 1];
         struct zone *own = zone_named(&z, e->zone);
         e->hint = e->zone;

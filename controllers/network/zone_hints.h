@@ -1,6 +1,6 @@
-/* Which zone each endpoint of a Service serves, where its annotation `service.kubernetes.io/topology-mode: Auto` asks
- * for it: as many for a zone as it has of the nodes' processors. Most serve their own; the fewest needed serve another.
- */
+/* Assigns each endpoint of a Service with `service.kubernetes.io/topology-mode: Auto` to a zone, for the
+ * endpointslice controller. Zones get endpoints in proportion to their nodes' CPUs. As few as possible serve a zone
+ * other than their own. */
 #ifndef CONTROLLERS_NETWORK_ZONE_HINTS_H
 #define CONTROLLERS_NETWORK_ZONE_HINTS_H
 
@@ -9,12 +9,12 @@
 #include "controllers/framework/view.h"
 
 struct zone_hint {
-    struct slice zone; /* that the endpoint is in */
-    struct slice hint; /* that it serves; borrowed from nodes */
+    struct slice zone; /* where the endpoint is */
+    struct slice hint; /* the zone that it serves; borrowed from nodes */
 };
 
 bool zone_hints_wanted(const struct json *service);
-/* NULL: every hint is set. Else none is, and this is why: traffic goes to all endpoints then. */
+/* Returns NULL and sets every hint. Otherwise returns the reason and sets none, so traffic goes to all endpoints. */
 const char *zone_hints_share(const struct view *v, struct zone_hint *endpoints, size_t count);
 
 #endif

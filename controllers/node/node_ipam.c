@@ -1,6 +1,6 @@
-/* node-ipam: a Node without addresses for its pods gets the lowest free part of each of the cluster's pod networks, and
- * keeps it as long as it is there. All nodes are one key, for a network is nobody else's. Without --allocate-node-cidrs
- * nodes bring their own. */
+/* The node-ipam controller gives a Node without pod CIDRs the lowest free subnet of each cluster CIDR. The Node
+ * keeps them until it is deleted. All nodes share one key, because subnets must be unique. It runs only with
+ * --allocate-node-cidrs. */
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
@@ -17,11 +17,11 @@ static void ipam_keys(const struct view *v, struct object *node, controller_add_
         add(arg, SLICE("nodes"));
 }
 
-/* What a node has does not change. */
+/* A node's pod CIDRs are immutable. */
 static const struct controller_watch ipam_watches[] = {
     {.resource = "nodes", .keys = ipam_keys, .matters = controller_never}, {0}};
 
-/* The parts of one network. */
+/* The subnets of one cluster CIDR. */
 struct parts {
     const struct ip_range *all;
     unsigned bits;
@@ -34,7 +34,7 @@ struct networks {
     size_t count;
 };
 
-/* Text of `node`'s list; empty: it has none. Older nodes may have the one field only. */
+/* The JSON text of spec.podCIDRs; empty if unset. Older nodes may have only spec.podCIDR. */
 static struct slice cidrs_of(const struct object *node)
 {
     static const char *const paths[] = {"spec.podCIDRs", "spec.podCIDR"};
@@ -80,7 +80,7 @@ static const char *next_free(struct parts *p, struct arena *arena)
     return arena_strdup(arena, slice_str(text));
 }
 
-/* A part of each network, or none at all: what a node has does not change. */
+/* Allocates a subnet of every cluster CIDR or of none, because the field is immutable. */
 static void give(const struct view *v, struct plan *plan, const struct object *node, struct networks *n)
 {
     struct json *body = json_new_object(plan->doc), *spec = json_ensure_object(plan->doc, body, "spec");

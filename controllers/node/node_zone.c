@@ -1,7 +1,7 @@
-/* Kubernetes' rates: one node of a zone in 10 s; one in 100 s while more than 55 % of a zone of more than 50 nodes are
- * not ready, none in a smaller one; none at all when no node of the cluster is ready. A zone none of whose nodes is
- * ready loses them at the usual rate. Nothing is remembered: the taints say when the last one's turn was, and of those
- * that wait it is the turn of the one that has waited longest. */
+/* Kubernetes' eviction rates; see node_zone.h. Normally one node of a zone is evicted every 10 s. While more than 55
+ * % of a zone are not ready, the rate is one in 100 s if the zone has more than 50 nodes, and zero otherwise. A zone
+ * with no ready node has the normal rate, but nothing is evicted if the whole cluster has none. No state is kept:
+ * the taints give the time of the last eviction, and the node that has waited longest is next. */
 #include "common/base.h"
 
 #include "controllers/node/node_zone.h"
@@ -10,15 +10,15 @@
 #define REDUCED_MS 100000
 #define LARGE_ZONE 50
 #define MOST_PERCENT 55
-#define LOOK_AGAIN_MS 10000 /* things may have changed by then */
+#define LOOK_AGAIN_MS 10000 /* the zone may have changed by then */
 
 struct zone {
     const struct object *node; /* who asks */
     struct slice region, name;
     bool any_ready;       /* in the whole cluster */
     size_t ready, silent; /* in the zone */
-    size_t ahead;         /* those that wait there for longer */
-    int64_t last_us;      /* when the last one's turn was */
+    size_t ahead;         /* nodes in the zone that have waited longer */
+    int64_t last_us;      /* the time of the last eviction */
 };
 
 static struct slice region_of(const struct object *node)
@@ -48,7 +48,7 @@ static void count(void *arg, struct object *node)
     z->ahead += !ready && node->silenced_us == 0 && waits_longer(node, z->node);
 }
 
-/* Between two nodes of the zone, in ms; 0: no more go. */
+/* The interval between two evictions in the zone, in ms; 0: evictions are stopped. */
 static uint64_t pace(const struct zone *z)
 {
     size_t total = z->ready + z->silent;
@@ -66,7 +66,7 @@ bool node_zone_evicts(const struct view *v, const struct object *node, uint64_t 
     if (!z.any_ready)
         return false;
     if (node->silenced_us != 0)
-        return true; /* its turn has been */
+        return true; /* its eviction has begun */
     if (pace_ms == 0)
         return false;
     int64_t left_ms = (z.last_us - v->wall_us) / 1000 + (int64_t)pace_ms;

@@ -1,4 +1,5 @@
-/* terminated-pod-gc: finished pods stay for people to look at, up to a number. The oldest go. */
+/* The terminated-pod-gc controller keeps terminated pods for inspection up to a limit, and deletes the oldest beyond
+ * it. */
 #include "common/base.h"
 
 #include "common/mem.h"
@@ -8,7 +9,7 @@
 
 #define KEPT 12500     /* Kubernetes' --terminated-pod-gc-threshold */
 #define BURST 500      /* removed in one plan */
-#define ALL "finished" /* the one key: no object's, for theirs have a '/' */
+#define ALL "finished" /* the only key; a pod's key has a '/' */
 
 static void pod_keys(const struct view *v, struct object *pod, controller_add_fn *add, void *arg)
 {

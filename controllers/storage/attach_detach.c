@@ -1,10 +1,8 @@
-/* attach-detach: volumes of storage drivers that have to be attached to a node before it can mount them. The wish is a
- * VolumeAttachment, which the driver's attacher carries out; here it is made for the first pod of a node that uses the
- * volume, and deleted after the last one, when the node has unmounted it (status.volumesInUse). Who says by a taint
- * that a node is out of service is believed.
- *
- * Keys are names of nodes, which have what nobody uses taken away, and "volume/NAME", which get attached: two nodes
- * that were looked at beside each other would both get a volume that is for one. */
+/* The attach-detach controller handles CSI volumes that must be attached to a node before they are mounted. It
+ * creates a VolumeAttachment, which the driver's attacher carries out, for the first pod on a node that uses the
+ * volume. It deletes it after the last pod, when the node has unmounted the volume (status.volumesInUse) or has the
+ * out-of-service taint. A key is a node's name, for detaching, or "volume/NAME", for attaching. If attaching were
+ * keyed by node, two concurrent reconciles could both attach a single-node volume. */
 #include "common/base.h"
 
 #include "common/env/clock.h"
@@ -19,9 +17,9 @@
 #define DRIVERS "csidrivers.storage.k8s.io"
 #define COMPONENT "attachdetach-controller"
 #define OUT_OF_SERVICE "node.kubernetes.io/out-of-service"
-#define UNUSED_SINCE "keelson.io/unused-since" /* annotation of an attachment: nobody has wanted it since then */
+#define UNUSED_SINCE "keelson.io/unused-since" /* on an attachment: since when no pod needs it */
 #define VOLUME_KEY "volume/"
-#define UNMOUNT_MAX_US (6 * 60 * 1000000LL) /* Kubernetes' patience with nodes that do not answer */
+#define UNMOUNT_MAX_US (6 * 60 * 1000000LL) /* how long Kubernetes waits for an unresponsive node */
 
 /* --- which nodes --- */
 
@@ -75,7 +73,7 @@ static void pod_keys(const struct view *v, struct object *pod, controller_add_fn
     add_volumes_of_pod(&a, pod);
 }
 
-/* A pod may have been there before its node. */
+/* A pod may be created before its node. */
 static void node_volume_keys(const struct view *v, struct object *node, controller_add_fn *add, void *arg)
 {
     view_pods_on(v, node->name, add_volumes_of_pod, &(struct adding){{add, arg}, v});
@@ -144,8 +142,8 @@ struct look {
     struct plan *plan;
     struct slice node;
     const struct json *in_use, *listed; /* status.volumesInUse and volumesAttached */
-    bool forced;                        /* nobody is left on the node who could unmount anything */
-    bool silent;                        /* the node does not answer, or says that it is not ready */
+    bool forced;                        /* the node cannot unmount anything any more */
+    bool silent;                        /* the node is unresponsive or not ready */
     struct json *wanted;                /* names of attachments → {"pods": their keys} */
     struct json *attached;              /* the new volumesAttached */
     struct object *pod;                 /* at hand */
@@ -191,7 +189,7 @@ static void want_pod(void *arg, struct object *pod)
         if (claim != NULL)
             want_claim(l, claim);
     }
-    view_owned(l->v, CLAIMS, slice_str(pod->uid), want_claim, l); /* made for it */
+    view_owned(l->v, CLAIMS, slice_str(pod->uid), want_claim, l); /* its ephemeral volumes */
 }
 
 static void tell_pods(const struct look *l, const struct json *want, const char *type, const char *reason,
@@ -211,9 +209,9 @@ struct attaching {
     struct plan *plan;
     const struct object *volume;
     const struct json *tree; /* of the volume */
-    struct object **users;   /* unfinished pods on nodes that are there */
+    struct object **users;   /* unterminated pods on existing nodes */
     size_t count, capacity;
-    struct slice holder; /* the one node that has the volume, or gets it; empty: any may */
+    struct slice holder; /* the only node that has or gets the volume; empty: any may */
 };
 
 static void find_holder(void *arg, struct object *attachment)
@@ -279,7 +277,7 @@ static void attach_to_users(struct attaching *a)
         const char *name = attachment_name(&a->plan->arena, driver, handle, node);
         if (view_get(a->v, ATTACHMENTS, slice_str(name)) != NULL || json_get(planned, name) != NULL)
             continue;
-        if (!searched) { /* reads each attachment that there is */
+        if (!searched) { /* reads every existing attachment */
             a->holder = a->users[0]->node;
             view_each(a->v, ATTACHMENTS, find_holder, a);
             searched = true;
@@ -348,8 +346,8 @@ static void keep_attached(struct look *l, const struct json *tree, const struct 
             arena_printf(&l->plan->arena, "AttachVolume.Attach succeeded for volume \"%.*s\" ", SLICE_ARGS(name)));
 }
 
-/* Has the node had its time to unmount what nobody wants any more? The time is counted from when that was first seen.
- */
+/* True if the node has had enough time to unmount an unused volume. The time counts from when it was first seen
+ * unused. */
 static bool is_overdue(const struct look *l, const struct object *attachment, const struct json *tree)
 {
     struct json_doc *d = l->plan->doc;
@@ -377,7 +375,7 @@ static void want_again(const struct look *l, const struct object *attachment, co
     plan_patch_metadata(l->plan, ATTACHMENTS, attachment, "annotations", annotations);
 }
 
-/* Named as we, and Kubernetes, name them: others are somebody else's. */
+/* True if the attachment has the name that Kubernetes and keelson give it. Others belong to other controllers. */
 static bool is_ours(const struct object *attachment)
 {
     return slice_has_prefix(attachment->name, SLICE("csi-")) && attachment->name.size == strlen("csi-") + 64;

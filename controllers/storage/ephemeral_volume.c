@@ -1,5 +1,5 @@
-/* ephemeral-volume: a pod's volume with a claim template gets a claim of its own, "POD-VOLUME", which goes with the
- * pod. */
+/* The ephemeral-volume controller creates the claim "POD-VOLUME" for each volume with a claim template. The pod owns
+ * the claim. */
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
@@ -10,7 +10,7 @@
 
 /* --- keys --- */
 
-/* Of volumes our cache keeps the template, or else that it uses a claim (digest.h). */
+/* The cache keeps only a volume's template or its claim (digest.h). */
 static void pod_keys(const struct view *v, struct object *pod, controller_add_fn *add, void *arg)
 {
     static const char *const list[] = {"spec.volumes"}, *const path[] = {"ephemeral"};
@@ -26,7 +26,7 @@ static void pod_keys(const struct view *v, struct object *pod, controller_add_fn
         add(arg, slice_str(pod->key));
 }
 
-/* Somebody may have deleted it; or it was the one of an older pod of that name. */
+/* The claim may have been deleted, or may have belonged to an older pod of the same name. */
 static void claim_keys(const struct view *v, struct object *claim, controller_add_fn *add, void *arg)
 {
     if (view_get(v, CLAIMS, slice_str(claim->key)) != claim)
@@ -34,7 +34,7 @@ static void claim_keys(const struct view *v, struct object *claim, controller_ad
 }
 
 static const struct controller_watch ephemeral_watches[] = {
-    {.resource = "pods", .keys = pod_keys, .matters = controller_never}, /* its volumes stay as they are */
+    {.resource = "pods", .keys = pod_keys, .matters = controller_never}, /* a pod's volumes are immutable */
     {.resource = CLAIMS, .keys = claim_keys, .matters = controller_never},
     {0},
 };

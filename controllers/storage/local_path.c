@@ -1,9 +1,8 @@
-/* local-path: the provisioner of volumes that are folders of a node. The claim's first pod has been given a node; the
- * volume is a folder there, and holds later pods to that node. The node's agent makes the folder when a pod mounts it,
- * and removes it when the volume is being deleted under the policy Delete: it takes the finalizer away when that is
- * done. Whatever else is to happen to the finalizer happens here, and leaves the folder alone.
- *
- * Keys are those of claims ("namespace/name") and of volumes ("name"). */
+/* The local-path controller provisions volumes that are directories on a node. The directory is on the node of the
+ * claim's first pod, and ties later pods to that node. The node agent creates it when a pod mounts it. When the
+ * volume is deleted under the policy Delete, the agent removes the directory and then the finalizer. This controller
+ * handles the finalizer in all other cases, and never touches the directory. Keys are those of claims
+ * ("namespace/name") and of volumes ("name"). */
 #include "common/base.h"
 
 #include "common/kube/selector.h"
@@ -12,9 +11,9 @@
 #include "controllers/storage/volumes.h"
 
 #define COMPONENT LOCAL_PATH_PROVISIONER
-#define FOLDER "keelson.io/volumes-folder" /* annotation of a Node: where its volumes are */
+#define FOLDER "keelson.io/volumes-folder" /* on a Node: its volume directory */
 #define HOSTNAME "kubernetes.io/hostname"
-#define FOLDER_MS 2000 /* between two looks at a node that has not told its folder yet */
+#define FOLDER_MS 2000 /* the retry interval for a node without that annotation */
 
 /* --- keys --- */
 
@@ -34,7 +33,7 @@ static const struct controller_watch local_path_watches[] = {
     {.resource = CLAIMS},
     {.resource = VOLUMES},
     {.resource = CLASSES, .keys = controller_no_keys},
-    {.resource = "nodes", .keys = node_keys, .matters = controller_never}, /* but that it comes or goes */
+    {.resource = "nodes", .keys = node_keys, .matters = controller_never}, /* only its creation and deletion matter */
     {0},
 };
 
@@ -57,7 +56,7 @@ static bool is_once(const struct json *modes)
     return once;
 }
 
-/* What is asked for and a folder of one node cannot be; NULL: nothing. */
+/* Returns why a directory on one node cannot satisfy the claim, or NULL. */
 static const char *impossible(const struct provisioning *p)
 {
     const struct json *spec = json_get(p->claim, "spec");
@@ -89,7 +88,7 @@ static void refuse(const struct provisioning *p, const char *why)
     plan_event_once(p->plan, p->claim, COMPONENT, "Warning", "ProvisioningFailed", failure(p, why), p->view->wall_us);
 }
 
-/* Nodes write their own annotations: what is no plain path from the root is not passed on. */
+/* Nodes write their own annotations, so only a plain absolute path is accepted. */
 static bool is_folder(struct slice path)
 {
     struct slice rest = slice_from(path, path.size > 0);
@@ -164,14 +163,14 @@ static void if_node_is_gone(struct plan *plan, struct slice name)
     plan_if_gone(plan, node, 1);
 }
 
-/* The scheduler chooses anew when the annotation is gone. */
+/* The scheduler chooses again when the annotation is removed. */
 static void give_node_back(const struct provisioning *p, struct slice name)
 {
     struct json *annotations = json_new_object(p->plan->doc);
     json_set(p->plan->doc, annotations, SELECTED_NODE, json_new_null(p->plan->doc));
     plan_patch_metadata(p->plan, CLAIMS, p->object, "annotations", annotations);
     if_node_is_gone(p->plan, name);
-    p->plan->again_ms = FOLDER_MS; /* it may be our cache that does not know the node yet */
+    p->plan->again_ms = FOLDER_MS; /* the cache may not have the node yet */
 }
 
 static void claim_reconcile(const struct provisioning *p)
@@ -180,7 +179,7 @@ static void claim_reconcile(const struct provisioning *p)
     if (!slice_is(json_string_at(p->class, "provisioner"), LOCAL_PATH_PROVISIONER) ||
         json_string_at(p->claim, "spec.volumeName").size > 0 || volume_annotation(p->claim, BIND_COMPLETED).size > 0 ||
         volume_for_claim(p->view, p->claim, !volume_class_waits(p->class)) != NULL)
-        return; /* somebody else's, or the binder's by now */
+        return; /* another provisioner's, or already the binder's */
     const struct object *node = view_get(p->view, "nodes", name);
     const char *why = impossible(p);
     if (why != NULL)
@@ -226,7 +225,7 @@ static void volume_end(const struct view *v, const struct object *o, struct plan
     struct slice hostname = hostname_in(volume);
     bool deletes = slice_is(json_string_at(volume, "spec.persistentVolumeReclaimPolicy"), "Delete");
     if (rest == NULL || json_size(rest) > 0 || (deletes && has_node(v, plan, hostname)))
-        return; /* it is in use, or the agent's */
+        return; /* in use, or the agent will remove it */
     plan_patch_metadata(plan, VOLUMES, o, "finalizers", NULL);
     if (!deletes)
         return;

@@ -1,12 +1,11 @@
-/* persistentvolume-binder: claims and volumes find each other. Each side names the other, in this order, so that
- * whoever stops in between leaves something that the next look completes:
+/* The persistentvolume-binder controller binds claims and volumes. It writes in this order, so that the next reconcile
+ * can complete an interrupted binding:
  *
- *   1. the volume's claimRef, with the claim's uid: nobody else takes the volume;
+ *   1. the volume's claimRef, with the claim's uid: no other claim takes the volume;
  *   2. the claim's volumeName and the annotation bind-completed: the claim never takes another volume;
  *   3. the phases of both.
  *
- * Keys are those of claims ("namespace/name") and of volumes ("name"); the volume's half is persistentvolume_phase.c.
- */
+ * Keys are those of claims ("namespace/name") and of volumes ("name"). persistentvolume_phase.c handles the volumes. */
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
@@ -32,7 +31,7 @@ static void claim_keys(const struct view *v, struct object *claim, controller_ad
 
 struct waiting {
     struct controller_adder adder;
-    struct slice volume; /* of those that name one only who names this; empty: none of them */
+    struct slice volume; /* claims that name a volume match only if it is this one; empty: never */
 };
 
 static void add_if_waiting(void *arg, struct object *claim)
@@ -93,7 +92,7 @@ static bool is_in(const struct binding *b, const char *phase)
     return slice_is(json_string_at(b->claim, "status.phase"), phase);
 }
 
-/* `volume` NULL: it has none. What a bound claim holds may have grown since. */
+/* `volume` is NULL for an unbound claim. A bound claim's capacity may have grown since binding. */
 static void set_status(struct binding *b, const char *phase, const struct json *volume)
 {
     struct json_doc *d = b->plan->doc;
@@ -154,7 +153,7 @@ static void bind(struct binding *b, const struct object *o)
     const struct json *volume = object_tree(o, b->plan->doc);
     bool written = name_the_claim(b, volume);
     written = name_the_volume(b, volume) || written;
-    if (!written) /* a write of the status needs the version that the others have made */
+    if (!written) /* a status write needs the version that the other writes produce */
         set_status(b, "Bound", volume);
 }
 
@@ -173,7 +172,7 @@ static void choose_default(void *arg, struct object *o)
         *best = o;
 }
 
-/* A claim that is older than the default class gets it belatedly; one that names "" wants none. */
+/* A claim that predates the default class gets it retroactively. A claim with the class "" does not. */
 static bool give_class(struct binding *b)
 {
     const struct object *class = NULL;
@@ -189,7 +188,7 @@ static bool give_class(struct binding *b)
     return true;
 }
 
-/* Provisioners that are programs of their own wait for these annotations; old ones for the first. */
+/* External provisioners wait for these annotations. Old ones read only the first. */
 static void ask_provisioner(struct binding *b, struct slice provisioner)
 {
     static const char *const names[] = {"volume.beta.kubernetes.io/storage-provisioner",
@@ -209,7 +208,7 @@ static void ask_provisioner(struct binding *b, struct slice provisioner)
                       name));
 }
 
-/* What local_path.c makes needs nothing from here. */
+/* local_path.c provisions without any action here. */
 static void provision(struct binding *b, const struct json *class)
 {
     struct slice name = volume_class_name(b->claim), provisioner = json_string_at(class, "provisioner");
@@ -238,7 +237,7 @@ static void wait_for_volume(struct binding *b, const struct json *class)
 
 /* --- the whole --- */
 
-/* The claim's author has chosen. */
+/* Binds a claim that names its volume. */
 static void bind_named(struct binding *b, struct slice name)
 {
     const struct object *o = view_get(b->view, VOLUMES, name);
@@ -255,8 +254,8 @@ static void bind_named(struct binding *b, struct slice name)
         bind(b, o);
 }
 
-/* The status first, if a look at the server shows the same: our cache of volumes may be behind the one of claims. The
- * event follows when that is seen. */
+/* Writes the status first, and only if the server confirms the loss, because the cache of volumes may lag behind
+ * that of claims. The event follows when the status is seen. */
 static void lose(struct binding *b, const char *reason, const char *message)
 {
     struct slice name = json_string_at(b->claim, "spec.volumeName");
@@ -274,7 +273,7 @@ static void lose(struct binding *b, const char *reason, const char *message)
     plan_if_gone(b->plan, volume, 1);
 }
 
-/* It has had its volume: there will be no other. */
+/* A claim that was bound once never gets another volume. */
 static void keep_bound(struct binding *b, struct slice name)
 {
     const struct object *o = view_get(b->view, VOLUMES, name);
@@ -289,8 +288,8 @@ static void keep_bound(struct binding *b, struct slice name)
         lose(b, "ClaimMisbound", "Two claims are bound to the same volume, this one is bound incorrectly");
 }
 
-/* A volume that is deleted before the claim has taken it would wait for that claim for ever. Only here it is known that
- * the claim is not being bound to it. */
+/* A volume that is deleted before its claim has taken it would wait for that claim forever. Only the claim's
+ * reconcile knows that no binding is in progress. */
 static void let_go_if_going(void *arg, struct object *o)
 {
     struct binding *b = arg;

@@ -1,6 +1,5 @@
-/* persistentvolume-expander: a bound claim that asks for more than it has. A folder of a node has no size of its own:
- * what volume and claim say of it is all there is to change. The volume first, so that no claim has more than its
- * volume. */
+/* The persistentvolume-expander controller resizes bound claims. A local-path directory has no real size, so only
+ * the recorded capacities change. The volume is written first, so that no claim is larger than its volume. */
 #include "common/base.h"
 
 #include "common/kube/quantity.h"
@@ -11,7 +10,7 @@
 
 static const struct controller_watch expander_watches[] = {
     {.resource = CLAIMS},
-    {.resource = VOLUMES, .keys = controller_no_keys}, /* the claim is looked at when its volume has been written */
+    {.resource = VOLUMES, .keys = controller_no_keys}, /* the claim is reconciled after its volume is written */
     {0},
 };
 

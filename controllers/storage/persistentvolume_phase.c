@@ -1,9 +1,9 @@
-/* The volume's half of binding: its phase follows from what its claim says, and when the claim is gone, its reclaim
- * policy decides. Nothing is given up before the server itself has shown that there is no such claim: our cache of
- * claims may be behind the one of volumes.
+/* The binder's reconcile of a volume. The phase follows from the claim, and from the reclaim policy once the claim is
+ * gone. Nothing is released until the server confirms that the claim is gone, because the cache of claims may lag behind
+ * that of volumes.
  *
- *   Available → Bound → Released → gone (Delete), or kept until somebody takes the claimRef away (Retain)
- *                              ↘ Failed (nobody can delete it, or Recycle): kept as well */
+ *   Available → Bound → Released → deleted (Delete), or kept until a user removes the claimRef (Retain)
+ *                              ↘ Failed (no provisioner can delete it, or Recycle): also kept */
 #include "common/base.h"
 
 #include "common/env/clock.h"
@@ -40,7 +40,7 @@ static void set_phase(struct half *h, const char *phase, const char *message)
     plan_status(h->plan, VOLUMES, h->volume, status);
 }
 
-/* Behind the action planned last: only if the claim is not there. */
+/* Makes the last planned action conditional on the claim's absence. */
 static void if_claim_is_gone(struct half *h)
 {
     struct plan_owner *claim = arena_alloc(&h->plan->arena, sizeof *claim);
@@ -61,8 +61,8 @@ static void fail(struct half *h, const char *reason, const char *message)
     plan_event_once(h->plan, h->volume, COMPONENT, "Warning", reason, message, h->view->wall_us);
 }
 
-/* The provisioner of a volume deletes what is behind it: an outside one when it sees the phase Released, ours when it
- * sees the object going. */
+/* The volume's provisioner deletes the storage: an external one at the phase Released, and local-path when the
+ * object is deleted. */
 static void reclaim(struct half *h, bool claim_gone)
 {
     struct slice policy = json_string_at(h->volume, "spec.persistentVolumeReclaimPolicy");
@@ -79,7 +79,8 @@ static void reclaim(struct half *h, bool claim_gone)
     }
 }
 
-/* Released first and reclaimed in a later plan: whoever patched the policy before the claim went is seen by then. */
+/* Sets Released now and reclaims in a later plan. A policy that was patched before the claim's deletion is seen by
+ * then. */
 static void release(struct half *h, bool claim_gone)
 {
     size_t before = h->plan->count;
@@ -111,7 +112,7 @@ void volume_reconcile(const struct view *v, const struct object *o, struct plan 
     const struct json *ref = json_at(h.volume, "spec.claimRef");
     struct slice uid = json_string_at(ref, "uid");
     if (uid.size == 0) {
-        set_phase(&h, "Available", NULL); /* to everybody, or to the claim that it is kept for */
+        set_phase(&h, "Available", NULL); /* to any claim, or to the one that it is reserved for */
         return;
     }
     char *key = arena_printf(&plan->arena, "%.*s/%.*s", SLICE_ARGS(json_string_at(ref, "namespace")),

@@ -1,15 +1,14 @@
-/* storage-protection: a claim that is being deleted stays while a pod on a node uses it, a volume while it is bound.
- * The apiserver gives both their finalizer when they are made; here they get what they lack, and lose it at the end.
- *
- * Keys are those of claims ("namespace/name") and of volumes ("name"). */
+/* The storage-protection controller keeps a deleted claim while a scheduled pod uses it, and a deleted volume while
+ * it is bound. The API server adds the finalizers at creation. This controller adds missing ones, and removes them
+ * at the end. Keys are those of claims ("namespace/name") and of volumes ("name"). */
 #include "common/base.h"
 
 #include "controllers/framework/shared.h"
 #include "controllers/storage/volumes.h"
 
-#define SETTLE_US 1000000 /* a pod that was placed before the claim's deletion is in our cache by then */
+#define SETTLE_US 1000000 /* by then the cache has every pod that was scheduled before the deletion */
 
-/* Only a pod that is gone changes anything. Claims that were made for it (ephemeral volumes) it owns. */
+/* Only a pod's deletion matters. A pod owns the claims of its ephemeral volumes. */
 static void pod_keys(const struct view *v, struct object *pod, controller_add_fn *add, void *arg)
 {
     if (view_get(v, "pods", slice_str(pod->key)) == pod)
@@ -29,7 +28,7 @@ static const struct controller_watch protection_watches[] = {
     {0},
 };
 
-/* No agent starts a pod whose claim is going: who has no node yet does not count. */
+/* Unscheduled pods do not count, because no agent starts a pod whose claim is terminating. */
 static void count_placed(void *arg, struct object *pod) { *(size_t *)arg += pod->node.size > 0; }
 
 static bool claim_in_use(const struct view *v, const struct object *claim)
@@ -39,7 +38,7 @@ static bool claim_in_use(const struct view *v, const struct object *claim)
     return users > 0;
 }
 
-/* Also while its claim is about to be bound to it. */
+/* Also true while its claim is being bound to it. */
 static bool volume_in_use(const struct json *volume)
 {
     struct slice phase = json_string_at(volume, "status.phase");

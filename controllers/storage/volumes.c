@@ -1,3 +1,4 @@
+/* Matches volumes and claims; see volumes.h. */
 #include "common/base.h"
 
 #include "common/kube/quantity.h"
@@ -70,7 +71,7 @@ bool volume_is_for(const struct json *volume, const struct json *claim)
 static struct quantity quantity_at(const struct json *object, const char *path)
 {
     struct quantity q = {.nano = 0};
-    (void)quantity_parse(json_string_at(object, path), &q, NULL); /* what is none counts as nothing */
+    (void)quantity_parse(json_string_at(object, path), &q, NULL); /* an invalid quantity counts as zero */
     return q;
 }
 
@@ -122,7 +123,7 @@ struct choice {
     uint64_t order;
 };
 
-/* Nobody asks for more of a volume that its owner has kept for a claim by name: not for its class either. */
+/* A volume that is reserved for the claim by name needs no further checks, not even of its class. */
 static void try_kept(void *arg, struct object *o)
 {
     struct choice *c = arg;
@@ -134,7 +135,8 @@ static void try_kept(void *arg, struct object *o)
     json_doc_free(d);
 }
 
-/* Of equally good ones each claim prefers another: many claims that come at once do not all reach for the same. */
+/* Each claim prefers a different one of equally good volumes, so that simultaneous claims do not compete for the
+ * same one. */
 static uint64_t order_of(const struct json *claim, const struct object *volume)
 {
     return hash_bytes(json_string_at(claim, "metadata.uid")) * 31 ^ hash_bytes(volume->name);

@@ -1,3 +1,4 @@
+/* One scheduling cycle; see cycle.h. */
 #include "common/base.h"
 
 #include "scheduler/cycle/framework.h"
@@ -50,7 +51,7 @@ bool cycle_minds_pods(const struct cycle *c)
     return false;
 }
 
-/* Plugins that have counted pods count them anew, in memory of their own. */
+/* Plugins that count pods count them again, in separate memory. */
 bool cycle_fits_anew(struct cycle *c, const struct node_info *node)
 {
     struct cycle now = *c;
@@ -69,7 +70,7 @@ bool cycle_fits_anew(struct cycle *c, const struct node_info *node)
     return stands;
 }
 
-/* What is asked of nodes alone. */
+/* Applies the filters that depend only on the node. */
 static void begin_with_nodes(struct cycle *c)
 {
     const struct table *t = c->table;
@@ -89,7 +90,7 @@ static void begin_with_nodes(struct cycle *c)
     }
 }
 
-/* False: no node will do. */
+/* False if no node can fit the pod. */
 static bool look_at_pod(struct cycle *c)
 {
     for (size_t i = 0; scheduler_plugins()[i] != NULL; i++) {
@@ -105,7 +106,7 @@ static bool look_at_pod(struct cycle *c)
     return true;
 }
 
-/* What was asked of nodes alone may have refused one for a plugin that comes after this one: the first to refuse
+/* A cached node-only verdict may come from a later plugin than this one. The first plugin in the table that refuses
  * counts. */
 static void filter_one_by_one(struct cycle *c, size_t place)
 {
@@ -220,7 +221,7 @@ int32_t cycle_score_by(struct cycle *c, size_t place, const struct node_info *no
     return kept ? plugin_weight(c->pod, place) * p->rate(c, NULL, node) : 0;
 }
 
-/* What is known of the template's pods. A pod for one node has no choice. */
+/* Adds the scores that are cached for the pod's template. A pod that is pinned to one node needs none. */
 static void add_kept(struct cycle *c, int32_t *total)
 {
     const struct shape *shape = shapes_of(c->snapshot, c->pod);
@@ -256,7 +257,7 @@ const int32_t *cycle_scores(struct cycle *c)
     return total;
 }
 
-/* Returns what a node must have more than to be another leader. */
+/* Returns the score that a node must exceed to become a leader. */
 static int32_t lead(struct cycle *c, const int32_t *scores, uint32_t slot)
 {
     size_t at = c->leader_count < LEADERS_MAX ? c->leader_count++ : LEADERS_MAX - 1;
@@ -271,7 +272,7 @@ const struct node_info *cycle_best(struct cycle *c, uint64_t random)
     const int32_t *scores = cycle_scores(c);
     const struct node_info *best = NULL;
     uint64_t equals = 0;
-    int32_t most = INT32_MIN, least = INT32_MIN; /* of the best node; of the leaders */
+    int32_t most = INT32_MIN, least = INT32_MIN; /* the best score; the lowest score of the leaders */
     for (uint32_t i = 0; i < c->table->used; i++) {
         const int32_t score = scores[i];
         if (score < least || c->verdicts[i] != 0)

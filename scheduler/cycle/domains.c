@@ -1,3 +1,4 @@
+/* Topology domains; see domains.h. */
 #include "common/base.h"
 
 #include "common/mem.h"
@@ -60,7 +61,7 @@ const struct domains *domains_by(struct snapshot *s, struct slice key)
 {
     struct domains *d = map_get(&s->domains, key);
     if (d != NULL) {
-        widen(d, s->table.capacity); /* pods may name nodes that nobody has seen yet */
+        widen(d, s->table.capacity); /* pods may name nodes that are not known yet */
         return d;
     }
     d = NEW(struct domains);
@@ -85,7 +86,7 @@ void domains_set_node(struct snapshot *s, const struct node_info *node)
         struct domains *d = e->value;
         widen(d, s->table.capacity);
         number(d, map_key(e), node);
-        /* Values of nodes that are gone keep their numbers: from time to time they are given out anew. */
+        /* Values of deleted nodes keep their numbers, so the domains are renumbered from time to time. */
         if (d->count > 2 * s->table.used + 64)
             domains_free(map_remove(&s->domains, map_key(e)));
     }

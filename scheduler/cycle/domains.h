@@ -1,11 +1,12 @@
-/* Where nodes are by one of their labels: nodes with the same value are one domain, a small number. */
+/* Topology domains, for the spread and affinity plugins. Nodes with the same value of a label form one domain, which
+ * has a small number. */
 #ifndef SCHEDULER_CYCLE_DOMAINS_H
 #define SCHEDULER_CYCLE_DOMAINS_H
 
 #include "common/base.h"
 #include "common/map.h"
 
-#define DOMAIN_KEYS_MAX 64 /* labels that pods spread or gather by; what nobody asked for lately is found out anew */
+#define DOMAIN_KEYS_MAX 64 /* cached topology keys; unused ones are recomputed on demand */
 
 struct node_info;
 struct snapshot;
@@ -19,10 +20,11 @@ struct domains {
     struct map numbers; /* value → its number */
 };
 
-/* Good until a node changes or the next cycle begins. */
+/* Valid until a node changes or the next cycle begins. */
 const struct domains *domains_by(struct snapshot *s, struct slice key);
-void domains_begin(struct snapshot *s); /* a cycle: there is room for the keys that it asks for */
-void domains_set_node(struct snapshot *s, const struct node_info *node); /* it has come or its labels may be others */
+void domains_begin(struct snapshot *s); /* starts a cycle, with capacity for its keys */
+void domains_set_node(struct snapshot *s,
+                      const struct node_info *node); /* the node is new, or its labels may have changed */
 void domains_release(struct map *all);
 
 #endif

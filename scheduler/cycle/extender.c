@@ -1,3 +1,4 @@
+/* Consults extenders; see extender.h. */
 #include "common/base.h"
 
 #include "common/mem.h"
@@ -8,11 +9,11 @@
 
 #include <inttypes.h>
 
-#define SCORE_MOST 10 /* of an extender; ours go to 100 */
+#define SCORE_MOST 10 /* an extender's highest score; plugins score up to 100 */
 
 /*  filter of the first extender ─▶ its prioritize ─▶ filter of the second … ─▶ done
  *  preempt of the first extender ─▶ preempt of the second … ─▶ done
- *  Verbs that an extender does not have are passed over. */
+ *  Verbs that an extender does not have are skipped. */
 enum stage { FILTER, PRIORITIZE, PREEMPT };
 
 struct consultation {
@@ -21,7 +22,7 @@ struct consultation {
     char *pod; /* key */
     struct json_doc *doc;
     const struct json *tree; /* the pod, in doc */
-    struct json *nodes;      /* name → the Node or null, in doc: those that may stay so far */
+    struct json *nodes;      /* name → the Node or null, in doc: the remaining candidates */
     struct json *victims;    /* as in struct advice, so far */
     struct advice *advice;
     size_t extender;
@@ -122,7 +123,7 @@ static int64_t number(const struct json *v)
     return json_int(v, &ret) ? ret : 0;
 }
 
-/* Nodes that are not in the answer do not stay; why, the answer may say. */
+/* Drops the nodes that are not in the response, which may give the reasons. */
 static void take_filter(struct consultation *c, const struct json *answer)
 {
     const struct json *names = extender_member(answer, "NodeNames"),
@@ -180,7 +181,7 @@ static const struct placed_pod *pod_on(const struct snapshot *s, struct slice no
     return NULL;
 }
 
-/* Each node that is left needs victims, and they have to be there. */
+/* Each remaining node must have victims, and they must exist. */
 static int take_victims(struct consultation *c, const struct json *answer, struct err *reterr)
 {
     struct json *left = json_new_object(c->doc);
@@ -250,7 +251,7 @@ static void put_nodes(struct consultation *c, const struct extender *e, struct b
     buf_append_str(out, e->by_name ? "]}" : "]},\"NodeNames\":null}");
 }
 
-/* The pods themselves for who knows none. */
+/* Sends whole pods, for an extender without its own cache. */
 static void put_pods(const struct consultation *c, struct slice node, const struct json *victims, struct buf *out)
 {
     const char *comma = "";
@@ -260,7 +261,7 @@ static void put_pods(const struct consultation *c, struct slice node, const stru
         const struct placed_pod *p = pod_on(c->snapshot, node, json_string_at(i.value, "UID"));
         const struct object *o = p == NULL ? NULL : map_get(c->all->pods, slice_str(p->key));
         if (o == NULL)
-            continue; /* it has gone meanwhile */
+            continue; /* it was deleted meanwhile */
         buf_append_str(out, comma);
         buf_append_slice(out, bytes_slice(o->json));
         comma = ",";
@@ -314,7 +315,7 @@ static void go_on(struct consultation *c)
     end(c, 0, NULL);
 }
 
-/* The nodes that pass all filters of ours. */
+/* The nodes that pass all built-in filters. */
 static void find_nodes(struct consultation *c, struct snapshot *s, struct pod_info *pod)
 {
     struct cycle cycle;
@@ -418,7 +419,7 @@ static bool fits(struct cycle *c, void *state, const struct node_info *node)
     return c->anew || map_get(&c->pod->advice->scores, slice_str(node->name)) != NULL;
 }
 
-/* One that passed our filters only since is looked at another time. */
+/* A node that became feasible after the consultation waits for the next attempt. */
 static size_t why(struct cycle *c, void *state, const struct node_info *node, const char *ret[WHY_MAX])
 {
     (void)state;

@@ -1,3 +1,4 @@
+/* One call to an extender; see extender_call.h. */
 #include "common/base.h"
 
 #include "common/mem.h"

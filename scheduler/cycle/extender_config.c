@@ -1,3 +1,4 @@
+/* Reads the `extenders` of the configuration file; see extender.h. */
 #include "common/base.h"
 
 #include "common/duration.h"

@@ -1,3 +1,4 @@
+/* Groups of similar pods; see groups.h. */
 #include "common/base.h"
 
 #include "common/mem.h"
@@ -18,7 +19,7 @@ void crowd_join(struct crowd *c, struct placed_pod *p, unsigned seat)
     c->deleting += p->deleting;
 }
 
-/* The last one takes the seat. */
+/* The last pod moves into the free position. */
 void crowd_leave(struct crowd *c, struct placed_pod *p, unsigned seat)
 {
     const size_t at = p->seats[seat];
@@ -90,7 +91,7 @@ static void lists_release(struct map *lists)
     map_release(lists);
 }
 
-/* "app=web" for a term that demands just this value; empty: it does not. */
+/* Prints "app=web" for a term that requires exactly this value, and nothing for any other term. */
 static void demanded(const struct selector_term *t, struct buf *ret)
 {
     buf_reset(ret);
@@ -171,7 +172,7 @@ void groups_release(struct groups *g)
     lists_release(&g->asking);
 }
 
-/* The shortest list in which all must be whom it matches; NULL: there is none, and nobody. */
+/* Finds the shortest list that contains all of the selector's matches. NULL means that nothing can match. */
 static bool shortest(const struct groups *g, const struct selector *s, const struct group_list **ret)
 {
     struct buf label = {0};

@@ -1,5 +1,5 @@
-/* Placed pods that are alike: of one namespace, with the same labels, asking the same of their neighbours, as the pods
- * of one template do. Whom a selector means is asked of a group once, and where its pods are stands side by side. */
+/* Groups scheduled pods that have the same namespace, labels and affinity terms, such as the pods of one template.
+ * The spread and affinity plugins match a selector once for each group, and read its pods' nodes from one array. */
 #ifndef SCHEDULER_CYCLE_GROUPS_H
 #define SCHEDULER_CYCLE_GROUPS_H
 
@@ -8,11 +8,11 @@
 
 struct placed_pod;
 
-/* Pods that are counted together. Each knows its seat, so that it goes without a search. */
+/* Pods that are counted together. Each knows its position, so removal needs no search. */
 struct crowd {
-    uint32_t *slots; /* where each of them is */
+    uint32_t *slots; /* the node of each pod */
     struct placed_pod **pods;
-    size_t count, capacity, deleting; /* deleting: so many of them are on their way out */
+    size_t count, capacity, deleting; /* deleting: the number of terminating pods */
 };
 enum { SEAT_GROUP, SEAT_OWNER, SEATS };
 void crowd_join(struct crowd *c, struct placed_pod *p, unsigned seat);
@@ -32,18 +32,18 @@ struct pod_group {
 struct groups {
     struct map all;      /* key → struct pod_group * */
     struct map labelled; /* "app=web" → a list of the groups with that label */
-    struct map asking;   /* terms of groups, by a label that pods must have whom the term means; "": any */
+    struct map asking;   /* the groups' terms, by a label that the term requires; "": any */
 };
 
 void groups_release(struct groups *g);
-/* The group of a pod with that tree, whose key is `key`; made when there is none. */
+/* The group for the pod with this tree and `key`. It is created if it does not exist. */
 struct pod_group *groups_find(struct groups *g, const char *key, const struct json *tree);
 void groups_drop_empty(struct groups *g, struct pod_group *group);
 
 typedef void groups_each_fn(void *arg, const struct pod_group *group);
-/* Groups whose labels the selector matches, of whatever namespace. */
+/* Visits the groups whose labels match the selector, in all namespaces. */
 void groups_matching(const struct groups *g, const struct selector *s, groups_each_fn *each, void *arg);
-/* Terms of groups that may mean pods with these labels. */
+/* Visits the groups' terms that may match pods with these labels. */
 typedef void groups_each_term_fn(void *arg, const struct pod_group *group, const struct pod_term *term);
 void groups_asking_for(const struct groups *g, const struct json *labels, groups_each_term_fn *each, void *arg);
 

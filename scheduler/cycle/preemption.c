@@ -1,3 +1,4 @@
+/* Preemption; see preemption.h. */
 #include "common/base.h"
 
 #include "scheduler/cycle/framework.h"
@@ -5,15 +6,15 @@
 
 #include <stdlib.h>
 
-/* Nodes where victims are looked for: kube-scheduler's tenth, of 100 at least. Of a pod whose neighbours matter fewer,
- * as each try counts them anew. */
+/* The number of candidate nodes is a tenth of all and at least 100, as in kube-scheduler. It is lower for a pod
+ * whose neighbours matter, because each try recounts them. */
 #define CANDIDATES_LEAST 100
 #define CANDIDATES_OF_NEIGHBOURS 16
 #define PODS_MAX 1024 /* of one node */
 
-/* What it costs to make room on a node: the smaller one is better, field by field. */
+/* The cost of preempting on a node. Fields are compared in order, and smaller is better. */
 struct cost {
-    int64_t violations, highest, sum, count, newest; /* newest: minus the start of the most important victim */
+    int64_t violations, highest, sum, count, newest; /* newest: the negated start time of the most important victim */
 };
 
 struct trial {
@@ -34,7 +35,7 @@ static int by_importance(const void *a, const void *b)
 
 static bool fits(struct trial *t) { return cycle_fits_anew(t->c, t->node); }
 
-/* Brings back whoever may stay, those first whose budgets would be broken. */
+/* Restores the pods that can stay, first those whose disruption budgets would be violated. */
 static void reprieve(struct trial *t, bool violating)
 {
     for (size_t i = 0; i < t->count; i++) {
@@ -47,7 +48,7 @@ static void reprieve(struct trial *t, bool violating)
     }
 }
 
-/* Would there be room if everybody less important went? Asked of every node, so it moves nobody. */
+/* True if the pod would fit without all pods of lower priority. It runs for every node, so it changes nothing. */
 static bool could_have_room(const struct cycle *c, uint32_t slot)
 {
     const struct needs *wanted = &c->pod->requests;
@@ -57,7 +58,7 @@ static bool could_have_room(const struct cycle *c, uint32_t slot)
         const struct need *n = &wanted->all[i];
         missing[i] = n->value == 0 ? 0 : n->value - table_free(c->table, slot, n->kind);
         if (n->value > 0 && (c->table->room[n->kind] == NULL || n->value > c->table->room[n->kind][slot]))
-            return false; /* not even on an empty one */
+            return false; /* not even on an empty node */
     }
     LIST_FOR_EACH(at, &c->snapshot->by_slot[slot]->pods)
     {
@@ -92,7 +93,7 @@ static void take_lower(struct trial *t)
     }
 }
 
-/* Also who is on its way out has to be gone: it costs nothing. */
+/* Terminating pods must be gone too, but cost nothing. */
 static struct cost cost_of(const struct trial *t)
 {
     struct cost cost = {.highest = INT64_MIN};
@@ -103,7 +104,7 @@ static struct cost cost_of(const struct trial *t)
         if (p->priority > cost.highest)
             cost.newest = -p->created_us;
         cost.highest = MAX(cost.highest, p->priority);
-        cost.sum += p->priority + INT32_MAX; /* each counts, also those below 0 */
+        cost.sum += p->priority + INT32_MAX; /* every victim adds, also with a negative priority */
         cost.violations += t->violates[i];
         cost.count++;
     }
@@ -120,7 +121,7 @@ static bool is_less(const struct cost *a, const struct cost *b)
     return false;
 }
 
-/* True: it would do. Everybody is back on the node afterwards. */
+/* True if preemption on this node works. All pods are restored afterwards. */
 static bool look_at(struct trial *t, struct cost *ret)
 {
     const struct map *budgets = &t->c->snapshot->budgets;
@@ -178,7 +179,7 @@ void preemption_find(struct cycle *c, struct preemption *ret, preemption_each_fn
     mem_free(t);
 }
 
-/* Victims that were named, without a look at whether the pod would fit: whoever named them has judged that. */
+/* Takes the victims that an extender named. The extender has checked that the pod fits. */
 static void take_named(struct trial *t, const struct json *pods)
 {
     t->count = 0;

@@ -1,3 +1,4 @@
+/* Reads KubeSchedulerConfiguration; see profile.h. */
 #include "common/base.h"
 
 #include "common/encoding/json.h"
@@ -46,7 +47,7 @@ const struct profile *scheduler_config_find(const struct scheduler_config *c, st
 
 /* --- plugins --- */
 
-/* Points of the framework at which plugins can be chosen here. */
+/* The extension points whose plugins can be configured. */
 enum { OF_FILTERS = 1, OF_SCORES = 2, OF_PREEMPTION = 4 };
 static const struct point {
     const char *name;
@@ -85,7 +86,7 @@ static int change_one(struct profile *p, const struct json *one, const struct po
     return 0;
 }
 
-/* What is disabled goes first, so that "*" and a list of names leaves just these. */
+/* Applies `disabled` first, so that "*" followed by a list of names leaves exactly those. */
 static int read_point(struct profile *p, const struct json *sets, const struct point *point, struct err *reterr)
 {
     int code = 0;
@@ -186,7 +187,8 @@ static int read_profile(struct scheduler_config *c, const struct json *json, str
     return code;
 }
 
-/* Connection, leader election and addresses are flags here, and all nodes are looked at whatever the share. */
+/* The connection, leader election and addresses are set by flags. All nodes are scored, whatever
+ * percentageOfNodesToScore says. */
 static int check_members(const struct json *tree, struct err *reterr)
 {
     static const char *const known[] = {"extenders",

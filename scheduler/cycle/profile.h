@@ -1,5 +1,5 @@
-/* How the pods of one schedulerName are placed: which plugins are asked, and what their scores weigh. Read from the
- * file that kube-scheduler takes as --config. */
+/* A profile says how the pods of one schedulerName are scheduled: which plugins run, and the weights of their
+ * scores. It is read from the file that kube-scheduler takes as --config. */
 #ifndef SCHEDULER_CYCLE_PROFILE_H
 #define SCHEDULER_CYCLE_PROFILE_H
 
@@ -17,8 +17,8 @@ struct profile {
     bool without_filter[PLUGINS_MAX]; /* by the plugin's place in the table */
     int32_t weights[PLUGINS_MAX];
     bool without_preemption;
-    bool packs;                   /* the fuller node is better (MostAllocated), not the emptier one */
-    int32_t hard_affinity_weight; /* what company that another pod requires weighs as a preference of its own */
+    bool packs;                   /* prefers fuller nodes (MostAllocated) */
+    int32_t hard_affinity_weight; /* the score weight of an existing pod's required affinity */
 };
 
 struct scheduler_config {
@@ -26,12 +26,12 @@ struct scheduler_config {
     size_t extender_count;
     struct profile profiles[PROFILES_MAX];
     size_t count;
-    unsigned backoff_min_ms, backoff_max_ms; /* of pods that fit nowhere */
+    unsigned backoff_min_ms, backoff_max_ms; /* for unschedulable pods */
 };
 
 /* One profile with Kubernetes' defaults. */
 void scheduler_config_default(struct scheduler_config *ret, const char *name);
-/* A KubeSchedulerConfiguration in YAML or JSON. What is not honoured is refused by its path: ERR_INVALID. */
+/* Reads a KubeSchedulerConfiguration in YAML or JSON. An unsupported field gives ERR_INVALID with its path. */
 int scheduler_config_read(struct slice text, struct scheduler_config *ret, struct err *reterr);
 void scheduler_config_release(struct scheduler_config *c);
 const struct profile *scheduler_config_find(const struct scheduler_config *c, struct slice name); /* NULL: not ours */

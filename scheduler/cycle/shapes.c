@@ -1,3 +1,4 @@
+/* The cache of node-only results; see shapes.h. */
 #include "common/base.h"
 
 #include "common/mem.h"
@@ -21,7 +22,7 @@ void shapes_forget(struct shapes *all, uint32_t slot)
             all->all[i].verdicts[slot] = VERDICT_UNKNOWN;
 }
 
-/* The one of that hash, or the one that was used last the longest ago. */
+/* Returns the shape with this hash, or else the least recently used one. */
 static struct shape *find(struct shapes *all, uint64_t hash)
 {
     struct shape *oldest = &all->all[0];

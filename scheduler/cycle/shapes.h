@@ -1,7 +1,7 @@
-/* What nodes are to pods that ask the same of them, as all pods of a template do. The plugins whose answer depends on
- * the node, on what is taken of it, and on the pod's spec (plugin.h: of_node) are asked about a node once for all such
- * pods, and again when the node has changed or another pod has come to it or gone. So a pod of a known template costs
- * what has changed since the last one, not a look at every node. */
+/* Caches plugin results for pods with the same requirements (a "shape"), such as the pods of one template. Some
+ * plugins depend only on the node, its usage and the pod's spec (of_node in plugin.h). They run once for each shape
+ * and node, and again when the node or its pods change. Scheduling a pod of a known shape thus visits only the
+ * changed nodes. cycle.c calls it. */
 #ifndef SCHEDULER_CYCLE_SHAPES_H
 #define SCHEDULER_CYCLE_SHAPES_H
 
@@ -16,11 +16,10 @@ struct snapshot;
 
 struct shape {
     uint64_t hash, last_use;
-    uint8_t
-        *verdicts;  /* by slot: 0: the node may do; VERDICT_UNKNOWN; else 1 + the place of the plugin that refuses it */
-    int32_t *score; /* by slot: the weighted sum of rates that are scores as they are */
+    uint8_t *verdicts; /* by slot: 0: feasible; VERDICT_UNKNOWN; else 1 + the place of the refusing plugin */
+    int32_t *score;    /* by slot: the weighted sum of the rates that need no scaling */
     int32_t *rates[SHAPE_RATES_MAX]; /* by slot, of the other plugins in their order */
-    bool rated[SHAPE_RATES_MAX];     /* some node ever had another rate than 0 */
+    bool rated[SHAPE_RATES_MAX];     /* some node has had a rate other than 0 */
     uint32_t slots;
 };
 
@@ -30,9 +29,9 @@ struct shapes {
     uint64_t uses;
 };
 
-/* With a verdict for each slot of the table; good until the next call. */
+/* Returns the shape with a verdict for every slot. Valid until the next call. */
 const struct shape *shapes_of(struct snapshot *s, const struct pod_info *pod);
-void shapes_forget(struct shapes *all, uint32_t slot); /* the node or what is taken of it is not as it was */
+void shapes_forget(struct shapes *all, uint32_t slot); /* the node or its usage has changed */
 void shapes_release(struct shapes *all);
 
 #endif

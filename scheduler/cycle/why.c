@@ -1,3 +1,4 @@
+/* Explains decisions; see why.h. */
 #include "common/base.h"
 
 #include "common/mem.h"
@@ -7,14 +8,14 @@
 
 #include <stdlib.h>
 
-#define SORTS_MAX 8     /* of refusals: by the plugins that refuse */
+#define SORTS_MAX 8     /* kinds of refusal, by the set of refusing plugins */
 #define CLOSEST_MAX 4   /* of each sort */
-#define NAMES_MAX 3     /* of nodes that say the same, and of pods */
+#define NAMES_MAX 3     /* names listed of equivalent nodes, and of pods */
 #define CHANGES_MAX 4   /* told of */
-#define EVICTIONS_MAX 3 /* nodes on which it is tried out who would have to go */
-#define WORDS_MAX 400   /* bytes of what is said of a node */
+#define EVICTIONS_MAX 3 /* nodes on which evictions are simulated */
+#define WORDS_MAX 400   /* bytes of the explanation for one node */
 
-/* Nodes that say the same. */
+/* Nodes with the same explanation. */
 struct alike {
     uint32_t plugins; /* a set of places */
     uint64_t same;
@@ -33,7 +34,7 @@ struct looking {
     struct cycle *c;
     struct sort sorts[SORTS_MAX];
     size_t sort_count;
-    struct alike *all[SORTS_MAX * CLOSEST_MAX]; /* what of them is told, the closest first */
+    struct alike *all[SORTS_MAX * CLOSEST_MAX]; /* those that are reported, the closest first */
     size_t count;
 };
 
@@ -86,7 +87,7 @@ void why_there(const struct choice *c, struct buf *out)
 
 /* --- none was --- */
 
-/* The cycle asked plugins that go by the node alone first, in their order, and no more after the first refusal. */
+/* The cycle ran the node-only plugins first, in order, and stopped at the first refusal. */
 static bool refuses(struct cycle *c, size_t place, const struct node_info *node)
 {
     const size_t first = c->verdicts[node->slot] - 1u;
@@ -116,8 +117,8 @@ static struct alike ask_all(struct cycle *c, const struct node_info *node)
     return ret;
 }
 
-/* With those that say the same, or in its place among the closest. What was pushed out never comes back, as everything
- * that stayed is as close: so the numbers are right. */
+/* Adds a node to its equivalents, or ranks it among the closest. An entry that was displaced never returns, because
+ * all remaining ones are at least as close, so the counts are exact. */
 static void keep(struct sort *sort, const struct alike *one)
 {
     size_t at = 0;
@@ -172,7 +173,7 @@ static void sort_them(struct looking *l)
         qsort(l->all, l->count, sizeof(struct alike *), by_miss);
 }
 
-/* What all plugins say that refuse the node; the change is empty when one of them has none to offer. */
+/* Collects the reasons of all plugins that refuse the node. The suggested change is empty if one of them has none. */
 static void put_into_words(struct cycle *c, const struct alike *a, struct refusal *ret)
 {
     bool all = true;
@@ -251,7 +252,7 @@ static bool evictions_help(const struct alike *a)
     return true;
 }
 
-/* Who would have to go, whatever the priorities are: from the node where those are the fewest. */
+/* Reports which pods would have to be evicted, ignoring priorities, on the node that needs the fewest. */
 static void try_evictions(struct looking *l, struct buf *ret)
 {
     const size_t most = cycle_minds_pods(l->c) ? 1 : EVICTIONS_MAX;
@@ -282,14 +283,14 @@ static void clip(struct buf *words)
     buf_append_str(words, "…");
 }
 
-/* What would help, and where. */
+/* A change that would help, and its nodes. */
 struct change {
     struct buf what;
     bool of_pod;
     struct alike at;
 };
 
-/* The same change on other nodes joins the first; of each sort of refusal one is told of. */
+/* Merges the same change on different nodes. One change is reported for each kind of refusal. */
 static void keep_change(struct change all[CHANGES_MAX], size_t *count, struct refusal *words, const struct alike *a)
 {
     for (size_t i = 0; i < *count; i++) {
@@ -317,7 +318,7 @@ static void print_change(struct buf *change, struct buf *changes)
     buf_release(change);
 }
 
-/* What each node lacks, as far as there is room, and what would help. */
+/* Prints what each node lacks, up to the size limit, and the changes that would help. */
 static void print_nodes_and_changes(struct looking *l, bool makes_room, struct buf *out)
 {
     struct buf line = {0}, evictions = {0}, changes = {0};

@@ -1,3 +1,4 @@
+/* Unschedulable pods; see backlog.h. */
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
@@ -8,14 +9,14 @@
 #define BACKOFF_MAX_MS 10000
 
 struct waiting {
-    char *reason; /* as last told */
+    char *reason; /* as last reported */
     uint64_t not_before_ms;
     unsigned tries;
-    bool woken; /* it is in the queue, or will be at its time */
+    bool woken; /* it is in the queue, or will be after its backoff */
     struct told told;
     int64_t priority;
     bool room, nodes, newcomers; /* may help */
-    uint64_t *storage;           /* hashes of what may help of it */
+    uint64_t *storage;           /* hashes of the storage objects that may help it */
     size_t storage_count;
 };
 
@@ -43,7 +44,7 @@ void backlog_release(struct backlog *b)
 
 void backlog_remove(struct backlog *b, struct slice key) { waiting_free(map_remove(&b->pods, key)); }
 
-/* Each claim itself, and of one without a volume whatever may give it one. */
+/* Records each claim, and for an unbound claim everything that may provide its volume. */
 static void note_storage(struct waiting *w, const struct pod_info *pod)
 {
     w->storage = mem_realloc(w->storage, pod->claim_count * 3 * sizeof w->storage[0]);

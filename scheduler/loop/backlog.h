@@ -1,6 +1,5 @@
-/* Pods that fit nowhere, and what may help them: room on a node, a node that takes what it did not take, or the claims,
- * classes and volumes that the pod is after. A pod is looked at again for its own causes only, and after a time that
- * grows with each try. */
+/* Tracks unschedulable pods and what may help them: free capacity, a node that accepts more, or a change of their
+ * claims, classes and volumes. A pod is retried only for its own causes, with a growing backoff. session.c calls it. */
 #ifndef SCHEDULER_LOOP_BACKLOG_H
 #define SCHEDULER_LOOP_BACKLOG_H
 
@@ -10,11 +9,11 @@
 #include "common/map.h"
 #include "scheduler/cycle/framework.h"
 
-/* What was last written of a pod that waits, for report.h. Zero-initialised: nothing. */
+/* What was last reported about a pending pod, for report.h. Zeroed: nothing. */
 struct told {
-    int64_t first_us; /* the event's own time, of which its name is made */
+    int64_t first_us; /* the event's first time, which is part of its name */
     uint64_t salt;
-    uint64_t looked_ms, written_ms, hash; /* of the decision that it has */
+    uint64_t looked_ms, written_ms, hash; /* hash: of the reported decision */
     unsigned times;
 };
 
@@ -22,28 +21,29 @@ struct told {
 struct backlog {
     unsigned backoff_min_ms, backoff_max_ms; /* 0: 1 and 10 s */
     struct map pods;                         /* key → struct waiting * */
-    struct map storage;                      /* what changed of it since pods were last woken: hashes */
-    bool room, nodes, pods_came; /* so did these: a pod has left its node; a node takes more; a pod has got a node */
+    struct map storage;                      /* hashes of the storage objects that changed since the last wake-up */
+    bool room, nodes, pods_came; /* since then: a pod left its node; a node accepts more; a pod got a node */
 };
 
 void backlog_release(struct backlog *b);
-/* The pod fits nowhere for `text`; `d` NULL: only time helps. True when it was not the last reason, too. */
+/* Records that the pod is unschedulable because of `text`. If `d` is NULL, only time helps. True if the reason is
+ * new. */
 bool backlog_put(struct backlog *b, const char *key, const char *text, const struct decision *d,
                  const struct pod_info *pod, uint64_t now_ms);
-struct told *backlog_told(struct backlog *b, const char *key); /* of a pod that was put there */
+struct told *backlog_told(struct backlog *b, const char *key); /* for a pod in the backlog */
 void backlog_remove(struct backlog *b, struct slice key);
 uint64_t backlog_delay_ms(const struct backlog *b, const char *key, uint64_t now_ms); /* until it may be tried again */
 
-/* `old` or `new` is NULL as informers tell it. */
+/* `old` or `new` may be NULL, as in an informer's callback. */
 void backlog_claim_changed(struct backlog *b, const struct object *claim);
 void backlog_class_changed(struct backlog *b, const struct object *class);
 void backlog_volume_changed(struct backlog *b, const struct object *old, const struct object *new);
-/* A pod does not get the node that it was to have: room and volumes are free again. */
+/* A binding has failed, so its capacity and volumes are free again. */
 void backlog_given_back(struct backlog *b, const struct pod_info *pod);
 
-/* Pods that wait for something to happen, and those that wait only for their time. */
+/* Counts the pods that wait for an event, and those that only wait for their backoff. */
 void backlog_count(const struct backlog *b, uint64_t now_ms, size_t *ret_waiting, size_t *ret_delayed);
-/* Those that something may help now, or all, go into the queue; their number. */
+/* Queues the pods that a change may have helped, or all pods. Returns their number. */
 size_t backlog_wake(struct backlog *b, bool all, struct workqueue *q, uint64_t now_ms);
 
 #endif

@@ -1,3 +1,4 @@
+/* The binding cycle; see binding.h. */
 #include "common/base.h"
 
 #include "common/kube/path.h"
@@ -9,20 +10,20 @@
 
 /* kube-scheduler's bindTimeoutSeconds. */
 #define PRE_BIND_MAX_MS 600000
-/* Changes come in crowds: those that wait look at each crowd once. */
+/* Changes come in bursts, and waiting bindings check once for each burst. */
 #define PRE_BIND_LOOK_MS 20
 
-/* A binding whose answer was lost may have been carried out, so its room is kept and it is asked for again. */
+/* A binding without a response may have succeeded, so its capacity stays reserved and it is retried. */
 #define BIND_AGAIN_MS 50 /* doubled with each try */
 #define BIND_TRIES_MAX 10
 
-/*  pre-bind ──▶ binding ◀──▶ unsure
- *     │  │         ▲  │  └──▶ ended │
- *     │  └──▶ delegated ──▶ ended   │
- *     └────────────┴──┴─────────────┴──▶ failed ──▶ ended, when the last write has its answer
+/*  pre-bind ──┬────────────────▶ binding ◀──▶ unsure
+ *             │                   ▲   │
+ *             └──▶ delegated ─────┘   ▼
+ *                      └──────────▶ ended
  *
- * delegated: an extender writes the binding. One that can be done without may fail, and we write it.
- */
+ * Every state can go to failed, which ends when the last write has its response.
+ * delegated: an extender writes the binding. If an ignorable extender fails, the scheduler writes it. */
 enum state { PRE_BINDING, DELEGATED, BINDING, UNSURE, FAILED };
 
 struct flight {
@@ -31,9 +32,9 @@ struct flight {
     struct pod_info pod;
     struct json_doc *doc; /* the pod's tree */
     enum state state;
-    struct err why;     /* why it fails as soon as `limit` fires; code 0: it took too long */
+    struct err why;     /* the failure to report when `limit` fires; code 0: a timeout */
     struct timer limit; /* of PreBind; in UNSURE: until the next try */
-    unsigned tries;     /* of the binding whose answers were lost */
+    unsigned tries;     /* attempts without a response */
     struct list writes; /* of struct writing */
     struct kube_call call;
     struct extender_call delegate;
@@ -78,7 +79,7 @@ static void fail(struct flight *f, int status, const struct err *why)
     loop_timer_stop(&s->env->loop, &f->limit);
     framework_unreserve(s->snapshot, &f->pod);
     snapshot_forget(s->snapshot, key);
-    bindings_look(s); /* others may have counted on its writes */
+    bindings_look(s); /* other bindings may depend on its writes */
     s->ended(s->arg, &f->binding, status, why);
     LIST_FOR_EACH(node, &f->writes)
     kube_cancel(s->client, &container_of(node, struct writing, link)->call);
@@ -104,7 +105,7 @@ static void bound(struct kube_call *call, int status, struct slice body, const s
         loop_timer_start(&f->all->env->loop, &f->limit, (uint64_t)BIND_AGAIN_MS << f->tries++);
         return;
     }
-    if (status != 0 && !(status == ERR_CONFLICT && f->tries > 0)) { /* that was ourselves */
+    if (status != 0 && !(status == ERR_CONFLICT && f->tries > 0)) { /* the conflict is with our own earlier attempt */
         fail(f, status, why);
         return;
     }
@@ -230,7 +231,7 @@ static void look(struct flight *f)
     } else {
         wait(f);
         begin_writes(f, &writes);
-        if (now == PRE_BIND_FAILED) /* in a turn of its own: whoever started it may not have returned yet */
+        if (now == PRE_BIND_FAILED) /* deferred, because the caller may not have returned yet */
             loop_timer_start(&s->env->loop, &f->limit, 0);
     }
     api_writes_release(&writes);

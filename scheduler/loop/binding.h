@@ -1,5 +1,5 @@
-/* The binding cycle: from a pod that has its node in our books to one that has it in the API. What has to be so before
- * is brought about by PreBind, which may take minutes; any number of pods may be in it, and none waits for another. */
+/* The binding cycle takes a pod from assumed on a node to bound in the API. PreBind establishes the preconditions,
+ * which may take minutes. Any number of pods may be binding, and none waits for another. session.c calls it. */
 #ifndef SCHEDULER_LOOP_BINDING_H
 #define SCHEDULER_LOOP_BINDING_H
 
@@ -13,8 +13,8 @@ struct binding {
     struct object *pod;
     char *node;
     const struct pod_info *info;
-    bool waited;   /* for PreBind or an extender: binding_start said so */
-    bool prepared; /* PreBind is over; what failed was the binding itself */
+    bool waited;   /* binding_start returned true: it waited for PreBind or an extender */
+    bool prepared; /* PreBind succeeded, so a failure is of the binding itself */
 };
 
 /* The owner sets all but `all`, `waiting` and `again` before bindings_init. */
@@ -25,21 +25,21 @@ struct bindings {
     struct list all;
     struct map waiting; /* pod key → the binding that is in PreBind */
     struct timer again;
-    /* Once for each, never inside binding_start. Not bound: what was kept for the pod is given back already. `status`
-     * as of kube_call; ERR_CANCELED: the pod is going, or all is being closed. */
+    /* Called once for each binding, never inside binding_start. After a failure the pod's reservations are already
+     * released. `status` is as for kube_call. ERR_CANCELED: the pod is being deleted, or the scheduler is closing. */
     void (*ended)(void *arg, const struct binding *b, int status, const struct err *why);
-    void (*idle)(void *arg); /* after the last one's memory is free */
+    void (*idle)(void *arg); /* after the last binding is freed */
     void *arg;
 };
 
 void bindings_init(struct bindings *s);
-void bindings_release(struct bindings *s); /* none is under way any more */
+void bindings_release(struct bindings *s); /* no binding may be in progress */
 
-/* Takes `pod`'s contents and `d`, in which its tree is. The pod is assumed on the node, and everything is reserved.
- * True: it waits for something, and what it holds of a queue should be let go. */
+/* Takes the contents of `pod`, and `d`, which holds its tree. The pod must be assumed on the node, with everything
+ * reserved. True if the binding must wait; the caller should then release the pod's slot in the queue. */
 bool binding_start(struct bindings *s, struct object *o, struct pod_info *pod, struct json_doc *d, const char *node);
 void bindings_look(struct bindings *s);                         /* claims or volumes have changed, or a node is gone */
-void bindings_forget(struct bindings *s, struct slice pod_key); /* the pod has gone or is going: it needs no node */
-void bindings_cancel(struct bindings *s);                       /* all end; `idle` follows when any is under way */
+void bindings_forget(struct bindings *s, struct slice pod_key); /* the pod is deleted or terminating */
+void bindings_cancel(struct bindings *s);                       /* `idle` follows if any was in progress */
 
 #endif

@@ -1,3 +1,4 @@
+/* Reduces pods for the scheduler's cache; see digest.h. */
 #include "common/base.h"
 
 #include "scheduler/loop/digest.h"
@@ -6,8 +7,8 @@
 #include "common/kube/client/digest.h"
 #include "common/kube/object.h"
 
-/* Of each container its requests and its ports, and whether it stays. One without any counts, too. `named` where its
- * status is wanted as well. */
+/* Keeps each container's requests, ports and restart policy, also for containers without any. `named` keeps its name
+ * too, to match its status. */
 static void put_containers(struct buf *out, const char *name, struct slice list, bool named)
 {
     static const char *const paths[] = {"resources.requests", "ports", "restartPolicy", "name"};
@@ -35,7 +36,7 @@ static void put_containers(struct buf *out, const char *name, struct slice list,
     buf_append_char(out, ']');
 }
 
-/* Of a pod that is being resized what its containers have been given. */
+/* For a pod that is being resized: the resources allocated to its containers. */
 static void put_given(struct buf *out, const char *name, struct slice list)
 {
     static const char *const paths[] = {"name", "allocatedResources"};
@@ -55,7 +56,7 @@ static void put_given(struct buf *out, const char *name, struct slice list)
     buf_append_char(out, ']');
 }
 
-/* Of each volume that is a claim how the claim is called. Most pods have none. */
+/* The claim names of the pod's volumes. Most pods have none. */
 static void put_claims(struct buf *out, struct slice volumes)
 {
     static const char *const paths[] = {"persistentVolumeClaim.claimName", "name", "ephemeral"};
@@ -83,7 +84,7 @@ static void put_claims(struct buf *out, struct slice volumes)
         buf_append_char(out, ']');
 }
 
-/* Of its owners the uid of the one that controls it. */
+/* The uid of the pod's controller. */
 static void put_owner(struct buf *out, struct slice owners)
 {
     static const char *const paths[] = {"uid", "controller"};

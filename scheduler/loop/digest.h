@@ -1,5 +1,5 @@
-/* What the scheduler keeps of objects: of a pod that waits all that it may ask for, of one that has a node what it
- * takes there; of claims, volumes and classes what decides whether they fit. */
+/* Reduces objects for the scheduler's caches. A pending pod keeps all its requirements, and a scheduled pod what it
+ * occupies on its node. Claims, volumes and classes keep the fields that decide a match. */
 #ifndef SCHEDULER_LOOP_DIGEST_H
 #define SCHEDULER_LOOP_DIGEST_H
 

@@ -1,3 +1,4 @@
+/* Reduces claims, volumes and classes; see digest.h. */
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
@@ -56,7 +57,7 @@ static void put_metadata(struct buf *out, struct slice metadata)
 void scheduler_digest_storage(struct slice json, struct buf *out)
 {
     static const char *const paths[] = {"metadata", "spec", "status"};
-    /* Of claims and volumes; where a volume's bytes are is nobody's business here. */
+    /* For claims and volumes. The scheduler does not need a volume's source. */
     static const char *const spec[] = {
         "\"accessModes\"", "\"capacity\"",   "\"claimRef\"",         "\"nodeAffinity\"", "\"resources\"",
         "\"selector\"",    "\"volumeMode\"", "\"storageClassName\"", "\"volumeName\"",   NULL};
@@ -64,7 +65,7 @@ void scheduler_digest_storage(struct slice json, struct buf *out)
     static const char *const class[] = {"\"provisioner\"", "\"volumeBindingMode\"", "\"allowedTopologies\"", NULL};
     struct slice v[ARRAY_LEN(paths)];
     if (json_pick(json, paths, ARRAY_LEN(paths), v, NULL) != 0) {
-        buf_append_slice(out, json); /* whoever reads it finds out */
+        buf_append_slice(out, json); /* the reader reports the error */
         return;
     }
     buf_append_char(out, '{');

@@ -1,3 +1,4 @@
+/* The scheduler's metrics; see metrics.h. */
 #include "common/base.h"
 
 #include "common/mem.h"
@@ -8,13 +9,13 @@
 #include <stdio.h>
 
 struct pending_pod {
-    uint64_t since_ns, begun_ns; /* in the queue for the first time; the last attempt */
+    uint64_t since_ns, begun_ns; /* when it was first queued; when the last attempt began */
     unsigned attempts;
-    uint32_t refused_by; /* a set of plugins, by their places; 0: it was not turned down */
+    uint32_t refused_by; /* a set of plugins, by their places; 0: not refused */
     bool gated;
 };
 
-/* Limits that double, from `first` on. */
+/* Bucket limits that double, from `first` on. */
 struct buckets {
     double first;
     size_t count;

@@ -1,4 +1,4 @@
-/* What the scheduler counts and measures, under the names, labels and buckets of kube-scheduler 1.32. */
+/* The scheduler's metrics, with the names, labels and buckets of kube-scheduler 1.32. session.c records them. */
 #ifndef SCHEDULER_LOOP_METRICS_H
 #define SCHEDULER_LOOP_METRICS_H
 
@@ -8,7 +8,7 @@
 #include "scheduler/cycle/framework.h"
 
 #define HISTOGRAM_BUCKETS_MAX 20
-#define ATTEMPTS_TOLD 15 /* pods that took so many or more are measured together */
+#define ATTEMPTS_TOLD 15 /* pods with this many attempts or more share a label */
 
 struct histogram {
     uint64_t up_to[HISTOGRAM_BUCKETS_MAX], count;
@@ -16,7 +16,7 @@ struct histogram {
 };
 
 enum attempt_result { ATTEMPT_SCHEDULED, ATTEMPT_UNSCHEDULABLE, ATTEMPT_ERROR, ATTEMPT_RESULTS };
-/* Why pods come into a queue, and into which. */
+/* The event that adds a pod to a queue, and that queue. */
 enum incoming {
     INCOMING_ADD,
     INCOMING_UPDATE,
@@ -29,7 +29,7 @@ enum incoming {
 
 /* Zero-initialised is empty. */
 struct scheduler_metrics {
-    struct map pods; /* key → struct pending_pod *, of those without a node */
+    struct map pods; /* key → struct pending_pod * */
     struct histogram attempts_ns[ATTEMPT_RESULTS], algorithm_ns, pod_ns[ATTEMPTS_TOLD], pod_attempts, victims;
     uint64_t preemptions, incoming[INCOMINGS];
 };
@@ -37,9 +37,9 @@ struct scheduler_metrics {
 void scheduler_metrics_release(struct scheduler_metrics *m);
 void scheduler_metrics_queued(struct scheduler_metrics *m, struct slice pod, uint64_t now_ns);
 void scheduler_metrics_gated(struct scheduler_metrics *m, struct slice pod);
-/* The pod is gone, or not ours. One that has just got a node is told of by scheduler_metrics_ended. */
+/* The pod is deleted or belongs to another scheduler. For a pod that was just bound, call scheduler_metrics_ended. */
 void scheduler_metrics_forget(struct scheduler_metrics *m, struct slice pod);
-/* A cycle for the pod came to `d`. */
+/* Records the decision of a cycle. */
 void scheduler_metrics_decided(struct scheduler_metrics *m, struct slice pod, const struct decision *d,
                                uint64_t begun_ns, uint64_t now_ns);
 /* The attempt that the last cycle began is over. */

@@ -1,3 +1,4 @@
+/* Writes events and pod conditions; see report.h. */
 #include "common/base.h"
 
 #include "common/kube/condition.h"
@@ -13,11 +14,11 @@
 struct report {
     struct reporter *reporter;
     struct kube_call call;
-    struct list link, turn; /* turn: in the reporter's `patient`, or by itself */
-    bool patient;           /* it has had its turn there */
-    char *deletes;          /* the path of a victim that goes after this; NULL: none */
+    struct list link, turn; /* turn: in the reporter's `patient`, or unlinked */
+    bool patient;           /* it was started from that queue */
+    char *deletes;          /* the path of a victim to delete afterwards; NULL: none */
     char *uid;              /* the victim's */
-    char *creates, *event;  /* path and text of an event that may have expired when it is written again; NULL: none */
+    char *creates, *event;  /* path and text to re-create an expired event; NULL: none */
 };
 
 void reporter_init(struct reporter *r, struct env *env, struct kube_client *client, void (*idle)(void *arg), void *arg)
@@ -74,7 +75,7 @@ static void report_free(struct report *report)
     mem_free(report);
 }
 
-/* Those that had no turn yet are not written any more. */
+/* Queued reports are dropped. */
 void reporter_cancel(struct reporter *r)
 {
     while (!list_empty(&r->patient))
@@ -139,7 +140,7 @@ static void send_patch(struct reporter *r, struct kube_call *call, const struct 
     buf_release(&text);
 }
 
-/* As much of a pod as events and paths name. */
+/* A stub with the fields of a pod that events and paths need. */
 static struct object *named(const struct placed_pod *p)
 {
     struct slice name = slice_str(p->key), namespace = slice_cut(&name, '/');
@@ -220,7 +221,7 @@ void report_scheduled(struct reporter *r, const struct object *pod, const char *
     struct buf text = {0};
     struct report *report = begin_report(r);
     json_print(new_event(d, pod, &facts, decision), &text);
-    report->event = mem_slice_dup(buf_slice(&text)); /* as long as it has to be: thousands may wait */
+    report->event = mem_slice_dup(buf_slice(&text)); /* an exact copy, because thousands may wait */
     buf_release(&text);
     report->creates = kube_path("/api/v1/namespaces/%.*s/events", SLICE_ARGS(pod->namespace));
     list_push_back(&r->patient, &report->turn);
@@ -249,7 +250,7 @@ bool report_may_be_old(const struct reporter *r, const struct told *told)
     return told->times > 0 && now_ms - told->looked_ms >= REPORT_AGAIN_MS && r->paid_ms <= now_ms;
 }
 
-/* The same event, changed in what is new of it; made anew should it be gone. */
+/* Patches the existing event, or re-creates it if it has expired. */
 void report_waiting_still(struct reporter *r, const struct object *pod, const char *message, const char *decision,
                           struct told *told)
 {

@@ -1,3 +1,4 @@
+/* Disruption budgets; see budgets.h. */
 #include "common/base.h"
 
 #include "common/mem.h"

@@ -1,10 +1,11 @@
+/* Shared resource usage of pods; see loads.h. */
 #include "common/base.h"
 
 #include "common/buf.h"
 #include "common/mem.h"
 #include "scheduler/state/loads.h"
 
-/* All values one after the other, without the gaps between members. */
+/* Serializes the values without struct padding, as a key. */
 static struct slice contents(struct buf *ret, const struct load *l, const struct need *requests)
 {
     buf_append(ret, l->felt, sizeof l->felt);

@@ -1,4 +1,5 @@
-/* What pods take of a node. Pods that take the same, as those of one template do, share one load. */
+/* A load is the resources that a pod occupies on its node. Pods with equal requests, such as those of one template,
+ * share one load. */
 #ifndef SCHEDULER_STATE_LOADS_H
 #define SCHEDULER_STATE_LOADS_H
 
@@ -24,10 +25,10 @@ struct loads {
     struct map all; /* its contents → struct load * */
 };
 
-/* One more user of the load with these contents. */
+/* Returns a reference to the load with these contents. */
 const struct load *loads_take(struct loads *l, const struct needs *requests, const int64_t felt[2],
                               const struct host_port *ports, size_t port_count);
-void loads_give(struct loads *l, const struct load *load); /* one less; the last one frees it */
+void loads_give(struct loads *l, const struct load *load); /* drops a reference; the last one frees the load */
 void loads_release(struct loads *l);
 
 #endif

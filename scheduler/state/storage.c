@@ -1,3 +1,4 @@
+/* The scheduler's view of storage; see storage.h. */
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
@@ -5,7 +6,7 @@
 #include "common/mem.h"
 #include "scheduler/state/storage.h"
 
-/* Several may name one claim: whoever wrote them by hand did so. */
+/* Several volumes may name one claim, if users wrote them so. */
 struct kept_volume {
     const struct object *volume;
     struct kept_volume *next;
@@ -191,7 +192,7 @@ static void promise_free(struct promise *p)
 void storage_take_back(struct storage *s, struct promise *p)
 {
     if (--p->users > 0) {
-        p->based_on = 0; /* who wrote it may have failed: another one looks for himself */
+        p->based_on = 0; /* the writer may have failed, so the next pod checks again */
         return;
     }
     map_remove(&s->promises, slice_str(p->uid));

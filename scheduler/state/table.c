@@ -1,3 +1,4 @@
+/* Node capacity in columns; see table.h. */
 #include "common/base.h"
 
 #include "common/mem.h"

@@ -1,3 +1,4 @@
+/* Pod affinity terms; see terms.h. */
 #include "common/base.h"
 
 #include "common/kube/object.h"
@@ -28,7 +29,7 @@ const struct json *selector_with_own(const struct json *selector, const struct j
     return all != NULL ? all : selector;
 }
 
-/* A selector that cannot be read keeps the pod away from every pod, or near to none. */
+/* An invalid selector matches every pod for anti-affinity, and no pod for affinity. */
 static struct pod_term read_term(const struct json *tree, const struct json *term, bool apart, struct json_doc *d)
 {
     const struct json *labels = json_at(tree, "metadata.labels"), *selector = json_get(term, "labelSelector");

@@ -1,4 +1,4 @@
-/* What a pod asks of its neighbours: the terms of its affinity and anti-affinity to pods. */
+/* Parses and matches the pod affinity and anti-affinity terms of a pod, for the scheduler's plugins. */
 #ifndef SCHEDULER_STATE_TERMS_H
 #define SCHEDULER_STATE_TERMS_H
 
@@ -7,14 +7,14 @@
 #include "common/kube/selector.h"
 #include "common/map.h"
 
-/* "Pods like these, in these namespaces, in one place by this label of nodes." */
+/* One term: a selector of pods, their namespaces, and a topology key. */
 struct pod_term {
-    bool apart;       /* not beside them */
-    int32_t weight;   /* of a preference; 0: it has to be so */
+    bool apart;       /* anti-affinity */
+    int32_t weight;   /* of a preferred term; 0: required */
     struct slice key; /* topologyKey */
     bool nobody;      /* it selects no pods */
     struct selector pods;
-    struct slice own_namespace;    /* of the pod that asks */
+    struct slice own_namespace;    /* of the pod that has the term */
     const struct json *namespaces; /* names; NULL or empty: none */
     bool selects_namespaces;
     struct selector of_namespaces; /* matched besides the names */
@@ -25,14 +25,14 @@ struct pod_terms {
     size_t count;
 };
 
-/* All that is read lives in `tree` and `d`. */
+/* The result points into `tree` and `d`. */
 struct pod_terms pod_terms_read(const struct json *tree, struct json_doc *d);
 void pod_terms_release(struct pod_terms *t);
 /* `namespaces`: name → struct object * of the Namespaces; NULL: none is known. */
 bool pod_term_matches(const struct pod_term *t, const struct map *namespaces, struct slice namespace,
                       const struct json *labels);
 
-/* A LabelSelector to which the pod's own values of `keys` are added, as matchLabelKeys means it. */
+/* Returns the LabelSelector plus the pod's own values of `keys`, as matchLabelKeys defines it. */
 const struct json *selector_with_own(const struct json *selector, const struct json *keys, const struct json *labels,
                                      const char *operator, struct json_doc * d);
 

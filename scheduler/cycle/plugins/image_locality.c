@@ -1,14 +1,14 @@
-/* ImageLocality: a node that has the pod's images need not pull them. What few nodes have counts less, so that not all
- * pods go there. */
+/* ImageLocality prefers nodes that already have the pod's images. An image that few nodes have counts less, so that
+ * not all pods go to those nodes. */
 #include "common/base.h"
 
 #include "common/saturate.h"
 #include "scheduler/cycle/framework.h"
 
-#define IMAGE_LEAST (23LL * 1024 * 1024) /* of less it is not worth it */
+#define IMAGE_LEAST (23LL * 1024 * 1024) /* smaller totals do not score */
 #define IMAGE_MOST (1000LL * 1024 * 1024)
 
-/* Images are stored under whole names; a pod may leave out the tag. */
+/* Nodes list images by their full names, but a pod may omit the tag. */
 static bool is_named(struct slice stored, struct slice name)
 {
     static const struct slice latest = {":latest", 7};

@@ -1,13 +1,12 @@
-/* InterPodAffinity: beside some pods, apart from others. What pods that are there ask of newcomers counts as much as
- * what the pod asks of them. */
+/* InterPodAffinity places a pod near some pods and away from others. The terms of existing pods count as much as the
+ * pod's own. */
 #include "common/base.h"
 
 #include "scheduler/cycle/framework.h"
 
-#define TALLIES_MAX                                                                                                    \
-    64 /* different topology keys of one decision; what is beyond is added to the last one of its sort */
+#define TALLIES_MAX 64 /* topology keys in one decision; further ones are added to the last of their type */
 
-/* Something counted by domain. */
+/* A count for each topology domain. */
 struct tally {
     struct slice key; /* of the label */
     const struct domains *domains;
@@ -16,14 +15,14 @@ struct tally {
 
 struct affinity {
     struct pod_terms terms; /* the pod's own */
-    struct tally *beside;   /* for each required term of affinity: pods that all of these terms mean */
-    struct tally *apart;    /* for each required term of anti-affinity: pods that it means */
+    struct tally *beside;   /* for each required affinity term: the pods that match all of them */
+    struct tally *apart;    /* for each required anti-affinity term: the pods that match it */
     size_t beside_count, apart_count;
     int64_t neighbours;                  /* counted in `beside` */
-    bool own_kind;                       /* the pod is one of those that it wants beside it */
-    struct tally unwelcome[TALLIES_MAX]; /* pods that do not want this one in their place */
+    bool own_kind;                       /* the pod matches its own affinity terms */
+    struct tally unwelcome[TALLIES_MAX]; /* existing pods whose anti-affinity matches this pod */
     size_t unwelcome_count;
-    struct tally wishes[TALLIES_MAX]; /* weights of preferences, of both sides */
+    struct tally wishes[TALLIES_MAX]; /* weights of preferred terms, of both sides */
     size_t wish_count;
 };
 
@@ -65,7 +64,7 @@ static bool means(const struct cycle *c, const struct pod_term *t, const struct 
     return pod_term_matches(t, c->snapshot->namespaces, group->namespace, group->labels);
 }
 
-/* Whom all required terms of affinity mean. */
+/* True for pods that match all required affinity terms. */
 static bool is_wanted(const struct cycle *c, const struct affinity *a, struct slice namespace,
                       const struct json *labels)
 {
@@ -132,7 +131,7 @@ static int32_t hard_weight(const struct pod_info *pod)
     return pod->profile == NULL ? 1 : pod->profile->hard_affinity_weight;
 }
 
-/* Who requires company is a little glad of it, too. */
+/* An existing pod's required affinity also adds a little to the score. */
 static void look_at_their_term(void *arg, const struct pod_group *group, const struct pod_term *t)
 {
     const struct looking *l = arg;
@@ -162,7 +161,7 @@ static enum pre_filter pre_filter(struct cycle *c, void **ret_state, const char 
     return a->beside_count + a->apart_count + a->unwelcome_count > 0 ? PRE_FILTER_LOOK : PRE_FILTER_SKIP;
 }
 
-/* The first pod of its kind may go anywhere, or nobody ever could. */
+/* The first pod of a group with self-affinity may go anywhere. Otherwise none could ever be scheduled. */
 static bool has_company(const struct affinity *a, uint32_t slot)
 {
     bool all = true;
@@ -194,7 +193,7 @@ static const char *obstacle(const struct affinity *a, uint32_t slot)
     return NULL;
 }
 
-/* Without a look at any node: columns are read much faster. */
+/* Reads only the columns, which is much faster than visiting the nodes. */
 static void filter(struct cycle *c, void *state, struct span span, uint8_t mark)
 {
     for (uint32_t i = span.begin; i < span.end; i++)
@@ -211,7 +210,7 @@ static size_t why(struct cycle *c, void *state, const struct node_info *node, co
 
 static int32_t there(const struct tally *t, uint32_t slot) { return t->counts[t->domains->of[slot]]; }
 
-/* Pods that come or go help, not a change of the node or of this pod. */
+/* Only added or removed pods can help, not a change of the node or of this pod. */
 static int64_t miss(struct cycle *c, void *state, const struct node_info *node, uint64_t *same)
 {
     (void)c;

@@ -1,8 +1,7 @@
-/* VolumeBinding: a pod goes where its claims can have their volumes. A claim that waits for its first pod gets a volume
- * that exists, the smallest that fits, or a new one, for the node chosen: the scheduler writes its name into the
- * volume's claimRef, or the node's into an annotation of the claim, and the controllers of volumes do the rest. The pod
- * is bound after its claims. What was written stays when the pod is not: later decisions go by it, also those of
- * another process. */
+/* VolumeBinding places a pod where its claims can get their volumes. A WaitForFirstConsumer claim gets the smallest
+ * existing volume that fits, or a new one for the chosen node. The scheduler writes the volume's claimRef, or the
+ * node into an annotation of the claim, and the volume controllers do the rest. The pod is bound after its claims.
+ * If the pod is not bound, those writes stay, and later decisions of any scheduler respect them. */
 #include "common/base.h"
 
 #include "common/kube/node_selector.h"
@@ -34,7 +33,7 @@ static const char *say(struct pod_info *pod, char *text)
 
 static const char *claim_name(const struct pod_claim *c) { return strchr(c->key, '/') + 1; }
 
-/* A claim that no node could help. */
+/* Returns why the claim is unusable on every node, or NULL. */
 static const char *why_not(struct pod_info *pod, const struct pod_claim *c, const struct json *tree)
 {
     if (c->object == NULL)
@@ -118,7 +117,7 @@ static int by_need(const void *a, const void *b)
     return x->facts.bytes != y->facts.bytes ? (x->facts.bytes > y->facts.bytes ? 1 : -1) : strcmp(x->key, y->key);
 }
 
-/* False: it has no volume, and will not get one by a choice of ours. */
+/* False if the claim has no volume and the scheduler cannot choose one. */
 static bool learn(const struct storage *s, struct pod_claim *c, const struct json *claim, struct json_doc *d)
 {
     storage_facts_of_claim(claim, &c->facts);
@@ -150,7 +149,7 @@ static const char *look_up(const struct snapshot *s, struct pod_info *pod)
             return reason;
         all = learn(&s->storage, c, claim, pod->doc) && all;
     }
-    /* Small claims choose first, and leave what is large to those that need it. */
+    /* Small claims choose first, which leaves the large volumes to the claims that need them. */
     qsort(pod->claims, pod->claim_count, sizeof pod->claims[0], by_need);
     return all ? NULL : "pod has unbound immediate PersistentVolumeClaims";
 }
@@ -189,7 +188,7 @@ static bool term_holds(const struct json *term, const struct json *labels)
     return true;
 }
 
-/* Can the class make a volume for the node? */
+/* True if the class can provision a volume for the node. */
 static bool can_make(const struct json *class, const struct node_info *node)
 {
     struct slice provisioner = json_string_at(class, "provisioner");
@@ -211,7 +210,7 @@ static bool is_chosen(const struct pod_info *pod, size_t before, const struct ob
     return false;
 }
 
-/* Sets what the n-th claim would get on the node; false: nothing. */
+/* Chooses the volume of the n-th claim on this node. False if there is none. */
 static bool choose(const struct pod_info *pod, size_t n, const struct node_info *node)
 {
     struct pod_claim *c = &pod->claims[n];
@@ -258,7 +257,7 @@ static size_t why(struct cycle *c, void *state, const struct node_info *node, co
 static const char *reserve(struct snapshot *s, struct pod_info *pod, const struct node_info *node)
 {
     if (pod->claim_count > 0 && obstacle(pod, node) != NULL)
-        return no_volume; /* never: nothing has changed since the cycle */
+        return no_volume; /* unreachable: nothing has changed since the cycle */
     for (size_t i = 0; i < pod->claim_count; i++) {
         struct pod_claim *c = &pod->claims[i];
         if (!c->bound)
@@ -296,7 +295,8 @@ static enum pre_bind fail(struct step *t, const char *what)
 
 static uint64_t version_of(const struct object *o) { return hash_bytes(slice_str(o->resource_version)); }
 
-/* A patch of `o` as the cache shows it: when the cache shows another version, it shows this write or a later one. */
+/* A patch that is conditional on the cached version of `o`. Any other cached version then includes this write or a
+ * later one. */
 static struct json *patch_of(struct step *t, const struct object *o)
 {
     struct json *patch = json_new_object(t->doc);
@@ -327,7 +327,7 @@ static enum pre_bind give_volume(struct step *t)
     json_set_string(t->doc, now, "name", t->claim->name);
     json_set_str(t->doc, now, "uid", t->claim->uid);
     json_set_str(t->doc, now, "resourceVersion", t->claim->resource_version);
-    if (ref == NULL) /* who releases the volume later takes all of it away */
+    if (ref == NULL) /* releasing the volume later removes the whole reference */
         json_set_str(t->doc, json_ensure_object(t->doc, patch, "metadata.annotations"),
                      "pv.kubernetes.io/bound-by-controller", "yes");
     api_writes_add(t->writes, kube_path("/api/v1/persistentvolumes/%s", p->volume), patch);
@@ -351,12 +351,12 @@ static enum pre_bind select_node(struct step *t, const struct json *claim)
     return PRE_BIND_WAITS;
 }
 
-/* It may have got another volume than was meant for it. */
+/* The claim may have been bound to a different volume than the chosen one. */
 static enum pre_bind check_volume(struct step *t, struct slice name, const struct node_info *node)
 {
     const struct object *volume = storage_volume(t->storage, name);
     if (volume == NULL)
-        return PRE_BIND_WAITS; /* the cache of volumes is behind the one of claims */
+        return PRE_BIND_WAITS; /* the cache of volumes lags behind that of claims */
     return reaches(node, affinity_of(volume, t->doc)) ? PRE_BIND_DONE
                                                       : fail(t, "the node cannot access the volume of claim");
 }

@@ -1,4 +1,4 @@
-/* VolumeRestrictions: a claim with the access mode ReadWriteOncePod is for one pod at a time, wherever that is. */
+/* VolumeRestrictions allows only one pod in the cluster to use a ReadWriteOncePod claim. */
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"

@@ -143,8 +143,8 @@ static void counts_custom_resources(void **state)
     static const struct resource_seen metadata = {.metadata_only = true};
     static const struct resource widget = {
         "widgets.example.com", "/apis/example.com/v1", "widgets", "example.com/v1", "Widget", true, &metadata};
-    const struct resource *const learned[] = {&widget};
-    const struct resources resources = {.learned = learned, .count = 1};
+    const struct resource *const discovered[] = {&widget};
+    const struct resources resources = {.discovered = discovered, .count = 1};
     static const char *const objects[] = {"{\"metadata\":{\"name\":\"a\",\"namespace\":\"ns\",\"uid\":\"a\"}}",
                                           "{\"metadata\":{\"name\":\"b\",\"namespace\":\"other\",\"uid\":\"b\"}}"};
     widgets = (struct cache){.indexed = true};

@@ -3,7 +3,7 @@
 #include "tests/test.h"
 
 #include "common/mem.h"
-#include "controllers/engine/learned.h"
+#include "controllers/engine/discovery.h"
 
 #define RESOURCE(plural, kind, scope)                                                                                  \
     "{\"resource\":\"" plural "\",\"responseKind\":{\"kind\":\"" kind "\"},\"scope\":\"" scope                         \
@@ -13,34 +13,34 @@
 #define DOCUMENT(groups) "{\"kind\":\"APIGroupDiscoveryList\",\"items\":[" groups "]}"
 
 struct told {
-    size_t came, went;
+    size_t added, removed;
 };
 
-static void came(void *arg, struct learned *l)
+static void added(void *arg, struct discovered *l)
 {
     (void)l;
-    ((struct told *)arg)->came++;
+    ((struct told *)arg)->added++;
 }
 
-static void went(void *arg, struct learned *l)
+static void removed(void *arg, struct discovered *l)
 {
-    ((struct told *)arg)->went++;
-    learned_free(l);
+    ((struct told *)arg)->removed++;
+    discovered_free(l);
 }
 
-static void test_what_is_learned(void **state)
+static void test_what_is_discovered(void **state)
 {
     (void)state;
     struct told told = {0};
-    const struct learner_hooks hooks = {came, went, &told};
-    struct learned_rows rows = {.count = 0};
+    const struct resource_discovery_hooks hooks = {added, removed, &told};
+    struct discovered_rows rows = {.count = 0};
     struct slice first =
         SLICE(DOCUMENT(GROUP("apps", VERSION("v1", RESOURCE("deployments", "Deployment", "Namespaced"))) "," GROUP(
             "example.com",
             VERSION("v2", RESOURCE("widgets", "Widget", "Namespaced")) "," VERSION(
                 "v1", RESOURCE("widgets", "Widget", "Namespaced") "," RESOURCE("things", "Thing", "Cluster")))));
-    assert_ok(learned_read(&rows, first, &hooks));
-    assert_int_equal(told.came, 2); /* deployments have a row */
+    assert_ok(discovered_read(&rows, first, &hooks));
+    assert_int_equal(told.added, 2); /* deployments have a row */
     assert_int_equal(resources_count(&rows.resources), resource_count() + 2);
     const struct resource *widgets = resources_find(&rows.resources, "widgets.example.com");
     assert_string_equal(widgets->api, "/apis/example.com/v2");
@@ -49,25 +49,25 @@ static void test_what_is_learned(void **state)
     assert_ptr_equal(resources_of_kind(&rows.resources, SLICE("example.com/v1"), SLICE("Widget")), widgets);
     assert_null(resources_of_kind(&rows.resources, SLICE("example.org/v1"), SLICE("Widget")));
     assert_non_null(resources_of_kind(NULL, SLICE("apps/v1"), SLICE("Deployment")));
-    assert_ok(learned_read(&rows, first, &hooks));
-    assert_int_equal(told.came, 2); /* nothing new */
-    assert_int_equal(told.went, 0);
-    assert_ok(learned_read(
+    assert_ok(discovered_read(&rows, first, &hooks));
+    assert_int_equal(told.added, 2); /* nothing new */
+    assert_int_equal(told.removed, 0);
+    assert_ok(discovered_read(
         &rows, SLICE(DOCUMENT(GROUP("example.com", VERSION("v1", RESOURCE("widgets", "Widget", "Namespaced"))))),
         &hooks));
     assert_int_equal(rows.count, 1);
-    assert_int_equal(told.went, 2); /* things, and widgets as v2 had them */
-    assert_ok(learned_read(
+    assert_int_equal(told.removed, 2); /* things, and widgets as v2 had them */
+    assert_ok(discovered_read(
         &rows,
         SLICE(DOCUMENT(GROUP("example.com", VERSION("v3", RESOURCE("widgets", "Widget", "Namespaced")) "," VERSION(
                                                 "v1", RESOURCE("widgets", "Widget", "Namespaced"))))),
         &hooks));
     assert_int_equal(rows.count, 1); /* the old version is still served, and one row is enough */
-    assert_int_equal(told.went, 3);
+    assert_int_equal(told.removed, 3);
     assert_string_equal(resources_find(&rows.resources, "widgets.example.com")->api, "/apis/example.com/v3");
-    assert_int_equal(learned_read(&rows, SLICE("{\"kind\":\"Status\"}"), &hooks), ERR_BAD_REQUEST);
+    assert_int_equal(discovered_read(&rows, SLICE("{\"kind\":\"Status\"}"), &hooks), ERR_BAD_REQUEST);
     assert_int_equal(rows.count, 1); /* an answer that is none changes nothing */
-    assert_ok(learned_read(&rows, SLICE(DOCUMENT("")), &hooks));
+    assert_ok(discovered_read(&rows, SLICE(DOCUMENT("")), &hooks));
     assert_int_equal(rows.count, 0);
     mem_free(rows.list);
 }
@@ -77,25 +77,25 @@ static void test_a_silent_server(void **state)
 {
     (void)state;
     struct told told = {0};
-    const struct learner_hooks hooks = {came, went, &told};
-    struct learned_rows rows = {.count = 0};
+    const struct resource_discovery_hooks hooks = {added, removed, &told};
+    struct discovered_rows rows = {.count = 0};
     struct slice there =
         SLICE(DOCUMENT(GROUP("example.com", VERSION("v1", RESOURCE("widgets", "Widget", "Namespaced")))));
     struct slice away =
         SLICE(DOCUMENT(GROUP("example.com", "{\"version\":\"v1\",\"freshness\":\"Stale\",\"resources\":[" RESOURCE(
                                                 "new", "New", "Cluster") "]}")));
-    assert_ok(learned_read(&rows, there, &hooks));
+    assert_ok(discovered_read(&rows, there, &hooks));
     const struct resource *widgets = resources_find(&rows.resources, "widgets.example.com");
     assert_false(resources_is_silent(&rows.resources, widgets));
-    assert_ok(learned_read(&rows, away, &hooks));
-    assert_int_equal(told.came, 1);
-    assert_int_equal(told.went, 0);
+    assert_ok(discovered_read(&rows, away, &hooks));
+    assert_int_equal(told.added, 1);
+    assert_int_equal(told.removed, 0);
     assert_true(resources_is_silent(&rows.resources, widgets));
     assert_string_equal(rows.resources.silent, "\nexample.com/v1\n");
-    assert_ok(learned_read(&rows, there, &hooks));
+    assert_ok(discovered_read(&rows, there, &hooks));
     assert_null(rows.resources.silent);
-    assert_ok(learned_read(&rows, SLICE(DOCUMENT("")), &hooks));
-    assert_int_equal(told.went, 1);
+    assert_ok(discovered_read(&rows, SLICE(DOCUMENT("")), &hooks));
+    assert_int_equal(told.removed, 1);
     mem_free(rows.list);
     buf_release(&rows.silent);
 }
@@ -103,7 +103,7 @@ static void test_a_silent_server(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_what_is_learned),
+        cmocka_unit_test(test_what_is_discovered),
         cmocka_unit_test(test_a_silent_server),
     };
     return RUN_TESTS(tests);

@@ -1,33 +1,34 @@
+/* Discovers resources; see discovery.h. */
 #include "common/base.h"
 
 #include "common/encoding/json.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
-#include "controllers/engine/learned.h"
+#include "controllers/engine/discovery.h"
 
-#define LOOK_SOON_MS 50 /* definitions mostly come in bunches */
+#define LOOK_SOON_MS 50 /* CRDs usually arrive in batches */
 #define LOOK_AGAIN_MS 2000
 #define LOOK_SILENT_MS                                                                                                 \
-    5000 /* while a server is away: the apiserver may know of its return later than its APIService says */
-#define LEARNED_MAX 2000 /* of an older apiserver each has a watch, and a connection for it (gather.h) */
+    5000 /* while a server is down: the API server may see its return later than its APIService shows */
+#define DISCOVERED_MAX 2000 /* with an older API server each needs a watch and a connection (metadata_stream.h) */
 
 static const struct resource_seen metadata = {.metadata_only = true};
 
-struct learner {
+struct resource_discovery {
     struct env *env;
     struct kube_client *client;
-    struct learner_hooks hooks;
+    struct resource_discovery_hooks hooks;
     struct kube_call call;
     struct timer soon;
     struct deferred end;
-    struct learned_rows rows;
+    struct discovered_rows rows;
     bool asking, again;
-    bool patient;              /* `soon` is set for a server that is away */
-    void (*closed)(void *arg); /* NULL: it goes on */
+    bool patient;              /* `soon` is set for a server that is down */
+    void (*closed)(void *arg); /* NULL: not closing */
     void *closed_arg;
 };
 
-void learned_free(struct learned *l)
+void discovered_free(struct discovered *l)
 {
     arena_clear(&l->names);
     mem_free(l);
@@ -42,10 +43,10 @@ static bool has_verb(const struct json *resource, const char *verb)
     return false;
 }
 
-/* While a document is read there may be two: the one that it has, and the one in another version that goes. */
-static struct learned *find(const struct learned_rows *rows, const char *name)
+/* While a document is read, a name may have two rows: the current one, and an outgoing one of another version. */
+static struct discovered *find(const struct discovered_rows *rows, const char *name)
 {
-    struct learned *found = NULL;
+    struct discovered *found = NULL;
     for (size_t i = 0; i < rows->count && (found == NULL || !found->served); i++)
         if (strcmp(rows->list[i]->resource.name, name) == 0)
             found = rows->list[i];
@@ -60,9 +61,9 @@ static const char *api_path(struct arena *arena, struct slice group, struct slic
     return copy;
 }
 
-static struct learned *learned_new(struct slice group, struct slice version, const struct json *resource)
+static struct discovered *discovered_new(struct slice group, struct slice version, const struct json *resource)
 {
-    struct learned *l = NEW(struct learned);
+    struct discovered *l = NEW(struct discovered);
     struct slice plural = json_string_at(resource, "resource");
     l->resource = (struct resource){
         .name = arena_printf(&l->names, "%.*s.%.*s", SLICE_ARGS(plural), SLICE_ARGS(group)),
@@ -76,31 +77,31 @@ static struct learned *learned_new(struct slice group, struct slice version, con
     return l;
 }
 
-static void add(struct learned_rows *rows, struct learned *l)
+static void add(struct discovered_rows *rows, struct discovered *l)
 {
     if (rows->count == rows->capacity) {
         rows->capacity = MAX(rows->capacity * 2, (size_t)16);
-        rows->list = mem_realloc(rows->list, rows->capacity * sizeof(struct learned *));
+        rows->list = mem_realloc(rows->list, rows->capacity * sizeof(struct discovered *));
     }
     rows->list[rows->count++] = l;
-    rows->resources.learned = (const struct resource *const *)(void *)rows->list;
+    rows->resources.discovered = (const struct resource *const *)(void *)rows->list;
     rows->resources.count = rows->count;
 }
 
-/* The objects of "events" under another name. Nobody owns them, and there are more of them than of all else. */
+/* An alias of "events". Events have no owners, and outnumber all other objects. */
 static bool is_known_otherwise(const char *name) { return strcmp(name, "events.events.k8s.io") == 0; }
 
-/* In the first version that has it, which is the preferred one. What cannot be watched and deleted is nobody's content.
- */
-static void read_resource(struct learned_rows *rows, struct slice group, struct slice version,
-                          const struct json *resource, const struct learner_hooks *hooks)
+/* Takes a resource in the first version that has it, which is the preferred one. Skips resources that cannot be
+ * watched and deleted. */
+static void read_resource(struct discovered_rows *rows, struct slice group, struct slice version,
+                          const struct json *resource, const struct resource_discovery_hooks *hooks)
 {
     if (!has_verb(resource, "list") || !has_verb(resource, "watch") || !has_verb(resource, "delete"))
         return;
-    struct learned *l = learned_new(group, version, resource), *known = find(rows, l->resource.name);
+    struct discovered *l = discovered_new(group, version, resource), *known = find(rows, l->resource.name);
     if (resource_find(l->resource.name) != NULL || is_known_otherwise(l->resource.name) ||
         (known != NULL && known->served)) {
-        learned_free(l);
+        discovered_free(l);
         return;
     }
     bool same = known != NULL && strcmp(known->resource.api, l->resource.api) == 0 &&
@@ -108,21 +109,21 @@ static void read_resource(struct learned_rows *rows, struct slice group, struct 
                 strcmp(known->resource.kind, l->resource.kind) == 0;
     if (same) {
         known->served = true;
-        learned_free(l);
+        discovered_free(l);
         return;
     }
-    if (rows->count >= LEARNED_MAX) {
+    if (rows->count >= DISCOVERED_MAX) {
         rows->left_out++;
-        learned_free(l);
+        discovered_free(l);
         return;
     }
-    l->served = true; /* another one of that name is left without, and goes */
+    l->served = true; /* another row of that name stays unmarked and is removed */
     add(rows, l);
-    hooks->came(hooks->arg, l);
+    hooks->added(hooks->arg, l);
 }
 
-/* Its server is away: what it had counts on, and nothing new does. */
-static void keep_version(struct learned_rows *rows, struct slice group, struct slice version)
+/* The version's server is down. Its known resources stay, and no new ones are added. */
+static void keep_version(struct discovered_rows *rows, struct slice group, struct slice version)
 {
     char *api_version = mem_printf("%.*s/%.*s", SLICE_ARGS(group), SLICE_ARGS(version));
     for (size_t i = 0; i < rows->count; i++)
@@ -132,8 +133,8 @@ static void keep_version(struct learned_rows *rows, struct slice group, struct s
     mem_free(api_version);
 }
 
-static void read_version(struct learned_rows *rows, struct slice group, const struct json *version,
-                         const struct learner_hooks *hooks)
+static void read_version(struct discovered_rows *rows, struct slice group, const struct json *version,
+                         const struct resource_discovery_hooks *hooks)
 {
     struct slice name = json_string_at(version, "version");
     struct json_iterator resource = json_iterate(json_get(version, "resources"));
@@ -144,20 +145,20 @@ static void read_version(struct learned_rows *rows, struct slice group, const st
             read_resource(rows, group, name, resource.value, hooks);
 }
 
-static void drop_unserved(struct learned_rows *rows, const struct learner_hooks *hooks)
+static void drop_unserved(struct discovered_rows *rows, const struct resource_discovery_hooks *hooks)
 {
     size_t n = 0;
     for (size_t i = 0; i < rows->count; i++) {
-        struct learned *l = rows->list[i];
+        struct discovered *l = rows->list[i];
         if (l->served)
             rows->list[n++] = l;
         else
-            hooks->went(hooks->arg, l);
+            hooks->removed(hooks->arg, l);
     }
     rows->count = rows->resources.count = n;
 }
 
-int learned_read(struct learned_rows *rows, struct slice document, const struct learner_hooks *hooks)
+int discovered_read(struct discovered_rows *rows, struct slice document, const struct resource_discovery_hooks *hooks)
 {
     struct json_doc *d = json_doc_new();
     struct json *tree = NULL;
@@ -185,19 +186,19 @@ int learned_read(struct learned_rows *rows, struct slice document, const struct 
 
 static void answered(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
-    struct learner *l = call->data;
+    struct resource_discovery *l = call->data;
     l->asking = false;
     if (l->closed != NULL) {
         loop_defer(&l->env->loop, &l->end);
         return;
     }
     if (status == 0)
-        status = learned_read(&l->rows, body, &l->hooks);
+        status = discovered_read(&l->rows, body, &l->hooks);
     if (status != 0)
         log_warn(l->env->log, "resource discovery failed", "why=\"%s\"", why == NULL ? err_text(status) : why->message);
     if (l->rows.left_out > 0)
         log_warn(l->env->log, "too many custom resources to watch: garbage collection ignores the rest",
-                 "watched=%d others=%zu", LEARNED_MAX, l->rows.left_out);
+                 "watched=%d others=%zu", DISCOVERED_MAX, l->rows.left_out);
     if (status != 0 || l->again)
         loop_timer_start(&l->env->loop, &l->soon, status != 0 ? LOOK_AGAIN_MS : LOOK_SOON_MS);
     else if ((l->patient = l->rows.resources.silent != NULL))
@@ -207,7 +208,7 @@ static void answered(struct kube_call *call, int status, struct slice body, cons
 
 static void ask(struct timer *t)
 {
-    struct learner *l = container_of(t, struct learner, soon);
+    struct resource_discovery *l = container_of(t, struct resource_discovery, soon);
     l->asking = true;
     l->patient = false;
     l->call = (struct kube_call){
@@ -215,7 +216,7 @@ static void ask(struct timer *t)
     kube_get(l->client, &l->call, "/apis");
 }
 
-void learner_look(struct learner *l)
+void resource_discovery_refresh(struct resource_discovery *l)
 {
     if (l->asking)
         l->again = true;
@@ -227,25 +228,26 @@ void learner_look(struct learner *l)
 
 static void ended(struct deferred *d)
 {
-    struct learner *l = container_of(d, struct learner, end);
+    struct resource_discovery *l = container_of(d, struct resource_discovery, end);
     l->closed(l->closed_arg);
 }
 
-struct learner *learner_new(struct env *env, struct kube_client *client, const struct learner_hooks *hooks)
+struct resource_discovery *resource_discovery_new(struct env *env, struct kube_client *client,
+                                                  const struct resource_discovery_hooks *hooks)
 {
-    struct learner *l = NEW(struct learner);
+    struct resource_discovery *l = NEW(struct resource_discovery);
     l->env = env;
     l->client = client;
     l->hooks = *hooks;
     timer_init(&l->soon, ask);
     deferred_init(&l->end, ended);
-    learner_look(l);
+    resource_discovery_refresh(l);
     return l;
 }
 
-const struct learned_rows *learner_rows(const struct learner *l) { return &l->rows; }
+const struct discovered_rows *resource_discovery_rows(const struct resource_discovery *l) { return &l->rows; }
 
-void learner_close(struct learner *l, void (*closed)(void *arg), void *arg)
+void resource_discovery_close(struct resource_discovery *l, void (*closed)(void *arg), void *arg)
 {
     l->closed = closed;
     l->closed_arg = arg;
@@ -257,7 +259,7 @@ void learner_close(struct learner *l, void (*closed)(void *arg), void *arg)
         loop_defer(&l->env->loop, &l->end);
 }
 
-void learner_free(struct learner *l)
+void resource_discovery_free(struct resource_discovery *l)
 {
     mem_free(l->rows.list);
     buf_release(&l->rows.silent);

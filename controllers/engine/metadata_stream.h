@@ -1,0 +1,20 @@
+/* Feeds the informers of custom resources from one stream, so that a thousand CRDs do not need a thousand
+ * connections. If the API server is of an older release without that stream, each informer lists and watches by
+ * itself until the stream is available. runtime.c calls it. */
+#ifndef CONTROLLERS_ENGINE_METADATA_STREAM_H
+#define CONTROLLERS_ENGINE_METADATA_STREAM_H
+
+#include "common/kube/client/client.h"
+#include "common/kube/client/informer.h"
+
+struct metadata_stream;
+
+struct metadata_stream *
+metadata_stream_new(struct kube_client *c); /* connects only after the first informer is added */
+/* `resource` is a name such as "widgets.example.com". The informer is borrowed until metadata_stream_remove, and may have
+ * started by itself. */
+void metadata_stream_add(struct metadata_stream *m, const char *resource, struct informer *i);
+void metadata_stream_remove(struct metadata_stream *m, const char *resource);
+void metadata_stream_close(struct metadata_stream *m, void (*closed)(void *arg), void *arg); /* frees it */
+
+#endif
