@@ -3,6 +3,7 @@
  * fully used for a scale-down. */
 #include "common/base.h"
 
+#include "common/duration.h"
 #include "common/env/clock.h"
 #include "common/kube/quantity.h"
 #include "common/mem.h"
@@ -89,13 +90,11 @@ static int64_t used_by(struct counting *c, const struct json *metrics, const str
     return found ? sum : -1;
 }
 
-/* "15.020s", as keelson's API server writes it. */
+/* 0 if the text is invalid. */
 static int64_t duration_us(struct slice text)
 {
-    struct quantity seconds;
-    if (text.size < 2 || quantity_parse(slice_of(text.data, text.size - 1), &seconds, NULL) != 0)
-        return 0;
-    return saturate_seconds(quantity_milli(seconds) / 1000) * 1000000 + quantity_milli(seconds) % 1000 * 1000;
+    int64_t ns;
+    return duration_parse_ns(text, &ns) ? ns / 1000 : 0;
 }
 
 /* True for a starting pod, whose usage is not representative. */

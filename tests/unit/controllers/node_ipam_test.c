@@ -97,8 +97,8 @@ static void flags(void **state)
         {"10.244.0.0/16,10.245.0.0/16", {0}, "both CIDRs are of the same IP family", 0},
         {"10.244.0.0/16,", {0}, "is not a CIDR", 0},
         {"ten", {0}, "is not a CIDR", 0},
-        {"10.244.0.0/16", {.bits = 12}, "may be 16 to 31", 0},
-        {"fd00::/32", {0}, "may be 32 to 48", 0},
+        {"10.244.0.0/16", {.bits = 12}, "must be 16 to 31", 0},
+        {"fd00::/32", {0}, "must be 32 to 48", 0},
     };
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
