@@ -151,7 +151,7 @@ struct member_index {
     bool repeats; /* a key occurs twice; the table has the first */
 };
 
-static size_t length(const yyjson_mut_val *v) { return unsafe_yyjson_get_len((void *)(uintptr_t)v); }
+static size_t length(const yyjson_mut_val *v) { return yyjson_mut_get_len((void *)(uintptr_t)v); }
 static struct slice key_text(const yyjson_mut_val *key) { return slice_of(key->uni.str, length(key)); }
 static yyjson_mut_val *next_key(const yyjson_mut_val *key) { return key->next->next; }
 static yyjson_mut_val *first_key(const yyjson_mut_val *object) { return next_key(object->uni.ptr); }
@@ -175,7 +175,7 @@ static void index_attach(struct member_index *x, yyjson_mut_val *key)
 
 static void index_if_large(struct json_doc *d, yyjson_mut_val *v)
 {
-    if (length(v) <= UNINDEXED_MEMBERS_MAX || !unsafe_yyjson_is_obj(v))
+    if (length(v) <= UNINDEXED_MEMBERS_MAX || !yyjson_mut_is_obj(v))
         return;
     struct member_index *x = json_doc_alloc(d, sizeof *x);
     x->doc = d;
@@ -262,7 +262,7 @@ static void remove_member(yyjson_mut_val *object, yyjson_mut_val *before)
     before->next->next = after;
     if (key == object->uni.ptr)
         object->uni.ptr = before;
-    unsafe_yyjson_set_len(object, length(object) - 1);
+    object->tag -= (uint64_t)1 << YYJSON_TAG_BIT; /* the length; the library's own removal would search the ring */
     if (x == NULL)
         return;
     if (was_first)
@@ -293,17 +293,17 @@ static bool too_deep(yyjson_doc *parsed)
     const yyjson_val *first = yyjson_doc_get_root(parsed), *end = first + yyjson_doc_get_val_count(parsed);
     for (const yyjson_val *v = first; v < end; v++)
         containers +=
-            unsafe_yyjson_is_ctn((void *)(uintptr_t)v) && unsafe_yyjson_get_len((void *)(uintptr_t)v) > 0 ? 1 : 0;
+            yyjson_is_ctn((void *)(uintptr_t)v) && yyjson_get_len((void *)(uintptr_t)v) > 0 ? 1 : 0;
     if (containers < JSON_DEPTH_MAX) /* an empty one may stand in the innermost */
         return false;
     for (const yyjson_val *v = first; v < end; v++) {
-        size_t inside = unsafe_yyjson_get_len((void *)(uintptr_t)v);
+        size_t inside = yyjson_get_len((void *)(uintptr_t)v);
         if (depth > 0)
             left[depth - 1]--;
-        if (unsafe_yyjson_is_ctn((void *)(uintptr_t)v)) {
+        if (yyjson_is_ctn((void *)(uintptr_t)v)) {
             if (depth == JSON_DEPTH_MAX)
                 return true;
-            left[depth++] = unsafe_yyjson_is_obj((void *)(uintptr_t)v) ? inside * 2 : inside;
+            left[depth++] = yyjson_is_obj((void *)(uintptr_t)v) ? inside * 2 : inside;
         }
         while (depth > 0 && left[depth - 1] == 0)
             depth--;
@@ -338,47 +338,38 @@ static char *text_of_doc(struct json_doc *d, struct slice text)
     return copy;
 }
 
-/* Members or elements of a container as the ring that a mutable one is made of; `from` and `to` are the same value in
- * both arrays, in which values lie in the order of the text. */
-static void link_children(yyjson_val *from, yyjson_mut_val *to, size_t n, bool members)
+/* Recurses, which too_deep has made safe. */
+static yyjson_mut_val *adopt_value(struct json_doc *d, yyjson_val *v)
 {
-    yyjson_val *v = from + 1;
-    yyjson_mut_val *last = NULL, *first = to + 1;
-    for (size_t i = 0; i < n; i++) {
-        yyjson_mut_val *at = to + (v - from), *entry = at;
-        if (members) {
-            at->next = at + 1;
-            entry = at + 1;
-            v++;
-        }
-        if (last != NULL)
-            (members ? last + 1 : last)->next = at;
-        entry->next = first;
-        last = at;
-        v = unsafe_yyjson_get_next(v);
+    yyjson_mut_val *to;
+    yyjson_val *key, *item;
+    size_t i, n;
+    switch (yyjson_get_type(v)) {
+    case YYJSON_TYPE_STR: return val(made(yyjson_mut_strn(doc(d), yyjson_get_str(v), yyjson_get_len(v))));
+    case YYJSON_TYPE_RAW: return val(made(yyjson_mut_rawn(doc(d), yyjson_get_raw(v), yyjson_get_len(v))));
+    case YYJSON_TYPE_ARR:
+        to = val(made(yyjson_mut_arr(doc(d))));
+        yyjson_arr_foreach(v, i, n, item)
+            yyjson_mut_arr_append(to, adopt_value(d, item));
+        return to;
+    case YYJSON_TYPE_OBJ:
+        to = val(made(yyjson_mut_obj(doc(d))));
+        yyjson_obj_foreach(v, i, n, key, item)
+            yyjson_mut_obj_add(to, adopt_value(d, key), adopt_value(d, item));
+        index_if_large(d, to);
+        return to;
+    default: return val(made(yyjson_val_mut_copy(doc(d), v)));
     }
-    to->uni.ptr = last;
 }
 
 /* The parsed values as mutable ones of `d`, which share their strings. */
 static struct json *adopt(struct json_doc *d, yyjson_doc *parsed)
 {
     size_t n = yyjson_doc_get_val_count(parsed);
-    yyjson_val *from = yyjson_doc_get_root(parsed);
     if (d->values == NULL) /* one value more is the library's own, which takes room for 16 at least */
         make_room(d, rounded(sizeof *d->values) + rounded(MAX(n + 1, (size_t)16) * sizeof(yyjson_mut_val)));
-    yyjson_mut_val *to = unsafe_yyjson_mut_val(doc(d), n);
-    if (to == NULL)
-        return made(NULL);
-    for (size_t i = n; i-- > 0;) { /* backwards: an object's keys are complete before it is indexed */
-        to[i].tag = from[i].tag;
-        to[i].uni = from[i].uni;
-        if (!unsafe_yyjson_is_ctn(&from[i]) || unsafe_yyjson_get_len(&from[i]) == 0)
-            continue;
-        link_children(&from[i], &to[i], unsafe_yyjson_get_len(&from[i]), unsafe_yyjson_is_obj(&from[i]));
-        index_if_large(d, &to[i]);
-    }
-    return json(to);
+    (void)yyjson_mut_doc_set_val_pool_size(doc(d), MAX(n, (size_t)15)); /* one allocation; fails only on overflow */
+    return json(adopt_value(d, yyjson_doc_get_root(parsed)));
 }
 
 int json_parse(struct json_doc *d, struct slice text, struct json **ret, struct err *reterr)
@@ -729,36 +720,28 @@ struct json *json_new_str(struct json_doc *d, const char *v) { return json_new_s
 /* `whole`: strings are copied, too. */
 static yyjson_mut_val *duplicate(struct json_doc *d, yyjson_mut_val *v, bool whole)
 {
-    yyjson_mut_val *copy = unsafe_yyjson_mut_val(doc(d), 1);
-    if (copy == NULL)
-        return val(made(NULL));
-    copy->tag = v->tag & ~KEY_HAS_INDEX;
-    copy->uni = v->uni;
-    if (whole && (unsafe_yyjson_is_str(v) || unsafe_yyjson_is_raw(v))) {
-        copy->uni.str = unsafe_yyjson_mut_strncpy(doc(d), v->uni.str, length(v));
-        if (copy->uni.str == NULL)
-            PANIC("out of memory for a JSON string");
+    yyjson_mut_val *to, *key, *item;
+    size_t i, n;
+    switch (yyjson_mut_get_type(v)) {
+    case YYJSON_TYPE_STR: /* never copies the tag, which may have KEY_HAS_INDEX */
+        return val(made(whole ? yyjson_mut_strncpy(doc(d), yyjson_mut_get_str(v), length(v))
+                              : yyjson_mut_strn(doc(d), yyjson_mut_get_str(v), length(v))));
+    case YYJSON_TYPE_RAW:
+        return val(made(whole ? yyjson_mut_rawncpy(doc(d), yyjson_mut_get_raw(v), length(v))
+                              : yyjson_mut_rawn(doc(d), yyjson_mut_get_raw(v), length(v))));
+    case YYJSON_TYPE_ARR:
+        to = val(made(yyjson_mut_arr(doc(d))));
+        yyjson_mut_arr_foreach(v, i, n, item)
+            yyjson_mut_arr_append(to, duplicate(d, item, whole));
+        return to;
+    case YYJSON_TYPE_OBJ:
+        to = val(made(yyjson_mut_obj(doc(d))));
+        yyjson_mut_obj_foreach(v, i, n, key, item)
+            yyjson_mut_obj_add(to, duplicate(d, key, whole), duplicate(d, item, whole));
+        index_if_large(d, to);
+        return to;
+    default: return val(made(yyjson_mut_val_mut_copy(doc(d), v)));
     }
-    if (!unsafe_yyjson_is_ctn(v) || unsafe_yyjson_get_len(v) == 0)
-        return copy;
-    /* A ring that `uni.ptr` ends: of keys and values in an object. */
-    size_t n = unsafe_yyjson_get_len(v) * (unsafe_yyjson_is_obj(v) ? 2 : 1);
-    yyjson_mut_val *last = v->uni.ptr, *end = unsafe_yyjson_is_obj(v) ? last->next : last, *made_last = NULL;
-    yyjson_mut_val *at = end->next, *first = NULL, *made_key = NULL;
-    for (size_t i = 0; i < n; i++, at = at->next) {
-        yyjson_mut_val *one = duplicate(d, at, whole);
-        if (first == NULL)
-            first = one;
-        else
-            made_last->next = one;
-        if (i % 2 == 0)
-            made_key = one;
-        made_last = one;
-    }
-    made_last->next = first;
-    copy->uni.ptr = unsafe_yyjson_is_obj(v) ? made_key : made_last;
-    index_if_large(d, copy);
-    return copy;
 }
 
 struct json *json_copy(struct json_doc *d, const struct json *v) { return v == NULL ? NULL : json(duplicate(d, val(v), true)); }
@@ -766,7 +749,7 @@ struct json *json_share(struct json_doc *d, const struct json *v) { return v == 
 
 struct json *json_alias(struct json_doc *d, const struct json *v)
 {
-    yyjson_mut_val *other = val(made(unsafe_yyjson_mut_val(doc(d), 1)));
+    yyjson_mut_val *other = val(made(yyjson_mut_null(doc(d))));
     other->tag = val(v)->tag;
     other->uni = val(v)->uni;
     return json(other);
@@ -915,8 +898,8 @@ static bool objects_equal(const struct json *a, const struct json *b)
 static size_t depth(const yyjson_mut_val *v)
 {
     size_t deepest = 0,
-           n = unsafe_yyjson_is_ctn((void *)(uintptr_t)v) ? unsafe_yyjson_get_len((void *)(uintptr_t)v) : 0;
-    bool members = unsafe_yyjson_is_obj((void *)(uintptr_t)v);
+           n = yyjson_mut_is_ctn((void *)(uintptr_t)v) ? length(v) : 0;
+    bool members = yyjson_mut_is_obj((void *)(uintptr_t)v);
     const yyjson_mut_val *at =
         n == 0 ? NULL : v->uni.ptr; /* the last key or element; the rings' order does not matter */
     for (size_t i = 0; i < n; i++, at = at->next) {
@@ -925,16 +908,16 @@ static size_t depth(const yyjson_mut_val *v)
         size_t below = depth(at);
         deepest = MAX(deepest, below);
     }
-    return unsafe_yyjson_is_ctn((void *)(uintptr_t)v) ? deepest + 1 : 0;
+    return yyjson_mut_is_ctn((void *)(uintptr_t)v) ? deepest + 1 : 0;
 }
 
 size_t json_depth(const struct json *v) { return v == NULL ? 0 : depth(val(v)); }
 
 static bool same(const yyjson_mut_val *a, const yyjson_mut_val *b)
 {
-    const uint8_t type = unsafe_yyjson_get_type((void *)(uintptr_t)a);
-    const size_t n = unsafe_yyjson_get_len((void *)(uintptr_t)a);
-    if (type != unsafe_yyjson_get_type((void *)(uintptr_t)b) || n != unsafe_yyjson_get_len((void *)(uintptr_t)b))
+    const uint8_t type = yyjson_mut_get_type((void *)(uintptr_t)a);
+    const size_t n = length(a);
+    if (type != yyjson_mut_get_type((void *)(uintptr_t)b) || n != length(b))
         return false;
     if (type == YYJSON_TYPE_STR || type == YYJSON_TYPE_RAW)
         return a->uni.str == b->uni.str || memcmp(a->uni.str, b->uni.str, n) == 0; /* shared ones are the same bytes */
