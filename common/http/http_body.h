@@ -1,5 +1,8 @@
 /* Where the content of an answer ends (RFC 9112 section 6.3), and what it is when it comes in chunks (section 7.1). A
- * pure reader over bytes as they come: it never holds any, and what it is given may be cut anywhere. */
+ * pure reader over bytes as they come: it never holds any, and what it is given may be cut anywhere.
+ *
+ * Responses are not parsed with llhttp. Version 9.2, even in its lenient modes, refuses some that pods and webhooks may
+ * send: a repeated equal Content-Length, a tab after that length, and a space before a chunk extension. */
 #ifndef COMMON_HTTP_BODY_H
 #define COMMON_HTTP_BODY_H
 
