@@ -165,7 +165,7 @@ static struct cel_value eval_call(struct cel_run *r, const struct node *n)
     const struct cel_function *f = choose(n, arguments);
     if (f == NULL)
         return cel_no_overload();
-    if (!cel_charge(r, cel_call_cost(f->cost, arguments)) || !cel_room(r, 0))
+    if (!cel_charge(r, cel_call_cost(f->cost, arguments)) || !cel_reserve(r, 0))
         return cel_ended();
     r->pattern = n->regex;
     struct cel_value result = f->call(r, arguments);
@@ -197,7 +197,7 @@ static struct cel_value eval_list(struct cel_run *r, const struct node *n)
         if (count > 0 && items[count - 1].kind == CEL_ERROR)
             return items[count - 1];
     }
-    return cel_charge(r, COST_LIST_MADE) && cel_room(r, 0) ? cel_list_of(r, items, count) : cel_ended();
+    return cel_charge(r, COST_LIST_MADE) && cel_reserve(r, 0) ? cel_list_of(r, items, count) : cel_ended();
 }
 
 static struct cel_value eval_map(struct cel_run *r, const struct node *n)
@@ -214,7 +214,7 @@ static struct cel_value eval_map(struct cel_run *r, const struct node *n)
             return e->value;
         count += there;
     }
-    return cel_charge(r, COST_MAP_MADE) && cel_room(r, 0) ? cel_map_of(r, entries, count) : cel_ended();
+    return cel_charge(r, COST_MAP_MADE) && cel_reserve(r, 0) ? cel_map_of(r, entries, count) : cel_ended();
 }
 
 /* `decides` is the value that short-circuits: false for &&, true for ||. */
@@ -261,7 +261,7 @@ static struct cel_value eval_let(struct cel_run *r, const struct node *n)
 /* Loops. */
 
 /* A loop's range and its results so far. */
-struct gathering {
+struct loop_state {
     const struct cel_value *items;   /* of a list */
     const struct cel_entry *entries; /* of a map */
     size_t count;
@@ -271,7 +271,7 @@ struct gathering {
     struct cel_value error; /* the first unabsorbed error; null: none */
 };
 
-static void bind(struct cel_run *r, const struct node *n, const struct gathering *g, size_t i)
+static void bind(struct cel_run *r, const struct node *n, const struct loop_state *g, size_t i)
 {
     struct cel_value *variables = &r->locals[n->variables_at];
     bool two = n->variables[1].size > 0;
@@ -284,7 +284,7 @@ static void bind(struct cel_run *r, const struct node *n, const struct gathering
 }
 
 /* Takes one element of all(), exists() or exists_one(). True: the result is decided. */
-static bool judge(const struct node *n, struct gathering *g, const struct cel_value *v)
+static bool take_predicate(const struct node *n, struct loop_state *g, const struct cel_value *v)
 {
     if (v->kind == CEL_BOOL) {
         g->kept += v->boolean;
@@ -296,7 +296,7 @@ static bool judge(const struct node *n, struct gathering *g, const struct cel_va
 }
 
 /* Adds one element to the resulting list or map. False on an error, which is in `g->error`. */
-static bool gather(struct cel_run *r, const struct node *n, struct gathering *g, const struct cel_value *v)
+static bool collect(struct cel_run *r, const struct node *n, struct loop_state *g, const struct cel_value *v)
 {
     if (v->kind == CEL_ERROR) {
         g->error = *v;
@@ -329,7 +329,7 @@ static uint64_t element_cost(const struct node *n, const struct cel_value *v)
 }
 
 /* False: the filter rejects the element, or there is an error in `g->error`. */
-static bool passes_filter(struct cel_run *r, const struct node *n, struct gathering *g)
+static bool passes_filter(struct cel_run *r, const struct node *n, struct loop_state *g)
 {
     if (n->children[1] == NULL)
         return true;
@@ -340,7 +340,7 @@ static bool passes_filter(struct cel_run *r, const struct node *n, struct gather
 }
 
 /* Iterates over the range. False if the loop stopped early. */
-static bool loop_over(struct cel_run *r, const struct node *n, struct gathering *g)
+static bool loop_over(struct cel_run *r, const struct node *n, struct loop_state *g)
 {
     for (size_t i = 0; i < g->count; i++) {
         bind(r, n, g, i);
@@ -353,7 +353,7 @@ static bool loop_over(struct cel_run *r, const struct node *n, struct gathering 
         uint64_t cost = element_cost(n, &v);
         if (!cel_charge(r, cost))
             return false;
-        if (is_test(n) ? !judge(n, g, &v) : gather(r, n, g, &v))
+        if (is_test(n) ? !take_predicate(n, g, &v) : collect(r, n, g, &v))
             continue;
         if (i + 1 < g->count && n->loop <= LOOP_EXISTS)
             (void)cel_charge(r, cost - 1); /* cel-go stops only at the next element's condition */
@@ -365,11 +365,11 @@ static bool loop_over(struct cel_run *r, const struct node *n, struct gathering 
 static struct cel_value eval_loop(struct cel_run *r, const struct node *n)
 {
     struct cel_value range = cel_evaluate(r, n->children[0]);
-    struct gathering g = {.error = cel_null()};
+    struct loop_state g = {.error = cel_null()};
     if (range.kind != CEL_LIST && range.kind != CEL_MAP)
         return range.kind == CEL_ERROR ? range : cel_no_overload();
     g.count = cel_size(&range);
-    if (!cel_charge(r, n->loop == LOOP_EXISTS_ONE ? 2 : 1) || !cel_room(r, g.count * sizeof(struct cel_entry)))
+    if (!cel_charge(r, n->loop == LOOP_EXISTS_ONE ? 2 : 1) || !cel_reserve(r, g.count * sizeof(struct cel_entry)))
         return cel_ended();
     if (range.kind == CEL_LIST)
         g.items = cel_list_items(r, range.list);

@@ -113,7 +113,7 @@ static bool print_hex(struct cel_run *r, const struct cel_value *v, const char *
 {
     if (v->kind != CEL_STRING && v->kind != CEL_BYTES)
         return v->kind != CEL_BOOL && print_base(v, 4, digits, out);
-    if (!cel_room(r, out->size + v->text.size * 2))
+    if (!cel_reserve(r, out->size + v->text.size * 2))
         return true;
     for (size_t i = 0; i < v->text.size; i++) {
         unsigned char c = (unsigned char)v->text.data[i];

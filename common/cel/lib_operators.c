@@ -79,7 +79,7 @@ static struct cel_value not_bool(struct cel_run *r UNUSED, const struct cel_valu
 static struct cel_value join_texts(struct cel_run *r, const struct cel_value *a)
 {
     size_t size = a[0].text.size + a[1].text.size;
-    if (!cel_room(r, size))
+    if (!cel_reserve(r, size))
         return cel_ended();
     char *text = arena_alloc(r->arena, size + 1);
     if (a[0].text.size > 0)
@@ -94,7 +94,7 @@ static struct cel_value join_lists(struct cel_run *r, const struct cel_value *a)
     size_t n = cel_list_size(a[0].list), m = cel_list_size(a[1].list);
     if (n == 0 || m == 0)
         return a[n == 0];
-    if (!cel_room(r, (n + m) * sizeof(struct cel_value)))
+    if (!cel_reserve(r, (n + m) * sizeof(struct cel_value)))
         return cel_ended();
     struct cel_value *items = arena_alloc(r->arena, (n + m) * sizeof *items);
     memcpy(items, cel_list_items(r, a[0].list), n * sizeof *items);

@@ -103,7 +103,7 @@ static struct cel_value find_some(struct cel_run *r, const struct cel_value *a, 
         if (!counts)
             continue;
         if (count == capacity) {
-            if (!cel_room(r, capacity * 2 * sizeof *items))
+            if (!cel_reserve(r, capacity * 2 * sizeof *items))
                 break;
             struct cel_value *more = arena_alloc(r->arena, (capacity = capacity * 2 + 8) * sizeof *more);
             if (count > 0)

@@ -47,7 +47,7 @@ static bool find_last(struct cel_run *r, struct slice s, struct slice part, size
         *ret = s.size;
         return part.size == 0;
     }
-    if (!cel_room(r, s.size + part.size) ||
+    if (!cel_reserve(r, s.size + part.size) ||
         !find(slice_of(reversed(r, s), s.size), slice_of(reversed(r, part), part.size), &at))
         return false;
     *ret = s.size - at - part.size;
@@ -120,7 +120,7 @@ static struct cel_value last_index_of_from(struct cel_run *r, const struct cel_v
 
 static struct cel_value change_case(struct cel_run *r, struct slice s, char first, char last)
 {
-    if (!cel_room(r, s.size))
+    if (!cel_reserve(r, s.size))
         return cel_ended();
     char *out = arena_strdup(r->arena, s);
     for (size_t i = 0; i < s.size; i++)
@@ -208,7 +208,7 @@ static struct cel_value split_some(struct cel_run *r, const struct cel_value *a,
         return cel_list_of(r, NULL, 0);
     while ((limit < 0 || parts < (uint64_t)limit) && rest.size > 0 && cut(&rest, separator, &head))
         parts++;
-    if (!cel_room(r, parts * sizeof(struct cel_value)))
+    if (!cel_reserve(r, parts * sizeof(struct cel_value)))
         return cel_ended();
     struct cel_value *items = arena_alloc(r->arena, parts * sizeof *items);
     for (rest = a[0].text; count + 1 < parts && cut(&rest, separator, &head);)
@@ -281,7 +281,7 @@ static struct cel_value quote(struct cel_run *r, const struct cel_value *a)
 {
     static const char plain[] = "\a\b\f\n\r\t\v\\\"", letters[] = "abfnrtv\\\"";
     struct buf out = {0};
-    if (!cel_room(r, a[0].text.size * 2 + 2))
+    if (!cel_reserve(r, a[0].text.size * 2 + 2))
         return cel_ended();
     buf_append_char(&out, '"');
     for (size_t i = 0; i < a[0].text.size; i++) {

@@ -210,7 +210,7 @@ static struct cel_value query(struct cel_run *r, const struct cel_value *a)
     size_t n = 0, names = 0, most = 1;
     for (size_t i = 0; i < rest.size; i++)
         most += rest.data[i] == '&';
-    if (!cel_room(r, most * 2 * sizeof(struct cel_entry)) || !cel_charge(r, most))
+    if (!cel_reserve(r, most * 2 * sizeof(struct cel_entry)) || !cel_charge(r, most))
         return cel_ended();
     struct cel_entry *parameters = arena_alloc(r->arena, most * sizeof *parameters);
     struct cel_entry *entries = arena_alloc(r->arena, most * sizeof *entries);

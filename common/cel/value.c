@@ -50,7 +50,7 @@ bool cel_work(struct cel_run *r, size_t bytes)
     return !r->ended;
 }
 
-bool cel_room(struct cel_run *r, size_t bytes)
+bool cel_reserve(struct cel_run *r, size_t bytes)
 {
     if (r->arena->total > r->bytes_max || bytes > r->bytes_max - r->arena->total)
         r->ended = true;
@@ -59,7 +59,7 @@ bool cel_room(struct cel_run *r, size_t bytes)
 
 void cel_append(struct cel_run *r, struct buf *out, struct slice more)
 {
-    if (cel_room(r, out->size + more.size))
+    if (cel_reserve(r, out->size + more.size))
         buf_append_slice(out, more);
 }
 

@@ -82,7 +82,7 @@ struct cel_value cel_no_overload(void);
 /* Charges in advance. False if the budget is exceeded, which ends the run. */
 bool cel_charge(struct cel_run *r, uint64_t cost);
 /* The same for memory that is about to be allocated, because the cost limit does not cover all of it. */
-bool cel_room(struct cel_run *r, size_t bytes);
+bool cel_reserve(struct cel_run *r, size_t bytes);
 /* The same for work, measured in bytes scanned. Kubernetes charges 1 for some operations that take a millisecond on
  * megabytes of text, and nothing for constants in a loop. This limit is far above what other expressions do within
  * their cost. */

@@ -9,7 +9,7 @@
 
 #define PREFIX_BYTES 5 /* compressed or not, and the message's size */
 #define TIMEOUT_MAX_MS 99999999U
-#define SAID_MAX 400 /* bytes of the server's error message */
+#define ERROR_TEXT_MAX 400 /* bytes of the server's error message */
 
 static const struct {
     const char *name;
@@ -20,7 +20,7 @@ static const struct {
 #undef X
 };
 
-/* --- the answer --- */
+/* --- the response --- */
 
 /* The first result counts. `done` follows when the connection is closed. */
 static void end(struct grpc_call *c, int status, const struct err *why)
@@ -42,7 +42,7 @@ static void on_header(struct http2_stream *s, struct slice name, struct slice va
     else if (slice_is(name, "grpc-status"))
         c->code = (enum grpc_status)MIN((unsigned long)ARRAY_LEN(codes), strtoul(value.data, NULL, 10));
     else if (slice_is(name, "grpc-message"))
-        buf_append(&c->message, value.data, MIN(value.size, (size_t)SAID_MAX));
+        buf_append(&c->message, value.data, MIN(value.size, (size_t)ERROR_TEXT_MAX));
 }
 
 /* Delivers a stream's messages in place. Only a message that arrives in pieces is buffered. */
@@ -108,7 +108,7 @@ const char *grpc_name(enum grpc_status code)
     return codes[code].name;
 }
 
-static int answer_take(struct grpc_call *c, struct err *reterr)
+static int response_take(struct grpc_call *c, struct err *reterr)
 {
     if (c->http_status != 200)
         return err_set(reterr, ERR_UNAVAILABLE, "%s: the response has HTTP status %d", c->method, c->http_status);
@@ -138,7 +138,7 @@ static void on_done(struct http2_stream *s, int status, const struct err *why)
     status = status == ERR_BUSY ? ERR_UNAVAILABLE : status; /* gRPC has one code for both */
     /* A server that refuses a call may reset the unread rest of the request after its trailers. */
     if (status == 0 || (status == ERR_UNAVAILABLE && c->code > GRPC_OK))
-        status = answer_take(c, &err);
+        status = response_take(c, &err);
     else
         (void)snprintf(err.message, sizeof err.message, "%s", why->message);
     err.code = status;

@@ -157,9 +157,9 @@ struct http2_exchange *grpc_serving_begin(struct grpc_serving *g)
     return &g->exchange;
 }
 
-/* --- what it is answered --- */
+/* --- the response --- */
 
-static void begin_answer(struct grpc_serving *g)
+static void begin_response(struct grpc_serving *g)
 {
     static const struct http2_header headers[] = {{SLICE(":status"), SLICE("200")},
                                                   {SLICE("content-type"), SLICE("application/grpc")}};
@@ -187,7 +187,7 @@ struct buf *grpc_message_of(struct grpc_serving *g, size_t size)
 {
     ASSERT(size <= UINT32_MAX);
     if (!g->over && g->carrier == NULL)
-        begin_answer(g);
+        begin_response(g);
     else if (!g->over && size > g->carrier->message_max)
         refuse_longer(g);
     struct buf *out = grpc_out(g);

@@ -17,12 +17,12 @@ struct reader {
     struct http1_limits limits;
     struct buf texts; /* of the head, one after the other: target, names and values */
     struct http_header *headers;
-    size_t header_room;
+    size_t header_capacity;
     bool in_body, whole;
     enum http1_event why; /* set by the callback that stopped the parser */
 };
 
-/* --- what the library tells --- */
+/* --- llhttp's callbacks --- */
 
 static int on_begin(llhttp_t *parser)
 {
@@ -33,7 +33,7 @@ static int on_begin(llhttp_t *parser)
     r->h->request = (struct http1_request){.headers = r->headers, .body = body};
     r->h->begun = true;
     r->in_body = r->whole = false;
-    if (r->header_room > 0)
+    if (r->header_capacity > 0)
         r->headers[0] = (struct http_header){.name = {0}};
     return 0;
 }
@@ -75,9 +75,9 @@ static int on_name(llhttp_t *parser, const char *at, size_t size)
     if (r->in_body) /* trailers are ignored */
         return 0;
     q->too_many_headers = q->too_many_headers || q->header_count == r->limits.headers;
-    if (q->header_count == r->header_room && !q->too_many_headers) {
-        r->header_room += HEADERS_STEP;
-        q->headers = r->headers = mem_realloc(r->headers, r->header_room * sizeof r->headers[0]);
+    if (q->header_count == r->header_capacity && !q->too_many_headers) {
+        r->header_capacity += HEADERS_STEP;
+        q->headers = r->headers = mem_realloc(r->headers, r->header_capacity * sizeof r->headers[0]);
         memset(r->headers + q->header_count, 0, HEADERS_STEP * sizeof r->headers[0]);
     }
     if (keep_text(r, &q->header_bytes, at, size) && !q->too_many_headers)
@@ -104,7 +104,7 @@ static int on_header_end(llhttp_t *parser)
         return 0;
     q->header_bytes += strlen(": \r\n");
     q->header_count += !q->too_many_headers;
-    if (q->header_count < r->header_room)
+    if (q->header_count < r->header_capacity)
         r->headers[q->header_count] = (struct http_header){.name = {0}};
     return 0;
 }

@@ -56,7 +56,7 @@ struct connection *http_connection_new(struct http_server *s)
     return c;
 }
 
-static void somebody_waits(uv_poll_t *poll, int status, int events)
+static void listener_ready(uv_poll_t *poll, int status, int events)
 {
     struct http_server *s = poll->data;
     (void)status;
@@ -80,7 +80,7 @@ static void somebody_waits(uv_poll_t *poll, int status, int events)
 void http_server_accept(struct http_server *s)
 {
     if (s->listen_fd >= 0 && !s->closing && !uv_is_active((uv_handle_t *)&s->accepting))
-        (void)uv_poll_start(&s->accepting, UV_READABLE, somebody_waits); /* 0 on a live handle */
+        (void)uv_poll_start(&s->accepting, UV_READABLE, listener_ready); /* 0 on a live handle */
 }
 
 int http_server_join(struct http_server *s, const struct net_peer *peer, struct net_conn *c, struct err *reterr)

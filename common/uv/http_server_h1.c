@@ -19,8 +19,8 @@
 #define UNSENT_MAX (512 * 1024)  /* buffered in the connection; beyond it responses wait */
 #define WRITE_BYTES (256 * 1024) /* of a stream, at once */
 #define PARTS_MAX 64
-#define LINGER_MS 1000           /* of silence, after which a refused client has finished sending */
-#define NOBODYS HTTP_LIMIT_COUNT /* a deadline without a metric */
+#define LINGER_MS 1000             /* of silence, after which a refused client has finished sending */
+#define UNCOUNTED HTTP_LIMIT_COUNT /* a deadline without a metric */
 
 enum state { READS_HEAD, READS_BODY, HANDED, STREAMS, TUNNELS, LAST };
 
@@ -32,7 +32,7 @@ struct h1 {
     bool keeps;           /* keep the connection after this response */
     bool bare;            /* the response to a HEAD, which has no body */
     bool chunked, ended;  /* of a stream */
-    bool hears;           /* the client may still be sending; that input is discarded */
+    bool draining;        /* the client may still be sending; that input is discarded */
     bool silent;          /* no such input arrived between two checks */
     bool left;            /* the client has closed its side or the connection */
     uint64_t deadline_ms; /* for the client to send or receive; 0: none */
@@ -69,7 +69,7 @@ static void expect_taken(struct h1 *h)
 
 static void go_on_soon(struct h1 *h) { loop_defer(&server_of(h)->env->loop, &h->go_on); }
 
-/* --- answers --- */
+/* --- responses --- */
 
 /* Turns llhttp's NOT_FOUND into "404 Not Found". */
 static void put_status(struct buf *out, int status)
@@ -128,15 +128,15 @@ static void send_head(struct h1 *h, int status, const struct http_header *header
 /* Called when the client has received all output. */
 static void taken(struct h1 *h)
 {
-    if (h->state == LAST && !h->hears) {
+    if (h->state == LAST && !h->draining) {
         h->connection->net.close_gently = true; /* the kernel may hold much of a long response */
         net_close(net_of(h), &h->connection->net, true);
     } else if (h->state == LAST) {
-        expect_within(h, LINGER_MS, NOBODYS);
+        expect_within(h, LINGER_MS, UNCOUNTED);
     } else if (h->state == READS_HEAD && !h->in.begun) {
-        expect_within(h, HTTP_SERVER_IDLE_S * 1000, NOBODYS);
+        expect_within(h, HTTP_SERVER_IDLE_S * 1000, UNCOUNTED);
     } else if (h->why == HTTP_LIMIT_SLOW_READER) {
-        expect_within(h, 0, NOBODYS);
+        expect_within(h, 0, UNCOUNTED);
     }
 }
 
@@ -328,15 +328,15 @@ static const struct http_exchange_ops exchange_ops = {exchange_respond, exchange
 
 /* --- requests --- */
 
-/* `hears`: the client is still sending, and would miss the response if the connection closed at once. */
-static void refuse(struct h1 *h, int status, const char *text, bool hears)
+/* `draining`: the client is still sending, and would miss the response if the connection closed at once. */
+static void refuse(struct h1 *h, int status, const char *text, bool draining)
 {
     static const struct http_header headers[] = {{SLICE("Content-Type"), SLICE("application/json")},
                                                  {SLICE("Retry-After"), SLICE("1")}};
     http_connection_used(h->connection);
     h->state = HANDED;
     h->keeps = false;
-    h->hears = hears;
+    h->draining = draining;
     exchange_respond(&h->x, status, headers, status == 429 ? 2 : 1, slice_str(text), NULL);
 }
 
@@ -365,22 +365,22 @@ static void hand_over(struct h1 *h, void (*handle)(void *core, struct http_excha
     h->x = (struct http_exchange){.ops = &exchange_ops, .request = h->x.request};
     h->x.request.body = body;
     h->state = HANDED;
-    expect_within(h, 0, NOBODYS);
+    expect_within(h, 0, UNCOUNTED);
     handle(server_of(h)->options.core, &h->x);
 }
 
-/* The rest of the body is discarded, so the connection ends with the response. `hears`: as for refuse. */
-static void hand_over_head(struct h1 *h, bool hears)
+/* The rest of the body is discarded, so the connection ends with the response. `draining`: as for refuse. */
+static void hand_over_head(struct h1 *h, bool draining)
 {
     h->keeps = false;
-    h->hears = hears;
+    h->draining = draining;
     buf_release(&h->in.request.body);
     http_body_discharge(h->connection, &h->body);
     hand_over(h, server_of(h)->options.on_head_only, (struct slice){0});
 }
 
 /* `arrived`: the bytes after the head. A body that is complete among them costs no more memory. */
-static void judge_head(struct h1 *h, size_t arrived)
+static void check_head(struct h1 *h, size_t arrived)
 {
     struct http_server *s = server_of(h);
     const struct http1_request *q = &h->in.request;
@@ -456,7 +456,7 @@ static struct slice read_request(struct h1 *h, struct slice bytes)
         else if (event == HTTP1_WHOLE)
             hand_over(h, server_of(h)->options.on_request, buf_slice(&h->in.request.body));
         else if (event == HTTP1_HEAD)
-            judge_head(h, bytes.size);
+            check_head(h, bytes.size);
         else if (event != HTTP1_MORE)
             refuse_unread(h, event);
         if (event != HTTP1_HEAD || h->state != READS_BODY)
@@ -511,8 +511,8 @@ static void on_read(struct net_conn *net, struct slice bytes)
         h->discarded += bytes.size;
         if (h->discarded > HTTP_SERVER_DISCARD_BYTES)
             net_close(net_of(h), net, false);
-        else if (h->hears)
-            expect_within(h, LINGER_MS, NOBODYS);
+        else if (h->draining)
+            expect_within(h, LINGER_MS, UNCOUNTED);
         h->silent = false;
         return;
     }
@@ -557,9 +557,9 @@ static void on_client_end(struct net_conn *net)
     struct h1 *h = net->data;
     const bool streams_on = h->state == STREAMS && !h->ended;
     h->left = true;
-    h->hears = false;
+    h->draining = false;
     if (h->state == HANDED)
-        expect_within(h, LINGER_MS, NOBODYS);
+        expect_within(h, LINGER_MS, UNCOUNTED);
     else if (unsent(h) == 0 || streams_on || h->state == TUNNELS)
         net_close(net_of(h), net, false);
     else if (h->state != STREAMS && h->early.size == 0)
@@ -616,13 +616,13 @@ static void h1_look(struct connection *c, uint64_t now_ms)
         expect_taken(h);
         return;
     }
-    if (h->state == LAST && h->hears &&
+    if (h->state == LAST && h->draining &&
         !h->silent) { /* the loop may have been busy: input is read before the next check */
         h->silent = true;
         return;
     }
     h->deadline_ms = 0;
-    if (h->why != NOBODYS)
+    if (h->why != UNCOUNTED)
         http_server_hit(c->server, h->why);
     net_close(net_of(h), &c->net, false);
 }

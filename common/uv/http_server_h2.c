@@ -52,7 +52,7 @@ static struct connection *connection_of(const struct stream *s)
     return container_of(s->exchange.serving, struct h2, serving)->connection;
 }
 
-/* --- answers --- */
+/* --- responses --- */
 
 /* Connection-specific headers, which HTTP/2 forbids (RFC 9113, section 8.2.2). */
 static bool is_of_connections(struct slice name)

@@ -73,7 +73,7 @@ struct end {
     int fd;
     char *bytes; /* received from this end, not yet sent to the other */
     size_t begin, size;
-    bool said_all, told_all; /* EOF was read; EOF was passed on */
+    bool eof_read, eof_sent; /* EOF was read; EOF was passed on */
 };
 
 struct pair {
@@ -141,13 +141,13 @@ static bool end_open(struct pair *p, enum side s, int fd)
 static bool carry(struct end *from, struct end *to)
 {
     for (unsigned round = 0; round < ROUNDS_MAX; round++) {
-        if (from->size == 0 && !from->said_all) {
+        if (from->size == 0 && !from->eof_read) {
             if (from->bytes == NULL)
                 from->bytes = mem_alloc(PIECE_BYTES);
             const ssize_t n = recv(from->fd, from->bytes, PIECE_BYTES, 0);
             if (n < 0)
                 return errno == EAGAIN || errno == EINTR;
-            from->said_all = n == 0;
+            from->eof_read = n == 0;
             from->begin = 0;
             from->size = (size_t)n;
         }
@@ -158,10 +158,10 @@ static bool carry(struct end *from, struct end *to)
             from->begin += (size_t)n;
             from->size -= (size_t)n;
         }
-        if (from->said_all && from->size == 0) {
-            if (!from->told_all)
+        if (from->eof_read && from->size == 0) {
+            if (!from->eof_sent)
                 (void)shutdown(to->fd, SHUT_WR); /* the peer may be gone, which its own read shows */
-            from->told_all = true;
+            from->eof_sent = true;
             return true;
         }
     }
@@ -175,7 +175,7 @@ static void await(struct pair *p)
     for (enum side s = 0; s < SIDES; s++) {
         const struct end *other = &p->ends[1 - s];
         struct end *e = &p->ends[s];
-        int events = (e->said_all || e->size > 0 ? 0 : UV_READABLE) | (other->size > 0 ? UV_WRITABLE : 0);
+        int events = (e->eof_read || e->size > 0 ? 0 : UV_READABLE) | (other->size > 0 ? UV_WRITABLE : 0);
         if (!p->connected) /* the client's input waits in the kernel */
             events = s == SERVER ? UV_WRITABLE : 0;
         if (e->size == 0 && e->bytes != NULL) { /* most connections are quiet most of the time */
@@ -234,7 +234,7 @@ static void on_end(uv_poll_t *poll, int status, int events)
         (void)events; /* both directions are tried: each ends separately */
         if (!carry(&p->ends[CLIENT], &p->ends[SERVER]) || !carry(&p->ends[SERVER], &p->ends[CLIENT]))
             pair_close(p, true);
-        else if (p->ends[CLIENT].told_all && p->ends[SERVER].told_all)
+        else if (p->ends[CLIENT].eof_sent && p->ends[SERVER].eof_sent)
             pair_close(p, false);
         else
             await(p);
@@ -358,7 +358,7 @@ static ssize_t receive(int fd, char *bytes, struct sockaddr_in *ret_from, struct
     return n;
 }
 
-static void on_answer(uv_poll_t *poll, int status, int events)
+static void on_response(uv_poll_t *poll, int status, int events)
 {
     struct flow *f = poll->data;
     char *bytes = mem_alloc(PIECE_BYTES);
@@ -392,7 +392,7 @@ static struct flow *flow_new(struct uv_carry *c, struct carry_address client)
         return NULL;
     }
     f->poll.data = f;
-    (void)uv_poll_start(&f->poll, UV_READABLE, on_answer);
+    (void)uv_poll_start(&f->poll, UV_READABLE, on_response);
     const uint64_t key = key_of(client);
     map_put(&c->flows, slice_of(&key, sizeof key), f);
     timer_init(&f->silence, look_for_silence);

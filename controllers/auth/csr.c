@@ -32,7 +32,7 @@ static bool uses(const struct json *csr, const char *usage)
 }
 
 /* Requires exactly these usages. "key encipherment" is optional, because only RSA keys use it. */
-static int judge_usages(const struct json *csr, const char *purpose, struct err *reterr)
+static int validate_usages(const struct json *csr, const char *purpose, struct err *reterr)
 {
     size_t n = 2u + uses(csr, "key encipherment");
     if (uses(csr, purpose) && uses(csr, "digital signature") && json_size(json_at(csr, "spec.usages")) == n)
@@ -42,7 +42,7 @@ static int judge_usages(const struct json *csr, const char *purpose, struct err 
                    client ? "client auth " : "", client ? "" : " server auth");
 }
 
-static int judge_node(const struct pki_csr *asked, struct err *reterr)
+static int validate_node(const struct pki_csr *asked, struct err *reterr)
 {
     if (asked->organization_count != 1 || strcmp(asked->organizations[0], "system:nodes") != 0)
         return err_set(reterr, ERR_INVALID, "subject organization is not system:nodes");
@@ -55,26 +55,26 @@ static int judge_node(const struct pki_csr *asked, struct err *reterr)
     return 0;
 }
 
-static int judge_kubelet_client(const struct json *csr, const struct pki_csr *asked, struct err *reterr)
+static int validate_kubelet_client(const struct json *csr, const struct pki_csr *asked, struct err *reterr)
 {
-    int code = judge_node(asked, reterr);
+    int code = validate_node(asked, reterr);
     if (code == 0 && asked->dns_name_count > 0)
         code = err_set(reterr, ERR_INVALID, "DNS subjectAltNames are not allowed");
     if (code == 0 && asked->address_count > 0)
         code = err_set(reterr, ERR_INVALID, "IP subjectAltNames are not allowed");
-    return code != 0 ? code : judge_usages(csr, "client auth", reterr);
+    return code != 0 ? code : validate_usages(csr, "client auth", reterr);
 }
 
-static int judge_kubelet_serving(const struct json *csr, const struct pki_csr *asked, struct err *reterr)
+static int validate_kubelet_serving(const struct json *csr, const struct pki_csr *asked, struct err *reterr)
 {
-    int code = judge_node(asked, reterr);
+    int code = validate_node(asked, reterr);
     if (code == 0 && asked->dns_name_count + asked->address_count == 0)
         code = err_set(reterr, ERR_INVALID, "DNS or IP subjectAltName is required");
-    return code != 0 ? code : judge_usages(csr, "server auth", reterr);
+    return code != 0 ? code : validate_usages(csr, "server auth", reterr);
 }
 
 /* Allows any subject, because the approver has checked it. */
-static int judge_client(const struct json *csr, const struct pki_csr *asked, struct err *reterr)
+static int validate_client(const struct json *csr, const struct pki_csr *asked, struct err *reterr)
 {
     struct json_iterator i = json_iterate(json_at(csr, "spec.usages"));
     (void)asked;
@@ -89,7 +89,7 @@ static int judge_client(const struct json *csr, const struct pki_csr *asked, str
                : err_set(reterr, ERR_INVALID, "missing required usage for client certificate: client auth");
 }
 
-static int judge_nothing(const struct json *csr, const struct pki_csr *asked, struct err *reterr)
+static int validate_nothing(const struct json *csr, const struct pki_csr *asked, struct err *reterr)
 {
     (void)csr, (void)asked, (void)reterr;
     return 0;
@@ -97,12 +97,12 @@ static int judge_nothing(const struct json *csr, const struct pki_csr *asked, st
 
 static const struct {
     const char *name;
-    int (*judge)(const struct json *csr, const struct pki_csr *asked, struct err *reterr);
+    int (*validate)(const struct json *csr, const struct pki_csr *asked, struct err *reterr);
 } signers[] = {
-    {CSR_CLIENT_SIGNER, judge_client},
-    {CSR_KUBELET_SIGNER, judge_kubelet_client},
-    {CSR_SERVING_SIGNER, judge_kubelet_serving},
-    {"kubernetes.io/legacy-unknown", judge_nothing},
+    {CSR_CLIENT_SIGNER, validate_client},
+    {CSR_KUBELET_SIGNER, validate_kubelet_client},
+    {CSR_SERVING_SIGNER, validate_kubelet_serving},
+    {"kubernetes.io/legacy-unknown", validate_nothing},
 };
 
 bool csr_signer_is_ours(struct slice signer)
@@ -113,11 +113,11 @@ bool csr_signer_is_ours(struct slice signer)
     return false;
 }
 
-int csr_judge(const struct json *csr, const struct pki_csr *asked, struct err *reterr)
+int csr_validate(const struct json *csr, const struct pki_csr *asked, struct err *reterr)
 {
     struct slice signer = json_string_at(csr, "spec.signerName");
     for (size_t i = 0; i < ARRAY_LEN(signers); i++)
         if (slice_is(signer, signers[i].name))
-            return signers[i].judge(csr, asked, reterr);
+            return signers[i].validate(csr, asked, reterr);
     return err_set(reterr, ERR_INVALID, "%.*s is not a built-in signer", SLICE_ARGS(signer));
 }

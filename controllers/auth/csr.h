@@ -26,6 +26,6 @@ bool csr_signer_is_ours(struct slice signer);
 int csr_read(const struct json *csr, struct arena *arena, struct buf *ret_pem, struct pki_csr *ret, struct err *reterr);
 
 /* Checks the request against the rules of its signer. ERR_INVALID with Kubernetes' message. */
-int csr_judge(const struct json *csr, const struct pki_csr *asked, struct err *reterr);
+int csr_validate(const struct json *csr, const struct pki_csr *asked, struct err *reterr);
 
 #endif

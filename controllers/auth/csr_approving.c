@@ -141,7 +141,7 @@ static void approving_reconcile(const struct view *v, struct slice key, struct p
     if (csr == NULL || csr_is_issued(csr) || csr_is(csr, "Approved") || csr_is(csr, "Denied") ||
         !csr_signer_is_ours(json_string_at(csr, "spec.signerName")))
         return;
-    if (csr_read(csr, &plan->arena, &pem, &asked, NULL) == 0 && csr_judge(csr, &asked, NULL) == 0)
+    if (csr_read(csr, &plan->arena, &pem, &asked, NULL) == 0 && csr_validate(csr, &asked, NULL) == 0)
         approve(v, plan, o, csr, &asked);
     buf_release(&pem);
 }

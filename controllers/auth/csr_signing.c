@@ -64,7 +64,7 @@ static void signing_reconcile(const struct view *v, struct slice key, struct pla
                         "The approved request cannot be signed: the controllers run without "
                         "--cluster-signing-cert-file and --cluster-signing-key-file.",
                         v->wall_us);
-    else if (csr_read(csr, &plan->arena, &pem, &asked, &why) != 0 || csr_judge(csr, &asked, &why) != 0)
+    else if (csr_read(csr, &plan->arena, &pem, &asked, &why) != 0 || csr_validate(csr, &asked, &why) != 0)
         refuse(v, plan, o, csr, why.message);
     else
         sign(v, plan, o, csr, buf_slice(&pem));

@@ -20,7 +20,7 @@ struct autoscaler_target {
     int64_t replicas; /* the current number */
 };
 
-struct autoscaler_wish {
+struct autoscaler_recommendation {
     int64_t replicas;
     const char *name;    /* "cpu resource utilization (percentage of request)" */
     struct json *status; /* of status.currentMetrics */
@@ -30,7 +30,8 @@ struct autoscaler_wish {
 };
 
 /* `metric` is one of spec.metrics. */
-void autoscaler_ask(const struct autoscaler_target *t, const struct json *metric, struct autoscaler_wish *ret);
+void autoscaler_ask(const struct autoscaler_target *t, const struct json *metric,
+                    struct autoscaler_recommendation *ret);
 
 /* --- pace --- */
 

@@ -231,7 +231,7 @@ static struct json *status_of(const struct counting *c, const char *type, const 
     return status;
 }
 
-static void fail(const struct counting *c, const char *reason, const char *why, struct autoscaler_wish *ret)
+static void fail(const struct counting *c, const char *reason, const char *why, struct autoscaler_recommendation *ret)
 {
     ret->reason = reason;
     ret->what = arena_printf(&c->target->plan->arena, "%.*s %s metric", SLICE_ARGS(c->resource),
@@ -241,7 +241,7 @@ static void fail(const struct counting *c, const char *reason, const char *why, 
 }
 
 static void ask_resource(const struct autoscaler_target *t, const struct json *metric, bool of_container,
-                         struct autoscaler_wish *ret)
+                         struct autoscaler_recommendation *ret)
 {
     const char *member = of_container ? "containerResource" : "resource";
     const char *reason = of_container ? "FailedGetContainerResourceMetric" : "FailedGetResourceMetric";
@@ -276,7 +276,7 @@ static void ask_resource(const struct autoscaler_target *t, const struct json *m
     mem_free(c.uses);
 }
 
-void autoscaler_ask(const struct autoscaler_target *t, const struct json *metric, struct autoscaler_wish *ret)
+void autoscaler_ask(const struct autoscaler_target *t, const struct json *metric, struct autoscaler_recommendation *ret)
 {
     static const struct {
         const char *type, *name, *what, *reason, *api;
@@ -286,7 +286,7 @@ void autoscaler_ask(const struct autoscaler_target *t, const struct json *metric
         {"External", "external.metric.name", "external metric", "FailedGetExternalMetric", "external"},
     };
     struct slice type = json_string_at(metric, "type");
-    *ret = (struct autoscaler_wish){0};
+    *ret = (struct autoscaler_recommendation){0};
     if (slice_is(type, "Resource") || slice_is(type, "ContainerResource"))
         ask_resource(t, metric, slice_is(type, "ContainerResource"), ret);
     for (size_t i = 0; i < ARRAY_LEN(others); i++)

@@ -207,13 +207,13 @@ static bool find_target(struct autoscaler *a)
 
 /* --- how many pods the metrics want --- */
 
-struct wishes {
-    struct autoscaler_wish most, wrong; /* the largest one, and the first that failed */
+struct recommendations {
+    struct autoscaler_recommendation most, wrong; /* the largest one, and the first that failed */
     size_t count, failed;
     struct json *statuses;
 };
 
-static void ask_all(struct autoscaler *a, const struct selector *selector, struct wishes *w)
+static void ask_all(struct autoscaler *a, const struct selector *selector, struct recommendations *w)
 {
     const struct autoscaler_target target = {.view = a->view,
                                              .plan = a->plan,
@@ -222,7 +222,7 @@ static void ask_all(struct autoscaler *a, const struct selector *selector, struc
                                              .replicas = a->pace.replicas};
     struct json_iterator i = json_iterate(json_get(a->spec, "metrics"));
     while (json_next(&i)) {
-        struct autoscaler_wish one;
+        struct autoscaler_recommendation one;
         autoscaler_ask(&target, i.value, &one);
         w->count++;
         if (one.reason != NULL) {
@@ -280,7 +280,7 @@ static bool is_alone(struct autoscaler *a, const struct selector *selector)
 }
 
 /* False if the result is unknown. A failed metric might require more pods, so it prevents a scale-down. */
-static bool want(struct autoscaler *a, struct wishes *w)
+static bool want(struct autoscaler *a, struct recommendations *w)
 {
     const struct selector *selector = a->selector;
     struct arena *arena = &a->plan->arena;
@@ -324,7 +324,7 @@ static void scale(struct autoscaler *a, int64_t replicas, const char *reason)
     autoscaler_moved(&a->pace, replicas);
 }
 
-static int64_t follow(struct autoscaler *a, const struct wishes *w)
+static int64_t follow(struct autoscaler *a, const struct recommendations *w)
 {
     struct autoscaler_step step;
     int64_t now = a->pace.replicas;
@@ -339,7 +339,7 @@ static int64_t follow(struct autoscaler *a, const struct wishes *w)
 }
 
 /* Returns the wanted number of replicas, or -1 if it is unknown. */
-static int64_t decide(struct autoscaler *a, struct wishes *w)
+static int64_t decide(struct autoscaler *a, struct recommendations *w)
 {
     const struct autoscaler_pace *p = &a->pace;
     if (p->replicas == 0 && p->least != 0) {
@@ -382,7 +382,7 @@ static void autoscaler_reconcile(const struct view *v, struct slice key, struct 
     a.annotations = json_copy(d, json_at(a.tree, "metadata.annotations"));
     a.annotations = a.annotations != NULL ? a.annotations : json_new_object(d);
     if (find_target(&a)) {
-        struct wishes w = {.statuses = json_new_array(d)};
+        struct recommendations w = {.statuses = json_new_array(d)};
         read_pace(&a);
         int64_t before = a.pace.replicas, replicas = decide(&a, &w);
         set_count(d, a.status, "currentReplicas", before);

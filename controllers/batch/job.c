@@ -189,7 +189,7 @@ static void reconcile(struct job *j)
     }
     start_or_suspend(j);
     job_count(j);
-    job_judge(j);
+    job_decide_end(j);
     if (j->end_type != NULL) {
         job_pods_end(j);
         finish(j);

@@ -58,6 +58,6 @@ void job_count(struct job *j);
 
 /* job_policy.c: pure. */
 enum job_failure job_failure_of(const struct json *spec, const struct json *pod, int64_t *ret_rule, char **ret_why);
-void job_judge(struct job *j); /* sets end_type, end_reason and end_message */
+void job_decide_end(struct job *j); /* sets end_type, end_reason and end_message */
 
 #endif

@@ -131,7 +131,7 @@ static bool is_past_deadline(struct job *j)
     return left_us <= 0;
 }
 
-void job_judge(struct job *j)
+void job_decide_end(struct job *j)
 {
     int64_t given_up = index_set_size(&j->given_up);
     if (j->end_type != NULL)

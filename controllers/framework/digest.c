@@ -239,7 +239,7 @@ void digest_account_token(struct slice json, struct buf *out)
     struct slice v[ARRAY_LEN(paths)], name, value;
     struct buf kept = {0};
     if (json_pick(json, paths, ARRAY_LEN(paths), v, NULL) != 0) {
-        buf_append_slice(out, json); /* whoever reads it finds out */
+        buf_append_slice(out, json); /* the reader reports the error */
         return;
     }
     buf_append_str(&kept, "{\"kind\":\"Secret\",\"apiVersion\":\"v1\"");
@@ -265,7 +265,7 @@ void digest_bootstrap_token(struct slice json, struct buf *out)
     struct slice v[ARRAY_LEN(paths)], name, value;
     struct buf kept = {0};
     if (json_pick(json, paths, ARRAY_LEN(paths), v, NULL) != 0) {
-        buf_append_slice(out, json); /* whoever reads it finds out */
+        buf_append_slice(out, json); /* the reader reports the error */
         return;
     }
     buf_append_str(&kept, "{\"kind\":\"Secret\",\"apiVersion\":\"v1\"");

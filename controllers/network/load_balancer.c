@@ -214,7 +214,7 @@ static void choose_address(struct balancing *b, struct balanced *s)
         s->why = "the address pool is exhausted";
 }
 
-/* --- the node that answers for an address --- */
+/* --- the node that announces an address --- */
 
 struct serving {
     const struct object *service;

@@ -13,7 +13,7 @@
 #define LOOK_AGAIN_MS 10000 /* the zone may have changed by then */
 
 struct zone {
-    const struct object *node; /* who asks */
+    const struct object *node; /* the node to decide on */
     struct slice region, name;
     bool any_ready;       /* in the whole cluster */
     size_t ready, silent; /* in the zone */

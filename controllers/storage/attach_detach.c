@@ -256,7 +256,7 @@ static void attach(const struct attaching *a, const char *name, struct slice nod
     plan_create(a->plan, ATTACHMENTS, (struct slice){0}, body);
 }
 
-static void tell_of_holder(const struct attaching *a, const struct object *pod)
+static void report_holder(const struct attaching *a, const struct object *pod)
 {
     plan_event_once(a->plan, plan_about(a->plan, "pods", pod), COMPONENT, "Warning", "FailedAttachVolume",
                     arena_printf(&a->plan->arena,
@@ -283,7 +283,7 @@ static void attach_to_users(struct attaching *a)
             searched = true;
         }
         if (a->holder.size > 0 && !slice_equal(a->holder, node)) {
-            tell_of_holder(a, a->users[i]);
+            report_holder(a, a->users[i]);
             continue;
         }
         json_set_bool(a->plan->doc, planned, name, true);

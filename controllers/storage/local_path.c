@@ -11,9 +11,9 @@
 #include "controllers/storage/volumes.h"
 
 #define COMPONENT LOCAL_PATH_PROVISIONER
-#define FOLDER "keelson.io/volumes-folder" /* on a Node: its volume directory */
+#define DIRECTORY_ANNOTATION "keelson.io/volumes-folder" /* on a Node: its volume directory */
 #define HOSTNAME "kubernetes.io/hostname"
-#define FOLDER_MS 2000 /* the retry interval for a node without that annotation */
+#define DIRECTORY_RETRY_MS 2000 /* the retry interval for a node without that annotation */
 
 /* --- keys --- */
 
@@ -89,7 +89,7 @@ static void refuse(const struct provisioning *p, const char *why)
 }
 
 /* Nodes write their own annotations, so only a plain absolute path is accepted. */
-static bool is_folder(struct slice path)
+static bool is_directory_path(struct slice path)
 {
     struct slice rest = slice_from(path, path.size > 0);
     bool plain = path.size > 1 && path.data[0] == '/';
@@ -106,7 +106,7 @@ static struct slice hostname_of(const struct object *node)
     return label.size > 0 ? label : node->name;
 }
 
-static struct json *volume_on(const struct provisioning *p, const struct object *node, struct slice folder,
+static struct json *volume_on(const struct provisioning *p, const struct object *node, struct slice directory,
                               const char *name)
 {
     struct json_doc *d = p->plan->doc;
@@ -126,7 +126,7 @@ static struct json *volume_on(const struct provisioning *p, const struct object 
     ASSERT(rv == 0); /* names and labels have nothing that JSON escapes */
     struct json *spec = json_get(volume, "spec"), *ref = json_get(spec, "claimRef");
     json_set_str(d, json_get(spec, "hostPath"), "path",
-                 arena_printf(&p->plan->arena, "%.*s/%s", SLICE_ARGS(folder), name));
+                 arena_printf(&p->plan->arena, "%.*s/%s", SLICE_ARGS(directory), name));
     json_set_string(d, json_ensure_object(d, spec, "capacity"), "storage",
                     json_string_at(claim, "spec.resources.requests.storage"));
     json_set(d, spec, "accessModes", json_copy(d, json_at(claim, "spec.accessModes")));
@@ -140,15 +140,16 @@ static struct json *volume_on(const struct provisioning *p, const struct object 
 
 static void provision_on(const struct provisioning *p, const struct object *node)
 {
-    struct slice folder = volume_annotation(object_tree(node, p->plan->doc), FOLDER);
-    if (!is_folder(folder)) {
-        refuse(p, arena_printf(&p->plan->arena, "node \"%.*s\" has no volume directory in its annotation " FOLDER,
+    struct slice directory = volume_annotation(object_tree(node, p->plan->doc), DIRECTORY_ANNOTATION);
+    if (!is_directory_path(directory)) {
+        refuse(p, arena_printf(&p->plan->arena,
+                               "node \"%.*s\" has no volume directory in its annotation " DIRECTORY_ANNOTATION,
                                SLICE_ARGS(node->name)));
-        p->plan->again_ms = FOLDER_MS;
+        p->plan->again_ms = DIRECTORY_RETRY_MS;
         return;
     }
     char *name = arena_printf(&p->plan->arena, "pvc-%s", p->object->uid);
-    plan_create(p->plan, VOLUMES, (struct slice){0}, volume_on(p, node, folder, name));
+    plan_create(p->plan, VOLUMES, (struct slice){0}, volume_on(p, node, directory, name));
     plan_told(p->plan, &(struct plan_told){p->claim, COMPONENT, "ProvisioningSucceeded",
                                            arena_printf(&p->plan->arena, "Successfully provisioned volume %s", name),
                                            false, "ProvisioningFailed", failure(p, "")});
@@ -170,7 +171,7 @@ static void give_node_back(const struct provisioning *p, struct slice name)
     json_set(p->plan->doc, annotations, SELECTED_NODE, json_new_null(p->plan->doc));
     plan_patch_metadata(p->plan, CLAIMS, p->object, "annotations", annotations);
     if_node_is_gone(p->plan, name);
-    p->plan->again_ms = FOLDER_MS; /* the cache may not have the node yet */
+    p->plan->again_ms = DIRECTORY_RETRY_MS; /* the cache may not have the node yet */
 }
 
 static void claim_reconcile(const struct provisioning *p)

@@ -7,7 +7,7 @@
 
 #include <strings.h>
 
-#define ANSWER_BYTES_MAX (32 * 1024 * 1024)
+#define RESPONSE_BYTES_MAX (32 * 1024 * 1024)
 
 const struct json *extender_member(const struct json *object, const char *name)
 {
@@ -50,7 +50,7 @@ void extender_call_start(struct env *env, struct extender_call *c, const struct 
                                  .header_count = 1,
                                  .body = buf_slice(&c->body),
                                  .timeout_ms = e->timeout_ms,
-                                 .body_bytes_max = ANSWER_BYTES_MAX,
+                                 .body_bytes_max = RESPONSE_BYTES_MAX,
                                  .done = answered};
     http_call_start(&env->http, &c->http);
 }

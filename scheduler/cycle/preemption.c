@@ -49,7 +49,7 @@ static void reprieve(struct trial *t, bool violating)
 }
 
 /* True if the pod would fit without all pods of lower priority. It runs for every node, so it changes nothing. */
-static bool could_have_room(const struct cycle *c, uint32_t slot)
+static bool could_fit(const struct cycle *c, uint32_t slot)
 {
     const struct needs *wanted = &c->pod->requests;
     int64_t missing[NEEDS_MAX];
@@ -163,7 +163,7 @@ void preemption_find(struct cycle *c, struct preemption *ret, preemption_each_fn
     for (uint32_t i = 0; i < c->table->used && tried < most; i++) {
         const struct plugin *p = cycle_refused_at(c, i);
         t->node = c->snapshot->by_slot[i];
-        if (p == NULL || !p->eviction_helps || !could_have_room(c, i) || !look_at(t, &cost))
+        if (p == NULL || !p->eviction_helps || !could_fit(c, i) || !look_at(t, &cost))
             continue;
         tried++;
         if (each != NULL) {

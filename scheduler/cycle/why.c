@@ -11,7 +11,7 @@
 #define SORTS_MAX 8     /* kinds of refusal, by the set of refusing plugins */
 #define CLOSEST_MAX 4   /* of each sort */
 #define NAMES_MAX 3     /* names listed of equivalent nodes, and of pods */
-#define CHANGES_MAX 4   /* told of */
+#define CHANGES_MAX 4   /* that are reported */
 #define EVICTIONS_MAX 3 /* nodes on which evictions are simulated */
 #define WORDS_MAX 400   /* bytes of the explanation for one node */
 

@@ -90,7 +90,7 @@ void scheduler_metrics_ended(struct scheduler_metrics *m, struct slice pod, enum
         return;
     }
     observe(&m->pod_attempts, &of_attempts, p->attempts);
-    observe(&m->pod_ns[MIN(p->attempts, (unsigned)ATTEMPTS_TOLD) - 1], &of_pod, seconds(p->since_ns, now_ns));
+    observe(&m->pod_ns[MIN(p->attempts, (unsigned)ATTEMPTS_LABEL_MAX) - 1], &of_pod, seconds(p->since_ns, now_ns));
     scheduler_metrics_forget(m, pod);
 }
 
@@ -137,9 +137,9 @@ static void print_pods(const struct scheduler_metrics *m, struct buf *out)
     print_type("pod_scheduling_attempts", "histogram", out);
     print_histogram("pod_scheduling_attempts", "", &m->pod_attempts, &of_attempts, out);
     print_type("pod_scheduling_sli_duration_seconds", "histogram", out);
-    for (size_t i = 0; i < ATTEMPTS_TOLD; i++) {
+    for (size_t i = 0; i < ATTEMPTS_LABEL_MAX; i++) {
         char labels[32];
-        (void)snprintf(labels, sizeof labels, "attempts=\"%zu%s\",", i + 1, i + 1 == ATTEMPTS_TOLD ? "+" : "");
+        (void)snprintf(labels, sizeof labels, "attempts=\"%zu%s\",", i + 1, i + 1 == ATTEMPTS_LABEL_MAX ? "+" : "");
         if (m->pod_ns[i].count > 0)
             print_histogram("pod_scheduling_sli_duration_seconds", labels, &m->pod_ns[i], &of_pod, out);
     }

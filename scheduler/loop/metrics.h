@@ -8,7 +8,7 @@
 #include "scheduler/cycle/framework.h"
 
 #define HISTOGRAM_BUCKETS_MAX 20
-#define ATTEMPTS_TOLD 15 /* pods with this many attempts or more share a label */
+#define ATTEMPTS_LABEL_MAX 15 /* pods with this many attempts or more share a label */
 
 struct histogram {
     uint64_t up_to[HISTOGRAM_BUCKETS_MAX], count;
@@ -30,7 +30,7 @@ enum incoming {
 /* Zero-initialised is empty. */
 struct scheduler_metrics {
     struct map pods; /* key → struct pending_pod * */
-    struct histogram attempts_ns[ATTEMPT_RESULTS], algorithm_ns, pod_ns[ATTEMPTS_TOLD], pod_attempts, victims;
+    struct histogram attempts_ns[ATTEMPT_RESULTS], algorithm_ns, pod_ns[ATTEMPTS_LABEL_MAX], pod_attempts, victims;
     uint64_t preemptions, incoming[INCOMINGS];
 };
 

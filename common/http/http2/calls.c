@@ -40,7 +40,7 @@ struct connection {
     size_t calls;
     uint64_t used_ms;
     unsigned tls_changes; /* of its credentials, when it was opened */
-    unsigned heard;       /* counts receptions from the server */
+    unsigned received;    /* counts receptions from the server */
     bool closing;
     struct list link;
 };
@@ -53,7 +53,7 @@ struct shared_call {
     struct http2_stream stream;
     struct timer limit;
     struct deferred over; /* it was canceled */
-    unsigned heard;       /* its connection's count when it was sent */
+    unsigned received;    /* its connection's count when it was sent */
     bool again;           /* this is a retry */
     struct list link;
 };
@@ -211,7 +211,7 @@ static void too_long(struct timer *t)
 {
     struct shared_call *s = container_of(t, struct shared_call, limit);
     struct connection *c = s->connection;
-    if (c->heard == s->heard && c->server->current == c)
+    if (c->received == s->received && c->server->current == c)
         c->server->current = NULL; /* the server seems dead: the next call reconnects */
     withdraw(s);
     call_end(s, ERR_TIMEOUT, &(struct err){.message = "timed out waiting for the response"});
@@ -226,7 +226,7 @@ static void on_header(struct http2_stream *stream, struct slice name, struct sli
 {
     struct shared_call *s = stream->data;
     struct http_call *c = s->call;
-    s->connection->heard++;
+    s->connection->received++;
     if (slice_is(name, ":status")) {
         c->http_status = 0;
         for (size_t i = 0; i < value.size && i < 3; i++)
@@ -241,7 +241,7 @@ static void on_data(struct http2_stream *stream, struct slice bytes)
 {
     struct shared_call *s = stream->data;
     struct http_call *c = s->call;
-    s->connection->heard++;
+    s->connection->received++;
     if (c->response.size + bytes.size <= (c->body_bytes_max != 0 ? c->body_bytes_max : HTTP_BODY_MAX)) {
         buf_append_slice(&c->response, bytes);
         return;
@@ -262,7 +262,7 @@ static void on_done(struct http2_stream *stream, int status, const struct err *w
     from->used_ms = now_ms;
     if (status != 0 && from->server->current == from)
         from->server->current = NULL; /* it is closing, or the server takes no more streams */
-    const bool kept = from->heard > 0;
+    const bool kept = from->received > 0;
     leave_connection(s);
     if (refused) {
         struct http2_calls *all = s->all;
@@ -315,7 +315,7 @@ static void send(struct shared_call *s)
     }
     s->connection = connection_of(s->server, clock_monotonic_ms(&s->all->env->clock));
     s->connection->calls++;
-    s->heard = s->connection->heard;
+    s->received = s->connection->received;
     s->stream = (struct http2_stream){.headers = headers,
                                       .header_count = n,
                                       .body = c->body,

@@ -44,7 +44,7 @@ void http2_guard_sent(struct http2_serving *s, size_t bytes)
 }
 
 /* nghttp2 handles most violations itself, and reveals them only through the frames that it sends. */
-void http2_guard_told(struct http2_serving *s, uint32_t code, bool ends_connection)
+void http2_guard_error_sent(struct http2_serving *s, uint32_t code, bool ends_connection)
 {
     const bool has_all_streams = s->exchange_count >= HTTP2_STREAMS_MAX;
     switch (code) {

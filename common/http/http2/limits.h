@@ -12,7 +12,7 @@
 #define HTTP2_LONG_BYTES_MAX (32 * 1024 * 1024)   /* of complete ones without a response; then no new turns */
 #define HTTP2_CONNECTION_WINDOW (8 * 1024 * 1024) /* in flight for all streams */
 
-/* Of answers. */
+/* Limits of responses. */
 #define HTTP2_UNSENT_MAX (256 * 1024)              /* in the connection's buffer; beyond it streams wait */
 #define HTTP2_UNREAD_BYTES_MAX (256 * 1024 * 1024) /* of all streams; from half of it on the connection is crowded */
 #define HTTP2_CROWDED_MS 30000     /* a crowded connection resets a stream that is unread for this long */

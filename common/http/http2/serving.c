@@ -5,10 +5,10 @@
 
 #include <nghttp2/nghttp2.h>
 
-#define PARTS 16                       /* pieces that are handled at once */
-#define OUT_KEPT_BYTES (64 * 1024)     /* a stream's larger buffer is freed when it is empty */
-#define SMALL_ANSWER_BYTES (16 * 1024) /* such a response is not reset for other streams' unread bytes */
-#define SETTINGS_COST 16               /* in idle frames: a new window size updates every stream */
+#define PARTS 16                         /* pieces that are handled at once */
+#define OUT_KEPT_BYTES (64 * 1024)       /* a stream's larger buffer is freed when it is empty */
+#define SMALL_RESPONSE_BYTES (16 * 1024) /* such a response is not reset for other streams' unread bytes */
+#define SETTINGS_COST 16                 /* in idle frames: a new window size updates every stream */
 
 static void flush_soon(struct http2_serving *s) { loop_defer(&s->env->loop, &s->flush); }
 
@@ -151,7 +151,7 @@ static ssize_t next_data(nghttp2_session *session, int32_t id, uint8_t *out, siz
 }
 
 /* If the response ended before the request did, tells the client to stop sending. */
-static void answer_sent(struct http2_serving *s, const nghttp2_frame_hd *head)
+static void response_sent(struct http2_serving *s, const nghttp2_frame_hd *head)
 {
     const struct http2_exchange *x = nghttp2_session_get_stream_user_data(s->session, head->stream_id);
     http2_guard_sent(s, head->length);
@@ -164,11 +164,11 @@ static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, v
 {
     (void)session;
     if (frame->hd.type == NGHTTP2_DATA || frame->hd.type == NGHTTP2_HEADERS)
-        answer_sent(arg, &frame->hd);
+        response_sent(arg, &frame->hd);
     else if (frame->hd.type == NGHTTP2_RST_STREAM)
-        http2_guard_told(arg, frame->rst_stream.error_code, false);
+        http2_guard_error_sent(arg, frame->rst_stream.error_code, false);
     else if (frame->hd.type == NGHTTP2_GOAWAY)
-        http2_guard_told(arg, frame->goaway.error_code, true);
+        http2_guard_error_sent(arg, frame->goaway.error_code, true);
     return go_on(arg);
 }
 
@@ -445,7 +445,7 @@ void http2_serving_farewell(struct http2_serving *s)
     s->is_over = true;
 }
 
-/* --- answers --- */
+/* --- responses --- */
 
 void http2_exchange_answer(struct http2_exchange *x, const struct http2_header *headers, size_t n, bool end)
 {
@@ -483,7 +483,7 @@ void http2_exchange_flush(struct http2_exchange *x)
     count_unsent(x);
     if (x->is_reset || x->serving->is_over) {
         drop_unsent(x);
-    } else if (x->serving->copied > HTTP2_UNREAD_BYTES_MAX && x->copied > SMALL_ANSWER_BYTES) {
+    } else if (x->serving->copied > HTTP2_UNREAD_BYTES_MAX && x->copied > SMALL_RESPONSE_BYTES) {
         http2_hit(x->serving, HTTP2_LIMIT_UNREAD_BYTES);
         http2_reset(x, NGHTTP2_ENHANCE_YOUR_CALM);
     } else if (x->idle && (http2_exchange_unsent(x) > 0 || x->ended)) {

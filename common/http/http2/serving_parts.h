@@ -22,7 +22,7 @@ void http2_windows_gone(struct http2_exchange *x);
 void http2_guard_begin(struct http2_serving *s);
 void http2_guard_reset(struct http2_serving *s); /* a stream was canceled or refused */
 void http2_guard_idle(struct http2_serving *s, uint32_t frames);
-void http2_guard_sent(struct http2_serving *s, size_t bytes);                        /* the size of a response frame */
-void http2_guard_told(struct http2_serving *s, uint32_t code, bool ends_connection); /* an error was sent */
+void http2_guard_sent(struct http2_serving *s, size_t bytes); /* the size of a response frame */
+void http2_guard_error_sent(struct http2_serving *s, uint32_t code, bool ends_connection); /* an error was sent */
 
 #endif

@@ -21,9 +21,9 @@ struct affinity {
     int64_t neighbours;                  /* counted in `beside` */
     bool own_kind;                       /* the pod matches its own affinity terms */
     struct tally unwelcome[TALLIES_MAX]; /* existing pods whose anti-affinity matches this pod */
-    size_t unwelcome_count;
-    struct tally wishes[TALLIES_MAX]; /* weights of preferred terms, of both sides */
-    size_t wish_count;
+    size_t repelling_count;
+    struct tally preferences[TALLIES_MAX]; /* weights of preferred terms, of both sides */
+    size_t preference_count;
 };
 
 struct looking {
@@ -110,7 +110,8 @@ static void look_at_own_terms(struct cycle *c, struct affinity *a)
             a->beside[a->beside_count++] = new_tally(c, t->key);
             continue;
         }
-        l.into = t->weight != 0 ? tally_by(c, a->wishes, &a->wish_count, t->key) : &a->apart[a->apart_count++];
+        l.into =
+            t->weight != 0 ? tally_by(c, a->preferences, &a->preference_count, t->key) : &a->apart[a->apart_count++];
         if (t->weight == 0)
             *l.into = new_tally(c, t->key);
         if (!t->nobody)
@@ -139,9 +140,9 @@ static void look_at_their_term(void *arg, const struct pod_group *group, const s
     if (!pod_term_matches(t, l->cycle->snapshot->namespaces, l->cycle->pod->namespace, l->cycle->pod->labels))
         return;
     if (t->apart && t->weight == 0)
-        count(&group->crowd, tally_by(l->cycle, a->unwelcome, &a->unwelcome_count, t->key), 1);
+        count(&group->crowd, tally_by(l->cycle, a->unwelcome, &a->repelling_count, t->key), 1);
     else
-        count(&group->crowd, tally_by(l->cycle, a->wishes, &a->wish_count, t->key),
+        count(&group->crowd, tally_by(l->cycle, a->preferences, &a->preference_count, t->key),
               t->apart        ? -t->weight
               : t->weight > 0 ? t->weight
                               : hard_weight(l->cycle->pod));
@@ -158,11 +159,11 @@ static enum pre_filter pre_filter(struct cycle *c, void **ret_state, const char 
     groups_asking_for(&c->snapshot->groups, c->pod->labels, look_at_their_term,
                       &(struct looking){.cycle = c, .state = a});
     pod_terms_release(&a->terms);
-    return a->beside_count + a->apart_count + a->unwelcome_count > 0 ? PRE_FILTER_LOOK : PRE_FILTER_SKIP;
+    return a->beside_count + a->apart_count + a->repelling_count > 0 ? PRE_FILTER_LOOK : PRE_FILTER_SKIP;
 }
 
 /* The first pod of a group with self-affinity may go anywhere. Otherwise none could ever be scheduled. */
-static bool has_company(const struct affinity *a, uint32_t slot)
+static bool has_required_affinity(const struct affinity *a, uint32_t slot)
 {
     bool all = true;
     for (size_t i = 0; i < a->beside_count; i++) {
@@ -184,11 +185,11 @@ static bool meets(const struct tally *all, size_t count, uint32_t slot)
 
 static const char *obstacle(const struct affinity *a, uint32_t slot)
 {
-    if (!has_company(a, slot))
+    if (!has_required_affinity(a, slot))
         return "node(s) didn't match pod affinity rules";
     if (meets(a->apart, a->apart_count, slot))
         return "node(s) didn't match pod anti-affinity rules";
-    if (meets(a->unwelcome, a->unwelcome_count, slot))
+    if (meets(a->unwelcome, a->repelling_count, slot))
         return "node(s) didn't satisfy existing pods anti-affinity rules";
     return NULL;
 }
@@ -221,7 +222,7 @@ static int64_t miss(struct cycle *c, void *state, const struct node_info *node, 
         sum += missing ? MISS_ONE : 0;
         *same = *same * 2 + missing;
     }
-    for (size_t i = 0; i < a->apart_count + a->unwelcome_count; i++) {
+    for (size_t i = 0; i < a->apart_count + a->repelling_count; i++) {
         const int32_t n = there(i < a->apart_count ? &a->apart[i] : &a->unwelcome[i - a->apart_count], node->slot);
         sum += MISS_ONE * MIN((int64_t)n, (int64_t)10);
         *same = *same * 31 + (uint64_t)n;
@@ -249,16 +250,16 @@ static void explain(struct cycle *c, void *state, const struct node_info *node, 
                        SLICE_ARGS(a->beside[i].key));
     for (size_t i = 0; i < a->apart_count; i++)
         say_pods(ret, &a->apart[i], node->slot, "this one has to be apart from");
-    for (size_t i = 0; i < a->unwelcome_count; i++)
+    for (size_t i = 0; i < a->repelling_count; i++)
         say_pods(ret, &a->unwelcome[i], node->slot, "will not have this one beside them");
 }
 
 static void rate_all(struct cycle *c, void *state, int32_t *ret)
 {
     const struct affinity *a = state;
-    for (size_t n = 0; n < a->wish_count; n++)
+    for (size_t n = 0; n < a->preference_count; n++)
         for (uint32_t i = 0; i < c->table->used; i++)
-            ret[i] += a->wishes[n].counts[a->wishes[n].domains->of[i]];
+            ret[i] += a->preferences[n].counts[a->preferences[n].domains->of[i]];
 }
 
 const struct plugin plugin_pod_affinity = {

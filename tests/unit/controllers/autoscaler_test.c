@@ -99,7 +99,7 @@ static int64_t wanted(struct fake_view *v, const char *metric, int64_t replicas,
     struct json *m;
     struct object *target = view_get(&v->view, "deployments.apps", SLICE("ns/web"));
     struct autoscaler_target t = {&v->view, p, SLICE("ns"), cache_selector(target), replicas};
-    struct autoscaler_wish w;
+    struct autoscaler_recommendation w;
     assert_ok(json_parse(p->doc, slice_str(metric), &m, NULL));
     autoscaler_ask(&t, m, &w);
     if (ret_reason != NULL)

@@ -25,7 +25,7 @@ struct fixture {
 };
 
 /* Each list holds one pod, which is called as its path. */
-static void on_answer(struct timer *t)
+static void on_response(struct timer *t)
 {
     struct answer *a = container_of(t, struct answer, timer);
     struct http_call *c = a->call;
@@ -55,7 +55,7 @@ static void start(void *impl, struct http_call *c)
         a++;
     assert_true(a < f->answers + POLL_LISTS_MAX);
     *a = (struct answer){.call = c, .f = f};
-    timer_init(&a->timer, on_answer);
+    timer_init(&a->timer, on_response);
     if (!f->silent)
         loop_timer_start(&f->d.env.loop, &a->timer, 5);
 }
