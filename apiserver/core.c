@@ -34,7 +34,7 @@ static void request_release(struct deferred *d)
     fair_leave(&r->share);
     write_free(r->write);
     list_free(r->list);
-    watch_free(r->watch);
+    watch_stream_free(r->watch);
     log_free(r->log);
     connection_free(r->connection);
     proxy_free(r->proxy);

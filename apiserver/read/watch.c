@@ -32,7 +32,7 @@ struct watch_stream {
     uint64_t timeout_ms;
 };
 
-void watch_free(struct watch_stream *w)
+void watch_stream_free(struct watch_stream *w)
 {
     if (w == NULL)
         return;
