@@ -9,7 +9,7 @@
 static const char *const first_names[RESOURCE_OTHERS] = {"cpu", "memory", "ephemeral-storage", "pods"};
 static const char *const first_lacks[RESOURCE_OTHERS] = {"Insufficient cpu", "Insufficient memory",
                                                          "Insufficient ephemeral-storage", "Too many pods"};
-#define BEYOND "more kinds of resources than are told apart"
+#define BEYOND "too many distinct resource names"
 
 void table_release(struct table *t)
 {

@@ -146,7 +146,7 @@ static void explain(struct cycle *c, void *state, const struct node_info *node, 
     if (!helps)
         buf_reset(&ret->change);
     if (ret->says.size == 0)
-        buf_append_str(&ret->says, "is in no term of the pod's node affinity");
+        buf_append_str(&ret->says, "matches no term of the pod's node affinity");
     buf_release(&wanted);
 }
 

@@ -20,7 +20,7 @@ static void explain(struct cycle *c, void *state, const struct node_info *node, 
 {
     (void)c, (void)state, (void)node;
     buf_append_str(&ret->says, "is cordoned");
-    buf_append_str(&ret->change, "the end of the cordon");
+    buf_append_str(&ret->change, "removing the cordon");
 }
 
 const struct plugin plugin_node_unschedulable = {

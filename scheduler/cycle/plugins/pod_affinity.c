@@ -246,12 +246,12 @@ static void explain(struct cycle *c, void *state, const struct node_info *node, 
     const bool may_be_first = a->neighbours == 0 && a->own_kind;
     for (size_t i = 0; i < a->beside_count; i++)
         if (a->beside[i].domains->of[node->slot] == 0 || (there(&a->beside[i], node->slot) == 0 && !may_be_first))
-            buf_printf(says, "%sno pod that this one has to be beside is in its %.*s", says->size > 0 ? ", " : "",
+            buf_printf(says, "%sno pod in its %.*s satisfies the pod's affinity", says->size > 0 ? ", " : "",
                        SLICE_ARGS(a->beside[i].key));
     for (size_t i = 0; i < a->apart_count; i++)
-        say_pods(ret, &a->apart[i], node->slot, "this one has to be apart from");
+        say_pods(ret, &a->apart[i], node->slot, "this pod's anti-affinity excludes");
     for (size_t i = 0; i < a->repelling_count; i++)
-        say_pods(ret, &a->unwelcome[i], node->slot, "will not have this one beside them");
+        say_pods(ret, &a->unwelcome[i], node->slot, "cannot run beside this pod");
 }
 
 static void rate_all(struct cycle *c, void *state, int32_t *ret)

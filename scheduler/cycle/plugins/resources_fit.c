@@ -91,7 +91,7 @@ static void explain(struct cycle *c, void *state, const struct node_info *node, 
         if (want->kind == RESOURCE_PODS) {
             const int64_t room = c->table->room[RESOURCE_PODS] == NULL ? 0 : c->table->room[RESOURCE_PODS][node->slot];
             buf_printf(&ret->says, "has %" PRId64 " of %" PRId64 " pods", room - free, room);
-            buf_append_str(&ret->change, "room for 1 more pod");
+            buf_append_str(&ret->change, "capacity for 1 more pod");
             continue;
         }
         buf_append_str(&ret->says, "needs ");

@@ -234,7 +234,7 @@ static void explain(struct cycle *c, void *state, const struct node_info *node, 
             ret->of_pod = false;
             continue;
         }
-        buf_printf(&ret->says, "has %d such pods in its %.*s where the fewest are %d, and maxSkew is %d",
+        buf_printf(&ret->says, "has %d matching pods in its %.*s, the minimum is %d, and maxSkew is %d",
                    MAX(t->counts[d], 0), SLICE_ARGS(t->key), t->least, t->skew);
         buf_printf(&ret->change, "a maxSkew of %d by %.*s", t->skew + excess(t, node->slot), SLICE_ARGS(t->key));
     }

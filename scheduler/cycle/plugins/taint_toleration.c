@@ -77,7 +77,7 @@ static void explain(struct cycle *c, void *state, const struct node_info *node, 
         buf_printf(&ret->says, "%s%.*s%s%.*s", ret->says.size > 0 ? ", " : "has an untolerated taint: ",
                    SLICE_ARGS(key), value.size > 0 ? "=" : "", SLICE_ARGS(value));
         buf_printf(&ret->change, "%s%s %.*s%s%.*s", ret->change.size > 0 ? " and " : "",
-                   of_node ? "the end of the taint" : "a toleration of", SLICE_ARGS(key), value.size > 0 ? "=" : "",
+                   of_node ? "removing the taint" : "a toleration of", SLICE_ARGS(key), value.size > 0 ? "=" : "",
                    SLICE_ARGS(value));
         ret->of_pod &= !of_node;
     }

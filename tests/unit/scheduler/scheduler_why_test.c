@@ -127,7 +127,7 @@ static void tells_of_all_that_a_node_lacks(void **state)
     assert_said(why, 2, "has an untolerated taint: node.kubernetes.io/not-ready");
     assert_said(why, 3, "has an untolerated taint: dedicated=db; needs 2 CPU, 1.5 free");
     assert_change(why, 0, "a toleration of dedicated=db for a");
-    assert_change(why, 1, "the end of the cordon on c");
+    assert_change(why, 1, "removing the cordon on c");
     assert_change(why, 2, "a toleration of dedicated=db and 500m more CPU on b");
     json_doc_free(d);
     snapshot_release(&s);
@@ -147,7 +147,7 @@ static void rounds_so_that_it_stays_true(void **state)
     placed(&s, ON("x", "a", ASKS("100m", "1Mi")));
     why = told(d, &s, POD(ASKS("100m", "1Mi")));
     assert_said(why, 0, "has 1 of 1 pods");
-    assert_change(why, 0, "room for 1 more pod on a");
+    assert_change(why, 0, "capacity for 1 more pod on a");
     assert_change(why, 1, "1 pod gone from a: ns/x");
     json_doc_free(d);
     snapshot_release(&s);
@@ -232,17 +232,17 @@ static void tells_of_other_pods(void **state)
     assert_said(why, 0, "host port 80/TCP is taken by ns/x");
     assert_change(why, 1, "1 pod gone from a: ns/x");
     why = told(d, &s, POD(APART));
-    assert_said(why, 1, "2 pods in its zone that this one has to be apart from");
+    assert_said(why, 1, "2 pods in its zone that this pod's anti-affinity excludes");
     assert_change(why, 1, "2 pods gone from a: ns/x, ns/y");
     why = told(d, &s, POD(BESIDE), "db");
-    assert_said(why, 0, "no pod that this one has to be beside is in its zone");
+    assert_said(why, 0, "no pod in its zone satisfies the pod's affinity");
     assert_int_equal(json_size(json_get(why, "changes")), 0);
     why = told(d, &s, POD(SPREAD));
-    assert_said(why, 1, "has 2 such pods in its zone where the fewest are 0, and maxSkew is 1");
+    assert_said(why, 1, "has 2 matching pods in its zone, the minimum is 0, and maxSkew is 1");
     assert_change(why, 1, "a maxSkew of 3 by zone for a");
     placed(&s, ON("z", "a", APART));
     why = told(d, &s, POD(""));
-    assert_said(why, 0, "1 pod in its zone that will not have this one beside them");
+    assert_said(why, 0, "1 pod in its zone that cannot run beside this pod");
     json_doc_free(d);
     snapshot_release(&s);
 }
