@@ -17,7 +17,7 @@ programs=$(tools/deps_kube.sh folder) # before the home becomes another
 . tests/e2e/lib/lib.sh
 [ -n "${KEELSON_GUIDES:-}" ] || { echo "no clones: KEELSON_GUIDES is not set"; exit 77; }
 [ -x "$programs/helm-4.2.0" ] || { echo "Helm is missing: make deps loads it where micromamba is"; exit 1; }
-[ "$(id -u)" = 0 ] || fail "this story needs root (network namespaces)"
+[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces)"
 table=$PWD/tests/cases/guides
 helm() { timeout 120 "$programs/helm-4.2.0" "$@" 2>&1; }
 

@@ -2,7 +2,7 @@
 # Requests from outside reach pods by the rules of Ingresses: hosts, paths, TLS, and no request lost while pods, rules and
 # certificates change. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this story needs root (network namespaces, containers)"
+[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 out=$(keelson up --masters 1 --ingress 2>&1) || fail "keelson up: $out"

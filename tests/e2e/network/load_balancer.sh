@@ -2,7 +2,7 @@
 # A Service of type LoadBalancer gets an address that answers on the network of the nodes; when its node dies, another one answers
 # for it. Waits out the node's real grace period of 40 s. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this story needs root (network namespaces, containers)"
+[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 out=$(keelson up --masters 1 --load-balancer 2>&1) || fail "keelson up: $out"

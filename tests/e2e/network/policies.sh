@@ -2,7 +2,7 @@
 # Network policies as people write them, and packets between real pods that pass or do not: on one node and between two,
 # new connections and established ones. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this story needs root (network namespaces, containers)"
+[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 out=$(keelson up --masters 1 2>&1) || fail "keelson up: $out"

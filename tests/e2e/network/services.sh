@@ -2,7 +2,7 @@
 # Services and cluster DNS as pods, nodes and people outside see them. All services but one have no selector and the story
 # writes their slices itself, so that it tells exactly which endpoint serves when. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this story needs root (network namespaces, containers)"
+[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 out=$(keelson up --masters 1 2>&1) || fail "keelson up: $out"

@@ -3,7 +3,7 @@
 # when the node's agent was killed meanwhile; a volume is staged once and taken back when its last pod is gone; what the driver refuses
 # is told by its name. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this story needs root (network namespaces, containers)"
+[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"

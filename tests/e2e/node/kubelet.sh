@@ -7,7 +7,7 @@ export KUBELET
 [ -x "$KUBELET" ] || { echo "FAILED: $KUBELET is missing: tools/deps.sh long loads it"; exit 1; }
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/containerd.bash
-[ "$(id -u)" = 0 ] || fail "this story needs root (network namespaces, containers)"
+[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 containerd_bin "$work/bin" tests/support/kubelet_node.sh
 bin=$work/bin

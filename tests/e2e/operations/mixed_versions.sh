@@ -5,7 +5,7 @@
 # without that commit the story is skipped. Needs root.
 old=$(tests/released/build.sh) || { echo "FAILED: tests/released/build.sh"; exit 1; }
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this story needs root (network namespaces, containers)"
+[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 export KEELSON_IMAGES=$PWD/build/images
 

@@ -2,7 +2,7 @@
 # A node dies with all its processes: it is told NotReady, its pods are evicted when their toleration is over and replaced on
 # the other node, services let go of them; it comes back clean. Waits out the node's real grace period of 40 s. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this story needs root (network namespaces, containers)"
+[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 out=$(keelson up --masters 1 2>&1) || fail "keelson up: $out"

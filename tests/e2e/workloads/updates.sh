@@ -3,7 +3,7 @@
 # read from the store's own history afterwards, so nothing is missed: never more pods than the surge allows, never fewer that
 # serve than may be missing, members in their order, each completion counted once. Nodes are hollow.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this story needs root (network namespaces)"
+[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces)"
 step "up"
 out=$(keelson up --masters 3 --nodes 0 2>&1) || fail "keelson up: $out"
 # shellcheck disable=SC1091 # written by keelson up
