@@ -1,5 +1,6 @@
 """What a program does with python3-etcd3, at the port that is the argument. It prints what it is answered, without what differs by nature:
 tests/e2e/etcd/etcd_python.sh compares that between a member and etcd."""
+
 import io
 import queue
 import sys

@@ -5,6 +5,7 @@
 The namespace must exist, and the image must have BusyBox. Prints a line for each check and exits with 1 at the first
 failure. tests/e2e/clients/client_streams.sh runs it.
 """
+
 import json
 import os
 import re

@@ -1,5 +1,6 @@
 """The parts of tests/differential/dns that speak DNS.
 
+Commands:
     objects                          prints the Services, Endpoints and pods that are asked about
     serve NAME ADDRESS               a DNS server outside the cluster
     settled ADDRESS                  exits with 0 once that server knows all endpoints

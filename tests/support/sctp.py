@@ -2,6 +2,7 @@
 
 usage: sctp.py send ADDRESS PORT | sctp.py await PORT SECONDS
 """
+
 import select
 import socket
 import struct
