@@ -192,6 +192,8 @@ void agent_runtime_report(struct nodeagent *a)
     a->report = report_new(&a->report_options);
 }
 
+void agent_runtime_report_close(struct nodeagent *a, void (*closed)(void *arg)) { report_close(a->report, closed, a); }
+
 static void runtime_closed(struct deferred *d)
 {
     struct nodeagent *a = container_of(d, struct fake, closed)->agent;
