@@ -141,12 +141,12 @@ static void the_node_agent_starts_no_pod_beyond_a_limit_and_stops_none(void **st
     struct sample_node *node = sample_node_start(&s.f->d.env, "iptables");
     direct_run_ms(&s.f->d, 5000);
     assert_int_equal(sample_node_containers(node), 1);
-    expect_warning(&s, "pod default/mounts has 513 volumeMounts in one container, and the limit is 512: create it");
-    expect_warning(&s, "pod default/devices has 513 volumeDevices in one container, and the limit is 512");
+    expect_warning(&s, "pod default/mounts has 513 volumeMounts in one container, but the limit is 512: re-create it");
+    expect_warning(&s, "pod default/devices has 513 volumeDevices in one container, but the limit is 512");
 
     store(&s, CORE "pods/running", "{'spec':{'volumes':['*',{'name':'v#','emptyDir':{}}]}}", 513);
     direct_run_ms(&s.f->d, 60000);
-    expect_warning(&s, "pod default/running has 513 volumes, and the limit is 512");
+    expect_warning(&s, "pod default/running has 513 volumes, but the limit is 512");
     expect_get(&s, CORE "pods/running", 200, "\"state\":{\"running\"");
     assert_int_equal(sample_node_containers(node), 1);
 
