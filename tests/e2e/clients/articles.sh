@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# check-all: clients
 # What tutorials have people type, on a running cluster: commands as they stand there, manifests of the same shape. Their images
 # come from a registry of the story's own, and are made of this machine's programs. What answers otherwise than tutorials say stands in
 # docs/internals/testing.md, with the reason. Needs root.
