@@ -66,5 +66,5 @@ part go $go_libraries
 if command -v micromamba >/dev/null; then
     part coredns 1.8.4
 elif [ ! -e "$folder/coredns" ]; then
-    echo "deps: cannot download CoreDNS without micromamba: its end-to-end test will be skipped"
+    echo "deps: cannot download CoreDNS without micromamba: make check-all needs it"
 fi

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Downloads programs that only tests use into the cache of tools/deps_clients.sh: Helm 3 and 4 and a newer kubectl, as
 # kube/helm-VERSION and kube/kubectl-VERSION; with `long` also Kubernetes' own kubelet and kube-proxy, for `make check-all` and comparative
-# benchmarks. They come from conda-forge through micromamba, which is optional: without it their end-to-end tests are skipped.
+# benchmarks. They come from conda-forge through micromamba, which only `make check-all` needs.
 #   deps_kube.sh [long]    downloads the missing ones, and prints nothing if all are present
 #   deps_kube.sh folder    prints their directory
 set -euo pipefail
@@ -20,7 +20,7 @@ trap 'rm -rf "$fresh"' EXIT
 for one in $programs; do
     IFS='=' read -r name package version <<<"$one"
     [ ! -x "$folder/$name-$version" ] || continue
-    command -v micromamba >/dev/null || { echo "deps: cannot download $name without micromamba: its end-to-end tests will be skipped"; exit 0; }
+    command -v micromamba >/dev/null || { echo "deps: cannot download $name without micromamba: make check-all needs it"; exit 0; }
     fresh=$(mktemp -d "$folder/new.XXXXXX")
     if ! micromamba create -y -p "$fresh/one" -c conda-forge "kubernetes-$package=$version" >"$fresh/log" 2>&1; then
         cat "$fresh/log" >&2
