@@ -118,3 +118,4 @@ put_programs 1 "$old" && upgrade 1
 follows_changes "after the master's rollback"
 put_programs 2 "$old" && upgrade 2
 follows_changes "after both rollbacks"
+put_programs 1 "$new" # the older `keelson down` does not know the netproxy of a master, and would leave it running
