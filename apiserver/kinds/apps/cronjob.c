@@ -63,17 +63,17 @@ static const struct field fields_job_template_spec[] = {
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Labels and annotations of the job."},
+     .doc = "Labels and annotations of the Job."},
     {.name = "spec",
      .type = FIELD_OBJECT,
      .object = &type_job_spec,
      .proto = 2,
      .flags = FIELD_ALWAYS,
-     .doc = "What the job should do."},
+     .doc = "Specification of the Job."},
     {.name = NULL},
 };
 static const struct type type_job_template_spec = {
-    .name = "JobTemplateSpec", .doc = "A job to be made.", .fields = fields_job_template_spec};
+    .name = "JobTemplateSpec", .doc = "Template from which Jobs are created.", .fields = fields_job_template_spec};
 
 static const struct field fields_cron_job_spec[] = {
     {.name = "schedule",
@@ -81,55 +81,55 @@ static const struct field fields_cron_job_spec[] = {
      .proto = 1,
      .flags = FIELD_REQUIRED,
      .check = check_schedule,
-     .doc = "When, as five fields of cron."},
+     .doc = "Schedule in five-field cron format."},
     {.name = "startingDeadlineSeconds",
      .type = FIELD_INT64,
      .proto = 2,
      .flags = FIELD_POINTER,
      .check = check_not_negative,
-     .doc = "Seconds a missed start may be made up for."},
+     .doc = "Seconds within which a missed run may still start."},
     {.name = "concurrencyPolicy",
      .type = FIELD_STRING,
      .proto = 3,
      .fallback = "\"Allow\"",
      .one_of = concurrency_policies,
-     .doc = "When the last job still runs: Allow, Forbid or Replace."},
+     .doc = "Policy if the previous Job is still running: Allow, Forbid or Replace."},
     {.name = "suspend",
      .type = FIELD_BOOL,
      .proto = 4,
      .flags = FIELD_POINTER,
      .fallback = "false",
-     .doc = "Start nothing for now."},
+     .doc = "Whether new runs are suspended."},
     {.name = "jobTemplate",
      .type = FIELD_OBJECT,
      .object = &type_job_template_spec,
      .proto = 5,
      .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "The job to start."},
+     .doc = "Template of the Jobs."},
     {.name = "successfulJobsHistoryLimit",
      .type = FIELD_INT32,
      .proto = 6,
      .flags = FIELD_POINTER,
      .fallback = "3",
      .check = check_not_negative,
-     .doc = "Finished jobs kept."},
+     .doc = "Number of successful Jobs to keep."},
     {.name = "failedJobsHistoryLimit",
      .type = FIELD_INT32,
      .proto = 7,
      .flags = FIELD_POINTER,
      .fallback = "1",
      .check = check_not_negative,
-     .doc = "Failed jobs kept."},
+     .doc = "Number of failed Jobs to keep."},
     {.name = "timeZone",
      .type = FIELD_STRING,
      .proto = 8,
      .flags = FIELD_POINTER,
      .check = check_time_zone,
-     .doc = "Time zone of the schedule; the controller's own when absent."},
+     .doc = "Time zone of the schedule. Default: the controller's time zone."},
     {.name = NULL},
 };
 static const struct type type_cron_job_spec = {
-    .name = "CronJobSpec", .doc = "A job and its times.", .fields = fields_cron_job_spec, .check = check_spec};
+    .name = "CronJobSpec", .doc = "Schedule and Job template.", .fields = fields_cron_job_spec, .check = check_spec};
 
 static const struct field fields_cron_job_status[] = {
     {.name = "active",
@@ -137,9 +137,9 @@ static const struct field fields_cron_job_status[] = {
      .shape = FIELD_LIST,
      .object = &type_object_reference,
      .proto = 1,
-     .doc = "Jobs that run."},
-    {.name = "lastScheduleTime", .type = FIELD_TIME, .proto = 4, .doc = "When a job was last started."},
-    {.name = "lastSuccessfulTime", .type = FIELD_TIME, .proto = 5, .doc = "When one last succeeded."},
+     .doc = "Running Jobs."},
+    {.name = "lastScheduleTime", .type = FIELD_TIME, .proto = 4, .doc = "When a Job was last started."},
+    {.name = "lastSuccessfulTime", .type = FIELD_TIME, .proto = 5, .doc = "When a Job last succeeded."},
     {.name = NULL},
 };
 static const struct type type_cron_job_status = {
@@ -147,29 +147,29 @@ static const struct type type_cron_job_status = {
 
 static const struct field fields_cron_job[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, labels and what else every object has."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "spec",
      .type = FIELD_OBJECT,
      .object = &type_cron_job_spec,
      .proto = 2,
      .flags = FIELD_ALWAYS,
-     .doc = "What is wanted."},
+     .doc = "Desired state."},
     {.name = "status",
      .type = FIELD_OBJECT,
      .object = &type_cron_job_status,
      .proto = 3,
      .flags = FIELD_ALWAYS,
-     .doc = "What was found; written by controllers."},
+     .doc = "Observed state, written by controllers."},
     {.name = NULL},
 };
 static const struct type type_cron_job = {
-    .name = "CronJob", .doc = "A job that is started again and again by a schedule.", .fields = fields_cron_job};
+    .name = "CronJob", .doc = "Runs a Job on a schedule.", .fields = fields_cron_job};
 
 static int check_name(struct slice name, struct err *reterr)
 {
@@ -180,11 +180,11 @@ static int check_name(struct slice name, struct err *reterr)
 
 static const struct column columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique within its namespace."},
-    {.name = "Schedule", .type = "string", .doc = "When, as five fields of cron."},
+    {.name = "Schedule", .type = "string", .doc = "Schedule in five-field cron format."},
     {.name = "Timezone", .type = "string", .doc = "Time zone of the schedule."},
-    {.name = "Suspend", .type = "boolean", .doc = "Whether it starts nothing for now."},
-    {.name = "Active", .type = "integer", .doc = "Jobs that run."},
-    {.name = "Last Schedule", .type = "string", .doc = "Time since a job was last started."},
+    {.name = "Suspend", .type = "boolean", .doc = "Whether new runs are suspended."},
+    {.name = "Active", .type = "integer", .doc = "Running Jobs."},
+    {.name = "Last Schedule", .type = "string", .doc = "Time since a Job was last started."},
     {.name = "Age", .type = "string", .doc = "Time since the object was created."},
     {.name = "Containers", .type = "string", .doc = "Names of the containers in the template.", .priority = 1},
     {.name = "Images", .type = "string", .doc = "Images of the containers in the template.", .priority = 1},
@@ -239,7 +239,7 @@ static void convert_nothing(struct json_doc *d, struct json *object) { (void)d, 
 /* A type of its own, so that the published schema tells the two kinds apart. */
 static const struct type type_cron_job_v1beta1 = {
     .name = "CronJob",
-    .doc = "A job that is started again and again by a schedule.",
+    .doc = "Runs a Job on a schedule.",
     .definition = "io.k8s.api.batch.v1beta1.CronJob",
     .fields = fields_cron_job,
 };

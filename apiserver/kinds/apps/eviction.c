@@ -6,13 +6,13 @@
 
 static const struct field fields_eviction[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "deleteOptions",
      .type = FIELD_OBJECT,
      .object = &type_delete_options,
@@ -21,7 +21,7 @@ static const struct field fields_eviction[] = {
     {.name = NULL},
 };
 static const struct type type_eviction = {.name = "Eviction",
-                                          .doc = "Asks that a pod leave its node, if disruption budgets allow it.",
+                                          .doc = "Evicts a pod if its PodDisruptionBudgets allow it.",
                                           .fields = fields_eviction};
 
 const struct kind kind_eviction = {

@@ -205,13 +205,13 @@ static const struct field fields_hpa_scaling_policy[] = {
      .proto = 1,
      .flags = FIELD_ZERO,
      .one_of = policy_types,
-     .doc = "Pods, or Percent of what there is."},
-    {.name = "value", .type = FIELD_INT32, .proto = 2, .flags = FIELD_ZERO, .doc = "How many of them."},
-    {.name = "periodSeconds", .type = FIELD_INT32, .proto = 3, .flags = FIELD_ZERO, .doc = "Within how many seconds."},
+     .doc = "Pods, or Percent of the current replicas."},
+    {.name = "value", .type = FIELD_INT32, .proto = 2, .flags = FIELD_ZERO, .doc = "Maximum change."},
+    {.name = "periodSeconds", .type = FIELD_INT32, .proto = 3, .flags = FIELD_ZERO, .doc = "Period of the limit, in seconds."},
     {.name = NULL},
 };
 static const struct type type_hpa_scaling_policy = {.name = "HPAScalingPolicy",
-                                                    .doc = "How fast the number of pods may change.",
+                                                    .doc = "A limit on the scaling rate.",
                                                     .fields = fields_hpa_scaling_policy,
                                                     .check = check_policy};
 
@@ -221,32 +221,32 @@ static const struct field fields_hpa_scaling_rules[] = {
      .proto = 1,
      .flags = FIELD_POINTER,
      .one_of = select_policies,
-     .doc = "Which policy counts: Max, Min, or Disabled."},
+     .doc = "Which policy applies: Max, Min or Disabled."},
     {.name = "policies",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
      .object = &type_hpa_scaling_policy,
      .proto = 2,
-     .flags = FIELD_ZERO | FIELD_OPTIONAL, .doc = "How fast it may change."},
+     .flags = FIELD_ZERO | FIELD_OPTIONAL, .doc = "Limits on the scaling rate."},
     {.name = "stabilizationWindowSeconds",
      .type = FIELD_INT32,
      .proto = 3,
      .flags = FIELD_POINTER,
-     .doc = "Seconds of past advice that are looked back on."},
+     .doc = "Seconds for which past recommendations are considered."},
     {.name = NULL},
 };
 static const struct type type_hpa_scaling_rules = {.name = "HPAScalingRules",
-                                                   .doc = "How the number of pods moves in one direction.",
+                                                   .doc = "Scaling rules for one direction.",
                                                    .fields = fields_hpa_scaling_rules,
                                                    .check = check_rules};
 
 static const struct field fields_horizontal_pod_autoscaler_behavior[] = {
-    {.name = "scaleUp", .type = FIELD_OBJECT, .object = &type_hpa_scaling_rules, .proto = 1, .doc = "Up."},
-    {.name = "scaleDown", .type = FIELD_OBJECT, .object = &type_hpa_scaling_rules, .proto = 2, .doc = "Down."},
+    {.name = "scaleUp", .type = FIELD_OBJECT, .object = &type_hpa_scaling_rules, .proto = 1, .doc = "Rules for scaling up."},
+    {.name = "scaleDown", .type = FIELD_OBJECT, .object = &type_hpa_scaling_rules, .proto = 2, .doc = "Rules for scaling down."},
     {.name = NULL},
 };
 static const struct type type_horizontal_pod_autoscaler_behavior = {.name = "HorizontalPodAutoscalerBehavior",
-                                                                    .doc = "How the number of pods moves.",
+                                                                    .doc = "Scaling behavior in both directions.",
                                                                     .fields =
                                                                         fields_horizontal_pod_autoscaler_behavior};
 
@@ -263,11 +263,11 @@ static const struct field fields_metric_target[] = {
      .type = FIELD_INT32,
      .proto = 4,
      .flags = FIELD_POINTER,
-     .doc = "Percent of what the pods request."},
+     .doc = "Percentage of the pods' requests."},
     {.name = NULL},
 };
 static const struct type type_metric_target = {
-    .name = "MetricTarget", .doc = "What a metric should be.", .fields = fields_metric_target, .check = check_target};
+    .name = "MetricTarget", .doc = "Target of a metric.", .fields = fields_metric_target, .check = check_target};
 
 static const struct field fields_container_resource_metric_source[] = {
     {.name = "name",
@@ -281,7 +281,7 @@ static const struct field fields_container_resource_metric_source[] = {
      .object = &type_metric_target,
      .proto = 2,
      .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "What it should be."},
+     .doc = "Target value."},
     {.name = "container",
      .type = FIELD_STRING,
      .proto = 3,
@@ -313,7 +313,7 @@ static const struct field fields_metric_identifier[] = {
      .type = FIELD_OBJECT,
      .object = &type_foreign_selector,
      .proto = 2,
-     .doc = "Labels it must carry."},
+     .doc = "Label selector of the metric."},
     {.name = NULL},
 };
 static const struct type type_metric_identifier = {
@@ -325,13 +325,13 @@ static const struct field fields_external_metric_source[] = {
      .object = &type_metric_identifier,
      .proto = 1,
      .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "Which one."},
+     .doc = "Identifies the metric."},
     {.name = "target",
      .type = FIELD_OBJECT,
      .object = &type_metric_target,
      .proto = 2,
      .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "What it should be."},
+     .doc = "Target value."},
     {.name = NULL},
 };
 static const struct type type_external_metric_source = {.name = "ExternalMetricSource",
@@ -354,19 +354,19 @@ static const struct field fields_object_metric_source[] = {
      .object = &type_cross_version_object_reference,
      .proto = 1,
      .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "The object."},
+     .doc = "Object that the metric describes."},
     {.name = "target",
      .type = FIELD_OBJECT,
      .object = &type_metric_target,
      .proto = 2,
      .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "What it should be."},
+     .doc = "Target value."},
     {.name = "metric",
      .type = FIELD_OBJECT,
      .object = &type_metric_identifier,
      .proto = 3,
      .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "Which one."},
+     .doc = "Identifies the metric."},
     {.name = NULL},
 };
 static const struct type type_object_metric_source = {
@@ -378,13 +378,13 @@ static const struct field fields_pods_metric_source[] = {
      .object = &type_metric_identifier,
      .proto = 1,
      .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "Which one."},
+     .doc = "Identifies the metric."},
     {.name = "target",
      .type = FIELD_OBJECT,
      .object = &type_metric_target,
      .proto = 2,
      .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "What it should be on average."},
+     .doc = "Target average value."},
     {.name = NULL},
 };
 static const struct type type_pods_metric_source = {
@@ -402,7 +402,7 @@ static const struct field fields_resource_metric_source[] = {
      .object = &type_metric_target,
      .proto = 2,
      .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "What it should be."},
+     .doc = "Target value."},
     {.name = NULL},
 };
 static const struct type type_resource_metric_source = {
@@ -452,47 +452,47 @@ static const struct field fields_horizontal_pod_autoscaler_spec[] = {
      .object = &type_cross_version_object_reference,
      .proto = 1,
      .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "What to scale."},
+     .doc = "Workload to scale."},
     {.name = "minReplicas",
      .type = FIELD_INT32,
      .proto = 2,
      .flags = FIELD_POINTER,
      .fallback = "1",
-     .doc = "Fewest pods."},
-    {.name = "maxReplicas", .type = FIELD_INT32, .proto = 3, .flags = FIELD_ZERO, .doc = "Most pods."},
+     .doc = "Minimum number of pods."},
+    {.name = "maxReplicas", .type = FIELD_INT32, .proto = 3, .flags = FIELD_ZERO, .doc = "Maximum number of pods."},
     {.name = "metrics",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
      .object = &type_metric_spec,
      .proto = 4,
-     .doc = "What to scale by; the largest answer counts."},
+     .doc = "Metrics to scale by; the highest replica count wins."},
     {.name = "behavior",
      .type = FIELD_OBJECT,
      .object = &type_horizontal_pod_autoscaler_behavior,
      .proto = 5,
-     .doc = "How the number of pods moves."},
+     .doc = "Scaling behavior in both directions."},
     {.name = NULL},
 };
 static const struct type type_horizontal_pod_autoscaler_spec = {.name = "HorizontalPodAutoscalerSpec",
-                                                                .doc = "What to scale, and by what.",
+                                                                .doc = "Desired state of an autoscaler.",
                                                                 .fields = fields_horizontal_pod_autoscaler_spec,
                                                                 .fill = fill_spec,
                                                                 .check = check_spec};
 
 static const struct field fields_horizontal_pod_autoscaler_condition[] = {
-    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "What it is about."},
+    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Type of the condition."},
     {.name = "status", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "True, False or Unknown."},
     {.name = "lastTransitionTime",
      .type = FIELD_TIME,
      .proto = 3,
      .flags = FIELD_ALWAYS,
-     .doc = "When the condition last changed."},
-    {.name = "reason", .type = FIELD_STRING, .proto = 4, .doc = "Why, as one word for programs."},
-    {.name = "message", .type = FIELD_STRING, .proto = 5, .doc = "Why, in words for people."},
+     .doc = "When the status last changed."},
+    {.name = "reason", .type = FIELD_STRING, .proto = 4, .doc = "Machine-readable reason, in one word."},
+    {.name = "message", .type = FIELD_STRING, .proto = 5, .doc = "Human-readable details."},
     {.name = NULL},
 };
 static const struct type type_horizontal_pod_autoscaler_condition = {.name = "HorizontalPodAutoscalerCondition",
-                                                                     .doc = "Something that holds of an autoscaler.",
+                                                                     .doc = "A condition of an autoscaler.",
                                                                      .fields =
                                                                          fields_horizontal_pod_autoscaler_condition};
 
@@ -503,11 +503,11 @@ static const struct field fields_metric_value_status[] = {
      .type = FIELD_INT32,
      .proto = 3,
      .flags = FIELD_POINTER,
-     .doc = "Percent of what the pods request."},
+     .doc = "Percentage of the pods' requests."},
     {.name = NULL},
 };
 static const struct type type_metric_value_status = {
-    .name = "MetricValueStatus", .doc = "What a metric is.", .fields = fields_metric_value_status};
+    .name = "MetricValueStatus", .doc = "Current value of a metric.", .fields = fields_metric_value_status};
 
 static const struct field fields_container_resource_metric_status[] = {
     {.name = "name", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Name of the resource."},
@@ -516,12 +516,12 @@ static const struct field fields_container_resource_metric_status[] = {
      .object = &type_metric_value_status,
      .proto = 2,
      .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "What it is."},
+     .doc = "Current value."},
     {.name = "container", .type = FIELD_STRING, .proto = 3, .flags = FIELD_ZERO, .doc = "Name of the container."},
     {.name = NULL},
 };
 static const struct type type_container_resource_metric_status = {.name = "ContainerResourceMetricStatus",
-                                                                  .doc = "What one container of each pod uses.",
+                                                                  .doc = "Resource usage of one container of each pod.",
                                                                   .fields = fields_container_resource_metric_status};
 
 static const struct field fields_external_metric_status[] = {
@@ -530,17 +530,17 @@ static const struct field fields_external_metric_status[] = {
      .object = &type_metric_identifier,
      .proto = 1,
      .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "Which one."},
+     .doc = "Identifies the metric."},
     {.name = "current",
      .type = FIELD_OBJECT,
      .object = &type_metric_value_status,
      .proto = 2,
      .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "What it is."},
+     .doc = "Current value."},
     {.name = NULL},
 };
 static const struct type type_external_metric_status = {.name = "ExternalMetricStatus",
-                                                        .doc = "A metric from outside the cluster, as found.",
+                                                        .doc = "Current value of an external metric.",
                                                         .fields = fields_external_metric_status};
 
 static const struct field fields_object_metric_status[] = {
@@ -549,23 +549,23 @@ static const struct field fields_object_metric_status[] = {
      .object = &type_metric_identifier,
      .proto = 1,
      .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "Which one."},
+     .doc = "Identifies the metric."},
     {.name = "current",
      .type = FIELD_OBJECT,
      .object = &type_metric_value_status,
      .proto = 2,
      .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "What it is."},
+     .doc = "Current value."},
     {.name = "describedObject",
      .type = FIELD_OBJECT,
      .object = &type_cross_version_object_reference,
      .proto = 3,
      .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "The object."},
+     .doc = "Object that the metric describes."},
     {.name = NULL},
 };
 static const struct type type_object_metric_status = {
-    .name = "ObjectMetricStatus", .doc = "A metric of one object, as found.", .fields = fields_object_metric_status};
+    .name = "ObjectMetricStatus", .doc = "Current value of an object's metric.", .fields = fields_object_metric_status};
 
 static const struct field fields_pods_metric_status[] = {
     {.name = "metric",
@@ -573,17 +573,17 @@ static const struct field fields_pods_metric_status[] = {
      .object = &type_metric_identifier,
      .proto = 1,
      .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "Which one."},
+     .doc = "Identifies the metric."},
     {.name = "current",
      .type = FIELD_OBJECT,
      .object = &type_metric_value_status,
      .proto = 2,
      .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "What it is on average."},
+     .doc = "Current average value."},
     {.name = NULL},
 };
 static const struct type type_pods_metric_status = {
-    .name = "PodsMetricStatus", .doc = "A metric of each pod, as found.", .fields = fields_pods_metric_status};
+    .name = "PodsMetricStatus", .doc = "Current value of a per-pod metric.", .fields = fields_pods_metric_status};
 
 static const struct field fields_resource_metric_status[] = {
     {.name = "name", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Name of the resource."},
@@ -592,11 +592,11 @@ static const struct field fields_resource_metric_status[] = {
      .object = &type_metric_value_status,
      .proto = 2,
      .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "What it is."},
+     .doc = "Current value."},
     {.name = NULL},
 };
 static const struct type type_resource_metric_status = {.name = "ResourceMetricStatus",
-                                                        .doc = "A resource that the pods use, as found.",
+                                                        .doc = "Current resource usage of the pods.",
                                                         .fields = fields_resource_metric_status};
 
 static const struct field fields_metric_status[] = {
@@ -629,33 +629,33 @@ static const struct field fields_metric_status[] = {
     {.name = NULL},
 };
 static const struct type type_metric_status = {
-    .name = "MetricStatus", .doc = "One metric as found.", .fields = fields_metric_status};
+    .name = "MetricStatus", .doc = "Current state of one metric.", .fields = fields_metric_status};
 
 static const struct field fields_horizontal_pod_autoscaler_status[] = {
     {.name = "observedGeneration",
      .type = FIELD_INT64,
      .proto = 1,
-     .doc = "The generation of the spec that the controller has acted on."},
+     .doc = "Generation last processed by the controller."},
     {.name = "lastScaleTime", .type = FIELD_TIME, .proto = 2, .doc = "When the number of pods was last changed."},
     {.name = "currentReplicas",
      .type = FIELD_INT32,
      .proto = 3,
      .check = check_not_negative,
-     .doc = "Pods there were."},
+     .doc = "Current number of pods."},
     {.name = "desiredReplicas",
      .type = FIELD_INT32,
      .proto = 4,
      .flags = FIELD_ZERO,
      .fallback = "0",
      .check = check_not_negative,
-     .doc = "Pods there should be."},
+     .doc = "Desired number of pods."},
     {.name = "currentMetrics",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
      .object = &type_metric_status,
      .proto = 5,
      .flags = FIELD_ALWAYS,
-     .doc = "The metrics as last found."},
+     .doc = "Last observed metrics."},
     {.name = "conditions",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -665,7 +665,7 @@ static const struct field fields_horizontal_pod_autoscaler_status[] = {
      .list_keys = "type",
      .patch = PATCH_MERGE,
      .merge_key = "type",
-     .doc = "What holds of the object now, one entry per type."},
+     .doc = "Current conditions, one per type."},
     {.name = NULL},
 };
 static const struct type type_horizontal_pod_autoscaler_status = {.name = "HorizontalPodAutoscalerStatus",
@@ -674,39 +674,39 @@ static const struct type type_horizontal_pod_autoscaler_status = {.name = "Horiz
 
 static const struct field fields_horizontal_pod_autoscaler[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, labels and what else every object has."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "spec",
      .type = FIELD_OBJECT,
      .object = &type_horizontal_pod_autoscaler_spec,
      .proto = 2,
      .flags = FIELD_ALWAYS,
-     .doc = "What is wanted."},
+     .doc = "Desired state."},
     {.name = "status",
      .type = FIELD_OBJECT,
      .object = &type_horizontal_pod_autoscaler_status,
      .proto = 3,
      .flags = FIELD_ALWAYS,
-     .doc = "What was found; written by controllers."},
+     .doc = "Observed state, written by controllers."},
     {.name = NULL},
 };
 static const struct type type_horizontal_pod_autoscaler = {
     .name = "HorizontalPodAutoscaler",
-    .doc = "Changes the number of pods of a workload by what they are asked to do.",
+    .doc = "Scales a workload based on metrics.",
     .fields = fields_horizontal_pod_autoscaler};
 
 const struct column hpa_columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique within its namespace."},
-    {.name = "Reference", .type = "string", .doc = "What is scaled."},
-    {.name = "Targets", .type = "string", .doc = "Each metric: what it is, and what it should be."},
-    {.name = "MinPods", .type = "string", .doc = "Fewest pods."},
-    {.name = "MaxPods", .type = "string", .doc = "Most pods."},
-    {.name = "Replicas", .type = "string", .doc = "Pods there were when it last looked."},
+    {.name = "Reference", .type = "string", .doc = "Workload to scale."},
+    {.name = "Targets", .type = "string", .doc = "Current and target value of each metric."},
+    {.name = "MinPods", .type = "string", .doc = "Minimum number of pods."},
+    {.name = "MaxPods", .type = "string", .doc = "Maximum number of pods."},
+    {.name = "Replicas", .type = "string", .doc = "Last observed number of pods."},
     {.name = "Age", .type = "string", .doc = "Time since the object was created."},
     {.name = NULL},
 };

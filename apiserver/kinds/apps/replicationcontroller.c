@@ -14,23 +14,23 @@ static const struct field fields_replication_controller_spec[] = {
      .flags = FIELD_POINTER,
      .fallback = "1",
      .check = check_not_negative,
-     .doc = "How many."},
+     .doc = "Desired number of pods."},
     {.name = "selector",
      .type = FIELD_STRING,
      .shape = FIELD_MAP,
      .proto = 2,
      .flags = FIELD_ATOMIC,
-     .doc = "Labels by which its pods are found."},
+     .doc = "Label selector of the pods."},
     {.name = "template",
      .type = FIELD_OBJECT,
      .object = &type_pod_template_spec,
      .proto = 3,
-     .doc = "What the pods look like."},
+     .doc = "Template of the pods."},
     {.name = "minReadySeconds",
      .type = FIELD_INT32,
      .proto = 4,
      .check = check_not_negative,
-     .doc = "Seconds a pod has to be ready before it counts as available."},
+     .doc = "Seconds a pod must be ready before it counts as available."},
     {.name = NULL},
 };
 /* The template's labels stand in for a selector that is not given. */
@@ -67,26 +67,26 @@ static void check_spec(struct check *c, const struct json *v)
 }
 
 static const struct type type_replication_controller_spec = {.name = "ReplicationControllerSpec",
-                                                             .doc = "Which pods there should be.",
+                                                             .doc = "Desired state of the workload.",
                                                              .fields = fields_replication_controller_spec,
                                                              .fill = fill_spec,
                                                              .check = check_spec};
 
 static const struct field fields_replication_controller_condition[] = {
-    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "What the condition is about."},
+    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Type of the condition."},
     {.name = "status", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "True, False or Unknown."},
     {.name = "lastTransitionTime",
      .type = FIELD_TIME,
      .proto = 3,
      .flags = FIELD_ALWAYS,
      .doc = "When the status last changed."},
-    {.name = "reason", .type = FIELD_STRING, .proto = 4, .doc = "One word, for machines, why it is so."},
-    {.name = "message", .type = FIELD_STRING, .proto = 5, .doc = "What a person should know about it."},
+    {.name = "reason", .type = FIELD_STRING, .proto = 4, .doc = "Machine-readable reason, in one word."},
+    {.name = "message", .type = FIELD_STRING, .proto = 5, .doc = "Human-readable details."},
     {.name = NULL},
 };
 static const struct type type_replication_controller_condition = {
     .name = "ReplicationControllerCondition",
-    .doc = "One thing that holds, or does not, of a replication controller.",
+    .doc = "A condition of a ReplicationController.",
     .fields = fields_replication_controller_condition};
 
 static const struct field fields_replication_controller_status[] = {
@@ -95,7 +95,7 @@ static const struct field fields_replication_controller_status[] = {
      .proto = 1,
      .flags = FIELD_ZERO,
      .fallback = "0",
-     .check = check_not_negative, .doc = "Pods that are there."},
+     .check = check_not_negative, .doc = "Current number of pods."},
     {.name = "fullyLabeledReplicas",
      .type = FIELD_INT32,
      .proto = 2,
@@ -103,9 +103,9 @@ static const struct field fields_replication_controller_status[] = {
     {.name = "observedGeneration",
      .type = FIELD_INT64,
      .proto = 3,
-     .doc = "Generation of the controller that this is about."},
+     .doc = "Generation last processed by the controller."},
     {.name = "readyReplicas", .type = FIELD_INT32, .proto = 4, .check = check_not_negative, .doc = "Pods that are ready."},
-    {.name = "availableReplicas", .type = FIELD_INT32, .proto = 5, .check = check_not_negative, .doc = "Pods that have been ready for long enough."},
+    {.name = "availableReplicas", .type = FIELD_INT32, .proto = 5, .check = check_not_negative, .doc = "Pods ready for at least minReadySeconds."},
     {.name = "conditions",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -115,34 +115,34 @@ static const struct field fields_replication_controller_status[] = {
      .list_keys = "type",
      .patch = PATCH_MERGE,
      .merge_key = "type",
-     .doc = "What holds of the object, one entry per type."},
+     .doc = "Current conditions, one per type."},
     {.name = NULL},
 };
 static const struct type type_replication_controller_status = {.name = "ReplicationControllerStatus",
-                                                               .doc = "Which pods there are.",
+                                                               .doc = "Observed state of the workload.",
                                                                .fields = fields_replication_controller_status, .check = check_replica_counts};
 
 static const struct field fields_replication_controller[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "spec",
      .type = FIELD_OBJECT,
      .object = &type_replication_controller_spec,
      .proto = 2,
      .flags = FIELD_ALWAYS,
-     .doc = "What is wanted."},
+     .doc = "Desired state."},
     {.name = "status",
      .type = FIELD_OBJECT,
      .object = &type_replication_controller_status,
      .proto = 3,
      .flags = FIELD_ALWAYS,
-     .doc = "What was last seen of it; written by controllers."},
+     .doc = "Observed state, written by controllers."},
     {.name = NULL},
 };
 static void fill_labels(struct json_doc *d, struct json *v)
@@ -153,14 +153,14 @@ static void fill_labels(struct json_doc *d, struct json *v)
 }
 
 static const struct type type_replication_controller = {.name = "ReplicationController",
-                                                        .doc = "The forerunner of replica sets.",
+                                                        .doc = "The predecessor of ReplicaSet.",
                                                         .fields = fields_replication_controller,
                                                         .fill = fill_labels};
 
 static const struct column columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique within its namespace."},
-    {.name = "Desired", .type = "integer", .doc = "Pods wanted."},
-    {.name = "Current", .type = "integer", .doc = "Pods that exist."},
+    {.name = "Desired", .type = "integer", .doc = "Desired number of pods."},
+    {.name = "Current", .type = "integer", .doc = "Current number of pods."},
     {.name = "Ready", .type = "integer", .doc = "Pods that are ready."},
     {.name = "Age", .type = "string", .doc = "Time since the object was created."},
     {.name = "Containers", .type = "string", .doc = "Names of the containers in the template.", .priority = 1},

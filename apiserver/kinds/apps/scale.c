@@ -5,41 +5,41 @@
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_scale_spec[] = {
-    {.name = "replicas", .type = FIELD_INT32, .proto = 1, .check = check_not_negative, .doc = "How many."},
+    {.name = "replicas", .type = FIELD_INT32, .proto = 1, .check = check_not_negative, .doc = "Desired number of pods."},
     {.name = NULL},
 };
 static const struct type type_scale_spec = {
-    .name = "ScaleSpec", .doc = "How many pods there should be.", .fields = fields_scale_spec};
+    .name = "ScaleSpec", .doc = "Desired number of pods.", .fields = fields_scale_spec};
 
 static const struct field fields_scale_status[] = {
-    {.name = "replicas", .type = FIELD_INT32, .proto = 1, .flags = FIELD_ZERO, .doc = "How many."},
+    {.name = "replicas", .type = FIELD_INT32, .proto = 1, .flags = FIELD_ZERO, .doc = "Desired number of pods."},
     {.name = "selector", .type = FIELD_STRING, .proto = 2, .doc = "Labels of the pods, as text."},
     {.name = NULL},
 };
 static const struct type type_scale_status = {
-    .name = "ScaleStatus", .doc = "How many pods there are.", .fields = fields_scale_status};
+    .name = "ScaleStatus", .doc = "Current number of pods.", .fields = fields_scale_status};
 
 static const struct field fields_scale[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "spec",
      .type = FIELD_OBJECT,
      .object = &type_scale_spec,
      .proto = 2,
      .flags = FIELD_ALWAYS,
-     .doc = "What is wanted."},
+     .doc = "Desired state."},
     {.name = "status",
      .type = FIELD_OBJECT,
      .object = &type_scale_status,
      .proto = 3,
      .flags = FIELD_ALWAYS,
-     .doc = "What was last seen of it; written by controllers."},
+     .doc = "Observed state, written by controllers."},
     {.name = NULL},
 };
 const struct type type_scale = {.name = "Scale", .doc = "The number of pods of a workload.", .fields = fields_scale};

@@ -53,9 +53,9 @@ static const struct field fields_certificate_signing_request_spec[] = {
      .proto = 1,
      .flags = FIELD_REQUIRED | FIELD_TOLD,
      .check = check_request,
-     .doc = "The request for a certificate (PKCS#10) in PEM."},
+     .doc = "Certificate request (PKCS#10) in PEM."},
     {.name = "username", .type = FIELD_STRING, .proto = 2, .doc = "Name of the requester; set by the server."},
-    {.name = "uid", .type = FIELD_STRING, .proto = 3, .doc = "Unique id of the requester; set by the server."},
+    {.name = "uid", .type = FIELD_STRING, .proto = 3, .doc = "UID of the requester; set by the server."},
     {.name = "groups",
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
@@ -66,37 +66,37 @@ static const struct field fields_certificate_signing_request_spec[] = {
      .shape = FIELD_LIST,
      .proto = 5,
      .check = check_usages,
-     .doc = "What the key will be used for, such as \"client auth\"."},
+     .doc = "Key usages, such as \"client auth\"."},
     {.name = "extra",
      .type = FIELD_RAW,
      .shape = FIELD_MAP,
      .proto = 6,
-     .doc = "Further attributes of the requester; set by the server."},
+     .doc = "Additional attributes of the requester; set by the server."},
     {.name = "signerName",
      .type = FIELD_STRING,
      .proto = 7,
      .flags = FIELD_REQUIRED,
      .check = check_signer_name,
-     .doc = "Who shall sign: a domain and a path."},
+     .doc = "Requested signer: a domain and a path."},
     {.name = "expirationSeconds",
      .type = FIELD_INT32,
      .proto = 8,
      .flags = FIELD_POINTER,
      .check = check_seconds,
-     .doc = "How long the certificate should hold, in seconds, 600 at least; the signer may choose less."},
+     .doc = "Requested validity in seconds, at least 600. The signer may choose less."},
     {.name = NULL},
 };
 static const struct type type_certificate_signing_request_spec = {
     .name = "CertificateSigningRequestSpec",
-    .doc = "What certificate is asked for, and by whom.",
+    .doc = "The certificate request and its requester.",
     .fields = fields_certificate_signing_request_spec,
     .check = check_csr_spec,
 };
 
 static const struct field fields_certificate_signing_request_condition[] = {
     {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "Approved, Denied or Failed."},
-    {.name = "reason", .type = FIELD_STRING, .proto = 2, .doc = "One word, for machines, why it is so."},
-    {.name = "message", .type = FIELD_STRING, .proto = 3, .doc = "What a person should know about it."},
+    {.name = "reason", .type = FIELD_STRING, .proto = 2, .doc = "Machine-readable reason, in one word."},
+    {.name = "message", .type = FIELD_STRING, .proto = 3, .doc = "Human-readable details."},
     {.name = "lastUpdateTime",
      .type = FIELD_TIME,
      .proto = 4,
@@ -111,7 +111,7 @@ static const struct field fields_certificate_signing_request_condition[] = {
      .type = FIELD_STRING,
      .proto = 6,
      .flags = FIELD_REQUIRED,
-     .doc = "True, False or Unknown; of decisions always True."},
+     .doc = "True, False or Unknown; always True for a decision."},
     {.name = NULL},
 };
 static const struct type type_certificate_signing_request_condition = {
@@ -136,36 +136,36 @@ static const struct field fields_certificate_signing_request_status[] = {
 };
 static const struct type type_certificate_signing_request_status = {
     .name = "CertificateSigningRequestStatus",
-    .doc = "What has become of a request.",
+    .doc = "Outcome of the request.",
     .fields = fields_certificate_signing_request_status,
 };
 
 static const struct field fields_certificate_signing_request[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "spec",
      .type = FIELD_OBJECT,
      .object = &type_certificate_signing_request_spec,
      .proto = 2,
      .flags = FIELD_REQUIRED | FIELD_ALWAYS,
-     .doc = "What is wanted."},
+     .doc = "Desired state."},
     {.name = "status",
      .type = FIELD_OBJECT,
      .object = &type_certificate_signing_request_status,
      .proto = 3,
      .flags = FIELD_ALWAYS,
-     .doc = "What was last seen of it; written by controllers."},
+     .doc = "Observed state, written by controllers."},
     {.name = NULL},
 };
 static const struct type type_certificate_signing_request = {
     .name = "CertificateSigningRequest",
-    .doc = "Asks a signer for a certificate.",
+    .doc = "Requests a certificate from a signer.",
     .fields = fields_certificate_signing_request,
 };
 
@@ -396,10 +396,10 @@ static void prepare_update(struct json_doc *d, struct json *o, const struct json
 static const struct column columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique in the cluster."},
     {.name = "Age", .type = "string", .doc = "Time since the object was created."},
-    {.name = "SignerName", .type = "string", .doc = "Who is asked to sign."},
+    {.name = "SignerName", .type = "string", .doc = "Requested signer."},
     {.name = "Requestor", .type = "string", .doc = "The user who made the request."},
-    {.name = "RequestedDuration", .type = "string", .doc = "How long the certificate is to hold."},
-    {.name = "Condition", .type = "string", .doc = "What has become of it."},
+    {.name = "RequestedDuration", .type = "string", .doc = "Requested validity of the certificate."},
+    {.name = "Condition", .type = "string", .doc = "Outcome of the request."},
     {.name = NULL},
 };
 

@@ -13,39 +13,39 @@ static const struct field fields_aggregation_rule[] = {
      .shape = FIELD_LIST,
      .object = &type_label_selector,
      .proto = 1,
-     .flags = FIELD_REQUIRED | FIELD_OPTIONAL, .required = "at least one clusterRoleSelector required if aggregationRule is non-nil", .doc = "Labels of those roles; any selector that matches counts."},
+     .flags = FIELD_REQUIRED | FIELD_OPTIONAL, .required = "at least one clusterRoleSelector required if aggregationRule is non-nil", .doc = "Selectors of the ClusterRoles; one match is enough."},
     {.name = NULL},
 };
 static const struct type type_aggregation_rule = {
-    .name = "AggregationRule", .doc = "Other roles whose rules a role takes over.", .fields = fields_aggregation_rule};
+    .name = "AggregationRule", .doc = "Selects the ClusterRoles whose rules are aggregated.", .fields = fields_aggregation_rule};
 
 static const struct field fields_cluster_role[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "rules",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
      .object = &type_policy_rule,
      .proto = 2,
      .flags = FIELD_ALWAYS | FIELD_ZERO | FIELD_OPTIONAL,
-     .doc = "What is allowed."},
+     .doc = "Permissions of the role."},
     {.name = "aggregationRule",
      .type = FIELD_OBJECT,
      .object = &type_aggregation_rule,
      .proto = 3,
-     .doc = "Other roles whose rules are put here; none: rules are one's own."},
+     .doc = "Aggregates other ClusterRoles into `rules`. If unset, `rules` is set directly."},
     {.name = NULL},
 };
 static void check_object(struct check *c, const struct json *v) { check_policy_rules(c, json_get(v, "rules"), false); }
 
 static const struct type type_cluster_role = {.name = "ClusterRole",
-                                              .doc = "Rights in the whole cluster, which bindings grant.",
+                                              .doc = "Cluster-wide permissions, granted by bindings.",
                                               .fields = fields_cluster_role,
                                               .check = check_object};
 

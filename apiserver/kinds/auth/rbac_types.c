@@ -13,7 +13,7 @@ static const struct field fields_policy_rule[] = {
      .proto = 1,
      .flags = FIELD_REQUIRED,
      .required = "verbs must contain at least one value",
-     .doc = "What may be done; '*' for everything."},
+     .doc = "Allowed verbs; '*' for all."},
     {.name = "apiGroups",
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
@@ -28,16 +28,16 @@ static const struct field fields_policy_rule[] = {
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 4,
-     .doc = "Names of the objects; none: all."},
+     .doc = "Names of the objects. Default: all."},
     {.name = "nonResourceURLs",
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 5,
-     .doc = "Paths that are no resources; they may end with '*'."},
+     .doc = "Non-resource URL paths; they may end with '*'."},
     {.name = NULL},
 };
 const struct type type_policy_rule = {
-    .name = "PolicyRule", .doc = "Something that is allowed.", .fields = fields_policy_rule};
+    .name = "PolicyRule", .doc = "A set of permissions.", .fields = fields_policy_rule};
 
 static const struct field fields_role_ref[] = {
     {.name = "apiGroup",
@@ -59,9 +59,9 @@ static const struct field fields_subject[] = {
      .proto = 1,
      .flags = FIELD_REQUIRED,
      .doc = "User, Group or ServiceAccount."},
-    {.name = "apiGroup", .type = FIELD_STRING, .proto = 2, .doc = "Group of the kind; empty for service accounts."},
+    {.name = "apiGroup", .type = FIELD_STRING, .proto = 2, .doc = "Group of the kind; empty for ServiceAccounts."},
     {.name = "name", .type = FIELD_STRING, .proto = 3, .flags = FIELD_REQUIRED, .doc = "Name of the subject."},
-    {.name = "namespace", .type = FIELD_STRING, .proto = 4, .doc = "Namespace of a service account."},
+    {.name = "namespace", .type = FIELD_STRING, .proto = 4, .doc = "Namespace of a ServiceAccount."},
     {.name = NULL},
 };
 static void fill_subject(struct json_doc *d, struct json *v)
@@ -105,7 +105,7 @@ static void check_account_namespaces(struct check *c, const struct json *subject
 }
 
 const struct type type_subject = {.name = "Subject",
-                                  .doc = "Who gets rights.",
+                                  .doc = "A user, group or ServiceAccount.",
                                   .fields = fields_subject,
                                   .atomic = true,
                                   .fill = fill_subject,
@@ -208,10 +208,10 @@ const struct column role_columns[] = {
 };
 const struct column binding_columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique within its namespace."},
-    {.name = "Role", .type = "string", .doc = "Whose rules are granted."},
+    {.name = "Role", .type = "string", .doc = "Role that is granted."},
     {.name = "Age", .type = "string", .doc = "Time since the object was created."},
-    {.name = "Users", .type = "string", .doc = "Users it grants them to.", .priority = 1},
-    {.name = "Groups", .type = "string", .doc = "Groups it grants them to.", .priority = 1},
-    {.name = "ServiceAccounts", .type = "string", .doc = "Service accounts it grants them to.", .priority = 1},
+    {.name = "Users", .type = "string", .doc = "Users that are granted the role.", .priority = 1},
+    {.name = "Groups", .type = "string", .doc = "Groups that are granted the role.", .priority = 1},
+    {.name = "ServiceAccounts", .type = "string", .doc = "ServiceAccounts that are granted the role.", .priority = 1},
     {.name = NULL},
 };

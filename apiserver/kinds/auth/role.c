@@ -9,26 +9,26 @@
 
 static const struct field fields_role[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "rules",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
      .object = &type_policy_rule,
      .proto = 2,
      .flags = FIELD_ALWAYS | FIELD_ZERO | FIELD_OPTIONAL,
-     .doc = "What is allowed."},
+     .doc = "Permissions of the role."},
     {.name = NULL},
 };
 static void check_object(struct check *c, const struct json *v) { check_policy_rules(c, json_get(v, "rules"), true); }
 
 static const struct type type_role = {.name = "Role",
-                                      .doc = "Rights in one namespace, which bindings grant.",
+                                      .doc = "Permissions in one namespace, granted by bindings.",
                                       .fields = fields_role,
                                       .check = check_object};
 

@@ -9,7 +9,7 @@ static const struct field fields_self_subject_rules_review_spec[] = {
     {.name = NULL},
 };
 static const struct type type_self_subject_rules_review_spec = {
-    .name = "SelfSubjectRulesReviewSpec", .doc = "Where.", .fields = fields_self_subject_rules_review_spec};
+    .name = "SelfSubjectRulesReviewSpec", .doc = "The namespace to evaluate.", .fields = fields_self_subject_rules_review_spec};
 
 static const struct field fields_resource_rule[] = {
     {.name = "verbs",
@@ -17,7 +17,7 @@ static const struct field fields_resource_rule[] = {
      .shape = FIELD_LIST,
      .proto = 1,
      .flags = FIELD_ZERO,
-     .doc = "What may be done; '*' for everything."},
+     .doc = "Allowed verbs; '*' for all."},
     {.name = "apiGroups",
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
@@ -32,11 +32,11 @@ static const struct field fields_resource_rule[] = {
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 4,
-     .doc = "Names of the objects; none: all."},
+     .doc = "Names of the objects. Default: all."},
     {.name = NULL},
 };
 static const struct type type_resource_rule = {
-    .name = "ResourceRule", .doc = "What may be done with resources.", .fields = fields_resource_rule};
+    .name = "ResourceRule", .doc = "Permissions on resources.", .fields = fields_resource_rule};
 
 static const struct field fields_non_resource_rule[] = {
     {.name = "verbs",
@@ -44,7 +44,7 @@ static const struct field fields_non_resource_rule[] = {
      .shape = FIELD_LIST,
      .proto = 1,
      .flags = FIELD_ZERO,
-     .doc = "HTTP methods in small letters; '*' for all."},
+     .doc = "HTTP methods in lowercase; '*' for all."},
     {.name = "nonResourceURLs",
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
@@ -53,7 +53,7 @@ static const struct field fields_non_resource_rule[] = {
     {.name = NULL},
 };
 static const struct type type_non_resource_rule = {
-    .name = "NonResourceRule", .doc = "Paths that may be asked for.", .fields = fields_non_resource_rule};
+    .name = "NonResourceRule", .doc = "Permissions on non-resource URLs.", .fields = fields_non_resource_rule};
 
 static const struct field fields_subject_rules_review_status[] = {
     {.name = "resourceRules",
@@ -62,50 +62,50 @@ static const struct field fields_subject_rules_review_status[] = {
      .object = &type_resource_rule,
      .proto = 1,
      .flags = FIELD_ZERO,
-     .doc = "With resources."},
+     .doc = "Permissions on resources."},
     {.name = "nonResourceRules",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
      .object = &type_non_resource_rule,
      .proto = 2,
      .flags = FIELD_ZERO,
-     .doc = "With paths."},
+     .doc = "Permissions on non-resource URLs."},
     {.name = "incomplete",
      .type = FIELD_BOOL,
      .proto = 3,
      .flags = FIELD_ZERO,
-     .doc = "Whether something may be missing."},
-    {.name = "evaluationError", .type = FIELD_STRING, .proto = 4, .doc = "What went wrong while it was found out."},
+     .doc = "Whether the rules may be incomplete."},
+    {.name = "evaluationError", .type = FIELD_STRING, .proto = 4, .doc = "Error during authorization."},
     {.name = NULL},
 };
 static const struct type type_subject_rules_review_status = {
-    .name = "SubjectRulesReviewStatus", .doc = "What may be done.", .fields = fields_subject_rules_review_status};
+    .name = "SubjectRulesReviewStatus", .doc = "The caller's permissions.", .fields = fields_subject_rules_review_status};
 
 static const struct field fields_self_subject_rules_review[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "spec",
      .type = FIELD_OBJECT,
      .object = &type_self_subject_rules_review_spec,
      .proto = 2,
      .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "What is wanted."},
+     .doc = "Desired state."},
     {.name = "status",
      .type = FIELD_OBJECT,
      .object = &type_subject_rules_review_status,
      .proto = 3,
      .flags = FIELD_ALWAYS,
-     .doc = "What was last seen of it; written by controllers."},
+     .doc = "Observed state, written by controllers."},
     {.name = NULL},
 };
 static const struct type type_self_subject_rules_review = {.name = "SelfSubjectRulesReview",
-                                                           .doc = "Asks what the caller may do in a namespace.",
+                                                           .doc = "Lists the caller's permissions in a namespace.",
                                                            .fields = fields_self_subject_rules_review};
 
 const struct kind kind_selfsubjectrulesreview = {

@@ -8,13 +8,13 @@
 
 static const struct field fields_service_account[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "secrets",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -40,11 +40,11 @@ static const struct field fields_service_account[] = {
     {.name = NULL},
 };
 static const struct type type_service_account = {
-    .name = "ServiceAccount", .doc = "Who pods are when they ask the server.", .fields = fields_service_account};
+    .name = "ServiceAccount", .doc = "An identity with which pods authenticate to the API server.", .fields = fields_service_account};
 
 static const struct column columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique within its namespace."},
-    {.name = "Secrets", .type = "string", .doc = "Number of secrets listed."},
+    {.name = "Secrets", .type = "string", .doc = "Number of Secrets listed."},
     {.name = "Age", .type = "string", .doc = "Time since the object was created."},
     {.name = NULL},
 };

@@ -6,13 +6,13 @@
 
 static const struct field fields_binding[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "target",
      .type = FIELD_OBJECT,
      .object = &type_object_reference,
@@ -22,7 +22,7 @@ static const struct field fields_binding[] = {
     {.name = NULL},
 };
 static const struct type type_binding = {
-    .name = "Binding", .doc = "Puts a pod on a node.", .fields = fields_binding, .check = check_binding};
+    .name = "Binding", .doc = "Assigns a pod to a node.", .fields = fields_binding, .check = check_binding};
 
 const struct kind kind_binding = {
     .group = "",

@@ -8,22 +8,22 @@
 static const struct field fields_component_condition[] = {
     {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Healthy."},
     {.name = "status", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "True, False or Unknown."},
-    {.name = "message", .type = FIELD_STRING, .proto = 3, .doc = "What it said."},
-    {.name = "error", .type = FIELD_STRING, .proto = 4, .doc = "What was wrong."},
+    {.name = "message", .type = FIELD_STRING, .proto = 3, .doc = "Response of the health check."},
+    {.name = "error", .type = FIELD_STRING, .proto = 4, .doc = "Error of the health check."},
     {.name = NULL},
 };
 static const struct type type_component_condition = {
-    .name = "ComponentCondition", .doc = "Whether a component is well.", .fields = fields_component_condition};
+    .name = "ComponentCondition", .doc = "Health of a component.", .fields = fields_component_condition};
 
 static const struct field fields_component_status[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, labels and what else every object has."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "conditions",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -33,18 +33,18 @@ static const struct field fields_component_status[] = {
      .list_keys = "type",
      .patch = PATCH_MERGE,
      .merge_key = "type",
-     .doc = "What was found."},
+     .doc = "Observed conditions."},
     {.name = NULL},
 };
 static const struct type type_component_status = {.name = "ComponentStatus",
-                                                  .doc = "Health of a part of the control plane, asked for when read.",
+                                                  .doc = "Health of a control plane component, checked on each read.",
                                                   .fields = fields_component_status};
 
 static const struct column columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the component."},
     {.name = "Status", .type = "string", .doc = "Healthy, Unhealthy or Unknown."},
-    {.name = "Message", .type = "string", .doc = "What it said."},
-    {.name = "Error", .type = "string", .doc = "What was wrong."},
+    {.name = "Message", .type = "string", .doc = "Response of the health check."},
+    {.name = "Error", .type = "string", .doc = "Error of the health check."},
     {.name = NULL},
 };
 

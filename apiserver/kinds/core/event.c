@@ -8,11 +8,11 @@
 
 static const struct field fields_event_source[] = {
     {.name = "component", .type = FIELD_STRING, .proto = 1, .doc = "Name of the component."},
-    {.name = "host", .type = FIELD_STRING, .proto = 2, .doc = "Node it runs on."},
+    {.name = "host", .type = FIELD_STRING, .proto = 2, .doc = "Node that the component runs on."},
     {.name = NULL},
 };
 const struct type type_event_source = {
-    .name = "EventSource", .doc = "Who reported an event.", .fields = fields_event_source};
+    .name = "EventSource", .doc = "Component that reported the event.", .fields = fields_event_source};
 
 static const struct field fields_event_series[] = {
     {.name = "count", .type = FIELD_INT32, .proto = 1, .doc = "How often it was observed."},
@@ -20,31 +20,31 @@ static const struct field fields_event_series[] = {
     {.name = NULL},
 };
 static const struct type type_event_series = {
-    .name = "EventSeries", .doc = "An event that is observed again and again.", .fields = fields_event_series};
+    .name = "EventSeries", .doc = "A recurring event.", .fields = fields_event_series};
 
 static const struct field fields_event[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "involvedObject",
      .type = FIELD_OBJECT,
      .object = &type_object_reference,
      .proto = 2,
      .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "The object it is about."},
-    {.name = "reason", .type = FIELD_STRING, .proto = 3, .doc = "Why, in one word."},
-    {.name = "message", .type = FIELD_STRING, .proto = 4, .doc = "What happened, for people."},
+     .doc = "Object that the event is about."},
+    {.name = "reason", .type = FIELD_STRING, .proto = 3, .doc = "Machine-readable reason, in one word."},
+    {.name = "message", .type = FIELD_STRING, .proto = 4, .doc = "Human-readable description."},
     {.name = "source",
      .type = FIELD_OBJECT,
      .object = &type_event_source,
      .proto = 5,
      .flags = FIELD_ALWAYS,
-     .doc = "Who reported it."},
+     .doc = "Component that reported the event."},
     {.name = "firstTimestamp",
      .type = FIELD_TIME,
      .proto = 6,
@@ -66,19 +66,19 @@ static const struct field fields_event[] = {
      .type = FIELD_OBJECT,
      .object = &type_event_series,
      .proto = 11,
-     .doc = "That it goes on; none: it happened once."},
-    {.name = "action", .type = FIELD_STRING, .proto = 12, .doc = "What was done, or failed, in one word."},
+     .doc = "Set if the event recurs."},
+    {.name = "action", .type = FIELD_STRING, .proto = 12, .doc = "Action that was taken or failed, in one word."},
     {.name = "related",
      .type = FIELD_OBJECT,
      .object = &type_object_reference,
      .proto = 13,
-     .doc = "A second object that has a part in it."},
+     .doc = "A second object involved in the event."},
     {.name = "reportingComponent", .type = FIELD_STRING, .proto = 14, .flags = FIELD_ALWAYS, .doc = "Name of the controller that reports it."},
-    {.name = "reportingInstance", .type = FIELD_STRING, .proto = 15, .flags = FIELD_ALWAYS, .doc = "Which instance of the controller."},
+    {.name = "reportingInstance", .type = FIELD_STRING, .proto = 15, .flags = FIELD_ALWAYS, .doc = "Instance of the reporting controller."},
     {.name = NULL},
 };
 static const struct type type_event = {.name = "Event",
-                                       .doc = "Something that happened to an object, told for a while.",
+                                       .doc = "A report about an object, kept for a limited time.",
                                        .fields = fields_event,
                                        .check = check_event};
 
@@ -86,9 +86,9 @@ const struct column event_columns[] = {
     {.name = "Last Seen", .type = "string", .doc = "Time since it was last observed."},
     {.name = "Type", .type = "string", .doc = "Normal or Warning."},
     {.name = "Reason", .type = "string", .doc = "Short, machine-readable cause."},
-    {.name = "Object", .type = "string", .doc = "What it is about."},
+    {.name = "Object", .type = "string", .doc = "Object that the event is about."},
     {.name = "Subobject", .type = "string", .doc = "Part of that object.", .priority = 1},
-    {.name = "Source", .type = "string", .doc = "Who reported it.", .priority = 1},
+    {.name = "Source", .type = "string", .doc = "Component that reported the event.", .priority = 1},
     {.name = "Message", .type = "string", .doc = "What happened."},
     {.name = "First Seen", .type = "string", .doc = "Time since it was first observed.", .priority = 1},
     {.name = "Count", .type = "string", .doc = "How often it was observed.", .priority = 1},

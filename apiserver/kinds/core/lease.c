@@ -6,59 +6,59 @@
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_lease_spec[] = {
-    {.name = "holderIdentity", .type = FIELD_STRING, .proto = 1, .flags = FIELD_POINTER, .doc = "Who holds it."},
+    {.name = "holderIdentity", .type = FIELD_STRING, .proto = 1, .flags = FIELD_POINTER, .doc = "Identity of the holder."},
     {.name = "leaseDurationSeconds",
      .type = FIELD_INT32,
      .proto = 2,
      .flags = FIELD_POINTER,
      .check = check_positive,
-     .doc = "Seconds without renewal after which others may take it."},
-    {.name = "acquireTime", .type = FIELD_MICRO_TIME, .proto = 3, .doc = "When it was taken."},
+     .doc = "Seconds without renewal after which the Lease expires."},
+    {.name = "acquireTime", .type = FIELD_MICRO_TIME, .proto = 3, .doc = "When the Lease was acquired."},
     {.name = "renewTime", .type = FIELD_MICRO_TIME, .proto = 4, .doc = "When it was last renewed."},
     {.name = "leaseTransitions",
      .type = FIELD_INT32,
      .proto = 5,
      .flags = FIELD_POINTER,
      .check = check_not_negative,
-     .doc = "How often it changed hands."},
+     .doc = "Number of changes of holder."},
     {.name = "strategy",
      .type = FIELD_STRING,
      .proto = 6,
      .flags = FIELD_POINTER,
-     .doc = "How its holder is chosen, where that is coordinated."},
+     .doc = "Strategy of coordinated leader election."},
     {.name = "preferredHolder",
      .type = FIELD_STRING,
      .proto = 7,
      .flags = FIELD_POINTER,
-     .doc = "Who should take it next."},
+     .doc = "Preferred next holder."},
     {.name = NULL},
 };
 static const struct type type_lease_spec = {
-    .name = "LeaseSpec", .doc = "Who holds a lease, and how long.", .fields = fields_lease_spec};
+    .name = "LeaseSpec", .doc = "Holder and duration of a Lease.", .fields = fields_lease_spec};
 
 static const struct field fields_lease[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "spec",
      .type = FIELD_OBJECT,
      .object = &type_lease_spec,
      .proto = 2,
      .flags = FIELD_ALWAYS,
-     .doc = "What is wanted."},
+     .doc = "Desired state."},
     {.name = NULL},
 };
 static const struct type type_lease = {
-    .name = "Lease", .doc = "Something that one holds at a time, for a while.", .fields = fields_lease};
+    .name = "Lease", .doc = "A time-limited lock with one holder.", .fields = fields_lease};
 
 static const struct column columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique within its namespace."},
-    {.name = "Holder", .type = "string", .doc = "Who holds the lease."},
+    {.name = "Holder", .type = "string", .doc = "Identity of the holder."},
     {.name = "Age", .type = "string", .doc = "Time since the object was created."},
     {.name = NULL},
 };

@@ -7,13 +7,13 @@
 
 #define METRICS_FIELDS                                                                                                 \
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},                                              \
-        {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version the object is written in."},            \
+        {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},                   \
         {.name = "metadata",                                                                                           \
          .type = FIELD_OBJECT,                                                                                         \
          .object = &type_object_meta,                                                                                  \
          .proto = 1,                                                                                                   \
          .flags = FIELD_ALWAYS,                                                                                        \
-         .doc = "Name and labels of what was measured."},                                                              \
+         .doc = "Name and labels of the measured object."},                                                            \
         {.name = "timestamp",                                                                                          \
          .type = FIELD_TIME,                                                                                           \
          .proto = 2,                                                                                                   \
@@ -23,13 +23,13 @@
          .type = FIELD_DURATION,                                                                                       \
          .proto = 3,                                                                                                   \
          .flags = FIELD_REQUIRED,                                                                                      \
-         .doc = "How long until then the use of processors is counted over."}
+         .doc = "Interval before the timestamp over which CPU usage is averaged."}
 
 static const struct column metrics_columns[] = {
-    {.name = "Name", .type = "string", .format = "name", .doc = "Name of what was measured."},
-    {.name = "cpu", .type = "string", .doc = "Processors in use."},
-    {.name = "memory", .type = "string", .doc = "Memory in use."},
-    {.name = "Window", .type = "string", .format = "duration", .doc = "How long processors were counted over."},
+    {.name = "Name", .type = "string", .format = "name", .doc = "Name of the measured object."},
+    {.name = "cpu", .type = "string", .doc = "CPU usage."},
+    {.name = "memory", .type = "string", .doc = "Memory usage."},
+    {.name = "Window", .type = "string", .format = "duration", .doc = "Interval of the CPU measurement."},
     {.name = NULL},
 };
 

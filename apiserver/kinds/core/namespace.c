@@ -12,23 +12,23 @@ static const struct field fields_namespace_spec[] = {
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 1,
-     .doc = "What has to be done before it goes."},
+     .doc = "Cleanup required before deletion."},
     {.name = NULL},
 };
 static const struct type type_namespace_spec = {
-    .name = "NamespaceSpec", .doc = "What holds a namespace.", .fields = fields_namespace_spec};
+    .name = "NamespaceSpec", .doc = "Finalizers of a namespace.", .fields = fields_namespace_spec};
 
 static const struct field fields_namespace_condition[] = {
-    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "What the condition is about."},
+    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Type of the condition."},
     {.name = "status", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "True, False or Unknown."},
     {.name = "lastTransitionTime", .type = FIELD_TIME, .proto = 4, .doc = "When the status last changed."},
-    {.name = "reason", .type = FIELD_STRING, .proto = 5, .doc = "One word, for machines, why it is so."},
-    {.name = "message", .type = FIELD_STRING, .proto = 6, .doc = "What a person should know about it."},
+    {.name = "reason", .type = FIELD_STRING, .proto = 5, .doc = "Machine-readable reason, in one word."},
+    {.name = "message", .type = FIELD_STRING, .proto = 6, .doc = "Human-readable details."},
     {.name = NULL},
 };
 static const struct type type_namespace_condition = {
     .name = "NamespaceCondition",
-    .doc = "One thing that holds, or does not, of a namespace that ends.",
+    .doc = "A condition of a terminating namespace.",
     .fields = fields_namespace_condition,
 };
 
@@ -43,7 +43,7 @@ static const struct field fields_namespace_status[] = {
      .list_keys = "type",
      .patch = PATCH_MERGE,
      .merge_key = "type",
-     .doc = "What holds of the object, one entry per type."},
+     .doc = "Current conditions, one per type."},
     {.name = NULL},
 };
 static const struct type type_namespace_status = {
@@ -51,29 +51,29 @@ static const struct type type_namespace_status = {
 
 static const struct field fields_namespace[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "spec",
      .type = FIELD_OBJECT,
      .object = &type_namespace_spec,
      .proto = 2,
      .flags = FIELD_ALWAYS,
-     .doc = "What is wanted."},
+     .doc = "Desired state."},
     {.name = "status",
      .type = FIELD_OBJECT,
      .object = &type_namespace_status,
      .proto = 3,
      .flags = FIELD_ALWAYS,
-     .doc = "What was last seen of it; written by controllers."},
+     .doc = "Observed state, written by controllers."},
     {.name = NULL},
 };
 static const struct type type_namespace = {.name = "Namespace",
-                                           .doc = "A room for names: objects in it go when it goes.",
+                                           .doc = "A scope for names. Deleting it deletes its objects.",
                                            .fields = fields_namespace,
                                            .fill = fill_namespace};
 

@@ -17,11 +17,11 @@ static const struct field fields_taint[] = {
      .proto = 3,
      .flags = FIELD_REQUIRED,
      .doc = "NoSchedule, PreferNoSchedule or NoExecute."},
-    {.name = "timeAdded", .type = FIELD_TIME, .proto = 4, .doc = "When it was put there; with NoExecute."},
+    {.name = "timeAdded", .type = FIELD_TIME, .proto = 4, .doc = "When a NoExecute taint was added."},
     {.name = NULL},
 };
 static const struct type type_taint = {
-    .name = "Taint", .doc = "Keeps pods away that do not tolerate it.", .fields = fields_taint, .check = check_taint};
+    .name = "Taint", .doc = "Repels pods that do not tolerate it.", .fields = fields_taint, .check = check_taint};
 
 static const struct field fields_config_map_node_config_source[] = {
     {.name = "namespace",
@@ -30,7 +30,7 @@ static const struct field fields_config_map_node_config_source[] = {
      .flags = FIELD_REQUIRED,
      .doc = "Namespace of the ConfigMap."},
     {.name = "name", .type = FIELD_STRING, .proto = 2, .flags = FIELD_REQUIRED, .doc = "Name of the ConfigMap."},
-    {.name = "uid", .type = FIELD_STRING, .proto = 3, .doc = "Unique id of the ConfigMap."},
+    {.name = "uid", .type = FIELD_STRING, .proto = 3, .doc = "UID of the ConfigMap."},
     {.name = "resourceVersion", .type = FIELD_STRING, .proto = 4, .doc = "Version of the ConfigMap."},
     {.name = "kubeletConfigKey",
      .type = FIELD_STRING,
@@ -41,7 +41,7 @@ static const struct field fields_config_map_node_config_source[] = {
 };
 static const struct type type_config_map_node_config_source = {
     .name = "ConfigMapNodeConfigSource",
-    .doc = "No longer used: settings of a node agent in a ConfigMap.",
+    .doc = "No longer used: node agent configuration in a ConfigMap.",
     .fields = fields_config_map_node_config_source,
 };
 
@@ -54,7 +54,7 @@ static const struct field fields_node_config_source[] = {
     {.name = NULL},
 };
 static const struct type type_node_config_source = {.name = "NodeConfigSource",
-                                                    .doc = "No longer used: where a node agent's settings stand.",
+                                                    .doc = "No longer used: source of the node agent's configuration.",
                                                     .fields = fields_node_config_source};
 
 /* Of two with one key and effect the later is told. */
@@ -102,16 +102,16 @@ static void check_ranges(struct check *c, const struct json *v)
 }
 
 static const struct field fields_node_spec[] = {
-    {.name = "podCIDR", .type = FIELD_STRING, .proto = 1, .doc = "Range of addresses for its pods."},
+    {.name = "podCIDR", .type = FIELD_STRING, .proto = 1, .doc = "IP range of the node's pods."},
     {.name = "externalID", .type = FIELD_STRING, .proto = 2, .doc = "No longer used."},
-    {.name = "providerID", .type = FIELD_STRING, .proto = 3, .doc = "What the machine's provider calls it."},
-    {.name = "unschedulable", .type = FIELD_BOOL, .proto = 4, .doc = "Whether new pods are kept away."},
+    {.name = "providerID", .type = FIELD_STRING, .proto = 3, .doc = "The cloud provider's ID of the node."},
+    {.name = "unschedulable", .type = FIELD_BOOL, .proto = 4, .doc = "Whether scheduling of new pods is disabled."},
     {.name = "taints",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
      .object = &type_taint,
      .proto = 5,
-     .told_at = "metadata.taints", .check = check_taints, .doc = "Keep pods away that do not tolerate them."},
+     .told_at = "metadata.taints", .check = check_taints, .doc = "Taints, which repel pods that do not tolerate them."},
     {.name = "configSource",
      .type = FIELD_OBJECT,
      .object = &type_node_config_source,
@@ -123,31 +123,31 @@ static const struct field fields_node_spec[] = {
      .proto = 7,
      .list = LIST_SET,
      .patch = PATCH_MERGE,
-     .check = check_ranges, .each = check_cidr, .doc = "Ranges of addresses for its pods, one per family."},
+     .check = check_ranges, .each = check_cidr, .doc = "IP ranges of the node's pods, one per IP family."},
     {.name = NULL},
 };
 static const struct type type_node_spec = {
-    .name = "NodeSpec", .doc = "What is wanted of a node.", .fields = fields_node_spec, .fill = fill_ranges};
+    .name = "NodeSpec", .doc = "Desired state of a node.", .fields = fields_node_spec, .fill = fill_ranges};
 
 static const struct field fields_node_condition[] = {
-    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "What the condition is about."},
+    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Type of the condition."},
     {.name = "status", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "True, False or Unknown."},
     {.name = "lastHeartbeatTime",
      .type = FIELD_TIME,
      .proto = 3,
      .flags = FIELD_ALWAYS,
-     .doc = "When it was last found so."},
+     .doc = "When the condition was last reported."},
     {.name = "lastTransitionTime",
      .type = FIELD_TIME,
      .proto = 4,
      .flags = FIELD_ALWAYS,
      .doc = "When the status last changed."},
-    {.name = "reason", .type = FIELD_STRING, .proto = 5, .doc = "One word, for machines, why it is so."},
-    {.name = "message", .type = FIELD_STRING, .proto = 6, .doc = "What a person should know about it."},
+    {.name = "reason", .type = FIELD_STRING, .proto = 5, .doc = "Machine-readable reason, in one word."},
+    {.name = "message", .type = FIELD_STRING, .proto = 6, .doc = "Human-readable details."},
     {.name = NULL},
 };
 static const struct type type_node_condition = {
-    .name = "NodeCondition", .doc = "One thing that holds, or does not, of a node.", .fields = fields_node_condition};
+    .name = "NodeCondition", .doc = "A condition of a node.", .fields = fields_node_condition};
 
 static const struct field fields_node_address[] = {
     {.name = "type",
@@ -184,9 +184,9 @@ static const struct type type_node_daemon_endpoints = {
 };
 
 static const struct field fields_node_system_info[] = {
-    {.name = "machineID", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO | FIELD_ALWAYS, .doc = "Id of the installation."},
-    {.name = "systemUUID", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO | FIELD_ALWAYS, .doc = "Id of the machine."},
-    {.name = "bootID", .type = FIELD_STRING, .proto = 3, .flags = FIELD_ZERO | FIELD_ALWAYS, .doc = "Id of the last boot."},
+    {.name = "machineID", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO | FIELD_ALWAYS, .doc = "ID of the installation."},
+    {.name = "systemUUID", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO | FIELD_ALWAYS, .doc = "ID of the machine."},
+    {.name = "bootID", .type = FIELD_STRING, .proto = 3, .flags = FIELD_ZERO | FIELD_ALWAYS, .doc = "ID of the last boot."},
     {.name = "kernelVersion", .type = FIELD_STRING, .proto = 4, .flags = FIELD_ZERO | FIELD_ALWAYS, .doc = "Version of the kernel."},
     {.name = "osImage", .type = FIELD_STRING, .proto = 5, .flags = FIELD_ZERO | FIELD_ALWAYS, .doc = "Name of the operating system."},
     {.name = "containerRuntimeVersion",
@@ -209,7 +209,7 @@ static const struct field fields_node_system_info[] = {
      .type = FIELD_STRING,
      .proto = 10,
      .flags = FIELD_ZERO | FIELD_ALWAYS,
-     .doc = "Architecture of the processor, such as amd64."},
+     .doc = "CPU architecture, such as amd64."},
     {.name = NULL},
 };
 static const struct type type_node_system_info = {
@@ -221,11 +221,11 @@ static const struct field fields_container_image[] = {
     {.name = NULL},
 };
 static const struct type type_container_image = {
-    .name = "ContainerImage", .doc = "An image that a node has.", .fields = fields_container_image};
+    .name = "ContainerImage", .doc = "An image present on a node.", .fields = fields_container_image};
 
 static const struct field fields_attached_volume[] = {
     {.name = "name", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Name of the volume."},
-    {.name = "devicePath", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "Where its device is."},
+    {.name = "devicePath", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "Path of the device."},
     {.name = NULL},
 };
 static const struct type type_attached_volume = {
@@ -236,22 +236,22 @@ static const struct field fields_node_config_status[] = {
      .type = FIELD_OBJECT,
      .object = &type_node_config_source,
      .proto = 1,
-     .doc = "Settings it should use."},
+     .doc = "Assigned configuration."},
     {.name = "active",
      .type = FIELD_OBJECT,
      .object = &type_node_config_source,
      .proto = 2,
-     .doc = "Settings it uses."},
+     .doc = "Active configuration."},
     {.name = "lastKnownGood",
      .type = FIELD_OBJECT,
      .object = &type_node_config_source,
      .proto = 3,
-     .doc = "Settings that worked last."},
-    {.name = "error", .type = FIELD_STRING, .proto = 4, .doc = "Why the assigned settings do not work."},
+     .doc = "Last working configuration."},
+    {.name = "error", .type = FIELD_STRING, .proto = 4, .doc = "Error in the assigned configuration."},
     {.name = NULL},
 };
 static const struct type type_node_config_status = {.name = "NodeConfigStatus",
-                                                    .doc = "No longer used: which settings a node agent has.",
+                                                    .doc = "No longer used: state of the node agent's configuration.",
                                                     .fields = fields_node_config_status};
 
 static const struct field fields_node_runtime_handler_features[] = {
@@ -259,27 +259,27 @@ static const struct field fields_node_runtime_handler_features[] = {
      .type = FIELD_BOOL,
      .proto = 1,
      .flags = FIELD_POINTER,
-     .doc = "Whether mounts below read-only mounts are read-only too."},
+     .doc = "Whether recursive read-only mounts are supported."},
     {.name = "userNamespaces",
      .type = FIELD_BOOL,
      .proto = 2,
      .flags = FIELD_POINTER,
-     .doc = "Whether pods can have users of their own."},
+     .doc = "Whether user namespaces are supported."},
     {.name = NULL},
 };
 static const struct type type_node_runtime_handler_features = {
     .name = "NodeRuntimeHandlerFeatures",
-    .doc = "What a runtime handler can do.",
+    .doc = "Features of a runtime handler.",
     .fields = fields_node_runtime_handler_features,
 };
 
 static const struct field fields_node_runtime_handler[] = {
-    {.name = "name", .type = FIELD_STRING, .proto = 1, .doc = "Name of the handler; empty: the default."},
+    {.name = "name", .type = FIELD_STRING, .proto = 1, .doc = "Name of the handler; empty for the default."},
     {.name = "features",
      .type = FIELD_OBJECT,
      .object = &type_node_runtime_handler_features,
      .proto = 2,
-     .doc = "What it can do."},
+     .doc = "Supported features."},
     {.name = NULL},
 };
 static const struct type type_node_runtime_handler = {
@@ -293,11 +293,11 @@ static const struct field fields_node_features[] = {
      .type = FIELD_BOOL,
      .proto = 1,
      .flags = FIELD_POINTER,
-     .doc = "Whether pods may choose how groups of the image count."},
+     .doc = "Whether supplementalGroupsPolicy is supported."},
     {.name = NULL},
 };
 static const struct type type_node_features = {
-    .name = "NodeFeatures", .doc = "What a node can do.", .fields = fields_node_features};
+    .name = "NodeFeatures", .doc = "Features of a node.", .fields = fields_node_features};
 
 static const struct field fields_node_status[] = {
     {.name = "capacity",
@@ -311,7 +311,7 @@ static const struct field fields_node_status[] = {
      .shape = FIELD_MAP,
      .proto = 2,
      .check = check_resources,
-     .doc = "Resources that are there for pods."},
+     .doc = "Resources available to pods."},
     {.name = "phase", .type = FIELD_STRING, .proto = 3, .doc = "No longer used."},
     {.name = "conditions",
      .type = FIELD_OBJECT,
@@ -322,7 +322,7 @@ static const struct field fields_node_status[] = {
      .list_keys = "type",
      .patch = PATCH_MERGE,
      .merge_key = "type",
-     .doc = "What holds of the object, one entry per type."},
+     .doc = "Current conditions, one per type."},
     {.name = "addresses",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -350,26 +350,26 @@ static const struct field fields_node_status[] = {
      .shape = FIELD_LIST,
      .object = &type_container_image,
      .proto = 8,
-     .doc = "Images that it has."},
+     .doc = "Images present on the node."},
     {.name = "volumesInUse",
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 9,
-     .doc = "Volumes that pods use on it."},
+     .doc = "Volumes in use by the node's pods."},
     {.name = "volumesAttached",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
      .object = &type_attached_volume,
      .proto = 10,
-     .doc = "Volumes that are attached to it."},
+     .doc = "Volumes attached to the node."},
     {.name = "config", .type = FIELD_OBJECT, .object = &type_node_config_status, .proto = 11, .doc = "No longer used."},
     {.name = "runtimeHandlers",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
      .object = &type_node_runtime_handler,
      .proto = 12,
-     .doc = "Runtime handlers that it has."},
-    {.name = "features", .type = FIELD_OBJECT, .object = &type_node_features, .proto = 13, .doc = "What it can do."},
+     .doc = "Available runtime handlers."},
+    {.name = "features", .type = FIELD_OBJECT, .object = &type_node_features, .proto = 13, .doc = "Supported features."},
     {.name = NULL},
 };
 static const struct type type_node_status = {
@@ -381,25 +381,25 @@ static const struct type type_node_status = {
 
 static const struct field fields_node[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "spec",
      .type = FIELD_OBJECT,
      .object = &type_node_spec,
      .proto = 2,
      .flags = FIELD_ALWAYS,
-     .doc = "What is wanted."},
+     .doc = "Desired state."},
     {.name = "status",
      .type = FIELD_OBJECT,
      .object = &type_node_status,
      .proto = 3,
      .flags = FIELD_ALWAYS,
-     .doc = "What was last seen of it; written by controllers."},
+     .doc = "Observed state, written by controllers."},
     {.name = NULL},
 };
 static const struct type type_node = {.name = "Node", .doc = "A machine that runs pods.", .fields = fields_node};

@@ -11,11 +11,11 @@ static const struct field fields_node_metrics[] = {
      .shape = FIELD_MAP,
      .proto = 4,
      .flags = FIELD_REQUIRED,
-     .doc = "Processors and memory in use."},
+     .doc = "CPU and memory usage."},
     {.name = NULL},
 };
 static const struct type type_node_metrics = {
-    .name = "NodeMetrics", .doc = "What a node uses.", .fields = fields_node_metrics};
+    .name = "NodeMetrics", .doc = "Resource usage of a node.", .fields = fields_node_metrics};
 
 static void row(const struct json *o, const struct column_now *now, struct cells *out)
 {

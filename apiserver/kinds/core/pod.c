@@ -12,33 +12,33 @@
 #include <stdio.h>
 
 static const struct field fields_pod_condition[] = {
-    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "What the condition is about."},
+    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Type of the condition."},
     {.name = "status", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "True, False or Unknown."},
     {.name = "lastProbeTime",
      .type = FIELD_TIME,
      .proto = 3,
      .flags = FIELD_ALWAYS,
-     .doc = "When it was last looked at."},
+     .doc = "When the condition was last checked."},
     {.name = "lastTransitionTime",
      .type = FIELD_TIME,
      .proto = 4,
      .flags = FIELD_ALWAYS,
      .doc = "When the status last changed."},
-    {.name = "reason", .type = FIELD_STRING, .proto = 5, .doc = "One word, for machines, why it is so."},
-    {.name = "message", .type = FIELD_STRING, .proto = 6, .doc = "What a person should know about it."},
+    {.name = "reason", .type = FIELD_STRING, .proto = 5, .doc = "Machine-readable reason, in one word."},
+    {.name = "message", .type = FIELD_STRING, .proto = 6, .doc = "Human-readable details."},
     {.name = NULL},
 };
 static const struct type type_pod_condition = {
-    .name = "PodCondition", .doc = "One thing that holds, or does not, of a pod.", .fields = fields_pod_condition};
+    .name = "PodCondition", .doc = "A condition of a pod.", .fields = fields_pod_condition};
 
 static const struct field fields_container_state_waiting[] = {
-    {.name = "reason", .type = FIELD_STRING, .proto = 1, .doc = "Why, in one word."},
-    {.name = "message", .type = FIELD_STRING, .proto = 2, .doc = "Why, for people."},
+    {.name = "reason", .type = FIELD_STRING, .proto = 1, .doc = "Machine-readable reason, in one word."},
+    {.name = "message", .type = FIELD_STRING, .proto = 2, .doc = "Human-readable details."},
     {.name = NULL},
 };
 static const struct type type_container_state_waiting = {
     .name = "ContainerStateWaiting",
-    .doc = "A container that does not run yet.",
+    .doc = "A container that is not running yet.",
     .fields = fields_container_state_waiting,
 };
 
@@ -48,23 +48,23 @@ static const struct field fields_container_state_running[] = {
 };
 static const struct type type_container_state_running = {
     .name = "ContainerStateRunning",
-    .doc = "A container that runs.",
+    .doc = "A running container.",
     .fields = fields_container_state_running,
 };
 
 static const struct field fields_container_state_terminated[] = {
     {.name = "exitCode", .type = FIELD_INT32, .proto = 1, .flags = FIELD_ZERO, .doc = "Exit code of its process."},
-    {.name = "signal", .type = FIELD_INT32, .proto = 2, .doc = "Signal that ended it."},
-    {.name = "reason", .type = FIELD_STRING, .proto = 3, .doc = "Why, in one word."},
-    {.name = "message", .type = FIELD_STRING, .proto = 4, .doc = "What it left behind as its last words."},
+    {.name = "signal", .type = FIELD_INT32, .proto = 2, .doc = "Signal that terminated it."},
+    {.name = "reason", .type = FIELD_STRING, .proto = 3, .doc = "Machine-readable reason, in one word."},
+    {.name = "message", .type = FIELD_STRING, .proto = 4, .doc = "Termination message."},
     {.name = "startedAt", .type = FIELD_TIME, .proto = 5, .flags = FIELD_ALWAYS, .doc = "When it was started."},
-    {.name = "finishedAt", .type = FIELD_TIME, .proto = 6, .flags = FIELD_ALWAYS, .doc = "When it ended."},
-    {.name = "containerID", .type = FIELD_STRING, .proto = 7, .doc = "Id of the container."},
+    {.name = "finishedAt", .type = FIELD_TIME, .proto = 6, .flags = FIELD_ALWAYS, .doc = "When it terminated."},
+    {.name = "containerID", .type = FIELD_STRING, .proto = 7, .doc = "ID of the container."},
     {.name = NULL},
 };
 static const struct type type_container_state_terminated = {
     .name = "ContainerStateTerminated",
-    .doc = "A container that has ended.",
+    .doc = "A terminated container.",
     .fields = fields_container_state_terminated,
 };
 
@@ -73,17 +73,17 @@ static const struct field fields_container_state[] = {
      .type = FIELD_OBJECT,
      .object = &type_container_state_waiting,
      .proto = 1,
-     .doc = "It does not run yet."},
-    {.name = "running", .type = FIELD_OBJECT, .object = &type_container_state_running, .proto = 2, .doc = "It runs."},
+     .doc = "Set while the container is waiting."},
+    {.name = "running", .type = FIELD_OBJECT, .object = &type_container_state_running, .proto = 2, .doc = "Set while the container is running."},
     {.name = "terminated",
      .type = FIELD_OBJECT,
      .object = &type_container_state_terminated,
      .proto = 3,
-     .doc = "It has ended."},
+     .doc = "Set once the container has terminated."},
     {.name = NULL},
 };
 static const struct type type_container_state = {
-    .name = "ContainerState", .doc = "State of a container: one of three.", .fields = fields_container_state};
+    .name = "ContainerState", .doc = "State of a container; one member is set.", .fields = fields_container_state};
 
 static const struct field fields_volume_mount_status[] = {
     {.name = "name", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Name of the volume."},
@@ -93,23 +93,23 @@ static const struct field fields_volume_mount_status[] = {
      .type = FIELD_STRING,
      .proto = 4,
      .flags = FIELD_POINTER,
-     .doc = "Whether mounts below it are read-only too."},
+     .doc = "Whether submounts are read-only too."},
     {.name = NULL},
 };
 static const struct type type_volume_mount_status = {
     .name = "VolumeMountStatus",
-    .doc = "A mount of a container, as it is.",
+    .doc = "Status of a volume mount.",
     .fields = fields_volume_mount_status,
 };
 
 static const struct field fields_linux_container_user[] = {
-    {.name = "uid", .type = FIELD_INT64, .proto = 1, .flags = FIELD_ZERO, .doc = "Id of the user."},
-    {.name = "gid", .type = FIELD_INT64, .proto = 2, .flags = FIELD_ZERO, .doc = "Id of the main group."},
+    {.name = "uid", .type = FIELD_INT64, .proto = 1, .flags = FIELD_ZERO, .doc = "ID of the user."},
+    {.name = "gid", .type = FIELD_INT64, .proto = 2, .flags = FIELD_ZERO, .doc = "ID of the primary group."},
     {.name = "supplementalGroups",
      .type = FIELD_INT64,
      .shape = FIELD_LIST,
      .proto = 3,
-     .doc = "Ids of further groups."},
+     .doc = "IDs of supplemental groups."},
     {.name = NULL},
 };
 static const struct type type_linux_container_user = {
@@ -126,7 +126,7 @@ static const struct type type_container_user = {
     .name = "ContainerUser", .doc = "User of a container's first process.", .fields = fields_container_user};
 
 static const struct field fields_resource_health[] = {
-    {.name = "resourceID", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Id of the device."},
+    {.name = "resourceID", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "ID of the device."},
     {.name = "health", .type = FIELD_STRING, .proto = 2, .doc = "Healthy, Unhealthy or Unknown."},
     {.name = NULL},
 };
@@ -146,7 +146,7 @@ static const struct field fields_resource_status[] = {
     {.name = NULL},
 };
 static const struct type type_resource_status = {
-    .name = "ResourceStatus", .doc = "Devices of a resource that a container has.", .fields = fields_resource_status};
+    .name = "ResourceStatus", .doc = "Devices of one resource allocated to a container.", .fields = fields_resource_status};
 
 static const struct field fields_container_status[] = {
     {.name = "name", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Name of the container."},
@@ -155,22 +155,22 @@ static const struct field fields_container_status[] = {
      .object = &type_container_state,
      .proto = 2,
      .flags = FIELD_ALWAYS,
-     .doc = "State it is in."},
+     .doc = "Current state."},
     {.name = "lastState",
      .type = FIELD_OBJECT,
      .object = &type_container_state,
      .proto = 3,
      .flags = FIELD_ALWAYS,
-     .doc = "State it was in before it was last started again."},
+     .doc = "State before the last restart."},
     {.name = "ready", .type = FIELD_BOOL, .proto = 4, .flags = FIELD_ZERO, .doc = "Whether it is ready."},
     {.name = "restartCount",
      .type = FIELD_INT32,
      .proto = 5,
      .flags = FIELD_ZERO,
-     .doc = "How often it was started again."},
+     .doc = "Number of restarts."},
     {.name = "image", .type = FIELD_STRING, .proto = 6, .flags = FIELD_ZERO, .doc = "Image that it runs."},
-    {.name = "imageID", .type = FIELD_STRING, .proto = 7, .flags = FIELD_ZERO, .doc = "Id of that image."},
-    {.name = "containerID", .type = FIELD_STRING, .proto = 8, .doc = "Id of the container: runtime, and number."},
+    {.name = "imageID", .type = FIELD_STRING, .proto = 7, .flags = FIELD_ZERO, .doc = "ID of that image."},
+    {.name = "containerID", .type = FIELD_STRING, .proto = 8, .doc = "Runtime name and container ID."},
     {.name = "started",
      .type = FIELD_BOOL,
      .proto = 9,
@@ -180,12 +180,12 @@ static const struct field fields_container_status[] = {
      .type = FIELD_QUANTITY,
      .shape = FIELD_MAP,
      .proto = 10,
-     .doc = "Resources that the node has set aside for it."},
+     .doc = "Resources allocated by the node."},
     {.name = "resources",
      .type = FIELD_OBJECT,
      .object = &type_resource_requirements,
      .proto = 11,
-     .doc = "Resources that it has."},
+     .doc = "Requests and limits in effect."},
     {.name = "volumeMounts",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -195,7 +195,7 @@ static const struct field fields_container_status[] = {
      .list_keys = "mountPath",
      .patch = PATCH_MERGE,
      .merge_key = "mountPath",
-     .doc = "Its mounts, as they are."},
+     .doc = "Status of the volume mounts."},
     {.name = "user", .type = FIELD_OBJECT, .object = &type_container_user, .proto = 13, .doc = "User it runs as."},
     {.name = "allocatedResourcesStatus",
      .type = FIELD_OBJECT,
@@ -206,7 +206,7 @@ static const struct field fields_container_status[] = {
      .list_keys = "name",
      .patch = PATCH_MERGE,
      .merge_key = "name",
-     .doc = "Devices that it has."},
+     .doc = "Status of the allocated devices."},
     {.name = NULL},
 };
 static const struct type type_container_status = {
@@ -224,12 +224,12 @@ static const struct field fields_pod_resource_claim_status[] = {
      .type = FIELD_STRING,
      .proto = 2,
      .flags = FIELD_POINTER,
-     .doc = "Name of the claim's object."},
+     .doc = "Name of the ResourceClaim."},
     {.name = NULL},
 };
 static const struct type type_pod_resource_claim_status = {
     .name = "PodResourceClaimStatus",
-    .doc = "A claim for devices of a pod.",
+    .doc = "Status of a pod's resource claim.",
     .fields = fields_pod_resource_claim_status,
 };
 
@@ -255,12 +255,12 @@ static const struct field fields_pod_status[] = {
      .list_keys = "type",
      .patch = PATCH_MERGE,
      .merge_key = "type",
-     .doc = "What holds of the object, one entry per type."},
-    {.name = "message", .type = FIELD_STRING, .proto = 3, .doc = "Why it is in this state, for people."},
-    {.name = "reason", .type = FIELD_STRING, .proto = 4, .doc = "Why it is in this state, in one word."},
+     .doc = "Current conditions, one per type."},
+    {.name = "message", .type = FIELD_STRING, .proto = 3, .doc = "Human-readable reason for the state."},
+    {.name = "reason", .type = FIELD_STRING, .proto = 4, .doc = "Machine-readable reason for the state."},
     {.name = "hostIP", .type = FIELD_STRING, .proto = 5, .doc = "Address of its node."},
     {.name = "podIP", .type = FIELD_STRING, .proto = 6, .doc = "Address of the pod."},
-    {.name = "startTime", .type = FIELD_TIME, .proto = 7, .doc = "When its node took it on."},
+    {.name = "startTime", .type = FIELD_TIME, .proto = 7, .doc = "When the node accepted the pod."},
     {.name = "containerStatuses",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -277,7 +277,7 @@ static const struct field fields_pod_status[] = {
      .object = &type_container_status,
      .proto = 10,
      .doc = "State of its init containers."},
-    {.name = "nominatedNodeName", .type = FIELD_STRING, .proto = 11, .doc = "Node that room is being made on for it."},
+    {.name = "nominatedNodeName", .type = FIELD_STRING, .proto = 11, .doc = "Node on which pods are being preempted for this pod."},
     {.name = "podIPs",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -287,14 +287,14 @@ static const struct field fields_pod_status[] = {
      .list_keys = "ip",
      .patch = PATCH_MERGE,
      .merge_key = "ip",
-     .doc = "Addresses of the pod, one per family."},
+     .doc = "Addresses of the pod, one per IP family."},
     {.name = "ephemeralContainerStatuses",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
      .object = &type_container_status,
      .proto = 13,
      .doc = "State of its ephemeral containers."},
-    {.name = "resize", .type = FIELD_STRING, .proto = 14, .doc = "Whether a change of its resources is under way."},
+    {.name = "resize", .type = FIELD_STRING, .proto = 14, .doc = "Status of an in-place resize."},
     {.name = "resourceClaimStatuses",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -304,7 +304,7 @@ static const struct field fields_pod_status[] = {
      .list_keys = "name",
      .patch = PATCH_MERGE | PATCH_RETAIN_KEYS,
      .merge_key = "name",
-     .doc = "Its claims for devices."},
+     .doc = "Status of its resource claims."},
     {.name = "hostIPs",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -312,7 +312,7 @@ static const struct field fields_pod_status[] = {
      .proto = 16,
      .patch = PATCH_MERGE,
      .merge_key = "ip",
-     .doc = "Addresses of its node, one per family."},
+     .doc = "Addresses of its node, one per IP family."},
     {.name = NULL},
 };
 /* podIP and the first of podIPs are one thing; older node agents know the one only. */
@@ -334,25 +334,25 @@ static const struct type type_pod_status = {
 
 static const struct field fields_pod[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "spec",
      .type = FIELD_OBJECT,
      .object = &type_pod_spec,
      .proto = 2,
      .flags = FIELD_ALWAYS,
-     .doc = "What is wanted."},
+     .doc = "Desired state."},
     {.name = "status",
      .type = FIELD_OBJECT,
      .object = &type_pod_status,
      .proto = 3,
      .flags = FIELD_ALWAYS,
-     .doc = "What was last seen of it; written by controllers."},
+     .doc = "Observed state, written by controllers."},
     {.name = NULL},
 };
 static const struct type type_pod = {
@@ -361,16 +361,16 @@ static const struct type type_pod = {
 
 static const struct column columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique within its namespace."},
-    {.name = "Ready", .type = "string", .doc = "Ready containers of all."},
-    {.name = "Status", .type = "string", .doc = "What the pod is doing."},
-    {.name = "Restarts", .type = "string", .doc = "Restarts of all containers, and when the last was."},
+    {.name = "Ready", .type = "string", .doc = "Ready containers out of all."},
+    {.name = "Status", .type = "string", .doc = "Status of the pod."},
+    {.name = "Restarts", .type = "string", .doc = "Container restarts, and time since the last."},
     {.name = "Age", .type = "string", .doc = "Time since the object was created."},
     {.name = "IP", .type = "string", .doc = "Address of the pod.", .priority = 1},
-    {.name = "Node", .type = "string", .doc = "Where it runs.", .priority = 1},
-    {.name = "Nominated Node", .type = "string", .doc = "Where it may run once others are evicted.", .priority = 1},
+    {.name = "Node", .type = "string", .doc = "Node that runs the pod.", .priority = 1},
+    {.name = "Nominated Node", .type = "string", .doc = "Node that may run the pod after preemption.", .priority = 1},
     {.name = "Readiness Gates",
      .type = "string",
-     .doc = "Further conditions of readiness that hold, of all.",
+     .doc = "Satisfied readiness gates out of all.",
      .priority = 1},
     {.name = NULL},
 };

@@ -12,11 +12,11 @@ static const struct field fields_container_metrics[] = {
      .shape = FIELD_MAP,
      .proto = 2,
      .flags = FIELD_REQUIRED,
-     .doc = "Processors and memory in use."},
+     .doc = "CPU and memory usage."},
     {.name = NULL},
 };
 static const struct type type_container_metrics = {
-    .name = "ContainerMetrics", .doc = "What a container uses.", .fields = fields_container_metrics};
+    .name = "ContainerMetrics", .doc = "Resource usage of a container.", .fields = fields_container_metrics};
 
 static const struct field fields_pod_metrics[] = {
     METRICS_FIELDS,
@@ -26,11 +26,11 @@ static const struct field fields_pod_metrics[] = {
      .object = &type_container_metrics,
      .proto = 4,
      .flags = FIELD_REQUIRED,
-     .doc = "Of each container."},
+     .doc = "Usage per container."},
     {.name = NULL},
 };
 static const struct type type_pod_metrics = {
-    .name = "PodMetrics", .doc = "What the containers of a pod use.", .fields = fields_pod_metrics};
+    .name = "PodMetrics", .doc = "Resource usage of a pod's containers.", .fields = fields_pod_metrics};
 
 static void sum_cell(const struct json *o, const char *path, struct cells *out)
 {

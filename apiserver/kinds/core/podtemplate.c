@@ -8,19 +8,19 @@
 
 static const struct field fields_pod_template[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "template",
      .type = FIELD_OBJECT,
      .object = &type_pod_template_spec,
      .proto = 2,
      .flags = FIELD_ALWAYS,
-     .doc = "What the pods look like."},
+     .doc = "Template of the pods."},
     {.name = NULL},
 };
 static const struct type type_pod_template = {

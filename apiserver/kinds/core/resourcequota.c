@@ -154,7 +154,7 @@ static const struct field fields_scoped_resource_selector_requirement[] = {
     {.name = NULL},
 };
 static const struct type type_scoped_resource_selector_requirement = {.name = "ScopedResourceSelectorRequirement",
-                                                                      .doc = "One condition on a scope.",
+                                                                      .doc = "One requirement on a scope.",
                                                                       .fields =
                                                                           fields_scoped_resource_selector_requirement,
                                                                       .check = check_scope_requirement};
@@ -165,11 +165,11 @@ static const struct field fields_scope_selector[] = {
      .shape = FIELD_LIST,
      .object = &type_scoped_resource_selector_requirement,
      .proto = 1,
-     .doc = "The conditions."},
+     .doc = "The requirements."},
     {.name = NULL},
 };
 static const struct type type_scope_selector = {.name = "ScopeSelector",
-                                                .doc = "Conditions on scopes, all of which must hold.",
+                                                .doc = "Scope requirements, all of which must match.",
                                                 .fields = fields_scope_selector,
                                                 .atomic = true};
 
@@ -179,22 +179,22 @@ static const struct field fields_resource_quota_spec[] = {
      .shape = FIELD_MAP,
      .proto = 1,
      .check = check_hard,
-     .doc = "Most of each resource."},
+     .doc = "Limit for each resource."},
     {.name = "scopes",
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 2,
      .check = check_scopes,
-     .doc = "Only what matches all of these counts."},
+     .doc = "Scopes that an object must all match to be counted."},
     {.name = "scopeSelector",
      .type = FIELD_OBJECT,
      .object = &type_scope_selector,
      .proto = 3,
-     .doc = "Only what matches this counts."},
+     .doc = "Selector that an object must match to be counted."},
     {.name = NULL},
 };
 static const struct type type_resource_quota_spec = {.name = "ResourceQuotaSpec",
-                                                     .doc = "What a namespace may use.",
+                                                     .doc = "Limits of a quota.",
                                                      .fields = fields_resource_quota_spec,
                                                      .check = check_spec};
 
@@ -204,43 +204,43 @@ static const struct field fields_resource_quota_status[] = {
      .shape = FIELD_MAP,
      .proto = 1,
      .check = check_hard,
-     .doc = "Bounds in force."},
+     .doc = "Enforced limits."},
     {.name = "used",
      .type = FIELD_QUANTITY,
      .shape = FIELD_MAP,
      .proto = 2,
      .check = check_hard,
-     .doc = "What is used of them."},
+     .doc = "Current usage."},
     {.name = NULL},
 };
 static const struct type type_resource_quota_status = {
-    .name = "ResourceQuotaStatus", .doc = "What a namespace uses.", .fields = fields_resource_quota_status};
+    .name = "ResourceQuotaStatus", .doc = "Limits and usage of a quota.", .fields = fields_resource_quota_status};
 
 static const struct field fields_resource_quota[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, labels and what else every object has."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "spec",
      .type = FIELD_OBJECT,
      .object = &type_resource_quota_spec,
      .proto = 2,
      .flags = FIELD_ALWAYS,
-     .doc = "What is wanted."},
+     .doc = "Desired state."},
     {.name = "status",
      .type = FIELD_OBJECT,
      .object = &type_resource_quota_status,
      .proto = 3,
      .flags = FIELD_ALWAYS,
-     .doc = "What was found; written by controllers."},
+     .doc = "Observed state, written by controllers."},
     {.name = NULL},
 };
 static const struct type type_resource_quota = {.name = "ResourceQuota",
-                                                .doc = "A bound on what everything in a namespace uses together.",
+                                                .doc = "Limits the total resource usage of a namespace.",
                                                 .fields = fields_resource_quota};
 
 static void check_update(struct check *c, const struct json *object, const struct json *old)
@@ -262,8 +262,8 @@ static void check_update(struct check *c, const struct json *object, const struc
 static const struct column columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique within its namespace."},
     {.name = "Age", .type = "string", .doc = "Time since the object was created."},
-    {.name = "Request", .type = "string", .doc = "Used and most of what pods request, and of what is counted."},
-    {.name = "Limit", .type = "string", .doc = "Used and most of what pods may use."},
+    {.name = "Request", .type = "string", .doc = "Usage and quota of requests and object counts."},
+    {.name = "Limit", .type = "string", .doc = "Usage and quota of limits."},
     {.name = NULL},
 };
 

@@ -12,12 +12,12 @@ static const struct field fields_overhead[] = {
      .shape = FIELD_MAP,
      .proto = 1,
      .check = check_container_resources,
-     .doc = "Resources that every pod of the class takes."},
+     .doc = "Fixed overhead of each pod."},
     {.name = NULL},
 };
 static const struct type type_overhead = {
     .name = "Overhead",
-    .doc = "What a pod takes beside its containers.",
+    .doc = "Resources a pod uses in addition to its containers.",
     .fields = fields_overhead,
 };
 
@@ -28,7 +28,7 @@ static const struct field fields_scheduling[] = {
      .proto = 1,
      .flags = FIELD_ATOMIC,
      .check = check_labels,
-     .doc = "Labels of the nodes, added to those that the pod asks for."},
+     .doc = "Node labels, merged into the pod's nodeSelector."},
     {.name = "tolerations",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -39,40 +39,40 @@ static const struct field fields_scheduling[] = {
 };
 static const struct type type_scheduling = {
     .name = "Scheduling",
-    .doc = "Where pods of a class can run.",
+    .doc = "Scheduling constraints of a class.",
     .fields = fields_scheduling,
 };
 
 static const struct field fields_runtime_class[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "handler",
      .type = FIELD_STRING,
      .proto = 2,
      .flags = FIELD_REQUIRED,
      .check = check_dns_label,
-     .doc = "Name of the runtime's configuration on nodes; never changes."},
+     .doc = "Name of the runtime's configuration on nodes. Immutable."},
     {.name = "overhead",
      .type = FIELD_OBJECT,
      .object = &type_overhead,
      .proto = 3,
-     .doc = "What its pods take beside their containers."},
+     .doc = "Resources a pod uses in addition to its containers."},
     {.name = "scheduling",
      .type = FIELD_OBJECT,
      .object = &type_scheduling,
      .proto = 4,
-     .doc = "Nodes that have the runtime."},
+     .doc = "Nodes that support the runtime."},
     {.name = NULL},
 };
 static const struct type type_runtime_class = {
     .name = "RuntimeClass",
-    .doc = "A way to run containers that pods choose by name.",
+    .doc = "A container runtime configuration that pods select by name.",
     .fields = fields_runtime_class,
 };
 
@@ -85,7 +85,7 @@ static void check_update(struct check *c, const struct json *object, const struc
 
 static const struct column columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique in the cluster."},
-    {.name = "Handler", .type = "string", .doc = "What nodes know the runtime by."},
+    {.name = "Handler", .type = "string", .doc = "Name of the runtime handler on nodes."},
     {.name = "Age", .type = "string", .doc = "Time since the object was created."},
     {.name = NULL},
 };

@@ -12,13 +12,13 @@
 
 static const struct field fields_secret[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "data",
      .type = FIELD_BYTES,
      .shape = FIELD_MAP,
@@ -29,18 +29,18 @@ static const struct field fields_secret[] = {
      .type = FIELD_STRING,
      .proto = 3,
      .fallback = "\"Opaque\"",
-     .doc = "What kind of secret it is, which says what keys it has."},
+     .doc = "Type of the Secret, which determines its keys."},
     {.name = "stringData",
      .type = FIELD_STRING,
      .shape = FIELD_MAP,
      .proto = 4,
      .check = check_config_keys,
-     .doc = "Values as text; put into `data` and never shown."},
+     .doc = "Write-only text values, merged into `data`."},
     {.name = "immutable",
      .type = FIELD_BOOL,
      .proto = 5,
      .flags = FIELD_POINTER,
-     .doc = "Whether the values never change any more."},
+     .doc = "Whether the data can no longer be changed."},
     {.name = NULL},
 };
 /* Keys that the well-known types must bring along. */
@@ -92,11 +92,11 @@ static void merge_string_data(struct json_doc *d, struct json *o)
 }
 
 static const struct type type_secret = {
-    .name = "Secret", .doc = "Secrets for pods.", .fields = fields_secret, .fill = merge_string_data, .check = check_secret};
+    .name = "Secret", .doc = "Confidential data for pods.", .fields = fields_secret, .fill = merge_string_data, .check = check_secret};
 
 static const struct column columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique within its namespace."},
-    {.name = "Type", .type = "string", .doc = "What the secret is for."},
+    {.name = "Type", .type = "string", .doc = "Type of the Secret."},
     {.name = "Data", .type = "string", .doc = "Number of keys."},
     {.name = "Age", .type = "string", .doc = "Time since the object was created."},
     {.name = NULL},

@@ -32,7 +32,7 @@ static const struct field fields_flow_distinguisher_method[] = {
 };
 static const struct type type_flow_distinguisher_method = {
     .name = "FlowDistinguisherMethod",
-    .doc = "How the requests of a schema are parted into flows.",
+    .doc = "How requests are divided into flows.",
     .fields = fields_flow_distinguisher_method,
 };
 
@@ -61,7 +61,7 @@ static const struct field fields_non_resource_policy_rule[] = {
      .list = LIST_SET,
      .required = "verbs must contain at least one value",
      .check = check_verbs,
-     .doc = "HTTP methods in small letters; '*' for all."},
+     .doc = "HTTP methods in lowercase; '*' for all."},
     {.name = "nonResourceURLs",
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
@@ -75,7 +75,7 @@ static const struct field fields_non_resource_policy_rule[] = {
 };
 static const struct type type_non_resource_policy_rule = {
     .name = "NonResourcePolicyRule",
-    .doc = "Requests for paths that are no resources.",
+    .doc = "Matches requests for non-resource URLs.",
     .fields = fields_non_resource_policy_rule,
 };
 
@@ -88,7 +88,7 @@ static const struct field fields_resource_policy_rule[] = {
      .list = LIST_SET,
      .required = "verbs must contain at least one value",
      .check = check_verbs,
-     .doc = "What is done; '*' for everything."},
+     .doc = "Verbs to match; '*' for all."},
     {.name = "apiGroups",
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
@@ -149,7 +149,7 @@ static const struct field fields_service_account_subject[] = {
 };
 static const struct type type_service_account_subject = {
     .name = "ServiceAccountSubject",
-    .doc = "A service account.",
+    .doc = "A ServiceAccount.",
     .fields = fields_service_account_subject,
 };
 
@@ -178,22 +178,22 @@ static const struct field fields_flow_subject[] = {
      .type = FIELD_OBJECT,
      .object = &type_user_subject,
      .proto = 2,
-     .doc = "The user; with kind User."},
+     .doc = "The user. Only for kind User."},
     {.name = "group",
      .type = FIELD_OBJECT,
      .object = &type_group_subject,
      .proto = 3,
-     .doc = "The group; with kind Group."},
+     .doc = "The group. Only for kind Group."},
     {.name = "serviceAccount",
      .type = FIELD_OBJECT,
      .object = &type_service_account_subject,
      .proto = 4,
-     .doc = "The account; with kind ServiceAccount."},
+     .doc = "The ServiceAccount. Only for kind ServiceAccount."},
     {.name = NULL},
 };
 static const struct type type_flow_subject = {
     .name = "Subject",
-    .doc = "Whose requests: a user's, a group's or a service account's.",
+    .doc = "A user, group or ServiceAccount to match.",
     .fields = fields_flow_subject,
     .check = check_flow_subject,
 };
@@ -206,7 +206,7 @@ static const struct field fields_policy_rules_with_subjects[] = {
      .proto = 1,
      .flags = FIELD_REQUIRED,
      .required = "subjects must contain at least one value",
-     .doc = "Whose requests."},
+     .doc = "Subjects to match."},
     {.name = "resourceRules",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -218,12 +218,12 @@ static const struct field fields_policy_rules_with_subjects[] = {
      .shape = FIELD_LIST,
      .object = &type_non_resource_policy_rule,
      .proto = 3,
-     .doc = "Requests for paths."},
+     .doc = "Requests for non-resource URLs."},
     {.name = NULL},
 };
 static const struct type type_policy_rules_with_subjects = {
     .name = "PolicyRulesWithSubjects",
-    .doc = "Requests of some users.",
+    .doc = "Matches requests by subject and rule.",
     .fields = fields_policy_rules_with_subjects,
     .check = check_flow_rules,
 };
@@ -234,46 +234,46 @@ static const struct field fields_flow_schema_spec[] = {
      .object = &type_priority_level_configuration_reference,
      .proto = 1,
      .flags = FIELD_REQUIRED | FIELD_ALWAYS,
-     .doc = "The level that its requests belong to."},
+     .doc = "Priority level of the matching requests."},
     {.name = "matchingPrecedence",
      .type = FIELD_INT32,
      .proto = 2,
      .fallback = "1000",
-     .doc = "Of schemas that match a request the one with the smallest number counts; 1 to 10000."},
+     .doc = "1 to 10000. The matching FlowSchema with the lowest value applies."},
     {.name = "distinguisherMethod",
      .type = FIELD_OBJECT,
      .object = &type_flow_distinguisher_method,
      .proto = 3,
-     .doc = "How requests are parted into flows; none: they are one flow."},
+     .doc = "How requests are divided into flows. Default: one flow."},
     {.name = "rules",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
      .object = &type_policy_rules_with_subjects,
      .proto = 4,
-     .doc = "Requests that it is about: those that any rule matches."},
+     .doc = "A request matches if any rule does."},
     {.name = NULL},
 };
 static const struct type type_flow_schema_spec = {
     .name = "FlowSchemaSpec",
-    .doc = "Requests, and the level they belong to.",
+    .doc = "Matching rules and priority level.",
     .fields = fields_flow_schema_spec,
 };
 
 static const struct field fields_flow_schema_condition[] = {
-    {.name = "type", .type = FIELD_STRING, .proto = 1, .doc = "What the condition is about: Dangling."},
+    {.name = "type", .type = FIELD_STRING, .proto = 1, .doc = "Type of the condition: Dangling."},
     {.name = "status", .type = FIELD_STRING, .proto = 2, .doc = "True, False or Unknown."},
     {.name = "lastTransitionTime",
      .type = FIELD_TIME,
      .proto = 3,
      .flags = FIELD_ALWAYS,
      .doc = "When the status last changed."},
-    {.name = "reason", .type = FIELD_STRING, .proto = 4, .doc = "One word, for machines, why it is so."},
-    {.name = "message", .type = FIELD_STRING, .proto = 5, .doc = "What a person should know about it."},
+    {.name = "reason", .type = FIELD_STRING, .proto = 4, .doc = "Machine-readable reason, in one word."},
+    {.name = "message", .type = FIELD_STRING, .proto = 5, .doc = "Human-readable details."},
     {.name = NULL},
 };
 static const struct type type_flow_schema_condition = {
     .name = "FlowSchemaCondition",
-    .doc = "One thing that holds, or does not, of a flow schema.",
+    .doc = "A condition of a FlowSchema.",
     .fields = fields_flow_schema_condition,
 };
 
@@ -287,41 +287,41 @@ static const struct field fields_flow_schema_status[] = {
      .list_keys = "type",
      .patch = PATCH_MERGE,
      .merge_key = "type",
-     .doc = "What holds of the object, one entry per type."},
+     .doc = "Current conditions, one per type."},
     {.name = NULL},
 };
 static const struct type type_flow_schema_status = {
     .name = "FlowSchemaStatus",
-    .doc = "What is known of a flow schema.",
+    .doc = "Observed state of a FlowSchema.",
     .fields = fields_flow_schema_status,
 };
 
 static const struct field fields_flow_schema[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "spec",
      .type = FIELD_OBJECT,
      .object = &type_flow_schema_spec,
      .proto = 2,
      .flags = FIELD_ALWAYS,
-     .doc = "What is wanted."},
+     .doc = "Desired state."},
     {.name = "status",
      .type = FIELD_OBJECT,
      .object = &type_flow_schema_status,
      .proto = 3,
      .flags = FIELD_ALWAYS,
-     .doc = "What was last seen of it; written by controllers."},
+     .doc = "Observed state, written by controllers."},
     {.name = NULL},
 };
 static const struct type type_flow_schema = {
     .name = "FlowSchema",
-    .doc = "Says which requests belong to which priority level.",
+    .doc = "Assigns requests to a priority level.",
     .fields = fields_flow_schema,
     .check = check_flow_schema,
 };
@@ -422,9 +422,9 @@ static void check_flow_schema(struct check *c, const struct json *v)
 
 static const struct column columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique in the cluster."},
-    {.name = "PriorityLevel", .type = "string", .doc = "Priority level that takes the requests."},
-    {.name = "MatchingPrecedence", .type = "string", .doc = "Which schema is asked first; smaller goes first."},
-    {.name = "DistinguisherMethod", .type = "string", .doc = "How requests are parted into flows."},
+    {.name = "PriorityLevel", .type = "string", .doc = "Priority level of the requests."},
+    {.name = "MatchingPrecedence", .type = "string", .doc = "Matching order; lower values come first."},
+    {.name = "DistinguisherMethod", .type = "string", .doc = "How requests are divided into flows."},
     {.name = "Age", .type = "string", .doc = "Time since the object was created."},
     {.name = "MissingPL", .type = "string", .doc = "Whether its priority level is missing."},
     {.name = NULL},

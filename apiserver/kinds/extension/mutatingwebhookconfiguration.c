@@ -16,25 +16,25 @@ static const struct field fields_mutating_webhook[] = {
      .flags = FIELD_POINTER,
      .fallback = "\"Never\"",
      .one_of = reinvocation_policies,
-     .doc = "Whether it is asked again when others changed the object: Never or IfNeeded."},
+     .doc = "Whether it is called again after other mutations: Never or IfNeeded."},
     WEBHOOK_CHOICE_ROWS(11, 12),
     {.name = NULL},
 };
 static const struct type type_mutating_webhook = {
     .name = "MutatingWebhook",
-    .doc = "A server outside that may change objects on their way in.",
+    .doc = "An admission webhook that may modify objects.",
     .fields = fields_mutating_webhook,
 };
 
 static const struct field fields_mutating_webhook_configuration[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "webhooks",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -44,12 +44,12 @@ static const struct field fields_mutating_webhook_configuration[] = {
      .list_keys = "name",
      .patch = PATCH_MERGE,
      .merge_key = "name",
-     .doc = "The webhooks, asked one after the other."},
+     .doc = "The webhooks, called in order."},
     {.name = NULL},
 };
 static const struct type type_mutating_webhook_configuration = {
     .name = "MutatingWebhookConfiguration",
-    .doc = "Webhooks that may change objects.",
+    .doc = "Admission webhooks that may modify objects.",
     .fields = fields_mutating_webhook_configuration,
 };
 

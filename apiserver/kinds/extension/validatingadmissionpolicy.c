@@ -20,12 +20,12 @@ static const struct field fields_audit_annotation[] = {
      .type = FIELD_STRING,
      .proto = 1,
      .flags = FIELD_REQUIRED,
-     .doc = "Last part of the annotation's key; the policy's name stands before it."},
+     .doc = "Annotation key, which is prefixed with the policy's name."},
     {.name = "valueExpression",
      .type = FIELD_STRING,
      .proto = 2,
      .flags = FIELD_REQUIRED | FIELD_TOLD,
-     .doc = "CEL expression of its value; null: no annotation."},
+     .doc = "CEL expression for the value; null omits the annotation."},
     {.name = NULL},
 };
 static const struct type type_audit_annotation = {
@@ -42,7 +42,7 @@ static const struct field fields_param_kind[] = {
 };
 static const struct type type_param_kind = {
     .name = "ParamKind",
-    .doc = "Kind of the objects with a policy's parameters.",
+    .doc = "Kind of the policy's parameter objects.",
     .atomic = true,
     .fields = fields_param_kind,
     .check = check_param_version,
@@ -54,22 +54,22 @@ static const struct field fields_validation[] = {
      .proto = 1,
      .flags = FIELD_REQUIRED | FIELD_TOLD,
      .doc = "CEL expression."},
-    {.name = "message", .type = FIELD_STRING, .proto = 2, .doc = "What is told when it is not."},
+    {.name = "message", .type = FIELD_STRING, .proto = 2, .doc = "Error message if the validation fails."},
     {.name = "reason",
      .type = FIELD_STRING,
      .proto = 3,
      .flags = FIELD_POINTER,
      .one_of = reasons,
-     .doc = "Reason of the refusal, such as Forbidden or Invalid."},
+     .doc = "Reason of the denial, such as Forbidden or Invalid."},
     {.name = "messageExpression",
      .type = FIELD_STRING,
      .proto = 4,
-     .doc = "CEL expression of what is told; goes before `message`."},
+     .doc = "CEL expression for the error message; overrides `message`."},
     {.name = NULL},
 };
 static const struct type type_validation = {
     .name = "Validation",
-    .doc = "An expression that has to be true.",
+    .doc = "An expression that must be true.",
     .fields = fields_validation,
     .check = check_validation,
 };
@@ -80,7 +80,7 @@ static const struct field fields_variable[] = {
      .proto = 1,
      .flags = FIELD_REQUIRED,
      .required = "name is not specified",
-     .doc = "Name that others use it by, as variables.NAME."},
+     .doc = "Name by which expressions refer to it, as variables.NAME."},
     {.name = "expression",
      .type = FIELD_STRING,
      .proto = 2,
@@ -101,25 +101,25 @@ static const struct field fields_validating_admission_policy_spec[] = {
      .type = FIELD_OBJECT,
      .object = &type_param_kind,
      .proto = 1,
-     .doc = "Kind of the objects with its parameters; none: it has none."},
+     .doc = "Kind of the parameter objects, if any."},
     {.name = "matchConstraints",
      .type = FIELD_OBJECT,
      .object = &type_match_resources,
      .proto = 2,
-     .doc = "Requests it is about."},
+     .doc = "Requests that the policy applies to."},
     {.name = "validations",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
      .object = &type_validation,
      .proto = 3,
-     .doc = "Expressions that have to be true."},
+     .doc = "Expressions that must be true."},
     {.name = "failurePolicy",
      .type = FIELD_STRING,
      .proto = 4,
      .flags = FIELD_POINTER,
      .fallback = "\"Fail\"",
      .one_of = failure_policies,
-     .doc = "What follows when the policy itself fails: Fail or Ignore."},
+     .doc = "Action if the policy cannot be evaluated: Fail or Ignore."},
     {.name = "auditAnnotations",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -136,7 +136,7 @@ static const struct field fields_validating_admission_policy_spec[] = {
      .patch = PATCH_MERGE,
      .merge_key = "name",
      .check = check_match_conditions,
-     .doc = "Conditions that a request has to meet for the policy to count."},
+     .doc = "Conditions that a request must meet for the policy to apply."},
     {.name = "variables",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -146,12 +146,12 @@ static const struct field fields_validating_admission_policy_spec[] = {
      .list_keys = "name",
      .patch = PATCH_MERGE,
      .merge_key = "name",
-     .doc = "Expressions with names, which others use."},
+     .doc = "Named expressions for use in other expressions."},
     {.name = NULL},
 };
 static const struct type type_validating_admission_policy_spec = {
     .name = "ValidatingAdmissionPolicySpec",
-    .doc = "Rules, and the requests they hold for.",
+    .doc = "Validations, and the requests they apply to.",
     .fields = fields_validating_admission_policy_spec,
     .check = check_policy_spec,
 };
@@ -166,12 +166,12 @@ static const struct field fields_expression_warning[] = {
      .type = FIELD_STRING,
      .proto = 3,
      .flags = FIELD_REQUIRED | FIELD_TOLD,
-     .doc = "What is wrong."},
+     .doc = "Text of the warning."},
     {.name = NULL},
 };
 static const struct type type_expression_warning = {
     .name = "ExpressionWarning",
-    .doc = "What type checking found wrong with an expression.",
+    .doc = "A type-checking warning for an expression.",
     .fields = fields_expression_warning,
 };
 
@@ -186,7 +186,7 @@ static const struct field fields_type_checking[] = {
 };
 static const struct type type_type_checking = {
     .name = "TypeChecking",
-    .doc = "What type checking found.",
+    .doc = "Result of type-checking the expressions.",
     .fields = fields_type_checking,
 };
 
@@ -194,12 +194,12 @@ static const struct field fields_validating_admission_policy_status[] = {
     {.name = "observedGeneration",
      .type = FIELD_INT64,
      .proto = 1,
-     .doc = "Generation of the object that the status is about."},
+     .doc = "Generation of the object that was observed."},
     {.name = "typeChecking",
      .type = FIELD_OBJECT,
      .object = &type_type_checking,
      .proto = 2,
-     .doc = "What type checking of the expressions found."},
+     .doc = "Result of type-checking the expressions."},
     {.name = "conditions",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -207,41 +207,41 @@ static const struct field fields_validating_admission_policy_status[] = {
      .proto = 3,
      .list = LIST_MAP,
      .list_keys = "type",
-     .doc = "What holds of the object, one entry per type."},
+     .doc = "Current conditions, one per type."},
     {.name = NULL},
 };
 static const struct type type_validating_admission_policy_status = {
     .name = "ValidatingAdmissionPolicyStatus",
-    .doc = "What is known of a policy.",
+    .doc = "Observed state of a policy.",
     .fields = fields_validating_admission_policy_status,
 };
 
 static const struct field fields_validating_admission_policy[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "spec",
      .type = FIELD_OBJECT,
      .object = &type_validating_admission_policy_spec,
      .proto = 2,
      .flags = FIELD_ALWAYS,
-     .doc = "What is wanted."},
+     .doc = "Desired state."},
     {.name = "status",
      .type = FIELD_OBJECT,
      .object = &type_validating_admission_policy_status,
      .proto = 3,
      .flags = FIELD_ALWAYS,
-     .doc = "What was last seen of it; written by controllers."},
+     .doc = "Observed state, written by controllers."},
     {.name = NULL},
 };
 static const struct type type_validating_admission_policy = {
     .name = "ValidatingAdmissionPolicy",
-    .doc = "Rules, in CEL, that objects have to meet on their way in.",
+    .doc = "CEL rules that validate objects at admission.",
     .fields = fields_validating_admission_policy,
 };
 
@@ -314,8 +314,8 @@ static void check_policy_spec(struct check *c, const struct json *v)
 
 static const struct column columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique in the cluster."},
-    {.name = "Validations", .type = "integer", .doc = "How many validations it has."},
-    {.name = "ParamKind", .type = "string", .doc = "Kind of the objects that hold its parameters."},
+    {.name = "Validations", .type = "integer", .doc = "Number of validations."},
+    {.name = "ParamKind", .type = "string", .doc = "Kind of the policy's parameter objects."},
     {.name = "Age", .type = "string", .doc = "Time since the object was created."},
     {.name = NULL},
 };

@@ -13,19 +13,19 @@ static const struct field fields_validating_webhook[] = {
 };
 static const struct type type_validating_webhook = {
     .name = "ValidatingWebhook",
-    .doc = "A server outside that may refuse objects on their way in.",
+    .doc = "An admission webhook that may reject objects.",
     .fields = fields_validating_webhook,
 };
 
 static const struct field fields_validating_webhook_configuration[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "webhooks",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -35,12 +35,12 @@ static const struct field fields_validating_webhook_configuration[] = {
      .list_keys = "name",
      .patch = PATCH_MERGE,
      .merge_key = "name",
-     .doc = "The webhooks, each of which has to agree."},
+     .doc = "The webhooks, all of which must admit the request."},
     {.name = NULL},
 };
 static const struct type type_validating_webhook_configuration = {
     .name = "ValidatingWebhookConfiguration",
-    .doc = "Webhooks that may refuse objects.",
+    .doc = "Admission webhooks that may reject objects.",
     .fields = fields_validating_webhook_configuration,
 };
 

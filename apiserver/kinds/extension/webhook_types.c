@@ -29,25 +29,25 @@ static const struct field fields_service_reference[] = {
      .proto = 1,
      .flags = FIELD_REQUIRED,
      .required = "service namespace is required",
-     .doc = "Namespace of the service."},
+     .doc = "Namespace of the Service."},
     {.name = "name",
      .type = FIELD_STRING,
      .proto = 2,
      .flags = FIELD_REQUIRED,
      .required = "service name is required",
-     .doc = "Name of the service."},
-    {.name = "path", .type = FIELD_STRING, .proto = 3, .flags = FIELD_POINTER, .doc = "Path that requests go to."},
+     .doc = "Name of the Service."},
+    {.name = "path", .type = FIELD_STRING, .proto = 3, .flags = FIELD_POINTER, .doc = "URL path of the requests."},
     {.name = "port",
      .type = FIELD_INT32,
      .proto = 4,
      .flags = FIELD_POINTER,
      .fallback = "443",
-     .doc = "Port of the service, 443 by default."},
+     .doc = "Port of the Service, 443 by default."},
     {.name = NULL},
 };
 static const struct type type_service_reference = {
     .name = "ServiceReference",
-    .doc = "A service that answers webhooks.",
+    .doc = "A Service that serves a webhook.",
     .fields = fields_service_reference,
     .check = check_webhook_service,
 };
@@ -57,22 +57,22 @@ static const struct field fields_webhook_client_config[] = {
      .type = FIELD_OBJECT,
      .object = &type_service_reference,
      .proto = 1,
-     .doc = "A service in the cluster; not with `url`."},
+     .doc = "A Service in the cluster. Excludes `url`."},
     {.name = "caBundle",
      .type = FIELD_BYTES,
      .proto = 2,
-     .doc = "Certificates, in PEM, that the webhook's own is checked against."},
+     .doc = "CA certificates in PEM that verify the webhook."},
     {.name = "url",
      .type = FIELD_STRING,
      .proto = 3,
      .flags = FIELD_POINTER,
      .check = check_webhook_url,
-     .doc = "URL, https://host[:port]/path; not with `service`."},
+     .doc = "URL, https://host[:port]/path. Excludes `service`."},
     {.name = NULL},
 };
 const struct type type_webhook_client_config = {
     .name = "WebhookClientConfig",
-    .doc = "How a webhook is reached: by URL or as a service.",
+    .doc = "How to connect to a webhook: by URL or Service.",
     .fields = fields_webhook_client_config,
     .check = check_client_config,
 };
@@ -93,7 +93,7 @@ static const struct field fields_match_condition[] = {
 };
 const struct type type_match_condition = {
     .name = "MatchCondition",
-    .doc = "A condition that a request has to meet.",
+    .doc = "A condition that a request must meet.",
     .fields = fields_match_condition,
     .check = check_expression,
 };
@@ -128,7 +128,7 @@ static const struct field fields_rule[] = {
 };
 static const struct type type_rule = {
     .name = "Rule",
-    .doc = "Resources.",
+    .doc = "Resources to match.",
     .fields = fields_rule,
 };
 
@@ -144,7 +144,7 @@ static const struct field fields_rule_with_operations[] = {
 };
 const struct type type_rule_with_operations = {
     .name = "RuleWithOperations",
-    .doc = "Resources, and what is done with them.",
+    .doc = "Resources and operations to match.",
     .fields = fields_rule_with_operations,
     .check = check_rule,
 };
@@ -155,7 +155,7 @@ static const struct field fields_named_rule_with_operations[] = {
      .shape = FIELD_LIST,
      .proto = 1,
      .check = check_each_once,
-     .doc = "Names of the objects it is about; none: all."},
+     .doc = "Names of the objects to match. Default: all."},
     {.name = "", .type = FIELD_OBJECT, .object = &type_rule_with_operations, .proto = 2, .flags = FIELD_INLINE},
     {.name = NULL},
 };
@@ -172,37 +172,37 @@ static const struct field fields_match_resources[] = {
      .object = &type_label_selector,
      .proto = 1,
      .fallback = "{}",
-     .doc = "Only objects in namespaces with these labels."},
+     .doc = "Matches only objects in namespaces with these labels."},
     {.name = "objectSelector",
      .type = FIELD_OBJECT,
      .object = &type_label_selector,
      .proto = 2,
      .fallback = "{}",
-     .doc = "Only objects with these labels."},
+     .doc = "Matches only objects with these labels."},
     {.name = "resourceRules",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
      .object = &type_named_rule_with_operations,
      .proto = 3,
-     .doc = "Resources and operations it is about."},
+     .doc = "Resources and operations to match."},
     {.name = "excludeResourceRules",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
      .object = &type_named_rule_with_operations,
      .proto = 4,
-     .doc = "Requests that are left out, whatever the rules say."},
+     .doc = "Requests to exclude, even if a rule matches."},
     {.name = "matchPolicy",
      .type = FIELD_STRING,
      .proto = 7,
      .flags = FIELD_POINTER,
      .fallback = "\"Equivalent\"",
      .one_of = match_policies,
-     .doc = "Equivalent: also requests for other versions of the same resource; Exact: only those that are named."},
+     .doc = "Equivalent also matches other versions of a resource. Exact matches only the listed ones."},
     {.name = NULL},
 };
 const struct type type_match_resources = {
     .name = "MatchResources",
-    .doc = "Requests that a policy is about.",
+    .doc = "Requests that the policy applies to.",
     .atomic = true,
     .fields = fields_match_resources,
 };
@@ -333,7 +333,7 @@ void check_review_versions(struct check *c, const struct json *v)
 
 const struct column webhook_columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique in the cluster."},
-    {.name = "Webhooks", .type = "integer", .doc = "How many webhooks it names."},
+    {.name = "Webhooks", .type = "integer", .doc = "Number of webhooks."},
     {.name = "Age", .type = "string", .doc = "Time since the object was created."},
     {.name = NULL},
 };

@@ -20,16 +20,16 @@ static const struct field fields_endpoint_address[] = {
      .type = FIELD_OBJECT,
      .object = &type_object_reference,
      .proto = 2,
-     .doc = "What is behind it, mostly a pod."},
+     .doc = "Object behind the endpoint, usually a pod."},
     {.name = "hostname", .type = FIELD_STRING, .proto = 3, .check = check_dns_label, .doc = "Name of the host, for DNS."},
-    {.name = "nodeName", .type = FIELD_STRING, .proto = 4, .flags = FIELD_POINTER, .check = check_dns_subdomain, .doc = "Node it is on."},
+    {.name = "nodeName", .type = FIELD_STRING, .proto = 4, .flags = FIELD_POINTER, .check = check_dns_subdomain, .doc = "Node of the endpoint."},
     {.name = NULL},
 };
 static const struct type type_endpoint_address = {
-    .name = "EndpointAddress", .doc = "An address that serves.", .fields = fields_endpoint_address, .atomic = true};
+    .name = "EndpointAddress", .doc = "Address of an endpoint.", .fields = fields_endpoint_address, .atomic = true};
 
 static const struct field fields_endpoint_port[] = {
-    {.name = "name", .type = FIELD_STRING, .proto = 1, .check = check_dns_label, .doc = "Name of the port, as the service has it."},
+    {.name = "name", .type = FIELD_STRING, .proto = 1, .check = check_dns_label, .doc = "Name of the port in the Service."},
     {.name = "port",
      .type = FIELD_INT32,
      .proto = 2,
@@ -42,11 +42,11 @@ static const struct field fields_endpoint_port[] = {
      .fallback = "\"TCP\"",
      .one_of = protocols,
      .doc = "TCP, UDP or SCTP."},
-    {.name = "appProtocol", .type = FIELD_STRING, .proto = 4, .flags = FIELD_POINTER, .check = check_qualified, .doc = "What is spoken at it."},
+    {.name = "appProtocol", .type = FIELD_STRING, .proto = 4, .flags = FIELD_POINTER, .check = check_qualified, .doc = "Application protocol of the port."},
     {.name = NULL},
 };
 static const struct type type_endpoint_port = {
-    .name = "EndpointPort", .doc = "A port that serves.", .fields = fields_endpoint_port, .atomic = true};
+    .name = "EndpointPort", .doc = "Port of an endpoint.", .fields = fields_endpoint_port, .atomic = true};
 
 static void check_subset(struct check *c, const struct json *v)
 {
@@ -89,13 +89,13 @@ static const struct type type_endpoint_subset = {
 
 static const struct field fields_endpoints[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "subsets",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -105,7 +105,7 @@ static const struct field fields_endpoints[] = {
     {.name = NULL},
 };
 static const struct type type_endpoints = {
-    .name = "Endpoints", .doc = "Addresses behind a service, all in one object.", .fields = fields_endpoints};
+    .name = "Endpoints", .doc = "Addresses behind a Service, all in one object.", .fields = fields_endpoints};
 
 static const struct column columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique within its namespace."},

@@ -33,24 +33,24 @@ static const struct field fields_endpoint_hints[] = {
     {.name = NULL},
 };
 static const struct type type_endpoint_hints = {
-    .name = "EndpointHints", .doc = "Who should use an endpoint.", .fields = fields_endpoint_hints};
+    .name = "EndpointHints", .doc = "Topology hints for routing.", .fields = fields_endpoint_hints};
 
 static const struct field fields_endpoint_conditions[] = {
     {.name = "ready",
      .type = FIELD_BOOL,
      .proto = 1,
      .flags = FIELD_POINTER,
-     .doc = "Whether it takes new connections."},
+     .doc = "Whether it accepts new connections."},
     {.name = "serving",
      .type = FIELD_BOOL,
      .proto = 2,
      .flags = FIELD_POINTER,
-     .doc = "Whether it answers, even while it ends."},
+     .doc = "Whether it is serving, even while terminating."},
     {.name = "terminating",
      .type = FIELD_BOOL,
      .proto = 3,
      .flags = FIELD_POINTER,
-     .doc = "Whether it is about to end."},
+     .doc = "Whether it is terminating."},
     {.name = NULL},
 };
 static const struct type type_endpoint_conditions = {
@@ -76,19 +76,19 @@ static const struct field fields_endpoint[] = {
      .type = FIELD_OBJECT,
      .object = &type_object_reference,
      .proto = 4,
-     .doc = "What is behind it, mostly a pod."},
+     .doc = "Object behind the endpoint, usually a pod."},
     {.name = "deprecatedTopology",
      .type = FIELD_STRING,
      .shape = FIELD_MAP,
      .proto = 5,
      .doc = "Topology from older versions."},
-    {.name = "nodeName", .type = FIELD_STRING, .proto = 6, .flags = FIELD_POINTER, .check = check_dns_subdomain, .doc = "Node it is on."},
-    {.name = "zone", .type = FIELD_STRING, .proto = 7, .flags = FIELD_POINTER, .doc = "Zone it is in."},
-    {.name = "hints", .type = FIELD_OBJECT, .object = &type_endpoint_hints, .proto = 8, .doc = "Who should use it."},
+    {.name = "nodeName", .type = FIELD_STRING, .proto = 6, .flags = FIELD_POINTER, .check = check_dns_subdomain, .doc = "Node of the endpoint."},
+    {.name = "zone", .type = FIELD_STRING, .proto = 7, .flags = FIELD_POINTER, .doc = "Zone of the endpoint."},
+    {.name = "hints", .type = FIELD_OBJECT, .object = &type_endpoint_hints, .proto = 8, .doc = "Topology hints for routing."},
     {.name = NULL},
 };
 static const struct type type_endpoint = {
-    .name = "Endpoint", .doc = "One instance behind a service.", .fields = fields_endpoint};
+    .name = "Endpoint", .doc = "One instance behind a Service.", .fields = fields_endpoint};
 
 static const struct field fields_endpoint_port[] = {
     {.name = "name",
@@ -97,7 +97,7 @@ static const struct field fields_endpoint_port[] = {
      .flags = FIELD_POINTER,
      .fallback = "\"\"",
      .check = check_slice_port_name,
-     .doc = "Name of the port, as the service has it."},
+     .doc = "Name of the port in the Service."},
     {.name = "protocol",
      .type = FIELD_STRING,
      .proto = 2,
@@ -106,21 +106,21 @@ static const struct field fields_endpoint_port[] = {
      .one_of = protocols,
      .doc = "TCP, UDP or SCTP."},
     {.name = "port", .type = FIELD_INT32, .proto = 3, .flags = FIELD_POINTER, .doc = "Number of the port."},
-    {.name = "appProtocol", .type = FIELD_STRING, .proto = 4, .flags = FIELD_POINTER, .check = check_qualified, .doc = "What is spoken at it."},
+    {.name = "appProtocol", .type = FIELD_STRING, .proto = 4, .flags = FIELD_POINTER, .check = check_qualified, .doc = "Application protocol of the port."},
     {.name = NULL},
 };
 static const struct type type_endpoint_port = {
-    .name = "EndpointPort", .doc = "A port that serves.", .fields = fields_endpoint_port, .atomic = true};
+    .name = "EndpointPort", .doc = "Port of an endpoint.", .fields = fields_endpoint_port, .atomic = true};
 
 static const struct field fields_endpoint_slice[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "endpoints",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -140,7 +140,7 @@ static const struct field fields_endpoint_slice[] = {
      .proto = 4,
      .flags = FIELD_REQUIRED,
      .one_of = address_types,
-     .doc = "What addresses are: IPv4, IPv6 or FQDN."},
+     .doc = "Address type: IPv4, IPv6 or FQDN."},
     {.name = NULL},
 };
 #define ENDPOINTS_MAX 1000
@@ -203,7 +203,7 @@ static void check_slice(struct check *c, const struct json *v)
 }
 
 static const struct type type_endpoint_slice = {.name = "EndpointSlice",
-                                                .doc = "Some of the endpoints behind a service.",
+                                                .doc = "Some of the endpoints behind a Service.",
                                                 .fields = fields_endpoint_slice,
                                                 .check = check_slice};
 

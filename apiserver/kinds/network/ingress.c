@@ -21,17 +21,17 @@ static const struct field fields_service_backend_port[] = {
      .type = FIELD_STRING,
      .proto = 1,
      .check = check_port_name,
-     .doc = "Name of the port; not with `number`."},
+     .doc = "Name of the port. Excludes `number`."},
     {.name = "number",
      .type = FIELD_INT32,
      .proto = 2,
      .check = check_port,
-     .doc = "Number of the port; not with `name`."},
+     .doc = "Number of the port. Excludes `name`."},
     {.name = NULL},
 };
 static const struct type type_service_backend_port = {
     .name = "ServiceBackendPort",
-    .doc = "A port of a service, by name or by number.",
+    .doc = "A port of a Service, by name or by number.",
     .atomic = true,
     .fields = fields_service_backend_port,
 };
@@ -42,18 +42,18 @@ static const struct field fields_ingress_service_backend[] = {
      .proto = 1,
      .flags = FIELD_REQUIRED,
      .check = check_label1035,
-     .doc = "Name of the service."},
+     .doc = "Name of the Service."},
     {.name = "port",
      .type = FIELD_OBJECT,
      .object = &type_service_backend_port,
      .proto = 2,
      .flags = FIELD_ALWAYS,
-     .doc = "Port of the service."},
+     .doc = "Port of the Service."},
     {.name = NULL},
 };
 static const struct type type_ingress_service_backend = {
     .name = "IngressServiceBackend",
-    .doc = "A service, and its port.",
+    .doc = "A Service, and its port.",
     .fields = fields_ingress_service_backend,
 };
 
@@ -62,17 +62,17 @@ static const struct field fields_ingress_backend[] = {
      .type = FIELD_OBJECT,
      .object = &type_typed_local_object_reference,
      .proto = 3,
-     .doc = "An object in the namespace of the ingress; not with `service`."},
+     .doc = "An object in the namespace of the Ingress. Excludes `service`."},
     {.name = "service",
      .type = FIELD_OBJECT,
      .object = &type_ingress_service_backend,
      .proto = 4,
-     .doc = "A service in the namespace of the ingress; not with `resource`."},
+     .doc = "A Service in the namespace of the Ingress. Excludes `resource`."},
     {.name = NULL},
 };
 static const struct type type_ingress_backend = {
     .name = "IngressBackend",
-    .doc = "Where requests go: a service, or another object.",
+    .doc = "Backend of requests: a Service or another object.",
     .fields = fields_ingress_backend,
     .check = check_ingress_backend,
 };
@@ -84,19 +84,19 @@ static const struct field fields_http_ingress_path[] = {
      .object = &type_ingress_backend,
      .proto = 2,
      .flags = FIELD_REQUIRED | FIELD_ALWAYS,
-     .doc = "Where requests go."},
+     .doc = "Backend of the requests."},
     {.name = "pathType",
      .type = FIELD_STRING,
      .proto = 3,
      .flags = FIELD_REQUIRED | FIELD_POINTER,
      .required = "pathType must be specified",
      .one_of = path_types,
-     .doc = "Exact, Prefix (by whole elements), or ImplementationSpecific (as the class likes)."},
+     .doc = "Exact, Prefix (by path segment) or ImplementationSpecific (defined by the class)."},
     {.name = NULL},
 };
 static const struct type type_http_ingress_path = {
     .name = "HTTPIngressPath",
-    .doc = "A path, and where its requests go.",
+    .doc = "A path and its backend.",
     .fields = fields_http_ingress_path,
     .check = check_http_path,
 };
@@ -127,7 +127,7 @@ static const struct field fields_ingress_rule_value[] = {
 };
 static const struct type type_ingress_rule_value = {
     .name = "IngressRuleValue",
-    .doc = "What a rule is about.",
+    .doc = "Routing part of a rule.",
     .fields = fields_ingress_rule_value,
 };
 
@@ -136,7 +136,7 @@ static const struct field fields_ingress_rule[] = {
      .type = FIELD_STRING,
      .proto = 1,
      .check = check_ingress_host,
-     .doc = "Name of the host, which may begin with '*.'; none: all hosts."},
+     .doc = "Host name, which may begin with '*.'. Default: all hosts."},
     {.name = "", .type = FIELD_OBJECT, .object = &type_ingress_rule_value, .proto = 2, .flags = FIELD_INLINE},
     {.name = NULL},
 };
@@ -152,7 +152,7 @@ static const struct field fields_ingress_tls[] = {
      .shape = FIELD_LIST,
      .proto = 1,
      .check = check_tls_hosts,
-     .doc = "Names that the certificate holds for."},
+     .doc = "Host names that the certificate is valid for."},
     {.name = "secretName",
      .type = FIELD_STRING,
      .proto = 2,
@@ -171,7 +171,7 @@ static const struct field fields_ingress_spec[] = {
      .type = FIELD_OBJECT,
      .object = &type_ingress_backend,
      .proto = 1,
-     .doc = "Where requests go that no rule matches."},
+     .doc = "Backend of requests that match no rule."},
     {.name = "tls",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -189,12 +189,12 @@ static const struct field fields_ingress_spec[] = {
      .proto = 4,
      .flags = FIELD_POINTER,
      .check = check_dns_subdomain,
-     .doc = "Class of the ingress."},
+     .doc = "Class of the Ingress."},
     {.name = NULL},
 };
 static const struct type type_ingress_spec = {
     .name = "IngressSpec",
-    .doc = "Hosts and paths, and where they lead.",
+    .doc = "Hosts, paths and their backends.",
     .fields = fields_ingress_spec,
     .check = check_ingress_spec,
 };
@@ -207,7 +207,7 @@ static const struct field fields_ingress_port_status[] = {
      .fallback = "0",
      .doc = "Number of the port."},
     {.name = "protocol", .type = FIELD_STRING, .proto = 2, .flags = FIELD_REQUIRED, .doc = "TCP, UDP or SCTP."},
-    {.name = "error", .type = FIELD_STRING, .proto = 3, .doc = "Why it could not be opened, in one word."},
+    {.name = "error", .type = FIELD_STRING, .proto = 3, .doc = "Machine-readable error of the port."},
     {.name = NULL},
 };
 static const struct type type_ingress_port_status = {
@@ -237,7 +237,7 @@ static const struct field fields_ingress_load_balancer_ingress[] = {
 };
 static const struct type type_ingress_load_balancer_ingress = {
     .name = "IngressLoadBalancerIngress",
-    .doc = "Where an ingress is reached.",
+    .doc = "An address of an Ingress.",
     .fields = fields_ingress_load_balancer_ingress,
 };
 
@@ -247,12 +247,12 @@ static const struct field fields_ingress_load_balancer_status[] = {
      .shape = FIELD_LIST,
      .object = &type_ingress_load_balancer_ingress,
      .proto = 1,
-     .doc = "The points where traffic comes in."},
+     .doc = "Addresses of the load balancer."},
     {.name = NULL},
 };
 static const struct type type_ingress_load_balancer_status = {
     .name = "IngressLoadBalancerStatus",
-    .doc = "Where an ingress is reached.",
+    .doc = "Addresses of an Ingress.",
     .fields = fields_ingress_load_balancer_status,
 };
 
@@ -267,36 +267,36 @@ static const struct field fields_ingress_status[] = {
 };
 static const struct type type_ingress_status = {
     .name = "IngressStatus",
-    .doc = "Where the ingress is reached.",
+    .doc = "Observed state of an Ingress.",
     .fields = fields_ingress_status,
 };
 
 static const struct field fields_ingress[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "spec",
      .type = FIELD_OBJECT,
      .object = &type_ingress_spec,
      .proto = 2,
      .flags = FIELD_ALWAYS,
-     .doc = "What is wanted."},
+     .doc = "Desired state."},
     {.name = "status",
      .type = FIELD_OBJECT,
      .object = &type_ingress_status,
      .proto = 3,
      .flags = FIELD_ALWAYS,
-     .doc = "What was last seen of it; written by controllers."},
+     .doc = "Observed state, written by controllers."},
     {.name = NULL},
 };
 static const struct type type_ingress = {
     .name = "Ingress",
-    .doc = "Brings HTTP requests from outside to services, by host and path.",
+    .doc = "Routes external HTTP requests to Services by host and path.",
     .fields = fields_ingress,
     .check = check_ingress_annotations,
 };
@@ -388,9 +388,9 @@ static void check_ingress_annotations(struct check *c, const struct json *v)
 static const struct column columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique within its namespace."},
     {.name = "Class", .type = "string", .doc = "The IngressClass whose controller serves it."},
-    {.name = "Hosts", .type = "string", .doc = "Host names that its rules are about."},
-    {.name = "Address", .type = "string", .doc = "Where it is reached from outside."},
-    {.name = "Ports", .type = "string", .doc = "Ports it is served at."},
+    {.name = "Hosts", .type = "string", .doc = "Host names in the rules."},
+    {.name = "Address", .type = "string", .doc = "External address."},
+    {.name = "Ports", .type = "string", .doc = "Ports that are served."},
     {.name = "Age", .type = "string", .doc = "Time since the object was created."},
     {.name = NULL},
 };

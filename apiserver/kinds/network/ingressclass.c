@@ -20,7 +20,7 @@ static const struct field fields_ingress_class_parameters_reference[] = {
      .proto = 1,
      .flags = FIELD_POINTER,
      .check = check_dns_subdomain,
-     .doc = "Group of the object; none: the core group."},
+     .doc = "API group of the object. Default: the core group."},
     {.name = "kind",
      .type = FIELD_STRING,
      .proto = 2,
@@ -39,13 +39,13 @@ static const struct field fields_ingress_class_parameters_reference[] = {
      .flags = FIELD_POINTER,
      .fallback = "\"Cluster\"",
      .one_of = scopes,
-     .doc = "Whether it is an object of the Cluster or in a Namespace."},
+     .doc = "Scope of the object: Cluster or Namespace."},
     {.name = "namespace",
      .type = FIELD_STRING,
      .proto = 5,
      .flags = FIELD_POINTER,
      .check = check_dns_label,
-     .doc = "Its namespace; with scope Namespace."},
+     .doc = "Its namespace. Only for scope Namespace."},
     {.name = NULL},
 };
 static const struct type type_ingress_class_parameters_reference = {
@@ -59,7 +59,7 @@ static const struct field fields_ingress_class_spec[] = {
     {.name = "controller",
      .type = FIELD_STRING,
      .proto = 1,
-     .doc = "Name of the controller: a domain and a path; never changes."},
+     .doc = "Name of the controller: a domain and a path. Immutable."},
     {.name = "parameters",
      .type = FIELD_OBJECT,
      .object = &type_ingress_class_parameters_reference,
@@ -69,31 +69,31 @@ static const struct field fields_ingress_class_spec[] = {
 };
 static const struct type type_ingress_class_spec = {
     .name = "IngressClassSpec",
-    .doc = "Who serves the class.",
+    .doc = "Controller and parameters of the class.",
     .fields = fields_ingress_class_spec,
     .check = check_class_spec,
 };
 
 static const struct field fields_ingress_class[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "spec",
      .type = FIELD_OBJECT,
      .object = &type_ingress_class_spec,
      .proto = 2,
      .flags = FIELD_ALWAYS,
-     .doc = "What is wanted."},
+     .doc = "Desired state."},
     {.name = NULL},
 };
 static const struct type type_ingress_class = {
     .name = "IngressClass",
-    .doc = "A kind of ingress, and the controller that serves it.",
+    .doc = "A class of Ingresses and the controller that implements it.",
     .fields = fields_ingress_class,
 };
 
@@ -132,7 +132,7 @@ static void check_update(struct check *c, const struct json *object, const struc
 
 static const struct column columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique in the cluster."},
-    {.name = "Controller", .type = "string", .doc = "Who serves ingresses of this class."},
+    {.name = "Controller", .type = "string", .doc = "Controller that implements the class."},
     {.name = "Parameters", .type = "string", .doc = "The object that holds the controller's settings."},
     {.name = "Age", .type = "string", .doc = "Time since the object was created."},
     {.name = NULL},

@@ -28,7 +28,7 @@ static const struct field fields_network_policy_port[] = {
      .type = FIELD_INT_OR_STRING,
      .proto = 2,
      .flags = FIELD_POINTER,
-     .doc = "Number or name of the port; none: all."},
+     .doc = "Number or name of the port. Default: all."},
     {.name = "endPort",
      .type = FIELD_INT32,
      .proto = 3,
@@ -53,7 +53,7 @@ static const struct field fields_ip_block[] = {
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 2,
-     .doc = "Ranges within it that are left out."},
+     .doc = "Subranges to exclude."},
     {.name = NULL},
 };
 static const struct type type_ip_block = {
@@ -68,7 +68,7 @@ static const struct field fields_network_policy_peer[] = {
      .type = FIELD_OBJECT,
      .object = &type_label_selector,
      .proto = 1,
-     .doc = "Pods with these labels; without `namespaceSelector` those of the policy's own namespace."},
+     .doc = "Pods with these labels; in the policy's namespace unless `namespaceSelector` is set."},
     {.name = "namespaceSelector",
      .type = FIELD_OBJECT,
      .object = &type_label_selector,
@@ -78,12 +78,12 @@ static const struct field fields_network_policy_peer[] = {
      .type = FIELD_OBJECT,
      .object = &type_ip_block,
      .proto = 3,
-     .doc = "A range of addresses; alone."},
+     .doc = "An IP range. Excludes the selectors."},
     {.name = NULL},
 };
 static const struct type type_network_policy_peer = {
     .name = "NetworkPolicyPeer",
-    .doc = "Who is at the other end: pods, namespaces or addresses.",
+    .doc = "A peer: pods, namespaces or an IP range.",
     .fields = fields_network_policy_peer,
     .check = check_policy_peer,
 };
@@ -94,18 +94,18 @@ static const struct field fields_network_policy_egress_rule[] = {
      .shape = FIELD_LIST,
      .object = &type_network_policy_port,
      .proto = 1,
-     .doc = "Ports it may go to; none: all."},
+     .doc = "Allowed destination ports. Default: all."},
     {.name = "to",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
      .object = &type_network_policy_peer,
      .proto = 2,
-     .doc = "Who it may go to; none: everybody."},
+     .doc = "Allowed destinations. Default: all."},
     {.name = NULL},
 };
 static const struct type type_network_policy_egress_rule = {
     .name = "NetworkPolicyEgressRule",
-    .doc = "Traffic that may go out.",
+    .doc = "Allowed egress traffic.",
     .fields = fields_network_policy_egress_rule,
 };
 
@@ -115,18 +115,18 @@ static const struct field fields_network_policy_ingress_rule[] = {
      .shape = FIELD_LIST,
      .object = &type_network_policy_port,
      .proto = 1,
-     .doc = "Ports it may come to; none: all."},
+     .doc = "Allowed destination ports. Default: all."},
     {.name = "from",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
      .object = &type_network_policy_peer,
      .proto = 2,
-     .doc = "Who it may come from; none: everybody."},
+     .doc = "Allowed sources. Default: all."},
     {.name = NULL},
 };
 static const struct type type_network_policy_ingress_rule = {
     .name = "NetworkPolicyIngressRule",
-    .doc = "Traffic that may come in.",
+    .doc = "Allowed ingress traffic.",
     .fields = fields_network_policy_ingress_rule,
 };
 
@@ -136,54 +136,54 @@ static const struct field fields_network_policy_spec[] = {
      .object = &type_label_selector,
      .proto = 1,
      .flags = FIELD_REQUIRED | FIELD_ALWAYS,
-     .doc = "Pods it is about; empty: all of the namespace."},
+     .doc = "Pods that the policy applies to; empty for all in the namespace."},
     {.name = "ingress",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
      .object = &type_network_policy_ingress_rule,
      .proto = 2,
-     .doc = "What may come in; a policy for ingress without rules lets nothing in."},
+     .doc = "Allowed ingress traffic. An Ingress policy without rules denies all."},
     {.name = "egress",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
      .object = &type_network_policy_egress_rule,
      .proto = 3,
-     .doc = "What may go out; a policy for egress without rules lets nothing out."},
+     .doc = "Allowed egress traffic. An Egress policy without rules denies all."},
     {.name = "policyTypes",
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 4,
      .check = check_policy_types,
-     .doc = "Directions it is about: Ingress, Egress or both."},
+     .doc = "Directions to restrict: Ingress, Egress or both."},
     {.name = NULL},
 };
 static const struct type type_network_policy_spec = {
     .name = "NetworkPolicySpec",
-    .doc = "Pods, and their traffic.",
+    .doc = "Selected pods and their allowed traffic.",
     .fields = fields_network_policy_spec,
     .fill = fill_policy_spec,
 };
 
 static const struct field fields_network_policy[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "spec",
      .type = FIELD_OBJECT,
      .object = &type_network_policy_spec,
      .proto = 2,
      .flags = FIELD_ALWAYS,
-     .doc = "What is wanted."},
+     .doc = "Desired state."},
     {.name = NULL},
 };
 static const struct type type_network_policy = {
     .name = "NetworkPolicy",
-    .doc = "Says what traffic pods accept and send.",
+    .doc = "Restricts the traffic to and from pods.",
     .fields = fields_network_policy,
 };
 
@@ -280,7 +280,7 @@ static void check_ip_block(struct check *c, const struct json *v)
 
 static const struct column columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique within its namespace."},
-    {.name = "Pod-Selector", .type = "string", .doc = "Which pods it is about."},
+    {.name = "Pod-Selector", .type = "string", .doc = "Pods that the policy applies to."},
     {.name = "Age", .type = "string", .doc = "Time since the object was created."},
     {.name = NULL},
 };

@@ -20,29 +20,29 @@ static const struct field fields_client_ip_config[] = {
      .proto = 1,
      .flags = FIELD_POINTER,
      .check = check_affinity_timeout,
-     .doc = "Seconds a client stays with its pod."},
+     .doc = "Session affinity timeout in seconds."},
     {.name = NULL},
 };
 static const struct type type_client_ip_config = {
-    .name = "ClientIPConfig", .doc = "Settings of affinity by client.", .fields = fields_client_ip_config};
+    .name = "ClientIPConfig", .doc = "Settings of ClientIP session affinity.", .fields = fields_client_ip_config};
 
 static const struct field fields_session_affinity_config[] = {
     {.name = "clientIP",
      .type = FIELD_OBJECT,
      .object = &type_client_ip_config,
      .proto = 1,
-     .doc = "By address of the client."},
+     .doc = "Settings of ClientIP session affinity."},
     {.name = NULL},
 };
 static const struct type type_session_affinity_config = {
-    .name = "SessionAffinityConfig", .doc = "Settings of affinity.", .fields = fields_session_affinity_config};
+    .name = "SessionAffinityConfig", .doc = "Settings of session affinity.", .fields = fields_session_affinity_config};
 
 static const struct field fields_service_port[] = {
     {.name = "name",
      .type = FIELD_STRING,
      .proto = 1,
      .check = check_dns_label,
-     .doc = "Name of the port; may be left out when there is one only."},
+     .doc = "Name of the port; optional if there is only one."},
     {.name = "protocol",
      .type = FIELD_STRING,
      .proto = 2,
@@ -58,17 +58,17 @@ static const struct field fields_service_port[] = {
     {.name = "targetPort",
      .type = FIELD_INT_OR_STRING,
      .proto = 4,
-     .doc = "Number or name of the pods' port; none: the same number."},
+     .doc = "Number or name of the pods' port. Default: `port`."},
     {.name = "nodePort",
      .type = FIELD_INT32,
      .proto = 5,
      .check = check_not_negative,
-     .doc = "Port at every node, of services with type NodePort or LoadBalancer."},
-    {.name = "appProtocol", .type = FIELD_STRING, .proto = 6, .flags = FIELD_POINTER, .check = check_qualified, .doc = "What is spoken at it."},
+     .doc = "Port on every node, for types NodePort and LoadBalancer."},
+    {.name = "appProtocol", .type = FIELD_STRING, .proto = 6, .flags = FIELD_POINTER, .check = check_qualified, .doc = "Application protocol of the port."},
     {.name = NULL},
 };
 static const struct type type_service_port = {
-    .name = "ServicePort", .doc = "A port of a service.", .fields = fields_service_port};
+    .name = "ServicePort", .doc = "A port of a Service.", .fields = fields_service_port};
 
 static const char *const distributions[] = {"PreferClose", NULL};
 
@@ -82,18 +82,18 @@ static const struct field fields_service_spec[] = {
      .list_keys = "port,protocol",
      .patch = PATCH_MERGE,
      .merge_key = "port",
-     .doc = "Ports of the service."},
+     .doc = "Ports of the Service."},
     {.name = "selector",
      .type = FIELD_STRING,
      .shape = FIELD_MAP,
      .proto = 2,
      .check = check_labels,
      .flags = FIELD_ATOMIC,
-     .doc = "Labels of the pods behind it; none: endpoints are made by others."},
+     .doc = "Labels of the backend pods. If unset, endpoints are managed externally."},
     {.name = "clusterIP",
      .type = FIELD_STRING,
      .proto = 3,
-     .doc = "Address in the cluster; None: it has none, and DNS names the pods."},
+     .doc = "Cluster IP, or None for a headless Service, whose DNS name resolves to the pods."},
     {.name = "type",
      .type = FIELD_STRING,
      .proto = 4,
@@ -104,43 +104,43 @@ static const struct field fields_service_spec[] = {
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 5,
-     .each = check_endpoint_ip, .doc = "Addresses of the nodes at which it is reached too."},
+     .each = check_endpoint_ip, .doc = "Additional IPs at which nodes accept the Service's traffic."},
     {.name = "sessionAffinity",
      .type = FIELD_STRING,
      .proto = 7,
      .fallback = "\"None\"",
      .one_of = affinities,
-     .doc = "ClientIP: a client stays with its pod; None: it does not."},
-    {.name = "loadBalancerIP", .type = FIELD_STRING, .proto = 8, .doc = "Address that the load balancer should have."},
+     .doc = "ClientIP keeps a client on one pod. None does not."},
+    {.name = "loadBalancerIP", .type = FIELD_STRING, .proto = 8, .doc = "Requested IP of the load balancer."},
     {.name = "loadBalancerSourceRanges",
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 9,
      .told_at = "spec.LoadBalancerSourceRanges",
      .each = check_cidr,
-     .doc = "Addresses that the load balancer lets in."},
+     .doc = "Client IP ranges that the load balancer accepts."},
     {.name = "externalName",
      .type = FIELD_STRING,
      .proto = 10,
-     .doc = "Name that DNS answers with; with type ExternalName."},
+     .doc = "Name that DNS returns. Only for type ExternalName."},
     {.name = "externalTrafficPolicy",
      .type = FIELD_STRING,
      .proto = 11,
      .one_of = traffic,
-     .doc = "Traffic from outside goes to pods everywhere (Cluster) or of the same node (Local)."},
+     .doc = "Routes external traffic to all pods (Cluster) or to pods on the same node (Local)."},
     {.name = "healthCheckNodePort",
      .type = FIELD_INT32,
      .proto = 12,
-     .doc = "Port at which nodes tell whether they have pods; with policy Local."},
+     .doc = "Node port that reports whether a node has local pods. Only for policy Local."},
     {.name = "publishNotReadyAddresses",
      .type = FIELD_BOOL,
      .proto = 13,
-     .doc = "Whether pods count that are not ready."},
+     .doc = "Whether unready pods are published as endpoints."},
     {.name = "sessionAffinityConfig",
      .type = FIELD_OBJECT,
      .object = &type_session_affinity_config,
      .proto = 14,
-     .doc = "Settings of affinity."},
+     .doc = "Settings of session affinity."},
     {.name = "ipFamilyPolicy",
      .type = FIELD_STRING,
      .proto = 17,
@@ -151,37 +151,37 @@ static const struct field fields_service_spec[] = {
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 18,
-     .doc = "Addresses in the cluster, one per family."},
+     .doc = "Cluster IPs, one per IP family."},
     {.name = "ipFamilies",
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 19,
-     .doc = "Families of its addresses: IPv4, IPv6."},
+     .doc = "IP families: IPv4, IPv6."},
     {.name = "allocateLoadBalancerNodePorts",
      .type = FIELD_BOOL,
      .proto = 20,
      .flags = FIELD_POINTER,
-     .doc = "Whether a load balancer gets ports at the nodes."},
+     .doc = "Whether node ports are allocated for a load balancer."},
     {.name = "loadBalancerClass",
      .type = FIELD_STRING,
      .proto = 21,
      .flags = FIELD_POINTER,
-     .doc = "Who makes the load balancer."},
+     .doc = "Load balancer implementation to use."},
     {.name = "internalTrafficPolicy",
      .type = FIELD_STRING,
      .proto = 22,
      .flags = FIELD_POINTER,
      .one_of = traffic,
-     .doc = "Traffic from pods goes to pods everywhere (Cluster) or of the same node (Local)."},
+     .doc = "Routes internal traffic to all pods (Cluster) or to pods on the same node (Local)."},
     {.name = "trafficDistribution",
      .type = FIELD_STRING,
      .proto = 23,
      .flags = FIELD_POINTER,
-     .one_of = distributions, .doc = "Which pods are better, such as PreferClose."},
+     .one_of = distributions, .doc = "Routing preference, such as PreferClose."},
     {.name = NULL},
 };
 static const struct type type_service_spec = {.name = "ServiceSpec",
-                                              .doc = "Pods, and where they are reached.",
+                                              .doc = "Desired state of a Service.",
                                               .fields = fields_service_spec,
                                               .fill = fill_service_spec,
                                               .check = check_service_spec};
@@ -193,7 +193,7 @@ static const struct field fields_port_status[] = {
      .type = FIELD_STRING,
      .proto = 3,
      .flags = FIELD_POINTER,
-     .doc = "Why it could not be opened, in one word."},
+     .doc = "Machine-readable error of the port."},
     {.name = NULL},
 };
 static const struct type type_port_status = {
@@ -216,7 +216,7 @@ static const struct field fields_load_balancer_ingress[] = {
     {.name = NULL},
 };
 static const struct type type_load_balancer_ingress = {
-    .name = "LoadBalancerIngress", .doc = "Where a load balancer is reached.", .fields = fields_load_balancer_ingress};
+    .name = "LoadBalancerIngress", .doc = "An address of a load balancer.", .fields = fields_load_balancer_ingress};
 
 static const struct field fields_load_balancer_status[] = {
     {.name = "ingress",
@@ -228,7 +228,7 @@ static const struct field fields_load_balancer_status[] = {
     {.name = NULL},
 };
 static const struct type type_load_balancer_status = {
-    .name = "LoadBalancerStatus", .doc = "Where a load balancer is reached.", .fields = fields_load_balancer_status};
+    .name = "LoadBalancerStatus", .doc = "Addresses of a load balancer.", .fields = fields_load_balancer_status};
 
 static const struct field fields_service_status[] = {
     {.name = "loadBalancer",
@@ -246,33 +246,33 @@ static const struct field fields_service_status[] = {
      .list_keys = "type",
      .patch = PATCH_MERGE,
      .merge_key = "type",
-     .doc = "What holds of the object, one entry per type."},
+     .doc = "Current conditions, one per type."},
     {.name = NULL},
 };
 static const struct type type_service_status = {
-    .name = "ServiceStatus", .doc = "State of a service.", .fields = fields_service_status};
+    .name = "ServiceStatus", .doc = "State of a Service.", .fields = fields_service_status};
 
 static const struct field fields_service[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "spec",
      .type = FIELD_OBJECT,
      .object = &type_service_spec,
      .proto = 2,
      .flags = FIELD_ALWAYS,
-     .doc = "What is wanted."},
+     .doc = "Desired state."},
     {.name = "status",
      .type = FIELD_OBJECT,
      .object = &type_service_status,
      .proto = 3,
      .flags = FIELD_ALWAYS,
-     .doc = "What was last seen of it; written by controllers."},
+     .doc = "Observed state, written by controllers."},
     {.name = NULL},
 };
 static const struct type type_service = {
@@ -280,12 +280,12 @@ static const struct type type_service = {
 
 static const struct column columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique within its namespace."},
-    {.name = "Type", .type = "string", .doc = "How the service is reached."},
-    {.name = "Cluster-IP", .type = "string", .doc = "Virtual address of the service."},
-    {.name = "External-IP", .type = "string", .doc = "Addresses from outside."},
+    {.name = "Type", .type = "string", .doc = "How the Service is exposed."},
+    {.name = "Cluster-IP", .type = "string", .doc = "Virtual address of the Service."},
+    {.name = "External-IP", .type = "string", .doc = "External addresses."},
     {.name = "Port(s)", .type = "string", .doc = "Ports, with node ports."},
     {.name = "Age", .type = "string", .doc = "Time since the object was created."},
-    {.name = "Selector", .type = "string", .doc = "Labels of the pods behind it.", .priority = 1},
+    {.name = "Selector", .type = "string", .doc = "Labels of the backend pods.", .priority = 1},
     {.name = NULL},
 };
 

@@ -19,7 +19,7 @@ static const struct field fields_owner_reference[] = {
      .type = FIELD_STRING,
      .proto = 4,
      .flags = FIELD_REQUIRED | FIELD_TOLD,
-     .doc = "Unique id of the owner."},
+     .doc = "UID of the owner."},
     {.name = "apiVersion",
      .type = FIELD_STRING,
      .proto = 5,
@@ -46,7 +46,7 @@ static const struct type type_owner_reference = {
 };
 
 static const struct field fields_managed_fields_entry[] = {
-    {.name = "manager", .type = FIELD_STRING, .proto = 1, .doc = "Who wrote them."},
+    {.name = "manager", .type = FIELD_STRING, .proto = 1, .doc = "Name of the field manager."},
     {.name = "operation", .type = FIELD_STRING, .proto = 2, .doc = "Apply or Update."},
     {.name = "apiVersion", .type = FIELD_STRING, .proto = 3, .doc = "Version that the fields are named in."},
     {.name = "time", .type = FIELD_TIME, .proto = 4, .doc = "When they were last written."},
@@ -58,7 +58,7 @@ static const struct field fields_managed_fields_entry[] = {
 static const struct type type_managed_fields_entry = {
     .name = "ManagedFieldsEntry",
     .definition = META_V1 "ManagedFieldsEntry",
-    .doc = "Fields that somebody wrote.",
+    .doc = "Fields owned by one field manager.",
     .fields = fields_managed_fields_entry,
 };
 
@@ -66,16 +66,16 @@ static const struct field fields_object_meta[] = {
     {.name = "name",
      .type = FIELD_STRING,
      .proto = 1,
-     .doc = "Name of the object, unique in its namespace; never changes."},
-    {.name = "generateName", .type = FIELD_STRING, .proto = 2, .doc = "Beginning of a name that the server completes."},
-    {.name = "namespace", .type = FIELD_STRING, .proto = 3, .doc = "Namespace of the object; never changes."},
+     .doc = "Name of the object, unique in its namespace. Immutable."},
+    {.name = "generateName", .type = FIELD_STRING, .proto = 2, .doc = "Prefix from which the server generates a name."},
+    {.name = "namespace", .type = FIELD_STRING, .proto = 3, .doc = "Namespace of the object. Immutable."},
     {.name = "selfLink", .type = FIELD_STRING, .proto = 4, .doc = "No longer used."},
-    {.name = "uid", .type = FIELD_STRING, .proto = 5, .doc = "Unique id, given by the server."},
+    {.name = "uid", .type = FIELD_STRING, .proto = 5, .doc = "UID, set by the server."},
     {.name = "resourceVersion",
      .type = FIELD_STRING,
      .proto = 6,
-     .doc = "Version of the object, to be compared and nothing else."},
-    {.name = "generation", .type = FIELD_INT64, .proto = 7, .doc = "Grows with each change of what is wanted."},
+     .doc = "Opaque version of the object, for comparison only."},
+    {.name = "generation", .type = FIELD_INT64, .proto = 7, .doc = "Increases with each change of the desired state."},
     {.name = "creationTimestamp",
      .type = FIELD_TIME,
      .proto = 8,
@@ -84,24 +84,24 @@ static const struct field fields_object_meta[] = {
     {.name = "deletionTimestamp",
      .type = FIELD_TIME,
      .proto = 9,
-     .doc = "When it will be gone, once its deletion was asked for."},
+     .doc = "When the object will be deleted; set once deletion is requested."},
     {.name = "deletionGracePeriodSeconds",
      .type = FIELD_INT64,
      .proto = 10,
      .flags = FIELD_POINTER,
-     .doc = "Seconds it has to end."},
+     .doc = "Grace period of the deletion, in seconds."},
     {.name = "labels",
      .type = FIELD_STRING,
      .shape = FIELD_MAP,
      .proto = 11,
      .check = check_labels,
-     .doc = "Words by which objects are selected."},
+     .doc = "Key-value pairs by which objects are selected."},
     {.name = "annotations",
      .type = FIELD_STRING,
      .shape = FIELD_MAP,
      .proto = 12,
      .check = check_annotations,
-     .doc = "Notes of people and tools, which nobody selects by."},
+     .doc = "Key-value pairs for users and tools; not selectable."},
     {.name = "ownerReferences",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -111,7 +111,7 @@ static const struct field fields_object_meta[] = {
      .list_keys = "uid",
      .patch = PATCH_MERGE,
      .merge_key = "uid",
-     .doc = "Objects that it belongs to; when all are gone, it goes."},
+     .doc = "Owners of the object. It is deleted when all of them are gone."},
     {.name = "finalizers",
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
@@ -119,18 +119,18 @@ static const struct field fields_object_meta[] = {
      .check = check_finalizers,
      .list = LIST_SET,
      .patch = PATCH_MERGE,
-     .doc = "What has to be done before it goes; each removes itself."},
+     .doc = "Cleanup required before deletion; each entry is removed when done."},
     {.name = "managedFields",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
      .object = &type_managed_fields_entry,
      .proto = 17,
-     .doc = "Who wrote which fields."},
+     .doc = "Which field manager owns which fields."},
     {.name = NULL},
 };
 const struct type type_object_meta = {.name = "ObjectMeta",
                                       .definition = META_V1 "ObjectMeta",
-                                      .doc = "What every object carries beside its own content.",
+                                      .doc = "Metadata common to all objects.",
                                       .fields = fields_object_meta,
                                       .check = check_object_meta};
 
@@ -171,12 +171,12 @@ static const struct field fields_label_selector[] = {
      .shape = FIELD_LIST,
      .object = &type_label_selector_requirement,
      .proto = 2,
-     .doc = "Terms."},
+     .doc = "Label requirements."},
     {.name = NULL},
 };
 const struct type type_label_selector = {.name = "LabelSelector",
                                          .definition = META_V1 "LabelSelector",
-                                         .doc = "Selects objects by labels; all that is said has to hold.",
+                                         .doc = "Selects objects by label; all requirements must match.",
                                          .fields = fields_label_selector,
                                          .atomic = true};
 
@@ -192,11 +192,11 @@ static const struct field fields_foreign_selector[] = {
      .shape = FIELD_LIST,
      .object = &type_foreign_requirement,
      .proto = 2,
-     .doc = "Terms."},
+     .doc = "Label requirements."},
     {.name = NULL},
 };
 const struct type type_foreign_selector = {.name = "LabelSelector",
-                                           .doc = "Selects by labels; all that is said has to hold.",
+                                           .doc = "Selects objects by label; all requirements must match.",
                                            .fields = fields_foreign_selector,
                                            .shown_as = &type_label_selector,
                                            .atomic = true};
@@ -205,14 +205,14 @@ static const struct field fields_object_reference[] = {
     {.name = "kind", .type = FIELD_STRING, .proto = 1, .doc = "Kind of the object."},
     {.name = "namespace", .type = FIELD_STRING, .proto = 2, .doc = "Namespace of the object."},
     {.name = "name", .type = FIELD_STRING, .proto = 3, .doc = "Name of the object."},
-    {.name = "uid", .type = FIELD_STRING, .proto = 4, .doc = "Unique id of the object."},
+    {.name = "uid", .type = FIELD_STRING, .proto = 4, .doc = "UID of the object."},
     {.name = "apiVersion", .type = FIELD_STRING, .proto = 5, .doc = "Group and version of the object."},
-    {.name = "resourceVersion", .type = FIELD_STRING, .proto = 6, .doc = "Version of the object that is meant."},
+    {.name = "resourceVersion", .type = FIELD_STRING, .proto = 6, .doc = "Version of the referenced object."},
     {.name = "fieldPath", .type = FIELD_STRING, .proto = 7, .doc = "Part of the object, as a path."},
     {.name = NULL},
 };
 const struct type type_object_reference = {.name = "ObjectReference",
-                                           .doc = "Points to an object, or a part of one.",
+                                           .doc = "Refers to an object, or a part of one.",
                                            .fields = fields_object_reference,
                                            .atomic = true};
 
@@ -222,7 +222,7 @@ static const struct field fields_local_object_reference[] = {
 };
 const struct type type_local_object_reference = {
     .name = "LocalObjectReference",
-    .doc = "Points to an object in the same namespace.",
+    .doc = "Refers to an object in the same namespace.",
     .fields = fields_local_object_reference,
     .atomic = true,
 };
@@ -237,7 +237,7 @@ static const struct field fields_needed_reference[] = {
     {.name = NULL},
 };
 const struct type type_needed_reference = {
-    .name = "LocalObjectReference", .doc = "Points to an object in the same namespace.", .fields = fields_needed_reference};
+    .name = "LocalObjectReference", .doc = "Refers to an object in the same namespace.", .fields = fields_needed_reference};
 
 static const struct field fields_needed_object_reference[] = {
     {.name = "name",
@@ -249,7 +249,7 @@ static const struct field fields_needed_object_reference[] = {
     {.name = NULL},
 };
 const struct type type_needed_object_reference = {.name = "LocalObjectReference",
-                                                  .doc = "Points to an object in the same namespace.",
+                                                  .doc = "Refers to an object in the same namespace.",
                                                   .fields = fields_needed_object_reference};
 
 static const struct field fields_judged_reference[] = {
@@ -262,21 +262,21 @@ static const struct field fields_judged_reference[] = {
     {.name = NULL},
 };
 const struct type type_judged_reference = {
-    .name = "LocalObjectReference", .doc = "Points to an object in the same namespace.", .fields = fields_judged_reference};
+    .name = "LocalObjectReference", .doc = "Refers to an object in the same namespace.", .fields = fields_judged_reference};
 
 static const struct field fields_typed_local_object_reference[] = {
     {.name = "apiGroup",
      .type = FIELD_STRING,
      .proto = 1,
      .flags = FIELD_POINTER,
-     .doc = "Group of the object; none: the core group."},
+     .doc = "API group of the object. Default: the core group."},
     {.name = "kind", .type = FIELD_STRING, .proto = 2, .flags = FIELD_REQUIRED, .doc = "Kind of the object."},
     {.name = "name", .type = FIELD_STRING, .proto = 3, .flags = FIELD_REQUIRED, .doc = "Name of the object."},
     {.name = NULL},
 };
 const struct type type_typed_local_object_reference = {
     .name = "TypedLocalObjectReference",
-    .doc = "Points to an object of a kind in the same namespace.",
+    .doc = "Refers to an object of a kind in the same namespace.",
     .fields = fields_typed_local_object_reference,
     .atomic = true,
 };
@@ -286,29 +286,29 @@ static const struct field fields_typed_object_reference[] = {
      .type = FIELD_STRING,
      .proto = 1,
      .flags = FIELD_POINTER,
-     .doc = "Group of the object; none: the core group."},
+     .doc = "API group of the object. Default: the core group."},
     {.name = "kind", .type = FIELD_STRING, .proto = 2, .flags = FIELD_REQUIRED, .doc = "Kind of the object."},
     {.name = "name", .type = FIELD_STRING, .proto = 3, .flags = FIELD_REQUIRED, .doc = "Name of the object."},
     {.name = "namespace",
      .type = FIELD_STRING,
      .proto = 4,
      .flags = FIELD_POINTER,
-     .doc = "Namespace of the object; none: the same."},
+     .doc = "Namespace of the object. Default: the same."},
     {.name = NULL},
 };
 const struct type type_typed_object_reference = {
     .name = "TypedObjectReference",
-    .doc = "Points to an object of a kind, in this or another namespace.",
+    .doc = "Refers to an object of a kind, in this or another namespace.",
     .fields = fields_typed_object_reference,
 };
 
 static const struct field fields_condition[] = {
-    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "What the condition is about."},
+    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "Type of the condition."},
     {.name = "status", .type = FIELD_STRING, .proto = 2, .flags = FIELD_REQUIRED, .doc = "True, False or Unknown."},
     {.name = "observedGeneration",
      .type = FIELD_INT64,
      .proto = 3,
-     .doc = "Generation of the object that it is about."},
+     .doc = "Generation of the object that was observed."},
     {.name = "lastTransitionTime",
      .type = FIELD_TIME,
      .proto = 4,
@@ -318,15 +318,15 @@ static const struct field fields_condition[] = {
      .type = FIELD_STRING,
      .proto = 5,
      .flags = FIELD_REQUIRED,
-     .doc = "One word, for machines, why it is so."},
+     .doc = "Machine-readable reason, in one word."},
     {.name = "message",
      .type = FIELD_STRING,
      .proto = 6,
      .flags = FIELD_ZERO,
-     .doc = "What a person should know about it."},
+     .doc = "Human-readable details."},
     {.name = NULL},
 };
 const struct type type_condition = {.name = "Condition",
                                     .definition = META_V1 "Condition",
-                                    .doc = "One thing that holds, or does not, of an object.",
+                                    .doc = "A condition of an object.",
                                     .fields = fields_condition};

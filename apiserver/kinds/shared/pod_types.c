@@ -12,12 +12,12 @@ static const struct field fields_container_port[] = {
      .type = FIELD_STRING,
      .proto = 1,
      .check = check_port_name,
-     .doc = "Name by which services and probes find it."},
+     .doc = "Name by which Services and probes find it."},
     {.name = "hostPort",
      .type = FIELD_INT32,
      .proto = 2,
      .check = check_port,
-     .doc = "Port of the node that leads to it."},
+     .doc = "Node's port that is forwarded to this port."},
     {.name = "containerPort",
      .type = FIELD_INT32,
      .proto = 3,
@@ -34,7 +34,7 @@ static const struct field fields_container_port[] = {
     {.name = NULL},
 };
 static const struct type type_container_port = {
-    .name = "ContainerPort", .doc = "A port that a container listens at.", .fields = fields_container_port};
+    .name = "ContainerPort", .doc = "A port that a container listens on.", .fields = fields_container_port};
 
 static const struct field fields_config_map_key_selector[] = {
     {.name = "", .type = FIELD_OBJECT, .object = &type_judged_reference, .proto = 1, .flags = FIELD_INLINE},
@@ -87,7 +87,7 @@ static const struct field fields_env_var_source[] = {
 };
 static const struct type type_env_var_source = {
     .name = "EnvVarSource",
-    .doc = "Where the value of an environment variable comes from: one of four.",
+    .doc = "Source of an environment variable; one member is set.",
     .fields = fields_env_var_source};
 
 static const struct field fields_env_var[] = {
@@ -97,12 +97,12 @@ static const struct field fields_env_var[] = {
      .flags = FIELD_REQUIRED,
      .check = check_env_name,
      .doc = "Name of the variable."},
-    {.name = "value", .type = FIELD_STRING, .proto = 2, .doc = "Its value; $(NAME) stands for variables before it."},
+    {.name = "value", .type = FIELD_STRING, .proto = 2, .doc = "Value; $(NAME) expands to an earlier variable."},
     {.name = "valueFrom",
      .type = FIELD_OBJECT,
      .object = &type_env_var_source,
      .proto = 3,
-     .doc = "Where its value comes from; not with `value`."},
+     .doc = "Where its value comes from. Excludes `value`."},
     {.name = NULL},
 };
 static const struct type type_env_var = {
@@ -120,13 +120,13 @@ static const struct field fields_volume_mount[] = {
      .type = FIELD_STRING,
      .proto = 4,
      .check = check_inner_path,
-     .doc = "Path in the volume that is mounted; none: all of it."},
+     .doc = "Path in the volume to mount. Default: the root."},
     {.name = "mountPropagation",
      .type = FIELD_STRING,
      .proto = 5,
      .flags = FIELD_POINTER,
      .one_of = propagations,
-     .doc = "Whether mounts made later are seen: None, HostToContainer or Bidirectional."},
+     .doc = "Mount propagation: None, HostToContainer or Bidirectional."},
     {.name = "subPathExpr",
      .type = FIELD_STRING,
      .proto = 6,
@@ -136,7 +136,7 @@ static const struct field fields_volume_mount[] = {
      .type = FIELD_STRING,
      .proto = 7,
      .flags = FIELD_POINTER,
-     .one_of = recursive_policies, .doc = "Whether mounts below it are read-only too: Disabled, IfPossible or Enabled."},
+     .one_of = recursive_policies, .doc = "Whether submounts are read-only too: Disabled, IfPossible or Enabled."},
     {.name = NULL},
 };
 static const struct type type_volume_mount = {
@@ -147,7 +147,7 @@ static const struct field fields_exec_action[] = {
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 1,
-     .doc = "Command and arguments; no shell is between."},
+     .doc = "Command and arguments, run without a shell."},
     {.name = NULL},
 };
 static const struct type type_exec_action = {
@@ -170,7 +170,7 @@ static const struct field fields_http_get_action[] = {
      .proto = 2,
      .flags = FIELD_ZERO | FIELD_JUDGED,
       .check = check_port_or_name, .doc = "Number or name of the port."},
-    {.name = "host", .type = FIELD_STRING, .proto = 3, .doc = "Name of the host; none: address of the pod."},
+    {.name = "host", .type = FIELD_STRING, .proto = 3, .doc = "Host name. Default: the pod's IP."},
     {.name = "scheme",
      .type = FIELD_STRING,
      .proto = 4,
@@ -182,11 +182,11 @@ static const struct field fields_http_get_action[] = {
      .shape = FIELD_LIST,
      .object = &type_http_header,
      .proto = 5,
-     .check = check_http_header, .doc = "Further headers."},
+     .check = check_http_header, .doc = "Additional headers."},
     {.name = NULL},
 };
 static const struct type type_http_get_action = {
-    .name = "HTTPGetAction", .doc = "Asks by HTTP.", .fields = fields_http_get_action};
+    .name = "HTTPGetAction", .doc = "Sends an HTTP GET request.", .fields = fields_http_get_action};
 
 static const struct field fields_tcp_socket_action[] = {
     {.name = "port",
@@ -194,7 +194,7 @@ static const struct field fields_tcp_socket_action[] = {
      .proto = 1,
      .flags = FIELD_ZERO | FIELD_JUDGED,
       .check = check_port_or_name, .doc = "Number or name of the port."},
-    {.name = "host", .type = FIELD_STRING, .proto = 2, .doc = "Name of the host; none: address of the pod."},
+    {.name = "host", .type = FIELD_STRING, .proto = 2, .doc = "Host name. Default: the pod's IP."},
     {.name = NULL},
 };
 static const struct type type_tcp_socket_action = {
@@ -207,23 +207,23 @@ static const struct field fields_grpc_action[] = {
      .proto = 2,
      .flags = FIELD_POINTER,
      .fallback = "\"\"",
-     .doc = "Name of the service that is asked about."},
+     .doc = "Service name in the health check request."},
     {.name = NULL},
 };
 static const struct type type_grpc_action = {
-    .name = "GRPCAction", .doc = "Asks the gRPC health service.", .fields = fields_grpc_action};
+    .name = "GRPCAction", .doc = "Calls the gRPC health service.", .fields = fields_grpc_action};
 
 static const struct field fields_probe_handler[] = {
     {.name = "exec",
      .type = FIELD_OBJECT,
      .object = &type_exec_action,
      .proto = 1,
-     .doc = "Runs a command; 0 is good."},
+     .doc = "Runs a command; exit code 0 is success."},
     {.name = "httpGet",
      .type = FIELD_OBJECT,
      .object = &type_http_get_action,
      .proto = 2,
-     .doc = "Asks by HTTP; 200 to 399 is good."},
+     .doc = "Sends an HTTP GET request; 200 to 399 is success."},
     {.name = "tcpSocket",
      .type = FIELD_OBJECT,
      .object = &type_tcp_socket_action,
@@ -233,12 +233,12 @@ static const struct field fields_probe_handler[] = {
      .type = FIELD_OBJECT,
      .object = &type_grpc_action,
      .proto = 4,
-     .doc = "Asks the gRPC health service."},
+     .doc = "Calls the gRPC health service."},
     {.name = NULL},
 };
 static const struct type type_probe_handler = {
     .name = "ProbeHandler",
-    .doc = "How a container is probed: one of four.",
+    .doc = "How a container is probed; one member is set.",
     .fields = fields_probe_handler,
     .check = check_handler,
 };
@@ -267,22 +267,22 @@ static const struct field fields_probe[] = {
      .proto = 5,
      .fallback = "1",
      .check = check_not_negative,
-     .doc = "Good probes in a row that make it good."},
+     .doc = "Consecutive successes after which the probe passes."},
     {.name = "failureThreshold",
      .type = FIELD_INT32,
      .proto = 6,
      .fallback = "3",
      .check = check_not_negative,
-     .doc = "Bad probes in a row that make it bad."},
+     .doc = "Consecutive failures after which the probe fails."},
     {.name = "terminationGracePeriodSeconds",
      .type = FIELD_INT64,
      .proto = 7,
      .flags = FIELD_POINTER,
      .check = check_positive,
-     .doc = "Seconds the container has to end when this probe fails; none: as the pod says."},
+     .doc = "Grace period in seconds when this probe fails. Default: the pod's."},
     {.name = NULL},
 };
-static const struct type type_probe = {.name = "Probe", .doc = "Finds out how a container is.", .fields = fields_probe};
+static const struct type type_probe = {.name = "Probe", .doc = "A health check of a container.", .fields = fields_probe};
 
 static const struct field fields_sleep_action[] = {
     {.name = "seconds", .type = FIELD_INT64, .proto = 1, .flags = FIELD_ZERO, .doc = "Seconds to wait."},
@@ -296,7 +296,7 @@ static const struct field fields_lifecycle_handler[] = {
      .object = &type_exec_action,
      .proto = 1,
      .doc = "Runs a command in the container."},
-    {.name = "httpGet", .type = FIELD_OBJECT, .object = &type_http_get_action, .proto = 2, .doc = "Asks by HTTP."},
+    {.name = "httpGet", .type = FIELD_OBJECT, .object = &type_http_get_action, .proto = 2, .doc = "Sends an HTTP GET request."},
     {.name = "tcpSocket",
      .type = FIELD_OBJECT,
      .object = &type_tcp_socket_action,
@@ -307,7 +307,7 @@ static const struct field fields_lifecycle_handler[] = {
 };
 static const struct type type_lifecycle_handler = {
     .name = "LifecycleHandler",
-    .doc = "What is done at a point in a container's life: one of four.",
+    .doc = "Action of a lifecycle hook; one member is set.",
     .fields = fields_lifecycle_handler,
     .check = check_handler,
 };
@@ -317,29 +317,29 @@ static const struct field fields_lifecycle[] = {
      .type = FIELD_OBJECT,
      .object = &type_lifecycle_handler,
      .proto = 1,
-     .doc = "Right after the start."},
+     .doc = "Runs right after the container starts."},
     {.name = "preStop",
      .type = FIELD_OBJECT,
      .object = &type_lifecycle_handler,
      .proto = 2,
-     .doc = "Before it is told to end."},
+     .doc = "Runs before the container is stopped."},
     {.name = NULL},
 };
 static const struct type type_lifecycle = {.name = "Lifecycle",
-                                           .doc = "What is done after a container's start and before its end.",
+                                           .doc = "Hooks that run after a container starts and before it stops.",
                                            .fields = fields_lifecycle};
 
 static const struct field fields_capabilities[] = {
-    {.name = "add", .type = FIELD_STRING, .shape = FIELD_LIST, .proto = 1, .doc = "Capabilities that it gets."},
+    {.name = "add", .type = FIELD_STRING, .shape = FIELD_LIST, .proto = 1, .doc = "Capabilities to add."},
     {.name = "drop",
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 2,
-     .doc = "Capabilities that it loses; ALL for all."},
+     .doc = "Capabilities to drop; ALL for all."},
     {.name = NULL},
 };
 static const struct type type_capabilities = {
-    .name = "Capabilities", .doc = "Capabilities of Linux.", .fields = fields_capabilities};
+    .name = "Capabilities", .doc = "Linux capabilities.", .fields = fields_capabilities};
 
 static const struct field fields_se_linux_options[] = {
     {.name = "user", .type = FIELD_STRING, .proto = 1, .doc = "User label."},
@@ -389,7 +389,7 @@ static const struct field fields_seccomp_profile[] = {
      .type = FIELD_STRING,
      .proto = 2,
      .flags = FIELD_POINTER,
-     .doc = "File of the profile on the node; with Localhost."},
+     .doc = "File of the profile on the node. Only for Localhost."},
     {.name = NULL},
 };
 static const struct type type_seccomp_profile = {
@@ -405,34 +405,34 @@ static const struct field fields_app_armor_profile[] = {
      .type = FIELD_STRING,
      .proto = 2,
      .flags = FIELD_POINTER,
-     .doc = "Name of the profile on the node; with Localhost."},
+     .doc = "Name of the profile on the node. Only for Localhost."},
     {.name = NULL},
 };
 static const struct type type_app_armor_profile = {
-    .name = "AppArmorProfile", .doc = "Which AppArmor profile holds.", .fields = fields_app_armor_profile, .check = check_app_armor};
+    .name = "AppArmorProfile", .doc = "Which AppArmor profile applies.", .fields = fields_app_armor_profile, .check = check_app_armor};
 
 static const struct field fields_security_context[] = {
     {.name = "capabilities",
      .type = FIELD_OBJECT,
      .object = &type_capabilities,
      .proto = 1,
-     .doc = "Capabilities that it gets or loses."},
+     .doc = "Capabilities to add or drop."},
     {.name = "privileged",
      .type = FIELD_BOOL,
      .proto = 2,
      .flags = FIELD_POINTER,
-     .doc = "Whether it may do all that root of the node may."},
+     .doc = "Whether it has all privileges of root on the node."},
     {.name = "seLinuxOptions",
      .type = FIELD_OBJECT,
      .object = &type_se_linux_options,
      .proto = 3,
      .doc = "SELinux context."},
-    {.name = "runAsUser", .type = FIELD_INT64, .proto = 4, .flags = FIELD_POINTER, .check = check_id, .doc = "Id of the user."},
+    {.name = "runAsUser", .type = FIELD_INT64, .proto = 4, .flags = FIELD_POINTER, .check = check_id, .doc = "ID of the user."},
     {.name = "runAsNonRoot",
      .type = FIELD_BOOL,
      .proto = 5,
      .flags = FIELD_POINTER,
-     .doc = "Whether it is refused when it would run as root."},
+     .doc = "Whether running as root is refused."},
     {.name = "readOnlyRootFilesystem",
      .type = FIELD_BOOL,
      .proto = 6,
@@ -442,8 +442,8 @@ static const struct field fields_security_context[] = {
      .type = FIELD_BOOL,
      .proto = 7,
      .flags = FIELD_POINTER,
-     .doc = "Whether a process may gain more rights than its parent."},
-    {.name = "runAsGroup", .type = FIELD_INT64, .proto = 8, .flags = FIELD_POINTER, .check = check_id, .doc = "Id of the main group."},
+     .doc = "Whether a process may gain more privileges than its parent."},
+    {.name = "runAsGroup", .type = FIELD_INT64, .proto = 8, .flags = FIELD_POINTER, .check = check_id, .doc = "ID of the primary group."},
     {.name = "procMount",
      .type = FIELD_STRING,
      .proto = 9,
@@ -463,12 +463,12 @@ static const struct field fields_security_context[] = {
      .type = FIELD_OBJECT,
      .object = &type_app_armor_profile,
      .proto = 12,
-     .doc = "Which AppArmor profile holds."},
+     .doc = "Which AppArmor profile applies."},
     {.name = NULL},
 };
 static const struct type type_security_context = {.name = "SecurityContext",
                                                   .doc =
-                                                      "User and rights of a container; goes before what the pod says.",
+                                                      "Security settings of a container; they override the pod's.",
                                                   .fields = fields_security_context, .check = check_rights};
 
 static const struct field fields_config_map_env_source[] = {
@@ -492,7 +492,7 @@ static const struct type type_secret_env_source = {.name = "SecretEnvSource",
                                                    .fields = fields_secret_env_source};
 
 static const struct field fields_env_from_source[] = {
-    {.name = "prefix", .type = FIELD_STRING, .proto = 1, .check = check_env_name, .doc = "Put before each name."},
+    {.name = "prefix", .type = FIELD_STRING, .proto = 1, .check = check_env_name, .doc = "Prefix for each variable name."},
     {.name = "configMapRef",
      .type = FIELD_OBJECT,
      .object = &type_config_map_env_source,
@@ -506,7 +506,7 @@ static const struct type type_env_from_source = {.name = "EnvFromSource",
                                                  .fields = fields_env_from_source};
 
 static const struct field fields_volume_device[] = {
-    {.name = "name", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "Name of the claim's volume."},
+    {.name = "name", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "Name of the PVC volume in the pod."},
     {.name = "devicePath",
      .type = FIELD_STRING,
      .proto = 2,
@@ -515,7 +515,7 @@ static const struct field fields_volume_device[] = {
     {.name = NULL},
 };
 static const struct type type_volume_device = {
-    .name = "VolumeDevice", .doc = "A raw device in a container.", .fields = fields_volume_device};
+    .name = "VolumeDevice", .doc = "A raw block device in a container.", .fields = fields_volume_device};
 
 static const char *const resizable[] = {"cpu", "memory", NULL};
 static const char *const resize_policies[] = {"NotRequired", "RestartContainer", NULL};
@@ -537,7 +537,7 @@ static const struct field fields_container_resize_policy[] = {
 };
 static const struct type type_container_resize_policy = {
     .name = "ContainerResizePolicy",
-    .doc = "What a change of a resource asks of a container.",
+    .doc = "Whether an in-place resize restarts the container.",
     .fields = fields_container_resize_policy,
 };
 
@@ -559,7 +559,7 @@ static const struct field fields_container[] = {
      .proto = 3,
      .doc = "Command instead of the image's entry point."},
     {.name = "args", .type = FIELD_STRING, .shape = FIELD_LIST, .proto = 4, .doc = "Arguments instead of the image's."},
-    {.name = "workingDir", .type = FIELD_STRING, .proto = 5, .doc = "Directory it runs in."},
+    {.name = "workingDir", .type = FIELD_STRING, .proto = 5, .doc = "Working directory."},
     {.name = "ports",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -569,7 +569,7 @@ static const struct field fields_container[] = {
      .list_keys = "containerPort,protocol",
      .patch = PATCH_MERGE,
      .merge_key = "containerPort",
-     .doc = "Ports that it listens at."},
+     .doc = "Ports that it listens on."},
     {.name = "env",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -586,7 +586,7 @@ static const struct field fields_container[] = {
      .object = &type_resource_requirements,
      .proto = 8,
      .flags = FIELD_ALWAYS,
-     .doc = "Resources that it asks for, and its limits."},
+     .doc = "Resource requests and limits."},
     {.name = "volumeMounts",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -602,22 +602,22 @@ static const struct field fields_container[] = {
      .object = &type_probe,
      .proto = 10,
      .check = check_liveness,
-     .doc = "Whether it lives; when not, it is started again."},
+     .doc = "Liveness probe; a failure restarts the container."},
     {.name = "readinessProbe",
      .type = FIELD_OBJECT,
      .object = &type_probe,
      .proto = 11,
-     .check = check_readiness, .doc = "Whether it can serve; when not, services leave it out."},
+     .check = check_readiness, .doc = "Readiness probe; a failure removes the pod from Services."},
     {.name = "lifecycle",
      .type = FIELD_OBJECT,
      .object = &type_lifecycle,
      .proto = 12,
-     .doc = "What is done after its start and before its end."},
+     .doc = "Hooks that run after a container starts and before it stops."},
     {.name = "terminationMessagePath",
      .type = FIELD_STRING,
      .proto = 13,
      .fallback = "\"/dev/termination-log\"",
-     .doc = "File in which it leaves its last words."},
+     .doc = "File for the termination message."},
     {.name = "imagePullPolicy",
      .type = FIELD_STRING,
      .proto = 14,
@@ -627,12 +627,12 @@ static const struct field fields_container[] = {
      .type = FIELD_OBJECT,
      .object = &type_security_context,
      .proto = 15,
-     .doc = "User and rights."},
+     .doc = "Security settings."},
     {.name = "stdin", .type = FIELD_BOOL, .proto = 16, .doc = "Whether its standard input stays open."},
     {.name = "stdinOnce",
      .type = FIELD_BOOL,
      .proto = 17,
-     .doc = "Whether its standard input ends with the first client."},
+     .doc = "Whether standard input closes after the first client."},
     {.name = "tty", .type = FIELD_BOOL, .proto = 18, .doc = "Whether it has a terminal."},
     {.name = "envFrom",
      .type = FIELD_OBJECT,
@@ -645,7 +645,7 @@ static const struct field fields_container[] = {
      .proto = 20,
      .fallback = "\"File\"",
      .one_of = message_policies,
-     .doc = "File: last words are in the file; FallbackToLogsOnError: else the end of its log."},
+     .doc = "Source of the termination message: File, or FallbackToLogsOnError to use the log's end."},
     {.name = "volumeDevices",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -655,24 +655,24 @@ static const struct field fields_container[] = {
      .list_keys = "devicePath",
      .patch = PATCH_MERGE,
      .merge_key = "devicePath",
-     .doc = "Raw devices."},
+     .doc = "Raw block devices."},
     {.name = "startupProbe",
      .type = FIELD_OBJECT,
      .object = &type_probe,
      .proto = 22,
      .check = check_liveness,
-     .doc = "Whether it has started; other probes wait for it."},
+     .doc = "Startup probe; other probes wait until it succeeds."},
     {.name = "resizePolicy",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
      .object = &type_container_resize_policy,
      .proto = 23,
-     .doc = "What changes of its resources ask of it."},
+     .doc = "Whether an in-place resize restarts the container."},
     {.name = "restartPolicy",
      .type = FIELD_STRING,
      .proto = 24,
      .flags = FIELD_POINTER,
-     .doc = "Of init containers, Always: it goes on beside the others."},
+     .doc = "Always makes an init container a sidecar."},
     {.name = NULL},
 };
 static const struct type type_container = {
@@ -698,23 +698,23 @@ static const struct field fields_pod_security_context[] = {
      .object = &type_se_linux_options,
      .proto = 1,
      .doc = "SELinux context."},
-    {.name = "runAsUser", .type = FIELD_INT64, .proto = 2, .flags = FIELD_POINTER, .check = check_id, .doc = "Id of the user."},
+    {.name = "runAsUser", .type = FIELD_INT64, .proto = 2, .flags = FIELD_POINTER, .check = check_id, .doc = "ID of the user."},
     {.name = "runAsNonRoot",
      .type = FIELD_BOOL,
      .proto = 3,
      .flags = FIELD_POINTER,
-     .doc = "Whether containers are refused that would run as root."},
+     .doc = "Whether running as root is refused."},
     {.name = "supplementalGroups",
      .type = FIELD_INT64,
      .shape = FIELD_LIST,
      .proto = 4,
-     .each = check_id, .doc = "Ids of further groups."},
+     .each = check_id, .doc = "IDs of supplemental groups."},
     {.name = "fsGroup",
      .type = FIELD_INT64,
      .proto = 5,
      .flags = FIELD_POINTER,
-     .check = check_id, .doc = "Id of the group that volumes belong to."},
-    {.name = "runAsGroup", .type = FIELD_INT64, .proto = 6, .flags = FIELD_POINTER, .check = check_id, .doc = "Id of the main group."},
+     .check = check_id, .doc = "ID of the group that volumes belong to."},
+    {.name = "runAsGroup", .type = FIELD_INT64, .proto = 6, .flags = FIELD_POINTER, .check = check_id, .doc = "ID of the primary group."},
     {.name = "sysctls",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -730,7 +730,7 @@ static const struct field fields_pod_security_context[] = {
      .type = FIELD_STRING,
      .proto = 9,
      .flags = FIELD_POINTER,
-     .one_of = change_policies, .doc = "When files of volumes are given to the group: Always or OnRootMismatch."},
+     .one_of = change_policies, .doc = "When volume ownership is changed: Always or OnRootMismatch."},
     {.name = "seccompProfile",
      .type = FIELD_OBJECT,
      .object = &type_seccomp_profile,
@@ -740,12 +740,12 @@ static const struct field fields_pod_security_context[] = {
      .type = FIELD_OBJECT,
      .object = &type_app_armor_profile,
      .proto = 11,
-     .doc = "Which AppArmor profile holds."},
+     .doc = "Which AppArmor profile applies."},
     {.name = "supplementalGroupsPolicy",
      .type = FIELD_STRING,
      .proto = 12,
      .flags = FIELD_POINTER,
-     .doc = "Merge: groups of the image count too; Strict: they do not."},
+     .doc = "Merge adds the groups from the image. Strict does not."},
     {.name = "seLinuxChangePolicy",
      .type = FIELD_STRING,
      .proto = 13,
@@ -755,7 +755,7 @@ static const struct field fields_pod_security_context[] = {
 };
 static const struct type type_pod_security_context = {
     .name = "PodSecurityContext",
-    .doc = "User and rights of all containers of a pod.",
+    .doc = "Security settings of all containers of the pod.",
     .fields = fields_pod_security_context,
 };
 
@@ -765,7 +765,7 @@ static const struct field fields_preferred_scheduling_term[] = {
      .proto = 1,
      .flags = FIELD_REQUIRED | FIELD_JUDGED,
      .check = check_weight,
-     .doc = "How much, 1 to 100."},
+     .doc = "Weight, 1 to 100."},
     {.name = "preference",
      .type = FIELD_OBJECT,
      .object = &type_node_selector_term,
@@ -776,7 +776,7 @@ static const struct field fields_preferred_scheduling_term[] = {
 };
 static const struct type type_preferred_scheduling_term = {
     .name = "PreferredSchedulingTerm",
-    .doc = "Nodes that are better, and how much.",
+    .doc = "Preferred nodes, with a weight.",
     .fields = fields_preferred_scheduling_term,
 };
 
@@ -785,17 +785,17 @@ static const struct field fields_node_affinity[] = {
      .type = FIELD_OBJECT,
      .object = &type_node_selector,
      .proto = 1,
-     .doc = "Nodes it has to run on."},
+     .doc = "Required nodes."},
     {.name = "preferredDuringSchedulingIgnoredDuringExecution",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
      .object = &type_preferred_scheduling_term,
      .proto = 2,
-     .doc = "Nodes it should run on."},
+     .doc = "Preferred nodes."},
     {.name = NULL},
 };
 static const struct type type_node_affinity = {
-    .name = "NodeAffinity", .doc = "Nodes that a pod has to, or should, run on.", .fields = fields_node_affinity};
+    .name = "NodeAffinity", .doc = "Required and preferred nodes of a pod.", .fields = fields_node_affinity};
 
 static const struct field fields_pod_affinity_term[] = {
     {.name = "labelSelector",
@@ -807,22 +807,22 @@ static const struct field fields_pod_affinity_term[] = {
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 2,
-     .doc = "Namespaces of the pods; none: its own."},
+     .doc = "Namespaces of the pods. Default: the pod's own."},
     {.name = "topologyKey",
      .type = FIELD_STRING,
      .proto = 3,
      .flags = FIELD_REQUIRED,
-     .required = "can not be empty", .check = check_qualified, .doc = "Label of nodes that are near each other when its values are equal."},
+     .required = "can not be empty", .check = check_qualified, .doc = "Node label that defines the topology domain."},
     {.name = "namespaceSelector",
      .type = FIELD_OBJECT,
      .object = &type_label_selector,
      .proto = 4,
-     .doc = "Labels of the pods' namespaces; empty: all."},
+     .doc = "Labels of the pods' namespaces; empty for all."},
     {.name = "matchLabelKeys",
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 5,
-     .each = check_qualified, .doc = "Labels whose values have to equal the pod's own."},
+     .each = check_qualified, .doc = "Labels whose values must equal the pod's own."},
     {.name = "mismatchLabelKeys",
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
@@ -831,7 +831,7 @@ static const struct field fields_pod_affinity_term[] = {
     {.name = NULL},
 };
 static const struct type type_pod_affinity_term = {
-    .name = "PodAffinityTerm", .doc = "Pods, and how near they are.", .fields = fields_pod_affinity_term, .check = check_affinity_term};
+    .name = "PodAffinityTerm", .doc = "A set of pods and a topology domain.", .fields = fields_pod_affinity_term, .check = check_affinity_term};
 
 static const struct field fields_weighted_pod_affinity_term[] = {
     {.name = "weight",
@@ -839,7 +839,7 @@ static const struct field fields_weighted_pod_affinity_term[] = {
      .proto = 1,
      .flags = FIELD_REQUIRED | FIELD_JUDGED,
      .check = check_weight,
-     .doc = "How much, 1 to 100."},
+     .doc = "Weight, 1 to 100."},
     {.name = "podAffinityTerm",
      .type = FIELD_OBJECT,
      .object = &type_pod_affinity_term,
@@ -850,7 +850,7 @@ static const struct field fields_weighted_pod_affinity_term[] = {
 };
 static const struct type type_weighted_pod_affinity_term = {
     .name = "WeightedPodAffinityTerm",
-    .doc = "Pods to be near to or far from, and how much that counts.",
+    .doc = "A pod affinity term with a weight.",
     .fields = fields_weighted_pod_affinity_term,
 };
 
@@ -860,17 +860,17 @@ static const struct field fields_pod_affinity[] = {
      .shape = FIELD_LIST,
      .object = &type_pod_affinity_term,
      .proto = 1,
-     .doc = "Pods it has to be near to."},
+     .doc = "Pods that it must be co-located with."},
     {.name = "preferredDuringSchedulingIgnoredDuringExecution",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
      .object = &type_weighted_pod_affinity_term,
      .proto = 2,
-     .doc = "Pods it should be near to."},
+     .doc = "Pods that it should be co-located with."},
     {.name = NULL},
 };
 static const struct type type_pod_affinity = {
-    .name = "PodAffinity", .doc = "Pods that a pod has to, or should, be near to.", .fields = fields_pod_affinity};
+    .name = "PodAffinity", .doc = "Rules for co-locating a pod with others.", .fields = fields_pod_affinity};
 
 static const struct field fields_pod_anti_affinity[] = {
     {.name = "requiredDuringSchedulingIgnoredDuringExecution",
@@ -878,17 +878,17 @@ static const struct field fields_pod_anti_affinity[] = {
      .shape = FIELD_LIST,
      .object = &type_pod_affinity_term,
      .proto = 1,
-     .doc = "Pods it must not be near to."},
+     .doc = "Pods that it must not be co-located with."},
     {.name = "preferredDuringSchedulingIgnoredDuringExecution",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
      .object = &type_weighted_pod_affinity_term,
      .proto = 2,
-     .doc = "Pods it should not be near to."},
+     .doc = "Pods that it should not be co-located with."},
     {.name = NULL},
 };
 static const struct type type_pod_anti_affinity = {.name = "PodAntiAffinity",
-                                                   .doc = "Pods that a pod must not, or should not, be near to.",
+                                                   .doc = "Rules for separating a pod from others.",
                                                    .fields = fields_pod_anti_affinity};
 
 static const struct field fields_affinity[] = {
@@ -896,21 +896,21 @@ static const struct field fields_affinity[] = {
      .type = FIELD_OBJECT,
      .object = &type_node_affinity,
      .proto = 1,
-     .doc = "By labels of nodes."},
+     .doc = "Affinity to nodes, by label."},
     {.name = "podAffinity",
      .type = FIELD_OBJECT,
      .object = &type_pod_affinity,
      .proto = 2,
-     .doc = "Near to other pods."},
+     .doc = "Affinity to other pods."},
     {.name = "podAntiAffinity",
      .type = FIELD_OBJECT,
      .object = &type_pod_anti_affinity,
      .proto = 3,
-     .doc = "Far from other pods."},
+     .doc = "Anti-affinity to other pods."},
     {.name = NULL},
 };
 static const struct type type_affinity = {
-    .name = "Affinity", .doc = "Where a pod has to, or should, run.", .fields = fields_affinity};
+    .name = "Affinity", .doc = "Affinity rules for scheduling.", .fields = fields_affinity};
 
 static const struct field fields_host_alias[] = {
     {.name = "ip", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .check = check_ip, .doc = "The address."},
@@ -932,12 +932,12 @@ static const struct type type_pod_dns_config_option = {
 };
 
 static const struct field fields_pod_dns_config[] = {
-    {.name = "nameservers", .type = FIELD_STRING, .shape = FIELD_LIST, .proto = 1, .each = check_ip, .doc = "Addresses of servers."},
+    {.name = "nameservers", .type = FIELD_STRING, .shape = FIELD_LIST, .proto = 1, .each = check_ip, .doc = "IPs of DNS servers."},
     {.name = "searches",
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 2,
-     .each = check_search_domain, .doc = "Domains in which short names are looked for."},
+     .each = check_search_domain, .doc = "DNS search domains."},
     {.name = "options",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -947,7 +947,7 @@ static const struct field fields_pod_dns_config[] = {
     {.name = NULL},
 };
 static const struct type type_pod_dns_config = {.name = "PodDNSConfig",
-                                                .doc = "Settings of the resolver beside those of dnsPolicy.",
+                                                .doc = "DNS settings in addition to those of dnsPolicy.",
                                                 .fields = fields_pod_dns_config};
 
 static const struct field fields_pod_readiness_gate[] = {
@@ -971,18 +971,18 @@ static const struct field fields_topology_spread_constraint[] = {
      .type = FIELD_INT32,
      .proto = 1,
      .flags = FIELD_REQUIRED | FIELD_JUDGED,
-      .check = check_skew, .doc = "How many pods a part may have more than the one with the fewest."},
+      .check = check_skew, .doc = "Maximum difference in pod count between a domain and the emptiest one."},
     {.name = "topologyKey",
      .type = FIELD_STRING,
      .proto = 2,
      .flags = FIELD_REQUIRED,
-     .required = "can not be empty", .doc = "Label of nodes whose values name the parts."},
+     .required = "can not be empty", .doc = "Node label that defines the topology domains."},
     {.name = "whenUnsatisfiable",
      .type = FIELD_STRING,
      .proto = 3,
      .flags = FIELD_REQUIRED | FIELD_JUDGED,
      .one_of = unsatisfiable_actions,
-     .doc = "DoNotSchedule: the pod waits; ScheduleAnyway: it only should."},
+     .doc = "DoNotSchedule keeps the pod pending. ScheduleAnyway is a preference."},
     {.name = "labelSelector",
      .type = FIELD_OBJECT,
      .object = &type_label_selector,
@@ -992,27 +992,27 @@ static const struct field fields_topology_spread_constraint[] = {
      .type = FIELD_INT32,
      .proto = 5,
      .flags = FIELD_POINTER,
-     .check = check_skew, .doc = "Number of parts there must be at least."},
+     .check = check_skew, .doc = "Minimum number of domains."},
     {.name = "nodeAffinityPolicy",
      .type = FIELD_STRING,
      .proto = 6,
      .flags = FIELD_POINTER,
-     .one_of = node_policies, .doc = "Whether nodes are left out by affinity: Honor or Ignore."},
+     .one_of = node_policies, .doc = "Whether node affinity excludes nodes: Honor or Ignore."},
     {.name = "nodeTaintsPolicy",
      .type = FIELD_STRING,
      .proto = 7,
      .flags = FIELD_POINTER,
-     .one_of = node_policies, .doc = "Whether nodes are left out by taints: Honor or Ignore."},
+     .one_of = node_policies, .doc = "Whether taints exclude nodes: Honor or Ignore."},
     {.name = "matchLabelKeys",
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 8,
-     .each = check_qualified, .doc = "Labels whose values have to equal the pod's own."},
+     .each = check_qualified, .doc = "Labels whose values must equal the pod's own."},
     {.name = NULL},
 };
 static const struct type type_topology_spread_constraint = {
     .name = "TopologySpreadConstraint",
-    .doc = "How pods are spread over parts of the cluster.",
+    .doc = "How pods are spread over topology domains.",
     .fields = fields_topology_spread_constraint, .check = check_spread,
 };
 
@@ -1030,7 +1030,7 @@ static const struct field fields_ephemeral_container_common[] = {
      .proto = 3,
      .doc = "Command instead of the image's entry point."},
     {.name = "args", .type = FIELD_STRING, .shape = FIELD_LIST, .proto = 4, .doc = "Arguments instead of the image's."},
-    {.name = "workingDir", .type = FIELD_STRING, .proto = 5, .doc = "Directory it runs in."},
+    {.name = "workingDir", .type = FIELD_STRING, .proto = 5, .doc = "Working directory."},
     {.name = "ports",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -1080,18 +1080,18 @@ static const struct field fields_ephemeral_container_common[] = {
      .type = FIELD_STRING,
      .proto = 13,
      .fallback = "\"/dev/termination-log\"",
-     .doc = "File in which it leaves its last words."},
+     .doc = "File for the termination message."},
     {.name = "imagePullPolicy", .type = FIELD_STRING, .proto = 14, .one_of = pull_policies, .doc = "Always, IfNotPresent or Never."},
     {.name = "securityContext",
      .type = FIELD_OBJECT,
      .object = &type_security_context,
      .proto = 15,
-     .doc = "User and rights."},
+     .doc = "Security settings."},
     {.name = "stdin", .type = FIELD_BOOL, .proto = 16, .doc = "Whether its standard input stays open."},
     {.name = "stdinOnce",
      .type = FIELD_BOOL,
      .proto = 17,
-     .doc = "Whether its standard input ends with the first client."},
+     .doc = "Whether standard input closes after the first client."},
     {.name = "tty", .type = FIELD_BOOL, .proto = 18, .doc = "Whether it has a terminal."},
     {.name = "envFrom",
      .type = FIELD_OBJECT,
@@ -1104,7 +1104,7 @@ static const struct field fields_ephemeral_container_common[] = {
      .proto = 20,
      .fallback = "\"File\"",
      .one_of = message_policies,
-     .doc = "Where last words are: File or FallbackToLogsOnError."},
+     .doc = "Source of the termination message: File or FallbackToLogsOnError."},
     {.name = "volumeDevices",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -1114,7 +1114,7 @@ static const struct field fields_ephemeral_container_common[] = {
      .list_keys = "devicePath",
      .patch = PATCH_MERGE,
      .merge_key = "devicePath",
-     .doc = "Raw devices."},
+     .doc = "Raw block devices."},
     {.name = "startupProbe",
      .type = FIELD_OBJECT,
      .object = &type_probe,
@@ -1132,7 +1132,7 @@ static const struct field fields_ephemeral_container_common[] = {
 };
 static const struct type type_ephemeral_container_common = {
     .name = "EphemeralContainerCommon",
-    .doc = "A container that is added to a running pod to look into it.",
+    .doc = "A container added to a running pod for debugging.",
     .fields = fields_ephemeral_container_common,
     .fill = fill_container,
     .check = check_container,
@@ -1140,12 +1140,12 @@ static const struct type type_ephemeral_container_common = {
 
 static const struct field fields_ephemeral_container[] = {
     {.name = "", .type = FIELD_OBJECT, .object = &type_ephemeral_container_common, .proto = 1, .flags = FIELD_INLINE},
-    {.name = "targetContainerName", .type = FIELD_STRING, .proto = 2, .doc = "Container whose processes it sees."},
+    {.name = "targetContainerName", .type = FIELD_STRING, .proto = 2, .doc = "Container whose process namespace it shares."},
     {.name = NULL},
 };
 static const struct type type_ephemeral_container = {
     .name = "EphemeralContainer",
-    .doc = "A container that is added to a running pod to look into it.",
+    .doc = "A container added to a running pod for debugging.",
     .fields = fields_ephemeral_container,
 };
 
@@ -1169,7 +1169,7 @@ static const struct field fields_pod_scheduling_gate[] = {
 };
 static const struct type type_pod_scheduling_gate = {
     .name = "PodSchedulingGate",
-    .doc = "Keeps a pod from being placed.",
+    .doc = "Blocks the scheduling of a pod.",
     .fields = fields_pod_scheduling_gate,
 };
 
@@ -1179,7 +1179,7 @@ static const struct field fields_pod_resource_claim[] = {
      .type = FIELD_STRING,
      .proto = 3,
      .flags = FIELD_POINTER,
-     .doc = "Name of the claim's object."},
+     .doc = "Name of the ResourceClaim."},
     {.name = "resourceClaimTemplateName",
      .type = FIELD_STRING,
      .proto = 4,
@@ -1188,7 +1188,7 @@ static const struct field fields_pod_resource_claim[] = {
     {.name = NULL},
 };
 static const struct type type_pod_resource_claim = {.name = "PodResourceClaim",
-                                                    .doc = "A claim for devices that containers of a pod may name.",
+                                                    .doc = "A resource claim that the pod's containers may use.",
                                                     .fields = fields_pod_resource_claim};
 
 static const char *const restart_policies[] = {"Always", "OnFailure", "Never", NULL};
@@ -1218,31 +1218,31 @@ static const struct field fields_pod_spec[] = {
      .list_keys = "name",
      .patch = PATCH_MERGE,
      .merge_key = "name",
-     .doc = "Containers; one at least."},
+     .doc = "Containers; at least one."},
     {.name = "restartPolicy",
      .type = FIELD_STRING,
      .proto = 3,
      .fallback = "\"Always\"",
      .one_of = restart_policies,
-     .doc = "Whether containers that end are started again: Always, OnFailure or Never."},
+     .doc = "When exited containers restart: Always, OnFailure or Never."},
     {.name = "terminationGracePeriodSeconds",
      .type = FIELD_INT64,
      .proto = 4,
      .flags = FIELD_POINTER,
      .fallback = "30", /* less than 0 is 1 in pods: fill_pod */
-     .doc = "Seconds it has to end before it is killed."},
+     .doc = "Seconds to terminate before the pod is killed."},
     {.name = "activeDeadlineSeconds",
      .type = FIELD_INT64,
      .proto = 5,
      .flags = FIELD_POINTER,
      .check = check_deadline,
-     .doc = "Seconds after which it fails when it still runs."},
+     .doc = "Seconds after which a running pod fails."},
     {.name = "dnsPolicy",
      .type = FIELD_STRING,
      .proto = 6,
      .fallback = "\"ClusterFirst\"",
      .one_of = dns_policies,
-     .doc = "Where names are resolved: ClusterFirst, ClusterFirstWithHostNet, Default or None."},
+     .doc = "DNS policy: ClusterFirst, ClusterFirstWithHostNet, Default or None."},
     {.name = "nodeSelector",
      .type = FIELD_STRING,
      .shape = FIELD_MAP,
@@ -1254,22 +1254,22 @@ static const struct field fields_pod_spec[] = {
      .type = FIELD_STRING,
      .proto = 8,
      .check = check_dns_subdomain,
-     .doc = "Service account that it runs as."},
-    {.name = "serviceAccount", .type = FIELD_STRING, .proto = 9, .doc = "Old name of serviceAccountName."},
+     .doc = "ServiceAccount that it runs as."},
+    {.name = "serviceAccount", .type = FIELD_STRING, .proto = 9, .doc = "Deprecated alias of serviceAccountName."},
     {.name = "nodeName",
      .type = FIELD_STRING,
      .proto = 10,
      .check = check_dns_subdomain,
      .doc = "Node it runs on; set by the scheduler."},
     {.name = "hostNetwork", .type = FIELD_BOOL, .proto = 11, .doc = "Whether it shares the node's network."},
-    {.name = "hostPID", .type = FIELD_BOOL, .proto = 12, .doc = "Whether it sees the node's processes."},
+    {.name = "hostPID", .type = FIELD_BOOL, .proto = 12, .doc = "Whether it shares the node's PID namespace."},
     {.name = "hostIPC", .type = FIELD_BOOL, .proto = 13, .doc = "Whether it shares the node's IPC."},
     {.name = "securityContext",
      .type = FIELD_OBJECT,
      .object = &type_pod_security_context,
      .proto = 14,
      .fallback = "{}",
-     .doc = "User and rights of all its containers."},
+     .doc = "Security settings of all containers of the pod."},
     {.name = "imagePullSecrets",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -1285,22 +1285,22 @@ static const struct field fields_pod_spec[] = {
      .type = FIELD_STRING,
      .proto = 16,
      .check = check_dns_label,
-     .doc = "Name of its host; none: that of the pod."},
+     .doc = "Host name. Default: the pod's name."},
     {.name = "subdomain",
      .type = FIELD_STRING,
      .proto = 17,
      .check = check_dns_label,
-     .doc = "Subdomain of its host, with a headless service of that name."},
+     .doc = "Subdomain of its host, with a headless Service of that name."},
     {.name = "affinity",
      .type = FIELD_OBJECT,
      .object = &type_affinity,
      .proto = 18,
-     .doc = "Where it has to, or should, run."},
+     .doc = "Affinity rules for scheduling."},
     {.name = "schedulerName",
      .type = FIELD_STRING,
      .proto = 19,
      .fallback = "\"default-scheduler\"",
-     .doc = "Scheduler that places it."},
+     .doc = "Scheduler that schedules the pod."},
     {.name = "initContainers",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -1310,12 +1310,12 @@ static const struct field fields_pod_spec[] = {
      .list_keys = "name",
      .patch = PATCH_MERGE,
      .merge_key = "name",
-     .doc = "Containers that run one after the other before the others start."},
+     .doc = "Containers that run in order before the others start."},
     {.name = "automountServiceAccountToken",
      .type = FIELD_BOOL,
      .proto = 21,
      .flags = FIELD_POINTER,
-     .doc = "Whether its service account's token is mounted."},
+     .doc = "Whether its ServiceAccount's token is mounted."},
     {.name = "tolerations",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -1331,12 +1331,12 @@ static const struct field fields_pod_spec[] = {
      .list_keys = "ip",
      .patch = PATCH_MERGE,
      .merge_key = "ip",
-     .doc = "More lines of /etc/hosts."},
+     .doc = "Additional entries of /etc/hosts."},
     {.name = "priorityClassName",
      .type = FIELD_STRING,
      .proto = 24,
      .check = check_dns_subdomain,
-     .doc = "Name of its priority."},
+     .doc = "Name of its PriorityClass."},
     {.name = "priority",
      .type = FIELD_INT32,
      .proto = 25,
@@ -1362,23 +1362,23 @@ static const struct field fields_pod_spec[] = {
      .type = FIELD_STRING,
      .proto = 29,
      .flags = FIELD_POINTER,
-     .check = check_dns_subdomain, .doc = "Way in which its containers are run."},
+     .check = check_dns_subdomain, .doc = "Name of its RuntimeClass."},
     {.name = "enableServiceLinks",
      .type = FIELD_BOOL,
      .proto = 30,
      .flags = FIELD_POINTER,
-     .doc = "Whether services stand in its environment."},
+     .doc = "Whether Services are added to its environment variables."},
     {.name = "preemptionPolicy",
      .type = FIELD_STRING,
      .proto = 31,
      .flags = FIELD_POINTER,
      .one_of = preemption_policies,
-     .doc = "Whether it may drive others out: PreemptLowerPriority or Never."},
+     .doc = "Whether it may preempt other pods: PreemptLowerPriority or Never."},
     {.name = "overhead",
      .type = FIELD_QUANTITY,
      .shape = FIELD_MAP,
      .proto = 32,
-     .doc = "What it takes beside its containers; set from the runtime class."},
+     .doc = "Resources used in addition to the containers; set from the RuntimeClass."},
     {.name = "topologySpreadConstraints",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -1388,7 +1388,7 @@ static const struct field fields_pod_spec[] = {
      .list_keys = "topologyKey,whenUnsatisfiable",
      .patch = PATCH_MERGE,
      .merge_key = "topologyKey",
-     .check = check_spreads, .doc = "How pods like it are spread."},
+     .check = check_spreads, .doc = "How pods are spread over topology domains."},
     {.name = "ephemeralContainers",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -1398,12 +1398,12 @@ static const struct field fields_pod_spec[] = {
      .list_keys = "name",
      .patch = PATCH_MERGE,
      .merge_key = "name",
-     .doc = "Containers that were added to look into it; by a subresource of their own."},
+     .doc = "Debug containers, added through the ephemeralcontainers subresource."},
     {.name = "setHostnameAsFQDN",
      .type = FIELD_BOOL,
      .proto = 35,
      .flags = FIELD_POINTER,
-     .doc = "Whether its host name is the full one."},
+     .doc = "Whether its host name is the FQDN."},
     {.name = "os",
      .type = FIELD_OBJECT,
      .object = &type_pod_os,
@@ -1413,7 +1413,7 @@ static const struct field fields_pod_spec[] = {
      .type = FIELD_BOOL,
      .proto = 37,
      .flags = FIELD_POINTER,
-     .doc = "Whether it shares the node's users; false: it has its own."},
+     .doc = "Whether it uses the node's user namespace; false gives it its own."},
     {.name = "schedulingGates",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -1423,7 +1423,7 @@ static const struct field fields_pod_spec[] = {
      .list_keys = "name",
      .patch = PATCH_MERGE,
      .merge_key = "name",
-     .doc = "Keep it from being placed until they are taken away."},
+     .doc = "Gates that block scheduling until they are removed."},
     {.name = "resourceClaims",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -1433,7 +1433,7 @@ static const struct field fields_pod_spec[] = {
      .list_keys = "name",
      .patch = PATCH_MERGE | PATCH_RETAIN_KEYS,
      .merge_key = "name",
-     .doc = "Claims for devices."},
+     .doc = "Resource claims for devices."},
     {.name = "resources",
      .type = FIELD_OBJECT,
      .object = &type_resource_requirements,
@@ -1456,15 +1456,15 @@ static const struct field fields_pod_template_spec[] = {
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "spec",
      .type = FIELD_OBJECT,
      .object = &type_pod_spec,
      .proto = 2,
      .flags = FIELD_ALWAYS,
-     .doc = "What is wanted."},
+     .doc = "Desired state."},
     {.name = NULL},
 };
 const struct type type_pod_template_spec = {
-    .name = "PodTemplateSpec", .doc = "What pods look like that are made from it.", .fields = fields_pod_template_spec,
+    .name = "PodTemplateSpec", .doc = "Template from which pods are created.", .fields = fields_pod_template_spec,
     .check = check_template_annotations};

@@ -24,7 +24,7 @@ static const struct field fields_node_selector_requirement[] = {
 };
 static const struct type type_node_selector_requirement = {
     .name = "NodeSelectorRequirement",
-    .doc = "One term about a node.",
+    .doc = "One requirement on a node.",
     .fields = fields_node_selector_requirement,
     .check = check_node_requirement,
 };
@@ -32,7 +32,7 @@ static const struct type type_node_selector_requirement = {
 /* The same about a field of the node. */
 static const struct type type_node_field_requirement = {
     .name = "NodeSelectorRequirement",
-    .doc = "One term about a node.",
+    .doc = "One requirement on a node.",
     .fields = fields_node_selector_requirement,
     .shown_as = &type_node_selector_requirement,
     .check = check_node_fields,
@@ -44,17 +44,17 @@ static const struct field fields_node_selector_term[] = {
      .shape = FIELD_LIST,
      .object = &type_node_selector_requirement,
      .proto = 1,
-     .doc = "Terms about labels."},
+     .doc = "Requirements on labels."},
     {.name = "matchFields",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
      .object = &type_node_field_requirement,
      .proto = 2,
-     .doc = "Terms about fields."},
+     .doc = "Requirements on fields."},
     {.name = NULL},
 };
 const struct type type_node_selector_term = {.name = "NodeSelectorTerm",
-                                             .doc = "Nodes; all that is said has to hold.",
+                                             .doc = "Selects nodes; all requirements must match.",
                                              .fields = fields_node_selector_term,
                                              .atomic = true};
 
@@ -69,13 +69,13 @@ static const struct field fields_node_selector[] = {
     {.name = NULL},
 };
 const struct type type_node_selector = {.name = "NodeSelector",
-                                        .doc = "Nodes; one of the terms has to hold.",
+                                        .doc = "Selects nodes; at least one term must match.",
                                         .fields = fields_node_selector,
                                         .atomic = true};
 
 static const struct field fields_resource_claim[] = {
     {.name = "name", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "Name of the claim in the pod."},
-    {.name = "request", .type = FIELD_STRING, .proto = 2, .doc = "Part of the claim that is used; none: all of it."},
+    {.name = "request", .type = FIELD_STRING, .proto = 2, .doc = "Request of the claim to use. Default: all."},
     {.name = NULL},
 };
 static const struct type type_resource_claim = {
@@ -87,13 +87,13 @@ static const struct field fields_resource_requirements[] = {
      .shape = FIELD_MAP,
      .proto = 1,
      .check = check_container_resources,
-     .doc = "The most it may use."},
+     .doc = "Maximum resources it may use."},
     {.name = "requests",
      .type = FIELD_QUANTITY,
      .shape = FIELD_MAP,
      .proto = 2,
      .check = check_container_resources,
-     .doc = "What is set aside for it; by default the limits."},
+     .doc = "Resources reserved for it. Default: the limits."},
     {.name = "claims",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -101,24 +101,24 @@ static const struct field fields_resource_requirements[] = {
      .proto = 3,
      .list = LIST_MAP,
      .list_keys = "name",
-     .doc = "Claims for devices that it uses."},
+     .doc = "Resource claims that it uses."},
     {.name = NULL},
 };
 const struct type type_resource_requirements = {
     .name = "ResourceRequirements",
-    .doc = "Resources that are asked for, and limits.",
+    .doc = "Resource requests and limits.",
     .fields = fields_resource_requirements,
     .check = check_requests,
 };
 
 static const struct field fields_resource_field_selector[] = {
-    {.name = "containerName", .type = FIELD_STRING, .proto = 1, .doc = "Name of the container; none: the same."},
+    {.name = "containerName", .type = FIELD_STRING, .proto = 1, .doc = "Name of the container. Default: this container."},
     {.name = "resource",
      .type = FIELD_STRING,
      .proto = 2,
      .flags = FIELD_REQUIRED,
-     .doc = "Which one, such as limits.cpu."},
-    {.name = "divisor", .type = FIELD_QUANTITY, .proto = 3, .fallback = "\"0\"", .doc = "Unit that it is told in."},
+     .doc = "Resource, such as limits.cpu."},
+    {.name = "divisor", .type = FIELD_QUANTITY, .proto = 3, .fallback = "\"0\"", .doc = "Unit of the value."},
     {.name = NULL},
 };
 const struct type type_resource_field_selector = {
@@ -133,7 +133,7 @@ static const struct field fields_object_field_selector[] = {
      .type = FIELD_STRING,
      .proto = 1,
      .fallback = "\"v1\"",
-     .doc = "Version that the path is of."},
+     .doc = "API version of the field path."},
     {.name = "fieldPath",
      .type = FIELD_STRING,
      .proto = 2,
@@ -152,15 +152,15 @@ const struct type type_object_field_selector = {
 static const char *const toleration_operators[] = {"Equal", "Exists", NULL};
 
 static const struct field fields_toleration[] = {
-    {.name = "key", .type = FIELD_STRING, .proto = 1, .check = check_qualified, .doc = "Name of the taint; empty, with Exists: all."},
+    {.name = "key", .type = FIELD_STRING, .proto = 1, .check = check_qualified, .doc = "Key of the taint; empty with Exists matches all."},
     {.name = "operator", .type = FIELD_STRING, .proto = 2, .one_of = toleration_operators, .doc = "Equal or Exists."},
-    {.name = "value", .type = FIELD_STRING, .proto = 3, .doc = "Value of the taint; with Equal."},
-    {.name = "effect", .type = FIELD_STRING, .proto = 4, .doc = "Effect of the taint; empty: all."},
+    {.name = "value", .type = FIELD_STRING, .proto = 3, .doc = "Value of the taint. Only for Equal."},
+    {.name = "effect", .type = FIELD_STRING, .proto = 4, .doc = "Effect of the taint; empty for all."},
     {.name = "tolerationSeconds",
      .type = FIELD_INT64,
      .proto = 5,
      .flags = FIELD_POINTER,
-     .doc = "Seconds it is tolerated; with NoExecute; none: for ever."},
+     .doc = "Seconds a NoExecute taint is tolerated. Default: forever."},
     {.name = NULL},
 };
 const struct type type_toleration = {.name = "Toleration",

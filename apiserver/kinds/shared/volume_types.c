@@ -16,7 +16,7 @@ static const struct field fields_host_path_volume_source[] = {
      .proto = 2,
      .flags = FIELD_POINTER,
      .fallback = "\"\"",
-     .one_of = host_path_types, .doc = "What has to be there, such as Directory or FileOrCreate; empty: not looked at."},
+     .one_of = host_path_types, .doc = "Required type, such as Directory or FileOrCreate; empty for no check."},
     {.name = NULL},
 };
 const struct type type_host_path_volume_source = {
@@ -26,46 +26,46 @@ const struct type type_host_path_volume_source = {
 };
 
 static const struct field fields_empty_dir_volume_source[] = {
-    {.name = "medium", .type = FIELD_STRING, .proto = 1, .doc = "Where it is: empty: disk; Memory: memory."},
-    {.name = "sizeLimit", .type = FIELD_QUANTITY, .proto = 2, .doc = "How large it may grow."},
+    {.name = "medium", .type = FIELD_STRING, .proto = 1, .doc = "Storage medium: empty for disk, or Memory."},
+    {.name = "sizeLimit", .type = FIELD_QUANTITY, .proto = 2, .doc = "Maximum size."},
     {.name = NULL},
 };
 static const struct type type_empty_dir_volume_source = {
     .name = "EmptyDirVolumeSource",
-    .doc = "A directory that is empty at first and goes with the pod.",
+    .doc = "An initially empty directory that is deleted with the pod.",
     .fields = fields_empty_dir_volume_source,
 };
 
 static const struct field fields_gce_persistent_disk_volume_source[] = {
     {.name = "pdName", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "Name of the disk."},
     {.name = "fsType", .type = FIELD_STRING, .proto = 2, .doc = "File system."},
-    {.name = "partition", .type = FIELD_INT32, .proto = 3, .check = check_disk_partition, .doc = "Number of the partition; 0: the whole disk."},
+    {.name = "partition", .type = FIELD_INT32, .proto = 3, .check = check_disk_partition, .doc = "Number of the partition; 0 for the whole disk."},
     {.name = "readOnly", .type = FIELD_BOOL, .proto = 4, .doc = "Whether it is read-only."},
     {.name = NULL},
 };
 const struct type type_gce_persistent_disk_volume_source = {
     .name = "GCEPersistentDiskVolumeSource",
-    .doc = "A disk of Google's cloud.",
+    .doc = "A Google Compute Engine disk.",
     .fields = fields_gce_persistent_disk_volume_source,
 };
 
 static const struct field fields_aws_elastic_block_store_volume_source[] = {
-    {.name = "volumeID", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "Id of the disk."},
+    {.name = "volumeID", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "ID of the disk."},
     {.name = "fsType", .type = FIELD_STRING, .proto = 2, .doc = "File system."},
-    {.name = "partition", .type = FIELD_INT32, .proto = 3, .check = check_disk_partition, .doc = "Number of the partition; 0: the whole disk."},
+    {.name = "partition", .type = FIELD_INT32, .proto = 3, .check = check_disk_partition, .doc = "Number of the partition; 0 for the whole disk."},
     {.name = "readOnly", .type = FIELD_BOOL, .proto = 4, .doc = "Whether it is read-only."},
     {.name = NULL},
 };
 const struct type type_aws_elastic_block_store_volume_source = {
     .name = "AWSElasticBlockStoreVolumeSource",
-    .doc = "A disk of Amazon's cloud.",
+    .doc = "An Amazon EBS volume.",
     .fields = fields_aws_elastic_block_store_volume_source,
 };
 
 static const struct field fields_git_repo_volume_source[] = {
     {.name = "repository", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "URL of the repository."},
     {.name = "revision", .type = FIELD_STRING, .proto = 2, .doc = "Commit that is checked out."},
-    {.name = "directory", .type = FIELD_STRING, .proto = 3, .doc = "Directory that it is put in."},
+    {.name = "directory", .type = FIELD_STRING, .proto = 3, .doc = "Target directory."},
     {.name = NULL},
 };
 static const struct type type_git_repo_volume_source = {
@@ -80,13 +80,13 @@ static const struct field fields_key_to_path[] = {
      .type = FIELD_STRING,
      .proto = 2,
      .flags = FIELD_REQUIRED,
-     .check = check_file_path, .doc = "Path of the file below the volume."},
+     .check = check_file_path, .doc = "Path of the file in the volume."},
     {.name = "mode",
      .type = FIELD_INT32,
      .proto = 3,
      .flags = FIELD_POINTER,
      .check = check_file_mode,
-     .doc = "Mode of the file; none: the volume's default."},
+     .doc = "Mode of the file. Default: defaultMode."},
     {.name = NULL},
 };
 static const struct type type_key_to_path = {
@@ -99,7 +99,7 @@ static const struct field fields_secret_volume_source[] = {
      .shape = FIELD_LIST,
      .object = &type_key_to_path,
      .proto = 2,
-     .doc = "Keys, and their paths; none: all keys."},
+     .doc = "Keys and their paths. Default: all keys."},
     {.name = "defaultMode",
      .type = FIELD_INT32,
      .proto = 3,
@@ -122,7 +122,7 @@ static const struct field fields_nfs_volume_source[] = {
      .proto = 1,
      .flags = FIELD_REQUIRED,
      .doc = "Name or address of the server."},
-    {.name = "path", .type = FIELD_STRING, .proto = 2, .flags = FIELD_REQUIRED, .check = check_absolute_path, .doc = "Path at the server."},
+    {.name = "path", .type = FIELD_STRING, .proto = 2, .flags = FIELD_REQUIRED, .check = check_absolute_path, .doc = "Exported path."},
     {.name = "readOnly", .type = FIELD_BOOL, .proto = 3, .doc = "Whether it is read-only."},
     {.name = NULL},
 };
@@ -172,7 +172,7 @@ static const struct field fields_flex_volume_source[] = {
     {.name = NULL},
 };
 static const struct type type_flex_volume_source = {.name = "FlexVolumeSource",
-                                                    .doc = "A volume of a driver that is a program on the node.",
+                                                    .doc = "A volume of a FlexVolume driver executable.",
                                                     .fields = fields_flex_volume_source};
 
 static const struct field fields_cinder_volume_source[] = {
@@ -181,7 +181,7 @@ static const struct field fields_cinder_volume_source[] = {
 };
 static const struct type type_cinder_volume_source = {
     .name = "CinderVolumeSource",
-    .doc = "A disk of OpenStack.",
+    .doc = "An OpenStack Cinder volume.",
     .fields = fields_cinder_volume_source,
 };
 
@@ -197,7 +197,7 @@ static const struct type type_ceph_fs_volume_source = {
 
 static const struct field fields_flocker_volume_source[] = {
     {.name = "datasetName", .type = FIELD_STRING, .proto = 1, .doc = "Name of the dataset."},
-    {.name = "datasetUUID", .type = FIELD_STRING, .proto = 2, .doc = "Id of the dataset."},
+    {.name = "datasetUUID", .type = FIELD_STRING, .proto = 2, .doc = "ID of the dataset."},
     {.name = NULL},
 };
 const struct type type_flocker_volume_source = {
@@ -211,7 +211,7 @@ static const struct field fields_downward_api_volume_file[] = {
      .type = FIELD_STRING,
      .proto = 1,
      .flags = FIELD_REQUIRED,
-     .check = check_file_path, .doc = "Path of the file below the volume."},
+     .check = check_file_path, .doc = "Path of the file in the volume."},
     {.name = "fieldRef",
      .type = FIELD_OBJECT,
      .object = &type_object_field_selector,
@@ -227,12 +227,12 @@ static const struct field fields_downward_api_volume_file[] = {
      .proto = 4,
      .flags = FIELD_POINTER,
      .check = check_file_mode,
-     .doc = "Mode of the file; none: the volume's default."},
+     .doc = "Mode of the file. Default: defaultMode."},
     {.name = NULL},
 };
 static const struct type type_downward_api_volume_file = {
     .name = "DownwardAPIVolumeFile",
-    .doc = "Something about the pod as a file.",
+    .doc = "A pod field as a file.",
     .fields = fields_downward_api_volume_file, .check = check_downward_file,
 };
 
@@ -254,16 +254,16 @@ static const struct field fields_downward_api_volume_source[] = {
 };
 static const struct type type_downward_api_volume_source = {
     .name = "DownwardAPIVolumeSource",
-    .doc = "Facts about the pod as files.",
+    .doc = "Pod fields as files.",
     .fields = fields_downward_api_volume_source,
 };
 
 static const struct field fields_fc_volume_source[] = {
-    {.name = "targetWWNs", .type = FIELD_STRING, .shape = FIELD_LIST, .proto = 1, .doc = "Names of the targets."},
-    {.name = "lun", .type = FIELD_INT32, .proto = 2, .flags = FIELD_POINTER, .check = check_lun, .doc = "Number of the unit."},
+    {.name = "targetWWNs", .type = FIELD_STRING, .shape = FIELD_LIST, .proto = 1, .doc = "WWNs of the targets."},
+    {.name = "lun", .type = FIELD_INT32, .proto = 2, .flags = FIELD_POINTER, .check = check_lun, .doc = "LUN of the disk."},
     {.name = "fsType", .type = FIELD_STRING, .proto = 3, .doc = "File system."},
     {.name = "readOnly", .type = FIELD_BOOL, .proto = 4, .doc = "Whether it is read-only."},
-    {.name = "wwids", .type = FIELD_STRING, .shape = FIELD_LIST, .proto = 5, .doc = "World wide ids of the disk."},
+    {.name = "wwids", .type = FIELD_STRING, .shape = FIELD_LIST, .proto = 5, .doc = "World wide IDs of the disk."},
     {.name = NULL},
 };
 const struct type type_fc_volume_source = {
@@ -275,7 +275,7 @@ static const struct field fields_azure_file_volume_source[] = {
 };
 static const struct type type_azure_file_volume_source = {
     .name = "AzureFileVolumeSource",
-    .doc = "A file share of Azure.",
+    .doc = "An Azure file share.",
     .fields = fields_azure_file_volume_source,
 };
 
@@ -286,7 +286,7 @@ static const struct field fields_config_map_volume_source[] = {
      .shape = FIELD_LIST,
      .object = &type_key_to_path,
      .proto = 2,
-     .doc = "Keys, and their paths; none: all keys."},
+     .doc = "Keys and their paths. Default: all keys."},
     {.name = "defaultMode",
      .type = FIELD_INT32,
      .proto = 3,
@@ -307,12 +307,12 @@ static const struct field fields_vsphere_virtual_disk_volume_source[] = {
     {.name = "volumePath", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "Path of the disk."},
     {.name = "fsType", .type = FIELD_STRING, .proto = 2, .doc = "File system."},
     {.name = "storagePolicyName", .type = FIELD_STRING, .proto = 3, .doc = "Name of the storage policy."},
-    {.name = "storagePolicyID", .type = FIELD_STRING, .proto = 4, .doc = "Id of the storage policy."},
+    {.name = "storagePolicyID", .type = FIELD_STRING, .proto = 4, .doc = "ID of the storage policy."},
     {.name = NULL},
 };
 const struct type type_vsphere_virtual_disk_volume_source = {
     .name = "VsphereVirtualDiskVolumeSource",
-    .doc = "A disk of vSphere.",
+    .doc = "A vSphere disk.",
     .fields = fields_vsphere_virtual_disk_volume_source,
 };
 
@@ -324,8 +324,8 @@ static const struct field fields_quobyte_volume_source[] = {
      .doc = "Addresses of the registry."},
     {.name = "volume", .type = FIELD_STRING, .proto = 2, .flags = FIELD_REQUIRED, .doc = "Name of the volume."},
     {.name = "readOnly", .type = FIELD_BOOL, .proto = 3, .doc = "Whether it is read-only."},
-    {.name = "user", .type = FIELD_STRING, .proto = 4, .doc = "User that it is reached as."},
-    {.name = "group", .type = FIELD_STRING, .proto = 5, .doc = "Group that it is reached as."},
+    {.name = "user", .type = FIELD_STRING, .proto = 4, .doc = "User to access the volume as."},
+    {.name = "group", .type = FIELD_STRING, .proto = 5, .doc = "Group to access the volume as."},
     {.name = "tenant", .type = FIELD_STRING, .proto = 6, .doc = "Tenant that owns it."},
     {.name = NULL},
 };
@@ -337,7 +337,7 @@ const struct type type_quobyte_volume_source = {
 
 static const struct field fields_azure_disk_volume_source[] = {
     {.name = "diskName", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "Name of the disk."},
-    {.name = "diskURI", .type = FIELD_STRING, .proto = 2, .flags = FIELD_REQUIRED, .doc = "Where the disk is."},
+    {.name = "diskURI", .type = FIELD_STRING, .proto = 2, .flags = FIELD_REQUIRED, .doc = "URI of the disk."},
     {.name = "cachingMode",
      .type = FIELD_STRING,
      .proto = 3,
@@ -366,23 +366,23 @@ static const struct field fields_azure_disk_volume_source[] = {
 };
 const struct type type_azure_disk_volume_source = {
     .name = "AzureDiskVolumeSource",
-    .doc = "A disk of Azure.",
+    .doc = "An Azure disk.",
     .fields = fields_azure_disk_volume_source,
 };
 
 static const struct field fields_photon_persistent_disk_volume_source[] = {
-    {.name = "pdID", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "Id of the disk."},
+    {.name = "pdID", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "ID of the disk."},
     {.name = "fsType", .type = FIELD_STRING, .proto = 2, .doc = "File system."},
     {.name = NULL},
 };
 const struct type type_photon_persistent_disk_volume_source = {
     .name = "PhotonPersistentDiskVolumeSource",
-    .doc = "A disk of Photon.",
+    .doc = "A Photon disk.",
     .fields = fields_photon_persistent_disk_volume_source,
 };
 
 static const struct field fields_portworx_volume_source[] = {
-    {.name = "volumeID", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "Id of the volume."},
+    {.name = "volumeID", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "ID of the volume."},
     {.name = "fsType", .type = FIELD_STRING, .proto = 2, .doc = "File system."},
     {.name = "readOnly", .type = FIELD_BOOL, .proto = 3, .doc = "Whether it is read-only."},
     {.name = NULL},
@@ -410,7 +410,7 @@ static const struct field fields_secret_projection[] = {
      .shape = FIELD_LIST,
      .object = &type_key_to_path,
      .proto = 2,
-     .doc = "Keys, and their paths; none: all keys."},
+     .doc = "Keys and their paths. Default: all keys."},
     {.name = "optional", .type = FIELD_BOOL, .proto = 4, .flags = FIELD_POINTER, .doc = "Whether it may be missing."},
     {.name = NULL},
 };
@@ -429,7 +429,7 @@ static const struct field fields_downward_api_projection[] = {
 };
 static const struct type type_downward_api_projection = {
     .name = "DownwardAPIProjection",
-    .doc = "Facts about the pod as files of a projected volume.",
+    .doc = "Pod fields as files of a projected volume.",
     .fields = fields_downward_api_projection,
 };
 
@@ -440,7 +440,7 @@ static const struct field fields_config_map_projection[] = {
      .shape = FIELD_LIST,
      .object = &type_key_to_path,
      .proto = 2,
-     .doc = "Keys, and their paths; none: all keys."},
+     .doc = "Keys and their paths. Default: all keys."},
     {.name = "optional", .type = FIELD_BOOL, .proto = 4, .flags = FIELD_POINTER, .doc = "Whether it may be missing."},
     {.name = NULL},
 };
@@ -451,23 +451,23 @@ static const struct type type_config_map_projection = {
 };
 
 static const struct field fields_service_account_token_projection[] = {
-    {.name = "audience", .type = FIELD_STRING, .proto = 1, .doc = "Who the token is for; empty: the server."},
+    {.name = "audience", .type = FIELD_STRING, .proto = 1, .doc = "Audience of the token. Default: the API server."},
     {.name = "expirationSeconds",
      .type = FIELD_INT64,
      .proto = 2,
      .flags = FIELD_POINTER,
      .fallback = "3600",
-     .check = check_token_seconds, .doc = "Seconds it holds; it is renewed in time."},
+     .check = check_token_seconds, .doc = "Validity in seconds; the token is renewed before it expires."},
     {.name = "path",
      .type = FIELD_STRING,
      .proto = 3,
      .flags = FIELD_REQUIRED,
-     .check = check_file_path, .doc = "Path of the file below the volume."},
+     .check = check_file_path, .doc = "Path of the file in the volume."},
     {.name = NULL},
 };
 static const struct type type_service_account_token_projection = {
     .name = "ServiceAccountTokenProjection",
-    .doc = "A token of the pod's service account as a file.",
+    .doc = "A token of the pod's ServiceAccount as a file.",
     .fields = fields_service_account_token_projection,
 };
 
@@ -476,12 +476,12 @@ static const struct field fields_cluster_trust_bundle_projection[] = {
      .type = FIELD_STRING,
      .proto = 1,
      .flags = FIELD_POINTER,
-     .doc = "Name of the bundle; not with signerName."},
+     .doc = "Name of the bundle. Excludes signerName."},
     {.name = "signerName",
      .type = FIELD_STRING,
      .proto = 2,
      .flags = FIELD_POINTER,
-     .doc = "Signer whose bundles are put together."},
+     .doc = "Signer whose bundles are combined."},
     {.name = "labelSelector",
      .type = FIELD_OBJECT,
      .object = &type_label_selector,
@@ -491,13 +491,13 @@ static const struct field fields_cluster_trust_bundle_projection[] = {
      .type = FIELD_STRING,
      .proto = 4,
      .flags = FIELD_REQUIRED,
-     .check = check_file_path, .doc = "Path of the file below the volume."},
+     .check = check_file_path, .doc = "Path of the file in the volume."},
     {.name = "optional", .type = FIELD_BOOL, .proto = 5, .flags = FIELD_POINTER, .doc = "Whether it may be missing."},
     {.name = NULL},
 };
 static const struct type type_cluster_trust_bundle_projection = {
     .name = "ClusterTrustBundleProjection",
-    .doc = "Certificates that are trusted, as a file.",
+    .doc = "Trusted certificates as a file.",
     .fields = fields_cluster_trust_bundle_projection,
 };
 
@@ -507,7 +507,7 @@ static const struct field fields_volume_projection[] = {
      .type = FIELD_OBJECT,
      .object = &type_downward_api_projection,
      .proto = 2,
-     .doc = "Facts about the pod."},
+     .doc = "Pod fields."},
     {.name = "configMap",
      .type = FIELD_OBJECT,
      .object = &type_config_map_projection,
@@ -517,16 +517,16 @@ static const struct field fields_volume_projection[] = {
      .type = FIELD_OBJECT,
      .object = &type_service_account_token_projection,
      .proto = 4,
-     .doc = "A token of the pod's service account."},
+     .doc = "A token of the pod's ServiceAccount."},
     {.name = "clusterTrustBundle",
      .type = FIELD_OBJECT,
      .object = &type_cluster_trust_bundle_projection,
      .proto = 5,
-     .doc = "Certificates that are trusted."},
+     .doc = "Trusted certificates."},
     {.name = NULL},
 };
 static const struct type type_volume_projection = {.name = "VolumeProjection",
-                                                   .doc = "A part of a projected volume: one of five.",
+                                                   .doc = "One source of a projected volume; one member is set.",
                                                    .fields = fields_volume_projection, .check = check_projection};
 
 static const struct field fields_projected_volume_source[] = {
@@ -578,17 +578,17 @@ static const struct field fields_csi_volume_source[] = {
     {.name = NULL},
 };
 static const struct type type_csi_volume_source = {.name = "CSIVolumeSource",
-                                                   .doc = "A volume that a storage driver makes for the pod alone.",
+                                                   .doc = "An inline ephemeral volume of a CSI driver.",
                                                    .fields = fields_csi_volume_source};
 
 static const struct field fields_volume_resource_requirements[] = {
-    {.name = "limits", .type = FIELD_QUANTITY, .shape = FIELD_MAP, .proto = 1, .doc = "The most it may be."},
-    {.name = "requests", .type = FIELD_QUANTITY, .shape = FIELD_MAP, .proto = 2, .doc = "The least it has to be."},
+    {.name = "limits", .type = FIELD_QUANTITY, .shape = FIELD_MAP, .proto = 1, .doc = "Maximum size of the volume."},
+    {.name = "requests", .type = FIELD_QUANTITY, .shape = FIELD_MAP, .proto = 2, .doc = "Minimum size of the volume."},
     {.name = NULL},
 };
 static const struct type type_volume_resource_requirements = {
     .name = "VolumeResourceRequirements",
-    .doc = "Room that is asked for.",
+    .doc = "Storage requests and limits.",
     .fields = fields_volume_resource_requirements,
 };
 
@@ -597,24 +597,24 @@ static const struct field fields_persistent_volume_claim_spec[] = {
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 1,
-     .doc = "How it is mounted, such as ReadWriteOnce."},
+     .doc = "Access modes, such as ReadWriteOnce."},
     {.name = "resources",
      .type = FIELD_OBJECT,
      .object = &type_volume_resource_requirements,
      .proto = 2,
      .flags = FIELD_ALWAYS,
-     .doc = "How large it is."},
+     .doc = "Size of the volume."},
     {.name = "volumeName", .type = FIELD_STRING, .proto = 3, .doc = "The volume that it is bound to."},
     {.name = "selector",
      .type = FIELD_OBJECT,
      .object = &type_label_selector,
      .proto = 4,
-     .doc = "Labels of the volumes that will do."},
+     .doc = "Labels of the eligible volumes."},
     {.name = "storageClassName",
      .type = FIELD_STRING,
      .proto = 5,
      .flags = FIELD_POINTER,
-     .doc = "Class of the volume; empty: none; none: the default."},
+     .doc = "StorageClass of the volume; empty for no class, unset for the default class."},
     {.name = "volumeMode",
      .type = FIELD_STRING,
      .proto = 6,
@@ -625,22 +625,22 @@ static const struct field fields_persistent_volume_claim_spec[] = {
      .type = FIELD_OBJECT,
      .object = &type_typed_local_object_reference,
      .proto = 7,
-     .doc = "What it is filled from at first."},
+     .doc = "Source of the initial data."},
     {.name = "dataSourceRef",
      .type = FIELD_OBJECT,
      .object = &type_typed_object_reference,
      .proto = 8,
-     .doc = "What it is filled from at first; any kind."},
+     .doc = "Source of the initial data, of any kind."},
     {.name = "volumeAttributesClassName",
      .type = FIELD_STRING,
      .proto = 9,
      .flags = FIELD_POINTER,
-     .doc = "Class of its attributes that can change."},
+     .doc = "VolumeAttributesClass of the volume."},
     {.name = NULL},
 };
 const struct type type_persistent_volume_claim_spec = {
     .name = "PersistentVolumeClaimSpec",
-    .doc = "What volume is asked for.",
+    .doc = "The requested storage.",
     .fields = fields_persistent_volume_claim_spec,
 };
 
@@ -650,13 +650,13 @@ static const struct field fields_persistent_volume_claim_template[] = {
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "spec",
      .type = FIELD_OBJECT,
      .object = &type_persistent_volume_claim_spec,
      .proto = 2,
      .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "What is wanted."},
+     .doc = "Desired state."},
     {.name = NULL},
 };
 static void check_claim_template(struct check *c, const struct json *v)
@@ -668,7 +668,7 @@ static void check_claim_template(struct check *c, const struct json *v)
 
 static const struct type type_persistent_volume_claim_template = {
     .name = "PersistentVolumeClaimTemplate",
-    .doc = "A claim that is made for the pod.",
+    .doc = "Template of a PVC created for the pod.",
     .fields = fields_persistent_volume_claim_template,
     .check = check_claim_template,
 };
@@ -683,7 +683,7 @@ static const struct field fields_ephemeral_volume_source[] = {
 };
 static const struct type type_ephemeral_volume_source = {
     .name = "EphemeralVolumeSource",
-    .doc = "A volume of a claim that lives with the pod.",
+    .doc = "A volume whose PVC is deleted with the pod.",
     .fields = fields_ephemeral_volume_source,
 };
 
@@ -716,17 +716,17 @@ static const struct field fields_volume_source[] = {
      .type = FIELD_OBJECT,
      .object = &type_empty_dir_volume_source,
      .proto = 2,
-     .doc = "A directory that is empty at first and goes with the pod."},
+     .doc = "An initially empty directory that is deleted with the pod."},
     {.name = "gcePersistentDisk",
      .type = FIELD_OBJECT,
      .object = &type_gce_persistent_disk_volume_source,
      .proto = 3,
-     .doc = "A disk of Google's cloud."},
+     .doc = "A Google Compute Engine disk."},
     {.name = "awsElasticBlockStore",
      .type = FIELD_OBJECT,
      .object = &type_aws_elastic_block_store_volume_source,
      .proto = 4,
-     .doc = "A disk of Amazon's cloud."},
+     .doc = "An Amazon EBS volume."},
     {.name = "gitRepo",
      .type = FIELD_OBJECT,
      .object = &type_git_repo_volume_source,
@@ -762,12 +762,12 @@ static const struct field fields_volume_source[] = {
      .type = FIELD_OBJECT,
      .object = &type_flex_volume_source,
      .proto = 12,
-     .doc = "A volume of a driver that is a program on the node."},
+     .doc = "A volume of a FlexVolume driver executable."},
     {.name = "cinder",
      .type = FIELD_OBJECT,
      .object = &type_cinder_volume_source,
      .proto = 13,
-     .doc = "A disk of OpenStack."},
+     .doc = "An OpenStack Cinder volume."},
     {.name = "cephfs",
      .type = FIELD_OBJECT,
      .object = &type_ceph_fs_volume_source,
@@ -782,13 +782,13 @@ static const struct field fields_volume_source[] = {
      .type = FIELD_OBJECT,
      .object = &type_downward_api_volume_source,
      .proto = 16,
-     .doc = "Facts about the pod."},
+     .doc = "Pod fields."},
     {.name = "fc", .type = FIELD_OBJECT, .object = &type_fc_volume_source, .proto = 17, .doc = "A Fibre Channel disk."},
     {.name = "azureFile",
      .type = FIELD_OBJECT,
      .object = &type_azure_file_volume_source,
      .proto = 18,
-     .doc = "A file share of Azure."},
+     .doc = "An Azure file share."},
     {.name = "configMap",
      .type = FIELD_OBJECT,
      .object = &type_config_map_volume_source,
@@ -798,7 +798,7 @@ static const struct field fields_volume_source[] = {
      .type = FIELD_OBJECT,
      .object = &type_vsphere_virtual_disk_volume_source,
      .proto = 20,
-     .doc = "A disk of vSphere."},
+     .doc = "A vSphere disk."},
     {.name = "quobyte",
      .type = FIELD_OBJECT,
      .object = &type_quobyte_volume_source,
@@ -808,12 +808,12 @@ static const struct field fields_volume_source[] = {
      .type = FIELD_OBJECT,
      .object = &type_azure_disk_volume_source,
      .proto = 22,
-     .doc = "A disk of Azure."},
+     .doc = "An Azure disk."},
     {.name = "photonPersistentDisk",
      .type = FIELD_OBJECT,
      .object = &type_photon_persistent_disk_volume_source,
      .proto = 23,
-     .doc = "A disk of Photon."},
+     .doc = "A Photon disk."},
     {.name = "portworxVolume",
      .type = FIELD_OBJECT,
      .object = &type_portworx_volume_source,
@@ -838,12 +838,12 @@ static const struct field fields_volume_source[] = {
      .type = FIELD_OBJECT,
      .object = &type_csi_volume_source,
      .proto = 28,
-     .doc = "A volume that a storage driver makes for the pod alone."},
+     .doc = "An inline ephemeral volume of a CSI driver."},
     {.name = "ephemeral",
      .type = FIELD_OBJECT,
      .object = &type_ephemeral_volume_source,
      .proto = 29,
-     .doc = "A volume of a claim that lives with the pod."},
+     .doc = "A volume whose PVC is deleted with the pod."},
     {.name = "image",
      .type = FIELD_OBJECT,
      .object = &type_image_volume_source,
@@ -853,7 +853,7 @@ static const struct field fields_volume_source[] = {
 };
 const struct type type_volume_source = {
     .name = "VolumeSource",
-    .doc = "Where the content of a volume comes from: one of these.",
+    .doc = "Source of a volume; one member is set.",
     .fields = fields_volume_source,
     .check = check_volume_source,
 };

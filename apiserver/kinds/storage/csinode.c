@@ -19,12 +19,12 @@ static const struct field fields_volume_node_resources[] = {
      .proto = 1,
      .flags = FIELD_POINTER,
      .check = check_not_negative,
-     .doc = "Number of volumes; none: without limit."},
+     .doc = "Maximum number of volumes. Default: unlimited."},
     {.name = NULL},
 };
 static const struct type type_volume_node_resources = {
     .name = "VolumeNodeResources",
-    .doc = "How many volumes a node takes.",
+    .doc = "Volume limit of a node.",
     .fields = fields_volume_node_resources,
 };
 
@@ -33,29 +33,29 @@ static const struct field fields_csi_node_driver[] = {
      .type = FIELD_STRING,
      .proto = 1,
      .flags = FIELD_REQUIRED | FIELD_TOLD,
-     .doc = "Name of the driver, as its CSIDriver has it."},
+     .doc = "Name of the CSIDriver."},
     {.name = "nodeID",
      .type = FIELD_STRING,
      .proto = 2,
      .flags = FIELD_REQUIRED,
      .check = check_node_id,
-     .doc = "What the driver calls the node."},
+     .doc = "The driver's ID of the node."},
     {.name = "topologyKeys",
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 3,
      .flags = FIELD_ALWAYS,
-     .doc = "Keys of node labels by which the driver tells nodes apart."},
+     .doc = "Node label keys that define the driver's topology."},
     {.name = "allocatable",
      .type = FIELD_OBJECT,
      .object = &type_volume_node_resources,
      .proto = 4,
-     .doc = "How many volumes of the driver the node takes."},
+     .doc = "The driver's volume limit on the node."},
     {.name = NULL},
 };
 static const struct type type_csi_node_driver = {
     .name = "CSINodeDriver",
-    .doc = "A storage driver on a node.",
+    .doc = "A CSI driver on a node.",
     .fields = fields_csi_node_driver,
     .check = check_node_driver,
 };
@@ -71,7 +71,7 @@ static const struct field fields_csi_node_spec[] = {
      .list_keys = "name",
      .patch = PATCH_MERGE,
      .merge_key = "name",
-     .doc = "Storage drivers that are installed."},
+     .doc = "Installed CSI drivers."},
     {.name = NULL},
 };
 static const struct type type_csi_node_spec = {
@@ -82,24 +82,24 @@ static const struct type type_csi_node_spec = {
 
 static const struct field fields_csi_node[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "spec",
      .type = FIELD_OBJECT,
      .object = &type_csi_node_spec,
      .proto = 2,
      .flags = FIELD_REQUIRED | FIELD_ALWAYS,
-     .doc = "What is wanted."},
+     .doc = "Desired state."},
     {.name = NULL},
 };
 static const struct type type_csi_node = {
     .name = "CSINode",
-    .doc = "Which storage drivers are installed on a node.",
+    .doc = "The CSI drivers installed on a node.",
     .fields = fields_csi_node,
 };
 
@@ -145,7 +145,7 @@ static void check_update(struct check *c, const struct json *object, const struc
 
 static const struct column columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the node."},
-    {.name = "Drivers", .type = "integer", .doc = "How many drivers are installed on it."},
+    {.name = "Drivers", .type = "integer", .doc = "Number of installed drivers."},
     {.name = "Age", .type = "string", .doc = "Time since the object was created."},
     {.name = NULL},
 };

@@ -11,18 +11,18 @@ static void check_amount(struct check *c, const struct json *v);
 
 static const struct field fields_csi_storage_capacity[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "nodeTopology",
      .type = FIELD_OBJECT,
      .object = &type_label_selector,
      .proto = 2,
-     .doc = "Nodes that can reach the storage; none: no node can."},
+     .doc = "Nodes that can access the storage. If unset, none can."},
     {.name = "storageClassName",
      .type = FIELD_STRING,
      .proto = 3,
@@ -34,18 +34,18 @@ static const struct field fields_csi_storage_capacity[] = {
      .proto = 4,
      .flags = FIELD_POINTER,
      .check = check_amount,
-     .doc = "How much room there is."},
+     .doc = "Available capacity."},
     {.name = "maximumVolumeSize",
      .type = FIELD_QUANTITY,
      .proto = 5,
      .flags = FIELD_POINTER,
      .check = check_amount,
-     .doc = "How large one volume can be."},
+     .doc = "Maximum size of one volume."},
     {.name = NULL},
 };
 static const struct type type_csi_storage_capacity = {
     .name = "CSIStorageCapacity",
-    .doc = "How much room a driver has for volumes of one class in one part of the cluster.",
+    .doc = "Capacity of a CSI driver for one StorageClass and topology segment.",
     .fields = fields_csi_storage_capacity,
 };
 
@@ -71,8 +71,8 @@ static void check_update(struct check *c, const struct json *object, const struc
 
 static const struct column columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique within its namespace."},
-    {.name = "StorageClassName", .type = "string", .doc = "Class of the volumes that can be made."},
-    {.name = "Capacity", .type = "string", .doc = "How much there is."},
+    {.name = "StorageClassName", .type = "string", .doc = "StorageClass that the capacity applies to."},
+    {.name = "Capacity", .type = "string", .doc = "Available capacity."},
     {.name = NULL},
 };
 

@@ -62,21 +62,21 @@ static const struct field fields_azure_file_persistent_volume_source[] = {
      .type = FIELD_STRING,
      .proto = 4,
      .flags = FIELD_POINTER,
-     .doc = "Namespace of the secret; the claim's own when absent."},
+     .doc = "Namespace of the Secret. Default: that of the PVC."},
     {.name = NULL},
 };
 static const struct type type_azure_file_persistent_volume_source = {.name = "AzureFilePersistentVolumeSource",
-                                                                     .doc = "A file share of Azure.",
+                                                                     .doc = "An Azure file share.",
                                                                      .fields =
                                                                          fields_azure_file_persistent_volume_source};
 
 static const struct field fields_secret_reference[] = {
-    {.name = "name", .type = FIELD_STRING, .proto = 1, .doc = "Name of the secret."},
-    {.name = "namespace", .type = FIELD_STRING, .proto = 2, .doc = "Namespace of the secret."},
+    {.name = "name", .type = FIELD_STRING, .proto = 1, .doc = "Name of the Secret."},
+    {.name = "namespace", .type = FIELD_STRING, .proto = 2, .doc = "Namespace of the Secret."},
     {.name = NULL},
 };
 static const struct type type_secret_reference = {
-    .name = "SecretReference", .doc = "A secret in any namespace.", .fields = fields_secret_reference, .atomic = true};
+    .name = "SecretReference", .doc = "A Secret in any namespace.", .fields = fields_secret_reference, .atomic = true};
 
 static const struct field fields_ceph_fs_persistent_volume_source[] = {
     CEPH_FS_ROWS(type_secret_reference),
@@ -91,7 +91,7 @@ static const struct field fields_cinder_persistent_volume_source[] = {
     {.name = NULL},
 };
 static const struct type type_cinder_persistent_volume_source = {.name = "CinderPersistentVolumeSource",
-                                                                 .doc = "A volume of OpenStack's Cinder.",
+                                                                 .doc = "An OpenStack Cinder volume.",
                                                                  .fields = fields_cinder_persistent_volume_source};
 
 static const struct field fields_csi_persistent_volume_source[] = {
@@ -100,17 +100,17 @@ static const struct field fields_csi_persistent_volume_source[] = {
      .type = FIELD_STRING,
      .proto = 2,
      .flags = FIELD_REQUIRED,
-     .doc = "What the driver calls the volume."},
-    {.name = "readOnly", .type = FIELD_BOOL, .proto = 3, .doc = "Mount it read-only."},
+     .doc = "The driver's ID of the volume."},
+    {.name = "readOnly", .type = FIELD_BOOL, .proto = 3, .doc = "Whether it is mounted read-only."},
     {.name = "fsType",
      .type = FIELD_STRING,
      .proto = 4,
-     .doc = "File system on the volume; what is usual for the driver when empty."},
+     .doc = "File system type. The default depends on the driver."},
     {.name = "volumeAttributes",
      .type = FIELD_STRING,
      .shape = FIELD_MAP,
      .proto = 5,
-     .doc = "Passed on to the driver as they are."},
+     .doc = "Attributes passed to the driver unchanged."},
     {.name = "controllerPublishSecretRef",
      .type = FIELD_OBJECT,
      .object = &type_secret_reference,
@@ -120,7 +120,7 @@ static const struct field fields_csi_persistent_volume_source[] = {
      .type = FIELD_OBJECT,
      .object = &type_secret_reference,
      .proto = 7,
-     .doc = "Credentials for preparing the volume on a node."},
+     .doc = "Credentials for staging the volume on a node."},
     {.name = "nodePublishSecretRef",
      .type = FIELD_OBJECT,
      .object = &type_secret_reference,
@@ -130,16 +130,16 @@ static const struct field fields_csi_persistent_volume_source[] = {
      .type = FIELD_OBJECT,
      .object = &type_secret_reference,
      .proto = 9,
-     .doc = "Credentials for making it larger."},
+     .doc = "Credentials for expanding the volume."},
     {.name = "nodeExpandSecretRef",
      .type = FIELD_OBJECT,
      .object = &type_secret_reference,
      .proto = 10,
-     .doc = "Credentials for making its file system larger on a node."},
+     .doc = "Credentials for expanding its file system on a node."},
     {.name = NULL},
 };
 static const struct type type_csi_persistent_volume_source = {.name = "CSIPersistentVolumeSource",
-                                                              .doc = "A volume behind a CSI driver.",
+                                                              .doc = "A volume of a CSI driver.",
                                                               .fields = fields_csi_persistent_volume_source};
 
 static const struct field fields_flex_persistent_volume_source[] = {
@@ -147,7 +147,7 @@ static const struct field fields_flex_persistent_volume_source[] = {
     {.name = NULL},
 };
 static const struct type type_flex_persistent_volume_source = {.name = "FlexPersistentVolumeSource",
-                                                               .doc = "A volume behind an executable on the nodes.",
+                                                               .doc = "A volume of a FlexVolume driver executable.",
                                                                .fields = fields_flex_persistent_volume_source};
 
 static const struct field fields_glusterfs_persistent_volume_source[] = {
@@ -156,7 +156,7 @@ static const struct field fields_glusterfs_persistent_volume_source[] = {
      .type = FIELD_STRING,
      .proto = 4,
      .flags = FIELD_POINTER,
-     .doc = "Namespace of the endpoints; the claim's own when absent."},
+     .doc = "Namespace of the Endpoints. Default: that of the PVC."},
     {.name = NULL},
 };
 static const struct type type_glusterfs_persistent_volume_source = {.name = "GlusterfsPersistentVolumeSource",
@@ -173,16 +173,16 @@ static const struct type type_iscsi_persistent_volume_source = {.name = "ISCSIPe
                                                                 .fields = fields_iscsi_persistent_volume_source};
 
 static const struct field fields_local_volume_source[] = {
-    {.name = "path", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "Where it is on the node."},
+    {.name = "path", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "Path on the node."},
     {.name = "fsType",
      .type = FIELD_STRING,
      .proto = 2,
      .flags = FIELD_POINTER,
-     .doc = "File system on the volume; what is usual for the driver when empty."},
+     .doc = "File system type. The default depends on the driver."},
     {.name = NULL},
 };
 static const struct type type_local_volume_source = {
-    .name = "LocalVolumeSource", .doc = "A folder or disk of one node.", .fields = fields_local_volume_source};
+    .name = "LocalVolumeSource", .doc = "A directory or disk of one node.", .fields = fields_local_volume_source};
 
 static const struct field fields_volume_node_affinity[] = {
     {.name = "required",
@@ -191,11 +191,11 @@ static const struct field fields_volume_node_affinity[] = {
      .proto = 1,
      .flags = FIELD_REQUIRED | FIELD_OPTIONAL,
      .required = "must specify required node constraints",
-     .doc = "What a node must fulfil."},
+     .doc = "Constraints that a node must meet."},
     {.name = NULL},
 };
 static const struct type type_volume_node_affinity = {
-    .name = "VolumeNodeAffinity", .doc = "Nodes a volume can be reached from.", .fields = fields_volume_node_affinity};
+    .name = "VolumeNodeAffinity", .doc = "Nodes that can access the volume.", .fields = fields_volume_node_affinity};
 
 static const struct field fields_rbd_persistent_volume_source[] = {
     RBD_ROWS(type_secret_reference),
@@ -226,17 +226,17 @@ static const struct field fields_persistent_volume_source[] = {
      .type = FIELD_OBJECT,
      .object = &type_gce_persistent_disk_volume_source,
      .proto = 1,
-     .doc = "A disk of Google's cloud."},
+     .doc = "A Google Compute Engine disk."},
     {.name = "awsElasticBlockStore",
      .type = FIELD_OBJECT,
      .object = &type_aws_elastic_block_store_volume_source,
      .proto = 2,
-     .doc = "A disk of Amazon's cloud."},
+     .doc = "An Amazon EBS volume."},
     {.name = "hostPath",
      .type = FIELD_OBJECT,
      .object = &type_host_path_volume_source,
      .proto = 3,
-     .doc = "A folder of the node; for a single node only."},
+     .doc = "A directory of the node; for a single node only."},
     {.name = "glusterfs",
      .type = FIELD_OBJECT,
      .object = &type_glusterfs_persistent_volume_source,
@@ -257,7 +257,7 @@ static const struct field fields_persistent_volume_source[] = {
      .type = FIELD_OBJECT,
      .object = &type_cinder_persistent_volume_source,
      .proto = 8,
-     .doc = "A volume of OpenStack's Cinder."},
+     .doc = "An OpenStack Cinder volume."},
     {.name = "cephfs",
      .type = FIELD_OBJECT,
      .object = &type_ceph_fs_persistent_volume_source,
@@ -277,17 +277,17 @@ static const struct field fields_persistent_volume_source[] = {
      .type = FIELD_OBJECT,
      .object = &type_flex_persistent_volume_source,
      .proto = 12,
-     .doc = "A volume behind an executable on the nodes."},
+     .doc = "A volume of a FlexVolume driver executable."},
     {.name = "azureFile",
      .type = FIELD_OBJECT,
      .object = &type_azure_file_persistent_volume_source,
      .proto = 13,
-     .doc = "A file share of Azure."},
+     .doc = "An Azure file share."},
     {.name = "vsphereVolume",
      .type = FIELD_OBJECT,
      .object = &type_vsphere_virtual_disk_volume_source,
      .proto = 14,
-     .doc = "A disk of vSphere."},
+     .doc = "A vSphere disk."},
     {.name = "quobyte",
      .type = FIELD_OBJECT,
      .object = &type_quobyte_volume_source,
@@ -297,12 +297,12 @@ static const struct field fields_persistent_volume_source[] = {
      .type = FIELD_OBJECT,
      .object = &type_azure_disk_volume_source,
      .proto = 16,
-     .doc = "A disk of Azure."},
+     .doc = "An Azure disk."},
     {.name = "photonPersistentDisk",
      .type = FIELD_OBJECT,
      .object = &type_photon_persistent_disk_volume_source,
      .proto = 17,
-     .doc = "A disk of Photon."},
+     .doc = "A Photon disk."},
     {.name = "portworxVolume",
      .type = FIELD_OBJECT,
      .object = &type_portworx_volume_source,
@@ -317,7 +317,7 @@ static const struct field fields_persistent_volume_source[] = {
      .type = FIELD_OBJECT,
      .object = &type_local_volume_source,
      .proto = 20,
-     .doc = "A folder or disk of one node."},
+     .doc = "A directory or disk of one node."},
     {.name = "storageos",
      .type = FIELD_OBJECT,
      .object = &type_storage_os_persistent_volume_source,
@@ -327,11 +327,11 @@ static const struct field fields_persistent_volume_source[] = {
      .type = FIELD_OBJECT,
      .object = &type_csi_persistent_volume_source,
      .proto = 22,
-     .doc = "A volume behind a CSI driver."},
+     .doc = "A volume of a CSI driver."},
     {.name = NULL},
 };
 static const struct type type_persistent_volume_source = {.name = "PersistentVolumeSource",
-                                                          .doc = "Where a volume is: one member per type.",
+                                                          .doc = "Source of a PersistentVolume, with one member per type.",
                                                           .fields = fields_persistent_volume_source};
 
 static const struct field fields_persistent_volume_spec[] = {
@@ -340,7 +340,7 @@ static const struct field fields_persistent_volume_spec[] = {
      .shape = FIELD_MAP,
      .proto = 1,
      .check = check_capacity,
-     .doc = "How much it holds."},
+     .doc = "Capacity of the volume."},
     {.name = "", .type = FIELD_OBJECT, .object = &type_persistent_volume_source, .proto = 2, .flags = FIELD_INLINE},
     {.name = "accessModes",
      .type = FIELD_STRING,
@@ -348,24 +348,24 @@ static const struct field fields_persistent_volume_spec[] = {
      .proto = 3,
      .flags = FIELD_REQUIRED | FIELD_OPTIONAL,
      .check = check_access_modes,
-     .doc = "In how many places, and how, it can be mounted."},
+     .doc = "Supported access modes."},
     {.name = "claimRef",
      .type = FIELD_OBJECT,
      .object = &type_object_reference,
      .proto = 4,
-     .doc = "The claim that has it."},
+     .doc = "PVC that it is bound to."},
     {.name = "persistentVolumeReclaimPolicy",
      .type = FIELD_STRING,
      .proto = 5,
      .fallback = "\"Retain\"",
      .one_of = reclaim_policies,
-     .doc = "What becomes of it when its claim goes: Retain, Delete or Recycle."},
+     .doc = "Action when its PVC is deleted: Retain, Delete or Recycle."},
     {.name = "storageClassName",
      .type = FIELD_STRING,
      .proto = 6,
      .check = check_dns_subdomain,
-     .doc = "Class it belongs to; none when empty."},
-    {.name = "mountOptions", .type = FIELD_STRING, .shape = FIELD_LIST, .proto = 7, .doc = "Passed on to mount."},
+     .doc = "Its StorageClass; empty for no class."},
+    {.name = "mountOptions", .type = FIELD_STRING, .shape = FIELD_LIST, .proto = 7, .doc = "Mount options."},
     {.name = "volumeMode",
      .type = FIELD_STRING,
      .proto = 8,
@@ -377,16 +377,16 @@ static const struct field fields_persistent_volume_spec[] = {
      .type = FIELD_OBJECT,
      .object = &type_volume_node_affinity,
      .proto = 9,
-     .doc = "Nodes it can be reached from."},
+     .doc = "Nodes that can access the volume."},
     {.name = "volumeAttributesClassName",
      .type = FIELD_STRING,
      .proto = 10,
      .flags = FIELD_POINTER,
-     .doc = "Class of its changeable attributes."},
+     .doc = "VolumeAttributesClass of the volume."},
     {.name = NULL},
 };
 const struct type type_persistent_volume_spec = {.name = "PersistentVolumeSpec",
-                                                 .doc = "What a volume is and who may have it.",
+                                                 .doc = "Source, capacity and binding of a volume.",
                                                  .fields = fields_persistent_volume_spec,
                                                  .check = check_spec};
 
@@ -396,8 +396,8 @@ static const struct field fields_persistent_volume_status[] = {
      .proto = 1,
      .fallback = "\"Pending\"",
      .doc = "Pending, Available, Bound, Released or Failed."},
-    {.name = "message", .type = FIELD_STRING, .proto = 2, .doc = "Why, in words for people."},
-    {.name = "reason", .type = FIELD_STRING, .proto = 3, .doc = "Why, as one word for programs."},
+    {.name = "message", .type = FIELD_STRING, .proto = 2, .doc = "Human-readable details."},
+    {.name = "reason", .type = FIELD_STRING, .proto = 3, .doc = "Machine-readable reason, in one word."},
     {.name = "lastPhaseTransitionTime", .type = FIELD_TIME, .proto = 4, .doc = "When the phase last changed."},
     {.name = NULL},
 };
@@ -406,29 +406,29 @@ static const struct type type_persistent_volume_status = {
 
 static const struct field fields_persistent_volume[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, labels and what else every object has."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "spec",
      .type = FIELD_OBJECT,
      .object = &type_persistent_volume_spec,
      .proto = 2,
      .flags = FIELD_ALWAYS,
-     .doc = "What is wanted."},
+     .doc = "Desired state."},
     {.name = "status",
      .type = FIELD_OBJECT,
      .object = &type_persistent_volume_status,
      .proto = 3,
      .flags = FIELD_ALWAYS,
-     .doc = "What was found; written by controllers."},
+     .doc = "Observed state, written by controllers."},
     {.name = NULL},
 };
 static const struct type type_persistent_volume = {.name = "PersistentVolume",
-                                                   .doc = "A piece of storage in the cluster that a claim can have.",
+                                                   .doc = "Storage in the cluster that a PVC can bind to.",
                                                    .fields = fields_persistent_volume};
 
 static void check_spec(struct check *c, const struct json *v)
@@ -499,13 +499,13 @@ void storage_class_cell(const struct json *o, struct cells *out)
 
 static const struct column columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the volume."},
-    {.name = "Capacity", .type = "string", .doc = "How much it holds."},
-    {.name = "Access Modes", .type = "string", .doc = "In how many places, and how, it can be mounted."},
-    {.name = "Reclaim Policy", .type = "string", .doc = "What becomes of it when its claim goes."},
+    {.name = "Capacity", .type = "string", .doc = "Capacity of the volume."},
+    {.name = "Access Modes", .type = "string", .doc = "Supported access modes."},
+    {.name = "Reclaim Policy", .type = "string", .doc = "Action on a volume when its PVC is deleted."},
     {.name = "Status", .type = "string", .doc = "Its phase."},
-    {.name = "Claim", .type = "string", .doc = "The claim that has it."},
-    {.name = "StorageClass", .type = "string", .doc = "Class it belongs to."},
-    {.name = "VolumeAttributesClass", .type = "string", .doc = "Class of its changeable attributes."},
+    {.name = "Claim", .type = "string", .doc = "PVC that it is bound to."},
+    {.name = "StorageClass", .type = "string", .doc = "Name of the StorageClass."},
+    {.name = "VolumeAttributesClass", .type = "string", .doc = "VolumeAttributesClass of the volume."},
     {.name = "Reason", .type = "string", .doc = "Why it is in that phase."},
     {.name = "Age", .type = "string", .doc = "Time since the object was created."},
     {.name = "VolumeMode", .type = "string", .doc = "Filesystem or Block.", .priority = 1},

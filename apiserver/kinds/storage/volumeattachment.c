@@ -27,7 +27,7 @@ static const struct field fields_volume_attachment_source[] = {
      .type = FIELD_OBJECT,
      .object = &type_persistent_volume_spec,
      .proto = 2,
-     .doc = "The volume itself, where no object stands for it."},
+     .doc = "Specification of a volume that has no PersistentVolume."},
     {.name = NULL},
 };
 static const struct type type_volume_attachment_source = {
@@ -58,14 +58,14 @@ static const struct field fields_volume_attachment_spec[] = {
 };
 static const struct type type_volume_attachment_spec = {
     .name = "VolumeAttachmentSpec",
-    .doc = "Which volume, which node.",
+    .doc = "The volume and the node to attach it to.",
     .fields = fields_volume_attachment_spec,
     .check = check_attachment_spec,
 };
 
 static const struct field fields_volume_error[] = {
-    {.name = "time", .type = FIELD_TIME, .proto = 1, .flags = FIELD_ALWAYS, .doc = "When it went wrong."},
-    {.name = "message", .type = FIELD_STRING, .proto = 2, .doc = "What went wrong; without secrets."},
+    {.name = "time", .type = FIELD_TIME, .proto = 1, .flags = FIELD_ALWAYS, .doc = "When the error occurred."},
+    {.name = "message", .type = FIELD_STRING, .proto = 2, .doc = "Error message, without secrets."},
     {.name = NULL},
 };
 static const struct type type_volume_error = {
@@ -85,17 +85,17 @@ static const struct field fields_volume_attachment_status[] = {
      .type = FIELD_STRING,
      .shape = FIELD_MAP,
      .proto = 2,
-     .doc = "What the driver passes on to who mounts it."},
+     .doc = "Driver data for the later mount calls."},
     {.name = "attachError",
      .type = FIELD_OBJECT,
      .object = &type_volume_error,
      .proto = 3,
-     .doc = "Why attaching failed last."},
+     .doc = "Last error while attaching."},
     {.name = "detachError",
      .type = FIELD_OBJECT,
      .object = &type_volume_error,
      .proto = 4,
-     .doc = "Why detaching failed last."},
+     .doc = "Last error while detaching."},
     {.name = NULL},
 };
 static const struct type type_volume_attachment_status = {
@@ -106,30 +106,30 @@ static const struct type type_volume_attachment_status = {
 
 static const struct field fields_volume_attachment[] = {
     {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "Group and version of the API that the object is written in."},
+    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
     {.name = "metadata",
      .type = FIELD_OBJECT,
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Name, namespace, labels and what else every object carries."},
+     .doc = "Object metadata: name, namespace, labels and annotations."},
     {.name = "spec",
      .type = FIELD_OBJECT,
      .object = &type_volume_attachment_spec,
      .proto = 2,
      .flags = FIELD_REQUIRED | FIELD_ALWAYS,
-     .doc = "What is wanted."},
+     .doc = "Desired state."},
     {.name = "status",
      .type = FIELD_OBJECT,
      .object = &type_volume_attachment_status,
      .proto = 3,
      .flags = FIELD_ALWAYS,
-     .doc = "What was last seen of it; written by controllers."},
+     .doc = "Observed state, written by controllers."},
     {.name = NULL},
 };
 static const struct type type_volume_attachment = {
     .name = "VolumeAttachment",
-    .doc = "Asks that a volume be attached to a node.",
+    .doc = "Requests that a volume be attached to a node.",
     .fields = fields_volume_attachment,
 };
 
