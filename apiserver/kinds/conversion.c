@@ -121,7 +121,7 @@ static int take(const struct kind *to, struct json_doc *d, struct slice object, 
 }
 
 int conversion_answer(const struct kind *from, const struct kind *to, const char *uid, const struct slice *objects,
-                      size_t n, int http_status, struct slice answer, struct buf *ret, struct err *reterr)
+                      size_t n, int http_status, struct slice body, struct buf *ret, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *review = NULL;
@@ -130,7 +130,7 @@ int conversion_answer(const struct kind *from, const struct kind *to, const char
     int code = 0;
     if (http_status != 200)
         err_set(&why, ERR_UNEXPLAINED, "the server responded with status %d", http_status);
-    else if (json_parse(d, answer, &review, &why) == 0)
+    else if (json_parse(d, body, &review, &why) == 0)
         response = read_response(review, uid, &why);
     const struct json *list = json_get(response, "convertedObjects");
     if (response == NULL)

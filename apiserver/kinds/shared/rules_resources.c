@@ -77,21 +77,21 @@ void check_container_resources(struct check *c, const struct json *v)
     check_resources(c, v);
 }
 
-static void check_request(struct check *c, struct slice name, const struct json *v, struct slice bound)
+static void check_request(struct check *c, struct slice name, const struct json *v, struct slice limit_text)
 {
     struct quantity request, limit;
-    if (bound.data == NULL && is_exact(name))
+    if (limit_text.data == NULL && is_exact(name))
         check_fail_at(c, "limits", CHECK_REQUIRED, NULL, "Limit must be set for non overcommitable resources");
-    if (bound.data == NULL || quantity_parse(json_string(v), &request, NULL) != 0 ||
-        quantity_parse(bound, &limit, NULL) != 0)
+    if (limit_text.data == NULL || quantity_parse(json_string(v), &request, NULL) != 0 ||
+        quantity_parse(limit_text, &limit, NULL) != 0)
         return;
     int order = quantity_compare(request, limit);
     if (order != 0 && is_exact(name))
         check_fail_at(c, "requests", CHECK_INVALID, v, "must be equal to %.*s limit of %.*s", SLICE_ARGS(name),
-                      SLICE_ARGS(bound));
+                      SLICE_ARGS(limit_text));
     else if (order > 0)
         check_fail_at(c, "requests", CHECK_INVALID, v, "must be less than or equal to %.*s limit of %.*s",
-                      SLICE_ARGS(name), SLICE_ARGS(bound));
+                      SLICE_ARGS(name), SLICE_ARGS(limit_text));
 }
 
 void check_requests(struct check *c, const struct json *v)
