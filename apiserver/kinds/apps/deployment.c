@@ -4,6 +4,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/apps/apps.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_rolling_update_deployment[] = {
@@ -106,8 +107,7 @@ static const struct type type_deployment_spec = {
 };
 
 static const struct field fields_deployment_condition[] = {
-    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Type of the condition."},
-    {.name = "status", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "True, False or Unknown."},
+    CONDITION_STATE_ROWS(FIELD_ZERO),
     {.name = "reason", .type = FIELD_STRING, .proto = 4, .doc = "Machine-readable reason, in one word."},
     {.name = "message", .type = FIELD_STRING, .proto = 5, .doc = "Human-readable details."},
     {.name = "lastUpdateTime",
@@ -137,16 +137,7 @@ static const struct field fields_deployment_status[] = {
     {.name = "updatedReplicas", .type = FIELD_INT32, .proto = 3, .check = check_not_negative, .doc = "Pods with the latest template."},
     {.name = "availableReplicas", .type = FIELD_INT32, .proto = 4, .check = check_not_negative, .doc = "Pods ready for at least minReadySeconds."},
     {.name = "unavailableReplicas", .type = FIELD_INT32, .proto = 5, .check = check_not_negative, .doc = "Desired pods that are not available."},
-    {.name = "conditions",
-     .type = FIELD_OBJECT,
-     .shape = FIELD_LIST,
-     .object = &type_deployment_condition,
-     .proto = 6,
-     .list = LIST_MAP,
-     .list_keys = "type",
-     .patch = PATCH_MERGE,
-     .merge_key = "type",
-     .doc = "Current conditions, one per type."},
+    CONDITIONS_ROW(type_deployment_condition, 6),
     {.name = "readyReplicas", .type = FIELD_INT32, .proto = 7, .check = check_not_negative, .doc = "Pods that are ready."},
     {.name = "collisionCount",
      .type = FIELD_INT32,
@@ -159,26 +150,9 @@ static const struct type type_deployment_status = {
     .name = "DeploymentStatus", .doc = "Observed state of the workload.", .fields = fields_deployment_status, .check = check_replica_counts};
 
 static const struct field fields_deployment[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_deployment_spec,
-     .proto = 2,
-     .flags = FIELD_ALWAYS,
-     .doc = "Desired state."},
-    {.name = "status",
-     .type = FIELD_OBJECT,
-     .object = &type_deployment_status,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "Observed state, written by controllers."},
+    OBJECT_ROWS,
+    SPEC_ROW(type_deployment_spec, FIELD_ALWAYS),
+    STATUS_ROW(type_deployment_status, 3),
     {.name = NULL},
 };
 static const struct type type_deployment = {

@@ -2,17 +2,11 @@
 #include "common/base.h"
 
 #include "apiserver/kinds/apps/apps.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_eviction[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
+    OBJECT_ROWS,
     {.name = "deleteOptions",
      .type = FIELD_OBJECT,
      .object = &type_delete_options,

@@ -5,6 +5,7 @@
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/apps/apps.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/kube/quantity.h"
 
@@ -480,15 +481,8 @@ static const struct type type_horizontal_pod_autoscaler_spec = {.name = "Horizon
                                                                 .check = check_spec};
 
 static const struct field fields_horizontal_pod_autoscaler_condition[] = {
-    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Type of the condition."},
-    {.name = "status", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "True, False or Unknown."},
-    {.name = "lastTransitionTime",
-     .type = FIELD_TIME,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "When the status last changed."},
-    {.name = "reason", .type = FIELD_STRING, .proto = 4, .doc = "Machine-readable reason, in one word."},
-    {.name = "message", .type = FIELD_STRING, .proto = 5, .doc = "Human-readable details."},
+    CONDITION_STATE_ROWS(FIELD_ZERO),
+    CONDITION_CHANGE_ROWS(3, 4, 5),
     {.name = NULL},
 };
 static const struct type type_horizontal_pod_autoscaler_condition = {.name = "HorizontalPodAutoscalerCondition",
@@ -656,16 +650,7 @@ static const struct field fields_horizontal_pod_autoscaler_status[] = {
      .proto = 5,
      .flags = FIELD_ALWAYS,
      .doc = "Last observed metrics."},
-    {.name = "conditions",
-     .type = FIELD_OBJECT,
-     .shape = FIELD_LIST,
-     .object = &type_horizontal_pod_autoscaler_condition,
-     .proto = 6,
-     .list = LIST_MAP,
-     .list_keys = "type",
-     .patch = PATCH_MERGE,
-     .merge_key = "type",
-     .doc = "Current conditions, one per type."},
+    CONDITIONS_ROW(type_horizontal_pod_autoscaler_condition, 6),
     {.name = NULL},
 };
 static const struct type type_horizontal_pod_autoscaler_status = {.name = "HorizontalPodAutoscalerStatus",
@@ -673,26 +658,9 @@ static const struct type type_horizontal_pod_autoscaler_status = {.name = "Horiz
                                                                   .fields = fields_horizontal_pod_autoscaler_status};
 
 static const struct field fields_horizontal_pod_autoscaler[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_horizontal_pod_autoscaler_spec,
-     .proto = 2,
-     .flags = FIELD_ALWAYS,
-     .doc = "Desired state."},
-    {.name = "status",
-     .type = FIELD_OBJECT,
-     .object = &type_horizontal_pod_autoscaler_status,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "Observed state, written by controllers."},
+    OBJECT_ROWS,
+    SPEC_ROW(type_horizontal_pod_autoscaler_spec, FIELD_ALWAYS),
+    STATUS_ROW(type_horizontal_pod_autoscaler_status, 3),
     {.name = NULL},
 };
 static const struct type type_horizontal_pod_autoscaler = {

@@ -6,6 +6,7 @@
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/convert.h"
 #include "apiserver/kinds/apps/apps.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
 #define PREFIX "autoscaling.alpha.kubernetes.io/"
@@ -77,26 +78,9 @@ static const struct type type_horizontal_pod_autoscaler_status = {.name = "Horiz
                                                                   .fields = fields_horizontal_pod_autoscaler_status};
 
 static const struct field fields_horizontal_pod_autoscaler[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_horizontal_pod_autoscaler_spec,
-     .proto = 2,
-     .flags = FIELD_ALWAYS,
-     .doc = "Desired state."},
-    {.name = "status",
-     .type = FIELD_OBJECT,
-     .object = &type_horizontal_pod_autoscaler_status,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "Observed state, written by controllers."},
+    OBJECT_ROWS,
+    SPEC_ROW(type_horizontal_pod_autoscaler_spec, FIELD_ALWAYS),
+    STATUS_ROW(type_horizontal_pod_autoscaler_status, 3),
     {.name = NULL},
 };
 static const struct type type_horizontal_pod_autoscaler = {

@@ -4,6 +4,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/apps/apps.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/env/clock.h"
 
@@ -93,20 +94,13 @@ static void check_job(struct check *c, const struct json *v)
 }
 
 static const struct field fields_job_condition[] = {
-    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Type of the condition."},
-    {.name = "status", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "True, False or Unknown."},
+    CONDITION_STATE_ROWS(FIELD_ZERO),
     {.name = "lastProbeTime",
      .type = FIELD_TIME,
      .proto = 3,
      .flags = FIELD_ALWAYS,
      .doc = "When the condition was last checked."},
-    {.name = "lastTransitionTime",
-     .type = FIELD_TIME,
-     .proto = 4,
-     .flags = FIELD_ALWAYS,
-     .doc = "When the status last changed."},
-    {.name = "reason", .type = FIELD_STRING, .proto = 5, .doc = "Machine-readable reason, in one word."},
-    {.name = "message", .type = FIELD_STRING, .proto = 6, .doc = "Human-readable details."},
+    CONDITION_CHANGE_ROWS(4, 5, 6),
     {.name = NULL},
 };
 static const struct type type_job_condition = {
@@ -173,26 +167,9 @@ static const struct field fields_job_status[] = {
 static const struct type type_job_status = {.name = "JobStatus", .doc = "State of a Job.", .fields = fields_job_status};
 
 static const struct field fields_job[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_job_spec,
-     .proto = 2,
-     .flags = FIELD_ALWAYS,
-     .doc = "Desired state."},
-    {.name = "status",
-     .type = FIELD_OBJECT,
-     .object = &type_job_status,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "Observed state, written by controllers."},
+    OBJECT_ROWS,
+    SPEC_ROW(type_job_spec, FIELD_ALWAYS),
+    STATUS_ROW(type_job_status, 3),
     {.name = NULL},
 };
 static const struct type type_job = {.name = "Job",

@@ -5,6 +5,7 @@
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/apps/apps.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const char *const eviction_policies[] = {"AlwaysAllow", "IfHealthyBudget", NULL};
@@ -86,42 +87,16 @@ static const struct field fields_pod_disruption_budget_status[] = {
      .fallback = "0",
      .check = check_not_negative,
      .doc = "Pods covered by the budget."},
-    {.name = "conditions",
-     .type = FIELD_OBJECT,
-     .shape = FIELD_LIST,
-     .object = &type_condition,
-     .proto = 7,
-     .list = LIST_MAP,
-     .list_keys = "type",
-     .patch = PATCH_MERGE,
-     .merge_key = "type",
-     .doc = "Current conditions, one per type."},
+    CONDITIONS_ROW(type_condition, 7),
     {.name = NULL},
 };
 static const struct type type_pod_disruption_budget_status = {
     .name = "PodDisruptionBudgetStatus", .doc = "State of a budget.", .fields = fields_pod_disruption_budget_status};
 
 static const struct field fields_pod_disruption_budget[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_pod_disruption_budget_spec,
-     .proto = 2,
-     .flags = FIELD_ALWAYS,
-     .doc = "Desired state."},
-    {.name = "status",
-     .type = FIELD_OBJECT,
-     .object = &type_pod_disruption_budget_status,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "Observed state, written by controllers."},
+    OBJECT_ROWS,
+    SPEC_ROW(type_pod_disruption_budget_spec, FIELD_ALWAYS),
+    STATUS_ROW(type_pod_disruption_budget_status, 3),
     {.name = NULL},
 };
 static const struct type type_pod_disruption_budget = {

@@ -4,6 +4,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/apps/apps.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_replica_set_spec[] = {
@@ -41,15 +42,8 @@ static const struct type type_replica_set_spec = {
 };
 
 static const struct field fields_replica_set_condition[] = {
-    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Type of the condition."},
-    {.name = "status", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "True, False or Unknown."},
-    {.name = "lastTransitionTime",
-     .type = FIELD_TIME,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "When the status last changed."},
-    {.name = "reason", .type = FIELD_STRING, .proto = 4, .doc = "Machine-readable reason, in one word."},
-    {.name = "message", .type = FIELD_STRING, .proto = 5, .doc = "Human-readable details."},
+    CONDITION_STATE_ROWS(FIELD_ZERO),
+    CONDITION_CHANGE_ROWS(3, 4, 5),
     {.name = NULL},
 };
 static const struct type type_replica_set_condition = {
@@ -75,42 +69,16 @@ static const struct field fields_replica_set_status[] = {
      .doc = "Generation last processed by the controller."},
     {.name = "readyReplicas", .type = FIELD_INT32, .proto = 4, .check = check_not_negative, .doc = "Pods that are ready."},
     {.name = "availableReplicas", .type = FIELD_INT32, .proto = 5, .check = check_not_negative, .doc = "Pods ready for at least minReadySeconds."},
-    {.name = "conditions",
-     .type = FIELD_OBJECT,
-     .shape = FIELD_LIST,
-     .object = &type_replica_set_condition,
-     .proto = 6,
-     .list = LIST_MAP,
-     .list_keys = "type",
-     .patch = PATCH_MERGE,
-     .merge_key = "type",
-     .doc = "Current conditions, one per type."},
+    CONDITIONS_ROW(type_replica_set_condition, 6),
     {.name = NULL},
 };
 static const struct type type_replica_set_status = {
     .name = "ReplicaSetStatus", .doc = "Observed state of the workload.", .fields = fields_replica_set_status, .check = check_replica_counts};
 
 static const struct field fields_replica_set[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_replica_set_spec,
-     .proto = 2,
-     .flags = FIELD_ALWAYS,
-     .doc = "Desired state."},
-    {.name = "status",
-     .type = FIELD_OBJECT,
-     .object = &type_replica_set_status,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "Observed state, written by controllers."},
+    OBJECT_ROWS,
+    SPEC_ROW(type_replica_set_spec, FIELD_ALWAYS),
+    STATUS_ROW(type_replica_set_status, 3),
     {.name = NULL},
 };
 static const struct type type_replica_set = {

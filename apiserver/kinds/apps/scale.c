@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/kinds/apps/apps.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_scale_spec[] = {
@@ -20,26 +21,9 @@ static const struct type type_scale_status = {
     .name = "ScaleStatus", .doc = "Current number of pods.", .fields = fields_scale_status};
 
 static const struct field fields_scale[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_scale_spec,
-     .proto = 2,
-     .flags = FIELD_ALWAYS,
-     .doc = "Desired state."},
-    {.name = "status",
-     .type = FIELD_OBJECT,
-     .object = &type_scale_status,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "Observed state, written by controllers."},
+    OBJECT_ROWS,
+    SPEC_ROW(type_scale_spec, FIELD_ALWAYS),
+    STATUS_ROW(type_scale_status, 3),
     {.name = NULL},
 };
 const struct type type_scale = {.name = "Scale", .doc = "The number of pods of a workload.", .fields = fields_scale};

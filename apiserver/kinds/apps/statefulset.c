@@ -5,6 +5,7 @@
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/apps/apps.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const char *const retentions[] = {"Delete", "Retain", NULL};
@@ -201,15 +202,8 @@ static const struct type type_stateful_set_spec = {.name = "StatefulSetSpec",
                                                    .begin = begin_spec};
 
 static const struct field fields_stateful_set_condition[] = {
-    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Type of the condition."},
-    {.name = "status", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "True, False or Unknown."},
-    {.name = "lastTransitionTime",
-     .type = FIELD_TIME,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "When the status last changed."},
-    {.name = "reason", .type = FIELD_STRING, .proto = 4, .doc = "Machine-readable reason, in one word."},
-    {.name = "message", .type = FIELD_STRING, .proto = 5, .doc = "Human-readable details."},
+    CONDITION_STATE_ROWS(FIELD_ZERO),
+    CONDITION_CHANGE_ROWS(3, 4, 5),
     {.name = NULL},
 };
 static const struct type type_stateful_set_condition = {.name = "StatefulSetCondition",
@@ -250,16 +244,7 @@ static const struct field fields_stateful_set_status[] = {
      .proto = 9,
      .flags = FIELD_POINTER,
      .doc = "Number of hash collisions in names; an input to the next hash."},
-    {.name = "conditions",
-     .type = FIELD_OBJECT,
-     .shape = FIELD_LIST,
-     .object = &type_stateful_set_condition,
-     .proto = 10,
-     .list = LIST_MAP,
-     .list_keys = "type",
-     .patch = PATCH_MERGE,
-     .merge_key = "type",
-     .doc = "Current conditions, one per type."},
+    CONDITIONS_ROW(type_stateful_set_condition, 10),
     {.name = "availableReplicas",
      .type = FIELD_INT32,
      .proto = 11,
@@ -273,26 +258,9 @@ static const struct type type_stateful_set_status = {
     .name = "StatefulSetStatus", .doc = "State of a StatefulSet.", .fields = fields_stateful_set_status, .check = check_replica_counts};
 
 static const struct field fields_stateful_set[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_stateful_set_spec,
-     .proto = 2,
-     .flags = FIELD_ALWAYS,
-     .doc = "Desired state."},
-    {.name = "status",
-     .type = FIELD_OBJECT,
-     .object = &type_stateful_set_status,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "Observed state, written by controllers."},
+    OBJECT_ROWS,
+    SPEC_ROW(type_stateful_set_spec, FIELD_ALWAYS),
+    STATUS_ROW(type_stateful_set_status, 3),
     {.name = NULL},
 };
 static const struct type type_stateful_set = {.name = "StatefulSet",

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/kinds/auth/auth.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_field_selector_requirement[] = {
@@ -149,3 +150,10 @@ static const struct field fields_user_info[] = {
 };
 const struct type type_user_info = {
     .name = "UserInfo", .doc = "An authenticated user.", .fields = fields_user_info};
+
+const struct field fields_access_review[] = {
+    OBJECT_ROWS,
+    SPEC_ROW(type_subject_access_review_spec, FIELD_ALWAYS | FIELD_ZERO),
+    STATUS_ROW(type_subject_access_review_status, 3),
+    {.name = NULL},
+};

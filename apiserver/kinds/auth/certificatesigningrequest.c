@@ -8,6 +8,7 @@
 #include "apiserver/fields/names.h"
 #include "apiserver/fields/user.h"
 #include "apiserver/kinds/auth/auth.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/kube/host_names.h"
 
@@ -141,26 +142,9 @@ static const struct type type_certificate_signing_request_status = {
 };
 
 static const struct field fields_certificate_signing_request[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_certificate_signing_request_spec,
-     .proto = 2,
-     .flags = FIELD_REQUIRED | FIELD_ALWAYS,
-     .doc = "Desired state."},
-    {.name = "status",
-     .type = FIELD_OBJECT,
-     .object = &type_certificate_signing_request_status,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "Observed state, written by controllers."},
+    OBJECT_ROWS,
+    SPEC_ROW(type_certificate_signing_request_spec, FIELD_REQUIRED | FIELD_ALWAYS),
+    STATUS_ROW(type_certificate_signing_request_status, 3),
     {.name = NULL},
 };
 static const struct type type_certificate_signing_request = {

@@ -5,6 +5,7 @@
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/auth/auth.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_aggregation_rule[] = {
@@ -20,14 +21,7 @@ static const struct type type_aggregation_rule = {
     .name = "AggregationRule", .doc = "Selects the ClusterRoles whose rules are aggregated.", .fields = fields_aggregation_rule};
 
 static const struct field fields_cluster_role[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
+    OBJECT_ROWS,
     {.name = "rules",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,

@@ -4,6 +4,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/auth/auth.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_policy_rule[] = {
@@ -213,5 +214,22 @@ const struct column binding_columns[] = {
     {.name = "Users", .type = "string", .doc = "Users that are granted the role.", .priority = 1},
     {.name = "Groups", .type = "string", .doc = "Groups that are granted the role.", .priority = 1},
     {.name = "ServiceAccounts", .type = "string", .doc = "ServiceAccounts that are granted the role.", .priority = 1},
+    {.name = NULL},
+};
+
+const struct field fields_any_role_binding[] = {
+    OBJECT_ROWS,
+    {.name = "subjects",
+     .type = FIELD_OBJECT,
+     .shape = FIELD_LIST,
+     .object = &type_subject,
+     .proto = 2,
+     .doc = "Subjects that are granted the role."},
+    {.name = "roleRef",
+     .type = FIELD_OBJECT,
+     .object = &type_role_ref,
+     .proto = 3,
+     .flags = FIELD_ALWAYS | FIELD_ZERO,
+     .doc = "The role. Immutable."},
     {.name = NULL},
 };

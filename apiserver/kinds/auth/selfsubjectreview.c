@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/kinds/auth/auth.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_self_subject_review_status[] = {
@@ -17,20 +18,8 @@ static const struct type type_self_subject_review_status = {
     .name = "SelfSubjectReviewStatus", .doc = "Identity of the caller.", .fields = fields_self_subject_review_status};
 
 static const struct field fields_self_subject_review[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "status",
-     .type = FIELD_OBJECT,
-     .object = &type_self_subject_review_status,
-     .proto = 2,
-     .flags = FIELD_ALWAYS,
-     .doc = "Observed state, written by controllers."},
+    OBJECT_ROWS,
+    STATUS_ROW(type_self_subject_review_status, 2),
     {.name = NULL},
 };
 static const struct type type_self_subject_review = {

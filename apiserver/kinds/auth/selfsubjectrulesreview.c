@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/kinds/auth/auth.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_self_subject_rules_review_spec[] = {
@@ -82,26 +83,9 @@ static const struct type type_subject_rules_review_status = {
     .name = "SubjectRulesReviewStatus", .doc = "The caller's permissions.", .fields = fields_subject_rules_review_status};
 
 static const struct field fields_self_subject_rules_review[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_self_subject_rules_review_spec,
-     .proto = 2,
-     .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "Desired state."},
-    {.name = "status",
-     .type = FIELD_OBJECT,
-     .object = &type_subject_rules_review_status,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "Observed state, written by controllers."},
+    OBJECT_ROWS,
+    SPEC_ROW(type_self_subject_rules_review_spec, FIELD_ALWAYS | FIELD_ZERO),
+    STATUS_ROW(type_subject_rules_review_status, 3),
     {.name = NULL},
 };
 static const struct type type_self_subject_rules_review = {.name = "SelfSubjectRulesReview",

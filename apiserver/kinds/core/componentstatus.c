@@ -3,6 +3,7 @@
 
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/core/core.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_component_condition[] = {
@@ -16,14 +17,7 @@ static const struct type type_component_condition = {
     .name = "ComponentCondition", .doc = "Health of a component.", .fields = fields_component_condition};
 
 static const struct field fields_component_status[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
+    OBJECT_ROWS,
     {.name = "conditions",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,

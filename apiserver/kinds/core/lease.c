@@ -3,6 +3,7 @@
 
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/core/core.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_lease_spec[] = {
@@ -37,20 +38,8 @@ static const struct type type_lease_spec = {
     .name = "LeaseSpec", .doc = "Holder and duration of a Lease.", .fields = fields_lease_spec};
 
 static const struct field fields_lease[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_lease_spec,
-     .proto = 2,
-     .flags = FIELD_ALWAYS,
-     .doc = "Desired state."},
+    OBJECT_ROWS,
+    SPEC_ROW(type_lease_spec, FIELD_ALWAYS),
     {.name = NULL},
 };
 static const struct type type_lease = {

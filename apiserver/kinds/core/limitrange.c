@@ -5,6 +5,7 @@
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/core/core.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/kube/list_limits.h"
 #include "common/kube/quantity.h"
@@ -216,20 +217,8 @@ static const struct type type_limit_range_spec = {
     .name = "LimitRangeSpec", .doc = "Limits in a namespace.", .fields = fields_limit_range_spec, .check = check_spec};
 
 static const struct field fields_limit_range[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_limit_range_spec,
-     .proto = 2,
-     .flags = FIELD_ALWAYS,
-     .doc = "Desired state."},
+    OBJECT_ROWS,
+    SPEC_ROW(type_limit_range_spec, FIELD_ALWAYS),
     {.name = NULL},
 };
 static const struct type type_limit_range = {

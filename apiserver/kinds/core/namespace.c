@@ -5,6 +5,7 @@
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/core/core.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_namespace_spec[] = {
@@ -19,8 +20,7 @@ static const struct type type_namespace_spec = {
     .name = "NamespaceSpec", .doc = "Finalizers of a namespace.", .fields = fields_namespace_spec};
 
 static const struct field fields_namespace_condition[] = {
-    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Type of the condition."},
-    {.name = "status", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "True, False or Unknown."},
+    CONDITION_STATE_ROWS(FIELD_ZERO),
     {.name = "lastTransitionTime", .type = FIELD_TIME, .proto = 4, .doc = "When the status last changed."},
     {.name = "reason", .type = FIELD_STRING, .proto = 5, .doc = "Machine-readable reason, in one word."},
     {.name = "message", .type = FIELD_STRING, .proto = 6, .doc = "Human-readable details."},
@@ -34,42 +34,16 @@ static const struct type type_namespace_condition = {
 
 static const struct field fields_namespace_status[] = {
     {.name = "phase", .type = FIELD_STRING, .proto = 1, .fallback = "\"Active\"", .doc = "Active or Terminating."},
-    {.name = "conditions",
-     .type = FIELD_OBJECT,
-     .shape = FIELD_LIST,
-     .object = &type_namespace_condition,
-     .proto = 2,
-     .list = LIST_MAP,
-     .list_keys = "type",
-     .patch = PATCH_MERGE,
-     .merge_key = "type",
-     .doc = "Current conditions, one per type."},
+    CONDITIONS_ROW(type_namespace_condition, 2),
     {.name = NULL},
 };
 static const struct type type_namespace_status = {
     .name = "NamespaceStatus", .doc = "State of a namespace.", .fields = fields_namespace_status};
 
 static const struct field fields_namespace[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_namespace_spec,
-     .proto = 2,
-     .flags = FIELD_ALWAYS,
-     .doc = "Desired state."},
-    {.name = "status",
-     .type = FIELD_OBJECT,
-     .object = &type_namespace_status,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "Observed state, written by controllers."},
+    OBJECT_ROWS,
+    SPEC_ROW(type_namespace_spec, FIELD_ALWAYS),
+    STATUS_ROW(type_namespace_status, 3),
     {.name = NULL},
 };
 static const struct type type_namespace = {.name = "Namespace",

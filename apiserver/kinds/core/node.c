@@ -5,6 +5,7 @@
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/core/core.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/ip.h"
 #include "common/kube/list_limits.h"
@@ -130,20 +131,13 @@ static const struct type type_node_spec = {
     .name = "NodeSpec", .doc = "Desired state of a node.", .fields = fields_node_spec, .fill = fill_ranges};
 
 static const struct field fields_node_condition[] = {
-    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Type of the condition."},
-    {.name = "status", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "True, False or Unknown."},
+    CONDITION_STATE_ROWS(FIELD_ZERO),
     {.name = "lastHeartbeatTime",
      .type = FIELD_TIME,
      .proto = 3,
      .flags = FIELD_ALWAYS,
      .doc = "When the condition was last reported."},
-    {.name = "lastTransitionTime",
-     .type = FIELD_TIME,
-     .proto = 4,
-     .flags = FIELD_ALWAYS,
-     .doc = "When the status last changed."},
-    {.name = "reason", .type = FIELD_STRING, .proto = 5, .doc = "Machine-readable reason, in one word."},
-    {.name = "message", .type = FIELD_STRING, .proto = 6, .doc = "Human-readable details."},
+    CONDITION_CHANGE_ROWS(4, 5, 6),
     {.name = NULL},
 };
 static const struct type type_node_condition = {
@@ -313,16 +307,7 @@ static const struct field fields_node_status[] = {
      .check = check_resources,
      .doc = "Resources available to pods."},
     {.name = "phase", .type = FIELD_STRING, .proto = 3, .doc = "No longer used."},
-    {.name = "conditions",
-     .type = FIELD_OBJECT,
-     .shape = FIELD_LIST,
-     .object = &type_node_condition,
-     .proto = 4,
-     .list = LIST_MAP,
-     .list_keys = "type",
-     .patch = PATCH_MERGE,
-     .merge_key = "type",
-     .doc = "Current conditions, one per type."},
+    CONDITIONS_ROW(type_node_condition, 4),
     {.name = "addresses",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
@@ -380,26 +365,9 @@ static const struct type type_node_status = {
 };
 
 static const struct field fields_node[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_node_spec,
-     .proto = 2,
-     .flags = FIELD_ALWAYS,
-     .doc = "Desired state."},
-    {.name = "status",
-     .type = FIELD_OBJECT,
-     .object = &type_node_status,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "Observed state, written by controllers."},
+    OBJECT_ROWS,
+    SPEC_ROW(type_node_spec, FIELD_ALWAYS),
+    STATUS_ROW(type_node_status, 3),
     {.name = NULL},
 };
 static const struct type type_node = {.name = "Node", .doc = "A machine that runs pods.", .fields = fields_node};

@@ -6,26 +6,20 @@
 #include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/core/core.h"
 #include "apiserver/kinds/shared/pod_rules.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/env/clock.h"
 
 #include <stdio.h>
 
 static const struct field fields_pod_condition[] = {
-    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Type of the condition."},
-    {.name = "status", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "True, False or Unknown."},
+    CONDITION_STATE_ROWS(FIELD_ZERO),
     {.name = "lastProbeTime",
      .type = FIELD_TIME,
      .proto = 3,
      .flags = FIELD_ALWAYS,
      .doc = "When the condition was last checked."},
-    {.name = "lastTransitionTime",
-     .type = FIELD_TIME,
-     .proto = 4,
-     .flags = FIELD_ALWAYS,
-     .doc = "When the status last changed."},
-    {.name = "reason", .type = FIELD_STRING, .proto = 5, .doc = "Machine-readable reason, in one word."},
-    {.name = "message", .type = FIELD_STRING, .proto = 6, .doc = "Human-readable details."},
+    CONDITION_CHANGE_ROWS(4, 5, 6),
     {.name = NULL},
 };
 static const struct type type_pod_condition = {
@@ -212,11 +206,11 @@ static const struct field fields_container_status[] = {
 static const struct type type_container_status = {
     .name = "ContainerStatus", .doc = "State of a container of a pod.", .fields = fields_container_status};
 
-static const struct field fields_pod_ip[] = {
+static const struct field fields_ip[] = {
     {.name = "ip", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "The address."},
     {.name = NULL},
 };
-static const struct type type_pod_ip = {.name = "PodIP", .doc = "An address of a pod.", .fields = fields_pod_ip};
+static const struct type type_pod_ip = {.name = "PodIP", .doc = "An address of a pod.", .fields = fields_ip};
 
 static const struct field fields_pod_resource_claim_status[] = {
     {.name = "name", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Name of the claim in the pod."},
@@ -233,12 +227,8 @@ static const struct type type_pod_resource_claim_status = {
     .fields = fields_pod_resource_claim_status,
 };
 
-static const struct field fields_host_ip[] = {
-    {.name = "ip", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "The address."},
-    {.name = NULL},
-};
 static const struct type type_host_ip = {
-    .name = "HostIP", .doc = "An address of a pod's node.", .fields = fields_host_ip};
+    .name = "HostIP", .doc = "An address of a pod's node.", .fields = fields_ip};
 
 static const struct field fields_pod_status[] = {
     {.name = "phase",
@@ -246,16 +236,7 @@ static const struct field fields_pod_status[] = {
      .proto = 1,
      .fallback = "\"Pending\"",
      .doc = "Pending, Running, Succeeded, Failed or Unknown."},
-    {.name = "conditions",
-     .type = FIELD_OBJECT,
-     .shape = FIELD_LIST,
-     .object = &type_pod_condition,
-     .proto = 2,
-     .list = LIST_MAP,
-     .list_keys = "type",
-     .patch = PATCH_MERGE,
-     .merge_key = "type",
-     .doc = "Current conditions, one per type."},
+    CONDITIONS_ROW(type_pod_condition, 2),
     {.name = "message", .type = FIELD_STRING, .proto = 3, .doc = "Human-readable reason for the state."},
     {.name = "reason", .type = FIELD_STRING, .proto = 4, .doc = "Machine-readable reason for the state."},
     {.name = "hostIP", .type = FIELD_STRING, .proto = 5, .doc = "Address of its node."},
@@ -333,26 +314,9 @@ static const struct type type_pod_status = {
     .name = "PodStatus", .doc = "State of a pod.", .fields = fields_pod_status, .fill = fill_addresses};
 
 static const struct field fields_pod[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_pod_spec,
-     .proto = 2,
-     .flags = FIELD_ALWAYS,
-     .doc = "Desired state."},
-    {.name = "status",
-     .type = FIELD_OBJECT,
-     .object = &type_pod_status,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "Observed state, written by controllers."},
+    OBJECT_ROWS,
+    SPEC_ROW(type_pod_spec, FIELD_ALWAYS),
+    STATUS_ROW(type_pod_status, 3),
     {.name = NULL},
 };
 static const struct type type_pod = {

@@ -4,6 +4,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/core/core.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
 #define USER_VALUE_MAX 1000000000
@@ -18,14 +19,7 @@ static const struct {
 static void check_priority_class(struct check *c, const struct json *v);
 
 static const struct field fields_priority_class[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
+    OBJECT_ROWS,
     {.name = "value",
      .type = FIELD_INT32,
      .proto = 2,

@@ -6,6 +6,7 @@
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/core/core.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/kube/quantity.h"
 
@@ -217,26 +218,9 @@ static const struct type type_resource_quota_status = {
     .name = "ResourceQuotaStatus", .doc = "Limits and usage of a quota.", .fields = fields_resource_quota_status};
 
 static const struct field fields_resource_quota[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_resource_quota_spec,
-     .proto = 2,
-     .flags = FIELD_ALWAYS,
-     .doc = "Desired state."},
-    {.name = "status",
-     .type = FIELD_OBJECT,
-     .object = &type_resource_quota_status,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "Observed state, written by controllers."},
+    OBJECT_ROWS,
+    SPEC_ROW(type_resource_quota_spec, FIELD_ALWAYS),
+    STATUS_ROW(type_resource_quota_status, 3),
     {.name = NULL},
 };
 static const struct type type_resource_quota = {.name = "ResourceQuota",

@@ -6,19 +6,13 @@
 #include "apiserver/kinds/core/core.h"
 #include "common/encoding/base64.h"
 #include "apiserver/fields/patch/patch.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
 #define SECRET_BYTES_MAX (1024 * 1024)
 
 static const struct field fields_secret[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
+    OBJECT_ROWS,
     {.name = "data",
      .type = FIELD_BYTES,
      .shape = FIELD_MAP,

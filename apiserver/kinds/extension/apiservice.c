@@ -5,6 +5,7 @@
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/extension/extension.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
 #include <stdio.h>
@@ -82,13 +83,7 @@ static const struct field fields_api_service_condition[] = {
      .flags = FIELD_REQUIRED,
      .doc = "Type of the condition: Available."},
     {.name = "status", .type = FIELD_STRING, .proto = 2, .flags = FIELD_REQUIRED, .doc = "True, False or Unknown."},
-    {.name = "lastTransitionTime",
-     .type = FIELD_TIME,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "When the status last changed."},
-    {.name = "reason", .type = FIELD_STRING, .proto = 4, .doc = "Machine-readable reason, in one word."},
-    {.name = "message", .type = FIELD_STRING, .proto = 5, .doc = "Human-readable details."},
+    CONDITION_CHANGE_ROWS(3, 4, 5),
     {.name = NULL},
 };
 static const struct type type_api_service_condition = {
@@ -99,16 +94,7 @@ static const struct type type_api_service_condition = {
 };
 
 static const struct field fields_api_service_status[] = {
-    {.name = "conditions",
-     .type = FIELD_OBJECT,
-     .shape = FIELD_LIST,
-     .object = &type_api_service_condition,
-     .proto = 1,
-     .list = LIST_MAP,
-     .list_keys = "type",
-     .patch = PATCH_MERGE,
-     .merge_key = "type",
-     .doc = "Current conditions, one per type."},
+    CONDITIONS_ROW(type_api_service_condition, 1),
     {.name = NULL},
 };
 static const struct type type_api_service_status = {
@@ -119,26 +105,9 @@ static const struct type type_api_service_status = {
 };
 
 static const struct field fields_api_service[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_api_service_spec,
-     .proto = 2,
-     .flags = FIELD_ALWAYS,
-     .doc = "Desired state."},
-    {.name = "status",
-     .type = FIELD_OBJECT,
-     .object = &type_api_service_status,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "Observed state, written by controllers."},
+    OBJECT_ROWS,
+    SPEC_ROW(type_api_service_spec, FIELD_ALWAYS),
+    STATUS_ROW(type_api_service_status, 3),
     {.name = NULL},
 };
 static const struct type type_api_service = {

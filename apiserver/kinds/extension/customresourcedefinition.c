@@ -7,6 +7,7 @@
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/extension/extension.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/kube/list_limits.h"
 
@@ -32,33 +33,11 @@ static void check_versions(struct check *c, const struct json *v);
 static void check_definition(struct check *c, const struct json *v);
 static void fill_spec(struct json_doc *d, struct json *v);
 
-static const struct field fields_service_reference[] = {
-    {.name = "namespace",
-     .type = FIELD_STRING,
-     .proto = 1,
-     .flags = FIELD_REQUIRED,
-     .required = "service namespace is required",
-     .doc = "Namespace of the Service."},
-    {.name = "name",
-     .type = FIELD_STRING,
-     .proto = 2,
-     .flags = FIELD_REQUIRED,
-     .required = "service name is required",
-     .doc = "Name of the Service."},
-    {.name = "path", .type = FIELD_STRING, .proto = 3, .flags = FIELD_POINTER, .doc = "URL path of the requests."},
-    {.name = "port",
-     .type = FIELD_INT32,
-     .proto = 4,
-     .flags = FIELD_POINTER,
-     .fallback = "443",
-     .doc = "Port of the Service, 443 by default."},
-    {.name = NULL},
-};
 static const struct type type_service_reference = {
     .name = "ServiceReference",
     .doc = "A Service that serves a webhook.",
     .definition = "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.ServiceReference",
-    .fields = fields_service_reference,
+    .fields = fields_webhook_service,
     .check = check_webhook_service,
 };
 
@@ -381,13 +360,7 @@ static const struct field fields_custom_resource_definition_condition[] = {
      .flags = FIELD_REQUIRED,
      .doc = "Type of the condition, such as Established or NamesAccepted."},
     {.name = "status", .type = FIELD_STRING, .proto = 2, .flags = FIELD_REQUIRED, .doc = "True, False or Unknown."},
-    {.name = "lastTransitionTime",
-     .type = FIELD_TIME,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "When the status last changed."},
-    {.name = "reason", .type = FIELD_STRING, .proto = 4, .doc = "Machine-readable reason, in one word."},
-    {.name = "message", .type = FIELD_STRING, .proto = 5, .doc = "Human-readable details."},
+    CONDITION_CHANGE_ROWS(3, 4, 5),
     {.name = NULL},
 };
 static const struct type type_custom_resource_definition_condition = {
@@ -429,26 +402,9 @@ static const struct type type_custom_resource_definition_status = {
 };
 
 static const struct field fields_custom_resource_definition[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_custom_resource_definition_spec,
-     .proto = 2,
-     .flags = FIELD_REQUIRED | FIELD_ALWAYS,
-     .doc = "Desired state."},
-    {.name = "status",
-     .type = FIELD_OBJECT,
-     .object = &type_custom_resource_definition_status,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "Observed state, written by controllers."},
+    OBJECT_ROWS,
+    SPEC_ROW(type_custom_resource_definition_spec, FIELD_REQUIRED | FIELD_ALWAYS),
+    STATUS_ROW(type_custom_resource_definition_status, 3),
     {.name = NULL},
 };
 static const struct type type_custom_resource_definition = {

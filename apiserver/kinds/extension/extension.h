@@ -17,6 +17,7 @@ void check_structural(struct check *c, const struct json *v, const char *place);
 extern const struct type type_webhook_client_config, type_match_condition, type_rule_with_operations,
     type_match_resources;
 extern const char *const failure_policies[], *const match_policies[], *const side_effects[], *const api_extensions[];
+extern const struct field fields_webhook_service[];
 extern const struct column webhook_columns[];
 void check_match_conditions(struct check *c, const struct json *v);
 void check_review_versions(struct check *c, const struct json *v);

@@ -4,6 +4,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/extension/extension.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
 #define QUEUES_MAX 10000000
@@ -143,13 +144,7 @@ static const struct type type_priority_level_configuration_spec = {
 static const struct field fields_priority_level_configuration_condition[] = {
     {.name = "type", .type = FIELD_STRING, .proto = 1, .doc = "Type of the condition."},
     {.name = "status", .type = FIELD_STRING, .proto = 2, .doc = "True, False or Unknown."},
-    {.name = "lastTransitionTime",
-     .type = FIELD_TIME,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "When the status last changed."},
-    {.name = "reason", .type = FIELD_STRING, .proto = 4, .doc = "Machine-readable reason, in one word."},
-    {.name = "message", .type = FIELD_STRING, .proto = 5, .doc = "Human-readable details."},
+    CONDITION_CHANGE_ROWS(3, 4, 5),
     {.name = NULL},
 };
 static const struct type type_priority_level_configuration_condition = {
@@ -159,16 +154,7 @@ static const struct type type_priority_level_configuration_condition = {
 };
 
 static const struct field fields_priority_level_configuration_status[] = {
-    {.name = "conditions",
-     .type = FIELD_OBJECT,
-     .shape = FIELD_LIST,
-     .object = &type_priority_level_configuration_condition,
-     .proto = 1,
-     .list = LIST_MAP,
-     .list_keys = "type",
-     .patch = PATCH_MERGE,
-     .merge_key = "type",
-     .doc = "Current conditions, one per type."},
+    CONDITIONS_ROW(type_priority_level_configuration_condition, 1),
     {.name = NULL},
 };
 static const struct type type_priority_level_configuration_status = {
@@ -178,26 +164,9 @@ static const struct type type_priority_level_configuration_status = {
 };
 
 static const struct field fields_priority_level_configuration[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_priority_level_configuration_spec,
-     .proto = 2,
-     .flags = FIELD_ALWAYS,
-     .doc = "Desired state."},
-    {.name = "status",
-     .type = FIELD_OBJECT,
-     .object = &type_priority_level_configuration_status,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "Observed state, written by controllers."},
+    OBJECT_ROWS,
+    SPEC_ROW(type_priority_level_configuration_spec, FIELD_ALWAYS),
+    STATUS_ROW(type_priority_level_configuration_status, 3),
     {.name = NULL},
 };
 static const struct type type_priority_level_configuration = {

@@ -5,6 +5,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/extension/extension.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const char *const reasons[] = {"Forbidden", "Invalid", "RequestEntityTooLarge", "Unauthorized", NULL};
@@ -217,26 +218,9 @@ static const struct type type_validating_admission_policy_status = {
 };
 
 static const struct field fields_validating_admission_policy[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_validating_admission_policy_spec,
-     .proto = 2,
-     .flags = FIELD_ALWAYS,
-     .doc = "Desired state."},
-    {.name = "status",
-     .type = FIELD_OBJECT,
-     .object = &type_validating_admission_policy_status,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "Observed state, written by controllers."},
+    OBJECT_ROWS,
+    SPEC_ROW(type_validating_admission_policy_spec, FIELD_ALWAYS),
+    STATUS_ROW(type_validating_admission_policy_status, 3),
     {.name = NULL},
 };
 static const struct type type_validating_admission_policy = {

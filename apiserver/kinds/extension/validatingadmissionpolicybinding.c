@@ -4,6 +4,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/extension/extension.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const char *const not_found_actions[] = {"Allow", "Deny", NULL};
@@ -78,20 +79,8 @@ static const struct type type_validating_admission_policy_binding_spec = {
 };
 
 static const struct field fields_validating_admission_policy_binding[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_validating_admission_policy_binding_spec,
-     .proto = 2,
-     .flags = FIELD_ALWAYS,
-     .doc = "Desired state."},
+    OBJECT_ROWS,
+    SPEC_ROW(type_validating_admission_policy_binding_spec, FIELD_ALWAYS),
     {.name = NULL},
 };
 static const struct type type_validating_admission_policy_binding = {

@@ -3,6 +3,7 @@
 
 #include "apiserver/fields/check.h"
 #include "apiserver/kinds/extension/extension.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 #include "apiserver/kinds/extension/webhook_rows.h"
 
@@ -18,14 +19,7 @@ static const struct type type_validating_webhook = {
 };
 
 static const struct field fields_validating_webhook_configuration[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
+    OBJECT_ROWS,
     {.name = "webhooks",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,

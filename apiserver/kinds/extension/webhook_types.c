@@ -23,7 +23,7 @@ static void check_client_config(struct check *c, const struct json *v);
 static void check_rule(struct check *c, const struct json *v);
 static void check_expression(struct check *c, const struct json *v);
 
-static const struct field fields_service_reference[] = {
+const struct field fields_webhook_service[] = {
     {.name = "namespace",
      .type = FIELD_STRING,
      .proto = 1,
@@ -48,7 +48,7 @@ static const struct field fields_service_reference[] = {
 static const struct type type_service_reference = {
     .name = "ServiceReference",
     .doc = "A Service that serves a webhook.",
-    .fields = fields_service_reference,
+    .fields = fields_webhook_service,
     .check = check_webhook_service,
 };
 

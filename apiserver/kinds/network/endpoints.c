@@ -5,6 +5,7 @@
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/network/network.h"
 #include "apiserver/kinds/shared/pod_rules.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const char *const protocols[] = {"SCTP", "TCP", "UDP", NULL};
@@ -88,14 +89,7 @@ static const struct type type_endpoint_subset = {
     .name = "EndpointSubset", .doc = "Addresses that serve the same ports.", .fields = fields_endpoint_subset, .check = check_subset};
 
 static const struct field fields_endpoints[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
+    OBJECT_ROWS,
     {.name = "subsets",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,

@@ -5,6 +5,7 @@
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/network/network.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const char *const path_types[] = {"Exact", "ImplementationSpecific", "Prefix", NULL};
@@ -272,26 +273,9 @@ static const struct type type_ingress_status = {
 };
 
 static const struct field fields_ingress[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_ingress_spec,
-     .proto = 2,
-     .flags = FIELD_ALWAYS,
-     .doc = "Desired state."},
-    {.name = "status",
-     .type = FIELD_OBJECT,
-     .object = &type_ingress_status,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "Observed state, written by controllers."},
+    OBJECT_ROWS,
+    SPEC_ROW(type_ingress_spec, FIELD_ALWAYS),
+    STATUS_ROW(type_ingress_status, 3),
     {.name = NULL},
 };
 static const struct type type_ingress = {

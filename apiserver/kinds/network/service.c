@@ -6,6 +6,7 @@
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/network/network.h"
 #include "apiserver/kinds/shared/pod_rules.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const char *const protocols[] = {"SCTP", "TCP", "UDP", NULL};
@@ -237,42 +238,16 @@ static const struct field fields_service_status[] = {
      .proto = 1,
      .flags = FIELD_ALWAYS,
      .doc = "Its load balancer."},
-    {.name = "conditions",
-     .type = FIELD_OBJECT,
-     .shape = FIELD_LIST,
-     .object = &type_condition,
-     .proto = 2,
-     .list = LIST_MAP,
-     .list_keys = "type",
-     .patch = PATCH_MERGE,
-     .merge_key = "type",
-     .doc = "Current conditions, one per type."},
+    CONDITIONS_ROW(type_condition, 2),
     {.name = NULL},
 };
 static const struct type type_service_status = {
     .name = "ServiceStatus", .doc = "State of a Service.", .fields = fields_service_status};
 
 static const struct field fields_service[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_service_spec,
-     .proto = 2,
-     .flags = FIELD_ALWAYS,
-     .doc = "Desired state."},
-    {.name = "status",
-     .type = FIELD_OBJECT,
-     .object = &type_service_status,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "Observed state, written by controllers."},
+    OBJECT_ROWS,
+    SPEC_ROW(type_service_spec, FIELD_ALWAYS),
+    STATUS_ROW(type_service_status, 3),
     {.name = NULL},
 };
 static const struct type type_service = {

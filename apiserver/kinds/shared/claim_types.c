@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/kube/quantity.h"
 
@@ -108,20 +109,13 @@ static void fill_claim(struct json_doc *d, struct json *v)
 }
 
 static const struct field fields_persistent_volume_claim_condition[] = {
-    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Type of the condition."},
-    {.name = "status", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "True, False or Unknown."},
+    CONDITION_STATE_ROWS(FIELD_ZERO),
     {.name = "lastProbeTime",
      .type = FIELD_TIME,
      .proto = 3,
      .flags = FIELD_ALWAYS,
      .doc = "When the condition was last checked."},
-    {.name = "lastTransitionTime",
-     .type = FIELD_TIME,
-     .proto = 4,
-     .flags = FIELD_ALWAYS,
-     .doc = "When the status last changed."},
-    {.name = "reason", .type = FIELD_STRING, .proto = 5, .doc = "Machine-readable reason, in one word."},
-    {.name = "message", .type = FIELD_STRING, .proto = 6, .doc = "Human-readable details."},
+    CONDITION_CHANGE_ROWS(4, 5, 6),
     {.name = NULL},
 };
 static const struct type type_persistent_volume_claim_condition = {
@@ -155,16 +149,7 @@ static const struct field fields_persistent_volume_claim_status[] = {
      .proto = 2,
      .doc = "Access modes of the bound volume."},
     {.name = "capacity", .type = FIELD_QUANTITY, .shape = FIELD_MAP, .proto = 3, .doc = "Capacity of the volume."},
-    {.name = "conditions",
-     .type = FIELD_OBJECT,
-     .shape = FIELD_LIST,
-     .object = &type_persistent_volume_claim_condition,
-     .proto = 4,
-     .list = LIST_MAP,
-     .list_keys = "type",
-     .patch = PATCH_MERGE,
-     .merge_key = "type",
-     .doc = "Current conditions, one per type."},
+    CONDITIONS_ROW(type_persistent_volume_claim_condition, 4),
     {.name = "allocatedResources",
      .type = FIELD_QUANTITY,
      .shape = FIELD_MAP,
@@ -194,26 +179,9 @@ static const struct type type_persistent_volume_claim_status = {.name = "Persist
                                                                 .fields = fields_persistent_volume_claim_status};
 
 static const struct field fields_persistent_volume_claim[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_persistent_volume_claim_spec,
-     .proto = 2,
-     .flags = FIELD_ALWAYS,
-     .doc = "Desired state."},
-    {.name = "status",
-     .type = FIELD_OBJECT,
-     .object = &type_persistent_volume_claim_status,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "Observed state, written by controllers."},
+    OBJECT_ROWS,
+    SPEC_ROW(type_persistent_volume_claim_spec, FIELD_ALWAYS),
+    STATUS_ROW(type_persistent_volume_claim_status, 3),
     {.name = NULL},
 };
 const struct type type_persistent_volume_claim = {.name = "PersistentVolumeClaim",

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/kinds/shared/pod_rules.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_owner_reference[] = {
@@ -303,8 +304,7 @@ const struct type type_typed_object_reference = {
 };
 
 static const struct field fields_condition[] = {
-    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "Type of the condition."},
-    {.name = "status", .type = FIELD_STRING, .proto = 2, .flags = FIELD_REQUIRED, .doc = "True, False or Unknown."},
+    CONDITION_STATE_ROWS(FIELD_REQUIRED),
     {.name = "observedGeneration",
      .type = FIELD_INT64,
      .proto = 3,

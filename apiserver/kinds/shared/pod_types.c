@@ -3,6 +3,7 @@
 #include "common/base.h"
 
 #include "apiserver/kinds/shared/pod_rules.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
 static const char *const protocols[] = {"SCTP", "TCP", "UDP", NULL};
@@ -36,7 +37,7 @@ static const struct field fields_container_port[] = {
 static const struct type type_container_port = {
     .name = "ContainerPort", .doc = "A port that a container listens on.", .fields = fields_container_port};
 
-static const struct field fields_config_map_key_selector[] = {
+static const struct field fields_key_selector[] = {
     {.name = "", .type = FIELD_OBJECT, .object = &type_judged_reference, .proto = 1, .flags = FIELD_INLINE},
     {.name = "key", .type = FIELD_STRING, .proto = 2, .flags = FIELD_REQUIRED, .check = check_config_key, .doc = "The key."},
     {.name = "optional", .type = FIELD_BOOL, .proto = 3, .flags = FIELD_POINTER, .doc = "Whether it may be missing."},
@@ -45,20 +46,14 @@ static const struct field fields_config_map_key_selector[] = {
 static const struct type type_config_map_key_selector = {
     .name = "ConfigMapKeySelector",
     .doc = "A key of a ConfigMap.",
-    .fields = fields_config_map_key_selector,
+    .fields = fields_key_selector,
     .atomic = true,
 };
 
-static const struct field fields_secret_key_selector[] = {
-    {.name = "", .type = FIELD_OBJECT, .object = &type_judged_reference, .proto = 1, .flags = FIELD_INLINE},
-    {.name = "key", .type = FIELD_STRING, .proto = 2, .flags = FIELD_REQUIRED, .check = check_config_key, .doc = "The key."},
-    {.name = "optional", .type = FIELD_BOOL, .proto = 3, .flags = FIELD_POINTER, .doc = "Whether it may be missing."},
-    {.name = NULL},
-};
 static const struct type type_secret_key_selector = {
     .name = "SecretKeySelector",
     .doc = "A key of a Secret.",
-    .fields = fields_secret_key_selector,
+    .fields = fields_key_selector,
     .atomic = true,
 };
 
@@ -471,7 +466,7 @@ static const struct type type_security_context = {.name = "SecurityContext",
                                                       "Security settings of a container; they override the pod's.",
                                                   .fields = fields_security_context, .check = check_rights};
 
-static const struct field fields_config_map_env_source[] = {
+static const struct field fields_env_source[] = {
     {.name = "", .type = FIELD_OBJECT, .object = &type_needed_object_reference, .proto = 1, .flags = FIELD_INLINE},
     {.name = "optional", .type = FIELD_BOOL, .proto = 2, .flags = FIELD_POINTER, .doc = "Whether it may be missing."},
     {.name = NULL},
@@ -479,17 +474,12 @@ static const struct field fields_config_map_env_source[] = {
 static const struct type type_config_map_env_source = {
     .name = "ConfigMapEnvSource",
     .doc = "All keys of a ConfigMap as environment variables.",
-    .fields = fields_config_map_env_source,
+    .fields = fields_env_source,
 };
 
-static const struct field fields_secret_env_source[] = {
-    {.name = "", .type = FIELD_OBJECT, .object = &type_needed_object_reference, .proto = 1, .flags = FIELD_INLINE},
-    {.name = "optional", .type = FIELD_BOOL, .proto = 2, .flags = FIELD_POINTER, .doc = "Whether it may be missing."},
-    {.name = NULL},
-};
 static const struct type type_secret_env_source = {.name = "SecretEnvSource",
                                                    .doc = "All keys of a Secret as environment variables.",
-                                                   .fields = fields_secret_env_source};
+                                                   .fields = fields_env_source};
 
 static const struct field fields_env_from_source[] = {
     {.name = "prefix", .type = FIELD_STRING, .proto = 1, .check = check_env_name, .doc = "Prefix for each variable name."},
@@ -545,134 +535,138 @@ static const char *const pull_policies[] = {"Always", "IfNotPresent", "Never", N
 
 static const char *const message_policies[] = {"FallbackToLogsOnError", "File", NULL};
 
+/* The rows of Container and EphemeralContainer. NOTE ends the description of each field that the latter may not set. */
+#define CONTAINER_ROWS(READINESS_CHECK, NOTE) \
+    {.name = "name", \
+     .type = FIELD_STRING, \
+     .proto = 1, \
+     .flags = FIELD_REQUIRED, \
+     .check = check_dns_label, \
+     .doc = "Name of the container, unique in the pod."}, \
+    {.name = "image", .type = FIELD_STRING, .proto = 2, .doc = "Image that it runs."}, \
+    {.name = "command", \
+     .type = FIELD_STRING, \
+     .shape = FIELD_LIST, \
+     .proto = 3, \
+     .doc = "Command instead of the image's entry point."}, \
+    {.name = "args", .type = FIELD_STRING, .shape = FIELD_LIST, .proto = 4, .doc = "Arguments instead of the image's."}, \
+    {.name = "workingDir", .type = FIELD_STRING, .proto = 5, .doc = "Working directory."}, \
+    {.name = "ports", \
+     .type = FIELD_OBJECT, \
+     .shape = FIELD_LIST, \
+     .object = &type_container_port, \
+     .proto = 6, \
+     .list = LIST_MAP, \
+     .list_keys = "containerPort,protocol", \
+     .patch = PATCH_MERGE, \
+     .merge_key = "containerPort", \
+     .doc = "Ports that it listens on." NOTE}, \
+    {.name = "env", \
+     .type = FIELD_OBJECT, \
+     .shape = FIELD_LIST, \
+     .object = &type_env_var, \
+     .proto = 7, \
+     .list = LIST_MAP, \
+     .list_keys = "name", \
+     .patch = PATCH_MERGE, \
+     .merge_key = "name", \
+     .flags = FIELD_REPEATS, \
+     .doc = "Environment variables."}, \
+    {.name = "resources", \
+     .type = FIELD_OBJECT, \
+     .object = &type_resource_requirements, \
+     .proto = 8, \
+     .flags = FIELD_ALWAYS, \
+     .doc = "Resource requests and limits." NOTE}, \
+    {.name = "volumeMounts", \
+     .type = FIELD_OBJECT, \
+     .shape = FIELD_LIST, \
+     .object = &type_volume_mount, \
+     .proto = 9, \
+     .list = LIST_MAP, \
+     .list_keys = "mountPath", \
+     .patch = PATCH_MERGE, \
+     .merge_key = "mountPath", \
+     .doc = "Volumes in its file system."}, \
+    {.name = "livenessProbe", \
+     .type = FIELD_OBJECT, \
+     .object = &type_probe, \
+     .proto = 10, \
+     .check = check_liveness, \
+     .doc = "Liveness probe; a failure restarts the container." NOTE}, \
+    {.name = "readinessProbe", \
+     .type = FIELD_OBJECT, \
+     .object = &type_probe, \
+     .proto = 11, \
+     .check = READINESS_CHECK, .doc = "Readiness probe; a failure removes the pod from Services." NOTE}, \
+    {.name = "lifecycle", \
+     .type = FIELD_OBJECT, \
+     .object = &type_lifecycle, \
+     .proto = 12, \
+     .doc = "Hooks that run after a container starts and before it stops." NOTE}, \
+    {.name = "terminationMessagePath", \
+     .type = FIELD_STRING, \
+     .proto = 13, \
+     .fallback = "\"/dev/termination-log\"", \
+     .doc = "File for the termination message."}, \
+    {.name = "imagePullPolicy", \
+     .type = FIELD_STRING, \
+     .proto = 14, \
+     .one_of = pull_policies, \
+     .doc = "Always, IfNotPresent or Never; by default Always for the tag latest."}, \
+    {.name = "securityContext", \
+     .type = FIELD_OBJECT, \
+     .object = &type_security_context, \
+     .proto = 15, \
+     .doc = "Security settings."}, \
+    {.name = "stdin", .type = FIELD_BOOL, .proto = 16, .doc = "Whether its standard input stays open."}, \
+    {.name = "stdinOnce", \
+     .type = FIELD_BOOL, \
+     .proto = 17, \
+     .doc = "Whether standard input closes after the first client."}, \
+    {.name = "tty", .type = FIELD_BOOL, .proto = 18, .doc = "Whether it has a terminal."}, \
+    {.name = "envFrom", \
+     .type = FIELD_OBJECT, \
+     .shape = FIELD_LIST, \
+     .object = &type_env_from_source, \
+     .proto = 19, \
+     .check = check_env_from, .doc = "Environment variables from all keys of objects."}, \
+    {.name = "terminationMessagePolicy", \
+     .type = FIELD_STRING, \
+     .proto = 20, \
+     .fallback = "\"File\"", \
+     .one_of = message_policies, \
+     .doc = "Source of the termination message: File, or FallbackToLogsOnError to use the log's end."}, \
+    {.name = "volumeDevices", \
+     .type = FIELD_OBJECT, \
+     .shape = FIELD_LIST, \
+     .object = &type_volume_device, \
+     .proto = 21, \
+     .list = LIST_MAP, \
+     .list_keys = "devicePath", \
+     .patch = PATCH_MERGE, \
+     .merge_key = "devicePath", \
+     .doc = "Raw block devices."}, \
+    {.name = "startupProbe", \
+     .type = FIELD_OBJECT, \
+     .object = &type_probe, \
+     .proto = 22, \
+     .check = check_liveness, \
+     .doc = "Startup probe; other probes wait until it succeeds." NOTE}, \
+    {.name = "resizePolicy", \
+     .type = FIELD_OBJECT, \
+     .shape = FIELD_LIST, \
+     .object = &type_container_resize_policy, \
+     .proto = 23, \
+     .doc = "Whether an in-place resize restarts the container." NOTE}, \
+    {.name = "restartPolicy", \
+     .type = FIELD_STRING, \
+     .proto = 24, \
+     .flags = FIELD_POINTER, \
+     .doc = "Always makes an init container a sidecar." NOTE}
+
 static const struct field fields_container[] = {
-    {.name = "name",
-     .type = FIELD_STRING,
-     .proto = 1,
-     .flags = FIELD_REQUIRED,
-     .check = check_dns_label,
-     .doc = "Name of the container, unique in the pod."},
-    {.name = "image", .type = FIELD_STRING, .proto = 2, .doc = "Image that it runs."},
-    {.name = "command",
-     .type = FIELD_STRING,
-     .shape = FIELD_LIST,
-     .proto = 3,
-     .doc = "Command instead of the image's entry point."},
-    {.name = "args", .type = FIELD_STRING, .shape = FIELD_LIST, .proto = 4, .doc = "Arguments instead of the image's."},
-    {.name = "workingDir", .type = FIELD_STRING, .proto = 5, .doc = "Working directory."},
-    {.name = "ports",
-     .type = FIELD_OBJECT,
-     .shape = FIELD_LIST,
-     .object = &type_container_port,
-     .proto = 6,
-     .list = LIST_MAP,
-     .list_keys = "containerPort,protocol",
-     .patch = PATCH_MERGE,
-     .merge_key = "containerPort",
-     .doc = "Ports that it listens on."},
-    {.name = "env",
-     .type = FIELD_OBJECT,
-     .shape = FIELD_LIST,
-     .object = &type_env_var,
-     .proto = 7,
-     .list = LIST_MAP,
-     .list_keys = "name",
-     .patch = PATCH_MERGE,
-     .merge_key = "name",
-     .flags = FIELD_REPEATS,
-     .doc = "Environment variables."},
-    {.name = "resources",
-     .type = FIELD_OBJECT,
-     .object = &type_resource_requirements,
-     .proto = 8,
-     .flags = FIELD_ALWAYS,
-     .doc = "Resource requests and limits."},
-    {.name = "volumeMounts",
-     .type = FIELD_OBJECT,
-     .shape = FIELD_LIST,
-     .object = &type_volume_mount,
-     .proto = 9,
-     .list = LIST_MAP,
-     .list_keys = "mountPath",
-     .patch = PATCH_MERGE,
-     .merge_key = "mountPath",
-     .doc = "Volumes in its file system."},
-    {.name = "livenessProbe",
-     .type = FIELD_OBJECT,
-     .object = &type_probe,
-     .proto = 10,
-     .check = check_liveness,
-     .doc = "Liveness probe; a failure restarts the container."},
-    {.name = "readinessProbe",
-     .type = FIELD_OBJECT,
-     .object = &type_probe,
-     .proto = 11,
-     .check = check_readiness, .doc = "Readiness probe; a failure removes the pod from Services."},
-    {.name = "lifecycle",
-     .type = FIELD_OBJECT,
-     .object = &type_lifecycle,
-     .proto = 12,
-     .doc = "Hooks that run after a container starts and before it stops."},
-    {.name = "terminationMessagePath",
-     .type = FIELD_STRING,
-     .proto = 13,
-     .fallback = "\"/dev/termination-log\"",
-     .doc = "File for the termination message."},
-    {.name = "imagePullPolicy",
-     .type = FIELD_STRING,
-     .proto = 14,
-     .one_of = pull_policies,
-     .doc = "Always, IfNotPresent or Never; by default Always for the tag latest."},
-    {.name = "securityContext",
-     .type = FIELD_OBJECT,
-     .object = &type_security_context,
-     .proto = 15,
-     .doc = "Security settings."},
-    {.name = "stdin", .type = FIELD_BOOL, .proto = 16, .doc = "Whether its standard input stays open."},
-    {.name = "stdinOnce",
-     .type = FIELD_BOOL,
-     .proto = 17,
-     .doc = "Whether standard input closes after the first client."},
-    {.name = "tty", .type = FIELD_BOOL, .proto = 18, .doc = "Whether it has a terminal."},
-    {.name = "envFrom",
-     .type = FIELD_OBJECT,
-     .shape = FIELD_LIST,
-     .object = &type_env_from_source,
-     .proto = 19,
-     .check = check_env_from, .doc = "Environment variables from all keys of objects."},
-    {.name = "terminationMessagePolicy",
-     .type = FIELD_STRING,
-     .proto = 20,
-     .fallback = "\"File\"",
-     .one_of = message_policies,
-     .doc = "Source of the termination message: File, or FallbackToLogsOnError to use the log's end."},
-    {.name = "volumeDevices",
-     .type = FIELD_OBJECT,
-     .shape = FIELD_LIST,
-     .object = &type_volume_device,
-     .proto = 21,
-     .list = LIST_MAP,
-     .list_keys = "devicePath",
-     .patch = PATCH_MERGE,
-     .merge_key = "devicePath",
-     .doc = "Raw block devices."},
-    {.name = "startupProbe",
-     .type = FIELD_OBJECT,
-     .object = &type_probe,
-     .proto = 22,
-     .check = check_liveness,
-     .doc = "Startup probe; other probes wait until it succeeds."},
-    {.name = "resizePolicy",
-     .type = FIELD_OBJECT,
-     .shape = FIELD_LIST,
-     .object = &type_container_resize_policy,
-     .proto = 23,
-     .doc = "Whether an in-place resize restarts the container."},
-    {.name = "restartPolicy",
-     .type = FIELD_STRING,
-     .proto = 24,
-     .flags = FIELD_POINTER,
-     .doc = "Always makes an init container a sidecar."},
+    CONTAINER_ROWS(check_readiness, ""),
     {.name = NULL},
 };
 static const struct type type_container = {
@@ -1017,117 +1011,7 @@ static const struct type type_topology_spread_constraint = {
 };
 
 static const struct field fields_ephemeral_container_common[] = {
-    {.name = "name",
-     .type = FIELD_STRING,
-     .proto = 1,
-     .flags = FIELD_REQUIRED,
-     .check = check_dns_label,
-     .doc = "Name of the container, unique in the pod."},
-    {.name = "image", .type = FIELD_STRING, .proto = 2, .doc = "Image that it runs."},
-    {.name = "command",
-     .type = FIELD_STRING,
-     .shape = FIELD_LIST,
-     .proto = 3,
-     .doc = "Command instead of the image's entry point."},
-    {.name = "args", .type = FIELD_STRING, .shape = FIELD_LIST, .proto = 4, .doc = "Arguments instead of the image's."},
-    {.name = "workingDir", .type = FIELD_STRING, .proto = 5, .doc = "Working directory."},
-    {.name = "ports",
-     .type = FIELD_OBJECT,
-     .shape = FIELD_LIST,
-     .object = &type_container_port,
-     .proto = 6,
-     .list = LIST_MAP,
-     .list_keys = "containerPort,protocol",
-     .patch = PATCH_MERGE,
-     .merge_key = "containerPort",
-     .doc = "Not allowed here."},
-    {.name = "env",
-     .type = FIELD_OBJECT,
-     .shape = FIELD_LIST,
-     .object = &type_env_var,
-     .proto = 7,
-     .list = LIST_MAP,
-     .list_keys = "name",
-     .patch = PATCH_MERGE,
-     .merge_key = "name",
-     .flags = FIELD_REPEATS,
-     .doc = "Environment variables."},
-    {.name = "resources",
-     .type = FIELD_OBJECT,
-     .object = &type_resource_requirements,
-     .proto = 8,
-     .flags = FIELD_ALWAYS,
-     .doc = "Not allowed here."},
-    {.name = "volumeMounts",
-     .type = FIELD_OBJECT,
-     .shape = FIELD_LIST,
-     .object = &type_volume_mount,
-     .proto = 9,
-     .list = LIST_MAP,
-     .list_keys = "mountPath",
-     .patch = PATCH_MERGE,
-     .merge_key = "mountPath",
-     .doc = "Volumes in its file system."},
-    {.name = "livenessProbe",
-     .type = FIELD_OBJECT,
-     .object = &type_probe,
-     .proto = 10,
-     .check = check_liveness,
-     .doc = "Not allowed here."},
-    {.name = "readinessProbe", .type = FIELD_OBJECT, .object = &type_probe, .proto = 11, .doc = "Not allowed here."},
-    {.name = "lifecycle", .type = FIELD_OBJECT, .object = &type_lifecycle, .proto = 12, .doc = "Not allowed here."},
-    {.name = "terminationMessagePath",
-     .type = FIELD_STRING,
-     .proto = 13,
-     .fallback = "\"/dev/termination-log\"",
-     .doc = "File for the termination message."},
-    {.name = "imagePullPolicy", .type = FIELD_STRING, .proto = 14, .one_of = pull_policies, .doc = "Always, IfNotPresent or Never."},
-    {.name = "securityContext",
-     .type = FIELD_OBJECT,
-     .object = &type_security_context,
-     .proto = 15,
-     .doc = "Security settings."},
-    {.name = "stdin", .type = FIELD_BOOL, .proto = 16, .doc = "Whether its standard input stays open."},
-    {.name = "stdinOnce",
-     .type = FIELD_BOOL,
-     .proto = 17,
-     .doc = "Whether standard input closes after the first client."},
-    {.name = "tty", .type = FIELD_BOOL, .proto = 18, .doc = "Whether it has a terminal."},
-    {.name = "envFrom",
-     .type = FIELD_OBJECT,
-     .shape = FIELD_LIST,
-     .object = &type_env_from_source,
-     .proto = 19,
-     .check = check_env_from, .doc = "Environment variables from all keys of objects."},
-    {.name = "terminationMessagePolicy",
-     .type = FIELD_STRING,
-     .proto = 20,
-     .fallback = "\"File\"",
-     .one_of = message_policies,
-     .doc = "Source of the termination message: File or FallbackToLogsOnError."},
-    {.name = "volumeDevices",
-     .type = FIELD_OBJECT,
-     .shape = FIELD_LIST,
-     .object = &type_volume_device,
-     .proto = 21,
-     .list = LIST_MAP,
-     .list_keys = "devicePath",
-     .patch = PATCH_MERGE,
-     .merge_key = "devicePath",
-     .doc = "Raw block devices."},
-    {.name = "startupProbe",
-     .type = FIELD_OBJECT,
-     .object = &type_probe,
-     .proto = 22,
-     .check = check_liveness,
-     .doc = "Not allowed here."},
-    {.name = "resizePolicy",
-     .type = FIELD_OBJECT,
-     .shape = FIELD_LIST,
-     .object = &type_container_resize_policy,
-     .proto = 23,
-     .doc = "Not allowed here."},
-    {.name = "restartPolicy", .type = FIELD_STRING, .proto = 24, .flags = FIELD_POINTER, .doc = "Not allowed here."},
+    CONTAINER_ROWS(NULL, " Not allowed in an ephemeral container."),
     {.name = NULL},
 };
 static const struct type type_ephemeral_container_common = {
@@ -1457,12 +1341,7 @@ static const struct field fields_pod_template_spec[] = {
      .proto = 1,
      .flags = FIELD_ALWAYS,
      .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_pod_spec,
-     .proto = 2,
-     .flags = FIELD_ALWAYS,
-     .doc = "Desired state."},
+    SPEC_ROW(type_pod_spec, FIELD_ALWAYS),
     {.name = NULL},
 };
 const struct type type_pod_template_spec = {

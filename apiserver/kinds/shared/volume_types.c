@@ -3,6 +3,7 @@
 
 #include "apiserver/fields/check.h"
 #include "apiserver/kinds/shared/pod_rules.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 #include "apiserver/kinds/shared/volume_rows.h"
 
@@ -403,7 +404,7 @@ static const struct type type_scale_io_volume_source = {
     .fields = fields_scale_io_volume_source,
 };
 
-static const struct field fields_secret_projection[] = {
+static const struct field fields_key_projection[] = {
     {.name = "", .type = FIELD_OBJECT, .object = &type_needed_reference, .proto = 1, .flags = FIELD_INLINE},
     {.name = "items",
      .type = FIELD_OBJECT,
@@ -416,7 +417,7 @@ static const struct field fields_secret_projection[] = {
 };
 static const struct type type_secret_projection = {.name = "SecretProjection",
                                                    .doc = "Keys of a Secret as files of a projected volume.",
-                                                   .fields = fields_secret_projection};
+                                                   .fields = fields_key_projection};
 
 static const struct field fields_downward_api_projection[] = {
     {.name = "items",
@@ -433,21 +434,10 @@ static const struct type type_downward_api_projection = {
     .fields = fields_downward_api_projection,
 };
 
-static const struct field fields_config_map_projection[] = {
-    {.name = "", .type = FIELD_OBJECT, .object = &type_needed_reference, .proto = 1, .flags = FIELD_INLINE},
-    {.name = "items",
-     .type = FIELD_OBJECT,
-     .shape = FIELD_LIST,
-     .object = &type_key_to_path,
-     .proto = 2,
-     .doc = "Keys and their paths. Default: all keys."},
-    {.name = "optional", .type = FIELD_BOOL, .proto = 4, .flags = FIELD_POINTER, .doc = "Whether it may be missing."},
-    {.name = NULL},
-};
 static const struct type type_config_map_projection = {
     .name = "ConfigMapProjection",
     .doc = "Keys of a ConfigMap as files of a projected volume.",
-    .fields = fields_config_map_projection,
+    .fields = fields_key_projection,
 };
 
 static const struct field fields_service_account_token_projection[] = {
@@ -651,12 +641,7 @@ static const struct field fields_persistent_volume_claim_template[] = {
      .proto = 1,
      .flags = FIELD_ALWAYS,
      .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_persistent_volume_claim_spec,
-     .proto = 2,
-     .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "Desired state."},
+    SPEC_ROW(type_persistent_volume_claim_spec, FIELD_ALWAYS | FIELD_ZERO),
     {.name = NULL},
 };
 static void check_claim_template(struct check *c, const struct json *v)

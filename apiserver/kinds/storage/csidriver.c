@@ -4,6 +4,7 @@
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 #include "apiserver/kinds/storage/storage.h"
 
@@ -98,20 +99,8 @@ static const struct type type_csi_driver_spec = {
 };
 
 static const struct field fields_csi_driver[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_csi_driver_spec,
-     .proto = 2,
-     .flags = FIELD_REQUIRED | FIELD_ALWAYS,
-     .doc = "Desired state."},
+    OBJECT_ROWS,
+    SPEC_ROW(type_csi_driver_spec, FIELD_REQUIRED | FIELD_ALWAYS),
     {.name = NULL},
 };
 static const struct type type_csi_driver = {

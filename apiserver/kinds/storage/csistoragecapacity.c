@@ -3,6 +3,7 @@
 
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 #include "apiserver/kinds/storage/storage.h"
 #include "common/kube/quantity.h"
@@ -10,14 +11,7 @@
 static void check_amount(struct check *c, const struct json *v);
 
 static const struct field fields_csi_storage_capacity[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
+    OBJECT_ROWS,
     {.name = "nodeTopology",
      .type = FIELD_OBJECT,
      .object = &type_label_selector,

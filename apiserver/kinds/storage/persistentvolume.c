@@ -4,6 +4,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/shared/pod_rules.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 #include "apiserver/kinds/shared/volume_rows.h"
 #include "apiserver/kinds/storage/storage.h"
@@ -405,26 +406,9 @@ static const struct type type_persistent_volume_status = {
     .name = "PersistentVolumeStatus", .doc = "State of a volume.", .fields = fields_persistent_volume_status};
 
 static const struct field fields_persistent_volume[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
-    {.name = "spec",
-     .type = FIELD_OBJECT,
-     .object = &type_persistent_volume_spec,
-     .proto = 2,
-     .flags = FIELD_ALWAYS,
-     .doc = "Desired state."},
-    {.name = "status",
-     .type = FIELD_OBJECT,
-     .object = &type_persistent_volume_status,
-     .proto = 3,
-     .flags = FIELD_ALWAYS,
-     .doc = "Observed state, written by controllers."},
+    OBJECT_ROWS,
+    SPEC_ROW(type_persistent_volume_spec, FIELD_ALWAYS),
+    STATUS_ROW(type_persistent_volume_status, 3),
     {.name = NULL},
 };
 static const struct type type_persistent_volume = {.name = "PersistentVolume",

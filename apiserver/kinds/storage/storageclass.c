@@ -5,6 +5,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/names.h"
+#include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 #include "apiserver/kinds/storage/storage.h"
 
@@ -61,14 +62,7 @@ static const struct type type_topology_selector_term = {
 };
 
 static const struct field fields_storage_class[] = {
-    {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object."},
-    {.name = "apiVersion", .type = FIELD_STRING, .doc = "API group and version of the object."},
-    {.name = "metadata",
-     .type = FIELD_OBJECT,
-     .object = &type_object_meta,
-     .proto = 1,
-     .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
+    OBJECT_ROWS,
     {.name = "provisioner",
      .type = FIELD_STRING,
      .proto = 2,
