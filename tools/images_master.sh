@@ -29,7 +29,8 @@ done | sort -u | while read -r library; do
     cp -L "$library" "$root$library"
 done
 [ ! -e /etc/ssl/certs/ca-certificates.crt ] || cp -L /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/" # for external webhooks and issuers
-cp -r /usr/share/zoneinfo "$root/usr/share/"                                                                    # for CronJobs
+# for CronJobs
+cp -r /usr/share/zoneinfo "$root/usr/share/"
 umoci repack --image "$work/layout:master" "$work/b" 2>/dev/null
 umoci config --image "$work/layout:master" --config.env PATH=/bin --config.workingdir /
 umoci gc --layout "$work/layout" >/dev/null 2>&1

@@ -35,6 +35,7 @@ run() { # image, shell commands: one more layer
     add "$1" "$upper.oci"
 }
 packages() { run "$1" "apt-get -qq --no-install-recommends install ${*:2} && apt-get clean"; } # image, packages
+
 empty() { # image: the layer that BuildKit writes for a step that changes nothing
     head -c 1024 /dev/zero >"$work/layer.tar"
     umoci raw add-layer --image "$work/layout:$1" "$work/layer.tar"

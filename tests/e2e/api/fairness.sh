@@ -8,6 +8,7 @@ pki=$CLUSTER_DIR/pki
 step "one master, $pods pods of 3 KB, 40 hollow nodes"
 out=$(keelson up --masters 1 --nodes 0 --apiserver-arguments "--enable-priority-and-fairness=${FAIRNESS:-true}" 2>&1) || fail "keelson up: $out"
 server=$(jq -r '.members[0].address' "$CLUSTER_DIR/cluster.json"):6443 # itself, as keelson balance would cut who waits for it
+
 load() { # who, load…
     local who=$1
     shift

@@ -20,6 +20,7 @@ answer() { # server, a question: the status and the records, on one line
         sed -nE 's/.*status: ([A-Z]+).*/\1/p; t; /^[^;]/{s/[[:space:]]+/ /g; p}' | LC_ALL=C sort | paste -sd'|'
 }
 says() { [[ $(answer "$1" "${@:3}") =~ $2 ]]; } # server, pattern, a question
+
 same() { # pattern, a question
     local a b
     a=$(answer $ours "${@:2}") b=$(answer $theirs "${@:2}")

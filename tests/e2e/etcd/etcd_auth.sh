@@ -63,11 +63,11 @@ token() { # port, user
 key() { printf %s "$1" | base64; }
 both() { # whose, path, body
     local a b
-    a=$(asked 21311 "${tokens[ours-$1]}" "$2" "$3") b=$(asked 21331 "${tokens[etcd-$1]}" "$2" "$3")
+    a=$(asked 21311 "${tokens["ours-$1"]}" "$2" "$3") b=$(asked 21331 "${tokens["etcd-$1"]}" "$2" "$3")
     same_json "$a" "$b" || printf '%s: %s %s\nours: %s\netcd: %s\n' "$1" "$2" "$3" "$a" "$b" >>"$work/differ"
 }
 declare -A tokens
-tokens=([ours-]="" [etcd-]="" [ours-false]=false [etcd-false]=false)
+tokens=(["ours-"]="" ["etcd-"]="" ["ours-false"]=false ["etcd-false"]=false)
 both "" /v3/auth/user/add '{"name":"root","password":"root"}'
 both "" /v3/auth/user/add '{"name":"dora","password":"dora"}'
 both "" /v3/auth/user/add '{"name":"none","options":{"no_password":true}}'
@@ -80,8 +80,8 @@ both "" /v3/auth/user/grant '{"user":"root","role":"root"}'
 both "" /v3/auth/authenticate '{"name":"dora","password":"dora"}'
 both "" /v3/auth/enable '{}'
 for who in root dora; do
-    tokens[ours-$who]=$(token 21311 $who)
-    tokens[etcd-$who]=$(token 21331 $who)
+    tokens["ours-$who"]=$(token 21311 $who)
+    tokens["etcd-$who"]=$(token 21331 $who)
 done
 both "" /v3/auth/authenticate '{"name":"dora","password":"wrong"}'
 both "" /v3/kv/range "{\"key\":\"$(key d/1)\"}"
@@ -119,10 +119,10 @@ both root /v3/auth/user/changepw '{"name":"dora","password":"other"}'
 both dora /v3/kv/range "{\"key\":\"$(key d/1)\"}"
 [ ! -e "$work/differ" ] || fail "other answers: $(cat "$work/differ")"
 expect "the status, which etcd 3.4 does not have" '"enabled":true,"authRevision":"[0-9]+"\} 200$' "$(asked 21311 "" /v3/auth/status '{}')"
-tokens[ours-dora]=$(curl -sS "http://127.0.0.1:21311/v3/auth/authenticate" -d '{"name":"dora","password":"other"}' | jq -r .token)
-txn=$(asked 21311 "${tokens[ours-dora]}" /v3/kv/txn "{\"success\":[{\"request_txn\":{\"success\":[{\"request_put\":{\"key\":\"$(key e/2)\"}}]}}]}")
+tokens["ours-dora"]=$(curl -sS "http://127.0.0.1:21311/v3/auth/authenticate" -d '{"name":"dora","password":"other"}' | jq -r .token)
+txn=$(asked 21311 "${tokens["ours-dora"]}" /v3/kv/txn "{\"success\":[{\"request_txn\":{\"success\":[{\"request_put\":{\"key\":\"$(key e/2)\"}}]}}]}")
 expect "nor keys of another one's lease, which etcd 3.4 still tells" 'permission denied.* 403$' \
-    "$(asked 21311 "${tokens[ours-dora]}" /v3/lease/timetolive '{"ID":5,"keys":true}')"
+    "$(asked 21311 "${tokens["ours-dora"]}" /v3/lease/timetolive '{"ID":5,"keys":true}')"
 expect "not dora, in a nested one" 'permission denied.* 403$' "$txn"
 
 step "a watch ends with the right to it"
@@ -144,8 +144,8 @@ etcdctl --command-timeout 30s --endpoints http://127.0.0.1:21311 --user root:roo
 SCRIPT
 expect "a lock over it" 'Authentication Enabled' "$(ours --user root:root lock l bash "$work/anew")"
 [ -z "$(ours --user root:root get l/ --prefix)" ] || fail "the lock is not released"
-tokens[ours-old]=${tokens[ours-root]}
-expect "the old token" 'invalid auth token.* 401$' "$(asked 21311 "${tokens[ours-old]}" /v3/auth/user/list '{}')"
+tokens["ours-old"]=${tokens["ours-root"]}
+expect "the old token" 'invalid auth token.* 401$' "$(asked 21311 "${tokens["ours-old"]}" /v3/auth/user/list '{}')"
 
 step "nobody gets around it"
 store() { rsctl --endpoints 127.0.0.1:21311 --command-timeout 20s "$@" 2>&1; }
@@ -160,13 +160,13 @@ expect "the membership" 'user name is empty' "$(store member remove 1234)"
 expect "the view of keys" '"errorCode":110' "$(curl -s http://127.0.0.1:21321/v2/keys/)"
 
 step "a restart, and a snapshot"
-tokens[ours-root]=$(token 21311 root)
+tokens["ours-root"]=$(token 21311 root)
 store --user root:root snapshot save "$work/saved" >/dev/null || fail "snapshot save"
 kill -9 "${pids[1]}"
 wait "${pids[1]}" 2>/dev/null
 member 1 1
 until_true 20 "the member is back" ready 1
-expect "the token goes on" 'dora.*none.*root.* 200$' "$(asked 21311 "${tokens[ours-root]}" /v3/auth/user/list '{}')"
+expect "the token goes on" 'dora.*none.*root.* 200$' "$(asked 21311 "${tokens["ours-root"]}" /v3/auth/user/list '{}')"
 [ "$(formats)" = 3 ] || fail "formats $(formats)"
 kill "${pids[1]}"
 wait "${pids[1]}"

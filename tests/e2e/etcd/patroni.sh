@@ -20,6 +20,7 @@ unpacked=(env -C "$work/pg" LC_ALL=C.UTF-8 "PYTHONPATH=$root/usr/lib/python3/dis
 
 # PostgreSQL outlives its Patroni, and must have ended before its folder goes.
 postmaster() { head -n 1 "$work/pg/$1/postmaster.pid" 2>/dev/null; } # node
+
 end_node() { # node: as when its machine stops; nothing is handed over
     local server
     [ -z "${nodes[$1]:-}" ] || { kill -9 "${nodes[$1]}" && wait "${nodes[$1]}"; } 2>/dev/null
@@ -62,7 +63,8 @@ YAML
 }
 patronictl() { timeout 60 "${unpacked[@]}" /usr/bin/python3 "$root/usr/bin/patronictl" -c "$work/pg/1.yaml" "$@" 2>&1; }
 sql() { timeout 30 "${unpacked[@]}" "$pg_bin/psql" -XAt -h 127.0.0.1 -p "2613$1" -U postgres -c "$2" 2>&1; } # node, statement
-is() { curl -fs -m 2 "http://127.0.0.1:2614$1/$2"; } # node, what a load balancer would ask for
+# node, what a load balancer would ask for
+is() { curl -fs -m 2 "http://127.0.0.1:2614$1/$2"; }
 add_rows() { expect "a commit on pg$1" '^INSERT 0 100$' "$(sql "$1" 'insert into rows select generate_series(1, 100)')"; }
 has_rows() { [ "$(sql "$1" 'select count(*) from rows')" = "$2" ]; }
 store() { timeout 20 etcdctl --endpoints 127.0.0.1:26111,127.0.0.1:26112,127.0.0.1:26113 "$@" 2>/dev/null; }

@@ -71,6 +71,7 @@ YAML
 }
 ask() { kubectl --server "https://$apiserver:6443" "$@" 2>&1; }
 says() { grep -F -- "$1" <<<"$(ask "${@:2}")"; } # text, arguments of kubectl
+
 reaches() { # a master's address, the source address that the pod must see
     apiserver=$1
     until_true 20 "$1 calls the webhook" says "the webhook saw $2" create secret generic large --from-file="$work/padding" --dry-run=server

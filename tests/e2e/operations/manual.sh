@@ -22,6 +22,7 @@ part() { # a command, to the next one, and the options of all
 }
 flags_in() { grep -oE -- '(^| |\[)--[a-z0-9-]+' | grep -oE -- '--[a-z0-9-]+' | sort -u; } # text on standard input
 table() { sed -n '/^Flags:$/,$s/^ *\(-., \)\?\(--[a-z0-9-]*\).*/\2/p' | sort -u; } # of flags, in help
+
 commands() { # program: those of its table, as completion gets them
     "$bin/$1" completion bash >"$dir/completion"
     bash --norc -c '. "$1"; COMP_WORDS=("$2" "") COMP_CWORD=1; "_$2"; echo "${COMPREPLY[@]}"' - "$dir/completion" "$1" | tr ' ' '\n' | grep -vx help
