@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs what is needed, from Debian; only the JavaScript client and linter come from npm, and Helm and CoreDNS from conda-forge.
+# Installs what is needed, from Debian; only the JavaScript client, linter and type checker come from npm, and Helm and CoreDNS from conda-forge.
 # Idempotent; with everything present it needs neither network nor root.
 #   deps.sh          the build, the product, and its tests, whose clients' libraries lie beside the system (deps_clients.sh)
 #   deps.sh run      the build and the product: `make up`
@@ -21,7 +21,7 @@ libyaml-dev zlib1g-dev libnftables-dev libldns-dev libnghttp2-dev libraft-dev li
 libre2-dev libarchive-dev libsystemd-dev libjemalloc-dev"
 run="crun skopeo umoci containernetworking-plugins haproxy iproute2 iptables nftables busybox-static \
 util-linux procps curl ca-certificates jq openssl tar gzip zstd tzdata dnsmasq-base"
-tests="ccache libgnutls28-dev etcd-client etcd-server python3-etcd3 chromium chromium-driver libcmocka-dev clang clang-format-19 clang-tidy libclang-rt-dev shellcheck black pyflakes3 git e2fsprogs xz-utils zsh dpkg-dev \
+tests="ccache libgnutls28-dev etcd-client etcd-server python3-etcd3 chromium chromium-driver libcmocka-dev clang clang-format-19 clang-tidy libclang-rt-dev shellcheck shfmt black pyflakes3 git e2fsprogs xz-utils zsh dpkg-dev \
 debootstrap man-db wireguard-tools wireguard-go dbus-daemon systemd python3 docker-registry \
 libmicrohttpd-dev libcurl4-openssl-dev" # the last two: for the released version, which tests/e2e/operations/mixed_versions.sh builds
 

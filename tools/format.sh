@@ -10,3 +10,7 @@ format '\.(c|cc|h)$' clang-format-19 -i
 format '\.m?js$' "$cache/node/node_modules/.bin/biome" format --write
 format '\.py$' black --quiet --line-length 120
 format '\.go$' "$cache/go/goroot/bin/gofmt" -w
+{
+    grep '\.bash$' <<<"$new" || true
+    grep -E '^(tests|tools|jepsen)/' <<<"$new" | xargs -r grep -lE '^#!.*\b(ba)?sh$' || true
+} | sort -u | xargs -r shfmt -ln bash -i 4 -w

@@ -87,9 +87,13 @@ tidy() { # pattern of names, compiler flags…
 }
 tidy '\.c$' -std=gnu17 -D_GNU_SOURCE
 tidy '\.cc$' -std=c++17
-{ of '\.bash$' && of '^(tests|tools|jepsen)/' | xargs -r grep -lE '^#!.*\b(ba)?sh$'; } | sort -u | run_tool shellcheck shellcheck -s bash -S warning -e SC2034,SC2154 -f gcc
+scripts=$({ of '\.bash$'; of '^(tests|tools|jepsen)/' | xargs -r grep -lE '^#!.*\b(ba)?sh$'; } | sort -u)
+run_tool shellcheck shellcheck -s bash -S warning -e SC2034,SC2154 -f gcc <<<"$scripts"
+run_tool "formatting: run make fmt" shfmt -ln bash -i 4 -d <<<"$scripts"
 cache=$(tools/deps_clients.sh folder)
 of '\.m?js$' | run_tool "biome: run make fmt" "$cache/node/node_modules/.bin/biome" ci --error-on-warnings --colors=off
+# The web UI's modules import each other, so a change of one checks them all.
+of '^apiserver/ui/.*\.js(on)?$' | sed -n '1s|.*|apiserver/ui|p' | run_tool "types of the web UI" "$cache/node/node_modules/.bin/tsc" --pretty false --project
 of '\.py$' | run_tool pyflakes pyflakes3
 of '\.py$' | run_tool "formatting: run make fmt" black --check --quiet --diff --line-length 120
 of '\.go$' | run_tool "formatting: run make fmt" sh -c '! "$0" -l "$@" 2>&1 | grep .' "$cache/go/goroot/bin/gofmt"

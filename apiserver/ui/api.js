@@ -1,5 +1,10 @@
 // The web UI's API client: the session, single requests, and lists that a watch keeps current. page.js and detail.js use it.
 
+/**
+ * @typedef {Record<string, any>} ApiObject a Kubernetes object, as parsed from JSON
+ * @typedef {{put(object: ApiObject): void, remove(object: ApiObject): void, keep(uids: Set<string>): void, state(error: ApiError | null): void}} Sink
+ */
+
 const root = new URL('..', location.href); // works behind a proxy that adds a path prefix
 const PAGE = 500; // objects in one page of a list
 const SILENCE_MS = 150000; // bookmarks come once a minute: a watch without them is dead
@@ -8,6 +13,7 @@ let token = sessionStorage.getItem('keelson.token') ?? '';
 
 export const session = {
   expired: () => {}, // set by page.js; called when the token becomes invalid
+  /** @param {string} text */
   enter(text) {
     token = text;
     if (text) sessionStorage.setItem('keelson.token', text);
@@ -16,12 +22,17 @@ export const session = {
 };
 
 export class ApiError extends Error {
+  /**
+   * @param {number} status
+   * @param {string} message
+   */
   constructor(status, message) {
     super(message);
     this.status = status;
   }
 }
 
+/** @param {Response} answer */
 async function refusal(answer) {
   const text = await answer.text();
   let message = text.trim() || answer.statusText;
@@ -34,7 +45,12 @@ async function refusal(answer) {
   return new ApiError(answer.status, message);
 }
 
+/**
+ * @param {string} path
+ * @param {RequestInit} options
+ */
 export async function request(path, options = {}) {
+  /** @type {Record<string, any>} */
   const headers = { Accept: 'application/json', ...options.headers };
   if (token) headers.Authorization = `Bearer ${token}`;
   let answer;
@@ -47,6 +63,10 @@ export async function request(path, options = {}) {
   return answer;
 }
 
+/**
+ * @param {string} path
+ * @param {RequestInit} [options]
+ */
 export const get = async (path, options) => (await request(path, options)).json();
 
 // Returns the user's name, or null if no user is signed in.
@@ -66,8 +86,10 @@ export async function whoAmI() {
   }
 }
 
+/** @param {string} text */
 const base64url = text => btoa(text).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
 
+/** @param {number} ms */
 const pause = ms => new Promise(resolve => setTimeout(resolve, ms));
 
 // Lists `path`, then watches it until stop(). It calls these functions of the sink:
@@ -75,8 +97,18 @@ const pause = ms => new Promise(resolve => setTimeout(resolve, ms));
 //   state(error): null when the list is complete and the watch is open
 // Watches use WebSockets, because a browser opens only six HTTP connections to a server.
 export class Follow {
+  /**
+   * @param {string} path
+   * @param {Record<string, string>} query
+   * @param {Sink} sink
+   */
   constructor(path, query, sink) {
-    Object.assign(this, { path, query, sink, revision: '', stopped: false, heard: Date.now() });
+    this.path = path;
+    this.query = query;
+    this.sink = sink;
+    this.revision = '';
+    this.stopped = false;
+    this.heard = Date.now();
     this.run();
   }
 
@@ -107,7 +139,7 @@ export class Follow {
       revision;
     this.abort = new AbortController();
     do {
-      const query = new URLSearchParams({ ...this.query, limit: PAGE, ...(next && { continue: next }) });
+      const query = new URLSearchParams({ ...this.query, limit: String(PAGE), ...(next && { continue: next }) });
       const page = await get(`${this.path}?${query}`, { signal: this.abort.signal });
       for (const object of page.items ?? []) {
         seen.add(object.metadata.uid);
@@ -123,7 +155,7 @@ export class Follow {
 
   // Resolves when the watch closes: true if it had opened.
   watch() {
-    const query = new URLSearchParams({ ...this.query, watch: 1, allowWatchBookmarks: true, resourceVersion: this.revision });
+    const query = new URLSearchParams({ ...this.query, watch: '1', allowWatchBookmarks: 'true', resourceVersion: this.revision });
     const url = new URL(`${this.path}?${query}`, root);
     url.protocol = url.protocol.replace('http', 'ws');
     const bearer = token ? [`base64url.bearer.authorization.k8s.io.${base64url(token)}`] : [];
@@ -158,7 +190,7 @@ export class Follow {
 
   // Browsers do not report why a WebSocket failed to open. A short list request gets the same error.
   async refused() {
-    await get(`${this.path}?${new URLSearchParams({ ...this.query, limit: 1 })}`);
+    await get(`${this.path}?${new URLSearchParams({ ...this.query, limit: '1' })}`);
     return new ApiError(410, 'The watch could not be started.');
   }
 }

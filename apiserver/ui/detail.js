@@ -4,12 +4,28 @@ import { Follow, get, request } from './api.js';
 import { age, h, set } from './dom.js';
 import { containers, decision, event, pod as podRow } from './kinds.js';
 
+/**
+ * @import {ApiObject} from './api.js'
+ * @import {Child} from './dom.js'
+ * @import {Container, Row} from './kinds.js'
+ * @typedef {{object: ApiObject, row: Row}} PodEvent
+ */
+
 const LINES_MAX = 5000; // log lines that the panel keeps
 const LINES_FIRST = 1000;
 const AGAIN_MS = 1000;
 
+/**
+ * @param {string} namespace
+ * @param {string} rest
+ */
 const path = (namespace, rest) => `api/v1/namespaces/${encodeURIComponent(namespace)}/${rest}`;
+/**
+ * @param {string} title
+ * @param {...Child} children
+ */
 const section = (title, ...children) => h('section', null, h('h3', null, title), children);
+/** @param {string[][]} pairs */
 const facts = pairs =>
   h(
     'dl',
@@ -17,6 +33,14 @@ const facts = pairs =>
     pairs.filter(([, value]) => value !== '' && value !== undefined).map(([name, value]) => [h('dt', null, name), h('dd', null, value)]),
   );
 
+/** @param {string} text */
+const lineCount = text => text.split('\n').length - 1;
+
+/**
+ * @param {string} title
+ * @param {string} sub
+ * @param {string} [level]
+ */
 function head(title, sub, level) {
   const close = () => dispatchEvent(new Event('detail-close'));
   return h(
@@ -29,8 +53,15 @@ function head(title, sub, level) {
 
 // Follows a container's log until stop().
 class Log {
+  /**
+   * @param {string} namespace
+   * @param {string} name
+   * @param {Container[]} list
+   */
   constructor(namespace, name, list) {
-    Object.assign(this, { namespace, name, lines: 0 });
+    this.namespace = namespace;
+    this.name = name;
+    this.lines = 0;
     this.text = h('pre', { class: 'log', tabindex: 0 });
     this.note = h('p', { class: 'hint', role: 'status' });
     this.choice = h(
@@ -53,7 +84,7 @@ class Log {
     this.text.replaceChildren();
     this.lines = 0;
     set(this.note, 'Loading …');
-    const query = new URLSearchParams({ container: this.choice.value, tailLines: LINES_FIRST });
+    const query = new URLSearchParams({ container: this.choice.value, tailLines: String(LINES_FIRST) });
     query.set(this.previous.checked ? 'previous' : 'follow', 'true');
     try {
       const answer = await request(path(this.namespace, `pods/${encodeURIComponent(this.name)}/log?${query}`), { signal: abort.signal });
@@ -70,25 +101,30 @@ class Log {
   }
 
   // Appends a chunk as it arrived, and drops the oldest chunks beyond the line limit.
+  /** @param {string} text */
   add(text) {
     const pre = this.text,
       atEnd = pre.scrollHeight - pre.scrollTop - pre.clientHeight < 30;
     const piece = document.createTextNode(text);
-    piece.lines = text.split('\n').length - 1;
-    this.lines += piece.lines;
+    this.lines += lineCount(text);
     pre.append(piece);
     while (this.lines > LINES_MAX && pre.firstChild !== piece) {
-      this.lines -= pre.firstChild.lines;
+      this.lines -= lineCount(pre.firstChild.textContent);
       pre.firstChild.remove();
     }
     if (atEnd) pre.scrollTop = pre.scrollHeight;
   }
 }
 
+/**
+ * @param {PodEvent[]} events
+ * @param {string} reason
+ */
 const newest = (events, reason) => events.filter(e => e.row.reason === reason).sort((a, b) => b.row.time - a.row.time)[0];
 
 // Returns a function that gives an event's decision as text. It requests each version once and calls `arrived` with the response.
 // A user who may not list Nodes and all pods gets none, and sees the event's message.
+/** @param {() => void} arrived */
 function decisionReader(arrived) {
   let last = {};
   return ({ metadata: { namespace, name, uid, resourceVersion, annotations } }) => {
@@ -116,6 +152,11 @@ function decisionReader(arrived) {
 }
 
 // Why a pod is not running: the scheduler's decision, or what its containers wait for.
+/**
+ * @param {ApiObject} object
+ * @param {PodEvent[]} events
+ * @param {(event: ApiObject) => string | null} readDecision
+ */
 function why(object, events, readDecision) {
   const row = podRow(object),
     told = !object.spec.nodeName && newest(events, 'FailedScheduling');
@@ -167,6 +208,7 @@ function why(object, events, readDecision) {
   );
 }
 
+/** @param {ApiObject} object */
 function containerList(object) {
   return section(
     'Containers',
@@ -194,6 +236,7 @@ function containerList(object) {
   );
 }
 
+/** @param {PodEvent[]} events */
 const eventList = events =>
   section(
     'Events',
@@ -218,6 +261,11 @@ const eventList = events =>
   );
 
 // Shows a pod in `place` and keeps it current. Returns a function that stops the updates.
+/**
+ * @param {HTMLElement} place
+ * @param {string} namespace
+ * @param {string} name
+ */
 export function showPod(place, namespace, name) {
   const events = new Map();
   const upper = h('div'),
@@ -260,6 +308,7 @@ export function showPod(place, namespace, name) {
   };
   const readDecision = decisionReader(soon);
 
+  /** @param {ApiObject} fresh */
   const take = fresh => {
     const other = object?.metadata.uid !== fresh.metadata.uid;
     const began = !object?.status?.containerStatuses && fresh.status?.containerStatuses;
@@ -319,6 +368,11 @@ export function showPod(place, namespace, name) {
   };
 }
 
+/**
+ * @param {HTMLElement} place
+ * @param {string} namespace
+ * @param {string} name
+ */
 export function showEvent(place, namespace, name) {
   place.replaceChildren(head('Event', 'Loading …'));
   get(path(namespace, `events/${encodeURIComponent(name)}`)).then(

@@ -1,6 +1,13 @@
 // Pure functions that reduce an API object to its row in a list, so that page.js need not keep the object.
 
+/**
+ * @import {ApiObject} from './api.js'
+ * @typedef {Record<string, any>} Row one line of a list; its members depend on the kind
+ * @typedef {ReturnType<typeof containers>[number]} Container
+ */
+
 // 1500m, 2Ki, 3G, 12e3 …
+/** @param {string} text */
 export function quantity(text) {
   const [, number, unit] = /^([-+\d.]+(?:[eE][-+]?\d+)?)([a-zA-Z]*)$/.exec(text ?? '') ?? [, '0', ''];
   const decimal = { n: 1e-9, u: 1e-6, m: 1e-3, '': 1, k: 1e3, M: 1e6, G: 1e9, T: 1e12, P: 1e15, E: 1e18 };
@@ -8,6 +15,11 @@ export function quantity(text) {
   return Number(number) * (decimal[unit] ?? binary[unit] ?? 1);
 }
 
+/**
+ * @param {ApiObject} o
+ * @param {Record<string, any>} more
+ * @returns {Row}
+ */
 const common = (o, more) => ({
   key: `${o.metadata.namespace ?? ''}/${o.metadata.name}`,
   uid: o.metadata.uid,
@@ -17,11 +29,21 @@ const common = (o, more) => ({
   ...more,
 });
 
+/**
+ * @param {ApiObject} o
+ * @param {string} type
+ */
 const condition = (o, type) => o.status?.conditions?.find(c => c.type === type);
 
 // Returns the containers with their current state: {name, init, state, reason, message, restarts, ready}.
+/** @param {ApiObject} pod */
 export function containers(pod) {
   const sidecars = new Set((pod.spec.initContainers ?? []).filter(c => c.restartPolicy === 'Always').map(c => c.name));
+  /**
+   * @param {any[]} list
+   * @param {any[]} specs
+   * @param {boolean} init
+   */
   const read = (list, specs, init) =>
     (specs ?? []).map(spec => {
       const status = list?.find(s => s.name === spec.name) ?? {};
@@ -42,10 +64,16 @@ export function containers(pod) {
   return [...read(pod.status?.initContainerStatuses, pod.spec.initContainers, true), ...read(pod.status?.containerStatuses, pod.spec.containers, false)];
 }
 
+/** @param {Container} c */
 const ended = c => c.state === 'terminated';
+/** @param {Container} c */
 const named = c => c.reason || (ended(c) ? `ExitCode:${c.code}` : '');
 
 // The text of kubectl's column STATUS.
+/**
+ * @param {ApiObject} pod
+ * @param {Container[]} all
+ */
 function podStatus(pod, all) {
   const phase = pod.status?.reason || pod.status?.phase || 'Unknown';
   if (pod.metadata.deletionTimestamp) return phase === 'NodeLost' ? 'Unknown' : 'Terminating';
@@ -62,6 +90,7 @@ function podStatus(pod, all) {
   return phase === 'Running' && condition(pod, 'Ready')?.status === 'False' ? 'NotReady' : phase;
 }
 
+/** @param {string} status */
 function podLevel(status) {
   if (status === 'Running') return 'good';
   if (status === 'Completed') return 'over';
@@ -69,6 +98,7 @@ function podLevel(status) {
   return 'bad';
 }
 
+/** @param {ApiObject} o */
 export function pod(o) {
   const all = containers(o),
     main = all.filter(c => !c.init),
@@ -85,6 +115,7 @@ export function pod(o) {
   });
 }
 
+/** @param {ApiObject} o */
 export function node(o) {
   const trouble = (o.status?.conditions ?? []).filter(c => c.type !== 'Ready' && c.status === 'True').map(c => c.type);
   const ready = condition(o, 'Ready')?.status === 'True';
@@ -107,6 +138,7 @@ export function node(o) {
 }
 
 // A workload's current and desired number of pods.
+/** @type {Record<string, (o: ApiObject) => [number, number]>} */
 const counts = {
   Deployment: o => [o.status?.availableReplicas ?? 0, o.spec.replicas ?? 1],
   StatefulSet: o => [o.status?.readyReplicas ?? 0, o.spec.replicas ?? 1],
@@ -116,6 +148,12 @@ const counts = {
   CronJob: o => [o.status?.active?.length ?? 0, 0],
 };
 
+/**
+ * @param {string} kind
+ * @param {ApiObject} o
+ * @param {number} have
+ * @param {number} want
+ */
 function workloadStatus(kind, o, have, want) {
   const failed = condition(o, 'Failed') ?? condition(o, 'ReplicaFailure');
   const progress = condition(o, 'Progressing');
@@ -129,6 +167,10 @@ function workloadStatus(kind, o, have, want) {
 }
 
 // Returns null for a workload with an owner, which is shown instead.
+/**
+ * @param {string} kind
+ * @param {ApiObject} o
+ */
 export function workload(kind, o) {
   if (kind === 'ReplicaSet' && o.metadata.ownerReferences?.some(r => r.controller)) return null;
   const [have, want] = counts[kind](o);
@@ -138,6 +180,7 @@ export function workload(kind, o) {
   return row;
 }
 
+/** @param {ApiObject} o */
 export function event(o) {
   const about = o.involvedObject ?? {},
     count = o.series?.count ?? o.count ?? 1;
@@ -156,8 +199,11 @@ export function event(o) {
 }
 
 // The scheduler's decision (docs/reference/api.md), from its JSON text; null: unreadable. Any user who may write events may have written it.
+/** @param {string | null} text */
 export function decision(text) {
+  /** @param {unknown} value */
   const list = value => (Array.isArray(value) ? value : []);
+  /** @param {unknown} value */
   const words = value => (typeof value === 'string' || typeof value === 'number' ? String(value) : '');
   let d;
   try {

@@ -5,20 +5,45 @@ import { age, bytes, h, meter, Rows, set } from './dom.js';
 import { showEvent, showPod } from './detail.js';
 import { event, node, pod, quantity, workload } from './kinds.js';
 
+/**
+ * @import {ApiError, ApiObject} from './api.js'
+ * @import {Child} from './dom.js'
+ * @import {Row} from './kinds.js'
+ * @typedef {(object: ApiObject) => Row | null} RowReader
+ * @typedef {{store: Store, list(): Row[], sorts: [string, (row: Row) => boolean][], rows: Rows, extra?: Node}} ListParts
+ */
+
+/** @param {string} id */
 const $ = id => document.getElementById(id);
+/** @param {'namespace' | 'token'} id */
+const input = id => /** @type {HTMLInputElement} */ ($(id));
 const MEMBERS_MS = 3000;
 const USAGE_MS = 15000;
 const USAGE_LARGE_MS = 60000; // each request queries every node
 
+/** @param {ApiError} e */
 const reason = e => (e.status === 403 ? 'You do not have permission to list these.' : e.message);
 
 // --- watched lists ---
 
 // Objects of one or more paths, as rows. `changed` is called after every change.
 class Store {
+  /**
+   * @param {RowReader | null} read
+   * @param {() => void} changed
+   */
   constructor(read, changed) {
-    Object.assign(this, { read, changed, rows: new Map(), sources: new Map(), error: null });
+    this.read = read;
+    this.changed = changed;
+    /** @type {Map<string, Row>} */
+    this.rows = new Map();
+    this.sources = new Map();
   }
+  /**
+   * @param {string} path
+   * @param {Record<string, string>} query
+   * @param {RowReader} read
+   */
   add(path, query = {}, read = this.read) {
     if (this.sources.has(path)) return;
     const source = { live: false, error: null };
@@ -113,7 +138,11 @@ const pods = new Store(pod, changed),
   events = new Store(event, changed);
 const namespaces = new Store(o => ({ uid: o.metadata.uid, name: o.metadata.name }), changed);
 
-const scope = () => $('namespace').value.trim();
+const scope = () => input('namespace').value.trim();
+/**
+ * @param {string} api
+ * @param {string} plural
+ */
 const within = (api, plural) => (scope() ? `${api}/namespaces/${encodeURIComponent(scope())}/${plural}` : `${api}/${plural}`);
 
 function followEvents() {
@@ -139,6 +168,10 @@ function followWorkloads() {
 
 // --- polling, while the tab is visible ---
 
+/**
+ * @param {() => Promise<void>} task
+ * @param {() => number} ms
+ */
 async function again(task, ms) {
   for (;;) {
     if (user && !document.hidden) await task();
@@ -170,14 +203,31 @@ async function askUsage() {
 
 // --- views ---
 
+/**
+ * @param {Row[]} list
+ * @param {(row: Row) => boolean} test
+ */
 const count = (list, test) => list.reduce((n, row) => n + (test(row) ? 1 : 0), 0);
+/** @param {Row} row */
 const matches = row =>
   !filter || [row.name, row.key, row.node, row.status, row.reason, row.about, row.message, row.kind].some(text => text?.toLowerCase().includes(filter));
 
+/**
+ * @param {string} title
+ * @param {string} value
+ * @param {string} sub
+ * @param {string} level
+ * @param {string} [href]
+ */
 const card = (title, value, sub, level, href) =>
   h(href ? 'a' : 'div', { class: `card ${level}`, href }, h('h3', null, title), h('strong', null, value), h('p', null, sub));
 
+/** @param {...(string | false)} parts */
 const joined = (...parts) => parts.filter(Boolean).join(' · ');
+/**
+ * @param {number} n
+ * @param {string} what
+ */
 const said = (n, what) => n > 0 && `${n.toLocaleString('en')} ${what}`;
 
 function memberTable() {
@@ -222,12 +272,22 @@ function memberTable() {
   );
 }
 
+/** @param {Row} row */
 const podLink = row => `#/pods/${encodeURIComponent(row.namespace)}/${encodeURIComponent(row.name)}`;
+/** @param {Row} row */
 const eventLink = row =>
   row.pod
     ? `#/pods/${encodeURIComponent(row.namespace)}/${encodeURIComponent(row.pod)}`
     : `#/events/${encodeURIComponent(row.namespace)}/${encodeURIComponent(row.name)}`;
 
+/**
+ * @param {string} title
+ * @param {Row[]} list
+ * @param {(row: Row) => string} link
+ * @param {(row: Row) => string} text
+ * @param {Child} more
+ * @param {string} nothing
+ */
 function brief(title, list, link, text, more, nothing) {
   return h(
     'section',
@@ -244,7 +304,9 @@ function brief(title, list, link, text, more, nothing) {
   );
 }
 
+/** @param {Row[]} list */
 function clusterUse(list) {
+  /** @param {string} key */
   const sum = key => list.reduce((n, row) => n + row[key], 0);
   let cpu = 0,
     memory = 0;
@@ -344,6 +406,7 @@ const overview = {
   },
 };
 
+/** @param {Row} row */
 function withUse(row) {
   const used = usage.get(row.name);
   if (used && row.used?.from !== used) row.used = { from: used, cpu: quantity(used.cpu), memory: quantity(used.memory) };
@@ -351,6 +414,10 @@ function withUse(row) {
 }
 
 // A list with a text filter, and chips that count and select each state.
+/**
+ * @param {string} title
+ * @param {() => ListParts} make
+ */
 const listView = (title, make) => ({
   title,
   begin() {
@@ -396,8 +463,10 @@ const listView = (title, make) => ({
 });
 
 // web-2 comes before web-10.
+/** @param {Row} row */
 const inOrder = row => row.name.replace(/\d+/g, digits => digits.padStart(9, '0'));
 const ageColumn = { name: 'age', title: 'Age', text: (row, now) => age(row.created, now), by: row => -row.created };
+/** @param {Row} row */
 const where = row => row.namespace;
 
 const podList = listView('Pods', () => ({
@@ -425,6 +494,10 @@ const podList = listView('Pods', () => ({
   }),
 }));
 
+/**
+ * @param {string} key
+ * @param {(row: Row) => string} print
+ */
 const use = (key, print) => row => (row.used ? meter(row.used[key], row[key], print(row)) : '');
 
 const nodeList = listView('Nodes', () => ({
@@ -525,7 +598,7 @@ const views = { overview, nodes: nodeList, workloads: workloadList, pods: podLis
 function goHome() {
   const [, home] = /^system:serviceaccount:([^:]+):/.exec(user) ?? [];
   if (!home || scope() || pods.trouble?.status !== 403) return;
-  $('namespace').value = home;
+  input('namespace').value = home;
   follow();
 }
 
@@ -563,7 +636,7 @@ function go() {
     followWorkloads();
     scrollTo(0, 0);
   }
-  for (const tab of $('tabs').children)
+  for (const tab of $('tabs').querySelectorAll('a'))
     tab.setAttribute('aria-current', tab.dataset.view === name || (!views[name] && tab.dataset.view === 'overview') ? 'page' : 'false');
   const wanted = object ? place : '';
   if (wanted !== detailOf) {
@@ -580,6 +653,7 @@ function go() {
 
 // --- signing in ---
 
+/** @param {string} reason */
 function leave(reason) {
   for (const store of [pods, nodes, workloads, events, namespaces]) store.clear();
   closeDetail?.();
@@ -592,7 +666,7 @@ function leave(reason) {
   $('enter').hidden = false;
   document.body.classList.remove('with-detail');
   set($('why-enter'), reason);
-  $('token').value = $('namespace').value = '';
+  input('token').value = input('namespace').value = '';
   $('token').focus();
 }
 
@@ -619,7 +693,7 @@ async function enter() {
 $('tabs').append(...Object.entries(views).map(([name, v]) => h('a', { href: `#/${name === 'overview' ? '' : name}`, 'data-view': name }, v.title)));
 $('enter').addEventListener('submit', e => {
   e.preventDefault();
-  session.enter($('token').value.trim());
+  session.enter(input('token').value.trim());
   enter();
 });
 $('leave').addEventListener('click', () => leave('You have signed out.'));
