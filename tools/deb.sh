@@ -3,11 +3,17 @@
 # that one of them lacks, or has under another name, are shipped next to the programs, which search there first (RPATH in the Makefile).
 #   tools/deb.sh BIN IMAGES VERSION DIR
 set -euo pipefail
-[ $# = 4 ] || { echo "usage: tools/deb.sh BIN IMAGES VERSION DIR" >&2; exit 2; }
+[ $# = 4 ] || {
+    echo "usage: tools/deb.sh BIN IMAGES VERSION DIR" >&2
+    exit 2
+}
 here=$(cd "$(dirname "$0")" && pwd)
 bin=$1 images=$2 version=$3 folder=$4
 for program in dpkg-deb dpkg-shlibdeps; do
-    command -v "$program" >/dev/null || { echo "deb: $program is missing: install dpkg-dev" >&2; exit 1; }
+    command -v "$program" >/dev/null || {
+        echo "deb: $program is missing: install dpkg-dev" >&2
+        exit 1
+    }
 done
 # Packages that the programs run, for containers, images, pod networks and host ports, addresses and routes, and sysctl.
 runs="crun, skopeo, curl, libarchive13 | libarchive13t64, zstd, containernetworking-plugins, iptables, iproute2, procps, ca-certificates"
@@ -27,7 +33,10 @@ while read -r library; do
     cp "/usr/share/doc/$package/copyright" "$doc/copyright.$package"
     exclude+=("-x$package")
 done < <(find "$lib" -maxdepth 1 -type f -exec ldd {} + | awk '$1 ~ /^lib(raft|yyjson|re2|llhttp)\.so/ {print $3}' | sort -u)
-[ "${#exclude[@]}" = 4 ] || { echo "deb: libraft, libyyjson, libre2 and libllhttp must be next to the programs, but found: ${exclude[*]}" >&2; exit 1; }
+[ "${#exclude[@]}" = 4 ] || {
+    echo "deb: libraft, libyyjson, libre2 and libllhttp must be next to the programs, but found: ${exclude[*]}" >&2
+    exit 1
+}
 
 mkdir "$work/debian" "$root/DEBIAN"
 printf 'Source: keelson\n\nPackage: keelson\nArchitecture: any\n' >"$work/debian/control"

@@ -20,8 +20,10 @@ add_suites() {
     uri=$("$here/debian_mirror.sh") || { echo "deps: apt has no Debian mirror for $VERSION_CODENAME: add one to its sources" >&2 && exit 1; }
     # apt refuses a suite that is listed twice with different keys, and Debian's cloud images list the backports.
     for suite in bookworm-backports trixie; do
-        [ -n "$(apt-get indextargets 'Identifier: Packages' 'Origin: Debian' "Codename: $suite" 'Component: main'
-            apt-get indextargets 'Identifier: Packages' 'Origin: Debian Backports' "Codename: $suite" 'Component: main')" ] || suites+=" $suite"
+        [ -n "$(
+            apt-get indextargets 'Identifier: Packages' 'Origin: Debian' "Codename: $suite" 'Component: main'
+            apt-get indextargets 'Identifier: Packages' 'Origin: Debian Backports' "Codename: $suite" 'Component: main'
+        )" ] || suites+=" $suite"
     done
     cat >/etc/apt/preferences.d/keelson <<PINS
 Package: *

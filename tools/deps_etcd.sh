@@ -18,7 +18,11 @@ fresh=$(mktemp -d "$folder.XXXXXX")
 trap 'rm -rf "$fresh"' EXIT
 chmod 755 "$fresh"
 (cd "$fresh" && apt-get -q download "etcd-server=$version" "etcd-client=$version") >"$fresh/log" 2>&1 ||
-    { cat "$fresh/log" >&2; echo "deps: etcd $version could not be downloaded" >&2; exit 1; }
+    {
+        cat "$fresh/log" >&2
+        echo "deps: etcd $version could not be downloaded" >&2
+        exit 1
+    }
 dpkg-deb --fsys-tarfile "$fresh"/etcd-server*.deb | tar -x -C "$fresh" --strip-components=3 ./usr/bin/etcd
 dpkg-deb --fsys-tarfile "$fresh"/etcd-client*.deb | tar -x -C "$fresh" --strip-components=3 ./usr/bin/etcdctl
 rm -rf "$fresh"/*.deb "$fresh/log" "$folder"

@@ -20,7 +20,10 @@ trap 'rm -rf "$fresh"' EXIT
 for one in $programs; do
     IFS='=' read -r name package version <<<"$one"
     [ ! -x "$folder/$name-$version" ] || continue
-    command -v micromamba >/dev/null || { echo "deps: cannot download $name without micromamba: make check-all needs it"; exit 0; }
+    command -v micromamba >/dev/null || {
+        echo "deps: cannot download $name without micromamba: make check-all needs it"
+        exit 0
+    }
     fresh=$(mktemp -d "$folder/new.XXXXXX")
     if ! micromamba create -y -p "$fresh/one" -c conda-forge "kubernetes-$package=$version" >"$fresh/log" 2>&1; then
         cat "$fresh/log" >&2

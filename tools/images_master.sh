@@ -3,7 +3,10 @@
 # pods. Does little if the image already exists.
 #   tools/images_master.sh PROGRAMS DIR
 set -euo pipefail
-[ $# = 2 ] || { echo "usage: tools/images_master.sh PROGRAMS DIR" >&2; exit 2; }
+[ $# = 2 ] || {
+    echo "usage: tools/images_master.sh PROGRAMS DIR" >&2
+    exit 2
+}
 here=$(cd "$(dirname "$0")" && pwd)
 programs=$(cd "$1" && pwd)
 dir=$(cd "$2" && pwd)

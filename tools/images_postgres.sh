@@ -4,7 +4,10 @@
 #   tools/images_postgres.sh DIR
 # The container runs as any user; its database is in /data, created at the first start, with the password POSTGRES_PASSWORD.
 set -euo pipefail
-[ $# = 1 ] || { echo "usage: tools/images_postgres.sh DIR" >&2; exit 2; }
+[ $# = 1 ] || {
+    echo "usage: tools/images_postgres.sh DIR" >&2
+    exit 2
+}
 here=$(cd "$(dirname "$0")" && pwd)
 dir=$(cd "$1" && pwd)
 exec 9>"$dir.lock"
@@ -16,7 +19,10 @@ trap 'rm -rf "$work"' EXIT
 
 # The server's dependencies, except those that only its installation needs.
 package=$(apt-cache depends postgresql | awk '/^ *Depends: postgresql-[0-9]/ {print $2}')
-[ -n "$package" ] || { echo "images: apt cannot find the package postgresql" >&2; exit 1; }
+[ -n "$package" ] || {
+    echo "images: apt cannot find the package postgresql" >&2
+    exit 1
+}
 apt-cache depends --recurse --no-recommends --no-suggests --no-conflicts --no-breaks --no-replaces --no-enhances "$package" |
     awk -v first="$package" '
         BEGIN {split("perl perl-base debconf ucf adduser passwd sensible-utils ssl-cert postgresql-common " \
@@ -36,7 +42,10 @@ apt-cache depends --recurse --no-recommends --no-suggests --no-conflicts --no-br
 mkdir "$work/debs"
 # shellcheck disable=SC2046 # a list of names
 (cd "$work/debs" && apt-get download -o APT::Sandbox::User=root $(cat "$work/packages") >"$work/log" 2>&1) ||
-    { tail -n 3 "$work/log" >&2; exit 1; }
+    {
+        tail -n 3 "$work/log" >&2
+        exit 1
+    }
 
 cp -a "$dir" "$work/layout"
 jq '.manifests |= map(select(.annotations["org.opencontainers.image.ref.name"] == "keelson/demo:1")

@@ -8,10 +8,16 @@
 #   PREFIX/share                              manual pages, completion for bash and zsh
 #   tools/install.sh BIN IMAGES PREFIX [DESTDIR]          STRIP=1: without debug information
 set -euo pipefail
-[ $# -ge 3 ] || { echo "usage: tools/install.sh BIN IMAGES PREFIX [DESTDIR]" >&2; exit 2; }
+[ $# -ge 3 ] || {
+    echo "usage: tools/install.sh BIN IMAGES PREFIX [DESTDIR]" >&2
+    exit 2
+}
 here=$(cd "$(dirname "$0")" && pwd)
 bin=$1 images=$2 prefix=$3 root=${4:-}$3
-[[ $prefix == /* ]] || { echo "install: PREFIX=$prefix: must be an absolute path" >&2; exit 2; }
+[[ $prefix == /* ]] || {
+    echo "install: PREFIX=$prefix: must be an absolute path" >&2
+    exit 2
+}
 components="raftstore apiserver controllers scheduler nodeagent netproxy ingress"
 lib=$root/lib/keelson units=$root/lib/systemd/system man=$root/share/man completions=$root/share/bash-completion/completions
 zsh=$root/share/zsh/$([ "$prefix" = /usr ] && echo vendor-completions || echo site-functions)

@@ -2,7 +2,10 @@
 # Writes the manual page of a program from what it says of itself: --help, and "PROGRAM help COMMAND" for each command.
 #   tools/man.sh PROGRAM PAGE SECTION
 set -euo pipefail
-[ $# = 3 ] || { echo "usage: tools/man.sh PROGRAM PAGE SECTION" >&2; exit 2; }
+[ $# = 3 ] || {
+    echo "usage: tools/man.sh PROGRAM PAGE SECTION" >&2
+    exit 2
+}
 "$1" --help | awk -v program="$1" -v page="$2" -v section="$3" '
     function plain(text) { gsub(/\\/, "\\e", text); gsub(/-/, "\\-", text); sub(/^ +/, "", text); return "\\&" text "\n" }
     function bold(text) { sub(/\n$/, "", text); return "\\fB" text "\\fR\n" }

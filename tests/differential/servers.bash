@@ -1,8 +1,14 @@
 # Starts a real kube-apiserver and a keelson apiserver on loopback, each with a store of its own, and stops them on any exit.
 # Sourced in the repository's root. KUBERNETES selects the real one's version; without that program the script exits with 77.
 # shellcheck shell=bash
-die() { echo "differential: $*"; exit 1; }
-peer=$(tests/support/kube_apiserver.sh "${KUBERNETES:-}") || { echo "$peer"; exit 1; }
+die() {
+    echo "differential: $*"
+    exit 1
+}
+peer=$(tests/support/kube_apiserver.sh "${KUBERNETES:-}") || {
+    echo "$peer"
+    exit 1
+}
 bin=${KEELSON_BIN:-$PWD/build/release/bin}
 [ -x "$bin/apiserver" ] || die "build first: make"
 
@@ -45,7 +51,10 @@ start_servers() { # further flags of kube-apiserver…
     export REAL OURS
     for url in $REAL $OURS; do
         curl -ksS --retry 300 --retry-delay 0 --retry-max-time 90 --retry-all-errors -f -o /dev/null -H 'Authorization: Bearer admin' "$url/readyz" 2>/dev/null ||
-            { tail -n 5 "$work"/*.log; die "$url does not get ready"; }
+            {
+                tail -n 5 "$work"/*.log
+                die "$url does not get ready"
+            }
     done
 }
 
@@ -53,6 +62,9 @@ start_servers() { # further flags of kube-apiserver…
 compare_with() { # script, arguments…
     NODE_TLS_REJECT_UNAUTHORIZED=0 node --no-warnings "tests/differential/$1" "${@:2}"
     local status=$? pid
-    for pid in "${servers[@]}"; do kill -0 "$pid" 2>/dev/null || { tail -n 25 "$work"/*.log; die "a server has ended"; }; done
+    for pid in "${servers[@]}"; do kill -0 "$pid" 2>/dev/null || {
+        tail -n 25 "$work"/*.log
+        die "a server has ended"
+    }; done
     return "$status"
 }

@@ -6,13 +6,22 @@
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
 suite=${1:?usage: tests/machines/bare.sh bookworm|trixie}
-[ "$(id -u)" = 0 ] || { echo "this needs root"; exit 1; }
-mirror=$(tools/debian_mirror.sh url) || { echo "apt knows no Debian mirror here"; exit 1; }
+[ "$(id -u)" = 0 ] || {
+    echo "this needs root"
+    exit 1
+}
+mirror=$(tools/debian_mirror.sh url) || {
+    echo "apt knows no Debian mirror here"
+    exit 1
+}
 work=$(mktemp -d /var/tmp/keelson-bare-XXXXXX)
 root=${BARE_ROOT:-$work/root}
 trap 'rm -rf --one-file-system "$work"' EXIT
 trap 'exit 130' INT TERM
-fail() { echo "FAILED: $*"; exit 1; }
+fail() {
+    echo "FAILED: $*"
+    exit 1
+}
 
 # With a PID namespace, everything that the command started ends with it. Containers cannot start below a chroot, so it pivots.
 cat >"$work/enter" <<'ENTER'
@@ -44,7 +53,10 @@ root_make() {
     # How this machine reaches the registries: its resolver, CAs and npm settings.
     cp -L /etc/resolv.conf /etc/hosts "$root/etc/"
     cp -rL /usr/local/share/ca-certificates "$root/usr/local/share/" && inside update-ca-certificates >/dev/null || fail "CAs"
-    { cat ~/.npmrc 2>/dev/null; echo "cafile=/etc/ssl/certs/ca-certificates.crt"; } >"$root/root/.npmrc"
+    {
+        cat ~/.npmrc 2>/dev/null
+        echo "cafile=/etc/ssl/certs/ca-certificates.crt"
+    } >"$root/root/.npmrc"
 }
 
 [ -e "$root/etc/debian_version" ] || root_make

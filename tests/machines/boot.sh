@@ -7,11 +7,20 @@
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
 for program in linux.uml debootstrap mkfs.ext4 depmod kubectl; do
-    command -v "$program" >/dev/null || { echo "$program is missing: tools/deps.sh long installs it"; exit 1; }
+    command -v "$program" >/dev/null || {
+        echo "$program is missing: tools/deps.sh long installs it"
+        exit 1
+    }
 done
-[ "$(id -u)" = 0 ] || { echo "this needs root"; exit 1; }
+[ "$(id -u)" = 0 ] || {
+    echo "this needs root"
+    exit 1
+}
 mirror=$(tools/debian_mirror.sh url)
-[ -n "$mirror" ] || { echo "apt knows no Debian mirror here"; exit 1; }
+[ -n "$mirror" ] || {
+    echo "apt knows no Debian mirror here"
+    exit 1
+}
 work=$(mktemp -d /var/tmp/keelson-boot-XXXXXX)
 root=$work/root
 net=kboot-$$
@@ -24,7 +33,10 @@ trap cleanup EXIT
 trap 'exit 130' INT TERM
 fail() {
     echo "FAILED: $*"
-    [ ! -e "$work/log" ] || { grep -aE "^(its|answer|units|groups)" "$work/log"; tail -n 60 "$work/log"; }
+    [ ! -e "$work/log" ] || {
+        grep -aE "^(its|answer|units|groups)" "$work/log"
+        tail -n 60 "$work/log"
+    }
     exit 1
 }
 refuse() { ! grep -qE -- "$2" "$work/log" || fail "$1: did not want /$2/"; }

@@ -7,12 +7,24 @@
 # depends on the speed of the emulation. SHARE names a directory of this machine that the command can write to, at the same path.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
-[ $# -gt 0 ] || { sed -n '2,4s/^# //p' "$0" >&2; exit 2; }
+[ $# -gt 0 ] || {
+    sed -n '2,4s/^# //p' "$0" >&2
+    exit 2
+}
 for program in qemu-system-x86_64 cpio depmod busybox; do
-    command -v "$program" >/dev/null || { echo "$program is missing: tools/deps.sh long installs it"; exit 1; }
+    command -v "$program" >/dev/null || {
+        echo "$program is missing: tools/deps.sh long installs it"
+        exit 1
+    }
 done
-[ "$(id -u)" = 0 ] || { echo "this needs root"; exit 1; }
-[ "$(uname -m)" = x86_64 ] || { echo "this is for x86_64"; exit 1; }
+[ "$(id -u)" = 0 ] || {
+    echo "this needs root"
+    exit 1
+}
+[ "$(uname -m)" = x86_64 ] || {
+    echo "this is for x86_64"
+    exit 1
+}
 work=$(mktemp -d /var/tmp/keelson-kernel-XXXXXX)
 trap 'rm -rf "$work"' EXIT
 trap 'exit 130' INT TERM
@@ -20,7 +32,10 @@ trap 'exit 130' INT TERM
 kernel=$PWD/build/kernel
 package=$(apt-cache depends linux-image-amd64 | awk '/Depends: linux-image/ {print $2; exit}')
 if [ ! -e "$kernel/$package" ]; then
-    (cd "$work" && apt-get download -o APT::Sandbox::User=root "$package" >"$work/log" 2>&1) || { tail -n 3 "$work/log"; exit 1; }
+    (cd "$work" && apt-get download -o APT::Sandbox::User=root "$package" >"$work/log" 2>&1) || {
+        tail -n 3 "$work/log"
+        exit 1
+    }
     rm -rf "$kernel" && mkdir -p "$kernel" && dpkg-deb -x "$work"/linux-image-*.deb "$kernel" && touch "$kernel/$package" || exit 1
 fi
 release=$(basename "$kernel"/lib/modules/*)

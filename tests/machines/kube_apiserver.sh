@@ -4,7 +4,10 @@
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
 BASH_ARGV0=tests/machines/kube_apiserver.sh # lib.sh starts it again from here
-peer=$(tests/support/kube_apiserver.sh) || { echo "$peer"; exit 1; }
+peer=$(tests/support/kube_apiserver.sh) || {
+    echo "$peer"
+    exit 1
+}
 . tests/e2e/lib/lib.sh
 ids=(0 00000000000000f1 00000000000000f2 00000000000000f3)
 members=${ids[1]}=127.0.0.1:25401,${ids[2]}=127.0.0.1:25402,${ids[3]}=127.0.0.1:25403

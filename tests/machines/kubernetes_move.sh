@@ -4,7 +4,10 @@
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
 BASH_ARGV0=tests/machines/kubernetes_move.sh # lib.sh starts it again from here
-peer=$(tests/support/kube_apiserver.sh) || { echo "$peer"; exit 1; }
+peer=$(tests/support/kube_apiserver.sh) || {
+    echo "$peer"
+    exit 1
+}
 . tests/e2e/lib/lib.sh
 id=00000000000000f1
 openssl ecparam -name prime256v1 -genkey -noout -out "$work/accounts.key" && openssl ec -in "$work/accounts.key" -pubout -out "$work/accounts.pub" 2>/dev/null ||
@@ -57,7 +60,10 @@ exec 9>"$work/word"
 until_true 60 "it is up to date" grep -q "^Up to date at revision" "$work/import.log"
 ask POST $real/api/v1/namespaces/default/configmaps -d '{"kind":"ConfigMap","apiVersion":"v1","metadata":{"name":"late"},"data":{"a":"b"}}' -f >/dev/null || fail "no late object"
 ask DELETE $real/api/v1/namespaces/default/configmaps/x -f >/dev/null || fail "nothing is deleted"
-collections() { { requests | cut -d' ' -f1; echo /apis/example.com/v1/ws; } | sed 's,namespaces/default/,,' | sort -u; }
+collections() { {
+    requests | cut -d' ' -f1
+    echo /apis/example.com/v1/ws
+} | sed 's,namespaces/default/,,' | sort -u; }
 mkdir "$work/want"
 items() { # URL: each object under its name, but for those by which a kube-apiserver says that it lives
     ask GET "$1" | jq -S '[.items[] | select(.metadata.name | test("^(kubernetes|apiserver-.*)$") | not) | del(.kind, .apiVersion) |

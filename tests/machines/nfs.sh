@@ -5,9 +5,15 @@
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
 for program in linux.uml ganesha.nfsd mount.nfs insmod; do
-    command -v "$program" >/dev/null || { echo "$program is missing: tools/deps.sh long installs it"; exit 1; }
+    command -v "$program" >/dev/null || {
+        echo "$program is missing: tools/deps.sh long installs it"
+        exit 1
+    }
 done
-[ "$(id -u)" = 0 ] || { echo "this needs root"; exit 1; }
+[ "$(id -u)" = 0 ] || {
+    echo "this needs root"
+    exit 1
+}
 work=$(mktemp -d /var/tmp/keelson-nfs-XXXXXX)
 net=knfs-$$
 server=""

@@ -25,7 +25,10 @@ if [ -n "${IN_MACHINE:-}" ]; then
 fi
 
 for program in apparmor_parser mkfs.ext4 /lib/systemd/systemd; do
-    command -v "$program" >/dev/null || { echo "$program is missing: tools/deps.sh long installs it"; exit 1; }
+    command -v "$program" >/dev/null || {
+        echo "$program is missing: tools/deps.sh long installs it"
+        exit 1
+    }
 done
 work=$(mktemp -d /var/tmp/keelson-node-XXXXXX) || exit 1
 trap 'rm -rf "$work"' EXIT
@@ -34,7 +37,10 @@ variables=(IN_MACHINE=1)
 mkdir "$work/files"
 if [ "${1:-}" = pods ]; then
     # The machine has its own /root, where the kubelet usually is.
-    cp "${KUBELET:-$(tools/deps_kube.sh folder)/kubelet-1.34.3}" "$work/files/kubelet" || { echo "the kubelet is missing: tools/deps.sh long installs it"; exit 1; }
+    cp "${KUBELET:-$(tools/deps_kube.sh folder)/kubelet-1.34.3}" "$work/files/kubelet" || {
+        echo "the kubelet is missing: tools/deps.sh long installs it"
+        exit 1
+    }
     mkdir -p "${RESULTS:=$work/results}" && SHARE=$(realpath "$RESULTS") || exit 1
     export SHARE MEMORY=4G VIRTUAL_TIME=1 AT_MOST=${AT_MOST:-10000}
     tests/differential/node --prepare || exit

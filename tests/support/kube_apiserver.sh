@@ -7,8 +7,15 @@ cd "$(dirname "$0")/../.." || exit
 version=${1:-1.32.3}
 cache=$(tools/deps_clients.sh folder)/kubernetes-server-$version
 if [ ! -x "$cache/bin/kube-apiserver" ]; then
-    command -v micromamba >/dev/null || { echo "FAILED: no kube-apiserver $version in $cache, and no micromamba to bring it"; exit 1; }
+    command -v micromamba >/dev/null || {
+        echo "FAILED: no kube-apiserver $version in $cache, and no micromamba to bring it"
+        exit 1
+    }
     micromamba create -q -y -p "$cache" -c conda-forge "kubernetes-server=$version" etcd >/dev/null 2>&1 ||
-        { rm -rf "$cache"; echo "FAILED: conda-forge does not give kubernetes-server $version"; exit 1; }
+        {
+            rm -rf "$cache"
+            echo "FAILED: conda-forge does not give kubernetes-server $version"
+            exit 1
+        }
 fi
 echo "$cache/bin"

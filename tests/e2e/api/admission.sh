@@ -21,7 +21,10 @@ deployment web 3 >/dev/null || fail "deployment"
 until_true 10 "two of three pods" used pods 2
 expect "a third pod" 'pods "third" is forbidden: exceeded quota: q, requested: pods=1, used: pods=2, limited: pods=2' "$(pod third)"
 expect "a second deployment" 'exceeded quota: q, requested: count/deployments.apps=1, used: count/deployments.apps=1, limited: count/deployments.apps=1' "$(deployment more 1)"
-expect "the set's event" 'exceeded quota: q' "$(until_true 10 "event" sh -c "'$kubectl_program' get events | grep -q 'exceeded quota'"; kubectl get events)"
+expect "the set's event" 'exceeded quota: q' "$(
+    until_true 10 "event" sh -c "'$kubectl_program' get events | grep -q 'exceeded quota'"
+    kubectl get events
+)"
 kubectl delete deployment web >/dev/null || fail "delete"
 until_true 20 "all is given back" used pods 0
 expect "a pod in the free place" 'pod/third created' "$(pod third)"

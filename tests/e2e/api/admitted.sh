@@ -49,7 +49,11 @@ judge() { # table
     mine "$1" | jq -Rr --argjson here "$ours" "$rows"' | "(\($body)) as $body | {line: \($line), who: \($who | tojson), request: \($request | tojson), $body, expected: \($expected | tojson)}"
         | "(\(.)),"' >"$work/asked" || fail "the table"
     mine "$1" | jq -Rr --argjson here "$ours" "$rows"' | $expected | select(startswith("yes: ")) | "if $line == \($line) then \(.[5:]) else empty end,"' >"$work/held" || fail "the table"
-    { mine admission.jq; cat "$work/asked"; echo empty; } >"$work/asked.jq"
+    {
+        mine admission.jq
+        cat "$work/asked"
+        echo empty
+    } >"$work/asked.jq"
     { echo 'def held($line; $warnings): first(' && cat "$work/held" && echo 'true);' && cat; } >"$work/judge.jq" <<'JQ'
 [., $questions] | transpose | map(.[1] as {$line, $who, $request, $body, $expected} | .[0] as [$answer, $code, $headers]
     | ($headers.warning // []) as $warnings | ($expected | capture("^(?<word>yes|no|warn)( (?<code>[0-9]+))?(: (?<text>.*))?$")) as $e

@@ -42,7 +42,8 @@ PYTHON
 serve_https convert 0
 
 step "a definition"
-out=$(kubectl create -f - 2>&1 <<YAML
+out=$(
+    kubectl create -f - 2>&1 <<YAML
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata: {name: $crd}

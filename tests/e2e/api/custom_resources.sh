@@ -66,7 +66,8 @@ expect "a rule" 'spec: Invalid value: "object": more than the most' "$(kubectl p
 
 step "status, scale, columns, selectors and watches"
 # With a name instead of a selector, kubectl drops the watch's first event, which may be the change.
-kubectl get wd --field-selector metadata.name=a --watch -o jsonpath='{.spec.replicas}{"\n"}' >"$work/watch" & helpers+=($!)
+kubectl get wd --field-selector metadata.name=a --watch -o jsonpath='{.spec.replicas}{"\n"}' >"$work/watch" &
+helpers+=($!)
 until_true 10 "the watch's first line" grep -qx 1 "$work/watch"
 kubectl scale widget a --replicas 3 >/dev/null || fail "scale"
 until_true 10 "the watch tells it" grep -qx 3 "$work/watch"

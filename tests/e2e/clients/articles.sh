@@ -56,7 +56,8 @@ jq '(.manifests | map({key: .annotations["org.opencontainers.image.ref.name"], v
 step "a cluster, its parts and nodes"
 out=$(keelson up --masters 1 --nodes 2 --store-arguments --http-plain-keys 2>&1) || fail "keelson up: $out"
 network=$(grep -oE '172\.30\.[0-9]+' "$KUBECONFIG" | head -n 1)
-python3 tests/support/registry.py "$layout" "$network.254" "$work/registry.port" >"$work/registry.log" 2>&1 & helpers+=("$!")
+python3 tests/support/registry.py "$layout" "$network.254" "$work/registry.port" >"$work/registry.log" 2>&1 &
+helpers+=("$!")
 until_true 10 "the registry" test -s "$work/registry.port"
 registries "$network.254:$(cat "$work/registry.port")"
 until_true 20 "the default account" kubectl get serviceaccount default
@@ -70,7 +71,8 @@ answers '^POD +NODE$' kubectl get po -o custom-columns=POD:metadata.name,NODE:sp
 
 step "a first deployment"
 refuses 'unknown flag: --replicas' kubectl run httpd-app --image=httpd --replicas=2
-kubectl get po --watch --no-headers >"$work/watched" 2>&1 & helpers+=("$!")
+kubectl get po --watch --no-headers >"$work/watched" 2>&1 &
+helpers+=("$!")
 answers 'deployment.apps/httpd-app created' kubectl create deployment httpd-app --image=httpd --replicas=2
 until_true 60 "two run" running app=httpd-app 2
 until_true 10 "who watches saw it" grep -qE '^httpd-app-.* 1/1 +Running' "$work/watched"
@@ -92,7 +94,8 @@ answers '"key": ?"/registry/pods", ?"dir": ?true' nsenter -t "$store" -n curl -s
 step "the API by curl, as nobody and through kubectl proxy"
 server=$(kubectl config view --minify -o 'jsonpath={.clusters[0].cluster.server}')
 answers '"message": ?"forbidden: User \\"system:anonymous\\" cannot get path \\"/\\""' curl -sk "$server"
-"$kubectl_program" proxy --port 0 >"$work/proxy" 2>&1 & helpers+=("$!")
+"$kubectl_program" proxy --port 0 >"$work/proxy" 2>&1 &
+helpers+=("$!")
 until_true 10 "kubectl proxy" grep -q 'Starting to serve' "$work/proxy"
 proxy=$(grep -oE '127[0-9.:]+' "$work/proxy")
 kubectl create job batch-job --image=busybox >/dev/null || fail "a job"

@@ -4,7 +4,10 @@
 python_client=$(tools/deps_python_client.sh folder) # before the home directory changes
 . tests/clients/build.sh
 . tests/e2e/lib/lib.sh
-[ -d "$python_client/kubernetes" ] || { echo "the Python client is missing: run tools/deps_python_client.sh"; exit 1; }
+[ -d "$python_client/kubernetes" ] || {
+    echo "the Python client is missing: run tools/deps_python_client.sh"
+    exit 1
+}
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 
 step "up"

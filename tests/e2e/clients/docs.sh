@@ -16,8 +16,10 @@ awk -v blocks="$work/blocks" -v inline="$work/inline" '
         if (command ~ /^(keelson|rsctl|kubectl|etcdctl|make) /) print command >inline } }' README.md docs/*.md
 grep -v '^#' tests/cases/documented_commands | grep . >"$work/rows"
 sed 's/ => .*//' "$work/rows" >"$work/known"
-missing=$(grep -vxFf "$work/known" "$work/blocks"
-    awk 'NR == FNR { known[$0 " "]; next } { for (row in known) if (index(row, $0 " ") == 1) next; print }' "$work/known" "$work/inline")
+missing=$(
+    grep -vxFf "$work/known" "$work/blocks"
+    awk 'NR == FNR { known[$0 " "]; next } { for (row in known) if (index(row, $0 " ") == 1) next; print }' "$work/known" "$work/inline"
+)
 [ -z "$missing" ] || fail "these commands have no row: $missing"
 unused=$(cat "$work/blocks" "$work/inline" | grep -vxFf - "$work/known")
 [ -z "$unused" ] || fail "no page has these commands: $unused"

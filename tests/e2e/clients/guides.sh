@@ -15,8 +15,14 @@
 # check-all: api
 programs=$(tools/deps_kube.sh folder) # before the home becomes another
 . tests/e2e/lib/lib.sh
-[ -n "${KEELSON_GUIDES:-}" ] || { echo "no clones: KEELSON_GUIDES is not set"; exit 77; }
-[ -x "$programs/helm-4.2.0" ] || { echo "Helm is missing: make deps loads it where micromamba is"; exit 1; }
+[ -n "${KEELSON_GUIDES:-}" ] || {
+    echo "no clones: KEELSON_GUIDES is not set"
+    exit 77
+}
+[ -x "$programs/helm-4.2.0" ] || {
+    echo "Helm is missing: make deps loads it where micromamba is"
+    exit 1
+}
 [ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces)"
 table=$PWD/tests/cases/guides
 helm() { timeout 120 "$programs/helm-4.2.0" "$@" 2>&1; }
@@ -69,7 +75,10 @@ end_project() {
 begin_project() { # name, commit
     end_project
     name=$1 files=() releases=() begun=$SECONDS
-    if [ -n "$chosen" ] && [[ " $chosen " != *" $name "* ]]; then name=""; return; fi
+    if [ -n "$chosen" ] && [[ " $chosen " != *" $name "* ]]; then
+        name=""
+        return
+    fi
     if ! git -C "$KEELSON_GUIDES/$name" cat-file -e "$2" 2>/dev/null; then
         echo "  $name: there is no clone with commit $2"
         name=""
@@ -93,24 +102,28 @@ while read -r word rest; do
     [ -n "$name" ] || continue
     case $word in
     namespace)
-        kubectl create namespace "$rest" >/dev/null && kubectl config set-context --current --namespace="$rest" >/dev/null || fail "$name: $rest" ;;
+        kubectl create namespace "$rest" >/dev/null && kubectl config set-context --current --namespace="$rest" >/dev/null || fail "$name: $rest"
+        ;;
     apply)
         for one in "${words[@]}"; do
             take_out "$one"
             out=$(applied -f "$one") || fail "$name: $one: $(grep -v 'serverside-applied$' <<<"$out")"
             files+=(-f "$one")
         done
-        established ;;
+        established
+        ;;
     chart)
         take_out "${words[2]}"
         out=$(helm install "${words[0]}" "${words[2]}" -n "${words[1]}" --create-namespace --wait --timeout 90s "${words[@]:3}") || fail "$name: helm install: $out"
         releases=("${words[1]}/${words[0]}" "${releases[@]}")
-        established ;;
+        established
+        ;;
     refused)
         take_out "${words[0]}"
         out=$(kubectl apply -f "${words[0]}" 2>&1) && fail "$name: a webhook that is not there has agreed: $out"
         expect "$name: refusal" "failed calling webhook \"${words[1]}\": failed to call webhook: Post \"https://.*: (dial tcp .*: connect: |no endpoints available for service)" "$out"
-        kubectl delete validatingwebhookconfigurations,mutatingwebhookconfigurations --all >/dev/null || fail "$name: webhooks" ;;
+        kubectl delete validatingwebhookconfigurations,mutatingwebhookconfigurations --all >/dev/null || fail "$name: webhooks"
+        ;;
     objects)
         wanted="${words[0]} ${words[1]}" words=("${words[@]:2}")
         for one in "${words[@]}"; do take_out "$one"; done
@@ -118,7 +131,8 @@ while read -r word rest; do
         taken=$(grep -cE ' (created|configured|unchanged)$' <<<"$out")
         refused=$(grep -cE '^(Error from server|The .* is invalid)' <<<"$out")
         echo "  $taken objects are taken, $refused refused"
-        [ "$taken $refused" = "$wanted" ] || fail "$name: wanted $wanted: $out" ;;
+        [ "$taken $refused" = "$wanted" ] || fail "$name: wanted $wanted: $out"
+        ;;
     *) fail "$table: what is '$word'?" ;;
     esac
 done <"$table"

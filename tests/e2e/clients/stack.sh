@@ -229,4 +229,7 @@ for round in 1 2; do
 done
 restarted=$(kubectl get pods -A -o json | jq -r '.items[] | select(any(.status.containerStatuses[]?; .restartCount > 0)) | .metadata.name')
 [ -z "$restarted" ] || fail "containers were restarted: $restarted"
-[ -n "$others" ] || { echo "Debian's programs passed; the charts need Helm and KEELSON_STACK"; exit 77; }
+[ -n "$others" ] || {
+    echo "Debian's programs passed; the charts need Helm and KEELSON_STACK"
+    exit 77
+}

@@ -4,7 +4,10 @@
 # check-all: etcd
 base=26250
 . tests/e2e/lib/etcd.bash
-[ -x "$etcd_clients/coredns/coredns" ] && command -v dig >/dev/null || { echo "CoreDNS or dig is missing: run tools/deps.sh long, with micromamba"; exit 1; }
+[ -x "$etcd_clients/coredns/coredns" ] && command -v dig >/dev/null || {
+    echo "CoreDNS or dig is missing: run tools/deps.sh long, with micromamba"
+    exit 1
+}
 
 ours=26291 theirs=26292 # where the two answer
 declare -A stores=([$ours]="$(member_url 1),$(member_url 2),$(member_url 3)" [$theirs]=$(etcd_url 1))

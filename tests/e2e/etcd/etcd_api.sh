@@ -46,7 +46,10 @@ expect "the version" '^\{"etcdserver":"3\.[0-9.]+","etcdcluster":"3\.[0-9.]+"\} 
 expect "the health" '"health":"true"' "$(asked 25311 /health)"
 expect "the metrics" 'raftstore_watches' "$(asked 25311 /metrics)"
 coproc LINES { exec curl -sSN http://127.0.0.1:25311/v3/watch -d '{"create_request":{"key":"anNvbg=="}}' 2>&1; }
-line() { read -rt 10 line <&"${LINES[0]}" || fail "no line of a watch"; echo "$line"; }
+line() {
+    read -rt 10 line <&"${LINES[0]}" || fail "no line of a watch"
+    echo "$line"
+}
 expect "a watch" '^\{"result":\{"header":.*,"created":true\}\}$' "$(line)"
 ours put json text >/dev/null
 expect "an event" '"events":\[\{"kv":\{"key":"anNvbg==",.*"value":"dGV4dA=="\}\}\]\}\}$' "$(line)"
@@ -84,7 +87,10 @@ until_true 10 "his turn" has 1
 expect "without a lease there is no lock" 'mutex: session is expired' "$(cat "$work/place-1")"
 
 coproc LEADERS { exec curl -sSN http://127.0.0.1:25311/v3/election/observe -d '{"name":"cg=="}' 2>&1; }
-leader() { read -rt 10 line <&"${LEADERS[0]}" || fail "no leader is told"; jq -r .result.kv.value <<<"$line" | base64 -d; }
+leader() {
+    read -rt 10 line <&"${LEADERS[0]}" || fail "no leader is told"
+    jq -r .result.kv.value <<<"$line" | base64 -d
+}
 first=$(ask election/campaign '{"name":"cg==","lease":3,"value":"b25l"}' | jq -c .leader)
 expect "the first leads" '^one$' "$(leader)"
 wait_for election/campaign '{"name":"cg==","lease":4,"value":"dHdv"}' 5
@@ -100,7 +106,10 @@ step "watches"
 coproc WATCH { exec etcdctl --endpoints http://127.0.0.1:25311 watch --prefix w/ 2>&1; }
 watching() { curl -s http://127.0.0.1:25321/metrics | grep -q '^raftstore_watches 1$'; }
 until_true 10 "a watch" watching
-next() { read -rt 10 line <&"${WATCH[0]}" || fail "no event"; echo "$line"; }
+next() {
+    read -rt 10 line <&"${WATCH[0]}" || fail "no event"
+    echo "$line"
+}
 begin=$(ours get w/1 -w json | jq .header.revision)
 ours put w/1 one >/dev/null
 expect "an event" '^PUT w/1 one$' "$(next) $(next) $(next)"

@@ -4,7 +4,10 @@
 # check-all: etcd
 base=26150 cache=$(tools/deps_clients.sh folder)
 . tests/e2e/lib/etcd.bash
-[ -e "$etcd_clients/go/stamp" ] || { echo "etcd's Go client is missing: run tools/deps.sh long"; exit 1; }
+[ -e "$etcd_clients/go/stamp" ] || {
+    echo "etcd's Go client is missing: run tools/deps.sh long"
+    exit 1
+}
 # Without modules, Go finds what is imported as ".../v3" only for a program that lies in the GOPATH and has a go.mod.
 mkdir "$work/src" && cp -r tests/clients/etcd_go "$work/src" && echo "module etcd_go" >"$work/src/etcd_go/go.mod"
 (cd "$work/src/etcd_go" && GOROOT=$cache/go/goroot GOPATH=$work:$etcd_clients/go:$cache/go GO111MODULE=off GOFLAGS='' GOTOOLCHAIN=local CGO_ENABLED=0 \

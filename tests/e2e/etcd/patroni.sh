@@ -4,7 +4,10 @@
 # check-all: etcd
 base=26100
 . tests/e2e/lib/etcd.bash
-[ -e "$etcd_clients/patroni/stamp" ] || { echo "Patroni is missing: run tools/deps.sh long"; exit 1; }
+[ -e "$etcd_clients/patroni/stamp" ] || {
+    echo "Patroni is missing: run tools/deps.sh long"
+    exit 1
+}
 
 # PostgreSQL refuses to be root, and nobody else may read root's cache.
 root=$work/root as_owner=()
@@ -37,7 +40,7 @@ end_all() {
 }
 trap 'end_all; cleanup' EXIT
 
-ttl=20 # the least that Patroni takes
+ttl=20   # the least that Patroni takes
 node() { # number
     cat >"$work/pg/$1.yaml" <<YAML
 scope: story

@@ -5,7 +5,10 @@
 # Needs root, and tools/deps_hosts.sh.
 . tests/e2e/lib/lib.sh
 packages=$(HOME=$(getent passwd "$(id -u)" | cut -d: -f6) tools/deps_hosts.sh folder)
-[ -d "$packages" ] || { echo "FAILED: run tools/deps_hosts.sh"; exit 1; }
+[ -d "$packages" ] || {
+    echo "FAILED: run tools/deps_hosts.sh"
+    exit 1
+}
 hosts=4 # a master, two nodes, and a server of the LAN
 . tests/e2e/lib/hosts.bash
 private_mounts 1 2 3

@@ -73,8 +73,10 @@ kubectl create ingress web --rule="load/*=web:80" >/dev/null || fail "create ing
 until_true 20 "2 pods" running app=web 2
 answers() { ask load/ | grep -q 'keelson demo 1'; }
 until_true 5 "they answer" answers
-build/images/demo load "$ip:80" 4 >"$work/new" 2>&1 & helpers+=($!)
-build/images/demo load "$ip:80" keep-alive 4 >"$work/kept" 2>&1 & helpers+=($!)
+build/images/demo load "$ip:80" 4 >"$work/new" 2>&1 &
+helpers+=($!)
+build/images/demo load "$ip:80" keep-alive 4 >"$work/kept" 2>&1 &
+helpers+=($!)
 kubectl set image deployment/web demo=keelson/demo:2 >/dev/null || fail "set image"
 certificate second
 until_true 5 "the new certificate" by second

@@ -63,7 +63,7 @@ crt=$(<"$work/a.crt") key=$(<"$work/a.key") broken=$'-----BEGIN CERTIFICATE-----
 } | kubectl create -f - >/dev/null || fail "create"
 api=$(grep -oE 'https://[^"[:space:]]+' "$KUBECONFIG" | head -n 1)
 no_api=https://127.0.0.1:$((http + 2)) # the controller's own health port, which has no TLS
-start_controller() { # URL of the API
+start_controller() {                   # URL of the API
     "$bin/ingress" --node-name test --state "$state" --haproxy "$work/haproxy" --haproxy-user "" --haproxy-confine="$landlock" --address 127.0.0.1 \
         --http-port "$http" --https-port $((http + 1)) --listen-http "127.0.0.1:$((http + 2))" --apiservers "$1" \
         --ca "$pki/ca.crt" --cert "$pki/admin.crt" --key "$pki/admin.key" >"$work/ingress.log" 2>&1 &

@@ -51,7 +51,8 @@ until_true 10 "by address" answers "[$(address web)]"
 until_true 10 "by name" answers web
 expect "a Service without endpoints refuses at once" 'Connection refused' "$(get nobody)"
 expect "slices and Endpoints" "^IPv6 $web $web\$" "$(kubectl get endpointslices -l kubernetes.io/service-name=web -o 'jsonpath={.items[*].addressType} {.items[*].endpoints[*].addresses[*]}') $(
-    kubectl get endpoints web -o 'jsonpath={.subsets[*].addresses[*].ip}')"
+    kubectl get endpoints web -o 'jsonpath={.subsets[*].addresses[*].ip}'
+)"
 nsenter -n -t "$(cut -d' ' -f1 "$CLUSTER_DIR/pids/node-2.netproxy")" nft flush ruleset || fail "flush"
 for port in 30080 8088; do until_true 2 "port $port is back after nft flush ruleset" curl -gsf -m 0.2 "http://[$network::102]:$port/"; done
 for at in "$network::101]:30080" "$network::102]:30080" "$network::102]:8088"; do

@@ -47,7 +47,10 @@ iptables -P FORWARD DROP && iptables -P INPUT DROP && iptables -A INPUT -i lo -j
 iptables-legacy -w -P FORWARD DROP || echo "  this kernel has no legacy iptables" # Docker may use that variant
 # The administrator blocks a second address of the LAN's server.
 iptables -A FORWARD -d 192.168.77.3 -j REJECT && "${lan[@]}" ip addr add 192.168.77.3/24 dev eth0 || fail "the administrator's rule"
-machine() { iptables-legacy -w -S 2>/dev/null; nft -s list ruleset 2>/dev/null && ip -br link && ip route && sysctl -a -r '^net\.ipv[46]\.(conf|ip_forward)' 2>/dev/null; }
+machine() {
+    iptables-legacy -w -S 2>/dev/null
+    nft -s list ruleset 2>/dev/null && ip -br link && ip route && sysctl -a -r '^net\.ipv[46]\.(conf|ip_forward)' 2>/dev/null
+}
 before=$(machine)
 
 step "an image from the LAN's registry, and a pod that reaches the LAN by name"

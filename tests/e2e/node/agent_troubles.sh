@@ -89,7 +89,8 @@ until_true $((20 + limit)) "late says why" state_is late "^Pending 0 .*crun did 
 until_output 10 "an event" "Warning +Failed +pod/late +Error: crun did not start" kubectl get events
 rm "$hangs/late"
 network=$(grep -oE '172\.30\.[0-9]+' "$KUBECONFIG" | head -n 1)
-python3 tests/support/registry.py "$work/registry" "$network.254" "$work/registry.port" >"$work/registry.log" 2>&1 & helpers+=("$!")
+python3 tests/support/registry.py "$work/registry" "$network.254" "$work/registry.port" >"$work/registry.log" 2>&1 &
+helpers+=("$!")
 until_true 10 "the registry" test -s "$work/registry.port"
 registry=$network.254:$(cat "$work/registry.port")
 mkdir -p "$HOME/.config/containers" # read by every pull

@@ -4,7 +4,10 @@
 if [ "${E2E_AGENT:-}" = kubelet ]; then
     KUBELET=$(tools/deps_kube.sh folder)/kubelet-1.34.3 # before the home becomes another
     export KUBELET
-    [ -x "$KUBELET" ] || { echo "FAILED: $KUBELET is missing: tools/deps.sh long loads it"; exit 1; }
+    [ -x "$KUBELET" ] || {
+        echo "FAILED: $KUBELET is missing: tools/deps.sh long loads it"
+        exit 1
+    }
 fi
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/registry.bash

@@ -4,7 +4,10 @@
 # check-all: node
 KUBELET=$(tools/deps_kube.sh folder)/kubelet-1.34.3 # before the home becomes another
 export KUBELET
-[ -x "$KUBELET" ] || { echo "FAILED: $KUBELET is missing: tools/deps.sh long loads it"; exit 1; }
+[ -x "$KUBELET" ] || {
+    echo "FAILED: $KUBELET is missing: tools/deps.sh long loads it"
+    exit 1
+}
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/containerd.bash
 [ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"

@@ -62,9 +62,9 @@ expect "the same layer on another base" "^/home/app 750 7:8$" "$(owners other /h
 
 step "for a volume, and with the Secret of a ServiceAccount"
 if ! on_containerd; then # which mounts no images
-pod viewer "\"imagePullSecrets\": [{\"name\": \"right\"}], \"volumes\": [{\"name\": \"v\", \"image\": {\"reference\": \"$registry/keelson/demo:2\"}}]," |
-    sed 's/"command"/"volumeMounts": [{"name": "v", "mountPath": "\/v"}], "command"/' | kubectl create -f - >/dev/null || fail "create"
-until_true 20 "for an image that is a volume, too" runs viewer
+    pod viewer "\"imagePullSecrets\": [{\"name\": \"right\"}], \"volumes\": [{\"name\": \"v\", \"image\": {\"reference\": \"$registry/keelson/demo:2\"}}]," |
+        sed 's/"command"/"volumeMounts": [{"name": "v", "mountPath": "\/v"}], "command"/' | kubectl create -f - >/dev/null || fail "create"
+    until_true 20 "for an image that is a volume, too" runs viewer
 fi
 kubectl patch serviceaccount default -p '{"imagePullSecrets": [{"name": "right"}]}' >/dev/null || fail "patch"
 pod member "" | kubectl create -f - >/dev/null || fail "create"

@@ -20,7 +20,8 @@ YAML
 }
 pod() { # name, source of its volume, script; with node=NAME the scheduler has no say
     local said
-    said=$(kubectl apply -f - 2>&1 <<YAML
+    said=$(
+        kubectl apply -f - 2>&1 <<YAML
 apiVersion: v1
 kind: Pod
 metadata: {name: $1}
@@ -106,7 +107,11 @@ until_true 20 "the next one has it" phase_is pod/rival Succeeded
 
 step "what is mounted on the node, or by a privileged pod, is seen by both"
 mkdir -p "$work/shared/node" "$work/shared/pod" && mount --bind "$work/shared" "$work/shared" && mount --make-shared "$work/shared" || fail "mount"
-unmount() { local status=$?; umount -R -l "$work/shared"; return $status; }
+unmount() {
+    local status=$?
+    umount -R -l "$work/shared"
+    return $status
+}
 trap 'unmount; cleanup' EXIT
 kubectl apply -f - >/dev/null <<YAML || fail "apply the pod mounter"
 apiVersion: v1

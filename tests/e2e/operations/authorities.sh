@@ -30,24 +30,64 @@ told() { # file, command: one line for each request, and what it said if it fail
     if said=$("${@:2}" 2>&1); then echo ok; else echo "FAILED at $(date +%T): ${*:2}: $said"; fi >>"$work/$1.told"
 }
 # Each by another master, with the files that it has.
-(at=1; n=0; while [ -e "$work/load" ]; do n=$((n + 1)); told writes write "$n"; pause 0.2; done) & loads=("$!")
-(at=2 KUBECONFIG=$work/2/admin.kubeconfig; while [ -e "$work/load" ]; do told reads request /api/v1/pods; pause 0.2; done) & loads+=("$!")
-(at=3 KUBECONFIG=$work/3/admin.kubeconfig; while [ -e "$work/load" ]; do told node kubectl exec web -- hostname; told node kubectl logs web; pause 1; done) & loads+=("$!")
+(
+    at=1
+    n=0
+    while [ -e "$work/load" ]; do
+        n=$((n + 1))
+        told writes write "$n"
+        pause 0.2
+    done
+) &
+loads=("$!")
+(
+    at=2 KUBECONFIG=$work/2/admin.kubeconfig
+    while [ -e "$work/load" ]; do
+        told reads request /api/v1/pods
+        pause 0.2
+    done
+) &
+loads+=("$!")
+(
+    at=3 KUBECONFIG=$work/3/admin.kubeconfig
+    while [ -e "$work/load" ]; do
+        told node kubectl exec web -- hostname
+        told node kubectl logs web
+        pause 1
+    done
+) &
+loads+=("$!")
 (
     . "$work/2/rsctl.env"
     n=0
-    while [ -e "$work/load" ]; do n=$((n + 1)); told store on 2 "$bin/rsctl" put mine/moving "$n"; pause 0.3; done
-) & loads+=("$!")
+    while [ -e "$work/load" ]; do
+        n=$((n + 1))
+        told store on 2 "$bin/rsctl" put mine/moving "$n"
+        pause 0.3
+    done
+) &
+loads+=("$!")
 # With a kubeconfig of before, and with the authority that a program read when it began.
-(at=2 KUBECONFIG=$work/ann; while [ -e "$work/load" ]; do told before request /apis; pause 0.3; done) & loads+=("$!")
+(
+    at=2 KUBECONFIG=$work/ann
+    while [ -e "$work/load" ]; do
+        told before request /apis
+        pause 0.3
+    done
+) &
+loads+=("$!")
 kubectl cp "$work/old.crt" web:/tmp/old.crt >/dev/null || fail "cp"
-(at=3 KUBECONFIG=$work/3/admin.kubeconfig
+(
+    at=3 KUBECONFIG=$work/3/admin.kubeconfig
     while [ -e "$work/load" ]; do
         told pod kubectl exec web -- sh -c 'curl -sSf -m 10 -o /dev/null --cacert /tmp/old.crt -H "Authorization: Bearer $(cat /var/run/secrets/kubernetes.io/serviceaccount/token)" https://kubernetes.default.svc/api/v1/namespaces/default/pods'
         pause 1
-    done) & loads+=("$!")
+    done
+) &
+loads+=("$!")
 helpers+=("${loads[@]}")
-on 2 "$kubectl_program" --kubeconfig "$work/2/admin.kubeconfig" get configmap moving -w -o 'jsonpath={.data.n}{"\n"}' >"$work/watched" 2>"$work/watched.errors" & watch=$!
+on 2 "$kubectl_program" --kubeconfig "$work/2/admin.kubeconfig" get configmap moving -w -o 'jsonpath={.data.n}{"\n"}' >"$work/watched" 2>"$work/watched.errors" &
+watch=$!
 helpers+=("$watch")
 end_loads() { # how many at least of each, which: none has failed
     local least=$1
@@ -70,7 +110,8 @@ pids >"$work/pids"
 step "the command is killed in the middle, and goes on elsewhere"
 expect "too early" "not every host has new certificates yet" "$(host 1 pki rotate-ca --finish 2>&1)"
 expect "on a node" "on a master" "$(host 4 pki rotate-ca 2>&1)"
-nsenter --net="/run/netns/$name-1" "$bin/keelson" pki rotate-ca --dir "$work/1" >"$work/rotate.1" 2>&1 & rotation=$! # itself, no shell around it
+nsenter --net="/run/netns/$name-1" "$bin/keelson" pki rotate-ca --dir "$work/1" >"$work/rotate.1" 2>&1 &
+rotation=$! # itself, no shell around it
 second() { cat "$work/rotate.1" && grep -q "2 of 3" "$work/rotate.1"; }
 until_true 300 "the second step has begun" second
 kill -KILL "$rotation"
@@ -101,8 +142,25 @@ end_loads 20 writes reads node store before pod
 step "the old ones are trusted no more"
 touch "$work/load"
 rm "$work"/*.told
-(at=1; n=1000; while [ -e "$work/load" ]; do n=$((n + 1)); told writes write "$n"; pause 0.2; done) & loads=("$!")
-(at=3 KUBECONFIG=$work/3/admin.kubeconfig; while [ -e "$work/load" ]; do told node kubectl exec web -- hostname; told node kubectl logs web; pause 0.2; done) & loads+=("$!")
+(
+    at=1
+    n=1000
+    while [ -e "$work/load" ]; do
+        n=$((n + 1))
+        told writes write "$n"
+        pause 0.2
+    done
+) &
+loads=("$!")
+(
+    at=3 KUBECONFIG=$work/3/admin.kubeconfig
+    while [ -e "$work/load" ]; do
+        told node kubectl exec web -- hostname
+        told node kubectl logs web
+        pause 0.2
+    done
+) &
+loads+=("$!")
 helpers+=("${loads[@]}")
 out=$(host 2 pki rotate-ca --finish 2>&1) || fail "finish: $out"
 pause 2

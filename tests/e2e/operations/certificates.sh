@@ -34,16 +34,46 @@ told() { # file, command: one line for each request, and what it said if it fail
     if said=$("${@:2}" 2>&1); then echo ok; else echo "FAILED at $((SECONDS - begin)) s: ${*:2}: $said"; fi >>"$work/$1.told"
 }
 # Each by another master.
-(at=1; n=0; while goes_on; do n=$((n + 1)); told writes write "$n"; pause 0.2; done) & helpers+=("$!")
-(at=2 KUBECONFIG=$work/2/admin.kubeconfig; while goes_on; do told reads request /api/v1/pods; pause 0.2; done) & helpers+=("$!")
-(at=3 KUBECONFIG=$work/3/admin.kubeconfig; while goes_on; do told node kubectl exec web -- hostname; told node kubectl logs web; pause 1; done) & helpers+=("$!")
+(
+    at=1
+    n=0
+    while goes_on; do
+        n=$((n + 1))
+        told writes write "$n"
+        pause 0.2
+    done
+) &
+helpers+=("$!")
+(
+    at=2 KUBECONFIG=$work/2/admin.kubeconfig
+    while goes_on; do
+        told reads request /api/v1/pods
+        pause 0.2
+    done
+) &
+helpers+=("$!")
+(
+    at=3 KUBECONFIG=$work/3/admin.kubeconfig
+    while goes_on; do
+        told node kubectl exec web -- hostname
+        told node kubectl logs web
+        pause 1
+    done
+) &
+helpers+=("$!")
 (
     . "$work/2/rsctl.env"
     n=0
-    while goes_on; do n=$((n + 1)); told store on 2 "$bin/rsctl" put mine/moving "$n"; pause 0.3; done
-) & helpers+=("$!")
+    while goes_on; do
+        n=$((n + 1))
+        told store on 2 "$bin/rsctl" put mine/moving "$n"
+        pause 0.3
+    done
+) &
+helpers+=("$!")
 # Its connection is older than every certificate in the end.
-on 2 "$kubectl_program" --kubeconfig "$work/2/admin.kubeconfig" get configmap moving -w -o 'jsonpath={.data.n}{"\n"}' >"$work/watched" 2>"$work/watched.errors" & watch=$!
+on 2 "$kubectl_program" --kubeconfig "$work/2/admin.kubeconfig" get configmap moving -w -o 'jsonpath={.data.n}{"\n"}' >"$work/watched" 2>"$work/watched.errors" &
+watch=$!
 helpers+=("$watch")
 wait "${helpers[@]:0:4}"
 for kind in writes reads node store; do

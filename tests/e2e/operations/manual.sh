@@ -4,7 +4,10 @@
 set -uo pipefail
 cd "$(dirname "$0")/../../.." || exit 1
 bin=${KEELSON_BIN:-$PWD/build/release/bin}
-fail() { echo "FAILED: $*"; exit 1; }
+fail() {
+    echo "FAILED: $*"
+    exit 1
+}
 command -v man >/dev/null || fail "man is missing: run make deps"
 export LC_ALL=C.UTF-8 MANWIDTH=1000
 dir=$(mktemp -d)
@@ -21,7 +24,7 @@ part() { # a command, to the next one, and the options of all
     awk -v name="$1" '/^[A-Z]/ {on = /^OPTIONS/} /^(   |       )[^ -]/ {on = $1 " " $2 == name} on' "$dir/page" >"$dir/part"
 }
 flags_in() { grep -oE -- '(^| |\[)--[a-z0-9-]+' | grep -oE -- '--[a-z0-9-]+' | sort -u; } # text on standard input
-table() { sed -n '/^Flags:$/,$s/^ *\(-., \)\?\(--[a-z0-9-]*\).*/\2/p' | sort -u; } # of flags, in help
+table() { sed -n '/^Flags:$/,$s/^ *\(-., \)\?\(--[a-z0-9-]*\).*/\2/p' | sort -u; }        # of flags, in help
 
 commands() { # program: those of its table, as completion gets them
     "$bin/$1" completion bash >"$dir/completion"
@@ -49,7 +52,10 @@ for program in keelson rsctl; do
         example=$(sed -n '/^[Ee]xamples\?:$/,/^$/s/^  //p' <<<"$help")
         grep -qE "(^|[ |(])$program $command( |\)|\$)" <<<"$example" || fail "$program help $command has no example"
         [[ $command =~ ^(envtest|lock)$ ]] && continue # the rest is another program's
-        unknown=$({ echo "$example"; grep -i '^usage: ' <<<"$help"; } | flags_in | comm -23 - <(printf '%s\n' "${flags[@]}" | sort -u))
+        unknown=$({
+            echo "$example"
+            grep -i '^usage: ' <<<"$help"
+        } | flags_in | comm -23 - <(printf '%s\n' "${flags[@]}" | sort -u))
         [ -z "$unknown" ] || fail "$program $command does not take $unknown, and its help says so"
     done
 done

@@ -3,7 +3,10 @@
 # through the API and to the store: no write fails, nothing is lost, and a pod runs on. Then masters of both versions in one
 # cluster: led by either, one rolled back, then all new; the histories are judged. The old programs are made from the history, once;
 # without that commit the story is skipped. Needs root.
-old=$(tests/released/build.sh) || { echo "FAILED: tests/released/build.sh"; exit 1; }
+old=$(tests/released/build.sh) || {
+    echo "FAILED: tests/released/build.sh"
+    exit 1
+}
 . tests/e2e/lib/lib.sh
 [ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
@@ -73,10 +76,16 @@ loads=()
 begin_loads() {
     touch "$work/load"
     rm -f "$work/failed"
-    for i in 1 2 3 4; do writes "api.$i" post "$i" & loads+=("$!"); done
-    writes kubectl label & loads+=("$!")
-    writes store put & loads+=("$!")
-    "$bin/jepsen-load" --workload set --rate 100 --concurrency 6 --time 0 --history "$work/keys.edn" >"$work/keys.log" 2>&1 & keys=$!
+    for i in 1 2 3 4; do
+        writes "api.$i" post "$i" &
+        loads+=("$!")
+    done
+    writes kubectl label &
+    loads+=("$!")
+    writes store put &
+    loads+=("$!")
+    "$bin/jepsen-load" --workload set --rate 100 --concurrency 6 --time 0 --history "$work/keys.edn" >"$work/keys.log" 2>&1 &
+    keys=$!
     helpers=("$keys" "${loads[@]}")
 }
 end_loads() { # none failed, and all is there

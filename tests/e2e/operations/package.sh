@@ -11,7 +11,10 @@ online=1
 name=kp$(printf %05d "$RANDOM")
 network=172.28.$((RANDOM % 250 + 1))
 first="" # the host's first process
-off() { [ -z "$first" ] || halt "$first" "$name"; first=""; }
+off() {
+    [ -z "$first" ] || halt "$first" "$name"
+    first=""
+}
 leave() {
     local status=$?
     [ "$status" = 0 ] || [ -z "$first" ] || on journalctl -q --no-pager -n 40 -u 'keelson-*'

@@ -3,7 +3,10 @@
 # starts on the folder and lists the objects. The files lie beside the repository, or where KEELSON_RELEASED says.
 # Ports 25101-25113.
 released=${KEELSON_RELEASED:-$PWD/../shared/released/format-1}
-[ -e "$released/store.tar.xz" ] || { echo "SKIPPED: $released has nothing of a released version"; exit 77; }
+[ -e "$released/store.tar.xz" ] || {
+    echo "SKIPPED: $released has nothing of a released version"
+    exit 77
+}
 . tests/e2e/lib/lib.sh
 old_member=5829e2b6d395bc29 old_cluster=0c04b1bc947d0ad383a871eb2db649c4
 

@@ -123,7 +123,10 @@ note_rs() { # command, arguments…; before it only --flags=with-their-value
         case $word in
         --endpoints=* | --cacert=* | --cert=* | --key=* | --command-timeout=* | --write-out=* | -w | --hex | --help) echo "rsctl ${word%%=*}" ;;
         -*) echo "rsctl $command ${word%%=*}" ;;
-        *) [ -n "$command" ] || { command=$word; echo "rsctl $word"; } ;;
+        *) [ -n "$command" ] || {
+            command=$word
+            echo "rsctl $word"
+        } ;;
         esac
     done >>"$used"
 }

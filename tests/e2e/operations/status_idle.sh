@@ -12,6 +12,9 @@ kubectl create cronjob later --image=keelson/demo:1 --schedule="0 3 1 $((($(date
     kubectl create cronjob due --image=keelson/demo:1 --schedule='* * * * *' >/dev/null || fail "create"
 
 step "one CronJob is overdue, and an older one is first due in half a year"
-is_listed() { idle=$(keelson status 2>&1 | grep -E '^cronjobs +idle'); [[ $idle == *default/due* ]]; }
+is_listed() {
+    idle=$(keelson status 2>&1 | grep -E '^cronjobs +idle')
+    [[ $idle == *default/due* ]]
+}
 until_true 150 "the overdue one is idle" is_listed
 refuse "the other" default/later "$idle"

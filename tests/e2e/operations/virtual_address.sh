@@ -43,7 +43,8 @@ step "never two"
         [ "$(grep -c . <<<"$holders")" -lt 2 ] || [ "$(who)" != "$holders" ] || echo "$(date +%T): ${holders//$'\n'/ }" >>"$work/two"
         read -rt 0.1 <> <(:) || true
     done
-) & helpers+=("$!")
+) &
+helpers+=("$!")
 
 step "its holder dies"
 began=$EPOCHREALTIME

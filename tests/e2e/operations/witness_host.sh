@@ -37,7 +37,8 @@ touch "$work/load"
         said=$(kubectl create configmap "meanwhile-$n" 2>&1 && on 1 "$bin/rsctl" put mine/moving "$n" 2>&1) && echo ok || echo "FAILED: $said"
         read -rt 0.2 <> <(:)
     done >"$work/told"
-) & load=$!
+) &
+load=$!
 helpers+=("$load")
 until_true 10 "requests have begun" test -s "$work/told"
 host 1 pki rotate-ca >"$work/rotate" 2>&1 || fail "rotate-ca: $(cat "$work/rotate")"

@@ -67,10 +67,21 @@ write() { # until told
 count() { if [ -e "$dir/acknowledged" ]; then wc -l <"$dir/acknowledged"; else echo 0; fi; }
 more_than() { [ "$(count)" -ge "$1" ]; }
 writes_go_on() { until_true 20 "writes $1" more_than $(($(count) + 20)); }
-begin_writing() { rm -f "$dir/enough"; write "$1" & pids[writer]=$!; }
-end_writing() { touch "$dir/enough"; wait "${pids[writer]}"; unset "pids[writer]"; }
+begin_writing() {
+    rm -f "$dir/enough"
+    write "$1" &
+    pids[writer]=$!
+}
+end_writing() {
+    touch "$dir/enough"
+    wait "${pids[writer]}"
+    unset "pids[writer]"
+}
 value_of() { curl -fs "http://127.0.0.1:$((port + 15 + $1))/debug/state" | grep -oE "$2 [0-9]+" | head -n 1 | cut -d' ' -f2; } # member, name
-applied_as() { local a; a=$(value_of "$1" applied) && [ -n "$a" ] && [ "$a" -ge "${2:-0}" ]; }
+applied_as() {
+    local a
+    a=$(value_of "$1" applied) && [ -n "$a" ] && [ "$a" -ge "${2:-0}" ]
+}
 
 # Nothing is dropped here: the log since the last snapshot is short.
 begin_writing one
@@ -103,7 +114,10 @@ start 1 "${sizes[@]}"
 ready 1
 end_writing
 [ -e "$dir/failed" ] && fail "writes failed: $(head -n 3 "$dir/failed") $(head -n 3 "$dir/failures")"
-du -sb "$dir/m3" | cut -f1 | { read -r bytes; [ "$bytes" -lt 2000000 ] || fail "the witness's folder has $bytes bytes"; }
+du -sb "$dir/m3" | cut -f1 | {
+    read -r bytes
+    [ "$bytes" -lt 2000000 ] || fail "the witness's folder has $bytes bytes"
+}
 ok "a wiped witness is back, and counts"
 
 # One is away for so long that the other's snapshot covers what it lacks, and the witness drops that. Then only the other can go on.

@@ -10,7 +10,10 @@ step "up"
 out=$(keelson up --masters 3 --nodes 2 2>&1) || fail "keelson up: $out"
 kubectl apply -f examples/postgres.yaml >"$work/out" 2>&1 || fail "$(cat "$work/out")"
 refuse_output "a warning" Warning cat "$work/out"
-kubectl rollout status sts/db --timeout=120s >"$work/out" 2>&1 || fail "$(tail -n 2 "$work/out"; kubectl get pods,pvc,events)"
+kubectl rollout status sts/db --timeout=120s >"$work/out" 2>&1 || fail "$(
+    tail -n 2 "$work/out"
+    kubectl get pods,pvc,events
+)"
 for pod in db-0 db-1 db-2; do
     out=$(sql "$pod" "create table t(n text); insert into t values ('$pod')") || fail "$pod: $out"
 done

@@ -16,7 +16,11 @@ volume_of() { kubectl get pvc "$1" -o 'jsonpath={.spec.volumeName}'; }
 told() { kubectl get events -o 'jsonpath={range .items[*]}{.reason}{"\n"}{end}' | grep -x "$1"; }
 
 step "volumes that are there"
-{ volume large 5Gi; volume small 1Gi; volume middle 2Gi; } | kubectl apply -f - >/dev/null || fail "apply"
+{
+    volume large 5Gi
+    volume small 1Gi
+    volume middle 2Gi
+} | kubectl apply -f - >/dev/null || fail "apply"
 until_true 10 "the controller has seen them" phase_is pv/middle Available
 claim data 1500Mi manual | kubectl apply -f - >/dev/null || fail "apply"
 until_true 10 "the claim is bound" phase_is pvc/data Bound
