@@ -14,6 +14,10 @@
 #define BLOCK_MOST 65536
 #define BLOCK_ALIGN 16
 
+/* For the rare or recursive half of a function, so that the common half needs no stack frame. */
+#define OUT_OF_LINE __attribute__((noinline))
+#define IN_LINE inline __attribute__((always_inline))
+
 struct block {
     struct block *next;
     size_t size;
@@ -151,7 +155,7 @@ struct member_index {
     bool repeats; /* a key occurs twice; the table has the first */
 };
 
-static size_t length(const yyjson_mut_val *v) { return yyjson_mut_get_len((void *)(uintptr_t)v); }
+static size_t length(const yyjson_mut_val *v) { return (size_t)(v->tag >> YYJSON_TAG_BIT); }
 static struct slice key_text(const yyjson_mut_val *key) { return slice_of(key->uni.str, length(key)); }
 static yyjson_mut_val *next_key(const yyjson_mut_val *key) { return key->next->next; }
 static yyjson_mut_val *first_key(const yyjson_mut_val *object) { return next_key(object->uni.ptr); }
@@ -173,13 +177,17 @@ static void index_attach(struct member_index *x, yyjson_mut_val *key)
     key->tag |= KEY_HAS_INDEX;
 }
 
-static void index_if_large(struct json_doc *d, yyjson_mut_val *v)
+OUT_OF_LINE static void index_new(struct json_doc *d, yyjson_mut_val *object)
 {
-    if (length(v) <= UNINDEXED_MEMBERS_MAX || !yyjson_mut_is_obj(v))
-        return;
     struct member_index *x = json_doc_alloc(d, sizeof *x);
     x->doc = d;
-    index_attach(x, first_key(v));
+    index_attach(x, first_key(object));
+}
+
+static inline void index_if_large(struct json_doc *d, yyjson_mut_val *v)
+{
+    if (length(v) > UNINDEXED_MEMBERS_MAX && yyjson_mut_is_obj(v))
+        index_new(d, v);
 }
 
 static size_t home_slot(const struct member_index *x, struct slice key)
@@ -196,7 +204,7 @@ static struct slot *slot_of(const struct member_index *x, struct slice key)
     return &x->slots[at];
 }
 
-static void index_put(struct member_index *x, yyjson_mut_val *key, yyjson_mut_val *before)
+OUT_OF_LINE static void index_put(struct member_index *x, yyjson_mut_val *key, yyjson_mut_val *before)
 {
     struct slot *s = slot_of(x, key_text(key));
     if (s->key == NULL)
@@ -240,7 +248,7 @@ static void index_free_slot(struct member_index *x, struct slot *s)
     x->slots[hole].key = NULL;
 }
 
-static void add_member(struct json_doc *d, yyjson_mut_val *object, yyjson_mut_val *key, yyjson_mut_val *value)
+static inline void add_member(struct json_doc *d, yyjson_mut_val *object, yyjson_mut_val *key, yyjson_mut_val *value)
 {
     struct member_index *x = index_of(object);
     yyjson_mut_val *before = object->uni.ptr;
@@ -285,29 +293,22 @@ static void index_tree(struct json_doc *d, struct json *v)
 
 /* --- parsing --- */
 
-/* Nesting is bounded, so that everything recursive over a value is bounded too. The parser itself does not recurse; its
- * values lie one behind the other, a container before what is in it. */
-static bool too_deep(yyjson_doc *parsed)
+/* Nesting is bounded, so that everything recursive over a value is bounded too. `levels` more are allowed. The parser's
+ * values lie one behind the other, those of `v` up to `end`: where they are few, they cannot be deep. */
+static bool too_deep(yyjson_val *v, const yyjson_val *end, size_t levels)
 {
-    size_t left[JSON_DEPTH_MAX], depth = 0, containers = 0; /* left: to come in each container that is open */
-    const yyjson_val *first = yyjson_doc_get_root(parsed), *end = first + yyjson_doc_get_val_count(parsed);
-    for (const yyjson_val *v = first; v < end; v++)
-        containers +=
-            yyjson_is_ctn((void *)(uintptr_t)v) && yyjson_get_len((void *)(uintptr_t)v) > 0 ? 1 : 0;
-    if (containers < JSON_DEPTH_MAX) /* an empty one may stand in the innermost */
+    if ((size_t)(end - v) <= levels || !yyjson_is_ctn(v))
         return false;
-    for (const yyjson_val *v = first; v < end; v++) {
-        size_t inside = yyjson_get_len((void *)(uintptr_t)v);
-        if (depth > 0)
-            left[depth - 1]--;
-        if (yyjson_is_ctn((void *)(uintptr_t)v)) {
-            if (depth == JSON_DEPTH_MAX)
-                return true;
-            left[depth++] = yyjson_is_obj((void *)(uintptr_t)v) ? inside * 2 : inside;
-        }
-        while (depth > 0 && left[depth - 1] == 0)
-            depth--;
-    }
+    if (levels == 0)
+        return true;
+    yyjson_arr_iter elements = yyjson_arr_iter_with(v);
+    for (yyjson_val *item; (item = yyjson_arr_iter_next(&elements)) != NULL;)
+        if (too_deep(item, elements.cur, levels - 1))
+            return true;
+    yyjson_obj_iter members = yyjson_obj_iter_with(v);
+    for (yyjson_val *key; (key = yyjson_obj_iter_next(&members)) != NULL;)
+        if (too_deep(yyjson_obj_iter_get_val(key), members.cur, levels - 1))
+            return true;
     return false;
 }
 
@@ -320,7 +321,8 @@ static int read_text(struct json_doc *d, char *text, size_t size, yyjson_doc **r
     yyjson_doc *parsed = yyjson_read_opts(text, size, YYJSON_READ_NUMBER_AS_RAW | YYJSON_READ_INSITU, memory, &why);
     if (parsed == NULL)
         return err_set(reterr, ERR_BAD_REQUEST, "invalid JSON at byte %zu: %s", why.pos, why.msg);
-    if (too_deep(parsed)) {
+    yyjson_val *root = yyjson_doc_get_root(parsed);
+    if (too_deep(root, root + yyjson_doc_get_val_count(parsed), JSON_DEPTH_MAX)) {
         yyjson_doc_free(parsed);
         return err_set(reterr, ERR_BAD_REQUEST, "JSON nested deeper than %d levels", JSON_DEPTH_MAX);
     }
@@ -338,28 +340,40 @@ static char *text_of_doc(struct json_doc *d, struct slice text)
     return copy;
 }
 
-/* Recurses, which too_deep has made safe. */
-static yyjson_mut_val *adopt_value(struct json_doc *d, yyjson_val *v)
+/* One more value of the same type and content. A string or the children of a container are shared. */
+static inline yyjson_mut_val *value_like(yyjson_mut_doc *in, uint64_t tag, yyjson_val_uni content)
 {
-    yyjson_mut_val *to;
+    yyjson_mut_val *v = val(made(yyjson_mut_null(in)));
+    v->tag = tag;
+    v->uni = content;
+    return v;
+}
+
+static yyjson_mut_val *adopt_container(struct json_doc *d, yyjson_val *v);
+
+static inline yyjson_mut_val *adopt_value(struct json_doc *d, yyjson_val *v)
+{
+    return yyjson_is_ctn(v) ? adopt_container(d, v) : value_like(d->values, v->tag, v->uni);
+}
+
+/* Recurses, which too_deep has made safe. */
+OUT_OF_LINE static yyjson_mut_val *adopt_container(struct json_doc *d, yyjson_val *v)
+{
+    yyjson_mut_doc *in = d->values;
+    yyjson_mut_val *to = val(made(yyjson_is_arr(v) ? yyjson_mut_arr(in) : yyjson_mut_obj(in)));
     yyjson_val *key, *item;
     size_t i, n;
-    switch (yyjson_get_type(v)) {
-    case YYJSON_TYPE_STR: return val(made(yyjson_mut_strn(doc(d), yyjson_get_str(v), yyjson_get_len(v))));
-    case YYJSON_TYPE_RAW: return val(made(yyjson_mut_rawn(doc(d), yyjson_get_raw(v), yyjson_get_len(v))));
-    case YYJSON_TYPE_ARR:
-        to = val(made(yyjson_mut_arr(doc(d))));
+    if (yyjson_is_arr(v)) {
         yyjson_arr_foreach(v, i, n, item)
             yyjson_mut_arr_append(to, adopt_value(d, item));
         return to;
-    case YYJSON_TYPE_OBJ:
-        to = val(made(yyjson_mut_obj(doc(d))));
-        yyjson_obj_foreach(v, i, n, key, item)
-            yyjson_mut_obj_add(to, adopt_value(d, key), adopt_value(d, item));
-        index_if_large(d, to);
-        return to;
-    default: return val(made(yyjson_val_mut_copy(doc(d), v)));
     }
+    yyjson_obj_foreach(v, i, n, key, item) {
+        yyjson_mut_val *value = adopt_value(d, item);
+        yyjson_mut_obj_add(to, value_like(in, key->tag, key->uni), value);
+    }
+    index_if_large(d, to);
+    return to;
 }
 
 /* The parsed values as mutable ones of `d`, which share their strings. */
@@ -543,15 +557,42 @@ size_t json_size(const struct json *v)
     return yyjson_mut_is_ctn(val(v)) ? yyjson_mut_get_len(val(v)) : 0;
 }
 
+OUT_OF_LINE static struct json *member_of_large(const yyjson_mut_val *object, struct slice key)
+{
+    struct member_index *x = index_of(object);
+    if (x == NULL)
+        return json(yyjson_mut_obj_getn((void *)(uintptr_t)object, key.data, key.size));
+    const yyjson_mut_val *found = index_find(x, object, key)->key;
+    return found == NULL ? NULL : json(found->next);
+}
+
+/* Equality of `size` bytes, at least one. Keys are short: two words that may overlap cover most. */
+static inline bool same_bytes(const char *a, const char *b, size_t size)
+{
+    if (size < 4)
+        return a[0] == b[0] && a[size / 2] == b[size / 2] && a[size - 1] == b[size - 1];
+    if (size < 8)
+        return memcmp(a, b, 4) == 0 && memcmp(a + size - 4, b + size - 4, 4) == 0;
+    for (size_t at = 0; at + 8 < size; at += 8)
+        if (memcmp(a + at, b + at, 8) != 0)
+            return false;
+    return memcmp(a + size - 8, b + size - 8, 8) == 0;
+}
+
 struct json *json_get_slice(const struct json *object, struct slice key)
 {
     if (!yyjson_mut_is_obj(val(object)) || key.data == NULL)
         return NULL;
-    struct member_index *x = index_of(val(object));
-    if (x == NULL)
-        return json(yyjson_mut_obj_getn(val(object), key.data, key.size));
-    const yyjson_mut_val *found = index_find(x, val(object), key)->key;
-    return found == NULL ? NULL : json(found->next);
+    const yyjson_mut_val *at = val(object)->uni.ptr;
+    size_t left = length(val(object));
+    if (left > UNINDEXED_MEMBERS_MAX)
+        return member_of_large(val(object), key);
+    for (; left > 0; left--) {
+        at = next_key(at);
+        if (length(at) == key.size && (key.size == 0 || same_bytes(at->uni.str, key.data, key.size)))
+            return json(at->next);
+    }
+    return NULL;
 }
 
 struct json *json_at(const struct json *v, const char *path)
@@ -586,20 +627,18 @@ bool json_next(struct json_iterator *i)
 {
     if (i->position >= i->limit)
         return false;
+    yyjson_mut_val *at = i->current;
     i->position++;
+    i->previous = at;
     if (yyjson_mut_is_arr(val(i->container))) {
-        yyjson_mut_arr_iter it = {i->position - 1, i->limit, i->current, i->previous, val(i->container)};
-        i->value = json(yyjson_mut_arr_iter_next(&it));
-        i->current = it.cur;
-        i->previous = it.pre;
+        i->current = at->next;
+        i->value = json(at->next);
         return true;
     }
-    yyjson_mut_obj_iter it = {i->position - 1, i->limit, i->current, i->previous, val(i->container)};
-    yyjson_mut_val *key = yyjson_mut_obj_iter_next(&it);
-    i->current = it.cur;
-    i->previous = it.pre;
-    i->key = slice_of(yyjson_mut_get_str(key), yyjson_mut_get_len(key));
-    i->value = json(yyjson_mut_obj_iter_get_val(key));
+    at = next_key(at);
+    i->current = at;
+    i->key = key_text(at);
+    i->value = json(at->next);
     return true;
 }
 
@@ -671,16 +710,23 @@ bool json_utf8(struct slice s)
     return true;
 }
 
-static bool is_ascii(struct slice s)
+static inline bool is_ascii(struct slice s)
 {
     uint64_t bits = 0, word;
-    for (size_t at = 0; s.size < sizeof word && at < s.size; at++)
-        bits |= (unsigned char)s.data[at];
-    for (size_t at = 0; s.size >= sizeof word && at < s.size; at += sizeof word) {
-        memcpy(&word, s.data + MIN(at, s.size - sizeof word), sizeof word); /* the last one overlaps */
+    uint32_t first, last;
+    if (s.size < sizeof first)
+        return s.size == 0 || ((s.data[0] | s.data[s.size / 2] | s.data[s.size - 1]) & 0x80) == 0;
+    if (s.size < sizeof word) {
+        memcpy(&first, s.data, sizeof first);
+        memcpy(&last, s.data + s.size - sizeof last, sizeof last);
+        return ((first | last) & 0x80808080u) == 0;
+    }
+    for (size_t at = 0; at + sizeof word < s.size; at += sizeof word) {
+        memcpy(&word, s.data + at, sizeof word);
         bits |= word;
     }
-    return (bits & 0x8080808080808080u) == 0;
+    memcpy(&word, s.data + s.size - sizeof word, sizeof word); /* the last one overlaps */
+    return ((bits | word) & 0x8080808080808080u) == 0;
 }
 
 /* Appends `s` with every invalid byte replaced by U+FFFD; false (and nothing appended) when it is valid as it is. */
@@ -703,11 +749,9 @@ static bool utf8_repair(struct slice s, struct buf *out)
     return true;
 }
 
-struct json *json_new_string(struct json_doc *d, struct slice v)
+OUT_OF_LINE static struct json *new_repaired_string(struct json_doc *d, struct slice v)
 {
     struct buf repaired = {0};
-    if (is_ascii(v))
-        return made(yyjson_mut_strncpy(doc(d), v.size == 0 ? "" : v.data, v.size));
     if (utf8_repair(v, &repaired))
         v = buf_slice(&repaired);
     struct json *made_string = made(yyjson_mut_strncpy(doc(d), v.data, v.size));
@@ -715,33 +759,47 @@ struct json *json_new_string(struct json_doc *d, struct slice v)
     return made_string;
 }
 
+struct json *json_new_string(struct json_doc *d, struct slice v)
+{
+    return is_ascii(v) ? made(yyjson_mut_strncpy(doc(d), v.size == 0 ? "" : v.data, v.size)) : new_repaired_string(d, v);
+}
+
 struct json *json_new_str(struct json_doc *d, const char *v) { return json_new_string(d, slice_str(v)); }
 
-/* `whole`: strings are copied, too. */
-static yyjson_mut_val *duplicate(struct json_doc *d, yyjson_mut_val *v, bool whole)
+static yyjson_mut_val *duplicate_container(struct json_doc *d, yyjson_mut_val *v, bool whole);
+
+/* `whole`: strings are copied, too. The tag is kept: it tells the writer which strings need no escapes. */
+static IN_LINE yyjson_mut_val *duplicate_scalar(yyjson_mut_doc *in, yyjson_mut_val *v, bool whole)
 {
-    yyjson_mut_val *to, *key, *item;
+    if (!whole || !(yyjson_mut_is_str(v) || yyjson_mut_is_raw(v)))
+        return value_like(in, v->tag & ~KEY_HAS_INDEX, v->uni);
+    yyjson_mut_val *copy = val(made(yyjson_mut_strncpy(in, v->uni.str, length(v))));
+    copy->tag = v->tag & ~KEY_HAS_INDEX;
+    return copy;
+}
+
+static IN_LINE yyjson_mut_val *duplicate(struct json_doc *d, yyjson_mut_val *v, bool whole)
+{
+    return yyjson_mut_is_ctn(v) ? duplicate_container(d, v, whole) : duplicate_scalar(doc(d), v, whole);
+}
+
+OUT_OF_LINE static yyjson_mut_val *duplicate_container(struct json_doc *d, yyjson_mut_val *v, bool whole)
+{
+    yyjson_mut_doc *in = doc(d);
+    yyjson_mut_val *to = val(made(yyjson_mut_is_arr(v) ? yyjson_mut_arr(in) : yyjson_mut_obj(in)));
+    yyjson_mut_val *key, *item;
     size_t i, n;
-    switch (yyjson_mut_get_type(v)) {
-    case YYJSON_TYPE_STR: /* never copies the tag, which may have KEY_HAS_INDEX */
-        return val(made(whole ? yyjson_mut_strncpy(doc(d), yyjson_mut_get_str(v), length(v))
-                              : yyjson_mut_strn(doc(d), yyjson_mut_get_str(v), length(v))));
-    case YYJSON_TYPE_RAW:
-        return val(made(whole ? yyjson_mut_rawncpy(doc(d), yyjson_mut_get_raw(v), length(v))
-                              : yyjson_mut_rawn(doc(d), yyjson_mut_get_raw(v), length(v))));
-    case YYJSON_TYPE_ARR:
-        to = val(made(yyjson_mut_arr(doc(d))));
+    if (yyjson_mut_is_arr(v)) {
         yyjson_mut_arr_foreach(v, i, n, item)
             yyjson_mut_arr_append(to, duplicate(d, item, whole));
         return to;
-    case YYJSON_TYPE_OBJ:
-        to = val(made(yyjson_mut_obj(doc(d))));
-        yyjson_mut_obj_foreach(v, i, n, key, item)
-            yyjson_mut_obj_add(to, duplicate(d, key, whole), duplicate(d, item, whole));
-        index_if_large(d, to);
-        return to;
-    default: return val(made(yyjson_mut_val_mut_copy(doc(d), v)));
     }
+    yyjson_mut_obj_foreach(v, i, n, key, item) {
+        yyjson_mut_val *value = duplicate(d, item, whole);
+        yyjson_mut_obj_add(to, duplicate_scalar(in, key, whole), value);
+    }
+    index_if_large(d, to);
+    return to;
 }
 
 struct json *json_copy(struct json_doc *d, const struct json *v) { return v == NULL ? NULL : json(duplicate(d, val(v), true)); }
@@ -749,10 +807,7 @@ struct json *json_share(struct json_doc *d, const struct json *v) { return v == 
 
 struct json *json_alias(struct json_doc *d, const struct json *v)
 {
-    yyjson_mut_val *other = val(made(yyjson_mut_null(doc(d))));
-    other->tag = val(v)->tag;
-    other->uni = val(v)->uni;
-    return json(other);
+    return json(value_like(doc(d), val(v)->tag, val(v)->uni));
 }
 
 void json_set_slice(struct json_doc *d, struct json *object, struct slice key, struct json *value)
@@ -905,7 +960,7 @@ static size_t depth(const yyjson_mut_val *v)
     for (size_t i = 0; i < n; i++, at = at->next) {
         if (members)
             at = at->next;
-        size_t below = depth(at);
+        size_t below = yyjson_mut_is_ctn((void *)(uintptr_t)at) ? depth(at) : 0;
         deepest = MAX(deepest, below);
     }
     return yyjson_mut_is_ctn((void *)(uintptr_t)v) ? deepest + 1 : 0;
@@ -913,7 +968,9 @@ static size_t depth(const yyjson_mut_val *v)
 
 size_t json_depth(const struct json *v) { return v == NULL ? 0 : depth(val(v)); }
 
-static bool same(const yyjson_mut_val *a, const yyjson_mut_val *b)
+static bool same_children(const yyjson_mut_val *a, const yyjson_mut_val *b);
+
+static inline bool same(const yyjson_mut_val *a, const yyjson_mut_val *b)
 {
     const uint8_t type = yyjson_mut_get_type((void *)(uintptr_t)a);
     const size_t n = length(a);
@@ -925,11 +982,15 @@ static bool same(const yyjson_mut_val *a, const yyjson_mut_val *b)
         return a->tag == b->tag && a->uni.u64 == b->uni.u64;
     if (type != YYJSON_TYPE_ARR && type != YYJSON_TYPE_OBJ)
         return a->tag == b->tag;
-    if (a->uni.ptr == b->uni.ptr)
-        return true; /* json_alias */
-    /* The rings end at `uni.ptr`: the last element, or the last key, whose value is the ring's end. */
-    const yyjson_mut_val *x = n == 0 ? NULL : a->uni.ptr, *y = n == 0 ? NULL : b->uni.ptr;
-    for (size_t i = type == YYJSON_TYPE_OBJ ? 2 * n : n; i > 0; i--, x = x->next, y = y->next)
+    return n == 0 || a->uni.ptr == b->uni.ptr /* json_alias */ || same_children(a, b);
+}
+
+/* Of two containers of one type and size. The rings end at `uni.ptr`: the last element, or the last key, whose value is
+ * the ring's end. */
+OUT_OF_LINE static bool same_children(const yyjson_mut_val *a, const yyjson_mut_val *b)
+{
+    const yyjson_mut_val *x = a->uni.ptr, *y = b->uni.ptr;
+    for (size_t i = yyjson_mut_is_obj((void *)(uintptr_t)a) ? 2 * length(a) : length(a); i > 0; i--, x = x->next, y = y->next)
         if (!same(x, y))
             return false;
     return true;
