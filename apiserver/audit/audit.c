@@ -4,6 +4,7 @@
 #include "apiserver/audit/audit.h"
 #include "apiserver/audit/log.h"
 #include "apiserver/audit/policy.h"
+#include "apiserver/fields/lookup.h"
 #include "apiserver/request/request.h"
 #include "common/env/clock.h"
 #include "common/mem.h"
@@ -102,12 +103,6 @@ void audit_close(struct audit *a, void (*closed)(void *arg), void *arg)
     audit_log_close(a->log, log_closed, a);
 }
 
-static void set_some(struct json_doc *d, struct json *o, const char *name, struct slice value)
-{
-    if (value.size > 0)
-        json_set_string(d, o, name, value);
-}
-
 static void log_stage(struct api_request *r, enum audit_stage stage)
 {
     struct audit *a = r->api->audit;
@@ -127,8 +122,8 @@ static void log_stage(struct api_request *r, enum audit_stage stage)
 static struct json *user_json(struct json_doc *d, const struct user *u)
 {
     struct json *user = json_new_object(d);
-    set_some(d, user, "username", u->name);
-    set_some(d, user, "uid", u->uid);
+    member_set_nonempty(d, user, "username", u->name);
+    member_set_nonempty(d, user, "uid", u->uid);
     if (u->group_count > 0)
         json_set(d, user, "groups", user_groups(u, d));
     if (json_size(u->extra) > 0)
@@ -165,12 +160,12 @@ static struct json *sources(struct json_doc *d, const struct http_request *q)
 static struct json *object_reference(struct json_doc *d, const struct route *route)
 {
     struct json *ref = json_new_object(d);
-    set_some(d, ref, "resource", route->resource);
-    set_some(d, ref, "namespace", route->namespace);
-    set_some(d, ref, "name", route->name);
-    set_some(d, ref, "apiGroup", route->group);
-    set_some(d, ref, "apiVersion", route->version);
-    set_some(d, ref, "subresource", route->subresource);
+    member_set_nonempty(d, ref, "resource", route->resource);
+    member_set_nonempty(d, ref, "namespace", route->namespace);
+    member_set_nonempty(d, ref, "name", route->name);
+    member_set_nonempty(d, ref, "apiGroup", route->group);
+    member_set_nonempty(d, ref, "apiVersion", route->version);
+    member_set_nonempty(d, ref, "subresource", route->subresource);
     return ref;
 }
 
@@ -240,7 +235,7 @@ static void event_make(struct api_request *r, const struct audit_choice *choice)
     json_set_str(e->doc, e->event, "verb", route_verb_name(&r->route));
     json_set(e->doc, e->event, "user", user_json(e->doc, &r->user));
     json_set(e->doc, e->event, "sourceIPs", sources(e->doc, q));
-    set_some(e->doc, e->event, "userAgent", http_header_get(q->headers, q->header_count, "User-Agent"));
+    member_set_nonempty(e->doc, e->event, "userAgent", http_header_get(q->headers, q->header_count, "User-Agent"));
     if (r->route.is_resource)
         json_set(e->doc, e->event, "objectRef", object_reference(e->doc, &r->route));
     json_set_str(e->doc, e->event, "requestReceivedTimestamp", when);
@@ -324,8 +319,8 @@ static void set_name(const struct api_request *r, struct slice body)
         json_parse_paths(e->doc, body, paths, ARRAY_LEN(paths), &answer, NULL) != 0)
         return;
     bool refused = slice_is(json_string_at(answer, "kind"), "Status");
-    set_some(e->doc, ref, "name", json_string_at(answer, refused ? "details.name" : "metadata.name"));
-    set_some(e->doc, ref, "uid", json_string_at(answer, "metadata.uid"));
+    member_set_nonempty(e->doc, ref, "name", json_string_at(answer, refused ? "details.name" : "metadata.name"));
+    member_set_nonempty(e->doc, ref, "uid", json_string_at(answer, "metadata.uid"));
 }
 
 /* A large list is streamed too, but is not a long-running request. */

@@ -9,6 +9,7 @@
 #include "apiserver/auth/settings.h"
 #include "apiserver/auth/authn/token_file.h"
 #include "apiserver/auth/authn/token_webhook.h"
+#include "apiserver/fields/lookup.h"
 #include "apiserver/request/request.h"
 
 #include <strings.h>
@@ -69,15 +70,6 @@ static int of_webhook(const struct token_question *q, struct user *ret, struct e
 static int (*const sorts[])(const struct token_question *q, struct user *ret,
                             struct err *why) = {of_file, of_account, of_bootstrap, of_issuers, of_webhook};
 
-static bool names_us(const struct json *audiences, const char *issuer)
-{
-    struct json_iterator i = json_iterate(audiences);
-    bool found = json_size(audiences) == 0;
-    while (!found && json_next(&i))
-        found = slice_is(json_string(i.value), issuer);
-    return found;
-}
-
 static void user_finish(struct api_request *r, struct user *u)
 {
     if (!user_in_group(u, SLICE("system:authenticated")))
@@ -92,7 +84,7 @@ int authn_token(struct api_request *r, struct slice token, const struct json *au
                                .settings = r->api->auth,
                                .token = token,
                                .audiences = audiences,
-                               .is_ours = names_us(audiences, r->api->issuer)};
+                               .is_ours = json_size(audiences) == 0 || list_has_text(audiences, slice_str(r->api->issuer))};
     struct err why = {.message = "invalid bearer token: no authenticator recognizes it"};
     for (size_t i = 0; i < ARRAY_LEN(sorts); i++) {
         struct user u = {.group_count = 0};

@@ -9,6 +9,7 @@
 
 #include "apiserver/cluster/cluster.h"
 #include "apiserver/cluster/self.h"
+#include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/custom_status.h"
 #include "apiserver/request/request.h"
 #include "common/env/clock.h"
@@ -325,15 +326,6 @@ static bool is_clean(struct definitions *s, const struct json *tree)
     return page.count == 0;
 }
 
-static bool has_cleanup(const struct json *tree)
-{
-    struct json_iterator i = json_iterate(json_at(tree, "metadata.finalizers"));
-    while (json_next(&i))
-        if (slice_is(json_string(i.value), kind_customresourcedefinition.cleanup))
-            return true;
-    return false;
-}
-
 /* Returns false if the CRD needs no more work. */
 static bool reconcile_tree(struct definitions *s, const struct cached *o, struct defined *d, struct json_doc *doc,
                            const struct json *tree)
@@ -341,7 +333,8 @@ static bool reconcile_tree(struct definitions *s, const struct cached *o, struct
     struct asking asking = {s, d, json_string_at(tree, "spec.group")};
     struct custom_taken taken = {resource_is_taken, kind_is_taken, &asking};
     bool ending = json_at(tree, "metadata.deletionTimestamp") != NULL;
-    if (ending && !has_cleanup(tree)) /* only other finalizers remain */
+    const struct slice cleanup = slice_str(kind_customresourcedefinition.cleanup);
+    if (ending && !list_has_text(json_at(tree, "metadata.finalizers"), cleanup)) /* only other finalizers remain */
         return false;
     if (d->warning_due) {
         d->warning_due = false;

@@ -9,6 +9,7 @@
 #include "apiserver/cluster/self.h"
 #include "apiserver/request/request.h"
 #include "common/env/clock.h"
+#include "common/kube/condition.h"
 #include "common/mem.h"
 
 #include <inttypes.h>
@@ -31,21 +32,11 @@ static struct watch_cache *cache_of(const struct flow_status *s, const struct ki
     return s->api->caches[kinds_index(k)];
 }
 
-static const struct json *dangling_of(const struct json *schema)
-{
-    struct json_iterator i = json_iterate(json_at(schema, "status.conditions"));
-    while (json_next(&i)) {
-        if (slice_is(json_string_at(i.value, "type"), "Dangling"))
-            return i.value;
-    }
-    return NULL;
-}
-
 /* The condition as it should be, or NULL: it is. Its time changes with its status only. */
 static struct json *condition_wanted(struct json_doc *d, const struct json *schema, bool there, int64_t wall_ms)
 {
     struct slice level = json_string_at(schema, "spec.priorityLevelConfiguration.name");
-    const struct json *was = dangling_of(schema);
+    const struct json *was = condition_find(json_get(schema, "status"), "Dangling");
     struct json *c = json_new_object(d);
     struct buf message = {0};
     char now[TIME_TEXT_MAX];

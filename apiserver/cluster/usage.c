@@ -11,6 +11,7 @@
 #include "apiserver/cluster/cluster.h"
 #include "apiserver/proxy/pod_target.h"
 #include "apiserver/request/made.h"
+#include "common/kube/condition.h"
 #include "common/map.h"
 #include "common/mem.h"
 
@@ -247,11 +248,7 @@ static void asked(struct http_call *call, int status, const struct err *why)
 /* A node that is known to be unresponsive would delay every request. */
 static bool is_unresponsive(const struct json *node)
 {
-    struct json_iterator i = json_iterate(json_at(node, "status.conditions"));
-    while (json_next(&i))
-        if (slice_is(json_string_at(i.value, "type"), "Ready"))
-            return slice_is(json_string_at(i.value, "status"), "Unknown");
-    return false;
+    return slice_is(json_string_at(condition_find(json_get(node, "status"), "Ready"), "status"), "Unknown");
 }
 
 static bool find_agent(struct apiserver *a, struct slice name, char ret_address[POD_TARGET_ADDRESS_MAX])

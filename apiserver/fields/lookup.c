@@ -12,6 +12,50 @@ void members_fill(struct json_doc *d, struct json *to, const struct json *from)
             json_add_slice(d, to, i.key, json_copy(d, i.value));
 }
 
+void member_keep(struct json_doc *d, struct json *to, const struct json *from, const char *name)
+{
+    const struct json *value = json_get(from, name);
+    if (value != NULL)
+        json_set(d, to, name, json_share(d, value));
+    else
+        (void)json_remove(to, name); /* absent is as good */
+}
+
+void member_set_nonempty(struct json_doc *d, struct json *to, const char *name, struct slice value)
+{
+    if (value.size > 0)
+        json_set_string(d, to, name, value);
+}
+
+bool list_has_text(const struct json *list, struct slice text)
+{
+    struct json_iterator i = json_iterate(list);
+    while (json_next(&i))
+        if (slice_equal(json_string(i.value), text))
+            return true;
+    return false;
+}
+
+bool list_allows(const struct json *list, struct slice text)
+{
+    struct json_iterator i = json_iterate(list);
+    while (json_next(&i)) {
+        const struct slice one = json_string(i.value);
+        if (slice_equal(one, text) || slice_is(one, "*"))
+            return true;
+    }
+    return false;
+}
+
+struct json *list_find(const struct json *list, const char *path, struct slice text)
+{
+    struct json_iterator i = json_iterate(list);
+    while (json_next(&i))
+        if (slice_equal(json_string_at(i.value, path), text))
+            return i.value;
+    return NULL;
+}
+
 void value_text(const struct json *value, struct buf *out)
 {
     buf_reset(out);
@@ -66,6 +110,24 @@ void seen_release(struct seen *s)
     buf_release(&s->text);
 }
 
+bool names_add(struct names *n, struct slice name)
+{
+    if (n->many.size > 0)
+        return map_put(&n->many, name, n) == NULL;
+    for (size_t i = 0; i < n->count; i++)
+        if (slice_equal(n->few[i], name))
+            return false;
+    if (n->count < ARRAY_LEN(n->few)) {
+        n->few[n->count++] = name;
+        return true;
+    }
+    for (size_t i = 0; i < n->count; i++)
+        (void)map_put(&n->many, n->few[i], n); /* all differ */
+    return map_put(&n->many, name, n) == NULL;
+}
+
+void names_release(struct names *n) { map_release(&n->many); }
+
 void elements_init(struct elements *e, const struct json *list, const char *key)
 {
     struct json_iterator i = json_iterate(list);
@@ -79,13 +141,7 @@ void elements_init(struct elements *e, const struct json *list, const char *key)
 
 struct json *elements_get(const struct elements *e, struct slice text)
 {
-    struct json_iterator i = json_iterate(e->list);
-    if (e->many.size > 0)
-        return map_get(&e->many, text);
-    while (json_next(&i))
-        if (slice_equal(json_string_at(i.value, e->key), text))
-            return i.value;
-    return NULL;
+    return e->many.size > 0 ? map_get(&e->many, text) : list_find(e->list, e->key, text);
 }
 
 void elements_release(struct elements *e) { map_release(&e->many); }

@@ -13,6 +13,17 @@
 /* Copies the members of `from` that `to` lacks. */
 void members_fill(struct json_doc *d, struct json *to, const struct json *from);
 
+/* Sets `to`'s member to `from`'s, or removes it if `from` has none. The strings are shared. */
+void member_keep(struct json_doc *d, struct json *to, const struct json *from, const char *name);
+/* Sets a string member, unless the string is empty. */
+void member_set_nonempty(struct json_doc *d, struct json *to, const char *name, struct slice value);
+
+/* Single searches, which scan the list. */
+bool list_has_text(const struct json *list, struct slice text);
+bool list_allows(const struct json *list, struct slice text); /* also if it has "*" */
+/* The first element that has this string at `path`, or NULL. */
+struct json *list_find(const struct json *list, const char *path, struct slice text);
+
 /* The set of a list's values, compared as by json_equal. */
 struct values {
     const struct json *list;
@@ -30,6 +41,15 @@ struct seen {
 bool seen_before(struct seen *s, const struct json *value); /* also adds the value */
 bool seen_text_before(struct seen *s, struct slice text);
 void seen_release(struct seen *s);
+
+/* The same for borrowed strings. Zero-initialised is empty. */
+struct names {
+    struct slice few[LOOKUP_FEW];
+    size_t count;
+    struct map many;
+};
+bool names_add(struct names *n, struct slice name); /* false: it is there */
+void names_release(struct names *n);
 
 /* Indexes the elements of a list by one string member. The first duplicate wins. */
 struct elements {

@@ -1,10 +1,10 @@
 /* Walks a tree along its table. Decoding makes a new tree in table order, so that canonical bytes are a plain print. */
 #include "common/base.h"
 
+#include "apiserver/fields/lookup.h"
 #include "apiserver/fields/schema.h"
 #include "common/env/clock.h"
 #include "common/kube/quantity.h"
-#include "common/map.h"
 #include "common/mem.h"
 
 #include <stdio.h>
@@ -806,29 +806,6 @@ static void check_members(struct check *c, const struct field *f, const struct j
     }
 }
 
-/* The names of a list's elements so far. Few are looked through, many are found by their hash. */
-struct names {
-    struct slice few[16];
-    size_t count;
-    struct map many;
-};
-
-static bool names_add(struct names *n, struct slice name) /* false: it is there */
-{
-    if (n->many.size > 0)
-        return map_put(&n->many, name, n) == NULL;
-    for (size_t i = 0; i < n->count; i++)
-        if (slice_equal(n->few[i], name))
-            return false;
-    if (n->count < ARRAY_LEN(n->few)) {
-        n->few[n->count++] = name;
-        return true;
-    }
-    for (size_t i = 0; i < n->count; i++)
-        (void)map_put(&n->many, n->few[i], n); /* all differ */
-    return map_put(&n->many, name, n) == NULL;
-}
-
 /* Two elements of a keyed list with one name: only where the name is the whole key, since Kubernetes tolerates the
  * others. */
 static void check_duplicates(struct check *c, const struct field *f, const struct json *v)
@@ -846,7 +823,7 @@ static void check_duplicates(struct check *c, const struct field *f, const struc
         check_fail_at(c, "name", CHECK_DUPLICATE, name, "%s", "");
         check_leave(c, mark);
     }
-    map_release(&seen.many);
+    names_release(&seen);
 }
 
 static void check_field(struct check *c, const struct field *f, const struct json *v);

@@ -1,6 +1,7 @@
 /* Loads the priority levels and FlowSchemas from the caches for flow.c, again after each change. */
 #include "common/base.h"
 
+#include "apiserver/fields/lookup.h"
 #include "apiserver/flow/flow_parts.h"
 #include "common/mem.h"
 
@@ -87,15 +88,6 @@ static struct flow_count *count_of(struct flow_count *const *old, size_t n, cons
     return c;
 }
 
-static struct json *named(const struct json *objects, struct slice name)
-{
-    struct json_iterator i = json_iterate(objects);
-    while (json_next(&i))
-        if (slice_equal(json_string_at(i.value, "metadata.name"), name))
-            return i.value;
-    return NULL;
-}
-
 /* All objects of a kind, plus the missing mandatory ones. `fixed`: stored objects cannot override the mandatory
  * specs. */
 static struct json *all_of(struct flow *f, const struct watch_cache *stored_objects, const char *mandatory, bool fixed)
@@ -115,7 +107,7 @@ static struct json *all_of(struct flow *f, const struct watch_cache *stored_obje
     ASSERT(code == 0);
     struct json_iterator i = json_iterate(must);
     while (json_next(&i)) {
-        struct json *stored = named(all, json_string_at(i.value, "metadata.name"));
+        struct json *stored = list_find(all, "metadata.name", json_string_at(i.value, "metadata.name"));
         if (stored == NULL)
             json_append(all, json_copy(f->doc, i.value));
         else if (fixed)

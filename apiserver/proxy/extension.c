@@ -1,10 +1,12 @@
 /* Reads an APIService, checks its availability and parses its server's discovery documents. */
 #include "common/base.h"
 
+#include "apiserver/fields/lookup.h"
 #include "apiserver/proxy/extension.h"
 #include "apiserver/proxy/proxy_target.h"
 #include "common/encoding/base64.h"
 #include "common/env/clock.h"
+#include "common/kube/condition.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 
@@ -15,11 +17,7 @@
 
 static bool is_available(const struct json *api_service)
 {
-    struct json_iterator i = json_iterate(json_at(api_service, "status.conditions"));
-    while (json_next(&i))
-        if (slice_is(json_string_at(i.value, "type"), "Available"))
-            return slice_is(json_string_at(i.value, "status"), "True");
-    return false;
+    return slice_is(json_string_at(condition_find(json_get(api_service, "status"), "Available"), "status"), "True");
 }
 
 bool extension_read(const struct json *api_service, struct extension *ret)
@@ -182,19 +180,10 @@ static struct json *describe(struct json_doc *d, const struct extension *e, cons
     return to;
 }
 
-static struct json *find_resource(const struct json *list, struct slice name)
-{
-    struct json_iterator i = json_iterate(list);
-    while (json_next(&i))
-        if (slice_equal(json_string_at(i.value, "resource"), name))
-            return i.value;
-    return NULL;
-}
-
 static void add_resource(struct json_doc *d, const struct extension *e, struct json *list, const struct json *from)
 {
     struct slice sub = json_string_at(from, "name"), name = slice_cut(&sub, '/');
-    struct json *known = find_resource(list, name), *subs, *one;
+    struct json *known = list_find(list, "resource", name), *subs, *one;
     if (name.size == 0 || (sub.size == 0 && known != NULL))
         return;
     if (known == NULL) { /* a subresource may be listed without its resource */

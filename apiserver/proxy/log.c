@@ -1,6 +1,7 @@
 /* pods/log: spliced from the node agent's /containerLogs, byte by byte, after the pod was looked at. */
 #include "common/base.h"
 
+#include "apiserver/fields/lookup.h"
 #include "apiserver/proxy/pod_target.h"
 #include "apiserver/proxy/proxy.h"
 #include "apiserver/request/watch_socket.h"
@@ -134,7 +135,7 @@ static int check_started(struct api_request *r, const struct json *pod, const st
     struct slice reason = {NULL, 0};
     bool known = false;
     for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
-        const struct json *status = pod_target_named(json_get(json_get(pod, "status"), lists[i]), slice_str(l->container));
+        const struct json *status = list_find(json_get(json_get(pod, "status"), lists[i]), "name", slice_str(l->container));
         if (status == NULL)
             continue;
         known = json_at(status, "state.waiting") == NULL || json_at(status, "lastState.terminated") != NULL;

@@ -1,20 +1,11 @@
 #include "common/base.h"
 
+#include "apiserver/fields/lookup.h"
 #include "apiserver/proxy/pod_target.h"
 
 #include <stdio.h>
 
 #define KUBELET_PORT 10250
-
-const struct json *pod_target_named(const struct json *list, struct slice name)
-{
-    struct json_iterator i = json_iterate(list);
-    while (json_next(&i)) {
-        if (slice_equal(json_string_at(i.value, "name"), name))
-            return i.value;
-    }
-    return NULL;
-}
 
 static void names_of(const struct json *list, struct buf *out)
 {
@@ -40,7 +31,7 @@ int pod_target_container(struct api_request *r, const struct json *pod, char ret
         name = given;
     bool found = false;
     for (size_t i = 0; i < ARRAY_LEN(lists); i++)
-        found |= name.size > 0 && pod_target_named(json_get(json_get(pod, "spec"), lists[i]), name) != NULL;
+        found |= name.size > 0 && list_find(json_get(json_get(pod, "spec"), lists[i]), "name", name) != NULL;
     names_of(containers, &all);
     if (name.size == 0)
         code = failure_set(&r->failure, ERR_BAD_REQUEST,

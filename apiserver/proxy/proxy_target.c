@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "apiserver/fields/lookup.h"
 #include "apiserver/proxy/proxy_target.h"
 
 #include <arpa/inet.h>
@@ -93,12 +94,7 @@ int proxy_service_port(const struct json *service, struct slice port, struct sli
 
 static int slice_port(const struct json *slice, struct slice name)
 {
-    struct json_iterator i = json_iterate(json_get(slice, "ports"));
-    while (json_next(&i)) {
-        if (slice_equal(json_string_at(i.value, "name"), name))
-            return (int)json_int_at(i.value, "port", 0);
-    }
-    return 0;
+    return (int)json_int_at(list_find(json_get(slice, "ports"), "name", name), "port", 0);
 }
 
 bool proxy_slice_next(const struct json *slice, struct slice port_name, size_t *at, struct slice *ret_ip, int *ret_port)

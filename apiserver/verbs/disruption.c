@@ -2,6 +2,7 @@
 
 #include "apiserver/verbs/disruption.h"
 #include "common/env/clock.h"
+#include "common/kube/condition.h"
 #include "common/kube/selector.h"
 
 #include <inttypes.h>
@@ -11,15 +12,6 @@ static bool unprotected(const struct json *pod)
     struct slice phase = json_string_at(pod, "status.phase");
     return slice_is(phase, "Pending") || slice_is(phase, "Succeeded") || slice_is(phase, "Failed") ||
            json_at(pod, "metadata.deletionTimestamp") != NULL;
-}
-
-static const struct json *condition(const struct json *o, const char *type)
-{
-    struct json_iterator i = json_iterate(json_at(o, "status.conditions"));
-    while (json_next(&i))
-        if (slice_is(json_string_at(i.value, "type"), type))
-            return i.value;
-    return NULL;
 }
 
 /* A budget without a selector selects nothing, one with an empty selector everything. */
@@ -43,7 +35,7 @@ static void say_insufficient(struct json_doc *d, struct json *budget, int64_t no
 {
     char now[TIME_TEXT_MAX];
     struct json *status = json_get(budget, "status"), *made = json_new_object(d);
-    const struct json *old = condition(budget, "DisruptionAllowed");
+    const struct json *old = condition_find(json_get(budget, "status"), "DisruptionAllowed");
     time_format(now_us, 0, now);
     json_set_str(d, made, "type", "DisruptionAllowed");
     json_set_str(d, made, "status", "False");
@@ -105,7 +97,7 @@ static int spend(struct json_doc *d, struct json *budget, struct slice pod, int6
 /* A pod that is not ready counts for nothing: its budget lets it go where the others suffice, or always. */
 static bool free_of_charge(const struct json *pod, const struct json *budget)
 {
-    if (slice_is(json_string_at(condition(pod, "Ready"), "status"), "True"))
+    if (slice_is(json_string_at(condition_find(json_get(pod, "status"), "Ready"), "status"), "True"))
         return false;
     if (slice_is(json_string_at(budget, "spec.unhealthyPodEvictionPolicy"), "AlwaysAllow"))
         return true;

@@ -92,11 +92,8 @@ static bool memory_shrinks(const struct json *now, const struct json *was)
 
 static bool memory_restarts(const struct json *container)
 {
-    struct json_iterator i = json_iterate(json_get(container, "resizePolicy"));
-    while (json_next(&i))
-        if (slice_is(json_string_at(i.value, "resourceName"), "memory"))
-            return slice_is(json_string_at(i.value, "restartPolicy"), "RestartContainer");
-    return false;
+    const struct json *policy = list_find(json_get(container, "resizePolicy"), "resourceName", SLICE("memory"));
+    return slice_is(json_string_at(policy, "restartPolicy"), "RestartContainer");
 }
 
 static void check_container_resize(struct check *c, const struct json *now, const struct json *was)

@@ -69,14 +69,6 @@ static const struct part *part_of(const struct verb_facts *v)
     return NULL;
 }
 
-static void keep_field(struct json_doc *d, struct json *to, const struct json *from, const char *field)
-{
-    if (json_get(from, field) != NULL)
-        json_set(d, to, field, json_share(d, json_get(from, field)));
-    else
-        (void)json_remove(to, field); /* absent is as good */
-}
-
 static void take_path(struct json_doc *d, struct json *to, const struct json *from, const char *path)
 {
     const char *dot = strrchr(path, '.');
@@ -84,7 +76,7 @@ static void take_path(struct json_doc *d, struct json *to, const struct json *fr
     if (dot != NULL)
         (void)snprintf(parent, sizeof parent, "%.*s", (int)(dot - path), path); /* the table's are short */
     struct json *into = dot == NULL ? to : json_ensure_object(d, to, parent);
-    keep_field(d, into, dot == NULL ? from : json_at(from, parent), dot == NULL ? path : dot + 1);
+    member_keep(d, into, dot == NULL ? from : json_at(from, parent), dot == NULL ? path : dot + 1);
 }
 
 /* Annotations alone come with a status. */
@@ -92,7 +84,7 @@ static void keep_metadata(struct json_doc *d, struct json *o, const struct json 
 {
     static const char *const fields[] = {"labels", "ownerReferences", "finalizers"};
     for (size_t i = 0; i < ARRAY_LEN(fields); i++)
-        keep_field(d, json_get(o, "metadata"), json_get(old, "metadata"), fields[i]);
+        member_keep(d, json_get(o, "metadata"), json_get(old, "metadata"), fields[i]);
 }
 
 /* The root of a schema may take members that no table has. */
@@ -128,7 +120,7 @@ void subresource_keep(const struct verb_facts *v, struct json_doc *d, struct jso
     }
     if (p == NULL) {
         if (kinds_subresource(v->kind, SLICE("status")) != NULL)
-            keep_field(d, o, old, "status");
+            member_keep(d, o, old, "status");
         return;
     }
     struct json *made = writes_a_member(p, stored) ? NULL : json_share(d, old);
@@ -138,11 +130,11 @@ void subresource_keep(const struct verb_facts *v, struct json_doc *d, struct jso
         p->take(d, made, o);
     for (const struct field *f = type_fields(stored->type); f->name != NULL; f++)
         if (strcmp(f->name, "metadata") != 0 && (made != NULL || strcmp(f->name, p->paths[0]) != 0))
-            keep_field(d, o, made != NULL ? made : old, f->name);
+            member_keep(d, o, made != NULL ? made : old, f->name);
     if (stored->type->rules != NULL)
         keep_members(d, o, made);
     if (p->metadata == METADATA_OLD)
-        keep_field(d, o, old, "metadata");
+        member_keep(d, o, old, "metadata");
     if (p->metadata == METADATA_KEPT && !stored->status_takes_metadata)
         keep_metadata(d, o, old);
 }
@@ -279,7 +271,7 @@ int scale_of(const struct json *object, const struct kind *k, int64_t revision, 
     json_set_str(d, s, "apiVersion", "autoscaling/v1");
     struct json *meta = json_ensure_object(d, s, "metadata");
     for (size_t i = 0; i < ARRAY_LEN(copied); i++)
-        keep_field(d, meta, json_get(object, "metadata"), copied[i]);
+        member_keep(d, meta, json_get(object, "metadata"), copied[i]);
     (void)snprintf(text, sizeof text, "%" PRId64, revision); /* fits */
     json_set_str(d, meta, "resourceVersion", text);
     field_path(paths->replicas, &path);

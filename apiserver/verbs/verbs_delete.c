@@ -1,6 +1,7 @@
 /* DELETE: preconditions, what becomes of the dependents, grace, and when an object is gone. */
 #include "common/base.h"
 
+#include "apiserver/fields/lookup.h"
 #include "apiserver/verbs/verbs_parts.h"
 #include "common/env/clock.h"
 #include "common/saturate.h"
@@ -31,11 +32,7 @@ static int delete_preconditions(const struct verb_facts *v, const struct json *o
 
 static bool has_finalizer(const struct json *meta, const char *name)
 {
-    struct json_iterator i = json_iterate(json_get(meta, "finalizers"));
-    while (json_next(&i))
-        if (slice_is(json_string(i.value), name))
-            return true;
-    return false;
+    return list_has_text(json_get(meta, "finalizers"), slice_str(name));
 }
 
 static void add_finalizer(struct json_doc *d, struct json *meta, const char *name)

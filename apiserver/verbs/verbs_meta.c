@@ -102,14 +102,6 @@ void meta_stamp_new(const struct verb_facts *v, struct json_doc *d, struct json 
         json_set_int(d, meta, "generation", 1);
 }
 
-static void keep_field(struct json_doc *d, struct json *to, const struct json *from, const char *field)
-{
-    if (json_get(from, field) != NULL)
-        json_set(d, to, field, json_share(d, json_get(from, field)));
-    else
-        (void)json_remove(to, field); /* absent is as good */
-}
-
 /* Clients may leave it out, but who wants an object gone deletes it. */
 int meta_no_new_deletion(const struct verb_facts *v, const struct json *o, const struct json *old, struct failure *f)
 {
@@ -131,7 +123,7 @@ void meta_keep(struct json_doc *d, struct json *o, const struct json *old)
     static const char *const cleared[] = {"selfLink", "resourceVersion"};
     struct json *meta = json_ensure_object(d, o, "metadata");
     for (size_t i = 0; i < ARRAY_LEN(kept); i++)
-        keep_field(d, meta, json_get(old, "metadata"), kept[i]);
+        member_keep(d, meta, json_get(old, "metadata"), kept[i]);
     for (size_t i = 0; i < ARRAY_LEN(cleared); i++)
         (void)json_remove(meta, cleared[i]); /* absent is as good */
 }

@@ -2,6 +2,7 @@
 
 #include "apiserver/auth/authn/authn.h"
 #include "apiserver/auth/authn/secret_token.h"
+#include "apiserver/fields/lookup.h"
 #include "apiserver/request/request.h"
 #include "common/env/clock.h"
 #include "common/crypto/jwt.h"
@@ -11,23 +12,18 @@
 
 #define TOKEN_SKEW_SECONDS 60 /* clocks of masters may differ so much */
 
-static bool list_has_text(const struct json *list, struct slice value)
+static bool names_audience(const struct json *list, struct slice value)
 {
-    struct json_iterator i = json_iterate(list);
-    while (json_next(&i)) {
-        if (slice_equal(json_string(i.value), value))
-            return true;
-    }
-    return json_type(list) == JSON_STRING && slice_equal(json_string(list), value);
+    return list_has_text(list, value) || (json_type(list) == JSON_STRING && slice_equal(json_string(list), value));
 }
 
 static bool audience_fits(const struct api_request *r, const struct json *own, const struct json *wanted)
 {
     if (json_size(wanted) == 0)
-        return list_has_text(own, slice_str(r->api->issuer));
+        return names_audience(own, slice_str(r->api->issuer));
     struct json_iterator i = json_iterate(wanted);
     while (json_next(&i)) {
-        if (list_has_text(own, json_string(i.value)))
+        if (names_audience(own, json_string(i.value)))
             return true;
     }
     return false;
@@ -148,7 +144,7 @@ int account_token(struct api_request *r, struct slice token, const struct json *
     if (code == 0 && json_parse(r->doc, buf_slice(&text), &claims, reterr) != 0)
         code = err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: its claims are malformed");
     if (code == 0 && slice_is(json_string_at(claims, "iss"), SECRET_TOKEN_ISSUER)) {
-        code = json_size(audiences) == 0 || list_has_text(audiences, slice_str(r->api->issuer))
+        code = json_size(audiences) == 0 || names_audience(audiences, slice_str(r->api->issuer))
                    ? secret_token_check(r, token, claims, &own, reterr)
                    : err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: it is for another audience");
     } else if (code == 0) {

@@ -3,6 +3,7 @@
 
 #include "apiserver/auth/authn/token_webhook.h"
 #include "apiserver/auth/remote/webhook.h"
+#include "apiserver/fields/lookup.h"
 #include "common/encoding/json.h"
 
 void token_review_make(const char *version, struct slice token, const char *audience, struct buf *out)
@@ -17,11 +18,8 @@ void token_review_make(const char *version, struct slice token, const char *audi
 
 static bool is_for(const struct json *audiences, const char *audience)
 {
-    struct json_iterator i = json_iterate(audiences);
-    bool found = json_size(audiences) == 0; /* the server is not audience-aware */
-    while (!found && json_next(&i))
-        found = slice_is(json_string(i.value), audience);
-    return found;
+    /* Without audiences, the server is not audience-aware. */
+    return json_size(audiences) == 0 || list_has_text(audiences, slice_str(audience));
 }
 
 int token_review_read(struct slice answer, const char *audience, struct json_doc *d, struct user *ret,

@@ -3,14 +3,9 @@
 
 #include "apiserver/auth/authz/access_webhook.h"
 #include "apiserver/auth/remote/webhook.h"
+#include "apiserver/fields/lookup.h"
 #include "common/encoding/json.h"
 #include "common/kube/selector.h"
-
-static void set_some(struct json_doc *d, struct json *o, const char *name, struct slice value)
-{
-    if (value.size > 0)
-        json_set_string(d, o, name, value);
-}
 
 /* NULL: a review has no such operator. Omitting the term only widens the selection. */
 static const char *operator_name(enum selector_operator o)
@@ -55,26 +50,26 @@ void access_review_make(const char *version, const struct user *u, const struct 
     json_set_str(d, review, "kind", "SubjectAccessReview");
     json_set_str(d, review, "apiVersion", is_v1 ? "authorization.k8s.io/v1" : "authorization.k8s.io/v1beta1");
     if (a->is_resource) {
-        set_some(d, about, "namespace", a->namespace);
-        set_some(d, about, "verb", a->verb);
-        set_some(d, about, "group", a->group);
-        set_some(d, about, "version", a->version);
-        set_some(d, about, "resource", a->resource);
-        set_some(d, about, "subresource", a->subresource);
-        set_some(d, about, "name", a->name);
+        member_set_nonempty(d, about, "namespace", a->namespace);
+        member_set_nonempty(d, about, "verb", a->verb);
+        member_set_nonempty(d, about, "group", a->group);
+        member_set_nonempty(d, about, "version", a->version);
+        member_set_nonempty(d, about, "resource", a->resource);
+        member_set_nonempty(d, about, "subresource", a->subresource);
+        member_set_nonempty(d, about, "name", a->name);
         set_selector(d, about, "fieldSelector", a->fields);
         set_selector(d, about, "labelSelector", a->labels);
     } else {
-        set_some(d, about, "path", a->path);
-        set_some(d, about, "verb", a->verb);
+        member_set_nonempty(d, about, "path", a->path);
+        member_set_nonempty(d, about, "verb", a->verb);
     }
     json_set(d, spec, a->is_resource ? "resourceAttributes" : "nonResourceAttributes", about);
-    set_some(d, spec, "user", u->name);
+    member_set_nonempty(d, spec, "user", u->name);
     if (u->group_count > 0)
         json_set(d, spec, is_v1 ? "groups" : "group", user_groups(u, d));
     if (json_size(u->extra) > 0)
         json_set(d, spec, "extra", json_copy(d, u->extra));
-    set_some(d, spec, "uid", u->uid);
+    member_set_nonempty(d, spec, "uid", u->uid);
     json_set(d, review, "spec", spec);
     json_print(review, out);
     json_doc_free(d);

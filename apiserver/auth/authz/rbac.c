@@ -3,6 +3,7 @@
 
 #include "apiserver/auth/remote/parsed_cache.h"
 #include "apiserver/auth/authz/rbac.h"
+#include "apiserver/fields/lookup.h"
 #include "common/encoding/json.h"
 #include "common/kube/aggregation.h"
 #include "common/kube/host_names.h"
@@ -85,16 +86,6 @@ const struct json *rbac_role_rules(struct rbac *r, struct slice kind, struct sli
     return rules != NULL ? rules : r->no_rules;
 }
 
-static bool list_has(const struct json *list, struct slice value)
-{
-    struct json_iterator i = json_iterate(list);
-    while (json_next(&i)) {
-        if (slice_equal(json_string(i.value), value) || slice_is(json_string(i.value), "*"))
-            return true;
-    }
-    return false;
-}
-
 /* "pods", "pods/log", "*", "*\/log". */
 static bool resource_fits(const struct json *list, const struct attributes *a)
 {
@@ -126,12 +117,12 @@ static bool path_fits(const struct json *list, struct slice path)
 
 bool rbac_rule_allows(const struct json *rule, const struct attributes *a)
 {
-    if (!list_has(json_get(rule, "verbs"), a->verb))
+    if (!list_allows(json_get(rule, "verbs"), a->verb))
         return false;
     if (!a->is_resource)
         return path_fits(json_get(rule, "nonResourceURLs"), a->path);
     const struct json *names = json_get(rule, "resourceNames");
-    if (!list_has(json_get(rule, "apiGroups"), a->group) || !resource_fits(json_get(rule, "resources"), a))
+    if (!list_allows(json_get(rule, "apiGroups"), a->group) || !resource_fits(json_get(rule, "resources"), a))
         return false;
     struct json_iterator i = json_iterate(names);
     bool named = json_size(names) == 0;

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/auth/remote/endpoint.h"
+#include "apiserver/fields/lookup.h"
 #include "common/encoding/base64.h"
 #include "common/encoding/json.h"
 #include "common/mem.h"
@@ -15,12 +16,7 @@
 
 static const struct json *named(const struct json *root, const char *list, struct slice name, const char *what)
 {
-    struct json_iterator i = json_iterate(json_get(root, list));
-    while (json_next(&i)) {
-        if (slice_equal(json_string_at(i.value, "name"), name))
-            return json_get(i.value, what);
-    }
-    return NULL;
+    return json_get(list_find(json_get(root, list), "name", name), what);
 }
 
 /* Rejects unsupported settings instead of ignoring them. */

@@ -70,16 +70,6 @@ static struct json *plain_copy(struct json_doc *d, const struct json *patch)
     return out;
 }
 
-static bool list_has_replace(const struct json *patch)
-{
-    struct json_iterator i = json_iterate(patch);
-    while (json_next(&i)) {
-        if (json_type(i.value) == JSON_OBJECT && slice_is(json_string_at(i.value, "$patch"), "replace"))
-            return true;
-    }
-    return false;
-}
-
 static int by_key(const void *a, const void *b)
 {
     return slice_compare(*(const struct slice *)a, *(const struct slice *)b);
@@ -171,7 +161,7 @@ static struct json *merge_primitives(struct merger *m, const struct json *target
 static int merge_list(struct merger *m, const struct field *f, const struct json *target, const struct json *patch,
                       struct json **ret)
 {
-    if (f->type != FIELD_OBJECT || list_has_replace(patch)) {
+    if (f->type != FIELD_OBJECT || list_find(patch, "$patch", SLICE("replace")) != NULL) {
         *ret = f->type != FIELD_OBJECT ? merge_primitives(m, target, patch) : plain_copy(m->d, patch);
         return 0;
     }

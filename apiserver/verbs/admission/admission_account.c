@@ -1,6 +1,7 @@
 /* What a new pod gets of its service account, and of time on nodes that fall silent. */
 #include "common/base.h"
 
+#include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/kinds/core/pod_uses.h"
 #include "apiserver/verbs/admission/admission.h"
@@ -22,23 +23,13 @@ struct slice admission_account_name(const struct json *pod)
     return name.size > 0 ? name : old.size > 0 ? old : SLICE("default");
 }
 
-static bool has_token_mount(const struct json *container)
-{
-    struct json_iterator i = json_iterate(json_get(container, "volumeMounts"));
-    while (json_next(&i)) {
-        if (slice_is(json_string_at(i.value, "mountPath"), TOKEN_MOUNT))
-            return true;
-    }
-    return false;
-}
-
 /* How many containers of the list lack the mount; with `volume` they get it. */
 static size_t mount_token(struct json_doc *d, struct json *containers, const char *volume)
 {
     size_t lacking = 0;
     struct json_iterator i = json_iterate(containers);
     while (json_next(&i)) {
-        if (has_token_mount(i.value))
+        if (list_find(json_get(i.value, "volumeMounts"), "mountPath", SLICE(TOKEN_MOUNT)) != NULL)
             continue;
         lacking++;
         if (volume == NULL)
@@ -54,15 +45,6 @@ static size_t mount_token(struct json_doc *d, struct json *containers, const cha
     return lacking;
 }
 
-static bool has_volume(const struct json *spec, const char *name)
-{
-    struct json_iterator i = json_iterate(json_get(spec, "volumes"));
-    while (json_next(&i))
-        if (slice_is(json_string_at(i.value, "name"), name))
-            return true;
-    return false;
-}
-
 /* It is there already when a webhook has put further containers in. */
 static void add_volume(const struct verb_facts *v, struct json_doc *d, struct json *spec)
 {
@@ -70,7 +52,7 @@ static void add_volume(const struct verb_facts *v, struct json_doc *d, struct js
     struct json *volume = NULL;
     buf_append_str(&name, "kube-api-access-");
     buf_append_str(&name, v->suffix);
-    if (has_volume(spec, name.data)) {
+    if (list_find(json_get(spec, "volumes"), "name", buf_slice(&name)) != NULL) {
         mount_token(d, json_get(spec, "initContainers"), name.data);
         mount_token(d, json_get(spec, "containers"), name.data);
         buf_release(&name);

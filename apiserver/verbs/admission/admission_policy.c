@@ -1,6 +1,7 @@
 /* Evaluates ValidatingAdmissionPolicies and their bindings. */
 #include "common/base.h"
 
+#include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/admission/admission_policy.h"
 #include "common/kube/selector.h"
@@ -24,11 +25,7 @@ static struct slice name_of(const struct json *o) { return json_string_at(o, "me
 
 static bool acts(const struct bound *b, const char *action)
 {
-    struct json_iterator i = json_iterate(json_at(b->binding, "spec.validationActions"));
-    while (json_next(&i))
-        if (slice_is(json_string(i.value), action))
-            return true;
-    return false;
+    return list_has_text(json_at(b->binding, "spec.validationActions"), slice_str(action));
 }
 
 static int code_of(struct slice reason)

@@ -45,18 +45,18 @@ static void note_labels(const struct json *selector, const char *path, struct st
 static void note_duplicates(const struct json *list, const char *path, const char *list_name, const char *member,
                             struct strict *notes)
 {
-    struct seen seen = {0};
+    struct names seen = {.count = 0};
     struct json_iterator i = json_iterate(list);
     while (json_next(&i)) {
         struct slice value = json_string_at(i.value, member);
-        if (seen_text_before(&seen, value))
+        if (!names_add(&seen, value))
             strict_note(notes, mem_printf("%s.%s[%zu].%s: duplicate %s \"%.*s\"", path, list_name, i.position - 1,
                                           member, member, SLICE_ARGS(value)));
         else if (value.size == 0 && strcmp(member, "name") == 0)
             strict_note(notes,
                         mem_printf("%s.%s[%zu].%s: invalid empty name \"\"", path, list_name, i.position - 1, member));
     }
-    seen_release(&seen);
+    names_release(&seen);
 }
 
 /* `100m` of memory is a tenth of a byte. */
@@ -77,12 +77,13 @@ static void note_fractions(const struct json *amounts, struct place at, const ch
 /* A second definition is fine where it builds on the first: PATH=$(PATH):/more. */
 static void note_hidden(const struct json *env, struct place at, struct strict *notes)
 {
-    struct seen seen = {0};
+    struct names seen = {.count = 0};
     struct json_iterator i = json_iterate(env);
     while (json_next(&i)) {
-        struct slice name = json_string_at(i.value, "name"), value = json_string_at(i.value, "value");
-        if (!seen_text_before(&seen, name))
+        struct slice name = json_string(json_get(i.value, "name"));
+        if (names_add(&seen, name))
             continue;
+        struct slice value = json_string(json_get(i.value, "value"));
         char *reference = mem_printf("$(%.*s)", SLICE_ARGS(name));
         const void *found = value.size == 0 ? NULL : memmem(value.data, value.size, reference, strlen(reference));
         if (found == NULL || slice_is(value, reference) || json_get(i.value, "valueFrom") != NULL)
@@ -90,7 +91,7 @@ static void note_hidden(const struct json *env, struct place at, struct strict *
                     notes);
         mem_free(reference);
     }
-    seen_release(&seen);
+    names_release(&seen);
 }
 
 static void note_container(const struct json *container, struct place at, struct strict *notes)

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/convert.h"
+#include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/admission/review.h"
 #include "common/kube/selector.h"
@@ -11,15 +12,6 @@
 bool review_is_exempt(const struct review *q) { return strcmp(q->kind->group, GROUP) == 0; }
 
 /* --- rules --- */
-
-static bool has(const struct json *list, const char *text)
-{
-    struct json_iterator i = json_iterate(list);
-    while (json_next(&i))
-        if (slice_is(json_string(i.value), text) || slice_is(json_string(i.value), "*"))
-            return true;
-    return false;
-}
 
 /* "pods", "pods/status", "pods/" "*", "*" without subresources, "*" "/" "*". */
 static bool names_resource(const struct json *list, const struct kind *k, const char *subresource)
@@ -48,8 +40,8 @@ static bool rule_matches(const struct review *q, const struct json *rule, const 
 {
     struct slice scope = json_string_at(rule, "scope");
     bool here = scope.size == 0 || slice_is(scope, "*") || slice_is(scope, k->namespaced ? "Namespaced" : "Cluster");
-    return here && has(json_get(rule, "operations"), q->operation) && has(json_get(rule, "apiGroups"), k->group) &&
-           has(json_get(rule, "apiVersions"), k->version) &&
+    return here && list_allows(json_get(rule, "operations"), slice_str(q->operation)) && list_allows(json_get(rule, "apiGroups"), slice_str(k->group)) &&
+           list_allows(json_get(rule, "apiVersions"), slice_str(k->version)) &&
            names_resource(json_get(rule, "resources"), k, q->subresource) &&
            has_name(json_get(rule, "resourceNames"), q->name);
 }
