@@ -197,12 +197,11 @@ const struct field *schema_field(const struct type *t, struct slice name)
     return f == NULL ? t->rest : f;
 }
 
-/* The members of an object in the order of the table, what is inlined counted; NULL: it is not there. */
+/* The members of an object in the order of the table, what is inlined counted. `members` begins all NULL. */
 static void members_find(const struct type *t, const struct json *v, struct json *members[FIELDS_MAX])
 {
     struct finder w = {.type = t};
     size_t slot;
-    memset(members, 0, FIELDS_MAX * sizeof members[0]); /* cheaper than to count them */
     struct json_iterator i = json_iterate(v);
     const bool is_object = json_type(v) == JSON_OBJECT;
     while (is_object && json_next(&i))
@@ -737,7 +736,7 @@ void schema_default(struct json_doc *d, const struct type *t, struct json *v)
         t->rules->fill(t, d, v);
         return;
     }
-    struct json *members[FIELDS_MAX];
+    struct json *members[FIELDS_MAX] = {NULL};
     size_t slot = 0;
     members_find(t, v, members);
     if (json_type(v) == JSON_OBJECT)
@@ -898,7 +897,7 @@ void schema_check(struct check *c, const struct type *t, const struct json *v)
         t->rules->check(t, c, v, NULL);
         return;
     }
-    struct json *members[FIELDS_MAX];
+    struct json *members[FIELDS_MAX] = {NULL};
     size_t slot = 0;
     members_find(t, v, members);
     if (t->begin != NULL)
