@@ -222,6 +222,11 @@ struct kind {
      * `check`; an error is internal: nothing is free. */
     int (*allocate)(struct json_doc *d, struct json *object, const struct json *old, const struct allocator *a,
                     struct check *check, struct err *reterr);
+    void (*prepare_delete)(struct json_doc *d, struct json *object); /* of an object that is marked as deleted */
+    const char *own_finalizers; /* path of a list that delays a deletion as metadata.finalizers does; NULL: none */
+    const char *const *permanent; /* names of objects that may not be deleted, NULL-terminated; NULL: none */
+    const char *pod_spec;       /* path of the pod spec in an object: "spec.template.spec"; NULL: it has none */
+    const char *former_version; /* an apiVersion that a body may still name, with the same meaning; NULL: none */
     const char *cleanup;        /* finalizer that a deletion sets: the apiserver has to clean up; NULL: none */
     bool update_needs_version;  /* an update without resourceVersion is refused */
     bool update_creates;        /* PUT on a missing object makes it */

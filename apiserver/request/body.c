@@ -143,8 +143,7 @@ int request_body_tree(struct api_request *r, const struct type *t, struct json *
 int request_parse_body(struct api_request *r, const struct kind *k, struct json **ret)
 {
     int code = request_body_tree(r, k->type, ret);
-    /* The older version of an eviction says the same. */
-    if (code == 0 && k == &kind_eviction && slice_is(json_string_at(*ret, "apiVersion"), "policy/v1beta1"))
-        json_set_str(r->doc, *ret, "apiVersion", "policy/v1");
+    if (code == 0 && k->former_version != NULL && slice_is(json_string_at(*ret, "apiVersion"), k->former_version))
+        json_set_str(r->doc, *ret, "apiVersion", kinds_api_version(k, (char[API_VERSION_MAX]){0}));
     return code == 0 ? check_type_meta(r, k, *ret) : code;
 }

@@ -55,11 +55,9 @@ static void drop_finalizer(struct json *meta, const char *name)
 
 static bool is_protected(const struct verb_facts *v)
 {
-    static const char *const names[] = {"default", "kube-system", "kube-public"};
-    for (size_t i = 0; i < ARRAY_LEN(names) && strcmp(v->kind->plural, "namespaces") == 0; i++) {
-        if (slice_is(v->name, names[i]))
+    for (const char *const *name = v->kind->permanent; name != NULL && *name != NULL; name++)
+        if (slice_is(v->name, *name))
             return true;
-    }
     return false;
 }
 
@@ -108,8 +106,8 @@ int verb_delete(const struct verb_facts *v, struct json_doc *d, const struct jso
     if (is_protected(v)) {
         kind_resource_text(v->kind, &resource);
         failure_about(f, v->kind, v->name);
-        int code = failure_set(f, ERR_FORBIDDEN, "%s \"%.*s\" is forbidden: this namespace may not be deleted",
-                               resource.data, SLICE_ARGS(v->name));
+        int code = failure_set(f, ERR_FORBIDDEN, "%s \"%.*s\" is forbidden: this %s may not be deleted",
+                               resource.data, SLICE_ARGS(v->name), v->kind->singular);
         buf_release(&resource);
         return code;
     }
@@ -125,12 +123,11 @@ int verb_delete(const struct verb_facts *v, struct json_doc *d, const struct jso
     bool again = json_get(meta, "deletionTimestamp") != NULL;
     if (again && o->grace_seconds < 0)
         grace = json_int_at(meta, "deletionGracePeriodSeconds", 0); /* asks for nothing new */
-    bool namespace = strcmp(v->kind->plural, "namespaces") == 0;
     if (v->kind->cleanup != NULL && !again)
         add_finalizer(d, meta, v->kind->cleanup);
     mark_deleting(v, d, gone, grace);
-    if (namespace)
-        json_set_str(d, json_ensure_object(d, gone, "status"), "phase", "Terminating");
+    if (v->kind->prepare_delete != NULL)
+        v->kind->prepare_delete(d, gone);
     code = verb_store(v, d, gone, old, ret, f);
     if (code == 0 && verb_deletion_is_due(v, gone)) {
         ret->action = VERB_DELETE;

@@ -85,7 +85,7 @@ bool verb_deletion_is_due(const struct verb_facts *v, const struct json *o)
 {
     return json_at(o, "metadata.deletionTimestamp") != NULL && json_size(json_at(o, "metadata.finalizers")) == 0 &&
            json_int_at(o, "metadata.deletionGracePeriodSeconds", 0) == 0 &&
-           (strcmp(v->kind->plural, "namespaces") != 0 || json_size(json_at(o, "spec.finalizers")) == 0);
+           (v->kind->own_finalizers == NULL || json_size(json_at(o, v->kind->own_finalizers)) == 0);
 }
 
 /* A change of what is asked for makes a new generation. `ret` stays canonical. */

@@ -261,9 +261,9 @@ static void note_new_warnings(struct api_request *r, const struct json *object, 
 {
     const struct kind *kind = kinds_stored(r->route.kind);
     struct strict now = {.count = 0}, was = {.count = 0};
-    object_warnings(kind, object, unserved_pod_spec(kind), &now);
+    object_warnings(kind, object, &now);
     if (now.count > 0 && old != NULL)
-        object_warnings(kind, old, unserved_pod_spec(kind), &was);
+        object_warnings(kind, old, &was);
     for (size_t i = 0; i < now.count; i++) {
         bool warned = false;
         for (size_t k = 0; k < was.count && !warned; k++) /* both lists are short */

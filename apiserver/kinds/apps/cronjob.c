@@ -216,6 +216,7 @@ const struct kind kind_cronjob = {
     .columns = columns,
     .row = row,
     .check_name = check_name,
+    .pod_spec = "spec.jobTemplate.spec.template.spec",
 };
 
 static void convert_nothing(struct json_doc *d, struct json *object) { (void)d, (void)object; }

@@ -273,4 +273,5 @@ const struct kind kind_daemonset = {
     .prepare_create = prepare_create,
     .prepare_update = prepare_update,
     .check_update = check_workload_update,
+    .pod_spec = "spec.template.spec",
 };

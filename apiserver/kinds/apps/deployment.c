@@ -208,4 +208,5 @@ const struct kind kind_deployment = {
     .columns = columns,
     .row = row,
     .check_update = check_workload_update,
+    .pod_spec = "spec.template.spec",
 };

@@ -29,4 +29,5 @@ const struct kind kind_eviction = {
     .type = &type_eviction,
     .never_stored = true,
     .no_generation = true,
+    .former_version = "policy/v1beta1",
 };

@@ -392,4 +392,5 @@ const struct kind kind_job = {
     .prepare_update = prepare_update,
     .check_update = check_update,
     .orphans_dependents = true,
+    .pod_spec = "spec.template.spec",
 };

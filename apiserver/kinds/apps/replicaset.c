@@ -138,4 +138,5 @@ const struct kind kind_replicaset = {
     .columns = columns,
     .row = row,
     .check_update = check_workload_update,
+    .pod_spec = "spec.template.spec",
 };

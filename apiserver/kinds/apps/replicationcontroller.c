@@ -180,4 +180,5 @@ const struct kind kind_replicationcontroller = {
     .columns = columns,
     .row = row,
     .orphans_dependents = true,
+    .pod_spec = "spec.template.spec",
 };

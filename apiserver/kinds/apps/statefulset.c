@@ -333,4 +333,5 @@ const struct kind kind_statefulset = {
     .columns = columns,
     .row = row,
     .check_update = check_update,
+    .pod_spec = "spec.template.spec",
 };

@@ -106,6 +106,13 @@ static const struct selectable selectable[] = {
     {.label = NULL},
 };
 
+static void prepare_delete(struct json_doc *d, struct json *object)
+{
+    json_set_str(d, json_ensure_object(d, object, "status"), "phase", "Terminating");
+}
+
+static const char *const permanent[] = {"default", "kube-system", "kube-public", NULL};
+
 const struct kind kind_namespace = {
     .group = "",
     .version = "v1",
@@ -126,4 +133,7 @@ const struct kind kind_namespace = {
     .prepare_update = prepare_update,
     .no_generation = true,
     .delete_answers_object = true,
+    .prepare_delete = prepare_delete,
+    .own_finalizers = "spec.finalizers",
+    .permanent = permanent,
 };

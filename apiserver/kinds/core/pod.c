@@ -635,4 +635,5 @@ const struct kind kind_pod = {
     .drop_derived = drop_qos_class,
     .update_uses_quota = is_resize,
     .create_needs_account = true,
+    .pod_spec = "spec",
 };

@@ -59,4 +59,5 @@ const struct kind kind_podtemplate = {
     .type = &type_pod_template,
     .columns = columns,
     .row = row,
+    .pod_spec = "template.spec",
 };

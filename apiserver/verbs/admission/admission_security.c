@@ -4,7 +4,6 @@
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/admission/admission.h"
 #include "apiserver/verbs/admission/pod_security.h"
-#include "apiserver/verbs/admission/unserved.h"
 #include "common/mem.h"
 
 #define PREFIX "pod-security.kubernetes.io/"
@@ -194,7 +193,7 @@ static int validate_namespace(const struct admission *a, struct failure *f)
 
 int admission_security(const struct admission *a, struct failure *f)
 {
-    const char *sub = a->v->subresource, *path = unserved_pod_spec(a->v->kind);
+    const char *sub = a->v->subresource, *path = a->v->kind->pod_spec;
     if (a->v->view == NULL)
         return 0;
     if (a->v->kind == &kind_namespace)

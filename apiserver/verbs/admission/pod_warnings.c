@@ -299,8 +299,9 @@ static void note_pair(const struct json *secret, struct strict *notes)
     buf_release(&key);
 }
 
-void object_warnings(const struct kind *kind, const struct json *object, const char *pod_spec, struct strict *notes)
+void object_warnings(const struct kind *kind, const struct json *object, struct strict *notes)
 {
+    const char *pod_spec = kind->pod_spec;
     if (pod_spec != NULL) {
         char metadata[64];
         const size_t parent = strlen(pod_spec) - strlen("spec");

@@ -8,8 +8,7 @@
 #include "common/base.h"
 #include "common/encoding/json.h"
 
-/* `pod_spec` is the path of the pod spec in this kind, such as "spec.template.spec", or NULL. The messages are
- * Kubernetes'. */
-void object_warnings(const struct kind *kind, const struct json *object, const char *pod_spec, struct strict *notes);
+/* The messages are Kubernetes'. */
+void object_warnings(const struct kind *kind, const struct json *object, struct strict *notes);
 
 #endif

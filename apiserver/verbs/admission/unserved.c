@@ -115,22 +115,6 @@ static const struct row rows[] = {
      "VolumeAttributesClass is not supported: the field has no effect"},
 };
 
-/* The path of the pod spec in each kind that has one. */
-static const struct {
-    const struct kind *kind;
-    const char *path;
-} pod_specs[] = {
-    {&kind_pod, "spec"},
-    {&kind_deployment, "spec.template.spec"},
-    {&kind_replicaset, "spec.template.spec"},
-    {&kind_replicationcontroller, "spec.template.spec"},
-    {&kind_daemonset, "spec.template.spec"},
-    {&kind_statefulset, "spec.template.spec"},
-    {&kind_job, "spec.template.spec"},
-    {&kind_cronjob, "spec.jobTemplate.spec.template.spec"},
-    {&kind_podtemplate, "template.spec"},
-};
-
 static bool is_set(const struct json *v)
 {
     enum json_type type = json_type(v);
@@ -184,14 +168,6 @@ static void walk_path(struct walk *w, const struct json *v, const struct json *o
         warn(w);
 }
 
-const char *unserved_pod_spec(const struct kind *k)
-{
-    for (size_t i = 0; i < ARRAY_LEN(pod_specs); i++)
-        if (pod_specs[i].kind == k)
-            return pod_specs[i].path;
-    return NULL;
-}
-
 /* Adjacent rows that begin with the same member of the spec share its lookup. */
 static void check_pod_rows(const char *prefix, const struct json *spec, const struct json *old_spec,
                            struct strict *notes)
@@ -223,7 +199,6 @@ void unserved_note(const struct kind *k, const struct json *object, const struct
         else if (old == NULL)
             strict_note(notes, mem_printf("%s: %s", k->name, row->text));
     }
-    const char *spec = unserved_pod_spec(k);
-    if (spec != NULL)
-        check_pod_rows(spec, json_at(object, spec), json_at(old, spec), notes);
+    if (k->pod_spec != NULL)
+        check_pod_rows(k->pod_spec, json_at(object, k->pod_spec), json_at(old, k->pod_spec), notes);
 }

@@ -7,9 +7,6 @@
 #include "common/base.h"
 #include "common/encoding/json.h"
 
-/* The path of the pod spec in objects of this kind; NULL: they have none. */
-const char *unserved_pod_spec(const struct kind *k);
-
 /* Adds a warning to `notes` for each such field, unless `old` (NULL for a create) has the same value there. */
 void unserved_note(const struct kind *k, const struct json *object, const struct json *old, struct strict *notes);
 
