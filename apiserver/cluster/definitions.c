@@ -8,6 +8,7 @@
 #include "common/base.h"
 
 #include "apiserver/cluster/cluster.h"
+#include "apiserver/cluster/reconciler.h"
 #include "apiserver/cluster/self.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/custom_status.h"
@@ -36,9 +37,7 @@ struct defined {
 
 struct definitions {
     struct apiserver *api;
-    struct cache_watcher watcher;
-    struct deferred look;
-    struct timer retry;
+    struct reconciler reconciler;
     struct self_call call;
     struct cache_wait fresh;         /* confirms that no objects remain before a CRD is removed */
     struct registry_entry *cleaning; /* whose cache is waited for; NULL: none */
@@ -264,7 +263,7 @@ static void fresh(struct cache_wait *w, int status)
     s->is_fresh = status == 0;
     if (status != 0)
         stop_cleaning(s);
-    loop_timer_start(&s->api->env->loop, &s->retry, status == 0 ? 0 : CACHE_RETRY_MS);
+    reconciler_wake_after(&s->reconciler, status == 0 ? 0 : CACHE_RETRY_MS);
 }
 
 /* One request deletes all objects in a namespace. Objects with finalizers are waited for. */
@@ -318,7 +317,7 @@ static bool is_clean(struct definitions *s, const struct json *tree)
         return false;
     watch_cache_select(e->cache, &all, (struct slice){NULL, 0}, 0, &page);
     if (page.count > 0 && !delete_some(s, e->kind, &page))
-        loop_timer_start(&s->api->env->loop, &s->retry, CLEAN_AGAIN_MS);
+        reconciler_wake_after(&s->reconciler, CLEAN_AGAIN_MS);
     for (size_t i = 0; i < page.count; i++)
         cached_unref(page.objects[i]);
     mem_free(page.objects);
@@ -364,21 +363,15 @@ static bool reconcile(struct definitions *s, const struct cached *o, struct defi
     return more;
 }
 
-static void join(struct definitions *s)
-{
-    struct watch_cache *c = cache_of(s);
-    if (list_empty(&s->watcher.link) && watch_cache_join(c, &s->watcher, watch_cache_revision(c), NULL) != 0)
-        loop_timer_start(&s->api->env->loop, &s->retry, CACHE_RETRY_MS); /* the cache is not synced yet */
-}
-
 static void look(struct deferred *deferred)
 {
-    struct definitions *s = container_of(deferred, struct definitions, look);
+    struct definitions *s = container_of(deferred, struct definitions, reconciler.pass);
     struct map_entry *e;
-    join(s);
+    if (!reconciler_watch(&s->reconciler, 0, cache_of(s)))
+        reconciler_wake_after(&s->reconciler, CACHE_RETRY_MS);
     catch_up(s);
     if (!s->api->bootstrapped)
-        loop_timer_start(&s->api->env->loop, &s->retry, CACHE_RETRY_MS);
+        reconciler_wake_after(&s->reconciler, CACHE_RETRY_MS);
     if (s->call.open || !s->api->bootstrapped)
         return;
     for (size_t i = 0; !s->call.open && (e = map_next(&s->defined, &i)) != NULL;) {
@@ -392,32 +385,13 @@ static void called(struct self_call *call, int http_status, struct slice body)
 {
     struct definitions *s = container_of(call, struct definitions, call);
     if (http_status == 200 || http_status == 201 || http_status == 404) {
-        loop_defer(&s->api->env->loop, &s->look);
+        reconciler_wake(&s->reconciler);
         return;
     }
     if (http_status != 409) /* another apiserver was first */
         log_warn(s->api->env->log, "cannot reconcile a CRD", "path=%.*s code=%d why=%.*s",
                  SLICE_ARGS(buf_slice(&s->call.path)), http_status, (int)MIN(body.size, (size_t)200), body.data);
-    loop_timer_start(&s->api->env->loop, &s->retry, CACHE_RETRY_MS);
-}
-
-static void retry(struct timer *t)
-{
-    struct definitions *s = container_of(t, struct definitions, retry);
-    loop_defer(&s->api->env->loop, &s->look);
-}
-
-static void wake(struct cache_watcher *w)
-{
-    struct definitions *s = container_of(w, struct definitions, watcher);
-    loop_defer(&s->api->env->loop, &s->look);
-}
-
-static void lost(struct cache_watcher *w, int64_t oldest)
-{
-    (void)oldest;
-    watch_cache_leave(w);
-    wake(w);
+    reconciler_wake_after(&s->reconciler, CACHE_RETRY_MS);
 }
 
 /* ---- requests that ask for what is not known ---- */
@@ -454,23 +428,17 @@ void definitions_start(struct apiserver *a)
 {
     struct definitions *s = NEW(struct definitions);
     s->api = a;
-    s->watcher = (struct cache_watcher){.wake = wake, .lost = lost};
     s->seen = UINT64_MAX;
-    list_init(&s->watcher.link);
     list_init(&s->fresh.link);
-    deferred_init(&s->look, look);
-    timer_init(&s->retry, retry);
     self_init(&s->call, a, called);
     a->definitions = s;
-    loop_defer(&a->env->loop, &s->look);
+    reconciler_start(&s->reconciler, &a->env->loop, look);
 }
 
 void definitions_stop(struct apiserver *a)
 {
     struct definitions *s = a->definitions;
-    loop_undefer(&a->env->loop, &s->look);
-    loop_timer_stop(&a->env->loop, &s->retry);
-    watch_cache_leave(&s->watcher);
+    reconciler_stop(&s->reconciler);
     if (s->cleaning != NULL)
         watch_cache_wait_cancel(&s->fresh);
 }

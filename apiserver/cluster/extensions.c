@@ -7,6 +7,7 @@
 #include "common/base.h"
 
 #include "apiserver/cluster/cluster.h"
+#include "apiserver/cluster/reconciler.h"
 #include "apiserver/cluster/self.h"
 #include "apiserver/proxy/extension_openapi.h"
 #include "apiserver/proxy/service_target.h"
@@ -50,9 +51,7 @@ struct probed {
 
 struct extensions {
     struct apiserver *api;
-    struct cache_watcher watcher;
-    struct deferred look;
-    struct timer again;
+    struct reconciler reconciler;
     struct self_call call;
     struct probed *list[EXTENSIONS_MAX];
     size_t count;
@@ -267,7 +266,7 @@ static void answered(struct http_dial *dial, int status, const struct err *why)
     }
     t->next = after(t, asked, good, now);
     t->due_ms = now + (t->verdict.available ? ASK_AGAIN_MS : ASK_SOON_MS);
-    loop_defer(&s->api->env->loop, &s->look);
+    reconciler_wake(&s->reconciler);
 }
 
 static void ask(struct probed *t, enum asking what)
@@ -386,9 +385,8 @@ void extensions_print_metrics(const struct apiserver *a, struct buf *out)
 
 static void look(struct deferred *deferred)
 {
-    struct extensions *s = container_of(deferred, struct extensions, look);
-    struct watch_cache *c = cache_of(s);
-    bool joined = !list_empty(&s->watcher.link) || watch_cache_join(c, &s->watcher, watch_cache_revision(c), NULL) == 0;
+    struct extensions *s = container_of(deferred, struct extensions, reconciler.pass);
+    bool joined = reconciler_watch(&s->reconciler, 0, cache_of(s));
     see_all(s);
     for (size_t i = 0; i < s->count; i++) {
         if (s->list[i]->gone)
@@ -398,49 +396,24 @@ static void look(struct deferred *deferred)
         write_condition(s->list[i]);
     }
     if (s->count > 0 || !joined) /* else the watcher wakes us */
-        loop_timer_start(&s->api->env->loop, &s->again, LOOK_MS);
-}
-
-static void again(struct timer *t)
-{
-    struct extensions *s = container_of(t, struct extensions, again);
-    loop_defer(&s->api->env->loop, &s->look);
-}
-
-static void wake(struct cache_watcher *w)
-{
-    struct extensions *s = container_of(w, struct extensions, watcher);
-    loop_defer(&s->api->env->loop, &s->look);
-}
-
-static void lost(struct cache_watcher *w, int64_t oldest)
-{
-    (void)oldest;
-    watch_cache_leave(w);
-    wake(w);
+        reconciler_wake_after(&s->reconciler, LOOK_MS);
 }
 
 void extensions_start(struct apiserver *a)
 {
     struct extensions *s = NEW(struct extensions);
     s->api = a;
-    s->watcher = (struct cache_watcher){.wake = wake, .lost = lost};
     s->seen = UINT64_MAX;
-    list_init(&s->watcher.link);
-    deferred_init(&s->look, look);
-    timer_init(&s->again, again);
     self_init(&s->call, a, written);
     a->extensions = s;
-    loop_defer(&a->env->loop, &s->look);
+    reconciler_start(&s->reconciler, &a->env->loop, look);
 }
 
 void extensions_stop(struct apiserver *a)
 {
     struct extensions *s = a->extensions;
     s->stopped = true;
-    loop_undefer(&a->env->loop, &s->look);
-    loop_timer_stop(&a->env->loop, &s->again);
-    watch_cache_leave(&s->watcher);
+    reconciler_stop(&s->reconciler);
     for (size_t i = 0; i < s->count; i++)
         if (s->list[i]->asking != ASKS_NOTHING)
             http_dial_cancel(&s->list[i]->dial);

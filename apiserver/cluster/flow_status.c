@@ -6,6 +6,7 @@
 #include "common/base.h"
 
 #include "apiserver/cluster/cluster.h"
+#include "apiserver/cluster/reconciler.h"
 #include "apiserver/cluster/self.h"
 #include "apiserver/request/request.h"
 #include "common/env/clock.h"
@@ -20,9 +21,7 @@
 
 struct flow_status {
     struct apiserver *api;
-    struct cache_watcher schemas, levels;
-    struct deferred look;
-    struct timer retry;
+    struct reconciler reconciler;
     struct self_call call;
     uint64_t schemas_seen, levels_seen; /* watch_cache_changes when all was well */
 };
@@ -92,24 +91,17 @@ static bool mend(struct flow_status *s, const struct cached *o)
     return condition != NULL;
 }
 
-/* A watcher is only told that something came; what it was does not matter. */
-static void join(struct flow_status *s, const struct kind *k, struct cache_watcher *w)
-{
-    struct watch_cache *c = cache_of(s, k);
-    if (list_empty(&w->link) && watch_cache_join(c, w, watch_cache_revision(c), NULL) != 0)
-        loop_timer_start(&s->api->env->loop, &s->retry, CACHE_RETRY_MS); /* it is being filled anew */
-}
-
 static void look(struct deferred *deferred)
 {
-    struct flow_status *s = container_of(deferred, struct flow_status, look);
+    struct flow_status *s = container_of(deferred, struct flow_status, reconciler.pass);
     struct selection all = {.namespace = {NULL, 0}};
     struct cached **list;
     bool writing = false;
     if (s->call.open || !s->api->bootstrapped)
         return;
-    join(s, &kind_flowschema, &s->schemas);
-    join(s, &kind_prioritylevelconfiguration, &s->levels);
+    bool joined = reconciler_watch(&s->reconciler, 0, cache_of(s, &kind_flowschema));
+    if (!reconciler_watch(&s->reconciler, 1, cache_of(s, &kind_prioritylevelconfiguration)) || !joined)
+        reconciler_wake_after(&s->reconciler, CACHE_RETRY_MS);
     uint64_t schemas = watch_cache_changes(cache_of(s, &kind_flowschema));
     uint64_t levels = watch_cache_changes(cache_of(s, &kind_prioritylevelconfiguration));
     if (schemas == s->schemas_seen && levels == s->levels_seen)
@@ -130,61 +122,23 @@ static void written(struct self_call *call, int http_status, struct slice body)
 {
     struct flow_status *s = container_of(call, struct flow_status, call);
     if (http_status == 200 || http_status == 404) {
-        loop_defer(&s->api->env->loop, &s->look);
+        reconciler_wake(&s->reconciler);
         return;
     }
     if (http_status != 409) /* another apiserver was first */
         log_warn(s->api->env->log, "cannot write the status of a FlowSchema", "path=%.*s code=%d why=%.*s",
                  SLICE_ARGS(buf_slice(&s->call.path)), http_status, (int)MIN(body.size, (size_t)200), body.data);
-    loop_timer_start(&s->api->env->loop, &s->retry, CACHE_RETRY_MS);
-}
-
-static void retry(struct timer *t)
-{
-    struct flow_status *s = container_of(t, struct flow_status, retry);
-    loop_defer(&s->api->env->loop, &s->look);
-}
-
-static void schemas_wake(struct cache_watcher *w)
-{
-    struct flow_status *s = container_of(w, struct flow_status, schemas);
-    loop_defer(&s->api->env->loop, &s->look);
-}
-
-static void levels_wake(struct cache_watcher *w)
-{
-    struct flow_status *s = container_of(w, struct flow_status, levels);
-    loop_defer(&s->api->env->loop, &s->look);
-}
-
-static void schemas_lost(struct cache_watcher *w, int64_t oldest)
-{
-    (void)oldest;
-    watch_cache_leave(w);
-    schemas_wake(w);
-}
-
-static void levels_lost(struct cache_watcher *w, int64_t oldest)
-{
-    (void)oldest;
-    watch_cache_leave(w);
-    levels_wake(w);
+    reconciler_wake_after(&s->reconciler, CACHE_RETRY_MS);
 }
 
 void flow_status_start(struct apiserver *a)
 {
     struct flow_status *s = NEW(struct flow_status);
     s->api = a;
-    s->schemas = (struct cache_watcher){.wake = schemas_wake, .lost = schemas_lost};
-    s->levels = (struct cache_watcher){.wake = levels_wake, .lost = levels_lost};
     s->schemas_seen = s->levels_seen = UINT64_MAX;
-    list_init(&s->schemas.link);
-    list_init(&s->levels.link);
-    deferred_init(&s->look, look);
-    timer_init(&s->retry, retry);
     self_init(&s->call, a, written);
     a->flow_status = s;
-    loop_defer(&a->env->loop, &s->look);
+    reconciler_start(&s->reconciler, &a->env->loop, look);
 }
 
 void flow_status_stop(struct apiserver *a)
@@ -192,10 +146,7 @@ void flow_status_stop(struct apiserver *a)
     struct flow_status *s = a->flow_status;
     if (s == NULL)
         return;
-    loop_undefer(&a->env->loop, &s->look);
-    loop_timer_stop(&a->env->loop, &s->retry);
-    watch_cache_leave(&s->schemas);
-    watch_cache_leave(&s->levels);
+    reconciler_stop(&s->reconciler);
 }
 
 void flow_status_free(struct flow_status *s)
