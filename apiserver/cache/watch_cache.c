@@ -655,11 +655,6 @@ static void load(struct watch_cache *c)
 
 static void retry_fire(struct timer *t) { load(container_of(t, struct watch_cache, retry)); }
 
-struct watch_cache *watch_cache_new(struct env *env, struct store_client *store, const struct kind *k)
-{
-    return watch_cache_new_foreign(env, store, k, NULL);
-}
-
 struct watch_cache *watch_cache_new_foreign(struct env *env, struct store_client *store, const struct kind *k,
                                             const struct converter *by)
 {

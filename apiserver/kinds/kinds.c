@@ -112,14 +112,6 @@ const struct kind *kinds_find_name(struct slice group, struct slice version, str
     return NULL;
 }
 
-bool kinds_serve(struct slice group, struct slice version)
-{
-    for (size_t i = 0; kinds[i] != NULL; i++)
-        if (slice_is(group, kinds[i]->group) && slice_is(version, kinds[i]->version))
-            return true;
-    return false;
-}
-
 /* A subresource whose body nobody can read would be noticed by its first user only. */
 static int check_subresources(const struct kind *k, struct err *reterr)
 {

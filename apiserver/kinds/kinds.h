@@ -17,7 +17,6 @@ const struct kind *const *kinds_all(void); /* NULL-terminated; core group first,
 size_t kinds_index(const struct kind *k);  /* position in kinds_all */
 const struct kind *kinds_find(struct slice group, struct slice version, struct slice plural); /* NULL: none */
 const struct kind *kinds_find_name(struct slice group, struct slice version, struct slice name);
-bool kinds_serve(struct slice group, struct slice version); /* is any kind of that version there? */
 
 /* Duplicate or half-filled rows: ERR_INTERNAL naming the kind. Run at start-up. */
 int kinds_check(struct err *reterr);
