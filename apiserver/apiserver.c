@@ -51,11 +51,9 @@ static void probe_over(struct deferred *d)
 {
     struct probe *p = container_of(d, struct probe, over);
     struct apiserver *a = p->api;
-    a->ops_open--;
     a->probe_call = NULL;
     mem_free(p);
-    if (a->closing)
-        loop_defer(&a->env->loop, &a->finish);
+    api_op_end(a);
 }
 
 static void probe_done(struct store_call *call, int status, const struct err *why)

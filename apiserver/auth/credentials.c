@@ -11,6 +11,7 @@
 #include "apiserver/auth/authn/token_webhook.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/request/request.h"
+#include "common/mem.h"
 
 #include <strings.h>
 
@@ -39,13 +40,9 @@ static int of_bootstrap(const struct token_question *q, struct user *ret, struct
     struct api_request *r = q->r;
     if (q->settings == NULL || !q->settings->bootstrap_tokens || !q->is_ours || !bootstrap_token_shaped(q->token))
         return ERR_NOT_FOUND;
-    struct buf key = {0};
-    struct json *secret = NULL;
-    buf_printf(&key, "kube-system/bootstrap-token-%.*s", BOOTSTRAP_ID_SIZE, q->token.data);
-    struct cached *o = watch_cache_get(r->api->caches[kinds_index(&kind_secret)], buf_slice(&key));
-    buf_release(&key);
-    if (o != NULL && json_parse(r->doc, bytes_slice(o->json), &secret, NULL) != 0)
-        secret = NULL;
+    char *name = mem_printf("bootstrap-token-%.*s", BOOTSTRAP_ID_SIZE, q->token.data);
+    const struct json *secret = api_find_tree(r->api, r->doc, &kind_secret, SLICE("kube-system"), slice_str(name));
+    mem_free(name);
     return bootstrap_token_user(secret, q->token, clock_wall_ms(&r->api->env->clock) * 1000, r->doc, ret, why);
 }
 
@@ -84,7 +81,8 @@ int authn_token(struct api_request *r, struct slice token, const struct json *au
                                .settings = r->api->auth,
                                .token = token,
                                .audiences = audiences,
-                               .is_ours = json_size(audiences) == 0 || list_has_text(audiences, slice_str(r->api->issuer))};
+                               .is_ours =
+                                   json_size(audiences) == 0 || list_has_text(audiences, slice_str(r->api->issuer))};
     struct err why = {.message = "invalid bearer token: no authenticator recognizes it"};
     for (size_t i = 0; i < ARRAY_LEN(sorts); i++) {
         struct user u = {.group_count = 0};

@@ -7,6 +7,12 @@
 #include "common/encoding/json_scan.h"
 #include "common/mem.h"
 
+struct json *cached_parse(const struct cached *o, struct json_doc *d)
+{
+    struct json *tree = NULL;
+    return o != NULL && json_parse(d, bytes_slice(o->json), &tree, NULL) == 0 ? tree : NULL;
+}
+
 struct cached *cached_ref(struct cached *o)
 {
     o->references++;

@@ -181,9 +181,7 @@ static void finish(struct components *c)
         selection_release(&s);
     }
     mem_free(c);
-    a->ops_open--;
-    if (a->closing)
-        loop_defer(&a->env->loop, &a->finish);
+    api_op_end(a);
 }
 
 static void probe_closed(void *arg)
@@ -244,28 +242,22 @@ static void probe_start(struct components *c, struct component *x, struct slice 
 static void add_leader(struct components *c, const char *component, const char *lease)
 {
     struct json_doc *d = json_doc_new();
-    struct json *tree = NULL;
+    const struct json *tree = api_find_tree(c->api, d, &kind_lease, SLICE("kube-system"), slice_str(lease));
     struct component *x = add(c);
-    struct buf key = {0};
     int64_t renewed, now_us = clock_wall_ms(&c->api->env->clock) * 1000;
     (void)snprintf(x->name, sizeof x->name, "%s", component); /* fits */
-    buf_printf(&key, "kube-system/%s", lease);
-    struct cached *o = watch_cache_get(c->api->caches[kinds_index(&kind_lease)], buf_slice(&key));
-    if (o != NULL && json_parse(d, bytes_slice(o->json), &tree, NULL) != 0)
-        tree = NULL;
     if (json_string_at(tree, "spec.holderIdentity").size == 0 ||
         time_parse(json_string_at(tree, "spec.renewTime"), &renewed) != 0) {
-        (void)snprintf(x->error, sizeof x->error, "Lease %s has no holder", key.data); /* fits */
+        (void)snprintf(x->error, sizeof x->error, "Lease kube-system/%s has no holder", lease); /* fits */
     } else {
         int64_t age = (now_us - renewed) / 1000000;
         x->healthy = age <= json_int_at(tree, "spec.leaseDurationSeconds", 0) + LEASE_SLACK_S;
         if (x->healthy)
             (void)snprintf(x->message, sizeof x->message, "ok"); /* fits */
         else
-            (void)snprintf(x->error, sizeof x->error, "Lease %s was last renewed %" PRId64 "s ago", key.data,
+            (void)snprintf(x->error, sizeof x->error, "Lease kube-system/%s was last renewed %" PRId64 "s ago", lease,
                            age); /* fits */
     }
-    buf_release(&key);
     json_doc_free(d);
 }
 

@@ -249,11 +249,8 @@ static void masters_answered(struct self_call *c, int status, struct slice body)
 static void beat_over(struct deferred *d)
 {
     struct beat *b = container_of(d, struct beat, over);
-    struct apiserver *a = b->api;
-    a->ops_open--;
+    api_op_end(b->api);
     mem_free(b);
-    if (a->closing)
-        loop_defer(&a->env->loop, &a->finish);
 }
 
 static void beat_done(struct store_call *call, int status, const struct err *why)

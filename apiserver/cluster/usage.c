@@ -180,9 +180,7 @@ static void finish(struct deferred *d)
     if (r != NULL && r->x != NULL)
         answer(r, u);
     usages_free(u);
-    a->ops_open--;
-    if (a->closing)
-        loop_defer(&a->env->loop, &a->finish);
+    api_op_end(a);
 }
 
 /* --- questions --- */
@@ -326,15 +324,11 @@ static void select_all(struct usages *u, const struct kind *measured, const stru
 
 static void select_one(struct usages *u, const struct kind *measured)
 {
-    const struct route *route = &u->request->route;
-    char *key = measured->namespaced ? mem_printf("%.*s/%.*s", SLICE_ARGS(route->namespace), SLICE_ARGS(route->name))
-                                     : mem_slice_dup(route->name);
-    struct cached *o = watch_cache_get(u->api->caches[kinds_index(measured)], slice_str(key));
+    struct cached *o = api_find(u->api, measured, u->request->route.namespace, u->request->route.name);
     if (o != NULL) {
         u->subjects = mem_zalloc(sizeof *u->subjects);
         u->subjects[u->count++].object = cached_ref(o);
     }
-    mem_free(key);
 }
 
 static void find_nodes(struct usages *u)

@@ -497,9 +497,5 @@ static void loaded(struct api_request *r, struct store_call *call, int status, c
 
 void blockers_begin(struct api_request *r)
 {
-    struct buf key = {0};
-    request_key(r, r->route.name, &key);
-    struct kv_range range = {.span = {buf_slice(&key), {NULL, 0}}};
-    store_range(r->api->store, &request_op(r, loaded)->call, &range, STORE_TIMEOUT_MS);
-    buf_release(&key);
+    request_get(r, r->route.name, loaded);
 }

@@ -40,11 +40,9 @@ static void connection_over(struct deferred *d)
     struct apiserver *a = c->api;
     if (c->request != NULL)
         c->request->connection = NULL;
-    a->ops_open--;
     buf_release(&c->target);
     mem_free(c);
-    if (a->closing)
-        loop_defer(&a->env->loop, &a->finish);
+    api_op_end(a);
 }
 
 static void connection_check(struct connection *c)
@@ -247,7 +245,6 @@ static int check_options(struct api_request *r)
 
 void connect_begin(struct api_request *r)
 {
-    struct buf key = {0};
     if (check_options(r) != 0) {
         request_fail(r);
         return;
@@ -258,8 +255,5 @@ void connect_begin(struct api_request *r)
     c->api->ops_open++;
     deferred_init(&c->over, connection_over);
     r->connection = c;
-    request_key(r, r->route.name, &key);
-    struct kv_range range = {.span = {buf_slice(&key), {NULL, 0}}};
-    store_range(r->api->store, &request_op(r, pod_done)->call, &range, STORE_TIMEOUT_MS);
-    buf_release(&key);
+    request_get(r, r->route.name, pod_done);
 }

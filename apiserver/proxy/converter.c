@@ -41,9 +41,7 @@ static void end(struct deferred *d)
     buf_release(&t->body);
     mem_free(t);
     c->done(c, status, status == 0 ? NULL : &why);
-    a->ops_open--;
-    if (a->closing)
-        loop_defer(&a->env->loop, &a->finish);
+    api_op_end(a);
 }
 
 static void finish(struct converting *t, int status)

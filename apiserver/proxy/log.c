@@ -36,10 +36,8 @@ static void stream_over(struct deferred *d)
 {
     struct log_stream *l = container_of(d, struct log_stream, over);
     struct apiserver *a = l->api;
-    a->ops_open--;
     stream_release(l);
-    if (a->closing)
-        loop_defer(&a->env->loop, &a->finish);
+    api_op_end(a);
 }
 
 /* The request goes; a call under way is canceled and frees its struct when it has ended. */
@@ -233,7 +231,6 @@ static int check_options(struct api_request *r)
 
 void log_begin(struct api_request *r)
 {
-    struct buf key = {0};
     if (check_options(r) != 0) {
         request_fail(r);
         return;
@@ -243,8 +240,5 @@ void log_begin(struct api_request *r)
     l->request = r;
     deferred_init(&l->over, stream_over);
     r->log = l;
-    request_key(r, r->route.name, &key);
-    struct kv_range range = {.span = {buf_slice(&key), {NULL, 0}}};
-    store_range(r->api->store, &request_op(r, pod_done)->call, &range, STORE_TIMEOUT_MS);
-    buf_release(&key);
+    request_get(r, r->route.name, pod_done);
 }

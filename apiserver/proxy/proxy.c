@@ -55,7 +55,6 @@ static void proxying_over(struct deferred *d)
     struct proxying *p = container_of(d, struct proxying, over);
     struct apiserver *a = p->api;
     struct buf *const texts[] = {&p->target, &p->prefix, &p->forwarded_for, &p->forwarded_uri, &p->location};
-    a->ops_open--;
     for (size_t i = 0; i < ARRAY_LEN(texts); i++)
         buf_release(texts[i]);
     if (p->links != NULL)
@@ -64,8 +63,7 @@ static void proxying_over(struct deferred *d)
     mem_free(p->server_name);
     tls_unref(p->tls);
     mem_free(p);
-    if (a->closing)
-        loop_defer(&a->env->loop, &a->finish);
+    api_op_end(a);
 }
 
 static void proxying_check(struct proxying *p)
@@ -519,7 +517,6 @@ void extension_begin(struct api_request *r, const struct extension *e)
 void proxy_begin(struct api_request *r)
 {
     struct proxy_name name;
-    struct buf key = {0};
     bool by_number = r->route.kind != &kind_service; /* only a service's ports have names here */
     if (!proxy_name_parse(r->route.name, &name) || (by_number && name.port.size > 0 && !proxy_is_port(name.port))) {
         request_fail_with(r, ERR_BAD_REQUEST, "invalid %s request \"%.*s\"", r->route.kind->singular,
@@ -529,8 +526,5 @@ void proxy_begin(struct api_request *r)
     struct proxying *p = proxying_new(r);
     p->name = name;
     p->tls = name.https ? tls_ref(r->api->any_tls) : NULL;
-    request_key(r, name.name, &key);
-    struct kv_range range = {.span = {buf_slice(&key), {NULL, 0}}};
-    store_range(r->api->store, &request_op(r, object_done)->call, &range, STORE_TIMEOUT_MS);
-    buf_release(&key);
+    request_get(r, name.name, object_done);
 }

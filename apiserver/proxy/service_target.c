@@ -59,12 +59,9 @@ struct candidate {
 static bool is_pod_address(const struct apiserver *a, const struct candidate *c)
 {
     static const char *const paths[] = {"status.podIPs", "status.podIP"};
-    struct buf key = {0};
     struct json_doc *d = json_doc_new();
     struct json *tree = NULL;
-    buf_printf(&key, "%.*s/", SLICE_ARGS(c->namespace));
-    buf_append_slice(&key, json_string_at(c->target, "name"));
-    const struct cached *pod = watch_cache_get(a->caches[kinds_index(&kind_pod)], buf_slice(&key));
+    const struct cached *pod = api_find(a, &kind_pod, c->namespace, json_string_at(c->target, "name"));
     if (pod != NULL)
         (void)json_parse_paths(d, bytes_slice(pod->json), paths, ARRAY_LEN(paths), &tree, NULL); /* it was checked */
     bool found = slice_equal(json_string_at(tree, "status.podIP"), c->ip);
@@ -72,7 +69,6 @@ static bool is_pod_address(const struct apiserver *a, const struct candidate *c)
     while (json_next(&i))
         found |= slice_equal(json_string_at(i.value, "ip"), c->ip);
     json_doc_free(d);
-    buf_release(&key);
     return found;
 }
 
@@ -108,15 +104,12 @@ bool service_choose_pod(const struct apiserver *a, const struct json *const *sli
 bool extension_address(const struct apiserver *a, const struct extension *e, char ret_address[POD_TARGET_ADDRESS_MAX],
                        struct verdict *ret)
 {
-    char *key = mem_printf("%s/%s", e->namespace, e->service), number[16];
-    const struct cached *o = watch_cache_get(a->caches[kinds_index(&kind_service)], slice_str(key));
+    char number[16];
     struct json_doc *d = json_doc_new();
-    struct json *service = NULL;
+    const struct json *service = api_find_tree(a, d, &kind_service, slice_str(e->namespace), slice_str(e->service));
     const struct json **slices;
     struct slice port, ip;
     int at;
-    if (o != NULL)
-        (void)json_parse(d, bytes_slice(o->json), &service, NULL); /* validated when it was stored */
     size_t n = service_slices(a, d, slice_str(e->namespace), slice_str(e->service), &slices);
     bool found = extension_check_endpoints(e, service, slices, n, &port, ret);
     if (found) {
@@ -131,6 +124,5 @@ bool extension_address(const struct apiserver *a, const struct extension *e, cha
     }
     json_doc_free(d);
     mem_free(slices);
-    mem_free(key);
     return found;
 }

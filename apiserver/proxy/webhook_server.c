@@ -13,14 +13,13 @@
 static int find_endpoint(struct apiserver *a, const struct json *where, struct webhook_server *s, struct err *reterr)
 {
     struct slice namespace = json_string_at(where, "namespace"), name = json_string_at(where, "name"), port, ip;
-    char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name)), wanted[16];
-    const struct cached *o = watch_cache_get(a->caches[kinds_index(&kind_service)], slice_str(key));
+    char wanted[16];
     struct json_doc *d = json_doc_new();
-    struct json *service = NULL;
+    const struct json *service = api_find_tree(a, d, &kind_service, namespace, name);
     const struct json **slices = NULL;
     int number, code = 0;
     (void)snprintf(wanted, sizeof wanted, "%d", (int)json_int_at(where, "port", 443)); /* fits */
-    if (o == NULL || json_parse(d, bytes_slice(o->json), &service, NULL) != 0)
+    if (service == NULL)
         code = err_set(reterr, ERR_NOT_FOUND, "service \"%.*s\" not found", SLICE_ARGS(name));
     const bool named = slice_is(json_string_at(service, "spec.type"), "ExternalName");
     if (named) /* its certificate must still be for the Service's name */
@@ -36,7 +35,6 @@ static int find_endpoint(struct apiserver *a, const struct json *where, struct w
         (void)snprintf(s->address, sizeof s->address, memchr(ip.data, ':', ip.size) ? "[%.*s]:%d" : "%.*s:%d",
                        SLICE_ARGS(ip), number); /* an address fits */
     mem_free(slices);
-    mem_free(key);
     json_doc_free(d);
     return code;
 }

@@ -48,11 +48,7 @@ static void get_done(struct api_request *r, struct store_call *call, int status,
 
 static void get_from_store(struct api_request *r)
 {
-    struct buf key = {0};
-    request_key(r, r->route.name, &key);
-    struct kv_range range = {.span = {buf_slice(&key), {NULL, 0}}};
-    store_range(r->api->store, &request_op(r, get_done)->call, &range, STORE_TIMEOUT_MS);
-    buf_release(&key);
+    request_get(r, r->route.name, get_done);
 }
 
 static void cache_key(const struct api_request *r, struct buf *out)

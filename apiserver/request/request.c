@@ -113,14 +113,18 @@ int request_query_revision(struct api_request *r, bool watch, int64_t *ret)
     return code;
 }
 
+void api_op_end(struct apiserver *a)
+{
+    a->ops_open--;
+    if (a->closing)
+        loop_defer(&a->env->loop, &a->finish);
+}
+
 static void op_over(struct deferred *d)
 {
     struct store_op *op = container_of(d, struct store_op, over);
-    struct apiserver *a = op->api;
-    a->ops_open--;
+    api_op_end(op->api);
     mem_free(op);
-    if (a->closing)
-        loop_defer(&a->env->loop, &a->finish);
 }
 
 static void op_done(struct store_call *call, int status, const struct err *why)
@@ -262,4 +266,33 @@ void selection_release(struct selection *s)
 {
     selector_release(&s->labels);
     selector_release(&s->fields);
+}
+
+void request_get(struct api_request *r, struct slice name,
+                 void (*done)(struct api_request *r, struct store_call *call, int status, const struct err *why))
+{
+    struct buf key = {0};
+    request_key(r, name, &key);
+    struct kv_range range = {.span = {buf_slice(&key), {NULL, 0}}};
+    store_range(r->api->store, &request_op(r, done)->call, &range, STORE_TIMEOUT_MS);
+    buf_release(&key);
+}
+
+struct cached *api_find(const struct apiserver *a, const struct kind *k, struct slice namespace, struct slice name)
+{
+    struct buf key = {0};
+    if (k->namespaced) {
+        buf_append_slice(&key, namespace);
+        buf_append_char(&key, '/');
+    }
+    buf_append_slice(&key, name);
+    struct cached *o = watch_cache_get(a->caches[kinds_index(k)], buf_slice(&key));
+    buf_release(&key);
+    return o;
+}
+
+struct json *api_find_tree(const struct apiserver *a, struct json_doc *d, const struct kind *k, struct slice namespace,
+                           struct slice name)
+{
+    return cached_parse(api_find(a, k, namespace, name), d);
 }

@@ -99,6 +99,11 @@ struct api_request {
 void request_find_kind(struct api_request *r);
 void request_set_kind(struct api_request *r, const struct kind *k); /* a built-in one, whatever the path says */
 struct watch_cache *api_cache(struct apiserver *a, struct registry_entry *e); /* begins when somebody asks for it */
+/* An object of a built-in kind from this replica's cache, or NULL. A kind that is not namespaced ignores `namespace`. */
+struct cached *api_find(const struct apiserver *a, const struct kind *k, struct slice namespace, struct slice name);
+struct json *api_find_tree(const struct apiserver *a, struct json_doc *d, const struct kind *k, struct slice namespace,
+                           struct slice name);
+void api_op_end(struct apiserver *a); /* of one that `ops_open` counts; the last one lets a closing server finish */
 struct watch_cache *request_cache(const struct api_request *r); /* in the version asked for */
 struct watch_cache *
 stored_cache(const struct api_request *r); /* in the version that is stored: what writes decide on */
@@ -129,6 +134,9 @@ void request_wait_fresh(struct api_request *r, struct watch_cache *c, void (*aft
 
 /* namespace/name of the route as the cache and, with its prefix, the store know it. */
 void request_key(const struct api_request *r, struct slice name, struct buf *out);
+/* Reads the object of the route's kind and namespace from the store. */
+void request_get(struct api_request *r, struct slice name,
+                 void (*done)(struct api_request *r, struct store_call *call, int status, const struct err *why));
 void store_key(const struct kind *k, struct slice namespace, struct slice name, struct buf *out);
 
 struct slice request_content_type(const struct api_request *r); /* without parameters; empty when there is none */

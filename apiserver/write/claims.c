@@ -73,11 +73,8 @@ static void round_over(struct repair *p)
 static void mend_over(struct deferred *d)
 {
     struct mend *m = container_of(d, struct mend, over);
-    struct apiserver *a = m->api;
-    a->ops_open--;
+    api_op_end(m->api);
     mem_free(m);
-    if (a->closing)
-        loop_defer(&a->env->loop, &a->finish);
 }
 
 /* The call ended: false when nobody is there any more to hear of it. */
@@ -142,17 +139,16 @@ static void describe(const struct claim_finding *f, struct buf *reason, struct b
  * alike. */
 static void count_event(struct repair *p, struct json_doc *d, struct json *event)
 {
-    struct json *meta = json_get(event, "metadata"), *before = NULL;
-    struct buf name = {0}, key = {0};
+    struct json *meta = json_get(event, "metadata");
+    struct buf name = {0};
     buf_printf(&name, "%.*s%.*s%.*s", SLICE_ARGS(json_string_at(event, "involvedObject.uid")),
                SLICE_ARGS(json_string_at(event, "reason")), SLICE_ARGS(json_string_at(event, "message")));
     uint64_t hash = hash_bytes(buf_slice(&name));
     buf_reset(&name);
     buf_printf(&name, "%.*s.%016" PRIx64, SLICE_ARGS(json_string_at(event, "involvedObject.name")), hash);
     json_set_string(d, meta, "name", buf_slice(&name));
-    buf_printf(&key, "%.*s/%s", SLICE_ARGS(json_string_at(meta, "namespace")), name.data);
-    const struct cached *o = watch_cache_get(p->api->caches[kinds_index(&kind_event)], buf_slice(&key));
-    if (o != NULL && json_parse(d, bytes_slice(o->json), &before, NULL) == 0) {
+    const struct json *before = api_find_tree(p->api, d, &kind_event, json_string_at(meta, "namespace"), buf_slice(&name));
+    if (before != NULL) {
         json_set_int(d, event, "count", saturate_int32(json_int_at(before, "count", 0) + 1));
         json_set_string(d, event, "firstTimestamp", json_string_at(before, "firstTimestamp"));
     }
@@ -160,7 +156,6 @@ static void count_event(struct repair *p, struct json_doc *d, struct json *event
     buf_printf(&p->call.path, "/api/v1/namespaces/%.*s/events/%s", SLICE_ARGS(json_string_at(meta, "namespace")),
                name.data);
     buf_release(&name);
-    buf_release(&key);
 }
 
 static struct json *read_object(const struct cached *o, struct json_doc *d)

@@ -22,20 +22,6 @@ static int token_invalid(struct api_request *r, const char *field, const struct 
     return failure_invalid(&r->failure, &kind_tokenrequest, (struct slice){NULL, 0});
 }
 
-static const struct json *cached_tree(struct api_request *r, const struct kind *k, struct slice name)
-{
-    struct buf key = {0};
-    struct json *tree = NULL;
-    if (k->namespaced)
-        buf_printf(&key, "%.*s/", SLICE_ARGS(r->route.namespace));
-    buf_append_slice(&key, name);
-    struct cached *o = watch_cache_get(r->api->caches[kinds_index(k)], buf_slice(&key));
-    if (o != NULL && json_parse(r->doc, bytes_slice(o->json), &tree, NULL) != 0)
-        tree = NULL;
-    buf_release(&key);
-    return tree;
-}
-
 static void add_about(struct json_doc *d, struct json *own, const char *field, const struct json *object)
 {
     struct json *about = json_ensure_object(d, own, field);
@@ -57,7 +43,7 @@ static int bind_token(struct api_request *r, const struct json *ref, struct json
     if (k == NULL)
         return failure_set(&r->failure, ERR_BAD_REQUEST, "cannot bind token to object of type %s%.*s, Kind=%.*s",
                            core ? "/" : "", SLICE_ARGS(version), SLICE_ARGS(kind));
-    const struct json *object = cached_tree(r, k, name);
+    const struct json *object = api_find_tree(r->api, r->doc, k, r->route.namespace, name);
     if (object == NULL)
         return failure_not_found(&r->failure, k, name);
     if (uid.size > 0 && !slice_equal(uid, json_string_at(object, "metadata.uid")))
@@ -71,7 +57,8 @@ static int bind_token(struct api_request *r, const struct json *ref, struct json
         return token_invalid(r, "spec.boundObjectRef", json_get(ref, "name"),
                              "the pod runs as another service account");
     add_about(r->doc, own, k == &kind_pod ? "pod" : k == &kind_secret ? "secret" : "node", object);
-    const struct json *host = k == &kind_pod && node.size > 0 ? cached_tree(r, &kind_node, node) : NULL;
+    const struct json *host =
+        k == &kind_pod && node.size > 0 ? api_find_tree(r->api, r->doc, &kind_node, r->route.namespace, node) : NULL;
     if (host != NULL)
         add_about(r->doc, own, "node", host);
     return 0;
@@ -142,7 +129,7 @@ static void token_admitted(struct api_request *r)
     struct json *o = unstored_object(r);
     struct err why;
     struct buf out = {0};
-    const struct json *account = cached_tree(r, &kind_serviceaccount, r->route.name);
+    const struct json *account = api_find_tree(r->api, r->doc, &kind_serviceaccount, r->route.namespace, r->route.name);
     int code = account == NULL ? failure_not_found(&r->failure, &kind_serviceaccount, r->route.name)
                                : token_issue(r, account, o);
     if (code == 0 && schema_decode(r->doc, kind_tokenrequest.type, o, NULL, &o, &why) != 0)

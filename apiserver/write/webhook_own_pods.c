@@ -14,17 +14,11 @@
 static const struct json *pod_of(struct api_request *r)
 {
     const struct write *w = r->write;
-    struct json *tree = NULL;
     if (kinds_stored(r->route.kind) != &kind_pod)
         return NULL;
     if (w->tree != NULL || w->kind != WRITE_CONNECT)
         return w->tree != NULL ? w->tree : w->result.draft != NULL ? w->result.draft : w->result.object;
-    char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(r->route.namespace), SLICE_ARGS(r->route.name));
-    const struct cached *o = watch_cache_get(r->api->caches[kinds_index(&kind_pod)], slice_str(key));
-    if (o != NULL)
-        (void)json_parse(r->doc, bytes_slice(o->json), &tree, NULL); /* validated when it was stored */
-    mem_free(key);
-    return tree;
+    return api_find_tree(r->api, r->doc, &kind_pod, r->route.namespace, r->route.name);
 }
 
 static bool selects(const struct json *service, const struct json *pod)
@@ -80,14 +74,9 @@ bool webhook_spares_own_pod(struct api_request *r, const struct json *webhook)
     const struct json *where = json_at(webhook, "clientConfig.service");
     struct slice namespace = json_string_at(where, "namespace"), name = json_string_at(where, "name");
     const struct json *pod = where == NULL || !slice_equal(namespace, r->route.namespace) ? NULL : pod_of(r);
-    struct json *service = NULL;
     if (pod == NULL)
         return false;
-    char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
-    const struct cached *o = watch_cache_get(r->api->caches[kinds_index(&kind_service)], slice_str(key));
-    if (o != NULL)
-        (void)json_parse(r->doc, bytes_slice(o->json), &service, NULL); /* validated when it was stored */
-    mem_free(key);
+    const struct json *service = api_find_tree(r->api, r->doc, &kind_service, namespace, name);
     if (!selects(service, pod) || has_ready_endpoint(r, namespace, name))
         return false;
     report_skip(r, json_string_at(webhook, "name"), namespace, name);

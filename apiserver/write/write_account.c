@@ -6,17 +6,6 @@
 #include "apiserver/write/write_parts.h"
 #include "common/mem.h"
 
-static struct cached *namespace_object(const struct api_request *r, const struct kind *k, struct slice name)
-{
-    struct buf key = {0};
-    buf_append_slice(&key, r->route.namespace);
-    buf_append_char(&key, '/');
-    buf_append_slice(&key, name);
-    struct cached *o = watch_cache_get(r->api->caches[kinds_index(k)], buf_slice(&key));
-    buf_release(&key);
-    return o;
-}
-
 static bool namespace_lives(const struct api_request *r)
 {
     struct cached *namespace = watch_cache_get(r->api->caches[kinds_index(&kind_namespace)], r->route.namespace);
@@ -27,7 +16,7 @@ static bool namespace_lives(const struct api_request *r)
 void account_find(struct api_request *r, struct verb_facts *v)
 {
     struct json *tree = NULL;
-    struct cached *o = namespace_object(r, &kind_serviceaccount, admission_account_name(r->write->body));
+    struct cached *o = api_find(r->api, &kind_serviceaccount, r->route.namespace, admission_account_name(r->write->body));
     if (o != NULL && json_parse(r->doc, bytes_slice(o->json), &tree, NULL) == 0)
         v->account = tree;
     v->mounts_tokens = r->api->token_key != NULL && namespace_lives(r);

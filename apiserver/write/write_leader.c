@@ -43,10 +43,8 @@ static bool still_leads(const struct leading *l, struct slice lease)
 /* The Lease's revision in the cache; -1, which matches nothing, if the sender does not hold it there. */
 static int64_t cached_revision(const struct api_request *r, const struct leading *l)
 {
-    char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(l->namespace), SLICE_ARGS(l->name));
-    struct cached *lease = watch_cache_get(r->api->caches[kinds_index(&kind_lease)], slice_str(key));
+    struct cached *lease = api_find(r->api, &kind_lease, l->namespace, l->name);
     int64_t revision = -1;
-    mem_free(key);
     if (lease == NULL)
         return revision;
     struct bytes *json = cached_json(lease);

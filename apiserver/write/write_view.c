@@ -21,12 +21,7 @@ static const struct json *view_get(const struct admission_view *view, const stru
                                    struct slice name)
 {
     struct api_request *r = view->impl;
-    struct buf key = {0};
-    if (k->namespaced)
-        buf_printf(&key, "%.*s/", SLICE_ARGS(namespace));
-    buf_append_slice(&key, name);
-    const struct cached *o = watch_cache_get(cache_of(r, k), buf_slice(&key));
-    buf_release(&key);
+    const struct cached *o = api_find(r->api, k, namespace, name);
     return o == NULL ? NULL : tree_of(r, o);
 }
 

@@ -40,17 +40,9 @@ static bool deleted_long_ago(const struct api_request *r, const struct json *obj
 /* The object `kind` called `name` exists with this uid and is not gone. */
 static bool lives(const struct api_request *r, const struct kind *k, struct slice namespace, const struct json *about)
 {
-    struct buf key = {0};
-    struct json *tree = NULL;
     struct slice uid = json_string_at(about, "uid");
-    if (k->namespaced)
-        buf_printf(&key, "%.*s/", SLICE_ARGS(namespace));
-    buf_append_slice(&key, json_string_at(about, "name"));
-    struct cached *o = watch_cache_get(r->api->caches[kinds_index(k)], buf_slice(&key));
-    bool found = o != NULL && json_parse(r->doc, bytes_slice(o->json), &tree, NULL) == 0 && uid.size > 0 &&
-                 slice_equal(json_string_at(tree, "metadata.uid"), uid) && !deleted_long_ago(r, tree);
-    buf_release(&key);
-    return found;
+    const struct json *tree = api_find_tree(r->api, r->doc, k, namespace, json_string_at(about, "name"));
+    return uid.size > 0 && slice_equal(json_string_at(tree, "metadata.uid"), uid) && !deleted_long_ago(r, tree);
 }
 
 static int check_bound(const struct api_request *r, const struct json *own, struct err *reterr)

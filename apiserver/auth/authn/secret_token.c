@@ -13,14 +13,8 @@
 
 static const struct json *find(struct api_request *r, const struct kind *k, struct slice namespace, struct slice name)
 {
-    struct buf key = {0};
-    struct json *tree = NULL;
-    buf_printf(&key, "%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
-    struct cached *o = watch_cache_get(r->api->caches[kinds_index(k)], buf_slice(&key));
-    if (o != NULL && (o->deleting || json_parse(r->doc, bytes_slice(o->json), &tree, NULL) != 0))
-        tree = NULL;
-    buf_release(&key);
-    return tree;
+    const struct cached *o = api_find(r->api, k, namespace, name);
+    return o == NULL || o->deleting ? NULL : cached_parse(o, r->doc);
 }
 
 static const struct json *find_account(struct api_request *r, struct slice namespace, struct slice name,
