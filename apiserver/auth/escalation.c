@@ -140,15 +140,8 @@ static int by_key(const void *a, const void *b) { return slice_compare(map_key(a
 
 static int refuse(struct api_request *r, const struct json *object, struct slice why)
 {
-    struct slice name = json_string_at(object, "metadata.name");
-    struct buf text = {0};
-    kind_resource_text(r->route.kind, &text);
-    buf_printf(&text, " \"%.*s\" is forbidden: ", SLICE_ARGS(name));
-    buf_append_slice(&text, why);
-    failure_about(&r->failure, r->route.kind, name);
-    int code = failure_set_text(&r->failure, ERR_FORBIDDEN, buf_slice(&text));
-    buf_release(&text);
-    return code;
+    return failure_forbidden(&r->failure, r->route.kind, json_string_at(object, "metadata.name"), "%.*s",
+                             SLICE_ARGS(why));
 }
 
 static int refuse_missing(struct grants *g, const struct json *object)

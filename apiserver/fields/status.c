@@ -82,6 +82,30 @@ void kind_resource_text(const struct kind *k, struct buf *out)
     buf_printf(out, "%s%s%s", k->plural, *k->group == '\0' ? "" : ".", k->group);
 }
 
+int failure_vforbidden(struct failure *f, const struct kind *k, struct slice name, const char *format, va_list args)
+{
+    struct buf text = {0};
+    char *why = NULL;
+    int size = vasprintf(&why, format, args);
+    ASSERT(size >= 0); /* out of memory ends the process */
+    kind_resource_text(k, &text);
+    buf_printf(&text, " \"%.*s\" is forbidden: %s", SLICE_ARGS(name), why);
+    mem_free(why);
+    failure_about(f, k, name);
+    int code = failure_set_text(f, ERR_FORBIDDEN, buf_slice(&text));
+    buf_release(&text);
+    return code;
+}
+
+int failure_forbidden(struct failure *f, const struct kind *k, struct slice name, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    int code = failure_vforbidden(f, k, name, format, args);
+    va_end(args);
+    return code;
+}
+
 static int about(struct failure *f, int code, const struct kind *k, struct slice name, const char *before,
                  const char *after)
 {

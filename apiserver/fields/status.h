@@ -42,6 +42,10 @@ int failure_from(struct failure *f, const struct err *why);
 int failure_limit(struct failure *f, enum limit which); /* the failure that was set is about this bound */
 void failure_about(struct failure *f, const struct kind *k, struct slice name);
 int failure_not_found(struct failure *f, const struct kind *k, struct slice name); /* `pods "x" not found` */
+/* `pods "x" is forbidden: ` and the reason, however long. */
+int failure_forbidden(struct failure *f, const struct kind *k, struct slice name, const char *format, ...) PRINTF_ARGS(4, 5);
+int failure_vforbidden(struct failure *f, const struct kind *k, struct slice name, const char *format, va_list args)
+    PRINTF_ARGS(4, 0);
 int failure_exists(struct failure *f, const struct kind *k, struct slice name);
 int failure_conflict(struct failure *f, const struct kind *k, struct slice name); /* "the object has been modified" */
 int failure_conflict_with(struct failure *f, const struct kind *k, struct slice name, const char *format, ...)

@@ -249,17 +249,11 @@ int request_fail_with(struct api_request *r, int code, const char *format, ...)
 int request_forbid(struct api_request *r, struct slice name, const char *format, ...)
 {
     char why[512];
-    struct buf resource = {0};
     va_list args;
     va_start(args, format);
     (void)vsnprintf(why, sizeof why, format, args); /* truncates a longer text */
     va_end(args);
-    kind_resource_text(r->route.kind, &resource);
-    failure_about(&r->failure, r->route.kind, name);
-    int code =
-        failure_set(&r->failure, ERR_FORBIDDEN, "%s \"%.*s\" is forbidden: %s", resource.data, SLICE_ARGS(name), why);
-    buf_release(&resource);
-    return code;
+    return failure_forbidden(&r->failure, r->route.kind, name, "%s", why);
 }
 
 /* A write whose outcome is unknown must not carry Retry-After: the client would repeat it. */

@@ -102,15 +102,8 @@ static void mark_deleting(const struct verb_facts *v, struct json_doc *d, struct
 int verb_delete(const struct verb_facts *v, struct json_doc *d, const struct json *old, int64_t old_revision,
                 const struct delete_options *o, struct verb_result *ret, struct failure *f)
 {
-    struct buf resource = {0};
-    if (is_protected(v)) {
-        kind_resource_text(v->kind, &resource);
-        failure_about(f, v->kind, v->name);
-        int code = failure_set(f, ERR_FORBIDDEN, "%s \"%.*s\" is forbidden: this %s may not be deleted",
-                               resource.data, SLICE_ARGS(v->name), v->kind->singular);
-        buf_release(&resource);
-        return code;
-    }
+    if (is_protected(v))
+        return failure_forbidden(f, v->kind, v->name, "this %s may not be deleted", v->kind->singular);
     int code = delete_preconditions(v, old, old_revision, o, f);
     if (code != 0)
         return code;

@@ -40,13 +40,7 @@ int signers_check(struct api_request *r, const struct json *object, const struct
         return 0;
     if (may_for_signer(r, approves ? "approve" : "sign", signer))
         return 0;
-    struct buf resource = {0};
-    kind_resource_text(k, &resource);
-    failure_about(&r->failure, k, buf_slice(&r->write->name));
-    int code = failure_set(&r->failure, ERR_FORBIDDEN,
-                           "%s \"%.*s\" is forbidden: user not permitted to %s requests with signerName \"%.*s\"",
-                           resource.data, SLICE_ARGS(buf_slice(&r->write->name)), approves ? "approve" : "sign",
-                           SLICE_ARGS(signer));
-    buf_release(&resource);
-    return code;
+    return failure_forbidden(&r->failure, k, buf_slice(&r->write->name),
+                             "user not permitted to %s requests with signerName \"%.*s\"", approves ? "approve" : "sign",
+                             SLICE_ARGS(signer));
 }

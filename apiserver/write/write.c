@@ -241,17 +241,12 @@ void write_fail_namespace(struct api_request *r, bool terminating)
     if (!terminating) {
         failure_not_found(&r->failure, &kind_namespace, r->route.namespace);
     } else {
-        struct buf resource = {0};
-        kind_resource_text(r->route.kind, &resource);
         r->failure.cause_reason = "NamespaceTerminating";
         r->failure.cause_message = "namespace is being terminated";
         r->failure.cause_field = "metadata.namespace";
-        failure_about(&r->failure, r->route.kind, buf_slice(&r->write->name));
-        failure_set(
-            &r->failure, ERR_FORBIDDEN,
-            "%s \"%.*s\" is forbidden: unable to create new content in namespace %.*s because it is being terminated",
-            resource.data, SLICE_ARGS(buf_slice(&r->write->name)), SLICE_ARGS(r->route.namespace));
-        buf_release(&resource);
+        failure_forbidden(&r->failure, r->route.kind, buf_slice(&r->write->name),
+                          "unable to create new content in namespace %.*s because it is being terminated",
+                          SLICE_ARGS(r->route.namespace));
     }
     request_fail(r);
 }

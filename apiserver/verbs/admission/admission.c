@@ -68,20 +68,10 @@ int admission_validate(const struct admission *a, struct failure *f)
 
 int admission_forbid(const struct admission *a, struct failure *f, const char *format, ...)
 {
-    struct buf text = {0};
-    struct slice name = json_string_at(a->object, "metadata.name");
-    char *why = NULL;
     va_list args;
     va_start(args, format);
-    int size = vasprintf(&why, format, args);
+    int code = failure_vforbidden(f, a->v->kind, json_string_at(a->object, "metadata.name"), format, args);
     va_end(args);
-    ASSERT(size >= 0); /* out of memory ends the process */
-    kind_resource_text(a->v->kind, &text);
-    buf_printf(&text, " \"%.*s\" is forbidden: %s", SLICE_ARGS(name), why);
-    mem_free(why);
-    failure_about(f, a->v->kind, name);
-    int code = failure_set_text(f, ERR_FORBIDDEN, buf_slice(&text));
-    buf_release(&text);
     return code;
 }
 
