@@ -21,6 +21,13 @@ void member_keep(struct json_doc *d, struct json *to, const struct json *from, c
         (void)json_remove(to, name); /* absent is as good */
 }
 
+void member_append(struct json_doc *d, struct json *to, const char *name, struct json *value)
+{
+    if (json_type(json_get(to, name)) != JSON_ARRAY)
+        json_set(d, to, name, json_new_array(d));
+    json_append(json_get(to, name), value);
+}
+
 void member_set_nonempty(struct json_doc *d, struct json *to, const char *name, struct slice value)
 {
     if (value.size > 0)

@@ -15,6 +15,8 @@ void members_fill(struct json_doc *d, struct json *to, const struct json *from);
 
 /* Sets `to`'s member to `from`'s, or removes it if `from` has none. The strings are shared. */
 void member_keep(struct json_doc *d, struct json *to, const struct json *from, const char *name);
+/* Appends to the list `name`, which is made if `to` has none. */
+void member_append(struct json_doc *d, struct json *to, const char *name, struct json *value);
 /* Sets a string member, unless the string is empty. */
 void member_set_nonempty(struct json_doc *d, struct json *to, const char *name, struct slice value);
 

@@ -141,9 +141,7 @@ static void join_kinds(struct json_doc *d, struct json *there, const struct json
             known = json_equal(k.value, i.value);
         if (known)
             continue;
-        if (json_type(json_get(there, GVK)) != JSON_ARRAY)
-            json_set(d, there, GVK, json_new_array(d));
-        json_append(json_get(there, GVK), json_share(d, i.value));
+        member_append(d, there, GVK, json_share(d, i.value));
     }
 }
 

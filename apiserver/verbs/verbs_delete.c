@@ -39,9 +39,7 @@ static void add_finalizer(struct json_doc *d, struct json *meta, const char *nam
 {
     if (has_finalizer(meta, name))
         return;
-    if (json_get(meta, "finalizers") == NULL)
-        json_set(d, meta, "finalizers", json_new_array(d));
-    json_append(json_get(meta, "finalizers"), json_new_str(d, name));
+    member_append(d, meta, "finalizers", json_new_str(d, name));
 }
 
 static void drop_finalizer(struct json *meta, const char *name)

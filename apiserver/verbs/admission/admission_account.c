@@ -38,9 +38,7 @@ static size_t mount_token(struct json_doc *d, struct json *containers, const cha
         json_set_str(d, mount, "name", volume);
         json_set_bool(d, mount, "readOnly", true);
         json_set_str(d, mount, "mountPath", TOKEN_MOUNT);
-        if (json_get(i.value, "volumeMounts") == NULL)
-            json_set(d, i.value, "volumeMounts", json_new_array(d));
-        json_append(json_get(i.value, "volumeMounts"), mount);
+        member_append(d, i.value, "volumeMounts", mount);
     }
     return lacking;
 }
@@ -61,9 +59,7 @@ static void add_volume(const struct verb_facts *v, struct json_doc *d, struct js
     int code = json_parse(d, SLICE(TOKEN_VOLUME), &volume, NULL);
     ASSERT(code == 0); /* written here */
     json_set_str(d, volume, "name", name.data);
-    if (json_get(spec, "volumes") == NULL)
-        json_set(d, spec, "volumes", json_new_array(d));
-    json_append(json_get(spec, "volumes"), volume);
+    member_append(d, spec, "volumes", volume);
     mount_token(d, json_get(spec, "initContainers"), name.data);
     mount_token(d, json_get(spec, "containers"), name.data);
     buf_release(&name);
@@ -102,9 +98,7 @@ int admission_tolerations(const struct admission *a, struct failure *f)
         json_set_str(d, toleration, "operator", "Exists");
         json_set_str(d, toleration, "effect", "NoExecute");
         json_set_int(d, toleration, "tolerationSeconds", TOLERATION_SECONDS);
-        if (json_type(json_get(spec, "tolerations")) != JSON_ARRAY)
-            json_set(d, spec, "tolerations", json_new_array(d));
-        json_append(json_get(spec, "tolerations"), toleration);
+        member_append(d, spec, "tolerations", toleration);
     }
     return 0;
 }

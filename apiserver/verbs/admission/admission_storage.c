@@ -1,6 +1,7 @@
 /* The admission plugins StorageObjectInUseProtection and PersistentVolumeClaimResize. */
 #include "common/base.h"
 
+#include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/admission/admission.h"
 #include "common/kube/quantity.h"
@@ -20,9 +21,7 @@ int admission_protection(const struct admission *a, struct failure *f)
     while (json_next(&i))
         if (slice_is(json_string(i.value), name))
             return 0;
-    if (json_type(json_get(metadata, "finalizers")) != JSON_ARRAY)
-        json_set(d, metadata, "finalizers", json_new_array(d));
-    json_append(json_get(metadata, "finalizers"), json_new_str(d, name));
+    member_append(d, metadata, "finalizers", json_new_str(d, name));
     return 0;
 }
 

@@ -1,6 +1,7 @@
 /* TaintNodesByCondition: a new node takes no pods until the controllers have seen that it is ready. */
 #include "common/base.h"
 
+#include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/admission/admission.h"
 
@@ -19,8 +20,6 @@ int admission_taint(const struct admission *a, struct failure *f)
     struct json *taint = json_new_object(d);
     json_set_str(d, taint, "key", key);
     json_set_str(d, taint, "effect", effect);
-    if (json_type(json_get(spec, "taints")) != JSON_ARRAY)
-        json_set(d, spec, "taints", json_new_array(d));
-    json_append(json_get(spec, "taints"), taint);
+    member_append(d, spec, "taints", taint);
     return 0;
 }
