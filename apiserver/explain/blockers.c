@@ -12,6 +12,7 @@
 #include "apiserver/kinds/core/pod_uses.h"
 #include "apiserver/proxy/extension.h"
 #include "apiserver/verbs/managed/managed.h"
+#include "common/kube/condition.h"
 #include "common/map.h"
 #include "common/mem.h"
 
@@ -342,13 +343,10 @@ static struct slice unresponsive_node(const struct blockers *b)
                                     : watch_cache_get(b->request->api->caches[kinds_index(&kind_node)], name);
     struct json_doc *d = json_doc_new();
     struct json *tree = NULL;
-    bool unresponsive = false;
     if (node != NULL)
         (void)json_parse_paths(d, bytes_slice(node->json), paths, 1, &tree, NULL); /* it was checked before */
-    struct json_iterator i = json_iterate(json_at(tree, "status.conditions"));
-    while (json_next(&i))
-        unresponsive |= slice_is(json_string_at(i.value, "type"), "Ready") &&
-                        slice_is(json_string_at(i.value, "status"), "Unknown");
+    const struct json *ready = condition_find(json_get(tree, "status"), "Ready");
+    const bool unresponsive = slice_is(json_string_at(ready, "status"), "Unknown");
     json_doc_free(d);
     return unresponsive && may_get(b, &kind_node, name) ? name : (struct slice){NULL, 0};
 }
@@ -495,7 +493,4 @@ static void loaded(struct api_request *r, struct store_call *call, int status, c
     }
 }
 
-void blockers_begin(struct api_request *r)
-{
-    request_get(r, r->route.name, loaded);
-}
+void blockers_begin(struct api_request *r) { request_get(r, r->route.name, loaded); }

@@ -3,19 +3,11 @@
 
 #include "apiserver/kinds/custom_status.h"
 #include "common/env/clock.h"
-
-static struct json *condition_of(const struct json *definition, const char *type)
-{
-    struct json_iterator i = json_iterate(json_at(definition, "status.conditions"));
-    while (json_next(&i))
-        if (slice_is(json_string_at(i.value, "type"), type))
-            return i.value;
-    return NULL;
-}
+#include "common/kube/condition.h"
 
 bool custom_condition(const struct json *definition, const char *type)
 {
-    return slice_is(json_string_at(condition_of(definition, type), "status"), "True");
+    return slice_is(json_string_at(condition_find(json_get(definition, "status"), type), "status"), "True");
 }
 
 struct status {
@@ -31,7 +23,7 @@ struct status {
 /* lastTransitionTime changes only with the status. */
 static void set_condition(struct status *s, const char *type, bool holds, const char *reason, const char *message)
 {
-    const struct json *was = condition_of(s->definition, type);
+    const struct json *was = condition_find(json_get(s->definition, "status"), type);
     struct json *made = json_new_object(s->d);
     char now[TIME_TEXT_MAX];
     bool same = slice_is(json_string_at(was, "status"), holds ? "True" : "False");

@@ -1,6 +1,7 @@
 /* Chooses an endpoint of a Service. */
 #include "common/base.h"
 
+#include "apiserver/fields/lookup.h"
 #include "apiserver/proxy/proxy_target.h"
 #include "apiserver/proxy/service_target.h"
 #include "common/mem.h"
@@ -64,10 +65,8 @@ static bool is_pod_address(const struct apiserver *a, const struct candidate *c)
     const struct cached *pod = api_find(a, &kind_pod, c->namespace, json_string_at(c->target, "name"));
     if (pod != NULL)
         (void)json_parse_paths(d, bytes_slice(pod->json), paths, ARRAY_LEN(paths), &tree, NULL); /* it was checked */
-    bool found = slice_equal(json_string_at(tree, "status.podIP"), c->ip);
-    struct json_iterator i = json_iterate(json_at(tree, "status.podIPs"));
-    while (json_next(&i))
-        found |= slice_equal(json_string_at(i.value, "ip"), c->ip);
+    bool found = slice_equal(json_string_at(tree, "status.podIP"), c->ip) ||
+                 list_find(json_at(tree, "status.podIPs"), "ip", c->ip) != NULL;
     json_doc_free(d);
     return found;
 }

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/auth/authn/oidc_claims.h"
+#include "apiserver/fields/lookup.h"
 #include "common/buf.h"
 
 #define EARLY_SECONDS 300 /* allowed clock skew for a token that is not valid yet */
@@ -11,13 +12,10 @@ static const struct json *claim(const struct json *claims, struct slice name) { 
 static bool is_for(const struct json *audience, const struct oidc_issuer *issuer)
 {
     for (size_t i = 0; i < issuer->audience_count; i++) {
-        struct json_iterator a = json_iterate(audience);
-        if (slice_equal(json_string(audience), issuer->audiences[i]) && json_type(audience) == JSON_STRING)
+        if (json_type(audience) == JSON_STRING && slice_equal(json_string(audience), issuer->audiences[i]))
             return true;
-        while (json_type(audience) == JSON_ARRAY && json_next(&a)) {
-            if (slice_equal(json_string(a.value), issuer->audiences[i]))
-                return true;
-        }
+        if (json_type(audience) == JSON_ARRAY && list_has_text(audience, issuer->audiences[i]))
+            return true;
     }
     return false;
 }

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/auth/authz/node_audience.h"
+#include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/kinds/core/pod_uses.h"
 #include "common/map.h"
@@ -18,9 +19,7 @@ static void examine_driver(struct search *s, struct slice name)
     if (s->found || name.size == 0 || map_put(&s->drivers, name, s) != NULL)
         return;
     const struct json *driver = s->view->get(s->view, &kind_csidriver, SLICE(""), name);
-    struct json_iterator i = json_iterate(json_at(driver, "spec.tokenRequests"));
-    while (json_next(&i))
-        s->found |= slice_equal(json_string_at(i.value, "audience"), s->audience);
+    s->found = list_find(json_at(driver, "spec.tokenRequests"), "audience", s->audience) != NULL;
 }
 
 static void examine_claim(void *arg, enum pod_use use, struct slice name)

@@ -3,6 +3,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
+#include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/network/network.h"
 #include "apiserver/kinds/network/service_networks.h"
 #include "apiserver/kinds/shared/types.h"
@@ -61,16 +62,6 @@ void prepare_service_create(struct json_doc *d, struct json *o)
     agree_on_address(d, json_ensure_object(d, o, "spec"));
 }
 
-static const struct json *port_named(const struct json *list, struct slice name)
-{
-    struct json_iterator i = json_iterate(list);
-    while (json_next(&i)) {
-        if (slice_equal(json_string_at(i.value, "name"), name))
-            return i.value;
-    }
-    return NULL;
-}
-
 static bool node_port_is_used(const struct json *list, int64_t port)
 {
     struct json_iterator i = json_iterate(list);
@@ -86,7 +77,7 @@ static void keep_node_ports(struct json_doc *d, struct json *spec, const struct 
 {
     struct json_iterator i = json_iterate(json_get(spec, "ports"));
     while (json_next(&i)) {
-        int64_t old = json_int_at(port_named(json_get(was, "ports"), json_string_at(i.value, "name")), "nodePort", 0);
+        int64_t old = json_int_at(list_find(json_get(was, "ports"), "name", json_string_at(i.value, "name")), "nodePort", 0);
         if (json_int_at(i.value, "nodePort", 0) == 0 && old != 0 && !node_port_is_used(json_get(spec, "ports"), old))
             json_set_int(d, i.value, "nodePort", old);
     }

@@ -10,14 +10,7 @@
 
 #define DRIVER_NAME_MAX 63
 
-bool list_has(const struct json *list, const char *word)
-{
-    struct json_iterator i = json_iterate(list);
-    while (json_next(&i))
-        if (slice_is(json_string(i.value), word))
-            return true;
-    return false;
-}
+bool list_has(const struct json *list, const char *word) { return list_has_text(list, slice_str(word)); }
 
 bool text_has(struct slice text, const char *part)
 {

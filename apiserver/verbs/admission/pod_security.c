@@ -1,6 +1,7 @@
 /* The Pod Security checks, one row each. They are in Kubernetes' reporting order: baseline first, then by name. */
 #include "common/base.h"
 
+#include "apiserver/fields/lookup.h"
 #include "apiserver/verbs/admission/pod_security.h"
 
 #include <inttypes.h>
@@ -463,11 +464,7 @@ static bool capabilities_restricted(const struct subject *s, struct buf *out)
     struct texts keep = {.count = 0}, bad = {.count = 0}, values = {.count = 0};
     struct walk w = {.spec = s->spec};
     for (const struct json *c; (c = next(&w)) != NULL;) {
-        bool all = false;
-        struct json_iterator i = json_iterate(json_at(c, "securityContext.capabilities.drop"));
-        while (json_next(&i))
-            all |= slice_is(json_string(i.value), "ALL");
-        if (!all)
+        if (!list_has_text(json_at(c, "securityContext.capabilities.drop"), SLICE("ALL")))
             note(&keep, name_of(c));
     }
     find_added(s, allowed, &bad, &values);

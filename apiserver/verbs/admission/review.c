@@ -29,18 +29,15 @@ static bool names_resource(const struct json *list, const struct kind *k, const 
 
 static bool has_name(const struct json *list, struct slice name)
 {
-    struct json_iterator i = json_iterate(list);
-    bool found = json_size(list) == 0;
-    while (json_next(&i))
-        found |= slice_equal(json_string(i.value), name);
-    return found;
+    return json_size(list) == 0 || list_has_text(list, name);
 }
 
 static bool rule_matches(const struct review *q, const struct json *rule, const struct kind *k)
 {
     struct slice scope = json_string_at(rule, "scope");
     bool here = scope.size == 0 || slice_is(scope, "*") || slice_is(scope, k->namespaced ? "Namespaced" : "Cluster");
-    return here && list_allows(json_get(rule, "operations"), slice_str(q->operation)) && list_allows(json_get(rule, "apiGroups"), slice_str(k->group)) &&
+    return here && list_allows(json_get(rule, "operations"), slice_str(q->operation)) &&
+           list_allows(json_get(rule, "apiGroups"), slice_str(k->group)) &&
            list_allows(json_get(rule, "apiVersions"), slice_str(k->version)) &&
            names_resource(json_get(rule, "resources"), k, q->subresource) &&
            has_name(json_get(rule, "resourceNames"), q->name);
