@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/field_set.h"
+#include "apiserver/fields/lookup.h"
 
 #include <stdlib.h>
 
@@ -33,26 +34,11 @@ struct slice field_element_name(struct arena *a, struct slice name)
     return (struct slice){text, name.size + 2};
 }
 
-struct member {
-    struct slice key;
-    const struct json *value;
-};
-
-static int by_key(const void *a, const void *b)
-{
-    return slice_compare(((const struct member *)a)->key, ((const struct member *)b)->key);
-}
-
 static void print_sorted(const struct json *object, struct buf *out)
 {
-    size_t n = json_size(object), at = 0;
-    struct member *members = mem_alloc((n + 1) * sizeof *members);
-    struct json_iterator i = json_iterate(object);
-    while (at < n && json_next(&i))
-        members[at++] = (struct member){i.key, i.value};
-    qsort(members, at, sizeof *members, by_key);
+    struct sorted_member *members = members_sorted(object);
     buf_append_char(out, '{');
-    for (size_t k = 0; k < at; k++) {
+    for (size_t k = 0; k < json_size(object); k++) {
         buf_append_str(out, k > 0 ? "," : "");
         json_print_string(members[k].key, out);
         buf_append_char(out, ':');

@@ -2,31 +2,14 @@
 #include "common/base.h"
 
 #include "apiserver/fields/go_text.h"
+#include "apiserver/fields/lookup.h"
 #include "common/mem.h"
-
-#include <stdlib.h>
-
-struct member {
-    struct slice key;
-    const struct json *value;
-};
-
-static int by_key(const void *a, const void *b)
-{
-    const struct member *x = a, *y = b;
-    return slice_compare(x->key, y->key);
-}
 
 static void map_text(const struct json *v, struct buf *out)
 {
-    struct member *members = mem_alloc((json_size(v) + 1) * sizeof *members);
-    struct json_iterator i = json_iterate(v);
-    size_t n = 0;
-    while (json_next(&i))
-        members[n++] = (struct member){i.key, i.value};
-    qsort(members, n, sizeof *members, by_key);
+    struct sorted_member *members = members_sorted(v);
     buf_append_str(out, "map[");
-    for (size_t k = 0; k < n; k++) {
+    for (size_t k = 0; k < json_size(v); k++) {
         buf_printf(out, "%s%.*s:", k == 0 ? "" : " ", SLICE_ARGS(members[k].key));
         go_text(members[k].value, out);
     }

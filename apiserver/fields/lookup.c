@@ -3,6 +3,9 @@
 
 #include "apiserver/fields/field_set.h"
 #include "apiserver/fields/lookup.h"
+#include "common/mem.h"
+
+#include <stdlib.h>
 
 void members_fill(struct json_doc *d, struct json *to, const struct json *from)
 {
@@ -32,6 +35,21 @@ void member_set_nonempty(struct json_doc *d, struct json *to, const char *name, 
 {
     if (value.size > 0)
         json_set_string(d, to, name, value);
+}
+
+static int by_key(const void *a, const void *b)
+{
+    return slice_compare(((const struct sorted_member *)a)->key, ((const struct sorted_member *)b)->key);
+}
+
+struct sorted_member *members_sorted(const struct json *object)
+{
+    struct sorted_member *members = mem_alloc((json_size(object) + 1) * sizeof *members);
+    struct json_iterator i = json_iterate(object);
+    while (json_next(&i))
+        members[i.position - 1] = (struct sorted_member){i.key, i.value};
+    qsort(members, json_size(object), sizeof *members, by_key);
+    return members;
 }
 
 bool list_has_text(const struct json *list, struct slice text)

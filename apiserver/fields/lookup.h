@@ -20,6 +20,13 @@ void member_append(struct json_doc *d, struct json *to, const char *name, struct
 /* Sets a string member, unless the string is empty. */
 void member_set_nonempty(struct json_doc *d, struct json *to, const char *name, struct slice value);
 
+/* The json_size members of an object, sorted by key. The caller frees the array. */
+struct sorted_member {
+    struct slice key;
+    const struct json *value;
+};
+struct sorted_member *members_sorted(const struct json *object);
+
 /* Single searches, which scan the list. */
 bool list_has_text(const struct json *list, struct slice text);
 bool list_allows(const struct json *list, struct slice text); /* also if it has "*" */
