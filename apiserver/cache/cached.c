@@ -9,8 +9,14 @@
 
 struct json *cached_parse(const struct cached *o, struct json_doc *d)
 {
+    if (o == NULL)
+        return NULL;
     struct json *tree = NULL;
-    return o != NULL && json_parse(d, bytes_slice(o->json), &tree, NULL) == 0 ? tree : NULL;
+    struct bytes *json = cached_json(o);
+    int code = json_parse(d, bytes_slice(json), &tree, NULL);
+    ASSERT(code == 0); /* ingest has read it */
+    bytes_unref(json);
+    return tree;
 }
 
 struct cached *cached_ref(struct cached *o)

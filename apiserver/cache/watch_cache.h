@@ -39,7 +39,7 @@ struct cached {
 };
 static inline struct slice cached_key(const struct cached *o) { return slice_of(o->key, o->key_size); }
 
-struct json *cached_parse(const struct cached *o, struct json_doc *d); /* of one that is not packed; NULL gives NULL */
+struct json *cached_parse(const struct cached *o, struct json_doc *d); /* NULL gives NULL */
 struct cached *cached_ref(struct cached *o);
 void cached_unref(struct cached *o);
 /* The object's bytes, whichever way it keeps them: a reference for the caller. */

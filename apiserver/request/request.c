@@ -294,5 +294,7 @@ struct cached *api_find(const struct apiserver *a, const struct kind *k, struct 
 struct json *api_find_tree(const struct apiserver *a, struct json_doc *d, const struct kind *k, struct slice namespace,
                            struct slice name)
 {
-    return cached_parse(api_find(a, k, namespace, name), d);
+    const struct cached *o = api_find(a, k, namespace, name);
+    struct json *tree = NULL;
+    return o != NULL && json_parse(d, bytes_slice(o->json), &tree, NULL) == 0 ? tree : NULL;
 }

@@ -158,16 +158,6 @@ static void count_event(struct repair *p, struct json_doc *d, struct json *event
     buf_release(&name);
 }
 
-static struct json *read_object(const struct cached *o, struct json_doc *d)
-{
-    struct json *tree = NULL;
-    struct bytes *json = cached_json(o);
-    int code = json_parse(d, bytes_slice(json), &tree, NULL);
-    ASSERT(code == 0); /* ingest has read it */
-    bytes_unref(json);
-    return tree;
-}
-
 static void tell(struct repair *p, const struct claim_finding *f)
 {
     struct json_doc *d = json_doc_new();
@@ -180,7 +170,7 @@ static void tell(struct repair *p, const struct claim_finding *f)
                                 .reason = reason.data,
                                 .message = message.data,
                                 .wall_us = clock_wall_ms(&p->api->env->clock) * 1000};
-    struct json *event = event_new(d, read_object(p->objects[f->object], d), &facts);
+    struct json *event = event_new(d, cached_parse(p->objects[f->object], d), &facts);
     json_set_string(d, event, "action", buf_slice(&action));
     count_event(p, d, event);
     buf_reset(&p->call.body);
@@ -267,7 +257,7 @@ static bool compare_more(struct repair *p)
         return claims_comparison_go_on(p->comparison);
     const struct cached *o = p->objects[p->read++];
     struct json_doc *d = json_doc_new();
-    claims_comparison_add(p->comparison, slice_str(o->key), read_object(o, d));
+    claims_comparison_add(p->comparison, slice_str(o->key), cached_parse(o, d));
     json_doc_free(d);
     return true;
 }

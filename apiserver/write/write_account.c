@@ -15,10 +15,8 @@ static bool namespace_lives(const struct api_request *r)
 /* The account that a new pod asks for, from the cache. */
 void account_find(struct api_request *r, struct verb_facts *v)
 {
-    struct json *tree = NULL;
-    struct cached *o = api_find(r->api, &kind_serviceaccount, r->route.namespace, admission_account_name(r->write->body));
-    if (o != NULL && json_parse(r->doc, bytes_slice(o->json), &tree, NULL) == 0)
-        v->account = tree;
+    const struct slice name = admission_account_name(r->write->body);
+    v->account = api_find_tree(r->api, r->doc, &kind_serviceaccount, r->route.namespace, name);
     v->mounts_tokens = r->api->token_key != NULL && namespace_lives(r);
 }
 

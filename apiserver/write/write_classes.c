@@ -15,10 +15,7 @@ void classes_find(struct api_request *r, struct verb_facts *v)
     size_t n = watch_cache_list(r->api->caches[kinds_index(k)], &everything, &list);
     const struct json **trees = mem_alloc((n + 1) * sizeof *trees);
     for (size_t i = 0; i < n; i++) {
-        struct json *tree = NULL;
-        int code = json_parse(r->doc, bytes_slice(list[i]->json), &tree, NULL);
-        ASSERT(code == 0); /* ingest has read it */
-        trees[i] = tree;
+        trees[i] = cached_parse(list[i], r->doc);
         cached_unref(list[i]);
     }
     mem_free(list);

@@ -19,9 +19,7 @@ struct watch_cache *evict_cache(const struct api_request *r)
 
 static struct json *budget_tree(struct api_request *r, const struct cached *o)
 {
-    struct json *tree = NULL;
-    int code = json_parse(r->doc, bytes_slice(o->json), &tree, NULL);
-    ASSERT(code == 0);                                                /* ingest has read it */
+    struct json *tree = cached_parse(o, r->doc);
     (void)json_remove(json_get(tree, "metadata"), "resourceVersion"); /* spliced in, so it is there */
     return tree;
 }

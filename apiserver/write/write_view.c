@@ -9,20 +9,11 @@ static struct watch_cache *cache_of(const struct api_request *r, const struct ki
     return r->api->caches[kinds_index(k)];
 }
 
-static const struct json *tree_of(struct api_request *r, const struct cached *o)
-{
-    struct json *tree = NULL;
-    int code = json_parse(r->doc, bytes_slice(o->json), &tree, NULL);
-    ASSERT(code == 0); /* the cache has validated it */
-    return tree;
-}
-
 static const struct json *view_get(const struct admission_view *view, const struct kind *k, struct slice namespace,
                                    struct slice name)
 {
     struct api_request *r = view->impl;
-    const struct cached *o = api_find(r->api, k, namespace, name);
-    return o == NULL ? NULL : tree_of(r, o);
+    return cached_parse(api_find(r->api, k, namespace, name), r->doc);
 }
 
 static size_t view_list(const struct admission_view *view, const struct kind *k, struct slice namespace,
@@ -40,7 +31,7 @@ static size_t view_list(const struct admission_view *view, const struct kind *k,
     for (size_t i = 0; i < all; i++) {
         struct slice text = bytes_slice(found[i]->json);
         if (having == NULL || memmem(text.data, text.size, having, strlen(having)) != NULL)
-            trees[n++] = tree_of(r, found[i]);
+            trees[n++] = cached_parse(found[i], r->doc);
         cached_unref(found[i]);
     }
     mem_free(found);

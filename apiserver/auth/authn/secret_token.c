@@ -14,7 +14,8 @@
 static const struct json *find(struct api_request *r, const struct kind *k, struct slice namespace, struct slice name)
 {
     const struct cached *o = api_find(r->api, k, namespace, name);
-    return o == NULL || o->deleting ? NULL : cached_parse(o, r->doc);
+    struct json *tree = NULL;
+    return o != NULL && !o->deleting && json_parse(r->doc, bytes_slice(o->json), &tree, NULL) == 0 ? tree : NULL;
 }
 
 static const struct json *find_account(struct api_request *r, struct slice namespace, struct slice name,
