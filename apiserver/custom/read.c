@@ -3,6 +3,7 @@
 #include "common/base.h"
 
 #include "apiserver/custom/parts.h"
+#include "apiserver/fields/go_text.h"
 #include "apiserver/fields/lookup.h"
 
 #include <stdlib.h>
@@ -135,14 +136,6 @@ static int read_root_metadata(struct reader *r, const struct json *v, struct jso
     return code;
 }
 
-static const char *word_of(const struct json *v)
-{
-    static const char *const words[] = {
-        [JSON_NONE] = "null",     [JSON_NULL] = "null",   [JSON_BOOL] = "bool",    [JSON_NUMBER] = "number",
-        [JSON_STRING] = "string", [JSON_ARRAY] = "array", [JSON_OBJECT] = "object"};
-    return words[json_type(v)];
-}
-
 int custom_decode(const struct type *t, struct json_doc *d, const struct json *in, struct strict *strict,
                   struct json **ret, struct err *reterr)
 {
@@ -150,7 +143,7 @@ int custom_decode(const struct type *t, struct json_doc *d, const struct json *i
     struct json *metadata = NULL;
     if (json_type(in) != JSON_OBJECT)
         return err_set(reterr, ERR_BAD_REQUEST,
-                       "json: cannot unmarshal %s into Go value of type map[string]interface {}", word_of(in));
+                       "json: cannot unmarshal %s into Go value of type map[string]interface {}", go_type_word(in));
     in = strict_once(strict, d, in);
     int code = read_root_metadata(&r, json_get(in, "metadata"), &metadata, reterr);
     if (code != 0)
@@ -162,8 +155,8 @@ int custom_decode(const struct type *t, struct json_doc *d, const struct json *i
         const struct json *v = json_get(in, name);
         if (v != NULL && json_type(v) != JSON_STRING)
             return err_set(reterr, ERR_BAD_REQUEST,
-                           "json: cannot unmarshal %s into Go struct field %s.%s of type string", word_of(v), t->name,
-                           name);
+                           "json: cannot unmarshal %s into Go struct field %s.%s of type string", go_type_word(v),
+                           t->name, name);
         (void)json_remove(rest, name); /* as above */
     }
     struct member all[3] = {{SLICE("apiVersion"), json_share(d, json_get(in, "apiVersion"))},

@@ -35,3 +35,11 @@ void go_text(const struct json *v, struct buf *out)
     default: json_print(v, out);
     }
 }
+
+const char *go_type_word(const struct json *v)
+{
+    static const char *const words[] = {
+        [JSON_NONE] = "null",     [JSON_NULL] = "null",   [JSON_BOOL] = "bool",    [JSON_NUMBER] = "number",
+        [JSON_STRING] = "string", [JSON_ARRAY] = "array", [JSON_OBJECT] = "object"};
+    return words[json_type(v)];
+}

@@ -7,5 +7,7 @@
 #include "common/encoding/json.h"
 
 void go_text(const struct json *v, struct buf *out);
+/* The type of a value as Go's JSON decoder names it in errors. */
+const char *go_type_word(const struct json *v);
 
 #endif

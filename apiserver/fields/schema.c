@@ -1,6 +1,7 @@
 /* Walks a tree along its table. Decoding makes a new tree in table order, so that canonical bytes are a plain print. */
 #include "common/base.h"
 
+#include "apiserver/fields/go_text.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/schema.h"
 #include "common/env/clock.h"
@@ -226,18 +227,6 @@ static const char *go_type(const struct field *f)
     }
 }
 
-static const char *json_type_word(const struct json *v)
-{
-    switch (json_type(v)) {
-    case JSON_BOOL: return "bool";
-    case JSON_NUMBER: return "number";
-    case JSON_STRING: return "string";
-    case JSON_ARRAY: return "array";
-    case JSON_OBJECT: return "object";
-    default: return "null";
-    }
-}
-
 static int wrong_type(struct decoder *x, const struct place *at, const struct field *f, const struct json *v,
                       const char *shape)
 {
@@ -251,7 +240,7 @@ static int wrong_type(struct decoder *x, const struct place *at, const struct fi
     buf_append(&path, "", 0);
     plain_path(at, &path);
     int code = err_set(x->reterr, ERR_BAD_REQUEST,
-                       "json: cannot unmarshal %s%s into Go struct field %s.%s of type %s%s", json_type_word(v),
+                       "json: cannot unmarshal %s%s into Go struct field %s.%s of type %s%s", go_type_word(v),
                        number.size == 0 ? "" : number.data, of_field->type_name, path.data, shape, go_type(f));
     buf_release(&number);
     buf_release(&path);

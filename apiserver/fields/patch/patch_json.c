@@ -2,6 +2,7 @@
  * not there, negative indices count from a list's end, and a missing value is null. Scripts rely on it. */
 #include "common/base.h"
 
+#include "apiserver/fields/go_text.h"
 #include "apiserver/fields/limits.h"
 #include "apiserver/fields/patch/patch.h"
 #include "apiserver/fields/patch/patch_open.h"
@@ -223,11 +224,8 @@ static int operate(struct patch_open *o, struct json **root, const struct json *
 
 int patch_wrong_type(const struct json *patch, const char *go_type, struct err *reterr)
 {
-    static const char *const words[] = {
-        [JSON_NONE] = "null",     [JSON_NULL] = "null",   [JSON_BOOL] = "bool",    [JSON_NUMBER] = "number",
-        [JSON_STRING] = "string", [JSON_ARRAY] = "array", [JSON_OBJECT] = "object"};
     return err_set(reterr, ERR_BAD_REQUEST, "error decoding patch: json: cannot unmarshal %s into Go value of type %s",
-                   words[json_type(patch)], go_type);
+                   go_type_word(patch), go_type);
 }
 
 int patch_json(struct json_doc *d, const struct json *target, const struct json *operations, struct json **ret,
