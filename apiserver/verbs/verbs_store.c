@@ -11,17 +11,23 @@
 
 #define OPENINGS_STEP 64 /* a size that the compiler knows: it looks at many bytes at once */
 
-/* Every level opens once in the text, and few objects have as many openings as there may be levels. */
+/* '[' differs from '{' in one bit alone. */
+static bool opens(const char *at) { return ((at[0] | 0x20) == '{') & (at[1] != '}'); }
+
+/* Every level opens once in the text, and few objects have as many openings as there may be levels. Of `{}`, which
+ * managedFields are full of, only the innermost can add a level. `text` is terminated. */
 static bool is_too_deep(const struct json *tree, struct slice text)
 {
-    size_t openings = 0, i = 0;
+    size_t openings = 1, i = 0;
     for (; text.size - i >= OPENINGS_STEP; i += OPENINGS_STEP) {
         uint8_t n = 0;
         for (size_t k = 0; k < OPENINGS_STEP; k++)
-            n = (uint8_t)(n + ((text.data[i + k] | 0x20) == '{')); /* '[' differs from '{' in this bit alone */
+            n = (uint8_t)(n + opens(text.data + i + k));
         openings += n;
     }
-    return openings + text.size - i > JSON_DEPTH_MAX && json_depth(tree) > JSON_DEPTH_MAX;
+    for (; i < text.size; i++)
+        openings += opens(text.data + i);
+    return openings > JSON_DEPTH_MAX && json_depth(tree) > JSON_DEPTH_MAX;
 }
 
 /* The stored bytes of a canonical tree. */
