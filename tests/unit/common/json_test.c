@@ -358,6 +358,38 @@ static void large_objects_with_a_repeated_key(void **state)
     json_doc_free(d);
 }
 
+/* Short strings are compared and checked by words, which must cover every byte. */
+static void every_byte_of_a_short_string_counts(UNUSED void **state)
+{
+    struct json_doc *d = json_doc_new();
+    for (size_t size = 1; size <= 26; size++)
+        for (size_t at = 0; at < size; at++) {
+            char text[26];
+            memset(text, 'a', sizeof text);
+            struct json *object = json_new_object(d);
+            json_add_slice(d, object, slice_of(text, size), json_new_null(d));
+            assert_non_null(json_get_slice(object, slice_of(text, size)));
+            text[at] = '\xff';
+            assert_null(json_get_slice(object, slice_of(text, size)));
+            assert_int_equal(json_string(json_new_string(d, slice_of(text, size))).size, size + 2); /* U+FFFD */
+        }
+    json_doc_free(d);
+}
+
+static void depth_is_found_between_siblings(UNUSED void **state)
+{
+    for (size_t pairs = JSON_DEPTH_MAX / 2 - 1; pairs <= JSON_DEPTH_MAX / 2; pairs++) {
+        struct buf text = {0};
+        for (size_t i = 0; i < pairs; i++)
+            buf_append_str(&text, "{\"a\":[1],\"b\":[0,");
+        buf_append_str(&text, "[{}]");
+        for (size_t i = 0; i < pairs; i++)
+            buf_append_str(&text, ",2],\"c\":{}}");
+        assert_int_equal(json_check(buf_slice(&text), NULL), 2 * pairs + 2 > JSON_DEPTH_MAX ? ERR_BAD_REQUEST : 0);
+        buf_release(&text);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -377,6 +409,8 @@ int main(void)
         cmocka_unit_test(depth_is_bounded_exactly),
         cmocka_unit_test(repairs_broken_utf8),
         cmocka_unit_test(large_objects_match_a_model),
+        cmocka_unit_test(every_byte_of_a_short_string_counts),
+        cmocka_unit_test(depth_is_found_between_siblings),
         cmocka_unit_test(large_objects_with_a_repeated_key),
     };
     return RUN_TESTS(tests);
