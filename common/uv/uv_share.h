@@ -50,7 +50,8 @@ static inline bool uv_share_take(struct uv_share *s, const uv_loop_t *loop, uint
         s->end_ns = uv_share_cpu_ns() + UV_SHARE_NS;
     }
     if (wall_ns >= s->wall_end_ns && uv_share_cpu_ns() >= s->end_ns) { /* only the second test needs a system call */
-        s->refused = true;
+        /* One that was served in this round is owed nothing. Otherwise the loop would spin while it waits for itself. */
+        s->refused = s->refused || *served_round != s->round;
         return false;
     }
     *served_round = s->round;
