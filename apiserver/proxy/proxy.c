@@ -30,7 +30,7 @@
 /* Proxied pages share their origin with /ui, which keeps a token in sessionStorage. Without allow-same-origin a
  * browser gives each of them an origin of its own. */
 #define SANDBOX_POLICY "sandbox allow-scripts allow-forms allow-popups allow-modals allow-downloads"
-#define ANSWER_HEADERS_MAX (HTTP_DIAL_HEADERS_MAX + 3)
+#define ANSWER_HEADERS_MAX (HTTP_RESPONSE_HEADERS_MAX + 3)
 
 struct proxying {
     struct apiserver *api;
@@ -103,7 +103,7 @@ static bool is_page(const struct http_dial *d)
     struct slice type = http_header_get(d->answer, d->answer_count, "Content-Type");
     struct slice coding = http_header_get(d->answer, d->answer_count, "Content-Encoding");
     return http_token_listed(slice_trim(slice_cut(&type, ';')), "text/html") &&
-           (coding.size == 0 || http_token_listed(coding, "identity")) && !d->framing.done;
+           (coding.size == 0 || http_token_listed(coding, "identity")) && !d->response.done;
 }
 
 static void links_make(struct proxying *p, struct html_links *ret)
@@ -132,7 +132,7 @@ static size_t answer_headers(struct proxying *p, struct http_header headers[ANSW
         link_rewrite(&links, h->value, &p->location);
         headers[n - 1].value = buf_slice(&p->location);
     }
-    if (length.size > 0 && p->links == NULL && d->framing.framing == HTTP_BODY_LENGTH && d->http_status != 204)
+    if (length.size > 0 && p->links == NULL && d->response.framing == HTTP_BODY_LENGTH && d->http_status != 204)
         headers[n++] = (struct http_header){SLICE("Content-Length"), length};
     random_uuid(&p->api->env->random, p->audit);
     headers[n++] = (struct http_header){SLICE("Audit-Id"), slice_str(p->audit)};

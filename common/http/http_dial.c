@@ -10,82 +10,6 @@
 
 #define DIAL_TIMEOUT_MS 30000
 
-/* --- the answer's head --- */
-
-static struct slice line_cut(struct slice *rest)
-{
-    struct slice line = slice_cut(rest, '\n');
-    if (line.size > 0 && line.data[line.size - 1] == '\r')
-        line.size--;
-    return line;
-}
-
-static int status_parse(struct slice line, int *ret)
-{
-    /* "HTTP/1.1 101 Switching Protocols", RFC 9112 section 4 */
-    if (!slice_has_prefix(line, SLICE("HTTP/1.")) || line.size < 12 || line.data[8] != ' ' ||
-        (line.size > 12 && line.data[12] != ' '))
-        return ERR_FORMAT;
-    int status = 0;
-    for (size_t i = 9; i < 12; i++) {
-        if (line.data[i] < '0' || line.data[i] > '9')
-            return ERR_FORMAT;
-        status = status * 10 + (line.data[i] - '0');
-    }
-    *ret = status;
-    return status >= 100 ? 0 : ERR_FORMAT;
-}
-
-/* A header's name (RFC 9110 section 5.6.2). */
-static bool is_token(struct slice s)
-{
-    for (size_t i = 0; i < s.size; i++) {
-        unsigned char c = (unsigned char)s.data[i];
-        if (c <= ' ' || c >= 127 || strchr("\"(),/:;<=>?@[\\]{}", c) != NULL)
-            return false;
-    }
-    return s.size > 0;
-}
-
-/* A header's value: none of what could end it when it is passed on (RFC 9110 section 5.5). */
-static bool is_text(struct slice s)
-{
-    for (size_t i = 0; i < s.size; i++)
-        if (((unsigned char)s.data[i] < ' ' && s.data[i] != '\t') || s.data[i] == 127)
-            return false;
-    return true;
-}
-
-int http_head_parse(struct slice bytes, int *ret_status, struct http_header *ret_headers, size_t headers_max, size_t *ret_count)
-{
-    struct slice rest = bytes;
-    int status = 0;
-    size_t count = 0;
-    for (bool first = true;; first = false) {
-        if (slice_find(rest, '\n') == rest.size)
-            return bytes.size > HTTP_DIAL_HEAD_MAX ? ERR_FORMAT : 0;
-        struct slice line = line_cut(&rest);
-        if (first && status_parse(line, &status) < 0)
-            return ERR_FORMAT;
-        if (first)
-            continue;
-        if (line.size == 0)
-            break;
-        struct slice value = line, name = slice_cut(&value, ':');
-        if (value.data == NULL || !is_token(name) || !is_text(value) || count == headers_max)
-            return ERR_FORMAT; /* a folded line, no header, or too many */
-        while (value.size > 0 && (value.data[0] == ' ' || value.data[0] == '\t'))
-            value = slice_from(value, 1);
-        while (value.size > 0 && (value.data[value.size - 1] == ' ' || value.data[value.size - 1] == '\t'))
-            value.size--;
-        ret_headers[count++] = (struct http_header){name, value};
-    }
-    *ret_status = status;
-    *ret_count = count;
-    /* slice_cut leaves no data pointer behind the last byte */
-    return (int)(rest.data == NULL ? bytes.size : (size_t)(rest.data - bytes.data));
-}
-
 /* --- the tunnel --- */
 
 static struct net *net_of(struct http_dial *d) { return &d->env->net; }
@@ -129,7 +53,7 @@ static void deliver_early(struct deferred *deferred)
         net_read_pause(net_of(d), &d->conn, d->paused);
 }
 
-static void tunnel_begin(struct http_dial *d)
+static void tunnel_begin(struct http_dial *d, struct slice early)
 {
     static const struct http_tunnel_ops ops = {tunnel_write, tunnel_pause, tunnel_close};
     d->state = HTTP_DIAL_TUNNEL;
@@ -137,8 +61,9 @@ static void tunnel_begin(struct http_dial *d)
     d->tunnel->impl = d;
     d->tunnel->pending_bytes = 0;
     loop_timer_stop(&d->env->loop, &d->timer);
+    buf_append_slice(&d->in, early);
     d->answered(d, 0, NULL);
-    buf_consume(&d->in, d->head_size);
+    http_response_release(&d->response);
     if (d->in.size == 0 || d->closing)
         return;
     net_read_pause(net_of(d), &d->conn, true); /* until these are taken */
@@ -163,7 +88,7 @@ static void body_take(struct http_dial *d, struct slice bytes)
 {
     struct slice piece;
     int rv = 0;
-    while (!d->closing && (rv = http_body_take(&d->framing, &bytes, &piece)) == 0 && piece.size > 0) {
+    while (!d->closing && (rv = http_response_body(&d->response, &bytes, &piece)) == 0 && piece.size > 0) {
         if (d->on_body != NULL)
             d->on_body(d, piece);
         else
@@ -173,30 +98,23 @@ static void body_take(struct http_dial *d, struct slice bytes)
         return;
     if (rv != 0)
         finish(d, ERR_FORMAT, "the response body is not valid HTTP/1.1");
-    else if (d->framing.done || d->collected.size == body_max(d))
+    else if (d->response.done || d->collected.size == body_max(d))
         finish(d, 0, NULL);
 }
 
-static void head_check(struct http_dial *d)
+static void head_take(struct http_dial *d, struct slice bytes)
 {
-    int size;
-    /* What comes before the answer itself is of no interest to anybody (RFC 9110 section 15.2). */
-    while ((size = http_head_parse(buf_slice(&d->in), &d->http_status, d->answer, HTTP_DIAL_HEADERS_MAX, &d->answer_count)) > 0 &&
-           d->http_status < 200 && d->http_status != 101)
-        buf_consume(&d->in, (size_t)size);
-    if (size > 0 && d->http_status != 101)
-        size = http_body_init(&d->framing, d->method, d->http_status, d->answer, d->answer_count) == 0 ? size : ERR_FORMAT;
-    if (size < 0) {
+    if (http_response_head(&d->response, &bytes) != 0) {
         finish(d, ERR_FORMAT, "the response is not valid HTTP/1.1");
         return;
     }
-    if (size == 0)
+    if (!d->response.has_head)
         return;
-    d->head_size = (size_t)size;
-    for (size_t i = 0; i < d->head_size; i++) /* allowed as a space (RFC 9110 section 5.6.3), and not every front sends it on */
-        d->in.data[i] = d->in.data[i] == '\t' ? ' ' : d->in.data[i];
+    d->http_status = d->response.status;
+    d->answer = d->response.headers;
+    d->answer_count = d->response.header_count;
     if (d->http_status == 101) {
-        tunnel_begin(d);
+        tunnel_begin(d, bytes);
         return;
     }
     d->state = HTTP_DIAL_BODY;
@@ -204,7 +122,7 @@ static void head_check(struct http_dial *d)
         loop_timer_stop(&d->env->loop, &d->timer); /* the content may take as long as it likes */
         d->on_head(d);
     }
-    body_take(d, slice_from(buf_slice(&d->in), d->head_size));
+    body_take(d, bytes);
 }
 
 static void on_read(struct net_conn *c, struct slice bytes)
@@ -216,12 +134,10 @@ static void on_read(struct net_conn *c, struct slice bytes)
     }
     if (d->closing)
         return;
-    if (d->state == HTTP_DIAL_BODY) { /* `in` stays as it is: the headers lie in it */
+    if (d->state == HTTP_DIAL_BODY)
         body_take(d, bytes);
-        return;
-    }
-    buf_append_slice(&d->in, bytes);
-    head_check(d);
+    else
+        head_take(d, bytes);
 }
 
 static void on_open(struct net_conn *c)
@@ -257,15 +173,17 @@ static void on_drain(struct net_conn *c)
 
 static void answer(struct http_dial *d, const struct err *why)
 {
-    struct buf in = d->in, collected = d->collected;
-    bool to_end = d->framing.framing == HTTP_BODY_TO_END && why->code == ERR_EOF;
+    struct http_response response = d->response;
+    struct buf collected = d->collected;
+    bool to_end = d->response.framing == HTTP_BODY_TO_END && why->code == ERR_EOF;
     bool cut = collected.size == body_max(d);
-    bool whole = d->state == HTTP_DIAL_BODY && (d->framing.done || to_end || cut);
-    d->in = d->collected = (struct buf){0};
+    bool whole = d->state == HTTP_DIAL_BODY && (d->response.done || to_end || cut);
+    d->response.impl = NULL;
+    d->collected = (struct buf){0};
     d->body = buf_slice(&collected);
     d->state = HTTP_DIAL_IDLE;
     d->answered(d, whole ? 0 : why->code, whole ? NULL : why); /* may free `d` */
-    buf_release(&in);
+    http_response_release(&response);
     buf_release(&collected);
 }
 
@@ -296,6 +214,7 @@ void http_dial_start(struct http_dial *d)
     static const struct net_conn_callbacks callbacks = {on_open, on_read, on_close, on_drain, NULL};
     ASSERT(d->state == HTTP_DIAL_IDLE);
     d->state = HTTP_DIAL_HEAD;
+    http_response_start(&d->response, d->method);
     d->conn = (struct net_conn){.callbacks = &callbacks, .data = d};
     timer_init(&d->timer, on_timeout);
     deferred_init(&d->resumed, deliver_early);

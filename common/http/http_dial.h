@@ -8,11 +8,9 @@
 #include "common/env/env.h"
 #include "common/err.h"
 #include "common/env/http.h"
-#include "common/http/http_body.h"
+#include "common/http/http_response.h"
 
-#define HTTP_DIAL_HEAD_MAX (16 * 1024)
 #define HTTP_DIAL_BODY_MAX (64 * 1024) /* unless the caller takes more */
-#define HTTP_DIAL_HEADERS_MAX 128
 
 /* Embedded by the caller, zeroed but for what it sets. */
 struct http_dial {
@@ -40,7 +38,7 @@ struct http_dial {
     void *data;
 
     int http_status;
-    struct http_header answer[HTTP_DIAL_HEADERS_MAX]; /* valid inside `answered` */
+    const struct http_header *answer; /* valid inside `answered` */
     size_t answer_count;
     struct slice body; /* valid inside `answered` */
     struct http_tunnel *tunnel; /* set by the caller before the start: what the connection becomes */
@@ -48,8 +46,7 @@ struct http_dial {
     enum http_dial_state { HTTP_DIAL_IDLE, HTTP_DIAL_HEAD, HTTP_DIAL_BODY, HTTP_DIAL_TUNNEL } state; /* private from here */
     struct net_conn conn;
     struct buf in, collected;
-    size_t head_size;
-    struct http_body framing;
+    struct http_response response;
     bool paused, closing;
     struct timer timer;
     struct deferred resumed;
@@ -60,8 +57,5 @@ void http_dial_start(struct http_dial *d);
 void http_dial_cancel(struct http_dial *d); /* before `answered`; it follows, later, with ERR_CANCELED */
 
 void http_dial_pause(struct http_dial *d, bool paused); /* of an answer that is passed on, after its head */
-
-/* The head of an answer in `bytes`: its size with the empty line; 0: not all is there; ERR_FORMAT. The headers borrow. */
-int http_head_parse(struct slice bytes, int *ret_status, struct http_header *ret_headers, size_t headers_max, size_t *ret_count);
 
 #endif

@@ -6,10 +6,8 @@
 #include "common/mem.h"
 #include "common/uv/uv_env.h"
 #include "common/uv/http_pool.h"
-#include "common/uv/uv_share.h"
 
 struct uv_http {
-    struct uv_share share;
     struct http_pool *pool;
     struct http2_calls *shared;
     struct http_redirects redirects;
@@ -57,7 +55,7 @@ void uv_env_add_http(struct uv_env *uv)
     struct uv_http *h = NEW(struct uv_http);
     struct env *env = uv_env_env(uv);
     env->http = (struct http_client){&ops, h};
-    h->pool = http_pool_new(uv, &h->share);
+    h->pool = http_pool_new(uv);
     h->redirects = (struct http_redirects){.env = env, .pool = h->pool};
     list_init(&h->redirects.calls);
     h->shared = http2_calls_new(env, start_alone, h);

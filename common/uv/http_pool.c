@@ -2,8 +2,7 @@
 #include "common/base.h"
 
 #include "common/encoding/base64.h"
-#include "common/http/http_body.h"
-#include "common/http/http_dial.h"
+#include "common/http/http_response.h"
 #include "common/http/http_route.h"
 #include "common/http/http_target.h"
 #include "common/ip.h"
@@ -11,14 +10,11 @@
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "common/uv/http_pool.h"
+#include "common/uv/uv_net.h"
 
-#include <errno.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include <uv.h>
 
@@ -28,9 +24,7 @@
 #define OPENING_MAX 6
 #define OPENING_MS 250
 #define CONNECT_TIMEOUT_MS 3000
-#define IDLE_MS_MAX 110000 /* servers close connections that are idle for two minutes */
-#define RECEIVE_BYTES (64 * 1024)
-#define SEND_BYTES (16 * 1024)                 /* of a body, at a time: a TLS record */
+#define IDLE_MS_MAX 110000                     /* servers close connections that are idle for two minutes */
 #define RESPONSE_RESERVE_MAX (8 * 1024 * 1024) /* a larger Content-Length is not preallocated */
 #define ADDRESSES_MAX 4                        /* of one name */
 #define ADDRESSES_MS_MAX 30000                 /* how long a DNS result is cached */
@@ -40,7 +34,6 @@
 struct http_pool {
     uv_loop_t *uv;
     struct env *env;
-    struct uv_share *share;
     struct map servers;                /* see key_of */
     struct list backlog;               /* servers with waiting requests */
     struct list idle;                  /* connections, the longest idle first */
@@ -48,8 +41,7 @@ struct http_pool {
     size_t connection_count, opening;
     uint64_t sequence; /* numbers requests and connections */
     struct deferred open;
-    struct buf head, plain, key; /* scratch */
-    char received[RECEIVE_BYTES];
+    struct buf head, key; /* scratch */
 };
 
 struct server {
@@ -61,7 +53,7 @@ struct server {
     uint16_t port;      /* of `dialed` */
     struct buf connect; /* the CONNECT request for the proxy; empty: there is no proxy */
     bool is_named;      /* `dialed` is a DNS name, which is resolved periodically */
-    struct sockaddr_storage addresses[ADDRESSES_MAX];
+    char addresses[ADDRESSES_MAX][NET_ADDRESS_MAX];
     size_t address_count, address; /* address: the one to use; earlier ones were unreachable */
     uint64_t looked_up_ms;
     struct lookup *lookup; /* in progress */
@@ -92,6 +84,7 @@ struct request {
     struct err *refused;  /* why it could not start; NULL: it started */
 };
 
+/* Freed when the network has closed it, which may be after the pool is freed. */
 struct connection {
     struct http_pool *pool;
     struct server *server;
@@ -99,8 +92,7 @@ struct connection {
     struct list member;      /* in the pool's list */
     struct list idle;        /* in its server's `idle` */
     struct list age;         /* in the pool's `idle` */
-    uv_poll_t poll;
-    int fd;
+    struct net_conn net;
     size_t address; /* an index into its server's addresses */
     enum connection_state {
         CONNECTION_CONNECTING,
@@ -109,36 +101,32 @@ struct connection {
         CONNECTION_OPEN,
         CONNECTION_CLOSED
     } state;
-    struct tls_session *session; /* NULL: plain */
-    unsigned tls_changes;        /* of its credentials, when it was opened */
+    struct tls *tls;      /* a reference; NULL: plain */
+    unsigned tls_changes; /* of its credentials, when it was opened */
     struct timer opening;
     bool counted; /* counted in `opening` */
-    uint64_t number, idle_since_ms, served_round;
+    uint64_t number, idle_since_ms;
     unsigned served; /* requests so far */
-    struct buf wire; /* to be sent */
-    size_t wire_sent, body_sent;
-    struct buf head; /* the received part of a response's head */
-    bool in_body, last;
-    struct http_body body;
+    struct http_response response;
 };
 
 /* --- which server --- */
 
-/* Sets the server's address if `host` is numeric. */
-static bool address_take(struct server *s, const char *host, uint16_t port)
+static bool is_ip(const char *host)
 {
-    struct sockaddr_storage *to = &s->addresses[0];
-    s->address_count = uv_ip4_addr(host, port, (struct sockaddr_in *)to) == 0 ||
-                       uv_ip6_addr(host, port, (struct sockaddr_in6 *)to) == 0;
-    return s->address_count > 0;
+    struct sockaddr_in6 address;
+    return uv_ip4_addr(host, 0, (struct sockaddr_in *)&address) == 0 || uv_ip6_addr(host, 0, &address) == 0;
+}
+
+static void address_add(struct server *s, const char *ip)
+{
+    ip_host_port(slice_str(ip), s->port, s->addresses[s->address_count++], NET_ADDRESS_MAX);
 }
 
 bool http_pool_host_is_ip(const struct http_call *c)
 {
     struct http_target t;
-    struct sockaddr_in6 address;
-    return http_target_parse(c->url, &t) && (uv_ip4_addr(t.host, t.port, (struct sockaddr_in *)&address) == 0 ||
-                                             uv_ip6_addr(t.host, t.port, &address) == 0);
+    return http_target_parse(c->url, &t) && is_ip(t.host);
 }
 
 /* Calls share connections if they have the same host and the same TLS settings. */
@@ -198,7 +186,9 @@ static int route_take(struct server *s, const struct http_call *c, const struct 
     }
     s->dialed = mem_strdup(dialed.host);
     s->port = dialed.port;
-    s->is_named = !address_take(s, s->dialed, s->port);
+    s->is_named = !is_ip(s->dialed);
+    if (!s->is_named)
+        address_add(s, s->dialed);
     mem_free(url);
     return 0;
 }
@@ -349,14 +339,6 @@ static void end_deferred(struct deferred *d)
 
 /* --- connections --- */
 
-static void connection_freed(uv_handle_t *handle)
-{
-    struct connection *conn = handle->data;
-    buf_release(&conn->wire);
-    buf_release(&conn->head); /* only now: the code that closed it may have been reading this */
-    mem_free(conn);
-}
-
 static void stop_counting(struct connection *conn)
 {
     if (!conn->counted)
@@ -378,56 +360,12 @@ static void connection_close(struct connection *conn)
     list_remove(&conn->member);
     list_remove(&conn->idle);
     list_remove(&conn->age);
-    tls_session_free(conn->session);
-    conn->session = NULL;
-    uv_close((uv_handle_t *)&conn->poll, connection_freed);
-    (void)close(conn->fd);
+    net_close(&conn->pool->env->net, &conn->net, false);
     conn->pool->connection_count--;
     s->users--;
     if (!list_empty(&conn->pool->backlog))
         loop_defer(&conn->pool->env->loop, &conn->pool->open);
     server_leave(s);
-}
-
-static void connection_ready(uv_poll_t *poll, int status, int events);
-
-static void wait_for(struct connection *conn, int events)
-{
-    (void)uv_poll_start(&conn->poll, events, connection_ready);
-}
-
-/* Appends the next piece of the body to `wire`. */
-static bool next_piece(struct connection *conn)
-{
-    struct err why;
-    if (conn->request == NULL || conn->body_sent == conn->request->call->body.size)
-        return false;
-    struct slice piece = slice_from(conn->request->call->body, conn->body_sent);
-    piece.size = MIN(piece.size, (size_t)SEND_BYTES);
-    conn->body_sent += piece.size;
-    if (conn->session == NULL)
-        buf_append_slice(&conn->wire, piece);
-    else if (tls_session_send(conn->session, piece, &conn->wire, &why) != 0)
-        return false; /* the peer has closed, which the next read reports */
-    return true;
-}
-
-/* Runs no callback. The next read reports a closed connection. */
-static void push(struct connection *conn)
-{
-    while (conn->wire.size > 0 || next_piece(conn)) {
-        const ssize_t n =
-            send(conn->fd, conn->wire.data + conn->wire_sent, conn->wire.size - conn->wire_sent, MSG_NOSIGNAL);
-        if (n < 0 && errno == EAGAIN)
-            wait_for(conn, UV_READABLE | UV_WRITABLE);
-        if (n < 0)
-            return;
-        conn->wire_sent += (size_t)n;
-        if (conn->wire_sent < conn->wire.size)
-            continue;
-        buf_release(&conn->wire); /* thousands may be idle */
-        conn->wire_sent = 0;
-    }
 }
 
 static bool has_header(const struct http_call *c, const char *name)
@@ -478,32 +416,24 @@ static void connection_take(struct connection *conn, struct request *r)
     const struct http_call *c = r->call;
     struct buf *head = &conn->pool->head;
     struct http_target t;
-    struct err why;
     (void)http_target_parse(c->url, &t); /* validated when the call started */
     queue_leave(r);
     list_remove(&conn->idle);
     list_remove(&conn->age);
-    uv_ref((uv_handle_t *)&conn->poll); /* an open call keeps the loop alive */
+    uv_net_keep_loop(&conn->net, true);
     conn->request = r;
     r->connection = conn;
     conn->served++;
-    conn->in_body = conn->last = false;
+    http_response_start(&conn->response, c->method);
     buf_reset(head);
     print_request(c, &t, head);
-    conn->body_sent = head->size + c->body.size <= SEND_BYTES ? c->body.size : 0; /* most go as one record */
-    buf_append_slice(head, slice_of(c->body.data, conn->body_sent));
-    if (conn->session == NULL)
-        buf_append_slice(&conn->wire, buf_slice(head));
-    else
-        (void)tls_session_send(conn->session, buf_slice(head), &conn->wire, &why); /* the next read reports an error */
-    push(conn);
+    net_write(&conn->pool->env->net, &conn->net, (struct slice[]){buf_slice(head), c->body}, c->body.size > 0 ? 2 : 1);
 }
 
 static bool is_fresh(const struct connection *conn)
 {
-    const struct tls *tls = conn->server->tls;
     return clock_monotonic_ms(&conn->pool->env->clock) - conn->idle_since_ms < IDLE_MS_MAX &&
-           (tls == NULL || tls_own(tls).changes == conn->tls_changes);
+           (conn->tls == NULL || tls_own(conn->tls).changes == conn->tls_changes);
 }
 
 /* Assigns waiting requests to idle connections. Runs no callback. */
@@ -521,10 +451,9 @@ static void serve(struct server *s)
 static void connection_set_idle(struct connection *conn)
 {
     conn->idle_since_ms = clock_monotonic_ms(&conn->pool->env->clock);
-    buf_release(&conn->head);
     list_push_front(&conn->server->idle, &conn->idle);
     list_push_back(&conn->pool->idle, &conn->age);
-    uv_unref((uv_handle_t *)&conn->poll);
+    uv_net_keep_loop(&conn->net, false);
     serve(conn->server);
 }
 
@@ -561,12 +490,6 @@ static void opening_failed(struct connection *conn, int status, const char *reas
     connection_close(conn);
 }
 
-static void connect_reason(int number, char ret[REASON_MAX])
-{
-    const char *text = number == EHOSTUNREACH ? "no route to host" : uv_strerror(-number);
-    (void)snprintf(ret, REASON_MAX, "connect: %s", text); /* fits */
-}
-
 static void opened(struct connection *conn)
 {
     stop_counting(conn);
@@ -577,55 +500,41 @@ static void opened(struct connection *conn)
 
 static void handshake_begin(struct connection *conn)
 {
-    struct err why;
     conn->state = CONNECTION_HANDSHAKING;
-    conn->tls_changes = tls_own(conn->server->tls).changes;
-    conn->session = tls_session_new(conn->server->tls, TLS_CLIENT, conn->server->host);
-    if (tls_session_start(conn->session, &conn->wire, &why) != 0)
-        opening_failed(conn, ERR_TLS, why.message);
-    else
-        push(conn);
+    conn->tls = tls_ref(conn->server->tls);
+    conn->tls_changes = tls_own(conn->tls).changes;
+    uv_net_start_tls(&conn->net, conn->tls, conn->server->host);
 }
 
 /* Takes the proxy's response to CONNECT. Nothing follows it, because a TLS client speaks first. */
 static void take_tunnel(struct connection *conn, struct slice bytes)
 {
-    struct http_header headers[HTTP_DIAL_HEADERS_MAX];
+    const struct http_response *response = &conn->response;
     char reason[REASON_MAX];
-    size_t count;
-    int status = 0;
-    buf_append_slice(&conn->head, bytes);
-    const int size = http_head_parse(buf_slice(&conn->head), &status, headers, ARRAY_LEN(headers), &count);
-    if (size > 0 && status == 200) {
-        buf_release(&conn->head);
+    if (http_response_head(&conn->response, &bytes) != 0) {
+        opening_failed(conn, ERR_CONNECT, "proxyconnect: the response is not HTTP");
+    } else if (response->has_head && response->status == 200) {
         handshake_begin(conn);
-    } else if (size != 0) {
-        (void)snprintf(reason, sizeof reason, "proxyconnect: the proxy responded with status %d", status); /* fits */
-        opening_failed(conn, ERR_CONNECT, size < 0 ? "proxyconnect: the response is not HTTP" : reason);
+    } else if (response->has_head) {
+        (void)snprintf(reason, sizeof reason, "proxyconnect: the proxy responded with status %d",
+                       response->status); /* fits */
+        opening_failed(conn, ERR_CONNECT, reason);
     }
 }
 
-static void connected(struct connection *conn)
+/* Called when TCP is connected, and again after a TLS handshake. */
+static void on_open(struct net_conn *net)
 {
-    char reason[REASON_MAX];
-    int number = 0;
-    socklen_t size = sizeof number;
-    if (getsockopt(conn->fd, SOL_SOCKET, SO_ERROR, &number, &size) != 0)
-        number = errno;
-    if (number != 0) {
-        connect_reason(number, reason);
-        opening_failed(conn, ERR_CONNECT, reason);
-        return;
-    }
-    wait_for(conn, UV_READABLE);
-    if (conn->server->tls == NULL) {
+    struct connection *conn = net->data;
+    const struct slice connect = buf_slice(&conn->server->connect);
+    if (conn->server->tls == NULL || conn->state == CONNECTION_HANDSHAKING) {
         opened(conn);
-    } else if (conn->server->connect.size == 0) {
+    } else if (connect.size == 0) {
         handshake_begin(conn);
     } else {
         conn->state = CONNECTION_TUNNELING;
-        buf_append_slice(&conn->wire, buf_slice(&conn->server->connect));
-        push(conn);
+        http_response_start(&conn->response, "CONNECT");
+        net_write(&conn->pool->env->net, net, &connect, 1);
     }
 }
 
@@ -640,30 +549,23 @@ static void opening_timer_fired(struct timer *t)
     }
 }
 
-/* 0, or an errno. */
-static int connection_open(struct server *s)
+static void on_read(struct net_conn *net, struct slice bytes);
+static void on_end(struct net_conn *net);
+static void on_close(struct net_conn *net, const struct err *why);
+
+static void connection_open(struct server *s)
 {
+    static const struct net_conn_callbacks callbacks = {
+        .on_open = on_open, .on_read = on_read, .on_end = on_end, .on_close = on_close};
     struct http_pool *pool = s->pool;
-    const struct sockaddr_storage *address = &s->addresses[s->address];
-    const socklen_t size = address->ss_family == AF_INET ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6);
-    const int fd = socket(address->ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0)
-        return errno;
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)); /* both options are optional */
-    (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &(int){1}, sizeof(int));
-    if (connect(fd, (const struct sockaddr *)address, size) != 0 && errno != EINPROGRESS) {
-        const int number = errno;
-        (void)close(fd);
-        return number;
-    }
     struct connection *conn = NEW(struct connection);
     conn->pool = pool;
     conn->server = s;
-    conn->fd = fd;
     conn->address = s->address;
     conn->number = ++pool->sequence;
     conn->counted = true;
-    conn->poll.data = conn;
+    conn->net.callbacks = &callbacks;
+    conn->net.data = conn;
     list_push_back(&pool->connections, &conn->member);
     list_init(&conn->idle);
     list_init(&conn->age);
@@ -672,11 +574,9 @@ static int connection_open(struct server *s)
     pool->opening++;
     s->users++;
     s->opening++;
-    if (uv_poll_init_socket(pool->uv, &conn->poll, fd) != 0)
-        PANIC("a new socket cannot be polled");
-    wait_for(conn, UV_WRITABLE);
     loop_timer_start(&pool->env->loop, &conn->opening, OPENING_MS);
-    return 0;
+    net_connect(&pool->env->net, &conn->net,
+                &(struct net_connect_options){.address = s->addresses[s->address], .patient = true});
 }
 
 static void looked_up(uv_getaddrinfo_t *request, int status, struct addrinfo *found)
@@ -692,8 +592,11 @@ static void looked_up(uv_getaddrinfo_t *request, int status, struct addrinfo *fo
     s->looked_up_ms = clock_monotonic_ms(&s->pool->env->clock);
     s->address = s->address_count = 0;
     for (const struct addrinfo *a = status == 0 ? found : NULL; a != NULL && s->address_count < ADDRESSES_MAX;
-         a = a->ai_next)
-        memcpy(&s->addresses[s->address_count++], a->ai_addr, a->ai_addrlen);
+         a = a->ai_next) {
+        char ip[INET6_ADDRSTRLEN];
+        if (uv_ip_name(a->ai_addr, ip, sizeof ip) == 0)
+            address_add(s, ip);
+    }
     uv_freeaddrinfo(found);
     if (s->address_count > 0) {
         loop_defer(&s->pool->env->loop, &s->pool->open);
@@ -744,12 +647,7 @@ static void open_some(struct deferred *d)
             connection_close(LIST_FIRST(&pool->idle, struct connection, age));
         if (pool->connection_count >= CONNECTIONS_MAX)
             return; /* until one is closed */
-        const int number = connection_open(s);
-        if (number != 0 && !has_another(s, s->address)) {
-            char reason[REASON_MAX];
-            connect_reason(number, reason);
-            fail_waiting(s, ++pool->sequence, ERR_CONNECT, reason);
-        }
+        connection_open(s);
         loop_defer(&pool->env->loop, &pool->open);
     }
 }
@@ -760,10 +658,12 @@ static void open_some(struct deferred *d)
 static void response_complete(struct connection *conn, bool more)
 {
     struct request *r = conn->request;
-    const bool sent = conn->wire.size == 0 && conn->body_sent == r->call->body.size;
+    const bool sent = conn->net.write_bytes_pending == 0;
+    const bool last =
+        http_token_listed(http_header_get(r->call->headers, r->call->header_count, "Connection"), "close");
     conn->request = NULL;
     r->connection = NULL;
-    if (sent && !more && !conn->last && conn->body.framing != HTTP_BODY_TO_END)
+    if (sent && !more && !last && conn->response.keeps_alive)
         connection_set_idle(conn);
     else
         connection_close(conn);
@@ -778,9 +678,9 @@ static void hung_up(struct connection *conn, const char *reason)
         opening_failed(conn, ERR_CONNECT, reason);
     } else if (r == NULL) {
         connection_close(conn);
-    } else if (conn->in_body && conn->body.framing == HTTP_BODY_TO_END) {
+    } else if (conn->response.framing == HTTP_BODY_TO_END) {
         response_complete(conn, false);
-    } else if (conn->served > 1 && !conn->in_body && conn->head.size == 0 && strcmp(r->call->method, "POST") != 0 &&
+    } else if (conn->served > 1 && !conn->response.begun && strcmp(r->call->method, "POST") != 0 &&
                strcmp(r->call->method, "PATCH") != 0) {
         /* The server had closed the reused connection, or was about to. POST and PATCH are not retried, because they
          * are not idempotent. */
@@ -794,52 +694,19 @@ static void hung_up(struct connection *conn, const char *reason)
     }
 }
 
-/* Takes a head from the front of *bytes. False if the head is incomplete or the call has ended. */
-static bool take_head(struct connection *conn, struct slice *bytes)
+static void head_deliver(const struct http_response *response, struct http_call *c)
 {
-    struct http_header headers[HTTP_DIAL_HEADERS_MAX];
-    struct http_call *c = conn->request->call;
-    size_t count;
-    int status;
-    const bool kept = conn->head.size > 0;
-    if (kept)
-        buf_append_slice(&conn->head, *bytes);
-    const struct slice pool = kept ? buf_slice(&conn->head) : *bytes;
-    const int size = http_head_parse(pool, &status, headers, ARRAY_LEN(headers), &count);
-    if (size == 0) {
-        if (!kept)
-            buf_append_slice(&conn->head, *bytes);
-        return false;
-    }
-    if (size < 0 || http_body_init(&conn->body, c->method, status, headers, count) != 0) {
-        request_fail(conn->request, ERR_IO, "the response is not valid HTTP");
-        return false;
-    }
-    *bytes = slice_from(pool, (size_t)size);
-    if (status < 200) { /* an interim response */
-        if (kept) {
-            buf_consume(&conn->head, (size_t)size);
-            *bytes = (struct slice){NULL, 0};
-        }
-        return conn->head.size + bytes->size > 0;
-    }
-    const struct slice tokens = http_header_get(headers, count, "Connection");
-    conn->in_body = true;
-    conn->last = http_token_listed(tokens, "close") ||
-                 http_token_listed(http_header_get(c->headers, c->header_count, "Connection"), "close") ||
-                 (slice_has_prefix(pool, SLICE("HTTP/1.0")) && !http_token_listed(tokens, "keep-alive"));
-    c->http_status = status;
+    c->http_status = response->status;
     buf_reset(&c->content_type);
-    buf_append_slice(&c->content_type, http_header_get(headers, count, "Content-Type"));
+    buf_append_slice(&c->content_type, http_header_get(response->headers, response->header_count, "Content-Type"));
     if (c->location != NULL) {
         buf_reset(c->location);
-        buf_append_slice(c->location, http_header_get(headers, count, "Location"));
+        buf_append_slice(c->location, http_header_get(response->headers, response->header_count, "Location"));
     }
-    return true;
 }
 
 /* May end the call. */
-static void deliver(struct request *r, const struct http_body *body, struct slice piece)
+static void deliver(struct request *r, const struct http_response *body, struct slice piece)
 {
     struct http_call *c = r->call;
     if (c->on_data != NULL) {
@@ -857,90 +724,65 @@ static void deliver(struct request *r, const struct http_body *body, struct slic
 
 static void take(struct connection *conn, struct slice bytes)
 {
-    if (conn->request != NULL && conn->request->call->silence_ms != 0)
+    struct http_response *response = &conn->response;
+    struct slice piece;
+    int rv = 0;
+    if (conn->request->call->silence_ms != 0)
         conn->request->received_ms = clock_monotonic_ms(&conn->pool->env->clock);
-    while (conn->request != NULL && (conn->in_body || take_head(conn, &bytes))) {
-        struct slice piece = {NULL, 0};
-        if (!conn->in_body)
-            continue;
-        if (http_body_take(&conn->body, &bytes, &piece) != 0) {
-            request_fail(conn->request, ERR_IO, "the response is not valid HTTP");
-            return;
-        }
-        if (piece.size > 0)
-            deliver(conn->request, &conn->body, piece);
-        if (conn->request == NULL)
-            return;
-        if (conn->body.done) {
-            response_complete(conn, bytes.size > 0);
-            return;
-        }
-        if (bytes.size == 0)
-            return;
+    if (!response->has_head) {
+        rv = http_response_head(response, &bytes);
+        if (rv == 0 && response->has_head)
+            head_deliver(response, conn->request->call);
     }
-    if (conn->request == NULL && conn->state == CONNECTION_OPEN && bytes.size > 0)
+    while (rv == 0 && conn->request != NULL && !response->done && bytes.size > 0) {
+        rv = http_response_body(response, &bytes, &piece);
+        if (rv == 0 && piece.size > 0)
+            deliver(conn->request, response, piece);
+    }
+    if (rv != 0)
+        request_fail(conn->request, ERR_IO, "the response is not valid HTTP");
+    else if (conn->request != NULL && response->done)
+        response_complete(conn, bytes.size > 0);
+}
+
+static void on_read(struct net_conn *net, struct slice bytes)
+{
+    struct connection *conn = net->data;
+    if (conn->state == CONNECTION_TUNNELING)
+        take_tunnel(conn, bytes);
+    else if (conn->request != NULL)
+        take(conn, bytes);
+    else
         connection_close(conn); /* unsolicited bytes */
 }
 
-static void take_tls(struct connection *conn, struct slice bytes)
+static void on_end(struct net_conn *net) { hung_up(net->data, CLOSED_EARLY); }
+
+/* Words a socket error as Go does, such as "connect: connection refused", because probes show it in Events. */
+static void socket_failed(struct connection *conn, const struct err *why)
 {
-    struct buf plain = conn->pool->plain;
-    struct err why;
-    bool open = false;
-    conn->pool->plain = (struct buf){0};
-    const int rv = tls_session_receive(conn->session, bytes, &plain, &conn->wire, &open, &why);
-    if (open && conn->state == CONNECTION_HANDSHAKING)
-        opened(conn);
-    if (plain.size > 0)
-        take(conn, buf_slice(&plain));
-    if (conn->state == CONNECTION_HANDSHAKING && rv != 0)
-        opening_failed(conn, rv, why.message);
-    else if (conn->state != CONNECTION_CLOSED && rv != 0)
-        hung_up(conn, rv == ERR_EOF ? CLOSED_EARLY : why.message);
+    const char *colon = strrchr(why->message, ':');
+    const struct slice cause = slice_trim(slice_str(colon != NULL ? colon + 1 : why->message));
+    const char *prefix = conn->state == CONNECTION_CONNECTING ? "connect: " : "";
+    char *reason = mem_printf("%s%.*s", prefix, SLICE_ARGS(cause));
+    char *first = reason + strlen(prefix);
+    *first = (char)tolower((unsigned char)*first);
+    hung_up(conn, reason);
+    mem_free(reason);
+}
+
+static void on_close(struct net_conn *net, const struct err *why)
+{
+    struct connection *conn = net->data;
+    if (conn->state == CONNECTION_HANDSHAKING && why->code == ERR_TLS)
+        opening_failed(conn, ERR_TLS, why->message);
+    else if (conn->state == CONNECTION_OPEN && why->code == ERR_TLS)
+        hung_up(conn, why->message);
     else if (conn->state != CONNECTION_CLOSED)
-        push(conn);
-    buf_reset(&plain);
-    buf_release(&conn->pool->plain);
-    conn->pool->plain = plain;
-}
-
-/* True if bytes arrived, and there may be more. */
-static bool receive(struct connection *conn)
-{
-    const ssize_t n = recv(conn->fd, conn->pool->received, sizeof conn->pool->received, 0);
-    if (n > 0 && conn->state == CONNECTION_TUNNELING)
-        take_tunnel(conn, slice_of(conn->pool->received, (size_t)n));
-    else if (n > 0 && conn->session != NULL)
-        take_tls(conn, slice_of(conn->pool->received, (size_t)n));
-    else if (n > 0)
-        take(conn, slice_of(conn->pool->received, (size_t)n));
-    else if (n == 0 || errno != EAGAIN)
-        hung_up(conn, n == 0 ? CLOSED_EARLY : uv_strerror(-errno));
-    return n > 0;
-}
-
-static void connection_ready(uv_poll_t *poll, int status, int events)
-{
-    struct connection *conn = poll->data;
-    if (status == 0 && !uv_share_take(conn->pool->share, conn->pool->uv, &conn->served_round))
-        return;
-    if (conn->state == CONNECTION_CONNECTING) {
-        connected(conn);
-        return;
-    }
-    if (status != 0) { /* the socket is broken, and libuv will not report it again */
-        while (conn->state != CONNECTION_CLOSED && receive(conn)) {
-        }
-        if (conn->state != CONNECTION_CLOSED)
-            hung_up(conn, CLOSED_EARLY);
-        return;
-    }
-    if (events & UV_WRITABLE) {
-        wait_for(conn, UV_READABLE);
-        push(conn);
-    }
-    if (events & UV_READABLE)
-        receive(conn);
+        socket_failed(conn, why);
+    http_response_release(&conn->response);
+    tls_unref(conn->tls);
+    mem_free(conn);
 }
 
 /* --- calls --- */
@@ -986,12 +828,11 @@ void http_pool_cancel(struct http_call *c)
     loop_defer(&r->pool->env->loop, &r->over);
 }
 
-struct http_pool *http_pool_new(struct uv_env *uv, struct uv_share *share)
+struct http_pool *http_pool_new(struct uv_env *uv)
 {
     struct http_pool *pool = NEW(struct http_pool);
     pool->uv = uv_env_loop(uv);
     pool->env = uv_env_env(uv);
-    pool->share = share;
     list_init(&pool->backlog);
     list_init(&pool->idle);
     list_init(&pool->connections);
@@ -1021,7 +862,6 @@ void http_pool_free(struct http_pool *pool)
     loop_undefer(&pool->env->loop, &pool->open);
     map_release(&pool->servers);
     buf_release(&pool->head);
-    buf_release(&pool->plain);
     buf_release(&pool->key);
     mem_free(pool);
 }

@@ -414,6 +414,15 @@ static void tcp_options(struct uv_conn *u)
     peer_address(&u->tcp, u->conn->peer.address);
 }
 
+static void handshake_start(struct uv_conn *u)
+{
+    struct err why;
+    if (tls_session_start(u->session, &u->next, &why) != 0)
+        close_now(u, &why);
+    else
+        flush_soon(u);
+}
+
 /* It is up: options, reading, and the client's first TLS bytes. */
 static void established(struct uv_conn *u, bool client)
 {
@@ -424,15 +433,10 @@ static void established(struct uv_conn *u, bool client)
         fail(u, rv, "read");
         return;
     }
-    if (u->session == NULL) {
+    if (u->session == NULL)
         opened(u);
-        return;
-    }
-    struct err why;
-    if (client && tls_session_start(u->session, &u->next, &why) != 0)
-        close_now(u, &why);
-    else
-        flush_soon(u);
+    else if (client)
+        handshake_start(u);
 }
 
 static void connected(uv_connect_t *request, int status)
@@ -550,6 +554,26 @@ int uv_net_adopt(struct uv_net *n, int fd, struct tls *tls, struct net_conn *c, 
     loop_timer_start(n->loop, &u->opening, NET_CROWD_TIMEOUT_MS);
     established(u, false);
     return 0;
+}
+
+void uv_net_start_tls(struct net_conn *c, struct tls *tls, const char *server_name)
+{
+    struct uv_conn *u = c->impl;
+    ASSERT(u->open && u->session == NULL);
+    u->open = false;
+    u->served_round = 0; /* of the other share */
+    u->tls = tls;
+    u->session = tls_session_new(tls, TLS_CLIENT, server_name);
+    handshake_start(u);
+}
+
+void uv_net_keep_loop(struct net_conn *c, bool keeps)
+{
+    struct uv_conn *u = c->impl;
+    if (u != NULL && keeps)
+        uv_ref((uv_handle_t *)&u->tcp);
+    else if (u != NULL)
+        uv_unref((uv_handle_t *)&u->tcp);
 }
 
 size_t uv_net_shown(struct net_conn *c, struct buf *text, struct slice *ret, size_t max)

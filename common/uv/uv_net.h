@@ -16,6 +16,11 @@ struct uv_net *uv_net_new(uv_loop_t *uv, struct loop *loop, struct log *log, str
 /* A connection that somebody else has accepted, as a server's: `tls` asks for a certificate and takes any (TLS_SERVER_ASKS), and the
  * peer may leave bytes untaken for as long as it likes. The descriptor is the connection's, also after an error. */
 int uv_net_adopt(struct uv_net *n, int fd, struct tls *tls, struct net_conn *c, struct err *reterr);
+/* Makes an open, plain connection a TLS client. on_open is called again after the handshake, which has no time limit. `tls` is
+ * borrowed until on_close. */
+void uv_net_start_tls(struct net_conn *c, struct tls *tls, const char *server_name);
+/* Whether the connection keeps uv_env_run from returning, as a new one does. */
+void uv_net_keep_loop(struct net_conn *c, bool keeps);
 /* Numeric "host:port", the host in brackets where it has colons. ERR_BAD_REQUEST. */
 int uv_net_address(const char *text, struct sockaddr_storage *ret, struct err *reterr);
 int uv_net_port(const struct sockaddr_storage *address);

@@ -40,7 +40,7 @@ static void take_head(struct http_dial *d)
 {
     struct run *r = d->data;
     ASSERT(d->http_status == 101 || (d->http_status >= 200 && d->http_status <= 999));
-    ASSERT(d->answer_count <= HTTP_DIAL_HEADERS_MAX);
+    ASSERT(d->answer_count <= HTTP_RESPONSE_HEADERS_MAX);
     ASSERT(http_request_is_sendable(SLICE("/"), d->answer, d->answer_count));
     buf_printf(&r->head, "%d\n", d->http_status);
     for (size_t i = 0; i < d->answer_count; i++)
@@ -114,12 +114,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const struct slice input = slice_of(data + 2, size - 2);
     run(&whole, data[0], input, size);
     run(&pieces, data[0], input, data[1] + 1u);
-    /* A longer head is refused only if it arrives in pieces. */
-    if (size <= HTTP_DIAL_HEAD_MAX) {
-        ASSERT(whole.status == pieces.status);
-        ASSERT(slice_equal(buf_slice(&whole.head), buf_slice(&pieces.head)));
-        ASSERT(slice_equal(buf_slice(&whole.content), buf_slice(&pieces.content)));
-    }
+    ASSERT(whole.status == pieces.status);
+    ASSERT(slice_equal(buf_slice(&whole.head), buf_slice(&pieces.head)));
+    ASSERT(slice_equal(buf_slice(&whole.content), buf_slice(&pieces.content)));
     struct buf *const bufs[] = {&whole.head, &whole.content, &pieces.head, &pieces.content};
     for (size_t i = 0; i < ARRAY_LEN(bufs); i++)
         buf_release(bufs[i]);

@@ -7,7 +7,6 @@
 #include "apiserver/proxy/proxy_headers.h"
 #include "apiserver/proxy/proxy_target.h"
 #include "apiserver/request/route.h"
-#include "common/http/http_body.h"
 #include "common/mem.h"
 
 static void names(void **state)
@@ -130,62 +129,6 @@ static void routes(void **state)
     }
 }
 
-/* --- content --- */
-
-static int take_all(struct http_body *b, struct slice bytes, size_t step, struct buf *out)
-{
-    while (bytes.size > 0 && !b->done) {
-        struct slice in = slice_of(bytes.data, MIN(step, bytes.size)), piece;
-        size_t size = in.size;
-        do {
-            int code = http_body_take(b, &in, &piece);
-            if (code != 0)
-                return code;
-            buf_append_slice(out, piece);
-        } while (piece.size > 0);
-        bytes = slice_from(bytes, size - in.size);
-    }
-    return 0;
-}
-
-static void content(void **state)
-{
-    (void)state;
-    const struct http_header chunked = {SLICE("transfer-encoding"), SLICE("gzip, Chunked")},
-                             five = {SLICE("Content-Length"), SLICE("5")};
-    struct slice text = SLICE("3;ext=1\r\nabc\r\n0a\r\n0123456789\r\n0\r\nTrailer: x\r\n\r\nnext");
-    struct http_body b;
-    for (size_t step = 1; step <= text.size; step++) {
-        struct buf out = {0};
-        assert_ok(http_body_init(&b, "GET", 200, &chunked, 1));
-        assert_ok(take_all(&b, text, step, &out));
-        assert_true(b.done);
-        assert_string_equal(out.data, "abc0123456789");
-        buf_release(&out);
-    }
-    struct buf out = {0};
-    assert_ok(http_body_init(&b, "GET", 200, &five, 1));
-    assert_ok(take_all(&b, SLICE("1234567"), 3, &out));
-    assert_true(b.done);
-    assert_string_equal(out.data, "12345");
-    assert_ok(http_body_init(&b, "HEAD", 200, &five, 1));
-    assert_true(b.done);
-    assert_ok(http_body_init(&b, "GET", 304, &five, 1));
-    assert_true(b.done);
-    assert_ok(http_body_init(&b, "GET", 200, NULL, 0));
-    assert_int_equal(b.framing, HTTP_BODY_TO_END);
-    const struct http_header two[] = {five, {SLICE("Content-Length"), SLICE("6")}},
-                             word = {SLICE("Content-Length"), SLICE("5x")};
-    assert_int_equal(http_body_init(&b, "GET", 200, two, 2), ERR_FORMAT);
-    assert_int_equal(http_body_init(&b, "GET", 200, &word, 1), ERR_FORMAT);
-    static const char *const bad[] = {"x\r\n", "\r\n", "3\r\nabcd\r\n", "fffffffffffffffff\r\n", "-1\r\n", ";a\r\n"};
-    for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
-        assert_ok(http_body_init(&b, "GET", 200, &chunked, 1));
-        assert_int_equal(take_all(&b, slice_str(bad[i]), 64, &out), ERR_FORMAT);
-    }
-    buf_release(&out);
-}
-
 /* --- pages --- */
 
 static void rewritten(const char *page, const char *wanted)
@@ -252,8 +195,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(names),       cmocka_unit_test(addresses), cmocka_unit_test(endpoints),
-        cmocka_unit_test(what_passes), cmocka_unit_test(routes),    cmocka_unit_test(content),
-        cmocka_unit_test(pages),       cmocka_unit_test(long_tag),
+        cmocka_unit_test(what_passes), cmocka_unit_test(routes),        cmocka_unit_test(pages),       cmocka_unit_test(long_tag),
     };
     cmocka_set_test_filter(test_filter());
     return cmocka_run_group_tests_name(__FILE__, tests, NULL, NULL);

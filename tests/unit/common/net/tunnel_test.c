@@ -442,27 +442,6 @@ static void nobody_listens(void **state)
     assert_non_null(strstr(f->why.message, f->address));
 }
 
-static void heads(void **state)
-{
-    (void)state;
-    struct http_header headers[2];
-    int status = 0;
-    size_t count = 0;
-    struct slice whole = SLICE("HTTP/1.1 101 Switching Protocols\r\nA: b \r\nC:\r\n\r\nrest");
-    assert_int_equal(http_head_parse(whole, &status, headers, 2, &count), whole.size - strlen("rest"));
-    assert_int_equal(status, 101);
-    assert_int_equal(count, 2);
-    assert_true(slice_is(headers[0].value, "b"));
-    for (size_t n = 0; n < whole.size - strlen("rest"); n++)
-        assert_int_equal(http_head_parse(slice_of(whole.data, n), &status, headers, 2, &count), 0);
-    static const char *const bad[] = {"HTTP/2 200\r\n\r\n", "HTTP/1.1 1x1 a\r\n\r\n", "HTTP/1.1 200 a\r\nno colon\r\n\r\n",
-                                      "HTTP/1.1 200 a\r\nA: b\r\n folded\r\n\r\n", "HTTP/1.1 200 a\r\n: b\r\n\r\n",
-                                      "HTTP/1.1 200 a\r\nA: b\r\nB: c\r\nC: d\r\n\r\n", "\r\n\r\n", "HTTP/1.1 2000\r\n\r\n",
-                                      "HTTP/1.1 200 a\r\nA: b\rc\r\n\r\n", "HTTP/1.1 200 a\r\nA b: c\r\n\r\n"};
-    for (size_t i = 0; i < ARRAY_LEN(bad); i++)
-        assert_int_equal(http_head_parse(slice_str(bad[i]), &status, headers, 2, &count), ERR_FORMAT);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -483,7 +462,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(bytes_behind_the_request_are_not_lost, setup_plain, teardown),
         cmocka_unit_test_setup_teardown(bytes_behind_the_request_are_not_lost, setup_tls, teardown),
         cmocka_unit_test_setup_teardown(nobody_listens, setup_plain, teardown),
-        cmocka_unit_test(heads),
     };
     return RUN_TESTS(tests);
 }
