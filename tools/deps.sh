@@ -17,7 +17,7 @@ what=${1:-tests}
 case "$what" in run | tests | bench | long) ;; *) die "deps.sh $what: the argument must be run, tests, bench or long" ;; esac
 
 build="gcc g++ make pkg-config libc6-dev libuv1-dev libssl-dev liblz4-dev libxxhash-dev libllhttp-dev \
-libyaml-dev zlib1g-dev libnftables-dev libldns-dev libnghttp2-dev libraft-dev libyyjson-dev \
+libyaml-dev zlib1g-dev libnftables-dev libnftnl-dev libmnl-dev libldns-dev libnghttp2-dev libraft-dev libyyjson-dev \
 libre2-dev libarchive-dev libsystemd-dev libjemalloc-dev"
 run="crun skopeo umoci containernetworking-plugins haproxy iproute2 iptables nftables busybox-static \
 util-linux procps curl ca-certificates jq openssl tar gzip zstd tzdata dnsmasq-base"

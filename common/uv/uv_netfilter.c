@@ -5,7 +5,9 @@
 #include "common/mem.h"
 #include "common/uv/uv_netfilter.h"
 
+#include <errno.h>
 #include <fcntl.h>
+#include <libmnl/libmnl.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <sys/socket.h>
@@ -14,9 +16,9 @@
 #include <linux/netfilter.h>
 #include <linux/netfilter/nf_tables.h>
 #include <linux/netfilter/nfnetlink.h>
-#include <linux/netlink.h>
 
 #define RESPONSE_BYTES 32768 /* the kernel fills no larger datagram of a dump */
+#define QUESTION_BYTES 1024
 #define DUMP_TRIES 5
 
 /* IPT_SO_GET_INFO and struct ipt_getinfo, which are the same for IPv6. Their headers clash with the C library's. */
@@ -27,7 +29,7 @@ struct legacy_info {
 };
 
 struct netfilter {
-    int fd;
+    struct mnl_socket *socket;
     uint32_t sequence;
     uint64_t seen;
     bool has_seen;
@@ -37,89 +39,72 @@ struct question {
     unsigned type; /* NFT_MSG_GET… */
     enum ip_family family;
     const char *table, *chain; /* NULL: not part of it */
-    unsigned chain_attribute;
+    uint16_t chain_attribute;
     unsigned wanted; /* the attribute of each response that is summed */
     bool dump;
 };
 
 static uint64_t mix(uint64_t sum, uint64_t value) { return (sum ^ value) * 1099511628211u + 1; }
 
-static void put_text(struct buf *out, unsigned type, const char *text)
-{
-    const size_t size = strlen(text) + 1;
-    buf_append(out, &(struct nlattr){(uint16_t)(sizeof(struct nlattr) + size), (uint16_t)type}, sizeof(struct nlattr));
-    buf_append(out, text, size);
-    while (out->size % NLA_ALIGNTO != 0)
-        buf_append_char(out, '\0');
-}
-
 static bool send_question(struct netfilter *n, const struct question *q)
 {
-    struct buf out = {0};
-    struct nlmsghdr head = {.nlmsg_type = (uint16_t)(NFNL_SUBSYS_NFTABLES << 8 | q->type),
-                            .nlmsg_flags = NLM_F_REQUEST | (q->dump ? NLM_F_DUMP : 0),
-                            .nlmsg_seq = ++n->sequence};
-    buf_append(&out, &head, sizeof head);
-    buf_append(&out, &(struct nfgenmsg){q->family == IP_V6 ? NFPROTO_IPV6 : NFPROTO_IPV4, NFNETLINK_V0, 0},
-               sizeof(struct nfgenmsg));
-    if (q->table != NULL)
-        put_text(&out, NFTA_TABLE_NAME, q->table); /* chains and rules name their table by the same number */
-    if (q->chain != NULL)
-        put_text(&out, q->chain_attribute, q->chain);
-    head.nlmsg_len = (uint32_t)out.size;
-    memcpy(out.data, &head, sizeof head);
-    const bool sent = send(n->fd, out.data, out.size, 0) >= 0;
-    buf_release(&out);
-    return sent;
+    _Alignas(struct nlmsghdr) char bytes[QUESTION_BYTES] = {0};
+    struct nlmsghdr *m = mnl_nlmsg_put_header(bytes);
+    struct nfgenmsg *general = mnl_nlmsg_put_extra_header(m, sizeof *general);
+    m->nlmsg_type = (uint16_t)(NFNL_SUBSYS_NFTABLES << 8 | q->type);
+    m->nlmsg_flags = NLM_F_REQUEST | (q->dump ? NLM_F_DUMP : 0);
+    m->nlmsg_seq = ++n->sequence;
+    general->nfgen_family = q->family == IP_V6 ? NFPROTO_IPV6 : NFPROTO_IPV4;
+    /* Chains and rules name their table by the same number. */
+    if (q->table != NULL && !mnl_attr_put_strz_check(m, sizeof bytes, NFTA_TABLE_NAME, q->table))
+        return false;
+    if (q->chain != NULL && !mnl_attr_put_strz_check(m, sizeof bytes, q->chain_attribute, q->chain))
+        return false;
+    return mnl_socket_sendto(n->socket, m, m->nlmsg_len) >= 0;
 }
 
-static uint64_t number_in(struct slice attributes, unsigned type)
+struct sum {
+    unsigned wanted;
+    uint64_t value;
+};
+
+static int add_attribute(const struct nlattr *a, void *arg)
 {
-    struct nlattr a;
-    for (size_t at = 0; at + sizeof a <= attributes.size; at += (size_t)NLA_ALIGN(a.nla_len)) {
-        memcpy(&a, attributes.data + at, sizeof a);
-        if (a.nla_len < sizeof a || at + a.nla_len > attributes.size)
-            break;
-        uint64_t value = 0;
-        if ((a.nla_type & NLA_TYPE_MASK) != type)
-            continue;
-        for (size_t i = sizeof a; i < a.nla_len; i++)
-            value = value << 8 | (uint8_t)attributes.data[at + i];
-        return value;
-    }
-    return 0;
+    struct sum *sum = arg;
+    if (mnl_attr_get_type(a) == sum->wanted)
+        sum->value =
+            mix(sum->value, mnl_attr_get_payload_len(a) == sizeof(uint64_t) ? be64_at(mnl_attr_get_payload(a))
+                                                                            : be32_at(mnl_attr_get_payload(a)));
+    return MNL_CB_OK;
+}
+
+static int add_message(const struct nlmsghdr *m, void *sum)
+{
+    return mnl_attr_parse(m, sizeof(struct nfgenmsg), add_attribute, sum);
 }
 
 /* The kernel has queued its response when send returns, and the next part of a dump when recv returns. False: another
  * program's transaction interrupted the dump. */
-static bool read_sum(struct netfilter *n, const struct question *q, uint64_t *ret)
+static bool read_sum(struct netfilter *n, struct sum *sum)
 {
-    const size_t skipped = NLMSG_HDRLEN + sizeof(struct nfgenmsg);
     char *bytes = mem_alloc(RESPONSE_BYTES);
     bool whole = true;
-    struct nlmsghdr head;
-    *ret = 0;
-    for (ssize_t size; (size = recv(n->fd, bytes, RESPONSE_BYTES, MSG_DONTWAIT)) > 0;)
-        for (size_t at = 0; at + sizeof head <= (size_t)size; at += NLMSG_ALIGN(head.nlmsg_len)) {
-            memcpy(&head, bytes + at, sizeof head);
-            if (head.nlmsg_len < sizeof head || at + head.nlmsg_len > (size_t)size)
-                break;
-            whole = whole && (head.nlmsg_flags & NLM_F_DUMP_INTR) == 0;
-            if (head.nlmsg_seq == n->sequence && head.nlmsg_type >= NLMSG_MIN_TYPE && head.nlmsg_len >= skipped)
-                *ret = mix(*ret, number_in(slice_of(bytes + at + skipped, head.nlmsg_len - skipped), q->wanted));
-        }
+    sum->value = 0;
+    for (ssize_t size; (size = mnl_socket_recvfrom(n->socket, bytes, RESPONSE_BYTES)) > 0;)
+        if (mnl_cb_run(bytes, (size_t)size, n->sequence, 0, add_message, sum) < 0 && errno == EINTR)
+            whole = false;
     mem_free(bytes);
     return whole;
 }
 
 static uint64_t ask(struct netfilter *n, const struct question *q)
 {
-    uint64_t sum = 0;
-    if (n->fd < 0)
-        n->fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_NETFILTER);
-    for (unsigned i = 0; i < DUMP_TRIES && n->fd >= 0 && send_question(n, q) && !read_sum(n, q, &sum); i++)
+    struct sum sum = {.wanted = q->wanted};
+    if (n->socket == NULL)
+        n->socket = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    for (unsigned i = 0; i < DUMP_TRIES && n->socket != NULL && send_question(n, q) && !read_sum(n, &sum); i++)
         ;
-    return sum;
+    return sum.value;
 }
 
 uint64_t netfilter_table(struct netfilter *n, enum ip_family family, const char *table)
@@ -194,16 +179,11 @@ bool netfilter_changed(struct netfilter *n)
     return changed;
 }
 
-struct netfilter *netfilter_new(void)
-{
-    struct netfilter *n = NEW(struct netfilter);
-    n->fd = -1;
-    return n;
-}
+struct netfilter *netfilter_new(void) { return NEW(struct netfilter); }
 
 void netfilter_free(struct netfilter *n)
 {
-    if (n != NULL && n->fd >= 0)
-        (void)close(n->fd); /* only asked */
+    if (n != NULL && n->socket != NULL)
+        (void)mnl_socket_close(n->socket); /* only asked */
     mem_free(n);
 }

@@ -2,18 +2,18 @@
 
 #include "common/buf.h"
 #include "common/err.h"
+#include "common/mem.h"
 #include "netproxy/services/conntrack.h"
 
 #include <errno.h>
+#include <libmnl/libmnl.h>
 #include <linux/netfilter/nfnetlink.h>
 #include <linux/netfilter/nfnetlink_conntrack.h>
-#include <linux/netlink.h>
 #include <sys/socket.h>
 #include <sys/time.h>
-#include <unistd.h>
 
 #define PROTOCOL_UDP 17
-#define HEADER_BYTES sizeof(struct nlattr) /* aligned already */
+#define REQUEST_BYTES 512
 #define ANSWER_BYTES 65536
 #define ANSWER_WAIT_S 2
 
@@ -70,188 +70,124 @@ bool conntrack_is_stale(const struct conntrack_changes *c, const struct conntrac
 
 /* --- the kernel's attributes --- */
 
-/* Calls `each` for the attributes in `bytes`; stops at the first that does not fit. */
-static void attributes(struct slice bytes,
-                       void (*each)(void *arg, unsigned type, struct slice whole, struct slice value), void *arg)
-{
-    while (bytes.size >= HEADER_BYTES) {
-        struct nlattr a;
-        memcpy(&a, bytes.data, sizeof a);
-        if (a.nla_len < HEADER_BYTES || a.nla_len > bytes.size)
-            return;
-        each(arg, (unsigned)(a.nla_type & NLA_TYPE_MASK), slice_of(bytes.data, a.nla_len),
-             slice_of(bytes.data + HEADER_BYTES, a.nla_len - HEADER_BYTES));
-        bytes = slice_from(bytes, MIN((size_t)NLA_ALIGN(a.nla_len), bytes.size));
-    }
-}
-
-static void take_ip(void *arg, unsigned type, struct slice whole, struct slice value)
+static int take_ip(const struct nlattr *a, void *arg)
 {
     struct conntrack_tuple *t = arg;
-    (void)whole;
+    const uint16_t type = mnl_attr_get_type(a), size = mnl_attr_get_payload_len(a);
     struct ip *to = type == CTA_IP_V4_SRC || type == CTA_IP_V6_SRC   ? &t->source
                     : type == CTA_IP_V4_DST || type == CTA_IP_V6_DST ? &t->destination
                                                                      : NULL;
-    if (to == NULL || (value.size != 4 && value.size != 16))
-        return;
-    to->size = (uint8_t)value.size;
-    memcpy(to->bytes, value.data, value.size);
+    if (to != NULL && (size == 4 || size == 16)) {
+        to->size = (uint8_t)size;
+        memcpy(to->bytes, mnl_attr_get_payload(a), size);
+    }
+    return MNL_CB_OK;
 }
 
-static void take_protocol(void *arg, unsigned type, struct slice whole, struct slice value)
+static int take_protocol(const struct nlattr *a, void *arg)
 {
     struct conntrack_tuple *t = arg;
-    (void)whole;
-    if (type == CTA_PROTO_NUM && value.size == 1)
-        t->protocol = (uint8_t)value.data[0];
-    else if (type == CTA_PROTO_SRC_PORT && value.size == 2)
-        t->source_port = be16_at(value.data);
-    else if (type == CTA_PROTO_DST_PORT && value.size == 2)
-        t->destination_port = be16_at(value.data);
+    const uint16_t type = mnl_attr_get_type(a), size = mnl_attr_get_payload_len(a);
+    if (type == CTA_PROTO_NUM && size == 1)
+        t->protocol = mnl_attr_get_u8(a);
+    else if (type == CTA_PROTO_SRC_PORT && size == 2)
+        t->source_port = be16_at(mnl_attr_get_payload(a));
+    else if (type == CTA_PROTO_DST_PORT && size == 2)
+        t->destination_port = be16_at(mnl_attr_get_payload(a));
+    return MNL_CB_OK;
 }
 
-static void take_tuple(void *arg, unsigned type, struct slice whole, struct slice value)
+static int take_tuple(const struct nlattr *a, void *arg)
 {
-    (void)whole;
-    if (type == CTA_TUPLE_IP)
-        attributes(value, take_ip, arg);
-    else if (type == CTA_TUPLE_PROTO)
-        attributes(value, take_protocol, arg);
+    if (mnl_attr_get_type(a) == CTA_TUPLE_IP)
+        return mnl_attr_parse_nested(a, take_ip, arg);
+    return mnl_attr_get_type(a) == CTA_TUPLE_PROTO ? mnl_attr_parse_nested(a, take_protocol, arg) : MNL_CB_OK;
 }
 
 struct entry {
     struct conntrack_tuple original, reply;
-    struct slice name; /* the attribute that identifies it */
+    const struct nlattr *name; /* the attribute that identifies it */
 };
 
-static void take_entry(void *arg, unsigned type, struct slice whole, struct slice value)
+static int take_entry(const struct nlattr *a, void *arg)
 {
     struct entry *e = arg;
-    if (type == CTA_TUPLE_ORIG) {
-        e->name = whole;
-        attributes(value, take_tuple, &e->original);
-    } else if (type == CTA_TUPLE_REPLY) {
-        attributes(value, take_tuple, &e->reply);
+    if (mnl_attr_get_type(a) == CTA_TUPLE_ORIG) {
+        e->name = a;
+        return mnl_attr_parse_nested(a, take_tuple, &e->original);
     }
+    return mnl_attr_get_type(a) == CTA_TUPLE_REPLY ? mnl_attr_parse_nested(a, take_tuple, &e->reply) : MNL_CB_OK;
 }
 
 /* --- netlink --- */
 
-static int request(int fd, enum ip_family family, unsigned type, unsigned flags, struct slice attribute)
+/* `name` may be NULL. */
+static bool request(struct mnl_socket *socket, enum ip_family family, unsigned type, unsigned flags, const struct nlattr *name)
 {
-    struct nlmsghdr head = {
-        .nlmsg_len = (uint32_t)(NLMSG_LENGTH(sizeof(struct nfgenmsg)) + attribute.size),
-        .nlmsg_type = (uint16_t)(NFNL_SUBSYS_CTNETLINK << 8 | type),
-        .nlmsg_flags = (uint16_t)(NLM_F_REQUEST | flags),
-    };
-    struct nfgenmsg general = {.nfgen_family = family == IP_V6 ? AF_INET6 : AF_INET, .version = NFNETLINK_V0};
-    struct buf out = {0};
-    buf_append(&out, &head, sizeof head);
-    buf_append(&out, &general, sizeof general);
-    buf_append_slice(&out, attribute);
-    ssize_t n = send(fd, out.data, out.size, 0);
-    buf_release(&out);
-    return n < 0 ? -errno : 0;
+    _Alignas(struct nlmsghdr) char bytes[REQUEST_BYTES];
+    struct nlmsghdr *m = mnl_nlmsg_put_header(bytes);
+    struct nfgenmsg *general = mnl_nlmsg_put_extra_header(m, sizeof *general);
+    m->nlmsg_type = (uint16_t)(NFNL_SUBSYS_CTNETLINK << 8 | type);
+    m->nlmsg_flags = (uint16_t)(NLM_F_REQUEST | flags);
+    general->nfgen_family = family == IP_V6 ? AF_INET6 : AF_INET;
+    if (name != NULL && !mnl_attr_put_check(m, sizeof bytes, name->nla_type, mnl_attr_get_payload_len(name), mnl_attr_get_payload(name)))
+        return false;
+    return mnl_socket_sendto(socket, m, m->nlmsg_len) >= 0;
+}
+
+/* Reads one datagram. 1: more to come; 0: the end; negative errno. */
+static int answer(struct mnl_socket *socket, mnl_cb_t each, void *arg)
+{
+    char *bytes = mem_alloc(ANSWER_BYTES);
+    const ssize_t n = mnl_socket_recvfrom(socket, bytes, ANSWER_BYTES);
+    int rv = n < 0 ? MNL_CB_ERROR : mnl_cb_run(bytes, (size_t)n, 0, 0, each, arg);
+    rv = rv < 0 ? -errno : rv;
+    mem_free(bytes);
+    return rv;
 }
 
 struct reading {
-    const struct conntrack_changes *changes;
+    const struct conntrack_work *work;
     size_t found;
-    struct buf names; /* attributes of the entries to forget, one behind the other, aligned */
+    bool failed; /* to forget an entry */
 };
 
-static void take_message(struct reading *r, struct slice body)
+static int forget_if_stale(const struct nlmsghdr *m, void *arg)
 {
+    struct reading *r = arg;
+    const struct conntrack_work *w = r->work;
     struct entry e = {0};
-    if (body.size < sizeof(struct nfgenmsg))
-        return;
-    attributes(slice_from(body, NLMSG_ALIGN(sizeof(struct nfgenmsg))), take_entry, &e);
-    if (!conntrack_is_stale(r->changes, &e.original, &e.reply))
-        return;
-    buf_append_slice(&r->names, e.name);
-    while (r->names.size % NLA_ALIGNTO != 0)
-        buf_append_char(&r->names, '\0');
+    (void)mnl_attr_parse(m, sizeof(struct nfgenmsg), take_entry, &e); /* its callbacks do not fail */
+    if (e.name == NULL || !conntrack_is_stale(&w->changes, &e.original, &e.reply))
+        return MNL_CB_OK;
+    const int rv = request(w->writer, w->family, IPCTNL_MSG_CT_DELETE, NLM_F_ACK, e.name) ? answer(w->writer, NULL, NULL) : -EIO;
+    r->failed = rv < 0 && rv != -ENOENT; /* ENOENT: it has run out meanwhile */
     r->found++;
-}
-
-/* 1: more to come; 0: the end; negative errno. */
-static int take_answer(struct slice answer, struct reading *r)
-{
-    while (answer.size >= NLMSG_HDRLEN) {
-        struct nlmsghdr head;
-        int code;
-        memcpy(&head, answer.data, sizeof head);
-        if (head.nlmsg_len < NLMSG_HDRLEN || head.nlmsg_len > answer.size)
-            return -EBADMSG;
-        struct slice body = slice_of(answer.data + NLMSG_HDRLEN, head.nlmsg_len - NLMSG_HDRLEN);
-        if (head.nlmsg_type == NLMSG_DONE)
-            return 0;
-        if (head.nlmsg_type == NLMSG_ERROR) {
-            if (body.size < sizeof code)
-                return -EBADMSG;
-            memcpy(&code, body.data, sizeof code);
-            return code;
-        }
-        if (r != NULL)
-            take_message(r, body);
-        answer = slice_from(answer, MIN((size_t)NLMSG_ALIGN(head.nlmsg_len), answer.size));
-    }
-    return 1;
-}
-
-static int answer(int fd, struct reading *r)
-{
-    struct buf in = {0};
-    buf_reserve(&in, ANSWER_BYTES);
-    ssize_t n = recv(fd, in.data, ANSWER_BYTES, 0);
-    int rv = n < 0 ? -errno : n == 0 ? -EPIPE : take_answer(slice_of(in.data, (size_t)n), r);
-    buf_release(&in);
-    return rv;
-}
-
-static int forget(int fd, enum ip_family family, struct slice names)
-{
-    int rv = 0;
-    while (rv == 0 && names.size >= HEADER_BYTES) {
-        struct nlattr a;
-        memcpy(&a, names.data, sizeof a);
-        rv = request(fd, family, IPCTNL_MSG_CT_DELETE, NLM_F_ACK, slice_of(names.data, a.nla_len));
-        if (rv == 0)
-            rv = answer(fd, NULL);
-        if (rv == -ENOENT) /* it has run out meanwhile */
-            rv = 0;
-        names = slice_from(names, MIN((size_t)NLA_ALIGN(a.nla_len), names.size));
-    }
-    return rv;
+    return r->failed ? MNL_CB_STOP : MNL_CB_OK;
 }
 
 /* --- piece by piece --- */
 
-static int open_socket(int *ret)
+static bool open_socket(struct mnl_socket **ret)
 {
     struct timeval wait = {.tv_sec = ANSWER_WAIT_S};
-    *ret = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_NETFILTER);
-    return *ret < 0 || setsockopt(*ret, SOL_SOCKET, SO_RCVTIMEO, &wait, sizeof wait) != 0 ? -errno : 0;
+    *ret = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC);
+    return *ret != NULL && setsockopt(mnl_socket_get_fd(*ret), SOL_SOCKET, SO_RCVTIMEO, &wait, sizeof wait) == 0;
 }
 
 static void end_reading(struct conntrack_work *w)
 {
-    if (w->reading && w->reader >= 0)
-        (void)close(w->reader);
-    if (w->reading && w->writer >= 0)
-        (void)close(w->writer);
-    w->reading = false;
+    if (w->reader != NULL)
+        (void)mnl_socket_close(w->reader);
+    if (w->writer != NULL)
+        (void)mnl_socket_close(w->writer);
+    w->reader = w->writer = NULL;
 }
 
-static int begin_reading(struct conntrack_work *w)
+static bool begin_reading(struct conntrack_work *w)
 {
-    w->reading = true;
     w->again = false;
-    w->writer = -1;
-    int rv = open_socket(&w->reader);
-    if (rv == 0)
-        rv = open_socket(&w->writer);
-    return rv == 0 ? request(w->reader, w->family, IPCTNL_MSG_CT_GET, NLM_F_DUMP, (struct slice){NULL, 0}) : rv;
+    return open_socket(&w->reader) && open_socket(&w->writer) && request(w->reader, w->family, IPCTNL_MSG_CT_GET, NLM_F_DUMP, NULL);
 }
 
 void conntrack_work_add(struct conntrack_work *w, struct conntrack_changes *c)
@@ -271,27 +207,19 @@ void conntrack_work_add(struct conntrack_work *w, struct conntrack_changes *c)
 
 int conntrack_work_step(struct conntrack_work *w, size_t *ret_forgotten)
 {
-    struct reading r = {.changes = &w->changes};
+    struct reading r = {.work = w};
     *ret_forgotten = 0;
     if (w->changes.flows.size == 0)
         return 0;
-    int rv = w->reading ? 0 : begin_reading(w);
-    if (rv == 0)
-        rv = answer(w->reader, &r);
-    int forgotten = rv < 0 ? rv : forget(w->writer, w->family, buf_slice(&r.names));
-    buf_release(&r.names);
-    if (rv > 0 && forgotten == 0) {
-        *ret_forgotten = r.found;
+    const int rv = w->reader != NULL || begin_reading(w) ? answer(w->reader, forget_if_stale, &r) : -EIO;
+    const bool failed = rv < 0 || r.failed;
+    if (failed || rv == 0)
+        end_reading(w);
+    *ret_forgotten = failed ? 0 : r.found;
+    if (!failed && (rv > 0 || w->again))
         return 1;
-    }
-    end_reading(w);
-    if (forgotten == 0) {
-        *ret_forgotten = r.found;
-        if (w->again)
-            return 1;
-    }
     conntrack_release(&w->changes);
-    return forgotten == 0 ? 0 : ERR_IO;
+    return failed ? ERR_IO : 0;
 }
 
 void conntrack_work_release(struct conntrack_work *w)

@@ -43,8 +43,7 @@ bool conntrack_is_stale(const struct conntrack_changes *c, const struct conntrac
 struct conntrack_work {
     struct conntrack_changes changes;
     enum ip_family family;
-    int reader, writer; /* sockets, while `reading` */
-    bool reading;
+    struct mnl_socket *reader, *writer; /* while the table is being read */
     bool again; /* there were changes since the reading began */
 };
 

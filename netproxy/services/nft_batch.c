@@ -1,104 +1,70 @@
-/* Encodes nf_tables changes as netlink messages; see nft_batch.h. */
+/* Builds nf_tables changes with libnftnl and sends them with libmnl; see nft_batch.h. */
 #include "common/base.h"
 
 #include "netproxy/services/nft_batch.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <libmnl/libmnl.h>
+#include <libnftnl/expr.h>
+#include <libnftnl/rule.h>
+#include <libnftnl/set.h>
+#include <libnftnl/udata.h>
 #include <linux/netfilter.h>
 #include <linux/netfilter/nf_conntrack_tuple_common.h>
 #include <linux/netfilter/nf_tables.h>
-#include <linux/netfilter/nfnetlink.h>
-#include <linux/netlink.h>
 #include <netinet/in.h>
 #include <stdlib.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #define LIST_BYTES_MAX 32768 /* of elements per message; an attribute holds twice as much */
+#define PART_BYTES_MAX 4096  /* of a set, a chain, a rule or one element */
 #define RESPONSE_BYTES 8192
 #define COMMENT_BYTES_MAX 120
 
-/* nft(8)'s numbers for key types. The kernel ignores them. */
-enum { SHOWN_ADDRESS = 7, SHOWN_ADDRESS6 = 8, SHOWN_SERVICE = 13, SHOWN_BITS = 6 };
-/* nft(8)'s user data of a set: the byte order of numeric keys, and a comment. */
-enum { NOTE_BYTE_ORDER = 0, NOTE_COMMENT = 7, BYTE_ORDER_BIG = 2 };
+/* nft(8) lists keys by these type numbers and this byte order. The kernel ignores them, and no library exports them. */
+enum { SHOWN_ADDRESS = 7, SHOWN_ADDRESS6 = 8, SHOWN_SERVICE = 13, SHOWN_BITS = 6, SHOWN_BIG_ENDIAN = 2 };
 
-/* --- attributes --- */
-
-static void put_padding(struct buf *out)
+static void *allocated(void *object)
 {
-    while (out->size % NLA_ALIGNTO != 0)
-        buf_append_char(out, '\0');
-}
-
-static size_t put_head(struct buf *out, unsigned type)
-{
-    size_t at = out->size;
-    buf_append(out, &(struct nlattr){.nla_type = (uint16_t)type}, sizeof(struct nlattr));
-    return at;
-}
-
-static void end_attribute(struct buf *out, size_t at)
-{
-    uint16_t size = (uint16_t)(out->size - at);
-    ASSERT(out->size - at <= UINT16_MAX);
-    memcpy(out->data + at + offsetof(struct nlattr, nla_len), &size, sizeof size);
-    put_padding(out);
-}
-
-static size_t open_nest(struct buf *out, unsigned type) { return put_head(out, type | NLA_F_NESTED); }
-
-static void put(struct buf *out, unsigned type, struct slice value)
-{
-    size_t at = put_head(out, type);
-    buf_append_slice(out, value);
-    end_attribute(out, at);
-}
-
-static void put_text(struct buf *out, unsigned type, const char *text)
-{
-    put(out, type, slice_of(text, strlen(text) + 1));
-}
-
-static void put_number(struct buf *out, unsigned type, uint32_t value)
-{
-    uint32_t wire = htonl(value);
-    put(out, type, slice_of(&wire, sizeof wire));
+    if (object == NULL)
+        PANIC("out of memory");
+    return object;
 }
 
 /* --- messages --- */
 
-static void begin_message(struct buf *out, unsigned type, unsigned flags)
+/* The last message, with space for one more part. Call finish after adding it. */
+static struct nlmsghdr *last_message(struct nft_batch *b)
 {
-    buf_append(out, &(struct nlmsghdr){.nlmsg_type = (uint16_t)type, .nlmsg_flags = (uint16_t)(NLM_F_REQUEST | flags)},
-               sizeof(struct nlmsghdr));
-}
-
-static void put_family(struct buf *out, uint8_t family, uint16_t subsystem)
-{
-    buf_append(out, &(struct nfgenmsg){family, NFNETLINK_V0, htons(subsystem)}, sizeof(struct nfgenmsg));
-}
-
-static void end_message(struct buf *out, size_t at)
-{
-    uint32_t size = (uint32_t)(out->size - at);
-    memcpy(out->data + at + offsetof(struct nlmsghdr, nlmsg_len), &size, sizeof size);
+    buf_reserve(&b->messages, PART_BYTES_MAX);
+    return (struct nlmsghdr *)(void *)(b->messages.data + b->message);
 }
 
 /* Every message has the table as its first attribute, with the same attribute number. */
-static struct buf *message(struct nft_batch *b, unsigned type, unsigned flags)
+static struct nlmsghdr *message(struct nft_batch *b, uint16_t type, uint16_t flags)
 {
     b->message = b->messages.size;
     b->type = type;
     b->list = 0;
-    begin_message(&b->messages, NFNL_SUBSYS_NFTABLES << 8 | type, flags);
-    put_family(&b->messages, b->family == IP_V6 ? NFPROTO_IPV6 : NFPROTO_IPV4, 0);
-    put_text(&b->messages, NFTA_TABLE_NAME, b->table);
-    return &b->messages;
+    struct nlmsghdr *m = nftnl_nlmsg_build_hdr((char *)last_message(b), type,
+                                               b->family == IP_V6 ? NFPROTO_IPV6 : NFPROTO_IPV4, flags, 0);
+    mnl_attr_put_strz(m, NFTA_TABLE_NAME, b->table);
+    return m;
 }
 
-static void finish(struct nft_batch *b) { end_message(&b->messages, b->message); }
+static void finish(struct nft_batch *b, const struct nlmsghdr *m)
+{
+    ASSERT(b->message + m->nlmsg_len <= b->messages.size + PART_BYTES_MAX);
+    b->messages.size = b->message + m->nlmsg_len;
+}
+
+static void named_message(struct nft_batch *b, uint16_t type, uint16_t flags, uint16_t attribute, const char *name)
+{
+    struct nlmsghdr *m = message(b, type, flags);
+    mnl_attr_put_strz(m, attribute, name);
+    finish(b, m);
+}
 
 void nft_batch_whole(struct nft_batch *b)
 {
@@ -110,11 +76,17 @@ size_t nft_batch_waiting(const struct nft_batch *b) { return b->messages.size - 
 
 /* --- sets and their elements --- */
 
-static void put_note(struct buf *out, uint8_t type, struct slice value)
+static void set_notes(struct nftnl_set *set, const char *comment)
 {
-    buf_append_char(out, (char)type);
-    buf_append_char(out, (char)value.size);
-    buf_append_slice(out, value);
+    struct nftnl_udata_buf *notes = allocated(nftnl_udata_buf_alloc(NFT_USERDATA_MAXLEN));
+    char text[COMMENT_BYTES_MAX + 1] = {0};
+    nftnl_udata_put_u32(notes, NFTNL_UDATA_SET_KEYBYTEORDER, SHOWN_BIG_ENDIAN);
+    if (comment != NULL) {
+        memcpy(text, comment, MIN(strlen(comment), sizeof text - 1));
+        nftnl_udata_put_strz(notes, NFTNL_UDATA_SET_COMMENT, text);
+    }
+    nftnl_set_set_data(set, NFTNL_SET_USERDATA, nftnl_udata_buf_data(notes), nftnl_udata_buf_len(notes));
+    nftnl_udata_buf_free(notes);
 }
 
 void nft_add_set(struct nft_batch *b, const char *name, enum nft_key key, bool verdicts, const char *comment)
@@ -127,33 +99,22 @@ void nft_add_set(struct nft_batch *b, const char *name, enum nft_key key, bool v
         [NFT_KEY_ADDRESS_PORT] = {shown << SHOWN_BITS | SHOWN_SERVICE, bytes + 4},
         [NFT_KEY_ADDRESSES] = {shown << SHOWN_BITS | shown, 2 * bytes},
     };
-    static const uint32_t order = BYTE_ORDER_BIG;
-    struct buf *out = message(b, NFT_MSG_NEWSET, NLM_F_CREATE);
-    put_text(out, NFTA_SET_NAME, name);
-    put_number(out, NFTA_SET_FLAGS, verdicts ? NFT_SET_MAP : 0);
-    put_number(out, NFTA_SET_KEY_TYPE, keys[key].shown);
-    put_number(out, NFTA_SET_KEY_LEN, keys[key].bytes);
-    if (verdicts) {
-        put_number(out, NFTA_SET_DATA_TYPE, NFT_DATA_VERDICT);
-        put_number(out, NFTA_SET_DATA_LEN, 0);
-    }
-    put_number(out, NFTA_SET_ID, ++b->sets);
-    size_t notes = put_head(out, NFTA_SET_USERDATA);
-    put_note(out, NOTE_BYTE_ORDER, slice_of(&order, sizeof order));
-    if (comment != NULL) {
-        char text[COMMENT_BYTES_MAX + 1] = {0};
-        memcpy(text, comment, MIN(strlen(comment), sizeof text - 1));
-        put_note(out, NOTE_COMMENT, slice_of(text, strlen(text) + 1));
-    }
-    end_attribute(out, notes);
-    finish(b);
+    struct nftnl_set *set = allocated(nftnl_set_alloc());
+    nftnl_set_set_str(set, NFTNL_SET_NAME, name);
+    nftnl_set_set_u32(set, NFTNL_SET_FLAGS, verdicts ? NFT_SET_MAP : 0);
+    nftnl_set_set_u32(set, NFTNL_SET_KEY_TYPE, keys[key].shown);
+    nftnl_set_set_u32(set, NFTNL_SET_KEY_LEN, keys[key].bytes);
+    if (verdicts)
+        nftnl_set_set_u32(set, NFTNL_SET_DATA_TYPE, NFT_DATA_VERDICT);
+    nftnl_set_set_u32(set, NFTNL_SET_ID, ++b->sets);
+    set_notes(set, comment);
+    struct nlmsghdr *m = message(b, NFT_MSG_NEWSET, NLM_F_CREATE);
+    nftnl_set_nlmsg_build_payload(m, set);
+    finish(b, m);
+    nftnl_set_free(set);
 }
 
-void nft_delete_set(struct nft_batch *b, const char *name)
-{
-    put_text(message(b, NFT_MSG_DELSET, 0), NFTA_SET_NAME, name);
-    finish(b);
-}
+void nft_delete_set(struct nft_batch *b, const char *name) { named_message(b, NFT_MSG_DELSET, 0, NFTA_SET_NAME, name); }
 
 void nft_write_key(struct slice text, bool last, struct buf *out)
 {
@@ -185,49 +146,44 @@ void nft_write_key(struct slice text, bool last, struct buf *out)
     }
 }
 
-static void put_verdict(struct buf *out, unsigned type, int code, struct slice chain)
+static struct nftnl_set_elem *element_new(struct slice key, struct slice last, struct nft_value value)
 {
-    size_t verdict = open_nest(out, type);
-    put_number(out, NFTA_VERDICT_CODE, (uint32_t)code);
-    if (chain.size > 0)
-        put(out, NFTA_VERDICT_CHAIN, chain);
-    end_attribute(out, verdict);
+    struct nftnl_set_elem *e = allocated(nftnl_set_elem_alloc());
+    ASSERT(MAX(key.size, last.size) <= NFT_KEY_BYTES_MAX);
+    nftnl_set_elem_set(e, NFTNL_SET_ELEM_KEY, key.data, (uint32_t)key.size);
+    if (last.size > 0)
+        nftnl_set_elem_set(e, NFTNL_SET_ELEM_KEY_END, last.data, (uint32_t)last.size);
+    if (value.is == NFT_VALUE_DATA) {
+        ASSERT(value.of.size <= NFT_KEY_BYTES_MAX);
+        nftnl_set_elem_set(e, NFTNL_SET_ELEM_DATA, value.of.data, (uint32_t)value.of.size);
+    } else if (value.is != NFT_VALUE_NONE) {
+        nftnl_set_elem_set_u32(e, NFTNL_SET_ELEM_VERDICT, (uint32_t)(value.is == NFT_VALUE_JUMP ? NFT_JUMP : NFT_GOTO));
+        nftnl_set_elem_set_str(e, NFTNL_SET_ELEM_CHAIN, value.of.data);
+    }
+    return e;
 }
 
 /* Consecutive elements of one set share a message, so the kernel looks the set up once. */
-static void element(struct nft_batch *b, unsigned type, const char *set, struct slice key, struct slice last,
+static void element(struct nft_batch *b, uint16_t type, const char *set, struct slice key, struct slice last,
                     struct nft_value value)
 {
     struct buf *out = &b->messages;
     size_t ends = b->ends.size / sizeof(size_t);
     if (b->list == 0 || b->type != type || strcmp(b->set, set) != 0 || out->size - b->list > LIST_BYTES_MAX) {
-        (void)message(b, type, type == NFT_MSG_NEWSETELEM ? NLM_F_CREATE : 0);
-        put_text(out, NFTA_SET_ELEM_LIST_SET, set);
-        b->list = open_nest(out, NFTA_SET_ELEM_LIST_ELEMENTS);
+        named_message(b, type, type == NFT_MSG_NEWSETELEM ? NLM_F_CREATE : 0, NFTA_SET_ELEM_LIST_SET, set);
+        b->list = out->size;
+        (void)mnl_attr_nest_start(last_message(b), NFTA_SET_ELEM_LIST_ELEMENTS); /* it is at b->list */
         ASSERT(strlen(set) < sizeof b->set);
         memcpy(b->set, set, strlen(set) + 1);
     } else if (ends > b->ends_sent && ((size_t *)(void *)b->ends.data)[ends - 1] == out->size) {
         b->ends.size -= sizeof(size_t); /* the message continues */
     }
-    size_t one = open_nest(out, NFTA_LIST_ELEM), data = open_nest(out, NFTA_SET_ELEM_KEY);
-    put(out, NFTA_DATA_VALUE, key);
-    end_attribute(out, data);
-    if (last.size > 0) {
-        data = open_nest(out, NFTA_SET_ELEM_KEY_END);
-        put(out, NFTA_DATA_VALUE, last);
-        end_attribute(out, data);
-    }
-    if (value.is != NFT_VALUE_NONE) {
-        data = open_nest(out, NFTA_SET_ELEM_DATA);
-        if (value.is == NFT_VALUE_DATA)
-            put(out, NFTA_DATA_VALUE, value.of);
-        else
-            put_verdict(out, NFTA_DATA_VERDICT, value.is == NFT_VALUE_JUMP ? NFT_JUMP : NFT_GOTO, value.of);
-        end_attribute(out, data);
-    }
-    end_attribute(out, one);
-    end_attribute(out, b->list);
-    finish(b);
+    struct nftnl_set_elem *e = element_new(key, last, value);
+    struct nlmsghdr *m = last_message(b);
+    nftnl_set_elem_nlmsg_build(m, e, NFTA_LIST_ELEM);
+    mnl_attr_nest_end(m, (struct nlattr *)(void *)(out->data + b->list));
+    finish(b, m);
+    nftnl_set_elem_free(e);
 }
 
 void nft_add_element(struct nft_batch *b, const char *set, struct slice key, struct slice last, struct nft_value value)
@@ -244,213 +200,178 @@ void nft_delete_element(struct nft_batch *b, const char *set, struct slice key, 
 
 void nft_add_chain(struct nft_batch *b, const char *name)
 {
-    put_text(message(b, NFT_MSG_NEWCHAIN, NLM_F_CREATE), NFTA_CHAIN_NAME, name);
-    finish(b);
+    named_message(b, NFT_MSG_NEWCHAIN, NLM_F_CREATE, NFTA_CHAIN_NAME, name);
 }
 
 void nft_delete_chain(struct nft_batch *b, const char *name)
 {
-    put_text(message(b, NFT_MSG_DELCHAIN, 0), NFTA_CHAIN_NAME, name);
-    finish(b);
+    named_message(b, NFT_MSG_DELCHAIN, 0, NFTA_CHAIN_NAME, name);
 }
 
-/* Opens the rule's list of expressions. A verdict closes it. */
 void nft_rule(struct nft_batch *b, const char *chain)
 {
-    struct buf *out = message(b, NFT_MSG_NEWRULE, NLM_F_CREATE | NLM_F_APPEND);
-    put_text(out, NFTA_RULE_CHAIN, chain);
-    b->list = open_nest(out, NFTA_RULE_EXPRESSIONS);
+    ASSERT(b->rule == NULL);
+    b->rule = allocated(nftnl_rule_alloc());
+    nftnl_rule_set_str(b->rule, NFTNL_RULE_CHAIN, chain);
 }
 
-struct expression {
-    size_t whole, data;
-};
-
-static struct expression begin_expression(struct buf *out, const char *name)
+/* Appends an expression to the rule, which owns it. */
+static struct nftnl_expr *expression(struct nft_batch *b, const char *name)
 {
-    struct expression e = {.whole = open_nest(out, NFTA_LIST_ELEM)};
-    put_text(out, NFTA_EXPR_NAME, name);
-    e.data = open_nest(out, NFTA_EXPR_DATA);
+    struct nftnl_expr *e = allocated(nftnl_expr_alloc(name));
+    nftnl_rule_add_expr(b->rule, e);
     return e;
 }
 
-static void end_expression(struct buf *out, struct expression e)
+static void load_connection(struct nft_batch *b, unsigned what, int direction)
 {
-    end_attribute(out, e.data);
-    end_attribute(out, e.whole);
-}
-
-static void load_connection(struct buf *out, unsigned what, int direction)
-{
-    struct expression e = begin_expression(out, "ct");
-    uint8_t byte = (uint8_t)direction;
-    put_number(out, NFTA_CT_DREG, NFT_REG_1);
-    put_number(out, NFTA_CT_KEY, what);
+    struct nftnl_expr *e = expression(b, "ct");
+    nftnl_expr_set_u32(e, NFTNL_EXPR_CT_DREG, NFT_REG_1);
+    nftnl_expr_set_u32(e, NFTNL_EXPR_CT_KEY, what);
     if (direction >= 0)
-        put(out, NFTA_CT_DIRECTION, slice_of(&byte, sizeof byte));
-    end_expression(out, e);
+        nftnl_expr_set_u8(e, NFTNL_EXPR_CT_DIR, (uint8_t)direction);
 }
 
-static void load_packet(struct buf *out, unsigned where, unsigned offset, unsigned bytes, unsigned to)
+static void load_packet(struct nft_batch *b, unsigned where, unsigned offset, unsigned bytes, unsigned to)
 {
-    struct expression e = begin_expression(out, "payload");
-    put_number(out, NFTA_PAYLOAD_DREG, to);
-    put_number(out, NFTA_PAYLOAD_BASE, where);
-    put_number(out, NFTA_PAYLOAD_OFFSET, offset);
-    put_number(out, NFTA_PAYLOAD_LEN, bytes);
-    end_expression(out, e);
+    struct nftnl_expr *e = expression(b, "payload");
+    nftnl_expr_set_u32(e, NFTNL_EXPR_PAYLOAD_DREG, to);
+    nftnl_expr_set_u32(e, NFTNL_EXPR_PAYLOAD_BASE, where);
+    nftnl_expr_set_u32(e, NFTNL_EXPR_PAYLOAD_OFFSET, offset);
+    nftnl_expr_set_u32(e, NFTNL_EXPR_PAYLOAD_LEN, bytes);
 }
 
-static void compare(struct buf *out, unsigned how, struct slice value)
+static void compare(struct nft_batch *b, unsigned how, struct slice value)
 {
-    struct expression e = begin_expression(out, "cmp");
-    put_number(out, NFTA_CMP_SREG, NFT_REG_1);
-    put_number(out, NFTA_CMP_OP, how);
-    size_t data = open_nest(out, NFTA_CMP_DATA);
-    put(out, NFTA_DATA_VALUE, value);
-    end_attribute(out, data);
-    end_expression(out, e);
+    struct nftnl_expr *e = expression(b, "cmp");
+    nftnl_expr_set_u32(e, NFTNL_EXPR_CMP_SREG, NFT_REG_1);
+    nftnl_expr_set_u32(e, NFTNL_EXPR_CMP_OP, how);
+    nftnl_expr_set(e, NFTNL_EXPR_CMP_DATA, value.data, (uint32_t)value.size);
 }
 
-static void look_up(struct buf *out, const char *set, bool verdict)
+static void look_up(struct nft_batch *b, const char *set, bool verdict)
 {
-    struct expression e = begin_expression(out, "lookup");
-    put_text(out, NFTA_LOOKUP_SET, set);
-    put_number(out, NFTA_LOOKUP_SREG, NFT_REG_1);
+    struct nftnl_expr *e = expression(b, "lookup");
+    nftnl_expr_set_str(e, NFTNL_EXPR_LOOKUP_SET, set);
+    nftnl_expr_set_u32(e, NFTNL_EXPR_LOOKUP_SREG, NFT_REG_1);
     if (verdict)
-        put_number(out, NFTA_LOOKUP_DREG, NFT_REG_VERDICT);
-    end_expression(out, e);
+        nftnl_expr_set_u32(e, NFTNL_EXPR_LOOKUP_DREG, NFT_REG_VERDICT);
 }
 
 /* Loads the real address: the source of replies for the server, and the original source for the client. */
 static void load_address(struct nft_batch *b, enum nft_side side)
 {
-    load_connection(&b->messages, b->family == IP_V6 ? NFT_CT_SRC_IP6 : NFT_CT_SRC_IP,
+    load_connection(b, b->family == IP_V6 ? NFT_CT_SRC_IP6 : NFT_CT_SRC_IP,
                     side == NFT_CLIENT ? IP_CT_DIR_ORIGINAL : IP_CT_DIR_REPLY);
 }
 
-static void compare_range(struct buf *out, struct slice first, struct slice last)
+static void compare_range(struct nft_batch *b, struct slice first, struct slice last)
 {
     if (slice_equal(first, last)) {
-        compare(out, NFT_CMP_EQ, first);
+        compare(b, NFT_CMP_EQ, first);
         return;
     }
-    compare(out, NFT_CMP_GTE, first);
-    compare(out, NFT_CMP_LTE, last);
+    compare(b, NFT_CMP_GTE, first);
+    compare(b, NFT_CMP_LTE, last);
 }
 
 void nft_if_address(struct nft_batch *b, enum nft_side side, const struct ip_range *addresses)
 {
     const struct ip *from = &addresses->first, *to = &addresses->last;
     load_address(b, side);
-    compare_range(&b->messages, slice_of(from->bytes, from->size), slice_of(to->bytes, to->size));
+    compare_range(b, slice_of(from->bytes, from->size), slice_of(to->bytes, to->size));
 }
 
 void nft_if_address_in(struct nft_batch *b, enum nft_side side, const char *set)
 {
     load_address(b, side);
-    look_up(&b->messages, set, false);
+    look_up(b, set, false);
 }
 
 void nft_if_protocol(struct nft_batch *b, uint8_t protocol)
 {
-    struct buf *out = &b->messages;
-    struct expression e = begin_expression(out, "meta");
-    put_number(out, NFTA_META_DREG, NFT_REG_1);
-    put_number(out, NFTA_META_KEY, NFT_META_L4PROTO);
-    end_expression(out, e);
-    compare(out, NFT_CMP_EQ, slice_of(&protocol, sizeof protocol));
+    struct nftnl_expr *e = expression(b, "meta");
+    nftnl_expr_set_u32(e, NFTNL_EXPR_META_DREG, NFT_REG_1);
+    nftnl_expr_set_u32(e, NFTNL_EXPR_META_KEY, NFT_META_L4PROTO);
+    compare(b, NFT_CMP_EQ, slice_of(&protocol, sizeof protocol));
 }
 
 void nft_if_port(struct nft_batch *b, uint16_t first, uint16_t last)
 {
     uint16_t from = htons(first), to = htons(last);
-    load_connection(&b->messages, NFT_CT_PROTO_SRC, IP_CT_DIR_REPLY);
-    compare_range(&b->messages, slice_of(&from, sizeof from), slice_of(&to, sizeof to));
+    load_connection(b, NFT_CT_PROTO_SRC, IP_CT_DIR_REPLY);
+    compare_range(b, slice_of(&from, sizeof from), slice_of(&to, sizeof to));
 }
 
 void nft_if_server_in(struct nft_batch *b, const char *set, bool replies)
 {
     uint8_t direction = replies ? IP_CT_DIR_REPLY : IP_CT_DIR_ORIGINAL;
-    load_connection(&b->messages, NFT_CT_DIRECTION, -1);
-    compare(&b->messages, NFT_CMP_EQ, slice_of(&direction, sizeof direction));
+    load_connection(b, NFT_CT_DIRECTION, -1);
+    compare(b, NFT_CMP_EQ, slice_of(&direction, sizeof direction));
     const unsigned bytes = ip_family_bits(b->family) / 8, source = b->family == IP_V6 ? 8 : 12;
-    load_packet(&b->messages, NFT_PAYLOAD_NETWORK_HEADER, replies ? source : source + bytes, bytes, NFT_REG_1);
-    load_packet(&b->messages, NFT_PAYLOAD_TRANSPORT_HEADER, replies ? 0 : 2, 2, NFT_REG32_00 + bytes / 4);
-    look_up(&b->messages, set, false);
+    load_packet(b, NFT_PAYLOAD_NETWORK_HEADER, replies ? source : source + bytes, bytes, NFT_REG_1);
+    load_packet(b, NFT_PAYLOAD_TRANSPORT_HEADER, replies ? 0 : 2, 2, NFT_REG32_00 + bytes / 4);
+    look_up(b, set, false);
 }
 
 static void end_rule(struct nft_batch *b)
 {
-    end_attribute(&b->messages, b->list);
-    b->list = 0;
-    finish(b);
+    struct nlmsghdr *m = message(b, NFT_MSG_NEWRULE, NLM_F_CREATE | NLM_F_APPEND);
+    nftnl_rule_nlmsg_build_payload(m, b->rule);
+    finish(b, m);
+    nftnl_rule_free(b->rule);
+    b->rule = NULL;
 }
 
-static void then(struct nft_batch *b, int code, struct slice chain)
+static void then(struct nft_batch *b, int code, const char *chain)
 {
-    struct buf *out = &b->messages;
-    struct expression e = begin_expression(out, "immediate");
-    put_number(out, NFTA_IMMEDIATE_DREG, NFT_REG_VERDICT);
-    size_t data = open_nest(out, NFTA_IMMEDIATE_DATA);
-    put_verdict(out, NFTA_DATA_VERDICT, code, chain);
-    end_attribute(out, data);
-    end_expression(out, e);
+    struct nftnl_expr *e = expression(b, "immediate");
+    nftnl_expr_set_u32(e, NFTNL_EXPR_IMM_DREG, NFT_REG_VERDICT);
+    nftnl_expr_set_u32(e, NFTNL_EXPR_IMM_VERDICT, (uint32_t)code);
+    if (chain != NULL)
+        nftnl_expr_set_str(e, NFTNL_EXPR_IMM_CHAIN, chain);
     end_rule(b);
 }
 
-void nft_then_accept(struct nft_batch *b) { then(b, NF_ACCEPT, (struct slice){NULL, 0}); }
-void nft_then_jump(struct nft_batch *b, const char *chain) { then(b, NFT_JUMP, slice_of(chain, strlen(chain) + 1)); }
+void nft_then_accept(struct nft_batch *b) { then(b, NF_ACCEPT, NULL); }
+void nft_then_jump(struct nft_batch *b, const char *chain) { then(b, NFT_JUMP, chain); }
 
 void nft_then_look_up(struct nft_batch *b, enum nft_side side, const char *map)
 {
     load_address(b, side);
-    look_up(&b->messages, map, true);
+    look_up(b, map, true);
     end_rule(b);
 }
 
 /* --- sending --- */
 
-static void put_fence(struct buf *out, unsigned type)
-{
-    size_t at = out->size;
-    begin_message(out, type, 0);
-    put_family(out, AF_UNSPEC, NFNL_SUBSYS_NFTABLES);
-    end_message(out, at);
-}
-
 /* The kernel has processed the batch when the send returns, and it responds only to errors. */
-static int first_error(int fd)
+static int first_error(struct mnl_socket *socket)
 {
-    char response[RESPONSE_BYTES];
-    ssize_t n;
-    while ((n = recv(fd, response, sizeof response, MSG_DONTWAIT)) > 0) {
-        struct nlmsghdr head;
-        int code;
-        if ((size_t)n < NLMSG_HDRLEN + sizeof code)
-            return EBADMSG;
-        memcpy(&head, response, sizeof head);
-        memcpy(&code, response + NLMSG_HDRLEN, sizeof code);
-        if (head.nlmsg_type == NLMSG_ERROR && code != 0)
-            return -code;
-    }
-    return n < 0 && errno != EAGAIN ? errno : 0;
+    _Alignas(struct nlmsghdr) char response[RESPONSE_BYTES];
+    const ssize_t n = mnl_socket_recvfrom(socket, response, sizeof response);
+    if (n < 0)
+        return errno == EAGAIN ? 0 : errno;
+    return mnl_cb_run(response, (size_t)n, 0, 0, NULL, NULL) < 0 ? errno : 0;
 }
 
 static int transact(struct slice messages)
 {
     const int size = (int)MIN(messages.size + RESPONSE_BYTES, (size_t)INT32_MAX / 2);
+    _Alignas(struct nlmsghdr) char fence[PART_BYTES_MAX];
     struct buf out = {0};
-    int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_NETFILTER);
-    if (fd < 0)
+    struct mnl_socket *socket = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    if (socket == NULL)
         return errno;
-    put_fence(&out, NFNL_MSG_BATCH_BEGIN);
+    buf_append(&out, fence, nftnl_batch_begin(fence, 0)->nlmsg_len);
     buf_append_slice(&out, messages);
-    put_fence(&out, NFNL_MSG_BATCH_END);
-    (void)setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &size, sizeof size); /* otherwise a large batch is rejected */
-    int rv = send(fd, out.data, out.size, 0) < 0 ? errno : first_error(fd);
+    buf_append(&out, fence, nftnl_batch_end(fence, 0)->nlmsg_len);
+    /* Without these, a large batch is rejected, and an error that quotes a large message is truncated. */
+    (void)setsockopt(mnl_socket_get_fd(socket), SOL_SOCKET, SO_SNDBUFFORCE, &size, sizeof size);
+    (void)mnl_socket_setsockopt(socket, NETLINK_CAP_ACK, &(int){1}, sizeof(int));
+    const int rv = mnl_socket_sendto(socket, out.data, out.size) < 0 ? errno : first_error(socket);
     buf_release(&out);
-    (void)close(fd);
+    (void)mnl_socket_close(socket);
     return rv;
 }
 

@@ -24,7 +24,8 @@ struct nft_batch {
     size_t list;    /* of the last message's elements, which more of that set may join */
     char set[NFT_NAME_BYTES];
     unsigned type;
-    uint32_t sets; /* created so far; the kernel needs an ID for each */
+    struct nftnl_rule *rule; /* from nft_rule until its verdict */
+    uint32_t sets;           /* created so far; the kernel needs an ID for each */
 };
 
 void nft_batch_whole(struct nft_batch *b);
