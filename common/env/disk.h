@@ -14,7 +14,7 @@ enum disk_job_kind {
     DISK_RENAME,   /* `name` to `to`; the folder is synced */
     DISK_REMOVE,   /* `name`; the folder is synced */
     DISK_TRUNCATE, /* `name` to `size`, synced */
-    DISK_WORK,     /* only `prepare`: work that is too long for the loop, in the order of its thread; no file */
+    DISK_WORK,     /* only `prepare`: work that is too long for the loop; no file. Without `bulk`, a third thread runs it at full priority */
 };
 
 struct disk_job {

@@ -1,4 +1,4 @@
-/* The real disk seam: one folder, locked, and two threads (lanes) that carry jobs out in order. Completions come back to the
+/* The real disk seam: one folder, locked, and three threads (lanes) that carry jobs out in order. Completions come back to the
  * loop through an async handle. The threads are not uv's shared pool: nothing else can hold up the log.
  *
  * Whole blocks are written with O_DIRECT where the file system can, those of the log with O_DSYNC as well: one system call instead of
@@ -53,7 +53,7 @@ struct lane {
     char *bounce;                       /* of its thread: aligned memory */
 };
 
-enum { LANE_LOG, LANE_BULK, LANES };
+enum { LANE_LOG, LANE_BULK, LANE_WORK, LANES };
 
 struct uv_disk {
     uv_loop_t *loop;
@@ -301,7 +301,7 @@ static void woken(uv_async_t *async) { complete(async->data); }
 static void submit(void *impl, struct disk_job *job)
 {
     struct uv_disk *d = impl;
-    struct lane *l = &d->lanes[job->bulk ? LANE_BULK : LANE_LOG];
+    struct lane *l = &d->lanes[job->bulk ? LANE_BULK : job->kind == DISK_WORK ? LANE_WORK : LANE_LOG];
     if (d->jobs++ == 0)
         uv_ref((uv_handle_t *)&d->async);
     list_init(&job->link);

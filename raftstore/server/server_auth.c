@@ -8,7 +8,7 @@
  * That is wall-clock time, because cluster time stands still while all members are down. A member remembers the
  * tokens in use, and each use extends a token's life on that member.
  *
- *   authenticate ──read index──▶ waiting ──▶ hashing, on the disk's bulk thread ──▶ token   (serve_authenticate)
+ *   authenticate ──read index──▶ waiting ──▶ hashing, on the disk's work thread ──▶ token   (serve_authenticate)
  *   a new password ────────────▶ waiting ──▶ hashing ──▶ hash                               (serve_hash_password) */
 #include "common/base.h"
 
@@ -299,7 +299,8 @@ static void worked(struct disk_job *job, int status, const struct err *why)
     server_finish_close(s);
 }
 
-/* One at a time, so that a snapshot's pieces also get time on the same thread. */
+/* One at a time, so that a password whose caller has gone is not hashed. This is no bulk job: on a busy machine, the
+ * bulk thread's low priority makes a login take longer than the two seconds that etcdctl waits. */
 static void next_password(struct server *s)
 {
     struct password *p;
@@ -309,7 +310,7 @@ static void next_password(struct server *s)
             continue;
         }
         s->hashing = true;
-        p->job = (struct disk_job){.kind = DISK_WORK, .name = "", .bulk = true, .prepare = work, .done = worked};
+        p->job = (struct disk_job){.kind = DISK_WORK, .name = "", .prepare = work, .done = worked};
         disk_submit(&s->env->disk, &p->job);
     }
 }

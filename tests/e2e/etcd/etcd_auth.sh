@@ -126,7 +126,7 @@ expect "nor keys of another one's lease, which etcd 3.4 still tells" 'permission
 expect "not dora, in a nested one" 'permission denied.* 403$' "$txn"
 
 step "a watch ends with the right to it"
-coproc WATCH { exec etcdctl --endpoints http://127.0.0.1:21311 --user dora:other watch --prefix d/ 2>&1; }
+coproc WATCH { exec etcdctl --dial-timeout 20s --endpoints http://127.0.0.1:21311 --user dora:other watch --prefix d/ 2>&1; }
 exec 7<&"${WATCH[0]}" # which goes with the process
 watching() { curl -s http://127.0.0.1:21321/metrics | grep -q '^raftstore_watches 1$'; }
 until_true 20 "a watch" watching
@@ -139,8 +139,8 @@ expect "its end" 'canceled' "$line"
 
 step "a client whose token is void logs in again"
 cat >"$work/anew" <<SCRIPT
-etcdctl --command-timeout 30s --endpoints http://127.0.0.1:21311 --user root:root auth disable &&
-    etcdctl --command-timeout 30s --endpoints http://127.0.0.1:21311 auth enable
+etcdctl --dial-timeout 20s --command-timeout 30s --endpoints http://127.0.0.1:21311 --user root:root auth disable &&
+    etcdctl --dial-timeout 20s --command-timeout 30s --endpoints http://127.0.0.1:21311 auth enable
 SCRIPT
 expect "a lock over it" 'Authentication Enabled' "$(ours --user root:root lock l bash "$work/anew")"
 [ -z "$(ours --user root:root get l/ --prefix)" ] || fail "the lock is not released"

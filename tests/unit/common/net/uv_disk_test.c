@@ -9,6 +9,7 @@
 #include "raftstore/state/apply.h"
 
 #include <semaphore.h>
+#include <sys/resource.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -249,6 +250,38 @@ static void the_log_does_not_wait_for_bulk(void **state)
     sem_destroy(&f->told);
 }
 
+static void tell_twice(struct disk_job *job, int status, const struct err *why)
+{
+    assert_int_equal(status, 0);
+    tell(job, status, why);
+    (void)sem_post(&container_of(job, struct job, job)->f->told);
+}
+
+static int prepare_at_full_priority(struct disk_job *job)
+{
+    if (getpriority(PRIO_PROCESS, 0) != getpriority(PRIO_PROCESS, (id_t)getpid()))
+        return err_set(&job->err, ERR_INTERNAL, "this thread has a lower priority than the loop");
+    return 0;
+}
+
+/* A client waits for such work: the hash of its password. */
+static void work_waits_for_neither_log_nor_bulk(void **state)
+{
+    struct fixture *f = *state;
+    struct job a = {0}, b = {0}, c = {0}, d = {0};
+    submit(f, &a, 'a', (struct disk_job){.kind = DISK_CREATE, .name = "log", .size = 8192});
+    run_all(f);
+    assert_ok(sem_init(&f->told, 0, 0));
+    submit(f, &b, 'b', (struct disk_job){.kind = DISK_WRITE, .name = "log", .prepare = prepare_until_told});
+    submit(f, &c, 'c', (struct disk_job){.kind = DISK_WORK, .name = "", .bulk = true, .prepare = prepare_until_told});
+    d = (struct job){.f = f, .letter = 'd', .job = {.kind = DISK_WORK, .name = "", .prepare = prepare_at_full_priority, .done = tell_twice}};
+    f->left++;
+    disk_submit(&f->env->disk, &d.job);
+    run_all(f);
+    assert_int_equal(f->order[1], 'd');
+    sem_destroy(&f->told);
+}
+
 /* Applies puts while the bulk thread reads the pin; the file must restore to the state at the pin. The thread sanitizer
  * watches in the long checks. */
 struct taking {
@@ -377,6 +410,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(long_turns_are_counted, setup, teardown),
         cmocka_unit_test_setup_teardown(prepares_on_its_thread, setup, teardown),
         cmocka_unit_test_setup_teardown(the_log_does_not_wait_for_bulk, setup, teardown),
+        cmocka_unit_test_setup_teardown(work_waits_for_neither_log_nor_bulk, setup, teardown),
         cmocka_unit_test_setup_teardown(a_snapshot_is_taken_while_the_store_changes, setup, teardown),
     };
     return RUN_TESTS(tests);
