@@ -76,7 +76,7 @@ for i in $(seq 600); do echo "put big/$i $big"; done | rs shell | grep -c OK | g
     n=0
     while [ ! -e "$dir/enough" ]; do
         n=$((n + 1))
-        if rs put "k/$n" "$n" >/dev/null 2>>"$dir/failures"; then echo "k/$n" >>"$dir/acknowledged"; else echo "k/$n" >>"$dir/failed"; fi
+        if rs --command-timeout 25s put "k/$n" "$n" >/dev/null 2>>"$dir/failures"; then echo "k/$n" >>"$dir/acknowledged"; else echo "k/$n" >>"$dir/failed"; fi
     done
 ) & writer=$!
 pids[writer]=$writer
