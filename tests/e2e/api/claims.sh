@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# check-all: api
 # What Services hold, on three masters without nodes: addresses and node ports are keys of the store beside their Services. Keys
 # that a hand took away come back, keys of nobody go, what two Services claim is told by events; nothing is given twice, however
 # many ask at once; what changes of a Service changes of its keys. And the Service `kubernetes` with who is alive behind it.

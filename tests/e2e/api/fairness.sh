@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# check-all: api
 # Hundreds of clients of an ordinary user list thousands of pods again and again, while nodes renew their Leases: every renewal comes through in
 # time, no node goes NotReady, and who asked too much was told so. FAIRNESS=false shows what priority and fairness are for: the story then fails.
 . tests/e2e/lib/lib.sh

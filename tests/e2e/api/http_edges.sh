@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# check-all: api
 # The raw edges of HTTP, by curl, openssl and bare sockets: broken bodies and paths, bodies and heads that are too large, requests in
 # pieces or in a row, methods and versions nobody uses, clients that are slow, leave or never read, ten thousand idle watches. Each
 # answer with its Status; after each abuse a plain GET still works, and at the end no descriptor, request or memory is left. A second

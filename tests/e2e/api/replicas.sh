@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# check-all: faults
 # A client that asks another of three apiservers each time, over TLS, while they are killed and started again: what it wrote it
 # reads at once from every other one, however it asks (get; list with no revision, one not older than its write, and exactly at
 # it), and watches that go on at another apiserver with the last revision they saw are told everything once and in order. One

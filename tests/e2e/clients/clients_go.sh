@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# check-all: clients SECONDS_LONG=150
 # Kubernetes' own Go client, client-go 0.32, against three masters without nodes: the typed clientset in protobuf, what goes
 # beyond verbs, clients without types, server-side apply, leader election, and informers through compactions, killed apiservers
 # and a client that is cut off; lists paged and streamed. SECONDS_LONG: how long each informer runs. Needs root.

@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# check-all: clients SECONDS_LONG=600
 # Kubernetes' JavaScript client 1.4 against three masters without nodes: kinds, patches, errors, watches by lines, and an informer
 # through compactions: SECONDS_LONG=600 in tests/check-all. Needs root.
 . tests/clients/build.sh # before the home becomes another

@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# check-all: etcd
 # etcd's Auth for unmodified clients: each command of etcdctl about users and roles, and what users may do then, goes to a member and to a
 # real etcd beside it, and all must say the same: to Debian 12's 3.4 and, where tools/deps_etcd.sh has loaded it, to a 3.5. Then what only a
 # story can show: the same in JSON, tokens after a restart, a leader that is killed, a snapshot, a user by his certificate, rsctl and the view

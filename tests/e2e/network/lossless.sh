@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# check-all: faults
 # Nothing is lost when pods go away: a Service under steady load from a node and from a pod, over new connections and over one
 # that is kept, while its Deployment is changed, restarted, scaled and drained. Needs root.
 . tests/e2e/lib/lib.sh

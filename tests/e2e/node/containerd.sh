@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# check-all: node
 # Pods on a containerd that the machine has, told to the node agent by kubelet's flag: a Deployment with its settings, what kubectl does
 # with it, its end; then the agent is killed, and containerd. Other stories run whole on it with E2E_RUNTIME=containerd. Needs root.
 export E2E_RUNTIME=containerd

@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# check-all: operations
 # The authorities of an installed cluster are exchanged while it serves: three masters and two nodes under reads, writes, a watch, requests to
 # a node, and a pod that knows the old authority only. No request fails; the command is killed in the middle and run again; the last step
 # waits for a node that was away; then what the old authorities signed is refused. Needs root.

@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# check-all: operations
 # Three masters share a virtual address: it leads to the cluster while its holder dies, and while the holder's apiserver is not ready; two never
 # have it at a time. One that is no good is refused. A cluster that was made without gets one by its configuration. Needs root.
 . tests/e2e/lib/lib.sh

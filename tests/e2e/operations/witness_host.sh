@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# check-all: operations
 # Two installed masters and a small host that only votes: `keelson join --witness`. Either master may go. Where all have to wait for one,
 # the others name it. Needs root.
 . tests/e2e/lib/lib.sh

@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# check-all: faults
 # The fault scripts of jepsen/nemesis on three live masters with somebody writing all the time: each fault is started, its effect
 # seen, healed, and then all members are ready with equal hashes; scripts that are killed in the middle are healed too. At the end
 # every acknowledged write is there. A selection; FULL=1 runs every variant.

@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# check-all: node
 # examples/postgres.yaml as a user would apply it: three members with a claim each, whose data outlives a pod, a master and a node.
 { tools/images.sh build/images && tools/images_postgres.sh build/images; } >/dev/null || exit 1 # downloads, so before lib.sh
 . tests/e2e/lib/lib.sh
