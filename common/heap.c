@@ -51,10 +51,7 @@ static void sift_down(struct heap *heap, size_t index, struct heap_node *node)
 void heap_push(struct heap *heap, struct heap_node *node)
 {
     ASSERT(node->index == 0);
-    if (heap->size == heap->capacity) {
-        heap->capacity = MAX((size_t)16, heap->capacity * 2);
-        heap->nodes = mem_realloc(heap->nodes, heap->capacity * sizeof heap->nodes[0]);
-    }
+    ARRAY_GROW(heap->nodes, heap->size, heap->capacity, 16);
     sift_up(heap, heap->size++, node);
 }
 

@@ -49,4 +49,14 @@ struct slice arena_slice(struct arena *arena, struct slice s); /* a copy, termin
 char *arena_printf(struct arena *arena, const char *format, ...) PRINTF_ARGS(2, 3);
 void arena_clear(struct arena *arena); /* frees everything; ready for use again */
 
+/* Makes room for one more element in a heap array of `count` elements. A full array doubles, from `first` elements on.
+ * The arguments are evaluated more than once. */
+#define ARRAY_GROW(array, count, capacity, first)                         \
+    do {                                                                  \
+        if ((count) == (capacity)) {                                      \
+            (capacity) = (capacity) * 2 > (first) ? (capacity) * 2 : (first); \
+            (array) = mem_realloc(array, (capacity) * sizeof(array)[0]);  \
+        }                                                                 \
+    } while (0)
+
 #endif

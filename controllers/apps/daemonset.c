@@ -99,10 +99,7 @@ static void add_pod(void *arg, struct object *pod)
     struct daemons *s = arg;
     if (pod->deleting && pod->ended)
         return; /* the pod has terminated */
-    if (s->count == s->capacity) {
-        s->capacity = MAX((size_t)16, s->capacity * 2);
-        s->pods = mem_realloc(s->pods, s->capacity * sizeof *s->pods);
-    }
+    ARRAY_GROW(s->pods, s->count, s->capacity, 16);
     s->pods[s->count++] = (struct daemon_pod){pod, daemonset_node_of(s->plan->doc, pod)};
 }
 

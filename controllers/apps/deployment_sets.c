@@ -25,10 +25,7 @@ static void add_set(void *arg, struct object *o)
     if (o->deleting)
         return;
     struct json *tree = object_tree(o, r->plan->doc);
-    if (r->count == r->capacity) {
-        r->capacity = MAX((size_t)8, r->capacity * 2);
-        r->sets = mem_realloc(r->sets, r->capacity * sizeof r->sets[0]);
-    }
+    ARRAY_GROW(r->sets, r->count, r->capacity, 8);
     int64_t wanted = json_int_at(tree, "spec.replicas", 1);
     r->sets[r->count++] = (struct replica_set){
         .object = o,

@@ -22,10 +22,7 @@ static void collect(void *arg, struct object *o)
     struct collecting *c = arg;
     if (o->deleting)
         return;
-    if (c->count == c->capacity) {
-        c->capacity = MAX((size_t)16, c->capacity * 2);
-        c->list = mem_realloc(c->list, c->capacity * sizeof *c->list);
-    }
+    ARRAY_GROW(c->list, c->count, c->capacity, 16);
     struct json *tree = object_tree(o, c->plan->doc);
     c->list[c->count++] = (struct revision){o, tree, json_int_at(tree, "revision", 0)};
 }

@@ -68,10 +68,7 @@ static bool is_member(const struct json *set, const struct object *pod) { return
 static void add_member(void *arg, struct object *pod)
 {
     struct stateful *s = arg;
-    if (s->count == s->capacity) {
-        s->capacity = MAX((size_t)16, s->capacity * 2);
-        s->members = mem_realloc(s->members, s->capacity * sizeof *s->members);
-    }
+    ARRAY_GROW(s->members, s->count, s->capacity, 16);
     s->members[s->count++] = (struct member){pod, statefulset_ordinal(s->set, pod)};
 }
 

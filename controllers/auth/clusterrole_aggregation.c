@@ -28,10 +28,7 @@ struct roles {
 static void collect(void *arg, struct object *o)
 {
     struct roles *r = arg;
-    if (r->count == r->capacity) {
-        r->capacity = MAX((size_t)64, r->capacity * 2);
-        r->list = mem_realloc(r->list, r->capacity * sizeof r->list[0]);
-    }
+    ARRAY_GROW(r->list, r->count, r->capacity, 64);
     r->list[r->count++] = o;
 }
 

@@ -134,10 +134,7 @@ static void add_pod(void *arg, struct object *o)
     c->measured += u.used >= 0;
     u.in = u.standing == COUNTS;
     c->of[u.standing]++;
-    if (c->count == c->capacity) {
-        c->capacity = MAX((size_t)16, c->capacity * 2);
-        c->uses = mem_realloc(c->uses, c->capacity * sizeof *c->uses);
-    }
+    ARRAY_GROW(c->uses, c->count, c->capacity, 16);
     c->uses[c->count++] = u;
 }
 

@@ -105,10 +105,7 @@ static void add_job(void *arg, struct object *o)
             json_append(c->active, reference_to(c->plan->doc, job));
         return;
     }
-    if (c->finished_count == c->capacity) {
-        c->capacity = MAX((size_t)8, c->capacity * 2);
-        c->finished = mem_realloc(c->finished, c->capacity * sizeof *c->finished);
-    }
+    ARRAY_GROW(c->finished, c->finished_count, c->capacity, 8);
     c->finished[c->finished_count++] = (struct finished){o, job};
     struct slice done = json_string_at(job, "status.completionTime");
     if (done.size > 0 && seconds_at(job, "status.completionTime") > seconds_at(c->status, "lastSuccessfulTime"))

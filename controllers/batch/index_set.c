@@ -22,10 +22,7 @@ static size_t place_of(const struct index_set *s, int64_t index)
 
 static void insert(struct index_set *s, size_t at, struct index_range r)
 {
-    if (s->count == s->capacity) {
-        s->capacity = MAX((size_t)8, s->capacity * 2);
-        s->ranges = mem_realloc(s->ranges, s->capacity * sizeof *s->ranges);
-    }
+    ARRAY_GROW(s->ranges, s->count, s->capacity, 8);
     memmove(s->ranges + at + 1, s->ranges + at, (s->count - at) * sizeof *s->ranges);
     s->ranges[at] = r;
     s->count++;

@@ -42,10 +42,7 @@ static int64_t failures_before(const struct object *o)
 static void add_pod(void *arg, struct object *o)
 {
     struct job *j = arg;
-    if (j->count == j->capacity) {
-        j->capacity = MAX((size_t)16, j->capacity * 2);
-        j->pods = mem_realloc(j->pods, j->capacity * sizeof *j->pods);
-    }
+    ARRAY_GROW(j->pods, j->count, j->capacity, 16);
     struct job_pod *p = &j->pods[j->count++];
     *p = (struct job_pod){.object = o, .tracked = is_tracked(o), .index = j->indexed ? label_number(o, JOB_INDEX) : -1};
     p->state = o->succeeded                            ? JOB_POD_SUCCEEDED

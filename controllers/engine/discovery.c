@@ -79,10 +79,7 @@ static struct discovered *discovered_new(struct slice group, struct slice versio
 
 static void add(struct discovered_rows *rows, struct discovered *l)
 {
-    if (rows->count == rows->capacity) {
-        rows->capacity = MAX(rows->capacity * 2, (size_t)16);
-        rows->list = mem_realloc(rows->list, rows->capacity * sizeof(struct discovered *));
-    }
+    ARRAY_GROW(rows->list, rows->count, rows->capacity, 16);
     rows->list[rows->count++] = l;
     rows->resources.discovered = (const struct resource *const *)(void *)rows->list;
     rows->resources.count = rows->count;

@@ -28,10 +28,7 @@ void plan_free(struct plan *p)
 
 static struct plan_action *append(struct plan *p)
 {
-    if (p->count == p->capacity) {
-        p->capacity = MAX((size_t)4, p->capacity * 2);
-        p->actions = mem_realloc(p->actions, p->capacity * sizeof p->actions[0]);
-    }
+    ARRAY_GROW(p->actions, p->count, p->capacity, 4);
     return &p->actions[p->count++];
 }
 

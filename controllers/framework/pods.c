@@ -10,10 +10,7 @@ void pod_list_add(void *list, struct object *pod)
     struct pod_list *l = list;
     if (pod->deleting || pod->ended)
         return;
-    if (l->count == l->capacity) {
-        l->capacity = MAX((size_t)8, l->capacity * 2);
-        l->pods = mem_realloc(l->pods, l->capacity * sizeof l->pods[0]);
-    }
+    ARRAY_GROW(l->pods, l->count, l->capacity, 8);
     l->pods[l->count++] = pod;
 }
 

@@ -106,10 +106,7 @@ struct parts {
 
 static void add_part(struct parts *p, char *text)
 {
-    if (p->count == p->capacity) {
-        p->capacity = MAX(p->capacity * 2, (size_t)8);
-        p->list = mem_realloc(p->list, p->capacity * sizeof *p->list);
-    }
+    ARRAY_GROW(p->list, p->count, p->capacity, 8);
     p->list[p->count++] = text;
 }
 

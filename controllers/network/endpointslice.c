@@ -332,10 +332,7 @@ static void add_part(void *arg, struct object *o)
     part->family = slice_is(v[0], "\"IPv6\"") ? IP_V6 : IP_V4;
     part->ports = ports_shown(s, v[1]);
     keep_places(s, part, v[2]);
-    if (s->count == s->capacity) {
-        s->capacity = MAX((size_t)4, s->capacity * 2);
-        s->parts = mem_realloc(s->parts, s->capacity * sizeof s->parts[0]);
-    }
+    ARRAY_GROW(s->parts, s->count, s->capacity, 4);
     s->parts[s->count++] = part;
 }
 

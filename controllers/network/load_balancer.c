@@ -96,10 +96,7 @@ struct balancing {
 
 static void append(struct objects *o, struct object *one)
 {
-    if (o->count == o->capacity) {
-        o->capacity = MAX((size_t)16, o->capacity * 2);
-        o->list = mem_realloc(o->list, o->capacity * sizeof o->list[0]);
-    }
+    ARRAY_GROW(o->list, o->count, o->capacity, 16);
     o->list[o->count++] = one;
 }
 

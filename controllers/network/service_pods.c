@@ -143,10 +143,7 @@ static void gather(void *arg, struct object *pod)
     struct service_pods *l = g->list;
     if (pod->ended || pod->ip.size == 0 || (pod->deleting && !g->terminating) || l->count == SERVICE_PODS_MAX)
         return;
-    if (l->count == l->capacity) {
-        l->capacity = MAX((size_t)16, l->capacity * 2);
-        l->pods = mem_realloc(l->pods, l->capacity * sizeof l->pods[0]);
-    }
+    ARRAY_GROW(l->pods, l->count, l->capacity, 16);
     l->pods[l->count++] = (struct service_pod){.object = pod, .ports = ports_on(g, pod)};
 }
 

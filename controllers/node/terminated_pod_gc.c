@@ -35,10 +35,7 @@ static void add_finished(void *arg, struct object *pod)
     struct finished *f = arg;
     if (!pod->ended || pod->deleting)
         return;
-    if (f->count == f->capacity) {
-        f->capacity = MAX((size_t)1024, f->capacity * 2);
-        f->pods = mem_realloc(f->pods, f->capacity * sizeof f->pods[0]);
-    }
+    ARRAY_GROW(f->pods, f->count, f->capacity, 1024);
     f->pods[f->count++] = pod;
 }
 

@@ -227,10 +227,7 @@ static void add_user(void *arg, struct object *pod)
     struct attaching *a = arg;
     if (pod->ended || pod->node.size == 0 || view_get(a->v, "nodes", pod->node) == NULL)
         return;
-    if (a->count == a->capacity) {
-        a->capacity = MAX((size_t)8, a->capacity * 2);
-        a->users = mem_realloc(a->users, a->capacity * sizeof a->users[0]);
-    }
+    ARRAY_GROW(a->users, a->count, a->capacity, 8);
     a->users[a->count++] = pod;
 }
 

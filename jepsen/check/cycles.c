@@ -38,10 +38,7 @@ void graph_edge(struct graph *g, struct edge e)
 {
     if (e.from == e.to)
         return;
-    if (g->edge_count == g->edge_capacity) {
-        g->edge_capacity = MAX((size_t)1024, g->edge_capacity * 2);
-        g->edges = mem_realloc(g->edges, g->edge_capacity * sizeof g->edges[0]);
-    }
+    ARRAY_GROW(g->edges, g->edge_count, g->edge_capacity, 1024);
     g->edges[g->edge_count++] = e;
 }
 

@@ -67,10 +67,7 @@ static int skip_space(struct reader *r)
 
 static void push(struct reader *r, struct edn e)
 {
-    if (r->used == r->capacity) {
-        r->capacity = MAX((size_t)64, r->capacity * 2);
-        r->stack = mem_realloc(r->stack, r->capacity * sizeof r->stack[0]);
-    }
+    ARRAY_GROW(r->stack, r->used, r->capacity, 64);
     r->stack[r->used++] = e;
 }
 

@@ -15,10 +15,7 @@ void history_release(struct history *h)
 
 void history_add(struct history *h, const struct operation *o)
 {
-    if (h->count == h->capacity) {
-        h->capacity = MAX((size_t)256, h->capacity * 2);
-        h->operations = mem_realloc(h->operations, h->capacity * sizeof h->operations[0]);
-    }
+    ARRAY_GROW(h->operations, h->count, h->capacity, 256);
     h->operations[h->count] = *o;
     h->operations[h->count].index = (int64_t)h->count;
     h->count++;

@@ -206,10 +206,7 @@ static void on_events(struct store_watch *w, int64_t revision, const struct kv_e
     for (size_t i = 0; i < n; i++) {
         if (events[i].is_delete)
             continue;
-        if (v->seen_count == v->seen_capacity) {
-            v->seen_capacity = MAX((size_t)64, v->seen_capacity * 2);
-            v->seen = mem_realloc(v->seen, v->seen_capacity * sizeof v->seen[0]);
-        }
+        ARRAY_GROW(v->seen, v->seen_count, v->seen_capacity, 64);
         v->seen[v->seen_count++] = value_of(events[i].kv.key);
     }
 }

@@ -187,10 +187,7 @@ static void note_event(struct process *p, const struct json *object)
     run = slice_cut(&name, '-');
     if (load_number(run) != shared(p)->run)
         return;
-    if (c->count == c->capacity) {
-        c->capacity = MAX((size_t)64, c->capacity * 2);
-        c->log = mem_realloc(c->log, c->capacity * sizeof c->log[0]);
-    }
+    ARRAY_GROW(c->log, c->count, c->capacity, 64);
     c->log[c->count++] = answer(p, (int64_t[]){load_number(name), value_of(object), version_of(object)}, 3);
 }
 

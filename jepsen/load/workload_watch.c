@@ -130,10 +130,7 @@ static void on_events(struct store_watch *watch, int64_t revision, const struct 
     struct edn *values = arena_alloc(&p->arena, n * sizeof values[0]);
     for (size_t i = 0; i < n; i++)
         values[i] = event_value(p, &events[i]);
-    if (w->count == w->capacity) {
-        w->capacity = MAX((size_t)64, w->capacity * 2);
-        w->log = mem_realloc(w->log, w->capacity * sizeof w->log[0]);
-    }
+    ARRAY_GROW(w->log, w->count, w->capacity, 64);
     w->log[w->count++] = load_pair(p, edn_int(revision), edn_vector(values, n));
     w->from = w->from == 0 ? revision : w->from;
     w->to = MAX(w->to, revision);

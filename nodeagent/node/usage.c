@@ -194,10 +194,7 @@ uint64_t usage_meter_rate(const struct usage_meter *m, const struct usage_readin
 
 void usage_report_add(struct usage_report *r, const struct usage_entry *e)
 {
-    if (r->count == r->capacity) {
-        r->capacity = MAX((size_t)32, r->capacity * 2);
-        r->entries = mem_realloc(r->entries, r->capacity * sizeof *r->entries);
-    }
+    ARRAY_GROW(r->entries, r->count, r->capacity, 32);
     struct usage_entry *added = &r->entries[r->count++];
     *added = *e;
     const char **names[] = {&added->namespace, &added->pod, &added->uid, &added->container};

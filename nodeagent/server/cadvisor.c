@@ -163,10 +163,7 @@ static void read_network(struct row *r, struct slice text)
 /* Takes `labels`. Earlier rows may move. */
 static struct row *add_row(struct rows *all, char *labels)
 {
-    if (all->count == all->capacity) {
-        all->capacity = MAX((size_t)16, 2 * all->capacity);
-        all->list = mem_realloc(all->list, all->capacity * sizeof *all->list);
-    }
+    ARRAY_GROW(all->list, all->count, all->capacity, 16);
     all->list[all->count] = (struct row){.labels = labels};
     return &all->list[all->count++];
 }

@@ -128,10 +128,7 @@ static struct change *newest_change(const struct consensus *c) { return &c->chan
 
 static void push_change(struct consensus *c, uint64_t index, const struct configuration *configuration)
 {
-    if (c->change_count == c->change_capacity) {
-        c->change_capacity = MAX((size_t)4, c->change_capacity * 2);
-        c->changes = mem_realloc(c->changes, c->change_capacity * sizeof *c->changes);
-    }
+    ARRAY_GROW(c->changes, c->change_count, c->change_capacity, 4);
     c->changes[c->change_count++] = (struct change){index, *configuration};
     if (configuration_witness(configuration) != NULL)
         c->witness_index = MAX(c->witness_index, index);
@@ -421,10 +418,7 @@ static struct raft_buffer encode_for_core(struct consensus *c, const struct byte
     struct raft_configuration conf;
     int rv = configuration_decode(bytes_slice(data), &configuration, NULL);
     ASSERT(rv == 0); /* checked when it came in */
-    if (c->encoded_count == c->encoded_capacity) {
-        c->encoded_capacity = MAX((size_t)4, c->encoded_capacity * 2);
-        c->encoded = mem_realloc(c->encoded, c->encoded_capacity * sizeof *c->encoded);
-    }
+    ARRAY_GROW(c->encoded, c->encoded_count, c->encoded_capacity, 4);
     configuration_to_raft(&configuration, &conf);
     rv = raft_configuration_encode(&conf, &c->encoded[c->encoded_count]);
     ASSERT(rv == 0);

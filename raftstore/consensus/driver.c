@@ -68,10 +68,7 @@ static void send_message(struct driver *d, const struct message *m)
 
 static void hold(struct driver_write *w, const struct message *m)
 {
-    if (w->held_count == w->held_capacity) {
-        w->held_capacity = MAX((size_t)8, w->held_capacity * 2);
-        w->held = mem_realloc(w->held, w->held_capacity * sizeof *w->held);
-    }
+    ARRAY_GROW(w->held, w->held_count, w->held_capacity, 8);
     w->held[w->held_count++] = *m;
 }
 

@@ -144,10 +144,7 @@ static void find_old(struct etcdfile_maker *m)
         v = version_at(v, m->compact_revision);
         if (v == NULL || v->mod_revision >= m->compact_revision)
             continue;
-        if (m->old_count == capacity) {
-            capacity = MAX((size_t)1024, capacity * 2);
-            m->old = mem_realloc(m->old, capacity * sizeof m->old[0]);
-        }
+        ARRAY_GROW(m->old, m->old_count, capacity, 1024);
         m->old[m->old_count++] = v;
     }
     if (m->old_count > 0)

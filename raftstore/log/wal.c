@@ -206,10 +206,7 @@ int wal_entries(struct wal *w, uint64_t index, size_t n, size_t bytes_max, struc
 
 void wal_segment_push(struct wal *w, uint64_t number, uint64_t first_index)
 {
-    if (w->segment_count == w->segment_capacity) {
-        w->segment_capacity = MAX((size_t)16, w->segment_capacity * 2);
-        w->segments = mem_realloc(w->segments, w->segment_capacity * sizeof *w->segments);
-    }
+    ARRAY_GROW(w->segments, w->segment_count, w->segment_capacity, 16);
     w->segments[w->segment_count++] = (struct wal_segment){number, first_index};
 }
 

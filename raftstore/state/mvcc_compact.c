@@ -16,10 +16,7 @@ void history_push(struct history *h, struct version *v)
     uint64_t base = h->first / HISTORY_CHUNK_ITEMS;
     size_t at = (size_t)(h->end / HISTORY_CHUNK_ITEMS - base);
     if (at == h->chunk_count) {
-        if (h->chunk_count == h->chunk_capacity) {
-            h->chunk_capacity = MAX((size_t)16, h->chunk_capacity * 2);
-            h->chunks = mem_realloc(h->chunks, h->chunk_capacity * sizeof h->chunks[0]);
-        }
+        ARRAY_GROW(h->chunks, h->chunk_count, h->chunk_capacity, 16);
         struct history_chunk *chunk = mem_alloc(sizeof *chunk);
         chunk->next = NULL;
         if (at > 0)

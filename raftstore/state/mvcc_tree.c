@@ -53,10 +53,7 @@ static void node_retire(struct tree *t, struct tree_node *n)
         node_free(t, n);
         return;
     }
-    if (t->retired_count == t->retired_capacity) {
-        t->retired_capacity = MAX((size_t)64, t->retired_capacity * 2);
-        t->retired = mem_realloc(t->retired, t->retired_capacity * sizeof t->retired[0]);
-    }
+    ARRAY_GROW(t->retired, t->retired_count, t->retired_capacity, 64);
     t->retired[t->retired_count++] = n;
 }
 

@@ -272,10 +272,7 @@ static void change(struct run *run, const struct kv *now, struct version *before
     if (event.has_prev)
         event.prev = version_kv(before, run->arena);
     version_put(m, v);
-    if (m->event_count == m->event_capacity) {
-        m->event_capacity = MAX((size_t)16, m->event_capacity * 2);
-        m->events = mem_realloc(m->events, m->event_capacity * sizeof m->events[0]);
-    }
+    ARRAY_GROW(m->events, m->event_count, m->event_capacity, 16);
     m->events[m->event_count++] = event;
 }
 
@@ -306,10 +303,7 @@ static struct version **collect_doomed(struct run *run, const struct kv_span *sp
     for (tree_seek(run->m->tree.root, span->key, &at); (v = tree_at(&at)) != NULL && span_holds(span, version_key(v)); tree_next(&at)) {
         if (!version_live(v))
             continue;
-        if (count == capacity) {
-            capacity = MAX((size_t)8, capacity * 2);
-            doomed = mem_realloc(doomed, capacity * sizeof doomed[0]);
-        }
+        ARRAY_GROW(doomed, count, capacity, 8);
         doomed[count++] = v;
     }
     *ret_count = count;

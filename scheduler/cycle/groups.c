@@ -55,10 +55,7 @@ static void list_add(struct map *lists, struct slice label, struct listed one)
         l = NEW(struct group_list);
         (void)map_put(lists, label, l); /* it was not there */
     }
-    if (l->count == l->capacity) {
-        l->capacity = MAX(l->capacity * 2, (size_t)2);
-        l->all = mem_realloc(l->all, l->capacity * sizeof l->all[0]);
-    }
+    ARRAY_GROW(l->all, l->count, l->capacity, 2);
     l->all[l->count++] = one;
     l->taken = NULL;
 }

@@ -39,10 +39,7 @@ struct tree_print {
 
 static struct tree_line *line_add(struct tree_print *t, struct slice name, size_t depth)
 {
-    if (t->count == t->capacity) {
-        t->capacity = MAX((size_t)64, 2 * t->capacity);
-        t->lines = mem_realloc(t->lines, t->capacity * sizeof t->lines[0]);
-    }
+    ARRAY_GROW(t->lines, t->count, t->capacity, 64);
     t->lines[t->count] = (struct tree_line){.name = name, .depth = depth};
     return &t->lines[t->count++];
 }

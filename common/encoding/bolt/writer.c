@@ -11,10 +11,7 @@
 
 static void item_push(struct bolt_level *l, struct bolt_item item)
 {
-    if (l->count == l->capacity) {
-        l->capacity = MAX((size_t)16, l->capacity * 2);
-        l->items = mem_realloc(l->items, l->capacity * sizeof l->items[0]);
-    }
+    ARRAY_GROW(l->items, l->count, l->capacity, 16);
     l->items[l->count++] = item;
 }
 
