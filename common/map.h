@@ -33,4 +33,14 @@ static inline struct slice map_key(const struct map_entry *e) { return (struct s
 
 uint64_t hash_bytes(struct slice s); /* FNV-1a, 64 bits: stable across runs and machines */
 
+/* Passes every value to `free_value`, in order, and then releases the map. A macro, so that the function keeps its
+ * parameter's type. `m` is evaluated more than once. */
+#define MAP_RELEASE_WITH(m, free_value)                              \
+    do {                                                             \
+        struct map_entry *entry_;                                    \
+        for (size_t at_ = 0; (entry_ = map_next(m, &at_)) != NULL;)  \
+            free_value(entry_->value);                               \
+        map_release(m);                                              \
+    } while (0)
+
 #endif

@@ -224,13 +224,8 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
 
 static void agent_free(struct nodeagent *a)
 {
-    struct map_entry *e;
-    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;)
-        pod_worker_free(e->value);
-    map_release(&a->workers);
-    for (size_t i = 0; (e = map_next(&a->services, &i)) != NULL;)
-        mem_free(e->value);
-    map_release(&a->services);
+    MAP_RELEASE_WITH(&a->workers, pod_worker_free);
+    MAP_RELEASE_WITH(&a->services, mem_free);
     cgroup_node_free(a->cgroups);
     static_pods_free(a->static_pods);
     events_free(a->events);

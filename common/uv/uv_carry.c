@@ -482,14 +482,11 @@ static void port_closed(uv_handle_t *handle) { mem_free(handle->data); }
 
 void uv_carry_free(struct uv_carry *c)
 {
-    struct map_entry *e;
     if (c == NULL)
         return;
     LIST_FOR_EACH(node, &c->pairs)
     pair_close(container_of(node, struct pair, member), true);
-    for (size_t at = 0; (e = map_next(&c->flows, &at)) != NULL;)
-        flow_close(e->value);
-    map_release(&c->flows);
+    MAP_RELEASE_WITH(&c->flows, flow_close);
     loop_timer_stop(&c->env->loop, &c->full);
     uv_close((uv_handle_t *)&c->poll, port_closed);
     (void)close(c->fd);

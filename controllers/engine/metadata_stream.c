@@ -196,10 +196,7 @@ static void ended(struct deferred *d)
     struct metadata_stream *m = container_of(d, struct metadata_stream, end);
     void (*closed)(void *arg) = m->closed;
     void *arg = m->closed_arg;
-    struct map_entry *e;
-    for (size_t i = 0; (e = map_next(&m->resources, &i)) != NULL;)
-        streamed_free(e->value);
-    map_release(&m->resources);
+    MAP_RELEASE_WITH(&m->resources, streamed_free);
     mem_free(m);
     closed(arg);
 }

@@ -564,10 +564,7 @@ static void runtime_free(struct deferred *d)
     void (*closed)(void *arg) = r->closed;
     void *arg = r->closed_arg;
     for (size_t i = 0; i < ARRAY_LEN(controllers_table); i++) {
-        struct map_entry *e;
-        for (size_t at = 0; (e = map_next(&r->runners[i].failures, &at)) != NULL;)
-            mem_free(e->value);
-        map_release(&r->runners[i].failures);
+        MAP_RELEASE_WITH(&r->runners[i].failures, mem_free);
         workqueue_free(r->runners[i].queue);
     }
     executor_free(r->executor);

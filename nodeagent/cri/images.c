@@ -264,13 +264,10 @@ struct cri_images *cri_images_new(struct runtime_cri *rt, unsigned high_percent,
 
 void cri_images_free(struct cri_images *i)
 {
-    struct map_entry *e;
     if (i == NULL)
         return;
     loop_timer_stop(&i->rt->env->loop, &i->timer);
-    for (size_t k = 0; (e = map_next(&i->used, &k)) != NULL;)
-        mem_free(e->value);
-    map_release(&i->used);
+    MAP_RELEASE_WITH(&i->used, mem_free);
     json_doc_free(i->doc);
     mem_free(i);
 }

@@ -337,10 +337,7 @@ static void unpack_next(struct job *j)
 
 static void urls_release(struct image_store *s)
 {
-    struct map_entry *e;
-    for (size_t i = 0; (e = map_next(&s->urls, &i)) != NULL;)
-        mem_free(e->value);
-    map_release(&s->urls);
+    MAP_RELEASE_WITH(&s->urls, mem_free);
 }
 
 /* An unchanged image is added again only to win over one that was imported meanwhile. */

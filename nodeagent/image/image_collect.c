@@ -200,10 +200,7 @@ static void round_end(struct image_collect *c)
 
 static void collect_free(struct image_collect *c)
 {
-    struct map_entry *e;
-    for (size_t i = 0; (e = map_next(&c->used, &i)) != NULL;)
-        mem_free(e->value);
-    map_release(&c->used);
+    MAP_RELEASE_WITH(&c->used, mem_free);
     mem_free(c);
 }
 

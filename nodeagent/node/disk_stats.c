@@ -330,10 +330,7 @@ static void finish(struct deferred *deferred)
     struct disk_stats *s = container_of(deferred, struct disk_stats, finish);
     void (*closed)(void *arg) = s->closed;
     void *arg = s->closed_arg;
-    struct map_entry *e;
-    for (size_t i = 0; (e = map_next(&s->disks, &i)) != NULL;)
-        disk_free(e->value);
-    map_release(&s->disks);
+    MAP_RELEASE_WITH(&s->disks, disk_free);
     mem_free(s->self);
     mem_free(s);
     closed(arg);

@@ -238,16 +238,13 @@ struct disk_stats *stats_disks(const struct stats *s) { return s->disks; }
 
 void stats_close(struct stats *s, void (*closed)(void *arg), void *arg)
 {
-    struct map_entry *e;
     disk_stats_close(s->disks, closed, arg);
     tls_unref(s->client_tls);
     tls_unref(s->server_tls);
     loop_timer_stop(&s->agent->env->loop, &s->timer);
     if (s->looks > 0)
         pod_walk_stop(&s->look);
-    for (size_t i = 0; (e = map_next(&s->meters, &i)) != NULL;)
-        mem_free(e->value);
-    map_release(&s->meters);
+    MAP_RELEASE_WITH(&s->meters, mem_free);
     mem_free(s->cgroup_root);
     mem_free(s);
 }

@@ -306,14 +306,11 @@ struct scrape {
 
 static void scrape_free(struct scrape *s)
 {
-    struct map_entry *e;
     pod_walk_stop(&s->walk);
     for (size_t i = 0; i < s->all.count; i++)
         mem_free(s->all.list[i].labels);
     mem_free(s->all.list);
-    for (size_t i = 0; (e = map_next(&s->all.devices, &i)) != NULL;)
-        mem_free(e->value);
-    map_release(&s->all.devices);
+    MAP_RELEASE_WITH(&s->all.devices, mem_free);
     buf_release(&s->text);
     buf_release(&s->out);
     mem_free(s);

@@ -152,14 +152,6 @@ static void cache_put(struct server_auth *s, const struct check *c, const struct
         mem_free(map_remove(m, map_key(map_next(m, &oldest))));
 }
 
-static void cache_release(struct map *m)
-{
-    struct map_entry *e;
-    for (size_t i = 0; (e = map_next(m, &i)) != NULL;)
-        mem_free(e->value);
-    map_release(m);
-}
-
 /* --- one request --- */
 
 static void respond(struct http_exchange *x, int status, const char *text)
@@ -320,7 +312,7 @@ void server_auth_free(struct server_auth *s)
         c->auth = NULL;
         kube_cancel(s->options.client, &c->call);
     }
-    cache_release(&s->granted);
-    cache_release(&s->refused);
+    MAP_RELEASE_WITH(&s->granted, mem_free);
+    MAP_RELEASE_WITH(&s->refused, mem_free);
     mem_free(s);
 }

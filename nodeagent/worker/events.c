@@ -83,10 +83,7 @@ static void remembered_free(struct remembered *r)
 /* Bounded: at the limit everything is forgotten, which only costs exact counts. */
 static void forget_all(struct events *e)
 {
-    struct map_entry *entry;
-    for (size_t i = 0; (entry = map_next(&e->remembered, &i)) != NULL;)
-        remembered_free(entry->value);
-    map_release(&e->remembered);
+    MAP_RELEASE_WITH(&e->remembered, remembered_free);
     e->remembered = (struct map){0};
 }
 

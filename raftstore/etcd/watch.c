@@ -254,11 +254,8 @@ void etcd_watch_half_closed(struct etcd_call *c) { (void)c; }
 
 void etcd_watches_free(struct etcd_call *c)
 {
-    struct map_entry *e;
     if (c->watches == NULL)
         return;
-    for (size_t at = 0; (e = map_next(&c->watches->by_id, &at)) != NULL;)
-        drop(e->value);
-    map_release(&c->watches->by_id);
+    MAP_RELEASE_WITH(&c->watches->by_id, drop);
     mem_free(c->watches);
 }

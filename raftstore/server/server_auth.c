@@ -36,10 +36,7 @@ static void token_free(struct token *t)
 
 void tokens_release(struct server *s)
 {
-    struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&s->tokens.used, &at)) != NULL;)
-        token_free(e->value);
-    map_release(&s->tokens.used);
+    MAP_RELEASE_WITH(&s->tokens.used, token_free);
 }
 
 /* Proposed again at each tick until it is applied; only the first one takes effect. */

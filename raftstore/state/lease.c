@@ -42,10 +42,7 @@ static void lease_free(struct lease *lease)
 
 void leases_release(struct leases *l)
 {
-    struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&l->by_id, &at)) != NULL;)
-        lease_free(e->value);
-    map_release(&l->by_id);
+    MAP_RELEASE_WITH(&l->by_id, lease_free);
     map_release(&l->by_key);
     heap_release(&l->by_expiry);
 }

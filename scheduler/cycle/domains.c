@@ -14,10 +14,7 @@ static void domains_free(struct domains *d)
 
 void domains_release(struct map *all)
 {
-    struct map_entry *e;
-    for (size_t at = 0; (e = map_next(all, &at)) != NULL;)
-        domains_free(e->value);
-    map_release(all);
+    MAP_RELEASE_WITH(all, domains_free);
 }
 
 static void widen(struct domains *d, uint32_t slots)

@@ -37,12 +37,9 @@ struct consultation {
 
 void advice_free(struct advice *a)
 {
-    struct map_entry *e;
     if (a == NULL)
         return;
-    for (size_t at = 0; (e = map_next(&a->reasons, &at)) != NULL;)
-        mem_free(e->value);
-    map_release(&a->reasons);
+    MAP_RELEASE_WITH(&a->reasons, mem_free);
     map_release(&a->scores);
     json_doc_free(a->doc);
     mem_free(a);

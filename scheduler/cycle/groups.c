@@ -80,14 +80,6 @@ static void list_take(struct map *lists, struct slice label, struct listed one)
         list_free(map_remove(lists, label));
 }
 
-static void lists_release(struct map *lists)
-{
-    struct map_entry *e;
-    for (size_t at = 0; (e = map_next(lists, &at)) != NULL;)
-        list_free(e->value);
-    map_release(lists);
-}
-
 /* Prints "app=web" for a term that requires exactly this value, and nothing for any other term. */
 static void demanded(const struct selector_term *t, struct buf *ret)
 {
@@ -161,12 +153,9 @@ void groups_drop_empty(struct groups *g, struct pod_group *group)
 
 void groups_release(struct groups *g)
 {
-    struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&g->all, &at)) != NULL;)
-        group_free(e->value);
-    map_release(&g->all);
-    lists_release(&g->labelled);
-    lists_release(&g->asking);
+    MAP_RELEASE_WITH(&g->all, group_free);
+    MAP_RELEASE_WITH(&g->labelled, list_free);
+    MAP_RELEASE_WITH(&g->asking, list_free);
 }
 
 /* Finds the shortest list that contains all of the selector's matches. NULL means that nothing can match. */

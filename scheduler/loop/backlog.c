@@ -35,10 +35,7 @@ static void waiting_free(struct waiting *w)
 
 void backlog_release(struct backlog *b)
 {
-    struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&b->pods, &at)) != NULL;)
-        waiting_free(e->value);
-    map_release(&b->pods);
+    MAP_RELEASE_WITH(&b->pods, waiting_free);
     map_release(&b->storage);
 }
 

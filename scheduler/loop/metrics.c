@@ -38,10 +38,7 @@ static double seconds(uint64_t from_ns, uint64_t to_ns)
 
 void scheduler_metrics_release(struct scheduler_metrics *m)
 {
-    struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&m->pods, &at)) != NULL;)
-        mem_free(e->value);
-    map_release(&m->pods);
+    MAP_RELEASE_WITH(&m->pods, mem_free);
 }
 
 static struct pending_pod *pending(struct scheduler_metrics *m, struct slice pod)

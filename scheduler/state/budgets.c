@@ -29,10 +29,7 @@ void budgets_set(struct map *all, const struct object *budget)
 
 void budgets_release(struct map *all)
 {
-    struct map_entry *e;
-    for (size_t at = 0; (e = map_next(all, &at)) != NULL;)
-        budget_free(e->value);
-    map_release(all);
+    MAP_RELEASE_WITH(all, budget_free);
 }
 
 void budgets_begin(const struct map *all)

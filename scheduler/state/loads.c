@@ -64,8 +64,5 @@ void loads_give(struct loads *l, const struct load *load)
 
 void loads_release(struct loads *l)
 {
-    struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&l->all, &at)) != NULL;)
-        load_free(e->value);
-    map_release(&l->all);
+    MAP_RELEASE_WITH(&l->all, load_free);
 }

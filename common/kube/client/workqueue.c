@@ -289,15 +289,10 @@ const struct workqueue_stats *workqueue_stats(const struct workqueue *q) { retur
 
 void workqueue_free(struct workqueue *q)
 {
-    struct map_entry *e;
     if (q == NULL)
         return;
-    for (size_t at = 0; (e = map_next(&q->items, &at)) != NULL;)
-        item_free(e->value);
-    map_release(&q->items);
-    for (size_t at = 0; (e = map_next(&q->parked, &at)) != NULL;)
-        mem_free(e->value);
-    map_release(&q->parked);
+    MAP_RELEASE_WITH(&q->items, item_free);
+    MAP_RELEASE_WITH(&q->parked, mem_free);
     for (struct rank *r = q->highest, *lower; r != NULL; r = lower) {
         lower = r->lower;
         mem_free(r);
