@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "common/closing.h"
 #include "common/kube/client/leader.h"
 #include "controllers/controllers.h"
 #include "controllers/engine/runtime.h"
@@ -15,8 +16,7 @@ struct controllers {
     struct pod_networks pod_networks;
     int64_t finished_pods;
     bool signs, balances, gives_networks;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 static void *start(void *arg)
@@ -89,16 +89,12 @@ void controllers_metrics(const struct controllers *c, struct buf *out)
 static void leader_closed(void *arg)
 {
     struct controllers *c = arg;
-    void (*closed)(void *arg) = c->closed;
-    void *closed_arg = c->closed_arg;
     buf_release(&c->root_ca);
-    mem_free(c);
-    closed(closed_arg);
+    closing_free(c->close, c);
 }
 
 void controllers_close(struct controllers *c, void (*closed)(void *arg), void *arg)
 {
-    c->closed = closed;
-    c->closed_arg = arg;
+    closing_begin(&c->close, closed, arg);
     leader_close(c->leader, leader_closed, c);
 }

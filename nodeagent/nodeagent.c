@@ -152,7 +152,7 @@ static struct json *volumes_in_use(void *arg, struct json_doc *d) { return csi_i
 static void on_volumes_changed(void *arg)
 {
     struct nodeagent *a = arg;
-    if (a->report != NULL && !a->closing)
+    if (a->report != NULL && !a->close.begun)
         report_changed(a->report);
 }
 
@@ -330,11 +330,10 @@ static void close_next(void *arg)
     case CLOSE_RUNTIME: agent_runtime_close(a, close_next); break;
     case CLOSE_CLIENT: kube_client_close(a->client, close_next, a); break;
     case CLOSE_MEMORY: {
-        void (*closed)(void *arg) = a->closed;
-        void *closed_arg = a->closed_arg;
+        const struct closing closing = a->close;
         a->client = NULL;
         agent_free(a);
-        closed(closed_arg);
+        closing_end(closing);
         break;
     }
     }
@@ -342,10 +341,8 @@ static void close_next(void *arg)
 
 void nodeagent_close(struct nodeagent *a, void (*closed)(void *arg), void *arg)
 {
-    ASSERT(!a->closing);
-    a->closing = true;
-    a->closed = closed;
-    a->closed_arg = arg;
+    ASSERT(!a->close.begun);
+    closing_begin(&a->close, closed, arg);
     a->closes_pending = 1;
     agent_server_close(a);
     close_next(a);

@@ -3,6 +3,7 @@
 
 #include "raftstore/raftstore.h"
 
+#include "common/closing.h"
 #include "common/process/health.h"
 #include "common/mem.h"
 #include "common/metrics.h"
@@ -36,9 +37,7 @@ struct raftstore {
     struct http_keys_options keys;
     struct metrics *metrics;
     uint64_t last_leader, leader_changes;
-    bool closing;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 /* --- options --- */
@@ -159,16 +158,16 @@ static void on_message(void *arg, uint64_t from, struct slice message)
 static void on_started(void *arg, uint64_t member)
 {
     struct raftstore *r = arg;
-    if (r->driver != NULL && !r->closing)
+    if (r->driver != NULL && !r->close.begun)
         driver_peer_started(r->driver, member);
 }
 
 static void on_lost(void *arg, uint64_t member)
 {
     struct raftstore *r = arg;
-    if (r->driver != NULL && !r->closing)
+    if (r->driver != NULL && !r->close.begun)
         driver_peer_lost(r->driver, member);
-    if (r->server != NULL && !r->closing)
+    if (r->server != NULL && !r->close.begun)
         server_peer_lost(r->server, member);
 }
 
@@ -211,7 +210,7 @@ static void on_changed(void *arg)
 {
     struct raftstore *r = arg;
     struct driver_status s;
-    if (r->driver == NULL || r->closing)
+    if (r->driver == NULL || r->close.begun)
         return;
     driver_status(r->driver, &s);
     log_info(r->env->log, s.role == ROLE_LEADER ? "became leader" : s.role == ROLE_CANDIDATE ? "became candidate" : "became follower",
@@ -238,7 +237,7 @@ static void members_saved(struct file_save *s, int status, const struct err *why
     r->saving = false;
     if (status != 0 && status != ERR_CANCELED) /* it is a hint for a bad day; the command line is another */
         log_warn(r->env->log, "cannot save the list of members", "why=\"%s\"", why->message);
-    if (r->closing)
+    if (r->close.begun)
         close_next(r);
     else if (r->save_again)
         save_members(r);
@@ -284,7 +283,7 @@ static void on_configured(void *arg)
     struct raftstore *r = arg;
     struct peer_member members[2 * CONSENSUS_MEMBERS_MAX];
     uint64_t index;
-    if (r->driver == NULL || r->closing)
+    if (r->driver == NULL || r->close.begun)
         return;
     size_t n = peers_of(r, members, &index);
     if (r->peer != NULL)
@@ -302,7 +301,7 @@ static void on_refused(void *arg, uint64_t member, uint64_t configuration_index,
 {
     struct raftstore *r = arg;
     uint64_t index;
-    if (r->driver == NULL || r->closing)
+    if (r->driver == NULL || r->close.begun)
         return;
     const struct configuration *newest = driver_newest(r->driver, &index);
     if (configuration_index > index && configuration_member(newest, r->identity.member_id) != NULL)
@@ -566,23 +565,18 @@ static void close_next(struct raftstore *r)
         peer_close(r->peer, peer_is_closed, r);
         return;
     }
-    void (*closed)(void *arg) = r->closed;
-    void *arg = r->closed_arg;
     apply_free(r->apply);
     etcd_front_free(r->etcd);
     tls_unref(r->options.tls);
     tls_unref(r->options.peer_tls);
     metrics_free(r->metrics);
-    mem_free(r);
-    closed(arg);
+    closing_free(r->close, r);
 }
 
 void raftstore_close(struct raftstore *r, void (*closed)(void *arg), void *arg)
 {
-    ASSERT(!r->closing);
-    r->closing = true;
-    r->closed = closed;
-    r->closed_arg = arg;
+    ASSERT(!r->close.begun);
+    closing_begin(&r->close, closed, arg);
     introduction_end(&r->introduction);
     if (r->server != NULL)
         server_close(r->server, server_is_closed, r);
@@ -720,7 +714,7 @@ static void serve_keys(struct raftstore *r, bool up, struct http_exchange *x)
     buf_release(&out);
 }
 
-static bool is_up(const struct raftstore *r) { return !r->closing && r->driver != NULL && r->server != NULL; }
+static bool is_up(const struct raftstore *r) { return !r->close.begun && r->driver != NULL && r->server != NULL; }
 
 bool raftstore_ready(const struct raftstore *r)
 {

@@ -3,6 +3,7 @@
 
 #include "raftstore/rejoin.h"
 
+#include "common/closing.h"
 #include "common/mem.h"
 #include "raftstore/client/client.h"
 
@@ -26,12 +27,11 @@ struct rejoin {
     struct timer again;
     struct deferred end_turn;
     unsigned asked;
-    bool busy, asking, closing, finished; /* busy: of the disk; asking: of the client */
+    bool busy, asking, finished; /* busy: of the disk; asking: of the client */
     int status;
     struct err why;
     struct configuration members;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 static void end_turn(struct deferred *d)
@@ -41,13 +41,11 @@ static void end_turn(struct deferred *d)
     struct configuration members = r->members;
     struct err why = r->why;
     int status = r->status;
-    bool closing = r->closing;
-    void (*closed)(void *) = r->closed;
-    void *arg = r->closed_arg;
+    const struct closing closing = r->close;
     mem_free(r->files);
     mem_free(r);
-    if (closing)
-        closed(arg);
+    if (closing.begun)
+        closing_end(closing);
     else
         o.done(o.arg, status, &members, &why);
 }
@@ -62,7 +60,7 @@ static void client_closed(void *arg)
 /* Everything that is under way ends first. */
 static void settle(struct rejoin *r)
 {
-    if (r->busy || (!r->closing && !r->finished))
+    if (r->busy || (!r->close.begun && !r->finished))
         return;
     loop_timer_stop(&r->env->loop, &r->again);
     if (r->client != NULL)
@@ -79,7 +77,7 @@ static void finish(struct rejoin *r, int status, const struct err *why)
     r->status = status;
     if (why != NULL)
         r->why = *why;
-    if (!r->closing)
+    if (!r->close.begun)
         settle(r);
 }
 
@@ -102,7 +100,7 @@ static void asked(struct store_call *call, int status, const struct err *why)
 {
     struct rejoin *r = container_of(call, struct rejoin, call);
     r->asking = false;
-    if (r->closing)
+    if (r->close.begun)
         return; /* the client is being closed, which ends it all */
     if (status == 0 && take_members(r, &call->members)) {
         log_info(r->env->log, r->options.identity.witness ? "added to the cluster as a witness" : "added to the cluster as a learner", "member=%016llx members=%zu",
@@ -145,8 +143,8 @@ static void settled(struct file_save *s, int status, const struct err *why)
 {
     struct rejoin *r = container_of(s, struct rejoin, save);
     r->busy = false;
-    if (status != 0 || r->closing)
-        r->closing ? settle(r) : finish(r, status, why);
+    if (status != 0 || r->close.begun)
+        r->close.begun ? settle(r) : finish(r, status, why);
     else
         begin_asking(r);
 }
@@ -157,8 +155,8 @@ static void renamed(struct disk_job *job, int status, const struct err *why)
 {
     struct rejoin *r = container_of(job, struct rejoin, rename);
     r->busy = false;
-    if (status != 0 || r->closing)
-        r->closing ? settle(r) : finish(r, status, why);
+    if (status != 0 || r->close.begun)
+        r->close.begun ? settle(r) : finish(r, status, why);
     else
         rename_next(r);
 }
@@ -195,10 +193,10 @@ static void saved(struct file_save *s, int status, const struct err *why)
     struct rejoin *r = container_of(s, struct rejoin, save);
     struct err e;
     r->busy = false;
-    if (status == 0 && !r->closing && r->options.identity.setting_aside)
+    if (status == 0 && !r->close.begun && r->options.identity.setting_aside)
         status = disk_list(&r->env->disk, collect, r, &e), why = &e;
-    if (status != 0 || r->closing)
-        r->closing ? settle(r) : finish(r, status, why);
+    if (status != 0 || r->close.begun)
+        r->close.begun ? settle(r) : finish(r, status, why);
     else if (r->options.identity.setting_aside)
         rename_next(r);
     else
@@ -220,11 +218,9 @@ struct rejoin *rejoin_new(struct env *env, const struct rejoin_options *o)
 
 void rejoin_close(struct rejoin *r, void (*closed)(void *arg), void *arg)
 {
-    ASSERT(!r->closing);
+    ASSERT(!r->close.begun);
     bool ending = r->finished;
-    r->closing = true;
-    r->closed = closed;
-    r->closed_arg = arg;
+    closing_begin(&r->close, closed, arg);
     if (!ending)
         settle(r);
 }

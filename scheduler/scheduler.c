@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "common/closing.h"
 #include "common/kube/client/leader.h"
 #include "common/mem.h"
 #include "scheduler/scheduler.h"
@@ -12,8 +13,7 @@ struct scheduler {
     struct scheduler_config defaults;
     struct leader *leader;
     struct scheduler_session *session; /* while it leads */
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 static void *start(void *arg)
@@ -66,16 +66,12 @@ void scheduler_metrics(const struct scheduler *s, struct buf *out)
 static void leader_closed(void *arg)
 {
     struct scheduler *s = arg;
-    void (*closed)(void *arg) = s->closed;
-    void *closed_arg = s->closed_arg;
     scheduler_config_release(&s->defaults);
-    mem_free(s);
-    closed(closed_arg);
+    closing_free(s->close, s);
 }
 
 void scheduler_close(struct scheduler *s, void (*closed)(void *arg), void *arg)
 {
-    s->closed = closed;
-    s->closed_arg = arg;
+    closing_begin(&s->close, closed, arg);
     leader_close(s->leader, leader_closed, s);
 }

@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "common/process/health.h"
+#include "common/closing.h"
 #include "common/uv/http_server.h"
 #include "common/env/loop.h"
 #include "common/mem.h"
@@ -12,8 +13,7 @@
 struct health {
     struct health_options options;
     struct http_server *server;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 void health_process_metrics(struct buf *out)
@@ -95,15 +95,11 @@ int health_new(struct uv_env *uv, const struct health_options *o, struct health 
 static void server_closed(void *arg)
 {
     struct health *h = arg;
-    void (*closed)(void *arg) = h->closed;
-    void *closed_arg = h->closed_arg;
-    mem_free(h);
-    closed(closed_arg);
+    closing_free(h->close, h);
 }
 
 void health_close(struct health *h, void (*closed)(void *arg), void *arg)
 {
-    h->closed = closed;
-    h->closed_arg = arg;
+    closing_begin(&h->close, closed, arg);
     http_server_close(h->server, server_closed, h);
 }

@@ -1,6 +1,7 @@
 /* Discovers resources; see discovery.h. */
 #include "common/base.h"
 
+#include "common/closing.h"
 #include "common/encoding/json.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
@@ -24,8 +25,7 @@ struct resource_discovery {
     struct discovered_rows rows;
     bool asking, again;
     bool patient;              /* `soon` is set for a server that is down */
-    void (*closed)(void *arg); /* NULL: not closing */
-    void *closed_arg;
+    struct closing close;
 };
 
 void discovered_free(struct discovered *l)
@@ -185,7 +185,7 @@ static void answered(struct kube_call *call, int status, struct slice body, cons
 {
     struct resource_discovery *l = call->data;
     l->asking = false;
-    if (l->closed != NULL) {
+    if (l->close.begun) {
         loop_defer(&l->env->loop, &l->end);
         return;
     }
@@ -226,7 +226,7 @@ void resource_discovery_refresh(struct resource_discovery *l)
 static void ended(struct deferred *d)
 {
     struct resource_discovery *l = container_of(d, struct resource_discovery, end);
-    l->closed(l->closed_arg);
+    closing_end(l->close);
 }
 
 struct resource_discovery *resource_discovery_new(struct env *env, struct kube_client *client,
@@ -246,8 +246,7 @@ const struct discovered_rows *resource_discovery_rows(const struct resource_disc
 
 void resource_discovery_close(struct resource_discovery *l, void (*closed)(void *arg), void *arg)
 {
-    l->closed = closed;
-    l->closed_arg = arg;
+    closing_begin(&l->close, closed, arg);
     l->rows.count = l->rows.resources.count = 0;
     loop_timer_stop(&l->env->loop, &l->soon);
     if (l->asking)

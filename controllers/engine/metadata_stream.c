@@ -6,6 +6,7 @@
  * The stream may report a CRD before discovery does. Its lines are then buffered until its informer is added. */
 #include "common/base.h"
 
+#include "common/closing.h"
 #include "common/encoding/json_scan.h"
 #include "common/mem.h"
 #include "controllers/engine/metadata_stream.h"
@@ -42,8 +43,7 @@ struct metadata_stream {
     unsigned retry_ms;
     struct timer retry, part;
     struct deferred end;
-    void (*closed)(void *arg); /* NULL: not closing */
-    void *closed_arg;
+    struct closing close;
 };
 
 static void streamed_free(struct streamed *f)
@@ -162,7 +162,7 @@ static void on_closed(struct kube_stream *s, int status, const struct err *why)
     struct metadata_stream *m = s->data;
     struct map_entry *e;
     m->open = false;
-    if (m->closed != NULL) {
+    if (m->close.begun) {
         loop_defer(&m->env->loop, &m->end);
         return;
     }
@@ -194,11 +194,8 @@ static void ask(struct timer *t)
 static void ended(struct deferred *d)
 {
     struct metadata_stream *m = container_of(d, struct metadata_stream, end);
-    void (*closed)(void *arg) = m->closed;
-    void *arg = m->closed_arg;
     MAP_RELEASE_WITH(&m->resources, streamed_free);
-    mem_free(m);
-    closed(arg);
+    closing_free(m->close, m);
 }
 
 struct metadata_stream *metadata_stream_new(struct kube_client *c)
@@ -258,8 +255,7 @@ void metadata_stream_remove(struct metadata_stream *m, const char *resource)
 
 void metadata_stream_close(struct metadata_stream *m, void (*closed)(void *arg), void *arg)
 {
-    m->closed = closed;
-    m->closed_arg = arg;
+    closing_begin(&m->close, closed, arg);
     loop_timer_stop(&m->env->loop, &m->retry);
     loop_timer_stop(&m->env->loop, &m->part);
     if (m->open)

@@ -1,6 +1,7 @@
 /* Polls resources that cannot be watched; see poll.h. */
 #include "common/base.h"
 
+#include "common/closing.h"
 #include "common/encoding/json.h"
 #include "common/encoding/json_scan.h"
 #include "common/mem.h"
@@ -23,8 +24,7 @@ struct poll {
     size_t asking;
     struct arena paths;
     struct deferred end;
-    void (*closed)(void *arg); /* NULL: not closing */
-    void *closed_arg;
+    struct closing close;
 };
 
 /* Stores one Scale from "/apis/GROUP/VERSION/namespaces/NAMESPACE/RESOURCE/NAME/scale". Its key includes the
@@ -81,11 +81,11 @@ static void listed(struct kube_call *call, int status, struct slice body, const 
     p->asking--;
     if (status == 0)
         fill(&p->coming, l->path, body);
-    else if (p->closed == NULL)
+    else if (!p->close.begun)
         log_warn(p->env->log, "cannot list a resource", "path=%s why=\"%s\"", l->path, why->message);
     if (p->asking > 0)
         return;
-    if (p->closed != NULL) {
+    if (p->close.begun) {
         loop_defer(&p->env->loop, &p->end);
         return;
     }
@@ -116,13 +116,10 @@ static void ask(struct timer *t)
 static void free_poll(struct deferred *d)
 {
     struct poll *p = container_of(d, struct poll, end);
-    void (*closed)(void *arg) = p->closed;
-    void *arg = p->closed_arg;
     cache_release(&p->cache);
     cache_release(&p->coming);
     arena_clear(&p->paths);
-    mem_free(p);
-    closed(arg);
+    closing_free(p->close, p);
 }
 
 struct poll *poll_new(struct env *env, struct kube_client *client, const struct poll_options *o)
@@ -142,8 +139,7 @@ struct cache *poll_cache(struct poll *p) { return &p->cache; }
 
 void poll_close(struct poll *p, void (*closed)(void *arg), void *arg)
 {
-    p->closed = closed;
-    p->closed_arg = arg;
+    closing_begin(&p->close, closed, arg);
     loop_timer_stop(&p->env->loop, &p->timer);
     if (p->asking == 0)
         loop_defer(&p->env->loop, &p->end);

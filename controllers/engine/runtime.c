@@ -2,6 +2,7 @@
  * loop turn, and from then on at what changes. */
 #include "common/base.h"
 
+#include "common/closing.h"
 #include "common/kube/client/informer.h"
 #include "common/kube/client/share.h"
 #include "common/kube/client/workqueue.h"
@@ -123,10 +124,8 @@ struct controller_runtime {
     struct timer resync, begin;
     size_t begun; /* resources whose caches have begun to fill */
     size_t informers_open; /* polls, too */
-    bool closing;
     struct deferred closed_turn;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 /* One reconcile whose plan is under way. */
@@ -216,7 +215,7 @@ static void changed(void *arg, struct object *old, struct object *new)
 {
     struct watched *w = arg;
     struct controller_runtime *r = w->runtime;
-    if (r->closing)
+    if (r->close.begun)
         return;
     if (strcmp(w->resource->name, DEFINITIONS) == 0 || strcmp(w->resource->name, API_SERVICES) == 0)
         resource_discovery_refresh(r->discovery);
@@ -335,7 +334,7 @@ static void synced(void *arg)
 
 static void end_if_closed(struct controller_runtime *r)
 {
-    if (r->closing && r->informers_open == 0 && executor_is_idle(r->executor))
+    if (r->close.begun && r->informers_open == 0 && executor_is_idle(r->executor))
         loop_defer(&r->env->loop, &r->closed_turn);
 }
 
@@ -344,10 +343,10 @@ static void reconciled(struct runner *runner, struct slice key, const struct pla
     struct controller_runtime *r = runner->runtime;
     mem_free(plan->failures.size > 0 ? map_put(&runner->failures, key, mem_slice_dup(buf_slice(&plan->failures)))
                                      : map_remove(&runner->failures, key));
-    if (!r->closing && plan->again_ms > 0 && !failed)
+    if (!r->close.begun && plan->again_ms > 0 && !failed)
         workqueue_add_after(runner->queue, key, plan->again_ms);
     workqueue_done(runner->queue, key, !failed);
-    if (!r->closing && plan->cut && !failed)
+    if (!r->close.begun && plan->cut && !failed)
         workqueue_add(runner->queue, key);
 }
 
@@ -434,7 +433,7 @@ static void extra_synced(void *arg)
 {
     const struct watched *w = arg;
     struct controller_runtime *r = w->runtime;
-    if (r->closing || --r->filling > 0)
+    if (r->close.begun || --r->filling > 0)
         return;
     for (size_t n = 0; n < w->count; n++)
         if (w->interests[n].runner->started && !w->interests[n].watch->spare)
@@ -525,7 +524,7 @@ static void resource_removed(void *arg, struct discovered *l)
     informer_close(e->informer, extra_closed, e);
 }
 
-static void resource_discovery_closed(void *arg)
+static void part_closed(void *arg)
 {
     struct controller_runtime *r = arg;
     r->informers_open--;
@@ -561,16 +560,13 @@ static void begin_next(struct timer *t)
 static void runtime_free(struct deferred *d)
 {
     struct controller_runtime *r = container_of(d, struct controller_runtime, closed_turn);
-    void (*closed)(void *arg) = r->closed;
-    void *arg = r->closed_arg;
     for (size_t i = 0; i < ARRAY_LEN(controllers_table); i++) {
         MAP_RELEASE_WITH(&r->runners[i].failures, mem_free);
         workqueue_free(r->runners[i].queue);
     }
     executor_free(r->executor);
     resource_discovery_free(r->discovery);
-    mem_free(r);
-    closed(arg);
+    closing_free(r->close, r);
 }
 
 struct controller_runtime *controller_runtime_new(struct env *env, const struct controller_runtime_options *o)
@@ -627,18 +623,9 @@ void controller_runtime_metrics(const struct controller_runtime *r, struct buf *
     executor_metrics(r->executor, out);
 }
 
-static void informer_closed(void *arg)
-{
-    struct controller_runtime *r = arg;
-    r->informers_open--;
-    end_if_closed(r);
-}
-
 void controller_runtime_close(struct controller_runtime *r, void (*closed)(void *arg), void *arg)
 {
-    r->closing = true;
-    r->closed = closed;
-    r->closed_arg = arg;
+    closing_begin(&r->close, closed, arg);
     loop_timer_stop(&r->env->loop, &r->resync);
     loop_timer_stop(&r->env->loop, &r->begin);
     for (size_t i = 0; i < ARRAY_LEN(controllers_table); i++) {
@@ -648,13 +635,13 @@ void controller_runtime_close(struct controller_runtime *r, void (*closed)(void 
     executor_stop(r->executor);
     for (size_t i = 0; i < resource_discovery_rows(r->discovery)->count; i++)
         resource_removed(r, resource_discovery_rows(r->discovery)->list[i]);
-    resource_discovery_close(r->discovery, resource_discovery_closed, r);
-    metadata_stream_close(r->metadata_stream, resource_discovery_closed, r);
+    resource_discovery_close(r->discovery, part_closed, r);
+    metadata_stream_close(r->metadata_stream, part_closed, r);
     for (size_t i = 0; i < resource_cache_count(); i++) {
         if (r->informers[i] != NULL)
-            informer_close(r->informers[i], informer_closed, r);
+            informer_close(r->informers[i], part_closed, r);
         if (r->polls[i] != NULL)
-            poll_close(r->polls[i], informer_closed, r);
+            poll_close(r->polls[i], part_closed, r);
     }
     end_if_closed(r);
 }

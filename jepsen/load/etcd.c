@@ -3,6 +3,7 @@
 
 #include "jepsen/load/etcd.h"
 
+#include "common/closing.h"
 #include "common/http/grpc.h"
 #include "common/encoding/wire/protobuf_flat.h"
 
@@ -42,9 +43,8 @@ struct etcd_client {
 
     struct watching watching;
 
-    void (*closed)(void *arg); /* NULL: it is open */
-    void *closed_arg;
-    struct timer close;
+    struct closing close;
+    struct timer finish;
 };
 
 /* --- requests --- */
@@ -258,22 +258,19 @@ static int refusal_of(const struct err *why)
 
 static void finished(struct timer *t)
 {
-    struct etcd_client *c = container_of(t, struct etcd_client, close);
+    struct etcd_client *c = container_of(t, struct etcd_client, finish);
     if (c->call != NULL || c->watching.watch != NULL)
         return; /* their completions also come here */
-    void (*closed)(void *arg) = c->closed;
-    void *arg = c->closed_arg;
     for (size_t i = 0; i < c->endpoint_count; i++)
         mem_free(c->endpoints[i]);
     buf_release(&c->request);
-    mem_free(c);
-    closed(arg);
+    closing_free(c->close, c);
 }
 
 static void settle(struct etcd_client *c)
 {
-    if (c->closed != NULL)
-        loop_timer_start(&c->env->loop, &c->close, 0);
+    if (c->close.begun)
+        loop_timer_start(&c->env->loop, &c->finish, 0);
 }
 
 static void next_endpoint(struct etcd_client *c) { c->at = c->pinned ? c->at : (c->at + 1) % c->endpoint_count; }
@@ -290,7 +287,7 @@ static void answered(struct grpc_call *g, int status, const struct err *why)
         err = *why;
         next_endpoint(c);
     }
-    if (status != 0 && !sent && c->closed == NULL && clock_monotonic_ms(&c->env->clock) + AGAIN_MS < c->end_ms) {
+    if (status != 0 && !sent && !c->close.begun && clock_monotonic_ms(&c->env->clock) + AGAIN_MS < c->end_ms) {
         loop_timer_start(&c->env->loop, &c->again, AGAIN_MS);
         return;
     }
@@ -571,14 +568,13 @@ struct etcd_client *etcd_client_new(struct env *env, const struct store_client_o
     for (size_t i = 0; i < o->endpoint_count; i++)
         c->endpoints[i] = mem_strdup(o->endpoints[i]);
     timer_init(&c->again, ask);
-    timer_init(&c->close, finished);
+    timer_init(&c->finish, finished);
     return c;
 }
 
 void etcd_client_close(struct etcd_client *c, void (*closed)(void *arg), void *arg)
 {
-    c->closed = closed;
-    c->closed_arg = arg;
+    closing_begin(&c->close, closed, arg);
     if (c->call != NULL && timer_armed(&c->again)) { /* waiting to try the next member */
         loop_timer_stop(&c->env->loop, &c->again);
         c->end_ms = 0;

@@ -861,18 +861,16 @@ static void runtime_free(struct runtime_cri *rt)
 static void on_closed(struct deferred *d)
 {
     struct runtime_cri *rt = container_of(d, struct runtime_cri, closing);
-    void (*closed)(void *arg) = rt->closed;
-    void *arg = rt->closed_arg;
+    const struct closing closing = rt->close;
     runtime_free(rt);
-    closed(arg);
+    closing_end(closing);
 }
 
 void runtime_cri_close(struct runtime_cri *rt, void (*closed)(void *arg), void *arg)
 {
     ASSERT(list_empty(&rt->calls));
     ASSERT(list_empty(&rt->streams));
-    rt->closed = closed;
-    rt->closed_arg = arg;
+    closing_begin(&rt->close, closed, arg);
     LIST_FOR_EACH(at, &rt->questions)
     cri_query_cancel(container_of(at, struct cri_query, link));
     if (list_empty(&rt->questions))

@@ -42,7 +42,7 @@ static void on_response(struct grpc_query *a, int status, const struct err *why)
     struct runtime_cri *rt = q->rt;
     list_remove(&q->link);
     q->rt = NULL;
-    if (rt->closed == NULL)
+    if (!rt->close.begun)
         q->done(q, status, why);
     else if (list_empty(&rt->questions))
         loop_defer(&rt->env->loop, &rt->closing);

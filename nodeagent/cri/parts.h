@@ -2,6 +2,7 @@
 #ifndef NODEAGENT_CRI_PARTS_H
 #define NODEAGENT_CRI_PARTS_H
 
+#include "common/closing.h"
 #include "common/list.h"
 #include "nodeagent/runtime/runtime_counts.h"
 #include "nodeagent/cri/cri.h"
@@ -35,8 +36,7 @@ struct runtime_cri {
     struct cri_images *images;
     struct cri_query layers;
     uint64_t layers_at_ms;     /* monotonic time of the last request for them */
-    void (*closed)(void *arg); /* NULL: not closing */
-    void *closed_arg;
+    struct closing close;
     struct deferred closing;
 };
 

@@ -31,7 +31,7 @@ static void watch_free(struct cri_watch *w)
     mem_free(w->directory);
     mem_free(w->image);
     mem_free(w);
-    if (rt->closed == NULL)
+    if (!rt->close.begun)
         runtime_cri_stop_waits_check(rt, uid);
     mem_free(uid);
 }

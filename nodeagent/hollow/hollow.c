@@ -4,6 +4,7 @@
 
 #include "nodeagent/hollow/hollow.h"
 
+#include "common/closing.h"
 #include "common/kube/client/process.h"
 #include "common/mem.h"
 #include "nodeagent/hollow/parts.h"
@@ -32,8 +33,7 @@ struct hollow {
     size_t begun, open;
     uint64_t began_ms;
     struct timer begin;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 bool hollow_wanted(int argc, char **argv)
@@ -173,14 +173,13 @@ static void one_closed(void *arg)
     if (--h->open > 0)
         return;
     mem_free(h->nodes.list);
-    h->closed(h->closed_arg);
+    closing_end(h->close);
 }
 
 static void close_hollow(void *component, void (*closed)(void *arg), void *arg)
 {
     struct hollow *h = &((struct flags_of_hollow *)component)->hollow;
-    h->closed = closed;
-    h->closed_arg = arg;
+    closing_begin(&h->close, closed, arg);
     loop_timer_stop(&h->env->loop, &h->begin);
     h->open++; /* the pods */
     for (size_t i = 0; i < h->begun; i++)

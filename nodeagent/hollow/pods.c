@@ -2,6 +2,7 @@
  * Running, a pod that runs to completion as Succeeded, and the deletion of a terminating pod is confirmed. */
 #include "common/base.h"
 
+#include "common/closing.h"
 #include "common/env/clock.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/client/digest.h"
@@ -25,8 +26,7 @@ struct hollow_pods {
     struct workqueue *queue;
     struct list calls;
     uint64_t started, removed;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 struct pod_call {
@@ -187,13 +187,10 @@ void hollow_running(struct slice kept, const char *address, const char *node_add
 
 static void finish_close(struct hollow_pods *p)
 {
-    if (p->closed == NULL || p->informer != NULL || !list_empty(&p->calls))
+    if (!p->close.begun || p->informer != NULL || !list_empty(&p->calls))
         return;
-    void (*closed)(void *arg) = p->closed;
-    void *arg = p->closed_arg;
     workqueue_free(p->queue);
-    mem_free(p);
-    closed(arg);
+    closing_free(p->close, p);
 }
 
 static void done(struct kube_call *call, int status, struct slice body, const struct err *why)
@@ -206,7 +203,7 @@ static void done(struct kube_call *call, int status, struct slice body, const st
         log_warn(p->env->log, "cannot update a pod; retrying", "pod=%s why=\"%s\"", c->key, why->message);
     if (status == 0)
         *(c->deletes ? &p->removed : &p->started) += 1;
-    if (p->closed == NULL)
+    if (!p->close.begun)
         workqueue_done(p->queue, slice_str(c->key), status == 0 || gone);
     list_remove(&c->link);
     mem_free(c->key);
@@ -304,8 +301,7 @@ static void informer_closed(void *arg)
 
 void hollow_pods_close(struct hollow_pods *p, void (*closed)(void *arg), void *arg)
 {
-    p->closed = closed;
-    p->closed_arg = arg;
+    closing_begin(&p->close, closed, arg);
     workqueue_pause(p->queue, true);
     LIST_FOR_EACH(node, &p->calls)
     kube_cancel(p->client, &container_of(node, struct pod_call, link)->call);

@@ -2,6 +2,7 @@
 #ifndef NODEAGENT_AGENT_H
 #define NODEAGENT_AGENT_H
 
+#include "common/closing.h"
 #include "common/fair_share.h"
 #include "common/kube/client/informer.h"
 #include "common/list.h"
@@ -68,9 +69,7 @@ struct nodeagent {
     struct list forwards; /* clients of port-forward, forward.c */
     size_t forward_count;
     void (*forwards_closed)(void *agent); /* as of sessions */
-    void (*closed)(void *arg);
-    void *closed_arg;
-    bool closing;
+    struct closing close;
     unsigned close_step;   /* the next one; see nodeagent.c */
     size_t closes_pending; /* of the current step */
 };

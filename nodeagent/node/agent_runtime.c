@@ -45,11 +45,11 @@ static void on_version(struct proc_run *run, int status, const struct proc_exit 
     (void)slice_cut(&line, ' ');
     (void)slice_cut(&line, ' ');
     bool runs = status == 0 && exit->code == 0 && exit->signal == 0;
-    if (runs && !a->closing) {
+    if (runs && !a->close.begun) {
         a->runtime_version = mem_printf("%s://%.*s", a->runtime_program, SLICE_ARGS(line));
         a->report_options.facts.runtime_version = a->runtime_version;
         a->report = report_new(&a->report_options);
-    } else if (!a->closing) {
+    } else if (!a->close.begun) {
         const char *why = status < 0 ? run->err.message : exit->signal != 0 ? "it hangs" : "it exited with an error";
         if (!a->runtime_was_down)
             log_error(a->env->log,
@@ -82,7 +82,7 @@ static void version_query(struct nodeagent *a)
 static void on_version_timer(struct timer *t)
 {
     struct nodeagent *a = container_of(t, struct nodeagent, version_timer);
-    if (!a->closing)
+    if (!a->close.begun)
         version_query(a);
 }
 
@@ -94,7 +94,7 @@ static void on_changed(void *arg)
     struct nodeagent *a = arg;
     const bool is_known = *runtime_cri_version(a->cri) != '\0' || runtime_cri_problem(a->cri) != NULL;
     const bool is_down = runtime_cri_problem(a->cri) != NULL;
-    if (a->closing || !is_known)
+    if (a->close.begun || !is_known)
         return;
     if (a->runtime_was_down && !is_down) /* failures during the outage were not the node's or the pods' fault */
         agent_retry(a);

@@ -2,6 +2,7 @@
 #include "common/base.h"
 #include "nodeagent/node/disk_stats.h"
 
+#include "common/closing.h"
 #include "common/mem.h"
 #include "nodeagent/node/agent.h"
 #include "nodeagent/node/agent_runtime.h"
@@ -41,8 +42,7 @@ struct disk_stats {
     const char **argv;
     struct proc_run run;
     struct deferred finish;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 static uint64_t now_ms(const struct disk_stats *s) { return clock_monotonic_ms(&s->agent->env->clock); }
@@ -158,7 +158,7 @@ static void measured(struct pod_disk *d, bool known)
 
 static void check_closed(struct disk_stats *s)
 {
-    if (s->closed != NULL && s->batch == NULL && s->queries == 0)
+    if (s->close.begun && s->batch == NULL && s->queries == 0)
         loop_defer(&s->agent->env->loop, &s->finish);
 }
 
@@ -207,7 +207,7 @@ static void helper_exited(struct proc_run *run, int status, const struct proc_ex
     for (size_t i = 0; i < s->batch_count; i++) {
         struct pod_disk *d = s->batch[i];
         d->busy = false;
-        if (cut || s->closed != NULL)
+        if (cut || s->close.begun)
             continue;
         const struct slice line = slice_cut(&rest, '\n');
         cut = rest.data == NULL;
@@ -328,12 +328,9 @@ void disk_stats_print_claims(const struct disk_stats *s, struct buf *out)
 static void finish(struct deferred *deferred)
 {
     struct disk_stats *s = container_of(deferred, struct disk_stats, finish);
-    void (*closed)(void *arg) = s->closed;
-    void *arg = s->closed_arg;
     MAP_RELEASE_WITH(&s->disks, disk_free);
     mem_free(s->self);
-    mem_free(s);
-    closed(arg);
+    closing_free(s->close, s);
 }
 
 struct disk_stats *disk_stats_new(struct nodeagent *a, const char *self)
@@ -350,8 +347,7 @@ struct disk_stats *disk_stats_new(struct nodeagent *a, const char *self)
 void disk_stats_close(struct disk_stats *s, void (*closed)(void *arg), void *arg)
 {
     struct map_entry *e;
-    s->closed = closed;
-    s->closed_arg = arg;
+    closing_begin(&s->close, closed, arg);
     loop_timer_stop(&s->agent->env->loop, &s->timer);
     if (s->batch != NULL)
         proc_run_kill(&s->agent->env->proc, &s->run);

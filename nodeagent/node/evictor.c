@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/closing.h"
 #include "common/kube/amounts.h"
 #include "common/mem.h"
 #include "nodeagent/node/agent.h"
@@ -39,8 +40,7 @@ struct evictor {
     bool images_gone;                     /* unused images were already removed for this disk pressure */
     const struct eviction_threshold *due; /* the disk threshold that the running measurement is for */
     struct eviction_reading readings[EVICTION_RESOURCES];
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 static const char *const limit_signals[] = {"emptydirfs.limit", "ephemeralcontainerfs.limit", "ephemeralpodfs.limit"};
@@ -269,12 +269,9 @@ static void evict_by_files(struct evictor *e)
 
 static void finish_close(struct evictor *e)
 {
-    void (*closed)(void *arg) = e->closed;
-    void *arg = e->closed_arg;
     portions_free(e);
     mem_free(e->self);
-    mem_free(e);
-    closed(arg);
+    closing_free(e->close, e);
 }
 
 static void on_counted(struct proc_run *run, int status, const struct proc_exit *exit)
@@ -286,17 +283,17 @@ static void on_counted(struct proc_run *run, int status, const struct proc_exit 
         for (size_t k = 0; k < e->portions[i].directory_count; k++)
             e->portions[i].used += strtoull(slice_cut(&rest, '\n').data, NULL, 10);
     e->running = false;
-    for (size_t i = 0; good && e->closed == NULL && i < e->count; i++)
+    for (size_t i = 0; good && !e->close.begun && i < e->count; i++)
         if (e->portions[i].limit > 0 && e->portions[i].used > e->portions[i].limit)
             evict(e, e->portions[i].uid, e->portions[i].signal, e->portions[i].over, 0);
-    if (good && e->closed == NULL && e->due != NULL)
+    if (good && !e->close.begun && e->due != NULL)
         evict_by_files(e);
-    else if (!good && e->closed == NULL)
+    else if (!good && !e->close.begun)
         log_warn(e->a->env->log, "cannot measure the disk usage of pods", "why=%s",
                  status != 0 ? run->err.message : "timed out");
     buf_release(&run->output);
     buf_release(&run->errors);
-    if (e->closed != NULL)
+    if (e->close.begun)
         finish_close(e);
     else
         portions_free(e);
@@ -409,8 +406,7 @@ struct evictor *evictor_new(const struct evictor_options *o)
 
 void evictor_close(struct evictor *e, void (*closed)(void *arg), void *arg)
 {
-    e->closed = closed;
-    e->closed_arg = arg;
+    closing_begin(&e->close, closed, arg);
     loop_timer_stop(&e->a->env->loop, &e->timer);
     if (!e->running)
         finish_close(e);

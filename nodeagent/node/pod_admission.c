@@ -8,6 +8,7 @@
 #include "common/base.h"
 #include "nodeagent/node/pod_admission.h"
 
+#include "common/closing.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "nodeagent/node/agent.h"
@@ -47,8 +48,7 @@ struct pod_admission {
     char *writing; /* UID of the pod whose status is being written */
     uint64_t retry_at_ms;
     struct timer timer;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 static void move(struct candidate *c, enum state to)
@@ -61,7 +61,7 @@ static uint64_t now_ms(const struct pod_admission *m) { return clock_monotonic_m
 
 void pod_admission_wake(struct pod_admission *m)
 {
-    if (m != NULL && m->closed == NULL)
+    if (m != NULL && !m->close.begun)
         loop_timer_start(&m->a->env->loop, &m->timer, 0);
 }
 
@@ -138,7 +138,7 @@ static void on_node(void *arg, struct object *old, struct object *new)
     struct json_doc *d = json_doc_new();
     (void)old;
     if (new != NULL && m->a->report != NULL &&
-        !m->a->closing &&report_put_extended(d, json_new_object(d), pod_admission_node_object(m, d)))
+        !m->a->close.begun &&report_put_extended(d, json_new_object(d), pod_admission_node_object(m, d)))
         report_changed(m->a->report);
     json_doc_free(d);
 }
@@ -148,21 +148,18 @@ static void on_node(void *arg, struct object *old, struct object *new)
 static void on_informer_closed(void *arg)
 {
     struct pod_admission *m = arg;
-    void (*closed)(void *arg) = m->closed;
-    void *closed_arg = m->closed_arg;
     struct map_entry *e;
     for (size_t i = 0; (e = map_next(&m->candidates, &i)) != NULL;)
         pod_free(candidate_remove(m, e->value));
     map_release(&m->candidates);
     buf_release(&m->read_node);
-    mem_free(m);
-    closed(closed_arg);
+    closing_free(m->close, m);
 }
 
 static void call_ended(struct pod_admission *m, bool succeeded, const struct err *why)
 {
     m->calling = false;
-    if (m->closed != NULL) {
+    if (m->close.begun) {
         informer_close(m->nodes, on_informer_closed, m);
         return;
     }
@@ -314,7 +311,7 @@ static void on_timer(struct timer *t)
     const uint64_t now = now_ms(m);
     uint64_t again_at_ms = UINT64_MAX;
     bool wants_node = false;
-    if (m->a->closing || !informer_synced(m->a->pods)) /* running pods must be counted first */
+    if (m->a->close.begun || !informer_synced(m->a->pods)) /* running pods must be counted first */
         return;
     if (c != NULL && c->state == PREEMPTING) {
         const bool waits = now < c->preempts_until_ms && victims_remain(m);
@@ -414,8 +411,7 @@ struct pod_admission *pod_admission_new(struct nodeagent *a)
 
 void pod_admission_close(struct pod_admission *m, void (*closed)(void *arg), void *arg)
 {
-    m->closed = closed;
-    m->closed_arg = arg;
+    closing_begin(&m->close, closed, arg);
     loop_timer_stop(&m->a->env->loop, &m->timer);
     if (m->calling)
         kube_cancel(m->a->client, &m->call);

@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 
+#include "common/closing.h"
 #include "common/kube/path.h"
 #include "common/kube/quantity.h"
 #include "common/mem.h"
@@ -39,8 +40,7 @@ struct report {
     char *written; /* the status last accepted */
     struct buf sending;
     uint64_t written_at_ms, rested_at_ms;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 /* --- pure --- */
@@ -295,12 +295,9 @@ static void move(struct report *r, enum report_state to)
 
 static void finish_close(struct report *r)
 {
-    void (*closed)(void *arg) = r->closed;
-    void *arg = r->closed_arg;
     mem_free(r->written);
     buf_release(&r->sending);
-    mem_free(r);
-    closed(arg);
+    closing_free(r->close, r);
 }
 
 static void advance(struct report *r)
@@ -338,7 +335,7 @@ static void on_done(struct kube_call *call, int status, struct slice body, const
     r->calling = false;
     if (status == 0 && (r->state == REPORT_REGISTER || r->state == REPORT_CREATE || r->state == REPORT_STATUS))
         node_seen(r, body);
-    if (r->closed != NULL) {
+    if (r->close.begun) {
         finish_close(r);
         return;
     }
@@ -470,7 +467,7 @@ struct report *report_new(const struct report_options *o)
 
 void report_changed(struct report *r)
 {
-    if (r->state == REPORT_REST && r->closed == NULL)
+    if (r->state == REPORT_REST && !r->close.begun)
         loop_timer_start(&r->o.env->loop, &r->timer, 0);
     else
         r->stale = true;
@@ -478,8 +475,7 @@ void report_changed(struct report *r)
 
 void report_close(struct report *r, void (*closed)(void *arg), void *arg)
 {
-    r->closed = closed;
-    r->closed_arg = arg;
+    closing_begin(&r->close, closed, arg);
     loop_timer_stop(&r->o.env->loop, &r->timer);
     if (r->calling)
         kube_cancel(r->o.client, &r->call);

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "common/closing.h"
 #include "common/mem.h"
 #include "nodeagent/node/agent.h"
 #include "nodeagent/host/host.h"
@@ -26,8 +27,7 @@ struct shutdown {
     char *self, period[32];
     const char *argv[4];
     struct buf lines, errors;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 /* --- pods --- */
@@ -128,7 +128,7 @@ static void on_output(struct proc_session *session, bool is_error, struct slice 
         buf_reset(to);
     buf_append_slice(to, bytes);
     for (char *end;
-         !is_error && s->closed == NULL && to->size > 0 && (end = memchr(to->data, '\n', to->size)) != NULL;) {
+         !is_error && !s->close.begun && to->size > 0 && (end = memchr(to->data, '\n', to->size)) != NULL;) {
         const struct slice line = slice_of(to->data, (size_t)(end - to->data));
         const bool starts = slice_is(line, HOST_INHIBIT_SHUTDOWN), ends = slice_is(line, HOST_INHIBIT_CANCELED);
         if (slice_is(line, HOST_INHIBIT_READY))
@@ -155,10 +155,9 @@ static void shutdown_free(struct shutdown *s)
 
 static void finish_close(struct shutdown *s)
 {
-    void (*closed)(void *arg) = s->closed;
-    void *arg = s->closed_arg;
+    const struct closing closing = s->close;
     shutdown_free(s);
-    closed(arg);
+    closing_end(closing);
 }
 
 static void on_helper_ended(struct proc_session *session, int status, const struct proc_exit *exit)
@@ -167,7 +166,7 @@ static void on_helper_ended(struct proc_session *session, int status, const stru
     const struct slice why = status < 0 ? slice_str(session->err.message) : slice_trim(buf_slice(&s->errors));
     (void)exit;
     s->runs = false;
-    if (s->closed != NULL) {
+    if (s->close.begun) {
         finish_close(s);
         return;
     }
@@ -225,8 +224,7 @@ void shutdown_close(struct shutdown *s, void (*closed)(void *arg), void *arg)
         closed(arg);
         return;
     }
-    s->closed = closed;
-    s->closed_arg = arg;
+    closing_begin(&s->close, closed, arg);
     loop_timer_stop(&s->a->env->loop, &s->timer);
     if (s->runs)
         proc_session_input_end(&s->a->env->proc, &s->session); /* the helper exits at EOF */

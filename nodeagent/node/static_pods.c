@@ -8,6 +8,7 @@
 
 #include <stdio.h>
 
+#include "common/closing.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
@@ -50,8 +51,7 @@ struct static_pods {
     struct map mirrors; /* key → struct mirror, while a mirror pod exists or is needed */
     const char *file;   /* being read */
     enum source source;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 static int64_t now_us(const struct static_pods *s) { return clock_wall_ms(&s->a->env->clock) * 1000; }
@@ -260,8 +260,8 @@ static void on_fetched(struct http_call *call, int status, const struct err *why
                  status != 0 ? why->message : err.message);
     buf_release(&call->response);
     buf_release(&call->content_type);
-    if (s->closed != NULL) {
-        s->closed(s->closed_arg);
+    if (s->close.begun) {
+        closing_end(s->close);
         return;
     }
     if (rv == 0 && !s->url_known) {
@@ -507,8 +507,7 @@ void static_pods_close(struct static_pods *s, void (*closed)(void *arg), void *a
         closed(arg);
         return;
     }
-    s->closed = closed;
-    s->closed_arg = arg;
+    closing_begin(&s->close, closed, arg);
     http_call_cancel(&s->a->env->http, &s->fetch);
 }
 

@@ -7,6 +7,7 @@
 #include "common/base.h"
 #include "nodeagent/node/volume_reclaim.h"
 
+#include "common/closing.h"
 #include "common/kube/client/informer.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
@@ -32,9 +33,7 @@ struct volume_reclaim {
     struct kube_call call;
     struct timer timer;
     struct deferred deferred;
-    void (*closed)(void *arg);
-    void *closed_arg;
-    bool closing;
+    struct closing close;
 };
 
 /* --- pure --- */
@@ -80,7 +79,7 @@ static void rest(struct volume_reclaim *r)
 {
     forget(r);
     r->state = RECLAIM_RESTING;
-    if (!r->closing)
+    if (!r->close.begun)
         loop_defer(&r->env->loop, &r->deferred);
 }
 
@@ -108,12 +107,11 @@ static void reclaim_free(struct volume_reclaim *r)
 static void on_volumes_closed(void *arg)
 {
     struct volume_reclaim *r = arg;
-    void (*closed)(void *arg) = r->closed;
-    void *closed_arg = r->closed_arg;
+    const struct closing closing = r->close;
     r->volumes = NULL;
     if (r->state != RECLAIM_REMOVING) /* otherwise on_removed does it */
         reclaim_free(r);
-    closed(closed_arg);
+    closing_end(closing);
 }
 
 static void on_released(struct kube_call *call, int status, struct slice body, const struct err *why)
@@ -123,7 +121,7 @@ static void on_released(struct kube_call *call, int status, struct slice body, c
     if (status < 0 && status != ERR_NOT_FOUND && status != ERR_CANCELED)
         failed(r, why->message);
     rest(r);
-    if (r->closing)
+    if (r->close.begun)
         informer_close(r->volumes, on_volumes_closed, r);
 }
 
@@ -152,7 +150,7 @@ static void on_removed(struct proc_run *run, int status, const struct proc_exit 
 {
     struct volume_reclaim *r = run->data;
     bool removed = status == 0 && exit->code == 0 && exit->signal == 0;
-    if (!removed && !r->closing) {
+    if (!removed && !r->close.begun) {
         struct slice rest = buf_slice(&run->errors), line = slice_cut(&rest, '\n');
         char *why = status < 0       ? mem_strdup(run->err.message)
                     : line.size == 0 ? mem_strdup("timed out")
@@ -162,9 +160,9 @@ static void on_removed(struct proc_run *run, int status, const struct proc_exit 
     }
     buf_release(&run->output);
     buf_release(&run->errors);
-    if (r->closing && r->volumes == NULL) {
+    if (r->close.begun && r->volumes == NULL) {
         reclaim_free(r);
-    } else if (r->closing) {
+    } else if (r->close.begun) {
         r->state = RECLAIM_RESTING;
     } else if (removed) {
         unmark(r);
@@ -229,7 +227,7 @@ static void on_changed(void *arg, struct object *old, struct object *new)
 {
     struct volume_reclaim *r = arg;
     (void)old;
-    if (new != NULL &&new->deleting && r->state == RECLAIM_RESTING && !r->closing)
+    if (new != NULL &&new->deleting && r->state == RECLAIM_RESTING && !r->close.begun)
         loop_defer(&r->env->loop, &r->deferred);
 }
 
@@ -264,9 +262,7 @@ struct volume_reclaim *volume_reclaim_new(const struct volume_reclaim_options *o
 
 void volume_reclaim_close(struct volume_reclaim *r, void (*closed)(void *arg), void *arg)
 {
-    r->closing = true;
-    r->closed = closed;
-    r->closed_arg = arg;
+    closing_begin(&r->close, closed, arg);
     loop_timer_stop(&r->env->loop, &r->timer);
     loop_undefer(&r->env->loop, &r->deferred);
     if (r->state == RECLAIM_RELEASING)

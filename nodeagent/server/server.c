@@ -297,7 +297,7 @@ void nodeagent_handle(void *agent, struct http_exchange *x)
         answer(x, 200, "ok");
     else if (slice_is(path, "/readyz"))
         answer(x, nodeagent_ready(a) ? 200 : 503, nodeagent_ready(a) ? "ok" : "the pods of this node have not been listed yet");
-    else if (a->closing)
+    else if (a->close.begun)
         answer(x, 503, "the node agent is shutting down\n");
     else
         server_auth_check(auth_of(a), x);

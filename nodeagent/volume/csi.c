@@ -344,13 +344,10 @@ struct csi *csi_new(const struct csi_options *o)
 static void on_drivers_closed(void *arg)
 {
     struct csi *s = arg;
-    void (*closed)(void *arg) = s->closed;
-    void *closed_arg = s->closed_arg;
     csi_records_release(&s->records);
     mem_free(s->node);
     mem_free(s->self);
-    mem_free(s);
-    closed(closed_arg);
+    closing_free(s->close, s);
 }
 
 static void on_publisher_closed(void *arg)
@@ -362,8 +359,7 @@ static void on_publisher_closed(void *arg)
 void csi_close(struct csi *s, void (*closed)(void *arg), void *arg)
 {
     ASSERT(list_empty(&s->tasks));
-    s->closed = closed;
-    s->closed_arg = arg;
+    closing_begin(&s->close, closed, arg);
     csi_node_close(s->publisher, on_publisher_closed, s);
 }
 

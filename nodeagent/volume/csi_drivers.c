@@ -7,6 +7,7 @@
 #include "common/base.h"
 #include "nodeagent/volume/csi_drivers.h"
 
+#include "common/closing.h"
 #include "common/mem.h"
 #include "nodeagent/volume/csi_messages.h"
 #include "nodeagent/host/host.h"
@@ -49,9 +50,8 @@ struct csi_drivers {
     struct list plugins;
     size_t count;
     struct timer timer;
-    bool notified_first, closing;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    bool notified_first;
+    struct closing close;
 };
 
 static bool is_querying(const struct plugin *p) { return p->state <= NOTIFY; }
@@ -107,19 +107,16 @@ static void plugin_free(struct plugin *p)
     driver_forget(p);
     mem_free(p->file);
     mem_free(p);
-    if (was_usable && !d->closing)
+    if (was_usable && !d->close.begun)
         d->changed(d->arg);
 }
 
 static void check_closed(struct csi_drivers *d)
 {
-    if (!d->closing || !list_empty(&d->plugins))
+    if (!d->close.begun || !list_empty(&d->plugins))
         return;
-    void (*closed)(void *arg) = d->closed;
-    void *arg = d->closed_arg;
     mem_free(d->directory);
-    mem_free(d);
-    closed(arg);
+    closing_free(d->close, d);
 }
 
 /* --- requests --- */
@@ -369,9 +366,7 @@ struct csi_drivers *csi_drivers_new(const struct csi_drivers_options *o)
 
 void csi_drivers_close(struct csi_drivers *d, void (*closed)(void *arg), void *arg)
 {
-    d->closing = true;
-    d->closed = closed;
-    d->closed_arg = arg;
+    closing_begin(&d->close, closed, arg);
     loop_timer_stop(&d->env->loop, &d->timer);
     LIST_FOR_EACH(link, &d->plugins)
     {

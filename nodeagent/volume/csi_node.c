@@ -12,6 +12,7 @@
 
 #include <stdlib.h>
 
+#include "common/closing.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 
@@ -37,8 +38,7 @@ struct csi_node {
     bool changed, cleared; /* changed: since the current write was built */
     struct kube_call call;
     struct timer timer;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 /* --- pure --- */
@@ -130,12 +130,9 @@ static void move(struct csi_node *n, enum node_state to)
 
 static void finish_close(struct csi_node *n)
 {
-    void (*closed)(void *arg) = n->closed;
-    void *arg = n->closed_arg;
     mem_free(n->name);
     mem_free(n->uid);
-    mem_free(n);
-    closed(arg);
+    closing_free(n->close, n);
 }
 
 static void rest(struct csi_node *n, uint64_t how_long_ms)
@@ -159,7 +156,7 @@ static void on_done(struct kube_call *call, int status, struct slice body, const
 {
     static const enum node_state next[] = {[FIND] = PATCH, [PATCH] = LABEL, [CREATE] = LABEL, [CLEAR] = PATCH};
     struct csi_node *n = call->data;
-    if (n->closed != NULL) {
+    if (n->close.begun) {
         finish_close(n);
         return;
     }
@@ -218,7 +215,7 @@ static void on_timer(struct timer *t)
 void csi_node_changed(struct csi_node *n)
 {
     n->changed = true;
-    if (n->state == RESTING && n->closed == NULL)
+    if (n->state == RESTING && !n->close.begun)
         loop_timer_start(&n->env->loop, &n->timer, 0);
 }
 
@@ -236,8 +233,7 @@ struct csi_node *csi_node_new(struct env *env, struct kube_client *client, const
 
 void csi_node_close(struct csi_node *n, void (*closed)(void *arg), void *arg)
 {
-    n->closed = closed;
-    n->closed_arg = arg;
+    closing_begin(&n->close, closed, arg);
     loop_timer_stop(&n->env->loop, &n->timer);
     if (n->state == RESTING)
         finish_close(n);

@@ -2,6 +2,7 @@
 #ifndef NODEAGENT_VOLUME_CSI_PARTS_H
 #define NODEAGENT_VOLUME_CSI_PARTS_H
 
+#include "common/closing.h"
 #include "nodeagent/volume/csi.h"
 #include "nodeagent/volume/csi_drivers.h"
 #include "nodeagent/volume/csi_messages.h"
@@ -18,8 +19,7 @@ struct csi {
     struct csi_node *publisher;
     struct csi_records records;
     struct list tasks;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 enum csi_object {

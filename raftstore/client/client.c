@@ -163,7 +163,7 @@ static void on_close(struct net_conn *net, const struct err *why)
     buf_reset(&c->in);
     buf_reset(&c->out);
     calls_lost(c);
-    if (c->closing) {
+    if (c->close.begun) {
         client_finish_close(c);
         return;
     }
@@ -241,10 +241,8 @@ struct store_client *store_client_new(struct env *env, const struct store_client
 
 void client_finish_close(struct store_client *c)
 {
-    if (!c->closing || c->state != CLIENT_WAITING || !list_empty(&c->ended) || !list_empty(&c->ended_watches))
+    if (!c->close.begun || c->state != CLIENT_WAITING || !list_empty(&c->ended) || !list_empty(&c->ended_watches))
         return;
-    void (*closed)(void *arg) = c->closed;
-    void *arg = c->closed_arg;
     loop_undefer(&c->env->loop, &c->flush);
     loop_undefer(&c->env->loop, &c->end);
     for (size_t i = 0; i < c->endpoint_count; i++)
@@ -255,8 +253,7 @@ void client_finish_close(struct store_client *c)
     buf_release(&c->in);
     buf_release(&c->out);
     map_release(&c->calls_by_id);
-    mem_free(c);
-    closed(arg);
+    closing_free(c->close, c);
 }
 
 void store_client_print_cluster(const struct store_client *c, struct buf *out)
@@ -267,10 +264,8 @@ void store_client_print_cluster(const struct store_client *c, struct buf *out)
 
 void store_client_close(struct store_client *c, void (*closed)(void *arg), void *arg)
 {
-    ASSERT(!c->closing);
-    c->closing = true;
-    c->closed = closed;
-    c->closed_arg = arg;
+    ASSERT(!c->close.begun);
+    closing_begin(&c->close, closed, arg);
     loop_timer_stop(&c->env->loop, &c->retry);
     loop_timer_stop(&c->env->loop, &c->tick);
     calls_cancel_all(c);

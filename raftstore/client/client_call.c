@@ -187,7 +187,7 @@ static void call_start(struct client_call *k, unsigned timeout_ms)
         call_end_later(k, ERR_BUSY, "this client has too many calls in flight");
         return;
     }
-    if (c->closing) {
+    if (c->close.begun) {
         call_end_later(k, ERR_CANCELED, "the client is closing");
         return;
     }
@@ -664,7 +664,7 @@ static void session_settle(struct store_client *c)
         return;
     LIST_FOR_EACH(node, &c->calls)
         opening |= container_of(node, struct client_call, link)->call == NULL;
-    if (c->closing || opening || !list_empty(&c->writes))
+    if (c->close.begun || opening || !list_empty(&c->writes))
         return;
     c->session = SESSION_NONE;
     if (c->state == CLIENT_READY)

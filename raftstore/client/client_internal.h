@@ -3,6 +3,7 @@
 #define RAFTSTORE_CLIENT_INTERNAL_H
 
 #include "common/base.h"
+#include "common/closing.h"
 #include "common/list.h"
 #include "common/map.h"
 #include "raftstore/client/client.h"
@@ -83,9 +84,7 @@ struct store_client {
     uint8_t cluster_id[STORE_ID_BYTES];
     uint64_t member_id;
     struct err last; /* why there is no connection */
-    bool closing;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 /* client.c */

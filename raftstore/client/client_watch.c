@@ -68,8 +68,8 @@ void store_watch_start(struct store_client *c, struct store_watch *watch, const 
     w->no_delete = o->no_delete;
     w->progress_ms = o->progress_ms;
     watch->impl = w;
-    list_push_back(c->closing ? &c->ended_watches : &c->watches, &w->link);
-    if (c->closing)
+    list_push_back(c->close.begun ? &c->ended_watches : &c->watches, &w->link);
+    if (c->close.begun)
         loop_defer(&c->env->loop, &c->end);
     else if (c->state == CLIENT_READY)
         send_start(w);

@@ -32,7 +32,7 @@ static void announce_to(struct driver *d, uint64_t member)
 void announce_commit(struct deferred *deferred)
 {
     struct driver *d = container_of(deferred, struct driver, announce_turn);
-    if (d->closing || d->failed || d->barrier != NULL || consensus_role(d->consensus) != ROLE_LEADER)
+    if (d->close.begun || d->failed || d->barrier != NULL || consensus_role(d->consensus) != ROLE_LEADER)
         return;
     const struct configuration *c = consensus_newest(d->consensus, NULL);
     for (size_t i = 0; i < c->count; i++)

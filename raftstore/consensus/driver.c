@@ -18,7 +18,7 @@ uint64_t driver_now_ms(struct driver *d) { return clock_monotonic_ms(&d->env->cl
 
 void driver_fail(struct driver *d, const struct err *why)
 {
-    if (d->failed || d->closing)
+    if (d->failed || d->close.begun)
         return;
     d->failed = true;
     loop_timer_stop(&d->env->loop, &d->tick);
@@ -42,7 +42,7 @@ bool driver_send(struct driver *d, uint64_t to, const struct peer_message *m, bo
 
 bool driver_pass(struct driver *d, uint64_t to, struct slice bytes, bool bulk)
 {
-    return !d->closing && !d->failed && driver_send(d, to, &(struct peer_message){.kind = PEER_STORE, .store = bytes}, bulk);
+    return !d->close.begun && !d->failed && driver_send(d, to, &(struct peer_message){.kind = PEER_STORE, .store = bytes}, bulk);
 }
 
 void driver_entries_reserve(struct driver *d, size_t n)
@@ -188,7 +188,7 @@ void driver_carry_out(struct driver *d, struct consensus_update *u)
     if (u->install)
         driver_snapshot_install(d, u);
     check_leadership(d);
-    if (d->closing || d->failed)
+    if (d->close.begun || d->failed)
         return;
     driver_follow_configuration(d);
     if (d->transfer.to != 0)
@@ -224,7 +224,7 @@ static void tick_due(struct timer *t)
 {
     struct driver *d = container_of(t, struct driver, tick);
     struct consensus_update u;
-    if (d->failed || d->closing)
+    if (d->failed || d->close.begun)
         return;
     int rv = consensus_tick(d->consensus, driver_now_ms(d), &u);
     carry_out_checked(d, rv, &u, "tick");
@@ -234,7 +234,7 @@ static void pulse_due(struct timer *t)
 {
     struct driver *d = container_of(t, struct driver, pulse);
     uint64_t now = driver_now_ms(d);
-    if (d->failed || d->closing)
+    if (d->failed || d->close.begun)
         return;
     read_index_pulse(d, now);
     driver_snapshot_pulse(d, now);
@@ -246,7 +246,7 @@ static void pulse_due(struct timer *t)
 
 void driver_pulse_start(struct driver *d)
 {
-    if (!timer_armed(&d->pulse) && !d->closing)
+    if (!timer_armed(&d->pulse) && !d->close.begun)
         loop_timer_start(&d->env->loop, &d->pulse, DRIVER_PULSE_MS);
 }
 
@@ -322,7 +322,7 @@ static void bound_queue(struct driver *d)
 static void turn(struct deferred *deferred)
 {
     struct driver *d = container_of(deferred, struct driver, turn);
-    if (d->closing)
+    if (d->close.begun)
         return;
     bound_queue(d);
     if (!d->failed)
@@ -405,13 +405,13 @@ static void apply_turn(struct deferred *deferred)
 {
     struct driver *d = container_of(deferred, struct driver, apply_turn);
     uint64_t commit = consensus_commit_index(d->consensus);
-    if (d->closing || d->failed || d->incoming.state == INCOMING_INSTALL || d->applied >= commit)
+    if (d->close.begun || d->failed || d->incoming.state == INCOMING_INSTALL || d->applied >= commit)
         return;
     replay(d);
-    for (unsigned step = 0; step < DRIVER_APPLY_STEPS_MAX && d->applied < commit && !d->closing; step++)
+    for (unsigned step = 0; step < DRIVER_APPLY_STEPS_MAX && d->applied < commit && !d->close.begun; step++)
         if ((step > 0 && env_turn_is_late(d->env)) || !apply_some(d, commit))
             break;
-    if (d->closing || d->failed)
+    if (d->close.begun || d->failed)
         return;
     read_index_applied(d);
     driver_snapshot_consider(d);
@@ -426,7 +426,7 @@ static void apply_turn(struct deferred *deferred)
 int driver_receive(struct driver *d, uint64_t from, struct slice message, struct err *reterr)
 {
     struct peer_message m;
-    if (d->closing || d->failed)
+    if (d->close.begun || d->failed)
         return 0;
     int rv = peer_message_decode(message, from, d->options.member_id, &m, reterr);
     if (rv != 0)
@@ -468,7 +468,7 @@ int driver_receive(struct driver *d, uint64_t from, struct slice message, struct
 
 void driver_peer_lost(struct driver *d, uint64_t member)
 {
-    if (d->closing || d->failed || member != consensus_leader(d->consensus))
+    if (d->close.begun || d->failed || member != consensus_leader(d->consensus))
         return;
     /* Spread over half a timeout, so that those who lost the same leader do not stand against each other. A witness stands later
      * anyway (R23), and should let go of the leader before it is asked for its vote. */
@@ -481,7 +481,7 @@ void driver_peer_lost(struct driver *d, uint64_t member)
 void driver_peer_started(struct driver *d, uint64_t member)
 {
     struct consensus_update u;
-    if (d->closing || d->failed)
+    if (d->close.begun || d->failed)
         return;
     struct contact *c = consensus_role(d->consensus) == ROLE_LEADER ? driver_contact(d, member) : NULL;
     if (c != NULL)
@@ -515,16 +515,14 @@ static void driver_free(struct driver *d)
 static void close_turn(struct deferred *deferred)
 {
     struct driver *d = container_of(deferred, struct driver, close_turn);
-    void (*closed)(void *) = d->closed;
-    void *arg = d->closed_arg;
+    const struct closing closing = d->close;
     driver_free(d);
-    if (closed != NULL)
-        closed(arg);
+    closing_end(closing);
 }
 
 void driver_settle(struct driver *d)
 {
-    if (d->closing && d->wal == NULL && d->jobs == 0)
+    if (d->close.begun && d->wal == NULL && d->jobs == 0)
         loop_defer(&d->env->loop, &d->close_turn);
 }
 
@@ -574,7 +572,7 @@ static int start_consensus(struct driver *d, const struct wal_state *s, struct e
 /* Opening failed: what it had begun with the disk must be over before the memory goes. */
 static void abandon(struct driver *d)
 {
-    d->closing = true;
+    d->close.begun = true;
     loop_timer_stop(&d->env->loop, &d->tick);
     loop_undefer(&d->env->loop, &d->turn);
     loop_undefer(&d->env->loop, &d->apply_turn);
@@ -663,10 +661,8 @@ int driver_new(struct env *env, const struct driver_options *o, struct machine m
 
 void driver_close(struct driver *d, void (*closed)(void *arg), void *arg)
 {
-    ASSERT(!d->closing);
-    d->closing = true;
-    d->closed = closed;
-    d->closed_arg = arg;
+    ASSERT(!d->close.begun);
+    closing_begin(&d->close, closed, arg);
     loop_timer_stop(&d->env->loop, &d->tick);
     loop_timer_stop(&d->env->loop, &d->pulse);
     loop_undefer(&d->env->loop, &d->turn);
@@ -702,5 +698,5 @@ void driver_status(const struct driver *d, struct driver_status *ret)
 
 bool driver_leads(const struct driver *d)
 {
-    return !d->failed && !d->closing && !d->options.witness && consensus_ready(d->consensus);
+    return !d->failed && !d->close.begun && !d->options.witness && consensus_ready(d->consensus);
 }

@@ -116,7 +116,7 @@ static void send_rest(struct driver *d, struct contact *c)
 void driver_append_turn(struct deferred *deferred)
 {
     struct driver *d = container_of(deferred, struct driver, append_turn);
-    if (d->closing || d->failed || d->barrier != NULL || consensus_role(d->consensus) != ROLE_LEADER ||
+    if (d->close.begun || d->failed || d->barrier != NULL || consensus_role(d->consensus) != ROLE_LEADER ||
         d->contacts_term != consensus_term(d->consensus))
         return;
     for (size_t i = 0; i < ARRAY_LEN(d->contacts) && !d->failed; i++)

@@ -170,7 +170,7 @@ static uint64_t best_successor(struct driver *d)
 
 int driver_transfer(struct driver *d, uint64_t to, struct err *reterr)
 {
-    if (d->closing || d->failed || consensus_role(d->consensus) != ROLE_LEADER)
+    if (d->close.begun || d->failed || consensus_role(d->consensus) != ROLE_LEADER)
         return err_set(reterr, ERR_NOT_LEADER, "this member is not the leader");
     if (d->transfer.to != 0)
         return err_set(reterr, ERR_BUSY, "a leadership transfer is already in progress");

@@ -2,6 +2,7 @@
 #ifndef RAFTSTORE_DRIVER_PARTS_H
 #define RAFTSTORE_DRIVER_PARTS_H
 
+#include "common/closing.h"
 #include "raftstore/consensus/driver.h"
 #include "raftstore/consensus/peer_wire.h"
 #include "raftstore/log/growth.h"
@@ -95,10 +96,9 @@ struct driver {
     struct transport transport;
     struct wal *wal;
     struct consensus *consensus;
-    bool failed, closing;
+    bool failed;
     unsigned jobs; /* of the disk, and writers, that closing waits for */
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
     struct deferred turn, apply_turn, announce_turn, append_turn, close_turn;
     struct timer tick, pulse;
 

@@ -133,7 +133,7 @@ static void taken(void *arg, int status, const struct snapfile_info *info, const
     struct driver *d = arg;
     d->writer = NULL;
     d->jobs--;
-    if (d->closing || d->failed) {
+    if (d->close.begun || d->failed) {
         driver_settle(d);
         return;
     }
@@ -205,7 +205,7 @@ static void free_replaced(struct driver *d)
 /* One of `index`, which is applied. */
 static void consider(struct driver *d, uint64_t index, uint64_t term)
 {
-    if (d->writer != NULL || d->closing || d->failed || d->incoming.state == INCOMING_INSTALL ||
+    if (d->writer != NULL || d->close.begun || d->failed || d->incoming.state == INCOMING_INSTALL ||
         index <= d->snapshot.index || d->bytes_since_snapshot < driver_snapshot_threshold(d) ||
         index > wal_durable_index(d->wal)) /* R8 */
         return;
@@ -221,7 +221,7 @@ static void consider(struct driver *d, uint64_t index, uint64_t term)
 
 void driver_snapshot_consider(struct driver *d)
 {
-    if (!d->closing && !d->failed)
+    if (!d->close.begun && !d->failed)
         free_replaced(d); /* what was still being read when it was replaced */
     if (d->applied < d->replay_last) /* clients wait for that, and the snapshot would be outdated at once */
         return;
@@ -263,7 +263,7 @@ void driver_snapshot_send_end(struct driver *d, struct snapshot_send *s)
     s->ended = true;
     if (!s->reading)
         send_free(s);
-    if (index != d->snapshot.index && !d->closing)
+    if (index != d->snapshot.index && !d->close.begun)
         remove_snapshot(d, index, term);
 }
 
@@ -306,7 +306,7 @@ static void piece_read(struct disk_job *job, int status, const struct err *why)
     s->reading = false;
     if (ended)
         send_free(s);
-    if (d->closing || d->failed) {
+    if (d->close.begun || d->failed) {
         driver_settle(d);
     } else if (ended) {
         return;
@@ -477,7 +477,7 @@ static void piece_written(struct disk_job *job, int status, const struct err *wh
     d->jobs--;
     in->jobs--;
     mem_free(p);
-    if (d->closing || d->failed) {
+    if (d->close.begun || d->failed) {
         driver_settle(d);
         return;
     }
@@ -606,7 +606,7 @@ static void verify_done(struct disk_job *job, int status, const struct err *why)
     struct driver *d = container_of(job, struct driver, incoming.work);
     struct incoming *in = &d->incoming;
     d->jobs--;
-    if (d->closing || d->failed) {
+    if (d->close.begun || d->failed) {
         driver_settle(d);
     } else if (status != 0) {
         log_warn(d->env->log, "a received snapshot is damaged", "from=%016llx why=\"%s\"", (unsigned long long)in->from, why->message);
@@ -672,7 +672,7 @@ static void restore_done(struct disk_job *job, int status, const struct err *why
     struct driver *d = container_of(job, struct driver, incoming.work);
     struct err e = {0};
     d->jobs--;
-    if (d->closing || d->failed) {
+    if (d->close.begun || d->failed) {
         driver_settle(d);
         return;
     }
@@ -695,7 +695,7 @@ static void restore_done(struct disk_job *job, int status, const struct err *why
 static void log_reset(struct wal_append *a)
 {
     struct driver *d = container_of(a, struct driver, incoming.reset);
-    if (d->closing || d->failed)
+    if (d->close.begun || d->failed)
         return;
     d->incoming.restore = d->machine.ops->restore_begin(d->machine.impl);
     work_submit(d, restore_work, restore_done);
@@ -708,7 +708,7 @@ static void incoming_renamed(struct disk_job *job, int status, const struct err 
     struct incoming *in = &d->incoming;
     d->jobs--;
     mem_free(f);
-    if (d->closing || d->failed) {
+    if (d->close.begun || d->failed) {
         driver_settle(d);
         return;
     }

@@ -8,6 +8,7 @@
 #include "raftstore/consensus/peer.h"
 
 #include "common/buf.h"
+#include "common/closing.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "common/encoding/wire/frame.h"
@@ -77,15 +78,14 @@ struct peer {
     struct list guests;
     size_t guest_count;
     struct net_listener listener;
-    bool listening, closing;
+    bool listening;
     struct deferred close_turn;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 static void settle(struct peer *p)
 {
-    if (!p->closing || p->listening || p->guest_count > 0)
+    if (!p->close.begun || p->listening || p->guest_count > 0)
         return;
     LIST_FOR_EACH(node, &p->links)
         if (container_of(node, struct link, list)->open)
@@ -95,7 +95,7 @@ static void settle(struct peer *p)
 
 static void lost(struct peer *p, uint64_t member)
 {
-    if (!p->closing && p->on_lost != NULL && member != 0)
+    if (!p->close.begun && p->on_lost != NULL && member != 0)
         p->on_lost(p->arg, member);
 }
 
@@ -185,7 +185,7 @@ static void link_on_read(struct net_conn *c, struct slice bytes)
     struct slice text = slice_from(frame, REFUSAL_BYTES);
     memcpy(why, text.data, text.size);
     why[text.size] = '\0';
-    if (l->peer->on_refused != NULL && !l->peer->closing)
+    if (l->peer->on_refused != NULL && !l->peer->close.begun)
         l->peer->on_refused(l->peer->arg, l->member, be64_at(frame.data + 2), why);
 }
 
@@ -204,7 +204,7 @@ static void link_on_close(struct net_conn *c, const struct err *why)
         return;
     }
     l->state = LINK_WAITING;
-    if (p->closing) {
+    if (p->close.begun) {
         settle(p);
         return;
     }
@@ -473,7 +473,7 @@ static const struct net_conn_callbacks guest_callbacks = {
 static struct net_conn *on_accept(struct net_listener *listener)
 {
     struct peer *p = listener->data;
-    if (p->closing || p->guest_count >= GUESTS_MAX)
+    if (p->close.begun || p->guest_count >= GUESTS_MAX)
         return NULL;
     struct guest *g = NEW(struct guest);
     g->peer = p;
@@ -496,10 +496,9 @@ static void peer_free(struct peer *p)
 static void close_turn(struct deferred *d)
 {
     struct peer *p = container_of(d, struct peer, close_turn);
-    void (*closed)(void *) = p->closed;
-    void *arg = p->closed_arg;
+    const struct closing closing = p->close;
     peer_free(p);
-    closed(arg);
+    closing_end(closing);
 }
 
 static void listener_closed(struct net_listener *l)
@@ -610,10 +609,8 @@ int peer_new(struct env *env, const struct peer_options *o, void (*on_message)(v
 
 void peer_close(struct peer *p, void (*closed)(void *arg), void *arg)
 {
-    ASSERT(!p->closing);
-    p->closing = true;
-    p->closed = closed;
-    p->closed_arg = arg;
+    ASSERT(!p->close.begun);
+    closing_begin(&p->close, closed, arg);
     LIST_FOR_EACH(link_node, &p->links) {
         struct link *l = container_of(link_node, struct link, list);
         loop_timer_stop(&p->env->loop, &l->retry);

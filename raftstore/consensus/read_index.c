@@ -39,7 +39,7 @@ static void finish(struct driver *d, struct read_index *r, int status)
         r->done(r, status);
         return;
     }
-    if (!d->closing)
+    if (!d->close.begun)
         answer(d, r, status == 0);
     mem_free(r);
 }

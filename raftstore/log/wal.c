@@ -598,10 +598,9 @@ static void wal_free(struct wal *w)
 static void close_turn(struct deferred *d)
 {
     struct wal *w = container_of(d, struct wal, close_turn);
-    void (*closed)(void *) = w->closed;
-    void *arg = w->closed_arg;
+    const struct closing closing = w->close;
     wal_free(w);
-    closed(arg);
+    closing_end(closing);
 }
 
 void wal_close(struct wal *w, void (*closed)(void *arg), void *arg)
@@ -609,8 +608,7 @@ void wal_close(struct wal *w, void (*closed)(void *arg), void *arg)
     ASSERT(w->writer != WAL_CLOSED);
     loop_timer_stop(&w->env->loop, &w->seal);
     w->writer = WAL_CLOSED;
-    w->closed = closed;
-    w->closed_arg = arg;
+    closing_begin(&w->close, closed, arg);
     settle(w);
 }
 

@@ -2,6 +2,7 @@
 #ifndef RAFTSTORE_WAL_PARTS_H
 #define RAFTSTORE_WAL_PARTS_H
 
+#include "common/closing.h"
 #include "raftstore/log/wal.h"
 #include "raftstore/log/wal_segment.h"
 
@@ -84,8 +85,7 @@ struct wal {
     struct timer seal;
     struct deferred close_turn;
     unsigned jobs;                  /* with the disk */
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 /* In two parts: the first reads the files, beside the caller's own work if `aside`; the second waits for it, says how it went, and

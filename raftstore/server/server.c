@@ -245,10 +245,8 @@ int server_new(struct env *env, const struct server_options *o, struct server **
 
 void server_finish_close(struct server *s)
 {
-    if (!s->closing || s->frames != NULL || s->proposals > 0 || s->reads_waiting > 0 || s->snapshot_count > 0 || s->hashing)
+    if (!s->close.begun || s->frames != NULL || s->proposals > 0 || s->reads_waiting > 0 || s->snapshot_count > 0 || s->hashing)
         return;
-    void (*closed)(void *arg) = s->closed;
-    void *arg = s->closed_arg;
     writes_release(s);
     watches_release(s);
     tokens_release(s);
@@ -258,16 +256,13 @@ void server_finish_close(struct server *s)
     buf_release(&s->scratch);
     buf_release(&s->event_bytes);
     arena_clear(&s->arena);
-    mem_free(s);
-    closed(arg);
+    closing_free(s->close, s);
 }
 
 void server_close(struct server *s, void (*closed)(void *arg), void *arg)
 {
-    ASSERT(!s->closing);
-    s->closing = true;
-    s->closed = closed;
-    s->closed_arg = arg;
+    ASSERT(!s->close.begun);
+    closing_begin(&s->close, closed, arg);
     loop_timer_stop(&s->env->loop, &s->tick);
     loop_timer_stop(&s->env->loop, &s->tidy);
     links_forget(s);

@@ -282,7 +282,7 @@ static void worked(struct disk_job *job, int status, const struct err *why)
 {
     struct password *p = container_of(job, struct password, job);
     struct server *s = p->server;
-    if (p->caller == NULL || s->closing)
+    if (p->caller == NULL || s->close.begun)
         ;
     else if (status != 0)
         caller_error(p->caller, p->id, status, why->message);
@@ -302,7 +302,7 @@ static void next_password(struct server *s)
 {
     struct password *p;
     while (!s->hashing && (p = LIST_FIRST(&s->passwords, struct password, link)) != NULL) {
-        if (p->caller == NULL || s->closing) {
+        if (p->caller == NULL || s->close.begun) {
             password_free(p);
             continue;
         }

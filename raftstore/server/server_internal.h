@@ -3,6 +3,7 @@
 #define RAFTSTORE_SERVER_INTERNAL_H
 
 #include "common/base.h"
+#include "common/closing.h"
 #include "common/list.h"
 #include "common/map.h"
 #include "raftstore/server/store_api.h"
@@ -140,9 +141,7 @@ struct server {
     bool hashing;
     uint64_t auth_revision;     /* at which watches were judged last; 0: not yet */
     bool quarantined;
-    bool closing;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 /* server.c */

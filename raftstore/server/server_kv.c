@@ -306,7 +306,7 @@ static void round_done(struct read_index *round, int status)
     struct server *s = r->server;
     r->waiting = false;
     s->reads_waiting--;
-    if (r->caller == NULL || r->caller->closing || s->closing) {
+    if (r->caller == NULL || r->caller->closing || s->close.begun) {
         if (r->caller == NULL)
             read_free(r);
     } else if (status == 0) {

@@ -168,7 +168,7 @@ void server_passed(struct server *s, uint64_t from, struct slice bytes)
     };
     uint8_t type = bytes.size < 2 || bytes.data[0] != STORE_WIRE_FORMAT ? 0 : (uint8_t)bytes.data[1];
     struct unpack u = unpack_of(slice_from(bytes, MIN(bytes.size, (size_t)2)));
-    if (s->closing)
+    if (s->close.begun)
         return;
     if (type < ARRAY_LEN(rows) && rows[type] != NULL)
         rows[type](s, from, &u);
@@ -178,7 +178,7 @@ void server_passed(struct server *s, uint64_t from, struct slice bytes)
 
 void server_peer_lost(struct server *s, uint64_t member)
 {
-    if (s->closing || member != server_status(s).leader)
+    if (s->close.begun || member != server_status(s).leader)
         return;
     writes_unsend(s);
     members_unsend(s);

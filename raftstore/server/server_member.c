@@ -81,7 +81,7 @@ static void proposed(struct proposal *p, int status, uint64_t index)
     (void)index;
     k->proposing = false;
     s->proposals--;
-    if (s->closing || k->caller == NULL)
+    if (s->close.begun || k->caller == NULL)
         call_free(k);
     else if (status == 0)
         call_succeed(k);

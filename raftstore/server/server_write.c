@@ -31,9 +31,9 @@ static void proposed(struct proposal *p, int status, uint64_t index)
     s->proposals--;
     bytes_unref(p->data);
     mem_free(e);
-    if (status != 0 && !s->closing)
+    if (status != 0 && !s->close.begun)
         writes_unsend(s); /* whichever were in it: the tick sends them again */
-    if (s->batch.size > 0 && !s->closing)
+    if (s->batch.size > 0 && !s->close.begun)
         loop_defer(&s->env->loop, &s->propose);
     server_finish_close(s);
 }
@@ -77,7 +77,7 @@ void writes_propose(struct deferred *d)
 {
     struct server *s = container_of(d, struct server, propose);
     size_t done = 0;
-    while (done < s->batch.size && s->proposals < PROPOSALS_MAX && !s->closing)
+    while (done < s->batch.size && s->proposals < PROPOSALS_MAX && !s->close.begun)
         done += propose_one(s, slice_from(buf_slice(&s->batch), done));
     buf_consume(&s->batch, done); /* once: it may be long */
     if (s->batch.size == 0)
@@ -367,7 +367,7 @@ void server_entry(struct server *s, uint64_t index)
 
 void server_changed(struct server *s)
 {
-    if (s->closing)
+    if (s->close.begun)
         return;
     server_clock_changed(s);
     server_note_leader(s);

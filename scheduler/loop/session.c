@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "common/closing.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/client/informer.h"
 #include "common/kube/client/workqueue.h"
@@ -39,16 +40,14 @@ struct scheduler_session {
     struct scheduler_metrics metrics;
     struct timer wake, flush;
     size_t unsynced, informers_open;
-    bool closing;
     struct deferred closed_turn;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 static void end_if_closed(void *arg)
 {
     struct scheduler_session *s = arg;
-    if (s->closing && s->informers_open == 0 && list_empty(&s->bindings.all) && list_empty(&s->reporter.open) &&
+    if (s->close.begun && s->informers_open == 0 && list_empty(&s->bindings.all) && list_empty(&s->reporter.open) &&
         list_empty(&s->consultations.open))
         loop_defer(&s->env->loop, &s->closed_turn);
 }
@@ -132,7 +131,7 @@ static void tell_bound(struct scheduler_session *s, const struct binding *b)
     scheduler_metrics_ended(&s->metrics, slice_str(b->pod->key), ATTEMPT_SCHEDULED, now_ns(s));
     backlog_remove(&s->backlog, slice_str(b->pod->key));
     why_there(b->info->choice, &why);
-    if (!s->closing)
+    if (!s->close.begun)
         report_scheduled(&s->reporter, b->pod, message, why.data);
     mem_free(message);
     buf_release(&why);
@@ -154,7 +153,7 @@ static void binding_ended(void *arg, const struct binding *b, int status, const 
     }
     if (!b->waited)
         workqueue_done(s->queue, slice_str(b->pod->key), !failed);
-    if (status != 0 && !s->closing) {
+    if (status != 0 && !s->close.begun) {
         backlog_given_back(&s->backlog, b->info);
         wake_soon(s);
     }
@@ -401,8 +400,6 @@ static void synced(void *arg)
 static void session_free(struct deferred *d)
 {
     struct scheduler_session *s = container_of(d, struct scheduler_session, closed_turn);
-    void (*closed)(void *arg) = s->closed;
-    void *arg = s->closed_arg;
     backlog_release(&s->backlog);
     why_teller_release(&s->teller);
     scheduler_metrics_release(&s->metrics);
@@ -410,8 +407,7 @@ static void session_free(struct deferred *d)
     workqueue_free(s->queue);
     map_release(&s->advice);
     snapshot_release(&s->snapshot);
-    mem_free(s);
-    closed(arg);
+    closing_free(s->close, s);
 }
 
 static void start_informers(struct scheduler_session *s)
@@ -506,9 +502,7 @@ static void informer_closed(void *arg)
 
 void scheduler_session_close(struct scheduler_session *s, void (*closed)(void *arg), void *arg)
 {
-    s->closing = true;
-    s->closed = closed;
-    s->closed_arg = arg;
+    closing_begin(&s->close, closed, arg);
     loop_timer_stop(&s->env->loop, &s->wake);
     loop_timer_stop(&s->env->loop, &s->flush);
     workqueue_pause(s->queue, true);

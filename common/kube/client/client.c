@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "common/closing.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/client/client.h"
 #include "common/list.h"
@@ -23,10 +24,8 @@ struct kube_client {
     char *leads; /* by which Lease, and since when; NULL: by none */
     struct list requests, waiting; /* waiting: for a turn, the first first */
     size_t calls, calls_max;
-    bool closing;
     struct deferred closed_turn;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 /* What a call and a watch stream have in common: one HTTP request at a time, to the current endpoint. */
@@ -74,15 +73,12 @@ void kube_client_lead(struct kube_client *c, const char *namespace, const char *
 static void client_free(struct deferred *d)
 {
     struct kube_client *c = container_of(d, struct kube_client, closed_turn);
-    void (*closed)(void *arg) = c->closed;
-    void *arg = c->closed_arg;
     for (size_t i = 0; i < c->endpoint_count; i++)
         mem_free(c->endpoints[i]);
     tls_unref(c->tls);
     mem_free(c->user_agent);
     mem_free(c->leads);
-    mem_free(c);
-    closed(arg);
+    closing_free(c->close, c);
 }
 
 static void send(struct request *r);
@@ -114,7 +110,7 @@ static void request_free(struct request *r)
     mem_free(r->url);
     mem_free(r->leads);
     mem_free(r);
-    if (c->closing && list_empty(&c->requests))
+    if (c->close.begun && list_empty(&c->requests))
         loop_defer(&c->env->loop, &c->closed_turn);
 }
 
@@ -258,7 +254,7 @@ static void retry_now(struct timer *t)
 
 static struct request *request_new(struct kube_client *c, const char *method, const char *path)
 {
-    ASSERT(!c->closing);
+    ASSERT(!c->close.begun);
     struct request *r = NEW(struct request);
     r->client = c;
     r->method = method;
@@ -384,9 +380,7 @@ void kube_watch_stop(struct kube_client *c, struct kube_stream *s)
 
 void kube_client_close(struct kube_client *c, void (*closed)(void *arg), void *arg)
 {
-    c->closing = true;
-    c->closed = closed;
-    c->closed_arg = arg;
+    closing_begin(&c->close, closed, arg);
     deferred_init(&c->closed_turn, client_free);
     LIST_FOR_EACH(node, &c->requests)
         cancel(container_of(node, struct request, link));

@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "common/kube/client/elect.h"
+#include "common/closing.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/saturate.h"
@@ -13,7 +14,7 @@ struct elector {
     struct env *env;
     struct elector_options options;
     char *path, *collection, *identity;
-    bool leads, busy, closing;
+    bool leads, busy;
     uint64_t observed_ms; /* monotonic: when the record last changed before our eyes */
     uint64_t sent_ms;
     char *seen;           /* resourceVersion of the record then */
@@ -22,8 +23,7 @@ struct elector {
     struct kube_call call;
     struct timer next, deadline; /* look or renew; lead no longer than this without a renewal */
     struct deferred closed_turn;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 static void set_leading(struct elector *e, bool leads)
@@ -47,7 +47,7 @@ static void set_leading(struct elector *e, bool leads)
 
 static void again(struct elector *e, unsigned delay_ms)
 {
-    if (!e->closing)
+    if (!e->close.begun)
         loop_timer_start(&e->env->loop, &e->next, delay_ms);
 }
 
@@ -59,7 +59,7 @@ static struct kube_call new_call(struct elector *e, void (*done)(struct kube_cal
 
 static void end_if_closing(struct elector *e)
 {
-    if (e->closing && !e->busy)
+    if (e->close.begun && !e->busy)
         loop_defer(&e->env->loop, &e->closed_turn);
 }
 
@@ -71,7 +71,7 @@ static void written(struct kube_call *call, int status, struct slice body, const
     struct elector *e = call->data;
     e->busy = false;
     buf_reset(&e->held);
-    if (e->closing) {
+    if (e->close.begun) {
         end_if_closing(e);
         return;
     }
@@ -169,7 +169,7 @@ static void got(struct kube_call *call, int status, struct slice body, const str
     struct json_doc *d = json_doc_new();
     struct json *lease = NULL;
     e->busy = false;
-    if (e->closing) {
+    if (e->close.begun) {
         end_if_closing(e);
     } else if (status == ERR_NOT_FOUND) {
         create(e);
@@ -218,16 +218,13 @@ static void give_up_release(struct timer *t)
 static void elector_free(struct deferred *d)
 {
     struct elector *e = container_of(d, struct elector, closed_turn);
-    void (*closed)(void *arg) = e->closed;
-    void *arg = e->closed_arg;
     loop_timer_stop(&e->env->loop, &e->deadline);
     mem_free(e->path);
     mem_free(e->collection);
     mem_free(e->identity);
     mem_free(e->seen);
     buf_release(&e->held);
-    mem_free(e);
-    closed(arg);
+    closing_free(e->close, e);
 }
 
 struct elector *elector_new(struct kube_client *c, const struct elector_options *o)
@@ -272,9 +269,7 @@ void elector_close(struct elector *e, void (*closed)(void *arg), void *arg)
     loop_timer_stop(&e->env->loop, &e->next);
     loop_timer_stop(&e->env->loop, &e->deadline);
     set_leading(e, false);
-    e->closing = true;
-    e->closed = closed;
-    e->closed_arg = arg;
+    closing_begin(&e->close, closed, arg);
     if (led && !e->busy)
         release(e);
     timer_init(&e->deadline, give_up_release);

@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "common/closing.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/client/informer.h"
 #include "common/kube/client/sightings.h"
@@ -59,8 +60,7 @@ struct informer {
     struct timer pause;
     struct deferred closed_turn;
     bool busy; /* a call or a stream is open */
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 static void set_text(char **text, struct slice value)
@@ -423,8 +423,6 @@ static void informer_free(struct deferred *d)
 {
     struct informer *i = container_of(d, struct informer, closed_turn);
     struct share share = share_begin(i->env);
-    void (*closed)(void *arg) = i->closed;
-    void *arg = i->closed_arg;
     struct map_entry *e;
     while ((e = map_next(&i->cache.objects, &i->at)) != NULL) {
         const struct object *o = e->value;
@@ -442,8 +440,7 @@ static void informer_free(struct deferred *d)
     mem_free(i->version);
     mem_free(i->list_version);
     mem_free(i->continuation);
-    mem_free(i);
-    closed(arg);
+    closing_free(i->close, i);
 }
 
 struct informer *informer_new(struct kube_client *c, const struct informer_options *o)
@@ -547,8 +544,7 @@ void informer_feed_end(struct informer *i)
 
 void informer_close(struct informer *i, void (*closed)(void *arg), void *arg)
 {
-    i->closed = closed;
-    i->closed_arg = arg;
+    closing_begin(&i->close, closed, arg);
     go_over(i, INFORMER_CLOSING);
     end_if_closing(i);
 }

@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "common/closing.h"
 #include "common/kube/client/elect.h"
 #include "common/kube/client/leader.h"
 #include "common/mem.h"
@@ -12,17 +13,12 @@ struct leader {
     struct elector *elector;
     void *session;
     enum leader_state state;
-    bool closing;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 static void finish(struct leader *l)
 {
-    void (*closed)(void *arg) = l->closed;
-    void *arg = l->closed_arg;
-    mem_free(l);
-    closed(arg);
+    closing_free(l->close, l);
 }
 
 static void begin(struct leader *l)
@@ -36,9 +32,9 @@ static void ended(void *arg)
     struct leader *l = arg;
     l->session = NULL;
     l->state = LEADER_WAITING;
-    if (l->closing && l->elector == NULL)
+    if (l->close.begun && l->elector == NULL)
         finish(l);
-    else if (!l->closing && elector_leads(l->elector))
+    else if (!l->close.begun && elector_leads(l->elector))
         begin(l);
 }
 
@@ -89,8 +85,6 @@ static void elector_closed(void *arg)
 
 void leader_close(struct leader *l, void (*closed)(void *arg), void *arg)
 {
-    l->closing = true;
-    l->closed = closed;
-    l->closed_arg = arg;
+    closing_begin(&l->close, closed, arg);
     elector_close(l->elector, elector_closed, l);
 }
