@@ -4,6 +4,7 @@
 #include "common/base.h"
 
 #include "apiserver/discovery/openapi.h"
+#include "common/encoding/wire/protobuf_flat.h"
 #include "common/mem.h"
 
 #include <stdlib.h>
@@ -129,30 +130,12 @@ static const struct member document_members[] = {{"swagger", 1, AS_STRING, NULL}
                                                  {NULL, 0, AS_STRING, NULL}};
 static const struct message document_message = {document_members, 16, 0};
 
-#define WIRE_VARINT 0u
-#define WIRE_DOUBLE 1u
-#define WIRE_BYTES 2u
-
-static void put_varint(struct buf *out, uint64_t v)
-{
-    for (; v >= 0x80; v >>= 7)
-        buf_append_char(out, (char)(0x80 | (v & 0x7f)));
-    buf_append_char(out, (char)v);
-}
-
-static void put_bytes(struct buf *out, unsigned number, struct slice bytes)
-{
-    put_varint(out, (uint64_t)number << 3 | WIRE_BYTES);
-    put_varint(out, bytes.size);
-    buf_append_slice(out, bytes);
-}
-
 static void put_message(struct buf *out, const struct message *m, const struct json *v);
 
 /* `inner` as a member of a message of its own: takes its memory. */
 static void put_buf(struct buf *out, unsigned number, struct buf *inner)
 {
-    put_bytes(out, number, buf_slice(inner));
+    proto_add_bytes(out, number, buf_slice(inner));
     buf_release(inner);
 }
 
@@ -160,7 +143,7 @@ static void put_any(struct buf *out, unsigned number, const struct json *v)
 {
     struct buf any = {0}, text = {0};
     json_print(v, &text);
-    put_bytes(&any, 2, buf_slice(&text));
+    proto_add_bytes(&any, 2, buf_slice(&text));
     buf_release(&text);
     put_buf(out, number, &any);
 }
@@ -185,7 +168,7 @@ static void put_parameter(struct buf *out, unsigned number, const struct json *v
     else
         put_sub(&other, form ? 2 : 3, &query, v); /* and theirs */
     if (other.size > 0)
-        put_bytes(&parameter, 2, buf_slice(&other));
+        proto_add_bytes(&parameter, 2, buf_slice(&other));
     put_buf(out, number, &parameter);
     buf_release(&other);
 }
@@ -198,7 +181,7 @@ static void put_parameter_item(struct buf *out, unsigned number, const struct js
     if (to.data == NULL) {
         put_parameter(&item, 1, v);
     } else {
-        put_bytes(&reference, 1, to);
+        proto_add_bytes(&reference, 1, to);
         put_buf(&item, 2, &reference);
     }
     put_buf(out, number, &item);
@@ -210,7 +193,7 @@ static void put_double(struct buf *out, unsigned number, const struct json *v)
     double value = text == NULL ? 0 : strtod(text, NULL);
     unsigned char bytes[sizeof value];
     memcpy(bytes, &value, sizeof value); /* little-endian, as this machine has it */
-    put_varint(out, (uint64_t)number << 3 | WIRE_DOUBLE);
+    proto_varint(out, (uint64_t)number << 3 | PROTO_8);
     buf_append(out, bytes, sizeof bytes);
     mem_free(text);
 }
@@ -222,7 +205,7 @@ static void put_named(struct buf *out, const struct message *m, const struct jso
     struct json_iterator i = json_iterate(v);
     while (json_next(&i)) {
         struct buf entry = {0};
-        put_bytes(&entry, 1, i.key);
+        proto_add_bytes(&entry, 1, i.key);
         put_member(&entry, m->members, 2, i.value);
         put_buf(out, m->named, &entry);
     }
@@ -233,19 +216,17 @@ static void put_member(struct buf *out, const struct member *m, unsigned number,
     struct buf inner = {0};
     struct json_iterator i = json_iterate(v);
     switch (m->how) {
-    case AS_STRING: put_bytes(out, number, json_string(v)); return;
+    case AS_STRING: proto_add_bytes(out, number, json_string(v)); return;
     case AS_BOOL:
-        put_varint(out, (uint64_t)number << 3 | WIRE_VARINT);
-        put_varint(out, json_bool(v, false));
+        proto_add_uint(out, number, json_bool(v, false));
         return;
     case AS_INTEGER:
-        put_varint(out, (uint64_t)number << 3 | WIRE_VARINT);
-        put_varint(out, (uint64_t)json_int_or(v, 0));
+        proto_add_uint(out, number, (uint64_t)json_int_or(v, 0));
         return;
     case AS_DOUBLE: put_double(out, number, v); return;
     case AS_STRINGS:
         while (json_next(&i))
-            put_bytes(out, number, json_string(i.value));
+            proto_add_bytes(out, number, json_string(i.value));
         return;
     case AS_ANY: put_any(out, number, v); return;
     case AS_ANYS:
@@ -262,11 +243,10 @@ static void put_member(struct buf *out, const struct member *m, unsigned number,
         while (json_next(&i))
             put_sub(out, number, m->message, i.value);
         return;
-    case AS_WORD: put_bytes(&inner, 1, json_string(v)); break;
+    case AS_WORD: proto_add_bytes(&inner, 1, json_string(v)); break;
     case AS_CHOICE:
         if (json_type(v) == JSON_BOOL) {
-            put_varint(&inner, 2u << 3 | WIRE_VARINT);
-            put_varint(&inner, json_bool(v, false));
+            proto_add_uint(&inner, 2, json_bool(v, false));
             break;
         }
         put_sub(&inner, 1, m->message, v);
@@ -288,7 +268,7 @@ static void put_message(struct buf *out, const struct message *m, const struct j
             put_member(out, row, row->number, i.value);
         } else if (slice_has_prefix(i.key, SLICE("x-"))) {
             struct buf named = {0};
-            put_bytes(&named, 1, i.key);
+            proto_add_bytes(&named, 1, i.key);
             put_any(&named, 2, i.value);
             put_buf(out, m->extension, &named);
         }

@@ -4,99 +4,25 @@
 
 #include "apiserver/fields/proto.h"
 #include "apiserver/fields/schema.h"
+#include "common/encoding/base64.h"
+#include "common/encoding/wire/protobuf_flat.h"
 #include "common/env/clock.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-enum wire { WIRE_VARINT = 0, WIRE_8 = 1, WIRE_BYTES = 2, WIRE_4 = 5 };
+#define FIELD_NUMBER_MAX 0x1fffffff
 
-struct token {
-    uint32_t number;
-    enum wire wire;
-    uint64_t value;     /* WIRE_VARINT, WIRE_8, WIRE_4 */
-    struct slice bytes; /* WIRE_BYTES */
-};
-
-static int varint(struct slice *in, uint64_t *ret)
+/* Takes the next field of `in`, which is not empty. The value of a fixed-width field is decoded too. */
+static int next_token(struct slice *in, struct proto_field *ret)
 {
-    uint64_t v = 0;
-    for (unsigned shift = 0; shift < 64 && in->size > 0; shift += 7) {
-        uint8_t byte = (uint8_t)in->data[0];
-        *in = slice_from(*in, 1);
-        v |= (uint64_t)(byte & 0x7f) << shift;
-        if (byte < 0x80) {
-            *ret = v;
-            return 0;
-        }
-    }
-    return ERR_BAD_REQUEST;
-}
-
-static int fixed(struct slice *in, size_t n, uint64_t *ret)
-{
-    if (in->size < n)
+    struct proto_reader r = proto_reader(*in);
+    if (!proto_next(&r, ret) || ret->number > FIELD_NUMBER_MAX)
         return ERR_BAD_REQUEST;
-    *ret = 0;
-    for (size_t i = n; i-- > 0;)
-        *ret = *ret << 8 | (uint8_t)in->data[i];
-    *in = slice_from(*in, n);
+    for (size_t i = ret->bytes.size; ret->wire != PROTO_BYTES && i-- > 0;)
+        ret->value = ret->value << 8 | (uint8_t)ret->bytes.data[i];
+    *in = r.in;
     return 0;
-}
-
-static int next_token(struct slice *in, struct token *ret)
-{
-    uint64_t tag, length;
-    if (varint(in, &tag) != 0 || tag >> 3 == 0 || tag >> 3 > 0x1fffffff)
-        return ERR_BAD_REQUEST;
-    ret->number = (uint32_t)(tag >> 3);
-    ret->wire = (enum wire)(tag & 7);
-    switch (ret->wire) {
-    case WIRE_VARINT: return varint(in, &ret->value);
-    case WIRE_8: return fixed(in, 8, &ret->value);
-    case WIRE_4: return fixed(in, 4, &ret->value);
-    case WIRE_BYTES:
-        if (varint(in, &length) != 0 || length > in->size)
-            return ERR_BAD_REQUEST;
-        ret->bytes = slice_of(in->data, (size_t)length);
-        *in = slice_from(*in, (size_t)length);
-        return 0;
-    default: return ERR_BAD_REQUEST; /* groups: not in proto3 nor in any Kubernetes message */
-    }
-}
-
-static bool utf8_ok(struct slice s)
-{
-    for (size_t i = 0; i < s.size;) {
-        uint8_t c = (uint8_t)s.data[i];
-        size_t n = c < 0x80 ? 1 : c >= 0xc2 && c < 0xe0 ? 2 : c >= 0xe0 && c < 0xf0 ? 3 : c >= 0xf0 && c < 0xf5 ? 4 : 0;
-        if (n == 0 || i + n > s.size)
-            return false;
-        for (size_t k = 1; k < n; k++) {
-            if (((uint8_t)s.data[i + k] & 0xc0) != 0x80)
-                return false;
-        }
-        uint8_t second = n > 1 ? (uint8_t)s.data[i + 1] : 0;
-        if ((c == 0xe0 && second < 0xa0) || (c == 0xed && second > 0x9f) || (c == 0xf0 && second < 0x90) ||
-            (c == 0xf4 && second > 0x8f))
-            return false;
-        i += n;
-    }
-    return true;
-}
-
-static void base64(struct slice s, struct buf *out)
-{
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    for (size_t i = 0; i < s.size; i += 3) {
-        size_t n = MIN(s.size - i, (size_t)3);
-        uint32_t v = (uint32_t)(uint8_t)s.data[i] << 16;
-        v |= n > 1 ? (uint32_t)(uint8_t)s.data[i + 1] << 8 : 0;
-        v |= n > 2 ? (uint32_t)(uint8_t)s.data[i + 2] : 0;
-        char quad[4] = {digits[v >> 18], digits[v >> 12 & 63], n > 1 ? digits[v >> 6 & 63] : '=',
-                        n > 2 ? digits[v & 63] : '='};
-        buf_append(out, quad, sizeof quad);
-    }
 }
 
 struct walker {
@@ -125,10 +51,10 @@ static int small_message(struct slice in, struct small *ret)
 {
     *ret = (struct small){.text = {"", 0}};
     while (in.size > 0) {
-        struct token k;
+        struct proto_field k;
         if (next_token(&in, &k) != 0)
             return ERR_BAD_REQUEST;
-        if (k.wire == WIRE_BYTES)
+        if (k.wire == PROTO_BYTES)
             ret->text = k.bytes;
         else if (k.number < ARRAY_LEN(ret->number))
             ret->number[k.number] = k.value;
@@ -154,8 +80,8 @@ static int strings_value(struct walker *w, const struct field *f, struct slice i
 {
     *ret = json_new_array(w->d);
     while (in.size > 0) {
-        struct token k;
-        if (next_token(&in, &k) != 0 || k.wire != WIRE_BYTES || !utf8_ok(k.bytes))
+        struct proto_field k;
+        if (next_token(&in, &k) != 0 || k.wire != PROTO_BYTES || !json_utf8(k.bytes))
             return malformed(w, f->name);
         json_append(*ret, json_new_string(w->d, k.bytes.size == 0 ? SLICE("") : k.bytes));
     }
@@ -171,7 +97,7 @@ static int message_value(struct walker *w, const struct field *f, struct slice b
     if (f->type == FIELD_RAW && f->shape == FIELD_MAP) /* the only maps of free values that are taken */
         return strings_value(w, f, bytes, ret);
     struct small m;
-    if (small_message(bytes, &m) != 0 || !utf8_ok(m.text))
+    if (small_message(bytes, &m) != 0 || !json_utf8(m.text))
         return malformed(w, f->name);
     switch (f->type) {
     case FIELD_QUANTITY: *ret = json_new_string(w->d, m.text.size == 0 ? SLICE("0") : m.text); return 0;
@@ -199,14 +125,14 @@ static int message_value(struct walker *w, const struct field *f, struct slice b
 static int bytes_value(struct walker *w, const struct field *f, struct slice bytes, struct json **ret)
 {
     if (f->type == FIELD_STRING) {
-        if (!utf8_ok(bytes))
+        if (!json_utf8(bytes))
             return malformed(w, f->name);
         *ret = json_new_string(w->d, bytes.data == NULL ? SLICE("") : bytes);
         return 0;
     }
     if (f->type == FIELD_BYTES) {
         struct buf text = {0};
-        base64(bytes, &text);
+        base64_append(&text, bytes);
         *ret = json_new_string(w->d, text.size == 0 ? SLICE("") : buf_slice(&text));
         buf_release(&text);
         return 0;
@@ -214,13 +140,13 @@ static int bytes_value(struct walker *w, const struct field *f, struct slice byt
     return message_value(w, f, bytes, ret);
 }
 
-static int token_value(struct walker *w, const struct field *f, const struct token *k, struct json **ret)
+static int token_value(struct walker *w, const struct field *f, const struct proto_field *k, struct json **ret)
 {
-    if (k->wire == WIRE_BYTES)
+    if (k->wire == PROTO_BYTES)
         return f->type == FIELD_BOOL || f->type == FIELD_INT32 || f->type == FIELD_INT64 || f->type == FIELD_DOUBLE
                    ? malformed(w, f->name)
                    : bytes_value(w, f, k->bytes, ret);
-    if (f->type == FIELD_DOUBLE && k->wire == WIRE_8) {
+    if (f->type == FIELD_DOUBLE && k->wire == PROTO_8) {
         double v;
         char text[40];
         memcpy(&v, &k->value, sizeof v);
@@ -230,7 +156,7 @@ static int token_value(struct walker *w, const struct field *f, const struct tok
         *ret = json_new_number(w->d, slice_of(text, (size_t)n));
         return 0;
     }
-    if (k->wire != WIRE_VARINT)
+    if (k->wire != PROTO_VARINT)
         return malformed(w, f->name);
     switch (f->type) {
     case FIELD_BOOL: *ret = json_new_bool(w->d, k->value != 0); return 0;
@@ -246,10 +172,10 @@ static int map_entry(struct walker *w, const struct field *f, struct slice in, s
     struct slice key = SLICE("");
     struct json *value = NULL;
     while (in.size > 0) {
-        struct token k;
+        struct proto_field k;
         if (next_token(&in, &k) != 0)
             return malformed(w, f->name);
-        if (k.number == 1 && k.wire == WIRE_BYTES) {
+        if (k.number == 1 && k.wire == PROTO_BYTES) {
             key = k.bytes;
         } else if (k.number == 2) {
             int code = token_value(w, f, &k, &value);
@@ -257,7 +183,7 @@ static int map_entry(struct walker *w, const struct field *f, struct slice in, s
                 return code;
         }
     }
-    if (!utf8_ok(key))
+    if (!json_utf8(key))
         return malformed(w, f->name);
     if (value == NULL)
         value = f->type == FIELD_QUANTITY ? json_new_str(w->d, "0") : json_new_str(w->d, "");
@@ -280,10 +206,11 @@ static struct json *container(struct walker *w, const struct field *f, struct js
 /* Numbers of a repeated field may come packed: many varints in one run of bytes. */
 static int packed(struct walker *w, const struct field *f, struct slice in, struct json *list)
 {
-    while (in.size > 0) {
-        struct token k = {.wire = WIRE_VARINT};
+    struct proto_reader r = proto_reader(in);
+    while (r.in.size > 0) {
+        struct proto_field k = {.wire = PROTO_VARINT};
         struct json *value = NULL;
-        if (varint(&in, &k.value) != 0)
+        if (!proto_next_packed(&r, &k.value))
             return malformed(w, f->name);
         int code = token_value(w, f, &k, &value);
         if (code != 0)
@@ -308,12 +235,12 @@ static int store_schema_union(struct walker *w, const struct type *t, const stru
     struct json *schema = NULL, *list = json_new_array(w->d);
     bool allows = false;
     while (in.size > 0) {
-        struct token k;
+        struct proto_field k;
         if (next_token(&in, &k) != 0)
             return malformed(w, f->name);
-        if (k.wire == WIRE_VARINT && k.number == 1)
+        if (k.wire == PROTO_VARINT && k.number == 1)
             allows = k.value != 0;
-        if (k.wire != WIRE_BYTES || k.number > 2)
+        if (k.wire != PROTO_BYTES || k.number > 2)
             continue;
         struct json *one = NULL;
         const int code = inner_schema(w, t, k.bytes, &one);
@@ -331,14 +258,14 @@ static int store_schema_union(struct walker *w, const struct type *t, const stru
     return 0;
 }
 
-static int store_token(struct walker *w, const struct field *f, const struct token *k, struct json *out)
+static int store_token(struct walker *w, const struct field *f, const struct proto_field *k, struct json *out)
 {
     if (f->flags & FIELD_INLINE)
-        return k->wire == WIRE_BYTES ? walk(w, f->object, k->bytes, out) : malformed(w, f->object->name);
+        return k->wire == PROTO_BYTES ? walk(w, f->object, k->bytes, out) : malformed(w, f->object->name);
     if (f->shape == FIELD_MAP)
-        return k->wire == WIRE_BYTES ? map_entry(w, f, k->bytes, container(w, f, out)) : malformed(w, f->name);
+        return k->wire == PROTO_BYTES ? map_entry(w, f, k->bytes, container(w, f, out)) : malformed(w, f->name);
     bool number = f->type == FIELD_INT32 || f->type == FIELD_INT64 || f->type == FIELD_BOOL;
-    if (f->shape == FIELD_LIST && number && k->wire == WIRE_BYTES)
+    if (f->shape == FIELD_LIST && number && k->wire == PROTO_BYTES)
         return packed(w, f, k->bytes, container(w, f, out));
     struct json *value = NULL;
     int code = token_value(w, f, k, &value);
@@ -356,13 +283,13 @@ static int walk(struct walker *w, const struct type *t, struct slice in, struct 
     if (++w->depth > PROTO_DEPTH_MAX)
         return err_set(w->reterr, ERR_BAD_REQUEST, "protobuf nested deeper than %d levels", PROTO_DEPTH_MAX);
     while (in.size > 0) {
-        struct token k;
+        struct proto_field k;
         if (next_token(&in, &k) != 0)
             return malformed(w, t->name);
         for (const struct field *f = type_fields(t); f->name != NULL; f++) {
             if (f->proto != k.number)
                 continue;
-            const bool is_union = (f->flags & (FIELD_SCHEMA_OR_LIST | FIELD_SCHEMA_OR_BOOL)) != 0 && k.wire == WIRE_BYTES;
+            const bool is_union = (f->flags & (FIELD_SCHEMA_OR_LIST | FIELD_SCHEMA_OR_BOOL)) != 0 && k.wire == PROTO_BYTES;
             int code = is_union ? store_schema_union(w, t, f, k.bytes, out) : store_token(w, f, &k, out);
             if (code != 0)
                 return code;
@@ -386,12 +313,12 @@ int proto_decode(struct json_doc *d, const struct type *t, struct slice message,
 static int type_meta(struct slice in, struct proto_envelope *ret)
 {
     while (in.size > 0) {
-        struct token k;
+        struct proto_field k;
         if (next_token(&in, &k) != 0)
             return ERR_BAD_REQUEST;
-        if (k.wire == WIRE_BYTES && k.number == 1)
+        if (k.wire == PROTO_BYTES && k.number == 1)
             ret->api_version = k.bytes;
-        if (k.wire == WIRE_BYTES && k.number == 2)
+        if (k.wire == PROTO_BYTES && k.number == 2)
             ret->kind = k.bytes;
     }
     return 0;
@@ -405,15 +332,15 @@ int proto_open(struct slice body, struct proto_envelope *ret, struct err *reterr
                        "provided data does not appear to be a protobuf message, expected prefix [107 56 115 0]");
     struct slice in = slice_from(body, 4);
     while (in.size > 0) {
-        struct token k;
-        if (next_token(&in, &k) != 0 || (k.number == 1 && (k.wire != WIRE_BYTES || type_meta(k.bytes, &e) != 0)))
+        struct proto_field k;
+        if (next_token(&in, &k) != 0 || (k.number == 1 && (k.wire != PROTO_BYTES || type_meta(k.bytes, &e) != 0)))
             return err_set(reterr, ERR_BAD_REQUEST, "malformed protobuf envelope");
-        if (k.number == 2 && k.wire == WIRE_BYTES)
+        if (k.number == 2 && k.wire == PROTO_BYTES)
             e.raw = k.bytes;
-        if (k.number == 4 && k.wire == WIRE_BYTES)
+        if (k.number == 4 && k.wire == PROTO_BYTES)
             e.content_type = k.bytes;
     }
-    if (!utf8_ok(e.kind) || !utf8_ok(e.api_version))
+    if (!json_utf8(e.kind) || !json_utf8(e.api_version))
         return err_set(reterr, ERR_BAD_REQUEST, "malformed protobuf envelope: kind and version are not UTF-8");
     *ret = e;
     return 0;
