@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "common/ip.h"
+#include "common/decimal.h"
 
 #include <arpa/inet.h>
 #include <stdio.h>
@@ -38,20 +39,6 @@ void ip_print(const struct ip *a, char text[IP_TEXT_MAX])
 
 /* --- networks --- */
 
-static bool read_bits(struct slice text, unsigned max, unsigned *ret)
-{
-    unsigned bits = 0;
-    if (text.size == 0 || text.size > 3 || (text.size > 1 && text.data[0] == '0'))
-        return false;
-    for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9')
-            return false;
-        bits = bits * 10 + (unsigned)(text.data[i] - '0');
-    }
-    *ret = bits;
-    return bits <= max;
-}
-
 /* All addresses that begin with the first `bits` of `a`. */
 static struct ip_range network_around(const struct ip *a, unsigned bits)
 {
@@ -70,7 +57,7 @@ bool ip_network_read(struct slice text, struct ip_range *ret)
     struct slice rest = text, address = slice_cut(&rest, '/');
     struct ip a;
     unsigned bits;
-    if (!ip_read(address, &a) || !read_bits(rest, a.size * 8u, &bits))
+    if (!ip_read(address, &a) || !decimal_parse_strict(rest, a.size * 8u, &bits))
         return false;
     *ret = network_around(&a, bits);
     return true;

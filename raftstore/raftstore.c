@@ -8,6 +8,7 @@
 #include "common/mem.h"
 #include "common/metrics.h"
 #include "common/crypto/tls.h"
+#include "common/hex.h"
 #include "raftstore/etcd/front.h"
 #include "raftstore/begin.h"
 #include "raftstore/consensus/peer.h"
@@ -42,24 +43,10 @@ struct raftstore {
 
 /* --- options --- */
 
-static bool parse_hex(const char *text, size_t size, uint8_t *ret, size_t bytes)
-{
-    if (size != 2 * bytes)
-        return false;
-    for (size_t i = 0; i < size; i++) {
-        char c = text[i];
-        int v = c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
-        if (v < 0)
-            return false;
-        ret[i / 2] = (uint8_t)(i % 2 == 0 ? v << 4 : ret[i / 2] | v);
-    }
-    return true;
-}
-
 static bool parse_id(struct slice text, uint64_t *ret)
 {
     uint8_t bytes[8];
-    if (!parse_hex(text.data, text.size, bytes, sizeof bytes))
+    if (!hex_parse(text, bytes, sizeof bytes))
         return false;
     *ret = be64_at(bytes);
     return *ret != 0;
@@ -69,7 +56,7 @@ int raftstore_parse_ids(struct raftstore_options *o, const char *member_id, cons
 {
     if (member_id != NULL && !parse_id(slice_str(member_id), &o->member_id))
         return err_set(reterr, ERR_BAD_REQUEST, "--member-id must be 16 hexadecimal digits, not all zero");
-    if (cluster_id == NULL || !parse_hex(cluster_id, strlen(cluster_id), o->cluster_id, STORE_ID_BYTES))
+    if (cluster_id == NULL || !hex_parse(slice_str(cluster_id), o->cluster_id, STORE_ID_BYTES))
         return err_set(reterr, ERR_BAD_REQUEST, "--cluster-id must be 32 hexadecimal digits");
     return 0;
 }

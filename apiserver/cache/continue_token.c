@@ -3,6 +3,7 @@
 
 #include "apiserver/cache/continue_token.h"
 #include "apiserver/fields/limits.h"
+#include "common/hex.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -10,30 +11,23 @@
 
 #define REVISION_DIGITS_MAX 18
 
-static const char hex_digits[] = "0123456789abcdef";
-
 void continue_token_make(int64_t revision, struct slice key, struct buf *out)
 {
     struct buf plain = {0};
     buf_printf(&plain, "%" PRId64 "/", revision);
     buf_append_slice(&plain, key);
-    for (size_t i = 0; i < plain.size; i++) {
-        buf_append_char(out, hex_digits[(uint8_t)plain.data[i] >> 4]);
-        buf_append_char(out, hex_digits[(uint8_t)plain.data[i] & 15]);
-    }
+    buf_reserve(out, 2 * plain.size);
+    hex_print((const uint8_t *)plain.data, plain.size, out->data + out->size);
+    out->size += 2 * plain.size;
     buf_release(&plain);
 }
 
 static bool from_hexadecimal(struct slice token, struct buf *out)
 {
-    if (token.size % 2 != 0 || token.size > CONTINUE_TOKEN_BYTES_MAX)
+    uint8_t bytes[CONTINUE_TOKEN_BYTES_MAX / 2];
+    if (token.size > CONTINUE_TOKEN_BYTES_MAX || !hex_is_lower(token) || !hex_parse(token, bytes, token.size / 2))
         return false;
-    for (size_t i = 0; i < token.size; i += 2) {
-        const char *high = memchr(hex_digits, token.data[i], 16), *low = memchr(hex_digits, token.data[i + 1], 16);
-        if (high == NULL || low == NULL)
-            return false;
-        buf_append_char(out, (char)((high - hex_digits) << 4 | (low - hex_digits)));
-    }
+    buf_append(out, bytes, token.size / 2);
     return true;
 }
 

@@ -3,6 +3,7 @@
 #include "common/base.h"
 
 #include "common/cel/functions.h"
+#include "common/decimal.h"
 #include "common/hex.h"
 
 #include <stdio.h>
@@ -24,27 +25,12 @@ static bool equal_networks(const void *a, const void *b)
     return equal_addresses(&x->address, &y->address) && x->bits == y->bits;
 }
 
-/* A number of at most `digits` digits without a leading zero. */
-static bool decimal(struct slice s, size_t digits, unsigned most, unsigned *ret)
-{
-    unsigned v = 0;
-    if (s.size == 0 || s.size > digits || (s.size > 1 && s.data[0] == '0'))
-        return false;
-    for (size_t i = 0; i < s.size; i++) {
-        if (s.data[i] < '0' || s.data[i] > '9')
-            return false;
-        v = v * 10 + (unsigned)(s.data[i] - '0');
-    }
-    *ret = v;
-    return v <= most;
-}
-
 static bool parse_v4(struct slice s, uint8_t bytes[4])
 {
     for (size_t i = 0; i < 4; i++) {
         unsigned v;
         bool last = slice_find(s, '.') == s.size;
-        if (last != (i == 3) || !decimal(slice_cut(&s, '.'), 3, 255, &v))
+        if (last != (i == 3) || !decimal_parse_strict(slice_cut(&s, '.'), 255, &v))
             return false;
         bytes[i] = (uint8_t)v;
     }
@@ -120,7 +106,7 @@ static enum verdict parse_network(struct slice s, struct network *ret)
     struct slice rest = s, address = slice_cut(&rest, '/');
     *ret = (struct network){0};
     enum verdict v = parse(address, &ret->address);
-    return v != GOOD ? v : decimal(rest, 3, ret->address.size * 8u, &ret->bits) ? GOOD : BAD;
+    return v != GOOD ? v : decimal_parse_strict(rest, ret->address.size * 8u, &ret->bits) ? GOOD : BAD;
 }
 
 /* Compresses the longest run of two or more zero groups; on a tie, the first. */

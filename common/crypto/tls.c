@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "common/hex.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 
@@ -834,14 +835,9 @@ void tls_sha1(struct slice bytes, uint8_t ret[TLS_SHA1_SIZE])
 
 void tls_sha256_text(struct slice bytes, char ret[TLS_SHA256_TEXT])
 {
-    static const char digits[] = "0123456789abcdef";
     uint8_t hash[EVP_MAX_MD_SIZE];
     unsigned size = 0;
     if (EVP_Digest(bytes.data, bytes.size, hash, &size, EVP_sha256(), NULL) != 1 || size * 2 + 1 != TLS_SHA256_TEXT)
         PANIC("OpenSSL has no SHA-256");
-    for (unsigned i = 0; i < size; i++) {
-        ret[2 * i] = digits[hash[i] >> 4];
-        ret[2 * i + 1] = digits[hash[i] & 15];
-    }
-    ret[2 * size] = '\0';
+    hex_print(hash, size, ret);
 }

@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "common/env/clock.h"
+#include "common/decimal.h"
 #include "common/err.h"
 
 #include <stdio.h>
@@ -74,12 +75,9 @@ static bool take_number(struct slice *s, int count, int *ret)
 {
     if (s->size < (size_t)count)
         return false;
-    int v = 0;
-    for (int i = 0; i < count; i++) {
-        if (s->data[i] < '0' || s->data[i] > '9')
-            return false;
-        v = v * 10 + (s->data[i] - '0');
-    }
+    const int v = (int)decimal_parse(slice_of(s->data, (size_t)count), INT32_MAX);
+    if (v < 0)
+        return false;
     *s = slice_from(*s, (size_t)count);
     *ret = v;
     return true;

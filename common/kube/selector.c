@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "common/kube/selector.h"
+#include "common/decimal.h"
 #include "common/mem.h"
 
 #include <stdlib.h>
@@ -129,14 +130,9 @@ static bool whole_number(struct slice text, int64_t *ret)
 {
     bool negative = text.size > 0 && text.data[0] == '-';
     size_t at = negative ? 1 : 0;
-    int64_t v = 0;
-    if (text.size == at || text.size > at + 18)
+    const int64_t v = decimal_parse(slice_from(text, at), INT64_MAX);
+    if (v < 0 || text.size > at + 18)
         return false;
-    for (; at < text.size; at++) {
-        if (text.data[at] < '0' || text.data[at] > '9')
-            return false;
-        v = v * 10 + (text.data[at] - '0');
-    }
     *ret = negative ? -v : v;
     return true;
 }

@@ -2,23 +2,9 @@
 #include "common/base.h"
 
 #include "controllers/framework/address_pool.h"
+#include "common/decimal.h"
 
 #include <stdio.h>
-
-/* A number up to `max`, without a sign, spaces or leading zeros. */
-static bool number(struct slice text, unsigned max, unsigned *ret)
-{
-    unsigned value = 0;
-    if (text.size == 0 || text.size > 3 || (text.size > 1 && text.data[0] == '0'))
-        return false;
-    for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9')
-            return false;
-        value = value * 10 + (unsigned)(text.data[i] - '0');
-    }
-    *ret = value;
-    return value <= max;
-}
 
 bool address_parse(struct slice text, uint32_t *ret)
 {
@@ -26,7 +12,7 @@ bool address_parse(struct slice text, uint32_t *ret)
     for (int i = 0; i < 4; i++) {
         unsigned part;
         struct slice one = slice_cut(&text, '.');
-        if (!number(one, 255, &part) || (text.data == NULL) != (i == 3))
+        if (!decimal_parse_strict(one, 255, &part) || (text.data == NULL) != (i == 3))
             return false;
         address = address << 8 | part;
     }
@@ -51,7 +37,7 @@ static bool parse_range(struct slice text, struct address_range *ret)
     ret->last = ret->first;
     if (slash == text.size)
         return true;
-    if (!number(slice_from(text, slash + 1), 32, &bits) || bits == 0)
+    if (!decimal_parse_strict(slice_from(text, slash + 1), 32, &bits) || bits == 0)
         return false;
     uint32_t rest = bits == 32 ? 0 : UINT32_MAX >> bits;
     ret->last = ret->first | rest;

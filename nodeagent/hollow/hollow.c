@@ -5,6 +5,7 @@
 #include "nodeagent/hollow/hollow.h"
 
 #include "common/closing.h"
+#include "common/decimal.h"
 #include "common/kube/client/process.h"
 #include "common/mem.h"
 #include "nodeagent/hollow/parts.h"
@@ -47,16 +48,11 @@ bool hollow_wanted(int argc, char **argv)
 struct hollow_node *hollow_find(const struct hollow_nodes *n, struct slice name)
 {
     const size_t prefix = strlen(n->prefix);
-    size_t index = 0;
     if (name.size < prefix + 2 || name.size > prefix + 6 || memcmp(name.data, n->prefix, prefix) != 0 ||
         name.data[prefix] != '-')
         return NULL;
-    for (size_t i = prefix + 1; i < name.size; i++) {
-        if (name.data[i] < '0' || name.data[i] > '9')
-            return NULL;
-        index = index * 10 + (size_t)(name.data[i] - '0');
-    }
-    return index < n->count && slice_is(name, n->list[index].name) ? &n->list[index] : NULL;
+    const int64_t index = decimal_parse(slice_from(name, prefix + 1), (int64_t)n->count - 1);
+    return index >= 0 && slice_is(name, n->list[index].name) ? &n->list[index] : NULL;
 }
 
 static void address_text(uint32_t address, char ret[16])

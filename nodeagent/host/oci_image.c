@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "common/decimal.h"
 #include "common/mem.h"
 
 #define NAME_SHOWN_MAX 100
@@ -14,17 +15,10 @@
 
 bool oci_id_parse(struct slice text, int64_t *ret)
 {
-    int64_t id = 0;
-    for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9')
-            return false;
-        id = id * 10 + (text.data[i] - '0');
-        if (id > INT32_MAX)
-            return false;
-    }
-    if (text.size > 0)
+    const int64_t id = decimal_parse(text, INT32_MAX);
+    if (id >= 0)
         *ret = id;
-    return text.size > 0;
+    return id >= 0;
 }
 
 /* --- users and groups --- */

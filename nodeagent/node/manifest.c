@@ -8,6 +8,7 @@
 #include "common/mem.h"
 #include "common/crypto/sha256.h"
 #include "common/encoding/yaml.h"
+#include "common/hex.h"
 
 #define SOURCE "kubernetes.io/config.source"
 #define SEEN "kubernetes.io/config.seen"
@@ -24,8 +25,7 @@ static void uid_of(const struct json *pod, const struct manifest_source *s, char
     sha256_add(hash, slice_of("", 1));
     sha256_add(hash, buf_slice(&text));
     sha256_end(hash, sum);
-    for (size_t i = 0; i < UID_BYTES; i++)
-        (void)snprintf(ret_uid + 2 * i, 3, "%02x", sum[i]);
+    hex_print(sum, UID_BYTES, ret_uid);
     buf_release(&text);
 }
 

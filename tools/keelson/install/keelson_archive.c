@@ -1,6 +1,7 @@
 /* The encrypted file format of backups; see keelson_archive.h. */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_archive.h"
+#include "common/hex.h"
 
 #include <errno.h>
 #include <sys/random.h>
@@ -10,7 +11,6 @@
 static const char magic[] = "keelson backup 1";
 #define MAGIC_SIZE (sizeof magic - 1)
 #define SALT_SIZE 8
-static const char digits[] = "0123456789abcdef";
 
 _Static_assert(SALT_SIZE + sizeof(uint32_t) == CIPHER_GCM_NONCE_SIZE, "a salt and a number are a nonce");
 
@@ -18,11 +18,7 @@ _Static_assert(SALT_SIZE + sizeof(uint32_t) == CIPHER_GCM_NONCE_SIZE, "a salt an
 
 void archive_key_print(const uint8_t key[ARCHIVE_KEY_SIZE], char ret[ARCHIVE_KEY_TEXT])
 {
-    for (size_t i = 0; i < ARCHIVE_KEY_SIZE; i++) {
-        ret[2 * i] = digits[key[i] >> 4];
-        ret[2 * i + 1] = digits[key[i] & 15];
-    }
-    ret[ARCHIVE_KEY_TEXT - 1] = '\0';
+    hex_print(key, ARCHIVE_KEY_SIZE, ret);
 }
 
 int archive_key_make(char ret[ARCHIVE_KEY_TEXT], struct err *reterr)
@@ -36,14 +32,7 @@ int archive_key_make(char ret[ARCHIVE_KEY_TEXT], struct err *reterr)
 
 bool key_from_hex(struct slice text, uint8_t *ret, size_t size)
 {
-    bool valid = text.size == 2 * size;
-    for (size_t i = 0; valid && i < text.size; i++) {
-        const char *digit = memchr(digits, text.data[i], strlen(digits));
-        valid = digit != NULL;
-        if (valid)
-            ret[i / 2] = (uint8_t)((i % 2 == 0 ? 0 : ret[i / 2] << 4) | (digit - digits));
-    }
-    return valid;
+    return hex_is_lower(text) && hex_parse(text, ret, size);
 }
 
 int archive_key_parse(struct slice text, uint8_t ret[ARCHIVE_KEY_SIZE], struct err *reterr)
